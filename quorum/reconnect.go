@@ -41,7 +41,11 @@ func (p *peer) admit(r protocol.HelloReply) {
 	if p.connection != nil && r.Connection != p.connection {
 		p.settlesBy = b.now.Add(client.LossPause)
 	}
-	b.machine.Admit(b.now, p.Index, client.NodeInfoOf(r))
+	info := client.NodeInfoOf(r)
+	if old, ok := p.connection.(protocol.Droppable); ok {
+		info.AfterDrop = old.WasDropped()
+	}
+	b.machine.Admit(b.now, p.Index, info)
 	if until := p.link.PausedUntil(); until != before && until.Sub(b.now) >= client.LossPause {
 		p.settlesBy = 0
 		b.cfg.Logger.Warn("redlock: the server may have lost its locks, so holders reclaim theirs before it grants new ones",

@@ -143,7 +143,7 @@ func (c *reconn) open() {
 	// A subscription would notice a dropped connection late, and a demoted master never. Without a run_id
 	// the next connection cannot tell whether the address leads elsewhere by then.
 	if err == errWrongServer || err == errDropped || conn.server == "" {
-		c.servers.keepOnly("")
+		c.servers.endAll(errWrongServer)
 	}
 }
 

@@ -49,7 +49,7 @@ var (
 	// These pass by themselves, like refusedCodes: a script in a cluster whose slot is moving or down, a
 	// server that is full, and Envoy without its server.
 	temporaryTexts = []string{
-		"non local key", "cluster is down", "slot is not served", "slot not served", "being migrated",
+		"non local key", "cluster is down", "slot is not served", "slot not served", "being migrated", "being trimmed",
 		"max number of clients", "upstream failure", "no upstream host",
 	}
 )
@@ -111,6 +111,10 @@ func isTemporary(text string) bool {
 func isLasting(err error) bool {
 	refusal, refused := err.(serverError)
 	return refused && !isTemporary(string(refusal))
+}
+
+func isWrongArity(text string) bool {
+	return strings.Contains(strings.ToLower(text), "wrong number of arg")
 }
 
 func isNoScript(err error) bool { return strings.Contains(err.Error(), "NOSCRIPT") }

@@ -7,6 +7,10 @@ import "sync/atomic"
 type features struct {
 	// probed is true once a hello has passed the probes that are not repeated.
 	probed atomic.Bool
+	// hasPassed is true if any hello has passed its probes.
+	hasPassed atomic.Bool
+	// notSharded is true once checkNotSharded has passed.
+	notSharded atomic.Bool
 	// evalOnly is true if the server refuses the commands of the script cache.
 	evalOnly atomic.Bool
 	// subscribeWasRefused is true if the server has ever refused a subscription.

@@ -35,7 +35,9 @@ func (n *Node) noteSubscribeError(err error) bool {
 	refused := err != nil && (isRefusal(err) || isLasting(err))
 	if refused {
 		n.subscribeWasRefused.Store(true)
-		n.probed.Store(false)
+		if !n.notSharded.Load() { // otherwise best effort has accepted the lack already
+			n.probed.Store(false)
+		}
 	}
 	return refused
 }

@@ -58,11 +58,16 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 
 var errLoginRefused = errors.New("the server refuses the login")
 
+// Servers word these refusals differently, but all name their subject. A proxy whose server is down does not.
+var subjects = map[string][]string{
+	"AUTH":   {"auth", "pass", "user", "argument", "syntax"},
+	"SELECT": {"select", "db", "database"},
+}
+
 // explainRefusal keeps a refusal of AUTH or SELECT that has no code of its own from looking like an outage.
 func (t target) explainRefusal(command string, refusal serverError) error {
-	known := callError(refusal)
 	switch {
-	case known.Denied, known.Mode != "", !isLasting(refusal):
+	case isDenied(string(refusal)), containsAny(string(refusal), clusterTexts), !isLasting(refusal), !containsAny(strings.ToLower(string(refusal)), subjects[command]):
 		return refusal
 	case command == "AUTH":
 		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)

@@ -9,7 +9,7 @@ import (
 )
 
 // pingTimeout is how long a server may be silent after a ping. A holder must give a dead connection
-// up sooner than its rivals, which wait for twice silenceTimeout.
+// up sooner than its rivals, which wait for giveUpAfter unless they find that it was dropped.
 const pingTimeout = time.Second
 
 var errConnectionEnded = errors.New("redisnode: the connection has ended")
@@ -39,6 +39,13 @@ func (c pinnedConn) send(r request) {
 
 // Server implements protocol.Connection.
 func (c pinnedConn) Server() string { return c.pipe.conn.address }
+
+// WasDropped implements protocol.Droppable.
+func (c pinnedConn) WasDropped() bool {
+	c.pipe.mu.Lock()
+	defer c.pipe.mu.Unlock()
+	return c.pipe.err == errDropped
+}
 
 // OnClose implements protocol.Connection.
 func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.pipe.conn.life, f) }

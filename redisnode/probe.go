@@ -132,8 +132,8 @@ func (c *commandCheck) doBeside(ctx context.Context, n *Node, commands ...[]stri
 			c.plainFailures[i] = err.Error()
 		}
 	}
-	if len(c.plain) > 0 && errs[own] == nil {
-		n.ignoresNX.Store(replies[own] != nil)
+	if len(c.plain) > 0 && (errs[own] == nil || isTemporary(errs[own].Error())) {
+		n.ignoresNX.Store(replies[own] != nil || errs[own] != nil) // in doubt, the script is safe
 	}
 	return replies[:own], errs[:own]
 }
@@ -161,24 +161,36 @@ func (c *commandCheck) result(ctx context.Context, failures []string) error {
 		found.add(c.inScript[i], " in scripts", text)
 	}
 	if c.listened == nil {
-		return found.err()
+		return c.judge(found)
 	}
-	refusal := c.listeningRefusal()
+	subscribed, refusal := c.awaitListening()
 	if refusal != nil && !c.bestEffort {
 		found.add(probeOf("SUBSCRIBE"), "", refusal.Error())
 	}
-	err := found.err()
-	if err == nil && refusal != nil && !isDenied(refusal.Error()) { // the sign of a proxy
+	err := c.judge(found)
+	conclusive := len(c.plain) == 0 || c.plainCommandsWork()
+	if err == nil && c.bestEffort && !subscribed && c.plainCommandsWork() {
 		err = c.node.checkNotSharded(ctx, c.keys)
 	}
-	conclusive := len(c.plain) == 0 || c.plainCommandsWork()
 	c.node.probed.Store(err == nil && conclusive)
+	if err == nil {
+		c.node.hasPassed.Store(true)
+	}
 	return err
 }
 
-// listeningRefusal waits for the outcome of SUBSCRIBE. A server that has refused it before gets
+// judge turns the failed probes into an error. A server that has run them before does not lose a
+// command, so there an unknown error is an outage, and waiters outlast it.
+func (c *commandCheck) judge(found shortfall) error {
+	if c.node.hasPassed.Load() && !found.lacksOnlySubscribe() && len(found.denied) == 0 && len(found.lacking) > 0 {
+		return outage(fmt.Errorf("redisnode: %s: %s", found.lacking[0], found.said))
+	}
+	return found.err()
+}
+
+// awaitListening waits for the outcome of SUBSCRIBE. A server that has refused it before gets
 // all the time of the hello, or a slow refusal would pass for a right that was given back.
-func (c *commandCheck) listeningRefusal() error {
+func (c *commandCheck) awaitListening() (subscribed bool, refusal error) {
 	var timeout <-chan time.Time
 	if !c.node.subscribeWasRefused.Load() {
 		timeout = time.After(subscribeTimeout)
@@ -186,11 +198,12 @@ func (c *commandCheck) listeningRefusal() error {
 	select {
 	case err := <-c.listened:
 		if c.node.noteSubscribeError(err) {
-			return err
+			return false, err
 		}
+		return errors.Is(err, context.Canceled), nil // tryListening cancels once it has subscribed
 	case <-timeout:
+		return false, nil
 	}
-	return nil
 }
 
 // shortfall collects the probes that have failed for a lasting reason.
@@ -209,7 +222,7 @@ func (s *shortfall) add(p probe, where, text string) {
 			s.denied = append(s.denied, p.command())
 		}
 	case isTemporary(text), slices.Contains(s.lacking, p.String()):
-	case p.command() == "HSET" && strings.Contains(strings.ToLower(text), "wrong number of arg"):
+	case p.command() == "HSET" && isWrongArity(text):
 	default:
 		s.lacking = append(s.lacking, p.String()+where)
 		if s.said == "" {
@@ -218,11 +231,15 @@ func (s *shortfall) add(p probe, where, text string) {
 	}
 }
 
+func (s *shortfall) lacksOnlySubscribe() bool { return slices.Equal(s.lacking, []string{"SUBSCRIBE"}) }
+
 func (s *shortfall) err() error {
 	const mostShown = 4
 	switch {
 	case len(s.denied) > 0:
 		return fmt.Errorf("NOPERM user may not run %s on the keys and channels of the namespace", strings.Join(s.denied, ", "))
+	case s.lacksOnlySubscribe():
+		return unsupportedWith(useBestEffort, "SUBSCRIBE", errors.New(s.said))
 	case len(s.lacking) > mostShown:
 		return unsupported(strings.Join(s.lacking[:mostShown], ", ")+" and more", errors.New(s.said))
 	case len(s.lacking) > 0:

@@ -15,7 +15,7 @@ const (
 	relayOps = 256
 	// relayTimeout is how long a run may hold up the calls behind it. Our own connection gives a
 	// silent server as long.
-	relayTimeout = 2 * silenceTimeout
+	relayTimeout = giveUpAfter
 )
 
 // relay carries calls over a user's Conn, and exists only for the deprecated New. Do does not report

@@ -72,7 +72,7 @@ func (s *sentinels) close() {
 // dropped these too, and finding that out would take as long again.
 func (s *sentinels) reconnect() {
 	for _, one := range slices.Concat(s.listed, s.discovered.all()) {
-		one.conn.servers.endAll(errDropped, func(*connection) bool { return true })
+		one.conn.servers.endAll(errDropped)
 	}
 }
 

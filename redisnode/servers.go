@@ -59,15 +59,19 @@ func (s *servers) add(c *connection) {
 
 // keepOnly ends the connections to any other address.
 func (s *servers) keepOnly(address string) {
-	s.endAll(errWrongServer, func(c *connection) bool { return c.address != address })
+	s.endIf(errWrongServer, func(c *connection) bool { return c.address != address })
 }
 
 // keepOnlyProcess ends the connections to a server with any other run_id.
 func (s *servers) keepOnlyProcess(runID string) {
-	s.endAll(errWrongServer, func(c *connection) bool { return c.server != runID })
+	s.endIf(errWrongServer, func(c *connection) bool { return c.server != runID })
 }
 
-func (s *servers) endAll(why error, chosen func(*connection) bool) {
+func (s *servers) endAll(why error) {
+	s.endIf(why, func(*connection) bool { return true })
+}
+
+func (s *servers) endIf(why error, chosen func(*connection) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.live {

@@ -9,21 +9,25 @@ import (
 // but a new connection tells the two apart, because a slow server is slow there too.
 
 const (
-	// silenceTimeout is how long a server that owes an answer may say nothing, twice in a
-	// row. Then the connection is given up: the kernel would wait for minutes where
-	// packets vanish.
+	// silenceTimeout is how long a subscription may be quiet before a ping, and again after it.
 	silenceTimeout = time.Second
-	// overdueAfter, plus two round trips, is the silence after which a new connection is tried. It
-	// outlasts the 200 ms after which TCP sends a lost packet again.
-	overdueAfter = 240 * time.Millisecond
+	// giveUpAfter is how long a server that owes an answer may say nothing. The kernel would wait for
+	// minutes where packets vanish.
+	giveUpAfter = 2 * time.Second
+	// overdueAfter, plus a round trip, is the silence after which a new connection is tried. Together
+	// with lastChance it outlasts the 200 ms after which TCP sends a lost packet again.
+	overdueAfter = 190 * time.Millisecond
+	// slownessLasts is how long a late answer makes the next ones overdue later, so that an overloaded
+	// server does not get a new connection for each.
+	slownessLasts = 5 * time.Second
 	// lastChance, plus one round trip, is how long the old connection has after the new one has answered.
 	// A server that wakes up answers its connections in any order.
 	lastChance = 50 * time.Millisecond
 	// replacePause follows a replacement, so that a request that is slow in itself gets through at its next try.
-	replacePause = 2 * silenceTimeout
+	replacePause = giveUpAfter
 	// silenceTick is the step in which silence is counted. Counting steps leaves out the time for which
 	// this process was paused.
-	silenceTick = 50 * time.Millisecond
+	silenceTick = 25 * time.Millisecond
 )
 
 var (
@@ -37,6 +41,29 @@ type silence struct {
 	armed    bool
 	length   time.Duration
 	answered int64 // pending.answered when it began
+	reported bool  // pipe.overdue was told of it
+
+	// slowest is the longest of the recent silences that an answer has ended. It counts until slowUntil.
+	slowest   time.Duration
+	slowUntil time.Time
+}
+
+// restart ends a silence, because there are more answers now.
+func (s *silence) restart(answered int64) {
+	if s.length >= overdueAfter {
+		s.slowest = max(s.recentSlowness(), s.length)
+		s.slowUntil = time.Now().Add(slownessLasts)
+	}
+	s.length = 0
+	s.answered = answered
+	s.reported = false
+}
+
+func (s *silence) recentSlowness() time.Duration {
+	if time.Now().After(s.slowUntil) {
+		return 0
+	}
+	return s.slowest
 }
 
 // watch arms the timer that notices a silent server. p.mu is held.
@@ -45,7 +72,7 @@ func (p *pipe) watch() {
 	if s.armed {
 		return
 	}
-	*s = silence{timer: s.timer, armed: true, answered: p.pending.answered}
+	s.armed = true
 	if s.timer == nil {
 		s.timer = time.AfterFunc(silenceTick, p.checkSilence)
 	} else {
@@ -58,19 +85,20 @@ func (p *pipe) checkSilence() {
 	defer p.mu.Unlock()
 	s := &p.silence
 	if p.err != nil || p.pending.len() == 0 {
+		s.restart(p.pending.answered)
 		s.armed = false
 		return
 	}
 	s.length += silenceTick
-	overdue := overdueAfter + 2*p.conn.loginTook
+	overdue := overdueAfter + max(p.conn.loginTook, 2*s.recentSlowness())
 	switch {
 	case p.pending.answered != s.answered:
-		s.length = 0
-		s.answered = p.pending.answered
-	case s.length >= 2*silenceTimeout:
+		s.restart(p.pending.answered)
+	case s.length >= giveUpAfter:
 		p.fail(errQuiet)
 		return
-	case p.overdue != nil && s.length >= overdue && s.length < overdue+silenceTick:
+	case p.overdue != nil && s.length >= overdue && !s.reported:
+		s.reported = true
 		go p.overdue(s.answered)
 	}
 	s.timer.Reset(silenceTick)

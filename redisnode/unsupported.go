@@ -12,14 +12,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-const useAnotherServer = "use Redis 6.2 or later, or Valkey, with these commands enabled; docs/redis.md lists the servers and services that work"
+const (
+	useBestEffort    = "use best effort (--best-effort, Options.BestEffort), where waiters poll, or a server that has this command"
+	useAnotherServer = "use Redis 6.2 or later, or Valkey, with these commands enabled; docs/redis.md lists the servers and services that work"
+)
 
 // unsupported is the error about a server that lacks commands. said is its own error.
 func unsupported(commands string, said error) *protocol.CallError {
-	remedy := useAnotherServer
-	if commands == "SUBSCRIBE" {
-		remedy = "use best effort (--best-effort, Options.BestEffort), where waiters poll, or a server that has this command"
-	}
+	return unsupportedWith(useAnotherServer, commands, said)
+}
+
+func unsupportedWith(remedy, commands string, said error) *protocol.CallError {
 	text := fmt.Sprintf("the server does not support %s (%s)", commands, withoutArguments(serverError(said.Error())))
 	return &protocol.CallError{Unsupported: true, Err: &advised{text: text, remedy: remedy, err: said}}
 }
@@ -27,22 +30,38 @@ func unsupported(commands string, said error) *protocol.CallError {
 // shardProbes is how many keys checkNotSharded writes. With two shards, one check in 65,536 misses them.
 const shardProbes = 16
 
+var existsScript = newScript("exists")
+
 // checkNotSharded fails if a proxy spreads the keys over several servers, and sends each script to one
-// of them, as Envoy can. Frames would then store leases that no script finds.
+// of them, as Envoy can. Frames would then store leases that no script finds. The check has to write,
+// so it is made only if the server does not know SUBSCRIBE, which is the sign of such a proxy.
 func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
-	count := []string{"EVAL", dragonflyFlags + "\nreturn redis.call('EXISTS', unpack(ARGV))", "1", k.Guard()}
+	if n.notSharded.Load() {
+		return nil
+	}
+	// Without a channel, a server that knows the command objects to the arguments.
+	if _, err := n.conn.Do(ctx, "SUBSCRIBE"); !isLasting(err) {
+		return err
+	} else if isWrongArity(err.Error()) || isDenied(err.Error()) {
+		return nil
+	}
+	var keys []string
 	var writes [][]string
 	for i := range shardProbes {
-		key := k.Nothing() + ":" + strconv.Itoa(i)
-		writes = append(writes, []string{"SET", key, "", "PX", "10000"})
-		count = append(count, key)
+		keys = append(keys, k.Nothing()+":"+strconv.Itoa(i))
+		writes = append(writes, []string{"SET", keys[i], "", "PX", "10000"})
 	}
-	if _, errs := n.doAll(ctx, writes...); cmp.Or(errs...) != nil {
-		return cmp.Or(errs...)
-	}
-	found, err := n.conn.Do(ctx, count...)
-	if err != nil || found == int64(shardProbes) {
+	_, writeErrs := n.doAll(ctx, writes...)
+	inScript, scriptErr := n.run(ctx, existsScript, append([]string{"", "", "1", k.Guard()}, keys...))
+	plain, plainErr := n.conn.Do(ctx, append([]string{"EXISTS"}, keys...)...)
+	switch err := cmp.Or(cmp.Or(writeErrs...), scriptErr, plainErr); {
+	case err != nil:
 		return err
+	case inScript == int64(shardProbes):
+		n.notSharded.Store(true)
+		return nil
+	case plain != int64(shardProbes):
+		return errors.New("redisnode: the server has lost keys that were just stored")
 	}
 	return &protocol.CallError{Unsupported: true, Err: &advised{
 		err:    errors.New("EVAL does not see the keys that SET has stored, so a proxy spreads them over several servers"),

@@ -134,8 +134,11 @@ for i = 1, lastFast do
   end
   if i > lastExtend then
     released[key] = true
-  elseif extendKey(key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)]) then
-    break -- dispatch.lua tries again, and reports the error
+  else
+    local failure = extendKey(key, ARGV[ARG_FIRST_TTL + FAST_ARGS * (i - 1)])
+    if failure then
+      break -- dispatch.lua tries again, and reports the error
+    end
   end
   reply[i] = CODE_DONE
 end

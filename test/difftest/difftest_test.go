@@ -206,6 +206,8 @@ func run(t *testing.T, s subject) {
 	c.model.Restart(c.runID(), true)
 	c.replicate()
 	c.hello()
+	_, err := c.relayed.Hello(t.Context(), protocol.Hello{Keys: c.keys, Intent: protocol.IntentReadOnly}) // it finds out what the server can do
+	fixture.Must(t, err)
 	for c.compared < extent() || !testing.Short() && c.compared < 200_000 && len(c.missing()) > 0 {
 		c.advance(pick(c.rnd, 0, 1, 1, 3, 10, c.rnd.IntN(20), c.rnd.IntN(20), c.rnd.IntN(2)*c.rnd.IntN(480)))
 		if c.rnd.IntN(150) == 0 || c.crowded && c.rnd.IntN(75) == 0 {

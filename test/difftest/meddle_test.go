@@ -121,10 +121,15 @@ func (c *comparison) spoilGuard() {
 	}
 }
 
+// awaitsDurableRestarts reports whether the server must stay able to be durable, for the sake of coverage.
+func (c *comparison) awaitsDurableRestarts() bool {
+	return !c.untold && c.standings[protocol.StandingDurable] < 3
+}
+
 // promote makes the server a replica of nothing, and a master again.
 func (c *comparison) promote() {
 	// An embedded server is never a replica, and one that was is never durable.
-	if c.embedded || c.standings[protocol.StandingDurable] < 3 {
+	if c.embedded || c.awaitsDurableRestarts() {
 		return
 	}
 	host, port, _ := strings.Cut(fixture.Deaf(c.t), ":")
@@ -165,7 +170,7 @@ func (c *comparison) restartDurable() {
 // switchLog has the server write no log for a while. After that it is not durable before it
 // starts again.
 func (c *comparison) switchLog() {
-	if c.embedded || c.unlogged > 0 || c.standings[protocol.StandingDurable] < 3 {
+	if c.embedded || c.unlogged > 0 || c.awaitsDurableRestarts() {
 		return
 	}
 	c.unlogged++

@@ -3,6 +3,7 @@ package integration
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -75,14 +76,18 @@ func (n *nat) each(do func(*faultproxy.Proxy)) {
 	}
 }
 
-func TestDroppedConnectionsCostNoLeaseAndUnderASecond(t *testing.T) {
+func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
 	t.Parallel()
 	inEachTopology(t, func(t *testing.T, url string, o redlock.Options) {
 		var n nat
 		t.Cleanup(func() { n.each(func(p *faultproxy.Proxy) { p.Close() }) })
 		o.TTL = 3 * time.Second
+		limit := time.Second
+		if o.BestEffort {
+			limit += 600 * time.Millisecond // the pause for holders
+		}
 		// A busy machine can spoil a try, whereas waiting for the connection's timeout spoils all.
-		await.True(t, 3*patience, "the lock is quick, and the lease survives", func() bool {
+		await.True(t, patience, "the lock is quick, and the lease survives", func() bool {
 			idle, holder := dialOpen(t, url, &redisnode.Hooks{Dial: n.dial}, o), dialOpen(t, url, &redisnode.Hooks{Dial: n.dial}, o)
 			defer closeLocker(t, idle)
 			defer closeLocker(t, holder)
@@ -95,7 +100,7 @@ func TestDroppedConnectionsCostNoLeaseAndUnderASecond(t *testing.T) {
 			took := time.Since(began)
 			elapse(o.TTL - took)
 			t.Logf("the lock took %v (%v); the lease: %v", took, err, context.Cause(held.Context()))
-			return err == nil && took < time.Second && held.Context().Err() == nil
+			return err == nil && took < limit && held.Context().Err() == nil
 		})
 	})
 }
@@ -183,4 +188,23 @@ func TestASubscriptionLeavesADemotedMasterOfACluster(t *testing.T) {
 	named.Store(replica)
 	askMember(t, replica, "CLUSTER", "FAILOVER")
 	await.True(t, patience, "it listens only at the new master", func() bool { return channels(master) == 0 && channels(replica) == 3 })
+}
+
+// A virtual address moves to a server that has every grant but the holder's, so the rival sees no sign
+// of loss. It notices the dead connection first, because the holder's next ping is half a second away.
+func TestAHolderReclaimsFirstAfterASilentFailover(t *testing.T) {
+	t.Parallel()
+	// A busy machine can make the holder late in one try, whereas too short a pause fails all.
+	await.True(t, patience, "the rival is kept out", func() bool {
+		rs := start(t, 2)
+		proxy := fixture.Proxy(t, rs.Servers[0].Addr())
+		o := &redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout}
+		rival := openBlank(t, []string{proxy.URL()}, o)
+		caughtUp(t, rival, 0)
+		mustAcquire(t, openBlank(t, []string{proxy.URL()}, o), "x", nil)
+		proxy.Retarget(rs.Servers[1].Addr())
+		proxy.Abandon(false)
+		_, err := rival.TryAcquire(t.Context(), "x", nil)
+		return errors.Is(err, redlock.ErrHeld)
+	})
 }

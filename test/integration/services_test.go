@@ -201,3 +201,12 @@ func TestAnEvictionOnRedis62IsNoticed(t *testing.T) {
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
 	wantErrors(t, err, []error{redlock.ErrQuarantined})
 }
+
+func TestAnUnknownErrorOfAServerThatHasWorkedIsAnOutage(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 1)
+	unwell := replay.InScripts(`if c[1] == 'ZCOUNT' and real.call('EXISTS', 'unwell') == 1 then return 'ERR try later' end`)
+	lk := open(t, []string{replay.Start(t, rs.Servers[0].Addr(), unwell)}, nil)
+	rs.Text(0, "SET", "unwell", "1")
+	wantErrors(t, lk.Nodes(t.Context())[0].Err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
+}

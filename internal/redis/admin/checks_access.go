@@ -115,5 +115,8 @@ func checkPermissions(f *facts, n *nodeFacts) backend.Finding {
 	}
 	v.Text = strings.Join(append(texts, means...), "; ")
 	v.Remedy = "give the user the rights of " + aclRule
+	if v.Err == nil && !slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return strings.Contains(d.Err, "NOPERM") }) {
+		v.Remedy = "nothing, unless you can enable these commands on the server or its proxy"
+	}
 	return v
 }

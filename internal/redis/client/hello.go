@@ -31,6 +31,8 @@ type NodeInfo struct {
 	Counter     uint64
 	Connection  protocol.Connection
 	Server      string
+	// AfterDrop is true if the connection of the hello before was dropped: see protocol.Droppable.
+	AfterDrop bool
 }
 
 // NodeInfoOf returns what the reply to a hello says about a node that is accepted.

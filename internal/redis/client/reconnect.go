@@ -23,6 +23,9 @@ const (
 	sentinelLossPause = 2 * time.Second
 	// reconnectPause follows a quick reconnect without such a sign. It outlasts a holder's redial.
 	reconnectPause = 100 * time.Millisecond
+	// dropPause takes its place if the connection was dropped silently. The address may have moved to
+	// another server, and a holder finds that out only with its next ping.
+	dropPause = pingInterval + reconnectPause
 )
 
 // reconnectState is a link's record of its connection, and of the pause after a new one.
@@ -110,6 +113,8 @@ func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
 		return LossPause
 	case l.wasIdle(now):
 		return 0
+	case info.AfterDrop:
+		return dropPause
 	}
 	return reconnectPause
 }

@@ -11,3 +11,9 @@ type Connection interface {
 	// returns when that is decided.
 	Ping()
 }
+
+// Droppable is a Connection that can be given up within a fraction of a second.
+type Droppable interface {
+	// WasDropped reports whether it has ended because it was silent while a new connection worked.
+	WasDropped() bool
+}

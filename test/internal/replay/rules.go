@@ -79,6 +79,13 @@ func Envoy(command []string, next Handler) string {
 
 // TwoShards sends each command to one of two databases, by its first key.
 func TwoShards(command []string, next Handler) string {
+	if command[0] == "EXISTS" && len(command) > 2 { // the proxy splits it
+		sum := 0
+		for _, key := range command[1:] {
+			sum += strings.Count(TwoShards([]string{"EXISTS", key}, next), ":1")
+		}
+		return fmt.Sprintf(":%d\r\n", sum)
+	}
 	firstKey := 1
 	if strings.HasPrefix(command[0], "EVAL") {
 		firstKey = 3
