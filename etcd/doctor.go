@@ -13,6 +13,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/connectivity"
 
 	"example.com/redlock/backend"
 )
@@ -22,6 +23,8 @@ const (
 	checkTimeout = 4800 * time.Millisecond
 	// memberTimeout bounds its second step, which asks each member.
 	memberTimeout = 2400 * time.Millisecond
+	// checkRetryDelay is the pause before its first step is repeated.
+	checkRetryDelay = 50 * time.Millisecond
 )
 
 // memberReport is the result of the check of one member.
@@ -38,9 +41,7 @@ func (s *store) checkMembers(ctx context.Context) ([]memberReport, error) {
 	defer cancel()
 	first, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	// etcd checks rights and space for a write even if its condition never holds.
-	key := s.prefix + "probe"
-	_, err := s.doIf(first, clientv3.OpPut(key, ""), createdAt(key, -1))
+	err := s.checkWrite(first)
 	var comparisons []*comparison
 	if l, err := s.current.get(first); err == nil {
 		ctx = l.withToken(ctx)
@@ -72,6 +73,25 @@ func (s *store) checkMembers(ctx context.Context) ([]memberReport, error) {
 		}
 	}
 	return reports, err
+}
+
+// checkWrite returns nil if keys can be written. Once a member has failed, the others get only a second to
+// answer, so checkWrite tries again while a handshake is in progress.
+func (s *store) checkWrite(ctx context.Context) error {
+	write := func() error {
+		// etcd checks rights and space for a write even if its condition never holds.
+		key := s.prefix + "probe"
+		_, err := s.doIf(ctx, clientv3.OpPut(key, ""), createdAt(key, -1))
+		return err
+	}
+	connecting := func(m *member) bool { return m.connection.Load().GetState() == connectivity.Connecting }
+	err := write()
+	for !answered(err) && slices.ContainsFunc(s.members, connecting) && sleep(ctx, checkRetryDelay) {
+		if latest := write(); ctx.Err() == nil { // a timeout says less than the earlier error
+			err = latest
+		}
+	}
+	return err
 }
 
 func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
