@@ -14,6 +14,7 @@ import (
 const notificationTimeout = 3 * time.Second
 
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
+	s.listener.connectEarly(ctx) // there is no time for two slow handshakes in a row
 	f, err := s.checkFitness(ctx)
 	if err != nil {
 		findings = []backend.Finding{s.diagnose(err)}

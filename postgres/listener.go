@@ -128,6 +128,19 @@ func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
 // notifyAll sends a notification that is for no waiter, through the database's own pool.
 func (l *listener) notifyAll(ctx context.Context) error { return l.db.queryJSON(ctx, "NOTIFY @", nil) }
 
+// connectEarly opens the connection for a later check in the background, unless the listener shares the pool of the tries.
+func (l *listener) connectEarly(ctx context.Context) {
+	p := l.direct.pool
+	if p == l.db.route.pool {
+		return
+	}
+	p.tasks.start(func() {
+		if link, err := p.borrow(ctx, false); err == nil { // check reports a failure
+			p.put(link, false)
+		}
+	})
+}
+
 // check returns nil once notifications arrive.
 func (l *listener) check(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
