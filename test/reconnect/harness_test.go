@@ -64,8 +64,8 @@ func (s site) proxied(ttl time.Duration) (lk *redlock.Locker, network faultproxy
 	return s.open(target, redlock.Options{TTL: ttl}), network
 }
 
-// behindSlowTLS returns a Locker whose TLS handshakes take the given time. A proxy in front of each server ends the TLS.
-func (s site) behindSlowTLS(handshake time.Duration) *redlock.Locker {
+// slowTLSTarget returns a target whose TLS handshakes take the given time. A proxy in front of each server ends the TLS.
+func (s site) slowTLSTarget(handshake time.Duration) (client.Target, redlock.Options) {
 	ca := certs.New(s.t)
 	pair := ca.Issue(s.t, time.Now().Add(time.Hour), "127.0.0.1")
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
@@ -84,7 +84,7 @@ func (s site) behindSlowTLS(handshake time.Duration) *redlock.Locker {
 		fixture.Forward(s.t, l, func() string { return server })
 		target.Routes[server] = l.Addr().String()
 	}
-	return s.open(target, redlock.Options{TLS: &tls.Config{RootCAs: ca.Pool(s.t)}})
+	return target, redlock.Options{TLS: &tls.Config{RootCAs: ca.Pool(s.t)}}
 }
 
 // abandon makes the existing connections lose all that is sent. New connections work.

@@ -131,7 +131,7 @@ func (s site) extendOverSlowNetwork(ctx context.Context) error {
 // overSlowTLS returns the check that call works as the first call of a Locker.
 func overSlowTLS(call func(context.Context, *redlock.Locker) error) func(site, context.Context) error {
 	return func(s site, ctx context.Context) error {
-		lk := s.behindSlowTLS(slowHandshake)
+		lk := s.open(s.slowTLSTarget(slowHandshake))
 		return s.within(4*slowHandshake, func() error { return call(ctx, lk) })
 	}
 }
