@@ -55,7 +55,7 @@ func nameOf(c *pgxpool.Config) string {
 func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	s := newPoolSet()
 	d := dialer{pool.Config(), s.newHosts(pgx.ConnectConfig)}
-	borrow := d.borrowFrom(pool)
+	borrow := d.borrowFrom(s.lifeCtx, pool)
 	own := s.newRoute(source(d.dial).or(borrow), extraPoolLimits)
 	r := routes{main: s.newRoute(borrow, poolLimits{size: min(poolSize, int(d.config.MaxConns))}), renewals: own, direct: own, separateDirect: direct != pool}
 	if r.separateDirect {
@@ -76,6 +76,6 @@ func dbStore(db *sql.DB, cfg driver.Config) (*store, error) {
 		t = poolLimits{size: min(poolSize, max(most-1, 1)), keepsLast: most > 1}
 	}
 	s := newPoolSet()
-	main := s.newRoute(borrowFromDB(db, s.newHosts(pgx.ConnectConfig)), t)
+	main := s.newRoute(borrowFromDB(s.lifeCtx, db, s.newHosts(pgx.ConnectConfig)), t)
 	return newStore("postgres (database/sql)", cfg, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
 }

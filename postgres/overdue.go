@@ -13,13 +13,21 @@ var errDeadConnection = errors.New("the connection is dead: the request has not 
 const neverArrivedSQL = "/* redlock */ " + beginSQL + `SELECT 1 FROM pg_stat_activity
 HAVING bool_or(pid = pg_backend_pid() AND starts_with(query, '/* redlock')) AND NOT bool_or(starts_with(query, '%s'))`
 
-// exchange sends a request on l under a label. It fails early if l turns out to be dead. A borrowed
-// connection is not watched, because the caller's pool would offer another dead one to compare it with.
+// exchange sends a request on l under a label. It fails early if l turns out to be dead.
 func (p *pool) exchange(ctx context.Context, l *link, label, sql string) ([][]byte, error) {
-	if own, is := l.session.(*ownSession); is {
-		defer p.watchdog.Watch(p.lifeCtx, sentRequest{p, own, l.generation, label})()
+	switch s := l.session.(type) {
+	case *ownSession:
+		defer p.watchdog.Watch(p.lifeCtx, sentRequest{p, s, l.generation, label})()
+	case borrowedSession:
+		var stop func()
+		ctx, stop = s.watch(ctx, fmt.Sprintf(neverArrivedSQL, label))
+		defer stop()
 	}
-	return l.exchange(ctx, label+sql)
+	rows, err := l.exchange(ctx, label+sql)
+	if err != nil && errors.Is(context.Cause(ctx), errDeadConnection) {
+		err = errDeadConnection
+	}
+	return rows, err
 }
 
 // sentRequest is a driver.Watched: a request that waits for its answer.

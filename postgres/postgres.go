@@ -32,7 +32,7 @@
 //	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
 //	  hosts.go         the search for the one primary among several hosts
 //	  login.go         the choice among the addresses of one host
-//	  overdue.go       the check whether a silent connection is dead
+//	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
 //	  wire.go          the simple query protocol
 //	  tasks.go         the goroutines that Close waits for
 //	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
@@ -76,6 +76,9 @@ func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, e
 //
 // It borrows up to three connections, each for one round trip. To renew and to listen it makes one
 // more, with the pool's configuration and hooks. So leases stay while other work exhausts the pool.
+//
+// If a borrowed connection is silent, the Locker briefly opens another to check it. If the connection
+// turns out to be dead, the Locker calls pool.Reset, because the idle ones are probably dead too.
 func New(pool *pgxpool.Pool, o *redlock.Options) (*redlock.Locker, error) {
 	return NewListening(pool, pool, o)
 }
@@ -102,7 +105,8 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 //
 // The Locker borrows up to four connections, and fewer than SetMaxOpenConns allows at this moment.
 // It keeps one while it holds or awaits a lease, so leases stay while other work exhausts db. If only
-// one is allowed, it borrows that for each round trip.
+// one is allowed, it borrows that for each round trip. To check a connection that is silent, it may
+// briefly borrow all idle connections and a new one.
 func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 	cfg, err := driver.Configure(o)
 	switch {

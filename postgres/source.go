@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -77,7 +76,8 @@ func (d dialer) prepare(lifeCtx context.Context, conn *pgx.Conn) error {
 }
 
 // borrowFrom returns the source for a pool that has the configuration of d.
-func (d dialer) borrowFrom(pool *pgxpool.Pool) source {
+func (d dialer) borrowFrom(lifeCtx context.Context, pool *pgxpool.Pool) source {
+	from := &lender{callerPool: pgxPool{pool, func() (session, error) { return d.dial(lifeCtx) }}, lifeCtx: lifeCtx}
 	several := len(split(d.config.ConnConfig)) > 1
 	return func(lifeCtx context.Context) (session, error) {
 		if several {
@@ -85,21 +85,12 @@ func (d dialer) borrowFrom(pool *pgxpool.Pool) source {
 				return nil, err
 			}
 		}
-		ctx, cancel := context.WithTimeout(lifeCtx, borrowTimeout)
-		defer cancel()
-		conn, err := pool.Acquire(ctx)
+		conn, err := borrowConn(lifeCtx, from, pool.Acquire)
 		if err != nil {
-			return nil, borrowError(ctx, err)
+			return nil, err
 		}
-		return pooledSession{conn}, nil
+		return &pooledSession{loan: loan{lender: from}, conn: conn}, nil
 	}
-}
-
-func borrowError(ctx context.Context, err error) error {
-	if ctx.Err() != nil {
-		return fmt.Errorf("the pool has given no connection within %v: %w", borrowTimeout, err)
-	}
-	return err
 }
 
 // or returns a source that falls back to other for a while if a login of s is refused. A server or a pooler
@@ -119,15 +110,18 @@ func (s source) or(other source) source {
 }
 
 // pooledSession is borrowed from a pgx pool.
-type pooledSession struct{ conn *pgxpool.Conn }
-
-func (s pooledSession) exchange(ctx context.Context, sql string) ([][]byte, error) {
-	return exchange(ctx, s.conn.Conn(), sql)
+type pooledSession struct {
+	loan
+	conn *pgxpool.Conn
 }
 
-func (s pooledSession) broken() bool { return s.conn.Conn().IsClosed() }
+func (s *pooledSession) exchange(ctx context.Context, sql string) ([][]byte, error) {
+	return countedExchange(ctx, s.conn.Conn(), sql, &s.received)
+}
 
-func (s pooledSession) end(discard bool) {
+func (s *pooledSession) broken() bool { return s.conn.Conn().IsClosed() }
+
+func (s *pooledSession) end(discard bool) {
 	if discard {
 		hangUp(s.conn.Conn())
 	}

@@ -50,15 +50,14 @@ func guardOf(db *sql.DB) (string, error) {
 type pgxConn interface{ Conn() *pgx.Conn }
 
 // borrowFromDB returns the source for db.
-func borrowFromDB(db *sql.DB, h *hosts) source {
+func borrowFromDB(lifeCtx context.Context, db *sql.DB, h *hosts) source {
+	from := &lender{callerPool: sqlPool{db}, lifeCtx: lifeCtx}
 	return func(lifeCtx context.Context) (session, error) {
-		ctx, cancel := context.WithTimeout(lifeCtx, borrowTimeout)
-		defer cancel()
-		conn, err := dbConn(ctx, db)
+		conn, err := borrowConn(lifeCtx, from, func(ctx context.Context) (*sql.Conn, error) { return dbConn(ctx, db) })
 		if err != nil {
-			return nil, borrowError(ctx, err)
+			return nil, err
 		}
-		s := &dbSession{conn: conn}
+		s := &dbSession{loan: loan{lender: from}, conn: conn}
 		if err := s.verifyHosts(lifeCtx, h); err != nil {
 			s.end(false)
 			return nil, err
@@ -94,6 +93,7 @@ func dbConn(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 
 // dbSession is borrowed from a *sql.DB.
 type dbSession struct {
+	loan
 	conn   *sql.Conn
 	failed bool
 }
@@ -119,13 +119,13 @@ func (s *dbSession) exchange(ctx context.Context, sql string) (rows [][]byte, er
 	s.failed = true
 	err = s.conn.Raw(func(raw any) (err error) {
 		if c, is := raw.(pgxConn); is {
-			rows, err = exchange(ctx, c.Conn(), sql)
+			rows, err = countedExchange(ctx, c.Conn(), sql, &s.received)
 			s.failed = c.Conn().IsClosed()
 			return err
 		}
 		// lib/pq would send a cancel request when ctx ends, and wait on. It may be closed while it waits.
 		stop := context.AfterFunc(ctx, func() { _ = raw.(sqldriver.Conn).Close() })
-		rows, err = query(raw.(sqldriver.QueryerContext), sql)
+		rows, err = s.query(raw.(sqldriver.QueryerContext), sql)
 		inTime := stop()
 		connectionErr := err != nil && sqlState(err) == ""
 		s.failed = !inTime || connectionErr
@@ -141,8 +141,9 @@ func (s *dbSession) exchange(ctx context.Context, sql string) (rows [][]byte, er
 }
 
 // query reads all results of sql. Without arguments lib/pq uses the simple protocol.
-func query(conn sqldriver.QueryerContext, sql string) (values [][]byte, err error) {
+func (s *dbSession) query(conn sqldriver.QueryerContext, sql string) (values [][]byte, err error) {
 	rows, err := conn.QueryContext(context.Background(), sql, nil)
+	s.received.Add(1)
 	if err != nil {
 		return nil, err
 	}
@@ -150,6 +151,7 @@ func query(conn sqldriver.QueryerContext, sql string) (values [][]byte, err erro
 	row := make([]sqldriver.Value, 1)
 	for {
 		err := results.Next(row)
+		s.received.Add(1)
 		switch {
 		case err == nil:
 			values = append(values, textOf(row[0]))

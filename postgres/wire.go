@@ -73,11 +73,17 @@ func send(ctx context.Context, conn net.Conn, message pgproto3.FrontendMessage) 
 
 // exchange is session.exchange on a connection that pgx goes on to use.
 func exchange(ctx context.Context, conn *pgx.Conn, sql string) ([][]byte, error) {
+	return countedExchange(ctx, conn, sql, new(atomic.Uint64))
+}
+
+// countedExchange is exchange, and adds one to received for each read.
+func countedExchange(ctx context.Context, conn *pgx.Conn, sql string, received *atomic.Uint64) ([][]byte, error) {
 	var r reply
 	err := send(ctx, conn.PgConn().Conn(), &pgproto3.Query{String: sql})
 	for err == nil {
 		var message pgproto3.BackendMessage
 		message, err = conn.PgConn().ReceiveMessage(ctx)
+		received.Add(1)
 		r.add(message)
 		if r.complete {
 			return r.rows, r.err

@@ -1,0 +1,199 @@
+package postgres
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"example.com/redlock/driver"
+)
+
+const (
+	// pingSQL returns a row.
+	pingSQL = "/* redlock */ SELECT 1"
+	// idleHeadStart is how long one idle connection of a *sql.DB has to answer before all of them are asked.
+	idleHeadStart = 100 * time.Millisecond
+)
+
+// callerPool is the pool of New or NewDB.
+type callerPool interface {
+	// hasIdle reports whether the next borrower would get an idle connection.
+	hasIdle() bool
+	// exhausted reports whether the next borrower would have to wait for a connection that is in use.
+	exhausted() bool
+	// canCompare reports whether compare could get a new connection.
+	canCompare() bool
+	// compare sends query on a connection that works. If that returns a row, and staysSilent returns true,
+	// the silent connection is dead. compare then discards idle connections and returns true.
+	compare(ctx context.Context, query string, staysSilent func() bool) (dead bool)
+}
+
+// lender finds the dead connections of the caller's pool, which would otherwise cost one timeout each.
+type lender struct {
+	callerPool
+	// lifeCtx is the poolSet's.
+	lifeCtx  context.Context
+	watchdog driver.Watchdog
+}
+
+// loan is the part that all borrowed sessions have in common.
+type loan struct {
+	lender *lender
+	// received counts the messages from the server, and also a read that fails. A request that has timed out in
+	// a pooler's queue never arrives either, and that must not cost a busy application its connections.
+	received atomic.Uint64
+}
+
+// borrowedSession is a session that embeds a loan.
+type borrowedSession interface {
+	watch(ctx context.Context, query string) (watched context.Context, stop func())
+}
+
+// watch returns a context that ends with errDeadConnection if nothing is received, although query
+// returns a row on another connection.
+func (l *loan) watch(ctx context.Context, query string) (watched context.Context, stop func()) {
+	if !l.lender.canCompare() {
+		return ctx, func() {}
+	}
+	watched, giveUp := context.WithCancelCause(ctx)
+	stopWatching := l.lender.watchdog.Watch(l.lender.lifeCtx, watchedLoan{l, query, giveUp})
+	return watched, func() {
+		stopWatching()
+		giveUp(nil)
+	}
+}
+
+// watchedLoan is a driver.Watched.
+type watchedLoan struct {
+	*loan
+	query  string
+	giveUp context.CancelCauseFunc
+}
+
+func (w watchedLoan) Received() uint64 { return w.received.Load() }
+
+func (w watchedLoan) Check(ctx context.Context, staysSilent func() bool) {
+	// A borrower that waits for a free connection is silent too.
+	queued := func() bool { return w.query == pingSQL && w.lender.exhausted() }
+	if !queued() && w.lender.compare(ctx, w.query, func() bool { return !queued() && staysSilent() }) {
+		w.giveUp(errDeadConnection)
+	}
+}
+
+// borrowConn calls acquire, which takes a connection from the caller's pool. pgx first pings a connection that
+// has been idle, so a dead one blocks acquire. In that case acquire is cancelled and called again.
+func borrowConn[C any](ctx context.Context, from *lender, acquire func(context.Context) (C, error)) (C, error) {
+	ctx, cancel := context.WithTimeout(ctx, borrowTimeout)
+	defer cancel()
+	for {
+		pending := loan{lender: from}
+		watched, stop := ctx, func() {}
+		if from.hasIdle() {
+			watched, stop = pending.watch(ctx, pingSQL)
+		}
+		conn, err := acquire(watched)
+		pending.received.Add(1)
+		stop()
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return conn, fmt.Errorf("the pool has given no connection within %v: %w", borrowTimeout, err)
+		case err == nil || !errors.Is(context.Cause(watched), errDeadConnection):
+			return conn, err
+		}
+	}
+}
+
+// pgxPool is the callerPool of New.
+type pgxPool struct {
+	*pgxpool.Pool
+	// dial opens a connection outside the pool.
+	dial func() (session, error)
+}
+
+func (p pgxPool) hasIdle() bool    { return p.Stat().IdleConns() > 0 }
+func (p pgxPool) canCompare() bool { return true }
+
+func (p pgxPool) exhausted() bool {
+	s := p.Stat()
+	return s.IdleConns() == 0 && s.TotalConns() >= s.MaxConns()
+}
+
+func (p pgxPool) compare(ctx context.Context, query string, staysSilent func() bool) bool {
+	fresh, err := p.dial()
+	if err != nil {
+		return false
+	}
+	rows, err := fresh.exchange(ctx, query)
+	fresh.end(true)
+	dead := err == nil && len(rows) > 0 && staysSilent()
+	if dead && p.hasIdle() {
+		p.Reset() // connections in use keep working until they are released
+	}
+	return dead
+}
+
+// sqlPool is the callerPool of NewDB.
+type sqlPool struct{ *sql.DB }
+
+func (p sqlPool) hasIdle() bool   { return p.Stats().Idle > 0 }
+func (p sqlPool) exhausted() bool { return !p.hasIdle() && !p.canCompare() }
+
+func (p sqlPool) canCompare() bool {
+	s := p.Stats()
+	return s.MaxOpenConnections == 0 || s.OpenConnections < s.MaxOpenConnections
+}
+
+// compare may have to ask all idle connections, because a *sql.DB hides its connector, and opens a new
+// connection only when none is idle. It discards only those that do not answer.
+func (p sqlPool) compare(ctx context.Context, query string, staysSilent func() bool) (dead bool) {
+	ctx, discardSilent := context.WithCancel(ctx)
+	defer discardSilent()
+	var verdict sync.Once
+	replied := make(chan struct{})
+	signal := sync.OnceFunc(func() { close(replied) })
+	ask := func() {
+		rows, err := p.ask(ctx, query)
+		signal()
+		if err != nil {
+			return
+		}
+		verdict.Do(func() {
+			dead = len(rows) > 0 && staysSilent()
+			if dead {
+				discardSilent()
+			}
+		})
+	}
+	var asking sync.WaitGroup
+	firstIsNew := !p.hasIdle()
+	asking.Go(ask)
+	if !firstIsNew {
+		select {
+		case <-replied:
+		case <-time.After(idleHeadStart):
+			for range p.Stats().Idle + 1 {
+				asking.Go(ask)
+			}
+		}
+	}
+	asking.Wait()
+	return dead
+}
+
+// ask sends query on the pool's next connection, and discards that connection if ctx ends first.
+func (p sqlPool) ask(ctx context.Context, query string) ([][]byte, error) {
+	conn, err := dbConn(ctx, p.DB)
+	if err != nil {
+		return nil, err
+	}
+	s := &dbSession{conn: conn}
+	rows, err := s.exchange(ctx, query)
+	s.end(s.broken())
+	return rows, err
+}

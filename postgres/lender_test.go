@@ -1,0 +1,188 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"database/sql"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/jackc/pgx/v5/stdlib"
+
+	"example.com/redlock"
+	"example.com/redlock/driver"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// application has a pool, and a store on that pool.
+type application struct {
+	store *store
+	// borrow takes a connection from the pool.
+	borrow func() session
+}
+
+// pgx pings a connection that has been idle for a second, so a dead one blocks either the pool or the request.
+var applications = map[string]func(setup) application{
+	"pgxpool":           func(s setup) application { return s.applicationOnPool(false) },
+	"pgxpool with ping": func(s setup) application { return s.applicationOnPool(true) },
+	"stdlib":            func(s setup) application { return s.applicationOnDB(s.pgxDatabase(false)) },
+	"stdlib with ping":  func(s setup) application { return s.applicationOnDB(s.pgxDatabase(true)) },
+	"pq":                func(s setup) application { return s.applicationOnDB(s.database("postgres")) },
+}
+
+const idleConns = 4
+
+func (s setup) applicationOnPool(ping bool) application {
+	config, err := pgxpool.ParseConfig(s.url)
+	s.must(err)
+	config.MaxConns = idleConns
+	config.ShouldPing = func(context.Context, pgxpool.ShouldPingParams) bool { return ping }
+	pool, err := pgxpool.NewWithConfig(s.Context(), config)
+	s.must(err)
+	s.Cleanup(pool.Close)
+	st := poolStore(pool, pool, s.config())
+	s.Cleanup(func() { s.must(st.Close(context.Background())) })
+	return application{st, func() session {
+		conn, err := pool.Acquire(s.Context())
+		s.must(err)
+		return &pooledSession{conn: conn}
+	}}
+}
+
+func (s setup) pgxDatabase(ping bool) *sql.DB {
+	config, err := pgx.ParseConfig(s.url)
+	s.must(err)
+	return stdlib.OpenDB(*config, stdlib.OptionShouldPing(func(context.Context, stdlib.ShouldPingParams) bool { return ping }))
+}
+
+func (s setup) applicationOnDB(db *sql.DB) application {
+	s.Cleanup(func() { _ = db.Close() }) // its connections may be cut
+	db.SetMaxIdleConns(idleConns)
+	return application{s.storeOn(db), func() session {
+		conn, err := db.Conn(s.Context())
+		s.must(err)
+		return &dbSession{conn: conn}
+	}}
+}
+
+func (s setup) config() driver.Config {
+	cfg, err := driver.Configure(&s.options)
+	s.must(err)
+	return cfg
+}
+
+// fillPool leaves idleConns connections idle, and returns their process ids.
+func (s setup) fillPool(app application) map[string]bool {
+	pids := make(map[string]bool)
+	for range idleConns {
+		conn := app.borrow()
+		defer conn.end(false)
+		rows, err := conn.exchange(s.Context(), "SELECT pg_backend_pid()")
+		s.must(err)
+		pids[string(first(rows))] = true
+	}
+	return pids
+}
+
+// withEachApplication repeats check until it passes. A busy machine can spoil one attempt, whereas a bug fails all.
+func withEachApplication(t *testing.T, check func(s setup, lk *redlock.Locker, dropConnections func()) error) {
+	t.Parallel()
+	for name, start := range applications {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			direct := newSetup(t)
+			for range 5 {
+				s, proxy := direct.proxied()
+				err := s.checkApplication(start(s), proxy, check)
+				if err == nil {
+					return
+				}
+				t.Log(err)
+			}
+			t.Error("all attempts have failed")
+		})
+	}
+}
+
+func (s setup) checkApplication(app application, proxy *faultproxy.Proxy, check func(setup, *redlock.Locker, func()) error) error {
+	defer proxy.Cut() // pgx would take 15 s to close a connection whose ping has failed
+	lk, err := newLocker(app.store, s.config())
+	s.must(err)
+	defer lk.Close(s.Context())
+	return check(s, lk, func() {
+		s.fillPool(app)
+		proxy.Abandon(false)
+	})
+}
+
+func TestDeadConnectionsOfTheCallersPoolDelayALockBriefly(t *testing.T) {
+	withEachApplication(t, func(s setup, lk *redlock.Locker, dropConnections func()) error {
+		dropConnections()
+		ctx, cancel := context.WithTimeout(s.Context(), time.Second)
+		defer cancel()
+		begun := time.Now()
+		_, err := lk.TryAcquire(ctx, rand.Text(), nil)
+		s.Log("took", time.Since(begun))
+		return err
+	})
+}
+
+func TestDeadConnectionsOfTheCallersPoolCostNoLease(t *testing.T) {
+	const ttl = 3 * time.Second
+	withEachApplication(t, func(s setup, lk *redlock.Locker, dropConnections func()) error {
+		lease, err := lk.TryAcquire(s.Context(), rand.Text(), &redlock.AcquireOptions{TTL: ttl})
+		if err != nil {
+			return err
+		}
+		dropConnections()
+		select {
+		case <-lease.Context().Done():
+			return context.Cause(lease.Context())
+		case <-time.After(ttl):
+			return lease.Release(s.Context())
+		}
+	})
+}
+
+func TestSlowRequestLeavesTheCallersPoolAlone(t *testing.T) {
+	t.Parallel()
+	for name, start := range applications {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := blankSetup(t)
+			app := start(s)
+			pids := s.fillPool(app)
+			s.must(app.store.queryJSON(t.Context(), "SELECT pg_sleep(1)", nil))
+			kept := false // a check may have added a connection, which displaces an old one
+			for pid := range s.fillPool(app) {
+				kept = kept || pids[pid]
+			}
+			if !kept {
+				t.Error("the idle connections were discarded")
+			}
+			s.must(start(s.bounced()).store.queryJSON(t.Context(), "SELECT pg_sleep(1)", nil))
+		})
+	}
+}
+
+func TestConnectionInUseSurvivesWhenIdleOnesAreDiscarded(t *testing.T) {
+	t.Parallel()
+	s := blankSetup(t)
+	app := s.applicationOnPool(false)
+	s.fillPool(app)
+	inUse := app.borrow()
+	defer inUse.end(false)
+	silent, err := app.store.route.pool.source(t.Context())
+	s.must(err)
+	defer silent.end(true)
+	from := silent.(*pooledSession).lender
+	if dead := from.compare(t.Context(), pingSQL, func() bool { return true }); !dead || from.hasIdle() {
+		t.Error("the idle connections were kept")
+	}
+	_, err = inUse.exchange(t.Context(), pingSQL)
+	s.must(err)
+}
