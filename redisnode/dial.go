@@ -174,9 +174,9 @@ func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
 	case !t.isUrgent():
 		return t.dialOnce(ctx)
 	case t.dial != nil:
-		return dialOverlapping(ctx, hookOverlapInterval, t.dialer.limit(t.address), t.dialOnce)
+		return dialOverlapping(ctx, hookOverlapInterval, t.dialOnce)
 	}
-	return dialOverlapping(ctx, overlapInterval, t.dialer.limit(t.address), t.dialOnce)
+	return dialOverlapping(ctx, overlapInterval, t.dialOnce)
 }
 
 // isUrgent reports whether a holder is waiting to reclaim its leases.

@@ -14,10 +14,10 @@ const (
 	hookOverlapInterval = 500 * time.Millisecond
 )
 
-// dialOverlapping starts a dial every interval until limit, and returns the result of the first
+// dialOverlapping starts a dial every interval during minDialLimit, and returns the result of the first
 // that ends. A single dial whose SYN was dropped would miss the server's return for a second, and
 // that is all the time that a holder has to reclaim its leases.
-func dialOverlapping(ctx context.Context, interval, limit time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
+func dialOverlapping(ctx context.Context, interval time.Duration, dial func(context.Context) (net.Conn, error)) (net.Conn, error) {
 	type result struct {
 		conn net.Conn
 		err  error
@@ -35,7 +35,7 @@ func dialOverlapping(ctx context.Context, interval, limit time.Duration, dial fu
 			return first.conn, first.err
 		case <-next:
 		}
-		if time.Since(began)+interval < limit {
+		if time.Since(began)+interval < minDialLimit {
 			next = time.After(interval)
 		}
 		go func() {

@@ -14,7 +14,7 @@ func TestOverlappingDialsFindAServerThatDroppedTheFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back := time.Now().Add(420 * time.Millisecond)
 		accepted := make(chan net.Conn, 10)
-		conn, err := dialOverlapping(t.Context(), 50*time.Millisecond, minDialLimit, func(ctx context.Context) (net.Conn, error) {
+		conn, err := dialOverlapping(t.Context(), 50*time.Millisecond, func(ctx context.Context) (net.Conn, error) {
 			if time.Now().Before(back) {
 				<-ctx.Done()
 				return nil, ctx.Err()
@@ -39,7 +39,7 @@ func TestOverlappingDialsEndWithTheirContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		_, err := dialOverlapping(ctx, overlapInterval, minDialLimit, func(ctx context.Context) (net.Conn, error) {
+		_, err := dialOverlapping(ctx, overlapInterval, func(ctx context.Context) (net.Conn, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})

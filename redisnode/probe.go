@@ -182,7 +182,7 @@ func (c *commandCheck) result(ctx context.Context, failures []string) error {
 // judge turns the failed probes into an error. A server that has run them before does not lose a
 // command, so there an unknown error is an outage, and waiters outlast it.
 func (c *commandCheck) judge(found shortfall) error {
-	if c.node.hasPassed.Load() && !found.lacksOnlySubscribe() && len(found.denied) == 0 && len(found.lacking) > 0 {
+	if len(found.lacking) > 0 && len(found.denied) == 0 && !found.lacksOnlySubscribe() && c.node.hasPassed.Load() {
 		return outage(fmt.Errorf("redisnode: %s: %s", found.lacking[0], found.said))
 	}
 	return found.err()
