@@ -50,7 +50,7 @@ var (
 	// server that is full, and Envoy without its server.
 	temporaryTexts = []string{
 		"non local key", "cluster is down", "slot is not served", "slot not served", "being migrated", "being trimmed",
-		"max number of clients", "upstream failure", "no upstream host",
+		"max number of clients", "ERR Out of memory", "upstream failure", "no upstream host",
 	}
 )
 

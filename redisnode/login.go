@@ -21,13 +21,15 @@ func (c *connection) logIn(ctx context.Context, t target) error {
 	if t.password == "" {
 		return c.logInWith(ctx, t)
 	}
-	// Unlike AUTH without a user, this works also where the default one needs no password.
 	user := cmp.Or(t.user, "default")
-	err := c.logInWith(ctx, t, []string{"AUTH", user, t.password})
-	if errors.Is(err, errLoginRefused) && user == "default" { // the server may have no ACL
-		return c.logInWith(ctx, t, []string{"AUTH", t.password})
+	if !t.withoutACL || user != "default" {
+		// Unlike AUTH without a user, this works also where the default one needs no password.
+		err := c.logInWith(ctx, t, []string{"AUTH", user, t.password})
+		if !errors.Is(err, errLoginRefused) || user != "default" {
+			return err
+		}
 	}
-	return err
+	return c.logInWith(ctx, t, []string{"AUTH", t.password})
 }
 
 func (c *connection) logInWith(ctx context.Context, t target, commands ...[]string) error {

@@ -67,7 +67,13 @@ func (s *guardStore) Read() (guard.Node, error) {
 func (s *guardStore) mayRetry(err error) bool {
 	refusal, refused := err.(serverError)
 	moved := refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
-	return err == errLifeChanged || err == errOneInfoSection || err == errDropped || moved
+	return err == errLifeChanged || err == errOneInfoSection || err == errDropped || moved || isReadOnly(err)
+}
+
+// isReadOnly recognises a replica that runs no script at all, such as one of Kvrocks.
+func isReadOnly(err error) bool {
+	refusal, _ := err.(serverError)
+	return strings.HasPrefix(string(refusal), "READONLY ")
 }
 
 // fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
@@ -179,6 +185,7 @@ func memoryOf(info map[string]string) protocol.Memory {
 // explain adds the server's mode to a failure.
 func (s *guardStore) explain(err error, p guard.Process) *protocol.CallError {
 	failed := callError(err)
+	failed.Replica = isReadOnly(err) && s.node.placement() == protocol.AtAddress
 	unexpectedCluster := p.Mode == "cluster" && s.node.slot == nil
 	if p.Mode == "sentinel" || unexpectedCluster {
 		failed.Mode = p.Mode

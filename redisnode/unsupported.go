@@ -84,6 +84,7 @@ func (c *reconn) hangsUpOnTime(ctx context.Context) bool {
 	defer end()
 	t := c.target
 	t.bestEffort = true // the login sends PING, and no INFO
+	t.withoutACL = true
 	for range tries {
 		conn, err := connect(life, t)
 		if err != nil {

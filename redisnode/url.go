@@ -34,6 +34,8 @@ type target struct {
 	bestEffort  bool
 	// urgent, unless nil, counts the hellos in flight that want overlapping dials. Copies of a target share it.
 	urgent *atomic.Int32
+	// withoutACL makes the login leave out the default user from the start.
+	withoutACL bool
 	// dialer is shared by the copies, too.
 	dialer *dialer
 }

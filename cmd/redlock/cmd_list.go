@@ -64,7 +64,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 		return err
 	}
 	nodes := lk.Nodes(ctx)
-	if err := inspect.CheckMismatch(nodes); err != nil {
+	if err := cmp.Or(inspect.CheckMismatch(nodes), inspect.CheckSupported(nodes)); err != nil {
 		return err
 	}
 	if err != nil {

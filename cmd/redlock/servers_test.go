@@ -51,7 +51,7 @@ func TestAServerThatLacksACommandIsAConfigurationError(t *testing.T) {
 	url := redisserver.StartWith(t, redisserver.Options{Args: []string{"--rename-command", "PEXPIRE", ""}}).URL()
 	for _, args := range [][]string{
 		{"run", "-n", "x", "true"}, {"run", "--best-effort", "x", "true"}, {"acquire", "x"}, {"init"}, {"init", "--reconfigure"},
-		{"status"}, {"doctor"}, {"status", "x"}, {"status", "--free", "x"}, {"break", "x"},
+		{"status"}, {"doctor"}, {"status", "x"}, {"status", "--free", "x"}, {"break", "x"}, {"list"},
 	} {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()

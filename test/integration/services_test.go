@@ -54,7 +54,13 @@ var services = map[string]service{
 	"Envoy":          {rules: []replay.Rule{replay.Envoy}, checked: "best effort"},
 	"Envoy, sharded": {rules: []replay.Rule{replay.Envoy, replay.TwoShards}, checked: "best effort", bestEffort: "several servers"},
 	"twemproxy":      {rules: []replay.Rule{replay.Twemproxy}, checked: "TIME", bestEffort: "TIME"},
-	"no ACL":         {url: "redis://:pw@%s/1", rules: []replay.Rule{noACL}, args: []string{"--requirepass", "pw"}},
+	"twemproxy with a password": {
+		url: "redis://:pw@%s", rules: []replay.Rule{replay.Twemproxy}, args: []string{"--requirepass", "pw"}, checked: "TIME", bestEffort: "TIME",
+	},
+	"replica of Kvrocks": {
+		rules: []replay.Rule{replay.Refuse("^EVAL", "READONLY You can't write against a read only slave.")}, checked: "replica", bestEffort: "replica",
+	},
+	"no ACL": {url: "redis://:pw@%s/1", rules: []replay.Rule{noACL}, args: []string{"--requirepass", "pw"}},
 	"no scripts": {
 		rules: []replay.Rule{replay.Refuse("^EVAL", "ERR scripting is turned off")}, checked: "EVAL", bestEffort: "EVAL",
 	},
@@ -209,4 +215,13 @@ func TestAnUnknownErrorOfAServerThatHasWorkedIsAnOutage(t *testing.T) {
 	lk := open(t, []string{replay.Start(t, rs.Servers[0].Addr(), unwell)}, nil)
 	rs.Text(0, "SET", "unwell", "1")
 	wantErrors(t, lk.Nodes(t.Context())[0].Err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
+}
+
+// Otherwise its holders could not renew, although that needs no memory.
+func TestAFullDragonflyStillVotes(t *testing.T) {
+	t.Parallel()
+	full := service{rules: []replay.Rule{
+		replay.Refuse("^(SET|ZADD) ", "ERR Out of memory"), replay.InScripts(`if c[1] == 'SET' then return '-ERR Out of memory' end`),
+	}}
+	fixture.Must(t, openBlank(t, full.start(t), &redlock.Options{BestEffort: true}).Nodes(t.Context())[0].Err)
 }

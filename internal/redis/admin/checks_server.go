@@ -26,11 +26,15 @@ func checkVersion(_ *facts, n *nodeFacts) backend.Finding {
 
 // checkRole checks that the server is a master.
 func checkRole(f *facts, n *nodeFacts) backend.Finding {
+	const remedy = "use an independent master instead: a replica lacks what its master had not sent yet"
+	if e := n.refusedFor(backend.UnfitReplica); e != nil {
+		return failed(e, remedy)
+	}
 	if !n.answered() {
 		return unknown
 	}
 	if e := f.Replica(n.last.reply); e != nil {
-		return failed(e, "use an independent master instead: a replica lacks what its master had not sent yet")
+		return failed(e, remedy)
 	}
 	return passed("master")
 }

@@ -1,9 +1,9 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -156,7 +156,8 @@ func (n *nodeFacts) refusedFor(reason backend.UnfitReason) *backend.UnfitError {
 
 // isWrongKind reports whether the server answers, but cannot be this node whatever rights the user has.
 func (n *nodeFacts) isWrongKind() bool {
-	return cmp.Or(n.refusedFor(backend.UnfitMode), n.refusedFor(backend.UnfitInfo), n.refusedFor(backend.UnfitVersion)) != nil
+	reasons := []backend.UnfitReason{backend.UnfitMode, backend.UnfitInfo, backend.UnfitVersion, backend.UnfitReplica}
+	return slices.ContainsFunc(reasons, func(reason backend.UnfitReason) bool { return n.refusedFor(reason) != nil })
 }
 
 // keys returns the client's keys on this node. In a cluster they have the node's hash tag.

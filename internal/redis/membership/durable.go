@@ -100,7 +100,7 @@ func WhyNotDurable(exam protocol.ExamReply) error {
 	case exam.Info["master_replid2"] == "":
 		return unfit(backend.UnfitPersistence, "INFO lacks master_replid2, which tells whether the server was a replica")
 	case exam.Info["total_net_repl_input_bytes"] == "":
-		return unfit(backend.UnfitPersistence, "INFO lacks total_net_repl_input_bytes (Redis 7.0 has it), which tells whether the server was a replica")
+		return unfit(backend.UnfitPersistence, "INFO lacks total_net_repl_input_bytes, which tells whether the server was a replica; a durable node needs Redis 7.0 or later")
 	case strings.Trim(exam.Info["master_replid2"], "0") != "":
 		return unfit(backend.UnfitPersistence, "the server was a replica; restart it")
 	}

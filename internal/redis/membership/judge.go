@@ -79,6 +79,8 @@ func AsRefusal(err error) error {
 		return NotPermitted(fmt.Errorf("%w; %s", err, OrBestEffort))
 	case c.Denied && !c.Unsupported:
 		return NotPermitted(err)
+	case c.Replica:
+		return unfit(backend.UnfitReplica, "server is a replica")
 	case c.Several:
 		return SeveralServers()
 	case c.Misplaced != "":

@@ -17,6 +17,8 @@ type CallError struct {
 	// Lacks is a field that a check needs, and that the server's INFO does not have. It is
 	// "INFO" if the server refuses that command alone.
 	Lacks string
+	// Replica is true if the server has refused a hello because it is a replica.
+	Replica bool
 	// Several is true if the address leads to several servers.
 	Several bool
 	// Err is the cause; its text holds no credentials.

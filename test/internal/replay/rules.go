@@ -98,7 +98,8 @@ func TwoShards(command []string, next Handler) string {
 
 // Twemproxy closes the connection at a command that it does not forward.
 func Twemproxy(command []string, next Handler) string {
-	if slices.Contains([]string{"CONFIG", "INFO", "PUBLISH", "SCAN", "SCRIPT", "SUBSCRIBE", "TIME"}, command[0]) {
+	if slices.Contains([]string{"CONFIG", "INFO", "PUBLISH", "SCAN", "SCRIPT", "SUBSCRIBE", "TIME"}, command[0]) ||
+		command[0] == "AUTH" && len(command) > 2 {
 		return ""
 	}
 	return next(command)

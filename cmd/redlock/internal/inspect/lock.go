@@ -52,7 +52,7 @@ func (in Inspector) checkedNodes(ctx context.Context) ([]redlock.NodeState, erro
 		return nil, nil
 	}
 	nodes := in.Locker.Nodes(ctx)
-	return nodes, cmp.Or(CheckMismatch(nodes), checkVersions(nodes))
+	return nodes, cmp.Or(CheckMismatch(nodes), CheckSupported(nodes))
 }
 
 // Judge says how far st can be trusted. nodes are those of in.Locker, and only Redis needs them.

@@ -66,13 +66,13 @@ func CheckMismatch(nodes []redlock.NodeState) error {
 	return err
 }
 
-// checkVersions returns an error if so many servers are too old that nobody can hold a lock.
-func checkVersions(nodes []redlock.NodeState) error {
-	tooOld, err := joinErrors(nodes, func(err error) bool {
+// CheckSupported returns an error if so many servers lack a command that no client can hold a lock.
+func CheckSupported(nodes []redlock.NodeState) error {
+	lacking, err := joinErrors(nodes, func(err error) bool {
 		unfit, ok := errors.AsType[*redlock.UnfitError](err)
 		return ok && unfit.Reason == backend.UnfitVersion
 	})
-	if len(nodes)-tooOld >= needed(len(nodes), 0) {
+	if len(nodes)-lacking >= needed(len(nodes), 0) {
 		return nil
 	}
 	return err
