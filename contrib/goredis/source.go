@@ -1,10 +1,8 @@
 package goredis
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
-	"net"
 	"reflect"
 
 	"github.com/redis/go-redis/v9"
@@ -64,9 +62,8 @@ func ofClient(client redis.UniversalClient, bestEffort, alone bool) (source, err
 func ofServer(o *redis.Options) (source, error) {
 	url, err := serverURL(o)
 	return source{
-		url: url,
-		// The dialer gets the address as the application wrote it, not as the node is named.
-		dial:      func(ctx context.Context, _, _ string) (net.Conn, error) { return o.Dialer(ctx, o.Network, o.Addr) },
+		url:       url,
+		dial:      serverDialer(o),
 		tls:       o.TLSConfig,
 		login:     login{o.StreamingCredentialsProvider, o.CredentialsProviderContext, o.CredentialsProvider, account{o.Username, o.Password}},
 		onConnect: o.OnConnect != nil,
