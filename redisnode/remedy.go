@@ -119,7 +119,8 @@ func (h handshake) advise(t target, err error) error {
 	case errors.As(err, &unknown):
 		return &advised{remedy: giveCA, err: err}
 	case errors.As(err, &name):
-		return &advised{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host", err: err}
+		return &advised{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host; " +
+			"if a service gives you no choice, as Heroku does, set tls-insecure, which skips verification", err: err}
 	case errors.As(err, &invalid):
 		return &advised{remedy: "renew the server's certificate; if it is valid, see to the clock of this machine", err: err}
 	case h.wanted && !h.sent && rejected:

@@ -42,6 +42,7 @@ var securityParameters = map[string]securityRule{
 	"verifypeer":                {withTLS: []string{"full"}, verifies: true, skips: []string{"none"}, instead: useCA},
 	"ssl_cert_reqs":             {withTLS: []string{"required", "cert_required"}, verifies: true, skips: []string{"none", "cert_none"}, instead: useCA},
 	"ssl_check_hostname":        {withTLS: yesValues, verifies: true, skipsName: noValues, instead: useCA},
+	"tls-insecure":              {instead: "in a URL, write skip_verify=true"},
 	"ssl_ca_certs":              {instead: useCAFile},
 	"ssl_ca_data":               {instead: useCAFile},
 	"ssl_ca_path":               {instead: useCAFile},

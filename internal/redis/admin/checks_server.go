@@ -12,7 +12,7 @@ import (
 // checkVersion checks that the server has the commands that locks need, and that its INFO is complete.
 func checkVersion(_ *facts, n *nodeFacts) backend.Finding {
 	if e := n.refusedFor(backend.UnfitInfo); e != nil {
-		return failed(e, "use Redis or Valkey, and no proxy that shortens INFO")
+		return failed(e, "use --best-effort if a rare second holder is acceptable; otherwise use Redis or Valkey, and no proxy that shortens INFO")
 	}
 	if e := n.refusedFor(backend.UnfitVersion); e != nil {
 		return failed(e, remedyOf(e, "upgrade the server"))
