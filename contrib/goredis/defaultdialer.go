@@ -40,9 +40,9 @@ func serverDialer(o *redis.Options) dialer {
 	}
 }
 
-// isDefault reports whether go-redis has filled d in. Only the function's name shows that. If a version
-// of go-redis or of the compiler names it differently, d is used like a dialer of the application's.
+// isDefault reports whether d is go-redis's own dialer. Only the function's name shows that, and its
+// middle depends on inlining. If a later go-redis renames it, d is used like a dialer of the application's.
 func isDefault(d dialer) bool {
 	name := runtime.FuncForPC(reflect.ValueOf(d).Pointer()).Name()
-	return strings.HasPrefix(name, "github.com/redis/go-redis/v9.(*Options).init.NewDialer.")
+	return strings.HasPrefix(name, "github.com/redis/go-redis/v9.") && strings.Contains(name, ".NewDialer.")
 }

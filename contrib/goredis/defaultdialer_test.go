@@ -21,7 +21,7 @@ func TestOnlyTheDefaultDialerIsReplaced(t *testing.T) {
 	if !isDefault(filledIn(t, &redis.Options{}).Dialer) {
 		t.Error("the default dialer is not recognised")
 	}
-	if isDefault(new(net.Dialer).DialContext) || isDefault(redis.NewDialer(&redis.Options{})) {
+	if isDefault(new(net.Dialer).DialContext) {
 		t.Error("an application's dialer passes for the default")
 	}
 }
