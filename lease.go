@@ -17,15 +17,16 @@ type Lease struct {
 	name   string
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	// held and keeper are set before Acquire returns the lease. keeper is nil without a MinHold.
+	// held, owner and shared are set before Acquire returns the lease.
 	held   backend.Lease
-	keeper backend.Keeper
-	// owner is set before Acquire returns the lease, too.
-	owner string
+	owner  string
+	shared bool
 
 	mu      sync.Mutex // guards what follows
 	maxHold *time.Timer
-	ended   bool // by Release, Handle or MaxHold: extensions are refused
+	ended   bool           // by Release, Handle or MaxHold: extensions are refused
+	keeper  backend.Keeper // nil until the store is asked to keep the name
+	unkept  bool           // EndMinHold was called
 }
 
 // newLease returns a lease that is not held yet, with the values of ctx and a

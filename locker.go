@@ -62,6 +62,9 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	return lk, nil
 }
 
+// TTL returns the TTL of leases for which AcquireOptions sets none.
+func (lk *Locker) TTL() time.Duration { return lk.ttl }
+
 // Acquire takes the lease of name, and waits while others hold it. ctx bounds the wait only:
 // the lease goes on when ctx ends. If no quorum of nodes answers, Acquire fails with
 // ErrNoQuorum after Options.ConnectWait, or at once with Options.FailFast.
@@ -127,6 +130,7 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 		return nil, err
 	}
 	l := newLease(ctx, lk, h.Name)
+	l.shared = h.Shared
 	l.owner = r.Owner
 	r.Lost = l.lost
 	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
@@ -148,6 +152,7 @@ func (lk *Locker) ReleaseHandle(ctx context.Context, handle string) error {
 // acquireNew acquires a new lease for r from the backend, and makes l hold it.
 func (lk *Locker) acquireNew(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration) (*Lease, error) {
 	l.owner = r.Owner
+	l.shared = r.Mode == Shared
 	r.Lost = l.lost
 	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
 		return lk.backend.Acquire(ctx, r)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/keep"
 	"example.com/redlock/internal/shared/oneline"
 )
 
@@ -18,14 +19,63 @@ func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 
 // EndMinHold ends the minimum hold of this lease early: for work that was not done after all.
 // It may be called before or after Release. It touches neither the lease nor the minimum hold
-// of a later holder. Without AcquireOptions.MinHold it does nothing, so after Resume use Break.
+// of a later holder. It ends only what AcquireOptions.MinHold or KeepUntil has asked for, so after
+// Resume use Break.
 //
 // It fails with ErrNoQuorum if too few nodes confirmed, and may be tried again then.
 func (l *Lease) EndMinHold(ctx context.Context) error {
-	if l.keeper == nil {
+	l.mu.Lock()
+	l.unkept = true
+	keeper := l.keeper
+	l.mu.Unlock()
+	if keeper == nil {
 		return nil
 	}
-	return l.keeper.Unkeep(ctx)
+	return keeper.Unkeep(ctx)
+}
+
+// KeepUntil gives a lease a minimum hold that lasts until end, for example once its work has succeeded.
+// Unlike AcquireOptions.MinHold it may last for up to ten years, and on etcd the clients' clocks decide
+// when it is over. It does nothing if end has passed, or after EndMinHold.
+//
+// It fails if the lease has ended, with ErrBadOption if the lease already has a minimum hold, and with
+// ErrUnsupported where MinHold does. After ErrNoQuorum the name may be kept or not.
+func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
+	limits := l.locker.Limits()
+	switch {
+	case limits.MaxKeep == 0:
+		return errNoKeeper
+	case l.shared:
+		return errSharedHold
+	case time.Until(end) > backend.MaxKeepUntil:
+		return backend.BadOption("%v is more than ten years ahead", end)
+	case l.ctx.Err() != nil:
+		return &QuorumError{Op: "keep", Name: l.name, Reasons: []error{context.Cause(l.ctx)}}
+	case time.Until(end) <= 0:
+		return nil
+	}
+	keeper, err := l.beginMinHold()
+	if keeper == nil {
+		return err
+	}
+	return keep.Until(ctx, keeper, limits, end)
+}
+
+// beginMinHold returns the Keeper for the only minimum hold of l. After EndMinHold it returns nil, and no error.
+func (l *Lease) beginMinHold() (backend.Keeper, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.unkept:
+		return nil, nil
+	case l.keeper != nil:
+		return nil, backend.BadOption("the lease of %q already has a minimum hold", l.name)
+	}
+	l.keeper, _ = l.held.(backend.Keeper)
+	if l.keeper == nil {
+		return nil, errNoKeeper
+	}
+	return l.keeper, nil
 }
 
 // minHold is o.MinHold. o may be nil.
@@ -46,14 +96,17 @@ func checkMinHold(o *AcquireOptions, limits Limits) error {
 	case limits.MaxKeep == 0:
 		return errNoKeeper
 	case o.Mode == Shared:
-		return fmt.Errorf("redlock: %w: min hold of a shared lease", ErrUnsupported)
+		return errSharedHold
 	case o.MinHold > limits.MaxKeep:
 		return backend.BadOption("min hold %v is above %v", o.MinHold, limits.MaxKeep)
 	}
 	return nil
 }
 
-var errNoKeeper = fmt.Errorf("redlock: %w: min hold: this store keeps no names (on Redis: not with plain keys)", ErrUnsupported)
+var (
+	errSharedHold = fmt.Errorf("redlock: %w: min hold of a shared lease", ErrUnsupported)
+	errNoKeeper   = fmt.Errorf("redlock: %w: min hold: this store keeps no names (on Redis: not with plain keys)", ErrUnsupported)
+)
 
 // keep asks the store to keep the names of leases for d: all, or none. The caller of Acquire does not have the
 // leases yet. keep calls ready last, and undoes everything if that fails, too.
@@ -75,14 +128,14 @@ func (lk *Locker) keep(ctx context.Context, leases []*Lease, d time.Duration, re
 }
 
 func (l *Lease) keep(ctx context.Context, d time.Duration) error {
-	l.keeper, _ = l.held.(backend.Keeper)
-	if l.keeper == nil {
-		return errNoKeeper
+	keeper, err := l.beginMinHold()
+	if keeper == nil {
+		return err
 	}
 	wait, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
-	err := l.keeper.Keep(wait, d)
+	err = keeper.Keep(wait, d)
 	if ended := context.Cause(l.ctx); ended != nil {
 		return &QuorumError{Op: "acquire", Name: l.name, Reasons: []error{ended}}
 	}

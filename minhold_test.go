@@ -35,6 +35,29 @@ func TestMinHoldOutlastsItsLocker(t *testing.T) {
 	})
 }
 
+func TestKeepUntilIsNeverIgnored(t *testing.T) {
+	lk, _ := locktest.New(t, 1, nil)
+	plain, _ := locktest.New(t, 1, &redlock.Options{PlainKeys: true})
+	released := acquire(t, lk, "released", nil)
+	_ = released.Release(t.Context())
+	for _, c := range []struct {
+		lease *redlock.Lease
+		years int
+		want  error
+	}{
+		{acquire(t, lk, "fine", nil), 1, nil},
+		{acquire(t, lk, "too long", nil), 11, redlock.ErrBadOption},
+		{acquire(t, lk, "kept", forAMinute), 1, redlock.ErrBadOption},
+		{acquire(t, lk, "shared", &redlock.AcquireOptions{Mode: redlock.Shared}), 1, redlock.ErrUnsupported},
+		{acquire(t, plain, "plain", nil), 1, redlock.ErrUnsupported},
+		{released, 1, redlock.ErrReleased},
+	} {
+		if err := c.lease.KeepUntil(t.Context(), time.Now().AddDate(c.years, 0, 0)); !errors.Is(err, c.want) {
+			t.Errorf("%s: %v, want %v", c.lease.Name(), err, c.want)
+		}
+	}
+}
+
 func TestMinHoldIsNeverIgnored(t *testing.T) {
 	lk, _ := locktest.New(t, 1, nil)
 	plain, _ := locktest.New(t, 1, &redlock.Options{PlainKeys: true})

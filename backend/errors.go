@@ -73,6 +73,9 @@ type Vote struct {
 	Remaining time.Duration
 	// Kept reports that the holder has ended, and the node keeps the name.
 	Kept bool
+	// Since, in the error of an Acquire, is about when the holder took the name, or zero if that
+	// is unknown.
+	Since time.Time
 	// Err says more about a vote that was not granted, and may be nil.
 	Err error
 }

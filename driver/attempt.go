@@ -232,6 +232,7 @@ func (a *attempt) currentError(ctx context.Context) *backend.QuorumError {
 	e := b.opError(ctx, a.op, a.lease.request.Name, cmp.Or(context.Cause(b.closing), a.err))
 	if errors.Is(a.err, backend.ErrHeld) {
 		e.Votes = b.refusedVotes(a.turn.Wait, true)
+		e.Votes[0].Since = a.turn.HeldSince
 	}
 	return e
 }

@@ -121,12 +121,14 @@ type Turn struct {
 	Lasts time.Duration
 	// Wait describes the obstacle of a claim that has to wait: Position, Owner, Readers, Kept and Remaining.
 	Wait backend.Wait
+	// HeldSince is the Status.Since of that obstacle, or zero if it is unknown.
+	HeldSince time.Time
 	// Again is when to try again without a wake, or 0.
 	Again time.Duration
 }
 
 // Keeper is a Claim of a store that has a Limits.MaxKeep. Keep and Unkeep may be repeated. Unkeep
-// may be called after Close.
+// may be called after Close. It may also be a backend.UntilKeeper.
 type Keeper = backend.Keeper
 
 // Mover is a Store whose leases can move to another process. Without it handles are ErrUnsupported.

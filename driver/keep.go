@@ -5,11 +5,24 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/keep"
 )
 
 // Keep implements backend.Keeper.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
-	err := l.sendKeep(ctx, d)
+	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return k.Keep(ctx, d) })
+}
+
+// KeepUntil implements backend.UntilKeeper.
+func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
+	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return keep.Until(ctx, k, l.backend.Limits(), end) })
+}
+
+// keepRequest asks a store once to keep a name.
+type keepRequest func(context.Context, Keeper) error
+
+func (l *lease) keep(ctx context.Context, request keepRequest) error {
+	err := l.sendKeep(ctx, request)
 	if err == nil {
 		return nil
 	}
@@ -18,9 +31,9 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	return failure
 }
 
-// sendKeep asks the store to keep the name for d. It retries during an outage, but not beyond the
+// sendKeep asks the store to keep the name. It retries during an outage, but not beyond the
 // lease's deadline.
-func (l *lease) sendKeep(ctx context.Context, d time.Duration) error {
+func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 	keeper, ok := l.claim.Claim.(Keeper)
 	if !ok {
 		return backend.ErrUnsupported
@@ -32,7 +45,7 @@ func (l *lease) sendKeep(ctx context.Context, d time.Duration) error {
 	defer cancel()
 	go l.cancelAtDeadline(ctx, cancel)
 	send := b.throttleRelease(l.requestTimeout(), func(ctx context.Context) error {
-		return l.sendWhileHeld(ctx, func() error { return keeper.Keep(ctx, d) }, func() {})
+		return l.sendWhileHeld(ctx, func() error { return request(ctx, keeper) }, func() {})
 	})
 	return b.retryOrFailFast(ctx, timeout, send)
 }

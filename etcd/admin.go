@@ -31,7 +31,7 @@ func (s *store) queue(ctx context.Context, name string) (queue, error) {
 func (s *store) describe(ctx context.Context, queues ...queue) ([]backend.Status, error) {
 	type occupant struct {
 		queue     int
-		lease     int64
+		key       entry
 		remaining time.Duration
 	}
 	var occupants []occupant
@@ -39,15 +39,15 @@ func (s *store) describe(ctx context.Context, queues ...queue) ([]backend.Status
 	for i, q := range queues {
 		statuses[i] = q.status()
 		for _, e := range q.occupants() {
-			occupants = append(occupants, occupant{queue: i, lease: e.lease})
+			occupants = append(occupants, occupant{queue: i, key: e})
 		}
 	}
 	err := parallel(ctx, len(occupants), fanOut, func(ctx context.Context, i int) (err error) {
-		occupants[i].remaining, err = s.remaining(ctx, occupants[i].lease)
+		occupants[i].remaining, err = s.remaining(ctx, occupants[i].key.lease)
 		return err
 	})
 	for _, o := range occupants {
-		statuses[o.queue].Remaining = max(statuses[o.queue].Remaining, o.remaining)
+		statuses[o.queue].Remaining = max(statuses[o.queue].Remaining, o.key.timeLeft(o.remaining))
 	}
 	return statuses, err
 }

@@ -38,6 +38,8 @@ type claim struct {
 	// claim.
 	mayWriteLate bool
 	token        int64
+	// since is when the claim won, as in record.Since.
+	since int64
 	// keeping is the lease of the key that keeps the name.
 	keeping lease
 	// own watches the claim's key.
@@ -73,6 +75,10 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 	begun := time.Now()
 	v, err := c.readQueue(ctx)
 	for err == nil {
+		if v.hasEndedHold() {
+			v, err = c.removeHold(ctx, v.kept)
+			continue
+		}
 		if c.place.created == 0 { // a claim with NoWait has stayed out
 			return c.wait(ctx, v, len(v.claims))
 		}
@@ -173,8 +179,9 @@ func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 	var err error
 	if c.request.NoWait || w.Kept { // others do without the request that it costs
 		w.Remaining, err = c.store.remaining(ctx, v.occupants()[0].lease)
+		w.Remaining = v.occupants()[0].timeLeft(w.Remaining)
 	}
-	turn := driver.Turn{Wait: w}
+	turn := driver.Turn{Wait: w, HeldSince: s.Since}
 	if len(v.claims) > shortQueue {
 		turn.Again = c.store.queues.Again(c.request.TTL / 3)
 	}
@@ -197,6 +204,7 @@ func (c *claim) win(ctx context.Context, v view, i int, begun time.Time) (driver
 		}
 	}
 	c.token = v.claims[i].token()
+	c.since = time.Now().UnixMilli()
 	lasts := min(c.lease.ttl, time.Since(begun)+c.lease.ttl-c.lease.age())
 	return driver.Turn{Token: fence.Token(c.token), Lasts: lasts}, nil
 }

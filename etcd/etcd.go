@@ -50,6 +50,9 @@ import (
 	"example.com/redlock/driver"
 )
 
+// MinTTL is the shortest lease, because etcd grants no less by default.
+const MinTTL = 2 * time.Second
+
 // Open returns a Locker for the cluster at etcd://[user:password@]host[:port][,host[:port]...], or
 // etcds:// for TLS. Keys begin with the namespace and a slash, or with what ?prefix= says. Open
 // sends nothing. o may be nil.
@@ -118,7 +121,7 @@ func (s *store) Name() string { return s.name }
 
 // Limits has the shortest TTL that etcd grants with its default election timeout.
 func (s *store) Limits() backend.Limits {
-	return backend.Limits{MinTTL: 2 * time.Second, MaxTTL: 24 * time.Hour, MaxKeep: 7 * 24 * time.Hour}
+	return backend.Limits{MinTTL: MinTTL, MaxTTL: 24 * time.Hour, MaxKeep: 7 * 24 * time.Hour}
 }
 
 // Close revokes the idle leases while etcd answers promptly. They hold no key, and end by themselves.

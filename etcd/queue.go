@@ -31,7 +31,7 @@ type record struct {
 	// Earlier releases take the key's revision as they find it.
 	Draws bool   `json:"draws,omitempty"`
 	Owner string `json:"owner,omitempty"`
-	// Since is when the key was written, in milliseconds by its writer's clock.
+	// Since is when the key was written, in milliseconds by its writer's clock. A kept key has its holder's.
 	Since int64 `json:"since"`
 	// Queued is set if the writer may have had to wait from then on.
 	Queued bool `json:"queued,omitempty"`
@@ -40,6 +40,9 @@ type record struct {
 	Token int64 `json:"token,omitempty"`
 	// Keeper is the create revision of the claim that wrote a kept key.
 	Keeper int64 `json:"keeper,omitempty"`
+	// Until is when any claim may delete a kept key, in milliseconds since 1970, or 0. Earlier releases
+	// wait for its lease.
+	Until int64 `json:"until,omitempty"`
 }
 
 func (r record) put(key string, lease int64) clientv3.Op {

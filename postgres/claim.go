@@ -154,7 +154,10 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		return driver.Turn{Token: a.Token, Lasts: c.request.TTL}, nil
 	}
 	s := a.Holder.status()
-	turn := driver.Turn{Wait: backend.Wait{Position: a.Position, Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}}
+	turn := driver.Turn{
+		Wait:      backend.Wait{Position: a.Position, Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining},
+		HeldSince: s.Since,
+	}
 	if !c.request.NoWait {
 		c.startWaiting()
 		c.store.listener.start(ctx)
@@ -287,6 +290,10 @@ func (c *claim) Keep(ctx context.Context, d time.Duration) error {
 	o.Kept = hexText(c.keptID())
 	_, err := c.sendChange(ctx, c.store.keeps, o)
 	return err
+}
+
+func (c *claim) KeepUntil(ctx context.Context, end time.Time) error {
+	return c.Keep(ctx, max(time.Until(end), time.Millisecond))
 }
 
 func (c *claim) Unkeep(ctx context.Context) error {

@@ -20,14 +20,24 @@ const (
 
 var _ backend.Keeper = (*lease)(nil)
 
-// Keep implements backend.Keeper. It stores a record on a quorum of nodes that keeps the name for
-// d. It ends within the validity that the lease had at the start. So a quorum has the record within
-// one TTL, as the rule of internal/redis/minhold requires.
+// Keep implements backend.Keeper.
 func (l *lease) Keep(ctx context.Context, d time.Duration) error {
-	b := l.backend
-	if most := b.Limits().MaxKeep; d <= 0 || d > most {
+	if most := l.backend.Limits().MaxKeep; d <= 0 || d > most {
 		return backend.BadOption("min hold %v is not between 0 and %v", d, most)
 	}
+	return l.keep(ctx, func() time.Duration { return d })
+}
+
+// KeepUntil implements backend.UntilKeeper.
+func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
+	return l.keep(ctx, func() time.Duration { return max(time.Until(end), time.Millisecond) })
+}
+
+// keep stores a record on a quorum of nodes that keeps the name for the time that left returns at
+// each try. It ends within the validity that the lease had at the start. So a quorum has the record
+// within one TTL, as the rule of internal/redis/minhold requires.
+func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
+	b := l.backend
 	b.lockAndReadClock()
 	err := l.checkHeld()
 	op := protocol.Op{
@@ -36,14 +46,17 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 		ID:    l.attempt.ID(),
 		Token: uint64(l.token),
 		Owner: l.attempt.Request().Owner,
-		TTL:   (d + time.Millisecond - 1).Milliseconds(), // rounded up
+	}
+	nextOp := func() protocol.Op {
+		op.TTL = (left() + time.Millisecond - 1).Milliseconds() // rounded up
+		return op
 	}
 	validity := l.attempt.ValidUntil().Sub(b.now)
 	timeout := min(validity, max(b.cfg.ConnectWait, membership.RequestTimeout))
 	if b.cfg.FailFast {
 		timeout = min(timeout, membership.RequestTimeout)
 	}
-	l.keptUntil = b.now.Add(d + timeout)
+	l.keptUntil = b.now.Add(left() + timeout)
 	b.flushAndUnlock()
 	if err != nil {
 		return err
@@ -51,12 +64,12 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 
 	// Only a node that has the lease stores the record. An extension between two tries puts the
 	// lease on the nodes that lack it, and finds out if it was broken.
-	views, err := b.retryUntilQuorum(ctx, "keep", timeout, op, l.Extend)
+	views, err := b.retryUntilQuorum(ctx, "keep", timeout, nextOp, l.Extend)
 	if err != nil {
 		return err
 	}
 	b.lockAndReadClock()
-	l.attempt.SetMinHold(b.now.Add(d))
+	l.attempt.SetMinHold(b.now.Add(left()))
 	b.flushAndUnlock()
 	// The other nodes get a copy, which nobody waits for. The name then survives more losses than
 	// the rule promises.
@@ -75,23 +88,24 @@ func (l *lease) Unkeep(ctx context.Context) error {
 	mark := protocol.Record{Name: l.name(), Freed: true, Token: uint64(l.token), Left: left}
 	b.flushAndUnlock()
 
-	_, err := b.retryUntilQuorum(ctx, "unkeep", unkeepTimeout, mark.Op(), func(context.Context) error { return nil })
+	_, err := b.retryUntilQuorum(ctx, "unkeep", unkeepTimeout, mark.Op, func(context.Context) error { return nil })
 	if failure, ok := errors.AsType[*backend.QuorumError](err); ok {
 		failure.MayRemain = true
 	}
 	return err
 }
 
-// retryUntilQuorum sends op to all nodes until a quorum carries it out in one try, or timeout has
+// retryUntilQuorum sends an operation to all nodes until a quorum carries it out in one try, or timeout has
 // passed. After each failed try it calls repair, and gives up if that finds the lease lost or
 // released. opName names the call in errors.
 func (b *Backend) retryUntilQuorum(
-	ctx context.Context, opName string, timeout time.Duration, op protocol.Op, repair func(context.Context) error,
+	ctx context.Context, opName string, timeout time.Duration, nextOp func() protocol.Op, repair func(context.Context) error,
 ) ([]admin.View, error) {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	deadline := b.clock.Now().Add(timeout) // unlike the context's timer, this counts a suspension
 	for {
+		op := nextOp()
 		views := b.runPlan(bounded, admin.Everywhere(op), b.cfg.Quorum)
 		if admin.Granted(views) >= b.cfg.Quorum && b.clock.Now() < deadline {
 			return views, nil

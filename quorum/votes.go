@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 )
@@ -156,8 +157,22 @@ func (b *Backend) verdictVotes(v client.Verdict) []backend.Vote {
 			o.Fault = nil
 		}
 		votes[i] = b.peers[i].vote(o)
+		if o.Holder != nil {
+			votes[i].Since = b.heldSince(o.Holder.Token)
+		}
 	}
 	return votes
+}
+
+// heldSince returns when the lease with this token was taken, or zero if that is unknown. It converts
+// the nodes' time to ours, because nodes need not have the right time. b.mu is held.
+func (b *Backend) heldSince(token uint64) time.Time {
+	nodesNow := int64(b.machine.NodesTime(b.now))
+	taken := admin.TakenAt(token, nodesNow)
+	if taken.IsZero() {
+		return taken
+	}
+	return time.Now().Add(taken.Sub(time.UnixMicro(nodesNow)))
 }
 
 // reasonOf returns the public error for a verdict, which callers match with errors.Is.

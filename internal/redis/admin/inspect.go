@@ -59,7 +59,7 @@ func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []
 			waiting--
 			continue
 		}
-		queue = append(queue, backend.Waiter{Owner: e.Owner, Mode: backend.Mode(e.Mode), Since: takenAt(e.Ticket, o.Wall().UnixMicro())})
+		queue = append(queue, backend.Waiter{Owner: e.Owner, Mode: backend.Mode(e.Mode), Since: TakenAt(e.Ticket, o.Wall().UnixMicro())})
 	}
 	return queue, max(waiting, len(queue))
 }

@@ -63,7 +63,7 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 		}
 	}
 	if !s.Foreign {
-		s.Since = takenAt(number, now)
+		s.Since = TakenAt(number, now)
 	}
 	// The name is free for a rival once too few nodes have it to block a quorum.
 	slices.SortFunc(ends, func(x, y time.Duration) int {
@@ -83,10 +83,11 @@ const (
 	tokenSlack = time.Minute
 )
 
-// takenAt returns when a lease was acquired, because its token is usually that time. It returns
+// TakenAt returns when a lease was acquired, because its token is usually that time. It returns
 // zero if the number is not a plausible time. now is in microseconds.
-func takenAt(number uint64, now int64) time.Time {
-	if number < firstToken || int64(number) > now+tokenSlack.Microseconds() {
+func TakenAt(number uint64, now int64) time.Time {
+	earliest := min(firstToken, now-now/10) // a node's clock may show an earlier year, as in testing/synctest
+	if int64(number) < earliest || number == 0 || int64(number) > now+tokenSlack.Microseconds() {
 		return time.Time{}
 	}
 	return time.UnixMicro(int64(number))

@@ -38,7 +38,7 @@ func (m *Machine) Propose(now Instant, name string) (micros, highest uint64) {
 			highest = max(highest, l.seen[shard], l.guard.Floor)
 		}
 	}
-	m.lastProposal = nextNumber(m.lastProposal, m.nodesTime(now))
+	m.lastProposal = nextNumber(m.lastProposal, m.NodesTime(now))
 	return m.lastProposal, highest
 }
 
@@ -48,14 +48,14 @@ func (m *Machine) Propose(now Instant, name string) (micros, highest uint64) {
 // A ticket that is drawn while no majority is ready can be ahead in the same way. The next tickets
 // still follow it, because the callers of one process must keep their order.
 func (m *Machine) NextTicket(now Instant) uint64 {
-	m.lastTicket = nextNumber(m.lastTicket, m.nodesTime(now))
+	m.lastTicket = nextNumber(m.lastTicket, m.NodesTime(now))
 	return m.lastTicket
 }
 
-// nodesTime returns a time that a majority of the nodes' clocks has reached, in microseconds since 1970.
+// NodesTime returns a time that a majority of the nodes' clocks has reached, in microseconds since 1970.
 // So all clients agree on it, whatever their own clocks show, and a minority cannot make tokens
 // jump. While fewer clocks are known, it is the earliest of them and ours.
-func (m *Machine) nodesTime(now Instant) uint64 {
+func (m *Machine) NodesTime(now Instant) uint64 {
 	const unknown = math.MinInt64
 	offset := m.kthSmallest(m.cfg.Nodes-Majority(m.cfg.Nodes), func(l *Link) time.Duration {
 		if !l.ready {

@@ -128,7 +128,7 @@ func (a *Attempt) abandonReclaim(now Instant, node int) {
 // that came after the node last had the lease has counted more than the clocks showed then.
 func (m *Machine) reclaimBound(now Instant, l *Link, a *Attempt) uint64 {
 	n := &a.nodes[l.node]
-	clock := min(l.Time(now), int64(m.nodesTime(now))) // a rival's token does not follow one clock that is ahead
+	clock := min(l.Time(now), int64(m.NodesTime(now))) // a rival's token does not follow one clock that is ahead
 	bound := uint64(max(clock-now.Sub(n.ackSent).Microseconds(), 0))
 	if l.reconnects == n.ackReconnects {
 		// A counter that still covers the token shows that only the key is gone: it was deleted or evicted.

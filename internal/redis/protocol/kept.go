@@ -5,8 +5,12 @@ import (
 	"strings"
 )
 
-// MaxKeep is for how many milliseconds a name can be kept: a week.
-const MaxKeep = 7 * 24 * 3600 * 1000
+const (
+	// MaxKeep is the longest minimum hold in milliseconds: a week.
+	MaxKeep = 7 * 24 * 3600 * 1000
+	// MaxKeepUntil is the same for a name that is kept until a date: backend.MaxKeepUntil.
+	MaxKeepUntil = 10 * 365 * 24 * 3600 * 1000
+)
 
 // Record is what a node stores under Keyspace.Kept or, as a mark, under Keyspace.Freed.
 type Record struct {
@@ -43,7 +47,7 @@ func ParseRecord(value string) Record {
 // or endless, is cut.
 func (r Record) Op() Op {
 	op := Op{Kind: Copy, Name: r.Name, Token: r.Token, Owner: r.Owner, TTL: max(r.Left, 1)}
-	if r.Left < 0 || r.Left > MaxKeep {
+	if r.Left < 0 || r.Left > MaxKeepUntil {
 		op.TTL = MaxKeep
 	}
 	if r.Freed {
