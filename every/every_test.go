@@ -67,8 +67,14 @@ func TestARunThatLastsMakesTheNextSkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, func(context.Context, *redlock.Lease) error {
-			time.Sleep(time.Minute)
-			wantRun(t, lk, false)
+			var overdue *every.OverdueError
+			o := &every.Options{OnOverdue: func(e *every.OverdueError) { overdue = e }}
+			for _, want := range []bool{false, true} { // the latest host of this period, and the earliest of the next
+				time.Sleep(20 * time.Second)
+				if ran, err := every.Do(t.Context(), lk, "x", time.Minute, o, succeed); ran || err != nil || (overdue != nil) != want {
+					t.Errorf("ran: %v, %v; overdue: %v, want %v", ran, err, overdue, want)
+				}
+			}
 			return redlock.ErrHeld // of another lock: no skip
 		})
 		if !ran || err != redlock.ErrHeld {
@@ -81,22 +87,31 @@ func TestARunThatLastsMakesTheNextSkip(t *testing.T) {
 func TestOnlyRetryFailedFreesThePeriod(t *testing.T) {
 	fail := func(context.Context, *redlock.Lease) error { return io.EOF }
 	crash := func(context.Context, *redlock.Lease) error { panic("job") }
+	stop := func(ctx context.Context, _ *redlock.Lease) error {
+		<-ctx.Done()
+		return nil
+	}
+	release := func(ctx context.Context, l *redlock.Lease) error { return l.Release(ctx) }
+	unkeep := func(ctx context.Context, l *redlock.Lease) error { return l.EndMinHold(ctx) }
 	for name, c := range map[string]struct {
 		job               func(context.Context, *redlock.Lease) error
 		retryFailed, free bool
 	}{
-		"success":        {succeed, true, false},
-		"error":          {fail, true, true},
-		"panic":          {crash, true, true},
-		"error, default": {fail, false, false},
-		"panic, default": {crash, false, false},
+		"nil after MaxHold":             {stop, true, true},
+		"success after its own release": {release, true, false},
+		"success after EndMinHold":      {unkeep, true, true},
+		"success":                       {succeed, true, false},
+		"error":                         {fail, true, true},
+		"panic":                         {crash, true, true},
+		"error, default":                {fail, false, false},
+		"panic, default":                {crash, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				lk, _ := locktest.New(t, 3, nil)
 				func() {
 					defer func() { _ = recover() }()
-					_, _ = every.Do(t.Context(), lk, "x", time.Minute, &every.Options{RetryFailed: c.retryFailed}, c.job)
+					_, _ = every.Do(t.Context(), lk, "x", time.Minute, &every.Options{RetryFailed: c.retryFailed, MaxHold: time.Second}, c.job)
 				}()
 				wantRun(t, lk, c.free)
 			})
@@ -178,33 +193,76 @@ func TestWhatCannotWorkIsRefusedBeforeAnyIO(t *testing.T) {
 		if _, err := every.Do(t.Context(), lk, "x", time.Hour, nil, nil); !errors.Is(err, redlock.ErrBadOption) {
 			t.Errorf("no job: %v", err)
 		}
+		for _, o := range []*every.Options{{Wait: time.Second}, {Wait: -time.Second, RetryFailed: true}} {
+			if _, err := every.Do(t.Context(), lk, "x", time.Hour, o, succeed); !errors.Is(err, redlock.ErrBadOption) {
+				t.Errorf("%+v: %v", o, err)
+			}
+		}
+		for name, s := range map[string]every.Schedule{
+			"nil":      nil,
+			"never":    scheduleFunc(func(time.Time) time.Time { return time.Time{} }),
+			"stuck":    scheduleFunc(func(t time.Time) time.Time { return t }),
+			"relative": scheduleFunc(func(t time.Time) time.Time { return t.Add(time.Hour) }),
+			"too fast": each(time.Millisecond),
+		} {
+			if _, err := every.DoSchedule(t.Context(), lk, "x", s, nil, succeed); !errors.Is(err, redlock.ErrBadOption) {
+				t.Errorf("schedule %s: %v", name, err)
+			}
+		}
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the nodes were asked: %v", took)
 		}
 	})
 }
 
-// Close waits for the job and the release, and for nothing after them. The short outage makes it
-// win the race against anything that comes later.
 func TestARunThatCloseHasStoppedFreesThePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, service := locktest.New(t, 3, nil)
 		lk := service.Open(t, nil)
 		var closing sync.WaitGroup
 		job := func(ctx context.Context, _ *redlock.Lease) error {
-			for _, node := range service.Nodes {
-				node.Down(true)
-				time.AfterFunc(750*time.Millisecond, func() { node.Down(false) })
-			}
 			closing.Go(func() { _ = lk.Close(t.Context()) })
 			<-ctx.Done()
-			return io.EOF
+			return nil
 		}
-		if ran, err := every.Do(t.Context(), lk, "x", time.Minute, &every.Options{RetryFailed: true}, job); !ran || err != io.EOF {
+		if ran, err := every.Do(t.Context(), lk, "x", time.Minute, &every.Options{RetryFailed: true}, job); !ran || !errors.Is(err, redlock.ErrClosed) {
 			t.Errorf("%v, %v", ran, err)
 		}
 		closing.Wait()
-		time.Sleep(2 * time.Second)
 		wantRun(t, other, true)
 	})
+}
+
+func TestAKilledRunCostsOnlyItsOwnPeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const period = 4 * time.Second
+		lk, _ := locktest.New(t, 3, nil)
+		for range 2 {
+			run, err := every.Start(t.Context(), lk, "x", period, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			kill(t, run)
+			time.Sleep(period)
+		}
+	})
+}
+
+// A job that succeeds after half its period leaves no record, so a caller that still waited would repeat it.
+func TestAWaitEndsBeforeAFixedPeriodIsFreeAgain(t *testing.T) {
+	for _, period := range []time.Duration{time.Second, time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := locktest.New(t, 3, nil)
+			o := &every.Options{RetryFailed: true, Wait: time.Hour}
+			run, err := every.Start(t.Context(), lk, "x", period, o)
+			if err != nil {
+				t.Fatal(err)
+			}
+			time.AfterFunc(period*3/5, func() { finish(t, run) })
+			if ran, err := every.Do(t.Context(), lk, "x", period, o, succeed); ran || !errors.Is(err, every.ErrStillRunning) {
+				t.Errorf("%v: %v, %v", period, ran, err)
+			}
+			time.Sleep(period)
+		})
+	}
 }

@@ -2,12 +2,12 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
-	"example.com/redlock/every"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -15,12 +15,11 @@ import (
 // runFlags are the flags of run.
 type runFlags struct {
 	jobFlags
-	every       config.Seconds
-	retryFailed bool
-	slots       int
-	maxHold     config.Seconds
-	minHold     config.Seconds
-	ifHeld      string
+	period  periodFlags
+	slots   int
+	maxHold config.Seconds
+	minHold config.Seconds
+	ifHeld  string
 }
 
 func (a *app) runCommand() *cobra.Command {
@@ -34,8 +33,10 @@ releases it. If the lock cannot be kept, the command and all that it has started
 stopped before anybody else can hold it: TERM, then KILL after --grace.
 The command finds REDLOCK_FENCE, the fencing token, in its environment.
 
-With --every, many hosts start the command by the same schedule, and one runs it. The others
-print nothing and exit with 0. They must start less than a third of the period apart.
+With --schedule, cron starts the command on many hosts, and one runs it for each tick. The
+others print nothing and exit with 0. If a run from an earlier period still has the lock, they
+say so and exit with 75. --every takes the length of the period instead: its hosts must start
+less than a third of the period apart, and an overdue run exits with 0 unless -E is given.
 
 With --slots N, up to N commands run at once. Each finds its slot, from 0, in REDLOCK_SLOT.
 The slot is a lock of its own, such as NAME#0, and REDLOCK_FENCE is the token of that lock.
@@ -52,12 +53,17 @@ Exit code: the command's, or
 		Example: `  redlock run nightly -- pg_dump -f /backup/db.sql db
   redlock run -w 30 deploy ./deploy.sh
   redlock run --slots 3 import -- ./import.sh
-  redlock run --every 24h report -- ./report   # from cron, on every host`,
+  redlock run --schedule '0 3 * * *' report -- ./report   # from cron, on every host`,
 		Args: checkJobArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			err := a.withJob(cmd, &f, (*job.Job).Run)
-			skips := f.ifHeld == "skip" || f.every > 0
-			if skips && exit.IsHeld(err) {
+			err := a.withJob(cmd, &f, func(j *job.Job, ctx context.Context) error {
+				f.period.warnOfMissingUnit(a.log)
+				return j.Run(ctx)
+			})
+			if given := cmd.Flags().Changed; periodFlag(given) != "" && exit.IsHeld(err) {
+				return f.reportTakenPeriod(a, given, err)
+			}
+			if f.ifHeld == "skip" && exit.IsHeld(err) {
 				a.log.Info("skipped", "name", args[0])
 				return nil
 			}
@@ -73,8 +79,7 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 	f.bindJob(flags)
 	ignoreDescriptorFlags(flags)
 	flags.IntVar(&f.slots, "slots", 0, "let up to `N` commands run at once, each in a slot of its own")
-	flags.Var(&f.every, "every", "run once for each period of this length, such as 24h; other hosts skip, exit 0")
-	flags.BoolVar(&f.retryFailed, "retry-failed", false, "with --every: a run that fails frees the period for a later start")
+	f.period.bind(flags)
 	flags.Var(&f.maxHold, "max-hold", "stop the command after this time, exit 124 (default never)")
 	flags.Var(&f.minHold, "min-hold", "keep the lock for at least this time, even if the command ends earlier")
 	flags.BoolVar(&f.signalMain, "signal-main", false, "pass HUP, USR1 and USR2 to the command alone, not to its workers")
@@ -97,9 +102,10 @@ func (f *runFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	p.MinHold = time.Duration(f.minHold)
 	p.PlainKeys = c.PlainKeys
 	p.Slots = f.slots
-	p.Period = time.Duration(f.every)
-	p.RetryFailed = f.retryFailed
-	return p, cmp.Or(err, f.checkSlots(given), f.checkEvery(given), f.check(given))
+	if err := cmp.Or(err, f.checkSlots(given), f.checkPeriod(given), f.check(given)); err != nil {
+		return p, err
+	}
+	return f.period.addTo(p, given, c)
 }
 
 // check checks the flags that every kind of run has.
@@ -126,33 +132,8 @@ func (f *runFlags) checkSlots(given func(flag string) bool) error {
 		return exit.Usagef("--slots and -s contradict each other")
 	case given("min-hold"):
 		return exit.Usagef("--slots and --min-hold contradict each other")
-	case given("every"):
-		return exit.Usagef("--slots and --every contradict each other")
+	case periodFlag(given) != "":
+		return exit.Usagef("--slots and %s contradict each other", periodFlag(given))
 	}
 	return checkSlotCount(f.slots)
-}
-
-// checkEvery checks --every, and the flags beside it. -n and --if-held skip only say what it does anyway.
-func (f *runFlags) checkEvery(given func(flag string) bool) error {
-	if !given("every") {
-		if f.retryFailed {
-			return exit.Usagef("--retry-failed needs --every")
-		}
-		return nil
-	}
-	switch {
-	case time.Duration(f.every) < every.MinPeriod:
-		return exit.Usagef("--every %v is too short: at least %v", time.Duration(f.every), every.MinPeriod)
-	case f.wait > 0:
-		return exit.Usagef("--every and -w contradict each other: a host that comes second does not wait")
-	case f.shared:
-		return exit.Usagef("--every and -s contradict each other")
-	case given("min-hold"):
-		return exit.Usagef("--every and --min-hold contradict each other: --every keeps the name for half the period")
-	case given("conflict-exit-code"):
-		return exit.Usagef("--every and -E contradict each other: a host that skips exits with 0")
-	case given("if-held") && f.ifHeld == "fail":
-		return exit.Usagef("--every and --if-held fail contradict each other: a host that skips exits with 0")
-	}
-	return nil
 }

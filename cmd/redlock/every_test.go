@@ -3,7 +3,10 @@
 package main
 
 import (
+	"fmt"
 	"net"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -118,10 +121,93 @@ func TestRetryFailedFreesThePeriodOfALostLease(t *testing.T) {
 	name := lockName(t)
 	p := startHolder(t, "--every", "24h", "--retry-failed", "--ttl", shortTTL, name)
 	p.Signal(syscall.SIGSTOP)
-	awaitByCommand(t, "the lease is over", func() bool { return strings.Contains(run(t, "status", name).stdout, "kept until") })
+	awaitByCommand(t, "the lease is over", func() bool { return strings.Contains(run(t, "status", name).stdout, "free") })
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
+}
+
+// farSchedule ticks once a year, in about six months, so that a test stays within one period.
+func farSchedule() string { return fmt.Sprintf("0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month()) }
+
+func TestAKilledJobIsRetried(t *testing.T) {
+	t.Parallel()
+	newStore(t, "redis").retriesAKilledJob(t)
+}
+
+// retriesAKilledJob uses the flags of the recipe for Kubernetes Jobs. The retries arrive while the lease of the
+// killed run still stands.
+func (s testStore) retriesAKilledJob(t *testing.T) {
+	recipe := regexp.MustCompile(`command: \[redlock, run, (.*), nightly, --,`).FindStringSubmatch(recipeBlocks(t, "A Kubernetes Job that is retried", "yaml"))
+	name := lockName(t)
+	flags := append(strings.Split(recipe[1], ", "), "--schedule", farSchedule(), "--ttl", sessionTTL, name)
+	first, _ := s.hold(t, flags...)
+	first.Signal(syscall.SIGKILL)
+	var retries []*process
+	for range 3 {
+		retries = append(retries, s.start(t, slices.Concat([]string{"run"}, flags, []string{"echo", "ran"})...))
+	}
+	wantOneRun(t, retries)
+	if st, err := s.open(t).Inspect(t.Context(), name); err != nil || !st.Kept || st.Remaining < 100*24*time.Hour {
+		t.Errorf("the name is not kept until the next tick: %+v, %v", st, err)
+	}
+}
+
+func TestAWaitWithoutAnOutcomeIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	for _, period := range []string{"--every=24h", "--schedule=" + farSchedule()} {
+		name := lockName(t)
+		startHolder(t, period, "--retry-failed", name)
+		if r := run(t, "run", period, "--retry-failed", "-w", "0.1", name, "true"); r.code != 75 || !strings.Contains(r.stderr, "still running") {
+			t.Errorf("%s: %+v", period, r)
+		}
+	}
+}
+
+func TestAnOverdueRunIsReported(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	startHolder(t, "--every", "1s", "--ttl", "30", "--owner", "ann", name)
+	schedule := "--schedule=* * * * * *"
+	for _, c := range []struct {
+		flags []string
+		code  int
+	}{
+		{[]string{schedule}, 75},
+		{[]string{schedule, "-E9"}, 9},
+		{[]string{schedule, "--if-held=skip"}, 0},
+		{[]string{"--every=1s", "-q"}, 0},
+		{[]string{"--every=1s", "-E9"}, 9},
+	} {
+		var r result
+		awaitByCommand(t, "the run is overdue", func() bool {
+			r = run(t, slices.Concat([]string{"run"}, c.flags, []string{name, "echo", "ran"})...)
+			return strings.Contains(r.stderr, "is overdue")
+		})
+		if r.code != c.code || r.stdout != "" || !regexp.MustCompile(`"ann" took the lock \w+s ago`).MatchString(r.stderr) {
+			t.Errorf("%v: %+v", c.flags, r)
+		}
+	}
+	event := regexp.MustCompile(`"event":"overdue",.*"owner":"ann","since":".+","age_ms":\d+`)
+	awaitByCommand(t, "the event", func() bool { return event.MatchString(run(t, "run", "--json", schedule, name, "true").stderr) })
+}
+
+func TestTheDefaultTTLStaysBelowThePeriod(t *testing.T) {
+	t.Parallel()
+	for flags, ttl := range map[string]string{"--every 20s": "10000", "--every 1h": "30000", "--every 20s --ttl 25": "25000", "--every 20s --grace 5": "15000"} {
+		if r := run(t, strings.Fields("run --json "+flags+" "+lockName(t)+" true")...); !strings.Contains(r.stderr, `"ttl_ms":`+ttl+",") {
+			t.Errorf("%s: %+v", flags, r)
+		}
+	}
+}
+
+func TestASmallPeriodWithoutAUnitGetsAWarning(t *testing.T) {
+	t.Parallel()
+	for period, warns := range map[string]bool{"24": true, "24s": false, "3600": false} {
+		if r := run(t, "run", "--every", period, lockName(t), "true"); r.code != 0 || strings.Contains(r.stderr, "means seconds") != warns {
+			t.Errorf("%s: %+v", period, r)
+		}
+	}
 }
 
 func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
@@ -145,7 +231,12 @@ func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 		"run --every 1d n true":                     "write 24h",
 		"run --every 1h -w 1 n true":                "contradict",
 		"run --every 1h -s n true":                  "contradict",
-		"run --every 1h -E 1 n true":                "contradict",
+		"run --every 1h --schedule @daily n true":   "contradict",
+		"run --schedule @daily -w 1 n true":         "without --retry-failed",
+		"run --schedule @daily --slots 2 n true":    "contradict",
+		"run --schedule @daily --plain-keys n true": "keep no names",
+		"run --schedule= n true":                    "5 fields",
+		"run --schedule 0\t24\t*\t*\t* n true":      "the hour field",
 		"run --every 1h --min-hold 1 n true":        "contradict",
 		"run --every 1h --if-held fail n true":      "contradict",
 		"run --retry-failed n true":                 "needs --every",
@@ -153,7 +244,7 @@ func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 		"run --every 1h --nodes zk://HOST/b n true": "keep no names",
 	} {
 		line := strings.NewReplacer("HOST", proxy.Addr(), "LONG", strings.Repeat("n", 501)).Replace(args)
-		r := runEnv(t, []string{"REDLOCK_NODES=" + proxy.URL()}, strings.Fields(line)...)
+		r := runEnv(t, []string{"REDLOCK_NODES=" + proxy.URL()}, strings.Split(line, " ")...)
 		if r.code != 64 || !strings.Contains(r.stderr, says) {
 			t.Errorf("%s: %+v", args, r)
 		}

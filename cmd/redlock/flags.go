@@ -124,7 +124,7 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	if err != nil {
 		return job.Plan{}, err
 	}
-	p := job.Plan{Acquire: *o, Grace: min(5*time.Second, o.TTL/6), WaitAll: f.waitAll, SignalMain: f.signalMain}
+	p := job.Plan{Acquire: *o, Grace: defaultGrace(o.TTL), WaitAll: f.waitAll, SignalMain: f.signalMain}
 	if given("grace") {
 		p.Grace = time.Duration(f.grace)
 	}
@@ -137,6 +137,8 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	}
 	return p, nil
 }
+
+func defaultGrace(ttl time.Duration) time.Duration { return min(5*time.Second, ttl/6) }
 
 // checkSlotCount checks the value of --slots, before any node is opened.
 func checkSlotCount(n int) error {

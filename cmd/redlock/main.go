@@ -7,6 +7,7 @@
 //	args.go           the arguments, and errors of the command line
 //	locker.go         opens the nodes for a subcommand
 //	flags.go          the flags of those that acquire a lock
+//	periods.go        the flags of run for a periodic job, and what it says when it skips
 //	handles.go        the handles of acquire, extend and release
 //	status_json.go    the JSON of status and list
 //
@@ -15,6 +16,7 @@
 // The packages in internal do the rest, and know nothing of this one:
 //
 //	config      settings from flags, the environment and a file
+//	crontab     the expression of --schedule
 //	job         runs a command under a lock
 //	acquire     takes that lock, and says what it waits for
 //	supervise   runs a command only as long as its lease lasts

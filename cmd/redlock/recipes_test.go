@@ -49,7 +49,7 @@ func TestLinesOfTheRecipesRun(t *testing.T) {
 	runEnv(t, env, "init")
 	runEnv(t, env, "--namespace", "long", "--max-ttl", "1h", "init")
 
-	cron := strings.NewReplacer("0 3 * * *", "", "/usr/local/bin/", "").Replace(recipeBlocks(t, "Once for each period", "cron"))
+	cron := strings.NewReplacer("0 3 * * *  ", "", "0 3 * * *", farSchedule(), "/usr/local/bin/", "").Replace(recipeBlocks(t, "Once for each period", "cron"))
 	python := recipeBlocks(t, "From Python", "python") + `
 import multiprocessing
 with lock("report") as token:
@@ -59,6 +59,7 @@ pool.terminate()
 `
 	for _, c := range []struct{ script, output string }{
 		{cron + cron, `backup\n`},
+		{recipeBlocks(t, "Once for each period", "sh"), `backup --incremental\nbackup --full\n`},
 		{recipeBlocks(t, "One leader", "sh"), `scheduler\n`},
 		{recipeBlocks(t, "At most n", "sh"), `load --worker 0\n`},
 		{recipeBlocks(t, "A fenced write", "sh"), `curl .* -H Redlock-Fence: \d+ .*\n`},

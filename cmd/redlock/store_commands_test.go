@@ -44,6 +44,9 @@ func TestEveryStore(t *testing.T) {
 			waiting.Go(func() { t.Run("expired wait", s.endsAnExpiredWait) })
 			waiting.Go(func() { t.Run("min-hold", s.keepsAMinHoldOrRefuses) })
 			waiting.Go(func() { t.Run("unavailable", s.isUnavailable) })
+			if name != "zk" {
+				waiting.Go(func() { t.Run("retries", s.retriesAKilledJob) })
+			}
 			t.Run("exclusion", s.excludes)
 			t.Run("operators", s.servesOperators)
 			t.Run("handles", s.hasHandlesOrRefuses)

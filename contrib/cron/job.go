@@ -15,11 +15,11 @@ import (
 )
 
 // Options configures a job. The zero value, or nil, means every default.
-// The TTL and the owner label are those of the redlock.Locker.
+// The TTL and the owner label are those of the redlock.Locker, but the TTL is at most half the period.
 type Options struct {
 	// MaxHold bounds a run. Default 24 h; a negative value is no bound.
 	MaxHold time.Duration
-	// Logger gets an Error for an outage, a lost lease, and an error of the work. It gets an Info
+	// Logger gets an Error for an outage, an overdue run, a lost lease, and an error of the work. It gets an Info
 	// if another instance has the tick. The default is cron.DefaultLogger, which prints only errors.
 	Logger cron.Logger
 }
@@ -43,7 +43,10 @@ func NewJob(ctx context.Context, lk *redlock.Locker, name string, period time.Du
 	}
 	o = cmp.Or(o, &Options{})
 	logger := cmp.Or(o.Logger, cron.DefaultLogger)
-	options := &every.Options{MaxHold: o.MaxHold}
+	options := &every.Options{
+		MaxHold:   o.MaxHold,
+		OnOverdue: func(err *every.OverdueError) { logger.Error(err, "job overdue", "job", name) },
+	}
 	return cron.FuncJob(func() {
 		ran, err := every.Do(ctx, lk, name, period, options, work)
 		switch {

@@ -20,13 +20,13 @@ import (
 )
 
 // Options configures a Locker. The zero value, or nil, means every default.
-// The TTL and the owner label are those of the redlock.Locker.
+// The TTL and the owner label are those of the redlock.Locker, but the TTL is at most half the period.
 type Options struct {
 	// MaxHold bounds the lease of a run, but does not stop the job. Default 24 h; a negative value
 	// is no bound.
 	MaxHold time.Duration
-	// OnError is called if the lock of a job cannot be taken, as in an outage, or cannot be
-	// released. It is also called after a run that has outlasted its lease. It is not called if
+	// OnError is called if the lock of a job cannot be taken, as in an outage or behind an overdue run,
+	// or cannot be released. It is also called after a run that has outlasted its lease. It is not called if
 	// another instance has the tick. Jobs call it concurrently. The default logs to slog.Default().
 	OnError func(job string, err error)
 }
@@ -56,12 +56,12 @@ func NewLocker(lk *redlock.Locker, period time.Duration, o *Options) (*Locker, e
 }
 
 // Lock implements gocron.Locker. It never waits for a holder: that would run the tick once more.
-// Its errors are those of every.Acquire, so ErrHeld means that another instance has the tick.
+// Its errors are those of every.Acquire, so every.IsSkip tells whether another instance has the tick.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
 	lease, err := every.Acquire(ctx, l.locker, job, l.period, &every.Options{MaxHold: l.options.MaxHold})
 	if err != nil {
 		// gocron cancels ctx when the scheduler stops or the job is removed.
-		expected := errors.Is(err, redlock.ErrHeld) || errors.Is(ctx.Err(), context.Canceled)
+		expected := every.IsSkip(err) || errors.Is(ctx.Err(), context.Canceled)
 		if !expected {
 			l.options.OnError(job, err)
 		}

@@ -64,6 +64,8 @@ func TestWhenThreeInstancesRun(t *testing.T) {
 		work  time.Duration
 		// want are the minutes at which runs begin.
 		want []int
+		// reported is what OnError gets in each instance.
+		reported []error
 	}{
 		{
 			name:  "a quick job and late clocks",
@@ -71,10 +73,11 @@ func TestWhenThreeInstancesRun(t *testing.T) {
 			want:  []int{60, 120, 180},
 		},
 		{
-			name:  "a long run skips a tick",
-			ticks: func(time.Duration) gocron.JobOption { return aligned(time.Hour, 0) },
-			work:  70 * time.Minute,
-			want:  []int{60, 180},
+			name:     "a long run skips a tick",
+			ticks:    func(time.Duration) gocron.JobOption { return aligned(time.Hour, 0) },
+			work:     70 * time.Minute,
+			want:     []int{60, 180},
+			reported: []error{redlock.ErrHeld},
 		},
 		{
 			name: "intervals are not aligned",
@@ -96,7 +99,7 @@ func TestWhenThreeInstancesRun(t *testing.T) {
 				}
 				for i := range time.Duration(3) {
 					sharing, errs := reporting(t, service.Open(t, &redlock.Options{TTL: 30 * time.Second}), time.Hour, 0)
-					defer wantReported(t, errs)
+					defer wantReported(t, errs, test.reported...)
 					var options []gocron.JobOption
 					if test.ticks != nil {
 						options = append(options, test.ticks(i))

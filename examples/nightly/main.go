@@ -24,9 +24,21 @@ func main() {
 	}
 }
 
+// schedule could also be the result of ParseStandard("0 3 * * *") in robfig/cron.
+var schedule = daily{at: 3 * time.Hour}
+
+// daily is due once a day, at a time after midnight in UTC.
+type daily struct{ at time.Duration }
+
+// Next implements every.Schedule.
+func (d daily) Next(t time.Time) time.Time {
+	const day = 24 * time.Hour
+	return t.Add(-d.at).Truncate(day).Add(day + d.at)
+}
+
 // atThree is what the scheduler of each host calls.
 func atThree(ctx context.Context, lk *redlock.Locker) error {
-	ran, err := every.Do(ctx, lk, "nightly", 24*time.Hour, nil, func(ctx context.Context, l *redlock.Lease) error {
+	ran, err := every.DoSchedule(ctx, lk, "nightly", schedule, nil, func(ctx context.Context, l *redlock.Lease) error {
 		return backup(ctx)
 	})
 	if !ran && err == nil {

@@ -45,7 +45,11 @@ func (v versions) sharePeriods(t *testing.T) {
 	v.second.Want(t, 0, "run", "--every", "24h", "nightly", "false")
 	v.second.BreakHeld(t, "nightly")
 	v.first.Want(t, 1, "run", "--every", "24h", "--retry-failed", "nightly", "false")
-	v.second.TakesAfter(t, token, "--every", "24h", "nightly")
+	token = v.second.TakesAfter(t, token, "--every", "24h", "nightly")
+
+	v.second.BreakHeld(t, "nightly")
+	v.first.TakesAfter(t, token, "--every", "24h", "--retry-failed", "nightly")
+	v.second.Want(t, 0, "run", "--every", "24h", "nightly", "false")
 }
 
 // takeTurnsLeading moves the lead to the second version by a break, and back by a signal.

@@ -2,7 +2,7 @@
 //
 //	acquire.go  the Acquirer, and a plain lock
 //	slot.go     a slot of a semaphore, for --slots
-//	period.go   a lock for one period, for --every
+//	period.go   a lock for one period, for --schedule and --every
 package acquire
 
 import (

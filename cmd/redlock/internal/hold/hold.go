@@ -43,7 +43,7 @@ type Hold struct {
 	InStore time.Duration
 	// Until is when MinHold is over.
 	Until time.Time
-	// ForPeriod is true with --every. MinHold is 0 then, but the store keeps the name, and goes on doing so.
+	// ForPeriod is true with --schedule or --every. MinHold is 0 then, but the store keeps the name, and goes on doing so.
 	ForPeriod bool
 
 	// Signals receives signals.Ending. Each ends the wait, unless IsReload is true of it.
@@ -65,7 +65,7 @@ func (h *Hold) leftInStore() time.Duration {
 // may count a little longer than we do.
 func (h *Hold) Release() error {
 	if h.left() <= 0 && !h.ForPeriod {
-		Free(h.Log, h.Lease)
+		free(h.Log, h.Lease)
 	}
 	return release(h.Log, h.Lease)
 }

@@ -20,12 +20,12 @@ func release(log *slog.Logger, lease *redlock.Lease) error {
 
 // Abandon frees the name of a command that never started. No run needs the minimum hold.
 func Abandon(log *slog.Logger, lease *redlock.Lease) {
-	Free(log, lease)
+	free(log, lease)
 	release(log, lease)
 }
 
-// Free makes the store stop keeping the name of lease. It does not release the lease.
-func Free(log *slog.Logger, lease *redlock.Lease) {
+// free makes the store stop keeping the name of lease. It does not release the lease.
+func free(log *slog.Logger, lease *redlock.Lease) {
 	callAndWarn(log, lease.Name(), lease.EndMinHold)
 }
 

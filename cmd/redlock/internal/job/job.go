@@ -33,10 +33,8 @@ type Plan struct {
 
 	// Slots is the size of a semaphore, or 0 for a plain lock.
 	Slots int
-	// Period is that of --every, or 0.
-	Period time.Duration
-	// RetryFailed frees the Period after a run that has failed.
-	RetryFailed bool
+	// Period is zero unless the job is periodic.
+	Period acquire.Period
 }
 
 // Job is a command, and the lock that it runs under.

@@ -10,57 +10,69 @@ import (
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/hold"
-	"example.com/redlock/semaphore"
+	"example.com/redlock/every"
 )
 
 // Run acquires the lock, runs the command, and ends the lease. The error has the exit code.
 func (j *Job) Run(ctx context.Context) error {
 	j.Acquire.MinHold = hold.InStore(j.MinHold, j.Acquire.Mode, j.PlainKeys, j.Acquirer.Inspector.Locker.Limits())
 	began := time.Now()
-	lease, g, err := j.acquireUntilSignal(ctx)
+	held, err := j.acquireUntilSignal(ctx)
 	if err != nil {
 		return err
 	}
 	j.Acquirer.Console.ShowLibraryLog()
+	g := held.grant
 	j.Log.Info("acquired", "name", g.Name, "token", uint64(g.Token), "owner", g.Owner, "ttl", g.TTL, "waited", time.Since(began))
-	return j.runUnder(lease, g)
+	return j.runUnder(ctx, held)
+}
+
+// acquired is the lease of one run.
+type acquired struct {
+	lease *redlock.Lease
+	grant environ.Grant
+	// period is nil unless the job is periodic.
+	period *every.Run
 }
 
 // acquire takes the lease that the Plan asks for.
-func (j *Job) acquire(ctx context.Context) (lease *redlock.Lease, g environ.Grant, err error) {
-	var slot *semaphore.Slot
+func (j *Job) acquire(ctx context.Context) (acquired, error) {
 	switch {
 	case j.Slots > 0:
-		slot, err = j.Acquirer.Slot(ctx, j.Name, j.Slots, j.Acquire)
-	case j.Period > 0:
-		lease, err = j.Acquirer.Period(ctx, j.Name, j.Period, j.Acquire)
-	default:
-		lease, err = j.Acquirer.Lock(ctx, j.Name, j.Acquire)
-	}
-	switch {
-	case err != nil:
-		return nil, g, err
-	case slot != nil:
-		g = j.grantOf(slot.Lease)
+		slot, err := j.Acquirer.Slot(ctx, j.Name, j.Slots, j.Acquire)
+		if err != nil {
+			return acquired{}, err
+		}
+		g := j.grantOf(slot.Lease)
 		g.Slot = &slot.Index
-		return slot.Lease, g, nil
+		return acquired{lease: slot.Lease, grant: g}, nil
+	case j.Period.Length > 0:
+		run, err := j.Acquirer.Period(ctx, j.Name, j.Period, j.Acquire)
+		if err != nil {
+			return acquired{}, err
+		}
+		return acquired{lease: run.Lease, grant: j.grantOf(run.Lease), period: run}, nil
 	}
-	return lease, j.grantOf(lease), nil
+	lease, err := j.Acquirer.Lock(ctx, j.Name, j.Acquire)
+	if err != nil {
+		return acquired{}, err
+	}
+	return acquired{lease: lease, grant: j.grantOf(lease)}, nil
 }
 
 // acquireUntilSignal is acquire, but a signal ends the wait, unless it is a reload.
-func (j *Job) acquireUntilSignal(ctx context.Context) (lease *redlock.Lease, g environ.Grant, err error) {
+func (j *Job) acquireUntilSignal(ctx context.Context) (held acquired, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		lease, g, err = j.acquire(ctx)
+		held, err = j.acquire(ctx)
 	}()
 	for {
 		select {
 		case <-done:
-			return lease, g, err
+			return held, err
 		case sig := <-j.Signals:
 			if j.isReload(sig) {
 				continue // a standby has nothing to reload, and keeps its place in the queue
@@ -68,15 +80,16 @@ func (j *Job) acquireUntilSignal(ctx context.Context) (lease *redlock.Lease, g e
 			cancel()
 			<-done
 			if err == nil {
-				hold.Abandon(j.Log, lease)
+				hold.Abandon(j.Log, held.lease)
 			}
-			return nil, environ.Grant{}, exit.Signaled(sig.(syscall.Signal))
+			return acquired{}, exit.Signaled(sig.(syscall.Signal))
 		}
 	}
 }
 
 // runUnder runs the command under the lease, and ends the lease.
-func (j *Job) runUnder(lease *redlock.Lease, g environ.Grant) error {
+func (j *Job) runUnder(ctx context.Context, held acquired) error {
+	lease, g := held.lease, held.grant
 	h := j.holdOf(lease)
 	supervisor, err := j.start(lease, g, j.Signals)
 	if err != nil {
@@ -87,24 +100,22 @@ func (j *Job) runUnder(lease *redlock.Lease, g environ.Grant) error {
 	code, err := supervisor.Wait()
 	if err != nil {
 		h.Release()
-		return j.failed(lease, err)
+		return err
 	}
 	j.Log.Info("ended", "name", g.Name, "code", code)
+	if code == 0 && held.period != nil {
+		// The exit code stays 0, because a failure would invite the very retry that repeats the job.
+		if err := held.period.Succeeded(ctx); err != nil {
+			j.Log.Error("unrecorded", "name", g.Name, "error", err)
+		}
+	}
 	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
-		return j.failed(lease, err) // others may have held the name while the command ran
+		return err // others may have held the name while the command ran
 	}
 	if code != 0 {
-		return j.failed(lease, exit.Error{Code: code})
+		return exit.Error{Code: code}
 	}
 	return nil
-}
-
-// failed returns err, the end of a run that has failed. With RetryFailed it frees the period.
-func (j *Job) failed(lease *redlock.Lease, err error) error {
-	if j.RetryFailed {
-		hold.Free(j.Log, lease)
-	}
-	return err
 }
 
 // holdOf returns the Hold that will end lease, which has just been acquired.
@@ -115,7 +126,7 @@ func (j *Job) holdOf(lease *redlock.Lease) *hold.Hold {
 		MinHold:   j.MinHold,
 		InStore:   j.Acquire.MinHold,
 		Until:     time.Now().Add(j.MinHold),
-		ForPeriod: j.Period > 0,
+		ForPeriod: j.Period.Length > 0,
 		Signals:   j.Signals,
 		IsReload:  j.isReload,
 		Inspector: j.Acquirer.Inspector,

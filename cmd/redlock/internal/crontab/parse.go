@@ -1,0 +1,137 @@
+// Package crontab reads the expression of --schedule, and computes its ticks as cron(8) does.
+//
+//	parse.go     the fields and the time zone
+//	schedule.go  the ticks, also when the clocks change
+package crontab
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+	_ "time/tzdata" // container images often have no time zones
+
+	"github.com/robfig/cron/v3"
+)
+
+// maxBytes is enough to list every value of every field.
+const maxBytes = 1024
+
+var (
+	fieldNames  = []string{"second", "minute", "hour", "day of month", "month", "day of week"}
+	fieldValues = []string{"0-59", "0-59", "0-23", "1-31", "1-12 or jan-dec", "0-7 or sun-sat"}
+)
+
+// Indexes of fieldNames.
+const (
+	minuteField  = 1
+	hourField    = 2
+	weekdayField = 5
+)
+
+var parser = cron.NewParser(cron.Second | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
+
+// Parse reads five fields, six with the seconds first, or a name such as @daily. CRON_TZ=ZONE may come
+// before them. The error names the field that is wrong.
+func Parse(text string) (*Schedule, error) {
+	if len(text) > maxBytes {
+		return nil, fmt.Errorf("it is longer than %d bytes", maxBytes)
+	}
+	zone, fields, err := cutZone(strings.Fields(text))
+	if err != nil {
+		return nil, err
+	}
+	s := &Schedule{zone: zone}
+	switch {
+	case len(fields) > 0 && strings.HasPrefix(fields[0], "@"):
+		err = s.parseName(strings.Join(fields, " "))
+	case len(fields) == 5:
+		err = s.parseFields(append([]string{"0"}, fields...))
+	case len(fields) == 6:
+		err = s.parseFields(fields)
+	default:
+		err = fmt.Errorf("expected 5 fields (%s), or 6 with the second first, but found %d; quote them, as in '0 3 * * *'",
+			strings.Join(fieldNames[1:], ", "), len(fields))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// cutZone removes the time zone from the front of fields. The parser would panic at a zone that no space follows.
+func cutZone(fields []string) (zone *time.Location, rest []string, err error) {
+	if len(fields) == 0 {
+		return time.Local, nil, nil
+	}
+	key, name, _ := strings.Cut(fields[0], "=")
+	if key != "CRON_TZ" && key != "TZ" {
+		return time.Local, fields, nil
+	}
+	zone, err = time.LoadLocation(name)
+	if err != nil || name == "" {
+		return nil, nil, fmt.Errorf("%s: %q is not a time zone such as UTC or Europe/Berlin", key, name)
+	}
+	return zone, fields[1:], nil
+}
+
+func (s *Schedule) parseName(name string) error {
+	parsed, _ := parser.Parse(name)
+	spec, ok := parsed.(*cron.SpecSchedule)
+	if !ok {
+		return fmt.Errorf("%q is not @hourly, @daily, @weekly, @monthly or @yearly; for an interval use --every", name)
+	}
+	s.spec = spec
+	s.fixedTime = name != "@hourly"
+	return nil
+}
+
+// parseFields parses each of six fields by itself, because the parser's errors do not say which is wrong.
+func (s *Schedule) parseFields(fields []string) error {
+	s.spec = &cron.SpecSchedule{Location: time.Local}
+	for i, values := range valuesOf(s.spec) {
+		for item := range strings.SplitSeq(fields[i], ",") {
+			bits, err := parseItem(i, item)
+			if err != nil && i == weekdayField {
+				bits, err = parseSundayAsSeven(item)
+			}
+			if err != nil {
+				return fmt.Errorf("the %s field has %q, but takes %s, with *, lists, ranges and steps", fieldNames[i], item, fieldValues[i])
+			}
+			*values |= bits
+		}
+	}
+	if s.spec.Next(time.Now().UTC()).IsZero() {
+		return errors.New("the day of month field has no day that exists in these months")
+	}
+	s.fixedTime = !strings.HasPrefix(fields[minuteField], "*") && !strings.HasPrefix(fields[hourField], "*")
+	return nil
+}
+
+// valuesOf returns the bit sets of spec, in the order of fieldNames.
+func valuesOf(spec *cron.SpecSchedule) []*uint64 {
+	return []*uint64{&spec.Second, &spec.Minute, &spec.Hour, &spec.Dom, &spec.Month, &spec.Dow}
+}
+
+// parseItem returns the values of one item in the list of a field.
+func parseItem(field int, item string) (uint64, error) {
+	fields := slices.Repeat([]string{"*"}, len(fieldNames))
+	fields[field] = item
+	// The space keeps the parser from taking the first field for a time zone or a name.
+	parsed, err := parser.Parse(" " + strings.Join(fields, " "))
+	if err != nil {
+		return 0, err
+	}
+	return *valuesOf(parsed.(*cron.SpecSchedule))[field], nil
+}
+
+// parseSundayAsSeven parses days of the week that end with 7, which cron accepts and the parser does not.
+func parseSundayAsSeven(item string) (uint64, error) {
+	const seven = 1 << 7
+	days, err := parseItem(minuteField, item)
+	if err != nil || days >= 2*seven {
+		return 0, errors.New("not a day of the week")
+	}
+	return days&^seven | days/seven, nil
+}

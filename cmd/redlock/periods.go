@@ -1,0 +1,147 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"time"
+
+	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/crontab"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/job"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/etcd"
+	"example.com/redlock/every"
+	"github.com/spf13/pflag"
+)
+
+// periodFlags are the flags of run for a job that runs once for each period.
+type periodFlags struct {
+	schedule    string
+	every       everyValue
+	retryFailed bool
+}
+
+// everyValue is the value of --every.
+type everyValue struct {
+	config.Seconds
+	text string
+}
+
+// Set implements pflag.Value.
+func (v *everyValue) Set(text string) error {
+	v.text = text
+	return v.Seconds.Set(text)
+}
+
+func (f *periodFlags) bind(flags *pflag.FlagSet) {
+	flags.StringVar(&f.schedule, "schedule", "", "run once for each tick of this crontab `expression`, such as '0 3 * * *'; other hosts skip, exit 0")
+	flags.Var(&f.every, "every", "run once for each period of this length, such as 24h; other hosts skip, exit 0")
+	flags.BoolVar(&f.retryFailed, "retry-failed", false, "a period is done only when the command has succeeded; with -w, wait for a running one and take over if it fails")
+}
+
+// periodFlag returns the flag that makes the job periodic, or "".
+func periodFlag(given func(flag string) bool) string {
+	switch {
+	case given("schedule"):
+		return "--schedule"
+	case given("every"):
+		return "--every"
+	}
+	return ""
+}
+
+// checkPeriod checks the flags beside --schedule or --every.
+func (f *runFlags) checkPeriod(given func(flag string) bool) error {
+	flag, length := periodFlag(given), time.Duration(f.period.every.Seconds)
+	switch {
+	case flag == "" && f.period.retryFailed:
+		return exit.Usagef("--retry-failed needs --every or --schedule")
+	case flag == "":
+		return nil
+	case given("schedule") && given("every"):
+		return exit.Usagef("--schedule and --every contradict each other")
+	case given("every") && length < every.MinPeriod:
+		return exit.Usagef("--every %v is too short: at least %v", length, every.MinPeriod)
+	case f.wait > 0 && !f.period.retryFailed:
+		return exit.Usagef("%s and -w contradict each other without --retry-failed: a host that waits could never take over", flag)
+	case f.shared:
+		return exit.Usagef("%s and -s contradict each other", flag)
+	case given("min-hold"):
+		return exit.Usagef("%s and --min-hold contradict each other: the period decides how long the name is kept", flag)
+	case given("if-held") && f.ifHeld == "fail":
+		return exit.Usagef("%s and --if-held fail contradict each other: a host that skips exits with 0", flag)
+	}
+	return nil
+}
+
+// addTo returns p with the period, if there is one.
+func (f *periodFlags) addTo(p job.Plan, given func(flag string) bool, c config.Config) (job.Plan, error) {
+	p.Period.Length = time.Duration(f.every.Seconds)
+	p.Period.RetryFailed = f.retryFailed
+	if given("schedule") {
+		schedule, err := crontab.Parse(f.schedule)
+		if err != nil {
+			return p, exit.Usagef("--schedule: %v", err)
+		}
+		current, err := every.PeriodAt(schedule, time.Now())
+		if err != nil {
+			return p, err
+		}
+		p.Period.Schedule = schedule
+		p.Period.Length = current.Next.Sub(current.Tick)
+	}
+	if p.Period.Length > 0 && !given("ttl") && c.TTL == 0 {
+		shortenTTL(&p, given("grace"), c.Store())
+	}
+	return p, nil
+}
+
+// shortenTTL limits the default TTL to half the period, so that a run that is killed does not cost the
+// following periods.
+func shortenTTL(p *job.Plan, graceGiven bool, kind store.Kind) {
+	ttl := p.Period.Length / 2
+	if graceGiven {
+		ttl = max(ttl, 3*p.Grace)
+	}
+	if kind == store.Etcd {
+		ttl = max(ttl, etcd.MinTTL)
+	}
+	p.Acquire.TTL = min(p.Acquire.TTL, ttl.Round(time.Millisecond))
+	if !graceGiven {
+		p.Grace = defaultGrace(p.Acquire.TTL)
+	}
+}
+
+// warnOfMissingUnit warns of --every 24, which probably means hours. cron cannot start a job more
+// often than once a minute.
+func (f *periodFlags) warnOfMissingUnit(log *slog.Logger) {
+	if n, err := strconv.ParseFloat(f.every.text, 64); err == nil && n < 60 {
+		log.Warn("ambiguous period", "because", fmt.Sprintf("--every %[1]v means seconds: write %[1]vs, %[1]vm or %[1]vh", n))
+	}
+}
+
+// reportTakenPeriod says why the job was not started, and returns the exit code for err, which is an ErrHeld.
+func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err error) error {
+	name, code := a.args[0], f.conflictCode
+	// Scripts rely on 0 from --every, unless they ask for more.
+	lenient := given("every") && !given("conflict-exit-code") && f.wait == 0
+	if lenient || f.ifHeld == "skip" || every.IsSkip(err) {
+		code = 0
+	}
+	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
+		a.console.Overdue(overdue)
+	} else if !every.IsSkip(err) {
+		return exit.Error{Code: code, Err: err}
+	}
+	switch {
+	case code == 0:
+		a.log.Info("skipped", "name", name)
+		return nil
+	case a.console.JSON: // the last event of a failure is always "error"
+		return exit.Error{Code: code, Err: err}
+	}
+	return exit.Error{Code: code}
+}

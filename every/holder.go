@@ -1,0 +1,58 @@
+package every
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+)
+
+// holder is who holds or keeps a name that was refused.
+type holder struct {
+	owner string
+	// since is zero if the store cannot tell.
+	since time.Time
+	// keptUntil is zero while the holder has its lease.
+	keptUntil time.Time
+}
+
+func (h holder) isKept() bool { return !h.keptUntil.IsZero() }
+
+// holderInRefusal returns the holder that a quorum has named and dated in refusal, if there is one.
+// That saves a request for each of the many jobs that may skip at one tick.
+func holderInRefusal(refusal error) (h holder, found bool) {
+	e, ok := errors.AsType[*redlock.QuorumError](refusal)
+	if !ok {
+		return h, false
+	}
+	votes := make(map[string][]backend.Vote)
+	for _, v := range e.Votes {
+		if !v.Since.IsZero() {
+			votes[v.Holder] = append(votes[v.Holder], v)
+		}
+	}
+	for _, alike := range votes {
+		if len(alike) >= e.Need {
+			// A node that has missed a break keeps the name for an earlier run.
+			v := slices.MaxFunc(alike, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
+			return newHolder(v.Owner, v.Since, v.Kept, v.Remaining), true
+		}
+	}
+	return h, false
+}
+
+// holderInStatus returns the holder that st shows. Keys on too few nodes show none, because a caller that
+// never won may have left them.
+func holderInStatus(st redlock.Status) (h holder, found bool) {
+	return newHolder(st.Owner, st.Since, st.Kept, st.Remaining), st.Held
+}
+
+func newHolder(owner string, since time.Time, kept bool, remaining time.Duration) holder {
+	h := holder{owner: owner, since: since}
+	if kept {
+		h.keptUntil = time.Now().Add(remaining)
+	}
+	return h
+}

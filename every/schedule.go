@@ -1,0 +1,85 @@
+package every
+
+import (
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// Schedule says when a job is due. The schedules of robfig/cron implement it.
+type Schedule interface {
+	// Next returns the first tick after t. All hosts must get the same ticks whenever they ask, so a
+	// schedule that counts from t, such as "@every 1h", does not work.
+	Next(t time.Time) time.Time
+}
+
+// Period is the time in which a start counts for one tick of a Schedule. It begins a margin before
+// that tick, for hosts that are early. The margin is a sixth of the time since the previous tick, but at
+// most a minute.
+type Period struct {
+	// Tick is when the job is due, and Next is the tick after it.
+	Tick, Next time.Time
+	// Begin is the margin before Tick, and End is the Begin of the next period.
+	Begin, End time.Time
+}
+
+// PeriodAt returns the period of s in which t lies. It fails with ErrBadOption if s is nil, counts from
+// the time that it is given, has ticks less than MinPeriod apart, or has no next tick within ten years.
+func PeriodAt(s Schedule, t time.Time) (Period, error) {
+	if s == nil {
+		return Period{}, backend.BadOption("the schedule is nil")
+	}
+	t = t.Round(0) // ticks are times of the wall clock
+	p, err := periodOfLastTick(s, t)
+	if err == nil && !t.Before(p.End) {
+		return periodOfLastTick(s, p.Next.In(t.Location()))
+	}
+	return p, err
+}
+
+func periodOfLastTick(s Schedule, t time.Time) (Period, error) {
+	next := s.Next(t)
+	switch {
+	case !next.After(t) || next.Sub(t) > backend.MaxKeepUntil:
+		return Period{}, backend.BadOption("the schedule has no next tick")
+	case !s.Next(next.Add(-time.Nanosecond)).Equal(next):
+		return Period{}, backend.BadOption("the schedule counts from the time that it is given, so hosts would not agree on its ticks")
+	}
+	tick := lastTick(s, t)
+	if gap := next.Sub(tick); gap < MinPeriod {
+		return Period{}, backend.BadOption("the ticks of the schedule are %v apart, which is below %v", gap, MinPeriod)
+	}
+	previous := lastTick(s, tick.Add(-time.Nanosecond))
+	return Period{Tick: tick, Next: next, Begin: marginBefore(tick, previous), End: marginBefore(next, tick)}, nil
+}
+
+// maxMargin bounds how long before its tick a period begins.
+const maxMargin = time.Minute
+
+func marginBefore(tick, previous time.Time) time.Time {
+	return tick.Add(-min(tick.Sub(previous)/6, maxMargin))
+}
+
+// lastTick returns the last tick that is not after t, or a time long ago if there is none. A Schedule
+// only looks ahead, so it steps back in ever larger steps until it passes a tick, and then bisects.
+func lastTick(s Schedule, t time.Time) time.Time {
+	ticksAfter := func(from time.Time) bool {
+		next := s.Next(from)
+		return next.After(from) && !next.After(t)
+	}
+	early, late := t.Add(-MinPeriod), t
+	for !ticksAfter(early) {
+		if t.Sub(early) > backend.MaxKeepUntil {
+			return early
+		}
+		early, late = early.Add(early.Sub(t)), early
+	}
+	for late.Sub(early) > time.Millisecond {
+		if middle := early.Add(late.Sub(early) / 2); ticksAfter(middle) {
+			early = middle
+		} else {
+			late = middle
+		}
+	}
+	return s.Next(early)
+}

@@ -1,0 +1,225 @@
+package every_test
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/every"
+	"example.com/redlock/locktest"
+)
+
+// The property test with random crontab expressions is in cmd/redlock/internal/crontab.
+
+type scheduleFunc func(time.Time) time.Time
+
+func (f scheduleFunc) Next(t time.Time) time.Time { return f(t) }
+
+// each ticks at the multiples of d. Virtual time begins at midnight.
+func each(d time.Duration) scheduleFunc {
+	return func(t time.Time) time.Time { return t.Truncate(d).Add(d) }
+}
+
+var minutely = each(time.Minute)
+
+func mustStart(t *testing.T, lk *redlock.Locker, s every.Schedule, o *every.Options) *every.Run {
+	t.Helper()
+	run, err := every.StartSchedule(t.Context(), lk, "x", s, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return run
+}
+
+func wantTick(t *testing.T, lk *redlock.Locker, s every.Schedule, want bool) {
+	t.Helper()
+	if ran, err := every.DoSchedule(t.Context(), lk, "x", s, nil, succeed); ran != want || err != nil {
+		t.Errorf("at %v ran: %v, want %v; %v", time.Now().UTC(), ran, want, err)
+	}
+}
+
+func finish(t *testing.T, run *every.Run) {
+	if err := errors.Join(run.Succeeded(t.Context()), run.Lease.Release(t.Context())); err != nil {
+		t.Error(err)
+	}
+}
+
+// kill leaves the lease to expire, as the death of its process would.
+func kill(t *testing.T, run *every.Run) {
+	if _, err := run.Lease.Handle(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPeriodsFollowTheSchedule(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		midnight := time.Now()
+		for _, start := range []struct {
+			second time.Duration
+			runs   bool
+		}{
+			{0, true}, {49, false}, // a late start does not repeat the period
+			{109, true}, {120, true}, // it makes up for a missed one, and does not cost the next
+			{170, true}, {180, false}, // an early start counts for the coming tick
+		} {
+			time.Sleep(time.Until(midnight.Add(start.second * time.Second)))
+			wantTick(t, lk, minutely, start.runs)
+		}
+	})
+}
+
+func TestAHostWhoseClockIsBehindDoesNotRepeatAPeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lag = 2 * time.Second
+		lk, _ := locktest.New(t, 3, nil)
+		wantTick(t, lk, minutely, true)
+		time.Sleep(51 * time.Second)
+		wantTick(t, lk, scheduleFunc(func(t time.Time) time.Time { return minutely(t.Add(-lag)).Add(lag) }), false)
+	})
+}
+
+func TestAMonthStaysDoneWhileNodesRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		monthly := scheduleFunc(func(t time.Time) time.Time {
+			year, month, _ := t.UTC().Date()
+			return time.Date(year, month+1, 1, 0, 0, 0, 0, time.UTC)
+		})
+		lk, service := locktest.New(t, 3, nil)
+		wantTick(t, lk, monthly, true)
+		for _, node := range service.Nodes {
+			node.Restart(false)
+			for range 3 { // only a client that is in use ends a quarantine
+				wantTick(t, lk, monthly, false)
+				time.Sleep(time.Minute)
+			}
+		}
+		for _, runs := range []bool{false, true} {
+			_ = lk.Close(t.Context()) // an open Locker would check its nodes for weeks
+			time.Sleep(16 * 24 * time.Hour)
+			lk = service.Open(t, nil)
+			wantTick(t, lk, monthly, runs)
+		}
+	})
+}
+
+func TestAnOverdueRunIsReportedWhateverTimeTheNodesHave(t *testing.T) {
+	for _, shift := range []time.Duration{0, -time.Hour, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			_, service := locktest.New(t, 3, nil)
+			for _, node := range service.Nodes {
+				node.ShiftClock(shift)
+			}
+			lk := service.Open(t, &redlock.Options{Namespace: "shifted", BestEffort: true})
+			time.Sleep(time.Minute)
+			mustStart(t, lk, minutely, &every.Options{Owner: "ann"})
+			wantTick(t, lk, minutely, false)
+			time.Sleep(time.Minute)
+			_, err := every.DoSchedule(t.Context(), lk, "x", minutely, nil, succeed)
+			overdue, ok := errors.AsType[*every.OverdueError](err)
+			if !ok || !errors.Is(err, redlock.ErrHeld) || overdue.Owner != "ann" || overdue.Age.Round(time.Second) != time.Minute {
+				t.Errorf("shift %v: %v", shift, err)
+			}
+		})
+	}
+}
+
+func TestOtherUsesOfTheNameAreNoSilentSkip(t *testing.T) {
+	for name, use := range map[string]func(*testing.T, *redlock.Locker){
+		"another schedule": func(t *testing.T, lk *redlock.Locker) { wantTick(t, lk, each(time.Hour), true) },
+		"a reader": func(t *testing.T, lk *redlock.Locker) {
+			_, _ = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Mode: redlock.Shared})
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := locktest.New(t, 3, nil)
+			use(t, lk)
+			time.Sleep(time.Minute)
+			if _, err := every.DoSchedule(t.Context(), lk, "x", minutely, nil, succeed); !errors.As(err, new(*every.OverdueError)) {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestAScheduleSharesPeriodsWithAFixedLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		wantRun(t, lk, true)
+		wantTick(t, lk, minutely, false)
+		time.Sleep(time.Minute)
+		wantTick(t, lk, minutely, true)
+		wantRun(t, lk, false)
+	})
+}
+
+func TestAKeyThatNeverWonDoesNotCostThePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 3, nil)
+		kill(t, mustStart(t, lk, minutely, &every.Options{RetryFailed: true, TTL: 30 * time.Second}))
+		service.Nodes[0].Down(true)
+		service.Nodes[1].Delete("redlock:{x}")
+		wantTick(t, lk, minutely, true)
+	})
+}
+
+func TestWaitersLearnTheOutcome(t *testing.T) {
+	const waiters, jobTime = 10, 5 * time.Second
+	for name, c := range map[string]struct {
+		end           func(*testing.T, *every.Run)
+		runs, unknown int32
+		within        time.Duration
+	}{
+		"success": {end: finish, within: 2 * time.Second},
+		"failure": {end: func(t *testing.T, r *every.Run) { _ = r.Lease.Release(t.Context()) }, runs: 1, within: 2 * time.Second},
+		"death":   {end: kill, runs: 1, within: 12 * time.Second},
+		"hang":    {end: func(*testing.T, *every.Run) {}, unknown: waiters, within: 46 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				lk, service := locktest.New(t, 3, nil)
+				o := &every.Options{RetryFailed: true, Wait: time.Hour}
+				first := mustStart(t, lk, minutely, o)
+				var runs, unknown atomic.Int32
+				var wg sync.WaitGroup
+				for range waiters {
+					lk := service.Open(t, nil)
+					wg.Go(func() {
+						switch ran, err := every.DoSchedule(t.Context(), lk, "x", minutely, o, succeed); {
+						case errors.Is(err, every.ErrStillRunning) && !errors.Is(err, context.DeadlineExceeded):
+							unknown.Add(1)
+						case err != nil:
+							t.Error(err)
+						case ran:
+							runs.Add(1)
+						}
+					})
+				}
+				time.Sleep(jobTime)
+				c.end(t, first)
+				ended := time.Now()
+				wg.Wait()
+				if took := time.Since(ended); runs.Load() != c.runs || unknown.Load() != c.unknown || took > c.within {
+					t.Errorf("%d took over and %d gave up, after %v", runs.Load(), unknown.Load(), took)
+				}
+			})
+		})
+	}
+}
+
+func TestASuccessThatCannotBeRecordedIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		run := mustStart(t, lk, minutely, &every.Options{RetryFailed: true})
+		service.Nodes[0].Down(true)
+		if err := run.Succeeded(t.Context()); err == nil {
+			t.Error("no error")
+		}
+		time.Sleep(time.Minute)
+	})
+}

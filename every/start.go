@@ -1,0 +1,154 @@
+package every
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/shared/oneline"
+)
+
+const (
+	// minLimit is the least time that a start has to take the name.
+	minLimit = time.Second
+	// The pause before another try grows from minPause to maxPause.
+	minPause = 20 * time.Millisecond
+	maxPause = time.Second
+)
+
+// starter takes the name for one period, or finds out why the job must not run.
+type starter struct {
+	locker  *redlock.Locker
+	name    string
+	timing  timing
+	options *Options
+	began   time.Time
+	// limit is how long after began the name may be taken.
+	limit time.Duration
+	// minHold is set if the name is kept as it is taken.
+	minHold time.Duration
+}
+
+func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Options) (*Run, error) {
+	o = cmp.Or(o, &Options{})
+	if err := cmp.Or(Check(lk, t.length()), o.check()); err != nil {
+		return nil, err
+	}
+	s := starter{locker: lk, name: name, timing: t, options: o, began: time.Now(), limit: max(time.Until(t.deadline()), minLimit)}
+	if f, ok := t.(fixed); ok && !o.RetryFailed {
+		s.minHold = f.hold()
+	}
+	lease, err := s.acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	run := &Run{Lease: lease, locker: lk, retryFailed: o.RetryFailed}
+	run.keepUntil, err = t.keepUntil(time.Now())
+	if err == nil && !o.RetryFailed && s.minHold == 0 {
+		err = lease.KeepUntil(ctx, run.keepUntil)
+	}
+	if err != nil {
+		return nil, oneline.Join(run.freePeriod(ctx, err), lease.Release(ctx))
+	}
+	return run, nil
+}
+
+// acquire tries until it has the name, or knows which run has it. A refusal alone is no reason to skip:
+// the name may be kept for the last period, or be blocked by a rival or a waiter that never runs the job.
+func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
+	limited, cancel := context.WithTimeout(ctx, s.limit)
+	defer cancel()
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
+		lease, err := s.try(limited)
+		switch {
+		case err == nil, ctx.Err() != nil:
+			return lease, err
+		case errors.Is(err, redlock.ErrHeld):
+			if verdict := s.judge(ctx, err); verdict != nil {
+				return nil, verdict
+			}
+		case !errors.Is(err, context.DeadlineExceeded):
+			return nil, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-limited.Done():
+			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.limit, err))
+		}
+	}
+}
+
+// waitLeft is how much longer the caller waits for a running job.
+func (s *starter) waitLeft() time.Duration {
+	return min(s.options.Wait-time.Since(s.began), time.Until(s.timing.deadline()))
+}
+
+// try asks for the name once. With Options.Wait it waits in the queue while the name is held, but not
+// while it is kept. If it has waited in vain, the error is the last refusal.
+func (s *starter) try(ctx context.Context) (*redlock.Lease, error) {
+	o := s.options
+	request := &redlock.AcquireOptions{TTL: s.ttl(), Owner: o.Owner, MaxHold: o.MaxHold, MinHold: s.minHold, OnWait: o.OnWait}
+	request.Wait = max(s.waitLeft(), 0)
+	if request.Wait == 0 {
+		return s.locker.TryAcquire(ctx, s.name, request)
+	}
+	waiting, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	request.OnWait = func(w redlock.Wait) {
+		if w.Kept {
+			stop(w.Err)
+		} else if o.OnWait != nil {
+			o.OnWait(w)
+		}
+	}
+	lease, err := s.locker.Acquire(waiting, s.name, request)
+	if kept := context.Cause(waiting); err != nil && kept != nil && ctx.Err() == nil {
+		return nil, kept
+	}
+	return lease, err
+}
+
+func (s *starter) ttl() time.Duration {
+	half := max((s.timing.length() / 2).Truncate(time.Millisecond), s.locker.Limits().MinTTL)
+	return cmp.Or(s.options.TTL, min(s.locker.TTL(), half))
+}
+
+// judge returns the error with which the start ends after refusal, or nil if it should try again.
+func (s *starter) judge(ctx context.Context, refusal error) error {
+	h, found := holderInRefusal(refusal)
+	if !found {
+		st, err := s.locker.Inspect(ctx, s.name)
+		if err != nil {
+			return err
+		}
+		h, found = holderInStatus(st)
+	}
+	if errors.Is(refusal, context.DeadlineExceeded) { // our limit must not look like the end of ctx
+		refusal = &redlock.QuorumError{Op: "acquire", Name: s.name, Reasons: []error{redlock.ErrHeld}}
+	}
+	current := s.timing.isCurrent(h)
+	switch {
+	case !found, !current && s.mayPass(h):
+		return nil
+	case !current:
+		return newOverdueError(s.name, h, refusal)
+	case h.isKept() || s.options.Wait <= 0:
+		return refusal
+	case s.waitLeft() > 0:
+		return nil
+	}
+	return stillRunningError{name: s.name, owner: h.owner, waited: time.Since(s.began)}
+}
+
+// mayPass reports whether h, which is not the run of this period, may be out of the way in time.
+func (s *starter) mayPass(h holder) bool {
+	if h.isKept() { // the last period's hold overlaps this period a little
+		patience := min(maxMargin, s.limit)
+		return h.keptUntil.Sub(s.began) < patience
+	}
+	// A waiter that is just taking over has no time yet.
+	undated := h.since.IsZero() && time.Since(s.began) < minLimit/4
+	return undated || s.waitLeft() > 0
+}
