@@ -22,11 +22,12 @@ type Lease struct {
 	owner  string
 	shared bool
 
-	mu      sync.Mutex // guards what follows
-	maxHold *time.Timer
-	ended   bool           // by Release, Handle or MaxHold: extensions are refused
-	keeper  backend.Keeper // nil until the store is asked to keep the name
-	unkept  bool           // EndMinHold was called
+	mu            sync.Mutex // guards what follows
+	maxHold       *time.Timer
+	ended         bool           // by Release, Handle or MaxHold: extensions are refused
+	keeper        backend.Keeper // nil until the store is asked to keep the name
+	unkept        bool           // EndMinHold was called
+	beforeRelease func()
 }
 
 // newLease returns a lease that is not held yet, with the values of ctx and a
@@ -120,9 +121,23 @@ func (l *Lease) endIfLost(err error) error {
 // The error is ErrLost if the lease had been lost before. If too few nodes confirmed it is
 // a QuorumError with ErrNoQuorum, and MayBeHeld is true for it.
 func (l *Lease) Release(ctx context.Context) error {
+	l.mu.Lock()
+	before := l.beforeRelease
+	l.mu.Unlock()
+	if before != nil {
+		before()
+	}
 	l.end(ErrReleased)
 	defer l.locker.forget(l)
 	return l.held.Release(ctx)
+}
+
+// BeforeRelease makes Release call f once before it ends the lease. It is for code that passes the
+// lease on, and still has to act under it. f replaces an earlier function, and must not call Release.
+func (l *Lease) BeforeRelease(f func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.beforeRelease = sync.OnceFunc(f)
 }
 
 // Handle moves the lease out of this process. Renewal stops, and the context ends with

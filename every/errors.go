@@ -79,6 +79,11 @@ func (e stillRunningError) Error() string {
 
 func (e stillRunningError) Unwrap() []error { return []error{ErrStillRunning, redlock.ErrHeld} }
 
+// unknownHolderError is no ErrHeld, because the job may not be running anywhere.
+func unknownHolderError(name string) error {
+	return fmt.Errorf("redlock: %q was not started: the name is blocked, but %w shows a run that holds it", name, redlock.ErrNoQuorum)
+}
+
 // lateError replaces err, the error of a try that limit has ended. That would look like the end of
 // the caller's own context, or like a skip.
 func lateError(name string, limit time.Duration, err error) error {

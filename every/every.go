@@ -5,7 +5,7 @@
 // or kept, and skip. A run that still lasts in the next period is overdue: see OverdueError.
 //
 // With DoSchedule the periods follow the schedule. The name is kept until shortly before the next
-// tick, so a late host runs the job only if the period has not run, and never costs the next one.
+// tick, so a late host runs the job only if the period has not run, and does not use up the next one.
 //
 // With Do a period has a fixed length, and counts from each run. The name is kept for half the period,
 // but a week at most. So the job runs once if the hosts start it less than a third of the period apart,
@@ -45,8 +45,7 @@ type Options struct {
 	// of a Schedule, or after a sixth of a fixed period. The error is then ErrStillRunning, or an
 	// OverdueError. Wait needs RetryFailed. With the default, 0, the caller skips at once.
 	Wait time.Duration
-	// TTL is how long a lease outlives its process. The default is the Locker's TTL, but at most half
-	// the period, so that a crash does not cost the following periods.
+	// TTL is how long a lease outlives its process. The default is the Locker's TTL, but at most TTLLimit.
 	TTL time.Duration
 	// Owner labels the lease for people.
 	Owner string
@@ -145,6 +144,17 @@ func Check(lk *redlock.Locker, period time.Duration) error {
 		return fmt.Errorf("redlock: %w: once for each period: ZooKeeper, and Redis with plain keys, keep no names", redlock.ErrUnsupported)
 	}
 	return nil
+}
+
+// TTLLimit returns the longest default TTL for a period and an Options.Wait. It is half the period, so
+// that a crash does not cost the following periods. With a wait it shrinks toward an eighth, but not
+// below 2 s, so that a dead run's lease expires while others still wait.
+func TTLLimit(period, wait time.Duration) time.Duration {
+	limit := period / 2
+	if wait > 0 {
+		limit = min(limit, max(period/8, 2*time.Second))
+	}
+	return limit.Truncate(time.Millisecond)
 }
 
 func (o *Options) check() error {

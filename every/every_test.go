@@ -266,3 +266,18 @@ func TestAWaitEndsBeforeAFixedPeriodIsFreeAgain(t *testing.T) {
 		})
 	}
 }
+
+func TestAWaiterOutlastsADeadRunOfAShortPeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		o := &every.Options{RetryFailed: true, Wait: time.Hour}
+		run, err := every.Start(t.Context(), lk, "x", 30*time.Second, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		kill(t, run)
+		if ran, err := every.Do(t.Context(), lk, "x", 30*time.Second, o, succeed); !ran || err != nil {
+			t.Errorf("%v, %v", ran, err)
+		}
+	})
+}

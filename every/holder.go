@@ -43,10 +43,24 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 	return h, false
 }
 
-// holderInStatus returns the holder that st shows. Keys on too few nodes show none, because a caller that
-// never won may have left them.
+// holderInStatus returns the holder that st shows. A lease on too few nodes shows none, because a caller
+// that never won may have left it. But only a winner can keep a name.
 func holderInStatus(st redlock.Status) (h holder, found bool) {
-	return newHolder(st.Owner, st.Since, st.Kept, st.Remaining), st.Held
+	if st.Held {
+		return newHolder(st.Owner, st.Since, st.Kept, st.Remaining), true
+	}
+	if i := slices.IndexFunc(st.Votes, isKept); i >= 0 && st.Kept {
+		return newHolder(st.Owner, st.Since, true, st.Votes[i].Remaining), true
+	}
+	return h, false
+}
+
+func isKept(v backend.Vote) bool { return v.Kept }
+
+// mayBeKept reports whether w waits for a name that at least one node keeps.
+func mayBeKept(w redlock.Wait) bool {
+	e, ok := errors.AsType[*redlock.QuorumError](w.Err)
+	return w.Kept || ok && errors.Is(e, redlock.ErrHeld) && slices.ContainsFunc(e.Votes, isKept)
 }
 
 func newHolder(owner string, since time.Time, kept bool, remaining time.Duration) holder {

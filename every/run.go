@@ -2,8 +2,8 @@ package every
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"example.com/redlock"
@@ -15,7 +15,6 @@ import (
 type Run struct {
 	Lease *redlock.Lease
 
-	locker      *redlock.Locker
 	retryFailed bool
 	keepUntil   time.Time
 }
@@ -27,20 +26,10 @@ func (r *Run) Succeeded(ctx context.Context) error {
 	if !r.retryFailed {
 		return nil
 	}
-	if err := r.record(context.WithoutCancel(ctx)); err != nil {
+	if err := r.Lease.KeepUntil(context.WithoutCancel(ctx), r.keepUntil); err != nil {
 		return fmt.Errorf("%w; the run was not recorded as a success, so it may be repeated", err)
 	}
 	return nil
-}
-
-func (r *Run) record(ctx context.Context) error {
-	keep := func(ctx context.Context, l *redlock.Lease) error { return l.KeepUntil(ctx, r.keepUntil) }
-	err := keep(ctx, r.Lease)
-	if !errors.Is(err, redlock.ErrReleased) {
-		return err
-	}
-	// The job has released its lease itself, and only a holder can keep a name.
-	return r.locker.Do(ctx, r.Lease.Name(), &redlock.AcquireOptions{Owner: r.Lease.Owner(), Wait: redlock.NoWait}, keep)
 }
 
 type jobFunc = func(context.Context, *redlock.Lease) error
@@ -49,10 +38,10 @@ type jobFunc = func(context.Context, *redlock.Lease) error
 func (r *Run) do(ctx context.Context, job jobFunc) (ran bool, err error) {
 	err = r.Lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) error {
 		ran = true
-		if err := job(ctx, l); err != nil {
-			return err
+		if !r.retryFailed {
+			return job(ctx, l)
 		}
-		return r.Succeeded(ctx)
+		return r.doAndRecord(ctx, job)
 	})
 	if !ran {
 		err = r.freePeriod(ctx, err)
@@ -60,8 +49,26 @@ func (r *Run) do(ctx context.Context, job jobFunc) (ran bool, err error) {
 	return ran, err
 }
 
-// freePeriod lets another caller have the period of a job that did not start because of err. It returns
-// err, joined with the reason if the name is still kept.
+// doAndRecord runs job, and records the period if job succeeds. Only a holder can do that, so if job
+// releases the lease itself, the period is recorded at that moment, and freed again after a failure.
+func (r *Run) doAndRecord(ctx context.Context, job jobFunc) (err error) {
+	record := sync.OnceValue(func() error { return r.Succeeded(ctx) })
+	r.Lease.BeforeRelease(func() { _ = record() }) // the call below returns the error
+	succeeded := false
+	defer func() {
+		if !succeeded {
+			err = r.freePeriod(ctx, err)
+		}
+	}()
+	if err := job(ctx, r.Lease); err != nil {
+		return err
+	}
+	succeeded = true
+	return record()
+}
+
+// freePeriod lets another caller have the period of a run that has failed with err. It returns err,
+// joined with the reason if the name is still kept.
 func (r *Run) freePeriod(ctx context.Context, err error) error {
 	if stillKept := r.Lease.EndMinHold(context.WithoutCancel(ctx)); stillKept != nil {
 		return oneline.Join(err, stillKept)

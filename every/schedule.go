@@ -6,7 +6,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Schedule says when a job is due. The schedules of robfig/cron implement it.
+// Schedule says when a job is due. The schedules of robfig/cron implement it. They have no tick in an
+// hour that daylight saving time skips, so use them only if the job is not started for such an hour.
 type Schedule interface {
 	// Next returns the first tick after t. All hosts must get the same ticks whenever they ask, so a
 	// schedule that counts from t, such as "@every 1h", does not work.

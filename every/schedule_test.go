@@ -168,6 +168,47 @@ func TestAKeyThatNeverWonDoesNotCostThePeriod(t *testing.T) {
 	})
 }
 
+// One node has missed the run, and another one is down.
+func TestAPeriodThatOneNodeKeepsIsSkippedPromptly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 3, nil)
+		wantTick(t, lk, each(time.Hour), true)
+		time.Sleep(time.Second)
+		service.Nodes[0].Down(true)
+		service.Nodes[1].Delete("redlock:{x}:kept")
+		for _, o := range []*every.Options{nil, {RetryFailed: true, Wait: time.Minute}} {
+			began := time.Now()
+			if ran, err := every.DoSchedule(t.Context(), lk, "x", each(time.Hour), o, succeed); ran || err != nil || time.Since(began) > 5*time.Second {
+				t.Errorf("%+v: %v, %v after %v", o, ran, err, time.Since(began))
+			}
+		}
+	})
+}
+
+func TestANameThatStaysBlockedIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 3, nil)
+		service.Nodes[0].Down(true)
+		service.Nodes[1].Set("redlock:{x}", "foreign", time.Hour)
+		began := time.Now()
+		if _, err := every.DoSchedule(t.Context(), lk, "x", each(time.Hour), nil, succeed); !errors.Is(err, redlock.ErrNoQuorum) || time.Since(began) > time.Minute {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
+}
+
+func TestAJobThatReleasesItsLeaseIsNotRepeated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		_, _ = every.DoSchedule(t.Context(), lk, "x", minutely, &every.Options{RetryFailed: true}, func(ctx context.Context, l *redlock.Lease) error {
+			_ = l.Release(ctx)
+			wantTick(t, lk, minutely, false)
+			return errors.New("failed after all")
+		})
+		wantTick(t, lk, minutely, true)
+	})
+}
+
 func TestWaitersLearnTheOutcome(t *testing.T) {
 	const waiters, jobTime = 10, 5 * time.Second
 	for name, c := range map[string]struct {

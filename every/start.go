@@ -13,6 +13,9 @@ import (
 const (
 	// minLimit is the least time that a start has to take the name.
 	minLimit = time.Second
+	// maxDoubt is how long a start tries while it cannot tell who has the name. It outlasts what a dead
+	// client with a default TTL leaves behind.
+	maxDoubt = 40 * time.Second
 	// The pause before another try grows from minPause to maxPause.
 	minPause = 20 * time.Millisecond
 	maxPause = time.Second
@@ -37,14 +40,14 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 		return nil, err
 	}
 	s := starter{locker: lk, name: name, timing: t, options: o, began: time.Now(), limit: max(time.Until(t.deadline()), minLimit)}
-	if f, ok := t.(fixed); ok && !o.RetryFailed {
-		s.minHold = f.hold()
+	if !o.RetryFailed {
+		s.minHold = t.minHold()
 	}
 	lease, err := s.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
-	run := &Run{Lease: lease, locker: lk, retryFailed: o.RetryFailed}
+	run := &Run{Lease: lease, retryFailed: o.RetryFailed}
 	run.keepUntil, err = t.keepUntil(time.Now())
 	if err == nil && !o.RetryFailed && s.minHold == 0 {
 		err = lease.KeepUntil(ctx, run.keepUntil)
@@ -97,7 +100,7 @@ func (s *starter) try(ctx context.Context) (*redlock.Lease, error) {
 	waiting, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	request.OnWait = func(w redlock.Wait) {
-		if w.Kept {
+		if mayBeKept(w) {
 			stop(w.Err)
 		} else if o.OnWait != nil {
 			o.OnWait(w)
@@ -111,8 +114,8 @@ func (s *starter) try(ctx context.Context) (*redlock.Lease, error) {
 }
 
 func (s *starter) ttl() time.Duration {
-	half := max((s.timing.length() / 2).Truncate(time.Millisecond), s.locker.Limits().MinTTL)
-	return cmp.Or(s.options.TTL, min(s.locker.TTL(), half))
+	limit := max(TTLLimit(s.timing.length(), s.options.Wait), s.locker.Limits().MinTTL)
+	return cmp.Or(s.options.TTL, min(s.locker.TTL(), limit))
 }
 
 // judge returns the error with which the start ends after refusal, or nil if it should try again.
@@ -130,6 +133,8 @@ func (s *starter) judge(ctx context.Context, refusal error) error {
 	}
 	current := s.timing.isCurrent(h)
 	switch {
+	case !found && time.Since(s.began) >= s.doubtLimit():
+		return unknownHolderError(s.name)
 	case !found, !current && s.mayPass(h):
 		return nil
 	case !current:
@@ -148,7 +153,15 @@ func (s *starter) mayPass(h holder) bool {
 		patience := min(maxMargin, s.limit)
 		return h.keptUntil.Sub(s.began) < patience
 	}
-	// A waiter that is just taking over has no time yet.
-	undated := h.since.IsZero() && time.Since(s.began) < minLimit/4
-	return undated || s.waitLeft() > 0
+	// On etcd a waiter has no time until it has taken over, and one that has died never does.
+	mayBeWaiter := h.since.IsZero() && h.owner != ""
+	return s.waitLeft() > 0 || mayBeWaiter && time.Since(s.began) < s.doubtLimit()
+}
+
+// doubtLimit is how long after began the start gives up if it cannot tell who has the name.
+func (s *starter) doubtLimit() time.Duration {
+	if s.options.Wait > 0 {
+		return max(s.options.Wait, minLimit)
+	}
+	return maxDoubt
 }

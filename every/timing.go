@@ -8,6 +8,8 @@ type timing interface {
 	// deadline is until when the start may take the name. After it a free name no longer shows that
 	// the period has not run.
 	deadline() time.Time
+	// minHold is how long the name is kept, or 0 if that depends on when it is taken.
+	minHold() time.Duration
 	// keepUntil returns until when the name is kept for a run that has taken it at acquired.
 	keepUntil(acquired time.Time) (time.Time, error)
 	// isCurrent reports whether h is the run of this period.
@@ -26,9 +28,11 @@ func (f fixed) length() time.Duration { return f.period }
 // A caller that began a third of the period after the winner must be done before the half is over.
 func (f fixed) deadline() time.Time { return f.began.Add(min(f.period/6, f.maxKeep/3)) }
 
-func (f fixed) hold() time.Duration { return min(f.period/2, f.maxKeep) }
+func (f fixed) minHold() time.Duration { return min(f.period/2, f.maxKeep) }
 
-func (f fixed) keepUntil(acquired time.Time) (time.Time, error) { return acquired.Add(f.hold()), nil }
+func (f fixed) keepUntil(acquired time.Time) (time.Time, error) {
+	return acquired.Add(f.minHold()), nil
+}
 
 func (f fixed) isCurrent(h holder) bool {
 	return h.isKept() || h.since.After(f.began.Add(-f.period/2))
@@ -43,6 +47,8 @@ type scheduled struct {
 func (s scheduled) length() time.Duration { return s.period.Next.Sub(s.period.Tick) }
 
 func (s scheduled) deadline() time.Time { return s.period.End }
+
+func (scheduled) minHold() time.Duration { return 0 }
 
 // A run belongs to the period in which it took the name, because that is all that other hosts can see.
 func (s scheduled) keepUntil(acquired time.Time) (time.Time, error) {

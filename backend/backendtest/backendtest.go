@@ -167,6 +167,7 @@ var cases = []struct {
 	{"SharedOrUnsupported", sharedOrUnsupported},
 	{"BreakNow", breakNowFrees},
 	{"KeptAfterRelease", keptAfterRelease},
+	{"KeptUntilADate", keptUntilADate},
 	{"KeptIsSeen", keptIsSeen},
 	{"BreakFreesKept", breakFreesKept},
 	{"UnkeepFrees", unkeepFrees},

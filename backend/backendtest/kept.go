@@ -118,6 +118,22 @@ func keptIsSeen(f *fixture) {
 	})
 }
 
+func keptUntilADate(f *fixture) {
+	a, b := f.keepingClients()
+	h, end := f.must(a, f.request(f.lasting())), time.Now().Add(f.longKeep())
+	k, ok := h.Lease.(backend.UntilKeeper)
+	f.need("names that are kept until a date", ok)
+	if err := k.KeepUntil(f.Context(), end); err != nil {
+		f.Fatalf("KeepUntil: %v", err)
+	}
+	f.mustRelease(h)
+	if kept := f.wantKept(b); kept.Until.Sub(end).Abs() > promptly {
+		f.Errorf("the name is kept until %v, want %v", kept.Until, end)
+	}
+	f.mustUnkeep(h)
+	f.mustRelease(f.must(b, f.request(f.lasting())))
+}
+
 func keptEnds(f *fixture) {
 	a, b := f.keepingClients()
 	d, begin := min(time.Second, f.limits.MaxKeep), time.Now()

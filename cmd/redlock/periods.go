@@ -99,10 +99,9 @@ func (f *periodFlags) addTo(p job.Plan, given func(flag string) bool, c config.C
 	return p, nil
 }
 
-// shortenTTL limits the default TTL to half the period, so that a run that is killed does not cost the
-// following periods.
+// shortenTTL fits the default TTL to the period, as far as --grace and the store allow.
 func shortenTTL(p *job.Plan, graceGiven bool, kind store.Kind) {
-	ttl := p.Period.Length / 2
+	ttl := every.TTLLimit(p.Period.Length, p.Acquire.Wait)
 	if graceGiven {
 		ttl = max(ttl, 3*p.Grace)
 	}

@@ -16,19 +16,22 @@ import (
 	"example.com/redlock/locktest"
 )
 
-var seeds = flag.Uint64("seeds", 60, "how many histories TestNoPeriodIsRepeatedOrLostInSilence plays")
+const defaultSeeds = 60
+
+var seeds = flag.Uint64("seeds", defaultSeeds, "how many histories TestNoPeriodIsRepeatedOrLostInSilence plays")
 
 // The promise of docs/promises.md, "Once for each period", in virtual time. Each history has a random
 // schedule, and a few periods around a change of the clocks. Hosts start early, on time, late or not at
 // all, and their clocks differ. Their jobs succeed, fail, hang into the next period, or are killed.
 func TestNoPeriodIsRepeatedOrLostInSilence(t *testing.T) {
-	seen := make(map[outcome]int)
+	seen, played := make(map[outcome]int), 0
 	for seed := range *seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h := drawHistory(t, rand.New(rand.NewPCG(seed, 0)))
 				h.play(t)
 				h.check(t)
+				played++
 				for _, s := range h.starts {
 					seen[s.outcome]++
 				}
@@ -36,6 +39,11 @@ func TestNoPeriodIsRepeatedOrLostInSilence(t *testing.T) {
 		})
 	}
 	t.Log(seen)
+	for _, o := range []outcome{succeeded, failed, killed, skipped, overdue, gaveUp} {
+		if seen[o] == 0 && played >= defaultSeeds {
+			t.Errorf("no start has ended as %q", o)
+		}
+	}
 }
 
 // outcome is how a start has ended. All but succeeded and skipped come with an error or an exit code.
