@@ -10,6 +10,7 @@ package elect
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -35,8 +36,9 @@ type Options struct {
 	// of the end of this candidate's own term only when the work has returned.
 	OnLeader func(owner string)
 	// OnError is called with each error after which Run campaigns again: an outage, a lost lease,
-	// or what the work returned after its term had ended. With redlock.Options.FailFast it is called
-	// up to four times a second during an outage or a quarantine.
+	// a refused login, or what the work returned after its term had ended. With
+	// redlock.Options.FailFast it is called up to four times a second during an outage or a
+	// quarantine. Without OnError, a refused login is logged to slog.Default().
 	OnError func(error)
 	// OnWait is called while the candidate waits, as redlock.AcquireOptions.OnWait is.
 	OnWait func(redlock.Wait)
@@ -50,6 +52,8 @@ type Candidate struct {
 
 	// served is set once the store has shown a leader during this Run. Only Run uses it.
 	served bool
+	// refusalLogged is set if a refusal was logged since the store last showed a leader. Only Run uses it.
+	refusalLogged bool
 
 	mu      sync.Mutex // guards what follows
 	running bool
@@ -97,9 +101,9 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 //   - ctx has ended. The error is that of ctx, joined with another that work has returned.
 //   - work has returned while its term lasted. The error is that of work, joined with that of the
 //     release. ErrLost and fence.ErrStale from work are the exceptions: they end only the term.
-//   - No retry can help: ErrBadOption, ErrClosed, ErrNested, ErrUnsupported, ErrMismatch,
-//     ErrNotPermitted or ErrForeignKey. ErrUnfit is such an error only until the store has shown a
-//     leader, and not if a node is a replica or evicts keys.
+//   - No retry can help: ErrBadOption, ErrClosed, ErrNested, ErrUnsupported, ErrMismatch or
+//     ErrForeignKey. ErrNotPermitted and ErrUnfit are such errors only until this Run has led or
+//     seen a leader. A node that is a replica or evicts keys never ends it.
 //
 // A nil work is ErrBadOption, and so is a second Run while the first lasts.
 func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
@@ -140,7 +144,7 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 	if err != nil {
 		return !c.isFinal(err), err
 	}
-	c.served = true
+	c.markServed()
 	finished := false
 	err = lease.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error {
 		t := c.beginTerm(ctx, lease)
@@ -163,7 +167,9 @@ func isLoss(err error) bool {
 
 // follow learns the leader from a report of the wait.
 func (c *Candidate) follow(w redlock.Wait) {
-	c.served = c.served || errors.Is(w.Err, redlock.ErrHeld)
+	if errors.Is(w.Err, redlock.ErrHeld) {
+		c.markServed()
+	}
 	if w.Kept {
 		c.setLeader("")
 	} else {
@@ -174,10 +180,16 @@ func (c *Candidate) follow(w redlock.Wait) {
 	}
 }
 
+// markServed records that the store has shown a leader, which may be this candidate.
+func (c *Candidate) markServed() {
+	c.served = true
+	c.refusalLogged = false
+}
+
 // finalErrors need a change of the program or of its configuration.
 var finalErrors = []error{
 	redlock.ErrBadOption, redlock.ErrClosed, redlock.ErrNested, redlock.ErrUnsupported,
-	redlock.ErrMismatch, redlock.ErrNotPermitted, redlock.ErrForeignKey,
+	redlock.ErrMismatch, redlock.ErrForeignKey,
 }
 
 // isFinal reports whether no retry can cure err, which Acquire has returned.
@@ -187,28 +199,47 @@ func (c *Candidate) isFinal(err error) bool {
 			return true
 		}
 	}
+	if c.served {
+		// A store or a login that has worked will be repaired. If all candidates left meanwhile, none would lead then.
+		return false
+	}
+	if errors.Is(err, redlock.ErrNotPermitted) {
+		return true
+	}
 	if unfit, ok := errors.AsType[*redlock.UnfitError](err); ok {
 		// A failover or a full cache passes by itself.
 		if unfit.Reason == backend.UnfitReplica || unfit.Reason == backend.UnfitEviction {
 			return false
 		}
 	}
-	// A store that was fit will be repaired. If all candidates left meanwhile, nobody would lead then.
-	return errors.Is(err, redlock.ErrUnfit) && !c.served
+	return errors.Is(err, redlock.ErrUnfit)
 }
 
 // minPause is the least time between a failure and the next campaign. The pause is up to twice as
 // long, so that the candidates do not all come back at the same moment.
 const minPause = 250 * time.Millisecond
 
+// minRefusedPause is minPause after ErrNotPermitted. Each try may cost the server a password hash and
+// a line in its log.
+const minRefusedPause = time.Second
+
 // pauseAfter reports err, and waits before the next campaign.
 func (c *Candidate) pauseAfter(ctx context.Context, err error) {
-	if c.options.OnError != nil {
+	refused := errors.Is(err, redlock.ErrNotPermitted)
+	switch {
+	case c.options.OnError != nil:
 		c.options.OnError(err)
+	case refused && !c.refusalLogged: // unlike an outage, it may never pass by itself
+		c.refusalLogged = true
+		slog.Error("redlock: the store refuses a candidate, which keeps trying", "name", c.name, "err", err)
+	}
+	pause := minPause
+	if refused {
+		pause = minRefusedPause
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(minPause + rand.N(minPause)):
+	case <-time.After(pause + rand.N(pause)):
 	}
 }
 

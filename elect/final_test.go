@@ -16,7 +16,8 @@ func TestAnUnfitStoreEndsOnlyARunThatItNeverServed(t *testing.T) {
 		{backend.UnfitVersion, true, false},
 		{backend.UnfitReplica, false, false},
 		{backend.UnfitEviction, false, false},
-		{backend.UnfitPermission, true, true},
+		{backend.UnfitPermission, false, true},
+		{backend.UnfitPermission, true, false},
 	} {
 		err := &redlock.QuorumError{Reasons: []error{&redlock.UnfitError{Reason: c.reason}}}
 		if got := (&Candidate{served: c.served}).isFinal(err); got != c.final {

@@ -1,0 +1,113 @@
+package elect_test
+
+import (
+	"context"
+	"errors"
+	"log"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/elect"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/memnode"
+	"example.com/redlock/quorum"
+)
+
+// faultyBackend has the faults that the nodes of locktest lack.
+type faultyBackend struct {
+	backend.Backend
+	// refusals is how many more calls of Acquire fail as they do on etcd and ZooKeeper, without ErrUnfit.
+	refusals atomic.Int32
+	// paused shows leases as a process finds them after a pause: past their deadline, before any timer has run.
+	paused atomic.Bool
+}
+
+func (b *faultyBackend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	if b.refusals.Add(-1) >= 0 {
+		return nil, redlock.ErrNotPermitted
+	}
+	lease, err := b.Backend.Acquire(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	return pausableLease{lease, &b.paused}, nil
+}
+
+type pausableLease struct {
+	backend.Lease
+	paused *atomic.Bool
+}
+
+func (l pausableLease) Deadline() time.Time {
+	if l.paused.Load() {
+		return time.Now()
+	}
+	return l.Lease.Deadline()
+}
+
+func newFaultyCandidate(t *testing.T) (*elect.Candidate, *faultyBackend) {
+	sound, err := quorum.New([]quorum.Node{memnode.New("n").Client()}, &quorum.Config{BestEffort: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := &faultyBackend{Backend: sound}
+	lk, err := redlock.New(b, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { lk.Close(context.Background()) })
+	return elect.New(lk, "x", nil), b
+}
+
+func untilTermEnds(ctx context.Context, _ *redlock.Lease) error {
+	<-ctx.Done()
+	return nil
+}
+
+func TestATermEndsAtTheDeadlineThoughNoContextHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		candidate, b := newFaultyCandidate(t)
+		go candidate.Run(t.Context(), untilTermEnds)
+		time.Sleep(time.Minute)
+		if !candidate.IsLeader() {
+			t.Fatal("it does not lead")
+		}
+		b.paused.Store(true)
+		if candidate.IsLeader() || candidate.Leader() != "" {
+			t.Errorf("at the deadline IsLeader is %v, and Leader is %q", candidate.IsLeader(), candidate.Leader())
+		}
+	})
+}
+
+func TestOnlyACandidateThatHasWorkedOutlastsARefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var logged testaid.Buffer
+		defer log.SetOutput(log.Writer())
+		log.SetOutput(&logged) // slog.Default() writes through package log
+		candidate, b := newFaultyCandidate(t)
+		b.refusals.Store(1)
+		if err := candidate.Run(t.Context(), untilTermEnds); !errors.Is(err, redlock.ErrNotPermitted) {
+			t.Fatalf("the first Run returned %v", err)
+		}
+
+		go candidate.Run(t.Context(), untilTermEnds)
+		time.Sleep(time.Minute)
+		for round := 1; round <= 2; round++ {
+			b.refusals.Store(60)
+			candidate.StepDown()
+			time.Sleep(59 * time.Second)
+			if candidate.IsLeader() {
+				t.Error("it has tried more than once a second")
+			}
+			time.Sleep(62 * time.Second)
+			if !candidate.IsLeader() || strings.Count(logged.String(), "refuses a candidate") != round {
+				t.Fatalf("after round %d IsLeader is %v, and the log is:\n%s", round, candidate.IsLeader(), &logged)
+			}
+		}
+	})
+}
