@@ -33,6 +33,9 @@ func NewElector(lk *redlock.Locker, name string, o *elect.Options) *Elector {
 // Run campaigns until ctx ends, through losses and outages, and then lets the next instance lead.
 // Its error is that of ctx. It returns earlier only with an error that no retry can cure, as
 // elect.Candidate.Run does.
+//
+// End ctx before you shut the scheduler down. A scheduler that waits for its running jobs starts no
+// new ones, so every tick would be lost for as long as it remained the leader.
 func (e *Elector) Run(ctx context.Context) error {
 	return e.candidate.Run(ctx, func(term context.Context, _ *redlock.Lease) error {
 		<-term.Done()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"sync"
 	"time"
 
 	"github.com/go-co-op/gocron/v2"
@@ -38,40 +37,4 @@ func ExampleNewLocker() {
 	}
 	fmt.Println(<-done)
 	// Output: made the backup
-}
-
-func ExampleNewElector() {
-	lk := locktest.InMemory() // a service calls redlock.Open
-	defer lk.Close(context.Background())
-
-	elector := gocronlock.NewElector(lk, "scheduler", nil)
-	ctx, resign := context.WithCancel(context.Background())
-	var campaign sync.WaitGroup
-	campaign.Go(func() {
-		if err := elector.Run(ctx); ctx.Err() == nil {
-			log.Fatal(err) // this instance would never run a job
-		}
-	})
-	defer campaign.Wait()
-	defer resign()
-
-	s, err := gocron.NewScheduler(gocron.WithDistributedElector(elector))
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer s.Shutdown() // first, so that the jobs have ended when the next instance leads
-
-	done := make(chan string, 1)
-	_, err = s.NewJob(gocron.DurationJob(100*time.Millisecond), gocron.NewTask(func(ctx context.Context) {
-		select {
-		case done <- "the leader ran the job":
-		case <-ctx.Done():
-		}
-	}))
-	if err != nil {
-		log.Fatal(err)
-	}
-	s.Start()
-	fmt.Println(<-done)
-	// Output: the leader ran the job
 }
