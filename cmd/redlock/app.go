@@ -25,6 +25,8 @@ type app struct {
 	env []string
 	// configPaths are the files to look for without --config. The first that exists counts.
 	configPaths []string
+	// ownsProcess is true if the app has its process to itself, and so may wait for all its children.
+	ownsProcess bool
 
 	// rootCommand sets these.
 	console *ui.Console

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/semaphore"
 	"github.com/spf13/pflag"
 )
@@ -97,18 +98,26 @@ func (f *acquireFlags) setExclusive(text string) error {
 // jobFlags are the flags of the subcommands that run a command under a lock.
 type jobFlags struct {
 	acquireFlags
-	grace   config.Seconds
-	waitAll bool
-	demo    bool
+	grace    config.Seconds
+	killMode string
+	waitAll  bool
+	demo     bool
 	// signalMain is a flag of run. For lead it is always true.
 	signalMain bool
 }
+
+// The values of --kill-mode, named as in systemd.kill(5). Its other two would let processes outlive the lock.
+const (
+	killControlGroup = "control-group"
+	killMixed        = "mixed"
+)
 
 // bindJob adds the flags that are not among the acquireFlags.
 func (f *jobFlags) bindJob(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.SetInterspersed(false) // what follows NAME belongs to the command
 	flags.Var(&f.grace, "grace", "time from TERM to KILL, at most TTL/3 (default TTL/6, at most 5s)")
+	flags.StringVar(&f.killMode, "kill-mode", killControlGroup, "the `mode` says which processes get TERM, as in systemd: control-group (all) or mixed (the main one)")
 	flags.BoolVar(&f.waitAll, "wait-all", false, "keep the lock until the background processes of the command have ended, too")
 	flags.BoolVar(&f.demo, "demo", false, "try it without servers, on five nodes inside this process: excludes nobody else")
 }
@@ -124,11 +133,21 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	if err != nil {
 		return job.Plan{}, err
 	}
-	p := job.Plan{Acquire: *o, Grace: defaultGrace(o.TTL), WaitAll: f.waitAll, SignalMain: f.signalMain}
+	p := job.Plan{
+		Acquire:    *o,
+		Grace:      defaultGrace(o.TTL),
+		Background: f.background(),
+		KillMixed:  f.killMode == killMixed,
+		SignalMain: f.signalMain,
+	}
 	if given("grace") {
 		p.Grace = time.Duration(f.grace)
 	}
 	switch {
+	case f.killMode != killControlGroup && f.killMode != killMixed:
+		return job.Plan{}, exit.Usagef("--kill-mode is %q, not %s or %s", f.killMode, killControlGroup, killMixed)
+	case p.KillMixed && f.waitAll:
+		return job.Plan{}, exit.Usagef("--kill-mode mixed and --wait-all contradict each other: mixed kills what the command leaves behind")
 	case o.TTL < minJobTTL:
 		return job.Plan{}, exit.Usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minJobTTL)
 	case p.Grace > o.TTL/3:
@@ -139,6 +158,17 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 }
 
 func defaultGrace(ttl time.Duration) time.Duration { return min(5*time.Second, ttl/6) }
+
+// background returns what the flags say about the processes that the command leaves behind.
+func (f *jobFlags) background() supervise.Background {
+	switch {
+	case f.waitAll:
+		return supervise.AwaitBackground
+	case f.killMode == killMixed:
+		return supervise.StopBackground
+	}
+	return supervise.LeaveBackground
+}
 
 // checkSlotCount checks the value of --slots, before any node is opened.
 func checkSlotCount(n int) error {

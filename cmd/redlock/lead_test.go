@@ -172,6 +172,69 @@ func TestLeadLeavesWithItsCommand(t *testing.T) {
 	runEnv(t, []string{"REDLOCK_NODES="}, "lead", "--demo", name, "echo", "demo").want(t, 0, "demo\n")
 }
 
+// The worker ignores TERM, so only KILL at the end of the grace stops it. The next leader looks for it.
+func TestLeadStopsWhatItsCommandLeavesBeforeTheNextLeads(t *testing.T) {
+	t.Parallel()
+	for code, sig := range []syscall.Signal{syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGINT} {
+		t.Run(sig.String(), func(t *testing.T) {
+			t.Parallel()
+			name := lockName(t)
+			p := start(t, "lead", "--json", "--grace", "0.2", name, "-c", `trap "exit 0" USR1; trap "exit 1" USR2; trap "exit 2" INT
+				setsid sh -c 'trap "" TERM; echo $$; exec sleep 60' & wait`)
+			next := start(t, "lead", "--json", name, "test", "!", "-e", "/proc/"+p.Line())
+			next.AwaitEvent("waiting")
+			p.Signal(sig)
+			next.WantExit(0)
+			p.AwaitEvent("stopping")
+			p.WantExit(code)
+		})
+	}
+}
+
+func TestKillModeMixedKillsTheWorkersWithoutTERM(t *testing.T) {
+	t.Parallel()
+	for _, subcommand := range []string{"lead", "run"} {
+		p := start(t, subcommand, "--kill-mode", "mixed", lockName(t), "-c",
+			`trap "exit 3" INT; sh -c 'trap "echo TERM" TERM; sleep 60 & echo $$; wait' & wait`)
+		worker := number(t, p.Line())
+		p.Signal(syscall.SIGINT)
+		p.WantExit(3)
+		wantDead(t, worker)
+		if out := p.Rest(); out != "" {
+			t.Errorf("under %s the worker said %q", subcommand, out)
+		}
+		runInProcess(t, "", subcommand, "--kill-mode", "process", "n", "true").want(t, 64, "")
+		runInProcess(t, "", subcommand, "--kill-mode", "mixed", "--wait-all", "n", "true").want(t, 64, "")
+	}
+}
+
+func TestCandidatesThatHaveWorkedOutlastARefusedLogin(t *testing.T) {
+	t.Parallel()
+	server := ownServers(t, 1)[0]
+	addUser := func() { redisDo(t, server, "ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all") }
+	addUser()
+	env := []string{"REDLOCK_NODES=" + strings.Replace(server, "//", "//app:secret@", 1)}
+	runEnv(t, env, "init").mustSucceed(t)
+	leader := startEnv(t, env, "lead", "--json", "--ttl", shortTTL, "n", "sleep", "1000")
+	leader.AwaitEvent("leading")
+	standby := startEnv(t, env, "lead", "--json", "--ttl", shortTTL, "n", "sleep", "1000")
+	standby.AwaitEvent("waiting")
+
+	redisDo(t, server, "ACL", "DELUSER", "app")
+	runEnv(t, env, "lead", "n", "true").want(t, 77, "")
+	for _, p := range []*process{leader, standby} {
+		p.AwaitEvent("retrying")
+		p.AwaitStderr("not permitted")
+	}
+	addUser()
+	await.True(t, patience, "one leads again", func() bool {
+		return countEvents(leader, "leading")+countEvents(standby, "leading") > 1
+	})
+	if leader.Ended() || standby.Ended() {
+		t.Error("a candidate has left")
+	}
+}
+
 // The command's end cancels the campaign, which is no part of the warning.
 func TestLeadWarnsOfAReleaseThatFails(t *testing.T) {
 	t.Parallel()

@@ -32,6 +32,7 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	if err != nil {
 		return err
 	}
+	a.reapZombies()
 	ctx, stop := signals.Context(cmd.Context())
 	defer stop()
 	lk, err := a.open(ctx, c)
@@ -44,6 +45,13 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	}
 	a.console.ShowLibraryLog()
 	return nil
+}
+
+// reapZombies does the duty of process 1 in a container, where a standby or a monitor may run for months.
+func (a *app) reapZombies() {
+	if a.ownsProcess {
+		supervise.ReapChildren()
+	}
 }
 
 // planner is the flags of a subcommand that runs a job.
@@ -78,6 +86,7 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	signals.Notify(j.Signals, signals.Ending...)
 	defer signal.Stop(j.Signals)
 	signals.SurviveBrokenPipes()
+	a.reapZombies()
 
 	lk, done, err := a.jobLocker(cmd.Context(), c, f.isDemo())
 	if err != nil {

@@ -50,6 +50,7 @@ func main() {
 		in:          os.Stdin,
 		env:         os.Environ(),
 		configPaths: []string{"redlock.yaml", systemConfig},
+		ownsProcess: true,
 	}
 	os.Exit(a.main(os.Args[1:]))
 }

@@ -22,7 +22,8 @@ import (
 type Plan struct {
 	Acquire    redlock.AcquireOptions
 	Grace      time.Duration
-	WaitAll    bool
+	Background supervise.Background
+	KillMixed  bool
 	SignalMain bool
 
 	// MaxHold is 0 for no bound.
@@ -78,15 +79,16 @@ func (j *Job) grantOf(lease *redlock.Lease) environ.Grant {
 func (j *Job) start(lease *redlock.Lease, g environ.Grant, caught chan os.Signal) (*supervise.Supervisor, error) {
 	j.Acquirer.Console.FlushWithin(time.Second) // before the command says anything
 	supervised := supervise.Job{
-		Path:     j.Path,
-		Args:     j.Args,
-		Env:      g.ChildEnv(j.Env),
-		Lease:    lease,
-		Grace:    j.Grace,
-		WaitAll:  j.WaitAll,
-		Signals:  caught,
-		IsReload: j.isReload,
-		Log:      j.Log.With("name", g.Name),
+		Path:       j.Path,
+		Args:       j.Args,
+		Env:        g.ChildEnv(j.Env),
+		Lease:      lease,
+		Grace:      j.Grace,
+		Background: j.Background,
+		KillMixed:  j.KillMixed,
+		Signals:    caught,
+		IsReload:   j.isReload,
+		Log:        j.Log.With("name", g.Name),
 	}
 	if j.MaxHold > 0 {
 		supervised.StopAt = time.Now().Add(j.MaxHold)

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/elect"
 )
 
@@ -21,7 +22,8 @@ type leader struct {
 	// terms hands routeSignals the channel for the signals of a term that begins.
 	terms chan chan os.Signal
 
-	// showWait says what this candidate waits for. Each term replaces it, so that it says all anew.
+	// showWait says what this candidate waits for. It never repeats itself, so it is replaced after
+	// a term or a fault.
 	showWait func(redlock.Wait)
 	// fault is the exit code of the fault that was logged last, or 0 if the store has worked since.
 	fault int
@@ -34,6 +36,9 @@ type leader struct {
 // Lead campaigns for the lock, and runs the command in each term. It returns when the command ends
 // by itself, when a signal asks for the end, or when no retry can help. The error has the exit code.
 func (j *Job) Lead(ctx context.Context) error {
+	if j.Background == supervise.LeaveBackground {
+		j.Background = supervise.StopBackground // it would run beside the next leader
+	}
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
 	l := &leader{job: j, leave: leave, terms: make(chan chan os.Signal), showWait: j.Acquirer.OnWait(j.Name)}
@@ -130,8 +135,9 @@ func (l *leader) runCommand(lease *redlock.Lease, caught chan os.Signal) (allGon
 }
 
 func (l *leader) onWait(w redlock.Wait) {
-	if errors.Is(w.Err, redlock.ErrHeld) {
+	if l.fault != 0 && errors.Is(w.Err, redlock.ErrHeld) {
 		l.fault = 0
+		l.showWait = l.job.Acquirer.OnWait(l.job.Name)
 	}
 	l.showWait(w)
 }

@@ -53,7 +53,7 @@ func newGuardian() (*child, error) {
 		link.Close()
 		return nil, err
 	}
-	wakeReaper()
+	ReapChildren()
 	return &child{guardian: pid, link: link, reports: make(chan report), closed: make(chan struct{})}, nil
 }
 
@@ -64,36 +64,6 @@ func (c *child) close() {
 	c.link.Close()
 	c.listening.Wait()
 	c.processTree.close()
-}
-
-// reaper starts the goroutine that reaps, and returns the channel that tells it of a new child.
-// One serves all commands. reap does not return while any child lives, such as one that this
-// process has inherited, so a goroutine for each command would pile up.
-var reaper = sync.OnceValue(func() chan<- struct{} {
-	forked := make(chan struct{}, 1)
-	go func() {
-		for range forked {
-			reap()
-		}
-	}()
-	return forked
-})
-
-func wakeReaper() {
-	select {
-	case reaper() <- struct{}{}:
-	default: // it has not yet taken the last call
-	}
-}
-
-// reap waits for all our children. Those are the guardian, and the orphans that fall to us after
-// the guardian's end or because we are process 1 of a container.
-func reap() {
-	for {
-		if _, err := unix.Wait4(-1, nil, 0, nil); err != nil && err != unix.EINTR {
-			return
-		}
-	}
 }
 
 // startChild starts a guardian, which starts the command. Nothing is started after the time that

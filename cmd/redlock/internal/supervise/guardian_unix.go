@@ -19,7 +19,7 @@ import (
 )
 
 // guardianName is the guardian's name in lists of processes. It does not contain "redlock":
-// `pkill -9 redlock` would end both, and spare the command.
+// `pkill -9 redlock` would end both, and spare the command. The probes in docs/recipes.md look for it.
 const guardianName = "lock-guardian"
 
 const (
@@ -126,22 +126,6 @@ func (g *guardian) reportChange(status unix.WaitStatus, hasUnadopted func() bool
 	}
 	g.redlockMayStop = true
 	g.report(r)
-}
-
-// reapEnded waits for all children that have ended, and reports whether others live.
-func reapEnded() bool {
-	for {
-		pid, err := unix.Wait4(-1, nil, unix.WNOHANG, nil)
-		if err == unix.EINTR {
-			continue
-		}
-		if err != nil {
-			return false
-		}
-		if pid == 0 {
-			return true
-		}
-	}
 }
 
 // start starts the command in a process group of its own.

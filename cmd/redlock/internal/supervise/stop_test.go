@@ -47,9 +47,11 @@ func TestWhenTERMAndKILLAreSent(t *testing.T) {
 	for name, c := range map[string]struct {
 		validity, grace time.Duration
 		lostAt, stopAt  time.Duration // 0: never
+		mixed           bool
 		term, kill      time.Duration
 	}{
 		"not renewed":          {validity: 4000 * ms, grace: 800 * ms, term: 3200 * ms, kill: 3900 * ms},
+		"mixed":                {validity: 4000 * ms, grace: 800 * ms, mixed: true, term: 3200 * ms, kill: 3900 * ms},
 		"without a grace":      {validity: 4000 * ms, term: 3990 * ms, kill: 3990 * ms},
 		"lost early":           {validity: 4000 * ms, grace: 800 * ms, lostAt: 1000 * ms, term: 1000 * ms, kill: 1800 * ms},
 		"expired already":      {grace: 800 * ms},
@@ -62,7 +64,7 @@ func TestWhenTERMAndKILLAreSent(t *testing.T) {
 				ctx, cancel := context.WithTimeoutCause(t.Context(), cmp.Or(c.lostAt, c.validity), redlock.ErrLost)
 				defer cancel()
 				log := firstLogged{slog.DiscardHandler, map[string]time.Time{}}
-				job := Job{Lease: fixedLease{ctx, begin.Add(c.validity)}, Grace: c.grace, Log: slog.New(log)}
+				job := Job{Lease: fixedLease{ctx, begin.Add(c.validity)}, Grace: c.grace, KillMixed: c.mixed, Log: slog.New(log)}
 				if c.stopAt > 0 {
 					job.StopAt = begin.Add(c.stopAt)
 				}

@@ -34,13 +34,13 @@ func (s *Supervisor) stopTime() time.Time {
 	return s.job.Lease.Deadline().Add(-max(s.job.Grace, killMargin(s.job.Grace)))
 }
 
-// errLeftBehind is the cause for stopping the processes that outlive a command which a signal ended.
-var errLeftBehind = errors.New("the command was ended and has left them behind")
+// errLeftBehind is the cause for stopping the processes that outlive the command.
+var errLeftBehind = errors.New("the command has ended and left processes behind")
 
-// stopLeftovers stops the processes that outlive a command which a signal ended. It returns an error
-// only if the lease ended meanwhile.
+// stopLeftovers stops the processes that outlive the command. It returns an error only if the lease
+// ended meanwhile.
 func (s *Supervisor) stopLeftovers() error {
-	// Most have got the same signal, and need a moment.
+	// Most have got the same signal, or the end of their input, and need a moment.
 	soon := earlier(time.Now().Add(maxKillMargin), s.stopTime())
 	if s.awaitGone(func() time.Time { return soon }) {
 		return nil
@@ -55,7 +55,13 @@ func (s *Supervisor) stopLeftovers() error {
 // or the loss of the lease if that came meanwhile. While a process survives, stop does not return
 // as long as the lease lasts, so the lock is kept.
 func (s *Supervisor) stop(cause error) error {
-	killAt := s.killTime(cause)
+	graceEnd := s.killTime(cause)
+	killAt := func() time.Time {
+		if s.job.KillMixed && s.status != nil {
+			return time.Now() // the grace was for the command alone
+		}
+		return graceEnd()
+	}
 	remaining := time.Until(s.job.Lease.Deadline())
 	grace := time.Until(killAt())
 	s.job.Log.Warn("stopping", "because", reason(cause), "grace", max(grace, 0), "remaining", max(remaining, 0))
@@ -65,7 +71,7 @@ func (s *Supervisor) stop(cause error) error {
 		if cause == errLeftBehind && s.termSent {
 			to = scopeOthers // some programs abort their clean-up at a second TERM
 		}
-		s.logRefused(unix.SIGTERM, s.child.signal(unix.SIGTERM, to))
+		s.askToEnd(unix.SIGTERM, to)
 		s.child.signal(unix.SIGCONT, scopeAll) // a stopped process would not notice
 	}
 	if !s.awaitGone(killAt) {

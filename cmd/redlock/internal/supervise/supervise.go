@@ -16,6 +16,7 @@
 //	suspend_unix.go      ^Z, fg and bg: the command and redlock stop and continue together
 //	terminal_unix.go     lends the terminal to the command
 //	child_unix.go        redlock's end of the link to the guardian
+//	reap_unix.go         waits for the children of redlock, so that no zombies remain
 //	guardian_unix.go     the guardian
 //	messages_unix.go     the messages on that link
 //	tree_unix.go         signals the command and its descendants; tree_linux.go lists them
@@ -43,6 +44,18 @@ func Lasts(lease Lease) bool {
 	return lease.Context().Err() == nil && time.Now().Before(lease.Deadline())
 }
 
+// Background says what Wait does with the processes that a command leaves in the background.
+type Background int
+
+const (
+	// LeaveBackground lets them continue without the lease.
+	LeaveBackground Background = iota
+	// AwaitBackground waits until they have ended.
+	AwaitBackground
+	// StopBackground stops them.
+	StopBackground
+)
+
 // Job is a command, and the terms under which it runs.
 type Job struct {
 	// Path is the program, as FindCommand returns it.
@@ -57,8 +70,11 @@ type Job struct {
 	Grace time.Duration
 	// StopAt is when the command is stopped although the lease lasts. Zero means never.
 	StopAt time.Time
-	// WaitAll makes Wait also wait for the processes that the command leaves in the background.
-	WaitAll bool
+	// Background is what happens to the processes that are left when the command ends by itself.
+	Background Background
+	// KillMixed is systemd's KillMode=mixed. Only the command itself is asked to end, so that it can
+	// wind its workers down. Stopping the other processes means KILL, as soon as the command has ended.
+	KillMixed bool
 
 	// Signals must already receive signals.Ending. Start adds the signals of job control.
 	Signals chan os.Signal

@@ -28,3 +28,6 @@ func Exec(path string, args, env []string) error { return errors.ErrUnsupported 
 
 // RunGuardian returns at once: there are no guardians on this system.
 func RunGuardian([]string) {}
+
+// ReapChildren does nothing: there are no zombies on this system.
+func ReapChildren() {}

@@ -28,11 +28,12 @@ import (
 
 // terms says what the helper "supervisor" runs, and under which lease.
 type terms struct {
-	Script  string
-	TTL     time.Duration // 0: an hour; the lease is never renewed
-	Grace   time.Duration
-	MaxHold time.Duration
-	WaitAll bool
+	Script     string
+	TTL        time.Duration // 0: an hour; the lease is never renewed
+	Grace      time.Duration
+	MaxHold    time.Duration
+	Background Background
+	KillMixed  bool
 }
 
 // fixedLease ends at its deadline.
@@ -58,15 +59,16 @@ func superviseScript(encoded string) int {
 		lose(redlock.ErrLost)
 	}()
 	job := Job{
-		Path:     "/bin/sh",
-		Args:     []string{"sh", "-c", x.Script},
-		Env:      os.Environ(),
-		Lease:    fixedLease{ctx, time.Now().Add(cmp.Or(x.TTL, time.Hour))},
-		Grace:    x.Grace,
-		WaitAll:  x.WaitAll,
-		Signals:  make(chan os.Signal, 16),
-		IsReload: func(sig os.Signal) bool { return sig == unix.SIGUSR1 },
-		Log:      slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Path:       "/bin/sh",
+		Args:       []string{"sh", "-c", x.Script},
+		Env:        os.Environ(),
+		Lease:      fixedLease{ctx, time.Now().Add(cmp.Or(x.TTL, time.Hour))},
+		Grace:      x.Grace,
+		Background: x.Background,
+		KillMixed:  x.KillMixed,
+		Signals:    make(chan os.Signal, 16),
+		IsReload:   func(sig os.Signal) bool { return sig == unix.SIGUSR1 },
+		Log:        slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	}
 	if x.MaxHold > 0 {
 		job.StopAt = time.Now().Add(x.MaxHold)
@@ -232,18 +234,18 @@ func TestSignalsArePassedOn(t *testing.T) {
 	}
 }
 
-func TestOnlyWaitAllWaitsForTheBackground(t *testing.T) {
+func TestTheBackgroundIsLeftOrAwaited(t *testing.T) {
 	t.Parallel()
-	for _, waitAll := range []bool{false, true} {
-		s := startSupervised(t, terms{Script: "sleep 60 & echo $!; exit 5", WaitAll: waitAll})
+	for _, background := range []Background{LeaveBackground, AwaitBackground} {
+		s := startSupervised(t, terms{Script: "sleep 60 & echo $!; exit 5", Background: background})
 		worker := s.pid()
-		if waitAll {
+		if background == AwaitBackground {
 			s.await("log", "background")
 		} else {
 			s.wantExit(5)
 		}
 		if !alive(worker) {
-			t.Fatalf("WaitAll is %v: the worker was ended", waitAll)
+			t.Fatalf("Background is %v: the worker was ended", background)
 		}
 		_ = unix.Kill(worker, unix.SIGKILL)
 		s.wantExit(5)
@@ -252,10 +254,37 @@ func TestOnlyWaitAllWaitsForTheBackground(t *testing.T) {
 
 func TestTheGuardianKillsTheTreeOfADeadSupervisor(t *testing.T) {
 	t.Parallel()
-	s := startSupervised(t, terms{Script: stubbornWorker})
-	worker := s.pid()
-	s.signal(unix.SIGKILL)
-	await.True(t, patience, "the worker has ended", func() bool { return !alive(worker) })
+	for _, mixed := range []bool{false, true} {
+		s := startSupervised(t, terms{Script: stubbornWorker, KillMixed: mixed})
+		worker := s.pid()
+		s.signal(unix.SIGKILL)
+		await.True(t, patience, "the worker has ended", func() bool { return !alive(worker) })
+	}
+}
+
+// The grace is longer than the patience, so the worker must be killed as soon as the command has ended.
+func TestKillMixedSparesTheWorkersUntilTheCommandEnds(t *testing.T) {
+	t.Parallel()
+	const script = `trap "echo draining" TERM; trap "exit 3" USR1
+		sh -c 'trap "echo working" USR1; echo $$; sleep 1000 & while :; do wait; done' &
+		while :; do wait; done`
+	for code, end := range map[int]func(*supervised){
+		3:  func(s *supervised) { s.signal(unix.SIGTERM) },
+		79: func(s *supervised) { s.lease.Close() },
+	} {
+		s := startSupervised(t, terms{Script: script, Grace: time.Minute, KillMixed: true})
+		worker, _ := readProcess(s.pid())
+		command, _ := readProcess(worker.parent)
+		end(s)
+		s.await("out", "draining")
+		_ = worker.signal(unix.SIGUSR1)
+		s.await("out", "working")
+		_ = command.signal(unix.SIGUSR1)
+		s.wantExit(code)
+		if alive(worker.pid) {
+			t.Error("the worker has outlived the command")
+		}
+	}
 }
 
 func TestTheSupervisorKillsTheTreeOfADeadGuardian(t *testing.T) {

@@ -157,9 +157,9 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 		return true, s.stop(errNotExtended)
 	case s.over:
 		return true, nil
-	case s.termSent || s.status.Signaled():
+	case s.termSent || s.status.Signaled() || s.job.Background == StopBackground:
 		return true, s.stopLeftovers()
-	case s.job.WaitAll:
+	case s.job.Background == AwaitBackground:
 		s.job.Log.Info("background", "because", "the lock is kept until what the command left in the background has ended")
 		return false, nil
 	}
@@ -204,11 +204,20 @@ func (s *Supervisor) handleSignal(sig unix.Signal) error {
 			s.termSent = true
 			s.termOverdue = time.After(s.job.Grace)
 		}
-		s.logRefused(sig, s.child.signal(sig, scopeGroup))
+		s.askToEnd(sig, scopeGroup)
 	default:
 		s.child.signal(sig, scopeGroup)
 	}
 	return nil
+}
+
+// askToEnd sends one of signals.Ending to a part of the tree, or with KillMixed to the command alone.
+func (s *Supervisor) askToEnd(sig unix.Signal, to scope) {
+	if s.job.KillMixed {
+		s.logRefused(sig, s.child.signalMain(sig))
+	} else {
+		s.logRefused(sig, s.child.signal(sig, to))
+	}
 }
 
 // maxLogged is how many processes are logged at once.
