@@ -209,6 +209,36 @@ func TestAJobThatReleasesItsLeaseIsNotRepeated(t *testing.T) {
 	})
 }
 
+// On Redis a caller stores its key even on a kept name, and removes it a round trip later.
+func TestARivalThatIsBeingRefusedIsNoRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		rival := service.Open(t, nil)
+		wantTick(t, rival, minutely, true)
+		service.Nodes[0].DelayReplies(20 * time.Millisecond)
+		for lead := -30 * time.Millisecond; lead <= 30*time.Millisecond; lead += 5 * time.Millisecond {
+			early := minutely(time.Now().Add(10 * time.Second)).Add(-9 * time.Second) // the last hold still stands
+			for i := range time.Duration(4) {
+				time.AfterFunc(time.Until(early)+lead+i*11*time.Millisecond, func() { _, _ = rival.TryAcquire(t.Context(), "x", nil) })
+			}
+			time.Sleep(time.Until(early))
+			wantTick(t, lk, minutely, true)
+		}
+	})
+}
+
+func TestAWaitThatEndsJustAfterASuccessIsASkip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		o := &every.Options{RetryFailed: true, Wait: 500 * time.Millisecond}
+		first := mustStart(t, lk, minutely, o)
+		time.AfterFunc(400*time.Millisecond, func() { finish(t, first) })
+		if ran, err := every.DoSchedule(t.Context(), service.Open(t, nil), "x", minutely, o, succeed); ran || err != nil {
+			t.Errorf("%v, %v", ran, err)
+		}
+	})
+}
+
 func TestWaitersLearnTheOutcome(t *testing.T) {
 	const waiters, jobTime = 10, 5 * time.Second
 	for name, c := range map[string]struct {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"example.com/redlock"
@@ -16,6 +17,9 @@ const (
 	// maxDoubt is how long a start tries while it cannot tell who has the name. It outlasts what a dead
 	// client with a default TTL leaves behind.
 	maxDoubt = 40 * time.Second
+	// A key that is younger than rivalAge may be a rival's. A start looks past such keys for maxRivalry.
+	rivalAge   = 250 * time.Millisecond
+	maxRivalry = 5 * time.Second
 	// The pause before another try grows from minPause to maxPause.
 	minPause = 20 * time.Millisecond
 	maxPause = time.Second
@@ -76,7 +80,7 @@ func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 			return nil, err
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(pause/2 + rand.N(pause/2)):
 		case <-limited.Done():
 			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.limit, err))
 		}
@@ -121,7 +125,8 @@ func (s *starter) ttl() time.Duration {
 // judge returns the error with which the start ends after refusal, or nil if it should try again.
 func (s *starter) judge(ctx context.Context, refusal error) error {
 	h, found := holderInRefusal(refusal)
-	if !found {
+	waited := s.options.Wait > 0 && !h.isKept() // a waiter hears of a success only at its next heartbeat
+	if !found || waited {
 		st, err := s.locker.Inspect(ctx, s.name)
 		if err != nil {
 			return err
@@ -139,12 +144,23 @@ func (s *starter) judge(ctx context.Context, refusal error) error {
 		return nil
 	case !current:
 		return newOverdueError(s.name, h, refusal)
+	case s.mayBeRival(h, refusal):
+		return nil
 	case h.isKept() || s.options.Wait <= 0:
 		return refusal
 	case s.waitLeft() > 0:
 		return nil
 	}
 	return stillRunningError{name: s.name, owner: h.owner, waited: time.Since(s.began)}
+}
+
+// mayBeRival reports whether h may be a caller that is being refused itself. On Redis such a caller has
+// its key for a round trip, which hides that the name is still kept for the last period.
+func (s *starter) mayBeRival(h holder, refusal error) bool {
+	e, ok := errors.AsType[*redlock.QuorumError](refusal)
+	onRedis := ok && e.Store == ""
+	hasTime := time.Since(s.began) < min(s.timing.deadline().Sub(s.began)/4, maxRivalry)
+	return onRedis && !h.isKept() && time.Since(h.since) < rivalAge && hasTime
 }
 
 // mayPass reports whether h, which is not the run of this period, may be out of the way in time.

@@ -206,6 +206,10 @@ func (l *flawedLease) StopRenewal() {
 	}
 }
 
+func (l *flawedLease) KeepUntil(ctx context.Context, end time.Time) error {
+	return l.Keep(ctx, time.Until(end))
+}
+
 func (l *flawedLease) Keep(ctx context.Context, d time.Duration) error {
 	if l.mistake == keepUnchecked {
 		return nil
