@@ -51,6 +51,9 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 		return withSeverity(v, backend.SeverityWarning, "redlock list says what to do about each")
 	case f.listError != nil:
 		return unknown
+	case f.listTruncated:
+		v := passed("the database is large, so only a sample of it was checked for keys without a TTL")
+		return withSeverity(v, backend.SeverityHint, "to check every key, run redlock list")
 	}
 	return passed("every key has a TTL")
 }

@@ -27,8 +27,9 @@ type facts struct {
 	*Operator // only for its settings, and its rules for a hello
 	nodes     []*nodeFacts
 	// withoutTTL are the names with a key that never expires, as far as they could be listed.
-	withoutTTL []string
-	listError  error
+	withoutTTL    []string
+	listTruncated bool
+	listError     error
 }
 
 // nodeFacts is what is known of one node.
@@ -69,7 +70,7 @@ func (o *Operator) gather(ctx context.Context) *facts {
 		f.nodes = append(f.nodes, n)
 		wg.Go(func() { o.firstLook(ctx, n) })
 	}
-	wg.Go(func() { f.withoutTTL, f.listError = o.listWithoutTTL(ctx) })
+	wg.Go(func() { f.findWithoutTTL(ctx) })
 	wg.Wait()
 	select {
 	case <-time.After(clockSpan):
@@ -130,16 +131,15 @@ func (n *nodeFacts) predictQuarantine(o *Operator, clocks client.Stamp) {
 	}
 }
 
-// listWithoutTTL returns the names with a key that never expires.
-func (o *Operator) listWithoutTTL(ctx context.Context) ([]string, error) {
-	list, err := o.List(ctx, "")
-	var names []string
-	for _, s := range list {
+// findWithoutTTL looks for names with a key that never expires.
+func (f *facts) findWithoutTTL(ctx context.Context) {
+	var sample []backend.Status
+	sample, f.listTruncated, f.listError = f.sampleLeases(ctx)
+	for _, s := range sample {
 		if s.NoTTL {
-			names = append(names, s.Name)
+			f.withoutTTL = append(f.withoutTTL, s.Name)
 		}
 	}
-	return names, err
 }
 
 // answered reports whether the node has answered the last hello.

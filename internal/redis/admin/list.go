@@ -22,6 +22,9 @@ const (
 	scanCount = 1000
 	// lookBatch is how many names a node is asked about in one call.
 	lookBatch = 64
+	// A sample of a node ends with the page that brings it to sampleNames names, or after samplePages.
+	sampleNames = 1000
+	samplePages = 100
 )
 
 // listing is a List in progress. A node that has failed once is not asked again: each request would
@@ -29,6 +32,12 @@ const (
 type listing struct {
 	*Operator
 	nodes []*listedNode
+	// sample ends the scan of a large database early.
+	sample bool
+}
+
+func (o *Operator) newListing() *listing {
+	return &listing{Operator: o, nodes: collect(o.Members, func(m *membership.Member) *listedNode { return &listedNode{node: m.Node} })}
 }
 
 // listedNode is one node in a listing.
@@ -36,6 +45,8 @@ type listedNode struct {
 	node   membership.Node
 	failed error
 	names  []string
+	// truncated is set if the scan has ended before the last page.
+	truncated bool
 	// reply is about the latest batch of names, and nil if there was none.
 	reply *protocol.Reply
 	took  time.Duration
@@ -58,16 +69,31 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()
 
-	l := &listing{o, collect(o.Members, func(m *membership.Member) *listedNode { return &listedNode{node: m.Node} })}
+	l := o.newListing()
 	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.portablePattern(pattern), matcher.Match) })
 	l.forEachNode(func(s *listedNode) error { return l.scanKept(ctx, s, matcher.Match) })
+	return l.inspectAll(ctx), l.err(ctx, pattern)
+}
+
+// sampleLeases is a List whose cost does not grow with the database, and which leaves out kept names.
+// It reports whether there were more keys than it has read.
+func (o *Operator) sampleLeases(ctx context.Context) (found []backend.Status, truncated bool, err error) {
+	l := o.newListing()
+	l.sample = true
+	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, "*", func(string) bool { return true }) })
+	truncated = slices.ContainsFunc(l.nodes, func(s *listedNode) bool { return s.truncated })
+	return l.inspectAll(ctx), truncated, l.err(ctx, "*")
+}
+
+// inspectAll returns the holders of the names that the scans have found, sorted by name.
+func (l *listing) inspectAll(ctx context.Context) []backend.Status {
 	all := slices.Concat(collect(l.nodes, func(s *listedNode) []string { return s.names })...)
 	slices.Sort(all)
 	var found []backend.Status
 	for names := range slices.Chunk(slices.Compact(all), lookBatch) {
 		found = l.inspectBatch(ctx, names, found)
 	}
-	return found, l.err(ctx, pattern)
+	return found
 }
 
 // forEachNode calls do concurrently for every node that has not failed, and records its error.
@@ -94,7 +120,7 @@ func (l *listing) portablePattern(pattern string) string {
 // scan adds the names on the node to s.names. The node filters them by pattern, and match decides.
 func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
 	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
-	for {
+	for pages := 1; ; pages++ {
 		reply, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Scan, page)
 		if err != nil {
 			return membership.AsRefusal(err)
@@ -105,6 +131,10 @@ func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match
 			}
 		}
 		if reply.Next == "" {
+			return nil
+		}
+		if l.sample && (len(s.names) >= sampleNames || pages == samplePages) {
+			s.truncated = true
 			return nil
 		}
 		page.Cursor = reply.Next
