@@ -22,8 +22,6 @@ type health struct {
 	// node, and for err.
 	nodeChanged map[string]time.Time
 	changed     time.Time
-	// recovered is when err last went away.
-	recovered time.Time
 	// recordsSeen is when a node last had the records of its configuration.
 	recordsSeen time.Time
 }
@@ -93,12 +91,8 @@ func (m *Monitor) newClientsWaitLonger(h health) bool {
 // noteChanges fills in the times of changes, from the health of the poll before.
 func (h *health) noteChanges(before health) {
 	h.changed = before.changed
-	h.recovered = before.recovered
 	if (h.err == nil) != (before.err == nil) {
 		h.changed = h.ended
-	}
-	if h.err == nil && before.err != nil {
-		h.recovered = h.ended
 	}
 	h.nodeChanged = make(map[string]time.Time)
 	for _, n := range h.nodes {
@@ -125,20 +119,12 @@ type exam struct {
 const examPause = 30 * time.Second
 
 // examDue repeats an exam early if it is outdated, or if only the doctor has found a failure.
-func (m *Monitor) examDue(s state) bool {
+// It needs no longer rest on a large store, because the cost of an exam is bounded.
+func (s state) examDue() bool {
 	overrules := slices.ContainsFunc(s.health.nodes, func(n redlock.NodeState) bool { return inspect.Votes(n) && !s.works(n) })
 	urgent := s.examOutdated("") || overrules || s.doctorError() != nil
 	wanted := urgent || s.exam.age() >= examPause
-	return wanted && m.examRested(s.exam)
-}
-
-// examRested waits for a full rest on Redis, where the doctor lists all locks. Elsewhere an exam is
-// cheap, and only slow while it waits. A long rest would keep the verdict wrong after the store is back.
-func (m *Monitor) examRested(e exam) bool {
-	if m.inspector.Store == store.Redis {
-		return e.rested()
-	}
-	return e.age() >= storePause
+	return wanted && s.exam.age() >= storePause
 }
 
 func (m *Monitor) pollDoctor(ctx context.Context, _ state) {

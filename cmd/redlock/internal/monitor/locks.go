@@ -14,12 +14,12 @@ import (
 
 // listing is the locks of the store.
 type listing struct {
-	run
+	pacedRun
 	// err says why the last run has failed. locks are then those of an earlier one.
 	err error
 	// locks are sorted by name. read is the run that has found them.
 	locks []lock
-	read  run
+	read  pacedRun
 }
 
 // kind is the state of a lock, as the metrics name it.
@@ -61,9 +61,9 @@ type lock struct {
 }
 
 // listingDue waits for a rest, because a list may cost the store seconds. A list that has failed is
-// repeated as soon as the store is back: it has spent its time on waiting.
+// repeated as soon as a node has changed, because the store may be back.
 func (s state) listingDue() bool {
-	retry := s.listing.err != nil && s.health.recovered.After(s.listing.began)
+	retry := s.listing.err != nil && s.health.changed.After(s.listing.began)
 	return retry || s.listing.rested()
 }
 
@@ -71,11 +71,13 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 	began := time.Now()
 	found, err := m.inspector.Locker.List(ctx, "")
 	l := before.listing
-	l.run = runSince(began)
 	l.err = err
-	if err == nil {
+	if err != nil {
+		l.pacedRun = m.pacedRunSince(began, l.pacedRun)
+	} else {
 		nodes := m.snapshot().health.nodes
-		l.read = l.run
+		l.read = m.pacedRunSince(began, l.read) // one stall can fail a list, and delay the next
+		l.pacedRun = l.read
 		l.locks = make([]lock, len(found))
 		for i, st := range found {
 			l.locks[i] = m.describe(m.inspector.Judge(st, nodes))
@@ -101,7 +103,7 @@ func (s state) listDoubt() string {
 		return gap
 	}
 	if read := s.listing.read; read.done() && read.age() > staleAfter {
-		return "This list is " + ageText(read) + " old. Reading it took " + durationText(read.took()) +
+		return "This list is " + ageText(read.run) + " old. Reading it took " + durationText(read.took()) +
 			", and the monitor spares a slow store."
 	}
 	return ""

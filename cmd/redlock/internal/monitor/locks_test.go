@@ -118,7 +118,7 @@ func TestASlowListIsRare(t *testing.T) {
 		f.meter.scan.Store(int64(scan))
 		began := time.Now()
 		f.start()
-		for range 45 {
+		for range 47 {
 			f.Nodes[0].Down(true)
 			time.Sleep(soon)
 			f.want("/", "No node may fail.")
@@ -127,9 +127,9 @@ func TestASlowListIsRare(t *testing.T) {
 			f.want("/", "1 more node may fail.")
 		}
 		f.want("/", "Reading it took 10 s")
-		most := int64(time.Since(began)/(10*scan)) + 1
-		if lists, exams := f.meter.lists.Load(), f.meter.exams.Load(); lists > most || exams > most || min(lists, exams) < 2 {
-			t.Errorf("%d lists and %d exams, want 2 to %d", lists, exams, most)
+		most := int64(time.Since(began)/(10*scan)) + 2 // the first slow list may have been a stall
+		if lists := f.meter.lists.Load(); lists > most || lists < 3 {
+			t.Errorf("%d lists, want 3 to %d", lists, most)
 		}
 	})
 }

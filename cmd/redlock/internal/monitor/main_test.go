@@ -32,11 +32,13 @@ func TestMain(m *testing.M) {
 // meter counts the calls of a backend, and can slow them down.
 type meter struct {
 	backend.Backend
-	// scan is how long a List takes, also within Doctor. stall delays Nodes. Both are durations.
-	scan, stall                   atomic.Int64
+	// scan delays List and Doctor, stall delays Nodes, and lookup delays Inspect. All are durations.
+	scan, stall, lookup           atomic.Int64
 	nodes, lists, exams, inspects atomic.Int64
 	// stuck makes Doctor fail, like a store that answers but commits no write.
 	stuck atomic.Bool
+	// listFails makes List fail while the nodes work.
+	listFails atomic.Bool
 }
 
 func pause(ctx context.Context, d *atomic.Int64) {
@@ -55,6 +57,9 @@ func (b *meter) Nodes(ctx context.Context) []backend.NodeState {
 func (b *meter) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	b.lists.Add(1)
 	pause(ctx, &b.scan)
+	if b.listFails.Load() {
+		return nil, context.DeadlineExceeded
+	}
 	return b.Backend.List(ctx, pattern)
 }
 
@@ -69,6 +74,7 @@ func (b *meter) Doctor(ctx context.Context) ([]backend.Finding, error) {
 
 func (b *meter) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	b.inspects.Add(1)
+	pause(ctx, &b.lookup)
 	return b.Backend.Inspect(ctx, name)
 }
 

@@ -61,7 +61,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	m.pollHealth(ctx, state{}) // the other polls need the nodes
 	var polls sync.WaitGroup
 	polls.Go(func() { m.repeat(ctx, m.healthDue, m.pollHealth) })
-	polls.Go(func() { m.repeat(ctx, m.examDue, m.pollDoctor) })
+	polls.Go(func() { m.repeat(ctx, state.examDue, m.pollDoctor) })
 	polls.Go(func() { m.repeat(ctx, state.listingDue, m.pollLocks) })
 	polls.Go(func() { m.repeat(ctx, state.queuesDue, m.pollWaiters) })
 	polls.Wait()
@@ -86,7 +86,7 @@ func (m *Monitor) repeat(ctx context.Context, due func(state) bool, poll func(co
 const (
 	// minPause is the shortest pause between two runs of a poll.
 	minPause = 2 * time.Second
-	// restFactor is how many times its own duration a costly poll pauses. So it keeps the store busy
+	// restFactor is how many times its own cost a poll pauses. So it keeps the store busy
 	// for a tenth of the time at most.
 	restFactor = 9
 )
@@ -107,5 +107,24 @@ func (r run) took() time.Duration { return r.ended.Sub(r.began) }
 // age is the time since the run has ended. It is centuries if there was none.
 func (r run) age() time.Duration { return time.Since(r.ended) }
 
+// pacedRun is a run of a poll whose cost grows with the number of locks.
+type pacedRun struct {
+	run
+	// cost estimates for how long the run has kept the store busy.
+	cost time.Duration
+	// rest is the pause that the store gets after it.
+	rest time.Duration
+}
+
+// pacedRunSince returns the run that began then, and ends now. A store that has stalled needs no rest, but
+// makes a run slow too. So the time that even the cheap poll of the nodes takes is not counted, and the
+// rest is long only if the previous run was also costly.
+func (m *Monitor) pacedRunSince(began time.Time, previous pacedRun) pacedRun {
+	r := pacedRun{run: runSince(began)}
+	r.cost = max(r.took()-m.snapshot().health.took(), 0)
+	r.rest = max(minPause, restFactor*min(r.cost, previous.cost))
+	return r
+}
+
 // rested reports whether the store has had its pause after the run.
-func (r run) rested() bool { return r.age() >= max(minPause, restFactor*r.took()) }
+func (r pacedRun) rested() bool { return r.age() >= r.rest }

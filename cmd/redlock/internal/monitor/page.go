@@ -194,7 +194,7 @@ func (s state) lockTable(filter string) lockTable {
 	matching := slices.Concat(troubled, contended, rest)
 	waiting, unread := s.totals()
 	t := lockTable{
-		Age:      ageText(s.listing.read),
+		Age:      ageText(s.listing.read.run),
 		Doubt:    s.listDoubt(),
 		Total:    count(len(s.listing.locks)),
 		Matching: count(len(matching)),

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
@@ -14,7 +15,7 @@ import (
 // queues is who waits for the listed locks. The store tells that for one name at a time, so each run
 // asks about some names, and they take turns.
 type queues struct {
-	run
+	pacedRun
 	// runs counts the runs so far.
 	runs   int
 	byName map[string]queue
@@ -57,13 +58,17 @@ func (m *Monitor) pollWaiters(ctx context.Context, before state) {
 	}
 	names := nextNames(before.listing.locks, next.byName)
 	began := time.Now()
+	answered := true
 	for batch := range slices.Chunk(names, namesAtOnce) {
-		m.readQueues(ctx, batch, next)
+		answered = m.readQueues(ctx, batch, next)
 		if time.Since(began) > longRun {
 			break
 		}
 	}
-	next.run = runSince(began)
+	next.pacedRun = m.pacedRunSince(began, before.queues.pacedRun)
+	if !answered {
+		next.cost, next.rest = 0, minPause // it has spent its time on waiting
+	}
 	m.update(func(s *state) { s.queues = next })
 }
 
@@ -87,7 +92,9 @@ func nextNames(locks []lock, byName map[string]queue) []string {
 }
 
 // readQueues asks about all names at once, and updates into. A name without an answer keeps its last one.
-func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) {
+// It reports whether there was any answer.
+func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) bool {
+	var answered atomic.Bool
 	updated := make([]queue, len(names))
 	var asking sync.WaitGroup
 	for i, name := range names {
@@ -96,6 +103,7 @@ func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) {
 			st, err := m.inspector.Locker.Inspect(ctx, name)
 			q.lastTurn = into.runs
 			if err == nil {
+				answered.Store(true)
 				q.read = time.Now()
 				q.first = st.Line
 				q.waiting = st.Waiting
@@ -107,6 +115,7 @@ func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) {
 	for i, name := range names {
 		into.byName[name] = updated[i]
 	}
+	return answered.Load()
 }
 
 // totals counts the callers that are known to wait, and the locks whose queue was never read.
