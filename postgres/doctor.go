@@ -54,6 +54,9 @@ func (s *store) diagnose(err error) backend.Finding {
 	case errors.Is(err, errLacksFeature):
 		f.Check = "version"
 		f.Remedy = useRealPostgres
+	case errors.Is(err, readOnlyRoleError{}):
+		f.Check = "role"
+		f.Remedy = "to acquire locks, connect as a role that may write"
 	case errors.Is(err, errReadOnly):
 		f.Check = "role"
 		f.Remedy = "name the primary in the URL, or all hosts"

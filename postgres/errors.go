@@ -18,6 +18,18 @@ var (
 	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
 
+// readOnlyRoleError is errReadOnly on a primary, for a role whose own settings make it read-only.
+type readOnlyRoleError struct{}
+
+func (readOnlyRoleError) Error() string {
+	return backend.ErrUnfit.Error() + ": the role is read-only, because it has default_transaction_read_only set"
+}
+
+func (readOnlyRoleError) Unwrap() error { return errReadOnly }
+
+// ReadOnlyRole tells redlock monitor that other roles may be able to lock.
+func (readOnlyRoleError) ReadOnlyRole() {}
+
 // serverError is an error from the server, as pgx or lib/pq returns it.
 type serverError interface {
 	error

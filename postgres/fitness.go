@@ -42,7 +42,7 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 	denied := f.catalog.denied()
 	switch {
 	case f.ReadOnly:
-		err = errReadOnly
+		err = s.whyReadOnly(ctx)
 	case f.catalog.revision() > revision && errors.Is(err, errNoSchema):
 		err = errTooOld // no Init of this client would help
 	case f.catalog.revision() > revision && errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrNotPermitted):
@@ -59,6 +59,18 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 		_ = s.queryJSON(ctx, neonSQL, &f.neon) // locks work even if the user may not read the setting
 	}
 	return f, err
+}
+
+const readOnlyRoleSQL = "SELECT to_json(source IN ('user', 'database user') AND NOT pg_is_in_recovery()) " +
+	"FROM pg_settings WHERE name = 'default_transaction_read_only'"
+
+// whyReadOnly returns the error for a session that cannot write.
+func (s *store) whyReadOnly(ctx context.Context) error {
+	var byRole bool
+	if err := s.queryJSON(ctx, readOnlyRoleSQL, &byRole); err == nil && byRole {
+		return readOnlyRoleError{}
+	}
+	return errReadOnly
 }
 
 func (s *store) lacking(rights string) error {
