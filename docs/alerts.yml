@@ -14,13 +14,24 @@ groups:
 
       - alert: RedlockNodeDown
         # While no lock can be taken, RedlockUnavailable says so.
-        expr: redlock_store_node_up == 0 and ignoring (node) redlock_store_available == 1
+        expr: redlock_store_node_up == 0 unless ignoring (node) redlock_store_available == 0
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: The node {{ $labels.node }} grants no locks.
           description: Locks still work, but fewer nodes may fail. The page of the monitor at {{ $labels.instance }} says what to do.
+
+      - alert: RedlockHeldTooLong
+        # Set the limit above your longest job. Exempt leaders with `redlock monitor --long-lived NAME`.
+        # last_over_time bridges the gap that a failed list leaves in the metric.
+        expr: last_over_time(redlock_store_oldest_lock_age_seconds[5m]) > 6 * 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A lock has been held for {{ $value | humanizeDuration }}.
+          description: Its holder may hang. The page of the monitor at {{ $labels.instance }} names it. If it is a leader's, add it to --long-lived.
 
       - alert: RedlockMonitorSilent
         # The first half finds one monitor of several, for an hour. The second finds that there is none.
@@ -32,4 +43,4 @@ groups:
           severity: warning
         annotations:
           summary: It is not known whether locks can be taken.
-          description: redlock monitor has ended, hangs, or is not scraped. The other alerts cannot fire meanwhile.
+          description: redlock monitor has ended, hangs, is not scraped, or has a read-only user. An outage may go unnoticed.

@@ -130,7 +130,8 @@ func listRow(st redlock.Status, kind store.Kind) []string {
 	}
 	columns := []string{
 		ui.Printable(st.Name), owner, token, since, inspect.RemainingText(st),
-		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)), inspect.Notes(st, kind),
+		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)),
+		inspect.Notes(st, kind, ui.KeptUntil(ui.FromNow(st.Remaining))),
 	}
 	for i, text := range columns {
 		columns[i] = cmp.Or(text, "-")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -16,7 +17,10 @@ type monitorLine struct {
 }
 
 func (a *app) monitorCommand() *cobra.Command {
-	var address string
+	var (
+		address   string
+		longLived monitor.LongLived
+	)
 	cmd := &cobra.Command{
 		Use:        "monitor [flags]",
 		SuggestFor: []string{"dashboard", "metrics"},
@@ -34,20 +38,22 @@ their owners and the nodes. The page shows no password and no handle.`,
   redlock monitor --listen :7100     # for all who can reach this host`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := monitor.CheckAddress(address); err != nil {
+			if err := cmp.Or(monitor.CheckAddress(address), longLived.Check()); err != nil {
 				return err
 			}
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
-				return a.monitor(ctx, lk, address)
+				return a.monitor(ctx, lk, address, longLived)
 			})
 		},
 	}
 	cmd.Flags().StringVar(&address, "listen", "127.0.0.1:7100", "serve at `HOST:PORT`; without HOST on all interfaces, with port 0 on a free one")
+	cmd.Flags().StringArrayVar((*[]string)(&longLived), "long-lived", nil,
+		"never count `NAME`, such as a leader's, as the oldest lock; may end in * and be repeated")
 	return cmd
 }
 
 // monitor serves until a signal ends ctx, which is the normal end.
-func (a *app) monitor(ctx context.Context, lk *redlock.Locker, address string) error {
+func (a *app) monitor(ctx context.Context, lk *redlock.Locker, address string, longLived monitor.LongLived) error {
 	l, err := monitor.Listen(address)
 	if err != nil {
 		return err
@@ -65,5 +71,5 @@ func (a *app) monitor(ctx context.Context, lk *redlock.Locker, address string) e
 	if err != nil {
 		return err
 	}
-	return monitor.New(a.inspector(lk), a.advisor()).Serve(ctx, l, a.log)
+	return monitor.New(a.inspector(lk), a.advisor(), longLived).Serve(ctx, l, a.log)
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -16,6 +17,7 @@ import (
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/redisserver"
+	"github.com/jackc/pgx/v5"
 )
 
 // webClient keeps no connections, which would outlive the tests.
@@ -91,7 +93,7 @@ const examined = " passed</summary>"
 
 func TestMonitorOnOtherStores(t *testing.T) {
 	t.Parallel()
-	margins := map[string]string{"postgres": "The primary must not fail.", "etcd": "No member may fail.", "zk": "No member may fail."}
+	margins := map[string]string{"postgres": "the primary.", "etcd": "a single server.", "zk": "a single server."}
 	for _, name := range otherStores {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -101,11 +103,12 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			s.start(t, "run", "--owner", "bob", "deploy", "true").AwaitStderr("waiting")
 			proxy := startProxy(t, s.addr())
 			m := startMonitor(t, s.via(proxy.Addr()).env())
-			page := m.await("", "Locks can be taken. "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
+			page := m.await("", "Locks can be taken. They depend on "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
 			if word := outOfPlace.FindString(page); word != "" {
 				t.Errorf("%q is in:\n%s", word, page)
 			}
 			m.await("metrics", "redlock_store_available 1\n", "redlock_store_waiters 1\n")
+			m.await("", "namespace "+s.namespace, "Held longest: <bdi>deploy</bdi>")
 
 			must(t, proxy.Refuse(true))
 			proxy.Cut()
@@ -115,6 +118,32 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			m.WantExit(0)
 		})
 	}
+}
+
+func TestMonitorWithAReadOnlyRole(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, "postgres")
+	s.hold(t, "deploy")
+	admin, err := pgx.Connect(t.Context(), s.url)
+	must(t, err)
+	defer admin.Close(t.Context())
+	for _, setting := range []string{"off", "on"} {
+		role := s.namespace + setting
+		_, err := admin.Exec(t.Context(), fmt.Sprintf(`CREATE USER %[1]s PASSWORD 'secret';
+			GRANT USAGE ON SCHEMA locks_%[2]s TO %[1]s; GRANT SELECT ON ALL TABLES IN SCHEMA locks_%[2]s TO %[1]s;
+			ALTER ROLE %[1]s SET default_transaction_read_only = %[3]s`, role, s.namespace, setting))
+		must(t, err)
+		reader := s
+		reader.url = "postgres://" + role + ":secret@" + s.addr() + "/postgres"
+		m := startMonitor(t, reader.env())
+		m.await("", "the monitor may not test locking", "<bdi>deploy</bdi>")
+		metrics := m.await("metrics", `locks{state="held"} 1`, `findings{severity="failure"} 0`)
+		if strings.Contains(metrics, "redlock_store_available") || strings.Contains(metrics, "redlock_store_node_up") {
+			t.Errorf("the metrics claim what is not known:\n%s", metrics)
+		}
+	}
+	s.url = "postgres://stranger:secret@" + s.addr() + "/postgres"
+	startMonitor(t, s.env()).await("metrics", "redlock_store_available 0\n")
 }
 
 func TestMonitorCountsMembers(t *testing.T) {
@@ -127,7 +156,7 @@ func TestMonitorCountsMembers(t *testing.T) {
 	leader, err := c.Leader(t.Context())
 	must(t, err)
 	must(t, c.Members[(leader+1)%3].Kill())
-	m.await("", "Locks can be taken. No member may fail.", "2 of the 3")
+	m.await("", "Locks can be taken. 1 of 3 members is unavailable. There is no member to spare.", "2 of the 3")
 }
 
 // TestMonitorCountsMastersOfACluster: with two shards all three slots vote, but one master has two of them.
@@ -139,7 +168,7 @@ func TestMonitorCountsMastersOfACluster(t *testing.T) {
 	env := []string{"REDLOCK_NODES=" + c.URL()}
 	runEnv(t, env, "init").mustSucceed(t)
 	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
-	startMonitor(t, env).await("", "Locks can be taken. No master may fail.", "3 of 3", "slots share a master", "<bdi>deploy</bdi>")
+	startMonitor(t, env).await("", "Locks can be taken. There is no master to spare.", "3 of 3", "slots share a master", "<bdi>deploy</bdi>")
 }
 
 func TestMonitorBehindSentinel(t *testing.T) {
@@ -151,7 +180,7 @@ func TestMonitorBehindSentinel(t *testing.T) {
 	runEnv(t, env, "init").mustSucceed(t)
 	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
 	m := startMonitor(t, env)
-	m.await("", "Locks can be taken. No node may fail.", "behind Sentinel is one node", "<bdi>deploy</bdi>")
+	m.await("", "Locks can be taken. They depend on a single server.", "behind Sentinel is one node", "<bdi>deploy</bdi>")
 	m.wantNoSecrets("secret")
 }
 

@@ -95,7 +95,7 @@ func pageOfNamesAndNodes(t *testing.T) {
 
 	b.emulate(1200, "dark")
 	must(t, w.servers[2].Kill())
-	b.awaitText("h1", "Locks can be taken. No node may fail.")
+	b.awaitText("h1", "Locks can be taken. 1 of 3 nodes is unavailable. There is no node to spare.")
 	b.awaitText(".card.bad", "does not vote: unreachable")
 	b.screenshot("node-down")
 	must(t, w.servers[1].Kill())

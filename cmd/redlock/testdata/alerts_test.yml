@@ -54,6 +54,35 @@ tests:
               summary: The node n2 grants no locks.
               description: Locks still work, but fewer nodes may fail. The page of the monitor at a says what to do.
 
+  - name: a monitor with a read-only user sees a node go down
+    interval: 1m
+    input_series:
+      - series: redlock_store_node_up{instance="a", node="n2"}
+        values: 0x10
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="RedlockNodeDown", alertstate="firing"})
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{}', value: 1}
+
+  - name: a lock is held for over six hours, while one list fails, and is then released
+    interval: 1m
+    input_series:
+      - series: redlock_store_oldest_lock_age_seconds{instance="a"}
+        values: 21000+60x17 stale 22140 22200 0
+    alert_rule_test:
+      - alertname: RedlockHeldTooLong
+        eval_time: 15m
+      - alertname: RedlockHeldTooLong
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: A lock has been held for 6h 10m 0s.
+              description: Its holder may hang. The page of the monitor at a names it. If it is a leader's, add it to --long-lived.
+      - alertname: RedlockHeldTooLong
+        eval_time: 21m
+
   - name: one monitor of two ends
     interval: 1m
     input_series:
@@ -76,4 +105,4 @@ tests:
           - exp_labels: {severity: warning}
             exp_annotations:
               summary: It is not known whether locks can be taken.
-              description: redlock monitor has ended, hangs, or is not scraped. The other alerts cannot fire meanwhile.
+              description: redlock monitor has ended, hangs, is not scraped, or has a read-only user. An outage may go unnoticed.

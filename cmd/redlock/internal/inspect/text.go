@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -13,8 +14,8 @@ import (
 // PinnedText describes a lock for which IsPinned is true.
 const PinnedText = "kept past its end by an open transaction"
 
-// Notes says what is unusual about a lock.
-func Notes(st redlock.Status, kind store.Kind) string {
+// Notes says what is unusual about a lock. keptText says how long it is kept, in case it is.
+func Notes(st redlock.Status, kind store.Kind, keptText string) string {
 	var notes []string
 	note := func(applies bool, text string) {
 		if applies {
@@ -25,7 +26,7 @@ func Notes(st redlock.Status, kind store.Kind) string {
 	note(st.Partial && allAnswered, "partial")
 	note(st.Partial && !allAnswered, "partial as far as known")
 	note(st.Kept, ui.CommandEnded)
-	note(st.Kept && st.Held, ui.KeptUntil(ui.FromNow(st.Remaining)))
+	note(st.Kept && st.Held, keptText)
 	note(st.Broken, "broken")
 	note(IsPinned(kind, st), PinnedText)
 	note(st.Foreign, "no lease of ours")
@@ -33,13 +34,15 @@ func Notes(st redlock.Status, kind store.Kind) string {
 	return strings.Join(notes, ", ")
 }
 
-// RemainingText says how long a lease lasts if it is not extended. That is until a quorum is free or,
+// Remaining returns how long a lease lasts if it is not extended. That is until a quorum is free or,
 // if one is free already, until all nodes are.
+func Remaining(st redlock.Status) time.Duration {
+	return cmp.Or(st.Remaining, longestRemaining(st.Votes))
+}
+
+// RemainingText is Remaining for the table of redlock list.
 func RemainingText(st redlock.Status) string {
-	d := st.Remaining
-	if d == 0 {
-		d = longestRemaining(st.Votes)
-	}
+	d := Remaining(st)
 	switch {
 	case d < 0:
 		return "forever"

@@ -161,6 +161,9 @@ func (s state) findings(node string) []redlock.Finding {
 		if _, isNode := s.health.nodeChanged[about]; !isNode {
 			about = "" // the test lock of etcd and ZooKeeper has the name of the store
 		}
+		if isDenial(f.Err) && s.readOnly() {
+			f.Severity = redlock.SeverityHint
+		}
 		lasting := f.Severity == redlock.SeverityHint || f.Severity == redlock.SeverityWarning
 		valid := lasting || !s.examOutdated(node)
 		if about == node && valid && f.Check != "votes" { // the verdict has the votes, and is newer

@@ -3,6 +3,7 @@ package monitor
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,15 @@ type listing struct {
 	// locks are sorted by name. read is the run that has found them.
 	locks []lock
 	read  pacedRun
+}
+
+// find returns the lock with the given name.
+func (l listing) find(name string) (lock, bool) {
+	i, found := slices.BinarySearchFunc(l.locks, name, func(l lock, name string) int { return strings.Compare(l.name, name) })
+	if !found {
+		return lock{}, false
+	}
+	return l.locks[i], true
 }
 
 // kind is the state of a lock, as the metrics name it.
@@ -47,9 +57,12 @@ func (k kind) text() string {
 // lock is what we keep of a Status. It lacks the votes on purpose: they have the ID of the lease, from
 // which a handle can be made. The exported fields are for the page.
 type lock struct {
-	name  string
-	kind  kind
-	since time.Time
+	name string
+	kind kind
+	// since is when the lock was acquired or, if firstSeen is set, when the monitor first listed it.
+	since     time.Time
+	firstSeen bool
+	longLived bool
 	// words has all that the filter searches, in lower case.
 	words string
 
@@ -81,6 +94,7 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 		l.locks = make([]lock, len(found))
 		for i, st := range found {
 			l.locks[i] = m.describe(m.inspector.Judge(st, nodes))
+			l.locks[i].estimateSince(before.listing)
 		}
 	}
 	m.update(func(s *state) { s.listing = l })
@@ -91,7 +105,7 @@ func (s state) listGap() string {
 	switch {
 	case inspect.CheckMismatch(s.health.nodes) != nil:
 		return "A node has another configuration, and may keep locks under keys that this list lacks."
-	case s.health.err != nil:
+	case s.health.err != nil && !s.readOnly():
 		return "The store grants no locks now. This list may be stale, or lack locks that are still held."
 	}
 	return ""
@@ -112,11 +126,12 @@ func (s state) listDoubt() string {
 // describe puts a lock into words.
 func (m *Monitor) describe(st inspect.Lock) lock {
 	l := lock{
-		name:   st.Name,
-		kind:   kindOf(st.Status),
-		since:  st.Since,
-		Name:   ui.Printable(st.Name),
-		Holder: ui.HolderName(ui.Escape(st.Owner), st.Readers),
+		name:      st.Name,
+		kind:      kindOf(st.Status),
+		since:     st.Since,
+		longLived: m.longLived.matches(st.Name),
+		Name:      ui.Printable(st.Name),
+		Holder:    ui.HolderName(ui.Escape(st.Owner), st.Readers),
 	}
 	l.State = l.kind.text()
 	l.Notes = m.notes(st, l.State)
@@ -148,7 +163,7 @@ func kindOf(st redlock.Status) kind {
 // all, and what is left of its TTL.
 func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	var notes []string
-	if text := inspect.Notes(st.Status, m.inspector.Store); text != "" && text != state {
+	if text := inspect.Notes(st.Status, m.inspector.Store, "kept for another "+durationText(st.Remaining)); text != "" && text != state {
 		notes = append(notes, text)
 	}
 	if share := inspect.LargestShare(st.Votes); m.inspector.Store == store.Redis && share < len(st.Votes) {
@@ -157,11 +172,11 @@ func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	if st.Unknown() {
 		notes = append(notes, "may be held")
 	}
-	switch left := inspect.RemainingText(st.Status); {
+	switch left := inspect.Remaining(st.Status); {
 	case st.NoTTL:
 		notes = append(notes, "If nobody works under it: "+ui.Escape(m.advisor.ForEndlessKey(st.Status)))
-	case left != "" && !st.Kept:
-		notes = append(notes, left+" of TTL left")
+	case left > 0 && !st.Kept:
+		notes = append(notes, durationText(left)+" of TTL left")
 	}
 	return notes
 }

@@ -14,7 +14,6 @@ import (
 
 func TestEachKindOfLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // a token from before 2020 is no time
 		f := newFixture(t, 3, redlock.Options{TTL: 30 * time.Second})
 		f.acquire("deploy", redlock.AcquireOptions{Owner: "ann"})
 		f.wait("deploy", "bob")
@@ -32,10 +31,10 @@ func TestEachKindOfLock(t *testing.T) {
 		f.start()
 		time.Sleep(soon)
 
-		f.want("/?q=deploy", "1 of 6 locks", "<bdi>ann</bdi>", "5 min ago", "<li>bob, for 5 min</li>")
+		f.want("/?q=deploy", "1 of 6 locks", "<bdi>ann</bdi>", "5m ago", "<li>bob, for 5m</li>")
 		f.want("/?q=BOB", "1 of 6 locks", "deploy")
 		f.want("/?q=shared", "1 of 6 locks", "2 readers", "nobody")
-		f.want("/?q=nightly", "kept until ")
+		f.want("/?q=nightly", "kept for another 59m", "-2026")
 		f.want("/?q=broken", "1 of 6 locks", "stuck")
 		f.want("/?q=half", ">partial<", "on 1 of 3 nodes", "-may be held")
 		f.want("/?q=endless", "no TTL", "use another name", "-junk")
@@ -121,12 +120,12 @@ func TestASlowListIsRare(t *testing.T) {
 		for range 47 {
 			f.Nodes[0].Down(true)
 			time.Sleep(soon)
-			f.want("/", "No node may fail.")
+			f.want("/", "There is no node to spare.")
 			f.Nodes[0].Down(false)
 			time.Sleep(soon)
 			f.want("/", "1 more node may fail.")
 		}
-		f.want("/", "Reading it took 10 s")
+		f.want("/", "Reading it took 10s")
 		most := int64(time.Since(began)/(10*scan)) + 2 // the first slow list may have been a stall
 		if lists := f.meter.lists.Load(); lists > most || lists < 3 {
 			t.Errorf("%d lists, want 3 to %d", lists, most)

@@ -39,6 +39,8 @@ type meter struct {
 	stuck atomic.Bool
 	// listFails makes List fail while the nodes work.
 	listFails atomic.Bool
+	// ageless makes List leave out Since, as ZooKeeper does for a lock with waiters.
+	ageless atomic.Bool
 }
 
 func pause(ctx context.Context, d *atomic.Int64) {
@@ -60,7 +62,13 @@ func (b *meter) List(ctx context.Context, pattern string) ([]backend.Status, err
 	if b.listFails.Load() {
 		return nil, context.DeadlineExceeded
 	}
-	return b.Backend.List(ctx, pattern)
+	found, err := b.Backend.List(ctx, pattern)
+	if b.ageless.Load() {
+		for i := range found {
+			found[i].Since = time.Time{}
+		}
+	}
+	return found, err
 }
 
 func (b *meter) Doctor(ctx context.Context) ([]backend.Finding, error) {
@@ -94,6 +102,7 @@ type fixture struct {
 
 func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	t.Helper()
+	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // a token from before 2020 is no time
 	f := &fixture{t: t}
 	f.client, f.Service = locktest.New(t, n, &o)
 	var nodes []quorum.Node
@@ -106,7 +115,7 @@ func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	lk, err := redlock.New(f.meter, nil)
 	f.must(err)
 	t.Cleanup(func() { f.must(lk.Close(context.Background())) })
-	f.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}})
+	f.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}}, nil)
 	f.routes = f.monitor.routes()
 	return f
 }

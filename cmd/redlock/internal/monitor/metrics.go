@@ -58,7 +58,9 @@ func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 	if v.Level == levelUnknown {
 		return
 	}
-	out.set(availableGauge, oneIf(v.Level != levelBad))
+	if !s.readOnly() {
+		out.set(availableGauge, oneIf(v.Level != levelBad))
+	}
 	if v.spare != spareUnknown {
 		out.set(spareGauge, float64(v.spare))
 	}
@@ -73,6 +75,9 @@ func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 
 func (out scrape) nodes(s state) {
 	for _, n := range s.health.nodes {
+		if s.onlyReads(n) {
+			continue
+		}
 		out.set(nodeUpGauge, oneIf(s.works(n)), ui.Escape(n.Node))
 		out.set(quarantineGauge, n.Left.Seconds(), ui.Escape(n.Node))
 	}
@@ -94,18 +99,19 @@ func (out scrape) findings(s state) {
 
 func (out scrape) locks(s state) {
 	counts := make(map[kind]float64)
-	var oldest time.Duration
 	for _, l := range s.listing.locks {
 		counts[l.kind]++
-		if l.kind == kindHeld && !l.since.IsZero() {
-			oldest = max(oldest, time.Since(l.since))
-		}
 	}
 	for _, k := range kinds {
 		out.set(locksGauge, counts[k], string(k))
 	}
+	switch oldest, found := s.listing.oldest(); {
+	case !found:
+		out.set(oldestGauge, 0)
+	case !oldest.since.IsZero():
+		out.set(oldestGauge, max(time.Since(oldest.since), 0).Seconds())
+	}
 	waiting, unread := s.totals()
-	out.set(oldestGauge, oldest.Seconds())
 	out.set(waitersGauge, float64(waiting))
 	out.set(uninspectedGauge, float64(unread))
 }

@@ -4,8 +4,10 @@
 //	monitor.go  the Monitor, its state, and the pace of the polls
 //	health.go   the poll of the nodes, and that of the doctor
 //	locks.go    the poll of the locks
+//	age.go      how long each has been held, and which is the oldest
 //	waiters.go  the poll of their waiters
 //	verdict.go  whether locks can be taken, and how many more nodes may fail
+//	readonly.go what can be said if the user may only read
 //	page.go     what the page shows; the folder web has its template, style and script
 //	metrics.go  the same for Prometheus
 //	listen.go   the address, and which Host headers belong to it
@@ -25,6 +27,7 @@ import (
 type Monitor struct {
 	inspector inspect.Inspector
 	advisor   advice.Advisor
+	longLived LongLived
 
 	mu    sync.Mutex // guards state
 	state state
@@ -40,8 +43,8 @@ type state struct {
 }
 
 // New returns a Monitor of the inspector's store. It does no I/O.
-func New(inspector inspect.Inspector, advisor advice.Advisor) *Monitor {
-	return &Monitor{inspector: inspector, advisor: advisor}
+func New(inspector inspect.Inspector, advisor advice.Advisor, longLived LongLived) *Monitor {
+	return &Monitor{inspector: inspector, advisor: advisor, longLived: longLived}
 }
 
 func (m *Monitor) snapshot() state {

@@ -17,10 +17,11 @@ import (
 // page is the data of web/page.html. All text from the store has passed ui.Escape or ui.Printable, so
 // it has no control characters. The template escapes markup.
 type page struct {
-	Store     string
-	Namespace string
-	Verdict   verdict
-	Nodes     []nodeCard
+	Store string
+	// Scope says which of the locks in the store the monitor sees.
+	Scope   string
+	Verdict verdict
+	Nodes   []nodeCard
 	// General are the doctor's findings about the whole store.
 	General findingList
 	// NodesAge and ExamAge are the ages of those polls, or empty before their first run.
@@ -71,15 +72,14 @@ type lockTable struct {
 	// Waiting counts the known waiters of all locks, and Unread the locks whose waiters are not known.
 	Waiting count
 	Unread  count
-	Rows    []lockRow
+	// Oldest is the lock whose age is in the metrics.
+	Oldest lock
+	Rows   []lockRow
 }
 
 type lockRow struct {
 	lock
 	Level level
-	// Age is how long the lock has been held, and Since when that began. Both are empty if unknown.
-	Age   string
-	Since string
 	// QueueRead is false until the store has said who waits. QueueAge is set if the answer is old.
 	QueueRead   bool
 	QueueAge    string
@@ -99,19 +99,30 @@ const (
 func (m *Monitor) page(filter string) page {
 	s := m.snapshot()
 	p := page{
-		Store:     m.inspector.Store.String(),
-		Namespace: ui.Escape(m.advisor.Config.Namespace),
-		Verdict:   m.judge(s),
-		General:   listFindings(s.findings("")),
-		NodesAge:  ageText(s.health.run),
-		ExamAge:   ageText(s.exam.run),
-		Filter:    filter,
-		Locks:     s.lockTable(strings.ToLower(strings.TrimSpace(filter))),
+		Store:    m.inspector.Store.String(),
+		Scope:    ui.Escape(m.scope()),
+		Verdict:  m.judge(s),
+		General:  listFindings(s.findings("")),
+		NodesAge: ageText(s.health.run),
+		ExamAge:  ageText(s.exam.run),
+		Filter:   filter,
+		Locks:    s.lockTable(strings.ToLower(strings.TrimSpace(filter))),
 	}
 	for _, n := range s.health.nodes {
 		p.Nodes = append(p.Nodes, m.nodeCard(s, n))
 	}
 	return p
+}
+
+// scope names the namespace, or the prefix that replaces it in the URL of etcd.
+func (m *Monitor) scope() string {
+	c := m.advisor.Config
+	if c.Store() == store.Etcd {
+		if _, prefix, found := strings.Cut(store.WithoutPasswords(c.Nodes[0]), "?prefix="); found {
+			return "prefix " + prefix
+		}
+	}
+	return "namespace " + cmp.Or(c.Namespace, "redlock")
 }
 
 func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
@@ -132,6 +143,9 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		Outdated: s.exam.done() && s.examOutdated(n.Node),
 	}
 	switch {
+	case s.onlyReads(n):
+		card.Level = levelHint
+		card.Summary = "answers"
 	case !inspect.Votes(n):
 		card.Level = levelBad
 		card.Summary = fails + ": " + n.Standing
@@ -202,6 +216,7 @@ func (s state) lockTable(filter string) lockTable {
 		Waiting:  count(waiting),
 		Unread:   count(unread),
 	}
+	t.Oldest, _ = s.listing.oldest()
 	if s.listing.err != nil {
 		t.Error = ui.Escape(ui.ShortText(s.listing.err))
 	}
@@ -225,10 +240,6 @@ func newLockRow(l lock, q queue) lockRow {
 		row.Level = levelWarning
 	case kindPartial:
 		row.Level = levelUnknown
-	}
-	if !l.since.IsZero() {
-		row.Age = durationText(time.Since(l.since))
-		row.Since = l.since.Local().Format("Jan 2 15:04:05 MST")
 	}
 	if age := time.Since(q.read); row.QueueRead && age >= oldQueue {
 		row.QueueAge = durationText(age)
@@ -259,18 +270,19 @@ func ageText(r run) string {
 	return durationText(r.age())
 }
 
-// durationText is coarse, so that the page changes little while somebody reads it.
+// durationText formats every time on the page, with the units of the doctor's findings. It is coarse,
+// so that the page changes little while it is being read.
 func durationText(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d < time.Minute:
-		return fmt.Sprintf("%d\u00a0s", max(d, 0)/time.Second) // a node's clock may be ahead of ours
+		return fmt.Sprintf("%ds", max(d, 0)/time.Second) // a node's clock may be ahead of ours
 	case d < time.Hour:
-		return fmt.Sprintf("%d\u00a0min", d/time.Minute)
+		return fmt.Sprintf("%dm", d/time.Minute)
 	case d < 2*day:
-		return fmt.Sprintf("%d\u00a0h %d\u00a0min", d/time.Hour, d%time.Hour/time.Minute)
+		return fmt.Sprintf("%dh%dm", d/time.Hour, d%time.Hour/time.Minute)
 	}
-	return fmt.Sprintf("%d\u00a0days", d/day)
+	return fmt.Sprintf("%dd%dh", d/day, d%day/time.Hour)
 }
 
 // count is a number that is shown with commas, as in 10,000.

@@ -37,7 +37,7 @@ func (l boundTo) Addr() net.Addr { return &net.TCPAddr{IP: l.ip, Port: 7100} }
 func TestRequestsThatAreServed(t *testing.T) {
 	loopback := Listener{boundTo{ip: net.IPv4(127, 0, 1, 1)}, "ops"}
 	everywhere := Listener{boundTo{ip: net.IPv6unspecified}, ""}
-	routes := New(inspect.Inspector{}, advice.Advisor{}).routes()
+	routes := New(inspect.Inspector{}, advice.Advisor{}, nil).routes()
 	for _, c := range []struct {
 		listener     Listener
 		method, host string

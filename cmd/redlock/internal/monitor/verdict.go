@@ -45,6 +45,9 @@ func (m *Monitor) judge(s state) verdict {
 		why := "The data below is stale: the monitor last asked the store " + durationText(age) + " ago."
 		return verdict{levelUnknown, "It is not known whether locks can be taken.", []string{why}, spareUnknown}
 	}
+	if s.readOnly() {
+		return readOnlyVerdict
+	}
 	working := slices.DeleteFunc(slices.Clone(s.health.nodes), func(n redlock.NodeState) bool { return !s.works(n) })
 	if why := m.obstacle(s, len(working)); why != "" {
 		return verdict{levelBad, "No lock can be taken.", []string{why}, 0}
@@ -54,7 +57,7 @@ func (m *Monitor) judge(s state) verdict {
 	case store.Redis:
 		v = m.redisMargin(s, working)
 	case store.Postgres:
-		v = verdict{Headline: "The primary must not fail.", Details: []string{"If it does, locks stop until it is back or a standby is promoted."}}
+		v = verdict{Headline: "They depend on the primary.", Details: []string{"If it fails, locks stop until it is back or a standby is promoted."}}
 	default:
 		v = m.ensembleMargin(len(working), len(s.health.nodes))
 	}
@@ -117,7 +120,7 @@ func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
 	if m.advisor.Config.BestEffort {
 		v.Details = append(v.Details, "This is best effort: a node votes even if it has forgotten locks.")
 	}
-	v.Headline = spareText(v.spare, noun)
+	v.Headline = outageText(len(working), all, "nodes") + spareText(v.spare, all, noun)
 	return v
 }
 
@@ -156,17 +159,31 @@ func (m *Monitor) ensembleMargin(working, named int) verdict {
 	case named > 1:
 		v.Details = append(v.Details, "The count assumes that these are exactly the voting members of "+m.inspector.Store.String()+".")
 	}
-	v.Headline = spareText(v.spare, "member")
+	v.Headline = outageText(working, named, "members") + spareText(v.spare, named, "member")
 	return v
 }
 
-func spareText(spare int, noun string) string {
-	switch spare {
-	case spareUnknown:
-		return "It is not known how many more " + noun + "s may fail."
+// outageText says how many of all nodes or members do not work. It is empty if all do.
+func outageText(working, all int, nouns string) string {
+	switch out := all - working; out {
 	case 0:
-		return "No " + noun + " may fail."
+		return ""
 	case 1:
+		return fmt.Sprintf("1 of %d %s is unavailable. ", all, nouns)
+	default:
+		return fmt.Sprintf("%d of %d %s are unavailable. ", out, all, nouns)
+	}
+}
+
+func spareText(spare, all int, noun string) string {
+	switch {
+	case spare == spareUnknown:
+		return "It is not known how many more " + noun + "s may fail."
+	case all == 1:
+		return "They depend on a single server."
+	case spare == 0:
+		return "There is no " + noun + " to spare."
+	case spare == 1:
 		return "1 more " + noun + " may fail."
 	}
 	return fmt.Sprintf("%d more %ss may fail.", spare, noun)

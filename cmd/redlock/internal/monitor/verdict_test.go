@@ -23,10 +23,14 @@ const soon = 3 * time.Second
 func TestVerdictFollowsTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 5, redlock.Options{})
-		f.want("/", "Asking the store", "Listing the locks")
+		f.want("/", "Asking the store", "Listing the locks", "Redlock monitor", "namespace redlock")
 		f.want("/metrics", "-redlock_store_available")
 		f.start()
-		for i, headline := range []string{"2 more nodes may fail.", "1 more node may fail.", "No node may fail."} {
+		for i, headline := range []string{
+			"2 more nodes may fail.",
+			"1 of 5 nodes is unavailable. 1 more node may fail.",
+			"2 of 5 nodes are unavailable. There is no node to spare.",
+		} {
 			time.Sleep(soon)
 			f.want("/", "Locks can be taken. "+headline)
 			f.Nodes[i].Down(true)
@@ -84,7 +88,7 @@ func (earlierProtocol) UpgradeDue() {}
 func TestANodeOfTheEarlierProtocolOnlyLacksItsVote(t *testing.T) {
 	nodes := []redlock.NodeState{{Err: earlierProtocol{&redlock.MismatchError{}}}, {}, {}}
 	s := state{health: health{run: runSince(time.Now()), nodes: nodes}}
-	if v := New(inspect.Inspector{}, advice.Advisor{}).judge(s); v.Level != levelWarning {
+	if v := New(inspect.Inspector{}, advice.Advisor{}, nil).judge(s); v.Level != levelWarning {
 		t.Errorf("%+v", v)
 	}
 }
@@ -160,13 +164,14 @@ func TestMargins(t *testing.T) {
 		servers  string
 		headline string
 	}{
+		{store.Redis, "a", "They depend on a single server."},
 		{store.Redis, "abc", "1 more master may fail."},
-		{store.Redis, "abb", "No master may fail."},
-		{store.Redis, "ab-", "No master may fail."},
+		{store.Redis, "abb", "There is no master to spare."},
+		{store.Redis, "ab-", "1 of 3 nodes is unavailable. There is no master to spare."},
 		{store.Redis, "???", "It is not known how many more masters may fail."},
 		{store.Etcd, "abcde", "2 more members may fail."},
 		{store.ZooKeeper, "abcd", "1 more member may fail."},
-		{store.ZooKeeper, "a--", "It is not known how many more members may fail."},
+		{store.ZooKeeper, "a--", "2 of 3 members are unavailable. It is not known how many more members may fail."},
 	} {
 		h := health{run: runSince(time.Now())}
 		for _, server := range strings.Split(c.servers, "") {
@@ -176,7 +181,7 @@ func TestMargins(t *testing.T) {
 			}
 			h.nodes = append(h.nodes, n)
 		}
-		m := New(inspect.Inspector{Store: c.store}, advice.Advisor{Config: config.Config{Nodes: store.List{"one URL"}}})
+		m := New(inspect.Inspector{Store: c.store}, advice.Advisor{Config: config.Config{Nodes: store.List{"one URL"}}}, nil)
 		if got := m.judge(state{health: h}).Headline; got != "Locks can be taken. "+c.headline {
 			t.Errorf("%+v: %s", c, got)
 		}
@@ -184,7 +189,7 @@ func TestMargins(t *testing.T) {
 }
 
 func TestAFailedTestLockIsAnOutage(t *testing.T) {
-	m := New(inspect.Inspector{Store: store.Etcd}, advice.Advisor{})
+	m := New(inspect.Inspector{Store: store.Etcd}, advice.Advisor{}, nil)
 	now := runSince(time.Now())
 	s := state{
 		health: health{run: now, nodes: []redlock.NodeState{{Node: "a"}}},

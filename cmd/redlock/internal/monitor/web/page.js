@@ -29,7 +29,7 @@ function silenceMs() {
 
 function showStale(stale) {
   const seconds = Math.round(silenceMs() / 1000);
-  const age = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+  const age = seconds < 60 ? `${seconds}s` : `${Math.floor(seconds / 60)}m`;
   banner.textContent = stale ? `This page is stale: the monitor has not answered for ${age}. Trying again…` : "";
   banner.hidden = !stale;
   document.body.classList.toggle("stale", stale);
