@@ -20,6 +20,12 @@ type breakLine struct {
 	Kept  bool   `json:"kept"`
 }
 
+// breakSlotsLine adds the slots in use of a semaphore with the same name, which were not broken.
+type breakSlotsLine struct {
+	breakLine
+	Slots []slotLine `json:"slots,omitempty"`
+}
+
 func (a *app) breakCommand() *cobra.Command {
 	var now bool
 	cmd := &cobra.Command{
@@ -27,8 +33,10 @@ func (a *app) breakCommand() *cobra.Command {
 		Short: "Take a lock away from its holder",
 		Long: `Takes the lock NAME away from its holder: it cannot be renewed any more. The holder
 learns of it in time and stops. The lock is free then, or when its time is over.
-A --min-hold ends at once, and so does the period of --every. The slots of --slots are
-locks of their own: NAME#0, NAME#1 and so on.
+A --min-hold ends at once, and so does the period of --every.
+
+If 'redlock run --slots' uses NAME, it shows the slots that are taken, and leaves them
+alone. Break a slot by its own name, such as NAME#2.
 
 With --now the lock is free at once, but the holder may still be at work for a while.
 Use it only if you know that the holder is dead. On PostgreSQL it also ends the session
@@ -57,15 +65,42 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if st.Held && !st.Kept && now {
 		a.log.Warn("the lock is free, but a holder that still runs may go on for a while", "name", name)
 	}
+	sem, slotsKnown := a.findSlots(ctx, lk, st)
 	if a.console.JSON {
-		line := breakLine{Name: name, Held: st.Held}
-		if st.Held {
-			line.Owner = st.Owner
-			line.Kept = st.Kept
-		}
-		return a.emit(line)
+		return a.emit(breakLineOf(st, sem))
 	}
-	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), breakText(st, now))
+	text := breakText(st, now)
+	switch broken := st.Held || hasRemains(st); {
+	case sem.InUse() && broken:
+		return a.printUnbrokenSlots("only the lock of the same name was broken", sem)
+	case sem.InUse():
+		return a.printUnbrokenSlots("nothing was broken", sem)
+	case !slotsKnown && !broken:
+		text = "no lock to break, but its slots could not be read"
+	}
+	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text)
+	return err
+}
+
+func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakSlotsLine {
+	line := breakSlotsLine{breakLine: breakLine{Name: st.Name, Held: st.Held}}
+	if st.Held {
+		line.Owner = st.Owner
+		line.Kept = st.Kept
+	}
+	if sem.InUse() {
+		line.Slots = slotLines(sem, slotInUse)
+	}
+	return line
+}
+
+// printUnbrokenSlots prints the slots in use, and how to break one. They are not broken along with their
+// name, because "pr#12" may just as well be a plain lock that has nothing to do with "pr".
+func (a *app) printUnbrokenSlots(outcome string, sem inspect.Semaphore) error {
+	err := a.printSlots(ui.SlotsText(sem.Taken())+" taken; "+outcome, sem, slotInUse)
+	if i := slices.IndexFunc(sem.Slots, slotInUse); i >= 0 && err == nil {
+		_, err = fmt.Fprintf(a.out, "To break a slot, use its own name, such as %s.\n", ui.ShellWord(sem.Slots[i].Name))
+	}
 	return err
 }
 

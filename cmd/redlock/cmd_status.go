@@ -96,7 +96,7 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 			line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
 			return a.emit(withSlots(line, sem, everySlot))
 		}
-		return a.printSlots(fmt.Sprintf("%d of %s taken", sem.Taken(), slotsText(n)), sem, everySlot)
+		return a.printSlots(fmt.Sprintf("%d of %s taken", sem.Taken(), ui.SlotsText(n)), sem, everySlot)
 	})
 }
 
@@ -116,32 +116,31 @@ func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspe
 	if !st.IsFree() || st.Partial || st.Waiting > 0 {
 		return a.printStatus(st)
 	}
-	sem, err := a.inspector(lk).FindSlots(ctx, st)
+	sem, _ := a.findSlots(ctx, lk, st)
 	switch {
-	case err != nil && ctx.Err() != nil:
-		return err
-	case err != nil: // the answer about the lock still holds
-		a.log.Warn("slots unknown", "name", st.Name, "error", err)
-	}
-	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
 	case !sem.InUse():
 		return a.printStatus(st)
 	case a.console.JSON:
 		return a.emit(withSlots(statusOf(st.Status), sem, slotInUse))
 	}
-	return a.printSlots(slotsText(sem.Taken())+" taken", sem, slotInUse)
+	return a.printSlots(ui.SlotsText(sem.Taken())+" taken", sem, slotInUse)
+}
+
+// findSlots returns the semaphore with the name of st, and whether it could be read. A failure is only
+// a warning, because the answer about the lock still holds.
+func (a *app) findSlots(ctx context.Context, lk *redlock.Locker, st inspect.Lock) (sem inspect.Semaphore, known bool) {
+	sem, err := a.inspector(lk).FindSlots(ctx, st)
+	if err != nil && ctx.Err() == nil {
+		a.log.Warn("slots unknown", "name", st.Name, "error", err)
+	}
+	return sem, err == nil
 }
 
 func everySlot(inspect.Lock) bool { return true }
 
 func slotInUse(slot inspect.Lock) bool { return slot.Held || slot.Partial }
-
-func slotsText(n int) string {
-	if n == 1 {
-		return "1 slot"
-	}
-	return fmt.Sprintf("%d slots", n)
-}
 
 // printSlots prints a summary, each slot for which shown is true, and who waits.
 func (a *app) printSlots(summary string, sem inspect.Semaphore, shown func(inspect.Lock) bool) error {

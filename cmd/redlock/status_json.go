@@ -100,12 +100,17 @@ func statusOf(st redlock.Status) statusLine {
 
 // withSlots adds to line the waiters of sem, and each slot for which shown is true.
 func withSlots(line statusLine, sem inspect.Semaphore, shown func(inspect.Lock) bool) statusLine {
+	line.Slots = slotLines(sem, shown)
+	return withWaiters(line, sem.Queue, sem.Waiting)
+}
+
+func slotLines(sem inspect.Semaphore, shown func(inspect.Lock) bool) (lines []slotLine) {
 	for i, slot := range sem.Slots {
 		if shown(slot) {
-			line.Slots = append(line.Slots, slotLine{Slot: i, statusLine: statusOf(slot.Status)})
+			lines = append(lines, slotLine{Slot: i, statusLine: statusOf(slot.Status)})
 		}
 	}
-	return withWaiters(line, sem.Queue, sem.Waiting)
+	return lines
 }
 
 // withWaiters adds to line the first waiters, and how many there are.

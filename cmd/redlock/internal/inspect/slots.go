@@ -34,20 +34,14 @@ func (in Inspector) Slots(ctx context.Context, name string, n int) (Semaphore, e
 	return in.slots(ctx, name, n, nodes)
 }
 
-// firstSlots is how many slots show whether a semaphore is in use. Callers prefer the low ones.
-const firstSlots = 8
-
-// FindSlots looks for a semaphore with the name of l, whose number of slots is not known. The result
-// has all slots that there can be, or it is not InUse.
+// FindSlots looks for a semaphore with the name of l, whose number of slots is not known. Any slot may be the
+// only one that is taken, so it reads all that there can be. A list would cost more on a large store.
 func (in Inspector) FindSlots(ctx context.Context, l Lock) (Semaphore, error) {
-	first, err := in.slots(ctx, l.Name, firstSlots, l.nodes)
+	sem, err := in.slots(ctx, l.Name, semaphore.MaxSlots, l.nodes)
 	if errors.Is(err, redlock.ErrBadOption) {
 		return Semaphore{}, nil // the name is too long for a semaphore
 	}
-	if err != nil || !first.InUse() {
-		return Semaphore{}, err
-	}
-	return in.slots(ctx, l.Name, semaphore.MaxSlots, l.nodes)
+	return sem, err
 }
 
 // slots is Slots for nodes that checkedNodes has returned.
@@ -78,10 +72,13 @@ func (s Semaphore) Taken() int {
 	return n
 }
 
-// InUse reports whether somebody holds a slot, or waits for one. A foreign key does not count: with
+// InUse reports whether a caller holds a slot, may hold one, or waits for one. A foreign key does not count: with
 // plain keys it may be any data of the application.
 func (s Semaphore) InUse() bool {
-	return s.Waiting > 0 || slices.ContainsFunc(s.Slots, func(slot Lock) bool { return slot.Held && !slot.Foreign })
+	return s.Waiting > 0 || slices.ContainsFunc(s.Slots, func(slot Lock) bool {
+		mayBeHeld := slot.Partial && slot.Unknown()
+		return (slot.Held || mayBeHeld) && !slot.Foreign
+	})
 }
 
 // Full reports whether every slot is held.

@@ -8,6 +8,14 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
+// SlotsText is "1 slot", "2 slots" and so on.
+func SlotsText(n int) string {
+	if n == 1 {
+		return "1 slot"
+	}
+	return fmt.Sprintf("%d slots", n)
+}
+
 // SlotError rewords err, which may be about any lock of a semaphore with n slots. The user knows only its name.
 func SlotError(name string, n int, err error) error {
 	if exit.IsHeld(err) {

@@ -1,0 +1,35 @@
+//go:build linux
+
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestStatusAndBreakFindAnySlot(t *testing.T) {
+	t.Parallel()
+	for _, kind := range allStores {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			s := newStore(t, kind)
+			s.hold(t, "import#201")
+			if out := s.want(t, 0, "import: 1 slot taken; nothing was broken", "break", "--now", "import"); strings.Contains(out, "free") {
+				t.Error(out)
+			}
+			s.want(t, 0, "import: 1 slot taken\n  slot 201: held by \"ann\"", "status", "import")
+		})
+	}
+}
+
+func TestBreakLeavesTheSlotsOfItsNameAlone(t *testing.T) {
+	t.Parallel()
+	s := newStore(t, "redis")
+	s.hold(t, "import#9")
+	s.hold(t, "import")
+	s.want(t, 0, "1 slot taken; only the lock of the same name was broken", "break", "--now", "import")
+	line := decode[breakSlotsLine](t, s.want(t, 0, "", "break", "--json", "import"))
+	if line.Held || len(line.Slots) != 1 || line.Slots[0].Slot != 9 || line.Slots[0].Broken {
+		t.Errorf("%+v", line)
+	}
+}
