@@ -42,23 +42,25 @@ func (l *lock) estimateSince(earlier listing) {
 	l.since, l.firstSeen = time.Now(), true
 }
 
-// oldest returns the exclusive lock that has been held longest, apart from the long-lived ones. Its
-// since is zero if the age of none of them is known.
-func (l listing) oldest() (oldest lock, found bool) {
+// oldest returns the exclusive lock that has been held longest, apart from the long-lived ones, or nil.
+// Its since is zero if the age of none of them is known.
+func (l listing) oldest() (oldest *lock) {
 	for _, candidate := range l.locks {
-		if candidate.kind != kindHeld || candidate.longLived {
-			continue
-		}
-		older := !candidate.since.IsZero() && candidate.since.Before(oldest.since)
-		if older || oldest.since.IsZero() {
-			oldest, found = candidate, true
+		counts := candidate.kind == kindHeld && !candidate.longLived
+		if counts && (oldest == nil || candidate.olderThan(oldest)) {
+			oldest = candidate
 		}
 	}
-	return oldest, found
+	return oldest
+}
+
+// olderThan takes a lock of unknown age for the youngest.
+func (l *lock) olderThan(other *lock) bool {
+	return !l.since.IsZero() && (other.since.IsZero() || l.since.Before(other.since))
 }
 
 // Age says how long ago the lock was acquired. It is empty if that is unknown.
-func (l lock) Age() string {
+func (l *lock) Age() string {
 	switch {
 	case l.since.IsZero():
 		return ""

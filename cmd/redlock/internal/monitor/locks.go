@@ -18,16 +18,17 @@ type listing struct {
 	pacedRun
 	// err says why the last run has failed. locks are then those of an earlier one.
 	err error
-	// locks are sorted by name. read is the run that has found them.
-	locks []lock
-	read  pacedRun
+	// locks are sorted by name, and entries groups them. read is the run that has found them.
+	locks   []*lock
+	entries []entry
+	read    pacedRun
 }
 
 // find returns the lock with the given name.
-func (l listing) find(name string) (lock, bool) {
-	i, found := slices.BinarySearchFunc(l.locks, name, func(l lock, name string) int { return strings.Compare(l.name, name) })
+func (l listing) find(name string) (*lock, bool) {
+	i, found := slices.BinarySearchFunc(l.locks, name, func(l *lock, name string) int { return strings.Compare(l.name, name) })
 	if !found {
-		return lock{}, false
+		return nil, false
 	}
 	return l.locks[i], true
 }
@@ -57,8 +58,9 @@ func (k kind) text() string {
 // lock is what we keep of a Status. It lacks the votes on purpose: they have the ID of the lease, from
 // which a handle can be made. The exported fields are for the page.
 type lock struct {
-	name string
-	kind kind
+	subject subject
+	name    string
+	kind    kind
 	// since is when the lock was acquired or, if firstSeen is set, when the monitor first listed it.
 	since     time.Time
 	firstSeen bool
@@ -72,6 +74,12 @@ type lock struct {
 	State  string
 	Notes  []string
 }
+
+// matches reports whether the lock passes filter, which is in lower case.
+func (l *lock) matches(filter string) bool { return strings.Contains(l.words, filter) }
+
+// troubled reports whether the lock needs attention.
+func (l *lock) troubled() bool { return l.kind == kindNoTTL || l.kind == kindBroken }
 
 // listingDue waits for a rest, because a list may cost the store seconds. A list that has failed is
 // repeated as soon as a node has changed, because the store may be back.
@@ -91,11 +99,12 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 		nodes := m.snapshot().health.nodes
 		l.read = m.pacedRunSince(began, l.read) // one stall can fail a list, and delay the next
 		l.pacedRun = l.read
-		l.locks = make([]lock, len(found))
+		listed := make([]*lock, len(found))
 		for i, st := range found {
-			l.locks[i] = m.describe(m.inspector.Judge(st, nodes))
-			l.locks[i].estimateSince(before.listing)
+			listed[i] = m.describe(m.inspector.Judge(st, nodes))
+			listed[i].estimateSince(before.listing)
 		}
+		l.locks, l.entries = group(listed)
 	}
 	m.update(func(s *state) { s.listing = l })
 }
@@ -124,15 +133,16 @@ func (s state) listDoubt() string {
 }
 
 // describe puts a lock into words.
-func (m *Monitor) describe(st inspect.Lock) lock {
-	l := lock{
-		name:      st.Name,
-		kind:      kindOf(st.Status),
-		since:     st.Since,
-		longLived: m.longLived.matches(st.Name),
-		Name:      ui.Printable(st.Name),
-		Holder:    ui.HolderName(ui.Escape(st.Owner), st.Readers),
+func (m *Monitor) describe(st inspect.Lock) *lock {
+	l := &lock{
+		name:    st.Name,
+		kind:    kindOf(st.Status),
+		since:   st.Since,
+		subject: subjectOf(st.Status),
+		Name:    ui.Printable(st.Name),
+		Holder:  ui.HolderName(ui.Escape(st.Owner), st.Readers),
 	}
+	l.longLived = m.longLived.matches(l.name) || m.longLived.matches(l.subject.name)
 	l.State = l.kind.text()
 	l.Notes = m.notes(st, l.State)
 	if st.Token != 0 {

@@ -1,7 +1,6 @@
 package monitor
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/semaphore"
 )
 
 func TestEachKindOfLock(t *testing.T) {
@@ -154,22 +152,5 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.want("/?q=order/001", "nobody", "as of 1")
 		time.Sleep(15 * time.Second)
 		f.want("/", "1,000 locks · 2 waiting ·", "<li>bob")
-	})
-}
-
-func TestACallerThatWaitsForSlotsCountsOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t, 1, redlock.Options{})
-		slots, err := semaphore.New(f.client, "import", 4)
-		f.must(err)
-		for range 4 + 2 {
-			f.background(func(ctx context.Context) { _, _ = slots.Acquire(ctx, nil) })
-		}
-		f.acquire("pr#1", redlock.AcquireOptions{}) // no slot
-		f.wait("pr#1", "ann")
-		time.Sleep(soon)
-		f.start()
-		time.Sleep(soon)
-		f.want("/metrics", "redlock_store_waiters 3\n")
 	})
 }

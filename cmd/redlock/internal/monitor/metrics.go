@@ -105,8 +105,8 @@ func (out scrape) locks(s state) {
 	for _, k := range kinds {
 		out.set(locksGauge, counts[k], string(k))
 	}
-	switch oldest, found := s.listing.oldest(); {
-	case !found:
+	switch oldest := s.listing.oldest(); {
+	case oldest == nil:
 		out.set(oldestGauge, 0)
 	case !oldest.since.IsZero():
 		out.set(oldestGauge, max(time.Since(oldest.since), 0).Seconds())

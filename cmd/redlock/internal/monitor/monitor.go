@@ -6,6 +6,7 @@
 //	locks.go    the poll of the locks
 //	age.go      how long each has been held, and which is the oldest
 //	waiters.go  the poll of their waiters
+//	slots.go    makes one entry of the locks of a semaphore
 //	verdict.go  whether locks can be taken, and how many more nodes may fail
 //	readonly.go what can be said if the user may only read
 //	page.go     what the page shows; the folder web has its template, style and script

@@ -73,13 +73,17 @@ type lockTable struct {
 	Waiting count
 	Unread  count
 	// Oldest is the lock whose age is in the metrics.
-	Oldest lock
+	Oldest *lock
 	Rows   []lockRow
 }
 
 type lockRow struct {
-	lock
+	*lock
 	Level level
+	// The row of a semaphore has some of its Slots in place of a holder.
+	IsSemaphore bool
+	Slots       []*lock
+	MoreSlots   count
 	// QueueRead is false until the store has said who waits. QueueAge is set if the answer is old.
 	QueueRead   bool
 	QueueAge    string
@@ -191,18 +195,18 @@ func severityLevel(s redlock.Severity) level {
 // lockTable returns the locks that match filter, which is in lower case. Those that need attention
 // come first, then those with waiters, then the rest. Each group is sorted by name.
 func (s state) lockTable(filter string) lockTable {
-	var troubled, contended, rest []*lock
-	for i := range s.listing.locks {
-		l := &s.listing.locks[i]
-		q := s.queues.byName[l.name]
+	var troubled, contended, rest []entry
+	matches := func(l *lock) bool { return l.matches(filter) }
+	for _, e := range s.listing.entries {
+		q := s.queues.of(e)
 		switch {
-		case !strings.Contains(l.words, filter) && !q.matches(filter):
-		case l.kind == kindNoTTL || l.kind == kindBroken:
-			troubled = append(troubled, l)
+		case !slices.ContainsFunc(e.locks, matches) && !q.matches(filter) && filter != "":
+		case slices.ContainsFunc(e.locks, (*lock).troubled):
+			troubled = append(troubled, e)
 		case q.waiting > 0:
-			contended = append(contended, l)
+			contended = append(contended, e)
 		default:
-			rest = append(rest, l)
+			rest = append(rest, e)
 		}
 	}
 	matching := slices.Concat(troubled, contended, rest)
@@ -210,18 +214,18 @@ func (s state) lockTable(filter string) lockTable {
 	t := lockTable{
 		Age:      ageText(s.listing.read.run),
 		Doubt:    s.listDoubt(),
-		Total:    count(len(s.listing.locks)),
+		Total:    count(len(s.listing.entries)),
 		Matching: count(len(matching)),
 		Hidden:   count(max(len(matching)-maxRows, 0)),
 		Waiting:  count(waiting),
 		Unread:   count(unread),
+		Oldest:   s.listing.oldest(),
 	}
-	t.Oldest, _ = s.listing.oldest()
 	if s.listing.err != nil {
 		t.Error = ui.Escape(ui.ShortText(s.listing.err))
 	}
-	for _, l := range matching[:min(len(matching), maxRows)] {
-		t.Rows = append(t.Rows, newLockRow(*l, s.queues.byName[l.name]))
+	for _, e := range matching[:min(len(matching), maxRows)] {
+		t.Rows = append(t.Rows, newLockRow(e, s.queues.of(e), filter))
 	}
 	return t
 }
@@ -233,14 +237,19 @@ func (q queue) matches(filter string) bool {
 	})
 }
 
-func newLockRow(l lock, q queue) lockRow {
-	row := lockRow{lock: l, QueueRead: !q.read.IsZero()}
-	switch l.kind {
-	case kindNoTTL, kindBroken:
+func newLockRow(e entry, q queue, filter string) (row lockRow) {
+	if e.isSemaphore {
+		row = semaphoreRow(e, filter)
+	} else {
+		row.lock = e.locks[0]
+	}
+	switch {
+	case slices.ContainsFunc(e.locks, (*lock).troubled):
 		row.Level = levelWarning
-	case kindPartial:
+	case row.kind == kindPartial:
 		row.Level = levelUnknown
 	}
+	row.QueueRead = !q.read.IsZero()
 	if age := time.Since(q.read); row.QueueRead && age >= oldQueue {
 		row.QueueAge = durationText(age)
 	}

@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/semaphore"
 )
 
 // queues is who waits for the listed locks. The store tells that for one name at a time, so each run
@@ -17,8 +17,8 @@ import (
 type queues struct {
 	pacedRun
 	// runs counts the runs so far.
-	runs   int
-	byName map[string]queue
+	runs      int
+	bySubject map[subject]queue
 }
 
 // queue is who waits for one name.
@@ -31,6 +31,8 @@ type queue struct {
 	// first are the first of the waiting callers.
 	first   []redlock.Waiter
 	waiting int
+	// used is set once a waiter has been seen.
+	used bool
 }
 
 const (
@@ -48,15 +50,19 @@ func (s state) queuesDue() bool {
 }
 
 func (m *Monitor) pollWaiters(ctx context.Context, before state) {
-	next := queues{runs: before.queues.runs + 1, byName: make(map[string]queue, len(before.listing.locks))}
-	for _, l := range before.listing.locks {
-		known, ok := before.queues.byName[l.name]
+	next := queues{runs: before.queues.runs + 1, bySubject: make(map[subject]queue, len(before.listing.locks))}
+	var all []subject
+	for _, e := range before.listing.entries {
+		all = append(all, before.queues.sources(e)...)
+	}
+	for _, name := range all {
+		known, ok := before.queues.bySubject[name]
 		if !ok {
 			known.lastTurn = before.queues.runs
 		}
-		next.byName[l.name] = known
+		next.bySubject[name] = known
 	}
-	names := nextNames(before.listing.locks, next.byName)
+	names := nextNames(all, next.bySubject)
 	began := time.Now()
 	answered := true
 	for batch := range slices.Chunk(names, namesAtOnce) {
@@ -74,15 +80,12 @@ func (m *Monitor) pollWaiters(ctx context.Context, before state) {
 
 // nextNames returns the names whose turn it is. Up to half of the turns go to names that had waiters,
 // so that those stay fresh among thousands of locks.
-func nextNames(locks []lock, byName map[string]queue) []string {
-	turns := make([]string, len(locks))
-	for i, l := range locks {
-		turns[i] = l.name
-	}
-	slices.SortStableFunc(turns, func(a, b string) int { return cmp.Compare(byName[a].lastTurn, byName[b].lastTurn) })
-	var preferred, others []string
+func nextNames(all []subject, bySubject map[subject]queue) []subject {
+	turns := slices.Clone(all)
+	slices.SortStableFunc(turns, func(a, b subject) int { return cmp.Compare(bySubject[a].lastTurn, bySubject[b].lastTurn) })
+	var preferred, others []subject
 	for _, name := range turns {
-		if byName[name].waiting > 0 && len(preferred) < namesPerRun/2 {
+		if bySubject[name].waiting > 0 && len(preferred) < namesPerRun/2 {
 			preferred = append(preferred, name)
 		} else {
 			others = append(others, name)
@@ -93,59 +96,54 @@ func nextNames(locks []lock, byName map[string]queue) []string {
 
 // readQueues asks about all names at once, and updates into. A name without an answer keeps its last one.
 // It reports whether there was any answer.
-func (m *Monitor) readQueues(ctx context.Context, names []string, into queues) bool {
+func (m *Monitor) readQueues(ctx context.Context, names []subject, into queues) bool {
 	var answered atomic.Bool
 	updated := make([]queue, len(names))
 	var asking sync.WaitGroup
 	for i, name := range names {
 		asking.Go(func() {
-			q := into.byName[name]
-			st, err := m.inspector.Locker.Inspect(ctx, name)
+			q := into.bySubject[name]
+			first, waiting, err := m.readQueue(ctx, name)
 			q.lastTurn = into.runs
 			if err == nil {
 				answered.Store(true)
 				q.read = time.Now()
-				q.first = st.Line
-				q.waiting = st.Waiting
+				q.first = first
+				q.waiting = waiting
+				q.used = q.used || waiting > 0
 			}
 			updated[i] = q
 		})
 	}
 	asking.Wait()
 	for i, name := range names {
-		into.byName[name] = updated[i]
+		into.bySubject[name] = updated[i]
 	}
 	return answered.Load()
 }
 
-// totals counts the callers that are known to wait, and the locks whose queue was never read.
+// readQueue returns the first waiters for s, and the number of all.
+func (m *Monitor) readQueue(ctx context.Context, s subject) ([]redlock.Waiter, int, error) {
+	if !s.isSemaphore {
+		st, err := m.inspector.Locker.Inspect(ctx, s.name)
+		return st.Line, st.Waiting, err
+	}
+	sem, err := semaphore.New(m.inspector.Locker, s.name, 1) // the queue is the same for any number of slots
+	if err != nil {
+		return nil, 0, err
+	}
+	st, err := sem.Inspect(ctx)
+	return st.Line, st.Waiting, err
+}
+
+// totals counts the callers that are known to wait, and the entries whose queue was never read.
 func (s state) totals() (waiting, unread int) {
-	for _, l := range s.listing.locks {
-		known := s.queues.byName[l.name]
-		waiting += s.listing.callers(l.name, known.waiting)
-		if known.read.IsZero() {
+	for _, e := range s.listing.entries {
+		q := s.queues.of(e)
+		waiting += q.waiting
+		if q.read.IsZero() {
 			unread++
 		}
 	}
 	return waiting, unread
-}
-
-// callers returns how many to count for the lock name, in whose queue so many wait. The holder of a
-// semaphore's entrance waits in the queue of every slot, and counts once.
-func (l listing) callers(name string, waiting int) int {
-	const entrance = "#entrance"
-	if strings.HasSuffix(name, entrance) {
-		return waiting + 1
-	}
-	prefix, isSlot := strings.CutSuffix(strings.TrimRight(name, "0123456789"), "#")
-	if !isSlot {
-		return waiting
-	}
-	_, found := slices.BinarySearchFunc(l.locks, prefix+entrance, func(l lock, name string) int {
-		return strings.Compare(l.name, name)
-	})
-	if found {
-		return 0
-	}
-	return waiting
 }
