@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"example.com/redlock/backend"
@@ -35,16 +36,17 @@ func (h *holder) status() backend.Status {
 	return s
 }
 
-// peek returns the result of a function of the schema, and reports whether rows that meet condition may
-// be pinned. Only then is more than reading needed.
-func peek[T any](ctx context.Context, s *store, function, condition string) (result T, mayHavePins bool, err error) {
-	var found struct {
-		Result      T    `json:"said"`
-		MayHavePins bool `json:"doubt"`
-	}
-	err = s.queryJSON(ctx, "SELECT json_build_object('said', ("+function+"), "+
-		"'doubt', EXISTS (SELECT FROM @.leases WHERE "+maybePinned+" AND "+condition+"))", &found)
-	return found.Result, found.MayHavePins, err
+// peeked is the result of a function of the schema, and whether the rows that it is about may be pinned.
+// Only then is more than reading needed.
+type peeked[T any] struct {
+	Result      T    `json:"said"`
+	MayHavePins bool `json:"doubt"`
+}
+
+// peekSQL is the expression for a peeked: the result of function, which is about the rows that meet condition.
+func peekSQL(function, condition string) string {
+	return "json_build_object('said', " + function + ", " +
+		"'doubt', (SELECT true FROM @.leases WHERE " + maybePinned + " AND " + condition + " LIMIT 1))"
 }
 
 // inspection is what the schema's function inspect returns.
@@ -58,9 +60,19 @@ type inspection struct {
 	}
 }
 
+// sendInspections reads a batch of names in one round trip.
+func (s *store) sendInspections(ctx context.Context, names []hexText) (found []peeked[inspection], err error) {
+	list, _ := json.Marshal(names) // hexText cannot fail
+	err = s.queryJSON(ctx, indexScansSQL+
+		"SELECT json_agg("+peekSQL("@.inspect(decode(hex, 'hex'))", "name = decode(hex, 'hex')")+" ORDER BY n) "+
+		"FROM json_array_elements_text('"+string(list)+"') WITH ORDINALITY AS wanted (hex, n)", &found)
+	return found, err
+}
+
 func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	found, mayHavePins, err := peek[inspection](ctx, s, call("inspect", name), named(name))
-	if mayHavePins && found.Holder == nil {
+	read, err := s.inspections.Do(ctx, hexText(name))
+	found := read.Result
+	if read.MayHavePins && found.Holder == nil {
 		var pins []holder
 		pins, err = s.visiblePins(ctx, named(name))
 		if len(pins) > 0 {
@@ -80,8 +92,10 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 }
 
 func (s *store) List(ctx context.Context, match func(string) bool) (found []backend.Status, err error) {
-	holders, mayHavePins, err := peek[[]holder](ctx, s, call("list"), "true")
-	if mayHavePins {
+	var read peeked[[]holder]
+	err = s.queryJSON(ctx, "SELECT "+peekSQL(invocation("list"), "true"), &read)
+	holders := read.Result
+	if read.MayHavePins {
 		var pins []holder
 		pins, err = s.visiblePins(ctx, "true")
 		holders = append(holders, pins...)

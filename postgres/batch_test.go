@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -260,4 +261,30 @@ func TestBatchThatFailsLeavesNoTransactionOpen(t *testing.T) {
 		db.SetMaxOpenConns(2)
 		test(s, s.storeOn(db))
 	})
+}
+
+func TestInspectionsShareRoundTrips(t *testing.T) {
+	s, proxy := newSetup(t).proxied()
+	st, _ := s.store()
+	const held, names = 50, 100
+	s.holders(st, held)
+	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
+	var batches atomic.Int64
+	st.inspections = driver.NewBatcher(batchSize, 1, func(ctx context.Context, batch []hexText) ([]peeked[inspection], error) {
+		batches.Add(1)
+		return st.sendInspections(ctx, batch)
+	})
+	var inspecting sync.WaitGroup
+	for i := range names {
+		inspecting.Go(func() {
+			got, err := st.Inspect(t.Context(), fmt.Sprint(i))
+			if err != nil || got.Held != (i < held) || got.Held && got.Name != fmt.Sprint(i) {
+				t.Errorf("%d: %+v, %v", i, got, err)
+			}
+		})
+	}
+	inspecting.Wait()
+	if n := batches.Load(); n == 0 || n > names/4 {
+		t.Errorf("%d inspections took %d batches", names, n)
+	}
 }

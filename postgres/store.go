@@ -32,8 +32,10 @@ type store struct {
 	renews *driver.Batcher[operation, *answer]
 	// heartbeats has one batch in flight, which leaves the other connections to hand-overs.
 	heartbeats *driver.Batcher[operation, *answer]
-	created    time.Time
-	listener   *listener
+	// inspections batches Inspect, which a semaphore calls for each of its slots.
+	inspections *driver.Batcher[hexText, peeked[inspection]]
+	created     time.Time
+	listener    *listener
 	// tries counts the tries and keeps, to decide when a sweep is due.
 	tries atomic.Uint64
 }
@@ -59,6 +61,7 @@ func newStore(name string, cfg driver.Config, from *poolSet, r routes) *store {
 	s.changes = s.newChangeBatchers(changeSQL)
 	s.keeps = s.newChangeBatchers(keepSQL)
 	s.heartbeats = driver.NewBatcher(batchSize, 1, s.sendHeartbeats)
+	s.inspections = driver.NewBatcher(batchSize, cap(db.singles), s.sendInspections)
 	s.renews = driver.NewBatcher(batchSize, min(renewalBatches, r.renewals.pool.size), s.sendRenewals)
 	return s
 }
