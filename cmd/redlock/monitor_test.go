@@ -136,7 +136,7 @@ func TestMonitorWithAReadOnlyRole(t *testing.T) {
 		reader := s
 		reader.url = "postgres://" + role + ":secret@" + s.addr() + "/postgres"
 		m := startMonitor(t, reader.env())
-		m.await("", "the monitor may not test locking", "<bdi>deploy</bdi>")
+		m.await("", "the monitor has read-only access", "<bdi>deploy</bdi>")
 		metrics := m.await("metrics", `locks{state="held"} 1`, `findings{severity="failure"} 0`)
 		if strings.Contains(metrics, "redlock_store_available") || strings.Contains(metrics, "redlock_store_node_up") {
 			t.Errorf("the metrics claim what is not known:\n%s", metrics)

@@ -150,6 +150,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 	case s.onlyReads(n):
 		card.Level = levelHint
 		card.Summary = "answers"
+		card.Fault = "" // it is the user's, and the verdict explains it
 	case !inspect.Votes(n):
 		card.Level = levelBad
 		card.Summary = fails + ": " + n.Standing

@@ -27,7 +27,7 @@ func isDenial(err error) bool {
 // readOnlyVerdict is the verdict while readOnly is true.
 var readOnlyVerdict = verdict{
 	Level:    levelHint,
-	Headline: "The store answers, but the monitor may not test locking.",
+	Headline: "The store answers, but the monitor has read-only access.",
 	Details: []string{
 		"The monitor's user lacks the rights to acquire a lock, so it cannot tell whether other users can.",
 		"For a full check, give it the same rights as your clients.",
