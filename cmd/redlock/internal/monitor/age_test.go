@@ -10,8 +10,12 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
+// skipTo2026 advances virtual time, because a token from before 2020 is not taken for a time.
+func skipTo2026() { time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) }
+
 func TestALockAgesAlthoughTheStoreStopsTellingItsAge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		skipTo2026()
 		f := newFixture(t, 1, redlock.Options{})
 		first := f.acquire("job", redlock.AcquireOptions{})
 		time.Sleep(time.Minute)
@@ -32,6 +36,7 @@ func TestALockAgesAlthoughTheStoreStopsTellingItsAge(t *testing.T) {
 
 func TestLeadersAndKeptNamesAreNotHeldTooLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		skipTo2026()
 		f := newFixture(t, 1, redlock.Options{})
 		f.monitor.longLived = LongLived{"scheduler", "leader/*"}
 		f.acquire("scheduler", redlock.AcquireOptions{})

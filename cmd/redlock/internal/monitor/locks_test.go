@@ -12,6 +12,7 @@ import (
 
 func TestEachKindOfLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		skipTo2026()
 		f := newFixture(t, 3, redlock.Options{TTL: 30 * time.Second})
 		f.acquire("deploy", redlock.AcquireOptions{Owner: "ann"})
 		f.wait("deploy", "bob")

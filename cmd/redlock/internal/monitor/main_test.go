@@ -102,7 +102,6 @@ type fixture struct {
 
 func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	t.Helper()
-	time.Sleep(time.Until(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC))) // a token from before 2020 is no time
 	f := &fixture{t: t}
 	f.client, f.Service = locktest.New(t, n, &o)
 	var nodes []quorum.Node
