@@ -83,3 +83,16 @@ func TestLocksThatLookLikeSlotsKeepTheirWaiters(t *testing.T) {
 		f.want("/", "6 locks · 7 waiting", "2 slots taken")
 	})
 }
+
+// That is how a caller looks if it arrives between the reads of the entrance and of the slots.
+func TestACallerThatIsSeenOnlyAtTheSlotsCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		f.holdSlots(2)
+		f.wait("import#0", "ann")
+		f.wait("import#1", "ann")
+		f.start()
+		time.Sleep(soon)
+		f.want("/metrics", "redlock_store_waiters 1\n")
+	})
+}
