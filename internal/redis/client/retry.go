@@ -13,6 +13,11 @@ const (
 	minSplitRounds = 5
 )
 
+// maxBlocked is how long such a caller tries while one and the same lease keeps it from a quorum. A rival
+// has a new id in each round, so that lease is most likely a holder's whose other nodes are out. If it
+// is a slow rival's after all, that rival stays and wins.
+const maxBlocked = 500 * time.Millisecond
+
 // retryState is what an attempt remembers of its lost rounds.
 type retryState struct {
 	// tries is the number of rounds that were lost outside the queue.
@@ -21,6 +26,9 @@ type retryState struct {
 	outageSince Instant
 	// splitSince is since when the votes have been split, outages aside, or zero.
 	splitSince Instant
+	// blocker is the lease that has left too few nodes for a quorum in each round since blockedSince, or empty.
+	blocker      string
+	blockedSince Instant
 	// lastVerdict is the verdict of the last of those rounds. It is nil once it is out of date.
 	lastVerdict *Verdict
 	// retriedEmptyQueue is true once a round was repeated because of a queue in which nobody waited.
@@ -56,6 +64,7 @@ func (a *Attempt) judge(now Instant) {
 	}
 	took := min(now.Sub(a.startedAt), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
 	a.recordLostRound(now.Add(-took), &v)
+	a.recordBlocker(now)
 	a.emit(EffectRoundLost)
 	switch {
 	case a.shouldGiveUp(now, v.Reason):
@@ -96,6 +105,17 @@ func (a *Attempt) recordLostRound(startedAt Instant, v *Verdict) {
 	}
 }
 
+// recordBlocker updates blocker after a lost round.
+func (a *Attempt) recordBlocker(now Instant) {
+	t := a.tally()
+	if t.against+t.failed+t.out <= a.cfg.spare() {
+		a.blocker = ""
+	} else if t.holder != a.blocker {
+		a.blocker = t.holder
+		a.blockedSince = now
+	}
+}
+
 // outageTooLong reports whether no quorum has answered for ConnectWait, or FailFast ends the wait sooner.
 func (a *Attempt) outageTooLong(now Instant) bool {
 	return a.outageSince != 0 && (now.Sub(a.outageSince) >= a.cfg.ConnectWait || a.failsFast(now))
@@ -113,7 +133,8 @@ func (a *Attempt) shouldGiveUp(now Instant, reason Reason) bool {
 		return true
 	case a.req.NoWait && reason == ReasonContended:
 		splitLimit := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
-		return a.tries >= minSplitRounds && now.Sub(a.splitSince) >= splitLimit
+		blocked := a.blocker != "" && now.Sub(a.blockedSince) >= maxBlocked
+		return a.tries >= minSplitRounds && (blocked || now.Sub(a.splitSince) >= splitLimit)
 	}
 	return a.req.NoWait && reason == ReasonHeld
 }
