@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/report"
 )
 
 // Lease is a lock that is held. Each acquisition has its own. It is safe for concurrent use,
@@ -21,6 +22,8 @@ type Lease struct {
 	held   backend.Lease
 	owner  string
 	shared bool
+	// part is nil unless the lease was acquired within Compose.
+	part *report.Part
 
 	mu            sync.Mutex // guards what follows
 	maxHold       *time.Timer

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -77,7 +78,7 @@ func (lk *Locker) TTL() time.Duration { return lk.ttl }
 // the context of a lease of the same name the call fails with ErrNested at once. With an
 // unrelated context it blocks until the first lease ends.
 func (lk *Locker) Acquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
-	return lk.acquire(ctx, name, o, false)
+	return lk.acquire(ctx, name, o, false, nil)
 }
 
 // TryAcquire is like Acquire, but does not wait for holders. It fails with ErrHeld if a
@@ -89,10 +90,11 @@ func (lk *Locker) Acquire(ctx context.Context, name string, o *AcquireOptions) (
 // reason as soon as it starts to wait, or passes it to o.OnWait. Set Options.FailFast to get the error
 // at once, or bound the wait with ctx.
 func (lk *Locker) TryAcquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
-	return lk.acquire(ctx, name, o, true)
+	return lk.acquire(ctx, name, o, true, nil)
 }
 
-func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, try bool) (*Lease, error) {
+// acquire is Acquire or TryAcquire. part is nil except within Compose.
+func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, try bool, part *report.Part) (*Lease, error) {
 	r, maxHold, err := lk.request(name, o, try)
 	if err == nil {
 		err = lk.checkNested(ctx, r)
@@ -100,7 +102,9 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 	if err != nil {
 		return nil, err
 	}
-	l, err := lk.acquireNew(ctx, newLease(ctx, lk, name), r, maxHold)
+	l := newLease(ctx, lk, name)
+	l.part = part
+	l, err = lk.acquireNew(part.Context(ctx), l, r, maxHold)
 	if err != nil || o.minHold() == 0 {
 		return l, err
 	}

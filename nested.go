@@ -46,10 +46,19 @@ func withHolding(ctx context.Context, h *holding) context.Context {
 // for as long as ctx lasts. So would a reader, behind a writer that waits for the same lease. A call with
 // NoWait passes, and gets its answer from the store.
 func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
-	for h := holdingOf(ctx); h != nil && !r.NoWait; h = h.outer {
-		if h.locker == lk && slices.Contains(h.names, r.Name) && h.ctx.Err() == nil {
-			return fmt.Errorf("redlock: acquire %q: %w", r.Name, ErrNested)
-		}
+	if !r.NoWait && lk.Holds(ctx, r.Name) {
+		return fmt.Errorf("redlock: acquire %q: %w", r.Name, ErrNested)
 	}
 	return nil
+}
+
+// Holds reports whether ctx belongs to a lease of name that this Locker has acquired, and that has
+// not ended. Acquire fails with ErrNested for such a context. Holds does not ask the store.
+func (lk *Locker) Holds(ctx context.Context, name string) bool {
+	for h := holdingOf(ctx); h != nil; h = h.outer {
+		if h.locker == lk && slices.Contains(h.names, name) && h.ctx.Err() == nil {
+			return true
+		}
+	}
+	return false
 }

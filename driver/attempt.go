@@ -72,7 +72,9 @@ type attempt struct {
 	// err is the result of the last try: nil if it won, an ErrHeld if the claim has to wait.
 	err error
 
-	// longWait logs a wait that takes long. It is nil unless the caller waits without an OnWait.
+	// logName is the name under which a long wait is logged, or empty if it is not logged.
+	logName string
+	// longWait logs a wait that takes long. It is nil unless the caller waits and has a logName.
 	longWait *report.LongWait
 	// obstacle is the reason for the wait. The timer of longWait reads it on another goroutine.
 	obstacle atomic.Pointer[report.Obstacle]
@@ -91,10 +93,12 @@ func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease
 	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.common.Drift)); err != nil {
 		return nil, err
 	}
+	part := report.PartOf(ctx)
+	a.logName = part.LogName(r)
 	if a.quiet {
 		return a.awaitLease(ctx, r)
 	}
-	return b.report.Acquire(r.Name, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+	return b.report.Acquire(r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		a.trace = trace
 		return a.awaitLease(ctx, r)
 	})

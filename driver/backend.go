@@ -129,3 +129,6 @@ func (b *Backend) Close(ctx context.Context) error {
 	b.report.Flush(ctx)
 	return err
 }
+
+// Reporter connects redlock.Locker.Compose to the Observer. It is of no use outside this module.
+func (b *Backend) Reporter() (*report.Reporter, report.Clock) { return b.report, b.clock }

@@ -192,9 +192,7 @@ func (l *lease) requestTimeout() time.Duration { return l.backend.cfg.requestTim
 
 // emit reports an event of this lease to the Observer, if that is to see the lease.
 func (l *lease) emit(kind backend.EventKind, took time.Duration, err error) {
-	if l.trace != nil {
-		l.backend.report.Event(backend.Event{Kind: kind, Name: l.request.Name, Token: l.token, Took: took, Err: err})
-	}
+	l.trace.Event(backend.Event{Kind: kind, Token: l.token, Took: took, Err: err})
 }
 
 // Token implements backend.Lease.

@@ -77,7 +77,7 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 	return ctx.Err()
 }
 
-// reportWait passes the reason for the wait to the caller's OnWait. Without an OnWait it leaves
+// reportWait passes the reason for the wait to the caller's OnWait. With a logName it leaves
 // the reason for longWait, which logs it if the wait takes long or the caller expects none.
 func (a *attempt) reportWait() {
 	r := &a.lease.request
@@ -89,18 +89,23 @@ func (a *attempt) reportWait() {
 		w.Attempts = a.tries
 		w.Err = a.currentError(context.Background())
 		r.OnWait(w)
+	}
+	if a.logName == "" {
 		return
 	}
 
-	obstacle := report.Obstacle{Holder: backend.Status{Owner: w.Owner, Readers: w.Readers}}
+	var obstacle report.Obstacle
+	if a.logName == r.Name { // the holder of a part does not hold the whole
+		obstacle.Holder = backend.Status{Owner: w.Owner, Readers: w.Readers}
+	}
 	if a.inOutage() {
 		obstacle.Reason = a.currentError(context.Background())
 	}
 	a.obstacle.Store(&obstacle)
 	if r.NoWait && !a.backend.cfg.failFast {
-		a.longWait = a.backend.report.TryWaits(a.longWait, r.Name, obstacle.Reason)
+		a.longWait = a.backend.report.TryWaits(a.longWait, a.logName, obstacle.Reason)
 	} else if a.longWait == nil {
 		latest := func() report.Obstacle { return *a.obstacle.Load() }
-		a.longWait = a.backend.report.WatchWait(r.Name, time.Since(a.start), latest)
+		a.longWait = a.backend.report.WatchWait(a.logName, time.Since(a.start), latest)
 	}
 }

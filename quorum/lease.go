@@ -310,9 +310,8 @@ func (l *lease) emit(e backend.Event) {
 	if !l.delivered() {
 		return
 	}
-	e.Name = l.name()
 	e.Token = l.token
-	l.backend.reporter.Event(e)
+	l.trace.Event(e)
 }
 
 // endError returns the error that the attempt has ended with, or nil after a clean release.

@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// watchLongWait records what a caller without an OnWait is waiting for. The first call starts a
+// watchLongWait records what a caller with a logName is waiting for. The first call starts a
 // timer, which logs that if the wait gets long. A try that waits for the nodes is logged at once.
 // b.mu is held.
 func (w *waiter) watchLongWait(l *lease) {
@@ -19,9 +19,9 @@ func (w *waiter) watchLongWait(l *lease) {
 	}
 	waitsForNodes := w.obstacle != nil && !errors.Is(w.obstacle, backend.ErrHeld)
 	if waitsForNodes && l.attempt.Request().NoWait && !b.cfg.FailFast {
-		w.longWait = b.reporter.TryWaits(w.longWait, name, w.obstacle)
+		w.longWait = b.reporter.TryWaits(w.longWait, w.logName, w.obstacle)
 	} else if w.longWait == nil {
-		w.longWait = b.reporter.WatchWait(name, b.now.Sub(w.began), func() report.Obstacle { return w.findObstacle(b, name) })
+		w.longWait = b.reporter.WatchWait(w.logName, b.now.Sub(w.began), func() report.Obstacle { return w.findObstacle(b, name) })
 	}
 }
 
@@ -37,7 +37,7 @@ func (w *waiter) findObstacle(b *Backend, name string) report.Obstacle {
 	b.lockAndReadClock()
 	obstacle := w.obstacle
 	b.flushAndUnlock()
-	if obstacle != nil {
+	if obstacle != nil || name != w.logName { // the holder of a part does not hold the whole
 		return report.Obstacle{Reason: obstacle}
 	}
 	holder, err := b.operator().Holder(w.waitCtx, name)

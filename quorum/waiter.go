@@ -28,6 +28,8 @@ type waiter struct {
 	onWait  func(backend.Wait)
 	trace   *report.Trace
 	began   monotime.Instant
+	// logName is the name under which a long wait is logged, or empty if it is not logged.
+	logName string
 	// changed signals the caller's goroutine to look at the attempt and at the fields below.
 	changed chan struct{}
 	// unreturned is the lease of the current attempt, until the call returns it: see abandon.
@@ -43,7 +45,7 @@ type waiter struct {
 	err error
 	// leftQueue is set when the nodes have answered the request to leave the queue, or timed out.
 	leftQueue bool
-	// longWait logs a long wait. It is nil unless the caller waits without an OnWait.
+	// longWait logs a long wait. It is nil unless the caller waits and has a logName.
 	longWait *report.LongWait
 	// obstacle is what longWait logs. It is nil if the caller waits for a holder.
 	obstacle error
@@ -90,7 +92,7 @@ func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 		b.flushAndUnlock()
 
 		for _, e := range events {
-			b.reporter.Event(e)
+			w.trace.Event(e)
 		}
 		switch {
 		case step.done:
@@ -251,14 +253,15 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 	switch kind {
 	case client.EffectRoundLost:
 		if b.reporter.Observed() && a.Request().HandleID == "" {
-			e := backend.Event{Kind: backend.EventAttemptLost, Name: l.name(), Took: b.now.Sub(a.StartedAt()), Err: w.verdictError(l)}
+			e := backend.Event{Kind: backend.EventAttemptLost, Took: b.now.Sub(a.StartedAt()), Err: w.verdictError(l)}
 			w.events = appendBounded(w.events, e)
 			w.signal()
 		}
 	case client.EffectWaiting:
-		if w.onWait == nil {
+		if w.logName != "" {
 			w.watchLongWait(l)
-		} else if a.Tries() > 0 || a.Position() >= 0 { // before that there is nothing to tell
+		}
+		if w.onWait != nil && (a.Tries() > 0 || a.Position() >= 0) { // before that there is nothing to tell
 			w.waits = appendBounded(w.waits, w.describeWait(l))
 			w.signal()
 		}

@@ -25,6 +25,8 @@ type Trace struct {
 	reporter *Reporter
 	clock    Clock
 	name     string
+	// isPart is set for the Trace of a Part, which reports nothing until it is announced.
+	isPart bool
 	// token and acquiredAt are set before announced, and do not change.
 	token      fence.Token
 	acquiredAt monotime.Instant
@@ -32,18 +34,22 @@ type Trace struct {
 	mu sync.Mutex // guards the fields below
 	// announced is set once the Observer is done with EventAcquired.
 	announced bool
-	// earlyLoss is the end of a lease that was lost before that. It must not overtake EventAcquired.
-	earlyLoss *backend.Event
+	// earlyEnd is the end of a lease that has ended before that. It must not overtake EventAcquired.
+	earlyEnd *backend.Event
 }
 
 // Acquire calls acquire, and tells the Observer when that begins and how it ends. Without an
-// Observer acquire gets a nil Trace.
+// Observer acquire gets a nil Trace. If part is not nil, the Observer is not told.
 //
 // OnWait and the Observer may panic or end the goroutine. The wait gets its end all the same. A
 // lease that the caller never gets is released.
-func (r *Reporter) Acquire(name string, clock Clock, acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
+func (r *Reporter) Acquire(name string, part *Part, clock Clock, acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
 	if r.observer == nil {
 		return acquire(nil)
+	}
+	if part != nil {
+		part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true}
+		return acquire(part.trace)
 	}
 	t := &Trace{reporter: r, clock: clock, name: name}
 	began := clock.Now()
@@ -82,14 +88,28 @@ func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
 	returned = true
 }
 
-// markAnnounced lets a loss be reported from now on, and reports one that has had to wait.
+// markAnnounced lets an end be reported from now on, and reports one that has had to wait.
 func (t *Trace) markAnnounced() {
 	t.mu.Lock()
 	t.announced = true
-	early := t.earlyLoss
+	early := t.earlyEnd
 	t.mu.Unlock()
 	if early != nil {
 		t.reporter.events.putAlways(t.describeEnd(*early))
+	}
+}
+
+// Event reports an event that is neither a beginning nor an end, as Reporter.Event does. It sets the name.
+func (t *Trace) Event(e backend.Event) {
+	if t == nil {
+		return
+	}
+	t.mu.Lock()
+	hidden := t.isPart && !t.announced
+	t.mu.Unlock()
+	if !hidden {
+		e.Name = t.name
+		t.reporter.Event(e)
 	}
 }
 
@@ -103,13 +123,13 @@ func (t *Trace) Released(took time.Duration, err error) {
 	if errors.Is(err, backend.ErrLost) {
 		e.Loss = backend.LossRemoved
 	}
-	t.reporter.observer(t.describeEnd(e))
+	t.end(e, t.reporter.observer)
 }
 
 // Moved reports that Handle has moved the lease out. It runs the Observer, as Released does.
 func (t *Trace) Moved() {
 	if t != nil {
-		t.reporter.observer(t.describeEnd(backend.Event{Kind: backend.EventMoved}))
+		t.end(backend.Event{Kind: backend.EventMoved}, t.reporter.observer)
 	}
 }
 
@@ -118,15 +138,19 @@ func (t *Trace) Lost(why backend.LossReason, err error) {
 	if t == nil {
 		return
 	}
-	e := backend.Event{Kind: backend.EventLost, Loss: why, Err: err}
+	t.end(backend.Event{Kind: backend.EventLost, Loss: why, Err: err}, t.reporter.events.putAlways)
+}
+
+// end passes the end of the lease to deliver, or keeps it until the lease is announced.
+func (t *Trace) end(e backend.Event, deliver func(backend.Event)) {
 	t.mu.Lock()
 	announced := t.announced
 	if !announced {
-		t.earlyLoss = new(e)
+		t.earlyEnd = new(e)
 	}
 	t.mu.Unlock()
 	if announced {
-		t.reporter.events.putAlways(t.describeEnd(e))
+		deliver(t.describeEnd(e))
 	}
 }
 
