@@ -5,65 +5,142 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
 )
 
-// Acquire takes a slot, and waits in the queue while all are taken. It prefers slots with a low index.
+// Acquire takes a slot, and waits in the queue while all are taken. A caller that is alone gets slot 0.
 // The caller releases the slot. The errors are those of redlock.Locker.Acquire: if o.Wait is over,
 // it is ErrHeld.
 //
-// With the context of a slot a caller may take another one, and never asks for its own. But it waits
-// in the queue, perhaps behind a caller that waits for that very slot. So it should bound its wait. If
-// all slots are its own, the error is ErrNested once it has reached the entrance.
+// With the context of a slot a caller may take another one. Holders that wait for each other's
+// slots would block forever, so such a caller waits only if o.Wait or a deadline of ctx bounds that.
+// Otherwise it gets ErrNested unless a slot is free. It also gets ErrNested if all slots are its own.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})
-	if o.Wait == redlock.NoWait {
-		return s.TryAcquire(ctx, o)
-	}
-	began := time.Now()
-	entrance, err := s.locker.Acquire(ctx, s.entranceName(), o.forEntrance())
-	if errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil {
-		// The wait is over. Slots may be free all the same, if many callers have come at once.
-		return s.TryAcquire(ctx, o)
-	}
+	lease, err := s.locker.Compose(s.name, o.forSlot(o.Wait, o.OnWait), func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+		c := &call{Semaphore: s, options: o, acquire: acquire, began: time.Now(), candidates: s.slotsToAsk(ctx)}
+		return c.run(ctx)
+	})
 	if err != nil {
 		return nil, err
 	}
-	// The entrance only keeps the order, so its loss is no failure. If the release fails, it expires.
-	defer func() { _ = entrance.Release(ctx) }()
-	return s.waitForSlot(ctx, o, began)
+	return &Slot{Lease: lease, Index: slices.Index(s.slots, lease.Name())}, nil
+}
+
+// TryAcquire takes a slot that is free, and that no caller waits for. If there is none, it fails with
+// ErrHeld. o.Wait does not apply.
+//
+// It does not look at the queue, so it can take a slot that the first waiter has not yet asked for.
+func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
+	try := *cmp.Or(o, &Options{})
+	try.Wait = redlock.NoWait
+	return s.Acquire(ctx, &try)
+}
+
+// maxAscending is the largest n for which the slots are asked for in ascending order.
+const maxAscending = 8
+
+// slotsToAsk returns the names of the slots that ctx does not hold, in the order in which one caller
+// asks for them. After slot 0 a large semaphore has a random order: n callers that arrive together
+// would otherwise compete for each slot in turn, at a cost of n²/2 tries.
+func (s *Semaphore) slotsToAsk(ctx context.Context) []string {
+	names := slices.Clone(s.slots)
+	if rest := names[1:]; len(names) > maxAscending {
+		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return s.locker.Holds(ctx, name) })
+}
+
+// call is one call of Acquire. Several goroutines work for it, and only mayRemain changes.
+type call struct {
+	*Semaphore
+	options *Options
+	// acquire takes the inner locks, which the Observer does not see.
+	acquire redlock.AcquireFunc
+	began   time.Time
+	// candidates is the result of slotsToAsk.
+	candidates []string
+	// mayRemain is set once an attempt that was refused may have left a key behind.
+	mayRemain atomic.Bool
+}
+
+// run returns the lease of a slot.
+func (c *call) run(ctx context.Context) (*redlock.Lease, error) {
+	_, hasDeadline := ctx.Deadline()
+	mayDeadlock := len(c.candidates) < len(c.slots) && c.options.Wait == 0 && !hasDeadline
+	switch {
+	case c.options.Wait == redlock.NoWait:
+		return c.tryEach(ctx, c.candidates, c.options.report)
+	case len(c.candidates) > 0 && !mayDeadlock:
+		return c.wait(ctx)
+	}
+	lease, err := c.tryEach(ctx, c.candidates, c.options.report)
+	if isRefusal(ctx, err) {
+		return nil, c.failure(fmt.Errorf("no other slot is free, and %w", redlock.ErrNested))
+	}
+	return lease, err
+}
+
+// acquireSlot asks for one slot.
+func (c *call) acquireSlot(ctx context.Context, name string, wait time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	lease, err := c.acquire(ctx, name, c.options.forSlot(wait, onWait))
+	if redlock.MayBeHeld(err) {
+		c.mayRemain.Store(true)
+	}
+	return lease, err
+}
+
+// isRefusal reports whether a call under ctx has failed only because of other callers.
+func isRefusal(ctx context.Context, err error) bool {
+	return errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil
 }
 
 // fullError is the error of a caller that has found all slots taken.
-func (s *Semaphore) fullError(mayRemain bool) error {
-	reason := fmt.Errorf("every slot (of %d) is %w", s.n, redlock.ErrHeld)
-	return &redlock.QuorumError{Op: "acquire", Name: s.name, Reasons: []error{reason}, MayRemain: mayRemain}
+func (c *call) fullError() error {
+	return c.failure(fmt.Errorf("every slot (of %d) is %w", len(c.slots), redlock.ErrHeld))
 }
 
-// forEntrance returns the options with which the entrance is taken.
-func (o *Options) forEntrance() *redlock.AcquireOptions {
-	options := &redlock.AcquireOptions{TTL: o.TTL, Owner: o.Owner, Wait: o.Wait, MaxHold: -1}
-	if o.OnWait != nil {
-		options.OnWait = func(w redlock.Wait) {
-			if w.Position >= 0 {
-				w.Position++ // the holder of the entrance waits, too
-			}
-			o.report(w)
-		}
+func (c *call) failure(reason error) error {
+	return &redlock.QuorumError{Op: "acquire", Name: c.name, Reasons: []error{reason}, MayRemain: c.mayRemain.Load()}
+}
+
+// releaseWait is how long a caller waits for the release of a lock that it does not need.
+const releaseWait = 500 * time.Millisecond
+
+// discard releases a lease, which may be nil. A release that is slow continues in the background, so that
+// it does not prolong a bounded wait. If it fails, the lease expires.
+func discard(lease *redlock.Lease) {
+	if lease == nil {
+		return
 	}
-	return options
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = lease.Release(context.Background())
+	}()
+	select {
+	case <-done:
+	case <-time.After(releaseWait):
+	}
 }
 
-// forSlot returns the options with which a slot is taken, but for the wait.
-func (o *Options) forSlot() *redlock.AcquireOptions {
-	return &redlock.AcquireOptions{TTL: o.TTL, Owner: o.Owner, MaxHold: o.MaxHold, OnWait: o.OnWait}
+// forSlot returns the options with which a slot is taken.
+func (o *Options) forSlot(wait time.Duration, onWait func(redlock.Wait)) *redlock.AcquireOptions {
+	return &redlock.AcquireOptions{TTL: o.TTL, Owner: o.Owner, MaxHold: o.MaxHold, Wait: wait, OnWait: onWait}
 }
 
 // report passes w to OnWait, without what it says of the holder of one lock.
 func (o *Options) report(w redlock.Wait) {
-	if o.OnWait != nil {
-		o.OnWait(redlock.Wait{Attempts: w.Attempts, Position: w.Position, Quarantined: w.Quarantined, Err: w.Err})
+	if o.OnWait == nil {
+		return
 	}
+	if errors.Is(w.Err, redlock.ErrHeld) {
+		w = redlock.Wait{Attempts: w.Attempts, Position: w.Position, Quarantined: w.Quarantined, Err: w.Err}
+	}
+	o.OnWait(w)
 }

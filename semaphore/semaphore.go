@@ -1,9 +1,14 @@
 // Package semaphore lets at most n callers work at the same time, over many processes.
 //
 // A semaphore is n ordinary locks, the slots, and one more, the entrance. For the name "import"
-// they are "import#0", "import#1" and so on, and "import#entrance". A caller waits in the queue for the
-// entrance. There it takes a free slot, or waits for all of them and keeps the first. Then it leaves
-// the entrance. So callers are served in order, and only one of them at a time watches n locks.
+// they are "import#0", "import#1" and so on, and "import#entrance". While no caller waits, callers take
+// free slots in parallel. The others queue for the entrance, whose holder waits for all slots and keeps the
+// first that it gets. So waiters are served in order, and only one of them at a time watches n locks.
+//
+// With more than 16 slots, the waiters whose turn is about two seconds away also take the free slots that
+// the first waiter has not yet asked for. Those waiters can pass each other.
+//
+// The Observer and the Logger see one wait and one lease for each caller, under the name "import".
 //
 // Each slot has one holder under the conditions of docs/promises.md, and has its own fencing tokens.
 // The slot of a holder that died is free after its TTL. If callers disagree on n, the largest is
@@ -30,7 +35,8 @@ const (
 type Semaphore struct {
 	locker *redlock.Locker
 	name   string
-	n      int
+	// slots has the name of each slot's lock, by its index.
+	slots []string
 }
 
 // New returns the semaphore name, with n slots. It sends nothing. It fails with ErrBadOption unless
@@ -42,17 +48,11 @@ func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 	case name == "" || len(name) > maxNameBytes:
 		return nil, backend.BadOption("the name of a semaphore has %d bytes, not 1 to %d", len(name), maxNameBytes)
 	}
-	return &Semaphore{locker: lk, name: name, n: n}, nil
-}
-
-func (s *Semaphore) slotName(index int) string { return s.name + "#" + strconv.Itoa(index) }
-
-func (s *Semaphore) slotNames() []string {
-	names := make([]string, s.n)
-	for i := range names {
-		names[i] = s.slotName(i)
+	slots := make([]string, n)
+	for i := range slots {
+		slots[i] = name + "#" + strconv.Itoa(i)
 	}
-	return names
+	return &Semaphore{locker: lk, name: name, slots: slots}, nil
 }
 
 func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
@@ -60,13 +60,13 @@ func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
 // Options says how a slot is taken. The zero value, or nil, means every default. Each field means
 // what it does in redlock.AcquireOptions.
 type Options struct {
-	// TTL is how long a slot outlives a holder that died. A caller that dies at the entrance holds
-	// up the queue for as long.
+	// TTL is how long a slot outlives a holder that died.
 	TTL time.Duration
 	// Owner labels the slot for people.
 	Owner string
 	// Wait bounds the whole wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends.
 	// A caller that is still in the queue when it is over tries once more, as TryAcquire does.
+	// Tries are interrupted two seconds after the end of the wait.
 	Wait time.Duration
 	// MaxHold bounds the life of the lease. Default 24 h; a negative value is no bound.
 	MaxHold time.Duration

@@ -203,7 +203,6 @@ func TestCallersAreServedInOrderWhicheverSlotIsFree(t *testing.T) {
 }
 
 func TestCallersThatComeAtOnceGetAllSlots(t *testing.T) {
-	// A second is too short for all of them to pass the entrance.
 	for _, wait := range []time.Duration{redlock.NoWait, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			const n = 20
@@ -228,23 +227,16 @@ func TestCallersThatComeAtOnceGetAllSlots(t *testing.T) {
 func TestOneOfManySlotsCostsLittle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = semaphore.MaxSlots
-		var acquired atomic.Int32
-		lk, _ := open(t, &redlock.Options{Observer: func(e redlock.Event) {
-			if e.Kind == redlock.EventAcquired {
-				acquired.Add(1)
-			}
-		}})
+		lk, _ := open(t, nil)
 		s := mustNew(t, lk, n)
 		fill(t, s, 1)
-		if got := acquired.Load(); got != 2 {
-			t.Errorf("the first slot took %d locks, not the entrance and one more", got)
-		}
+		wantHeld(t, lk, "x#0")
 		for i := 1; i < n-1; i++ {
 			if _, err := lk.Acquire(t.Context(), fmt.Sprint("x#", i), nil); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for wait, most := range map[time.Duration]time.Duration{0: 30, redlock.NoWait: 50} {
+		for wait, most := range map[time.Duration]time.Duration{0: 45, redlock.NoWait: 35} {
 			began := time.Now()
 			slot, err := s.Acquire(t.Context(), &semaphore.Options{Wait: wait})
 			if trips := time.Since(began) / roundTrip; err != nil || slot.Index != n-1 || trips > most {
@@ -260,7 +252,10 @@ func TestSlotsThatAreWonTooAreGivenBack(t *testing.T) {
 		lk, _ := open(t, nil)
 		s := mustNew(t, lk, 3)
 		fill(t, s, 1)
-		slot, err := s.Acquire(t.Context(), nil) // asks for 1 and 2 at once
+		if _, err := lk.Acquire(t.Context(), "x#entrance", &redlock.AcquireOptions{NoRenew: true}); err != nil {
+			t.Fatal(err)
+		}
+		slot, err := s.Acquire(t.Context(), nil) // has to queue, and then asks for 1 and 2 at once
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -361,4 +356,62 @@ func TestACallerNeverWaitsForItsOwnSlot(t *testing.T) {
 		}
 		wantHeld(t, lk)
 	})
+}
+
+// Each holder asks for another slot, behind a caller that waits.
+func TestHoldersDoNotWaitForEachOtherForever(t *testing.T) {
+	for n := 1; n <= 2; n++ {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := open(t, nil)
+			s := mustNew(t, lk, n)
+			slots := fill(t, s, n)
+			queueUp(t, s)
+			for _, slot := range slots {
+				ctx, cancel := context.WithCancel(slot.Context())
+				time.AfterFunc(time.Second, cancel)
+				if _, err := s.Acquire(ctx, nil); !errors.Is(err, redlock.ErrNested) {
+					t.Errorf("of %d slots: %v", n, err)
+				}
+			}
+		})
+	}
+}
+
+func TestAHolderMayWaitForABoundedTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := open(t, nil)
+		s := mustNew(t, lk, 3)
+		slots := fill(t, s, 3)
+		time.AfterFunc(time.Second, func() { _ = slots[1].Release(t.Context()) })
+		_, err := s.Acquire(slots[0].Context(), &semaphore.Options{Wait: time.Minute})
+		must(t, err)
+
+		time.AfterFunc(time.Second, func() { _ = slots[2].Release(t.Context()) })
+		ctx, cancel := context.WithTimeout(slots[0].Context(), time.Minute)
+		defer cancel()
+		_, err = s.Acquire(ctx, nil)
+		must(t, err)
+	})
+}
+
+func TestANewcomerDoesNotPassTheQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := open(t, nil)
+		_, err := lk.Acquire(t.Context(), "x#entrance", nil) // a first waiter that has yet to ask for the slots
+		must(t, err)
+		if len(queueUp(t, mustNew(t, lk, 2))) > 0 {
+			t.Error("it did not wait")
+		}
+	})
+}
+
+// queueUp starts a caller that waits for a slot, and gives it a second. It returns the caller's result.
+func queueUp(t *testing.T, s *semaphore.Semaphore) <-chan error {
+	done := make(chan error, 1)
+	go func() {
+		_, err := s.Acquire(t.Context(), nil)
+		done <- err
+	}()
+	time.Sleep(time.Second)
+	return done
 }

@@ -20,10 +20,7 @@ type Status struct {
 // Inspect says who has the slots and who waits. It reads n+1 locks, and not at one instant.
 // If one cannot be read, it returns the first such error with what it has found.
 func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
-	names := append([]string{s.entranceName()}, s.slotNames()...)
-	found := make([]redlock.Status, len(names))
-	err := s.inspectEach(ctx, names, func(i int, st redlock.Status) { found[i] = st })
-
+	found, err := s.inspectAll(ctx, append([]string{s.entranceName()}, s.slots...))
 	entrance := found[0]
 	st := Status{Slots: found[1:]}
 	if entrance.Held { // its holder is the first that waits for a slot
@@ -37,9 +34,10 @@ func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
 // inspectWorkers bounds how many locks are inspected at the same time.
 const inspectWorkers = 32
 
-// inspectEach inspects the locks side by side, and calls found with the index and the status of
-// each. It stops at the first error: in an outage each lock would take its whole time.
-func (s *Semaphore) inspectEach(ctx context.Context, names []string, found func(int, redlock.Status)) error {
+// inspectAll inspects the locks side by side, and returns a status for each. It stops at the first
+// error, because in an outage each lock would take its whole time. The remaining statuses are zero then.
+func (s *Semaphore) inspectAll(ctx context.Context, names []string) ([]redlock.Status, error) {
+	found := make([]redlock.Status, len(names))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var (
@@ -53,7 +51,7 @@ func (s *Semaphore) inspectEach(ctx context.Context, names []string, found func(
 		wg.Go(func() {
 			defer func() { <-workers }()
 			st, err := s.locker.Inspect(ctx, name)
-			found(i, st)
+			found[i] = st
 			if err != nil {
 				failOnce.Do(func() { failure = err })
 				cancel()
@@ -64,5 +62,5 @@ func (s *Semaphore) inspectEach(ctx context.Context, names []string, found func(
 		}
 	}
 	wg.Wait()
-	return cmp.Or(failure, context.Cause(ctx))
+	return found, cmp.Or(failure, context.Cause(ctx))
 }

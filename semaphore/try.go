@@ -1,63 +1,76 @@
 package semaphore
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"sync"
-	"sync/atomic"
+	"time"
 
 	"example.com/redlock"
 )
 
-// TryAcquire takes a slot that is free, and that nobody waits for. If there is none, it fails with
-// ErrHeld. o.Wait does not apply.
+// blindTries is how many slots a caller tries before it inspects the others.
+const blindTries = 2
+
+// tryEach takes one of the named slots without waiting for a holder. It fails with ErrHeld only
+// if it has found each of them taken.
 //
-// It does not use the entrance: callers that come at the same moment would refuse each other there,
-// although slots are free. So it can pass the queue in the moment in which the entrance changes hands.
-func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
-	options := cmp.Or(o, &Options{}).forSlot()
-	options.Wait = redlock.NoWait
-	held := make([]atomic.Bool, s.n)
-	mayRemain := false
-	// The slots are tried one by one. A caller that won two at once could make another fail.
-	for i, name := range s.slotNames() {
-		if i == lookAheadFrom {
-			stop := s.lookAhead(ctx, held)
-			defer stop()
+// The tries are made one by one, because a caller that won two slots at once could make another caller
+// fail. To try 256 would take ten seconds if the store is 20 ms away, so most slots are inspected
+// first, in batches that grow.
+func (c *call) tryEach(ctx context.Context, names []string, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	var partial []string
+	for done := 0; done < len(names); {
+		batch := names[done:min(max(2*done, blindTries), len(names))]
+		found := make([]redlock.Status, len(batch))
+		if done > 0 {
+			found, _ = c.inspectAll(ctx, batch) // a slot that could not be read is tried
 		}
-		if held[i].Load() {
-			continue
+		for i, name := range batch {
+			if found[i].Partial {
+				partial = append(partial, name)
+			} else if !found[i].Held {
+				if lease, err := c.acquireSlot(ctx, name, redlock.NoWait, onWait); !isRefusal(ctx, err) {
+					return lease, err
+				}
+			}
 		}
-		lease, err := s.locker.Acquire(ctx, name, options)
-		if err == nil {
-			return &Slot{Lease: lease, Index: i}, nil
-		}
-		if !errors.Is(err, redlock.ErrHeld) || ctx.Err() != nil {
-			return nil, err
-		}
-		mayRemain = mayRemain || redlock.MayBeHeld(err)
+		done += len(batch)
 	}
-	return nil, s.fullError(mayRemain)
+	// These are rarely free, but while a Redis node is out, it takes a try half a second to find that out.
+	return c.firstOf(ctx, partial, noWait, onWait)
 }
 
-// lookAheadFrom is how many slots TryAcquire finds taken before it looks ahead.
-const lookAheadFrom = 8
+// errInterrupted means that tries have stopped without a result.
+var errInterrupted = errors.New("the tries were interrupted")
 
-// lookAhead marks the further slots that are held, until stop is called. To try all 256 would take
-// ten seconds if the store is 20 ms away. It runs beside the tries, because an inspection waits
-// for a silent node, and a try does not.
-func (s *Semaphore) lookAhead(ctx context.Context, held []atomic.Bool) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	wg.Go(func() {
-		// After an error the tries go on alone.
-		_ = s.inspectEach(ctx, s.slotNames()[lookAheadFrom:], func(i int, st redlock.Status) {
-			held[lookAheadFrom+i].Store(st.Held)
-		})
-	})
-	return func() {
-		cancel()
-		wg.Wait()
+// tries is tryEach for a caller that also waits in the queue. It is interrupted as soon as the store is
+// unavailable, because a try would wait for the store regardless of Options.Wait.
+type tries struct {
+	call      *call
+	ctx       context.Context
+	interrupt func()
+}
+
+// newTries returns tries that are also interrupted at end, if the caller's wait is bounded.
+func (c *call) newTries(ctx context.Context, end time.Time) tries {
+	t := tries{call: c}
+	if c.options.Wait > 0 {
+		t.ctx, t.interrupt = context.WithDeadline(ctx, end)
+	} else {
+		t.ctx, t.interrupt = context.WithCancel(ctx)
 	}
+	return t
+}
+
+// run returns the result of tryEach, or errInterrupted. ctx is the one that newTries was given.
+func (t tries) run(ctx context.Context, names []string) (*redlock.Lease, error) {
+	lease, err := t.call.tryEach(t.ctx, names, func(w redlock.Wait) {
+		if !errors.Is(w.Err, redlock.ErrHeld) {
+			t.interrupt()
+		}
+	})
+	if err != nil && t.ctx.Err() != nil && ctx.Err() == nil {
+		return nil, errInterrupted
+	}
+	return lease, err
 }

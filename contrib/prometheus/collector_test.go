@@ -20,6 +20,7 @@ import (
 	redlockprom "example.com/redlock/contrib/prometheus"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
+	"example.com/redlock/semaphore"
 )
 
 func TestMain(m *testing.M) {
@@ -237,4 +238,29 @@ func TestObserveDoesNotAllocate(t *testing.T) {
 			t.Errorf("%s: %v allocations", name, n)
 		}
 	}
+}
+
+func TestASemaphoreCountsEachCallerOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlockprom.NewGrouped(prefix)
+		lk, _ := locktest.New(t, 3, &redlock.Options{Observer: c.Observe})
+		sem, err := semaphore.New(lk, "a", 5)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var wg sync.WaitGroup
+		for range 8 {
+			wg.Go(func() {
+				_ = sem.Do(t.Context(), nil, func(context.Context, *semaphore.Slot) error {
+					time.Sleep(5 * time.Second)
+					return nil
+				})
+			})
+		}
+		time.Sleep(3 * time.Second)
+		wantLines(t, scrape(t, c), `redlock_waiters{group="a"} 3`, `redlock_leases_held{group="a"} 5`)
+		wg.Wait()
+		wantLines(t, scrape(t, c), `redlock_waiters{group="a"} 0`, `redlock_leases_held{group="a"} 0`,
+			`redlock_acquires_total{group="a",outcome="acquired"} 8`, `redlock_wait_duration_seconds_count{group="a",result="failed"} 0`)
+	})
 }

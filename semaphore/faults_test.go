@@ -1,0 +1,112 @@
+package semaphore_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/memnode"
+	"example.com/redlock/semaphore"
+)
+
+func TestADeadFirstWaiterIsPassedWithinFiveSeconds(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		lk, _ := connect.open(t, redlock.Options{})
+		victim, cut := connect.open(t, redlock.Options{})
+		s := mustNew(t, lk, 2)
+		slots := fill(t, s, 2)
+		queueUp(t, mustNew(t, victim, 2))
+		next := queueUp(t, s)
+		cut.Store(true)
+		died := time.Now()
+		must(t, slots[1].Release(t.Context()))
+		if err := <-next; err != nil || time.Since(died) > 5*time.Second {
+			t.Errorf("%v after %v", err, time.Since(died))
+		}
+	})
+}
+
+func TestAWaiterOutlastsAPauseThatEndsItsPlace(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		lk, _ := connect.open(t, redlock.Options{})
+		victim, cut := connect.open(t, redlock.Options{})
+		s := mustNew(t, lk, 2)
+		slots := fill(t, s, 2)
+		queueUp(t, s)
+		paused := queueUp(t, mustNew(t, victim, 2))
+		cut.Store(true)
+		time.Sleep(5 * time.Second)
+		cut.Store(false)
+		for _, slot := range slots {
+			must(t, slot.Release(t.Context()))
+		}
+		must(t, <-paused)
+	})
+}
+
+func TestWaitBoundsTheCallWheneverTheStoreFreezes(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		const n, wait = 6, 3 * time.Second
+		lk, _ := connect.open(t, redlock.Options{})
+		s := mustNew(t, lk, n)
+		fill(t, s, n)
+		for _, place := range []string{"first", "second"} {
+			for _, after := range []time.Duration{0, 3 * roundTrip, 2 * time.Second, wait + 2*roundTrip} {
+				victim, cut := connect.open(t, redlock.Options{})
+				time.AfterFunc(after, func() { cut.Store(true) })
+				began := time.Now()
+				_, err := mustNew(t, victim, n).Acquire(t.Context(), &semaphore.Options{Wait: wait})
+				late := time.Since(began) - wait
+				if known := errors.Is(err, redlock.ErrHeld) || errors.Is(err, redlock.ErrNoQuorum); !known || late > 3*time.Second {
+					t.Errorf("the %s waiter, frozen after %v, ended %v late with %v", place, after, late, err)
+				}
+				time.Sleep(6 * time.Second)
+			}
+			queueUp(t, s)
+		}
+	})
+}
+
+// One node of three is out, and another lacks the holders' keys.
+func TestATryIsQuickWhileANodeIsOut(t *testing.T) {
+	for name, takeOut := range map[string]func(*memnode.Node){
+		"down":      func(n *memnode.Node) { n.Down(true) },
+		"frozen":    (*memnode.Node).Freeze,
+		"restarted": func(n *memnode.Node) { n.Restart(false) },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			const n = 40
+			lk, service := open(t, &redlock.Options{TTL: 30 * time.Second})
+			for i := range n {
+				_, err := lk.Acquire(t.Context(), fmt.Sprint("x#", i), &redlock.AcquireOptions{NoRenew: true})
+				must(t, err)
+				service.Nodes[0].Delete(fmt.Sprintf("redlock:{x#%d}", i))
+			}
+			takeOut(service.Nodes[1])
+			defer time.Sleep(time.Minute) // the leases cannot be released
+
+			began := time.Now()
+			if _, err := lk.TryAcquire(t.Context(), "x#0", nil); !errors.Is(err, redlock.ErrHeld) || time.Since(began) > 2*time.Second {
+				t.Errorf("%s: a lock: %v after %v", name, err, time.Since(began))
+			}
+			began = time.Now()
+			if _, err := mustNew(t, lk, n).TryAcquire(t.Context(), nil); !errors.Is(err, redlock.ErrHeld) || time.Since(began) > 5*time.Second {
+				t.Errorf("%s: a slot: %v after %v", name, err, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestATryTakesASlotWithALeftoverKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := open(t, nil)
+		s := mustNew(t, lk, 6)
+		fill(t, s, 5)
+		service.Nodes[0].Set("redlock:{x#5}", "leftover", 10*time.Second)
+		_, err := s.TryAcquire(t.Context(), nil)
+		must(t, err)
+	})
+}

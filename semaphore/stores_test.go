@@ -1,0 +1,114 @@
+package semaphore_test
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/memstore"
+	"example.com/redlock/memnode"
+	"example.com/redlock/quorum"
+)
+
+// connectFunc returns a new client of a store that is a roundTrip away. Once cut is set, the client's
+// requests get no answer. Of o, only Logger and Observer apply.
+type connectFunc func(o redlock.Options, cut *atomic.Bool) backend.Backend
+
+// onBothEngines runs test in virtual time, with one Redis node and with a consistent store.
+func onBothEngines(t *testing.T, test func(*testing.T, connectFunc)) {
+	t.Parallel()
+	for name, newStore := range map[string]func(*testing.T) connectFunc{"redis": newRedis, "driver": newConsistent} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, newStore(t)) })
+		})
+	}
+}
+
+func newRedis(t *testing.T) connectFunc {
+	node := memnode.New("node")
+	node.Delay(roundTrip / 2)
+	node.DelayReplies(roundTrip / 2)
+	return func(o redlock.Options, cut *atomic.Bool) backend.Backend {
+		client := node.Client().On(memnode.Any, func(r memnode.Request) {
+			if !cut.Load() {
+				r.Pass()
+			}
+		})
+		b, err := quorum.New([]quorum.Node{client}, &quorum.Config{Logger: o.Logger, Observer: o.Observer})
+		must(t, err)
+		b.Init(t.Context(), backend.InitOptions{})
+		return b
+	}
+}
+
+func newConsistent(t *testing.T) connectFunc {
+	service := &memstore.Service{}
+	return func(o redlock.Options, cut *atomic.Bool) backend.Backend {
+		way := func(ctx context.Context, _ string, arrive func() error) error {
+			if cut.Load() {
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			time.Sleep(roundTrip / 2)
+			defer time.Sleep(roundTrip / 2)
+			return arrive()
+		}
+		config, err := driver.Configure(&o)
+		must(t, err)
+		return driver.New(&memstore.Client{Service: service, Way: way, Stay: 3 * time.Second}, config)
+	}
+}
+
+// open returns a Locker, and the switch that cuts it off.
+func (connect connectFunc) open(t *testing.T, o redlock.Options) (*redlock.Locker, *atomic.Bool) {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	cut := new(atomic.Bool)
+	return newLocker(t, connect(o, cut)), cut
+}
+
+func newLocker(t *testing.T, b backend.Backend) *redlock.Locker {
+	lk, err := redlock.New(b, &redlock.Options{TTL: 30 * time.Second})
+	must(t, err)
+	t.Cleanup(func() {
+		_ = lk.Close(context.Background()) // fails for a client that is cut off
+		time.Sleep(time.Minute)            // lets the requests in flight end
+	})
+	return lk
+}
+
+// costs counts the calls that reach backends. The Observer does not see them.
+type costs struct{ locks, inspections atomic.Int64 }
+
+// open returns a Locker whose calls are counted.
+func (c *costs) open(t *testing.T, connect connectFunc) *redlock.Locker {
+	return newLocker(t, countingBackend{connect(redlock.Options{Logger: slog.New(slog.DiscardHandler)}, new(atomic.Bool)), c})
+}
+
+type countingBackend struct {
+	backend.Backend
+	*costs
+}
+
+func (b countingBackend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	b.locks.Add(1)
+	return b.Backend.Acquire(ctx, r)
+}
+
+func (b countingBackend) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	b.inspections.Add(1)
+	return b.Backend.Inspect(ctx, name)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
