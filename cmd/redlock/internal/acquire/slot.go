@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/semaphore"
 )
@@ -17,6 +18,17 @@ func (a Acquirer) Slot(ctx context.Context, name string, n int, o redlock.Acquir
 	if err := a.Inspector.CheckOuterSlots(ctx, name, n, a.Outer); err != nil {
 		return nil, err
 	}
+	// Holders that wait without a bound for each other's slots would block forever.
+	mayDeadlock := false
+	if o.Wait == 0 {
+		mayDeadlock, err = a.Inspector.HoldsOuterSlot(ctx, name, n, a.Outer)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if mayDeadlock {
+		o.Wait = redlock.NoWait
+	}
 	showWait := a.OnWait(name)
 	defer a.Console.ClearStatus()
 	slot, err := sem.Acquire(ctx, &semaphore.Options{
@@ -29,5 +41,9 @@ func (a Acquirer) Slot(ctx context.Context, name string, n int, o redlock.Acquir
 			showWait(w)
 		},
 	})
+	if mayDeadlock && exit.IsHeld(err) && ctx.Err() == nil {
+		return nil, exit.Usagef("%q has no free slot, and a redlock that this one runs under holds one (REDLOCK_KEYS says so): "+
+			"the wait might never end, so bound it with -w", name)
+	}
 	return slot, a.waitError(name, ui.SlotError(name, n, err))
 }

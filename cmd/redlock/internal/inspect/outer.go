@@ -71,3 +71,21 @@ func mayHold(o environ.OuterLease, st redlock.Status) bool {
 	tokenFits := st.Token == 0 || st.Token == o.Token
 	return tokenFits && !o.Shared
 }
+
+// HoldsOuterSlot reports whether one of the outer leases holds one of the n slots of a semaphore.
+func (in Inspector) HoldsOuterSlot(ctx context.Context, name string, n int, outer []environ.OuterLease) (bool, error) {
+	for i := range n {
+		slot := fmt.Sprint(name, "#", i)
+		if !slices.ContainsFunc(outer, func(o environ.OuterLease) bool { return o.Name == slot }) {
+			continue
+		}
+		lock, err := in.Lock(ctx, slot)
+		if err != nil {
+			return false, unknownOuter(name, err)
+		}
+		if heldByOuter(lock, outer) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
