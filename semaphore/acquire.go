@@ -29,7 +29,7 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Slot{Lease: lease, Index: slices.Index(s.slots, lease.Name())}, nil
+	return &Slot{Lease: lease, Index: slices.Index(s.slotNames(), lease.Name())}, nil
 }
 
 // TryAcquire takes a slot that is free, and that no caller waits for. If there is none, it fails with
@@ -49,7 +49,7 @@ const maxAscending = 8
 // asks for them. After slot 0 a large semaphore has a random order: n callers that arrive together
 // would otherwise compete for each slot in turn, at a cost of n²/2 tries.
 func (s *Semaphore) slotsToAsk(ctx context.Context) []string {
-	names := slices.Clone(s.slots)
+	names := s.slotNames()
 	if rest := names[1:]; len(names) > maxAscending {
 		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
 	}
@@ -65,14 +65,14 @@ type call struct {
 	began   time.Time
 	// candidates is the result of slotsToAsk.
 	candidates []string
-	// mayRemain is set once an attempt that was refused may have left a key behind.
+	// mayRemain is set once a failed attempt may have left a key behind.
 	mayRemain atomic.Bool
 }
 
 // run returns the lease of a slot.
 func (c *call) run(ctx context.Context) (*redlock.Lease, error) {
 	_, hasDeadline := ctx.Deadline()
-	mayDeadlock := len(c.candidates) < len(c.slots) && c.options.Wait == 0 && !hasDeadline
+	mayDeadlock := len(c.candidates) < c.n && c.options.Wait == 0 && !hasDeadline
 	switch {
 	case c.options.Wait == redlock.NoWait:
 		return c.tryEach(ctx, c.candidates, c.options.report)
@@ -102,7 +102,7 @@ func isRefusal(ctx context.Context, err error) bool {
 
 // fullError is the error of a caller that has found all slots taken.
 func (c *call) fullError() error {
-	return c.failure(fmt.Errorf("every slot (of %d) is %w", len(c.slots), redlock.ErrHeld))
+	return c.failure(fmt.Errorf("every slot (of %d) is %w", c.n, redlock.ErrHeld))
 }
 
 func (c *call) failure(reason error) error {

@@ -72,7 +72,7 @@ func (s *scout) setPosition(position int) {
 	s.speed = s.speed*math.Exp(-time.Since(s.reportedAt).Seconds()) + float64(advance)
 	s.position = position
 	s.reportedAt = time.Now()
-	near := min(int(lookAhead*s.speed), len(s.call.slots)/slotsPerScout)
+	near := min(int(lookAhead*s.speed), s.call.n/slotsPerScout)
 	if advance > 0 && s.speed >= minSpeed && position <= near {
 		select {
 		case s.due <- position:
@@ -92,7 +92,7 @@ func (s *scout) find(ctx context.Context) *redlock.Lease {
 	for i := 1; ; i++ { // slot 0 comes last, because the first waiter begins there
 		select {
 		case position := <-s.due:
-			interval = sweepTime * time.Duration(position) / time.Duration(len(s.call.slots))
+			interval = sweepTime * time.Duration(position) / time.Duration(s.call.n)
 			until = time.Now().Add(scoutFor)
 		case <-next:
 		case <-ctx.Done():

@@ -5,8 +5,8 @@
 // free slots in parallel. The others queue for the entrance, whose holder waits for all slots and keeps the
 // first that it gets. So waiters are served in order, and only one of them at a time watches n locks.
 //
-// With more than 16 slots, the waiters whose turn is about two seconds away also take the free slots that
-// the first waiter has not yet asked for. Those waiters can pass each other.
+// One caller at a time cannot keep a large semaphore busy. So with more than 16 slots, and while the queue
+// moves quickly, up to n/4 waiters at its front also look for free slots. Those waiters can pass each other.
 //
 // The Observer and the Logger see one wait and one lease for each caller, under the name "import".
 //
@@ -35,8 +35,7 @@ const (
 type Semaphore struct {
 	locker *redlock.Locker
 	name   string
-	// slots has the name of each slot's lock, by its index.
-	slots []string
+	n      int
 }
 
 // New returns the semaphore name, with n slots. It sends nothing. It fails with ErrBadOption unless
@@ -48,11 +47,16 @@ func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 	case name == "" || len(name) > maxNameBytes:
 		return nil, backend.BadOption("the name of a semaphore has %d bytes, not 1 to %d", len(name), maxNameBytes)
 	}
-	slots := make([]string, n)
-	for i := range slots {
-		slots[i] = name + "#" + strconv.Itoa(i)
+	return &Semaphore{locker: lk, name: name, n: n}, nil
+}
+
+// slotNames returns the name of each slot's lock, by its index.
+func (s *Semaphore) slotNames() []string {
+	names := make([]string, s.n)
+	for i := range names {
+		names[i] = s.name + "#" + strconv.Itoa(i)
 	}
-	return &Semaphore{locker: lk, name: name, slots: slots}, nil
+	return names
 }
 
 func (s *Semaphore) entranceName() string { return s.name + "#entrance" }

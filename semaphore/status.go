@@ -20,7 +20,7 @@ type Status struct {
 // Inspect says who has the slots and who waits. It reads n+1 locks, and not at one instant.
 // If one cannot be read, it returns the first such error with what it has found.
 func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
-	found, err := s.inspectAll(ctx, append([]string{s.entranceName()}, s.slots...))
+	found, err := s.inspectAll(ctx, append([]string{s.entranceName()}, s.slotNames()...))
 	entrance := found[0]
 	st := Status{Slots: found[1:]}
 	if entrance.Held { // its holder is the first that waits for a slot

@@ -89,7 +89,7 @@ func (c *call) tryLast(ctx context.Context, refusal error) (*redlock.Lease, erro
 
 // queue waits in the queue. It returns the lease of the entrance, or of a slot that the caller's scout has won.
 func (c *call) queue(ctx context.Context) (*redlock.Lease, error) {
-	if len(c.slots) <= maxStrict {
+	if c.n <= maxStrict {
 		return c.acquireEntrance(ctx, nil)
 	}
 	ctx, leave := context.WithCancel(ctx)
