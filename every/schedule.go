@@ -44,7 +44,7 @@ func periodOfLastTick(s Schedule, t time.Time) (Period, error) {
 	case !next.After(t) || next.Sub(t) > backend.MaxKeepUntil:
 		return Period{}, backend.BadOption("the schedule has no next tick")
 	case !s.Next(next.Add(-time.Nanosecond)).Equal(next):
-		return Period{}, backend.BadOption("the schedule counts from the time that it is given, so hosts would not agree on its ticks")
+		return Period{}, backend.BadOption("the schedule is an interval, so each host would have its own ticks: use times of the clock, or every.Do")
 	}
 	tick := lastTick(s, t)
 	if gap := next.Sub(tick); gap < MinPeriod {

@@ -33,7 +33,7 @@ func (a *app) breakCommand() *cobra.Command {
 		Short: "Take a lock away from its holder",
 		Long: `Takes the lock NAME away from its holder: it cannot be renewed any more. The holder
 learns of it in time and stops. The lock is free then, or when its time is over.
-A --min-hold ends at once, and so does the period of --every.
+A --min-hold ends at once, and so does the period of --schedule or --every.
 
 If 'redlock run --slots' uses NAME, it shows the slots that are taken, and leaves them
 alone. Break a slot by its own name, such as NAME#2.

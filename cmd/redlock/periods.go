@@ -37,7 +37,7 @@ func (v *everyValue) Set(text string) error {
 }
 
 func (f *periodFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.schedule, "schedule", "", "run once for each tick of this crontab `expression`, such as '0 3 * * *'; other hosts skip, exit 0")
+	flags.StringVar(&f.schedule, "schedule", "", "run once for each tick of this crontab `expression`, such as '0 3 * * *' (six fields begin with seconds); other hosts skip, exit 0")
 	flags.Var(&f.every, "every", "run once for each period of this length, such as 24h; other hosts skip, exit 0")
 	flags.BoolVar(&f.retryFailed, "retry-failed", false, "a period is done only when the command has succeeded; with -w, wait for a running one and take over if it fails")
 }

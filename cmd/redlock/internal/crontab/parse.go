@@ -50,8 +50,11 @@ func Parse(text string) (*Schedule, error) {
 		err = s.parseFields(append([]string{"0"}, fields...))
 	case len(fields) == 6:
 		err = s.parseFields(fields)
+		if err != nil {
+			err = fmt.Errorf("%w (there are 6 fields, so they begin with seconds)", err)
+		}
 	default:
-		err = fmt.Errorf("expected 5 fields (%s), or 6 with the second first, but found %d; quote them, as in '0 3 * * *'",
+		err = fmt.Errorf("expected 5 fields (%s), or 6 with seconds in front, but found %d; for example '0 3 * * *', with the quotes, or @daily",
 			strings.Join(fieldNames[1:], ", "), len(fields))
 	}
 	if err != nil {
@@ -97,7 +100,7 @@ func (s *Schedule) parseFields(fields []string) error {
 				bits, err = parseSundayAsSeven(item)
 			}
 			if err != nil {
-				return fmt.Errorf("the %s field has %q, but takes %s, with *, lists, ranges and steps", fieldNames[i], item, fieldValues[i])
+				return fmt.Errorf("the %s field has %q, but takes %s, with *, lists, ascending ranges and steps", fieldNames[i], item, fieldValues[i])
 			}
 			*values |= bits
 		}
