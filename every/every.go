@@ -39,11 +39,14 @@ type Options struct {
 	// RetryFailed makes a period count as done only when the job has returned nil while it still had
 	// its lease. After an error or a panic the period is free at once, and after a crash once the lease
 	// has expired. Without RetryFailed a period is used up as soon as its job starts.
+	//
+	// The job should not release its lease. If it does, the period counts as done until the job fails,
+	// so waiters skip instead of taking over, and a crash does not free the period.
 	RetryFailed bool
 	// Wait is how long a caller that finds the job running waits for the outcome. It skips if the job
 	// succeeds, and takes over if the job fails or its process dies. The wait also ends with the period
 	// of a Schedule, or after a sixth of a fixed period. The error is then ErrStillRunning, or an
-	// OverdueError. Wait needs RetryFailed. With the default, 0, the caller skips at once.
+	// OverdueError. Wait needs RetryFailed. With the default, 0, the caller does not wait for the outcome.
 	Wait time.Duration
 	// TTL is how long a lease outlives its process. The default is the Locker's TTL, but at most TTLLimit.
 	TTL time.Duration

@@ -11,6 +11,8 @@ import (
 
 // holder is who holds or keeps a name that was refused.
 type holder struct {
+	// id is the Vote.Holder. It is set only for a holder in a refusal.
+	id    string
 	owner string
 	// since is zero if the store cannot tell.
 	since time.Time
@@ -19,6 +21,12 @@ type holder struct {
 }
 
 func (h holder) isKept() bool { return !h.keptUntil.IsZero() }
+
+// stillHolds reports whether st shows the lease of h, and no other.
+func (h holder) stillHolds(st redlock.Status) bool {
+	other := func(v backend.Vote) bool { return v.Holder != "" && v.Holder != h.id }
+	return h.id != "" && st.Held && !st.Kept && !slices.ContainsFunc(st.Votes, other)
+}
 
 // holderInRefusal returns the holder that a quorum has named and dated in refusal, if there is one.
 // That saves a request for each of the many jobs that may skip at one tick.
@@ -37,7 +45,9 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 		if len(alike) >= e.Need {
 			// A node that has missed a break keeps the name for an earlier run.
 			v := slices.MaxFunc(alike, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
-			return newHolder(v.Owner, v.Since, v.Kept, v.Remaining), true
+			h = newHolder(v.Owner, v.Since, v.Kept, v.Remaining)
+			h.id = v.Holder
+			return h, true
 		}
 	}
 	return h, false

@@ -118,12 +118,19 @@ func TestAnOverdueRunIsReportedWhateverTimeTheNodesHave(t *testing.T) {
 			lk := service.Open(t, &redlock.Options{Namespace: "shifted", BestEffort: true})
 			time.Sleep(time.Minute)
 			mustStart(t, lk, minutely, &every.Options{Owner: "ann"})
+			began := time.Now()
 			wantTick(t, lk, minutely, false)
+			waiter := &every.Options{RetryFailed: true, Wait: 3 * time.Second}
+			if _, err := every.DoSchedule(t.Context(), lk, "x", minutely, waiter, succeed); !errors.Is(err, every.ErrStillRunning) {
+				t.Errorf("shift %v, in the same period: %v", shift, err)
+			}
 			time.Sleep(time.Minute)
-			_, err := every.DoSchedule(t.Context(), lk, "x", minutely, nil, succeed)
-			overdue, ok := errors.AsType[*every.OverdueError](err)
-			if !ok || !errors.Is(err, redlock.ErrHeld) || overdue.Owner != "ann" || overdue.Age.Round(time.Second) != time.Minute {
-				t.Errorf("shift %v: %v", shift, err)
+			for _, o := range []*every.Options{nil, waiter} {
+				_, err := every.DoSchedule(t.Context(), lk, "x", minutely, o, succeed)
+				overdue, ok := errors.AsType[*every.OverdueError](err)
+				if !ok || !errors.Is(err, redlock.ErrHeld) || overdue.Owner != "ann" || (overdue.Age-time.Since(began)).Abs() > time.Second {
+					t.Errorf("shift %v, %+v: %v", shift, o, err)
+				}
 			}
 		})
 	}

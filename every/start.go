@@ -131,7 +131,9 @@ func (s *starter) judge(ctx context.Context, refusal error) error {
 		if err != nil {
 			return err
 		}
-		h, found = holderInStatus(st)
+		if !h.stillHolds(st) { // on Redis, only a refusal dates the holder by our own clock
+			h, found = holderInStatus(st)
+		}
 	}
 	if errors.Is(refusal, context.DeadlineExceeded) { // our limit must not look like the end of ctx
 		refusal = &redlock.QuorumError{Op: "acquire", Name: s.name, Reasons: []error{redlock.ErrHeld}}
