@@ -131,3 +131,26 @@ func (l callingLog) Handle(context.Context, slog.Record) error {
 	l.do()
 	return nil
 }
+
+// While a login is refused, hellos alternate with batches that need no hello, such as releases.
+func TestALastingRefusalIsLoggedOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &logLines{}
+		b, err := New([]Node{memnode.New("a").Client()}, &Config{Logger: slog.New(slog.NewTextHandler(log, nil))})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer b.Close(t.Context())
+		denied := &backend.UnfitError{Reason: backend.UnfitPermission, Text: "WRONGPASS"}
+		b.lockAndReadClock()
+		for range 3 {
+			b.peers[0].reject(denied)
+			b.peers[0].markDown(denied)
+		}
+		b.flushAndUnlock()
+		synctest.Wait()
+		if lines := log.about("a"); len(lines) != 1 {
+			t.Errorf("%d lines, want 1: %q", len(lines), lines)
+		}
+	})
+}

@@ -169,7 +169,8 @@ func (p *peer) markRefused(why error) {
 // itself. b.mu is held.
 func (p *peer) markDown(err error) {
 	p.lastErr = err
-	if p.reportedDown || p.backend.isClosed() {
+	stillRefused := p.refusal != nil && membership.IsRefusal(err) // markRefused has reported that
+	if p.reportedDown || stillRefused || p.backend.isClosed() {
 		return
 	}
 	p.reportedDown = true
