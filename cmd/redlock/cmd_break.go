@@ -70,16 +70,18 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		return a.emit(breakLineOf(st, sem))
 	}
 	text := breakText(st, now)
-	switch broken := st.Held || hasRemains(st); {
-	case sem.InUse() && broken:
-		return a.printUnbrokenSlots("only the lock of the same name was broken", sem)
-	case sem.InUse():
-		return a.printUnbrokenSlots("nothing was broken", sem)
-	case !slotsKnown && !broken:
-		text = "no lock to break, but its slots could not be read"
+	if !st.Held && !hasRemains(st) {
+		switch {
+		case sem.InUse():
+			return a.printUnbrokenSlots("nothing was broken", sem)
+		case !slotsKnown:
+			text = "no lock to break, but its slots could not be read"
+		}
 	}
-	_, err = fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text)
-	return err
+	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text); err != nil || !sem.InUse() {
+		return err
+	}
+	return a.printUnbrokenSlots("no slot was broken", sem)
 }
 
 func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakSlotsLine {
