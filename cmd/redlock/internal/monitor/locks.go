@@ -82,9 +82,10 @@ func (l *lock) matches(filter string) bool { return strings.Contains(l.words, fi
 func (l *lock) troubled() bool { return l.kind == kindNoTTL || l.kind == kindBroken }
 
 // listingDue waits for a rest, because a list may cost the store seconds. A list that has failed is
-// repeated as soon as a node has changed, because the store may be back.
+// repeated as soon as a node has changed, because the store may be back. So is one from before the user
+// was denied: only a new list can tell read-only access from a refused login.
 func (s state) listingDue() bool {
-	retry := s.listing.err != nil && s.health.changed.After(s.listing.began)
+	retry := (s.listing.err != nil || s.readOnly()) && s.health.changed.After(s.listing.began)
 	return retry || s.listing.rested()
 }
 

@@ -77,3 +77,30 @@ func TestASlowListThatFailsIsRare(t *testing.T) {
 		}
 	})
 }
+
+func TestScopeSaysWhereTheLocksAre(t *testing.T) {
+	for url, want := range map[string]string{
+		"redis://h/2":                          "namespace redlock",
+		"etcd://u:secret@h?prefix=%2Flocks%2F": "prefix /locks/",
+		"etcd://h?prefix=":                     "no prefix",
+		"zk://h1,h2":                           "namespace redlock",
+		"zk://u:secret@h1,h2/shop?names=kazoo": "namespace redlock in /shop",
+	} {
+		var m Monitor
+		m.advisor.Config.Nodes = []string{url}
+		if got := m.scope(); got != want {
+			t.Errorf("%s: %q, want %q", url, got, want)
+		}
+	}
+}
+
+// On a large store the next list may be minutes away when the login stops working.
+func TestARefusedLoginIsNotTakenForReadOnlyAccess(t *testing.T) {
+	listed := pacedRun{run: runSince(time.Now().Add(-time.Second)), rest: time.Hour}
+	s := state{listing: listing{pacedRun: listed}}
+	s.health.nodes = []redlock.NodeState{{Err: redlock.ErrNotPermitted}}
+	s.health.changed = time.Now()
+	if !s.listingDue() {
+		t.Error("a list from before the refusal is trusted to show that the user may read")
+	}
+}

@@ -3,6 +3,7 @@ package monitor
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -118,15 +119,27 @@ func (m *Monitor) page(filter string) page {
 	return p
 }
 
-// scope names the namespace, or the prefix that replaces it in the URL of etcd.
+// scope names the namespace. The URL of etcd may replace it with a prefix, and that of ZooKeeper may add a base.
 func (m *Monitor) scope() string {
 	c := m.advisor.Config
-	if c.Store() == store.Etcd {
-		if _, prefix, found := strings.Cut(store.WithoutPasswords(c.Nodes[0]), "?prefix="); found {
-			return "prefix " + prefix
-		}
+	namespace := "namespace " + cmp.Or(c.Namespace, "redlock")
+	if c.Store() != store.Etcd && c.Store() != store.ZooKeeper {
+		return namespace
 	}
-	return "namespace " + cmp.Or(c.Namespace, "redlock")
+	// url.Parse refuses some lists of hosts.
+	_, address, _ := strings.Cut(store.WithoutPasswords(c.Nodes[0]), "://")
+	address, rawQuery, _ := strings.Cut(address, "?")
+	_, base, _ := strings.Cut(address, "/")
+	query, _ := url.ParseQuery(rawQuery) // the store has accepted it
+	switch {
+	case query.Get("prefix") != "":
+		return "prefix " + query.Get("prefix")
+	case query.Has("prefix"):
+		return "no prefix"
+	case base != "":
+		return namespace + " in /" + base
+	}
+	return namespace
 }
 
 func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
