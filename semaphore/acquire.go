@@ -17,9 +17,9 @@ import (
 // The caller releases the slot. The errors are those of redlock.Locker.Acquire: if o.Wait is over,
 // it is ErrHeld.
 //
-// With the context of a slot a caller may take another one. Holders that wait for each other's
-// slots would block forever, so such a caller waits only if o.Wait or a deadline of ctx bounds that.
-// Otherwise it gets ErrNested unless a slot is free. It also gets ErrNested if all slots are its own.
+// With the context of a slot a caller may take another one, but gets ErrNested if all slots are its own.
+// If the holders of all slots wait for another, and neither o.Wait nor a deadline bounds their waits,
+// the holder of slot 0 gets ErrNested after about ten seconds. It should then release its slot.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})
 	lease, err := s.locker.Compose(s.name, o.forSlot(o.Wait, o.OnWait), func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
@@ -72,18 +72,16 @@ type call struct {
 // run returns the lease of a slot.
 func (c *call) run(ctx context.Context) (*redlock.Lease, error) {
 	_, hasDeadline := ctx.Deadline()
-	mayDeadlock := len(c.candidates) < c.n && c.options.Wait == 0 && !hasDeadline
+	mayHoldSlot := len(c.candidates) < c.n || c.options.Inherited != nil
 	switch {
 	case c.options.Wait == redlock.NoWait:
 		return c.tryEach(ctx, c.candidates, c.options.report)
-	case len(c.candidates) > 0 && !mayDeadlock:
-		return c.wait(ctx)
+	case len(c.candidates) == 0:
+		return nil, c.nestedError()
+	case mayHoldSlot && c.options.Wait == 0 && !hasDeadline:
+		return c.waitNested(ctx)
 	}
-	lease, err := c.tryEach(ctx, c.candidates, c.options.report)
-	if isRefusal(ctx, err) {
-		return nil, c.failure(fmt.Errorf("no other slot is free, and %w", redlock.ErrNested))
-	}
-	return lease, err
+	return c.wait(ctx)
 }
 
 // acquireSlot asks for one slot.
@@ -132,6 +130,17 @@ func discard(lease *redlock.Lease) {
 // forSlot returns the options with which a slot is taken.
 func (o *Options) forSlot(wait time.Duration, onWait func(redlock.Wait)) *redlock.AcquireOptions {
 	return &redlock.AcquireOptions{TTL: o.TTL, Owner: o.Owner, MaxHold: o.MaxHold, Wait: wait, OnWait: onWait}
+}
+
+// forWaiter returns the options of a lock that stands for a waiter, and should not outlive it for long.
+func (c *call) forWaiter(owner string) *redlock.AcquireOptions {
+	limits := c.locker.Limits()
+	return &redlock.AcquireOptions{
+		TTL:         min(max(entranceTTL, limits.MinTTL), cmp.Or(c.options.TTL, limits.MaxTTL)),
+		Owner:       owner,
+		MaxHold:     -1,
+		MinValidity: time.Millisecond,
+	}
 }
 
 // report passes w to OnWait, without what it says of the holder of one lock.

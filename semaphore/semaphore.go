@@ -10,6 +10,9 @@
 //
 // The Observer and the Logger see one wait and one lease for each caller, under the name "import".
 //
+// While the holder of "import#2" waits without a bound for another slot, it also holds "import#2#waiting",
+// so that a deadlock can be detected.
+//
 // Each slot has one holder under the conditions of docs/promises.md, and has its own fencing tokens.
 // The slot of a holder that died is free after its TTL. If callers disagree on n, the largest is
 // the bound. The lock "import" itself has nothing to do with the semaphore.
@@ -61,8 +64,10 @@ func (s *Semaphore) slotNames() []string {
 
 func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
 
-// Options says how a slot is taken. The zero value, or nil, means every default. Each field means
-// what it does in redlock.AcquireOptions.
+func (s *Semaphore) markerName(i int) string { return s.name + "#" + strconv.Itoa(i) + "#waiting" }
+
+// Options says how a slot is taken. The zero value, or nil, means every default. A field that
+// redlock.AcquireOptions also has means the same here.
 type Options struct {
 	// TTL is how long a slot outlives a holder that died.
 	TTL time.Duration
@@ -77,6 +82,10 @@ type Options struct {
 	// OnWait is called in the caller's goroutine while it waits, and must not block. Position counts
 	// the callers before this one. Owner is empty, because there is no single holder.
 	OnWait func(redlock.Wait)
+	// Inherited reports whether a slot, such as "import#2", is held for the caller although its context
+	// does not say so, for example by a parent process. Acquire uses it only to detect a deadlock,
+	// and calls it repeatedly from another goroutine. It may be nil.
+	Inherited func(ctx context.Context, slot string) bool
 }
 
 // Slot is the lease of one slot. Its Name is that of the slot's lock, such as "import#2".

@@ -358,25 +358,6 @@ func TestACallerNeverWaitsForItsOwnSlot(t *testing.T) {
 	})
 }
 
-// Each holder asks for another slot, behind a caller that waits.
-func TestHoldersDoNotWaitForEachOtherForever(t *testing.T) {
-	for n := 1; n <= 2; n++ {
-		synctest.Test(t, func(t *testing.T) {
-			lk, _ := open(t, nil)
-			s := mustNew(t, lk, n)
-			slots := fill(t, s, n)
-			queueUp(t, s)
-			for _, slot := range slots {
-				ctx, cancel := context.WithCancel(slot.Context())
-				time.AfterFunc(time.Second, cancel)
-				if _, err := s.Acquire(ctx, nil); !errors.Is(err, redlock.ErrNested) {
-					t.Errorf("of %d slots: %v", n, err)
-				}
-			}
-		})
-	}
-}
-
 func TestAHolderMayWaitForABoundedTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := open(t, nil)

@@ -153,7 +153,6 @@ func TestRunsWithinASlot(t *testing.T) {
 	within("2", "--slots", "2", name, binary, "run", "--slots", "2", name).want(t, 64, "")
 	within("1", name+"#0").want(t, 64, "")
 	startHolder(t, name+"#1")
-	within("2", "--slots", "2", name).want(t, 64, "")
 	within("2", "--slots", "2", "-w", "0.01", name).want(t, 75, "")
 	// This process has outlived its slot.
 	runEnv(t, []string{"REDLOCK_KEYS=" + name + "#0", "REDLOCK_FENCES=1"}, "run", "--slots", "1", name, "true").want(t, 0, "")

@@ -2,6 +2,7 @@ package acquire
 
 import (
 	"context"
+	"errors"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -18,32 +19,22 @@ func (a Acquirer) Slot(ctx context.Context, name string, n int, o redlock.Acquir
 	if err := a.Inspector.CheckOuterSlots(ctx, name, n, a.Outer); err != nil {
 		return nil, err
 	}
-	// Holders that wait without a bound for each other's slots would block forever.
-	mayDeadlock := false
-	if o.Wait == 0 {
-		mayDeadlock, err = a.Inspector.HoldsOuterSlot(ctx, name, n, a.Outer)
-		if err != nil {
-			return nil, err
-		}
-	}
-	if mayDeadlock {
-		o.Wait = redlock.NoWait
-	}
 	showWait := a.OnWait(name)
 	defer a.Console.ClearStatus()
 	slot, err := sem.Acquire(ctx, &semaphore.Options{
-		TTL:     o.TTL,
-		Owner:   o.Owner,
-		Wait:    o.Wait,
-		MaxHold: o.MaxHold,
+		TTL:       o.TTL,
+		Owner:     o.Owner,
+		Wait:      o.Wait,
+		MaxHold:   o.MaxHold,
+		Inherited: a.Inspector.Inherited(a.Outer),
 		OnWait: func(w redlock.Wait) {
 			w.Err = ui.SlotError(name, n, w.Err)
 			showWait(w)
 		},
 	})
-	if mayDeadlock && exit.IsHeld(err) && ctx.Err() == nil {
-		return nil, exit.Usagef("%q has no free slot, and a redlock that this one runs under holds one (REDLOCK_KEYS says so): "+
-			"the wait might never end, so bound it with -w", name)
+	if errors.Is(err, redlock.ErrNested) {
+		return nil, exit.Usagef("the holder of every slot of %q waits for another slot, including a redlock that this one runs under "+
+			"(REDLOCK_KEYS says so): the wait would never end", name)
 	}
 	return slot, a.waitError(name, ui.SlotError(name, n, err))
 }

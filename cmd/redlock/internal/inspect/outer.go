@@ -15,7 +15,7 @@ import (
 // CheckOuter refuses a name that one of the outer leases holds: this process would wait for itself.
 // A process can outlive its outer lease, so CheckOuter asks the nodes.
 func (in Inspector) CheckOuter(ctx context.Context, name string, outer []environ.OuterLease) error {
-	if !slices.ContainsFunc(outer, func(o environ.OuterLease) bool { return o.Name == name }) {
+	if !hasName(outer, name) {
 		return nil
 	}
 	lock, err := in.Lock(ctx, name)
@@ -72,20 +72,21 @@ func mayHold(o environ.OuterLease, st redlock.Status) bool {
 	return tokenFits && !o.Shared
 }
 
-// HoldsOuterSlot reports whether one of the outer leases holds one of the n slots of a semaphore.
-func (in Inspector) HoldsOuterSlot(ctx context.Context, name string, n int, outer []environ.OuterLease) (bool, error) {
-	for i := range n {
-		slot := fmt.Sprint(name, "#", i)
-		if !slices.ContainsFunc(outer, func(o environ.OuterLease) bool { return o.Name == slot }) {
-			continue
-		}
-		lock, err := in.Lock(ctx, slot)
-		if err != nil {
-			return false, unknownOuter(name, err)
-		}
-		if heldByOuter(lock, outer) {
-			return true, nil
-		}
+// Inherited returns the function for semaphore.Options.Inherited, or nil if there are no outer leases.
+// A slot that cannot be read does not count, because the semaphore asks again.
+func (in Inspector) Inherited(outer []environ.OuterLease) func(context.Context, string) bool {
+	if len(outer) == 0 {
+		return nil
 	}
-	return false, nil
+	return func(ctx context.Context, slot string) bool {
+		if !hasName(outer, slot) {
+			return false
+		}
+		st, err := in.Locker.Inspect(ctx, slot)
+		return err == nil && heldByOuter(Lock{Status: st}, outer)
+	}
+}
+
+func hasName(outer []environ.OuterLease, name string) bool {
+	return slices.ContainsFunc(outer, func(o environ.OuterLease) bool { return o.Name == name })
 }

@@ -23,17 +23,22 @@ type entry struct {
 	locks []*lock
 }
 
-// entranceSuffix ends the name of the lock that the first waiter of a semaphore holds.
-const entranceSuffix = "#entrance"
+const (
+	// entranceSuffix ends the name of the lock that the first waiter of a semaphore holds.
+	entranceSuffix = "#entrance"
+	// markerSuffix is added to a slot's name for the lock that its holder takes while waiting for another slot.
+	markerSuffix = "#waiting"
+)
 
 // subjectOf returns the semaphore that st belongs to, or else st itself. The store does not mark slots,
 // so it goes by the name.
 func subjectOf(st redlock.Status) subject {
-	i := strings.LastIndexByte(st.Name, '#')
+	part := strings.TrimSuffix(st.Name, markerSuffix)
+	i := strings.LastIndexByte(part, '#')
 	if i <= 0 || st.Foreign || st.Kept || st.Readers > 0 {
 		return subject{name: st.Name}
 	}
-	name, suffix := st.Name[:i], st.Name[i:]
+	name, suffix := part[:i], part[i:]
 	index, _ := strconv.ParseUint(suffix[1:], 10, 64)
 	isSlot := index < semaphore.MaxSlots && suffix == "#"+strconv.FormatUint(index, 10)
 	_, badName := semaphore.New(nil, name, 1)
@@ -43,9 +48,10 @@ func subjectOf(st redlock.Status) subject {
 	return subject{name, true}
 }
 
-// isWaiter reports whether l only stands for the first waiter of a semaphore. Without a TTL it needs attention.
+// isWaiter reports whether l only stands for a waiter of a semaphore. Without a TTL it needs attention.
 func (l *lock) isWaiter() bool {
-	return l.subject.isSemaphore && strings.HasSuffix(l.name, entranceSuffix) && l.kind != kindNoTTL
+	hasSuffix := strings.HasSuffix(l.name, entranceSuffix) || strings.HasSuffix(l.name, markerSuffix)
+	return l.subject.isSemaphore && hasSuffix && l.kind != kindNoTTL
 }
 
 // group returns the listed locks without those that stand for waiters, and an entry for each subject.

@@ -1,0 +1,146 @@
+package semaphore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"example.com/redlock"
+)
+
+const (
+	// watchInterval is the pause before each round of a deadlockWatch.
+	watchInterval = 500 * time.Millisecond
+	// deadlockAfter is how long the same markers must be seen. By then the marker of a dead caller has
+	// expired, which takes ZooKeeper up to 8.5 s by default.
+	deadlockAfter = 3 * entranceTTL
+)
+
+// waitNested is wait for a caller that may hold slots, and whose wait has no bound.
+func (c *call) waitNested(ctx context.Context) (*redlock.Lease, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var (
+		wg       sync.WaitGroup
+		spare    *redlock.Lease
+		deadlock error
+	)
+	wg.Go(func() {
+		w := deadlockWatch{call: c, markers: make([]*redlock.Lease, c.n)}
+		defer w.unmarkAll()
+		defer cancel()
+		spare, deadlock = w.run(ctx)
+	})
+	stop := func() {
+		cancel()
+		wg.Wait()
+	}
+	defer func() { // also if OnWait panics
+		stop()
+		discard(spare)
+	}()
+	lease, err := c.wait(ctx)
+	stop()
+	if err != nil && (spare != nil || deadlock != nil) {
+		lease, spare, err = spare, nil, deadlock
+	}
+	return lease, err
+}
+
+// deadlockWatch keeps a holder from waiting forever for another slot. One goroutine uses it.
+//
+// For each slot of the caller it holds a marker, which is a lock whose owner label is the caller's n.
+// If all slots are marked, none will be released. Only the caller that has marked slot 0 gives up
+// then, so that the others can finish.
+//
+// A request that fails is repeated in the next round. The caller's wait reports an outage.
+type deadlockWatch struct {
+	*call
+	// markers has the lease of each marker that the caller holds, by the index of the slot.
+	markers []*redlock.Lease
+	// seen is the last result of blockers, which has not changed since seenSince.
+	seen      []uint64
+	seenSince time.Time
+}
+
+// run returns a slot or ErrNested. It returns neither if ctx ends first.
+func (w *deadlockWatch) run(ctx context.Context) (*redlock.Lease, error) {
+	for round := 0; ; round++ {
+		select {
+		case <-time.After(watchInterval):
+		case <-ctx.Done():
+			return nil, nil
+		}
+		if !w.markOwnSlots(ctx) {
+			continue
+		}
+		if w.markers[0] != nil && w.isDeadlocked(ctx) {
+			return nil, w.nestedError()
+		}
+		// The caller's turn never comes if the first waiter has a smaller n, and waits for the caller's slot.
+		if name := w.candidates[round%len(w.candidates)]; w.isIdle(ctx, name) {
+			if slot, err := w.acquireSlot(ctx, name, redlock.NoWait, nil); err == nil {
+				return slot, nil
+			}
+		}
+	}
+}
+
+// markOwnSlots brings the markers up to date, because a caller can outlive its slot, and a marker can be
+// lost. It reports whether the caller holds a slot.
+func (w *deadlockWatch) markOwnSlots(ctx context.Context) (holdsAny bool) {
+	for i, name := range w.slotNames() {
+		holds := w.locker.Holds(ctx, name) || w.options.Inherited != nil && w.options.Inherited(ctx, name)
+		holdsAny = holdsAny || holds
+		switch marker := w.markers[i]; {
+		case !holds:
+			discard(marker)
+			w.markers[i] = nil
+		case marker == nil || marker.Context().Err() != nil:
+			options := w.forWaiter(strconv.Itoa(w.n))
+			options.Wait = redlock.NoWait // another call under the same slot may have the marker
+			w.markers[i], _ = w.acquire(ctx, w.markerName(i), options)
+		}
+	}
+	return holdsAny
+}
+
+func (w *deadlockWatch) unmarkAll() {
+	var wg sync.WaitGroup
+	for _, marker := range w.markers {
+		wg.Go(func() { discard(marker) })
+	}
+	wg.Wait()
+}
+
+// isDeadlocked reports whether the same waits have blocked all slots for deadlockAfter.
+func (w *deadlockWatch) isDeadlocked(ctx context.Context) bool {
+	began := time.Now()
+	if found := w.blockers(ctx); !slices.Equal(found, w.seen) {
+		w.seen, w.seenSince = found, time.Now()
+	}
+	return w.seen != nil && began.Sub(w.seenSince) >= deadlockAfter
+}
+
+// blockers returns the tokens of the markers of all slots, or nil if a slot has no marker. That includes
+// the further slots that a holder with a larger n waits for.
+func (w *deadlockWatch) blockers(ctx context.Context) []uint64 {
+	var tokens []uint64
+	for i, n := 0, w.n; i < n; i++ {
+		st, err := w.locker.Inspect(ctx, w.markerName(i))
+		if err != nil || !st.Held {
+			return nil
+		}
+		if theirs, err := strconv.Atoi(st.Owner); err == nil {
+			n = max(n, theirs)
+		}
+		tokens = append(tokens, uint64(st.Token))
+	}
+	return tokens
+}
+
+func (c *call) nestedError() error {
+	return c.failure(fmt.Errorf("the holder of every slot waits for another, and %w", redlock.ErrNested))
+}
