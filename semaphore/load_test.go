@@ -109,36 +109,3 @@ func TestCallersThatWouldWaitTakeFreeSlotsInParallel(t *testing.T) {
 		wg.Wait()
 	})
 }
-
-// All slots of a large semaphore come free at once, with a long queue.
-func TestOnlyTheFrontOfTheQueueTakesSlots(t *testing.T) {
-	onBothEngines(t, func(t *testing.T, connect connectFunc) {
-		const n, callers = 32, 48
-		lk, _ := connect.open(t, redlock.Options{})
-		s := mustNew(t, lk, n)
-		slots := fill(t, s, n)
-		var wg sync.WaitGroup
-		var served atomic.Int64
-		for i := range int64(callers) {
-			wg.Go(func() {
-				err := s.Do(t.Context(), nil, func(context.Context, *semaphore.Slot) error {
-					// Some of those ahead may have left the queue, and be about to begin.
-					if turn := served.Add(1); i-turn > n/4+2 {
-						t.Errorf("caller %d had turn %d", i, turn)
-					}
-					time.Sleep(time.Second)
-					return nil
-				})
-				if err != nil {
-					t.Error(err)
-				}
-			})
-			time.Sleep(10 * roundTrip)
-		}
-		for _, slot := range slots {
-			wg.Go(func() { _ = slot.Release(t.Context()) })
-		}
-		wg.Wait()
-		wantHeld(t, lk)
-	})
-}

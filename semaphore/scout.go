@@ -2,59 +2,53 @@ package semaphore
 
 import (
 	"context"
-	"math"
-	"time"
+	"slices"
+	"sync/atomic"
 
 	"example.com/redlock"
 )
 
 const (
-	// maxStrict is the largest n for which waiters have no scouts, and are served strictly in order.
-	maxStrict = 16
-	// minSpeed is the speed of a queue below which the entrance keeps up. A single step does not reach it.
-	minSpeed = 1.2
-	// lookAhead is about how many seconds before its turn a waiter begins to try slots. It allows
-	// for positions that are out of date: the stores report them about once a second.
-	lookAhead = 3
-	// slotsPerScout bounds the number of waiters that try slots, and so how many one of them can pass.
-	slotsPerScout = 4
-	// scoutFor is how long the tries continue after the queue has last moved.
-	scoutFor = 2 * time.Second
-	// sweepTime, multiplied by a waiter's position, is the least time in which it tries all slots.
-	// That favours the earlier waiters, and bounds the load on a store that is near.
-	sweepTime = 250 * time.Millisecond
+	// maxSerial is the largest n for which waiters have no scouts, and all pass through the entrance.
+	maxSerial = 16
+	// lookAhead says when a waiter's turn is near: if fewer than this many advances like its last one
+	// would bring it to the front. The stores report a position about once a second.
+	lookAhead = 2
 )
 
-// scout tries slots for a caller in the queue whose turn is about to come.
-//
-// The entrance admits one caller in several round trips, which is too slow to keep many slots busy.
-// A try cannot take a slot that the first waiter is waiting for, so scouts only get the slots that
-// the entrance is behind with. While the queue stands still, they send nothing.
+// scout takes a slot for a caller in the queue, once there are also enough for all callers ahead.
+// The entrance alone admits one caller in several round trips, which cannot keep many slots busy.
 type scout struct {
-	call *call
+	call   *call
+	survey *survey
 	// leave ends the scout, and the caller's wait for the entrance.
 	leave func()
-	// due receives the position whenever the caller's turn is near.
-	due chan int
+	// tally belongs to the latest position. It is nil while that is unknown.
+	tally atomic.Pointer[tally]
+	// offers receives the slots to try. It has no buffer, in which an offer would grow old.
+	offers chan []string
 	// won has room for the slot. It is closed when the scout has ended.
 	won chan *redlock.Lease
-
-	// Only the caller's goroutine uses the fields below.
-
-	position   int
-	reportedAt time.Time
-	// speed is about how many places the caller has advanced in the last second. Earlier advances fade.
-	speed float64
 }
 
 // startScout starts a scout that runs until leave has cancelled ctx.
 func (c *call) startScout(ctx context.Context, leave func()) *scout {
-	s := &scout{call: c, leave: leave, due: make(chan int, 1), won: make(chan *redlock.Lease, 1)}
+	s := &scout{call: c, leave: leave, offers: make(chan []string), won: make(chan *redlock.Lease, 1)}
+	s.survey = joinSurvey(*c.Semaphore, s)
 	go func() {
 		defer close(s.won)
-		if slot := s.find(ctx); slot != nil {
-			s.won <- slot
-			leave()
+		defer s.survey.leave(s)
+		for {
+			select {
+			case names := <-s.offers:
+				if slot := s.try(ctx, names); slot != nil {
+					s.won <- slot
+					leave()
+					return
+				}
+			case <-ctx.Done():
+				return
+			}
 		}
 	}()
 	return s
@@ -66,48 +60,50 @@ func (s *scout) stop() *redlock.Lease {
 	return <-s.won
 }
 
-// setPosition records how many callers are ahead.
-func (s *scout) setPosition(position int) {
-	advance := max(s.position-position, 0)
-	s.speed = s.speed*math.Exp(-time.Since(s.reportedAt).Seconds()) + float64(advance)
-	s.position = position
-	s.reportedAt = time.Now()
-	near := min(int(lookAhead*s.speed), s.call.n/slotsPerScout)
-	if advance > 0 && s.speed >= minSpeed && position <= near {
-		select {
-		case s.due <- position:
-		default:
-		}
+// setPosition records how many callers are ahead, or -1 if the caller has no place in the queue.
+// It asks for a count only if the caller's turn is near, so a queue that stands still causes none.
+func (s *scout) setPosition(ahead int) {
+	if ahead < 0 {
+		s.tally.Store(nil)
+		return
+	}
+	last := s.tally.Swap(&tally{ahead: ahead, seen: make(map[string]bool)})
+	if last != nil && ahead < min(lookAhead*(last.ahead-ahead), s.call.n) {
+		s.survey.request()
 	}
 }
 
-// find returns a slot, or nil when ctx ends.
-func (s *scout) find(ctx context.Context) *redlock.Lease {
-	var (
-		names    = s.call.candidates
-		interval time.Duration
-		until    time.Time
-		next     <-chan time.Time
-	)
-	for i := 1; ; i++ { // slot 0 comes last, because the first waiter begins there
-		select {
-		case position := <-s.due:
-			interval = sweepTime * time.Duration(position) / time.Duration(s.call.n)
-			until = time.Now().Add(scoutFor)
-		case <-next:
-		case <-ctx.Done():
-			return nil
-		}
-		next = time.After(interval)
-		// On most stores an inspection costs much less than a try that fails.
-		if name := names[i%len(names)]; s.call.isIdle(ctx, name) {
-			// Errors are left to the wait in the queue, which meets them too.
-			if slot, err := s.call.acquireSlot(ctx, name, redlock.NoWait, nil); err == nil {
-				return slot
-			}
-		}
-		if time.Now().After(until) {
-			next = nil
-		}
+// try returns one of the named slots, or nil. Errors are left to the wait in the queue, which meets them too.
+func (s *scout) try(ctx context.Context, names []string) *redlock.Lease {
+	// A try would wait out an outage, after which the count means nothing.
+	ctx, cancel := context.WithTimeout(ctx, entranceTTL)
+	defer cancel()
+	slot, _ := s.call.tryEach(ctx, names, func(redlock.Wait) {})
+	return slot
+}
+
+// tally counts the slots that were seen free after a waiter had learnt its position.
+//
+// If they outnumber the callers ahead, the waiter may take a slot. Each of them is still free, or has
+// gone to a caller ahead, or to a later waiter whose own tally left enough for this one. A position
+// that is out of date is too high, and a slot that is held for a moment is missed or counted once.
+// So both can only delay the waiter.
+type tally struct {
+	ahead int
+	// Only the survey's goroutine uses seen.
+	seen map[string]bool
+}
+
+// add records the slots that are free now. If the waiter may take one, it returns them, beginning
+// with the first that the callers ahead leave over, so that waiters rarely try the same slot.
+func (t *tally) add(free []string) []string {
+	for _, name := range free {
+		t.seen[name] = true
 	}
+	spare := min(len(t.seen)-t.ahead, len(free))
+	if spare <= 0 {
+		return nil
+	}
+	own := len(free) - spare
+	return slices.Concat(free[own:], free[:own])
 }

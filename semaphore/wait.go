@@ -89,7 +89,7 @@ func (c *call) tryLast(ctx context.Context, refusal error) (*redlock.Lease, erro
 
 // queue waits in the queue. It returns the lease of the entrance, or of a slot that the caller's scout has won.
 func (c *call) queue(ctx context.Context) (*redlock.Lease, error) {
-	if c.n <= maxStrict {
+	if c.n <= maxSerial {
 		return c.acquireEntrance(ctx, nil)
 	}
 	ctx, leave := context.WithCancel(ctx)
@@ -103,7 +103,7 @@ func (c *call) queue(ctx context.Context) (*redlock.Lease, error) {
 	return entrance, err
 }
 
-// acquireEntrance waits for the entrance. It tells onPosition, which may be nil, how many callers are ahead.
+// acquireEntrance waits for the entrance. It tells onPosition, which may be nil, how many callers are ahead, or -1.
 func (c *call) acquireEntrance(ctx context.Context, onPosition func(int)) (*redlock.Lease, error) {
 	limits := c.locker.Limits()
 	options := &redlock.AcquireOptions{
@@ -117,7 +117,7 @@ func (c *call) acquireEntrance(ctx context.Context, onPosition func(int)) (*redl
 			if w.Position >= 0 {
 				w.Position++ // the holder of the entrance waits, too
 			}
-			if onPosition != nil && w.Position >= 0 {
+			if onPosition != nil {
 				onPosition(w.Position)
 			}
 			c.options.report(w)
