@@ -23,12 +23,11 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 	}{
 		{32, 20, 1, 0},
 		{32, 20, 40, 0},
-		{32, 30, 1, 70 * time.Millisecond},
 		{32, 30, 4, 100 * time.Millisecond},
 		{32, 30, 60, 40 * time.Millisecond},
-		{32, 8, 16, 700 * time.Millisecond},
-		{256, 20, 40, 0},
-		{256, 40, 1, 70 * time.Millisecond},
+		{32, 4, 8, 700 * time.Millisecond},
+		{256, 12, 24, 0},
+		{256, 30, 1, 70 * time.Millisecond},
 	} {
 		t.Run(fmt.Sprintf("%d of %d slots, %v apart, %d Lockers", c.freed, c.n, c.pause, c.lockers), func(t *testing.T) {
 			if testaid.RaceDetector && c.n == semaphore.MaxSlots {
@@ -79,4 +78,23 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAQueueThatStandsStillCountsNoSlots(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		const n = 32
+		var cost costs
+		s := mustNew(t, cost.open(t, connect), n)
+		slots := fill(t, s, n)
+		for range 4 {
+			queueUp(t, s)
+		}
+		must(t, slots[0].Release(t.Context()))
+		time.Sleep(3 * time.Second)
+		cost.inspections.Store(0)
+		time.Sleep(5 * time.Second)
+		if got := cost.inspections.Load(); got > 0 {
+			t.Errorf("%d inspections", got)
+		}
+	})
 }

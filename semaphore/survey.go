@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// countPause is the least time between two counts of a survey. It bounds the load on the store.
-const countPause = 200 * time.Millisecond
+// countTime bounds the load on the store. A survey begins one count at most in that time, and a count
+// that has taken longer begins no further batch. So waiters ask less of a store that is overloaded.
+const countTime = 250 * time.Millisecond
 
-// survey counts the free slots for scouts. A count inspects all n, so the scouts of one Locker share it.
+// survey counts the free slots for scouts. A count may inspect all n, so the scouts of one Locker share it.
 type survey struct {
 	semaphore Semaphore
 	// requested has room for one request, which the next count answers.
@@ -65,12 +66,13 @@ func (s *survey) run(ctx context.Context) {
 	for {
 		select {
 		case <-s.requested:
-			s.count(ctx)
 		case <-ctx.Done():
 			return
 		}
+		next := time.After(countTime)
+		s.count(ctx)
 		select {
-		case <-time.After(countPause):
+		case <-next:
 		case <-ctx.Done():
 			return
 		}
@@ -81,7 +83,12 @@ func (s *survey) run(ctx context.Context) {
 func (s *survey) count(ctx context.Context) {
 	// The positions come first. A later one could leave out a caller whose slot was counted as free.
 	tallies := s.tallies()
-	free := s.freeSlots(ctx)
+	enough := 0
+	for _, t := range tallies {
+		enough = max(enough, t.ahead+1)
+	}
+	// A count that serves many waiters can afford to inspect all slots at once.
+	free := s.findFree(ctx, enough, inspectWorkers*len(tallies))
 	for member, t := range tallies {
 		if names := t.add(free); names != nil {
 			select {
@@ -105,21 +112,36 @@ func (s *survey) tallies() map[*scout]*tally {
 	return tallies
 }
 
-// freeSlots returns the slots that are known to have no holder, in ascending order. It inspects all at
-// once, because a slow count misses the slots that other waiters take meanwhile. List would need fewer
-// requests, but it reads the whole store.
-func (s *survey) freeSlots(ctx context.Context) []string {
+// findFree returns slots that have no holder, sorted by name. It inspects them in random order and in
+// batches that grow, until it has found enough or countTime is over. List would need fewer requests, but
+// it reads the whole store.
+func (s *survey) findFree(ctx context.Context, enough, firstBatch int) []string {
 	ctx, cancel := context.WithTimeout(ctx, entranceTTL) // after that long, a place in the queue may have expired
 	defer cancel()
-	names := s.semaphore.slotNames()
+	var free []string
+	names := s.semaphore.slotsToAsk(ctx)
+	began := time.Now()
+	for size := firstBatch; len(names) > 0 && len(free) < enough && time.Since(began) < countTime; size *= 3 {
+		batch := names[:min(size, len(names))]
+		names = names[len(batch):]
+		free = append(free, s.freeAmong(ctx, batch)...)
+	}
+	slices.Sort(free)
+	return free
+}
+
+// freeAmong returns those of the slots that are known to have no holder. It inspects all at once,
+// because a slow count misses the slots that other waiters take meanwhile.
+func (s *survey) freeAmong(ctx context.Context, names []string) []string {
+	free := make([]string, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
 		wg.Go(func() {
-			if st, err := s.semaphore.locker.Inspect(ctx, name); err != nil || st.Held || st.Partial {
-				names[i] = ""
+			if st, err := s.semaphore.locker.Inspect(ctx, name); err == nil && !st.Held && !st.Partial {
+				free[i] = name
 			}
 		})
 	}
 	wg.Wait()
-	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
+	return slices.DeleteFunc(free, func(name string) bool { return name == "" })
 }
