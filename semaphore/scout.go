@@ -87,7 +87,7 @@ func (s *scout) try(ctx context.Context, names []string) *redlock.Lease {
 // If they outnumber the callers ahead, the waiter may take a slot. Each of them is still free, or has
 // gone to a caller ahead, or to a later waiter whose own tally left enough for this one. A position
 // that is out of date is too high, and a slot that is held for a moment is missed or counted once.
-// So both can only delay the waiter.
+// So both can only delay the waiter. No slot is set aside for callers that bypass the queue, as a try does.
 type tally struct {
 	ahead int
 	// Only the survey's goroutine uses seen.

@@ -3,10 +3,12 @@
 // A semaphore is n ordinary locks, the slots, and one more, the entrance. For the name "import"
 // they are "import#0", "import#1" and so on, and "import#entrance". While no caller waits, callers take
 // free slots in parallel. The others queue for the entrance, whose holder waits for all slots and keeps the
-// first that it gets. So waiters are served in order, and only one of them at a time watches n locks.
+// first that it gets. So waiters are served in order, and only one of them at a time waits for n locks.
 //
-// One caller at a time cannot keep a large semaphore busy. So with more than 16 slots, and while the queue
-// moves quickly, up to n/4 waiters at its front also look for free slots. Those waiters can pass each other.
+// One caller at a time cannot keep a large semaphore busy. So with more than 16 slots, waiters near the
+// front of a moving queue count the free slots, and take one if that leaves enough for all callers ahead.
+// When k slots come free, the first k waiters still get them, but may start in any order. The waiters of
+// one Locker share these counts, each of which inspects up to n locks.
 //
 // The Observer and the Logger see one wait and one lease for each caller, under the name "import".
 //
