@@ -3,6 +3,8 @@ package semaphore_test
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -107,5 +109,90 @@ func TestCallersThatWouldWaitTakeFreeSlotsInParallel(t *testing.T) {
 			})
 		}
 		wg.Wait()
+	})
+}
+
+// No waiter gives its slot back, so waiter i may have one only after i+1 slots have come free.
+func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		n, freed, lockers int
+		pause             time.Duration
+	}{
+		{32, 20, 1, 0},
+		{32, 20, 40, 0},
+		{32, 30, 4, 100 * time.Millisecond},
+		{32, 30, 60, 40 * time.Millisecond},
+		{32, 4, 8, 700 * time.Millisecond},
+		{256, 12, 24, 0},
+		{256, 30, 1, 70 * time.Millisecond},
+	} {
+		t.Run(fmt.Sprintf("%d of %d slots, %v apart, %d Lockers", c.freed, c.n, c.pause, c.lockers), func(t *testing.T) {
+			if testaid.RaceDetector && c.n == semaphore.MaxSlots {
+				t.Skip("it takes too long with the race detector")
+			}
+			onBothEngines(t, func(t *testing.T, connect connectFunc) {
+				lockers := make([]*redlock.Locker, c.lockers)
+				for i := range lockers {
+					lockers[i], _ = connect.open(t, redlock.Options{})
+				}
+				slots := fill(t, mustNew(t, lockers[0], c.n), c.n)
+				var wg sync.WaitGroup
+				var freed, served atomic.Int64
+				ctx, cancel := context.WithCancel(t.Context())
+				defer wg.Wait()
+				defer cancel()
+				for i := range 2 * c.freed {
+					s := mustNew(t, lockers[i%c.lockers], c.n)
+					queued := make(chan struct{})
+					markQueued := sync.OnceFunc(func() { close(queued) })
+					o := &semaphore.Options{OnWait: func(w redlock.Wait) {
+						if w.Position >= 0 {
+							markQueued()
+						}
+					}}
+					wg.Go(func() {
+						_ = s.Do(ctx, o, func(context.Context, *semaphore.Slot) error {
+							served.Add(1)
+							if k := freed.Load(); int64(i) >= k && ctx.Err() == nil {
+								t.Errorf("the waiter with %d ahead got one of the first %d slots", i, k)
+							}
+							<-ctx.Done()
+							return nil
+						})
+					})
+					<-queued
+				}
+				for _, i := range rand.Perm(c.n)[:c.freed] {
+					freed.Add(1)
+					wg.Go(func() { _ = slots[i].Release(t.Context()) })
+					time.Sleep(c.pause)
+				}
+				for began := time.Now(); served.Load() < freed.Load(); time.Sleep(time.Second) {
+					if time.Since(began) > 20*time.Second {
+						t.Fatalf("only %d waiters were served", served.Load())
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAQueueThatStandsStillCountsNoSlots(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		const n = 32
+		var cost costs
+		s := mustNew(t, cost.open(t, connect), n)
+		slots := fill(t, s, n)
+		for range 4 {
+			queueUp(t, s)
+		}
+		must(t, slots[0].Release(t.Context()))
+		time.Sleep(3 * time.Second)
+		cost.inspections.Store(0)
+		time.Sleep(5 * time.Second)
+		if got := cost.inspections.Load(); got > 0 {
+			t.Errorf("%d inspections", got)
+		}
 	})
 }
