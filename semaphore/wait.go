@@ -1,7 +1,6 @@
 package semaphore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -105,13 +104,7 @@ func (c *call) queue(ctx context.Context) (*redlock.Lease, error) {
 
 // acquireEntrance waits for the entrance. It tells onPosition, which may be nil, how many callers are ahead, or -1.
 func (c *call) acquireEntrance(ctx context.Context, onPosition func(int)) (*redlock.Lease, error) {
-	limits := c.locker.Limits()
-	options := &redlock.AcquireOptions{
-		TTL:         min(max(entranceTTL, limits.MinTTL), cmp.Or(c.options.TTL, limits.MaxTTL)),
-		Owner:       c.options.Owner,
-		MaxHold:     -1,
-		MinValidity: time.Millisecond,
-	}
+	options := c.forWaiter(c.options.Owner)
 	if onPosition != nil || c.options.OnWait != nil { // on Redis, an OnWait costs a request each second
 		options.OnWait = func(w redlock.Wait) {
 			if w.Position >= 0 {
