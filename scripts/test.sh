@@ -52,6 +52,9 @@ report_privileges() {
 	elif grep -qs '^NoNewPrivs:.1' /proc/self/status; then
 		echo "LEFT OUT: the tests with a setuid program. To get them, run make test without no_new_privs."
 	fi
+	if ! unshare --pid --mount-proc --kill-child true 2>/dev/null; then
+		echo "LEFT OUT: the tests of redlock as process 1. To get them, run make test on Linux with the right to create PID namespaces."
+	fi
 }
 
 # compile_in_background fills Go's cache while the machine waits for something else. It has the
