@@ -219,7 +219,9 @@ func TestACancelledGrantIsUndoneAtScale(t *testing.T) {
 			var leases, failures atomic.Int64
 			inParallel(parallel, rounds, func(round int) {
 				ctx, cancel := context.WithCancel(context.Background())
-				timer := time.AfterFunc(rand.N(2*usual), cancel)
+				// The machine may have slowed down since usual was measured, so the window grows while most calls fail.
+				excess := max(failures.Load()-leases.Load(), 0)
+				timer := time.AfterFunc(rand.N(2*usual<<(excess/parallel)), cancel)
 				defer timer.Stop()
 				l, err := lk.Acquire(ctx, fmt.Sprint("x", round), &redlock.AcquireOptions{TTL: longTTL})
 				if (l == nil) == (err == nil) {
