@@ -301,3 +301,28 @@ func TestASuccessThatCannotBeRecordedIsAnError(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
+
+func TestWaitThatEndsAsTheDeadRunExpiresIsNoOutage(t *testing.T) {
+	const ttl = 2 * time.Second
+	var tookOver, gaveUp int
+	for wait := ttl - 100*time.Millisecond; wait < ttl+200*time.Millisecond; wait += 5 * time.Millisecond {
+		synctest.Test(t, func(t *testing.T) {
+			lk, service := locktest.New(t, 1, nil)
+			service.Nodes[0].Delay(10 * time.Millisecond)
+			service.Nodes[0].DelayReplies(10 * time.Millisecond)
+			o := &every.Options{RetryFailed: true, Wait: wait, TTL: ttl}
+			kill(t, mustStart(t, lk, minutely, o))
+			switch ran, err := every.DoSchedule(t.Context(), service.Open(t, nil), "x", minutely, o, succeed); {
+			case ran && err == nil:
+				tookOver++
+			case errors.Is(err, every.ErrStillRunning):
+				gaveUp++
+			default:
+				t.Errorf("after a wait of %v ran: %v; %v", wait, ran, err)
+			}
+		})
+	}
+	if tookOver == 0 || gaveUp == 0 {
+		t.Errorf("%d waits took over and %d gave up, so they did not span the expiry", tookOver, gaveUp)
+	}
+}

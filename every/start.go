@@ -176,10 +176,11 @@ func (s *starter) mayPass(h holder) bool {
 	return s.waitLeft() > 0 || mayBeWaiter && time.Since(s.began) < s.doubtLimit()
 }
 
-// doubtLimit is how long after began the start gives up if it cannot tell who has the name.
+// doubtLimit is how long after began the start gives up if it cannot tell who has the name. It
+// outlasts Options.Wait, because a name that has come free just as the wait ended needs another try.
 func (s *starter) doubtLimit() time.Duration {
 	if s.options.Wait > 0 {
-		return max(s.options.Wait, minLimit)
+		return min(s.options.Wait, s.limit) + minLimit
 	}
 	return maxDoubt
 }
