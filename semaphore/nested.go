@@ -73,19 +73,29 @@ func (w *deadlockWatch) run(ctx context.Context) (*redlock.Lease, error) {
 		case <-ctx.Done():
 			return nil, nil
 		}
-		if !w.markOwnSlots(ctx) {
-			continue
-		}
+		holdsAny := w.markOwnSlots(ctx)
 		if w.markers[0] != nil && w.isDeadlocked(ctx) {
 			return nil, w.nestedError()
 		}
-		// The caller's turn never comes if the first waiter has a smaller n, and waits for the caller's slot.
-		if name := w.candidates[round%len(w.candidates)]; w.isIdle(ctx, name) {
+		names := w.outlivedSlots(ctx)
+		if holdsAny { // its turn never comes if the first waiter has a smaller n, and waits for the caller's slot
+			names = append(names, w.candidates[round%len(w.candidates)])
+		}
+		for _, name := range names {
+			if !w.isIdle(ctx, name) {
+				continue
+			}
 			if slot, err := w.acquireSlot(ctx, name, redlock.NoWait, nil); err == nil {
 				return slot, nil
 			}
 		}
 	}
+}
+
+// outlivedSlots returns the slots that the caller has stopped holding since it began to wait. Its wait
+// does not cover them, so at the front of the queue it would block the others beside a free slot.
+func (w *deadlockWatch) outlivedSlots(ctx context.Context) []string {
+	return slices.DeleteFunc(w.slotsToAsk(ctx), func(name string) bool { return slices.Contains(w.candidates, name) })
 }
 
 // markOwnSlots brings the markers up to date, because a caller can outlive its slot, and a marker can be

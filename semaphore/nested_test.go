@@ -107,3 +107,18 @@ func TestAHolderThatDiedWaitingIsNoDeadlock(t *testing.T) {
 		wantResult(t, askForAnother(t, s, own), nil)
 	})
 }
+
+func TestAWaiterTakesTheSlotThatItHasOutlived(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		lk, _ := connect.open(t, redlock.Options{})
+		s := mustNew(t, lk, 2)
+		own := fill(t, s, 2)[0]
+		done := make(chan error, 1)
+		go func() {
+			done <- s.Do(context.WithoutCancel(own.Context()), nil, func(context.Context, *semaphore.Slot) error { return nil })
+		}()
+		time.Sleep(2 * time.Second)
+		must(t, own.Release(t.Context()))
+		wantResult(t, done, nil)
+	})
+}
