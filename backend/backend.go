@@ -151,6 +151,8 @@ type Limits struct {
 	MinTTL, MaxTTL time.Duration
 	// MaxKeep is the longest minimum hold. It is 0 if the store cannot keep names: see Keeper.
 	MaxKeep time.Duration
+	// SessionPerTTL reports that each TTL in use costs a session with its own connection, as on ZooKeeper.
+	SessionPerTTL bool
 }
 
 // Status says who holds a name.

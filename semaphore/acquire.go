@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,11 +20,13 @@ import (
 //
 // With the context of a slot a caller may take another one, but gets ErrNested if all slots are its own.
 // If the holders of all slots wait for another, and neither o.Wait nor a deadline bounds their waits,
-// the holder of slot 0 gets ErrNested after about ten seconds. It should then release its slot.
+// the holder of slot 0 gets ErrNested after about ten seconds, one call at a time. It should then release
+// its slot. The deadlock is not detected if a holder waits with an n that is too small to include its own slot.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})
 	lease, err := s.locker.Compose(s.name, o.forSlot(o.Wait, o.OnWait), func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
 		c := &call{Semaphore: s, options: o, acquire: acquire, began: time.Now(), candidates: s.slotsToAsk(ctx)}
+		c.asked = make(chan struct{})
 		return c.run(ctx)
 	})
 	if err != nil {
@@ -56,7 +59,7 @@ func (s *Semaphore) slotsToAsk(ctx context.Context) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return s.locker.Holds(ctx, name) })
 }
 
-// call is one call of Acquire. Several goroutines work for it, and only mayRemain changes.
+// call is one call of Acquire. Several goroutines work for it, and only the last three fields change.
 type call struct {
 	*Semaphore
 	options *Options
@@ -67,6 +70,9 @@ type call struct {
 	candidates []string
 	// mayRemain is set once a failed attempt may have left a key behind.
 	mayRemain atomic.Bool
+	// asked is closed, through askedOnce, when the first request for a slot has returned.
+	asked     chan struct{}
+	askedOnce sync.Once
 }
 
 // run returns the lease of a slot.
@@ -86,6 +92,7 @@ func (c *call) run(ctx context.Context) (*redlock.Lease, error) {
 
 // acquireSlot asks for one slot.
 func (c *call) acquireSlot(ctx context.Context, name string, wait time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	defer c.askedOnce.Do(func() { close(c.asked) })
 	lease, err := c.acquire(ctx, name, c.options.forSlot(wait, onWait))
 	if redlock.MayBeHeld(err) {
 		c.mayRemain.Store(true)

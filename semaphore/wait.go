@@ -46,6 +46,9 @@ func (c *call) tryOnArrival(ctx context.Context) (*redlock.Lease, error) {
 	defer tries.interrupt()
 	queueIsEmpty := make(chan bool, 1)
 	go func() {
+		if c.locker.Limits().SessionPerTTL {
+			<-c.asked // any earlier, the check would open a session of its own
+		}
 		empty := c.isIdle(tries.ctx, c.entranceName())
 		if !empty {
 			tries.interrupt()
@@ -105,6 +108,10 @@ func (c *call) queue(ctx context.Context) (*redlock.Lease, error) {
 // acquireEntrance waits for the entrance. It tells onPosition, which may be nil, how many callers are ahead, or -1.
 func (c *call) acquireEntrance(ctx context.Context, onPosition func(int)) (*redlock.Lease, error) {
 	options := c.forWaiter(c.options.Owner)
+	if c.locker.Limits().SessionPerTTL {
+		// Servers limit their connections, and a dead waiter stays in the slots' queues for this long anyway.
+		options.TTL = c.options.TTL
+	}
 	if onPosition != nil || c.options.OnWait != nil { // on Redis, an OnWait costs a request each second
 		options.OnWait = func(w redlock.Wait) {
 			if w.Position >= 0 {

@@ -8,7 +8,9 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/driver"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/semaphore"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -96,5 +98,26 @@ func TestManyHeldTTLsShareSessions(t *testing.T) {
 	}
 	if n := len(c.store.sessions); n > fewSessions+1 {
 		t.Errorf("%d sessions", n)
+	}
+}
+
+// A server accepts only 60 connections from one host by default, and each command has its own Locker.
+func TestWaiterForASlotHasOneSession(t *testing.T) {
+	s := parallelSetup(t)
+	store, cfg, err := newStore(cluster.URL()+s.base, nil)
+	s.want(err, nil)
+	lk, err := driver.NewLocker(store, cfg)
+	s.want(err, nil)
+	defer lk.Close(s.ctx)
+	slots, err := semaphore.New(lk, "import", 1)
+	s.want(err, nil)
+	_, err = slots.Acquire(s.ctx, &semaphore.Options{TTL: 2 * adminTTL})
+	s.want(err, nil)
+	_, err = slots.Acquire(s.ctx, &semaphore.Options{TTL: 2 * adminTTL, Wait: 500 * time.Millisecond})
+	s.want(err, redlock.ErrHeld)
+	store.mu.Lock()
+	defer store.mu.Unlock()
+	if len(store.sessions) != 1 {
+		t.Errorf("%d sessions were opened", len(store.sessions))
 	}
 }

@@ -91,7 +91,7 @@ func (s *store) Name() string { return s.name }
 
 // Limits implements driver.Store. Only a session reveals the servers' own limit.
 func (s *store) Limits() backend.Limits {
-	return backend.Limits{MinTTL: time.Second, MaxTTL: 24 * time.Hour}
+	return backend.Limits{MinTTL: time.Second, MaxTTL: 24 * time.Hour, SessionPerTTL: true}
 }
 
 // spawn runs work in a goroutine that Close waits for, and reports whether the store is still open.
