@@ -4,23 +4,23 @@ groups:
     rules:
       - alert: RedlockUnavailable
         expr: redlock_store_available == 0
-        # Longer than the 45 s for which a single Redis sits out after a restart, with the default max-ttl.
+        # Longer than the 45 s quarantine of a single Redis server after a restart, with the default max-ttl.
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: No lock can be taken.
-          description: The page of the monitor at {{ $labels.instance }} says why, and what to do.
+          summary: No lock can be acquired.
+          description: Open the monitor at {{ $labels.instance }} to see the cause and a suggested fix.
 
       - alert: RedlockNodeDown
-        # While no lock can be taken, RedlockUnavailable says so.
+        # While no lock can be acquired, RedlockUnavailable says so.
         expr: redlock_store_node_up == 0 unless ignoring (node) redlock_store_available == 0
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: The node {{ $labels.node }} grants no locks.
-          description: Locks still work, but fewer nodes may fail. The page of the monitor at {{ $labels.instance }} says what to do.
+          summary: The node {{ $labels.node }} is not granting locks.
+          description: Locks still work, but can survive fewer node failures. Open the monitor at {{ $labels.instance }} for a suggested fix.
 
       - alert: RedlockHeldTooLong
         # Set the limit above your longest job. Exempt leaders with `redlock monitor --long-lived NAME`.
@@ -31,7 +31,7 @@ groups:
           severity: warning
         annotations:
           summary: A lock has been held for {{ $value | humanizeDuration }}.
-          description: Its holder may hang. The page of the monitor at {{ $labels.instance }} names it. If it is a leader's, add it to --long-lived.
+          description: The holder may be stuck. Open the monitor at {{ $labels.instance }} to find the lock. If it belongs to a leader, exempt it with --long-lived.
 
       - alert: RedlockMonitorSilent
         # The first half finds one monitor of several, for an hour. The second finds that there is none.
@@ -42,5 +42,5 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: It is not known whether locks can be taken.
-          description: redlock monitor has ended, hangs, is not scraped, or has a read-only user. An outage may go unnoticed.
+          summary: It is not known whether locks can be acquired.
+          description: redlock monitor has exited, is stuck, is not being scraped, or has a read-only user. An outage may go unnoticed.

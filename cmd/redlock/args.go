@@ -78,17 +78,17 @@ func badFlag(err error) error {
 func checkJobArgs(cmd *cobra.Command, args []string) error {
 	dashed := cmd.ArgsLenAtDash() == 0 // a -- came before both
 	if len(args) < 1 || len(commandArgs(args)) < 1 {
-		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' takes a lock without a command)")
+		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' acquires a lock without a command)")
 	}
 	if err := refuseURLs(args[:1]); err != nil {
 		return err
 	}
 	if hasShellLine(args) {
 		if dashed {
-			return exit.Usagef("no NAME before the command: %q was taken for it (for NAME %s LINE, leave out the --)", args[0], args[1])
+			return exit.Usagef("no NAME before the command: %q was read as the NAME (for NAME %s LINE, leave out the --)", args[0], args[1])
 		}
 		if len(args) != 3 {
-			return exit.Usagef("%s takes exactly one argument: put the line in quotes", args[1])
+			return exit.Usagef("%s takes exactly one argument: put the shell command in quotes", args[1])
 		}
 		return nil
 	}
@@ -97,10 +97,10 @@ func checkJobArgs(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	if dashed {
-		return exit.Usagef("no NAME before the command: %q was taken for it", args[0])
+		return exit.Usagef("no NAME before the command: %q was read as the NAME", args[0])
 	}
 	// It is more likely a flag of ours than the name of a command.
-	return exit.Usagef("flags go before NAME, and a -- before a command such as %q", args[1])
+	return exit.Usagef("flags go before NAME; if %q is the command, put -- before it", args[1])
 }
 
 // commandArgs returns the command, without the -- that may stand before it.

@@ -102,15 +102,15 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 		says string
 	}{
 		{[]string{"run", "n", "--ttl", "5", "true"}, "flags go before NAME"},
-		{[]string{"run", "--", "sh", "-c", "true"}, `no NAME before the command: "sh" was taken for it`},
+		{[]string{"run", "--", "sh", "-c", "true"}, `no NAME before the command: "sh" was read as the NAME`},
 		{[]string{"status", "--nodes", "redis://a:1", "redis://b:1"}, "separate nodes with commas"},
 		{[]string{"run", "--nodes", "redis://a:1", "UNIX:///b", "true"}, "separate nodes with commas"},
 		{[]string{"init", "redis://a:1", "rediss://b:1"}, "separate nodes with commas"},
 		{[]string{"up", "--nodes", "three"}, `--nodes: "three" is not a whole number`},
-		{[]string{"up", "--nodes", "-1"}, "--nodes must be above zero"},
+		{[]string{"up", "--nodes", "-1"}, "--nodes must be greater than zero"},
 		{[]string{"up", "--port", "65533"}, "the ports of 5 nodes must lie between 1 and 65535"},
 		{[]string{"run", "--ttl", "soon", "n", "true"}, `--ttl: "soon" is not a duration`},
-		{[]string{"extend", "--ttl", "0", "x"}, "--ttl must be above zero"},
+		{[]string{"extend", "--ttl", "0", "x"}, "--ttl must be greater than zero"},
 		{[]string{"status", "--json=perhaps"}, `--json: "perhaps" is not true or false`},
 		{[]string{"status", "--quorum", "99999999999999999999"}, "is not in range"},
 	} {

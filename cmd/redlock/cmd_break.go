@@ -128,9 +128,9 @@ func breakText(st inspect.Lock, now bool) string {
 		if st.Pinned {
 			return text + "; an open transaction keeps it, which --now ends"
 		}
-		return text + "; free when its TTL is over, at the latest"
+		return text + "; free at the latest when its TTL expires"
 	case hasRemains(st):
-		return "free, remains on some nodes broken"
+		return "free, leftover keys on some nodes were broken"
 	case st.Unknown():
 		return "nothing to break, but not known to be free: " + st.UnsureText()
 	}

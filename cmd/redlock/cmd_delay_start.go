@@ -104,7 +104,7 @@ func (a *app) delayStart(d delay, argv []string) error {
 	caught := make(chan os.Signal, 1)
 	signals.Notify(caught, signals.Ending...)
 	a.log.Warn("delaying", "server", path, "max_ttl", d.maxTTL, "wait", d.wait,
-		"because", "a lock that it granted before it went down may last so long")
+		"because", "leases granted before the server went down may still be valid")
 	timer := time.NewTimer(d.wait) // monotonic, whatever happens to the wall clock
 	defer timer.Stop()
 	select {

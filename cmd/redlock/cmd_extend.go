@@ -26,7 +26,7 @@ input, where other users cannot see it.`,
 		Args: exactArgs("HANDLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("ttl") && ttl == 0 {
-				return exit.Usagef("--ttl must be above zero")
+				return exit.Usagef("--ttl must be greater than zero")
 			}
 			handle, err := a.readHandle(args[0])
 			if err != nil {

@@ -49,7 +49,7 @@ With --reconfigure the nodes get the configuration of the flags in place of the 
 they have. --old names nodes to leave behind. All nodes of the new configuration must be
 reachable, and fewer than a quorum of the old ones may be missing. Commands under a lock
 are stopped in time, because their locks cannot be renewed any more. For at least one and a
-half times the larger max-ttl no lock can be taken. If it fails, run it again, or
+half times the larger max-ttl no lock can be acquired. If it fails, run it again, or
 reverse it: give the previous settings, and name the added nodes with --old. Change the
 clients' settings only after it has succeeded. With --cluster, another list needs a new name.
 For a few locks with a long TTL declare a namespace of their own instead: that stops nobody.
@@ -111,7 +111,7 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 		return err
 	}
 	if len(c.Nodes) > 0 && c.Store() != store.Postgres {
-		return exit.Usagef("--print-sql is for PostgreSQL, and the nodes are of another kind")
+		return exit.Usagef("--print-sql is for PostgreSQL, but a different store is configured")
 	}
 	sql, err := postgres.Schema(c.Namespace)
 	switch {
@@ -131,11 +131,11 @@ func (f *initFlags) validate(hasOld bool) (old store.List, err error) {
 	case f.printSQL && f.forRedis():
 		return nil, exit.Usagef("--print-sql is for PostgreSQL, and --force, --durable and --reconfigure are for Redis")
 	case f.reconfigure && f.Force:
-		return nil, exit.Usagef("--force with --reconfigure: locks of the old configuration would be forgotten")
+		return nil, exit.Usagef("--force cannot be combined with --reconfigure, because locks held under the old configuration would be forgotten")
 	case f.reconfigure && setsDurable:
-		return nil, exit.Usagef("--durable with --reconfigure: one after the other")
+		return nil, exit.Usagef("--durable cannot be combined with --reconfigure: run init separately for each")
 	case hasOld && !f.reconfigure:
-		return nil, exit.Usagef("--old goes with --reconfigure")
+		return nil, exit.Usagef("--old needs --reconfigure")
 	case hasOld:
 		if err := old.Parse(f.old); err != nil {
 			return nil, exit.Usagef("--old: %v", err)

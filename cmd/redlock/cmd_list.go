@@ -147,7 +147,7 @@ func (a *app) printEndlessKeys(found []redlock.Status) error {
 			continue
 		}
 		if text.Len() == 0 {
-			text.WriteString("\nThese have no TTL. If nobody works under the lock any more:\n")
+			text.WriteString("\nThese locks have no TTL. If their holders are no longer running:\n")
 		}
 		var at []string
 		for _, v := range st.Votes {

@@ -25,7 +25,7 @@ func (a *app) monitorCommand() *cobra.Command {
 		Use:        "monitor [flags]",
 		SuggestFor: []string{"dashboard", "metrics"},
 		Short:      "Serve a page with the nodes and the locks, and metrics for Prometheus",
-		Long: `Serves one read-only page. It says whether locks can be taken, how each node is, who holds
+		Long: `Serves one read-only page. It says whether locks can be acquired, how each node is, who holds
 which lock and who waits. The path /metrics has the numbers for Prometheus. monitor prints
 its URL, and runs until ^C or TERM. It starts even if the store is down.
 

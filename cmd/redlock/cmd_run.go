@@ -112,11 +112,11 @@ func (f *runFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 func (f *runFlags) check(given func(flag string) bool) error {
 	switch {
 	case given("max-hold") && f.maxHold == 0:
-		return exit.Usagef("--max-hold must be above zero")
+		return exit.Usagef("--max-hold must be greater than zero")
 	case given("max-hold") && f.minHold > f.maxHold:
 		return exit.Usagef("--min-hold %v is more than --max-hold %v", &f.minHold, &f.maxHold)
 	case f.ifHeld != "fail" && f.ifHeld != "skip":
-		return exit.Usagef("--if-held is %q, not fail or skip", f.ifHeld)
+		return exit.Usagef("--if-held must be fail or skip, not %q", f.ifHeld)
 	case f.ifHeld == "skip" && given("conflict-exit-code"):
 		return exit.Usagef("-E and --if-held skip contradict each other")
 	}

@@ -42,7 +42,7 @@ If a node ends earlier, up reports it at once, and the others go on. The exit co
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case nodes < 1:
-				return exit.Usagef("--nodes must be above zero")
+				return exit.Usagef("--nodes must be greater than zero")
 			case port < 1 || port > maxPort-nodes+1:
 				return exit.Usagef("--port %d: the ports of %d nodes must lie between 1 and %d", port, nodes, maxPort)
 			}

@@ -190,7 +190,7 @@ func TestBreakSaysWhoWasBroken(t *testing.T) {
 	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); got != (breakLine{Name: name, Held: true, Owner: "me"}) {
 		t.Errorf("%+v", got)
 	}
-	run(t, "break", name).want(t, 0, name+": broken, was held by \"me\"; free when its TTL is over, at the latest\n")
+	run(t, "break", name).want(t, 0, name+": broken, was held by \"me\"; free at the latest when its TTL expires\n")
 	r = run(t, "break", "--now", name)
 	r.want(t, 0, name+": broken, was held by \"me\"\n")
 	if !strings.Contains(r.stderr, "may go on for a while") {
@@ -208,7 +208,7 @@ func TestBreakFreesWhatTooFewNodesKeep(t *testing.T) {
 		redisDo(t, url, "DEL", "redlock:{"+name+"}")
 	}
 	r := run(t, "break", "--now", name)
-	r.want(t, 0, name+": free, remains on some nodes broken\n")
+	r.want(t, 0, name+": free, leftover keys on some nodes were broken\n")
 	if r.stderr != "" || heldOn(t, sharedNodes(t), name) != 0 {
 		t.Errorf("still on %d nodes: %s", heldOn(t, sharedNodes(t), name), r.stderr)
 	}
@@ -232,7 +232,7 @@ func TestReleaseOfABrokenLock(t *testing.T) {
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 	r = run(t, "release", handle)
 	r.want(t, 79, "")
-	const spent = ": the handle has been used, or the lock was broken or its time is over\n"
+	const spent = ": the handle has been used, or the lease was broken or has expired\n"
 	if want := "redlock: release " + name + ": lease lost" + spent; r.stderr != want {
 		t.Errorf("%q, want %q", r.stderr, want)
 	}
@@ -295,7 +295,7 @@ func TestMismatchIsNoAnswer(t *testing.T) {
 		asksAll := !slices.Contains(args, "-n") // to take a lock, one node that differs is enough to stop
 		advice := "\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their configuration files (in Go: Options)"
 		if args[0] == "init" {
-			advice += "; only to change the stored settings instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
+			advice += "; if you want to change the stored settings instead, use redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 		}
 		advice += "\n"
 		r := run(t, append([]string{"--max-ttl=31"}, args...)...)
@@ -384,7 +384,7 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 				p.Signal(syscall.SIGTERM)
 			}
 			p.WantExit(exit.CodeInternal)
-			want := map[bool]string{false: "1 of 3 nodes ended by themselves: ", true: "3 of 3 nodes ended by themselves: "}[last]
+			want := map[bool]string{false: "1 of 3 nodes exited unexpectedly: ", true: "3 of 3 nodes exited unexpectedly: "}[last]
 			if said := p.Stderr.String(); !strings.Contains(lastLine(said), want) || strings.Count(said, "node ended") != map[bool]int{false: 1, true: 3}[last] {
 				t.Errorf("want %s: %s", want, said)
 			}

@@ -214,15 +214,15 @@ func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
 	for args, says := range map[string]string{
-		"run --slots 0 n true":                      "not 1 to 256",
-		"run --slots -1 n true":                     "not 1 to 256",
-		"run --slots 257 n true":                    "not 1 to 256",
+		"run --slots 0 n true":                      "must be from 1 to 256",
+		"run --slots -1 n true":                     "must be from 1 to 256",
+		"run --slots 257 n true":                    "must be from 1 to 256",
 		"run --slots few n true":                    "not a whole number",
 		"run --slots 2 LONG true":                   "not 1 to 500",
 		"run --slots 2 -s n true":                   "contradict",
 		"run --slots 2 --min-hold 1 n true":         "contradict",
 		"run --slots 2 --every 1h n true":           "contradict",
-		"status --slots 0 n":                        "not 1 to 256",
+		"status --slots 0 n":                        "must be from 1 to 256",
 		"status --slots 2 LONG":                     "not 1 to 500",
 		"status --slots 2":                          "needs a NAME",
 		"run --every 0 n true":                      "at least 1s",

@@ -46,7 +46,7 @@ func (f *acquireFlags) options(given func(flag string) bool, c config.Config) (*
 	case f.nonblock && given("wait") && f.wait != 0:
 		return nil, exit.Usagef("-n and -w contradict each other")
 	case given("ttl") && f.ttl == 0:
-		return nil, exit.Usagef("--ttl must be above zero")
+		return nil, exit.Usagef("--ttl must be greater than zero")
 	case f.conflictCode < 0 || f.conflictCode > 255:
 		return nil, exit.Usagef("-E %d is not an exit code", f.conflictCode)
 	}
@@ -145,11 +145,11 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	}
 	switch {
 	case f.killMode != killControlGroup && f.killMode != killMixed:
-		return job.Plan{}, exit.Usagef("--kill-mode is %q, not %s or %s", f.killMode, killControlGroup, killMixed)
+		return job.Plan{}, exit.Usagef("--kill-mode must be %s or %s, not %q", killControlGroup, killMixed, f.killMode)
 	case p.KillMixed && f.waitAll:
 		return job.Plan{}, exit.Usagef("--kill-mode mixed and --wait-all contradict each other: mixed kills what the command leaves behind")
 	case o.TTL < minJobTTL:
-		return job.Plan{}, exit.Usagef("--ttl %v is too short to renew it in time: at least %v", o.TTL, minJobTTL)
+		return job.Plan{}, exit.Usagef("--ttl %v is too short to renew the lease in time: use at least %v", o.TTL, minJobTTL)
 	case p.Grace > o.TTL/3:
 		// A later renewal would come too late to spare the command.
 		return job.Plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.Grace, o.TTL)
@@ -173,7 +173,7 @@ func (f *jobFlags) background() supervise.Background {
 // checkSlotCount checks the value of --slots, before any node is opened.
 func checkSlotCount(n int) error {
 	if n < 1 || n > semaphore.MaxSlots {
-		return exit.Usagef("--slots is %d, not 1 to %d", n, semaphore.MaxSlots)
+		return exit.Usagef("--slots must be from 1 to %d, not %d", semaphore.MaxSlots, n)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// maxHandleBytes is about twice the handle of the longest name and owner. README.md states it.
+// maxHandleBytes is about twice the handle of the longest name and owner. docs/reference.md states it.
 const maxHandleBytes = 4 << 10
 
 // handleLine is what acquire and extend print with --json.
@@ -47,7 +47,7 @@ func explainLostHandle(err error) error {
 	if !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
-	return ui.WithShortText(ui.ShortText(err)+": the handle has been used, or the lock was broken or its time is over", err)
+	return ui.WithShortText(ui.ShortText(err)+": the handle has been used, or the lease was broken or has expired", err)
 }
 
 // readHandle returns the handle in arg, or the one on standard input if arg is "-".
@@ -67,7 +67,7 @@ func (a *app) readHandle(arg string) (string, error) {
 		return "", exit.Usagef("the HANDLE is larger than %d KiB", maxHandleBytes>>10)
 	}
 	if _, err := backend.HandleName(handle); err != nil {
-		return "", exit.Usagef("not a HANDLE, as acquire and extend print it; by NAME only break takes a lock away")
+		return "", exit.Usagef("not a HANDLE: pass the output of acquire or extend, or use 'redlock break' to free a lock by NAME")
 	}
 	return handle, nil
 }

@@ -70,12 +70,12 @@ func TestList(t *testing.T) {
 		`e - - - - 1/3 partial, no lease of ours`,
 		`"odd\\xff" me `+since+remaining+`3/3 -`,
 		``,
-		`These have no TTL. If nobody works under the lock any more:`,
+		`These locks have no TTL. If their holders are no longer running:`,
 		`redlock break --now -- -p \(on 127.0.0.1:\d+/0\)`,
 		`redlock break --now -- 'b\*' \(on 127.0.0.1:\d+/0\)`,
-		`d: another program wrote the key 'redlock:{d}', which is no lease: have that program release it, or use another name \(on 127.0.0.1:\d+/0\)`,
+		`d: another program wrote the key 'redlock:{d}', which is not a lease: have that program release it, or use another name \(on 127.0.0.1:\d+/0\)`,
 	)
-	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These have no TTL.*`, `redlock break .*`)
+	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These locks have no TTL.*`, `redlock break .*`)
 	at := func(i int) string { return regexp.QuoteMeta(strings.TrimPrefix(urls[i], "redis://")) + "/0" }
 	wantRows(t, runEnv(t, env, "list", "-v", "[ac]"), header, `a me .* 3/3 -`, `c me .* 1/3 partial`,
 		``, `a:`, at(0)+` has it, held by "me", expires in [123]\d(?:\.\d+)?s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
@@ -177,7 +177,7 @@ func TestAForeignKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)
 	for _, c := range []struct{ flag, key, says string }{
-		{"--namespace=other", "other:{n}", "another program wrote the key 'other:{n}', which is no lease: have that program release it, or use another name"},
+		{"--namespace=other", "other:{n}", "another program wrote the key 'other:{n}', which is not a lease: have that program release it, or use another name"},
 		{"--plain-keys", "n", "the key n may be a live lock of another client"},
 	} {
 		on := func(args ...string) []string { return append([]string{"--nodes", urls[0], c.flag}, args...) }

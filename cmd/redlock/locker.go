@@ -101,7 +101,7 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error) {
 	if len(c.Nodes) == 0 {
 		return nil, exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
-			"('redlock up' starts some to try it with, and 'redlock run --demo' needs none)")
+			"('redlock up' starts local test nodes, and 'redlock run --demo' needs none)")
 	}
 	a.opened = c
 	o, err := c.Options(a.console.LibraryLogger())

@@ -1,5 +1,5 @@
 // Command redlock runs commands under a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper.
-// README.md beside this file is its manual.
+// Its manual is docs/command.md.
 //
 // Each subcommand is a file cmd_NAME.go, and is listed in app.go. They share these files:
 //

@@ -103,7 +103,7 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			s.start(t, "run", "--owner", "bob", "deploy", "true").AwaitStderr("waiting")
 			proxy := startProxy(t, s.addr())
 			m := startMonitor(t, s.via(proxy.Addr()).env())
-			page := m.await("", "Locks can be taken. They depend on "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
+			page := m.await("", "Locks can be acquired. They depend on "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
 			if word := outOfPlace.FindString(page); word != "" {
 				t.Errorf("%q is in:\n%s", word, page)
 			}
@@ -112,7 +112,7 @@ func TestMonitorOnOtherStores(t *testing.T) {
 
 			must(t, proxy.Refuse(true))
 			proxy.Cut()
-			m.await("", "No lock can be taken.", "does not work", " stale")
+			m.await("", "No lock can be acquired.", "does not work", " stale")
 			m.await("metrics", "redlock_store_available 0\n")
 			m.Signal(syscall.SIGTERM)
 			m.WantExit(0)
@@ -152,11 +152,11 @@ func TestMonitorCountsMembers(t *testing.T) {
 	c, err := etcdserver.Start(t.Context(), 3)
 	stopAtEnd(t, c, err)
 	m := startMonitor(t, testStore{url: c.URL()}.env())
-	m.await("", "Locks can be taken. 1 more member may fail.")
+	m.await("", "Locks can be acquired. 1 more member may fail.")
 	leader, err := c.Leader(t.Context())
 	must(t, err)
 	must(t, c.Members[(leader+1)%3].Kill())
-	m.await("", "Locks can be taken. 1 of 3 members is unavailable. There is no member to spare.", "2 of the 3")
+	m.await("", "Locks can be acquired. 1 of 3 members is unavailable. There is no member to spare.", "2 of the 3")
 }
 
 // TestMonitorCountsMastersOfACluster: with two shards all three slots vote, but one master has two of them.
@@ -168,7 +168,7 @@ func TestMonitorCountsMastersOfACluster(t *testing.T) {
 	env := []string{"REDLOCK_NODES=" + c.URL()}
 	runEnv(t, env, "init").mustSucceed(t)
 	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
-	startMonitor(t, env).await("", "Locks can be taken. There is no master to spare.", "3 of 3", "slots share a master", "<bdi>deploy</bdi>")
+	startMonitor(t, env).await("", "Locks can be acquired. There is no master to spare.", "3 of 3", "slots share a master", "<bdi>deploy</bdi>")
 }
 
 func TestMonitorBehindSentinel(t *testing.T) {
@@ -180,7 +180,7 @@ func TestMonitorBehindSentinel(t *testing.T) {
 	runEnv(t, env, "init").mustSucceed(t)
 	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
 	m := startMonitor(t, env)
-	m.await("", "Locks can be taken. They depend on a single server.", "behind Sentinel is one node", "<bdi>deploy</bdi>")
+	m.await("", "Locks can be acquired. They depend on a single server.", "behind Sentinel is one node", "<bdi>deploy</bdi>")
 	m.wantNoSecrets("secret")
 }
 
@@ -191,14 +191,14 @@ func TestMonitorHeedsTheDoctor(t *testing.T) {
 	env := []string{"REDLOCK_NODES=" + url}
 	runEnv(t, env, "init").mustSucceed(t)
 	redisDo(t, url, "CONFIG", "SET", "min-replicas-to-write", "1")
-	startMonitor(t, env).await("", "No lock can be taken.", "To do:</strong> OOM")
+	startMonitor(t, env).await("", "No lock can be acquired.", "To do:</strong> OOM")
 }
 
 func TestMonitorKnowsBestEffort(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
-	startMonitor(t, env).await("", "No lock can be taken.", "redlock init")
-	startMonitor(t, env, "--best-effort").await("", "Locks can be taken. 1 more node may fail.", "This is best effort", examined)
+	startMonitor(t, env).await("", "No lock can be acquired.", "redlock init")
+	startMonitor(t, env, "--best-effort").await("", "Locks can be acquired. 1 more node may fail.", "This is best effort", examined)
 }
 
 func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {
@@ -234,7 +234,7 @@ func TestMonitorStartsWhileTheStoreIsDown(t *testing.T) {
 			closed := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
 			must(t, closed.Refuse(true))
 			m := startMonitor(t, testStore{url: strings.Replace(form, "ADDR", closed.Addr(), 1)}.env(), "-v")
-			m.await("", "No lock can be taken.", "To do:")
+			m.await("", "No lock can be acquired.", "To do:")
 			m.wantNoSecrets("secret")
 			m.Signal(syscall.SIGINT)
 			m.WantExit(0)

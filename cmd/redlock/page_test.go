@@ -76,7 +76,7 @@ func pageOfNamesAndNodes(t *testing.T) {
 	b := startBrowser(t)
 	b.emulate(1200, "light")
 	b.open(m.url)
-	b.awaitText("h1", "Locks can be taken. 1 more node may fail.")
+	b.awaitText("h1", "Locks can be acquired. 1 more node may fail.")
 
 	w.acquire(t, markup+"later", "erin") // a refresh brings this one
 	for _, text := range []string{markup + "later", "<b>ann</b>", "<i>dora</i>", `"bell\a\u202egpj.exe\xff"`} {
@@ -95,14 +95,14 @@ func pageOfNamesAndNodes(t *testing.T) {
 
 	b.emulate(1200, "dark")
 	must(t, w.servers[2].Kill())
-	b.awaitText("h1", "Locks can be taken. 1 of 3 nodes is unavailable. There is no node to spare.")
+	b.awaitText("h1", "Locks can be acquired. 1 of 3 nodes is unavailable. There is no node to spare.")
 	b.awaitText(".card.bad", "does not vote: unreachable")
 	b.screenshot("node-down")
 	must(t, w.servers[1].Kill())
-	b.awaitText("h1", "No lock can be taken.")
+	b.awaitText("h1", "No lock can be acquired.")
 	b.awaitText(".notice", "This list is stale")
 	b.awaitText("table", "<b>ann</b>")
-	b.want("document.title", "No lock can be taken. · Redlock")
+	b.want("document.title", "No lock can be acquired. · Redlock")
 	b.screenshot("no-quorum")
 }
 
@@ -122,7 +122,7 @@ func pageOfManyLocks(t *testing.T) {
 	b.emulate(1200, "light")
 	b.open(m.url)
 	b.awaitText("#counts", "10,000 locks")
-	b.awaitText("#counts", "have not been looked at yet")
+	b.awaitText("#counts", "have not been read yet")
 	b.awaitText("#locks", "Not shown: 9,800 more")
 	b.want(`document.querySelectorAll("tbody tr").length`, "200")
 	b.screenshot("10000")
@@ -179,7 +179,7 @@ func pageWithoutMonitor(t *testing.T) {
 	// The viewer's clock is a day ahead, and that makes nothing stale.
 	b.devTools("Page.addScriptToEvaluateOnNewDocument", object{"source": "{const now = Date.now; Date.now = () => now() + 864e5}"}, nil)
 	b.open(m.url)
-	b.awaitText("h1", "Locks can be taken.")
+	b.awaitText("h1", "Locks can be acquired.")
 	b.want(`$("#stale").hidden`, "true")
 
 	m.Signal(syscall.SIGSTOP)
@@ -188,7 +188,7 @@ func pageWithoutMonitor(t *testing.T) {
 	b.want("document.title", "Stale · Redlock")
 	b.screenshot("stale")
 	m.Signal(syscall.SIGCONT)
-	b.awaitText("body:not(.stale) h1", "Locks can be taken.")
+	b.awaitText("body:not(.stale) h1", "Locks can be acquired.")
 	b.want(`$("#stale").hidden`, "true")
 
 	m.Signal(syscall.SIGTERM)

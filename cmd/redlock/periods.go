@@ -64,13 +64,13 @@ func (f *runFlags) checkPeriod(given func(flag string) bool) error {
 	case given("schedule") && given("every"):
 		return exit.Usagef("--schedule and --every contradict each other")
 	case given("every") && length < every.MinPeriod:
-		return exit.Usagef("--every %v is too short: at least %v", length, every.MinPeriod)
+		return exit.Usagef("--every %v is too short: use at least %v", length, every.MinPeriod)
 	case f.wait > 0 && !f.period.retryFailed:
 		return exit.Usagef("%s and -w contradict each other without --retry-failed: a host that waits could never take over", flag)
 	case f.shared:
 		return exit.Usagef("%s and -s contradict each other", flag)
 	case given("min-hold"):
-		return exit.Usagef("%s and --min-hold contradict each other: the period decides how long the name is kept", flag)
+		return exit.Usagef("%s and --min-hold contradict each other: the period decides the minimum hold", flag)
 	case given("if-held") && f.ifHeld == "fail":
 		return exit.Usagef("%s and --if-held fail contradict each other: a host that skips exits with 0", flag)
 	}

@@ -177,7 +177,7 @@ func TestSlowEndIsSaid(t *testing.T) {
 		"run", "--json", "--ttl", shortTTL, lock, os.Args[0])
 	worker := number(t, p.Line())
 	p.Signal(syscall.SIGTERM)
-	await.True(t, patience, "it says what it waits for", func() bool { return reports(p, "ending", worker, "told to end") })
+	await.True(t, patience, "it says what it waits for", func() bool { return reports(p, "ending", worker, "still running after TERM") })
 	run(t, "run", "-n", lock, "true").want(t, 75, "")
 	run(t, "break", lock)
 	p.WantExit(79)

@@ -57,7 +57,7 @@ func TestRaisingTheLongestTTL(t *testing.T) {
 	if !strings.Contains(cost, "stops all locks") || !strings.Contains(cost, "outage=4.53s") {
 		t.Errorf("the cost does not come first: %+v", r)
 	}
-	if r.code != 0 || advice != "Now set "+setting+" for all clients, or the same in their configuration files.\n" {
+	if r.code != 0 || advice != "Now set "+setting+" for all clients, or add these settings to their configuration files.\n" {
 		t.Error(r)
 	}
 	if r := runEnv(t, env, "run", "n", "true"); r.code != 78 || !strings.Contains(r.stderr, "To do: set "+setting+" for all clients") {

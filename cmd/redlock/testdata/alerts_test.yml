@@ -28,8 +28,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a}
             exp_annotations:
-              summary: No lock can be taken.
-              description: The page of the monitor at a says why, and what to do.
+              summary: No lock can be acquired.
+              description: Open the monitor at a to see the cause and a suggested fix.
     promql_expr_test:
       - expr: count by (alertname) (ALERTS)
         eval_time: 10m
@@ -51,8 +51,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, node: n2}
             exp_annotations:
-              summary: The node n2 grants no locks.
-              description: Locks still work, but fewer nodes may fail. The page of the monitor at a says what to do.
+              summary: The node n2 is not granting locks.
+              description: Locks still work, but can survive fewer node failures. Open the monitor at a for a suggested fix.
 
   - name: a monitor with a read-only user sees a node go down
     interval: 1m
@@ -79,7 +79,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: A lock has been held for 6h 10m 0s.
-              description: Its holder may hang. The page of the monitor at a names it. If it is a leader's, add it to --long-lived.
+              description: The holder may be stuck. Open the monitor at a to find the lock. If it belongs to a leader, exempt it with --long-lived.
       - alertname: RedlockHeldTooLong
         eval_time: 21m
 
@@ -104,5 +104,5 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning}
             exp_annotations:
-              summary: It is not known whether locks can be taken.
-              description: redlock monitor has ended, hangs, is not scraped, or has a read-only user. An outage may go unnoticed.
+              summary: It is not known whether locks can be acquired.
+              description: redlock monitor has exited, is stuck, is not being scraped, or has a read-only user. An outage may go unnoticed.

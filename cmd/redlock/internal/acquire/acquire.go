@@ -50,6 +50,6 @@ func (a Acquirer) waitError(name string, err error) error {
 	if s == store.Redis || !errors.Is(err, redlock.ErrLost) {
 		return err
 	}
-	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped the place in line", ui.Printable(name), s)
+	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped this client from the queue", ui.Printable(name), s)
 	return ui.WithShortText(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
 }

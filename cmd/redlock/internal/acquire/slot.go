@@ -33,8 +33,8 @@ func (a Acquirer) Slot(ctx context.Context, name string, n int, o redlock.Acquir
 		},
 	})
 	if errors.Is(err, redlock.ErrNested) {
-		return nil, exit.Usagef("the holder of every slot of %q waits for another slot, including a redlock that this one runs under "+
-			"(REDLOCK_KEYS says so): the wait would never end", name)
+		return nil, exit.Usagef("the holder of every slot of %q waits for another slot, including a parent redlock process "+
+			"(see REDLOCK_KEYS): the wait would never end", name)
 	}
 	return slot, a.waitError(name, ui.SlotError(name, n, err))
 }

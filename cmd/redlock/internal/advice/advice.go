@@ -61,11 +61,11 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	case quorumErr != nil && quorumErr.Name != "" && errors.Is(err, redlock.ErrForeignKey):
 		return "To do: " + foreignRemedy(a.Config, quorumErr.Name)
 	case remedy != "" && errors.Is(err, redlock.ErrMismatch) && subcommand == "init":
-		return "To do: " + remedy + "; only to change the stored settings instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
+		return "To do: " + remedy + "; if you want to change the stored settings instead, use redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
-		return "All clients need the same nodes, quorum, max-ttl and kind of keys. 'redlock doctor' says what to do."
+		return "All clients need the same nodes, quorum, max-ttl and plain-keys settings. Run 'redlock doctor' for details."
 	}
 	return ""
 }
@@ -90,7 +90,7 @@ var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-tt
 // AfterInit returns which flags of a successful init other clients need as settings.
 func (a Advisor) AfterInit() string {
 	if a.Config.BestEffort {
-		return "With best effort nothing is declared. Each client needs --best-effort, or " + config.Variable("best-effort") + "=true."
+		return "Best effort needs no initialisation. Each client needs --best-effort, or " + config.Variable("best-effort") + "=true."
 	}
 	var settings []string
 	for _, f := range a.Flags {
@@ -109,7 +109,7 @@ func (a Advisor) AfterInit() string {
 	if len(settings) == 0 {
 		return ""
 	}
-	return "Now set " + strings.Join(settings, " ") + " for all clients, or the same in their configuration files."
+	return "Now set " + strings.Join(settings, " ") + " for all clients, or add these settings to their configuration files."
 }
 
 // nodeRemedy returns the first remedy that err or one of its nodes carries, or "".

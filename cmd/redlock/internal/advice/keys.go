@@ -31,10 +31,10 @@ func (a Advisor) ForEndlessKey(st redlock.Status) string {
 func foreignRemedy(c config.Config, name string) string {
 	key := lockKey(c, name)
 	if c.PlainKeys {
-		return "the key " + key + " may be a live lock of another client (those of redis-py have no TTL by default), " +
+		return "the key " + key + " may be a live lock of another client (redis-py's locks have no TTL by default), " +
 			"or an application's data. Wait for its release, or use another name"
 	}
-	return "another program wrote the key " + key + ", which is no lease: have that program release it, or use another name"
+	return "another program wrote the key " + key + ", which is not a lease: have that program release it, or use another name"
 }
 
 // lockKey returns the key of a lock, quoted for a shell, for people who look for it on a server.

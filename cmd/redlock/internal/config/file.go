@@ -41,8 +41,8 @@ func (l Loader) readConfig() (Config, error) {
 			continue
 		case errors.Is(err, fs.ErrPermission):
 			// It may name other nodes, or a namespace. Without it we might lock elsewhere.
-			return Config{}, exit.Configf("you may not read %s, which may say where to lock: "+
-				"get the right to read it, or give a file of your own with --config", path)
+			return Config{}, exit.Configf("you may not read %s, which may configure the nodes: "+
+				"ask for read permission, or pass your own file with --config", path)
 		case err != nil:
 			return Config{}, exit.Configf("%v", err)
 		case distrust != "":
@@ -73,7 +73,7 @@ func readFile(path string) (text []byte, distrust string, err error) {
 	case err != nil:
 		return nil, "", err
 	case !info.Mode().IsRegular():
-		return nil, "no regular file", nil
+		return nil, "not a regular file", nil
 	case distrustFile(info) != "":
 		return nil, distrustFile(info), nil
 	}

@@ -8,7 +8,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// The limits of input, as README.md states them.
+// The limits of input, as docs/reference.md states them.
 const (
 	maxConfigBytes = 64 << 10
 	// maxConfigEntries is needed beside the size: package yaml compares each key with every other.
@@ -43,7 +43,7 @@ func checkExpandedSize(root *yaml.Node) error {
 		case len(entries[1:]) > maxConfigEntries:
 			return fmt.Errorf("it has more than %d keys and values", maxConfigEntries)
 		case size > maxConfigBytes:
-			return tooLarge("with its aliases it", maxConfigBytes)
+			return tooLarge("with its aliases expanded, it", maxConfigBytes)
 		}
 	}
 	return nil

@@ -194,7 +194,7 @@ func TestConfigThatIsNoFile(t *testing.T) {
 	}
 	good := writeConfig(t, "nodes: b:2\n")
 	c, said, err := configured(t, []string{pipe, good}, nil)
-	if err != nil || len(c.Nodes) != 1 || !strings.Contains(said, "no regular file") {
+	if err != nil || len(c.Nodes) != 1 || !strings.Contains(said, "not a regular file") {
 		t.Errorf("%v, %v, said %q", c.Nodes, err, said)
 	}
 	two := writeConfig(t, "nodes: a:1\n---\nnodes: b:2\n")

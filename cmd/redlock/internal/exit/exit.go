@@ -43,11 +43,11 @@ type row struct {
 // end of a lease comes before nodes that could not be asked about it.
 var table = []row{
 	{64, "wrong usage", []error{ErrUsage, redlock.ErrBadOption, redlock.ErrUnsupported}},
-	{77, "not permitted by a node", []error{redlock.ErrNotPermitted}},
-	{78, "configuration, or nodes that do not fit it", []error{ErrConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
+	{77, "a node refused the login or denied permission", []error{redlock.ErrNotPermitted}},
+	{78, "invalid configuration, or nodes that are unsuitable or do not match it", []error{ErrConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
 	{124, "--max-hold reached, command stopped", []error{redlock.ErrMaxHold}},
 	{79, "lease lost, command stopped", []error{redlock.ErrLost}},
-	{CodeHeld, "held by others (-E changes it)", []error{redlock.ErrHeld}},
+	{CodeHeld, "the lock is held by another client (-E changes this code)", []error{redlock.ErrHeld}},
 	{69, "no quorum of nodes, or the store is unavailable", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
 	{127, "command not found", []error{ErrNotFound}},
 	{126, "command cannot be run", []error{ErrCannotRun}},

@@ -149,7 +149,7 @@ func (h *Hold) wait(kept context.Context) waitResult {
 // free so near the end of the hold is no loss.
 const headStart = 2 * time.Second
 
-var errNotKept = fmt.Errorf("%w: the name was broken, or the store has lost it", redlock.ErrLost)
+var errNotKept = fmt.Errorf("%w: the minimum hold was broken, or the store has lost it", redlock.ErrLost)
 
 // watch returns when the nodes no longer keep the name, or when ctx ends. It asks as often as the
 // lease was renewed. Nodes that cannot tell do not end the hold.

@@ -20,7 +20,7 @@ func (in Inspector) CheckUsable(ctx context.Context, nodes []redlock.NodeState) 
 	}
 	failed, err := joinErrors(nodes, func(err error) bool { return err != nil })
 	if failed == len(nodes) {
-		return ui.Reword("no lock can be taken on "+in.Store.String(), err)
+		return ui.Reword("no lock can be acquired on "+in.Store.String(), err)
 	}
 	// Only the store knows how many of its members it needs, so we ask it about some name.
 	_, err = in.Locker.Inspect(ctx, "status")
@@ -45,7 +45,7 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 	}
 	err := fmt.Errorf("%w: %d of %d nodes vote, %d are needed", redlock.ErrNoQuorum, voting, len(nodes), need)
 	if len(nodes) == 1 {
-		err = fmt.Errorf("%w: no lock can be taken", redlock.ErrNoQuorum)
+		err = fmt.Errorf("%w: no lock can be acquired", redlock.ErrNoQuorum)
 	}
 	allEmpty := !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !isEmpty(n) })
 	if allEmpty {

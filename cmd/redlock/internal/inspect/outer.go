@@ -23,7 +23,7 @@ func (in Inspector) CheckOuter(ctx context.Context, name string, outer []environ
 		return unknownOuter(name, err)
 	}
 	if heldByOuter(lock, outer) {
-		return exit.Usagef("%q is held already by a redlock that this one runs under, and would wait for itself (REDLOCK_KEYS says so)", name)
+		return exit.Usagef("%q is already held by a parent redlock process (see REDLOCK_KEYS), so the command would wait for itself", name)
 	}
 	return nil
 }
@@ -41,12 +41,12 @@ func (in Inspector) CheckOuterSlots(ctx context.Context, name string, n int, out
 	if slices.ContainsFunc(sem.Slots, func(slot Lock) bool { return !heldByOuter(slot, slots) }) {
 		return nil
 	}
-	return exit.Usagef("every slot of %q is held already by a redlock that this one runs under, and it would wait for itself (REDLOCK_KEYS says so)", name)
+	return exit.Usagef("every slot of %q is already held by a parent redlock process (see REDLOCK_KEYS), so the command would wait for itself", name)
 }
 
 // unknownOuter is the error for an outer lease about which the nodes could not be asked.
 func unknownOuter(name string, err error) error {
-	return ui.WithShortText(fmt.Sprintf("%s may still be held by a redlock that this one runs under (REDLOCK_KEYS), and the store does not say: %s",
+	return ui.WithShortText(fmt.Sprintf("%s may still be held by a parent redlock process (see REDLOCK_KEYS), and the store could not be checked: %s",
 		ui.Printable(name), ui.ShortText(err)), err)
 }
 

@@ -72,7 +72,7 @@ func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
 	case n.Err != nil:
 		return ui.FaultText(n.Err)
 	case slices.ContainsFunc(nodes, func(other redlock.NodeState) bool { return other.HasRecords }):
-		return "lost its data; its quarantine begins with the first lock that is taken"
+		return "lost its data; its quarantine begins when a client next requests a lock"
 	}
 	return "it has no redlock data"
 }

@@ -74,7 +74,7 @@ func (ns *Nodes) startOne(ctx context.Context, engine string, port int) error {
 		}
 		ns.add(s.URL(), s.Close)
 	default:
-		return exit.Usagef("--engine is %q, not auto, redis or embedded", engine)
+		return exit.Usagef("--engine must be auto, redis or embedded, not %q", engine)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (ns *Nodes) EndedEarly() error {
 	if len(gone) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%d of %d nodes ended by themselves: %s", len(gone), len(ns.servers), strings.Join(gone, ", "))
+	return fmt.Errorf("%d of %d nodes exited unexpectedly: %s", len(gone), len(ns.servers), strings.Join(gone, ", "))
 }
 
 // SuggestPort adds advice to err, the error of a node that did not start, if its port is taken.
@@ -141,5 +141,5 @@ func SuggestPort(err error, port int) error {
 		_ = l.Close() // the port is free
 		return err
 	}
-	return fmt.Errorf("port %d cannot be had, choose others with --port: %w", port, err)
+	return fmt.Errorf("port %d is unavailable, choose another with --port: %w", port, err)
 }

@@ -51,7 +51,7 @@ func TestATakenPortIsNamed(t *testing.T) {
 	port := l.Addr().(*net.TCPAddr).Port
 	nodes, err := Start(t.Context(), EngineEmbedded, 1, port)
 	defer nodes.Stop()
-	if err == nil || !strings.Contains(SuggestPort(err, port).Error(), "choose others with --port") {
+	if err == nil || !strings.Contains(SuggestPort(err, port).Error(), "choose another with --port") {
 		t.Errorf("%v", err)
 	}
 }

@@ -114,9 +114,9 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 func (s state) listGap() string {
 	switch {
 	case inspect.CheckMismatch(s.health.nodes) != nil:
-		return "A node has another configuration, and may keep locks under keys that this list lacks."
+		return "A node has a different configuration, so some of its locks may be missing from this list."
 	case s.health.err != nil && !s.readOnly():
-		return "The store grants no locks now. This list may be stale, or lack locks that are still held."
+		return "The store is not granting locks. This list may be stale, or omit locks that are still held."
 	}
 	return ""
 }
@@ -128,7 +128,7 @@ func (s state) listDoubt() string {
 	}
 	if read := s.listing.read; read.done() && read.age() > staleAfter {
 		return "This list is " + ageText(read.run) + " old. Reading it took " + durationText(read.took()) +
-			", and the monitor spares a slow store."
+			", so the monitor polls less often to limit the load on the store."
 	}
 	return ""
 }
@@ -185,7 +185,7 @@ func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	}
 	switch left := inspect.Remaining(st.Status); {
 	case st.NoTTL:
-		notes = append(notes, "If nobody works under it: "+ui.Escape(m.advisor.ForEndlessKey(st.Status)))
+		notes = append(notes, "If its holder is no longer running: "+ui.Escape(m.advisor.ForEndlessKey(st.Status)))
 	case left > 0 && !st.Kept:
 		notes = append(notes, durationText(left)+" of TTL left")
 	}

@@ -65,11 +65,11 @@ func TestTheLastListStaysThroughAnOutage(t *testing.T) {
 		time.Sleep(soon)
 		f.Nodes[0].Freeze()
 		time.Sleep(10 * time.Second)
-		f.want("/", "No lock can be taken.", "This list is stale", "deploy")
+		f.want("/", "No lock can be acquired.", "This list is stale", "deploy")
 		f.want("/metrics", "-redlock_store_locks")
 		f.Nodes[0].Thaw()
 		time.Sleep(soon) // less than the rest after a list that has timed out
-		f.want("/", "Locks can be taken.", "-stale:")
+		f.want("/", "Locks can be acquired.", "-stale:")
 	})
 }
 
@@ -80,12 +80,12 @@ func TestAListIsDoubtedIfNodesMayLackLocks(t *testing.T) {
 		f.Nodes[0].Wipe()
 		f.start()
 		time.Sleep(soon)
-		f.want("/", "lack locks that are still held")
+		f.want("/", "omit locks that are still held")
 		f.want("/metrics", "redlock_store_available 0\n", "-redlock_store_locks", "-redlock_store_waiters")
 		_, err := f.Open(t, &redlock.Options{MaxTTL: time.Hour}).Init(t.Context(), nil)
 		f.must(err)
 		time.Sleep(soon)
-		f.want("/", "A node has another configuration")
+		f.want("/", "A node has a different configuration")
 		f.want("/metrics", "-redlock_store_locks")
 	})
 }
@@ -142,8 +142,8 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.wait("order/999", "bob")
 		f.start()
 		time.Sleep(time.Second)
-		f.want("/", "1,000 locks · 1 waiting, but the waiters of 900 locks have not been looked at", "800 more", "-order/999")
-		f.want("/?q=999", "not looked at yet", "-nobody")
+		f.want("/", "1,000 locks · 1 waiting, but the waiters of 900 locks have not been read", "800 more", "-order/999")
+		f.want("/?q=999", "not read yet", "-nobody")
 		f.want("/metrics", "redlock_store_uninspected_locks 900\n")
 		if n := f.meter.inspects.Load(); n != namesPerRun {
 			t.Errorf("%d names were asked about", n)

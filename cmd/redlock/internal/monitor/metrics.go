@@ -19,17 +19,17 @@ type gauge struct {
 // docs/monitor.md lists the metrics, and docs/alerts.yml uses them. Lock names are no label: their
 // number has no bound.
 var (
-	availableGauge    = gauge{"available", "1 if locks can be taken, 0 if not. Absent while that is not known.", ""}
-	spareGauge        = gauge{"spare_nodes", "How many more nodes may fail before locks stop. Absent if that is not known.", ""}
-	nodeUpGauge       = gauge{"node_up", "1 if the node votes, or the member works; 0 if not.", "node"}
-	quarantineGauge   = gauge{"node_quarantine_seconds", "How much longer the node is in quarantine.", "node"}
-	findingsGauge     = gauge{"findings", "Findings of the doctor.", "severity"}
-	locksGauge        = gauge{"locks", "Locks in the store. Absent while they cannot be listed.", "state"}
-	oldestGauge       = gauge{"oldest_lock_age_seconds", "About how long the oldest exclusive lock has been held.", ""}
-	waitersGauge      = gauge{"waiters", "Callers that are known to wait for a lock.", ""}
-	uninspectedGauge  = gauge{"uninspected_locks", "Locks whose waiters have not been read yet.", ""}
-	pollAgeGauge      = gauge{"poll_age_seconds", "Time since the poll last ended.", "poll"}
-	pollDurationGauge = gauge{"poll_duration_seconds", "How long the poll last took.", "poll"}
+	availableGauge    = gauge{"available", "1 if locks can be acquired, 0 if not. Absent while that is not known.", ""}
+	spareGauge        = gauge{"spare_nodes", "Number of additional nodes that can fail while locks keep working. Absent if that is not known.", ""}
+	nodeUpGauge       = gauge{"node_up", "1 if the node votes (Redis) or is working (other stores), 0 if not.", "node"}
+	quarantineGauge   = gauge{"node_quarantine_seconds", "Time remaining until the node's quarantine ends.", "node"}
+	findingsGauge     = gauge{"findings", "Number of findings from the checks of redlock doctor.", "severity"}
+	locksGauge        = gauge{"locks", "Number of locks in the store. Absent while they cannot be listed.", "state"}
+	oldestGauge       = gauge{"oldest_lock_age_seconds", "Approximate time for which the oldest exclusive lock has been held.", ""}
+	waitersGauge      = gauge{"waiters", "Number of clients known to be waiting for a lock.", ""}
+	uninspectedGauge  = gauge{"uninspected_locks", "Number of locks whose queues have not been read yet.", ""}
+	pollAgeGauge      = gauge{"poll_age_seconds", "Time since the last poll finished.", "poll"}
+	pollDurationGauge = gauge{"poll_duration_seconds", "Duration of the last poll.", "poll"}
 )
 
 // scrape takes the values of one request for the metrics.

@@ -59,7 +59,7 @@ func TestAFailedListIsNotServedAsCurrent(t *testing.T) {
 		time.Sleep(soon)
 		f.meter.listFails.Store(true)
 		time.Sleep(soon)
-		f.want("/", "Locks can be taken.", "This list is stale", "deploy")
+		f.want("/", "Locks can be acquired.", "This list is stale", "deploy")
 		f.want("/metrics", "redlock_store_available 1\n", "-redlock_store_locks", "-redlock_store_waiters", "-redlock_store_oldest")
 	})
 }

@@ -29,8 +29,8 @@ var readOnlyVerdict = verdict{
 	Level:    levelHint,
 	Headline: "The store answers, but the monitor has read-only access.",
 	Details: []string{
-		"The monitor's user lacks the rights to acquire a lock, so it cannot tell whether other users can.",
-		"For a full check, give it the same rights as your clients.",
+		"The monitor's user lacks permission to acquire a lock, so it cannot tell whether other users can.",
+		"For a full check, give it the same permissions as your clients.",
 	},
 	spare: spareUnknown,
 }

@@ -59,7 +59,7 @@ func guard(l Listener, next http.Handler) http.Handler {
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cache-Control", "no-store")
 		if !l.accepts(r.Host) {
-			http.Error(w, "This monitor listens on loopback. Ask for it as localhost or 127.0.0.1, or start it with --listen.", http.StatusForbidden)
+			http.Error(w, "This monitor listens on loopback. Open it as localhost or 127.0.0.1, or start it with --listen.", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

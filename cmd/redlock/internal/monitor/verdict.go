@@ -39,18 +39,18 @@ const spareUnknown = -1
 // judge returns the verdict on s.
 func (m *Monitor) judge(s state) verdict {
 	if !s.health.done() {
-		return verdict{Level: levelUnknown, Headline: "Asking the store whether locks can be taken…", spare: spareUnknown}
+		return verdict{Level: levelUnknown, Headline: "Asking the store whether locks can be acquired…", spare: spareUnknown}
 	}
 	if age := s.health.age(); age > staleAfter {
 		why := "The data below is stale: the monitor last asked the store " + durationText(age) + " ago."
-		return verdict{levelUnknown, "It is not known whether locks can be taken.", []string{why}, spareUnknown}
+		return verdict{levelUnknown, "It is not known whether locks can be acquired.", []string{why}, spareUnknown}
 	}
 	if s.readOnly() {
 		return readOnlyVerdict
 	}
 	working := slices.DeleteFunc(slices.Clone(s.health.nodes), func(n redlock.NodeState) bool { return !s.works(n) })
 	if why := m.obstacle(s, len(working)); why != "" {
-		return verdict{levelBad, "No lock can be taken.", []string{why}, 0}
+		return verdict{levelBad, "No lock can be acquired.", []string{why}, 0}
 	}
 	var v verdict
 	switch m.inspector.Store {
@@ -61,7 +61,7 @@ func (m *Monitor) judge(s state) verdict {
 	default:
 		v = m.ensembleMargin(len(working), len(s.health.nodes))
 	}
-	v.Headline = "Locks can be taken. " + v.Headline
+	v.Headline = "Locks can be acquired. " + v.Headline
 	v.Level = levelGood
 	if len(working) < len(s.health.nodes) {
 		v.Level = levelWarning
@@ -73,7 +73,7 @@ func (m *Monitor) judge(s state) verdict {
 func (m *Monitor) obstacle(s state, working int) string {
 	if m.inspector.Store == store.Redis {
 		if i := slices.IndexFunc(s.health.nodes, stopsAllLocks); i >= 0 {
-			return ui.Escape(s.health.nodes[i].Node) + " has another configuration. That alone makes a client give up."
+			return ui.Escape(s.health.nodes[i].Node) + " has a different configuration. Clients refuse to lock if even one node differs."
 		}
 		if all := len(s.health.nodes); working < m.inspector.Needed(all) {
 			return m.votesText(working, all)
@@ -150,12 +150,12 @@ func spareMasters(working []redlock.NodeState, spareSlots int) int {
 func (m *Monitor) ensembleMargin(working, named int) verdict {
 	v := verdict{
 		spare:   working - m.inspector.Needed(named),
-		Details: []string{fmt.Sprintf("Members that work: %d of the %d that the URL names.", working, named)},
+		Details: []string{fmt.Sprintf("Working members: %d of the %d listed in the URL.", working, named)},
 	}
 	switch {
 	case v.spare < 0:
 		v.spare = spareUnknown
-		v.Details = append(v.Details, "That is no majority, so "+m.inspector.Store.String()+" has members that the monitor does not see.")
+		v.Details = append(v.Details, "That is not a majority, so "+m.inspector.Store.String()+" has members that the monitor does not see.")
 	case named > 1:
 		v.Details = append(v.Details, "The count assumes that these are exactly the voting members of "+m.inspector.Store.String()+".")
 	}

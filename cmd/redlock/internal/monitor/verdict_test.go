@@ -32,18 +32,18 @@ func TestVerdictFollowsTheNodes(t *testing.T) {
 			"2 of 5 nodes are unavailable. There is no node to spare.",
 		} {
 			time.Sleep(soon)
-			f.want("/", "Locks can be taken. "+headline)
+			f.want("/", "Locks can be acquired. "+headline)
 			f.Nodes[i].Down(true)
 		}
 		f.want("/metrics", "redlock_store_available 1\n", "redlock_store_spare_nodes 0\n", `node_up{node="node1"} 0`, `node_up{node="node5"} 1`)
 		time.Sleep(time.Minute)
-		f.want("/", "No lock can be taken.", "2 of 5. A lock needs 3.", "To do:")
+		f.want("/", "No lock can be acquired.", "2 of 5. A lock needs 3.", "To do:")
 		f.want("/metrics", "redlock_store_available 0\n", `redlock_store_findings{severity="failure"} 3`)
 
 		f.meter.scan.Store(int64(time.Hour))
 		f.Nodes[0].Down(false)
 		time.Sleep(soon) // the doctor's failure is outdated, and there is no new exam
-		f.want("/", "Locks can be taken.", "will be examined again")
+		f.want("/", "Locks can be acquired.", "will be examined again")
 	})
 }
 
@@ -56,7 +56,7 @@ func TestVerdictMindsARaisedQuorum(t *testing.T) {
 		f.Nodes[0].Down(true)
 		f.Nodes[1].Down(true)
 		time.Sleep(soon)
-		f.want("/", "No lock can be taken.")
+		f.want("/", "No lock can be acquired.")
 	})
 }
 
@@ -75,7 +75,7 @@ func TestOneMismatchStopsAllLocks(t *testing.T) {
 		}
 		f.start()
 		time.Sleep(soon)
-		f.want("/", "No lock can be taken.", "node1 has another configuration")
+		f.want("/", "No lock can be acquired.", "node1 has a different configuration")
 		f.want("/metrics", "redlock_store_available 0\n")
 	})
 }
@@ -107,10 +107,10 @@ func TestVerdictMindsAQuarantine(t *testing.T) {
 		f.must(job.Close(t.Context()))
 		f.start()
 		time.Sleep(soon)
-		f.want("/", "No lock can be taken.", "does not vote: quarantined")
+		f.want("/", "No lock can be acquired.", "does not vote: quarantined")
 		f.want("/metrics", `-quarantine_seconds{node="node1"} 0`)
 		time.Sleep(2 * time.Minute)
-		f.want("/", "Locks can be taken.", "its quarantine is over", "-failure")
+		f.want("/", "Locks can be acquired.", "its quarantine is over", "-failure")
 		briefly, cancel = context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		_, err := f.Open(t, nil).TryAcquire(briefly, "job", nil)
@@ -138,9 +138,9 @@ func TestVerdictMindsNewClientsOfAnEmptyStore(t *testing.T) {
 		if try(20*time.Second) == nil {
 			t.Fatal("there is no quarantine")
 		}
-		f.want("/", "No lock can be taken.")
+		f.want("/", "No lock can be acquired.")
 		time.Sleep(time.Minute)
-		f.want("/", "Locks can be taken.")
+		f.want("/", "Locks can be acquired.")
 		f.must(try(time.Second))
 	})
 }
@@ -152,7 +152,7 @@ func TestVerdictGoesStale(t *testing.T) {
 		time.Sleep(soon)
 		f.meter.stall.Store(int64(time.Hour))
 		time.Sleep(staleAfter + soon)
-		f.want("/", "It is not known whether locks can be taken.", "stale", "-Locks can be taken")
+		f.want("/", "It is not known whether locks can be acquired.", "stale", "-Locks can be acquired")
 		f.want("/metrics", "-redlock_store_available", `poll_age_seconds{poll="nodes"} 3`)
 	})
 }
@@ -182,7 +182,7 @@ func TestMargins(t *testing.T) {
 			h.nodes = append(h.nodes, n)
 		}
 		m := New(inspect.Inspector{Store: c.store}, advice.Advisor{Config: config.Config{Nodes: store.List{"one URL"}}}, nil)
-		if got := m.judge(state{health: h}).Headline; got != "Locks can be taken. "+c.headline {
+		if got := m.judge(state{health: h}).Headline; got != "Locks can be acquired. "+c.headline {
 			t.Errorf("%+v: %s", c, got)
 		}
 	}
@@ -214,10 +214,10 @@ func TestATestLockThatTimedOutIsSoonRepeated(t *testing.T) {
 		f.meter.stuck.Store(true)
 		f.start()
 		time.Sleep(timeout + time.Second)
-		f.want("/", "No lock can be taken.")
+		f.want("/", "No lock can be acquired.")
 		f.meter.scan.Store(0)
 		f.meter.stuck.Store(false)
 		time.Sleep(storePause + soon)
-		f.want("/", "Locks can be taken.")
+		f.want("/", "Locks can be acquired.")
 	})
 }

@@ -37,7 +37,7 @@ func (l List) Check() error {
 		return nil
 	}
 	if slices.ContainsFunc(l, func(url string) bool { return Scheme(url) != "" && Of(url) != kind }) {
-		return exit.Configf("the nodes mix %s with another kind of store: a lock lives in one", kind)
+		return exit.Configf("the nodes mix %s with another kind of store: use only one kind", kind)
 	}
 	return exit.Configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", kind, kinds[kind].schemes[0])
 }

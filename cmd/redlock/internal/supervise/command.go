@@ -38,7 +38,7 @@ func (e notFoundError) Remedy() string {
 	if !needsShell.MatchString(string(e)) {
 		return ""
 	}
-	return "redlock starts no shell, so start one: sh -c 'cd /tmp && ls'"
+	return "redlock does not use a shell, so start one yourself, for example: sh -c 'cd /tmp && ls'"
 }
 
 // DefaultShell runs scripts that name no interpreter.

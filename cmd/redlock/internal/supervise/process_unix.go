@@ -53,7 +53,7 @@ func (p process) survivalReason() string {
 	case p.hidden || p.signal(0) == unix.EPERM:
 		return "it runs as another user and may not be signalled"
 	case p.state == 'D':
-		return "it sits in the kernel, perhaps waiting for a disk or a file server"
+		return "it is blocked in the kernel, perhaps waiting for a disk or a file server"
 	}
 	return "it has not ended yet"
 }

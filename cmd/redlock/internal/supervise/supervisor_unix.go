@@ -21,7 +21,7 @@ const Available = true
 // jobControl are the signals that a running command gets from us, besides signals.Ending.
 var jobControl = []os.Signal{unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT}
 
-var errNotExtended = fmt.Errorf("%w: it could not be extended in time", redlock.ErrLost)
+var errNotExtended = fmt.Errorf("%w: it could not be renewed in time", redlock.ErrLost)
 
 // Supervisor lets one command run only as long as its lease lasts. It has no lock: only the
 // goroutine that calls Wait uses it.
@@ -125,7 +125,7 @@ func (s *Supervisor) run() error {
 		case <-maxHold:
 			return s.stop(redlock.ErrMaxHold)
 		case <-s.termOverdue:
-			s.job.Log.Warn("ending", "pid", s.child.pid, "because", "it was told to end by TERM and has not yet; the lock is kept until then")
+			s.job.Log.Warn("ending", "pid", s.child.pid, "because", "the command is still running after TERM; the lock is held until it exits")
 		case <-check.C:
 			left := time.Until(s.stopTime())
 			if left <= 0 {
@@ -160,7 +160,7 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 	case s.termSent || s.status.Signaled() || s.job.Background == StopBackground:
 		return true, s.stopLeftovers()
 	case s.job.Background == AwaitBackground:
-		s.job.Log.Info("background", "because", "the lock is kept until what the command left in the background has ended")
+		s.job.Log.Info("background", "because", "the lock is held until the command's background processes have exited")
 		return false, nil
 	}
 	s.child.dismissGuardian()

@@ -23,7 +23,7 @@ func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 	return slog.New(&textHandler{mu: new(sync.Mutex), w: w, level: level})
 }
 
-// jsonAttr gives the fields the names and units that README.md promises.
+// jsonAttr gives the fields the names and units that docs/json.md promises.
 func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 	switch {
 	case len(groups) == 0 && a.Key == slog.MessageKey:

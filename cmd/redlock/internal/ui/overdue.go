@@ -8,7 +8,7 @@ func (c *Console) Overdue(e *every.OverdueError) {
 	if !c.JSON {
 		c.log.Error(FullText(e))
 		if !e.KeptUntil.IsZero() {
-			c.Advise("Each schedule needs a name of its own. If you have changed the schedule, free the name with 'redlock break'.")
+			c.Advise("Each schedule needs its own lock name. If you have changed the schedule, free the lock with 'redlock break'.")
 		}
 		return
 	}

@@ -170,7 +170,7 @@ func waitText(name string, w redlock.Wait) string {
 	case w.Kept:
 		text += ", " + KeptUntil(FromNow(w.Remaining)) + ": " + CommandEnded
 	case held:
-		text += ", held by " + HolderName(cmp.Or(w.Owner, "somebody"), w.Readers)
+		text += ", held by " + HolderName(cmp.Or(w.Owner, "another client"), w.Readers)
 		if w.Remaining > 0 {
 			text += fmt.Sprintf(", TTL %v", left) // short: the line is clipped
 		}
