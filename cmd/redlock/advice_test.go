@@ -110,7 +110,7 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 	for _, args := range [][]string{{"run", "-n", "n", "true"}, {"status"}, {"status", "n"}, {"init"}} {
 		r := run(t, append([]string{"--nodes", other}, args...)...)
 		advice, ok := strings.CutPrefix(lastLine(r.stderr), "If they are the same servers, add ")
-		if r.code != 78 || !ok || !strings.Contains(r.stdout+r.stderr, "these servers were declared under other addresses\n") {
+		if r.code != 78 || !ok || !strings.Contains(r.stdout+r.stderr, "these servers were initialised under other addresses\n") {
 			t.Fatalf("%q: %+v", args, r)
 		}
 		flag = strings.Fields(advice)

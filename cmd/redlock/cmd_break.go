@@ -63,7 +63,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		}
 	}
 	if st.Held && !st.Kept && now {
-		a.log.Warn("the lock is free, but a holder that still runs may go on for a while", "name", name)
+		a.log.Warn("the lock is free, but its previous holder may keep running for a while", "name", name)
 	}
 	sem, slotsKnown := a.findSlots(ctx, lk, st)
 	if a.console.JSON {

@@ -61,7 +61,7 @@ func (a *app) monitor(ctx context.Context, lk *redlock.Locker, address string, l
 	defer l.Close()
 	a.console.ShowLibraryLog()
 	if !l.IsLoopback() {
-		a.log.Warn("there is no access control: anybody who can reach this address sees all locks and nodes", "address", address)
+		a.log.Warn("there is no access control: any client that can reach this address sees all locks and nodes", "address", address)
 	}
 	if a.console.JSON {
 		err = a.emit(monitorLine{l.URL()})

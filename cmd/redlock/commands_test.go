@@ -193,7 +193,7 @@ func TestBreakSaysWhoWasBroken(t *testing.T) {
 	run(t, "break", name).want(t, 0, name+": broken, was held by \"me\"; free at the latest when its TTL expires\n")
 	r = run(t, "break", "--now", name)
 	r.want(t, 0, name+": broken, was held by \"me\"\n")
-	if !strings.Contains(r.stderr, "may go on for a while") {
+	if !strings.Contains(r.stderr, "may keep running for a while") {
 		t.Errorf("no warning: %s", r.stderr)
 	}
 	run(t, "status", name).want(t, 0, name+": free\n")

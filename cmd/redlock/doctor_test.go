@@ -34,8 +34,8 @@ func TestDoctorOfWellNodes(t *testing.T) {
 
 	r := runEnv(t, env, "doctor", "-v")
 	for _, check := range []string{
-		"reachable: answers in ", "permissions: all commands", "clock: runs as fast as this machine's",
-		"persistence: AOF off, no snapshots; a restart costs a quarantine of 45.3s\n",
+		"reachable: answers in ", "permissions: all required commands", "clock: runs at the same rate as this machine's",
+		"persistence: AOF off, no snapshots; a restart causes a quarantine of 45.3s\n",
 	} {
 		if strings.Count(r.stdout, "  ok, "+check) != 3 {
 			t.Errorf("%q is not there three times: %s", check, r.stdout)
@@ -63,7 +63,7 @@ func TestDoctorExitCodes(t *testing.T) {
 		err   string
 	}{
 		{0, []string{"ACL", "SETUSER", "default", "-scan"}, 0,
-			"/0: votes\n  hint, permissions: not permitted: SCAN; redlock list does not work\n    to do: give the user the rights of ", ""},
+			"/0: votes\n  hint, permissions: not permitted: SCAN; redlock list does not work\n    to do: give the user the permissions in ", ""},
 		{0, []string{"SET", "redlock:byclock", "1"}, 0, "\n  hint, counters: ", ""},
 		{1, demote, 1, "/0: does not vote\n  failure, role: server is a replica of ", ""},
 		{2, demote, 78, "all nodes: 1 of 3 nodes vote, 2 are needed\n  failure, votes: ",
@@ -93,7 +93,7 @@ func TestDoctorOfNewNodes(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
 	for range 2 { // the first changes nothing
-		if r := runEnv(t, env, "doctor"); r.code != 69 || strings.Count(r.stdout, "to do: if it has never held locks: redlock init") != 3 {
+		if r := runEnv(t, env, "doctor"); r.code != 69 || strings.Count(r.stdout, "to do: if it has never held locks, run redlock init") != 3 {
 			t.Error(r)
 		}
 	}
@@ -102,7 +102,7 @@ func TestDoctorOfNewNodes(t *testing.T) {
 }
 
 // Every check of every node is an object, with the fields and the names that
-// README.md lists.
+// docs/json.md lists.
 func TestDoctorJSON(t *testing.T) {
 	t.Parallel()
 	servers, env := startDeclared(t)
@@ -126,13 +126,13 @@ func TestDoctorJSON(t *testing.T) {
 	if seen["reachable"] != 3 || seen["votes"] != 1 {
 		t.Errorf("%v", seen)
 	}
-	readme, err := os.ReadFile("README.md")
+	page, err := os.ReadFile("../../docs/json.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for check := range seen {
-		if !strings.Contains(string(readme), "`"+check+"`") {
-			t.Errorf("README.md does not have the check %q", check)
+		if !strings.Contains(string(page), "`"+check+"`") {
+			t.Errorf("docs/json.md does not have the check %q", check)
 		}
 	}
 	r = runEnv(t, env, "doctor", "--json", "--max-ttl", "20")

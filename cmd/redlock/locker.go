@@ -208,7 +208,7 @@ func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker,
 	if err != nil {
 		return nil, nil, errors.Join(err, nodes.Stop())
 	}
-	a.log.Warn(fmt.Sprintf("demo: %d nodes inside this process, which exclude nobody else", demoNodes))
+	a.log.Warn(fmt.Sprintf("demo: using %d nodes inside this process, so the lock does not exclude other processes", demoNodes))
 	return lk, func() {
 		a.close(lk)
 		_ = nodes.Stop() // they end with this process anyway

@@ -210,7 +210,8 @@ func TestStatusOfANodeThatLostItsData(t *testing.T) {
 	f := newForgetful(t)
 	f.restart(1)
 	r := f.run("status")
-	if want := f.servers[1].Addr() + "/0 new: lost its data"; !strings.Contains(r.stdout, want) || strings.Contains(r.stdout, "declare") {
+	if want := f.servers[1].Addr() + "/0 new: lost its data"; !strings.Contains(r.stdout, want) || strings.Contains(r.stdout, "declare") ||
+		strings.Contains(r.stdout, "initialise") {
 		t.Errorf("%+v, want %q", r, want)
 	}
 }

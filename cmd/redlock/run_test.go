@@ -186,7 +186,7 @@ func TestNodesThatAreDownAreReported(t *testing.T) {
 	t.Parallel()
 	urls := append(ownServers(t, 2), "redis://127.0.0.1:1")
 	// The one that is down may have records: then the others have lost theirs.
-	if r := run(t, "init", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, "not declared") != 2 {
+	if r := run(t, "init", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, "not initialised") != 2 {
 		t.Fatal(r)
 	}
 	if r := run(t, "init", "--force", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, " ok\n") != 2 {

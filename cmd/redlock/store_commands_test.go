@@ -127,7 +127,7 @@ func (s testStore) hasHandlesOrRefuses(t *testing.T) {
 func (s testStore) keepsAMinHoldOrRefuses(t *testing.T) {
 	name := lockName(t)
 	if store.Scheme(s.url) == "zk" {
-		s.want(t, 64, "keeps no names", "run", "--min-hold", "1h", name, "true")
+		s.want(t, 64, "does not support minimum holds", "run", "--min-hold", "1h", name, "true")
 		return
 	}
 	holder, _ := s.hold(t, "--ttl", sessionTTL, "--min-hold", "1h", name)

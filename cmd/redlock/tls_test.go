@@ -102,7 +102,7 @@ func TestWhatIsWrongWithTLS(t *testing.T) {
 	for _, w := range []struct {
 		url, ca, says, todo string
 	}{
-		{c.urls, c.ca.File, "the server wants a client certificate", "tls-cert and tls-key"},
+		{c.urls, c.ca.File, "the server requires a client certificate", "tls-cert and tls-key"},
 		{c.urls, certs.New(t).File, "certificate signed by unknown authority", "tls-ca"},
 		{"rediss://localhost:" + port, c.ca.File, "not valid for any names, but wanted to match localhost", "with a host that the certificate is for"},
 	} {

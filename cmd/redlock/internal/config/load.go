@@ -61,7 +61,7 @@ func (l Loader) warnOfVariables(given func(flag string) bool) {
 	}
 	// A file of variables may pass its quotes on. Such a namespace is valid, but has other locks.
 	if !given("namespace") && strings.ContainsAny(environ.Get(l.Env, Variable("namespace")), `"'`) {
-		l.Log.Warn("the quotes in " + Variable("namespace") + " have become part of the namespace: remove them, or its locks exclude nobody else's")
+		l.Log.Warn("the quotes in " + Variable("namespace") + " have become part of the namespace: remove them, or this client will not share locks with the others")
 	}
 }
 

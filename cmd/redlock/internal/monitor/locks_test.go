@@ -143,7 +143,7 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.start()
 		time.Sleep(time.Second)
 		f.want("/", "1,000 locks · 1 waiting, but the waiters of 900 locks have not been read", "800 more", "-order/999")
-		f.want("/?q=999", "not read yet", "-nobody")
+		f.want("/?q=999", "not read yet", "->none<")
 		f.want("/metrics", "redlock_store_uninspected_locks 900\n")
 		if n := f.meter.inspects.Load(); n != namesPerRun {
 			t.Errorf("%d names were asked about", n)
