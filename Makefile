@@ -163,17 +163,17 @@ mutants: deps ## planted mistakes, each of which a test, the simulator, the expl
 scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: three minutes
 	$(GO) run ./test/scenarios docs/faults.md
 
-bench: deps ## the benchmarks, beside other locks, into docs/benchmarks.md: about half an hour
-	$(GO) run ./test/bench -table docs/benchmarks.md
-	$(GO) run ./test/bench -stores docs/benchmarks.md
-	$(GO) run ./test/bench -recipes docs/benchmarks.md
-	$(GO) run ./test/bench -bursts docs/benchmarks.md
-	$(GO) run ./test/bench -restarts docs/benchmarks.md
+bench: deps ## the benchmarks, beside other locks, into test/bench/README.md: about half an hour
+	$(GO) run ./test/bench -table test/bench/README.md
+	$(GO) run ./test/bench -stores test/bench/README.md
+	$(GO) run ./test/bench -recipes test/bench/README.md
+	$(GO) run ./test/bench -bursts test/bench/README.md
+	$(GO) run ./test/bench -restarts test/bench/README.md
 
-rename: ## set the module path everywhere: make rename MODULE=github.com/you/redlock
+rename: ## set the public module path everywhere, and the installation steps that use it: make rename MODULE=github.com/you/redlock
 	$(GO) run ./internal/tools/rename -module "$(MODULE)"
 
-release: ## tag a version and build what users download: make release VERSION=v0.1.0; it publishes nothing
+release: ## tag a version and build what users download: make release VERSION=v0.4.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
 deps:

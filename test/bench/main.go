@@ -7,11 +7,11 @@
 // beside other programs (-recipes), makes many calls at once on each store (-bursts), or
 // restarts Redis under many leases (-restarts):
 //
-//	go run ./test/bench -table docs/benchmarks.md
-//	go run ./test/bench -stores docs/benchmarks.md
-//	go run ./test/bench -recipes docs/benchmarks.md
-//	go run ./test/bench -bursts docs/benchmarks.md
-//	go run ./test/bench -restarts docs/benchmarks.md
+//	go run ./test/bench -table test/bench/README.md
+//	go run ./test/bench -stores test/bench/README.md
+//	go run ./test/bench -recipes test/bench/README.md
+//	go run ./test/bench -bursts test/bench/README.md
+//	go run ./test/bench -restarts test/bench/README.md
 //
 // Each of these rewrites only its own marked parts of the page.
 //

@@ -59,8 +59,8 @@ func TestAPageNeedsBothMarks(t *testing.T) {
 	}
 }
 
-func TestTheManualHasAllMarks(t *testing.T) {
-	const path = "../../../../docs/benchmarks.md"
+func TestTheResultsPageHasAllMarks(t *testing.T) {
+	const path = "../../README.md"
 	if _, err := os.Stat(path); err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package table runs the whole benchmark, each peer beside this project in the same run. It
-// writes the figures into the marked parts of docs/benchmarks.md.
+// writes the figures into the marked parts of test/bench/README.md.
 package table
 
 import (
