@@ -12,27 +12,25 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// charge stands for work that must not be done twice.
+// charge represents work that must not be done twice.
 func charge(context.Context, string, fence.Token) error { return nil }
 
-// This is the example of the README. It needs servers, so it only compiles here. New servers
-// need redlock init once.
+// This example locks on a single Redis server, with best effort. If a second holder would do damage,
+// run "redlock init" once and pass nil options instead.
 func ExampleOpen() {
-	pay := func(ctx context.Context) error {
-		// README begin
-		lk, err := redlock.Open(ctx, []string{"redis://a:6379", "redis://b:6379", "redis://c:6379"}, nil)
-		if err != nil {
-			return err
-		}
-		defer lk.Close(ctx)
-		return lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
-			// ctx ends before anybody else can hold invoice/42.
-			// The token lets the database refuse a late write.
-			return charge(ctx, "invoice/42", l.Token())
-		})
-		// README end
+	ctx := context.Background()
+	lk, err := redlock.Open(ctx, []string{"redis://localhost:6379"}, &redlock.Options{BestEffort: true})
+	if err != nil {
+		log.Fatal(err)
 	}
-	_ = pay
+	defer lk.Close(ctx)
+	err = lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
+		fmt.Println("holding", l.Name()) // ctx is cancelled if the lock is lost
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
 }
 
 func ExampleLocker_Do() {

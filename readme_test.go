@@ -31,24 +31,21 @@ func textsBetween(t *testing.T, text, begin, end string) []string {
 	return found
 }
 
-// TestReadmeExampleCompiles: the Go example of the README is the one in
-// example_test.go, which compiles.
-func TestReadmeExampleCompiles(t *testing.T) {
-	compiled := textsBetween(t, readText(t, "example_test.go"), "\t\t// README begin\n", "\t\t// README end\n")[0]
-	compiled = strings.TrimPrefix(strings.ReplaceAll(compiled, "\n\t\t", "\n"), "\t\t")
-	if shown := textsBetween(t, readText(t, "README.md"), "```go\n", "```\n")[0]; shown != compiled {
-		t.Errorf("the README shows\n%s\nbut what compiles is\n%s", shown, compiled)
+// The example of the README is also the one that go doc shows. The tests of the command run it on a real server.
+func TestReadmeShowsExampleOpen(t *testing.T) {
+	example := textsBetween(t, readText(t, "example_test.go"), "func ExampleOpen() {\n\t", "\n}\n")[0]
+	example = strings.ReplaceAll(example, "\n\t", "\n")
+	if shown := textsBetween(t, readText(t, "README.md"), "```go\n", "\n```\n")[0]; shown != example {
+		t.Errorf("the README shows\n%s\nbut ExampleOpen is\n%s", shown, example)
 	}
 }
 
-// TestRecipesShowWhatCompiles: each block of Go in docs/recipes.md stands in an example, whatever its indentation.
-func TestRecipesShowWhatCompiles(t *testing.T) {
+// Each Go block of docs/recipes.md is part of a program that the test in examples runs.
+func TestRecipesShowCodeThatRuns(t *testing.T) {
 	var examples string
-	for _, pattern := range []string{"examples/*/main.go", "*/example_test.go", "contrib/*/example_test.go"} {
-		files, _ := filepath.Glob(pattern)
-		for _, file := range files {
-			examples += strings.ReplaceAll(readText(t, file), "\t", "")
-		}
+	files, _ := filepath.Glob("examples/*/main.go")
+	for _, file := range files {
+		examples += strings.ReplaceAll(readText(t, file), "\t", "")
 	}
 	for _, shown := range textsBetween(t, readText(t, "docs/recipes.md"), "```go\n", "```\n") {
 		if !strings.Contains(examples, strings.ReplaceAll(shown, "\t", "")) {

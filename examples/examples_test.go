@@ -10,7 +10,7 @@ import (
 
 // outputs has a regular expression for the whole output of each program.
 var outputs = map[string]string{
-	"nightly": `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  another host has this night\n){2}`,
+	"nightly": `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  skipped: the backup has already run\n){2}`,
 	"leader":  `([abc]:8080 leads\n[abc]:8080 stops\n){3}`,
 	"slots":   `(slot [012] (begins|ends) part[0-5].csv\n){12}`,
 	"fenced":  `the second seller has sold: true\nthe first seller is refused: true\n`,

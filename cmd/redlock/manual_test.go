@@ -3,67 +3,99 @@
 package main
 
 import (
-	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/redlock/internal/testutil/cliproc"
 )
 
-// commandsOfTable returns the first column of the table of commands in a document.
-func commandsOfTable(t *testing.T, file string) (commands []string) {
-	t.Helper()
-	raw, err := os.ReadFile(filepath.Join("..", "..", file))
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, _ := strings.Cut(string(raw), "\n| command | what it does |\n|---|---|\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	for line := range strings.Lines(table) {
-		command, _, ok := strings.Cut(strings.TrimPrefix(line, "| `"), "` | ")
-		if !ok {
-			t.Fatalf("%s: no command in %q", file, line)
+// These tests follow the README and the getting-started page as a reader would.
+
+const gettingStarted = "docs/getting-started.md"
+
+func TestReadmeSession(t *testing.T) {
+	t.Parallel()
+	urls := ownServers(t, 1)
+	term := newReaderTerminal(t, strings.NewReplacer("redis://localhost:6379", urls[0], "go run ./cmd/redlock", "redlock"))
+	demo, _, _ := strings.Cut(codeBlocks(t, "README.md", "Redlock", "sh")[0], "\n")
+	term.play(exchange{demo + " 2>/dev/null", "held with token TOKEN"})
+
+	for _, e := range transcript(t, "README.md", "Redlock") {
+		term.play(e)
+		if strings.HasSuffix(e.command, "&") { // a reader types more slowly than the test
+			awaitByCommand(t, "the background job holds the lock", func() bool { return heldOn(t, urls, "deploy") == 1 })
 		}
-		commands = append(commands, command)
 	}
-	if commands == nil {
-		t.Fatalf("%s has no table of commands", file)
-	}
-	return commands
+	term.enter("kill %1; wait")
+	term.expect("ready> ")
 }
 
-// TestReadmeShell: the commands of the README work, with this test's binary and server.
-func TestReadmeShell(t *testing.T) {
+// The server is new and has had no init. A quarantine would outlast the program's timer.
+func TestReadmeGoExampleLocksAtOnce(t *testing.T) {
 	t.Parallel()
+	example := strings.Replace(codeBlocks(t, "README.md", "Redlock", "go")[0], "redis://localhost:6379", ownServers(t, 1)[0], 1)
 	dir := t.TempDir()
-	demo, _, _ := strings.Cut(block(t, "README.md", "sh", "--demo"), "\nmake test")
-	shell(t, dir, strings.Replace(demo, "go run ./cmd/redlock", "redlock", 1)).WantExit(0)
-
-	const nodes = "export REDLOCK_NODES=redis://host:6379\n"
-	_, setup, _ := strings.Cut(block(t, "README.md", "sh", nodes), nodes)
-	job := regexp.MustCompile(`\./\S+`).ReplaceAllString(block(t, "README.md", "sh", "redlock run deploy"), "true")
-	shell(t, dir, "set -e\n"+setup+"\n"+job, "REDLOCK_NODES="+ownServers(t, 1)[0]).WantExit(0)
+	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(`package main
+import ("context"; "fmt"; "log"; "time"; "example.com/redlock")
+func main() {
+time.AfterFunc(20*time.Second, func() { log.Fatal("still waiting") })
+`+example+"}\n"), 0o600))
+	wantShown(t, runGoScript(t, ".", `go run "$DIR/main.go"`, "DIR="+dir), "holding invoice/42")
 }
 
-// TestManualTour: the commands of the manual's tour work, in the order they stand in.
-func TestManualTour(t *testing.T) {
+func TestGettingStartedInstalls(t *testing.T) {
 	t.Parallel()
-	const manual = "cmd/redlock/README.md"
-	lines := strings.Replace(block(t, manual, "sh", "sleep 600"), "600", "60", 1) // not so long after a failure
-	lines += "\n" + strings.Join(commandsOfTable(t, manual), "\n")
-	// A second is not enough for the first command on every machine.
-	lines = strings.Replace(lines, " & sleep 1 ", " & until redlock status nightly | grep -q held; do sleep 0.1; done ", 1)
-	urls := ownServers(t, 3) // other tests leave things for doctor to find
-	env := "REDLOCK_NODES=" + strings.Join(urls, ",")
-	shell(t, t.TempDir(), "redlock init", env).WantExit(0)
-	p := shell(t, t.TempDir(), lines, env)
-	var out strings.Builder
-	if _, err := io.Copy(&out, p.Stdout); err != nil {
-		t.Fatal(err)
+	script := strings.Join(codeBlocks(t, gettingStarted, "Install", "sh"), "")
+	script = strings.Replace(script, "example.com/redlock/cmd/redlock@latest", "./cmd/redlock", 1) // once it is published
+	gopath := t.TempDir()
+	const ownGOPATH = `export GOMODCACHE="$(go env GOMODCACHE)" GOPATH="$DIR" GOBIN="$DIR/bin"` + "\n"
+	found := runGoScript(t, "../..", ownGOPATH+script+"command -v redlock", "DIR="+gopath)
+	wantShown(t, found, filepath.Join(gopath, "bin", "redlock"))
+}
+
+func TestGettingStarted(t *testing.T) {
+	t.Parallel()
+	port := cliproc.FreePorts()
+	local := strings.NewReplacer("redlock up", "redlock up --port "+port, "7101", port, "0 3 * * *", farSchedule())
+	server, first, second := newReaderTerminal(t, local), newReaderTerminal(t, local), newReaderTerminal(t, local)
+
+	server.leaveRunning(transcript(t, gettingStarted, "Start a server"))
+	first.leaveRunning(transcript(t, gettingStarted, "Take your first lock"))
+	second.leaveRunning(transcript(t, gettingStarted, "Wait in a second terminal"))
+	first.send("\n")
+	second.finish(codeBlocks(t, gettingStarted, "Wait in a second terminal", "text")[0])
+	second.play(transcript(t, gettingStarted, "Run a nightly job")...)
+
+	const heading = "Lock from Go"
+	clone, err := filepath.Abs("../..")
+	must(t, err)
+	script := strings.Join(codeBlocks(t, gettingStarted, heading, "sh"), "")
+	if !strings.Contains(script, "-replace") { // test this code, and not the published version
+		script += "go mod edit -replace example.com/redlock=../redlock\n"
 	}
-	p.WantExit(0)
-	if strings.Count(out.String(), "mine\n") != 1 || !strings.Contains(p.Stderr.String(), "redlock: nightly is held by") {
-		t.Errorf("%s\n%s", out.String(), p.Stderr)
+	goRun := transcript(t, gettingStarted, heading)[0]
+	script = strings.Replace(script, "../redlock", `"$CLONE"`, 1) + `printf %s "$PROGRAM" >main.go; go mod tidy; ` + goRun.command
+	program := local.Replace(codeBlocks(t, gettingStarted, heading, "go")[0])
+	// Without the checksum database, a full module cache is enough and the test needs no network.
+	wantShown(t, runGoScript(t, t.TempDir(), script, "CLONE="+clone, "PROGRAM="+program, "GOWORK=off", "GOSUMDB=off"), goRun.output)
+
+	server.send("\x03")
+	server.expect("ready> ")
+}
+
+// runGoScript runs a shell script that uses the Go toolchain, and returns its standard output.
+func runGoScript(t *testing.T, dir, script string, env ...string) string {
+	t.Helper()
+	sh := exec.CommandContext(t.Context(), "sh", "-ec", script)
+	sh.Dir, sh.Stderr = dir, t.Output()
+	// Linking is much faster without symbols, and git refuses to describe another user's clone.
+	sh.Env = append(append(sh.Environ(), "GOFLAGS=-ldflags=-s -buildvcs=false"), env...)
+	out, err := sh.Output()
+	if err != nil {
+		t.Fatalf("%v:\n%s", err, script)
 	}
+	return string(out)
 }

@@ -16,20 +16,7 @@ import (
 // recipeBlocks returns the blocks of one language under a heading of docs/recipes.md.
 func recipeBlocks(t *testing.T, heading, language string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/recipes.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	var blocks string
-	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		blocks += match[1]
-	}
-	if blocks == "" {
-		t.Fatalf("no block of %s under %q", language, heading)
-	}
-	return blocks
+	return strings.Join(codeBlocks(t, "docs/recipes.md", heading, language), "")
 }
 
 // TestLinesOfTheRecipesRun runs the lines of docs/recipes.md. The programs that they start only print their arguments.
@@ -37,7 +24,7 @@ func TestLinesOfTheRecipesRun(t *testing.T) {
 	t.Parallel()
 	need.Installed(t, need.Python)
 	bin := t.TempDir()
-	for _, name := range []string{"backup", "scheduler", "load", "migrate", "curl"} {
+	for _, name := range []string{"backup", "curl"} {
 		if err := writeProgram(filepath.Join(bin, name), []byte("#!/bin/sh\necho "+name+` "$@"`), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -45,11 +32,13 @@ func TestLinesOfTheRecipesRun(t *testing.T) {
 	if err := os.Symlink(binary, filepath.Join(bin, "redlock")); err != nil {
 		t.Fatal(err)
 	}
-	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "REDLOCK_NODES=" + ownServers(t, 1)[0]}
+	url := ownServers(t, 1)[0]
+	env := []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "REDLOCK_NODES=" + url}
 	runEnv(t, env, "init")
 	runEnv(t, env, "--namespace", "long", "--max-ttl", "1h", "init")
 
-	cron := strings.NewReplacer("0 3 * * *  ", "", "0 3 * * *", farSchedule(), "/usr/local/bin/", "").Replace(recipeBlocks(t, "Once for each period", "cron"))
+	cron := strings.NewReplacer("0 3 * * *  ", "", "0 3 * * *", farSchedule(), "/usr/local/bin/", "").Replace(recipeBlocks(t, "A nightly job", "cron"))
+	config := strings.Replace(recipeBlocks(t, "A nightly job", "yaml"), "redis://redis:6379", url, 1)
 	python := recipeBlocks(t, "From Python", "python") + `
 import multiprocessing
 with lock("report") as token:
@@ -58,17 +47,14 @@ with lock("report") as token:
 pool.terminate()
 `
 	for _, c := range []struct{ script, output string }{
-		{cron + cron, `backup\n`},
-		{recipeBlocks(t, "Once for each period", "sh"), `backup --incremental\nbackup --full\n`},
-		{recipeBlocks(t, "One leader", "sh"), `scheduler\n`},
-		{recipeBlocks(t, "At most n", "sh"), `load --worker 0\n`},
+		{"unset REDLOCK_NODES; cat >>redlock.yaml <<'EOF'\n" + config + "EOF\n" + cron + cron, `backup\n`},
+		{recipeBlocks(t, "A nightly job", "sh"), `backup --incremental\nbackup --full\n`},
 		{recipeBlocks(t, "A fenced write", "sh"), `curl .* -H Redlock-Fence: \d+ .*\n`},
-		{recipeBlocks(t, "Across steps", "sh") + "redlock run -n deploy echo free", `free\n`},
-		{recipeBlocks(t, "Tests and compose", "sh"), `migrate\n`},
+		{recipeBlocks(t, "A lock across CI steps", "sh") + "redlock run -n deploy echo free", `free\n`},
 		{"/usr/bin/python3 <<'EOF'\n" + python + "EOF", `token \d+\n`},
 	} {
 		settings := command(t, env)
-		sh := exec.Command("sh", "-ec", strings.ReplaceAll(c.script, "./", ""))
+		sh := exec.Command("sh", "-ec", c.script)
 		sh.Dir = settings.Dir
 		sh.Env = settings.Env
 		p := startCommand(t, sh)
@@ -77,4 +63,13 @@ pool.terminate()
 			t.Errorf("%s printed %q", c.script, got)
 		}
 	}
+}
+
+func TestRecipesPrintWhatTheyShow(t *testing.T) {
+	t.Parallel()
+	term := newReaderTerminal(t, strings.NewReplacer("./scheduler", "true"), "REDLOCK_NODES="+ownServers(t, 1)[0])
+	term.play(transcript(t, "docs/recipes.md", "Tests and CI")...)
+	term.play(exchange{command: "redlock init >/dev/null"})
+	term.play(transcript(t, "docs/recipes.md", "One leader")...)
+	term.play(transcript(t, "docs/recipes.md", "At most N at a time")...)
 }

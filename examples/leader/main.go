@@ -40,6 +40,6 @@ func main() {
 func lead(ctx context.Context, lk *redlock.Locker, address string, serve func(context.Context) error) error {
 	candidate := elect.New(lk, "scheduler", &elect.Options{Owner: address})
 	return candidate.Run(ctx, func(ctx context.Context, l *redlock.Lease) error {
-		return serve(ctx) // until ctx ends: then another may lead
+		return serve(ctx) // must return when ctx is cancelled
 	})
 }
