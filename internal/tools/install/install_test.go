@@ -64,6 +64,9 @@ func TestInstall(t *testing.T) {
 	t.Parallel()
 	repo := snapshot(t)
 	must(t, repo, asReleased, "make", "--silent", "rename", "MODULE="+modulePath)
+	if found, _ := command(repo, nil, "git", "grep", "-E", "published yet|^<!-- (until|once) published|go mod edit -replace", "--", "*.md"); found != "" {
+		t.Errorf("the manual still says that nothing is published:\n%s", found)
+	}
 	must(t, repo, nil, "git", "commit", "--quiet", "--all", "--message", "rename")
 	branches := must(t, repo, nil, "git", "for-each-ref", "refs/heads")
 

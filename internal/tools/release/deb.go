@@ -67,7 +67,7 @@ func documents(b builder, native string, licences []byte) ([]entry, error) {
 		}
 		list = append(list, entry{c.name, []byte(script + "\n")})
 	}
-	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "docs/*.yml", "docs/*.png", "cmd/redlock/*.md", "postgres/*.md", "etcd/*.md", "zookeeper/*.md", "contrib/*/*.md")
+	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "docs/*.yml", "docs/*.png", "docs/scenarios/*.svg", "cmd/redlock/*.md", "postgres/*.md", "etcd/*.md", "zookeeper/*.md", "contrib/*/*.md")
 	if err != nil {
 		return nil, err
 	}

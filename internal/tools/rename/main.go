@@ -1,5 +1,6 @@
 // Command rename sets the module path of the repository: in go.mod files,
-// imports, documentation and scripts. `make rename MODULE=…` runs it in the
+// imports, documentation and scripts. It also replaces the passages of the manual
+// that say that nothing is published. `make rename MODULE=…` runs it in the
 // root of the repository.
 package main
 
@@ -100,7 +101,14 @@ func currentPath(dir string) (string, error) {
 	return "", errors.New("go.mod has no module line")
 }
 
+// unpublished matches a passage of Markdown that holds only until the module has a public path.
+// The comment that ends the passage contains the text that replaces it, if any.
+var unpublished = regexp.MustCompile(`(?ms)^<!-- until published -->\n.*?^<!-- once published\n(.*?)^-->\n`)
+
 func replace(name string, text []byte, old *regexp.Regexp, to string) ([]byte, error) {
+	if filepath.Ext(name) == ".md" {
+		text = unpublished.ReplaceAll(text, []byte("$1"))
+	}
 	replacement := []byte("${1}" + to + "${2}")
 	// Neighbours share the character between them, so one pass may leave every
 	// second one.

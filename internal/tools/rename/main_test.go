@@ -117,3 +117,17 @@ func TestRenameRefuses(t *testing.T) {
 		t.Errorf("a file that is not Go: error %v, go.mod %q", err, read(t, dir, "go.mod"))
 	}
 }
+
+func TestRenameReplacesWhatSaysThatNothingIsPublished(t *testing.T) {
+	dir := write(t, map[string]string{
+		"go.mod": before["go.mod"],
+		"README.md": "Install:\n<!-- until published -->\nUse the clone.\n<!-- once published\ngo get example.org/old\n-->\n" +
+			"Import it.\n<!-- until published -->\nAdd a replacement.\n<!-- once published\n-->\nRun it.\n",
+	})
+	if _, err := rename(dir, "github.com/you/lock"); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := read(t, dir, "README.md"), "Install:\ngo get github.com/you/lock\nImport it.\nRun it.\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
