@@ -31,7 +31,7 @@ type app struct {
 	// rootCommand sets these.
 	console *ui.Console
 	flags   config.Flags
-	// nodeFlags are the definitions of flags. Advice repeats those that were given.
+	// nodeFlags are the connection flags. Advice repeats the ones that were given.
 	nodeFlags []*pflag.Flag
 
 	// These are set when the command line has been parsed.
@@ -67,9 +67,10 @@ func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "redlock",
 		Short: "Run commands under a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper",
-		Example: `  redlock up                                    # in another terminal: five local nodes to try it with
-  redlock run -n backup -- ./backup.sh          # exit 75 if somebody else runs it
-  redlock run --demo hello -- sh -c 'echo "$REDLOCK_FENCE"'`,
+		Example: `  redlock run --demo hello -- sh -c 'echo "$REDLOCK_FENCE"'   # try it without a server
+  redlock up                             # start five test nodes, in another terminal
+  export REDLOCK_NODES=redis://...       # the URLs that up prints, or your own servers
+  redlock run -n backup -- ./backup.sh   # exit with 75 if another client holds the lock`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Version:       version(),
@@ -87,34 +88,36 @@ func (a *app) rootCommand() *cobra.Command {
 		},
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.SetHelpCommand(helpCommand())
 	root.SetVersionTemplate("redlock {{.Version}}\n")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return badFlag(err) })
 	flags := root.PersistentFlags()
 	flags.SortFlags = false
 	a.flags.Bind(flags)
 	flags.VisitAll(func(f *pflag.Flag) { a.nodeFlags = append(a.nodeFlags, f) })
-	flags.BoolVar(&a.console.JSON, "json", false, "one JSON object per line, its fields are in cmd/redlock/README.md")
-	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "say only what went wrong")
-	flags.BoolVarP(&a.console.Verbose, "verbose", "v", false, "say everything")
-	root.AddCommand(
-		a.runCommand(),
-		a.leadCommand(),
-		a.acquireCommand(),
-		a.extendCommand(),
-		a.releaseCommand(),
-		a.statusCommand(),
-		a.listCommand(),
-		a.breakCommand(),
-		a.upCommand(),
-		a.initCommand(),
-		a.doctorCommand(),
-		a.monitorCommand(),
-		a.delayStartCommand(),
-		a.completionCommand(),
-		a.versionCommand(),
-	)
+	flags.BoolVar(&a.console.JSON, "json", false, "print one JSON object per line; see docs/json.md for the fields")
+	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "log only failures")
+	flags.BoolVarP(&a.console.Verbose, "verbose", "v", false, "log every event and show more detail")
+	a.addCommands(root)
 	return root
+}
+
+// addCommands adds the subcommands to root, in the order in which the help lists them.
+func (a *app) addCommands(root *cobra.Command) {
+	help := a.helpCommand()
+	groups := []commandGroup{
+		{"Run a command under a lock", []*cobra.Command{a.runCommand(), a.leadCommand()}},
+		{"Hold a lock across several commands", []*cobra.Command{a.acquireCommand(), a.extendCommand(), a.releaseCommand()}},
+		{"Inspect and break locks", []*cobra.Command{a.statusCommand(), a.listCommand(), a.breakCommand()}},
+		{"Set up and check servers", []*cobra.Command{
+			a.upCommand(), a.initCommand(), a.doctorCommand(), a.monitorCommand(), a.delayStartCommand(),
+		}},
+		{"Other commands", []*cobra.Command{a.completionCommand(), a.versionCommand(), help}},
+	}
+	for _, g := range groups {
+		root.AddCommand(g.commands...)
+	}
+	root.SetHelpCommand(help)
+	root.SetUsageFunc(func(cmd *cobra.Command) error { return a.printUsage(cmd, groups) })
 }
 
 // emit writes one JSON object to stdout.

@@ -8,15 +8,21 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const acquireHelp = `Acquire the lock NAME and print a handle, a string that you pass to 'redlock extend' or
+'redlock release'. Use it to hold a lock across several commands, for example the steps of a
+CI job. The lock is not renewed automatically, so it expires after --ttl unless you extend
+it.
+
+Keep the handle secret, because it is all that a client needs to release the lock. NAME can
+be up to 512 bytes long. ZooKeeper does not support handles.`
+
 func (a *app) acquireCommand() *cobra.Command {
 	var f acquireFlags
 	cmd := &cobra.Command{
 		Use:        "acquire [flags] NAME",
 		SuggestFor: []string{"lock", "take"},
-		Short:      "Take a lock for its TTL and print a handle for extend and release",
-		Long: `Takes the lock NAME and prints a handle. The lock is not renewed: it ends with its TTL
-unless you extend it. The handle is a secret: it is all that is needed to release the
-lock. ZooKeeper has no handles.`,
+		Short:      "Acquire a lock and print a handle for extend and release",
+		Long:       acquireHelp,
 		Example: `  handle=$(redlock acquire -n --ttl 20 deploy) || exit
   next=$(redlock extend "$handle") || exit
   handle=$next
@@ -38,6 +44,6 @@ lock. ZooKeeper has no handles.`,
 		},
 	}
 	f.bind(cmd.Flags())
-	cmd.Flags().Lookup("ttl").Usage = "how long the lock lasts (default 30s, or max-ttl if less)"
+	cmd.Flags().Lookup("ttl").Usage = "time until the lock expires; from 20ms (etcd 2s) to max-ttl (default 30s, or max-ttl if less)"
 	return cmd
 }

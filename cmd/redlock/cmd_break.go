@@ -26,21 +26,27 @@ type breakSlotsLine struct {
 	Slots []slotLine `json:"slots,omitempty"`
 }
 
+const breakHelp = `Take the lock NAME away from its holder by preventing further renewals. The holder notices
+in time and stops. The lock becomes free when the holder has stopped, or when its TTL
+expires. A minimum hold (--min-hold) ends immediately, as does the period of --schedule or
+--every.
+
+Use --now only if you know that the holder is dead. It frees the lock immediately, so a
+holder that is still running can overlap with the next one. On PostgreSQL, --now also ends
+the session of a transaction that is keeping the lock, or fails and names that session.
+
+NAME is an exact name, not a pattern. Breaking a free lock succeeds with exit code 0. If
+'redlock run --slots' uses NAME, break lists the occupied slots but does not break them. To
+break a slot, use its own name, such as NAME#2.`
+
 func (a *app) breakCommand() *cobra.Command {
 	var now bool
 	cmd := &cobra.Command{
 		Use:   "break [flags] NAME",
 		Short: "Take a lock away from its holder",
-		Long: `Takes the lock NAME away from its holder: it cannot be renewed any more. The holder
-learns of it in time and stops. The lock is free then, or when its time is over.
-A --min-hold ends at once, and so does the period of --schedule or --every.
-
-If 'redlock run --slots' uses NAME, it shows the slots that are taken, and leaves them
-alone. Break a slot by its own name, such as NAME#2.
-
-With --now the lock is free at once, but the holder may still be at work for a while.
-Use it only if you know that the holder is dead. On PostgreSQL it also ends the session
-of a transaction that keeps the lock, or fails and names that session.`,
+		Long:  breakHelp,
+		Example: `  redlock break deploy
+  redlock break 'import#2'`,
 		Args: exactArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
@@ -48,7 +54,7 @@ of a transaction that keeps the lock, or fails and names that session.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&now, "now", false, "free the lock at once: the holder may still be at work")
+	cmd.Flags().BoolVar(&now, "now", false, "free the lock immediately, even though its holder may still be running")
 	return cmd
 }
 

@@ -14,35 +14,43 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const delayStartHelp = `Wait until every lock that SERVER may have granted before it went down has expired, then
+replace this process with SERVER, without a shell. This needs Unix, but no configured nodes.
+In a container, put delay-start before the server in the entry point.
+
+You need delay-start only for clients in other languages that do not detect a restart. A
+server that has lost its data would immediately grant them a lock that another client still
+holds. The Redis documentation ("Distributed Locks with Redis") calls the remedy a delayed
+restart, and asks for a wait slightly longer than the longest TTL:
+
+  max-ttl x (1 + drift-rate) + drift-floor     by default 30s x 1.01 + 2ms = 30.302s
+
+--max-ttl (2s to 24h) must cover the TTL of every client. Pass it as a flag, because an
+untrusted configuration file is ignored and the default may be too short. The drift-rate
+setting in the configuration file allows for a holder whose clock runs slower than this
+machine's. Raise it if clocks are slewed quickly; chrony, for example, slews by up to 8.3 %.
+
+The old server process must have exited before the wait begins. The wait uses the monotonic
+clock, so it takes longer if that clock stops while the machine is suspended. The very first
+start also waits, because a new server looks the same as one that has lost its data.
+
+The exit code is the server's, or 128+N if signal N interrupted the wait. SERVER is checked
+before the wait: the code is 127 if it does not exist, and 126 if it cannot be run.`
+
 func (a *app) delayStartCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delay-start [flags] [--] SERVER [ARG...]",
-		Short: "Start a server once no lock can be left from before it went down",
-		Long: `Waits until every lock that SERVER may have granted before it went down is over.
-Then it becomes SERVER: the same process, without a shell.
-
-You need this only for clients in other languages that do not notice a restart. A
-server that has lost its memory would grant them at once what somebody still holds.
-The Redis documentation calls it a delayed restart ("Distributed Locks with Redis").
-
-The wait is somewhat more than the longest TTL, as the documentation asks:
-
-  max-ttl x (1 + drift-rate) + drift-floor     30s x 1.01 + 2ms = 30.302s
-
---max-ttl must cover the TTL of every client. drift-rate, from the configuration
-file, allows for a holder whose clock runs slower than this machine's. The wait uses
-the monotonic clock. If that stops while the machine is suspended, the wait is longer.
-No nodes need to be configured.
-
-The first start waits, too. An empty directory is no proof that nothing was granted:
-a server that has lost everything also finds one.
-
-Exit code: the server's; 128+N if signal N ended the wait; 127 if there is no such
-SERVER, and 126 if it cannot be run. Both are found out before the wait.`,
+		Short: "Start a Redis server after its earlier locks have expired",
+		Long:  delayStartHelp,
 		Example: `  # /etc/systemd/system/redis-server.service.d/delay.conf
   [Service]
   ExecStart=
-  ExecStart=redlock delay-start --max-ttl 30s -- /usr/bin/redis-server /etc/redis.conf`,
+  ExecStart=/usr/local/bin/redlock delay-start --max-ttl 30s -- \
+    /usr/bin/redis-server /etc/redis/redis.conf --supervised systemd --daemonize no
+  # Debian's unit can execute only the programs that it lists.
+  ExecPaths=/usr/local/bin/redlock
+  # Needed if the wait approaches systemd's limit of 90 seconds.
+  TimeoutStartSec=2min`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) < 1 {
 				return exit.Usagef("expected SERVER")

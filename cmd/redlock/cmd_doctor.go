@@ -26,17 +26,24 @@ type findingLine struct {
 	Remedy   string `json:"remedy"`
 }
 
+const doctorHelp = `Check every node and suggest a fix for each problem.
+
+On Redis, doctor changes nothing. It takes a second or two, because it reads the clocks
+twice. On the other stores it acquires and releases a test lock.
+
+Exit codes:
+
+  0            no problems were found, or only hints
+  %d            locks can be acquired, but something needs fixing
+  69, 77, 78   no lock can be acquired: unavailable, not permitted, or misconfigured`
+
 func (a *app) doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [flags]",
-		Short: "Examine every node: what is wrong, and what to do about it",
-		Long: fmt.Sprintf(`Examines every node, says what is wrong and what to do about it. On Redis it changes nothing,
-and takes a second or two, because it looks at the clocks twice. On other stores it takes
-and releases a lock of its own. With -v it also shows the checks that found nothing.
-
-The exit code is 0 if all is well, or if there are only hints. It is %d if locks can be
-taken, but something should be mended. It is 69, 77 or 78, as for other commands, if no
-lock can be taken.`, exitNeedsRepair),
+		Short: "Check every node and suggest fixes",
+		Long:  fmt.Sprintf(doctorHelp, exitNeedsRepair),
+		Example: `  redlock doctor
+  redlock doctor -v   # also show the checks that passed`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {

@@ -11,6 +11,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const extendHelp = `Extend the lock that HANDLE refers to, so that it lasts for at least --ttl from now. The
+lock gets a new fencing token, and extend prints a new handle. The old handle stops working.
+
+To keep the handle hidden from other users of the machine, write - as HANDLE and pass the
+handle on standard input.`
+
 func (a *app) extendCommand() *cobra.Command {
 	var (
 		ttl   config.Seconds
@@ -19,10 +25,10 @@ func (a *app) extendCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "extend [flags] HANDLE",
 		SuggestFor: []string{"renew"},
-		Short:      "Make a lock last longer and print its new handle",
-		Long: `Makes the lock of HANDLE last at least --ttl from now, under a new fencing token. Prints a
-new handle: the old one does not work any more. Write - to pass the handle on standard
-input, where other users cannot see it.`,
+		Short:      "Extend a lock and print its new handle",
+		Long:       extendHelp,
+		Example: `  next=$(redlock extend --ttl 20s "$handle") || exit
+  handle=$next`,
 		Args: exactArgs("HANDLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("ttl") && ttl == 0 {
@@ -47,8 +53,9 @@ input, where other users cannot see it.`,
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.Var(&ttl, "ttl", "how long the lock lasts from now, at least (default 30s, or max-ttl if less)")
-	flags.StringVar(&owner, "owner", "", "label of the holder, for people (default the one that the lock has)")
+	flags.Var(&ttl, "ttl",
+		"minimum time from now until the lock expires; from 20ms (etcd 2s) to max-ttl (default 30s, or max-ttl if less)")
+	flags.StringVar(&owner, "owner", "", "`label` that status and list show for the holder, up to 128 bytes (default unchanged)")
 	return cmd
 }
 

@@ -24,54 +24,58 @@ type initFlags struct {
 	printSQL    bool
 }
 
-const initHelp = `On Redis run this once, when the servers are new. It writes the list of nodes, the quorum,
-the longest TTL and the kind of keys to empty servers, which vote from then on.
-Nodes that have the same configuration are left alone. Another configuration is a
-mismatch, exit code 78.
+const initHelp = `Prepare new servers for locking.
 
-Do not run it whenever something starts. Servers that restarted without their data
-look new. If they were declared, they would grant at once what somebody still
-holds, and two would hold one lock. Without init they wait until that is over.
+On Redis, run init once, when the servers are new. It stores the list of nodes and the
+quorum, max-ttl and plain-keys settings on empty servers, which can then grant locks
+immediately. Nodes that already have the same configuration are left unchanged. A different
+configuration is an error, with exit code 78.
 
-An empty node among others that are in use has lost its data, and one among others
-that do not answer may have. It is put in quarantine, and votes by itself when that
-is over. With --force it votes at once: then make sure yourself that nobody holds a
-lock that it granted.
+Do not run init on Redis from a start-up script. Servers that restarted without their data
+look new, so init would let them grant a lock that another client still holds. Without init,
+they wait until such locks have expired. This wait is called the quarantine.
 
-With --durable the nodes are marked as ones that forget nothing, so that they vote at
-once after a restart. They need these settings, which clients check now and after every
-restart: appendonly yes, appendfsync always, no-appendfsync-on-rewrite no. Clients need
-the right to CONFIG GET. Make sure yourself that the disk does not lie, and that nobody
-puts an older copy of the data back. --durable=false removes the mark. Do that before you
-set appendonly to no: a marked node without its log grants nothing.
+If a node is empty while others are in use or unreachable, init assumes that the node has
+lost its data and puts it in quarantine. The node starts voting automatically afterwards.
+Use --force to skip the wait only if you are sure that no client holds a lock that the node
+granted.
 
-With --reconfigure the nodes get the configuration of the flags in place of the one that
-they have. --old names nodes to leave behind. All nodes of the new configuration must be
-reachable, and fewer than a quorum of the old ones may be missing. Commands under a lock
-are stopped in time, because their locks cannot be renewed any more. For at least one and a
-half times the larger max-ttl no lock can be acquired. If it fails, run it again, or
-reverse it: give the previous settings, and name the added nodes with --old. Change the
-clients' settings only after it has succeeded. With --cluster, another list needs a new name.
-For a few locks with a long TTL declare a namespace of their own instead: that stops nobody.
+--durable marks the nodes as keeping all their data, so that they vote immediately after a
+restart. They need appendonly yes, appendfsync always and no-appendfsync-on-rewrite no.
+These settings are checked now and after every restart, so clients need permission to run
+CONFIG GET. You must ensure that the disk honours fsync and that an older copy of the data
+is never restored. Remove the mark with --durable=false before you set appendonly to no,
+because a marked node without its log grants no locks.
 
---reconfigure also takes over nodes that an earlier version has declared. Stop the clients
-of that version first, and give the settings that they had. Locks that are held stay held
-until they end. Nodes that voted go on voting at once.
+--reconfigure replaces the stored configuration with the settings that you pass. It
+interrupts all locking: running commands are stopped in time because their locks cannot be
+renewed, and no lock can be acquired for at least 1.5 times the larger of the old and new
+max-ttl. If you only need a long TTL for a few locks, initialise a separate namespace
+instead, which interrupts nothing.
 
-All of that is about Redis. On PostgreSQL init makes the tables and functions. Run by
-their owner, it also mends and upgrades them, while locks are held. --print-sql prints
-the SQL instead. etcd and ZooKeeper need no init. On these three it does no harm to run
-it again.`
+When you reconfigure, list the nodes to remove in --old. All nodes of the new configuration
+must be reachable, and fewer than a quorum of the old nodes may be missing. If you use
+--cluster, a new list of nodes needs a new name. Update the clients' settings only after the
+change has succeeded. If it fails, run it again, or undo it by passing the previous settings
+and listing the added nodes in --old.
+
+--reconfigure also upgrades nodes that an earlier version initialised. Stop that version's
+clients first, and pass the settings that they used. Existing locks stay held until they
+end, and nodes that were voting continue to vote without a wait.
+
+On PostgreSQL, init creates the tables and functions. When their owner runs it, init also
+repairs and upgrades them, even while locks are held. etcd and ZooKeeper do not need init.
+On these three stores it is safe to run init again.`
 
 func (a *app) initCommand() *cobra.Command {
 	var f initFlags
 	cmd := &cobra.Command{
 		Use:   "init [flags]",
-		Short: "Declare new nodes, once: write the configuration to empty servers",
+		Short: "Initialise new servers, or change their configuration",
 		Long:  initHelp,
-		Example: `  redlock init                                  # new nodes
-  redlock init --namespace long --max-ttl 1h    # long TTLs on the same nodes
-  redlock init --reconfigure --nodes $A,$B,$D --old $C`,
+		Example: `  redlock init                                           # new servers
+  redlock init --namespace long --max-ttl 1h             # long TTLs on the same servers
+  redlock init --reconfigure --nodes $A,$B,$D --old $C   # replace node C with node D`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f.Forgetful = cmd.Flags().Changed("durable") && !f.Durable
@@ -89,11 +93,11 @@ func (a *app) initCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.BoolVar(&f.Force, "force", false, "end quarantines now: only if nobody holds a lock")
-	flags.BoolVar(&f.Durable, "durable", false, "mark the nodes as ones that forget nothing when they restart")
-	flags.BoolVar(&f.reconfigure, "reconfigure", false, "put this configuration in the place of the one that the nodes have")
-	flags.StringVar(&f.old, "old", "", "`URLs` of nodes to leave behind, comma-separated (with --reconfigure)")
-	flags.BoolVar(&f.printSQL, "print-sql", false, "print what init would run on PostgreSQL, and connect to nothing")
+	flags.BoolVar(&f.Force, "force", false, "end quarantines immediately; safe only if no client holds a lock (Redis only)")
+	flags.BoolVar(&f.Durable, "durable", false, "mark the nodes as keeping all data across restarts (Redis only)")
+	flags.BoolVar(&f.reconfigure, "reconfigure", false, "replace the stored configuration; not with --force or --durable (Redis only)")
+	flags.StringVar(&f.old, "old", "", "comma-separated `URLs` of the nodes to remove; needs --reconfigure")
+	flags.BoolVar(&f.printSQL, "print-sql", false, "print the SQL that init would run on PostgreSQL, without connecting")
 	return cmd
 }
 

@@ -5,29 +5,33 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const leadHelp = `Keep COMMAND running on one host at a time. Start the same command line on several hosts:
+one acquires the lock NAME and becomes the leader, and the others wait as standbys.
+
+The leader runs COMMAND as 'redlock run' does, with the fencing token of its term in
+REDLOCK_FENCE. If the leader cannot renew the lock, it stops the command and all its
+subprocesses before another host takes over. It then becomes a standby again, however long
+the outage lasts. To hand over to the next host, run 'redlock break NAME'.
+
+When the command exits, any processes that it left behind are stopped before the lock is
+released. Use --wait-all for a daemon that moves itself to the background. To run a shell
+command in $SHELL or /bin/sh, write NAME -c 'COMMAND'.
+
+TERM and INT are forwarded to the command's process group, or only to the command with
+--kill-mode mixed, and redlock exits when the command does. A standby exits immediately.
+HUP, USR1 and USR2 are forwarded only to the command, and a standby ignores them.
+
+If the command exits by itself, redlock exits with the same code. The other exit codes are
+listed in 'redlock help run', but lead does not exit after a lost lock or an outage. It also
+retries a refused login once it has been a leader or a standby.`
+
 func (a *app) leadCommand() *cobra.Command {
 	f := jobFlags{signalMain: true}
 	cmd := &cobra.Command{
 		Use:        "lead [flags] NAME [--] COMMAND [ARG...]",
 		SuggestFor: []string{"elect", "campaign"},
 		Short:      "Keep a service running on one host at a time",
-		Long: `Start the same line on several hosts. One takes the lock NAME and runs COMMAND, as 'redlock run'
-does. The others stand by. If the leader cannot keep the lock, the command and all that it has
-started are stopped before another host leads. Then redlock stands by again. It does so through
-outages of any length. 'redlock break NAME' moves the lead to the next host.
-
-When the command exits, the processes that it has left behind are stopped before the lock is
-released. For a daemon that moves itself to the background, use --wait-all.
-
-The command finds REDLOCK_FENCE, the fencing token of this term, in its environment.
-NAME -c LINE runs the line in $SHELL or /bin/sh.
-
-TERM and INT go to the command's process group, or with --kill-mode mixed to the command alone.
-redlock ends with the command. A standby ends at once.
-HUP, USR1 and USR2 go to the command alone, and do nothing to a standby.
-
-Exit code: the command's, if it ends by itself. Otherwise as for 'redlock run', but a lost lock
-or an outage is no reason to exit. Nor is a refused login, once this host has led or stood by.`,
+		Long:       leadHelp,
 		Example: `  redlock lead scheduler -- /usr/local/bin/scheduler --foreground
   redlock lead --ttl 10 --owner "$(hostname):8080" api -- ./api`,
 		Args: checkJobArgs,

@@ -19,19 +19,33 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const listHelp = `List all locks, or the locks whose names match PATTERN, with their holders. SINCE is the
+approximate time of acquisition, which on Redis is estimated from the fencing token.
+REMAINING is the time until the lock expires unless it is renewed. NODES counts the nodes
+that have the lock, and -v names them.
+
+The list includes keys that are on too few nodes to count as a lock, and keys without a TTL,
+with advice on what to do. With --plain-keys, keys that do not contain a lease are left out.
+On Redis, list scans all keys of each server, 1,000 at a time.
+
+Quote PATTERN so that the shell does not expand it. It can be up to 1,024 bytes long:
+
+  *                    any number of bytes, including /
+  ?                    one byte
+  [abc] [a-z] [^a-z]   one byte from a class; a range cannot include bytes above 127
+  \*                   a literal *, because a backslash escapes the next byte
+
+An unclosed bracket or a trailing backslash is an error. The exit codes are the same as for
+'redlock status'. If too few nodes answer, list still prints what it found.`
+
 func (a *app) listCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:        "list [flags] [PATTERN]",
 		SuggestFor: []string{"ls", "locks"},
-		Short:      "Say who holds which locks, since when and for how long",
-		Long: `Lists the locks whose names match PATTERN, or all locks. It says who holds each, since
-about when, how long it lasts unless it is renewed, and on how many nodes it is. It
-also lists keys that are on too few nodes to be a lock, and keys without a TTL, with
-what to do about them.
-
-In PATTERN * stands for any number of bytes, ? for one, and [abc], [a-z] and [^a-z] for
-one of a class. A backslash takes away the meaning of the next byte. Quote PATTERN, or
-the shell replaces it by names of files.`,
+		Short:      "List locks and their holders",
+		Long:       listHelp,
+		Example: `  redlock list
+  redlock list 'deploy/*'`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if err := refuseURLs(args); err != nil {
 				return err

@@ -16,6 +16,16 @@ type monitorLine struct {
 	URL string `json:"url"`
 }
 
+const monitorHelp = `Serve a read-only page that shows whether locks can be acquired, the state of each node, and
+who holds or is waiting for each lock. Prometheus metrics are at /metrics. The monitor
+prints its URL and runs until Ctrl-C or TERM. It starts even if the store is unavailable.
+
+All viewers share one poll of the store. On PostgreSQL, etcd and ZooKeeper the poll acquires
+and releases a test lock, as doctor does.
+
+There is no access control. Any client that can reach the address can see all lock names,
+their owners and the nodes. The page never shows passwords or handles.`
+
 func (a *app) monitorCommand() *cobra.Command {
 	var (
 		address   string
@@ -24,18 +34,10 @@ func (a *app) monitorCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:        "monitor [flags]",
 		SuggestFor: []string{"dashboard", "metrics"},
-		Short:      "Serve a page with the nodes and the locks, and metrics for Prometheus",
-		Long: `Serves one read-only page. It says whether locks can be acquired, how each node is, who holds
-which lock and who waits. The path /metrics has the numbers for Prometheus. monitor prints
-its URL, and runs until ^C or TERM. It starts even if the store is down.
-
-All viewers share one poll of the store. On PostgreSQL, etcd and ZooKeeper that poll
-takes and releases a lock of its own, as doctor does.
-
-There is no access control: anybody who can reach the address sees the names of all locks,
-their owners and the nodes. The page shows no password and no handle.`,
-		Example: `  redlock monitor                    # then open the URL that it prints
-  redlock monitor --listen :7100     # for all who can reach this host`,
+		Short:      "Serve a status page and Prometheus metrics",
+		Long:       monitorHelp,
+		Example: `  redlock monitor                  # then open the URL that it prints
+  redlock monitor --listen :7100   # allow access from other hosts`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cmp.Or(monitor.CheckAddress(address), longLived.Check()); err != nil {
@@ -46,9 +48,10 @@ their owners and the nodes. The page shows no password and no handle.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&address, "listen", "127.0.0.1:7100", "serve at `HOST:PORT`; without HOST on all interfaces, with port 0 on a free one")
+	cmd.Flags().StringVar(&address, "listen", "127.0.0.1:7100",
+		"listen on `HOST:PORT`; omit HOST for all interfaces, or use port 0 to choose a free port")
 	cmd.Flags().StringArrayVar((*[]string)(&longLived), "long-lived", nil,
-		"never count `NAME`, such as a leader's, as the oldest lock; may end in * and be repeated")
+		"never report `NAME`, for example a leader's lock, as the oldest lock; NAME may end in *, and the flag may be repeated")
 	return cmd
 }
 

@@ -12,14 +12,20 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const releaseHelp = `Release the lock that HANDLE refers to, even if it was broken with 'redlock break'. The exit
+code is 79 if the lock was no longer held, for example because it had expired.
+
+To keep the handle hidden from other users of the machine, write - as HANDLE and pass the
+handle on standard input.`
+
 func (a *app) releaseCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:        "release [flags] HANDLE",
 		SuggestFor: []string{"unlock"},
-		Short:      "Release a lock that acquire took",
-		Long: `Releases the lock of HANDLE, even if it was broken. The exit code is 79 if the lock had
-already ended. Write - to pass the handle on standard input, where other users cannot
-see it.`,
+		Short:      "Release a lock by its handle",
+		Long:       releaseHelp,
+		Example: `  redlock release "$handle"
+  echo "$handle" | redlock release -`,
 		Args: exactArgs("HANDLE"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			handle, err := a.readHandle(args[0])

@@ -22,37 +22,56 @@ type runFlags struct {
 	ifHeld  string
 }
 
+const runHelp = `Acquire the lock NAME, run COMMAND, and release the lock when the command exits. If another
+client holds the lock, wait for it.
+
+The lock is held as a lease, which expires after --ttl unless it is renewed. redlock renews
+the lease while the command runs. If the lease cannot be renewed in time, redlock stops the
+command and all its subprocesses before another client can acquire the lock. It sends TERM
+first, and KILL after --grace. The command receives its fencing token, a number that
+increases with each new holder, in REDLOCK_FENCE.
+
+COMMAND runs without a shell. Your own shell interprets && || ; and |, so use -c to run
+several commands under the lock:
+
+  redlock run NAME a && b       # b runs without the lock
+  redlock run NAME -c 'a && b'  # both run under the lock, in $SHELL or /bin/sh
+
+Use --schedule when cron starts the same job on several hosts. One host runs the job in each
+period of the schedule, and the others exit silently with 0. If a run from an earlier period
+still holds the lock, they report it as overdue and exit with 75. --every takes the length
+of the period instead. With --every, the hosts must start less than a third of the period
+apart, and an overdue run gives exit code 0 unless you pass -E or -w.
+
+--schedule and --every do not work with -s, --slots, --min-hold, --if-held fail,
+--plain-keys or ZooKeeper. Both limit the default TTL to half the period (less with -w), as
+far as --grace and the store allow.
+
+With --slots N, up to N commands run at once. Each receives its slot number, starting at 0,
+in REDLOCK_SLOT. A slot is a separate lock, such as NAME#0, and REDLOCK_FENCE is that lock's
+token.
+
+The servers enforce --min-hold even if redlock is killed, and 'redlock break' ends it early.
+With --plain-keys, with --shared, or after the first week, the minimum hold depends on this
+process staying alive.
+
+Flags go before NAME, which can be up to 512 bytes long (500 with --slots). A duration is a
+number of seconds, such as 30 or 0.5, or has units up to hours, such as 1m30s or 24h.
+
+redlock exits with the command's exit code, or with one of these:
+
+`
+
 func (a *app) runCommand() *cobra.Command {
 	var f runFlags
 	cmd := &cobra.Command{
 		Use:        "run [flags] NAME [--] COMMAND [ARG...]",
 		SuggestFor: []string{"exec"},
-		Short:      "Take a lock, run a command, release the lock",
-		Long: `Takes the lock NAME, runs COMMAND without a shell, renews the lock while it runs, and
-releases it. If the lock cannot be kept, the command and all that it has started are
-stopped before anybody else can hold it: TERM, then KILL after --grace.
-The command finds REDLOCK_FENCE, the fencing token, in its environment.
-
-With --schedule, cron starts the command on many hosts, and one runs it for each tick. The
-others print nothing and exit with 0. If a run from an earlier period still has the lock, they
-say so and exit with 75. --every takes the length of the period instead: its hosts must start
-less than a third of the period apart, and an overdue run exits with 0 unless -E is given.
-
-With --slots N, up to N commands run at once. Each finds its slot, from 0, in REDLOCK_SLOT.
-The slot is a lock of its own, such as NAME#0, and REDLOCK_FENCE is the token of that lock.
-
-With --min-hold the nodes keep the name, even if redlock is killed. 'redlock break' frees
-it. With --plain-keys, with --shared and after the first week only this process keeps it.
-
-Your shell takes && || ; and | for itself. Commands after them run without the lock:
-  redlock run NAME a && b                 # b runs without the lock
-  redlock run NAME -c 'a && b'            # both run under it, in $SHELL or /bin/sh
-
-Exit code: the command's, or
-` + exit.Help(),
+		Short:      "Run a command while holding a lock",
+		Long:       runHelp + exit.Help(),
 		Example: `  redlock run nightly -- pg_dump -f /backup/db.sql db
-  redlock run -w 30 deploy ./deploy.sh
-  redlock run --slots 3 import -- ./import.sh
+  redlock run -w 30s deploy -- ./deploy.sh                # give up after 30 seconds
+  redlock run --slots 3 import -- ./import.sh             # at most three at a time
   redlock run --schedule '0 3 * * *' report -- ./report   # from cron, on every host`,
 		Args: checkJobArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,12 +97,14 @@ func (f *runFlags) bind(flags *pflag.FlagSet) {
 	f.acquireFlags.bind(flags)
 	f.bindJob(flags)
 	ignoreDescriptorFlags(flags)
-	flags.IntVar(&f.slots, "slots", 0, "let up to `N` commands run at once, each in a slot of its own")
+	flags.IntVar(&f.slots, "slots", 0, "let up to `N` commands run at once, 1 to 256; not with -s or --min-hold (default no slots)")
 	f.period.bind(flags)
-	flags.Var(&f.maxHold, "max-hold", "stop the command after this time, exit 124 (default never)")
-	flags.Var(&f.minHold, "min-hold", "keep the lock for at least this time, even if the command ends earlier")
-	flags.BoolVar(&f.signalMain, "signal-main", false, "pass HUP, USR1 and USR2 to the command alone, not to its workers")
-	flags.StringVar(&f.ifHeld, "if-held", "fail", "with -n or -w, if somebody else holds the lock: fail, or skip (exit 0)")
+	flags.Var(&f.maxHold, "max-hold", "stop the command after this long and exit with 124 (default no limit)")
+	flags.Var(&f.minHold, "min-hold",
+		"keep the lock for at least this long, even if the command exits earlier; at most --max-hold; not on ZooKeeper (default none)")
+	flags.BoolVar(&f.signalMain, "signal-main", false, "forward HUP, USR1 and USR2 only to the command, not to its workers")
+	flags.StringVar(&f.ifHeld, "if-held", "fail",
+		"`action` when -n or -w gives up on a held lock: fail, or skip to exit with 0; skip cannot be used with -E")
 }
 
 // ignoreDescriptorFlags accepts the flags that say which process keeps flock's file descriptor.

@@ -15,6 +15,21 @@ import (
 	"github.com/spf13/cobra"
 )
 
+const statusHelp = `Show who holds the lock NAME and who is waiting for it. The exit code is 0 whether or not
+the lock is held.
+
+To test a lock from a script, use --free, and add -q to suppress the output. Another client
+can acquire a free lock at any moment, so use 'redlock run -n' if you want to run a command
+only when the lock is free.
+
+If NAME is free but 'redlock run --slots' uses the name, status shows the occupied slots and
+their queue. To find them, it reads all 256 possible slots whenever NAME is free. With
+--slots N it shows exactly N slots, and --free tests whether any of them is free. Without
+--slots, --free tests only the lock NAME.
+
+Without NAME, status shows the state of each node. The exit code is 0 if enough nodes vote
+to grant a lock. Otherwise it is 69 (unavailable), 77 (not permitted) or 78 (configuration).`
+
 func (a *app) statusCommand() *cobra.Command {
 	var (
 		free  bool
@@ -22,21 +37,11 @@ func (a *app) statusCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "status [flags] [NAME]",
-		Short: "Say who holds a lock or, without NAME, how the nodes are",
-		Long: `Says who holds the lock NAME, and who waits for it. The exit code is 0, held or not.
-
-With --free the exit code answers: 0 if nobody holds the lock, 75 if somebody does,
-69 if too few nodes can tell. With -q as well nothing else is said. Somebody else
-may take a free lock at any moment: to run a command only if a lock is free, use
-'redlock run -n'.
-
-If NAME is free, but 'redlock run --slots' uses the name, it shows the slots that are
-taken, and who waits. With --slots N it shows all N, and --free asks for a free slot.
-Without --slots, --free is about the lock NAME alone.
-
-Without NAME it says how the nodes are. The exit code is 0 if enough of them vote to
-take a lock.`,
-		Example: `  if redlock status -q --free deploy; then echo nobody deploys; fi`,
+		Short: "Show who holds a lock, or the state of the nodes",
+		Long:  statusHelp,
+		Example: `  redlock status          # the nodes
+  redlock status deploy   # one lock and its queue
+  if redlock status -q --free deploy; then echo "no deployment is running"; fi`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if err := refuseURLs(args); err != nil {
 				return err
@@ -65,8 +70,8 @@ take a lock.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&free, "free", false, "exit 0 only if nobody holds NAME: 75 if somebody does, 69 if too few nodes can tell")
-	cmd.Flags().IntVar(&slots, "slots", 0, "show the `N` slots of NAME, as for 'run --slots N', and the free ones too")
+	cmd.Flags().BoolVar(&free, "free", false, "exit with 0 if NAME is free, 75 if it is held, or 69 if too few nodes can tell")
+	cmd.Flags().IntVar(&slots, "slots", 0, "show all `N` slots of NAME, including free slots; 1 to 256, as in 'run --slots'")
 	return cmd
 }
 

@@ -17,6 +17,12 @@ type upLine struct {
 	Engine string   `json:"engine"`
 }
 
+const upHelp = `Start and initialise nodes on this machine, print REDLOCK_NODES=URLS on standard output, and
+keep running until Ctrl-C or TERM stops the nodes. The nodes store nothing on disk.
+
+If a node exits early, up reports it immediately and keeps the other nodes running. The
+final exit code is then 125. When no nodes are left, up exits.`
+
 func (a *app) upCommand() *cobra.Command {
 	var (
 		nodes, port int
@@ -24,16 +30,12 @@ func (a *app) upCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "up [flags]",
-		Short: "Run local nodes until interrupted",
-		Long: `Starts nodes on this machine and declares them. It prints REDLOCK_NODES=URLS on standard
-output, and ends the nodes at ^C or TERM. They keep nothing on disk.
+		Short: "Start local nodes for testing",
+		Long:  upHelp,
+		Example: `  redlock up                                        # leave this running
+  export REDLOCK_NODES=redis://127.0.0.1:7101,...   # paste its output in a second terminal
 
-If a node ends earlier, up reports it at once, and the others go on. The exit code is
-125 then. When no node is left, up ends.`,
-		Example: `  redlock up                             # in another terminal; paste the line that it prints:
-  export REDLOCK_NODES=redis://127.0.0.1:7101,...
-
-  redlock up >nodes.env &                # the same in a script
+  redlock up >nodes.env &                           # the same in a script
   until [ -s nodes.env ]; do sleep 0.1; done
   export $(cat nodes.env)
   ...
@@ -52,9 +54,9 @@ If a node ends earlier, up reports it at once, and the others go on. The exit co
 	flags := cmd.Flags()
 	flags.SortFlags = false
 	// Here --nodes is a number. The URLs are the output.
-	flags.IntVar(&nodes, "nodes", 5, "start `N` nodes")
-	flags.IntVar(&port, "port", 7101, "port of the first; the others follow")
-	flags.StringVar(&engine, "engine", "auto", "redis, embedded, or auto: redis if it is installed")
+	flags.IntVar(&nodes, "nodes", 5, "start `N` nodes, at least 1")
+	flags.IntVar(&port, "port", 7101, "`port` of the first node; the other nodes use the following ports, up to 65535")
+	flags.StringVar(&engine, "engine", "auto", "`kind` of server: redis, embedded, or auto to use redis if it is installed")
 	return cmd
 }
 

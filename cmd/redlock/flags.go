@@ -26,18 +26,20 @@ type acquireFlags struct {
 
 func (f *acquireFlags) bind(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail at once if somebody holds the lock (also --nb, --nonblocking)")
-	flags.VarP(&f.wait, "wait", "w", "wait at most this long for the lock: 30, 0.5 or 30s; 0 means -n (also --timeout; default for ever)")
-	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other readers, which use -s as well")
+	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail instead of waiting if the lock is held (also --nb, --nonblocking)")
+	flags.VarP(&f.wait, "wait", "w",
+		"wait at most this long for the lock, for example 30, 0.5 or 30s; 0 means -n (also --timeout; default no limit)")
+	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other clients that use -s")
 	f.bindFlock(flags)
-	flags.IntVarP(&f.conflictCode, "conflict-exit-code", "E", exit.CodeHeld, "exit `code` if somebody else holds the lock")
+	flags.IntVarP(&f.conflictCode, "conflict-exit-code", "E", exit.CodeHeld, "exit `code` to use if the lock is held, 0 to 255")
 	f.bindLease(flags)
 }
 
 // bindLease adds the flags that describe the lease, and say nothing of the wait for it.
 func (f *acquireFlags) bindLease(flags *pflag.FlagSet) {
-	flags.Var(&f.ttl, "ttl", "how long the lock outlives a redlock that died (default 30s, or max-ttl if less)")
-	flags.StringVar(&f.owner, "owner", "", "label of the holder, for people (default user@host:pid)")
+	flags.Var(&f.ttl, "ttl",
+		"how long the lock lasts if redlock dies; from 100ms (etcd 2s, ZooKeeper 1s) to max-ttl (default 30s, or max-ttl if less)")
+	flags.StringVar(&f.owner, "owner", "", "`label` that status and list show for the holder, up to 128 bytes (default user@host:pid)")
 }
 
 // options checks the flags. given reports whether a flag was given.
@@ -82,7 +84,7 @@ func (f *acquireFlags) bindFlock(flags *pflag.FlagSet) {
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(flockNames[name], name))
 	})
-	flags.BoolFuncP("exclusive", "x", "share the lock with nobody (the default); the last of -s and -x counts", f.setExclusive)
+	flags.BoolFuncP("exclusive", "x", "do not share the lock (the default); the last of -s and -x wins", f.setExclusive)
 	flags.BoolFuncP("e", "e", "", f.setExclusive) // a flag has only one shorthand
 	flags.Lookup("e").Hidden = true
 }
@@ -116,10 +118,12 @@ const (
 func (f *jobFlags) bindJob(flags *pflag.FlagSet) {
 	flags.SortFlags = false
 	flags.SetInterspersed(false) // what follows NAME belongs to the command
-	flags.Var(&f.grace, "grace", "time from TERM to KILL, at most TTL/3 (default TTL/6, at most 5s)")
-	flags.StringVar(&f.killMode, "kill-mode", killControlGroup, "the `mode` says which processes get TERM, as in systemd: control-group (all) or mixed (the main one)")
-	flags.BoolVar(&f.waitAll, "wait-all", false, "keep the lock until the background processes of the command have ended, too")
-	flags.BoolVar(&f.demo, "demo", false, "try it without servers, on five nodes inside this process: excludes nobody else")
+	flags.Var(&f.grace, "grace", "time between TERM and KILL, at most TTL/3 (default TTL/6, capped at 5s)")
+	flags.StringVar(&f.killMode, "kill-mode", killControlGroup,
+		"`mode` for sending TERM, as in systemd: control-group (all processes) or mixed (only the main process; not with --wait-all)")
+	flags.BoolVar(&f.waitAll, "wait-all", false, "hold the lock until the command's background processes have also exited")
+	flags.BoolVar(&f.demo, "demo", false,
+		"try redlock without servers, on five nodes inside this process; does not exclude other processes")
 }
 
 func (f *jobFlags) isDemo() bool { return f.demo }

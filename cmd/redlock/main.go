@@ -5,6 +5,7 @@
 //
 //	app.go            one run of the program, and the root command
 //	args.go           the arguments, and errors of the command line
+//	usage.go          the layout of --help
 //	locker.go         opens the nodes for a subcommand
 //	flags.go          the flags of those that acquire a lock
 //	periods.go        the flags of run for a periodic job, and what it says when it skips

@@ -37,9 +37,11 @@ func (v *everyValue) Set(text string) error {
 }
 
 func (f *periodFlags) bind(flags *pflag.FlagSet) {
-	flags.StringVar(&f.schedule, "schedule", "", "run once for each tick of this crontab `expression`, such as '0 3 * * *' (six fields begin with seconds); other hosts skip, exit 0")
-	flags.Var(&f.every, "every", "run once for each period of this length, such as 24h; other hosts skip, exit 0")
-	flags.BoolVar(&f.retryFailed, "retry-failed", false, "a period is done only when the command has succeeded; with -w, wait for a running one and take over if it fails")
+	flags.StringVar(&f.schedule, "schedule", "",
+		"crontab `expression`, such as '0 3 * * *' or @daily: run once per period; with six fields, the first is seconds")
+	flags.Var(&f.every, "every", "run once per period of this length, such as 24h; at least 1s")
+	flags.BoolVar(&f.retryFailed, "retry-failed", false,
+		"count a period as done only if the command succeeds; with -w, wait for a run in progress and take over if it fails")
 }
 
 // periodFlag returns the flag that makes the job periodic, or "".

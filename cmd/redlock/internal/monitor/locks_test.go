@@ -32,7 +32,7 @@ func TestEachKindOfLock(t *testing.T) {
 
 		f.want("/?q=deploy", "1 of 6 locks", "<bdi>ann</bdi>", "5m ago", "<li>bob, for 5m</li>")
 		f.want("/?q=BOB", "1 of 6 locks", "deploy")
-		f.want("/?q=shared", "1 of 6 locks", "2 readers", "nobody")
+		f.want("/?q=shared", "1 of 6 locks", "2 readers", ">none<")
 		f.want("/?q=nightly", "kept for another 59m", "-2026")
 		f.want("/?q=broken", "1 of 6 locks", "stuck")
 		f.want("/?q=half", ">partial<", "on 1 of 3 nodes", "-may be held")
@@ -150,7 +150,7 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		}
 		time.Sleep(15 * time.Second)
 		f.want("/?q=order/000", "-as of") // it has waiters, so it stays fresh
-		f.want("/?q=order/001", "nobody", "as of 1")
+		f.want("/?q=order/001", ">none<", "as of 1")
 		time.Sleep(15 * time.Second)
 		f.want("/", "1,000 locks · 2 waiting ·", "<li>bob")
 	})

@@ -1,0 +1,79 @@
+//go:build linux
+
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/spf13/pflag"
+)
+
+// listsFlag reports whether help has an entry for the flag, rather than a mention in a sentence.
+func listsFlag(help, name string) bool {
+	return regexp.MustCompile(`(?m)^  (-\w,|   ) --` + name + ` `).MatchString(help)
+}
+
+func TestHelpGroupsCommandsWithRunFirst(t *testing.T) {
+	t.Parallel()
+	help := run(t, "--help").stdout
+	if !strings.Contains(help, "[flags]\n\nRun a command under a lock:\n  run ") {
+		t.Errorf("run is not the first command:\n%s", help)
+	}
+	for _, cmd := range new(app).rootCommand().Commands() {
+		if n := strings.Count(help, "\n  "+cmd.Name()+" "); n != 1 {
+			t.Errorf("%s is listed %d times:\n%s", cmd.Name(), n, help)
+		}
+	}
+}
+
+func TestHelpListsAllButConnectionFlags(t *testing.T) {
+	t.Parallel()
+	a := new(app)
+	root := a.rootCommand()
+	for _, cmd := range append(root.Commands(), root) {
+		help := run(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...).stdout
+		want := map[string]bool{"json": true}
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) { want[f.Name] = !f.Hidden })
+		for _, f := range a.nodeFlags {
+			want[f.Name] = cmd.Name() == "up" && f.Name == "nodes"
+		}
+		for name, listed := range want {
+			if listsFlag(help, name) != listed {
+				t.Errorf("%s: --%s is listed: %v, want %v", cmd.Name(), name, !listed, listed)
+			}
+		}
+		if !strings.Contains(help, "'redlock help connection'") {
+			t.Errorf("%s does not point to the connection flags:\n%s", cmd.Name(), help)
+		}
+		for line := range strings.SplitSeq(help, "\n") {
+			if len(line) > helpWidth {
+				t.Errorf("%s: line is wider than %d columns: %s", cmd.Name(), helpWidth, line)
+			}
+		}
+	}
+}
+
+func TestConnectionFlagsCanBeFound(t *testing.T) {
+	t.Parallel()
+	a := new(app)
+	a.rootCommand()
+	topic := run(t, "help", "connection")
+	topic.mustSucceed(t)
+	completions := run(t, "__complete", "run", "--").stdout
+	for _, f := range a.nodeFlags {
+		if !listsFlag(topic.stdout, f.Name) {
+			t.Errorf("the help topic does not list --%s", f.Name)
+		}
+		if !strings.Contains(completions, "--"+f.Name+"\t") {
+			t.Errorf("--%s is not completed", f.Name)
+		}
+		if f.Hidden {
+			t.Errorf("--%s is hidden, so the manual pages would omit it", f.Name)
+		}
+	}
+	if topics := run(t, "__complete", "help", "").stdout; !strings.Contains(topics, "connection\n") {
+		t.Errorf("the help topic is not completed:\n%s", topics)
+	}
+}
