@@ -1,5 +1,5 @@
-// Package cronlock makes a job of robfig/cron v3 run once for each tick, although many instances of
-// a program schedule it.
+// Package cronlock runs each tick of a robfig/cron v3 job on only one of the instances that schedule
+// it. It provides a cron.Job rather than a JobWrapper, because each job needs its own lock name.
 package cronlock
 
 import (
@@ -14,25 +14,35 @@ import (
 	"example.com/redlock/every"
 )
 
-// Options configures a job. The zero value, or nil, means every default.
-// The TTL and the owner label are those of the redlock.Locker, but the TTL is at most half the period.
+// Options configures a job. A nil or zero Options selects the defaults. The TTL and the owner label
+// come from the redlock.Locker, but the TTL is limited to half the period.
 type Options struct {
-	// MaxHold bounds a run. Default 24 h; a negative value is no bound.
+	// MaxHold is the time after which a run's context is cancelled. The default is 24 h, and a negative
+	// value means no limit.
 	MaxHold time.Duration
-	// Logger gets an Error for an outage, an overdue run, a lost lease, and an error of the work. It gets an Info
-	// if another instance has the tick. The default is cron.DefaultLogger, which prints only errors.
+	// Logger receives an Error for an outage, an overdue run, a lost lease or an error from the job's
+	// function, and an Info when another instance has taken the tick. The default is cron.DefaultLogger,
+	// which prints only errors, to standard output.
 	Logger cron.Logger
 }
 
-// NewJob returns a job that calls work under the lock name, unless another instance has the tick.
-// Its ticks must be at least period apart. The store keeps the name for half the period, so quick
-// work is not repeated by an instance whose clock is late. The job never waits for a holder.
+// NewJob returns a job that calls work while holding the named lock. Ticks must be at least period
+// apart. The lock has a minimum hold of half the period, so that an instance with a late clock does not
+// repeat a short job. With "@every 1h", each instance has different ticks, so runs start 30 to 60
+// minutes apart; write "0 * * * *" instead.
 //
-// The context of work ends with the lease, and with ctx. So ctx must last as long as the scheduler.
-// The lease is released when work returns or panics, also after ctx has ended.
+// The job never waits for a holder. It skips the tick if another instance has taken it, or if an
+// earlier run is still in progress. During an outage it retries for ConnectWait (10 s by default, less
+// with a short period) and then skips the tick. A tick is not repeated if work fails or the process is
+// killed.
 //
-// NewJob sends nothing. An empty name or a nil work is ErrBadOption, and the other errors are those
-// of every.Check.
+// The context passed to work is cancelled when the lease is lost or ctx ends, so ctx must last as long
+// as the scheduler. Stopping the scheduler does not interrupt a run: to do that, cancel ctx or close
+// lk. The lease is released when work returns or panics, even if ctx has ended. A panic then
+// propagates, for example to cron.Recover.
+//
+// NewJob does not contact the store. It returns redlock.ErrBadOption if name is empty or work is nil,
+// and otherwise any error from [every.Check].
 func NewJob(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options,
 	work func(ctx context.Context, l *redlock.Lease) error) (cron.Job, error) {
 	if name == "" || work == nil {

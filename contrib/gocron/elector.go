@@ -10,32 +10,38 @@ import (
 	"example.com/redlock/elect"
 )
 
-// ErrNotLeader is the error of Elector.IsLeader.
+// ErrNotLeader is returned by [Elector.IsLeader] when this instance is not the leader.
 var ErrNotLeader = errors.New("redlock: this instance is not the leader")
 
-// Elector is a gocron.Elector. It can lead only while Run runs. It is safe for concurrent use.
+// Elector is a gocron.Elector. It can be the leader only while [Elector.Run] is running. It is safe for
+// concurrent use.
+//
+// Ticks that occur without a leader are lost. That can include the first run of a job with
+// gocron.WithStartImmediately, which may come before the first election.
 type Elector struct {
 	candidate *elect.Candidate
 }
 
-// NewElector returns an Elector for the lock name. It sends nothing: Run checks name and o, which
-// may be nil. Without o.OnError, outages and lost leases are logged to slog.Default().
+// NewElector returns an Elector that uses the named lock. It does not contact the store, and leaves it
+// to Run to validate name and o, which may be nil. Outages, lost leases and logins that have stopped
+// working are reported to o.OnError, or by default logged to slog.Default().
 func NewElector(lk *redlock.Locker, name string, o *elect.Options) *Elector {
 	options := *cmp.Or(o, &elect.Options{})
 	if options.OnError == nil {
 		options.OnError = func(err error) {
-			slog.Error("redlock: the election of a scheduler failed, and goes on", "name", name, "err", err)
+			slog.Error("redlock: scheduler election failed; retrying", "name", name, "err", err)
 		}
 	}
 	return &Elector{candidate: elect.New(lk, name, &options)}
 }
 
-// Run campaigns until ctx ends, through losses and outages, and then lets the next instance lead.
-// Its error is that of ctx. It returns earlier only with an error that no retry can cure, as
-// elect.Candidate.Run does.
+// Run competes for leadership, retrying after lost leases and outages. When ctx ends, it resigns and
+// returns the context's error. Like [elect.Candidate.Run], it returns earlier only for an error that
+// retrying cannot fix.
 //
-// End ctx before you shut the scheduler down. A scheduler that waits for its running jobs starts no
-// new ones, so every tick would be lost for as long as it remained the leader.
+// Cancel ctx before you shut down the scheduler. A scheduler starts no jobs during Shutdown, so every
+// tick would be lost while it remained the leader. If you cancel first, a waiting instance takes over
+// within a few round trips, and only a tick within that time is lost.
 func (e *Elector) Run(ctx context.Context) error {
 	return e.candidate.Run(ctx, func(term context.Context, _ *redlock.Lease) error {
 		<-term.Done()
@@ -43,8 +49,8 @@ func (e *Elector) Run(ctx context.Context) error {
 	})
 }
 
-// IsLeader implements gocron.Elector. It returns nil while this instance leads, and ErrNotLeader
-// otherwise. It sends nothing.
+// IsLeader implements gocron.Elector. It returns nil while this instance is the leader, and
+// [ErrNotLeader] otherwise. It does not contact the store.
 func (e *Elector) IsLeader(context.Context) error {
 	if !e.candidate.IsLeader() {
 		return ErrNotLeader

@@ -54,7 +54,7 @@ func TestJobsPauseInAnOutageAndTheLogSaysWhy(t *testing.T) {
 				t.Errorf("%d runs in a minute with %+v", got, minute)
 			}
 		}
-		if !strings.Contains(out.String(), "the election of a scheduler failed") {
+		if !strings.Contains(out.String(), "scheduler election failed") {
 			t.Errorf("the log is:\n%s", out)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 // runScheduler runs the jobs of s whenever this instance leads, until ctx ends.
 func runScheduler(ctx context.Context, s gocron.Scheduler, elector *gocronlock.Elector) error {
 	s.Start()
-	err := elector.Run(ctx) // hands the lead over before Shutdown waits for the running jobs
+	err := elector.Run(ctx) // resigns before Shutdown waits for running jobs
 	return errors.Join(err, s.Shutdown())
 }
 

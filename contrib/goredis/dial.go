@@ -7,8 +7,8 @@ import (
 	"net"
 )
 
-var errPlainText = errors.New("goredis: TLSConfig is set, but the Dialer's connection shows no TLS, and go-redis adds none: " +
-	"return a *tls.Conn, or leave TLSConfig nil")
+var errPlainText = errors.New("goredis: TLSConfig is set, but the Dialer's connection does not use TLS: " +
+	"return a *tls.Conn from the Dialer, or leave TLSConfig nil")
 
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
 

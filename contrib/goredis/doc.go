@@ -1,24 +1,57 @@
-// Package goredis makes a redlock.Locker from the go-redis v9 client that an application has:
+// Package goredis creates a redlock.Locker from an application's go-redis client, v9.11 or later:
 //
 //	locker, err := goredis.New(nil, client)
 //
-// The Locker takes the addresses, the database, the dialer, TLS and the credentials, and makes
-// connections of its own. It sends nothing through the client and never closes it. Its locks are
-// those of redlock.Open and of the command at the same addresses.
+// The Locker opens its own connections with the client's addresses, database, dialer, TLS settings
+// and credentials. It never sends commands through the client or closes it. It shares its locks with
+// redlock.Open and the redlock command when they use the same addresses.
+//
+// Adding this module keeps your version of go-redis if it is v9.11 or later. If you use miniredis,
+// it raises that to v2.40.
 //
 // # Credentials
 //
-// They are read for each new connection, from the first of these that is set:
-// StreamingCredentialsProvider, CredentialsProviderContext, CredentialsProvider, Username and
-// Password. An open connection does not log in again. If the server ends it, a new one is made.
+// Each new connection reads its credentials from the first of these options that is set:
+// StreamingCredentialsProvider, CredentialsProviderContext, CredentialsProvider, or Username and
+// Password. An open connection does not log in again. If the server closes it, the Locker reconnects.
 //
-// # What does not apply
+// # Connections
 //
-// The client's pools, timeouts, retries, Limiter, ClientName, protocol and routing of reads have no
-// effect. Hooks from AddHook cannot be seen and do not run, so TLS and tunnels belong into
-// TLSConfig or Dialer.
+// The client's pools, timeouts, retries, Limiter, ClientName, protocol and read routing have no
+// effect. Hooks from AddHook do not run, because go-redis does not expose them, so configure TLS
+// and tunnels in TLSConfig or Dialer.
 //
-// OnConnect and a cluster's NewClient may log in, choose a database or set TLS up. They cannot be
-// run either, so they are refused. Pass a second client without them: one that is never used
-// makes no connection, unless it has MinIdleConns.
+// A custom Dialer must connect within 10 s and return a connection that supports deadlines. As in
+// go-redis, it must set up TLS itself. If TLSConfig is also set, the Locker refuses a connection
+// without TLS. Unless you set a Dialer or pass a failover client, the Locker reconnects with its
+// own dialer, which keeps working while a nameserver is down.
+//
+// On a Redis Cluster the Locker uses the default hash slots. To choose others, call redlock.Open
+// with ?slots= in the URL.
+//
+// # Failover clients
+//
+// Prefer [NewFailover], which follows the sentinels within a second. Passing a client from
+// redis.NewFailoverClient to [New] requires best effort, and has these limits:
+//
+//   - The client must stay open, because its dialer asks the sentinels for the master.
+//   - The Locker stays with a master until that master disconnects it or refuses writes. After a
+//     planned SENTINEL FAILOVER the old master accepts writes for ten seconds or more, during which
+//     other clients can acquire the same locks from the new master.
+//   - ReplicaOnly cannot be detected in such a client, and a replica grants no locks.
+//   - As of v9.23, go-redis cannot cancel the client's TLS dials. After packet loss, up to ten extra
+//     handshakes per holder reach the server and delay holders that are reclaiming their locks.
+//
+// # Unsupported clients
+//
+// The following return redlock.ErrBadOption before any server is contacted:
+//
+//   - A Ring, a client from NewFailoverClusterClient or with ClusterSlots, and
+//     FailoverOptions.ReplicaOnly.
+//   - OnConnect and a cluster's NewClient, because they may log in, select a database or set up TLS,
+//     and the Locker cannot run them. Pass a second client without these options. An unused client
+//     opens no connections unless MinIdleConns is set.
+//   - A wrapper that embeds no client, a nil client, several clients or itself. A client in a named
+//     field does not count as embedded.
+//   - A user other than "default" without a password.
 package goredis

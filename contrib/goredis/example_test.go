@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/contrib/goredis"
 )
 
-// With best effort any Redis will do at once, even miniredis in a test.
+// Best effort needs no setup, and also works with miniredis in a test.
 func ExampleNew() {
 	server, err := miniredis.Run()
 	if err != nil {
@@ -38,7 +38,7 @@ func ExampleNew() {
 	// Output: holds invoice/42
 }
 
-// Checked locks behind Sentinel take the options that the failover client is made of.
+// To use the checked mode behind Sentinel, pass the failover client's options.
 func ExampleNewFailover() {
 	options := &redis.FailoverOptions{MasterName: "mymaster", SentinelAddrs: []string{"h1:26379", "h2:26379", "h3:26379"}}
 

@@ -9,16 +9,19 @@ import (
 	"example.com/redlock/redisnode"
 )
 
-// New returns a Locker over the servers of the clients. It sends nothing. o may be nil, and has no TLS.
+// New returns a Locker for the clients' servers, without contacting them. The options may be nil. Leave
+// o.TLS unset, because TLS settings come from the clients.
 //
-//   - Each client from redis.NewClient is one node. Several must lead to independent servers.
-//   - A client from redis.NewClusterClient is three nodes by itself, and must be the only one.
-//   - A client from redis.NewFailoverClient hides its sentinels. It needs o.BestEffort, must be the
-//     only one, and must stay open, as it finds the master. NewFailover has none of these limits.
-//   - A struct that embeds exactly one of these, directly or through other embedded wrappers, stands
-//     for that client. The wrapper's own methods are never called.
+//   - A client from redis.NewClient is one node, like a redis:// URL. If you pass several, they must
+//     connect to independent servers.
+//   - A client from redis.NewClusterClient provides three nodes, like a redis+cluster:// URL, and must
+//     be the only client.
+//   - A client from redis.NewFailoverClient does not expose its sentinels. It requires o.BestEffort,
+//     must be the only client, and must stay open. [NewFailover] has none of these limits.
+//   - A struct, or a pointer to one, that embeds exactly one of these clients is treated as that
+//     client. Wrappers may be nested, and their own methods are never called.
 //
-// Any other client is a redlock.ErrBadOption, and so is one with a setting that cannot be honoured.
+// New returns redlock.ErrBadOption for any other client, and for settings that it does not support.
 func New(o *redlock.Options, clients ...redis.UniversalClient) (*redlock.Locker, error) {
 	nodes, err := openNodes(o, clients, func(c redis.UniversalClient) (source, error) {
 		return ofClient(c, o != nil && o.BestEffort, len(clients) == 1)
@@ -29,9 +32,10 @@ func New(o *redlock.Options, clients ...redis.UniversalClient) (*redlock.Locker,
 	return redlock.OpenNodes(nodes, o)
 }
 
-// NewFailover is New for masters behind Sentinel, each of which is one node. It takes what
-// redis.NewFailoverClient takes. SentinelAddrs should list all sentinels, or one name for them all.
-// A master counts only while a majority of all sentinels names it.
+// NewFailover is like [New] for masters behind Sentinel, and takes the same options as
+// redis.NewFailoverClient. Each master is one node, like a redis+sentinel:// URL. SentinelAddrs should
+// list every sentinel, or a DNS name that resolves to all of them. A master votes only while a majority
+// of all sentinels reports it as the master.
 func NewFailover(o *redlock.Options, masters ...*redis.FailoverOptions) (*redlock.Locker, error) {
 	nodes, err := openNodes(o, masters, ofSentinels)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 
 const defaultUser = "default"
 
-var errNoPassword = errors.New("a user has no password, so the default user would act in its place: give a password, or no user")
+var errNoPassword = errors.New("the user has no password, so Redis would use the default user: set a password or remove the user name")
 
 type account struct{ user, password string }
 

@@ -46,25 +46,25 @@ func TestClientsThatCannotLockAreRefused(t *testing.T) {
 	failover := own(t, redis.NewFailoverClient(sentinels))
 	newClient := func(o *redis.Options) *redis.Client { return redis.NewClient(o) }
 	for says, clients := range map[string][]redis.UniversalClient{
-		"node":                  {},
-		"client 1: it is nil":   {nil},
-		"client 2: it is nil":   {plain, (*redis.Client)(nil)},
-		"it is nil":             {(*redis.ClusterClient)(nil)},
-		"given twice":           {plain, plain},
-		"a Ring":                {own(t, redis.NewRing(&redis.RingOptions{Dialer: noDial(t)}))},
-		"goredis.NewFailover":   {failover},
-		"Options.BestEffort":    {failover},
-		"among others":          {plain, failover},
-		"no Redis Cluster":      {own(t, redis.NewFailoverClusterClient(sentinels))},
-		"three nodes by itself": {plain, cluster(redis.ClusterOptions{Addrs: hosts})},
-		"no address":            {cluster(redis.ClusterOptions{})},
-		"NewClient may":         {cluster(redis.ClusterOptions{Addrs: hosts, NewClient: newClient})},
-		"OnConnect":             {cluster(redis.ClusterOptions{Addrs: hosts, OnConnect: onConnect})},
-		"OnConnect may":         {server(redis.Options{Addr: hosts[0], OnConnect: onConnect})},
-		"has no password":       {server(redis.Options{Addr: hosts[0], Username: "app"})},
-		"is no host:port":       {server(redis.Options{Addr: "redis://:secret@a.test:1"})},
-		"question mark":         {server(redis.Options{Addr: "/a?db=1"})},
-		"database":              {server(redis.Options{Addr: hosts[0], DB: -1})},
+		"node":                    {},
+		"client 1: it is nil":     {nil},
+		"client 2: it is nil":     {plain, (*redis.Client)(nil)},
+		"it is nil":               {(*redis.ClusterClient)(nil)},
+		"given twice":             {plain, plain},
+		"a Ring":                  {own(t, redis.NewRing(&redis.RingOptions{Dialer: noDial(t)}))},
+		"goredis.NewFailover":     {failover},
+		"Options.BestEffort":      {failover},
+		"must be the only client": {plain, failover},
+		"not a Redis Cluster":     {own(t, redis.NewFailoverClusterClient(sentinels))},
+		"counts as three nodes":   {plain, cluster(redis.ClusterOptions{Addrs: hosts})},
+		"no address":              {cluster(redis.ClusterOptions{})},
+		"NewClient may":           {cluster(redis.ClusterOptions{Addrs: hosts, NewClient: newClient})},
+		"OnConnect":               {cluster(redis.ClusterOptions{Addrs: hosts, OnConnect: onConnect})},
+		"OnConnect may":           {server(redis.Options{Addr: hosts[0], OnConnect: onConnect})},
+		"has no password":         {server(redis.Options{Addr: hosts[0], Username: "app"})},
+		"the form host:port":      {server(redis.Options{Addr: "redis://:secret@a.test:1"})},
+		"question mark":           {server(redis.Options{Addr: "/a?db=1"})},
+		"database":                {server(redis.Options{Addr: hosts[0], DB: -1})},
 	} {
 		_, err := New(nil, clients...)
 		wantRefusal(t, err, says)
@@ -77,13 +77,13 @@ func TestFailoverOptionsThatCannotLockAreRefused(t *testing.T) {
 	t.Parallel()
 	hosts := []string{"a.test:1"}
 	for says, o := range map[string]*redis.FailoverOptions{
-		"it is nil":         nil,
-		"ReplicaOnly":       {MasterName: "m", SentinelAddrs: hosts, ReplicaOnly: true},
-		"OnConnect":         {MasterName: "m", SentinelAddrs: hosts, OnConnect: onConnect},
-		"no MasterName":     {SentinelAddrs: hosts},
-		"no address":        {MasterName: "m"},
-		"sentinels: a user": {MasterName: "m", SentinelAddrs: hosts, SentinelUsername: "app"},
-		"the same sentinel": {MasterName: "m", SentinelAddrs: []string{hosts[0], hosts[0]}, SentinelPassword: "secret"},
+		"it is nil":           nil,
+		"ReplicaOnly":         {MasterName: "m", SentinelAddrs: hosts, ReplicaOnly: true},
+		"OnConnect":           {MasterName: "m", SentinelAddrs: hosts, OnConnect: onConnect},
+		"no MasterName":       {SentinelAddrs: hosts},
+		"no address":          {MasterName: "m"},
+		"sentinels: the user": {MasterName: "m", SentinelAddrs: hosts, SentinelUsername: "app"},
+		"the same sentinel":   {MasterName: "m", SentinelAddrs: []string{hosts[0], hosts[0]}, SentinelPassword: "secret"},
 	} {
 		_, err := NewFailover(nil, o)
 		wantRefusal(t, err, says)

@@ -134,7 +134,7 @@ func TestADialerThatDropsTLSGetsNoPassword(t *testing.T) {
 	t.Parallel()
 	server := miniredis.RunT(t)
 	client := &redis.Options{Addr: server.Addr(), Password: "secret", TLSConfig: &tls.Config{}, Dialer: new(net.Dialer).DialContext}
-	awaitFailure(t, lockerOf(t, checked(), client), "shows no TLS")
+	awaitFailure(t, lockerOf(t, checked(), client), "does not use TLS")
 	if n := server.CommandCount(); n != 0 {
 		t.Errorf("the server got %d commands", n)
 	}

@@ -15,18 +15,18 @@ const failoverAddr = "FailoverClient"
 
 var (
 	errNil      = errors.New("it is nil")
-	errFailover = errors.New("a failover client hides its sentinels: give its redis.FailoverOptions to goredis.NewFailover; " +
-		"best effort (Options.BestEffort) does without them, but then two may hold a lock for up to a TTL after a failover")
-	errFailoverAmongOthers = errors.New("a failover client hides its master's name, so it cannot be one node among others: " +
-		"give the redis.FailoverOptions to goredis.NewFailover")
-	errNoCluster = errors.New("with ClusterSlots, as from NewFailoverClusterClient, it is no Redis Cluster: " +
-		"give the redis.FailoverOptions to goredis.NewFailover, or a redis.Client for each independent server")
-	errRing        = errors.New("a Ring moves keys between its shards: give a redis.Client for each independent server")
-	errReplicaOnly = errors.New("ReplicaOnly leads to replicas, and locks need the master")
-	errOnConnect   = errors.New("OnConnect may log in or choose a database, and cannot be run on the connections of a Locker: " +
-		"give a client without it, with Password or a credentials provider, and DB")
-	errNewClient = errors.New("NewClient may give the members other credentials or TLS, which cannot be seen: " +
-		"give a cluster client without it")
+	errFailover = errors.New("a failover client does not expose its sentinels: pass its redis.FailoverOptions to goredis.NewFailover; " +
+		"Options.BestEffort accepts this client, but two processes may then hold a lock for up to a TTL after a failover")
+	errFailoverAmongOthers = errors.New("a failover client does not expose its master's name, so it must be the only client: " +
+		"pass the redis.FailoverOptions to goredis.NewFailover")
+	errNoCluster = errors.New("a client with ClusterSlots, for example from NewFailoverClusterClient, is not a Redis Cluster client: " +
+		"pass the redis.FailoverOptions to goredis.NewFailover, or a redis.Client for each independent server")
+	errRing        = errors.New("a Ring moves keys between its shards: pass a redis.Client for each independent server")
+	errReplicaOnly = errors.New("ReplicaOnly connects to replicas, but locks need the master")
+	errOnConnect   = errors.New("OnConnect may log in or select a database, but the Locker cannot run it: " +
+		"pass a client that uses DB and Password (or a credentials provider) instead")
+	errNewClient = errors.New("NewClient may change credentials or TLS settings, but the Locker cannot run it: " +
+		"pass a cluster client without NewClient")
 )
 
 // source is what a Locker takes from the three kinds of options that go-redis has.

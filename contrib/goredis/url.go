@@ -18,7 +18,7 @@ func serverURL(o *redis.Options) (string, error) {
 		return "redis://" + host + db, err
 	}
 	if strings.Contains(o.Addr, "?") {
-		return "", errors.New("the path of its socket has a question mark")
+		return "", errors.New("the socket path must not contain a question mark")
 	}
 	path, err := filepath.Abs(o.Addr)
 	return "unix://" + filepath.ToSlash(path) + db, err
@@ -35,7 +35,7 @@ func sentinelURL(o *redis.FailoverOptions) (string, error) {
 		return "", fmt.Errorf("sentinels: %w", err)
 	}
 	if o.MasterName == "" {
-		return "", errors.New("it has no MasterName")
+		return "", errors.New("no MasterName is set")
 	}
 	query := url.Values{"master_name": {o.MasterName}, "db": {strconv.Itoa(o.DB)}}
 	if o.SentinelPassword != "" {
@@ -47,15 +47,15 @@ func sentinelURL(o *redis.FailoverOptions) (string, error) {
 }
 
 // hostList writes addresses as a URL has them. Its errors quote none: a URL with a password may
-// have been put in the place of one.
+// have been passed as an address.
 func hostList(addrs ...string) (string, error) {
 	if len(addrs) == 0 {
-		return "", errors.New("it has no address")
+		return "", errors.New("no address is set")
 	}
 	hosts := make([]string, len(addrs))
 	for i, addr := range addrs {
 		if strings.ContainsAny(addr, "/?@,") {
-			return "", fmt.Errorf("address %d is no host:port", i+1)
+			return "", fmt.Errorf("address %d is not in the form host:port", i+1)
 		}
 		if strings.HasPrefix(addr, ":") { // a port alone is one of this machine
 			addr = "localhost" + addr

@@ -13,7 +13,7 @@ import (
 const maxWrappers = 100
 
 var (
-	errNoClient = errors.New("embeds no go-redis client: give the *redis.Client or *redis.ClusterClient behind it")
+	errNoClient = errors.New("embeds no go-redis client: pass the *redis.Client or *redis.ClusterClient behind it")
 
 	universalClient = reflect.TypeFor[redis.UniversalClient]()
 	clientTypes     = []reflect.Type{reflect.TypeFor[redis.Client](), reflect.TypeFor[redis.ClusterClient](), reflect.TypeFor[redis.Ring]()}
@@ -39,7 +39,7 @@ func unwrap(client any) (any, error) {
 		case len(embedded) == 0:
 			return nil, fmt.Errorf("a %s %w", v.Type(), errNoClient)
 		case len(embedded) > 1:
-			return nil, fmt.Errorf("a %s embeds several clients: give the one whose servers should hold the locks", v.Type())
+			return nil, fmt.Errorf("a %s embeds several clients: pass the client whose servers should hold the locks", v.Type())
 		case !embedded[0].IsValid():
 			return nil, fmt.Errorf("the client that %s embeds is nil", v.Type())
 		}

@@ -1,7 +1,3 @@
-// Package redlockprom turns the events of a redlock.Locker into Prometheus metrics: waits, leases,
-// losses and the votes of nodes. README.md lists them.
-//
-// A scrape reads only counters in memory, and sends nothing to the store.
 package redlockprom
 
 import (
@@ -12,10 +8,10 @@ import (
 	"example.com/redlock"
 )
 
-// Collector has the metrics of one Locker, on any store. Register it, and make its Observe the
-// Locker's Options.Observer. It is safe for concurrent use.
+// Collector collects the metrics of one Locker on any store. Register it with Prometheus, and set the
+// Locker's Options.Observer to its Observe method. It is safe for concurrent use.
 //
-// For several Lockers in one registry, give each a Collector, and tell them apart with
+// To register several Lockers, give each its own Collector and add a distinguishing label with
 // prometheus.WrapRegistererWith.
 type Collector struct {
 	families *families
@@ -32,14 +28,15 @@ func New() *Collector {
 	return &Collector{families: f, seriesOf: func(string) *series { return all }}
 }
 
-// NewGrouped returns a Collector whose metrics of locks have the label "group", with the value
-// that group returns for the lock's name. With a nil group it is New.
+// NewGrouped returns a Collector that adds a "group" label to the lock metrics. The group function maps
+// a lock's name to the label value. Use few groups, because each adds 92 series. If group is nil,
+// NewGrouped is equivalent to [New].
 //
-// group runs for several events of each lock, in many goroutines. It must be quick, and must always
-// return the same for a name. Bytes that are not UTF-8 are replaced by U+FFFD.
+// The function is called concurrently and several times for each lock, so it must be fast and always
+// return the same value for a name. Invalid UTF-8 in the value is replaced by U+FFFD.
 //
-// The series of the known groups exist from the start, and those of any other from its first event.
-// Once there are 100 groups, further ones are counted together as "other".
+// Series are created immediately for the known groups, and on first use for any others. Once there are
+// 100 groups, further groups are counted together as "other".
 func NewGrouped(group func(name string) string, known ...string) *Collector {
 	if group == nil {
 		return New()
@@ -49,8 +46,8 @@ func NewGrouped(group func(name string) string, known ...string) *Collector {
 	return &Collector{families: f, seriesOf: func(name string) *series { return g.lookUp(group(name)) }}
 }
 
-// Observe counts an event. It is a redlock.Observer, and must get all events of its Locker, or
-// the gauges drift.
+// Observe is a redlock.Observer that records an event. It must receive every event from its Locker,
+// because otherwise the gauges drift.
 func (c *Collector) Observe(e redlock.Event) {
 	switch e.Kind {
 	case redlock.EventAcquiring:

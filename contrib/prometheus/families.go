@@ -29,11 +29,11 @@ func newFamilies(lockLabels ...string) *families {
 	return &families{
 		waiters: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "redlock_waiters",
-			Help: "Calls of this process that are trying to acquire a lock.",
+			Help: "Number of calls in this process that are trying to acquire a lock.",
 		}, lockLabels),
 		acquires: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "redlock_acquires_total",
-			Help: "Calls that have tried to acquire a lock, by how they ended.",
+			Help: "Number of completed calls to acquire a lock, by outcome.",
 		}, with("outcome")),
 		waitTime: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "redlock_wait_duration_seconds",
@@ -42,7 +42,7 @@ func newFamilies(lockLabels ...string) *families {
 		}, with("result")),
 		held: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "redlock_leases_held",
-			Help: "Leases that this process holds.",
+			Help: "Number of leases that this process holds.",
 		}, lockLabels),
 		holdTime: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "redlock_hold_duration_seconds",
@@ -51,7 +51,7 @@ func newFamilies(lockLabels ...string) *families {
 		}, lockLabels),
 		lost: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "redlock_leases_lost_total",
-			Help: "Leases that ended before their holder released them, by reason.",
+			Help: "Number of leases that ended before their holder released them, by reason.",
 		}, with("reason")),
 		nodeVoting: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "redlock_node_voting",
