@@ -100,7 +100,7 @@ func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]backend.Reque
 	slices.Sort(names)
 	names = slices.Compact(names)
 	if len(names) == 0 || len(names) > maxNames {
-		return nil, 0, backend.BadOption("%d names, not 1 to %d", len(names), maxNames)
+		return nil, 0, backend.BadOption("got %d names, but the number must be from 1 to %d", len(names), maxNames)
 	}
 	requests := make([]backend.Request, len(names))
 	var maxHold time.Duration
@@ -152,7 +152,7 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 }
 
 // errGivenUp is why a name was not waited for any longer, or is released.
-var errGivenUp = errors.New("given up, because one of the names was lost")
+var errGivenUp = errors.New("released because another of the locks was lost")
 
 // givenUp returns the failure of name if a loss has ended the set, and nil otherwise. We have cancelled the
 // wait ourselves then. The backend's error, err, is not passed on: its context.Canceled would look like the

@@ -798,7 +798,7 @@ func TestASetAsksForEachName(t *testing.T) {
 			}
 		}
 		_, err := lk.AcquireAll(t.Context(), []string{"b"}, &redlock.AcquireOptions{Wait: redlock.NoWait})
-		if err == nil || err.Error() != `redlock: acquire all: "b": held by somebody else` {
+		if err == nil || err.Error() != `redlock: acquire all: "b": held by another client` {
 			t.Errorf("an error without a name of its own: %v", err)
 		}
 		if err := set.Release(t.Context()); err != nil {

@@ -26,7 +26,7 @@ var (
 	// ErrNested: the call would wait for a lease of the same name that its own context
 	// belongs to. Contexts derived from that count as well, also by context.WithoutCancel,
 	// as long as the lease lasts.
-	ErrNested = errors.New("the context belongs to a lease of this name")
+	ErrNested = errors.New("the context belongs to a lease on the same lock")
 	// ErrMaxHold: the lease reached AcquireOptions.MaxHold.
 	ErrMaxHold = backend.ErrMaxHold
 	// ErrClosed: the Locker is closed.

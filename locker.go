@@ -125,7 +125,7 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 		return nil, err
 	}
 	if o.minHold() != 0 {
-		return nil, fmt.Errorf("redlock: %w: min hold for Resume: that of the first acquisition goes on", ErrUnsupported)
+		return nil, fmt.Errorf("redlock: %w: min hold for Resume: the minimum hold of the first acquisition still applies", ErrUnsupported)
 	}
 	resumed := *cmp.Or(o, &AcquireOptions{})
 	resumed.Owner = cmp.Or(resumed.Owner, h.Owner)
@@ -375,7 +375,7 @@ func (lk *Locker) Close(ctx context.Context) error {
 	}
 	var waited error
 	if !wait.Group(ctx, &lk.bodies) {
-		waited = fmt.Errorf("redlock: close: bodies still run: %w", ctx.Err())
+		waited = fmt.Errorf("redlock: close: functions passed to Do are still running: %w", ctx.Err())
 	}
 	ctx, cancel := atLeast(ctx, closeGrace)
 	defer cancel()
@@ -437,7 +437,7 @@ func (lk *Locker) releaseAll(ctx context.Context, running map[*Lease]bool, bodie
 		})
 	}
 	if !wait.Group(ctx, &wg) {
-		errs <- fmt.Errorf("redlock: close: releases are still under way: %w", ctx.Err())
+		errs <- fmt.Errorf("redlock: close: releases are still in progress: %w", ctx.Err())
 	}
 	var all []error
 	for {

@@ -105,7 +105,7 @@ func checkMinHold(o *AcquireOptions, limits Limits) error {
 
 var (
 	errSharedHold = fmt.Errorf("redlock: %w: min hold of a shared lease", ErrUnsupported)
-	errNoKeeper   = fmt.Errorf("redlock: %w: min hold: this store keeps no names (on Redis: not with plain keys)", ErrUnsupported)
+	errNoKeeper   = fmt.Errorf("redlock: %w: min hold: this store does not support minimum holds (Redis does, except with plain keys)", ErrUnsupported)
 )
 
 // keep asks the store to keep the names of leases for d: all, or none. The caller of Acquire does not have the

@@ -40,7 +40,7 @@ func OpenNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 		o = &Options{}
 	}
 	if o.TLS != nil {
-		return nil, oneline.Join(backend.BadOption("TLS is an option of the nodes, which are open already"), closeNodes(nodes))
+		return nil, oneline.Join(backend.BadOption("TLS cannot be set here, because the nodes are already open"), closeNodes(nodes))
 	}
 	return newOverNodes(nodes, o)
 }

@@ -41,13 +41,13 @@ func (e *ClockError) Error() string {
 	}
 	switch e.Reason {
 	case ClockAhead:
-		return "clock moved ahead" + by + ", so that leases end early"
+		return "clock moved ahead" + by + ", so leases expire early"
 	case ClockBehind:
-		return "clock fell behind" + by + ", so that leases end late"
+		return "clock fell behind" + by + ", so leases expire late"
 	case ClockFrozen:
-		return "clock stands still, so that leases do not end"
+		return "clock has stopped, so leases do not expire"
 	case ClockUndecided:
-		return "its clock or another one may have jumped, and too few answers came in time to tell"
+		return "its clock or another node's clock may have jumped, and too few answers came in time to tell"
 	}
-	return "clock moved, so that leases may have ended early"
+	return "clock moved, so leases may have expired early"
 }

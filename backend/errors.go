@@ -11,7 +11,7 @@ import (
 // The reasons. Each can be found with errors.Is in whatever error a Backend
 // returns; docs/errors.md says what to do about each.
 var (
-	ErrHeld         = errors.New("held by somebody else")
+	ErrHeld         = errors.New("held by another client")
 	ErrNoQuorum     = errors.New("no quorum")
 	ErrQuarantined  = errors.New("node in quarantine")
 	ErrUndeclared   = errors.New("if these servers have never held locks, run: redlock init")
@@ -159,7 +159,7 @@ func (e *QuorumError) reasonText(reason error) string {
 	case e.Store != "" && reason == ErrNoQuorum:
 		return e.Store + " is unavailable"
 	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
-		return "the name is " + e.Votes[0].holder()
+		return "the lock is " + e.Votes[0].holder()
 	}
 	return reason.Error()
 }

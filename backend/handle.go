@@ -38,7 +38,7 @@ func (h Handle) Encode() (string, error) {
 // DecodeHandle reads what Encode wrote. A string that is no handle is an
 // ErrBadOption; the error does not repeat the string, which is a secret.
 func DecodeHandle(s string) (Handle, error) {
-	bad := fmt.Errorf("redlock: %w: not a handle, as Lease.Handle returns it", ErrBadOption)
+	bad := fmt.Errorf("redlock: %w: not a handle returned by Lease.Handle", ErrBadOption)
 	rest, ok := strings.CutPrefix(s, handlePrefix)
 	if !ok {
 		return Handle{}, bad

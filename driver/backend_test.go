@@ -103,8 +103,8 @@ func TestDoctorRehearsesALock(t *testing.T) {
 		want    error
 		says    string
 	}{
-		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot take a lock: node unfit"},
-		{"Try", hangs, backend.ErrNoQuorum, "cannot take a lock: no answer in time"},
+		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: node unfit"},
+		{"Try", hangs, backend.ErrNoQuorum, "cannot acquire a lock: no answer in time"},
 		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted"},
 		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused"},
 	} {
@@ -140,7 +140,7 @@ func TestErrorsSpeakOfOneStore(t *testing.T) {
 		f.b = driver.New(f.store, f.config)
 		f.request.NoWait = true
 		f.acquire()
-		f.equal("held", f.refused(f.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": the name is held by "me"`)
+		f.equal("held", f.refused(f.Context(), backend.ErrHeld).Error(), `redlock: acquire "job": the lock is held by "me"`)
 		const unavailable = `redlock: acquire "job": MemStore is unavailable: memory: `
 		f.next(always, "Try", fails(errDown))
 		f.equal("refusing", f.refused(f.Context(), backend.ErrNoQuorum).Error(), unavailable+"connection refused")

@@ -110,7 +110,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 		b.addPeer(n)
 	}
 	if len(nodes)%2 == 0 {
-		cfg.Logger.Info("redlock: with an even number of nodes no more may fail than with one node fewer",
+		cfg.Logger.Info("redlock: an even number of nodes tolerates no more failures than one node fewer would",
 			"nodes", len(nodes), "quorum", cfg.Quorum)
 	}
 	return b, nil

@@ -229,7 +229,7 @@ func (p *peer) quarantineForClock(guard string, by time.Duration) {
 		return
 	}
 	if p.link.Clock.Suspect(b.now) == 0 { // otherwise we saw it move, and handleClockMove has reported that
-		b.cfg.Logger.Warn("redlock: the clock of a node jumped while nobody looked: the node is in quarantine",
+		b.cfg.Logger.Warn("redlock: the clock of a node jumped while no client was watching: the node is in quarantine",
 			"node", p.node.Name(), "by", by)
 		p.emitClockMoved(by)
 	}

@@ -22,7 +22,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	select {
 	case <-drained:
 	case <-ctx.Done():
-		err = fmt.Errorf("redlock: close: operations have not ended: %w", ctx.Err())
+		err = fmt.Errorf("redlock: close: operations have not finished: %w", ctx.Err())
 	}
 	b.pollQuarantinesOnClose(ctx)
 	b.shutDown()

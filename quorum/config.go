@@ -82,7 +82,8 @@ func (c *Config) check(n int) error {
 	case c.NodeTimeout > c.MaxTTL/4:
 		return backend.BadOption("node timeout %v is not between 0 and a quarter of the max TTL of %v", c.NodeTimeout, c.MaxTTL)
 	case c.BestEffort && c.CounterOnly:
-		return backend.BadOption("best effort and counter only exclude each other: with best effort tokens rest on the clock after a loss")
+		return backend.BadOption("best effort and counter only cannot be combined, because best effort derives tokens from " +
+			"the clock after a data loss")
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 			_, err = after.Acquire(t.Context(), backend.Request{Name: name, TTL: 10 * time.Second, MaxAttempts: 1})
 			c.at["a"].Down(false)
 			var q *backend.QuorumError
-			if !errors.As(err, &q) || errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "outdated: it has the configuration of epoch 1, others have that of epoch 2") {
+			if !errors.As(err, &q) || errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "outdated: it has the configuration of epoch 1, but other nodes have epoch 2") {
 				t.Errorf("checked first %v: %v", first, err)
 			}
 		}

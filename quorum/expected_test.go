@@ -11,5 +11,5 @@ const (
 	standingUnfit       = "unfit"
 	standingOutdated    = "outdated"
 	standingUnreachable = "unreachable"
-	lookAtDurable       = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
+	lookAtDurable       = "let the user run CONFIG GET (+config|get), or run redlock init as a user with that permission, so that the node can vote"
 )

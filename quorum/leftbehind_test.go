@@ -200,7 +200,7 @@ func TestTheAdviceOfARefusedMove(t *testing.T) {
 		c := newLetteredCluster(t)
 		c.declared("abc", briefly(""))
 		after := c.open("def", briefly(""))
-		c.wantRefusal(after, nil, backend.ErrBadOption, "name those with --old")
+		c.wantRefusal(after, nil, backend.ErrBadOption, "name the old servers with --old")
 		c.setDown("abc", true)
 		c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "wait for the old max-ttl")
 		c.setDown("bc", false)

@@ -41,9 +41,9 @@ func checkNodes(nodes []Node, c Config) error {
 	for _, n := range nodes {
 		switch {
 		case inCluster(n) && len(nodes) > clusterSlots:
-			return backend.BadOption("a Redis Cluster is three nodes by itself: give one URL with all its hosts, and no other")
+			return backend.BadOption("a Redis Cluster counts as three nodes: give one URL with all its hosts, and no other URL")
 		case inCluster(n) && c.PlainKeys:
-			return backend.BadOption("plain keys cannot be used in a Redis Cluster: each would lie in another slot")
+			return backend.BadOption("plain keys cannot be used in a Redis Cluster, because each key would be in a different hash slot")
 		case seen[n.Name()]:
 			return backend.BadOption("node %s is given twice", n.Name())
 		}

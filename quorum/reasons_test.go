@@ -107,7 +107,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 				c.at["a"].Restart(true)
 				c.at["b"].Down(true)
 			},
-			log: "it may have forgotten leases", err: "a (restarted, or was given other data); enough nodes vote in 4",
+			log: "it may have forgotten leases", err: "a (restarted, or its data was replaced); enough nodes vote in 4",
 		},
 		"reconfigured": {
 			before: func(t *testing.T, c *letteredCluster) {

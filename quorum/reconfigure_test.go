@@ -391,9 +391,9 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 		want    string // of the cluster
 		text    string
 	}{
-		"the same":            {want: protocol.MembersHash([]string{"a", "b", "c"}), text: "declared under other addresses"},
-		"a name of their own": {declare: Config{Cluster: "prod"}, want: "prod", text: `declared as cluster "prod"`},
-		"another name":        {use: Config{Cluster: "test"}, want: protocol.MembersHash([]string{"a", "b", "c"}), text: "declared as cluster"},
+		"the same":            {want: protocol.MembersHash([]string{"a", "b", "c"}), text: "initialised under other addresses"},
+		"a name of their own": {declare: Config{Cluster: "prod"}, want: "prod", text: `initialised as cluster "prod"`},
+		"another name":        {use: Config{Cluster: "test"}, want: protocol.MembersHash([]string{"a", "b", "c"}), text: "initialised as cluster"},
 		"another quorum":      {use: Config{Quorum: 3}, text: "quorum: 3 here, 2 on the node"},
 		"one replaced":        {nodes: "abd", text: "list of nodes: "},
 		"one down":            {before: func(c *letteredCluster) { c.at["c"].Down(true) }, text: "list of nodes: "},

@@ -15,14 +15,14 @@ import (
 var (
 	errClosed        = errors.New("connection closed")
 	errNotSubscribed = errors.New("no push messages from it yet")
-	errWaiting       = errors.New("others are waiting for it")
+	errWaiting       = errors.New("other clients are waiting for the lock")
 	errStale         = errors.New("the request reached the node too late")
-	errGrantExpired  = errors.New("too little was left of its grant")
-	errNodeChanged   = errors.New("the node has changed since it was greeted")
+	errGrantExpired  = errors.New("its grant was too close to expiry")
+	errNodeChanged   = errors.New("the node has changed since the client last checked it")
 	errRolledBack    = errors.New("came back with older data")
 	errNotRenewed    = errors.New("not renewed in time")
 	errForgotten     = errors.New("too many nodes no longer have the lease")
-	errByClock       = errors.New("the latest tokens could not be recovered: the order of new ones depends on clocks")
+	errByClock       = errors.New("the latest tokens could not be recovered: the order of new tokens depends on clocks")
 
 	errClockUnsure error = &backend.ClockError{Reason: backend.ClockUndecided}
 )
@@ -193,7 +193,7 @@ func reasonOf(v client.Verdict, votes []backend.Vote) error {
 		}
 		return backend.ErrHeld
 	case client.ReasonContended:
-		return fmt.Errorf("%w, or others ask for it at the same time", backend.ErrHeld)
+		return fmt.Errorf("%w, or other clients are asking for it at the same time", backend.ErrHeld)
 	case client.ReasonQuarantine:
 		if v.Paused {
 			return &pauseError{left: v.Remaining}

@@ -167,7 +167,7 @@ func TestAReversalStopsTheNewQuorum(t *testing.T) {
 	}
 }
 
-const nameAnEmptyServer = "name an empty server in its place"
+const nameAnEmptyServer = "name an empty server instead"
 
 func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
 	for _, in := range []interruption{{}, {named: true}, {noHistory: true}, {named: true, noHistory: true}} {

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-var errOtherCluster = errors.New("is not a member of the cluster that this client uses (if that was built anew, restart the client)")
+var errOtherCluster = errors.New("is not a member of the cluster that this client uses (if the cluster was rebuilt, restart the client)")
 
 // clusterIdentity tells the members of one cluster from strangers. An address proves nothing, because
 // a server of another cluster may have inherited it.

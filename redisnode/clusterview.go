@@ -71,11 +71,11 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 		place := slotPlace{refusal, master}
 		switch {
 		case refused && isUnknown(refusal):
-			return nil, misplaced("sentinel", conn.address+" knows no keys: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, c.target.tls != nil))
+			return nil, misplaced("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, c.target.tls != nil))
 		case !place.here() && !isWrongServer(refusal):
 			return nil, refusal
 		case !refused && !sharded:
-			return nil, misplaced("standalone", conn.address+" is no member of a cluster, "+c.target.advice(serverURL, c.target.paste(serverURL, conn.address)))
+			return nil, misplaced("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(serverURL, c.target.paste(serverURL, conn.address)))
 		}
 		view.places[number] = place
 	}

@@ -22,7 +22,7 @@ func encodeQueue(l protocol.Line) []string {
 func decodeQueue(reply any) (protocol.LineReply, error) {
 	texts, err := decodeList(reply)
 	if err != nil || len(texts)%2 != 1 {
-		return protocol.LineReply{}, malformed(fmt.Sprintf("%d entries for a line", len(texts)))
+		return protocol.LineReply{}, malformed(fmt.Sprintf("%d entries for a queue", len(texts)))
 	}
 	var r protocol.LineReply
 	r.Waiting, err = parseCount(texts[0])
@@ -77,7 +77,7 @@ func encodeRecords(s protocol.Scan) []string {
 func decodeRecords(reply any) (protocol.ScanReply, error) {
 	texts, err := decodeList(reply)
 	if err != nil || len(texts)%4 != 2 {
-		return protocol.ScanReply{}, malformed(fmt.Sprintf("%d entries for kept names", len(texts)))
+		return protocol.ScanReply{}, malformed(fmt.Sprintf("%d entries for minimum holds", len(texts)))
 	}
 	page := protocol.ScanReply{Guard: texts[0], Next: texts[1]}
 	for fields := range slices.Chunk(texts[2:], 4) {

@@ -19,7 +19,7 @@ const (
 
 var (
 	errClosed = errors.New("redisnode: closed")
-	errBusy   = errors.New("redisnode: too many commands wait for an answer")
+	errBusy   = errors.New("redisnode: too many commands are waiting for an answer")
 )
 
 // request is one or more commands that leave together. It ends with one call of answered or
@@ -224,7 +224,7 @@ func (p *pipe) readNext() error {
 	p.mu.Lock()
 	if p.pending.len() == 0 {
 		p.mu.Unlock()
-		return errors.New("redisnode: the server said something without being asked")
+		return errors.New("redisnode: the server sent an unexpected reply")
 	}
 	r := p.pending.all()[0].request
 	p.mu.Unlock()

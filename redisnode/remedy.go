@@ -38,7 +38,7 @@ const (
 		"or in the configuration file, not on the command line: other users can read it"
 	giveSentinelPassword = "put the sentinels' own password into the URL: ?sentinel_password=, and sentinel_username= if they have users; " +
 		"such a user needs +sentinel|get-master-addr-by-name +sentinel|master +sentinel|myid +sentinel|sentinels"
-	listSentinels      = "list each sentinel once, and end the URL with the master's name as SENTINEL MASTERS tells it"
+	listSentinels      = "list each sentinel once, and end the URL with the master's name as SENTINEL MASTERS shows it"
 	giveMasterPassword = "give the master's own password in the URL of the sentinels: ?password=, and username= if it has users"
 	correctPassword    = "correct the user or the password in the node's URL, in REDLOCK_NODES or in the configuration file; in a password, " +
 		"write % as %25; if the server has only requirepass, leave out the user: redis://:password@host:6379"
@@ -107,7 +107,7 @@ func (h handshake) advise(t target, err error) error {
 	if t.tls == nil {
 		mayWantTLS := closed || errors.Is(err, errNoRedis)
 		if mayWantTLS && t.network == "tcp" && t.dial == nil { // a hook may speak TLS itself
-			return &advised{remedy: "see whether the server runs; if it speaks TLS on this port, write rediss:// in its URL", err: err}
+			return &advised{remedy: "check that the server is running; if it uses TLS on this port, write rediss:// in its URL", err: err}
 		}
 		return err
 	}
@@ -122,16 +122,16 @@ func (h handshake) advise(t target, err error) error {
 		return &advised{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host; " +
 			"if a service gives you no choice, as Heroku does, set tls-insecure, which skips verification", err: err}
 	case errors.As(err, &invalid):
-		return &advised{remedy: "renew the server's certificate; if it is valid, see to the clock of this machine", err: err}
+		return &advised{remedy: "renew the server's certificate; if it is valid, check the clock of this machine", err: err}
 	case h.wanted && !h.sent && rejected:
-		return &advised{text: "the server wants a client certificate", remedy: giveCertificate, err: err}
+		return &advised{text: "the server requires a client certificate", remedy: giveCertificate, err: err}
 	case h.wanted && alert:
 		return &advised{text: "the server refuses the client certificate: " + op.Err.Error(), remedy: giveCertificate, err: err}
 	case h.done, h.wanted: // the server does speak TLS
 		return err
 	case errors.As(err, &record), closed, errors.Is(err, context.DeadlineExceeded):
 		return &advised{text: "no answer to the TLS handshake: does the server speak TLS?",
-			remedy: "if the server speaks no TLS on this port, write redis:// in its URL, or give the port on which it does", err: err}
+			remedy: "if the server does not use TLS on this port, write redis:// in its URL, or give its TLS port", err: err}
 	}
 	return err
 }

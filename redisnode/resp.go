@@ -85,7 +85,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 		}
 		return string(bulk), nil
 	case depth == maxDepth:
-		return nil, errors.New("redisnode: the reply has too many levels")
+		return nil, errors.New("redisnode: the reply is nested too deeply")
 	}
 	return readArray(r, n, left, depth+1)
 }

@@ -44,7 +44,7 @@ func TestReadBadReplies(t *testing.T) {
 		"$99999999999\r\n":                 "larger than 64 MiB",
 		"*99999999999\r\n":                 "larger than 64 MiB",
 		"*2\r\n$60000000\r\n":              "EOF",
-		strings.Repeat("*1\r\n", 100):      "too many levels",
+		strings.Repeat("*1\r\n", 100):      "nested too deeply",
 		strings.Repeat("*4000000\r\n", 2):  "larger than 64 MiB",
 		"$5\r\nabc":                        "EOF",
 		"":                                 "EOF",

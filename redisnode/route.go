@@ -24,7 +24,7 @@ type route struct {
 }
 
 // errWrongServer ends a connection to a server that does not have the node any more.
-var errWrongServer = errors.New("redisnode: another server has taken this one's place")
+var errWrongServer = errors.New("redisnode: another server has replaced this server")
 
 // wrongServerCodes begin the refusals after which another server may do better.
 var wrongServerCodes = []string{"MOVED ", "READONLY ", "CLUSTERDOWN "}

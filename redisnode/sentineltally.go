@@ -183,7 +183,8 @@ func (t sentinelTally) looksCutOff() bool {
 	return t.superseded || 2*left < min(shouldRun, t.total())
 }
 
-const forgetSentinels = "only if the others are gone for good, and never during a partition, run SENTINEL RESET on each that is left"
+const forgetSentinels = "only if the other sentinels are permanently gone, and never during a partition, run SENTINEL " +
+	"RESET on each remaining sentinel"
 
 // refusal is the error for a tally that looksCutOff.
 func (t sentinelTally) refusal(master string) string {
@@ -192,7 +193,7 @@ func (t sentinelTally) refusal(master string) string {
 	}
 	remedy := forgetSentinels
 	if t.known < t.total() {
-		remedy = "only if the others are gone for good, take them out of DNS and restart this client"
+		remedy = "only if the other sentinels are permanently gone, remove them from DNS and restart this client"
 	}
 	return fmt.Sprintf("no majority of the %d sentinels names a master %s: this client may be cut off with %d of them; %s",
 		t.total(), master, t.agreeing, remedy)
@@ -203,9 +204,9 @@ func (t sentinelTally) warning() string {
 	remedy := forgetSentinels
 	switch {
 	case t.inTouch == 0:
-		remedy = "list all in the URL, or give their user +sentinel|sentinels; " + forgetSentinels
+		remedy = "list all sentinels in the URL, or give their user +sentinel|sentinels; " + forgetSentinels
 	case t.inTouch > t.agreeing:
-		remedy = "list all in the URL, at addresses that this client can reach"
+		remedy = "list all sentinels in the URL, at addresses that this client can reach"
 	}
 	return fmt.Sprintf("this client reaches only %d of the %d sentinels: %s", t.agreeing, t.total(), remedy)
 }

@@ -15,8 +15,8 @@ import (
 
 var (
 	errUnknownMaster = errors.New("it knows no master of that name")
-	errNoSentinel    = errors.New("it is no sentinel")
-	errNoTerm        = errors.New("it does not tell the master's config-epoch")
+	errNoSentinel    = errors.New("it is not a sentinel")
+	errNoTerm        = errors.New("it does not report the master's config-epoch")
 	errListedTwice   = errors.New("it is listed twice")
 )
 

@@ -167,8 +167,8 @@ func cutURL(raw string) (urlParts, error) {
 	name, rest := cutScheme(raw)
 	scheme, known := urlSchemes[name]
 	if !known {
-		return urlParts{}, errors.New("the scheme is none of redis, rediss, valkey, valkeys (each also with +sentinel or +cluster), unix; " +
-			"other stores are postgres://, etcd:// and zk:// (in Go: their own packages)")
+		return urlParts{}, errors.New("the scheme is not one of redis, rediss, valkey, valkeys (each also with +sentinel or " +
+			"+cluster), unix; other stores are postgres://, etcd:// and zk:// (in Go: their own packages)")
 	}
 	manyHosts := scheme.kind == sentinelURL || scheme.kind == clusterURL
 	if manyHosts && strings.Contains(rest, "://") {
@@ -236,7 +236,7 @@ func (u urlParts) server() (target, error) {
 func (u urlParts) socket() (target, error) {
 	path := filepath.Clean(u.location)
 	if path == string(filepath.Separator) {
-		return target{}, errors.New("no path of a socket")
+		return target{}, errors.New("the socket path is missing")
 	}
 	return u.at("unix", path)
 }
@@ -269,7 +269,7 @@ func (u urlParts) session(l login, db string) (target, error) {
 	}
 	n, err := strconv.ParseUint(db, 10, 31)
 	if err != nil {
-		return target{}, errors.New("the database is no number")
+		return target{}, errors.New("the database is not a number")
 	}
 	t.db = int(n)
 	return t, nil

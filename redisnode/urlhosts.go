@@ -50,12 +50,12 @@ func hostPort(s, port string) (string, error) {
 		var err error
 		host, port, err = net.SplitHostPort(s)
 		if err != nil {
-			return "", errors.New("no host:port (an IPv6 host needs brackets)")
+			return "", errors.New("expected host:port (an IPv6 host needs brackets)")
 		}
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil || n == 0 {
-		return "", errors.New("the port is no number from 1 to 65535")
+		return "", errors.New("the port is not a number from 1 to 65535")
 	}
 	// An address with a zone would be another node on each client's host.
 	addr, err := netip.ParseAddr(host)
@@ -64,7 +64,7 @@ func hostPort(s, port string) (string, error) {
 	}
 	host = strings.ToLower(host)
 	if bracketed || host == "" || strings.Trim(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_") != "" {
-		return "", errors.New("the host is no name or address")
+		return "", errors.New("the host is not a name or address")
 	}
 	return net.JoinHostPort(host, formatUint(n)), nil
 }

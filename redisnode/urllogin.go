@@ -37,8 +37,8 @@ func parseLogin(s string) (login, error) {
 	user, password, found := strings.Cut(s, ":")
 	switch {
 	case endsInQuery(s):
-		return login{}, errors.New("an @ follows a parameter, so the host is in doubt: " +
-			"in a parameter, write @ as %40; in a password before the host, write ? as %3F")
+		return login{}, errors.New("an @ follows a parameter, so the host is ambiguous: in a parameter, write @ as %40; in a " +
+			"password before the host, write ? as %3F")
 	case !found:
 		// Other clients take user@host for a user, for a password, or for both.
 		return login{}, errors.New("credentials without a password: write user:password@ or :password@")

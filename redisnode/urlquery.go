@@ -96,7 +96,7 @@ func (q urlQuery) merge(name, elsewhere string) (string, error) {
 	case len(values) > 1:
 		return "", fmt.Errorf("the parameter %s is given twice", name)
 	case elsewhere != "" && elsewhere != values[0]:
-		return "", fmt.Errorf("the parameter %s contradicts what stands before the ?: leave one out", name)
+		return "", fmt.Errorf("the parameter %s contradicts the part before the ?: leave one out", name)
 	}
 	return values[0], nil
 }
@@ -147,7 +147,7 @@ func (u urlParts) checkKnown(p urlParameter, config *tls.Config) error {
 		return fmt.Errorf("the parameter %s has a comma: write it as %%2C, or begin the next URL with its scheme", p.written)
 	case !own && strings.ContainsAny(p.value, ";?="):
 		// What follows may concern security.
-		return fmt.Errorf("the parameter %s seems to hold another: separate parameters with &", p.written)
+		return fmt.Errorf("the parameter %s seems to contain another parameter: separate parameters with &", p.written)
 	}
 	return nil
 }

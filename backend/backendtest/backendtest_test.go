@@ -76,8 +76,8 @@ func TestMistakesAreCaught(t *testing.T) {
 		says    string // part of what the case says
 	}{
 		{memstore.HeldIgnored, "Exclusion", "two holders at once"},
-		{memstore.DropUnchecked, "NoWait", "held name: got error <nil>, want held by somebody else"},
-		{releaseUnchecked, "ReleaseOfLost", "held name: got error <nil>, want held by somebody else"},
+		{memstore.DropUnchecked, "NoWait", "held name: got error <nil>, want held by another client"},
+		{releaseUnchecked, "ReleaseOfLost", "held name: got error <nil>, want held by another client"},
 		{memstore.TokenReused, "TokensGrow", "token 1 came after 1"},
 		{lossUnreported, "ExtendNeverRevives", "Lost is called"},
 		{lossReportedLate, "NoRenewEnds", "had been called 0 times"},
@@ -105,7 +105,7 @@ func TestMistakesAreCaught(t *testing.T) {
 		{memstore.ReadersPass, "ReadersAndWritersInLine", "before its turn"},
 		{memstore.TokenOnArrival, "ResumeBeforeALine", "came after"},
 		{memstore.PlaceStays, "LineClosesUp", "did not return"},
-		{memstore.PlaceStays, "CloseWhileWaiting", "held by somebody else"},
+		{memstore.PlaceStays, "CloseWhileWaiting", "held by another client"},
 		{lateWinKept, "CancelAtAnyInstant", "nothing is left"},
 		{memstore.EndUnheard, "HolderLosesSession", "Lost is called"},
 		{memstore.EndUnheard, "WaiterLosesSession", "did not return"},

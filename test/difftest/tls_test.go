@@ -89,7 +89,7 @@ func TestTLS(t *testing.T) {
 		for name, a := range map[string]attempt{
 			"good":                    {c.server.URL(), good, "", ""},
 			"name ignored":            {c.server.URL(), lax, "", ""},
-			"no certificate":          {c.server.URL(), &tls.Config{RootCAs: c.ca.Pool(t)}, "the server wants a client certificate", giveCertificate},
+			"no certificate":          {c.server.URL(), &tls.Config{RootCAs: c.ca.Pool(t)}, "the server requires a client certificate", giveCertificate},
 			"certificate has run out": {c.server.URL(), c.client(t, c.ca.Issue(t, before)), "refuses the client certificate: tls: expired certificate", giveCertificate},
 			"another's certificate":   {c.server.URL(), c.client(t, certs.New(t).Issue(t, later)), "refuses the client certificate: tls: unknown certificate authority", giveCertificate},
 			"unknown root":            {c.server.URL(), &tls.Config{RootCAs: certs.New(t).Pool(t)}, "certificate signed by unknown authority", "tls-ca"},

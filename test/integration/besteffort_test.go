@@ -63,7 +63,7 @@ func TestRefusalsNameBestEffort(t *testing.T) {
 			t.Parallel()
 			urls := []string{url(t)}
 			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
-			caveat := "two may hold"
+			caveat := "two clients may hold"
 			if name == "empty" {
 				caveat = "less safe"
 			}

@@ -128,7 +128,7 @@ func TestClusterURLOfStandaloneServers(t *testing.T) {
 	urls := seededBy(start(t, 2).Servers...)
 	for _, bestEffort := range []bool{false, true} {
 		_, err := openBlank(t, urls, &redlock.Options{BestEffort: bestEffort}).TryAcquire(t.Context(), "x", nil)
-		wantWrongMode(t, err, "is no member of a cluster, so write redis://127.0.0.1:")
+		wantWrongMode(t, err, "is not a member of a cluster, so write redis://127.0.0.1:")
 	}
 }
 
@@ -187,11 +187,11 @@ func (c realCluster) isFoundWell(t *testing.T) {
 			t.Errorf("%+v", f)
 		}
 	}
-	wants := []string{" ok, slots: each is on a master of its own"}
+	wants := []string{" ok, slots: each slot is on a different master"}
 	for slot := range slotTags {
 		wants = append(wants,
 			fmt.Sprintf("slot:%d ok, mode: a slot of a cluster, now at %s", slot, c.master(t, slot).Addr()),
-			fmt.Sprintf("slot:%d ok, failover: cluster-node-timeout is 15s, so a new master sits out for", slot))
+			fmt.Sprintf("slot:%d ok, failover: cluster-node-timeout is 15s, so a new master is in quarantine for", slot))
 	}
 	for _, want := range wants {
 		if !slices.ContainsFunc(got, func(line string) bool { return strings.HasPrefix(line, want) }) {
@@ -237,7 +237,7 @@ func (c realCluster) refusesWhatCannotWork(t *testing.T) {
 
 	lk := open(t, c.urls(), &redlock.Options{Namespace: "durable"})
 	_, err = initNodes(t, lk, &redlock.InitOptions{Durable: true})
-	if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may take its place") {
+	if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may replace it") {
 		t.Errorf("durable nodes: %v", err)
 	}
 	warmUp(t, lk)

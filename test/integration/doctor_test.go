@@ -96,10 +96,10 @@ var defects = map[string]defect{
 	"credit of another": {spoil: does("SET redlock:quarantine x"), finds: []string{"warning, keys: redlock:quarantine"}},
 	"another MaxTTL":    {spoil: showing(2, "|30000|", "|20000|"), finds: []string{"failure, configuration: max TTL in ms: 30000 here, 20000 on the node"}},
 	"another quorum":    {spoil: showing(2, "|3|2|", "|3|3|"), finds: []string{"failure, configuration: quorum: 2 here, 3 on the node"}},
-	"passed by":         {spoil: passedBy, finds: []string{"failure, configuration: outdated: it has the configuration of epoch 1, others have that of epoch 2"}},
+	"passed by":         {spoil: passedBy, finds: []string{"failure, configuration: outdated: it has the configuration of epoch 1, but other nodes have epoch 2"}},
 	"blank":             {spoil: does("FLUSHALL"), finds: []string{"failure, declared: lost its data; votes in 45.3s"}},
 	"restarted": {third: server("--appendonly", "yes"), spoil: func(_ *testing.T, rs *redisServers) string { rs.Restart(2); return "" },
-		finds: []string{"failure, quarantine: restarted, or was given other data; votes in 45.3s from when the first client uses it"}},
+		finds: []string{"failure, quarantine: restarted, or its data was replaced; votes in 45.3s from when the first client uses it"}},
 	"blank, and met":     {spoil: flushedAndMet, finds: []string{"failure, quarantine: lost its data"}},
 	"counters by clock":  {spoil: does("SET redlock:byclock 1"), finds: []string{"hint, counters: tokens continued from the server's clock"}},
 	"no snapshot":        {third: server("--save", "3600 1", "--stop-writes-on-bgsave-error", "no"), spoil: failSnapshot, finds: []string{"warning, persistence: the last snapshot failed"}},
@@ -108,7 +108,7 @@ var defects = map[string]defect{
 	"durable":            {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync always")},
 	"durable no more":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync everysec"), finds: []string{"warning, persistence: although the node is marked as durable: appendfsync is everysec, not always"}},
 	"durable at times":   {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("no-appendfsync-on-rewrite yes"), finds: []string{"warning, persistence: although the node is marked as durable: no-appendfsync-on-rewrite is yes"}},
-	"durable, no log":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendonly no"), finds: []string{"failure, persistence: marked as durable, but writes no log"}},
+	"durable, no log":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendonly no"), finds: []string{"failure, persistence: marked as durable, but the AOF is off"}},
 	"durable, restarted": {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: func(t *testing.T, rs *redisServers) string {
 		defer rs.Restart(2)
 		return markedDurable("appendfsync always")(t, rs)
@@ -365,14 +365,14 @@ func TestDoctorOfClocks(t *testing.T) {
 		"true":         {spoil: func(*clockshim.Clock) {}},
 		"ahead":        {spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, time: 1h0m0."}},
 		"behind":       {spoil: func(c *clockshim.Clock) { c.Jump(-ahead) }, finds: []string{"hint, time: -1h0m0."}},
-		"stands still": {spoil: (*clockshim.Clock).Freeze, finds: []string{"warning, clock: stands still"}},
+		"has stopped": {spoil: (*clockshim.Clock).Freeze, finds: []string{"warning, clock: has stopped"}},
 		"fast":         {spoil: func(c *clockshim.Clock) { c.Rate(1.08) }, finds: []string{"warning, clock: runs fast, by "}},
 		"slow":         {spoil: func(c *clockshim.Clock) { c.Rate(0.92) }, finds: []string{"warning, clock: runs slow, by "}},
 		"slewed":       {spoil: func(c *clockshim.Clock) { c.Rate(1.0005) }},
 		"all ahead":    {all: true, spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, local time: -1h0m0."}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			longUnless(t, name, "ahead", "stands still", "fast")
+			longUnless(t, name, "ahead", "has stopped", "fast")
 			t.Parallel()
 			clock := fixture.NewClock(t)
 			rest := redisserver.Options{}

@@ -296,7 +296,7 @@ func TestAnotherConfigurationIsRefused(t *testing.T) {
 		"lower max TTL": {second: redlock.Options{MaxTTL: 10 * time.Second}, field: "max TTL"},
 		"plain keys":    {second: redlock.Options{PlainKeys: true}, field: "plain keys: true here, false on the node"},
 		"no plain keys": {first: redlock.Options{PlainKeys: true}, field: "plain keys: false here, true on the node"},
-		"cluster":       {second: redlock.Options{Cluster: "other"}, field: "declared as cluster"},
+		"cluster":       {second: redlock.Options{Cluster: "other"}, field: "initialised as cluster"},
 		"fewer":         {first: redlock.Options{Quorum: 3}, second: redlock.Options{Quorum: 2}, members: few, field: "list of nodes"},
 		"other nodes":   {members: others, field: "list of nodes"},
 		"database":      {database: "/1", field: "list of nodes"},

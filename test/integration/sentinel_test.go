@@ -143,7 +143,7 @@ func (s *sentinelSetUp) testRefusals(t *testing.T) {
 		"NoRight":          {s.as("none"), backend.UnfitPermission, "NOPERM", "+sentinel|get-master-addr-by-name"},
 		"MastersPassword":  {s.changed("data-", "own-"), backend.UnfitPermission, "WRONGPASS", "the master's own password"},
 		"UnknownMaster":    {s.changed("mymaster", "other"), backend.UnfitMode, "knows no master of that name", "list each sentinel once"},
-		"DataServer":       {s.changed(s.addr(0)+others, s.Servers()[0].Addr(), "own-", "data-"), backend.UnfitMode, "is no sentinel", "list each sentinel once"},
+		"DataServer":       {s.changed(s.addr(0)+others, s.Servers()[0].Addr(), "own-", "data-"), backend.UnfitMode, "is not a sentinel", "list each sentinel once"},
 		"OneSentinelTwice": {s.changed(others, ","+fixture.Proxy(t, s.addr(0)).Addr()), backend.UnfitMode, "listed twice", "list each sentinel once"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -224,7 +224,7 @@ func (s *sentinelSetUp) testNeverDurable(t *testing.T) {
 		if err == nil {
 			t.Fatal("the node is marked as durable")
 		}
-		return unfitFor(err) == backend.UnfitPersistence && strings.Contains(err.Error(), "a replica may take its place")
+		return unfitFor(err) == backend.UnfitPersistence && strings.Contains(err.Error(), "a replica may replace it")
 	})
 	warmUp(t, c.Locker)
 }

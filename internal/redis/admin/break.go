@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-var errHolderChanged = fmt.Errorf("%w: the lease changed hands meanwhile, and the new one was not broken", backend.ErrHeld)
+var errHolderChanged = fmt.Errorf("%w: the lease changed hands in the meantime, and the new lease was not broken", backend.ErrHeld)
 
 // Break ends the lease of a name, and frees the name if it is kept. It looks first, and then breaks
 // only what it saw. So a request that arrives late does not hit the next holder.

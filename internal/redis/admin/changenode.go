@@ -100,7 +100,7 @@ func (s *changeNode) look(ctx context.Context, o *Operator) {
 	s.readHello()
 	if s.isLeft() {
 		if s.shows == nil && s.hello.Standing == protocol.StandingMismatch {
-			s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, s.guard)
+			s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, s.guard)
 		}
 		return
 	}
@@ -167,9 +167,9 @@ func (s *changeNode) configure(ctx context.Context, c *change, how protocol.Conf
 	case s.err != nil:
 		s.err = fmt.Errorf("%w: not known whether it has the new configuration: run it again: %w", backend.ErrNoQuorum, s.err)
 	case !s.reply.Done && s.reply.Shown != s.guard:
-		s.err = fmt.Errorf("%w: somebody else has changed it: run it again", backend.ErrNoQuorum)
+		s.err = fmt.Errorf("%w: another client has changed it: run it again", backend.ErrNoQuorum)
 	case !s.reply.Done:
-		s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, s.reply.Shown)
+		s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, s.reply.Shown)
 	default:
 		s.guard = s.reply.Guard
 	}

@@ -34,7 +34,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 			v = withSeverity(v, backend.SeverityWarning, "raise the clients' node timeout, or use a node that is nearer or less busy")
 		}
 		if n.examErr != nil && !denied(n.examErr) {
-			v.Text += fmt.Sprintf("; further checks could not be made: %v", n.examErr)
+			v.Text += fmt.Sprintf("; further checks could not run: %v", n.examErr)
 			v = withSeverity(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the node and this machine are less busy"))
 		}
 		return v
@@ -43,7 +43,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	case !denied(err) && remedyOf(err, "") != "":
 		return failed(err, remedyOf(err, ""))
 	case strings.Contains(err.Error(), "CLUSTERDOWN "):
-		return failed(err, "wait for the failover; if none comes, redis-cli --cluster check tells which slots have no master")
+		return failed(err, "wait for the failover; if there is none, redis-cli --cluster check shows which slots have no master")
 	case errors.As(err, &late) && late.Timeout():
 		return failed(membership.ErrSilent, lost)
 	case n.examErr != nil && !denied(n.examErr):
@@ -55,17 +55,17 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 }
 
 // aclRule is where the rights that a user needs are written down.
-const aclRule = "the rule in docs/operations.md"
+const aclRule = "the ACL rule in docs/operations.md"
 
 // checkLogin checks that the server accepts the credentials.
 func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case denied(n.examErr):
-		return failed(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "let the user in: "+aclRule))
+		return failed(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "allow the user to log in: "+aclRule))
 	case n.examErr != nil:
 		return unknown
 	}
-	return passed("the server lets the user in")
+	return passed("the server accepts the login")
 }
 
 // optionalCommands are the commands without which a node still votes, if it answers hellos, and
@@ -83,16 +83,16 @@ func checkPermissions(f *facts, n *nodeFacts) backend.Finding {
 	case n.examErr != nil, n.isWrongKind():
 		return unknown
 	case len(n.exam.Denied) == 0 && denied(n.last.err):
-		return failed(membership.NotPermitted(n.last.err), "give the user the rights of "+aclRule)
+		return failed(membership.NotPermitted(n.last.err), "give the user the permissions in "+aclRule)
 	case len(n.exam.Denied) == 0:
-		return passed("all commands that are used are permitted")
+		return passed("all required commands are permitted")
 	}
 	v := backend.Finding{Severity: backend.SeverityHint}
 	var commands, onKeys, means []string
 	for _, d := range n.exam.Denied {
 		meaning := optionalCommands[d.Command]
 		if d.Command == "SUBSCRIBE" && f.BestEffort {
-			meaning = "waiters poll, and are served in no order"
+			meaning = "waiters poll, and are served in no particular order"
 		}
 		if meaning == "" || denied(n.last.err) {
 			v.Severity = backend.SeverityFailure
@@ -114,7 +114,7 @@ func checkPermissions(f *facts, n *nodeFacts) backend.Finding {
 		texts = append(texts, "not permitted on the keys and channels of the namespace: "+strings.Join(onKeys, ", "))
 	}
 	v.Text = strings.Join(append(texts, means...), "; ")
-	v.Remedy = "give the user the rights of " + aclRule
+	v.Remedy = "give the user the permissions in " + aclRule
 	if v.Err == nil && !slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return strings.Contains(d.Err, "NOPERM") }) {
 		v.Remedy = "nothing, unless you can enable these commands on the server or its proxy"
 	}

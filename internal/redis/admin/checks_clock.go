@@ -62,16 +62,16 @@ func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	elapsed := float64(n.last.reply.Time-n.first.reply.Time) * 1e3
 	least := elapsed / float64(n.last.received.Sub(n.first.sent))
 	most := elapsed / float64(n.last.sent.Sub(n.first.received))
-	v := passed("runs as fast as this machine's")
+	v := passed("runs at the same rate as this machine's clock")
 	switch {
 	case elapsed < 0:
 		v.Text = "went back"
 	case elapsed == 0:
-		v.Text = "stands still"
+		v.Text = "has stopped"
 	case least > 1+maxRateError:
-		v.Text = fmt.Sprintf("runs fast, by %.1f %% at least: leases end early on this node", 100*(least-1))
+		v.Text = fmt.Sprintf("runs fast, by at least %.1f %%, so leases expire early on this node", 100*(least-1))
 	case most < 1-maxRateError:
-		v.Text = fmt.Sprintf("runs slow, by %.1f %% at least: leases end late on this node", 100*(1-most))
+		v.Text = fmt.Sprintf("runs slow, by at least %.1f %%, so leases expire late on this node", 100*(1-most))
 	default:
 		return v
 	}

@@ -22,7 +22,7 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	}
 	if len(odd) > 0 {
 		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
-			"another program writes there: stop all clients, and give the locks a namespace, database or server of their own")
+			"another program writes to these keys: stop all clients, and give the locks a namespace, database or server of their own")
 		if n.answered() && slices.Equal(odd, []string{keys.Quarantine()}) {
 			// The node votes, until it needs that key for a quarantine.
 			v.Severity = backend.SeverityWarning
@@ -30,7 +30,7 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 		}
 		return v
 	}
-	return passed("guard, quarantine and counters are as they should be")
+	return passed("the guard, quarantine and counter keys are valid")
 }
 
 // isForeignGuard reports whether another program has written the key of the guard.
@@ -50,7 +50,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			return failed(err, remedyOf(err, ""))
 		}
 		if membership.IsOutdated(err) {
-			return failed(err, "a change of configuration has passed the node by: run redlock init --reconfigure again")
+			return failed(err, "the node missed a change of configuration: run redlock init --reconfigure again")
 		}
 		if m := new(backend.MismatchError); errors.As(err, &m) && m.Cluster != "" {
 			v := failed(err, fmt.Sprintf("if they are the same servers, add --cluster %s (in Go: Options.Cluster)", m.Cluster))
@@ -58,7 +58,8 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			return v
 		}
 		return failed(err, remedyOf(err, "give all clients the same list, quorum, max-ttl and kind of keys")+
-			"; only to change the stored settings instead: redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl")
+			"; only if you mean to change the stored settings, run redlock init --reconfigure, which stops all locks for at "+
+			"least 1.5 times the larger max-ttl")
 	}
 	if n.blank {
 		return unknown
@@ -81,7 +82,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 		}
 		return failed(e, f.blankRemedy(n))
 	}
-	return passed("the node has been declared")
+	return passed("the node has been initialised")
 }
 
 // othersConfigured reports whether a node other than n has our configuration.
@@ -95,19 +96,20 @@ func (f *facts) othersConfigured(n *nodeFacts) bool {
 }
 
 const (
-	remedyWait = "wait: that time runs once a client has asked for a lock, and the first lock after it ends the quarantine; " +
-		"if nobody can hold a lock, redlock init --force ends the wait; " + membership.OrBestEffort
-	remedyDeclare = "if it has never held locks: redlock init"
+	remedyWait = "wait: the countdown starts when a client asks for a lock, and the first lock after the countdown ends " +
+		"the quarantine; if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
+	remedyDeclare = "if it has never held locks, run redlock init"
 )
 
-const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run redlock init as one who may: then the node votes"
+const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run redlock init as a user with that " +
+	"permission, so that the node can vote"
 
 // blankRemedy returns the advice for a node without a configuration.
 func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.othersConfigured(n) {
-		return "other nodes are in use, so this one has lost its data, or is new among them: " + remedyWait
+		return "other nodes are in use, so this node has lost its data or was added later: " + remedyWait
 	}
-	return remedyDeclare + "; if it has lost its data: take any lock, which waits for that time"
+	return remedyDeclare + "; if it has lost its data, acquire any lock, which waits until the quarantine ends"
 }
 
 // checkQuarantine checks that the node is not in quarantine, and will not begin one when it is
@@ -118,7 +120,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	}
 	switch n.standing() {
 	case protocol.StandingOK:
-		return passed("none: the node has forgotten nothing")
+		return passed("none: the node has not lost any leases")
 	case protocol.StandingDurable:
 		if n.examErr != nil {
 			return unknown
@@ -146,7 +148,7 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 		remedy = "if the change was interrupted, run redlock init --reconfigure again with the same flags; " +
 			"if it was completed, this node was left behind: use the new list"
 	case n.left == 0 && f.Single() && !f.CounterOnly: // among several nodes the lift depends on the others
-		return withSeverity(passed("its time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
+		return withSeverity(passed("the waiting time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
 		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it vote anyway"
 	case n.blank:
@@ -177,9 +179,9 @@ func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	}
 	if !n.last.reply.ByClock {
-		return passed("they are complete")
+		return passed("the token counters are complete")
 	}
-	const ifClockWentBack = "a gate refuses new tokens because the clock went back: then add an offset to them (docs/gates.md)"
+	const ifClockWentBack = "a gate refuses new tokens because the clock went back, in which case add an offset to the tokens (docs/gates.md)"
 	v := passed("after a quarantine, tokens continued from the server's clock")
 	if f.CounterOnly {
 		v.Text += ", although counter-only is set"

@@ -52,10 +52,12 @@ func checkSentinels(f *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case n.last.reply.Warning != "":
 		v := passed("%s", n.last.reply.Warning)
-		return withSeverity(v, backend.SeverityWarning, "let clients reach all sentinels, or one that is cut off with the old master may go on locking")
+		return withSeverity(v, backend.SeverityWarning, "let clients reach all sentinels, because a client that is cut off "+
+			"with the old master may otherwise continue to acquire locks")
 	case differ:
 		v := passed("%s", strings.Join(collect(all, protocol.Naming.String), "; "))
-		return withSeverity(v, backend.SeverityWarning, "unless a failover is under way, repair the sentinels: checked clients need a majority of them")
+		return withSeverity(v, backend.SeverityWarning, "unless a failover is under way, repair the sentinels: clients in "+
+			"checked mode need a majority of them")
 	case known > len(all) && !f.BestEffort:
 		return passed("a majority of the %d sentinels names %s; the URL lists %d", known, all[0].Master, len(all))
 	}
@@ -70,7 +72,7 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 	}
 	if n.exam.ClusterTimeout == 0 {
 		v := passed("cluster-node-timeout cannot be read, so a failover is safe only if it is at most %v", client.DefaultClusterTimeout)
-		return withSeverity(v, backend.SeverityHint, "make sure of that, or give the user +config|get")
+		return withSeverity(v, backend.SeverityHint, "check that setting yourself, or give the user +config|get")
 	}
 	v := passed("cluster-node-timeout is %v", time.Duration(n.exam.ClusterTimeout)*time.Millisecond)
 	for _, replica := range slices.Sorted(maps.Keys(n.exam.ReplicaTimeouts)) {
@@ -82,10 +84,10 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 		default:
 			continue
 		}
-		return withSeverity(v, backend.SeverityWarning, "give all members the same cluster-node-timeout and the same user, "+
-			"or a master that is cut off may grant for longer than its successor sits out")
+		return withSeverity(v, backend.SeverityWarning, "give all members the same cluster-node-timeout and the same user; "+
+			"otherwise a master that is cut off may still grant locks after its successor's quarantine")
 	}
-	v.Text += fmt.Sprintf(", so a new master sits out for %v", f.quarantineTime(n, true).Round(time.Second))
+	v.Text += fmt.Sprintf(", so a new master is in quarantine for %v", f.quarantineTime(n, true).Round(time.Second))
 	return v
 }
 
@@ -117,9 +119,9 @@ func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
 			v.Text += ": its failover stops all locks for a quarantine, and its clock counts for a majority"
 		}
 		if distinct == 1 && !f.BestEffort {
-			v.Text += "; the master of a single shard never stops granting when it is cut off"
+			v.Text += "; the master of a single shard never stops granting locks when it is cut off"
 		}
 		return withSeverity(v, backend.SeverityHint, "with three shards or more, move a slot to another master")
 	}
-	return passed("each is on a master of its own")
+	return passed("each slot is on a different master")
 }

@@ -15,10 +15,10 @@ func checkNodes(f *facts, _ []backend.Vote) backend.Finding {
 	v := passed("%d, quorum %d: up to %d may fail", n, q, n-q)
 	switch {
 	case f.Single():
-		return passed("one server: no lock can be taken while it is down")
+		return passed("one server: no lock can be acquired while it is down")
 	case q > client.Majority(n):
-		v.Text += fmt.Sprintf("; it is more than the majority, so that %d may lose their data", max(2*q-n-1, 0))
-		return withSeverity(v, backend.SeverityHint, "nothing, if you want it so: fewer nodes may fail")
+		v.Text += fmt.Sprintf("; the quorum is more than the majority, so that %d may lose their data", max(2*q-n-1, 0))
+		return withSeverity(v, backend.SeverityHint, "nothing, if this is intended; a larger quorum tolerates fewer unavailable nodes")
 	case n%2 == 0:
 		v.Text += ", no more than with one node fewer"
 		return withSeverity(v, backend.SeverityHint, "add a node, or remove one")
@@ -32,7 +32,7 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 		return unknown
 	}
 	v := passed("there is no quarantine: %s (docs/redis.md lists them)", membership.BestEffortTerms)
-	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only save work; otherwise do without best effort")
+	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only prevent duplicate work; otherwise turn off best effort")
 }
 
 // checkLeases warns of names whose key never expires.
@@ -47,8 +47,8 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 		if more := len(f.withoutTTL) - shown; more > 0 {
 			names = append(names, fmt.Sprintf("%d more", more))
 		}
-		v := passed("these have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
-		return withSeverity(v, backend.SeverityWarning, "redlock list says what to do about each")
+		v := passed("these locks have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
+		return withSeverity(v, backend.SeverityWarning, "run redlock list, which says what to do about each lock")
 	case f.listError != nil:
 		return unknown
 	case f.listTruncated:
@@ -63,13 +63,13 @@ func checkVotes(f *facts, votes []backend.Vote) backend.Finding {
 	voting := countOutcome(votes, backend.OutcomeGranted)
 	switch {
 	case f.Single() && voting == 0:
-		return withSeverity(passed("no lock can be taken"), backend.SeverityFailure, "see above")
+		return withSeverity(passed("no lock can be acquired"), backend.SeverityFailure, "see above")
 	case f.Single():
-		return passed("locks can be taken")
+		return passed("locks can be acquired")
 	}
 	v := passed("%d of %d nodes vote, %d are needed", voting, len(votes), f.Conf.Q)
 	if voting < f.Conf.Q {
-		return withSeverity(v, backend.SeverityFailure, "repair the nodes above: until then no lock can be taken")
+		return withSeverity(v, backend.SeverityFailure, "repair the nodes above: until then no lock can be acquired")
 	}
 	return v
 }

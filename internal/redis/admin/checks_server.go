@@ -26,7 +26,7 @@ func checkVersion(_ *facts, n *nodeFacts) backend.Finding {
 
 // checkRole checks that the server is a master.
 func checkRole(f *facts, n *nodeFacts) backend.Finding {
-	const remedy = "use an independent master instead: a replica lacks what its master had not sent yet"
+	const remedy = "use an independent master instead, because a replica may lack its master's latest writes"
 	if e := n.refusedFor(backend.UnfitReplica); e != nil {
 		return failed(e, remedy)
 	}
@@ -42,7 +42,7 @@ func checkRole(f *facts, n *nodeFacts) backend.Finding {
 // checkDistinct checks that the node is one server, and not the same as an earlier node.
 func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	if n.isSeveral() {
-		return failed(membership.SeveralServers(), "give each server an address of its own, and list those")
+		return failed(membership.SeveralServers(), "give each server its own address, and list those addresses")
 	}
 	if !n.answered() {
 		return unknown
@@ -60,7 +60,7 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 			return unknown // checkReachable says that the exam was not finished
 		}
 		v := passed("it is not known whether the address leads to several servers: %s", why)
-		return withSeverity(v, backend.SeverityWarning, "run doctor again when the server takes more connections")
+		return withSeverity(v, backend.SeverityWarning, "run doctor again when the server accepts more connections")
 	}
 	return passed("run_id %s", n.last.reply.RunID)
 }
@@ -76,7 +76,7 @@ func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
 	}
 	switch m := r.Memory; {
 	case m.MayEvict():
-		return passed("%s, %s keys evicted so far: that is watched, and the next one costs a quarantine", m.Policy, m.Evicted)
+		return passed("%s, %s keys evicted so far: clients watch this count, and the next eviction causes a quarantine", m.Policy, m.Evicted)
 	case m.Limit > 0:
 		return passed("maxmemory %d bytes, %s", m.Limit, m.Policy)
 	}
@@ -92,7 +92,7 @@ func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 		return failed(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites),
 			"OOM: free memory or raise maxmemory; MISCONF: repair the disk; NOREPLICAS: lower min-replicas-to-write")
 	}
-	return passed("the server takes writes")
+	return passed("the server accepts writes")
 }
 
 // deniedCommand reports whether the exam has found that the user may not run command.
@@ -107,10 +107,11 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 		if hasRemovableMark(n.last.reply) {
 			return failed(e, "redlock init --durable=false")
 		}
-		return failed(e, "remove the mark as docs/operations.md describes under \"Removing the mark\"")
+		return failed(e, "remove the durable mark as described in docs/operations.md#durable-nodes")
 	}
 	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
-		return failed(e, "CONFIG SET appendonly yes; to do without it, run redlock init --durable=false after that, and only then set it to no")
+		return failed(e, "run CONFIG SET appendonly yes; if you do not want the AOF, run redlock init --durable=false next, "+
+			"and only then set appendonly to no")
 	}
 	info := n.exam.Info
 	if n.examErr != nil || info["aof_enabled"] == "" {
@@ -131,20 +132,21 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	default:
 		kept += ", snapshots at " + save
 	}
-	v := passed("%s; a restart costs a quarantine of %v", kept, f.quarantineTime(n, true))
+	v := passed("%s; a restart causes a quarantine of %v", kept, f.quarantineTime(n, true))
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
 			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", errorText(why))
 			return withSeverity(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
 		}
-		v.Text = kept + "; a restart costs nothing: the node is durable"
+		v.Text = kept + "; a restart causes no quarantine, because the node is durable"
 	}
 	for field, what := range map[string]string{
 		"rdb_last_bgsave_status": "snapshot", "aof_last_write_status": "write to the AOF", "aof_last_bgrewrite_status": "rewrite of the AOF",
 	} {
 		if info[field] == "err" {
 			v.Text = fmt.Sprintf("the last %s failed; %s", what, v.Text)
-			return withSeverity(v, backend.SeverityWarning, "repair the disk, or switch persistence off (save '', appendonly no): a server that has only locks needs none")
+			return withSeverity(v, backend.SeverityWarning, "repair the disk, or switch persistence off (save '', appendonly "+
+				"no), which a server that stores only locks does not need")
 		}
 	}
 	return v

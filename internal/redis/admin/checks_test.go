@@ -31,7 +31,7 @@ func TestClockIsJudgedByWhatIsSure(t *testing.T) {
 		says        string
 	}{
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6000*ms), ""},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5000*ms), "stands still"},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5000*ms), "has stopped"},
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 4999*ms), "went back"},
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6020*ms), "fast, by 1.9 %"},
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), "slow, by 1.9 %"},
@@ -91,8 +91,8 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 		left                                time.Duration
 		text, remedy                        string
 	}{
-		{left: 1500 * time.Millisecond, text: "restarted, or was given other data; votes in 1.5s", remedy: remedyWait},
-		{changed: true, left: time.Second, text: "restarted, or was given other data; votes in 1s from when the first client uses it", remedy: remedyWait},
+		{left: 1500 * time.Millisecond, text: "restarted, or its data was replaced; votes in 1.5s", remedy: remedyWait},
+		{changed: true, left: time.Second, text: "restarted, or its data was replaced; votes in 1s from when the first client uses it", remedy: remedyWait},
 		{blank: true, left: time.Second, text: "no redlock data: new, or lost its data; votes in 1s", remedy: remedyDeclare},
 		{counterOnly: true, text: "votes with the next lock", remedy: "counter-only is set"},
 		{fenced: true, err: membership.ErrFenced, text: "use the new list of nodes", remedy: "run redlock init --reconfigure again"},

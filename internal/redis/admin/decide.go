@@ -11,10 +11,10 @@ import (
 )
 
 // errNothingToChange means that the nodes already have the configuration, or have none.
-var errNothingToChange = errors.New("nothing to change; if these servers replace others, name those with --old; " + onlyIfUnused)
+var errNothingToChange = errors.New("nothing to change; if these servers replace others, name the old servers with --old; " + onlyIfUnused)
 
 // onlyIfUnused points to plain init, which must not be used for a move: it neither fences nor waits.
-const onlyIfUnused = "only if no other servers grant these locks, use init without --reconfigure to declare new ones"
+const onlyIfUnused = "only if no other servers grant these locks, use init without --reconfigure to initialise new servers"
 
 // nothingToChange returns errNothingToChange with a reason, as a bad option.
 func nothingToChange(why string) error {

@@ -45,7 +45,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 			if opts.Force {
 				*s = o.forceVote(ctx, m)
 			} else if !records && len(silent) > 0 {
-				s.Err = fmt.Errorf("not declared: start all nodes first, because it is not known whether %s new (or use force): %w", areAll(silent), s.Err)
+				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", areAll(silent), s.Err)
 			}
 		}
 		if setsMark && s.Err == nil {
@@ -63,7 +63,7 @@ func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions)
 		return o.lookAtAll(ctx)
 	}
 	return collect(o.Members, func(m *membership.Member) backend.NodeState {
-		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("with best effort no node is marked as durable or not")}
+		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("best effort cannot set or remove a node's durable mark")}
 	})
 }
 

@@ -80,7 +80,7 @@ func (c *change) copyKeptNames(ctx context.Context, fresh []*changeNode) error {
 		err = joinErrors(fresh)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: kept names were not copied: run it again: %w", backend.ErrNoQuorum, err)
+		return fmt.Errorf("%w: minimum holds were not copied: run it again: %w", backend.ErrNoQuorum, err)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ import (
 //     whole counters. The highest number of those nodes is the floor of all new nodes.
 func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]backend.NodeState, error) {
 	if o.BestEffort {
-		return nil, backend.BadOption("with best effort the nodes store no configuration: reconfigure them without it")
+		return nil, backend.BadOption("with best effort the nodes store no configuration: turn off best effort to reconfigure them")
 	}
 	c := o.newChange(old)
 	err := c.run(ctx)
@@ -98,8 +98,9 @@ func (c *change) run(ctx context.Context) error {
 }
 
 // waysOut ends the error of a change that has left nodes fenced.
-const waysOut = "A change may be incomplete. To finish it, repeat its command; if a new node is gone for good, first start an empty server at its address. " +
-	"To reverse it, reconfigure to the previous nodes and settings, and name the added nodes with --old. " +
+const waysOut = "A change may be incomplete. To finish it, repeat its command; if a new node is permanently gone, first " +
+	"start an empty server at its address. To reverse it, reconfigure to the previous nodes and settings, and name the " +
+	"added nodes with --old. " +
 	`If both are refused, see "An interrupted change" in docs/operations.md`
 
 // incomplete reports whether this run or an earlier one may have stopped half-way.

@@ -30,7 +30,7 @@ func (c *change) upgrade(ctx context.Context) (bool, error) {
 		return true, err
 	}
 	if missing != nil {
-		return true, fmt.Errorf("%d of %d nodes are taken over, run it again for the others: %w", len(ours), c.Conf.N, missing)
+		return true, fmt.Errorf("%d of %d nodes are upgraded; run it again for the others: %w", len(ours), c.Conf.N, missing)
 	}
 	return true, c.lookAtNodes(ctx)
 }
@@ -40,8 +40,8 @@ func (s *changeNode) upgrade(ctx context.Context, o *Operator) {
 	r, err := s.node.Hello(ctx, o.NewHello(protocol.IntentUpgrade))
 	switch {
 	case err != nil:
-		s.err = fmt.Errorf("%w: not known whether it was taken over: run it again: %w", backend.ErrNoQuorum, err)
+		s.err = fmt.Errorf("%w: not known whether it was upgraded: run it again: %w", backend.ErrNoQuorum, err)
 	case membership.UpgradedConf(r.Guard) != nil && s.isNew():
-		s.err = fmt.Errorf("%w: it keeps %q", backend.ErrMismatch, r.Guard)
+		s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, r.Guard)
 	}
 }

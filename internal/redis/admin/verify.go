@@ -11,6 +11,16 @@ import (
 
 // verify returns an error unless fencing the nodes that answer stops every configuration in use, and
 // yields a floor above all of their tokens. It also sets c.byClock.
+//
+// By each configuration's own N and q, N-q+1 members must know the tokens that they witnessed. A member
+// that is still fenced from the change to that configuration counts, because it witnessed none. This
+// makes a half-finished change reversible. The exceptions are described at replaced and finishes.
+//
+// Membership is known from a node's guard and history, or because N of the given addresses produce the
+// hash in the configuration. Only the hash can identify a node that does not answer. Such a node is
+// tolerated if N-q+1 members of its configuration are fenced. If the fences of an earlier change have
+// cost the old nodes their quorum, N-q+1 of that change's nodes, or empty servers that replace them,
+// must be fenced as well.
 func (c *change) verify() error {
 	c.byClock = false
 	for _, g := range c.unreplaced() {
@@ -30,10 +40,10 @@ func (c *change) verify() error {
 
 // tooFewKnow returns the error for a group of which too few members know the tokens.
 func tooFewKnow(g *group, known int) error {
-	advice := "run it again when more of them vote, with --old if they are not among the new ones"
+	advice := "run it again when more of them vote, with --old if they are not among the new nodes"
 	if fresh := filter(g.voters, (*changeNode).isNew); len(fresh) > 0 {
-		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a completed change, "+
-			"use an empty server or database in its place", nameList(fresh))
+		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a "+
+			"completed change, use an empty server or database instead", nameList(fresh))
 	}
 	return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): %s",
 		backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters), advice)
@@ -74,9 +84,9 @@ func (c *change) verifyMissing() error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: an old node cannot be fenced and may still be part of a quorum (%w): "+
-		"run it again when the node answers, or switch it off for good, wait for the old max-ttl, and leave it out of --old; "+
-		"tokens and kept names that only such nodes know are then lost", backend.ErrNoQuorum, err)
+	return fmt.Errorf("%w: an old node cannot be fenced and may still be part of a quorum (%w): run it again when the node "+
+		"answers, or switch it off permanently, wait for the old max-ttl, and leave it out of --old; tokens and minimum "+
+		"holds that only such nodes know are then lost", backend.ErrNoQuorum, err)
 }
 
 // verifySuccessors returns an error if the old nodes were fenced by a change whose new nodes may be
@@ -90,9 +100,9 @@ func (c *change) verifySuccessors() error {
 		}
 		found := len(filter(next.members, (*changeNode).answers)) + len(standIns)
 		if found < next.need() && slices.ContainsFunc(c.unreplaced(), stoppedForNext) {
-			return fmt.Errorf("%w: an earlier change led to nodes that may be granting locks (found %d of %d, need %d): name them all with --old; "+
-				"only if one is switched off for good, name an empty server in its place (at its address, if an earlier version began that change); "+
-				"tokens and kept names that only such nodes know are then lost",
+			return fmt.Errorf("%w: an earlier change led to nodes that may be granting locks (found %d of %d, need %d): name "+
+				"them all with --old; only if a node is permanently switched off, name an empty server instead (at its address, if "+
+				"an earlier version began that change); tokens and minimum holds that only such nodes know are then lost",
 				backend.ErrNoQuorum, found, next.size(), next.need())
 		}
 	}

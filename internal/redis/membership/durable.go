@@ -94,13 +94,14 @@ func WhyNotDurable(exam protocol.ExamReply) error {
 	case exam.Config["appendfsync"] != "always":
 		return unfit(backend.UnfitPersistence, "appendfsync is %s, not always", exam.Config["appendfsync"])
 	case exam.Config["no-appendfsync-on-rewrite"] == "yes":
-		return unfit(backend.UnfitPersistence, "no-appendfsync-on-rewrite is yes: while the server writes a file anew, it syncs nothing")
+		return unfit(backend.UnfitPersistence, "no-appendfsync-on-rewrite is yes, so the server does not sync while it rewrites a file")
 	case exam.Config["no-appendfsync-on-rewrite"] != "no":
-		return unfit(backend.UnfitPersistence, "CONFIG GET does not tell no-appendfsync-on-rewrite")
+		return unfit(backend.UnfitPersistence, "CONFIG GET does not report no-appendfsync-on-rewrite")
 	case exam.Info["master_replid2"] == "":
-		return unfit(backend.UnfitPersistence, "INFO lacks master_replid2, which tells whether the server was a replica")
+		return unfit(backend.UnfitPersistence, "INFO lacks master_replid2, which shows whether the server was a replica")
 	case exam.Info["total_net_repl_input_bytes"] == "":
-		return unfit(backend.UnfitPersistence, "INFO lacks total_net_repl_input_bytes, which tells whether the server was a replica; a durable node needs Redis 7.0 or later")
+		return unfit(backend.UnfitPersistence, "INFO lacks total_net_repl_input_bytes, which shows whether the server was a "+
+			"replica; a durable node needs Redis 7.0 or later")
 	case strings.Trim(exam.Info["master_replid2"], "0") != "":
 		return unfit(backend.UnfitPersistence, "the server was a replica; restart it")
 	}

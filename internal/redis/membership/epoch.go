@@ -65,7 +65,7 @@ type outdatedError struct {
 }
 
 func (e *outdatedError) Error() string {
-	return fmt.Sprintf("outdated: it has the configuration of epoch %d, others have that of epoch %d", e.epoch, e.newest)
+	return fmt.Sprintf("outdated: it has the configuration of epoch %d, but other nodes have epoch %d", e.epoch, e.newest)
 }
 
 // IsOutdated reports whether err says that the node has missed a change of configuration.
@@ -225,13 +225,13 @@ func (ro *Roster) differsOnlyInName(conf protocol.Conf) bool {
 // describeOtherName returns the error text for nodes whose conf differs from ours only in its name.
 func (ro *Roster) describeOtherName(conf protocol.Conf) string {
 	if ro.Cluster == "" && protocol.IsMembersHash(conf.Members) {
-		return "these servers were declared under other addresses"
+		return "these servers were initialised under other addresses"
 	}
-	return fmt.Sprintf("these servers were declared as cluster %q", conf.Members)
+	return fmt.Sprintf("these servers were initialised as cluster %q", conf.Members)
 }
 
 // errForeignConf is why a blank node stays in quarantine beside nodes that are not ours.
-var errForeignConf = fmt.Errorf("%w: lost its data, and another node has another configuration, or is being given one",
+var errForeignConf = fmt.Errorf("%w: lost its data, and another node has a different configuration or is being reconfigured",
 	backend.ErrQuarantined)
 
 // whyNotAdopt returns why a blank node must not be given our configuration, or nil if it may.

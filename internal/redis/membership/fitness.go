@@ -79,7 +79,8 @@ func (ro *Roster) memberAt(address string) *Member {
 // Evicts refuses a server that keeps evicting keys, so that its quarantine would never end.
 func Evicts(r protocol.HelloReply) *backend.UnfitError {
 	if r.Eviction == protocol.Evicting {
-		return unfit(backend.UnfitEviction, "server keeps evicting keys (maxmemory-policy is %s), and votes only after a quarantine without any; %s",
+		return unfit(backend.UnfitEviction, "server keeps evicting keys (maxmemory-policy is %s), and votes only after a "+
+			"whole quarantine without evictions; %s",
 			r.Memory.Policy, OrBestEffort)
 	}
 	return nil
@@ -97,7 +98,7 @@ func NotAsMarked(r protocol.HelloReply) *backend.UnfitError {
 func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 	switch {
 	case r.Placement != protocol.AtAddress:
-		return unfit(backend.UnfitPersistence, "behind Sentinel or in a cluster a node cannot be durable: a replica may take its place")
+		return unfit(backend.UnfitPersistence, "behind Sentinel or in a cluster a node cannot be durable, because a replica may replace it")
 	case r.Memory.MayEvict(): // a restart resets its count of evicted keys
 		return unfit(backend.UnfitEviction, "a durable node must not evict, but maxmemory-policy is %s", r.Memory.Policy)
 	}
@@ -108,7 +109,8 @@ func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 // nothing would show that its log lacks the leases that it granted meanwhile.
 func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
-		return unfit(backend.UnfitPersistence, "marked as durable, but writes no log: set appendonly yes, and it votes when the first rewrite has ended")
+		return unfit(backend.UnfitPersistence, "marked as durable, but the AOF is off: set appendonly yes, and the node votes "+
+			"when the first rewrite has finished")
 	}
 	return nil
 }
@@ -122,7 +124,7 @@ func SameServer(as string) *backend.UnfitError {
 
 // SeveralServers returns the error for an address that several servers share.
 func SeveralServers() *backend.UnfitError {
-	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would vote for itself")
+	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would vote separately")
 }
 
 // NotPermitted returns the error for a server at which the user lacks a right.

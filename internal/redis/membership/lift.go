@@ -58,7 +58,7 @@ func (m *Member) Lift(
 	if err != nil && !forced {
 		if ctx.Err() == nil && !q.restoreWarned {
 			q.restoreWarned = true
-			ro.Logger.Warn("redlock: node stays in quarantine until kept names can be copied", "node", m.Node.Name(), "reason", err)
+			ro.Logger.Warn("redlock: node stays in quarantine until minimum holds can be copied", "node", m.Node.Name(), "reason", err)
 		}
 		return false
 	}

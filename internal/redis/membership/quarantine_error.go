@@ -11,9 +11,9 @@ import (
 
 // The causes of a quarantine, for QuarantinedError.Why.
 const (
-	WhyRestarted = "restarted, or was given other data"
+	WhyRestarted = "restarted, or its data was replaced"
 	whyConf      = "was given another configuration"
-	whyEvicted   = "evicted keys, and begins anew if it evicts more"
+	whyEvicted   = "evicted keys, and each further eviction restarts the quarantine"
 	WhyLost      = "lost its data"
 	WhyBlank     = "no redlock data: new, or lost its data"
 	whyStuck     = "the latest tokens cannot be recovered, and CounterOnly is set"
@@ -133,13 +133,13 @@ func (s quarantineSummary) listCauses(total int) string {
 func (s quarantineSummary) outlook(left time.Duration, single bool) string {
 	switch {
 	case len(s.nodes[errReconfigured.Why]) > 0:
-		return "take any lock without best effort, or use init --force if nobody holds one"
+		return "acquire any lock without best effort, or use init --force if no client holds a lock"
 	case s.stuck && left == 0 && single:
 		return "end it with init --force"
 	case s.stuck && left == 0:
 		return "wait for other nodes, or end it with init --force"
 	case left == 0:
-		return "its time is over"
+		return "the waiting time is over"
 	}
 	event := "enough nodes vote"
 	if single {

@@ -36,13 +36,13 @@ func (c Conf) String() string {
 func ParseConf(s string) (Conf, error) {
 	parts := strings.SplitN(s, "|", 7)
 	if len(parts) != 7 {
-		return Conf{}, fmt.Errorf("node: %q is no configuration", s)
+		return Conf{}, fmt.Errorf("node: %q is not a configuration", s)
 	}
 	var nums [6]int64
 	for i := range nums {
 		n, err := strconv.ParseInt(parts[i], 10, 64)
 		if err != nil || n < 0 {
-			return Conf{}, fmt.Errorf("node: %q is no configuration", s)
+			return Conf{}, fmt.Errorf("node: %q is not a configuration", s)
 		}
 		nums[i] = n
 	}

@@ -17,7 +17,7 @@ func Until(ctx context.Context, k backend.Keeper, limits backend.Limits, end tim
 	}
 	left := max(time.Until(end), time.Millisecond)
 	if left > limits.MaxKeep {
-		return fmt.Errorf("%w: this store keeps a name for at most %v", backend.ErrUnsupported, limits.MaxKeep)
+		return fmt.Errorf("%w: this store supports a minimum hold of at most %v", backend.ErrUnsupported, limits.MaxKeep)
 	}
 	return k.Keep(ctx, left)
 }

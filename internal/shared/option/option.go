@@ -84,10 +84,10 @@ func CheckTTL(ttl time.Duration, limits backend.Limits) error {
 		return backend.BadOption("TTL %v is above 24h, the longest MaxTTL: a lease is renewed, so its TTL need not cover the work", ttl)
 	case ttl > limits.MaxTTL:
 		// Raising the MaxTTL of Redis nodes in use is not advised: it stops all their locks.
-		return backend.BadOption("TTL %v is above MaxTTL, which is %v: a lease is renewed (a handle by extend), so its TTL need not cover the work. "+
-			"If it must, on Redis move all users of this lock to a namespace of its own (with plain keys also to another name): "+
-			"set REDLOCK_NAMESPACE=ttl%[3]g REDLOCK_MAX_TTL=%[3]gs (in Go: Options), and run redlock init once. "+
-			"On other stores only raise MaxTTL", ttl, limits.MaxTTL, ttl.Seconds())
+		return backend.BadOption("TTL %v is above MaxTTL, which is %v: a lease is renewed (use extend for a handle), so its "+
+			"TTL need not cover the work. If it must, on Redis move all users of this lock to a namespace of its own (with "+
+			"plain keys also to another name): set REDLOCK_NAMESPACE=ttl%[3]g REDLOCK_MAX_TTL=%[3]gs (in Go: Options), and run "+
+			"redlock init once. On other stores you only need to raise MaxTTL", ttl, limits.MaxTTL, ttl.Seconds())
 	case ttl%time.Millisecond != 0:
 		return backend.BadOption("TTL %v is not a whole number of milliseconds", ttl)
 	}
