@@ -160,8 +160,8 @@ explore: ## every state of small configurations of waiters (internal/redis/explo
 mutants: deps ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
 	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
 
-scenarios: deps ## the known failures of Redis locks, against redsync and ours, into docs/faults.md: three minutes
-	$(GO) run ./test/scenarios docs/faults.md
+scenarios: deps ## the known failures of Redis locks, against redsync and ours, into test/scenarios/README.md: three minutes
+	$(GO) run ./test/scenarios test/scenarios/README.md
 
 bench: deps ## the benchmarks, beside other locks, into test/bench/README.md: about half an hour
 	$(GO) run ./test/bench -table test/bench/README.md

@@ -1,5 +1,5 @@
 // Command chaos runs client processes on real servers under seeded random faults, and checks that the
-// lock keeps its promises. docs/faults.md says how to use it.
+// lock keeps its promises. test/chaos/README.md says how to use it.
 //
 // plans.go says which faults each set-up gets, and fault.go and the files beside it carry them out.
 // schedule.go draws them from the seed. workload.go is what the clients do meanwhile. run.go is the

@@ -42,7 +42,7 @@ func (p *play) restart(ctx context.Context, n *setup.Node) error {
 	if err := wantLock(ctx, n, true); err != nil {
 		return err
 	}
-	defer p.Begin(history.Fault, n.Name, "restarts, and forgets the lock")()
+	defer p.Begin(history.Fault, n.Name, "restarts and loses the lock")()
 	return fault.RestartEmpty(ctx, n.Redis)
 }
 

@@ -1,10 +1,10 @@
 // Command scenarios plays the known failures of Redis locks on real servers. Each is played against
 // redsync, against this project's lock, and against that with best effort:
 //
-//	go run ./test/scenarios docs/faults.md
+//	go run ./test/scenarios test/scenarios/README.md
 //
-// It rewrites the marked table of that page, and draws a timeline of each scenario into the folder
-// scenarios beside it. It fails if a fault could not be injected, or if the checked lock has broken
+// It rewrites the marked table of that page, and draws a timeline of each scenario into
+// docs/scenarios. It fails if a fault could not be injected, or if the checked lock has broken
 // a promise.
 //
 // scenarios.go lists the scenarios, and script.go has their scripts. These are made of the faults in

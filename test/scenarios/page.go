@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// The table stands between these marks. All other text of the page is kept.
+// The table is between these marks. All other text of the page is kept.
 const (
 	beginMark = "<!-- begin scenarios: written by `make scenarios`; do not edit -->\n"
 	endMark   = "<!-- end scenarios -->\n"
 )
 
-// pictureDir is the folder of the timelines, beside the page.
-const pictureDir = "scenarios"
+// pictureDir is the directory of the timelines, relative to the page. They are in docs because the manual shows them.
+const pictureDir = "../../docs/scenarios"
 
 // page is a Markdown file with a place for the table.
 type page struct {
@@ -75,7 +75,7 @@ func (o outcome) cell() string {
 		text = "**" + text + "**"
 	}
 	if o.lacksTokens {
-		text += ", as it has no tokens for a gate"
+		text += ", because it has no tokens for a gate"
 	}
 	if outage := o.availability(); outage != "" {
 		text += ", but " + outage

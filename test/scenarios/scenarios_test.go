@@ -50,7 +50,10 @@ func readFile(t *testing.T, path string) []byte {
 
 func newPage(t *testing.T, text string) (path string) {
 	t.Helper()
-	path = filepath.Join(t.TempDir(), "page.md")
+	path = filepath.Join(t.TempDir(), "test", "scenarios", "README.md")
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -67,14 +70,14 @@ func TestBothOfOurLocksOutlastARestart(t *testing.T) {
 	want := "before\n" + beginMark + `
 | what happens | servers | redsync | Redlock | Redlock, best effort |
 |---|---|---|---|---|
-| [A node restarts and forgets](scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | safe |
+| [A node restarts without its data](../../docs/scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | safe |
 
 ` + endMark + "after\n"
 	if got := string(readFile(t, path)); got != want {
 		t.Errorf("the page is\n%s\nwant\n%s", got, want)
 	}
 	svg := readFile(t, filepath.Join(filepath.Dir(path), s.picturePath()))
-	if err := xml.Unmarshal(svg, new(struct{})); err != nil || !bytes.Contains(svg, []byte("sits out")) {
+	if err := xml.Unmarshal(svg, new(struct{})); err != nil || !bytes.Contains(svg, []byte("in quarantine")) {
 		t.Errorf("%v:\n%s", err, svg)
 	}
 }
@@ -180,7 +183,7 @@ func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
 		token fence.Token
 		gated bool
 		want  string
-	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, as it has no tokens for a gate"}} {
+	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, because it has no tokens for a gate"}} {
 		if got := cellOf(t, paused(tt.token), tt.gated); got != tt.want {
 			t.Errorf("%+v: %s", tt, got)
 		}

@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/test/internal/history"
 )
 
-// watchVotes records when a node sits out, until stop is called. That explains the pictures of the
+// watchVotes records when a node is in quarantine, until stop is called. That explains the pictures of the
 // checked lock. It takes no lock, and the checker ignores what it records.
 func (p *play) watchVotes(ctx context.Context) (stop func() error, err error) {
 	locker, err := p.Direct().Open(ctx, p.config.Options())
@@ -27,7 +27,7 @@ func (p *play) watchVotes(ctx context.Context) (stop func() error, err error) {
 				delete(quarantined, state.Node)
 			case !known && errors.Is(state.Err, redlock.ErrQuarantined):
 				if actor, found := p.nodeWithRunID(ctx, state.RunID); found {
-					quarantined[state.Node] = p.Begin(history.Quarantined, actor, "sits out: Redlock does not let it vote")
+					quarantined[state.Node] = p.Begin(history.Quarantined, actor, "in quarantine, so it does not vote")
 				}
 			}
 		}

@@ -38,5 +38,5 @@
 //	quarantine.go   how long a quarantine lasts; stamp.go counts the time in which nobody watched
 //	floor.go        whether it may end, and from which number the node counts on
 //
-// docs/architecture.md has the glossary, and docs/protocol.md has the reasons for the rules.
+// docs/protocol.md defines the terms, and gives the reasons for the rules.
 package client

@@ -26,6 +26,10 @@ const (
 
 // queueState is an attempt's part in the queue of waiters. The queue only says when to make a round.
 // Safety never depends on it.
+//
+// A waiter leaves the queue and polls if no quorum has answered for queueTimeout. It also does so while
+// its process cannot subscribe on a quorum of voting nodes, which means that two tries have failed or
+// one has hung for 500 ms.
 type queueState struct {
 	// place is the caller's entry as the nodes store it. It is empty if the caller never waited in the queue.
 	place string

@@ -10,6 +10,9 @@ import (
 // With best effort a server that has lost its leases votes at once. So after a reconnect a client
 // first restores its own leases, and pauses its acquires so that other holders can do the same.
 // Nothing in this file happens in the checked mode.
+//
+// A node from the deprecated redisnode.New cannot see its connections. It gets no pings, and only a
+// failed hello counts as a reconnect.
 
 const (
 	// RedialInterval is how often a client that holds leases tries to reach a node that has just failed.
@@ -121,6 +124,11 @@ func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
 
 // pauseAfterPromotion makes a new client wait for what is left of the pause after a failover. It has
 // seen no sign of loss itself, and may well have found the new master before the holders.
+//
+// The promotion's age is the greatest role-reported-time among the sentinels that named the master,
+// provided that config-epoch shows a failover. The leader of an unfinished failover reports it under
+// SENTINEL REPLICAS. A sentinel counts from zero again when it restarts, is reset or finishes a
+// failover. If all that answered have just done so, a new client pauses needlessly for up to 2 s.
 func (l *Link) pauseAfterPromotion(now Instant, ago time.Duration) {
 	if ago > 0 && ago < sentinelLossPause {
 		l.paused = true

@@ -7,6 +7,43 @@ import (
 
 // Keyspace says which keys a lock occupies on a node. Every key and channel is
 // built here, or from what is built here by the scripts.
+//
+// All stored numbers are below 2^53, so that they are exact in Lua and in sorted sets. A lock named n
+// has these keys after the prefix:
+//
+//	{n}              expiring string: the lease, "[~broken ]<id>:<token>[ <owner>]", or "~readers" until
+//	                 the last shared lease ends. A value in any other format is never changed.
+//	{n}:shared       zset: the shared leases, by expiry in ms
+//	{n}:queue        zset: "<waiter> <client> <x or s>[ <owner>]", by ticket; expires 3 s after the last Enter
+//	{n}:writers      zset: a copy of the writers' places, which keeps scripts fast in a long queue
+//	{n}:woken        string, for 250 ms: how far readers have been woken, for the same reason
+//	{n}:kept         expiring string: the record of a minimum hold, "<token>[ <owner>]"
+//	{n}:freed        expiring string: the mark, a token up to which records no longer count
+//	{n}:barred:<id>  string, for MaxTTL after a break: the lease may not join, be extended or be resumed.
+//	                 The id "~readers" bars all readers from joining.
+//
+// The node itself has these keys, which are strings unless noted:
+//
+//	node        the guard, "<life>:<floor>|<conf>" or "quarantine:<life>:<nonce>:<floor>|<conf or ->",
+//	            where conf is "<epoch>|<protocol>|<N>|<q>|<MaxTTL>|<plain>|<members>"
+//	counters    zset: the highest number of each shard, which is never lowered or deleted
+//	kept        zset: the names with a record or a mark, by expiry in ms
+//	clients     zset: the waiting processes, by the ms until which they count as alive
+//	quarantine  hash: "nonce"; "credit" in ms; "kept" if the counters are intact; "need", the minimum
+//	            length after a reconfiguration; and "was", the previous conf of a fenced node
+//	stamp       a quarantine's nonce and credit, the client's clock, and "<run_id>=<µs>" for each node
+//	byclock     exists if the floor depends on the node's clock
+//	durable     exists if the node is durable
+//	clock       the lower and upper bound of the clock's offset from the reference in µs, and when it was read
+//	process     run_id, master_replid and the bytes received as a replica at the last hello; then "0",
+//	            "1" if the node is durable, or "-" if it is durable with an incomplete log
+//	evicted     run_id and evicted_keys at the last hello; then the quarantine that evictions began, how
+//	            often they were noticed, and the first and last time
+//	term        behind Sentinel, the master's config-epoch at the last hello
+//	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
+//	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
+//
+// A client is woken on the channel "<namespace>:wake:<client>", or "<namespace>:wake:{TAG}:<client>" in a Cluster.
 type Keyspace struct {
 	// Namespace is the prefix of all keys.
 	Namespace string

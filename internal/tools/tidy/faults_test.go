@@ -29,7 +29,7 @@ func (f *file) funcs(prefix string) (list []*ast.FuncDecl) {
 }
 
 func TestFaultsAreListed(t *testing.T) {
-	report(t, unlistedFaults(files(t, (*file).isTest), readText(t, "docs/faults.md")))
+	report(t, unlistedFaults(files(t, (*file).isTest), readText(t, "test/faults.md")))
 }
 
 // unlistedFaults demands one row for each fault that tests name, with their folders, and no other row.
@@ -41,14 +41,14 @@ func unlistedFaults(list []*file, page string) []string {
 		want := "`" + strings.Join(slices.Compact(folders[code]), "`, `") + "`"
 		switch {
 		case folders[code] == nil:
-			violations = append(violations, "docs/faults.md: "+code+" has no test, or is listed twice")
+			violations = append(violations, "test/faults.md: "+code+" has no test, or is listed twice")
 		case listed != want:
-			violations = append(violations, "docs/faults.md: "+code+" is tested in "+want+", not in "+listed)
+			violations = append(violations, "test/faults.md: "+code+" is tested in "+want+", not in "+listed)
 		}
 		delete(folders, code)
 	}
 	for code, in := range folders {
-		violations = append(violations, in[0]+": docs/faults.md has no row for "+code)
+		violations = append(violations, in[0]+": test/faults.md has no row for "+code)
 	}
 	return violations
 }
