@@ -253,23 +253,17 @@ func TestArchitectureNamesRealFiles(t *testing.T) {
 	report(t, missingFiles(readText(t, "docs/architecture.md")))
 }
 
-// missingFiles finds the files that a page names in vain. In a table they are in the row's folder.
+// missingFiles finds the paths in a page that do not exist, relative to the root.
 func missingFiles(page string) (violations []string) {
-	named := regexp.MustCompile("`([\\w/]+\\.(?:go|lua|md))`")
-	for line := range strings.Lines(page) {
-		folder := ""
-		if row, ok := strings.CutPrefix(line, "| `"); ok {
-			folder, _, _ = strings.Cut(row, "`")
-		}
-		for _, m := range named.FindAllStringSubmatch(line, -1) {
-			if _, err := os.Stat(filepath.Join(root, folder, m[1])); err != nil {
-				violations = append(violations, "docs/architecture.md: "+err.Error())
-			}
+	named := regexp.MustCompile("`([\\w/]+\\.(?:go|lua|md)|\\w+/[\\w/]+)`")
+	for _, m := range named.FindAllStringSubmatch(page, -1) {
+		if _, err := os.Stat(filepath.Join(root, m[1])); err != nil {
+			violations = append(violations, "docs/architecture.md: "+err.Error())
 		}
 	}
 	return violations
 }
 
 func TestMissingFileIsFound(t *testing.T) {
-	wantViolations(t, missingFiles("| `internal/tools/tidy` | `docs_test.go`, `README.md` |\n`README.md`, `gone.go`\n"), "README.md", "gone.go")
+	wantViolations(t, missingFiles("`internal/tools/tidy`, `internal/lost`, `README.md`, `gone.go`"), "lost", "gone.go")
 }

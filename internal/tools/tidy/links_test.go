@@ -13,14 +13,8 @@ import (
 
 func TestLinksLeadSomewhere(t *testing.T) {
 	repo := os.DirFS(root)
-	for _, pattern := range []string{"*.md", "*/*.md", "cmd/*/*.md", "contrib/*/*.md"} {
-		pages, err := fs.Glob(repo, pattern)
-		if err != nil || len(pages) == 0 {
-			t.Fatalf("no page matches %s: %v", pattern, err)
-		}
-		for _, page := range pages {
-			report(t, deadLinks(repo, page, readText(t, page)))
-		}
+	for _, page := range findFiles(t, repo, isPage) {
+		report(t, deadLinks(repo, page, readText(t, page)))
 	}
 }
 
@@ -72,4 +66,52 @@ func TestDeadLinkIsFound(t *testing.T) {
 		"b.md":      {Data: []byte("## What holds, and when\n```\n# comment\n```\n")},
 	}
 	wantViolations(t, deadLinks(repo, "docs/a.md", page), "#comment", "gone.md")
+}
+
+func TestCitedPagesExist(t *testing.T) {
+	repo := os.DirFS(root)
+	for _, name := range findFiles(t, repo, mayCitePages) {
+		report(t, deadCitations(repo, name, readText(t, name)))
+	}
+}
+
+// mayCitePages selects source code, scripts and YAML. It excludes testdata, which records earlier
+// versions, and the tests that invent the pages of a repository.
+func mayCitePages(name string) bool {
+	if inTestdata(name) || path.Dir(name) == "internal/tools/tidy" || name == "internal/tools/rename/main_test.go" {
+		return false
+	}
+	return isSource(name) || name == "Makefile" || path.Ext(name) == ".yml" || path.Ext(name) == ".yaml"
+}
+
+var (
+	webAddress = regexp.MustCompile(`https?://\S+`)
+	escape     = regexp.MustCompile(`\\[nt]`)
+	citation   = regexp.MustCompile(`([\w./-]*\w\.md)\b(?:#([\w-]+))?`)
+)
+
+// deadCitations finds the pages and headings that a file cites but the repository does not have. A path
+// may be relative to the file or to the root.
+func deadCitations(repo fs.FS, name, text string) (violations []string) {
+	if !strings.Contains(text, ".md") {
+		return nil // much faster than the patterns
+	}
+	text = webAddress.ReplaceAllString(escape.ReplaceAllString(text, " "), "")
+	for _, m := range citation.FindAllStringSubmatch(text, -1) {
+		page, anchor := m[1], m[2]
+		if strings.HasSuffix(name, "_test.go") && !strings.Contains(page, "/") {
+			continue // a temporary file, or the last part of a path
+		}
+		if !exists(repo, path.Join(".", page), anchor) && !exists(repo, path.Join(path.Dir(name), page), anchor) {
+			violations = append(violations, name+": cites "+m[0]+", which does not exist")
+		}
+	}
+	return violations
+}
+
+func TestDeadCitationIsFound(t *testing.T) {
+	repo := fstest.MapFS{"docs/a.md": {Data: []byte("# Top\n")}, "b/README.md": {}}
+	const text = `See\ndocs/a.md#top, ../docs/a.md, README.md, https://example.org/c.md, docs/a.md#end, docs/gone.md and temp.md.`
+	wantViolations(t, deadCitations(repo, "b/b.go", text), "#end", "docs/gone.md", "temp.md")
+	wantViolations(t, deadCitations(repo, "b/b_test.go", text), "#end", "docs/gone.md")
 }
