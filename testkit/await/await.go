@@ -1,4 +1,4 @@
-// Package await waits for a condition in a test, in place of a guessed sleep.
+// Package await lets a test wait for a condition instead of sleeping for a guessed time.
 package await
 
 import (
@@ -13,9 +13,8 @@ const (
 	longPause  = 20 * time.Millisecond
 )
 
-// True returns as soon as cond is true. It fails the test at once, saying what
-// was awaited, when cond is still false after within. Call it from the test's
-// own goroutine only.
+// True waits until cond returns true. If that takes longer than within, it stops the test with a
+// message that says what it was waiting for. Call True only from the test's own goroutine.
 func True(t testing.TB, within time.Duration, what string, cond func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(within)

@@ -1,5 +1,4 @@
-// Package certs makes the certificates that tests of TLS need: an authority of a
-// test's own, as companies have one, and what it signs.
+// Package certs creates a private certificate authority and certificates for TLS tests.
 package certs
 
 import (
@@ -17,9 +16,9 @@ import (
 	"time"
 )
 
-// Authority signs certificates. Its files are gone after the test.
+// Authority signs certificates. Its files are removed when the test ends.
 type Authority struct {
-	// File has the certificate of the authority itself.
+	// File is the path of the authority's own certificate.
 	File string
 
 	cert *x509.Certificate
@@ -29,7 +28,7 @@ type Authority struct {
 // Pair names the files of a certificate and of its key.
 type Pair struct{ Cert, Key string }
 
-// New returns an authority that nobody knows yet.
+// New returns a new authority, which no client or server trusts yet.
 func New(t testing.TB) *Authority {
 	t.Helper()
 	template := &x509.Certificate{
@@ -42,8 +41,8 @@ func New(t testing.TB) *Authority {
 	return ca
 }
 
-// Issue returns a certificate, good until a time, for hosts: names or addresses. A
-// client's needs none.
+// Issue returns a certificate for the given host names or addresses that expires at the given time. A
+// client certificate needs no hosts.
 func (ca *Authority) Issue(t testing.TB, until time.Time, hosts ...string) Pair {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "redlock"}, NotAfter: until}
@@ -57,7 +56,7 @@ func (ca *Authority) Issue(t testing.TB, until time.Time, hosts ...string) Pair 
 	return ca.write(t, template, newKey(t))
 }
 
-// Pool returns a pool that has the authority alone.
+// Pool returns a certificate pool that contains only this authority.
 func (ca *Authority) Pool(t testing.TB) *x509.CertPool {
 	t.Helper()
 	text, err := os.ReadFile(ca.File)

@@ -1,37 +1,26 @@
-// Package clockshim gives a process that a test starts, such as a
-// redis-server, a wall clock that the test can move, bend and stop while the
-// process runs. No other process notices.
+// Package clockshim lets a test move, speed up and stop the wall clock of a running child process, such
+// as redis-server, without affecting other processes.
 //
-// A small library is loaded into the process before all others and answers in
-// place of gettimeofday, time and clock_gettime (preload/clockshim.c, compiled
-// here). It works on Linux, on programs that are linked dynamically. The clock
-// for intervals, CLOCK_MONOTONIC, stays true, as it does when an operator or
-// NTP sets the time of a machine.
+// It compiles and preloads a small library (preload/clockshim.c) that replaces gettimeofday, time and
+// clock_gettime, so it works only for dynamically linked programs on Linux. CLOCK_MONOTONIC is
+// unchanged, as it is when an operator or NTP sets a machine's time.
 //
-// # What a server makes of it
+// # Effects on Redis
 //
-// This is so of redis-server 7.0, and the tests would notice if it were not.
+// The tests verify the following for redis-server 7.0.
 //
-//   - TIME asks the clock each time, in a script too: two TIMEs in one script
-//     differ, and may lie on both sides of a jump.
-//   - Whether a key has expired is decided by a time that the server keeps in
-//     memory and renews before each command of a client. So the first command
-//     after a jump already goes by it, but a script goes to its end by the time
-//     at which it began: a key does not expire under it, whatever TIME says,
-//     and a PX that it sets counts from the TIME at which it does.
-//   - Its event loop and the limit on the running time of scripts go by
-//     CLOCK_MONOTONIC: a server whose clock stands still serves its clients all
-//     the same, and says BUSY in time.
-//   - By the time of day, and so by this clock, go uptime_in_seconds in INFO,
-//     the timeout of BLPOP and the like and, unless the server was built to read
-//     the processor's own counter, what SLOWLOG takes for the duration of a
-//     command.
-//   - The allocator's background threads sleep in the kernel until a time of day
-//     that they take from this clock. They would spin while it is behind, so
-//     that redisserver turns them off.
+//   - TIME reads the clock on every call, so two calls in one script may fall on either side of a jump.
+//   - Expiry uses a cached time that the server refreshes before each client command, so the first
+//     command after a jump sees its effect. A script keeps its start time, so no key expires while it
+//     runs. However, a PX that the script sets counts from the current TIME.
+//   - The event loop and the time limit for scripts use CLOCK_MONOTONIC, so a server with a frozen
+//     clock still serves clients and reports BUSY on time.
+//   - The wall clock determines uptime_in_seconds and the timeouts of commands such as BLPOP. It also
+//     determines the durations in SLOWLOG, unless the server was built to use the processor's counter.
+//   - The allocator's background threads sleep until a deadline taken from this clock. They would spin
+//     while the clock is behind, so redisserver disables them.
 //
-// Reading the time takes a system call here, where a process has it from its
-// own memory otherwise: a command takes about a microsecond longer.
+// Reading this clock needs a system call, which adds about a microsecond to each command.
 package clockshim
 
 import (
@@ -46,7 +35,7 @@ import (
 	"time"
 )
 
-// ErrNotInstalled: there is no C compiler on PATH.
+// ErrNotInstalled is returned if there is no C compiler on PATH.
 var ErrNotInstalled = errors.New("clockshim: neither cc nor gcc is on PATH")
 
 // Clock is the wall clock of the processes that were started with its Env. Its
@@ -69,10 +58,9 @@ type control struct {
 	rate  atomic.Uint64 // the bits of a float64
 }
 
-// New returns a clock that shows the true time and runs as fast. It keeps its
-// files in a new directory within dir, which has to outlive the processes that
-// use the clock. Without a C compiler the error is ErrNotInstalled, on systems
-// other than Linux it is errors.ErrUnsupported.
+// New returns a clock that initially follows the real time. It keeps its files in a new directory
+// inside dir, which must outlive the processes that use the clock. New returns ErrNotInstalled if there
+// is no C compiler, and errors.ErrUnsupported on systems other than Linux.
 func New(dir string) (*Clock, error) {
 	c, err := newClock(dir)
 	if err != nil {
@@ -116,34 +104,32 @@ func newClock(dir string) (*Clock, error) {
 	return c, nil
 }
 
-// Env returns what goes into the environment of a process so that it reads
-// this clock. Several processes may read the same one.
+// Env returns the environment variables that make a process use this clock. Several processes may share
+// a clock.
 func (c *Clock) Env() []string { return c.env }
 
-// Loads counts the processes that have been started with the clock, and took
-// it. A program that is linked statically, for one, does not.
+// Loads returns how many processes have loaded the clock. A statically linked program, for example,
+// does not load it.
 func (c *Clock) Loads() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return int(c.control.loads.Load())
 }
 
-// Now returns what the clock shows.
+// Now returns the clock's current time.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return time.Unix(0, c.at(monotonic()))
 }
 
-// Jump moves the clock by d at once, back if d is negative. Frozen, it stays
-// frozen.
+// Jump moves the clock forward by d, or backward if d is negative. A frozen clock stays frozen.
 func (c *Clock) Jump(d time.Duration) {
 	c.set(func() time.Duration { return d })
 }
 
-// Rate lets the clock go on from where it is, rate times as fast as true time:
-// 1.08 gains eight seconds in a hundred. It panics if rate is negative or not
-// a number. Frozen, the clock runs at the new rate once it is thawed.
+// Rate sets the clock's speed relative to real time. For example, at 1.08 the clock gains eight seconds
+// in a hundred. A frozen clock uses the new rate after Thaw. Rate panics if rate is negative or NaN.
 func (c *Clock) Rate(rate float64) {
 	if !(rate >= 0 && rate <= math.MaxFloat32) {
 		panic(fmt.Sprintf("clockshim: rate %v", rate))
@@ -151,12 +137,12 @@ func (c *Clock) Rate(rate float64) {
 	c.set(func() time.Duration { c.rate = rate; return 0 })
 }
 
-// Freeze lets the clock stand still.
+// Freeze stops the clock.
 func (c *Clock) Freeze() {
 	c.set(func() time.Duration { c.frozen = true; return 0 })
 }
 
-// Thaw lets a frozen clock go on from where it stood, at its rate.
+// Thaw restarts a frozen clock from the time at which it stopped, at its current rate.
 func (c *Clock) Thaw() {
 	c.set(func() time.Duration { c.frozen = false; return 0 })
 }

@@ -1,10 +1,9 @@
-// Package embedded runs nodes inside this process, on miniredis: for tests that
-// need no real server, and for the demo.
+// Package embedded runs Redis nodes inside this process, for the demo and for tests that need no real
+// server.
 //
-// What miniredis lacks for a node of a lock is supplied here: INFO with the
-// sections that identify a server, a clock that can be moved while it runs and
-// takes the expiry of keys with it both ways, and a restart that is noticed by
-// a new run_id and an empty script cache.
+// It is based on miniredis, and adds what a lock needs: the INFO sections that identify a server, an
+// adjustable clock that controls when keys expire, and restarts that change the run_id and empty the
+// script cache.
 package embedded
 
 import (
@@ -22,9 +21,9 @@ import (
 	"example.com/redlock/testkit/internal/loopback"
 )
 
-// Options say how to start a server. The zero value is a server on a free port.
+// Options configures a server. The zero value is a server on a free port.
 type Options struct {
-	Port int // on the loopback interface; 0: a free one
+	Port int // on the loopback interface; 0 selects a free port
 }
 
 // Server is an embedded node. Its methods may be called from any goroutine.
@@ -37,7 +36,7 @@ type Server struct {
 	closed bool
 }
 
-// Start starts an empty server. It ends with Close.
+// Start starts an empty server. Call Close to stop it.
 func Start(o Options) (*Server, error) {
 	port, l, err := loopback.Listen(o.Port)
 	if err != nil {
@@ -58,14 +57,15 @@ func (s *Server) Addr() string { return s.port.Addr() }
 // URL returns the address in the form that redlock.Open takes.
 func (s *Server) URL() string { return "redis://" + s.Addr() }
 
-// RunID returns the run_id that INFO tells, new with each start.
+// RunID returns the run_id that INFO reports, which changes with each start.
 func (s *Server) RunID() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.runID
 }
 
-// Data returns database 0 as of the server's time. To read it is far cheaper than to send commands.
+// Data returns database 0 as of the server's current time. Reading it is much faster than sending
+// commands.
 func (s *Server) Data() *miniredis.RedisDB {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *Server) Data() *miniredis.RedisDB {
 	return s.redis.DB(0)
 }
 
-// Now returns the time that the server believes it is.
+// Now returns the time on the server's clock.
 func (s *Server) Now() time.Time {
 	s.clock.mu.Lock()
 	defer s.clock.mu.Unlock()
@@ -87,8 +87,8 @@ func (s *Server) SetTime(t time.Time) {
 	s.setClock(func() time.Time { return t })
 }
 
-// SetOffset lets the server's clock run, off the clock of this process by d.
-// Keys are treated as by SetTime. Zero undoes all that was done to the clock.
+// SetOffset makes the server's clock run d ahead of this process's clock. Keys expire as described at
+// SetTime. An offset of zero undoes all changes to the clock.
 func (s *Server) SetOffset(d time.Duration) {
 	s.setClock(func() time.Time { return time.Now().Add(d) })
 }
@@ -99,9 +99,9 @@ func (s *Server) setClock(now func() time.Time) {
 	s.clock.set(s.redis, now)
 }
 
-// Restart cuts all connections and starts the server again on the same port,
-// with a new run_id and an empty script cache. Its data are kept if keep says
-// so, as by a server that persists each write. A closed server is an error.
+// Restart closes all connections and restarts the server on the same port, with a new run_id and an
+// empty script cache. If keep is true, the data survives, as on a server that persists every write.
+// Restart returns an error after Close.
 func (s *Server) Restart(keep bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +120,7 @@ func (s *Server) Restart(keep bool) error {
 	return s.begin(redis, l)
 }
 
-// Close cuts all connections and ends the server. Closing twice is fine.
+// Close closes all connections and stops the server. It is safe to call more than once.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package etcdserver runs real etcd clusters on loopback ports, whose members tests kill, freeze
-// and restart. A member dies with the process that started it. The caller brings the client.
+// Package etcdserver runs real etcd clusters on loopback ports, whose members tests kill, freeze and
+// restart. A member dies with the process that started it. The caller supplies the client.
 package etcdserver
 
 import (
@@ -13,18 +13,18 @@ import (
 	"example.com/redlock/testkit/internal/loopback"
 )
 
-// ErrNotInstalled: the server program is not on PATH.
+// ErrNotInstalled is returned if etcd is not on PATH.
 var ErrNotInstalled = errors.New("etcdserver: etcd is not installed: see scripts/install-deps.sh")
 
-// Cluster is a set of members. Their data last until Stop.
+// Cluster is a set of members. Their data is kept until Stop.
 type Cluster struct {
 	Members []*Member
 	tls     bool
 }
 
-// Start starts an empty cluster and returns once every member serves. ctx bounds the wait for that.
-// args are command line options of each member, which beat the defaults. With --cert-file, clients
-// need TLS. Members sync no file unless there is --unsafe-no-fsync=false.
+// Start starts an empty cluster, and waits until every member is serving or ctx ends. args are
+// command-line options for each member, and override the defaults. With --cert-file, clients must use
+// TLS. Members do not sync files unless you pass --unsafe-no-fsync=false.
 func Start(ctx context.Context, members int, args ...string) (*Cluster, error) {
 	if _, err := exec.LookPath("etcd"); err != nil {
 		return nil, ErrNotInstalled
@@ -83,7 +83,7 @@ func (c *Cluster) Healthy(ctx context.Context) error {
 	return err
 }
 
-// Leader waits until just one member says that it leads, and returns its index.
+// Leader waits until exactly one member reports that it is the leader, and returns its index.
 func (c *Cluster) Leader(ctx context.Context) (int, error) {
 	return c.await(ctx, 1, "/metrics", "\netcd_server_is_leader 1")
 }
@@ -108,7 +108,7 @@ func (c *Cluster) await(ctx context.Context, want int, path, text string) (last 
 	}
 }
 
-// Stop ends all members for good, and removes their data. Stopping twice is fine.
+// Stop permanently stops all members, and removes their data. It is safe to call more than once.
 func (c *Cluster) Stop() error {
 	var errs []error
 	for _, m := range c.Members {

@@ -13,8 +13,8 @@ import (
 // Proxy is an etcd grpc-proxy. It has the methods Addr, Kill, Freeze, Thaw, Restart and Stop.
 type Proxy struct{ *child.Server }
 
-// StartProxy starts a proxy before a cluster without TLS, and returns once it listens. ctx bounds
-// the wait for that. The caller stops it.
+// StartProxy starts a proxy in front of a cluster that does not use TLS, and waits until the proxy is
+// listening or ctx ends. The caller must stop the proxy.
 func (c *Cluster) StartProxy(ctx context.Context) (*Proxy, error) {
 	dir, err := os.MkdirTemp("", "etcdproxy")
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 // Network is a proxy for each server of one client. It is a backendtest.Network.
 type Network []*Proxy
 
-// StartNetwork starts a proxy for each upstream. They end with Close.
+// StartNetwork starts a proxy for each upstream server. Call Close to stop the proxies.
 func StartNetwork(upstreams ...string) (Network, error) {
 	var n Network
 	for _, upstream := range upstreams {
@@ -50,7 +50,7 @@ func (n Network) SetDown(down bool) error {
 	return err
 }
 
-// SetSilent loses all bytes, or passes them again.
+// SetSilent sets whether the proxies discard all data.
 func (n Network) SetSilent(silent bool) {
 	mode := Pass
 	if silent {
@@ -62,7 +62,7 @@ func (n Network) SetSilent(silent bool) {
 	}
 }
 
-// Close ends all proxies.
+// Close stops all proxies.
 func (n Network) Close() error {
 	var err error
 	for _, p := range n {

@@ -1,9 +1,8 @@
-// Package faultproxy stands between clients and one server and does to their
-// connections what networks do: delays, black holes, lost replies, resets,
-// refused connections, and requests that arrive twice.
+// Package faultproxy is a TCP proxy that injects network faults between clients and one server: delays,
+// black holes, lost replies, resets, refused connections and duplicated requests.
 //
-// All controls work on a live proxy and may be used from any goroutine. What
-// they say holds for connections that exist and for those to come.
+// All methods work on a running proxy and are safe for concurrent use. Unless noted otherwise, a
+// setting applies to both existing and future connections.
 package faultproxy
 
 import (
@@ -24,24 +23,24 @@ const (
 	ToClient
 )
 
-// Mode says what becomes of the bytes in a direction.
+// Mode determines what happens to the data that travels in one direction.
 type Mode int
 
-// The modes. Neither Hold nor Swallow closes or resets anything, and both keep
-// the end of a connection from the other side too.
+// Hold and Swallow never close or reset a connection. They also hide from each side that the other side
+// has closed it.
 const (
-	// Pass delivers them.
+	// Pass delivers the data.
 	Pass Mode = iota
-	// Hold keeps them until the next Pass, as a network does that comes back
-	// before anybody gives up.
+	// Hold buffers the data until the mode is Pass again, like a network that recovers before either side
+	// times out.
 	Hold
-	// Swallow loses them. A stream with a hole in it never goes on: a connection
-	// that lost something is cut when the mode changes.
+	// Swallow discards the data. Because a stream cannot continue after a gap, a connection that has lost
+	// data is cut when the mode changes.
 	Swallow
 )
 
-// Stats count since Start. Bytes and commands are counted as they reach the
-// proxy, whatever becomes of them.
+// Stats holds the totals since Start. Bytes and commands are counted when they reach the proxy, even if
+// they are never delivered.
 type Stats struct {
 	Accepted   int   // connections
 	Open       int   // connections now
@@ -51,7 +50,7 @@ type Stats struct {
 	Duplicated int64 // commands that the server answered twice
 }
 
-// Proxy passes connections on to its upstream until told otherwise.
+// Proxy forwards connections to its upstream server. It injects no faults by default.
 type Proxy struct {
 	port loopback.Port
 	work sync.WaitGroup // all goroutines but the accepting one
@@ -77,8 +76,8 @@ type lane struct {
 	cut     int64 // bytes until a cut; negative: none
 }
 
-// Start starts a proxy on a free loopback port, in front of the server at
-// upstream, a host:port. It ends with Close.
+// Start starts a proxy on a free loopback port for the server at upstream, given as host:port. Call
+// Close to stop it.
 func Start(upstream string) (*Proxy, error) {
 	port, l, err := loopback.Listen(0)
 	if err != nil {
@@ -102,16 +101,15 @@ func (p *Proxy) Addr() string { return p.port.Addr() }
 // URL returns the address in the form that redlock.Open takes.
 func (p *Proxy) URL() string { return "redis://" + p.Addr() }
 
-// SetDelay delivers what arrives from now on that much later. It lengthens the
-// way and does not narrow it: any number of bytes may be under way.
+// SetDelay delays the data that arrives from now on. It adds latency without limiting bandwidth.
 func (p *Proxy) SetDelay(d Direction, delay time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lanes[d].delay = delay
 }
 
-// SetMode says what becomes of what is to be delivered from now on. Swallow
-// ToClient is "the request is carried out, the reply is lost".
+// SetMode sets what happens to data in one direction from now on. For example, with Swallow and
+// ToClient the server executes requests, but its replies are lost.
 func (p *Proxy) SetMode(d Direction, m Mode) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,17 +127,17 @@ func (p *Proxy) SetMode(d Direction, m Mode) {
 	}
 }
 
-// CutAfter lets n more bytes pass in the direction, over all connections. The
-// connection with the byte after them is cut in its place, both ends of it by a
-// reset. So zero ToClient carries out a request and resets in place of the
-// reply. A negative n calls it off.
+// CutAfter lets n more bytes pass in the given direction, counted over all connections, and then resets
+// both ends of the connection that carries the next byte. For example, with ToClient and n = 0 the
+// server executes a request, but the client gets a reset instead of the reply. A negative n cancels the
+// cut.
 func (p *Proxy) CutAfter(d Direction, n int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.lanes[d].cut = n
 }
 
-// Cut resets all connections, both ends of them.
+// Cut resets both ends of every connection.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,10 +146,9 @@ func (p *Proxy) Cut() {
 	}
 }
 
-// Abandon does to the existing connections what a power cut of the server's host
-// does: their clients receive nothing more, not even the end. With reset, a client
-// that sends something gets a reset, as from a host that has booted again.
-// Otherwise its bytes are lost. New connections are not affected.
+// Abandon simulates a power failure on the server's host: existing connections receive nothing more,
+// and are not closed. If reset is true, a client that sends data gets a reset, as from a host that has
+// rebooted. Otherwise the data is lost. New connections are not affected.
 func (p *Proxy) Abandon(reset bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -163,17 +160,15 @@ func (p *Proxy) Abandon(reset bool) {
 	}
 }
 
-// Duplicate sends each of the next n commands to the server twice in a row. The
-// client sees one reply, that of the second. Connections that subscribe are
-// spared.
+// Duplicate sends each of the next n commands to the server twice in a row. The client sees only the
+// second reply. Connections with subscriptions are not affected.
 func (p *Proxy) Duplicate(n int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.duplicates = n
 }
 
-// Retarget sends connections to another upstream from now on. Those that exist
-// stay; Cut makes their clients come again.
+// Retarget forwards new connections to a different server. Call Cut to make existing clients reconnect.
 func (p *Proxy) Retarget(upstream string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -189,8 +184,8 @@ func (p *Proxy) Stats() Stats {
 	return st
 }
 
-// Refuse makes the port refuse new connections, as if nobody listened there, or
-// accept them again. It is an error if the port cannot be had back.
+// Refuse sets whether the port refuses new connections, as if no server were listening. It returns an
+// error if the port cannot be reopened.
 func (p *Proxy) Refuse(on bool) error {
 	p.life.Lock()
 	defer p.life.Unlock()
@@ -209,7 +204,7 @@ func (p *Proxy) Refuse(on bool) error {
 	return nil
 }
 
-// Close cuts all connections and ends the proxy. Closing twice is fine.
+// Close closes all connections and stops the proxy. It is safe to call more than once.
 func (p *Proxy) Close() error {
 	p.life.Lock()
 	defer p.life.Unlock()

@@ -1,6 +1,5 @@
-// Package naive has the locks that people write first, for checks to prove that
-// they can tell a lock from none: a check that passes with one of these is worth
-// nothing.
+// Package naive provides deliberately flawed locks, with which a test can prove that it detects a
+// broken lock.
 package naive
 
 import (
@@ -15,29 +14,28 @@ import (
 	"time"
 )
 
-// Locker is the least that a check needs of a lock.
+// Locker is the minimal interface that a test needs from a lock.
 type Locker interface {
-	// Lock waits until it has the name, at most for the life of ctx. unlock
-	// gives it back.
+	// Lock waits until it has acquired the named lock or ctx ends. Call unlock to release the lock.
 	Lock(ctx context.Context, name string, ttl time.Duration) (unlock func(context.Context) error, err error)
 }
 
 // None locks nothing.
 type None struct{}
 
-// Lock succeeds at once, whoever else did.
+// Lock succeeds immediately, even if another client holds the lock.
 func (None) Lock(context.Context, string, time.Duration) (func(context.Context) error, error) {
 	return func(context.Context) error { return nil }, nil
 }
 
-// SetNX locks by SET NX PX on one Redis and unlocks by DEL, whoever holds the
-// name by then: a holder that comes late frees the name of the next one.
+// SetNX acquires a lock with SET NX PX on one Redis server, and releases it with an unconditional DEL.
+// A holder whose lease has expired therefore releases its successor's lock.
 type SetNX struct {
 	Addr string // host:port
 }
 
-// Lock asks again every few milliseconds while the name is taken. ttl counts in
-// whole milliseconds, at least one.
+// Lock retries every few milliseconds while the lock is held. ttl is measured in whole milliseconds,
+// with a minimum of one.
 func (s SetNX) Lock(ctx context.Context, name string, ttl time.Duration) (func(context.Context) error, error) {
 	const pause = 5 * time.Millisecond
 	px := strconv.FormatInt(max(1, ttl.Milliseconds()), 10)

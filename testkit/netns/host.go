@@ -7,8 +7,8 @@ import (
 	"net/netip"
 )
 
-// Host is a machine of a Network, with one address. A nil Host stands for the loopback interface of
-// the real machine, so that servers and clients are started in the same way on both.
+// Host is a machine of a Network, with one address. A nil Host represents the loopback interface of the
+// real machine, so that servers and clients are started in the same way on both.
 type Host struct {
 	ns namespace
 	ip string

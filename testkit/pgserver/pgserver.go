@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package pgserver runs real PostgreSQL servers on loopback ports, to be killed, frozen and
-// restarted by tests. A server dies with the process that started it. The caller brings the driver.
+// Package pgserver runs real PostgreSQL servers on loopback ports, to be killed, frozen and restarted
+// by tests. A server dies with the process that started it. The caller supplies the driver.
 package pgserver
 
 import (
@@ -15,14 +15,14 @@ import (
 	"example.com/redlock/testkit/internal/child"
 )
 
-// ErrNotInstalled: the server program is neither on PATH nor where Debian puts it.
+// ErrNotInstalled is returned if PostgreSQL is neither on PATH nor in Debian's default location.
 var ErrNotInstalled = errors.New("pgserver: postgres is not installed: see scripts/install-deps.sh")
 
 // superuser needs no password.
 const superuser = "test"
 
-// Server is one server with all its processes. It has the methods Addr, Kill, Freeze, Thaw,
-// Restart and Stop. Its data last until Stop.
+// Server is one server with all its processes. It has the methods Addr, Kill, Freeze, Thaw, Restart and
+// Stop. Its data is kept until Stop.
 type Server struct {
 	*child.Server
 	files cluster
@@ -36,8 +36,8 @@ func (s *Server) URL(database string) string {
 	return "postgres://" + superuser + "@" + s.Addr() + "/" + database
 }
 
-// Start starts an empty server and returns once it takes connections. ctx bounds the wait for
-// that. args are command line options of the server, which beat the defaults.
+// Start starts an empty server, and waits until it accepts connections or ctx ends. args are
+// command-line options for the server, and override the defaults.
 func Start(ctx context.Context, args ...string) (*Server, error) {
 	return start(ctx, args, "initdb", "-U", superuser, "-A", "trust", "-E", "UTF8", "--no-locale", "-N")
 }

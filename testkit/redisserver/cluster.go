@@ -15,32 +15,32 @@ import (
 
 const slotCount = 16384
 
-// ClusterOptions say how to start a Cluster. The zero value is three masters without replicas.
+// ClusterOptions configures a Cluster. The zero value is three masters without replicas.
 type ClusterOptions struct {
 	Program string // as in Options; Redis 6.2 or later, or Valkey
 
-	Shards      int           // 0: three
-	Replicas    int           // of each shard
-	NodeTimeout time.Duration // cluster-node-timeout; 0: two seconds
-	Args        []string      // command line options of each member; they beat the defaults
+	Shards      int           // defaults to three
+	Replicas    int           // per shard
+	NodeTimeout time.Duration // cluster-node-timeout; defaults to two seconds
+	Args        []string      // command line options of each member; they override the defaults
 
-	// TLS is for clients, replication and the cluster bus alike; nil: without.
+	// TLS, if not nil, enables TLS for clients, replication and the cluster bus.
 	TLS *TLS
 
-	// Network gives each member a host of its own; nil: all are on the loopback interface.
+	// Network gives each member a host of its own. If it is nil, all members use the loopback interface.
 	Network *netns.Network
 }
 
-// Cluster is a Redis Cluster. A member that is killed comes back by its Restart, without data.
-// The methods are for any goroutine, and those that wait do so until their context ends.
+// Cluster is a Redis Cluster. Calling Restart on a killed member brings it back without its data. The
+// methods are safe for concurrent use, and stop waiting when their context ends.
 type Cluster struct {
 	group   group
 	servers []*Server
 	ids     map[*Server]string
 }
 
-// StartCluster starts a Cluster and returns once it is Whole. That takes two seconds at least,
-// for which Redis lets no new master serve. ctx bounds the start only.
+// StartCluster starts a Cluster and waits until it is healthy, as Whole does. This takes at least two
+// seconds, because Redis does not let a new master serve sooner. ctx limits only the startup.
 func StartCluster(ctx context.Context, o ClusterOptions) (*Cluster, error) {
 	if o.Shards < 0 || o.Replicas < 0 || o.NodeTimeout < 0 {
 		return nil, errors.New("redisserver: a number in ClusterOptions is negative")
@@ -150,8 +150,8 @@ func (c *Cluster) meet(ctx context.Context, s *Server, other int) error {
 // URL returns the address of the Cluster, with all members, in the form that redlock.Open takes.
 func (c *Cluster) URL() string { return c.servers[0].scheme() + "+cluster://" + addrList(c.servers) }
 
-// Servers returns all members. Those that began as masters come first, in the order of their slots.
+// Servers returns all members. The initial masters come first, in the order of their slots.
 func (c *Cluster) Servers() []*Server { return slices.Clone(c.servers) }
 
-// Stop ends all members for good. Stopping twice is fine.
+// Stop permanently stops all members. It is safe to call more than once.
 func (c *Cluster) Stop() error { return c.group.stop() }

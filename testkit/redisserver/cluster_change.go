@@ -12,11 +12,11 @@ import (
 // FailoverMode is the option of CLUSTER FAILOVER.
 type FailoverMode string
 
-// The modes differ in whom the replica asks.
+// The modes differ in which servers the replica consults.
 const (
 	Orderly  FailoverMode = ""         // its master, for all that it wrote, and then the other masters
 	Force    FailoverMode = "FORCE"    // only the other masters
-	Takeover FailoverMode = "TAKEOVER" // nobody
+	Takeover FailoverMode = "TAKEOVER" // no other server
 )
 
 // failoverAttempt is the time after which Redis gives up a manual failover.
@@ -50,17 +50,17 @@ func (c *Cluster) Failover(ctx context.Context, replica *Server, mode FailoverMo
 	})
 }
 
-// Lag keeps all that a master writes from now on from its replicas, until EndLag or its Restart.
-// The cluster bus is not touched: nobody is suspected, and a replica is promoted if the master is
-// killed. An Orderly failover cannot succeed meanwhile.
+// Lag stops a master's writes from reaching its replicas, until EndLag is called or the master
+// restarts. The cluster bus keeps working, so no member is suspected of failing, and a replica is
+// promoted if the master is killed. An Orderly failover cannot succeed meanwhile.
 func (c *Cluster) Lag(ctx context.Context, master *Server) error { return shutOutPeers(ctx, master) }
 
 // EndLag undoes Lag. Whole waits until the replicas have caught up.
 func (c *Cluster) EndLag(ctx context.Context, master *Server) error { return admitPeers(ctx, master) }
 
-// MoveSlot moves a slot to another master key by key, as redis-cli --cluster reshard does. It
-// returns once all members that answer know. moved, unless nil, is called after each key, while
-// the slot is still on the move. An error can leave it so.
+// MoveSlot moves a hash slot to another master key by key, as redis-cli --cluster reshard does, and
+// waits until all reachable members know the new owner. If moved is not nil, it is called after each
+// key, during the migration. An error can leave the migration unfinished.
 func (c *Cluster) MoveSlot(ctx context.Context, slot int, to *Server, moved func(key string)) error {
 	from, err := c.Master(ctx, slot)
 	if err != nil || from == to {

@@ -91,8 +91,8 @@ func (c *Cluster) checkMaster(ctx context.Context, slot int) (*Server, error) {
 	return owners[0], checkInSync(ctx, owners[0], nil)
 }
 
-// Master returns the master of a slot. It waits until all members that answer name the same, and
-// that one answers too. So after a master was killed or frozen, it waits for the failover.
+// Master returns the master of a hash slot. It waits until all reachable members agree on a master that
+// is reachable too, so if the master was killed or frozen, it waits for the failover.
 func (c *Cluster) Master(ctx context.Context, slot int) (*Server, error) {
 	if slot < 0 || slot >= slotCount {
 		return nil, fmt.Errorf("redisserver: there is no slot %d", slot)
@@ -100,15 +100,16 @@ func (c *Cluster) Master(ctx context.Context, slot int) (*Server, error) {
 	return pollFor(ctx, fmt.Sprint("a master of slot ", slot), func() (*Server, error) { return c.checkMaster(ctx, slot) })
 }
 
-// Replicas returns the replicas of a master, dead or alive, once all members that answer name the same.
+// Replicas returns a master's replicas, including failed ones, once all reachable members agree on
+// them.
 func (c *Cluster) Replicas(ctx context.Context, master *Server) ([]*Server, error) {
 	return pollFor(ctx, "the replicas of "+master.Addr(), func() ([]*Server, error) {
 		return c.agreed(ctx, func(v view) []*Server { return c.replicasIn(v, master) })
 	})
 }
 
-// Whole waits until all members serve, see each other well and agree on roles and slots, and the
-// replicas have all that was written before the call. It restarts nobody.
+// Whole waits until all members are serving, consider each other healthy and agree on roles and slots,
+// and the replicas have every write from before the call. It does not restart any member.
 func (c *Cluster) Whole(ctx context.Context) error {
 	return poll(ctx, "a whole cluster", func() error { return c.checkWhole(ctx) })
 }

@@ -12,11 +12,11 @@ import (
 	"strings"
 )
 
-// Do sends one command as the server's administrator, on a new connection to its unix socket.
-// The reply is a string, an int64, nil or a []any of those. An error reply is an error.
-// A frozen server keeps Do waiting until ctx ends.
+// Do sends one command as the server's administrator, on a new connection to its Unix socket. The reply
+// is a string, an int64, nil or a []any of these types, and an error reply is returned as an error. If
+// the server is frozen, Do blocks until ctx ends.
 //
-// A server from Start is asked as its default user, with the --requirepass of its Args.
+// For a server from Start, Do logs in as the default user, with the --requirepass from its Args.
 func (s *Server) Do(ctx context.Context, command ...string) (any, error) {
 	reply, err := s.do(ctx, command)
 	if err != nil {

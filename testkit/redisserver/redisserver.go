@@ -1,11 +1,10 @@
-// Package redisserver runs real redis-server or valkey-server processes on
-// loopback ports: to be killed, frozen and restarted by tests, and for
-// `redlock up`. StartCluster and StartSentinel make whole set-ups of them.
+// Package redisserver runs real redis-server or valkey-server processes on loopback ports, for `redlock
+// up` and for tests that kill, freeze and restart them. StartCluster and StartSentinel start groups of
+// servers.
 //
-// A server outlives neither an orderly end of the process that started it (if
-// that calls Stop) nor, on Linux, its death by any other cause, kill -9
-// included. It is in a process group of its own, so that ^C on the terminal
-// reaches only the process that started it, which then stops it in its own time.
+// Call Stop before your process exits. On Linux, a server also dies when the process that started it
+// dies, even from kill -9. Each server has its own process group, so that Ctrl-C reaches only your
+// process, which can then stop the server when it is ready.
 package redisserver
 
 import (
@@ -22,7 +21,7 @@ import (
 	"example.com/redlock/testkit/netns"
 )
 
-// ErrNotInstalled: there is no server binary on PATH.
+// ErrNotInstalled is returned if neither redis-server nor valkey-server is on PATH.
 var ErrNotInstalled = errors.New("redisserver: neither redis-server nor valkey-server is on PATH")
 
 // Find returns the path of redis-server, or else of valkey-server, or
@@ -36,41 +35,39 @@ func Find() (string, error) {
 	return "", ErrNotInstalled
 }
 
-// Options say how to start a server. The zero value is a server without
-// persistence on a free port.
+// Options configures a server. The zero value is a server without persistence on a free port.
 type Options struct {
-	Program string // path of the server program; empty: what Find returns
+	Program string // path of the server program; defaults to what Find returns
 
-	Port int      // 0: a free one
-	Args []string // command line options of the server; they beat the defaults
-	Dir  string   // where the server keeps its files; empty: a directory that Stop removes
+	Port int      // 0 selects a free port
+	Args []string // command line options of the server; they override the defaults
+	Dir  string   // where the server keeps its files; defaults to a directory that Stop removes
 
-	// Host is where the server runs; nil: on the loopback interface.
+	// Host is where the server runs. If it is nil, the server uses the loopback interface.
 	Host *netns.Host
 
-	// Clock is the server's wall clock, through restarts as well; nil: the
-	// machine's.
+	// Clock, if not nil, replaces the server's wall clock, including after restarts.
 	Clock Clock
 
-	// TLS makes the port one for TLS alone; nil: without.
+	// TLS, if not nil, makes the port accept only TLS connections.
 	TLS *TLS
 }
 
-// TLS names the files of a server that speaks TLS. It asks clients for a certificate
-// of CA, unless Args say otherwise.
+// TLS names a server's certificate files. The server requires a client certificate signed by CA, unless
+// Args overrides that.
 type TLS struct{ Cert, Key, CA string }
 
 // Clock is a wall clock for the servers started with it: a *clockshim.Clock.
 type Clock interface {
-	// Env is what a process that reads the clock has in its environment.
+	// Env returns the environment variables that make a process use the clock.
 	Env() []string
-	// Loads counts the processes that have begun to read it.
+	// Loads returns how many processes have loaded the clock.
 	Loads() int
 }
 
-// Server is one server process, or what remains of it after Kill. It has the methods Pid,
-// Alive, Ended, HowEnded, Kill, Freeze, Thaw, Restart and Stop, for any goroutine. A restart loses
-// the data unless Args made them persist.
+// Server is one server, which can be restarted after Kill. Its methods Pid, Alive, Ended, HowEnded,
+// Kill, Freeze, Thaw, Restart and Stop are safe for concurrent use. A restart loses the data unless
+// Args enables persistence.
 type Server struct {
 	*child.Server
 	host   *netns.Host
@@ -79,8 +76,8 @@ type Server struct {
 	login  login // for Do
 }
 
-// Start starts a server and returns once it answers. ctx bounds the start
-// only. A server that does not come up is an error that quotes its log.
+// Start starts a server and waits until it answers. ctx limits only the startup. If the server fails to
+// start, the error quotes its log.
 func Start(ctx context.Context, o Options) (*Server, error) { return start(ctx, o, single) }
 
 func start(ctx context.Context, o Options, k kind) (*Server, error) {
@@ -123,7 +120,7 @@ func socketTempDir() string {
 	return "/tmp"
 }
 
-// Addr returns host:port. Released versions had it on a Server value, too.
+// Addr returns host:port. It has a value receiver for compatibility with earlier versions.
 func (s Server) Addr() string { return net.JoinHostPort(s.host.IP(), s.port()) }
 
 // Host returns where the server runs. It is nil for a server on the loopback interface.

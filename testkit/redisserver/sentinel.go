@@ -16,31 +16,31 @@ import (
 // MasterName is the name by which the sentinels know their master.
 const MasterName = "mymaster"
 
-// SentinelOptions say how to start a Sentinel set-up. The zero value is a master, a replica and
-// three sentinels.
+// SentinelOptions configures a Sentinel set-up. The zero value is a master, a replica and three
+// sentinels.
 type SentinelOptions struct {
 	Program string // as in Options; Redis 6.2 or later, or Valkey
 
-	Sentinels int           // 0: three; the quorum is a majority
-	Replicas  int           // 0: one
-	DownAfter time.Duration // down-after-milliseconds; 0: two seconds
+	Sentinels int           // defaults to three; the quorum is a majority
+	Replicas  int           // defaults to one
+	DownAfter time.Duration // down-after-milliseconds; defaults to two seconds
 
-	Password         string // of the default user of the data servers; empty: none
-	SentinelPassword string // of the sentinels; empty: none
+	Password         string // for the default user of the data servers; optional
+	SentinelPassword string // for the sentinels; optional
 
-	Args         []string // command line options of each data server; they beat the defaults
-	SentinelArgs []string // those of each sentinel
+	Args         []string // command line options of each data server; they override the defaults
+	SentinelArgs []string // command line options of each sentinel
 
-	// TLS is for data servers, sentinels and replication alike; nil: without.
+	// TLS, if not nil, enables TLS for data servers, sentinels and replication.
 	TLS *TLS
 
-	// Network gives each member a host of its own; nil: all are on the loopback interface.
+	// Network gives each member a host of its own. If it is nil, all members use the loopback interface.
 	Network *netns.Network
 }
 
-// Sentinel is a master with its replicas and the sentinels that watch them. A member that is
-// killed comes back by its Restart, in its last role and without data.
-// The methods are for any goroutine, and those that wait do so until their context ends.
+// Sentinel is a master, its replicas and the sentinels that monitor them. Calling Restart on a killed
+// member brings it back in its last role, without its data. The methods are safe for concurrent use,
+// and stop waiting when their context ends.
 type Sentinel struct {
 	options   SentinelOptions
 	group     group
@@ -48,7 +48,8 @@ type Sentinel struct {
 	sentinels []*Server
 }
 
-// StartSentinel starts a set-up and returns once it is Whole. ctx bounds the start only.
+// StartSentinel starts the servers and waits until they are healthy, as Whole does. ctx limits only the
+// startup.
 func StartSentinel(ctx context.Context, o SentinelOptions) (*Sentinel, error) {
 	if o.Sentinels < 0 || o.Replicas < 0 || o.DownAfter < 0 {
 		return nil, errors.New("redisserver: a number in SentinelOptions is negative")
@@ -161,8 +162,8 @@ func (s *Sentinel) URL() string {
 // Sentinels returns the sentinels.
 func (s *Sentinel) Sentinels() []*Server { return slices.Clone(s.sentinels) }
 
-// Servers returns the data servers. The one that began as the master comes first.
+// Servers returns the data servers. The initial master comes first.
 func (s *Sentinel) Servers() []*Server { return slices.Clone(s.servers) }
 
-// Stop ends all members for good. Stopping twice is fine.
+// Stop permanently stops all members. It is safe to call more than once.
 func (s *Sentinel) Stop() error { return s.group.stop() }

@@ -5,8 +5,8 @@ import (
 	"errors"
 )
 
-// Failover promotes a replica by SENTINEL FAILOVER, and returns it once a majority names it.
-// The old master goes on as a master for two seconds or more; Whole waits until it is a replica.
+// Failover promotes a replica by SENTINEL FAILOVER, and returns it once a majority names it. The old
+// master remains a master for two seconds or more; Whole waits until it is a replica.
 func (s *Sentinel) Failover(ctx context.Context) (*Server, error) {
 	old, err := s.Master(ctx)
 	if err != nil {
@@ -46,8 +46,8 @@ func beginFailover(ctx context.Context, sentinel, old *Server) error {
 	return err
 }
 
-// Lag keeps all that a master writes from now on from its replicas, until Reconnect or its Restart.
-// The sentinels still reach it, so they promote a replica only if the master fails.
+// Lag stops a master's writes from reaching its replicas, until Reconnect is called or the master
+// restarts. The sentinels can still reach the master, so they promote a replica only if it fails.
 func (s *Sentinel) Lag(ctx context.Context, master *Server) error {
 	if _, err := master.Do(ctx, "ACL", "SETUSER", peerUser, "-psync", "-sync"); err != nil {
 		return err
@@ -56,15 +56,16 @@ func (s *Sentinel) Lag(ctx context.Context, master *Server) error {
 	return err
 }
 
-// CutOff parts a data server from the sentinels and from its replicas, until Reconnect or its
-// Restart. Its clients keep their connections and can make new ones. A master stays one for them,
-// while the sentinels promote a replica: Successor waits for that.
+// CutOff disconnects a data server from the sentinels and its replicas, until Reconnect is called or
+// the server restarts. Clients keep their connections and can open new ones. A master continues to
+// serve them while the sentinels promote a replica. Use Successor to wait for that promotion.
 func (s *Sentinel) CutOff(ctx context.Context, server *Server) error {
 	return shutOutPeers(ctx, server)
 }
 
-// CutOffWith is CutOff, with a sentinel on the side of the server. That one hears of no failover,
-// and goes on naming the server. Reconnect does not bring it back.
+// CutOffWith is like CutOff, but leaves one sentinel on the server's side of the partition. That
+// sentinel does not learn of a failover, and continues to name the server. Reconnect does not reconnect
+// the sentinel.
 func (s *Sentinel) CutOffWith(ctx context.Context, server, sentinel *Server) error {
 	// Sentinels tell each other the news through the data servers, and directly.
 	const user = "testkit-cut-off"

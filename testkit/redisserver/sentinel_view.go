@@ -12,7 +12,7 @@ import (
 // a master. So after a master was killed or frozen, it waits for the failover.
 func (s *Sentinel) Master(ctx context.Context) (*Server, error) { return s.Successor(ctx, nil) }
 
-// Successor is Master, but it waits until that is another server than old.
+// Successor is like Master, but waits for a master other than old.
 func (s *Sentinel) Successor(ctx context.Context, old *Server) (*Server, error) {
 	return pollFor(ctx, "a master", func() (*Server, error) { return s.checkMaster(ctx, old) })
 }
@@ -34,9 +34,9 @@ func (s *Sentinel) checkMaster(ctx context.Context, old *Server) (*Server, error
 	return nil, fmt.Errorf("the votes by port are %v", votes)
 }
 
-// Whole waits until every sentinel names the same master and sees all members well, and the
-// replicas have all that was written before the call. A failover can succeed then.
-// It restarts nobody. A sentinel that was restarted works at Redis's slow pace until Whole.
+// Whole waits until every sentinel names the same master and considers all members healthy, and the
+// replicas have every write from before the call, so that a failover can succeed. It does not restart
+// any member. A restarted sentinel uses Redis's slower default timing until Whole is called.
 func (s *Sentinel) Whole(ctx context.Context) error {
 	return poll(ctx, "a whole Sentinel set-up", func() error {
 		master, err := s.checkMaster(ctx, nil)

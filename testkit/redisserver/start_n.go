@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// TB is the part of testing.TB that StartN and StartWith need; this package is
-// part of the command as well, which has no use for package testing.
+// TB is the part of testing.TB that StartN and StartWith need. It avoids importing package testing,
+// because the redlock command includes this package.
 type TB interface {
 	Helper()
 	Cleanup(func())
@@ -15,8 +15,8 @@ type TB interface {
 	Error(args ...any)
 }
 
-// StartN starts n servers with the given command line options, for the time of
-// the test. Without a server binary the test fails: it is never skipped.
+// StartN starts n servers with the given command-line options, and stops them when the test ends. If no
+// server is installed, the test fails rather than being skipped.
 func StartN(t TB, n int, args ...string) []*Server {
 	t.Helper()
 	servers := make([]*Server, 0, n)
@@ -26,7 +26,7 @@ func StartN(t TB, n int, args ...string) []*Server {
 	return servers
 }
 
-// StartWith starts one server for the time of the test, as StartN does.
+// StartWith starts one server for the duration of the test, as StartN does.
 func StartWith(t TB, o Options) *Server {
 	t.Helper()
 	const startTimeout = 20 * time.Second

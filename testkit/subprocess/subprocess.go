@@ -1,7 +1,7 @@
-// Package subprocess runs a program that is to be frozen and killed, such as a client of a lock.
+// Package subprocess runs a program that a test can freeze and kill, such as a client of a lock.
 //
-// The process is in a group of its own, so ^C does not reach it. On Linux it dies with the process
-// that started it, even while it is frozen.
+// The process is in a group of its own, so ^C does not reach it. On Linux it dies with the process that
+// started it, even while it is frozen.
 package subprocess
 
 import (
@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/testkit/netns"
 )
 
-// Process has the methods Pid, Freeze, Thaw and Kill, for any goroutine.
+// Process is a running program. Its methods Pid, Freeze, Thaw and Kill are safe for concurrent use.
 type Process struct{ *child.Process }
 
 // Start starts a program without arguments. It gets this process's standard error, and its

@@ -17,13 +17,13 @@ import (
 const (
 	// Period is the time between two ticks. They fall on whole seconds.
 	Period = time.Second
-	// Patience is how long a test waits for what must happen.
+	// Patience is how long a test waits for an expected event.
 	Patience = time.Minute
 )
 
 // Instance is one copy of a program.
 type Instance struct {
-	// Locker is its own, on the servers that all share.
+	// Locker is this instance's own Locker. All instances use the same servers.
 	Locker *redlock.Locker
 	// Lag is how late its scheduler must start each tick, as if its clock were behind.
 	Lag time.Duration
@@ -32,7 +32,7 @@ type Instance struct {
 // lags makes two instances compete. The third comes when a quick job is over.
 var lags = []time.Duration{0, 0, Period / 8}
 
-// Start returns three instances on three new servers, for the time of the test.
+// Start returns three instances on three new servers, for the duration of the test.
 func Start(t *testing.T) []Instance {
 	t.Helper()
 	var urls []string

@@ -115,7 +115,8 @@ func (m *Member) says(phrases ...string) bool {
 	return slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(text, p) })
 }
 
-// Ask returns the answer to the four-letter word srvr or wchp. It is empty if none comes soon.
+// Ask returns the reply to the four-letter command srvr or wchp, or "" if the member does not answer
+// promptly.
 func (m *Member) Ask(word string) string {
 	const patience = 500 * time.Millisecond // it may be frozen
 	conn, err := net.DialTimeout("tcp", m.client.Addr(), patience)

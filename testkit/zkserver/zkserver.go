@@ -1,8 +1,8 @@
-// Package zkserver runs real ZooKeeper ensembles on loopback ports, whose members tests kill,
-// freeze and restart. A member dies with the process that started it. The caller brings the client.
+// Package zkserver runs real ZooKeeper ensembles on loopback ports, whose members tests kill, freeze
+// and restart. A member dies with the process that started it. The caller supplies the client.
 //
-// A tick is 200 ms, and sessions last from 400 ms to an hour. A frozen leader is replaced after
-// three seconds.
+// A tick is 200 ms, and sessions last from 400 ms to an hour. A frozen leader is replaced after three
+// seconds.
 package zkserver
 
 import (
@@ -18,27 +18,28 @@ import (
 	"example.com/redlock/testkit/internal/loopback"
 )
 
-// ErrNotInstalled: the server is not where Debian puts it.
+// ErrNotInstalled is returned if ZooKeeper is not in Debian's default location.
 var ErrNotInstalled = errors.New("zkserver: zookeeper is not installed: see scripts/install-deps.sh")
 
-// Config says how an ensemble differs from that of Start.
+// Config customises an ensemble. The zero value gives the defaults that Start uses.
 type Config struct {
 	// FullSpeed runs the JVM with its defaults, for benchmarks. Otherwise it is set to start cheaply.
 	FullSpeed bool
 	// KeepContainers stops the servers from removing empty containers.
 	KeepContainers bool
-	// Settings are lines of zoo.cfg, which beat the defaults. Among those are forceSync=no and forceSnapshotSync=true.
+	// Settings are lines for zoo.cfg. They override the defaults, which include forceSync=no and
+	// forceSnapshotSync=true.
 	Settings []string
 	// Snapshot is a snapshot file with the data that the members begin with.
 	Snapshot []byte
 }
 
-// Cluster is an ensemble, or one server that stands alone.
+// Cluster is an ensemble or a standalone server.
 type Cluster struct {
 	Members []*Member
 }
 
-// Start starts an empty ensemble, and returns once all members serve. ctx bounds the wait for that.
+// Start starts an empty ensemble, and waits until all members are serving or ctx ends.
 func Start(ctx context.Context, members int) (*Cluster, error) { return Config{}.Start(ctx, members) }
 
 // Start is the package's Start with this configuration.
@@ -125,7 +126,7 @@ func poll(ctx context.Context, otherwise string, done func() bool) error {
 	return nil
 }
 
-// Stop ends all members for good, and removes their data.
+// Stop permanently stops all members, and removes their data.
 func (c *Cluster) Stop() (err error) {
 	for _, m := range c.Members {
 		if m.Server != nil {
