@@ -33,8 +33,8 @@ func TestClockIsJudgedByWhatIsSure(t *testing.T) {
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6000*ms), ""},
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5000*ms), "has stopped"},
 		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 4999*ms), "went back"},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6020*ms), "fast, by 1.9 %"},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), "slow, by 1.9 %"},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6020*ms), "fast, by at least 1.9 %"},
+		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), "slow, by at least 1.9 %"},
 		// The answers were on their way so long that it may be their doing.
 		{at(0, 50*ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), ""},
 		{at(0, ms, 5000*ms), at(1000*ms, 1050*ms, 6020*ms), ""},
