@@ -14,9 +14,9 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Leases is a set of names that are held together. It lasts until the first of its leases
-// ends, and is released as a whole. Each AcquireAll returns its own. Many goroutines may
-// use it.
+// Leases is a set of locks that are held together. Each call of [Locker.AcquireAll] returns a new
+// set, which lasts until any of its leases ends and is released as a whole. It is safe for
+// concurrent use.
 type Leases struct {
 	locker *Locker
 	// ctx is the context of every member, too: whichever ends, ends all.
@@ -31,27 +31,27 @@ type Leases struct {
 // name of a long list is kept from others while all the rest are taken.
 const maxNames = 1024
 
-// AcquireAll takes all of names, or none, and waits while others hold some of them. Names
-// may come in any order, and more than once. There may be 1,024 different ones.
+// AcquireAll acquires either all of the named locks or none of them, and waits while other clients
+// hold any of them. It accepts up to 1,024 distinct names in any order, and ignores duplicates.
 //
-// It takes one name after the other, in the order of their bytes, and renews those that it
-// has while it waits for the next. So callers of AcquireAll never wait for each other in a
-// circle, whatever names they want. A caller that holds one lease and waits for another
-// with a second call is outside that order, and can cause a deadlock.
+// The locks are acquired one at a time, sorted bytewise by name, so calls of AcquireAll never
+// deadlock with each other. The leases acquired so far are renewed during the wait for the next
+// lock. You can still cause a deadlock if you hold a lease from one call while you wait in a second
+// call.
 //
 // The options apply as follows:
-//   - ctx and o.Wait bound the whole call. A name whose turn comes when the time is over is
-//     still tried, for a second at most.
-//   - With NoWait the call ends at the first name that somebody else holds.
-//   - o.MaxAttempts is for each name.
-//   - Every lease has at least o.MinValidity left when AcquireAll returns, and with o.NoRenew
-//     at least half of its TTL.
-//   - o.MaxHold and o.MinHold count from the moment at which all names are held.
+//   - ctx and o.Wait limit the whole call. A lock whose turn comes after the time has run out is
+//     still tried, for at most a second.
+//   - With [NoWait], the call fails at the first lock that another client holds.
+//   - o.MaxAttempts applies to each lock separately.
+//   - When AcquireAll returns, every lease has at least o.MinValidity left. With o.NoRenew, it also
+//     has at least half of its TTL left.
+//   - o.MaxHold and o.MinHold count from the moment when all locks are held.
 //
-// On failure everything that was taken is released before AcquireAll returns. The error is a
-// LeasesError that says which name failed. It is an ErrLost if a name that was already held
-// was lost while AcquireAll waited for another. MayBeHeld reports whether a key of any of
-// them may remain.
+// On failure, AcquireAll releases everything that it has acquired, and then returns a
+// [*LeasesError] that says which lock failed. The error matches [ErrLost] if a lease was lost
+// during the wait for a later lock. [MayBeHeld] reports whether any of the locks may remain in the
+// store.
 func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOptions) (*Leases, error) {
 	requests, maxHold, err := lk.requestAll(names, o)
 	if err != nil {
@@ -225,7 +225,7 @@ func (s *Leases) stopRenewal() {
 	}
 }
 
-// Names returns the names that are held, sorted and each once.
+// Names returns the names of the locks, sorted and without duplicates.
 func (s *Leases) Names() []string {
 	names := make([]string, len(s.members))
 	for i, l := range s.members {
@@ -234,16 +234,16 @@ func (s *Leases) Names() []string {
 	return names
 }
 
-// Context returns a context that is cancelled when the first of the leases ends, before
-// anybody else can hold its name. context.Cause returns the reason: ErrLost, ErrReleased,
-// ErrMaxHold or ErrClosed. It has the values of the context given to AcquireAll.
+// Context returns a context that is cancelled as soon as any of the leases ends, before another
+// client can acquire that lock. [context.Cause] returns the reason: [ErrLost], [ErrReleased],
+// [ErrMaxHold] or [ErrClosed]. The context carries the values of the context passed to AcquireAll.
 //
-// After ErrLost or ErrMaxHold none of the leases is renewed, and none is released before you
-// call Release. So the other names stay taken for up to a TTL, while your work stops.
+// After ErrLost or ErrMaxHold, renewal stops for all leases, but they are not released until you
+// call Release. The other locks therefore stay held for up to one TTL while your work stops.
 func (s *Leases) Context() context.Context { return s.ctx }
 
-// Token returns the fencing token of name, or zero if the set does not have it. Every name
-// has its own token: show each resource the one of its name.
+// Token returns the fencing token of the named lock, or zero if that lock is not in the set. Each
+// lock has its own token, so send each resource the token of the lock that protects it.
 func (s *Leases) Token(name string) fence.Token {
 	i, found := slices.BinarySearchFunc(s.members, name, func(l *Lease, name string) int {
 		return cmp.Compare(l.name, name)
@@ -259,8 +259,8 @@ func (s *Leases) TokenByClock() bool {
 	return slices.ContainsFunc(s.members, (*Lease).TokenByClock)
 }
 
-// Deadline returns the earliest end of validity: the holder must not act after it. It
-// carries a monotonic reading and moves with the extensions.
+// Deadline returns the earliest deadline of the leases, after which the holder must not act. The
+// deadline has a monotonic clock reading, and moves forward as the leases are renewed.
 func (s *Leases) Deadline() time.Time {
 	earliest := s.members[0].Deadline()
 	for _, l := range s.members[1:] {
@@ -271,11 +271,12 @@ func (s *Leases) Deadline() time.Time {
 	return earliest
 }
 
-// Extend makes all leases last for their TTL from now. Only sets with NoRenew need it.
+// Extend renews all leases, so that they last for their TTL from now. You only need to call it if
+// you set [AcquireOptions.NoRenew].
 //
-// It fails with ErrLost if one of them had ended, or if a quorum no longer has it: this ends
-// the set. It fails with ErrNoQuorum if too few nodes answered for one of them: then all are
-// still held until Deadline, and Extend may be tried again.
+// If a lease has already ended, or a quorum no longer has it, Extend returns [ErrLost] and the
+// whole set ends. If too few nodes answered for a lease, Extend returns [ErrNoQuorum]. In that case
+// all locks are still held until [Leases.Deadline], and you can try again.
 func (s *Leases) Extend(ctx context.Context) error {
 	if cause := context.Cause(s.ctx); cause != nil {
 		return &QuorumError{Op: "extend", Reasons: []error{cause}}
@@ -283,11 +284,12 @@ func (s *Leases) Extend(ctx context.Context) error {
 	return leasesError("extend", each(s.members, func(l *Lease) error { return l.Extend(ctx) }))
 }
 
-// Release releases all names at the same time, and ends the context with ErrReleased. If one
-// fails, the others are released all the same. The error is a LeasesError: it says which
-// names were lost before (ErrLost), and for which too few nodes confirmed (ErrNoQuorum, and
-// MayBeHeld is true). As with a single lease, Release also works if ctx has ended, in bounded
-// time, and a repeated call returns the first result.
+// Release releases all locks concurrently, even if some of the releases fail, and cancels the set's
+// context with [ErrReleased]. Like [Lease.Release], it takes a bounded time, works even if ctx is
+// done, and returns the first result if you call it again.
+//
+// The error is a [*LeasesError]. It lists the leases that had already been lost ([ErrLost]), and
+// the releases that too few nodes confirmed ([ErrNoQuorum], for which [MayBeHeld] is true).
 func (s *Leases) Release(ctx context.Context) error {
 	return leasesError("release", each(s.members, func(l *Lease) error { return l.Release(ctx) }))
 }
@@ -309,18 +311,18 @@ func each(leases []*Lease, f func(*Lease) error) []NameError {
 	return failed
 }
 
-// LeasesError says which names of a set failed. errors.As finds it, and errors.Is and
-// errors.As look at the error of each name.
+// LeasesError reports which locks of a set failed. Use [errors.As] to obtain it. [errors.Is] and
+// errors.As also examine the error of each lock.
 type LeasesError struct {
-	// Op is what was asked: "acquire", "extend" or "release".
+	// Op is the operation that failed: "acquire", "extend" or "release".
 	Op string
-	// Failed has the names that failed, and why. The other names were extended, or
-	// released. If Op is "acquire", all names that were taken have been released. One
-	// whose release failed as well is here twice.
+	// Failed lists the locks that failed, with the reasons. The other locks were extended or
+	// released successfully. If Op is "acquire", all locks acquired so far have been released, and
+	// a failed lock is listed twice if its release failed as well.
 	Failed []NameError
 }
 
-// NameError says why one name failed.
+// NameError holds the name and the error of one lock in a [LeasesError].
 type NameError struct {
 	Name string
 	Err  error
@@ -343,7 +345,7 @@ func (e *LeasesError) Error() string {
 	return "redlock: " + e.Op + " all: " + strings.Join(texts, "; ")
 }
 
-// Unwrap returns the error of each name, for errors.Is and errors.As.
+// Unwrap returns the error of each lock, for [errors.Is] and [errors.As].
 func (e *LeasesError) Unwrap() []error {
 	errs := make([]error, len(e.Failed))
 	for i := range e.Failed {
@@ -352,7 +354,7 @@ func (e *LeasesError) Unwrap() []error {
 	return errs
 }
 
-// Error returns the text of Err, and puts the name in front unless the text has it.
+// Error returns the text of Err, prefixed with the lock's name unless the text already contains it.
 func (e *NameError) Error() string {
 	text := strings.TrimPrefix(e.Err.Error(), "redlock: ")
 	var q *QuorumError

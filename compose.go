@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// AcquireFunc has the arguments and results of Locker.Acquire.
+// AcquireFunc is a function with the signature of [Locker.Acquire].
 type AcquireFunc func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error)
 
 // reporting is a backend that has an Observer and a Logger.
@@ -15,11 +15,13 @@ type reporting interface {
 	Reporter() (*report.Reporter, report.Clock)
 }
 
-// Compose is for packages that build one kind of lock from several ordinary ones, as package
-// semaphore does. It checks name and o as Acquire would, and then calls choose, which takes locks
-// with acquire, from any goroutine. choose returns one of those leases or an error, and releases the others.
+// Compose lets a package build a new kind of lock from several ordinary locks, as package semaphore
+// does. It validates name and o in the same way as [Locker.Acquire], and then calls choose. The
+// choose function acquires locks by calling acquire, from any goroutine. It must return one of the
+// resulting leases or an error, and release all other leases.
 //
-// The Observer and the Logger see a single wait for name, followed by the chosen lease under that name.
+// The Observer and the Logger see a single wait for name, followed by the chosen lease under that
+// name.
 func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire AcquireFunc) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {

@@ -1,40 +1,52 @@
-// Package redlock is a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper.
+// Package redlock provides distributed locks on Redis, PostgreSQL, etcd and ZooKeeper.
 //
-// A [Locker] takes leases, which are locks that expire unless they are renewed:
+// Open one [Locker] for your process, and call [Locker.Do] to run a function while holding a lock:
 //
 //	lk, err := redlock.Open(ctx, []string{"redis://a:6379", "redis://b:6379", "redis://c:6379"}, nil)
-//	err = lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
+//	if err != nil {
+//		return err
+//	}
+//	defer lk.Close(ctx)
+//	return lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
 //		return charge(ctx, l.Token())
 //	})
 //
-// The Locker renews each [Lease]. If it cannot, the lease's context is cancelled, with the
-// reason, before anybody else can hold the name. Callers that wait for a name are served in
-// order. A lease may be [Shared] among readers, and [Locker.AcquireAll] takes several names or none.
+// Before the first lock on new Redis servers or on PostgreSQL, run the command "redlock init" once.
+// [Locker.Init] does the same from Go, but read its warning before you call it on Redis.
+// [Options.BestEffort] needs no such step, in exchange for weaker guarantees. For tests, package
+// [example.com/redlock/locktest] provides a Locker that needs no server.
 //
-// No lock service can stop a process that is suspended, or a request that has already left
-// it. So each lease has a token, a number that only grows. If two overlapping holders must never
-// harm your data, let the resource check the token: see package [example.com/redlock/fence].
+// # Leases and fencing tokens
+//
+// A [Lease] is one client's hold on a lock. It expires after its time to live (TTL) unless it is
+// renewed, which the Locker does in the background. If the Locker cannot renew a lease, it cancels
+// the lease's context with the reason, before another client can acquire the lock. Clients that
+// wait for a lock are served in order. Readers can hold a lock together in [Shared] mode, and
+// [Locker.AcquireAll] acquires several locks at once.
+//
+// No lock service can stop a paused process from continuing after its lease has expired, or recall
+// a request that was already sent. Each lease therefore has a fencing token, a number that only
+// increases. If overlapping holders must never damage your data, have the protected resource check
+// the token, as described in package [example.com/redlock/fence].
 //
 // # Stores
 //
-// [Open] returns a Locker on Redis or Valkey: one server, several independent ones, a master
-// behind Sentinel, or a Redis Cluster. The other stores are modules of their own, and the Open
-// of each returns the same Locker type:
-//
+// The store is the service that keeps the locks. [Open] supports Redis and Valkey, as a single
+// server, several independent servers, a master behind Sentinel, or a Redis Cluster. Each other
+// store has a separate module, whose Open function returns the same Locker type:
 //   - [example.com/redlock/postgres]
 //   - [example.com/redlock/etcd]
 //   - [example.com/redlock/zookeeper]
 //
-// New Redis servers and PostgreSQL need the command redlock init, or [Locker.Init], before the
-// first lock. Read the warning at Init before you call it on Redis. For tests, package
-// [example.com/redlock/locktest] makes a Locker that needs no server.
+// # Nodes, quorum and quarantine
 //
-// The comments in this package speak of nodes and of a quorum. On Redis a node is a server, and
-// a lease is held while a quorum of them agrees, by default the majority. Each other store answers
-// as a whole, however many members it has, and [ErrNoQuorum] means that it is unavailable.
+// On Redis, each server is a node with one vote. A lease is held while a quorum of the nodes, by
+// default a majority, agrees. A node that may have lost leases, for example in a restart, is in
+// quarantine: it does not vote until those leases have expired. Any other store counts as a single
+// node, however many members it has, and [ErrNoQuorum] means that the store is unavailable.
 //
-// On Redis the algorithm is the one that the Redis documentation calls Redlock ("Distributed
-// Locks with Redis"). It adds fencing tokens, a check that a server has not forgotten locks, and
-// a stricter arithmetic of time. docs/protocol.md describes it, and docs/promises.md has the
-// conditions under which it holds. Each other store has its conditions in its README.md.
+// The algorithm on Redis is Redlock, from "Distributed Locks with Redis" in the Redis
+// documentation. This package adds fencing tokens, the quarantine, and a stricter calculation of
+// how long a lease is valid. See docs/protocol.md for the algorithm, and docs/promises.md for the
+// guarantees and their conditions. The conditions for each other store are in its README.md.
 package redlock

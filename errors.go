@@ -6,76 +6,129 @@ import (
 	"example.com/redlock/backend"
 )
 
-// These are the reasons why something was not done. errors.Is finds them in every error
-// that this package returns. docs/errors.md says what each means, whether a key may
-// remain, and what to do.
+// These errors give the reason for a failure. This package wraps them, so test for them with
+// [errors.Is]. docs/errors.md explains what to do about each error, and whether the lock may remain
+// in the store.
 var (
-	// ErrHeld: somebody else holds the name, and the call was not to wait any longer.
+	// ErrHeld means that another client holds the lock, and the call was not allowed to wait any
+	// longer.
 	ErrHeld = backend.ErrHeld
-	// ErrNoQuorum: too few nodes answered in time, or the store is unavailable.
+	// ErrNoQuorum means that too few nodes answered in time, or that the store named in
+	// QuorumError.Store is unavailable. For Extend and Resume, a node counts only if it has the
+	// lease or can accept it.
 	ErrNoQuorum = backend.ErrNoQuorum
-	// ErrQuarantined: too many nodes do not vote yet, because they may have forgotten leases.
+	// ErrQuarantined means that too many nodes cannot vote yet, because they may have lost leases.
 	ErrQuarantined = backend.ErrQuarantined
-	// ErrUndeclared: all nodes are empty. It comes together with ErrQuarantined. Only a
-	// person can tell whether they are new: do not answer it with Locker.Init.
+	// ErrUndeclared accompanies ErrQuarantined when all nodes are empty. Do not respond by calling
+	// Locker.Init, because only a person can tell whether the servers are new or have lost their
+	// data.
 	ErrUndeclared = backend.ErrUndeclared
-	// ErrLost: the lease ended by itself. It never comes back.
+	// ErrLost means that the lease ended without being released. A lost lease never becomes valid
+	// again. An Observer receives the reason in Event.Loss.
 	ErrLost = backend.ErrLost
-	// ErrReleased: the lease was released, or moved to another process by Handle.
+	// ErrReleased means that the lease was released, or passed to another process by Lease.Handle.
 	ErrReleased = backend.ErrReleased
-	// ErrNested: the call would wait for a lease of the same name that its own context
-	// belongs to. Contexts derived from that count as well, also by context.WithoutCancel,
-	// as long as the lease lasts.
+	// ErrNested means that the call would wait for itself, because its context belongs to a lease
+	// on the same lock. While that lease lasts, derived contexts count too, even from
+	// context.WithoutCancel. If another goroutine should wait for the lock, give it an unrelated
+	// context.
 	ErrNested = errors.New("the context belongs to a lease on the same lock")
-	// ErrMaxHold: the lease reached AcquireOptions.MaxHold.
+	// ErrMaxHold means that the lease reached AcquireOptions.MaxHold.
 	ErrMaxHold = backend.ErrMaxHold
-	// ErrClosed: the Locker is closed.
+	// ErrClosed means that the Locker is closed.
 	ErrClosed = backend.ErrClosed
-	// ErrMismatch: a node is configured for other members, quorum, MaxTTL or
-	// kind of keys than this Locker.
+	// ErrMismatch means that a node and this Locker disagree about the list of nodes, the quorum,
+	// MaxTTL or PlainKeys.
 	ErrMismatch = backend.ErrMismatch
-	// ErrUnfit: a node cannot be trusted with a vote.
+	// ErrUnfit means that a node cannot safely vote, for example because it is a replica.
 	ErrUnfit = backend.ErrUnfit
-	// ErrNotPermitted: the user of the node's URL lacks a right that locks need. It comes
-	// together with ErrUnfit.
+	// ErrNotPermitted accompanies ErrUnfit when the user in the node's URL lacks a permission that
+	// locks need.
 	ErrNotPermitted = backend.ErrNotPermitted
-	// ErrForeignKey: the key holds something that this library did not write. It was not
-	// touched. With PlainKeys it may be the live lock of a client that sets no TTL, such as redis-py.
+	// ErrForeignKey means that the key contains data that this library did not write. The key was
+	// left unchanged. With PlainKeys, it may be an active lock of a client that sets no TTL, such
+	// as redis-py.
 	ErrForeignKey = backend.ErrForeignKey
-	// ErrBadOption: an argument or option is out of range. Nothing was sent.
+	// ErrBadOption means that an argument or option is invalid. Nothing was sent to the store.
 	ErrBadOption = backend.ErrBadOption
-	// ErrOverloaded: the context or the wait ran out behind other calls of this Locker, or all
-	// sessions of a Locker on ZooKeeper are full.
+	// ErrOverloaded means that the context or the wait ran out while the call was queued behind
+	// other calls of this Locker. On ZooKeeper, it can also mean that all of the Locker's sessions
+	// are full.
 	ErrOverloaded = backend.ErrOverloaded
-	// ErrUnsupported: the store cannot do what was asked. Nothing was sent. It is
-	// errors.ErrUnsupported.
+	// ErrUnsupported means that the store does not support the request. Nothing was sent to the
+	// store. It is the same value as errors.ErrUnsupported.
 	ErrUnsupported = backend.ErrUnsupported
 )
 
-// KeptError is an ErrHeld for a name whose holder has ended, and says until when the name is
-// kept: see AcquireOptions.MinHold. errors.As finds it.
+// KeptError is an [ErrHeld] for a lock whose lease has ended, but whose minimum hold has not (see
+// [AcquireOptions.MinHold]). Use [errors.As] to obtain it.
+//
+// It is an alias of [backend.KeptError], which has these fields:
+//
+//	Owner string    // the owner label of the last holder
+//	Until time.Time // roughly when the lock becomes free, by this machine's clock
 type KeptError = backend.KeptError
 
-// UnfitError is an ErrUnfit that says why, as a word that package backend lists.
-// errors.As finds it in the error of a Vote, NodeState, Finding or Event.
+// UnfitError is an [ErrUnfit] that explains why a node cannot safely vote. Use [errors.As] to
+// obtain it from the error of a [Vote], [NodeState], [Finding] or [Event].
+//
+// It is an alias of [backend.UnfitError], which has these fields:
+//
+//	Reason backend.UnfitReason // for example backend.UnfitReplica
+//	Other  string              // the other server involved, such as a replica's master
+//	Text   string              // a human-readable explanation
+//	Err    error               // the server's error, if it revealed the problem
 type UnfitError = backend.UnfitError
 
-// MismatchError is an ErrMismatch that says what differs and, if only the addresses do,
-// which Options.Cluster lets this client in. errors.As finds it.
+// MismatchError is an [ErrMismatch] that explains how the configurations differ. Use [errors.As] to
+// obtain it.
+//
+// It is an alias of [backend.MismatchError], which has these fields:
+//
+//	Text    string // a human-readable description of the difference
+//	Cluster string // the Options.Cluster to use, if only the addresses or that name differ
 type MismatchError = backend.MismatchError
 
-// ClockError says what is wrong with the clock of a node that does not vote because of it,
-// as a word that package backend lists. errors.As finds it in the error of a Vote,
-// NodeState or Event.
+// ClockError describes the clock problem that prevents a node from voting. Use [errors.As] to
+// obtain it from the error of a [Vote], [NodeState] or [Event].
+//
+// It is an alias of [backend.ClockError], which has these fields:
+//
+//	Reason backend.ClockReason // for example backend.ClockAhead
+//	By     time.Duration       // the least that the clock moved; negative if behind, 0 if unknown
 type ClockError = backend.ClockError
 
-// QuorumError says what each node answered. errors.As finds it.
+// QuorumError describes a failed operation, including each node's answer. Use [errors.As] to obtain
+// it.
+//
+// It is an alias of [backend.QuorumError], which has these fields:
+//
+//	Op        string  // the operation, such as "acquire"
+//	Name      string  // the name of the lock, if any
+//	Need      int     // how many nodes had to agree
+//	Votes     []Vote  // each node's answer
+//	Reasons   []error // the errors that errors.Is matches, such as ErrHeld
+//	MayRemain bool    // a node may still have the caller's key; see MayBeHeld
+//	Store     string  // for example "PostgreSQL"; empty on Redis
 type QuorumError = backend.QuorumError
 
-// Vote is what one node answered.
+// Vote is one node's answer to a request.
+//
+// It is an alias of [backend.Vote], which has these fields:
+//
+//	Node      string          // the node's address, without credentials
+//	Outcome   backend.Outcome // for example backend.OutcomeGranted
+//	Took      time.Duration   // how long the answer took
+//	Holder    string          // identifies the lock's holder on this node
+//	Owner     string          // the holder's owner label
+//	Readers   int             // the number of shared holders
+//	Remaining time.Duration   // the rest of the lease (-1 for no expiry) or of the quarantine
+//	Kept      bool            // only a minimum hold remains
+//	Since     time.Time       // roughly when the holder acquired the lock, if known
+//	Err       error           // details of a vote that was not granted, or nil
 type Vote = backend.Vote
 
-// MayBeHeld reports whether a node may still have our key after err: either too few nodes
-// confirmed a release, or a failed attempt is still being undone. The key ends with its TTL
-// at the latest.
+// MayBeHeld reports whether a node may still have this client's key for the lock after err. That
+// happens when too few nodes confirmed a release, or while a failed attempt is still being undone.
+// At the latest, the key expires after its TTL.
 func MayBeHeld(err error) bool { return backend.MayBeHeld(err) }

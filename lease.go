@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// Lease is a lock that is held. Each acquisition has its own. It is safe for concurrent use,
-// and any goroutine may release it.
+// Lease is one client's time-limited hold on a lock. Each acquisition returns a new Lease. It is
+// safe for concurrent use, and any goroutine may release it.
 type Lease struct {
 	locker *Locker
 	name   string
@@ -51,34 +51,38 @@ func (l *Lease) hold(held backend.Lease, maxHold time.Duration) {
 	}
 }
 
-// Name returns the name that is held.
+// Name returns the name of the lock.
 func (l *Lease) Name() string { return l.name }
 
-// Owner returns the owner label that others see.
+// Owner returns the owner label that other clients see.
 func (l *Lease) Owner() string { return l.owner }
 
-// Context returns a context that is cancelled when the lease ends, before anybody else can
-// hold the name. context.Cause returns the reason: ErrLost, ErrReleased, ErrMaxHold or ErrClosed.
-// It has the values of the context given to Acquire, but does not end with that.
+// Context returns a context that is cancelled when the lease ends, before another client can
+// acquire the lock. [context.Cause] returns the reason: [ErrLost], [ErrReleased], [ErrMaxHold] or
+// [ErrClosed]. The context inherits the values of the context passed to Acquire, but not its
+// cancellation.
 func (l *Lease) Context() context.Context { return l.ctx }
 
-// Token returns the fencing token, for the guarded resource to check.
+// Token returns the lease's fencing token. Send it to the protected resource, so that the resource
+// can reject requests from an earlier holder.
 func (l *Lease) Token() fence.Token { return l.held.Token() }
 
-// TokenByClock reports whether the order of the tokens may depend on the clock of a Redis node.
-// That is so if a node that voted for this lease had lost its counters, too few others could
-// restore them, and it went on from its own clock. Tokens from before the loss are smaller only
-// if no clock was wrong by more than the length of the outage. Options.CounterOnly keeps such
-// nodes out. The result is always true with Options.BestEffort, and always false on other stores.
+// TokenByClock reports whether the order of fencing tokens may depend on the clock of a Redis node.
+// It is always true with [Options.BestEffort], and always false on other stores.
+//
+// When a node loses its token counters and too few other nodes can restore them, the node continues
+// counting from its own clock. TokenByClock is true if such a node voted for this lease. Tokens
+// from before the loss are then smaller only if no clock was wrong by more than the length of the
+// outage. [Options.CounterOnly] prevents such nodes from voting.
 func (l *Lease) TokenByClock() bool { return l.held.TokenByClock() }
 
-// Deadline returns the end of the validity: the holder must not act after it. It carries a
-// monotonic reading and moves with each extension.
+// Deadline returns the time after which the lease is no longer valid and the holder must not act.
+// The deadline has a monotonic clock reading, and moves forward with each renewal.
 func (l *Lease) Deadline() time.Time { return l.held.Deadline() }
 
-// Do runs body under the lease and releases it, as Locker.Do does with the lease that it takes.
-// Locker.Close waits for the body. If the lease has ended already, body does not run, and the
-// error says why it has ended. Call Do once for a lease.
+// Do runs body and then releases the lease. It is like [Locker.Do] for a lease that you already
+// hold, and [Locker.Close] waits for body in the same way. If the lease has already ended, Do
+// returns the reason without running body. Call Do at most once for each lease.
 func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease) error) error {
 	if ended := context.Cause(l.ctx); ended != nil {
 		_ = l.Release(ctx) // nodes may still have the key, which expires anyway
@@ -87,11 +91,12 @@ func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease)
 	return l.locker.runBody(ctx, l, body)
 }
 
-// Extend makes the lease last for its TTL from now. Only leases with NoRenew need it.
+// Extend renews the lease, so that it lasts for its TTL from now. You only need to call it if you
+// set [AcquireOptions.NoRenew].
 //
-// It fails with ErrLost if the lease had ended, or if a quorum no longer has it. It fails
-// with ErrNoQuorum if too few nodes answered: then the lease is still held until Deadline,
-// and Extend may be tried again.
+// If the lease has already ended, or a quorum no longer has it, Extend returns [ErrLost]. If too
+// few nodes answered, it returns [ErrNoQuorum]. In that case the lease is still valid until
+// [Lease.Deadline], and you can try again.
 func (l *Lease) Extend(ctx context.Context) error {
 	l.mu.Lock()
 	ended := l.ended
@@ -115,14 +120,16 @@ func (l *Lease) endIfLost(err error) error {
 	return err
 }
 
-// Release releases the name and ends the context with ErrReleased. It returns nil once a
-// quorum of nodes has confirmed; the other nodes are told in the background. It also works
-// if ctx has ended, in bounded time: on a Redis Cluster that is down, up to Options.ConnectWait.
-// Thousands of releases at once take longer, because they wait for each other.
-// A repeated call returns the first result.
+// Release releases the lock and cancels the lease's context with [ErrReleased]. It returns nil as
+// soon as a quorum has confirmed the release, and informs the remaining nodes in the background.
+// Calling it again returns the first result.
 //
-// The error is ErrLost if the lease had been lost before. If too few nodes confirmed it is
-// a QuorumError with ErrNoQuorum, and MayBeHeld is true for it.
+// Release works even if ctx is done, and takes a bounded time, which is up to [Options.ConnectWait]
+// on a Redis Cluster that is down. Thousands of concurrent releases take longer, because they wait
+// for each other.
+//
+// If the lease had already been lost, Release returns [ErrLost]. If too few nodes confirmed, it
+// returns a [*QuorumError] that matches [ErrNoQuorum], and for which [MayBeHeld] is true.
 func (l *Lease) Release(ctx context.Context) error {
 	l.mu.Lock()
 	before := l.beforeRelease
@@ -135,18 +142,21 @@ func (l *Lease) Release(ctx context.Context) error {
 	return l.held.Release(ctx)
 }
 
-// BeforeRelease makes Release call f once before it ends the lease. It is for code that passes the
-// lease on, and still has to act under it. f replaces an earlier function, and must not call Release.
+// BeforeRelease registers f, which [Lease.Release] calls once before it ends the lease. Use it when
+// you pass a lease to other code, but still have something to do while the lock is held. A later
+// call replaces f. The function must not call Release.
 func (l *Lease) BeforeRelease(f func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.beforeRelease = sync.OnceFunc(f)
 }
 
-// Handle moves the lease out of this process. Renewal stops, and the context ends with
-// ErrReleased. Until the TTL is over, one Locker.Resume, here or elsewhere, can take the
-// lease over with the returned string. Keep that secret: it also serves to release the name.
-// Release does nothing after Handle. On ZooKeeper Handle fails with ErrUnsupported.
+// Handle detaches the lease from this process and returns a handle, a string with which any process
+// can take over the lease by calling [Locker.Resume]. The handle works once, and only until the TTL
+// runs out. Keep it secret, because it can also be used to release the lock.
+//
+// Handle stops renewal and cancels the lease's context with [ErrReleased]. A later Release does
+// nothing. On ZooKeeper, Handle returns [ErrUnsupported].
 func (l *Lease) Handle() (string, error) {
 	handle, err := l.held.Handle()
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Locker takes leases from one store. It is safe for concurrent use, so a process needs
-// only one for each store.
+// Locker acquires locks in one store and renews their leases. It is safe for concurrent use, so a
+// process needs only one Locker for each store. Call [Locker.Close] when you no longer need it.
 type Locker struct {
 	backend backend.Backend
 	ttl     time.Duration
@@ -29,9 +29,9 @@ type Locker struct {
 	calls  sync.WaitGroup // that may yield a lease
 }
 
-// New returns a Locker over a backend, which it then owns. Only TTL and Owner may be
-// set in o. The other fields belong to the backend's own configuration, and are
-// ErrBadOption here.
+// New returns a Locker that uses b and takes ownership of it. Most programs call [Open] instead.
+// Only TTL and Owner may be set in o. Any other field causes [ErrBadOption], because it belongs in
+// the backend's own configuration.
 func New(b backend.Backend, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
@@ -63,32 +63,34 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	return lk, nil
 }
 
-// TTL returns the TTL of leases for which AcquireOptions sets none.
+// TTL returns the default TTL, which applies when [AcquireOptions.TTL] is not set.
 func (lk *Locker) TTL() time.Duration { return lk.ttl }
 
-// Acquire takes the lease of name, and waits while others hold it. ctx bounds the wait only:
-// the lease goes on when ctx ends. If no quorum of nodes answers, Acquire fails with
-// ErrNoQuorum after Options.ConnectWait, or at once with Options.FailFast.
+// Acquire acquires the named lock, and waits while other clients hold it. ctx limits only the wait,
+// so cancelling ctx later does not end the lease. A nil o selects the default options.
 //
-// After a failure a key may remain for the short time in which the attempt is undone (see MayBeHeld).
-// On PostgreSQL, etcd and ZooKeeper Acquire fails with ErrLost if the store has dropped its place in
-// the queue, and may be called again.
+// If too few nodes answer, Acquire returns [ErrNoQuorum] after [Options.ConnectWait], or
+// immediately with [Options.FailFast]. After a failure, a key may briefly remain in the store while
+// the attempt is undone (see [MayBeHeld]). On PostgreSQL, etcd and ZooKeeper, Acquire returns
+// [ErrLost] if the store has dropped the caller's place in the queue, and you can then call it
+// again.
 //
-// Locks are not reentrant, and a shared lease cannot be turned into an exclusive one. With
-// the context of a lease of the same name the call fails with ErrNested at once. With an
-// unrelated context it blocks until the first lease ends.
+// Locks are not reentrant, and a shared lease cannot be upgraded to an exclusive lease. If ctx
+// belongs to a lease on the same lock, Acquire immediately returns [ErrNested]. With an unrelated
+// context, it blocks until the first lease ends.
 func (lk *Locker) Acquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 	return lk.acquire(ctx, name, o, false, nil)
 }
 
-// TryAcquire is like Acquire, but does not wait for holders. It fails with ErrHeld if a
-// quorum of nodes says that somebody else holds the name, or if others keep some of the
-// votes through several tries. Of several callers that try at the same moment, one wins.
+// TryAcquire is like [Locker.Acquire], but does not wait for the lock to be released. It returns
+// [ErrHeld] if a quorum reports that another client holds the lock, or if other clients keep some
+// of the votes over several attempts. When several clients try for a free lock at the same moment,
+// one of them succeeds.
 //
-// TryAcquire may still wait for the servers: for Options.ConnectWait during an outage, and for the whole
-// quarantine of a Redis server that is new or has restarted, which is 45 s by default. It logs the
-// reason as soon as it starts to wait, or passes it to o.OnWait. Set Options.FailFast to get the error
-// at once, or bound the wait with ctx.
+// TryAcquire may still wait for the servers. It waits for up to [Options.ConnectWait] during an
+// outage, and for the whole quarantine (45 s by default) of a Redis server that is new or has
+// restarted. As soon as it starts to wait, it logs the reason or passes it to o.OnWait. Set
+// [Options.FailFast] to get an error immediately, or limit the wait with ctx.
 func (lk *Locker) TryAcquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 	return lk.acquire(ctx, name, o, true, nil)
 }
@@ -111,14 +113,14 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 	return lk.keepOne(ctx, l, r, o.MinHold)
 }
 
-// Resume takes over the lease that Lease.Handle moved out of this or another process, under
-// a new token. While too few nodes answer, it tries again for up to Options.ConnectWait, unless
-// Options.FailFast is set. o.Wait and o.MaxAttempts do not apply. The lease keeps its owner,
-// unless o.Owner is set.
+// Resume takes over a lease that [Lease.Handle] detached from this or another process. The lease
+// gets a new fencing token, and keeps its owner label unless o.Owner is set. While too few nodes
+// answer, Resume retries for up to [Options.ConnectWait], unless [Options.FailFast] is set. It
+// ignores o.Wait and o.MaxAttempts.
 //
-// A handle works once: a second Resume, or one after the lease has ended, fails with ErrLost.
-// If too few nodes answered, or ctx ended first, the handle may be used up, and the name
-// stays taken for up to a TTL (MayBeHeld).
+// A handle works only once, so Resume returns [ErrLost] if the handle was already used or the lease
+// has ended. If Resume fails because too few nodes answered or ctx was done, the handle may be used
+// up, and the lock stays held for up to one TTL (see [MayBeHeld]).
 func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) (*Lease, error) {
 	h, err := backend.DecodeHandle(handle)
 	if err != nil {
@@ -142,10 +144,11 @@ func (lk *Locker) Resume(ctx context.Context, handle string, o *AcquireOptions) 
 	})
 }
 
-// ReleaseHandle releases the lease that Lease.Handle moved out of this or another process,
-// even if it has been broken since. It fails with ErrLost if the lease had ended. It fails
-// with ErrNoQuorum, for which MayBeHeld is true, if too few nodes confirmed. The handle
-// cannot be used again.
+// ReleaseHandle releases a lease that [Lease.Handle] detached from this or another process, even if
+// the lease has since been broken with [Locker.Break]. The handle cannot be used again.
+//
+// If the lease had already ended, ReleaseHandle returns [ErrLost]. If too few nodes confirmed, it
+// returns [ErrNoQuorum], for which [MayBeHeld] is true.
 func (lk *Locker) ReleaseHandle(ctx context.Context, handle string) error {
 	if lk.isClosed() {
 		return ErrClosed
@@ -242,14 +245,15 @@ func (lk *Locker) forget(l *Lease) {
 	delete(lk.leases, l)
 }
 
-// Do takes the lease of name, runs body under it and releases it, also when
-// body panics. The body's context is a child of ctx and of the lease: it is
-// cancelled, with the cause, when the lease ends. Do returns the error of body,
-// joined with ErrLost or ErrMaxHold if the lease did not last as long as the
-// body, and with the error of the release if there was one.
+// Do acquires the named lock, runs body, and releases the lock, even if body panics. The context
+// passed to body is derived from ctx, and is also cancelled when the lease ends, with the reason as
+// its [context.Cause].
 //
-// After AcquireOptions.MaxHold, a day by default, the lease ends even without a fault. A
-// leader that is to stay for longer sets it to a negative duration.
+// Do returns the error from body. It joins that error with [ErrLost] or [ErrMaxHold] if the lease
+// ended before body returned, and with any error from the release.
+//
+// Even if nothing fails, the lease ends after [AcquireOptions.MaxHold], which is 24 hours by
+// default. Set MaxHold to a negative duration for work that may run longer, such as a leader.
 func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	body func(ctx context.Context, l *Lease) error) error {
 	l, err := lk.Acquire(ctx, name, o)
@@ -299,13 +303,38 @@ func (lk *Locker) trackBody(l *Lease) bool {
 	return true
 }
 
-// Status says who holds a name, and who waits for it.
+// Status describes a lock's holder and its queue, as returned by [Locker.Inspect] and
+// [Locker.List].
+//
+// It is an alias of [backend.Status], which has these fields:
+//
+//	Name      string        // the name of the lock
+//	Held      bool          // one holder has a quorum
+//	Partial   bool          // some nodes have the lock, but no holder has a quorum
+//	Foreign   bool          // the holder does not use this library
+//	Broken    bool          // the lease can no longer be renewed
+//	Kept      bool          // only a minimum hold remains
+//	Owner     string        // the holder's owner label
+//	Readers   int           // the number of shared holders
+//	Token     fence.Token   // the holder's fencing token, or 0 if unknown
+//	Since     time.Time     // roughly when the lock was acquired, if known
+//	Remaining time.Duration // the time until the lock is free unless renewed; -1 for never
+//	NoTTL     bool          // the key never expires on some node
+//	Line      []Waiter      // the first waiters in the queue (Inspect only)
+//	Waiting   int           // the length of the queue (Inspect only)
+//	Votes     []Vote        // each node's answer
 type Status = backend.Status
 
-// Waiter is a caller that waits for a name.
+// Waiter describes a client in a lock's queue.
+//
+// It is an alias of [backend.Waiter], which has these fields:
+//
+//	Owner string    // the client's owner label
+//	Mode  Mode      // Exclusive or Shared
+//	Since time.Time // roughly when the wait began, if known
 type Waiter = backend.Waiter
 
-// Inspect says who holds name, and who waits for it, as far as a quorum of nodes can tell.
+// Inspect returns the holder and the queue of the named lock, as far as a quorum of nodes can tell.
 func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 	if err := lk.checkNameOpen(name); err != nil {
 		return Status{}, err
@@ -313,18 +342,18 @@ func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 	return lk.backend.Inspect(ctx, name)
 }
 
-// List says who holds the names that match pattern, sorted by name. It returns the Status of each,
-// without the waiters. Names that nobody holds are left out. A lease on too few nodes to be
-// held is listed as Partial, and a key that never expires as NoTTL.
+// List returns the [Status] of each lock whose name matches pattern, sorted by name and without the
+// queue. Free locks are omitted. A lease that is on too few nodes to be held is marked Partial, and
+// a key that never expires is marked NoTTL.
 //
-// pattern is a glob over the bytes of a name, as in Redis. * stands for any number of bytes, ?
-// for one, and [abc], [a-z] and [^a-z] for one of a class. A backslash escapes
+// The pattern is a Redis-style glob, such as "invoice/*". A * matches any number of bytes, ?
+// matches one byte, and [abc], [a-z] and [^a-z] match one byte from a class. A backslash escapes
 // the next byte. An empty pattern matches all names.
 //
-// Redis nodes look through all their keys, a page at a time, so that other clients need not
-// wait. With millions of keys this takes seconds; ctx bounds it. Names that are taken or
-// released meanwhile may be listed or not. Votes shows nodes that do not answer. If too many
-// do not, the error is ErrNoQuorum, and what was found is returned with it.
+// On Redis, List scans all keys one page at a time, so that it does not block other clients. With
+// millions of keys the scan takes seconds, and you can limit it with ctx. Locks that are acquired
+// or released during the scan may or may not be listed. Status.Votes shows which nodes did not
+// answer. If too few answered, List returns what it found together with [ErrNoQuorum].
 func (lk *Locker) List(ctx context.Context, pattern string) ([]Status, error) {
 	if lk.isClosed() {
 		return nil, ErrClosed
@@ -332,15 +361,15 @@ func (lk *Locker) List(ctx context.Context, pattern string) ([]Status, error) {
 	return lk.backend.List(ctx, pattern)
 }
 
-// BreakOptions says how to break a lease.
+// BreakOptions configures [Locker.Break].
 type BreakOptions struct {
-	// Now frees the name at once. The holder may still be at work.
+	// Now frees the lock immediately, even though the holder may still be working.
 	Now bool
 }
 
-// Break refuses the holder of name any further extension. The name is free at the holder's
-// deadline at the latest, and the holder learns of it in time. A minimum hold ends at once.
-// On Redis it fails with ErrHeld if the lease changes hands during the call.
+// Break prevents the holder of the named lock from renewing its lease. The lock becomes free no
+// later than the holder's deadline, and the holder learns of the loss in time. Any minimum hold
+// ends immediately. On Redis, Break returns [ErrHeld] if the lease changes hands during the call.
 func (lk *Locker) Break(ctx context.Context, name string, o *BreakOptions) error {
 	if err := lk.checkNameOpen(name); err != nil {
 		return err
@@ -355,12 +384,12 @@ func (lk *Locker) checkNameOpen(name string) error {
 	return lk.backend.CheckName(name)
 }
 
-// Close ends the contexts of all leases with ErrClosed, waits for the bodies of Do, releases
-// all leases and closes the connections.
+// Close cancels the contexts of all leases with [ErrClosed], waits for the functions passed to Do
+// to return, releases all leases and closes the connections.
 //
-// ctx bounds it, except that the releases always have a second: at a shutdown ctx has often
-// ended already. If ctx ends while bodies still run, their leases are not released but end
-// with their TTL, and Close returns the error of ctx.
+// ctx limits how long Close takes, but the releases always get one second, because ctx is often
+// already done during a shutdown. If ctx is done while functions are still running, Close leaves
+// their leases to expire after the TTL and returns the context's error.
 func (lk *Locker) Close(ctx context.Context) error {
 	lk.mu.Lock()
 	running, waits := lk.leases, lk.waits

@@ -11,18 +11,26 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 )
 
-// Limits says what a store can be asked for.
+// Limits describes the TTLs and minimum holds that a store supports.
+//
+// It is an alias of [backend.Limits], which has these fields:
+//
+//	MinTTL        time.Duration // the shortest TTL
+//	MaxTTL        time.Duration // the longest TTL
+//	MaxKeep       time.Duration // the longest minimum hold, or 0 if unsupported
+//	SessionPerTTL bool          // each TTL in use needs its own session and connection
 type Limits = backend.Limits
 
-// Limits returns the TTLs and minimum holds that can be asked for.
+// Limits returns the TTLs and minimum holds that the store supports.
 func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 
-// EndMinHold ends the minimum hold of this lease early: for work that was not done after all.
-// It may be called before or after Release. It touches neither the lease nor the minimum hold
-// of a later holder. It ends only what AcquireOptions.MinHold or KeepUntil has asked for, so after
-// Resume use Break.
+// EndMinHold ends this lease's minimum hold early, for example because the work failed and should
+// be retried. You can call it before or after Release. It affects neither the lease itself nor a
+// later holder's minimum hold.
 //
-// It fails with ErrNoQuorum if too few nodes confirmed, and may be tried again then.
+// It only ends a hold that this Lease requested with [AcquireOptions.MinHold] or [Lease.KeepUntil],
+// so use [Locker.Break] for a hold from before [Locker.Resume]. If too few nodes confirmed,
+// EndMinHold returns [ErrNoQuorum], and you can try again.
 func (l *Lease) EndMinHold(ctx context.Context) error {
 	l.mu.Lock()
 	l.unkept = true
@@ -34,12 +42,14 @@ func (l *Lease) EndMinHold(ctx context.Context) error {
 	return keeper.Unkeep(ctx)
 }
 
-// KeepUntil gives a lease a minimum hold that lasts until end, for example once its work has succeeded.
-// Unlike AcquireOptions.MinHold it may last for up to ten years, and on etcd the clients' clocks decide
-// when it is over. It does nothing if end has passed, or after EndMinHold.
+// KeepUntil gives the lease a minimum hold that lasts until end, for example once its work has
+// succeeded. Unlike [AcquireOptions.MinHold], this hold may last for up to ten years, and on etcd
+// the clients' clocks decide when it is over. KeepUntil does nothing if end has passed or
+// [Lease.EndMinHold] has been called.
 //
-// It fails if the lease has ended, with ErrBadOption if the lease already has a minimum hold, and with
-// ErrUnsupported where MinHold does. After ErrNoQuorum the name may be kept or not.
+// KeepUntil fails if the lease has ended. It returns [ErrBadOption] if the lease already has a
+// minimum hold, and [ErrUnsupported] wherever MinHold is unsupported. After [ErrNoQuorum], the hold
+// may or may not be in effect.
 func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
 	limits := l.locker.Limits()
 	switch {

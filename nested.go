@@ -52,8 +52,9 @@ func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
 	return nil
 }
 
-// Holds reports whether ctx belongs to a lease of name that this Locker has acquired, and that has
-// not ended. Acquire fails with ErrNested for such a context. Holds does not ask the store.
+// Holds reports whether ctx belongs to a lease on the named lock that this Locker acquired and that
+// has not ended. [Locker.Acquire] returns [ErrNested] for such a context. Holds does not contact
+// the store.
 func (lk *Locker) Holds(ctx context.Context, name string) bool {
 	for h := holdingOf(ctx); h != nil; h = h.outer {
 		if h.locker == lk && slices.Contains(h.names, name) && h.ctx.Err() == nil {

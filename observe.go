@@ -2,25 +2,40 @@ package redlock
 
 import "example.com/redlock/backend"
 
-// Observer is called for every event in a Locker. It must not block and must not call the Locker.
+// Observer is a function that receives a Locker's events, for example to update metrics. It must
+// not block or call the Locker, and it must be safe for concurrent use.
 //
 // EventAcquiring, EventAttemptLost, EventAcquired, EventAcquireFailed, EventReleased and EventMoved
-// come from the goroutine of the call, so the Observer may run in several goroutines at once. All
-// other events come in order from one goroutine. They are dropped if too many wait, except for
-// EventLost, EventNodeVoting and EventNodeNotVoting. A lease that Close has not released gets its
-// end after Close has returned.
+// are delivered on the goroutine that made the call. All other events are delivered in order on a
+// single goroutine. If too many of these are pending, they are dropped, except for EventLost,
+// EventNodeVoting and EventNodeNotVoting.
 //
-// So each wait and each lease has one beginning and one end, which can drive a gauge: see
-// backend.EventKind. EventVanished and the other events about nodes and their clocks occur only on Redis.
+// Every wait and every lease has exactly one start event and one end event, so you can use them to
+// maintain a gauge (see [backend.EventKind]). If Close does not release a lease, its end event
+// arrives after Close has returned. EventVanished occurs only on Redis, as do the events about
+// nodes and their clocks other than EventNodeVoting and EventNodeNotVoting.
 type Observer func(Event)
 
-// Event is something an operator may want to count.
+// Event tells an [Observer] about something that happened in a Locker. Fields that do not apply to
+// an event are zero.
+//
+// It is an alias of [backend.Event], which has these fields:
+//
+//	Kind  EventKind     // what happened
+//	Name  string        // the name of the lock
+//	Node  string        // the node that the event concerns
+//	Token fence.Token   // the lease's fencing token
+//	Took  time.Duration // depends on Kind, for example how long Acquire took
+//	Err   error         // the reason for a failure, or further details
+//	Held  time.Duration // how long the lease lasted
+//	Loss  LossReason    // why the lease was lost
 type Event = backend.Event
 
-// EventKind says what happened.
+// EventKind identifies the kind of an [Event], such as [EventAcquired] or [EventLost]. It is an
+// alias of the string type [backend.EventKind], which describes all values.
 type EventKind = backend.EventKind
 
-// The events; package backend describes each.
+// These are the kinds of [Event]. See [backend.EventKind] for their meanings.
 const (
 	EventAcquiring       = backend.EventAcquiring
 	EventAcquired        = backend.EventAcquired
@@ -44,10 +59,11 @@ const (
 	EventSuspended       = backend.EventSuspended
 )
 
-// LossReason says in a word why a lease was lost.
+// LossReason identifies why a lease was lost: [LossExpired], [LossRemoved], [LossNotRenewed] or
+// [LossClosed]. It is an alias of the string type [backend.LossReason].
 type LossReason = backend.LossReason
 
-// The reasons; package backend describes each.
+// These are the reasons for losing a lease. See [backend.LossReason] for their meanings.
 const (
 	LossExpired    = backend.LossExpired
 	LossRemoved    = backend.LossRemoved

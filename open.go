@@ -10,14 +10,18 @@ import (
 	"example.com/redlock/redisnode"
 )
 
-// Open returns a Locker over the Redis masters at urls, such as
-// redis://user:password@host:6379/0, rediss:// for TLS, unix:///path, or
-// host:port. redis+sentinel://h1,h2,h3/mymaster is one master behind Sentinel.
-// redis+cluster://h1,h2 is a Redis Cluster, and must be the only URL. Package redisnode
-// describes them.
+// Open returns a Locker that uses the Redis masters at urls. A nil o selects the default options.
+// The URLs have these forms, which [redisnode.Open] describes in detail:
 //
-// Open checks urls and o, and sends nothing, so a node that is down is not an error
-// here. Open fails if ctx has ended, and does not use it otherwise.
+//	redis://user:password@host:6379/0   one server
+//	host:port                           the short form
+//	rediss://host                       with TLS
+//	unix:///path                        over a Unix socket
+//	redis+sentinel://h1,h2,h3/mymaster  one master behind Sentinel
+//	redis+cluster://h1,h2               a Redis Cluster; must be the only URL
+//
+// Open validates urls and o without contacting the servers, so it succeeds even if a node is down.
+// It fails if ctx is already done, but does not otherwise use ctx.
 func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("redlock: open: %w", context.Cause(ctx))
@@ -32,9 +36,10 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	return newOverNodes(nodes, o)
 }
 
-// OpenNodes is Open for nodes that the caller has opened, for instance with a dial function or
-// with credentials that change: see redisnode.Hooks. The Locker owns the nodes, and an error
-// closes them. o.TLS is an ErrBadOption, because it belongs to the nodes.
+// OpenNodes is like [Open] for nodes that you have opened yourself, for example with a custom
+// dialer or rotating credentials (see [redisnode.Hooks]). The Locker takes ownership of the nodes,
+// and OpenNodes closes them if it fails. Configure TLS on the nodes, because setting o.TLS causes
+// [ErrBadOption].
 func OpenNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
@@ -104,22 +109,44 @@ func closeNodes(nodes []*redisnode.Node) error {
 	return oneline.Join(errs...)
 }
 
-// NodeState is what one node says of itself.
+// NodeState is the state that one node reports.
+//
+// It is an alias of [backend.NodeState], which has these fields:
+//
+//	Node       string        // the node's address, without credentials
+//	Standing   string        // for example "ok", "new", "quarantined" or "unreachable"
+//	Left       time.Duration // the rest of the quarantine
+//	Durable    bool          // the node votes immediately after a restart
+//	HasRecords bool          // the node had already been initialised
+//	ByClock    bool          // the order of tokens depends on the node's clock
+//	RunID      string        // identifies the server's process
+//	Version    string        // identifies the server's software
+//	Err        error         // why the node does not vote
 type NodeState = backend.NodeState
 
-// Nodes asks every node for its state, and whether it accepts this Locker's
-// configuration. It changes nothing.
+// Nodes returns the state of every node, including whether it accepts this client's configuration.
+// It changes nothing in the store.
 func (lk *Locker) Nodes(ctx context.Context) []NodeState {
 	return lk.backend.Nodes(ctx)
 }
 
-// Finding is what one check of Doctor found.
+// Finding is the result of one check by [Locker.Doctor].
+//
+// It is an alias of [backend.Finding], which has these fields:
+//
+//	Node     string   // the node's address, or empty for a finding about all nodes
+//	Check    string   // the name of the check
+//	Severity Severity // how serious the finding is
+//	Text     string   // what the check found
+//	Remedy   string   // what to do about it
+//	Err      error    // with SeverityFailure, why the node does not vote
 type Finding = backend.Finding
 
-// Severity says what a Finding means.
+// Severity indicates how serious a [Finding] is: [SeverityOK], [SeverityHint], [SeverityWarning] or
+// [SeverityFailure]. It is an alias of the string type [backend.Severity].
 type Severity = backend.Severity
 
-// The severities; package backend describes each.
+// These are the severities of a [Finding]. See [backend.Severity] for their meanings.
 const (
 	SeverityOK      = backend.SeverityOK
 	SeverityHint    = backend.SeverityHint
@@ -127,11 +154,11 @@ const (
 	SeverityFailure = backend.SeverityFailure
 )
 
-// Doctor runs every check on every node, and reports what is wrong and what to do about it.
-// On Redis it changes nothing, and takes a second or two: it looks at the nodes' clocks
-// twice. On PostgreSQL, etcd and ZooKeeper it takes and releases a lock with a random name.
-// If the nodes could grant no lock at present, the error is an ErrNoQuorum with the reasons.
-// The findings are returned with it.
+// Doctor checks every node and suggests a fix for each problem. If the nodes cannot currently grant
+// a lock, it returns the findings together with an [ErrNoQuorum] that gives the reasons.
+//
+// On Redis, Doctor changes nothing, and takes a second or two because it reads each node's clock
+// twice. On PostgreSQL, etcd and ZooKeeper, it acquires and releases a lock with a random name.
 func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 	if lk.isClosed() {
 		return nil, ErrClosed
@@ -139,23 +166,29 @@ func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 	return lk.backend.Doctor(ctx)
 }
 
-// InitOptions says how Init declares nodes. The zero value, or nil, is right for
-// new ones.
+// InitOptions configures [Locker.Init]. For new nodes, use nil or the zero value.
+//
+// It is an alias of [backend.InitOptions], which explains when these fields are safe to use:
+//
+//	Force     bool // end the quarantine now; allows two holders if a lease is still held
+//	Durable   bool // mark the nodes as losing no data in a restart, so that they vote immediately
+//	Forgetful bool // remove the durable mark
 type InitOptions = backend.InitOptions
 
-// Init prepares a new store. The error joins those of all nodes that do not vote.
+// Init prepares a new store, like the command "redlock init". The returned error joins the errors
+// of all nodes that do not vote.
 //
-// On PostgreSQL it makes or upgrades the schema, and may run at every start. etcd and ZooKeeper
-// need no Init.
+// On Redis, call Init only once, when you set up the servers, and never at program start-up. Init
+// stores this Locker's configuration on empty nodes and lets them vote immediately. A server that
+// restarted without its data also looks empty, and initialising it would let it grant a lock that
+// another client still holds.
 //
-// On Redis it declares new nodes: empty ones take this Locker's configuration, and vote from now
-// on. Call it once in the life of the nodes, as redlock init does, and never whenever a program
-// starts. Servers that restarted without their data look new. If they were declared, they
-// would grant a lease that somebody still holds.
+// Init detects only some of these cases. An empty node has lost its data if other nodes are in use,
+// and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and the
+// node votes when the quarantine ends.
 //
-// Init recognises some such servers. An empty node among others that are in use has lost its
-// data, and one among others that do not answer may have. Such a node is put in quarantine,
-// and votes when that is over.
+// On PostgreSQL, Init creates or upgrades the schema, and is safe to call at every start. etcd and
+// ZooKeeper do not need Init.
 func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error) {
 	if o == nil {
 		o = &InitOptions{}
@@ -170,23 +203,24 @@ func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error)
 	return states, oneline.Join(errs...)
 }
 
-// Reconfigure changes the configuration of Redis nodes: their list, the quorum, MaxTTL or the
-// kind of keys. Afterwards they accept a Locker that is opened with urls and o.
+// Reconfigure changes the configuration stored on Redis nodes: the list of nodes, the quorum,
+// MaxTTL or PlainKeys. Afterwards the nodes accept a Locker opened with urls and o. Reconfigure
+// returns the states of the nodes at urls, followed by the states of the removed nodes.
 //
-// oldURLs has the nodes that are left behind. Nodes that cannot be reached may be left out,
-// as long as they are too few for a quorum of the old configuration. If one is listed and
-// Reconfigure cannot prove that, it fails with ErrNoQuorum. Options.TLS applies to the old nodes
-// whose URL is rediss://. If Options.Cluster is set, replacing a node needs a new name.
+// List the nodes that you are removing in oldURLs. You may omit unreachable nodes if they are too
+// few to form a quorum of the old configuration. If you list an unreachable node and Reconfigure
+// cannot prove this condition, it returns [ErrNoQuorum]. [Options.TLS] also applies to old nodes
+// with a rediss:// URL. If [Options.Cluster] is set, you must choose a new cluster name to replace
+// a node.
 //
-// Leases may be held meanwhile. Their holders cannot extend them any more, and get
-// ErrLost at the end of their validity. Clients of the old configuration get
-// ErrMismatch, and those of the new one wait, for at least one and a half times the
-// larger MaxTTL, until no old lease is left.
+// You can reconfigure while leases are held, but their holders can no longer renew them and get
+// [ErrLost] at their deadline. Clients with the old configuration get [ErrMismatch]. Clients with
+// the new configuration wait until all old leases have expired, which takes at least 1.5 times the
+// larger MaxTTL.
 //
-// If Reconfigure fails, run it again: it goes on where it was, and until it has
-// succeeded the new configuration grants nothing that the old one could. To reverse the
-// change instead, pass the previous urls and options, and the added nodes as oldURLs. The states
-// are those of the nodes at urls, then of the old ones that are left behind.
+// If Reconfigure fails, call it again, and it continues where it stopped. Until it succeeds, the
+// new configuration grants no lock that the old configuration could grant. To reverse the change
+// instead, pass the previous urls and options, with the added nodes as oldURLs.
 func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []string) ([]NodeState, error) {
 	if o == nil {
 		o = &Options{}

@@ -10,153 +10,188 @@ import (
 	"example.com/redlock/internal/shared/option"
 )
 
-// Options configures a Locker on any store. The zero value, or nil, means every default.
-// A field that is marked "Redis only" is ErrUnsupported on PostgreSQL, etcd and ZooKeeper.
+// Options configures a [Locker] on any store. A nil pointer or the zero value selects all defaults.
+// Setting a field marked "Redis only" causes [ErrUnsupported] on PostgreSQL, etcd and ZooKeeper.
 type Options struct {
-	// Namespace separates one set of locks from others in the same store. Default "redlock".
-	// On Redis it is the prefix of the keys: up to 64 printable bytes without spaces and braces.
-	// On the other stores it has up to 40 letters, digits, dots, dashes and underscores, and no
-	// dot in front.
+	// Namespace separates a set of locks from other sets in the same store. The default is
+	// "redlock".
+	//
+	// On Redis it is the key prefix, and may have up to 64 printable bytes, excluding spaces and
+	// braces. On other stores it may have up to 40 letters, digits, dots, dashes and underscores,
+	// and must not start with a dot.
 	Namespace string
-	// Cluster (Redis only) names the set of nodes. It has nothing to do with Redis Cluster. By
-	// default the name is made from the addresses, so that clients with different lists are
-	// refused. Set it where clients reach the same nodes under different addresses.
+	// Cluster (Redis only) is a name for the set of nodes, and is unrelated to Redis Cluster. By
+	// default the name is derived from the addresses, so that a client with a different list is
+	// refused. Set it if your clients reach the same nodes at different addresses.
 	Cluster string
-	// PlainKeys (Redis only) uses the lock's name itself as the key, as other Redlock clients do.
-	// This library and those clients then exclude each other. It does not work on a Redis Cluster.
+	// PlainKeys (Redis only) uses the lock's name as the key, as other Redlock libraries do, so
+	// that their clients and this Locker exclude each other. It is not supported on a Redis
+	// Cluster.
 	PlainKeys bool
-	// TTL is how long a lease outlives a holder that died, unless AcquireOptions says
-	// otherwise. Default 10 s, or MaxTTL if that is less. On ZooKeeper a dead holder blocks the
-	// name for 1.5 times as long.
+	// TTL is how long a lease lasts without renewal, and therefore how long a crashed holder blocks
+	// the lock (1.5 times as long on ZooKeeper). AcquireOptions.TTL overrides it. The default is
+	// 10 s, or MaxTTL if that is shorter.
 	TTL time.Duration
-	// Owner labels leases for people, unless AcquireOptions says otherwise. Default user@host:pid.
+	// Owner is a human-readable label that shows who holds a lock. AcquireOptions.Owner overrides
+	// it. The default is user@host:pid.
 	Owner string
-	// MaxTTL is the longest TTL that may be asked for, 24 h at most.
+	// MaxTTL is the longest TTL that a lease may have. It cannot exceed 24 h.
 	//
-	// On Redis all clients of the nodes must have the same, because it sets the length of a
-	// quarantine. It is 2 s at least, and 30 s by default (but see BestEffort).
+	// On Redis, all clients of the nodes must use the same value, because it determines the length
+	// of a quarantine. The minimum is 2 s and the default is 30 s (but see BestEffort).
 	//
-	// On the other stores it bounds only this client, and the default is 24 h. ZooKeeper's
-	// servers also have a bound of their own.
+	// On other stores it limits only this client, and the default is 24 h. ZooKeeper servers also
+	// enforce their own limit.
 	MaxTTL time.Duration
-	// Quorum (Redis only) is how many nodes must agree. The default, and the least, is the
-	// majority. With a quorum of q out of N, 2q - N - 1 nodes may forget leases unnoticed.
+	// Quorum (Redis only) is the number of nodes that must agree. A majority is both the default
+	// and the minimum. A quorum of q out of N nodes stays safe if up to 2q - N - 1 nodes lose
+	// leases undetected.
 	Quorum int
 	// NodeTimeout is how long to wait for the answer to one request.
 	//
-	// On Redis the default is TTL/200, within 20 ms to 250 ms, and grows up to 2 s if the nodes
-	// need longer. The wait is never longer than TTL/4, and a value above MaxTTL/4 is ErrBadOption.
+	// On Redis the default is TTL/200, limited to between 20 ms and 250 ms, and it grows to as much
+	// as 2 s if the nodes are slow. The wait never exceeds TTL/4, and a value above MaxTTL/4 causes
+	// ErrBadOption.
 	//
-	// On the other stores the default is TTL/4, within 1 s to 5 s.
+	// On other stores the default is TTL/4, limited to between 1 s and 5 s.
 	NodeTimeout time.Duration
-	// ConnectWait is how long Acquire and Resume keep trying while too few nodes answer, or the
-	// store is unavailable. Default 10 s.
+	// ConnectWait is how long Acquire and Resume keep trying while too few nodes answer or the
+	// store is unavailable. The default is 10 s.
 	ConnectWait time.Duration
-	// FailFast makes calls that acquire or resume a lease return ErrNoQuorum or ErrQuarantined as
-	// soon as it is known that too few servers can vote, instead of waiting for the end of the outage
-	// or the quarantine. Acquire still waits for a holder, and leases are renewed and released as usual.
+	// FailFast stops calls that acquire or resume a lease from waiting for an outage or a
+	// quarantine to end. They return ErrNoQuorum or ErrQuarantined as soon as it is known that too
+	// few servers can vote. Acquire still waits for a holder, and leases are renewed and released
+	// as usual.
 	//
-	// A silent server cannot be told from a slow one, so the first calls that meet it still wait: for
-	// about 2 s on Redis, and for twice the NodeTimeout on the other stores. See docs/errors.md.
+	// Because an unresponsive server looks like a slow server at first, the first calls still wait
+	// for about 2 s on Redis, and for twice the NodeTimeout on other stores. See
+	// docs/errors.md#failing-fast.
 	FailFast bool
-	// DriftRate is how much faster a server's clock may run than this machine's, as a fraction
-	// below 0.5. It shortens the validity of every lease. Default 0.01.
+	// DriftRate is how much faster a server's clock may run than this machine's clock, as a
+	// fraction below 0.5. Every lease's validity is shortened to allow for it. The default is 0.01.
 	DriftRate float64
-	// DriftFloor shortens the validity by a fixed time, for the granularity with which a server
-	// expires leases. Default 2 ms.
+	// DriftFloor is a fixed time that is subtracted from every lease's validity, because servers
+	// expire leases with limited precision. The default is 2 ms.
 	DriftFloor time.Duration
-	// CounterOnly (Redis only) never lets the order of tokens depend on a node's clock. It
-	// matters when a node has lost its token counters, and too few others can restore them. With
-	// CounterOnly that node stays out until an operator forces it in. Without it the node goes on
-	// from its clock, and Lease.TokenByClock reports that. Set it for all clients of the nodes:
-	// a client without it lets the node in.
+	// CounterOnly (Redis only) ensures that the order of fencing tokens never depends on a node's
+	// clock. It matters when a node has lost its token counters and too few other nodes can restore
+	// them. By default the node continues counting from its clock, which Lease.TokenByClock
+	// reports. With CounterOnly, the node does not vote until an operator forces it to (see
+	// InitOptions).
+	//
+	// Set it on all clients of the nodes, because any client without it lets the node vote again.
 	CounterOnly bool
-	// BestEffort (Redis only) does without the quarantine. It suits locks that only save work,
-	// caches, and tests. It needs no Init and sends no INFO.
+	// BestEffort (Redis only) turns off the quarantine, which gives up some safety for
+	// availability. It suits locks that only prevent duplicate work, as well as caches and tests.
+	// The Locker needs no Init and does not send INFO.
 	//
-	// After a restart or a failover, holders reclaim their locks while running clients pause for a
-	// second (two behind Sentinel). Two may still hold a lock for up to a TTL, for example after a flush
-	// or an eviction: docs/redis.md lists the cases. Lease.TokenByClock is always true.
+	// After a restart or a failover, running clients pause for a second (two behind Sentinel) so
+	// that holders can reclaim their locks. Two clients may still hold the same lock for up to one
+	// TTL, for example after a flush or an eviction. The cases are listed in
+	// docs/redis.md#when-best-effort-allows-two-holders. Lease.TokenByClock is always true.
 	//
-	// Any TTL up to a day is allowed, unless MaxTTL is set or the nodes were declared with one.
-	// BestEffort together with CounterOnly is ErrBadOption.
+	// Any TTL up to 24 h is allowed, unless MaxTTL is set or the nodes were initialised with a
+	// MaxTTL. Combining BestEffort with CounterOnly causes ErrBadOption.
 	BestEffort bool
-	// TLS configures the connections to all servers. By default the system's roots are trusted,
-	// and no client certificate is sent. On PostgreSQL the default is the URL's sslmode instead.
-	// Without one, pgx checks no certificate and may use plain text.
+	// TLS configures the connections to all servers. By default the system's root certificates are
+	// trusted, and no client certificate is sent.
 	//
-	// On Redis, etcd and ZooKeeper the URLs must ask for TLS (rediss://, etcds://, zks://), or
-	// the field is ErrBadOption. On PostgreSQL it replaces the URL's TLS settings, and rules out
-	// plain text. It is ErrBadOption with sslmode=disable, and with nodes, a pool or a client that
-	// the caller has opened.
+	// On Redis, etcd and ZooKeeper, the URLs must ask for TLS (rediss://, etcds://, zks://), or
+	// setting this field causes ErrBadOption. Setting it for nodes, a pool or a client that you
+	// opened yourself causes the same error.
 	//
-	// If ServerName is set, every certificate is checked for that name instead of the URL's host.
-	// GetClientCertificate is called for each new connection. So is VerifyConnection, with the
-	// name that is checked.
+	// On PostgreSQL, the URL's sslmode applies by default. Without an sslmode, pgx verifies no
+	// certificate and may use plain text. This field replaces the URL's TLS settings and rules out
+	// plain text. Combining it with sslmode=disable causes ErrBadOption.
+	//
+	// If ServerName is set, every certificate is verified against that name instead of the URL's
+	// host. GetClientCertificate and VerifyConnection are called for each new connection, and
+	// VerifyConnection receives the name being verified.
 	TLS *tls.Config
-	// Logger gets the messages for operators. A call without OnWait that has waited for five
-	// seconds also logs why, once for each name. TryAcquire does so as soon as it waits for the
-	// servers. Default slog.Default().
+	// Logger receives messages for operators. The default is slog.Default().
+	//
+	// A call without OnWait that has waited for five seconds also logs the reason, once for each
+	// lock. TryAcquire logs the reason as soon as it waits for the servers.
 	Logger *slog.Logger
-	// Observer is called for every event. Default none.
+	// Observer, if not nil, is called for every event.
 	Observer Observer
 }
 
-// Mode says whether a lease excludes all others, or is shared.
+// Mode selects whether a lease is [Exclusive] or [Shared]. It is an alias of [backend.Mode].
 type Mode = backend.Mode
 
-// The modes.
+// An Exclusive lease, the default, excludes all other leases on the lock. Shared leases can be held
+// together, and exclude only exclusive leases.
 const (
 	Exclusive = backend.Exclusive
 	Shared    = backend.Shared
 )
 
-// NoWait, as AcquireOptions.Wait, means to fail with ErrHeld instead of waiting for a holder.
-// The call may still wait for the servers, as Locker.TryAcquire does.
+// NoWait is a value for [AcquireOptions.Wait] that makes the call return [ErrHeld] instead of
+// waiting for a holder. Like [Locker.TryAcquire], the call may still wait for the servers.
 const NoWait time.Duration = -1
 
-// AcquireOptions says how one lease is taken. The zero value, or nil, means
-// every default.
+// AcquireOptions configures one acquisition. A nil pointer or the zero value selects all defaults.
 type AcquireOptions struct {
-	// TTL is that of this lease, in whole milliseconds up to Options.MaxTTL. The least is 20 ms on
-	// Redis and PostgreSQL, 2 s on etcd, and 1 s on ZooKeeper. Default Options.TTL.
+	// TTL is how long this lease lasts without renewal. It must be a whole number of milliseconds,
+	// up to Options.MaxTTL. The minimum is 20 ms on Redis and PostgreSQL, 2 s on etcd, and 1 s on
+	// ZooKeeper. The default is Options.TTL.
 	TTL time.Duration
-	// Mode is Exclusive or Shared.
+	// Mode is Exclusive (the default) or Shared.
 	Mode Mode
-	// Owner labels the lease for people: at most 128 bytes of printable UTF-8. The default is
-	// Options.Owner, and for Resume the owner that the lease had.
+	// Owner is a human-readable label for the holder, with at most 128 bytes of printable UTF-8.
+	// The default is Options.Owner, except that Resume keeps the lease's previous label.
 	Owner string
-	// Wait bounds the wait for other holders, and for nodes that do not vote yet. It is a
-	// duration or NoWait. With 0 Acquire waits until ctx ends, and TryAcquire does not wait
-	// for holders. On Redis a short wait lasts until the nodes have answered or timed out, and up
-	// to a second while rivals compete for a free name. Only ctx ends a call at once.
-	Wait time.Duration
-	// MaxAttempts bounds the number of tries. The default, 0, is no bound.
-	MaxAttempts int
-	// MaxHold bounds the whole life of the lease. When it is over, the lease's context
-	// ends with ErrMaxHold, and renewal stops. Nothing is released while a body of Do still
-	// runs. Default 24 h: a leader that is to stay for longer needs a larger bound, or a
-	// negative one, which is none.
-	MaxHold time.Duration
-	// MinHold makes the store keep the name for so long after the acquisition, up to a week,
-	// even if the lease is released or lost, or the process dies. Until then every caller is
-	// refused, in this process too, with a KeptError once the lease has ended. Locker.Break and
-	// Lease.EndMinHold free the name earlier. If Acquire fails, and MayBeHeld is true, the name
-	// may be kept all the same.
+	// Wait limits how long the call waits for other holders and for nodes that cannot vote yet. It
+	// is a duration or NoWait. If it is 0, Acquire waits until ctx is done, and TryAcquire does not
+	// wait for holders.
 	//
-	// It is ErrUnsupported for a shared lease, for Resume, and where Limits.MaxKeep is 0:
-	// with PlainKeys, and on ZooKeeper.
+	// On Redis, even a very short wait lasts until the nodes have answered or timed out, and for up
+	// to a second while clients compete for a free lock. Only ctx ends a call immediately.
+	Wait time.Duration
+	// MaxAttempts limits the number of attempts. The default, 0, means no limit.
+	MaxAttempts int
+	// MaxHold limits how long the lease lasts in total, including renewals. At the limit, renewal
+	// stops and the lease's context is cancelled with ErrMaxHold. The lease is not released while a
+	// function passed to Do is still running.
+	//
+	// The default is 24 h. For work that may run longer, such as a leader, set a larger value, or a
+	// negative value for no limit.
+	MaxHold time.Duration
+	// MinHold sets a minimum hold of up to a week. The store keeps the lock for this long after the
+	// acquisition, even if the lease is released or lost, or the process crashes. During that time
+	// all callers are refused, including callers in this process. Once the lease has ended, their
+	// error is a KeptError.
+	//
+	// Locker.Break and Lease.EndMinHold end the hold early. If Acquire fails and MayBeHeld is true,
+	// the hold may still have taken effect.
+	//
+	// MinHold causes ErrUnsupported for a shared lease, for Resume, and where Limits.MaxKeep is 0,
+	// which is the case with PlainKeys and on ZooKeeper.
 	MinHold time.Duration
-	// NoRenew lets the lease expire after its TTL unless Extend is called.
+	// NoRenew turns off automatic renewal, so that the lease expires after its TTL unless Extend is
+	// called.
 	NoRenew bool
-	// MinValidity is how much of the TTL must be left when Acquire returns. Default TTL/2.
+	// MinValidity is how much of the TTL must be left when Acquire returns. The default is TTL/2.
 	MinValidity time.Duration
-	// OnWait is called while Acquire waits: before each pause, and in the queue about once a second
-	// and when the position changes. It must not block.
+	// OnWait reports progress while Acquire waits, and must not block. It is called before each
+	// pause between attempts. In the queue, it is called about once a second and when the position
+	// changes.
 	OnWait func(Wait)
 }
 
-// Wait says what a waiting Acquire waits for.
+// Wait tells [AcquireOptions.OnWait] why a call is waiting.
+//
+// It is an alias of [backend.Wait], which has these fields:
+//
+//	Attempts    int           // the number of attempts so far
+//	Position    int           // the number of waiters ahead, or -1 if not in the queue
+//	Owner       string        // the holder's owner label, if known
+//	Readers     int           // the number of shared holders
+//	Kept        bool          // only a minimum hold remains
+//	Remaining   time.Duration // the rest of the holder's lease or minimum hold; 0 if unknown
+//	Quarantined []string      // the nodes that are in quarantine
+//	Err         error         // the error of the last attempt
 type Wait = backend.Wait
 
 const defaultMaxHold = 24 * time.Hour

@@ -5,32 +5,32 @@ import (
 	"time"
 )
 
-// ClockReason says in a word what is wrong with the clock of a node.
+// ClockReason identifies a problem with a node's clock.
 type ClockReason string
 
-// The reasons.
+// These are the reasons for a [ClockError].
 const (
-	// ClockAhead: it jumped ahead, or runs fast.
+	// ClockAhead means that the clock jumped ahead or runs fast.
 	ClockAhead ClockReason = "ahead"
-	// ClockBehind: it went back, or runs slow.
+	// ClockBehind means that the clock jumped back or runs slow.
 	ClockBehind ClockReason = "behind"
-	// ClockFrozen: it stands still.
+	// ClockFrozen means that the clock has stopped.
 	ClockFrozen ClockReason = "frozen"
-	// ClockMoved: it moved, but this client has not seen how: the node is in
-	// quarantine for it.
+	// ClockMoved means that the node is in quarantine because its clock moved, but this client did
+	// not see how.
 	ClockMoved ClockReason = "moved"
-	// ClockUndecided: it may have moved, or those of others, and too few nodes answer in
-	// time to tell.
+	// ClockUndecided means that either this clock or other nodes' clocks may have moved, and too
+	// few nodes answer in time to tell which.
 	ClockUndecided ClockReason = "undecided"
 )
 
-// ClockError says that a node does not vote for its clock, and why. It is found, with
-// errors.As, in the error of a Vote, a NodeState or an Event, beside ErrQuarantined if
-// waiting is what helps.
+// ClockError describes the clock problem that prevents a node from voting. Use errors.As to obtain
+// it from the error of a [Vote], [NodeState] or [Event]. That error also matches [ErrQuarantined]
+// if waiting solves the problem.
 type ClockError struct {
 	Reason ClockReason
-	// By is how far the clock moved at least, negative if it fell behind; zero if that
-	// is not known.
+	// By is the least that the clock moved. It is negative if the clock fell behind, and zero if
+	// the amount is unknown.
 	By time.Duration
 }
 

@@ -1,31 +1,30 @@
 package backend
 
-// Severity says what a Finding means.
+// Severity indicates how serious a [Finding] is.
 type Severity string
 
-// The severities.
+// These are the severities, from least to most serious.
 const (
-	// SeverityOK: the check found nothing wrong.
+	// SeverityOK means that the check found nothing wrong.
 	SeverityOK Severity = "ok"
-	// SeverityHint: worth knowing; nothing has to be done.
+	// SeverityHint marks useful information that requires no action.
 	SeverityHint Severity = "hint"
-	// SeverityWarning: locks work, but this should be fixed.
+	// SeverityWarning means that locks work, but the problem should be fixed.
 	SeverityWarning Severity = "warning"
-	// SeverityFailure: the node does not vote, or, about all nodes, nothing can be
-	// locked.
+	// SeverityFailure means that the node does not vote. In a finding about all nodes, it means
+	// that no lock can be acquired.
 	SeverityFailure Severity = "failure"
 )
 
-// Finding is what one check of a Doctor found.
+// Finding is the result of one check by Doctor.
 type Finding struct {
-	// Node is the node's address, without credentials; empty if it is about all
-	// of them.
+	// Node is the node's address, without credentials. It is empty for a finding about all nodes.
 	Node string
 	// Check is the name of the check, a word or two.
 	Check    string
 	Severity Severity
 	// Text says what was found, and Remedy what to do about it.
 	Text, Remedy string
-	// Err is why the node does not vote (SeverityFailure).
+	// Err explains why the node does not vote, if Severity is SeverityFailure.
 	Err error
 }

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// The reasons. Each can be found with errors.Is in whatever error a Backend
-// returns; docs/errors.md says what to do about each.
+// These errors give the reason for a failure. A [Backend] wraps them, so test for them with
+// [errors.Is]. Package redlock describes each error, and docs/errors.md explains what to do about
+// it.
 var (
 	ErrHeld         = errors.New("held by another client")
 	ErrNoQuorum     = errors.New("no quorum")
@@ -33,54 +34,57 @@ func BadOption(format string, args ...any) error {
 	return fmt.Errorf("redlock: %w: %s", ErrBadOption, fmt.Sprintf(format, args...))
 }
 
-// Outcome is what a node made of an attempt.
+// Outcome classifies a node's answer to a request.
 type Outcome string
 
-// The outcomes.
+// These are the outcomes of a [Vote].
 const (
-	// OutcomeGranted: the node gave its vote, or did what it was asked. A node that was only asked
-	// whether it would vote has said yes.
+	// OutcomeGranted means that the node gave its vote or performed the request. If it was only
+	// asked whether it would vote, it answered yes.
 	OutcomeGranted Outcome = "granted"
-	// OutcomeRefused: the node answered that it cannot, because of a holder.
+	// OutcomeRefused means that the node refused because the lock has a holder.
 	OutcomeRefused Outcome = "refused"
-	// OutcomeSilent: no answer in time. The node may have carried it out.
+	// OutcomeSilent means that the node did not answer in time. It may still have performed the
+	// request.
 	OutcomeSilent Outcome = "silent"
-	// OutcomeFailed: the node, or the way to it, answered with an error.
+	// OutcomeFailed means that the node or the connection returned an error.
 	OutcomeFailed Outcome = "failed"
-	// OutcomeOpen: the matter was decided before the node's answer was in.
+	// OutcomeOpen means that the result was decided before the node's answer arrived.
 	OutcomeOpen Outcome = "no answer yet"
-	// OutcomeQuarantined: the node may have forgotten leases, and does not vote
-	// for as long as Vote.Remaining says.
+	// OutcomeQuarantined means that the node may have lost leases, and does not vote for
+	// Vote.Remaining.
 	OutcomeQuarantined Outcome = "quarantined"
-	// OutcomeUnasked: nothing was sent.
+	// OutcomeUnasked means that nothing was sent to the node.
 	OutcomeUnasked Outcome = "not asked"
 )
 
-// Vote is what one node answered.
+// Vote is one node's answer to a request.
 type Vote struct {
 	// Node is the node's address, without credentials.
 	Node    string
 	Outcome Outcome
 	// Took is how long the answer took.
 	Took time.Duration
-	// Holder identifies who has the name there, Owner is its label, and
-	// Remaining how long its lease would last without renewal, -1 for ever.
-	// (OutcomeQuarantined: how long the node will not vote.) Readers is how many have
-	// the name together, of whom none is named; 0 if one has it alone.
-	Holder    string
-	Owner     string
-	Readers   int
+	// Holder identifies the lock's holder on this node.
+	Holder string
+	// Owner is the holder's owner label.
+	Owner string
+	// Readers is the number of shared holders, or 0 if the lease is exclusive. Shared holders are
+	// not named in Holder or Owner.
+	Readers int
+	// Remaining is how long the holder's lease lasts without renewal, or -1 if it never expires.
+	// With OutcomeQuarantined, it is the time until the node votes again.
 	Remaining time.Duration
-	// Kept reports that the holder has ended, and the node keeps the name.
+	// Kept reports that the lease has ended, but its minimum hold continues on this node.
 	Kept bool
-	// Since, in the error of an Acquire, is about when the holder took the name, or zero if that
-	// is unknown.
+	// Since is roughly when the holder acquired the lock, or zero if that is unknown. It is set in
+	// errors from Acquire.
 	Since time.Time
-	// Err says more about a vote that was not granted, and may be nil.
+	// Err gives details of a vote that was not granted, and may be nil.
 	Err error
 }
 
-// String says it in one line.
+// String describes the vote in one line.
 func (v Vote) String() string {
 	s := fmt.Sprintf("%s %s", v.Node, v.Outcome)
 	if v.Took > 0 {
@@ -108,27 +112,27 @@ func (v Vote) holder() string {
 	return ""
 }
 
-// QuorumError says why a quorum did not do what it was asked, node by node.
+// QuorumError describes a failed operation, including each node's answer.
 type QuorumError struct {
-	// Op is what was asked: "acquire", "extend", "release", …
+	// Op is the operation, such as "acquire", "extend" or "release".
 	Op string
-	// Name of the lock; empty if it is about none.
+	// Name is the name of the lock, or empty if the operation does not concern a lock.
 	Name string
 	// Need is how many nodes had to agree.
 	Need  int
 	Votes []Vote
-	// Reasons are the sentinels, and whatever else ended the operation, such
-	// as the caller's context.Canceled. errors.Is finds all of them.
+	// Reasons lists this package's sentinel errors and anything else that ended the operation, such
+	// as the caller's context.Canceled. errors.Is matches all of them.
 	Reasons []error
-	// MayRemain reports that some node may still hold a key of the caller. Votes cannot tell
-	// that: an earlier round may not be undone yet.
+	// MayRemain reports that a node may still have the caller's key. You cannot infer this from
+	// Votes, because an earlier round may not have been undone yet.
 	MayRemain bool
-	// Store is the kind of a store that is consistent by itself, such as "PostgreSQL", and empty for
-	// Redis nodes. Such a store has one vote, and ErrNoQuorum means that it is unavailable.
+	// Store names a store that provides its own consistency, such as "PostgreSQL", and is empty on
+	// Redis. Such a store has one vote, and ErrNoQuorum means that it is unavailable.
 	Store string
 }
 
-// Error says the whole of it in one line.
+// Error describes the failure in one line.
 func (e *QuorumError) Error() string {
 	var b strings.Builder
 	b.WriteString("redlock: " + e.Op)
@@ -194,15 +198,14 @@ func (e *QuorumError) singleVoteText() string {
 	return " (" + v.String() + ")"
 }
 
-// Unwrap gives errors.Is and errors.As the reasons. The nodes' own errors stay
-// in Votes: a node's timeout is not the caller's DeadlineExceeded.
+// Unwrap returns Reasons, for [errors.Is] and [errors.As]. It omits the nodes' own errors, which
+// are in Votes, so that a node's timeout is not mistaken for the caller's context.DeadlineExceeded.
 func (e *QuorumError) Unwrap() []error { return e.Reasons }
 
-// MayBeHeld reports whether, after err, some node may still hold a key of the
-// caller: because a release was not confirmed by a quorum, or because an
-// acquire that failed is still being undone. Such a key goes with its TTL at
-// the latest. Of an error about several names it reports whether one may be held:
-// errors.As would stop at the first.
+// MayBeHeld reports whether a node may still have the caller's key after err. That happens when too
+// few nodes confirmed a release, or while a failed attempt is still being undone. At the latest,
+// the key expires after its TTL. If err concerns several locks, MayBeHeld checks all of them,
+// whereas [errors.As] would stop at the first.
 func MayBeHeld(err error) bool {
 	switch e := err.(type) {
 	case *QuorumError:

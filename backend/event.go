@@ -6,94 +6,102 @@ import (
 	"example.com/redlock/fence"
 )
 
-// EventKind says what happened.
+// EventKind identifies the kind of an [Event].
 //
-// Each wait begins with EventAcquiring, and has exactly one end: EventAcquired or EventAcquireFailed.
-// Each lease begins with EventAcquired, and has exactly one end: EventReleased, EventMoved or EventLost.
-// An end never comes before its beginning.
+// Each wait starts with EventAcquiring, and ends with exactly one EventAcquired or
+// EventAcquireFailed. Each lease starts with EventAcquired, and ends with exactly one
+// EventReleased, EventMoved or EventLost. An end event never arrives before its start event.
 type EventKind string
 
-// The events.
+// These are the kinds of [Event].
 const (
-	// EventAcquiring: a call of Acquire, TryAcquire or Resume has passed the checks of its arguments.
-	// AcquireAll makes one such call for each name that it gets to.
+	// EventAcquiring reports that a call of Acquire, TryAcquire or Resume has started with valid
+	// arguments. AcquireAll makes one such call for each lock that it tries.
 	EventAcquiring EventKind = "acquiring"
-	// EventAcquired: a lease was taken; Took is the whole of Acquire. The call can still fail, if its
-	// minimum hold cannot be stored or Close has begun. It releases the lease then.
+	// EventAcquired reports a new lease, and Took is the whole duration of Acquire. The call can
+	// still fail and release the lease, if its minimum hold cannot be stored or Close has begun.
 	EventAcquired EventKind = "acquired"
-	// EventAcquireFailed: the call has ended without a lease, after Took; Err says why.
+	// EventAcquireFailed reports that the call ended without a lease after Took. Err is the reason.
 	EventAcquireFailed EventKind = "acquire failed"
-	// EventAttemptLost: one attempt failed; Err says why. Acquire may go on.
+	// EventAttemptLost reports that one attempt failed with Err. Acquire may try again.
 	EventAttemptLost EventKind = "attempt lost"
-	// EventExtended: a lease was extended by a quorum.
+	// EventExtended reports that a quorum renewed a lease.
 	EventExtended EventKind = "extended"
-	// EventExtendFailed: an extension found no quorum. It is tried again
-	// while the lease is valid.
+	// EventExtendFailed reports that a renewal did not reach a quorum. The renewal is retried while
+	// the lease is valid.
 	EventExtendFailed EventKind = "extend failed"
-	// EventLost: a lease ended by itself; Loss and Err say why. A Release that follows has no event.
+	// EventLost reports that a lease was lost, with the reason in Loss and Err. A later Release
+	// causes no event.
 	EventLost EventKind = "lost"
-	// EventReleased: a lease was given back; Err is what Release returned, and Took how long it took.
-	// Loss is set if the release has found that the store no longer had the lease.
+	// EventReleased reports a release, with its result in Err and its duration in Took. Loss is set
+	// if the release found that the store no longer had the lease.
 	EventReleased EventKind = "released"
-	// EventMoved: Handle has moved a lease out of this process.
+	// EventMoved reports that Handle detached a lease from this process.
 	EventMoved EventKind = "moved"
-	// EventVanished: a node lost a lease before its time.
+	// EventVanished reports that a node lost a lease before it expired.
 	EventVanished EventKind = "vanished"
-	// EventNodeVoting and EventNodeNotVoting: a node can give this client its vote, or cannot for
-	// whatever reason. One of them follows the first contact with the node, and one each change that
-	// a request shows. So an idle client learns nothing. After Close no node votes. PostgreSQL, etcd
-	// and ZooKeeper each count as one node.
+	// EventNodeVoting and EventNodeNotVoting report whether a node can vote for this client,
+	// whatever the reason. One of them follows the first contact with the node, and each change
+	// that a request reveals, so an idle client sees no changes. After Close no node votes.
+	// PostgreSQL, etcd and ZooKeeper each count as one node.
 	EventNodeVoting    EventKind = "node voting"
 	EventNodeNotVoting EventKind = "node not voting"
-	// EventNodeUp and EventNodeDown: a node began or ceased to answer.
+	// EventNodeUp and EventNodeDown report that a node started or stopped answering.
 	EventNodeUp   EventKind = "node up"
 	EventNodeDown EventKind = "node down"
-	// EventNodeQuarantined: a node may have forgotten leases, because it
-	// restarted, lost its data, was given other data or its clock moved, and does not vote for
-	// another Took; Err is an ErrQuarantined that says more.
+	// EventNodeQuarantined reports that a node may have lost leases, because it restarted, its data
+	// was lost or replaced, or its clock moved. Took is the time until it votes again, and Err is
+	// an ErrQuarantined with details.
 	EventNodeQuarantined EventKind = "node quarantined"
-	// EventNodeLifted: the quarantine of a node is over, and it votes again. Err,
-	// if any, says that its counters now rest on its clock.
+	// EventNodeLifted reports that a node's quarantine is over and the node votes again. Err is set
+	// if its token counters now depend on its clock.
 	EventNodeLifted EventKind = "node lifted"
-	// EventNodeRefused: a node does not vote; Err says why: an ErrMismatch, an
-	// *UnfitError, a *ClockError, or that it has an outdated configuration.
+	// EventNodeRefused reports that a node does not vote. Err is an ErrMismatch, an *UnfitError, a
+	// *ClockError, or an error about an outdated configuration.
 	EventNodeRefused EventKind = "node refused"
-	// EventClockMoved: the clock of a node moved by Took, at least, and the node
-	// does not vote until it has been steady for the longest lease, or its
-	// quarantine is over; Err is an ErrQuarantined with a *ClockError.
+	// EventClockMoved reports that a node's clock moved by at least Took. The node does not vote
+	// until its clock has been steady for the length of the longest lease, or its quarantine is
+	// over. Err is an ErrQuarantined with a *ClockError.
 	EventClockMoved EventKind = "clock moved"
-	// EventNodeAccepted: a node that had been refused votes again.
+	// EventNodeAccepted reports that a previously refused node votes again.
 	EventNodeAccepted EventKind = "node accepted"
-	// EventSuspended: the machine was suspended for Took.
+	// EventSuspended reports that this machine was suspended for Took.
 	EventSuspended EventKind = "suspended"
 )
 
-// LossReason says in a word why a lease was lost.
+// LossReason identifies why a lease was lost.
 type LossReason string
 
-// The reasons.
+// These are the reasons for losing a lease.
 const (
-	// LossExpired: no renewal succeeded in time, because of an outage or a pause of this process.
+	// LossExpired means that no renewal succeeded in time, because of an outage or because this
+	// process was paused.
 	LossExpired LossReason = "expired"
-	// LossRemoved: the store no longer has the lease, or refuses to extend it. It was broken or
-	// deleted, or too many nodes have lost their data.
+	// LossRemoved means that the store no longer has the lease or refuses to renew it. The lease
+	// was broken or deleted, or too many nodes lost their data.
 	LossRemoved LossReason = "removed"
-	// LossNotRenewed: the lease ran out with its renewal off. That follows NoRenew, MaxHold, or the
-	// loss of another name of its AcquireAll.
+	// LossNotRenewed means that the lease expired while renewal was off, because of NoRenew,
+	// MaxHold, or the loss of another lease from the same AcquireAll.
 	LossNotRenewed LossReason = "not renewed"
-	// LossClosed: Close has not released the lease, and it ran out afterwards.
+	// LossClosed means that Close did not release the lease, which expired afterwards.
 	LossClosed LossReason = "closed"
 )
 
-// Event is something an operator may want to count. Fields that do not apply
-// are zero.
+// Event describes something that happened in a Locker, for example for metrics. Fields that do not
+// apply to an event are zero.
 type Event struct {
-	Kind  EventKind
-	Name  string
-	Node  string
+	// Kind identifies what happened, and determines the meaning of Took and Err.
+	Kind EventKind
+	// Name is the name of the lock.
+	Name string
+	// Node is the node that the event concerns.
+	Node string
+	// Token is the lease's fencing token.
 	Token fence.Token
-	Took  time.Duration
-	Err   error
+	// Took is a duration that depends on Kind, for example how long Acquire took.
+	Took time.Duration
+	// Err is the reason for a failure, or gives further details.
+	Err error
 	// Held is how long a lease has lasted: from EventAcquired until the call of Release, the end of
 	// Handle, or the moment at which the loss was noticed.
 	Held time.Duration

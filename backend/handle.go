@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Handle is what a lease that was moved out of a process consists of.
+// Handle is the decoded form of a handle, the string that passes a lease to another process.
 type Handle struct {
-	// Name of the lock.
+	// Name is the name of the lock.
 	Name string `json:"n"`
-	// ID is the secret that the nodes know the holder by.
+	// ID is the secret that identifies the holder to the nodes.
 	ID string `json:"i"`
-	// Token of the lease.
+	// Token is the lease's fencing token.
 	Token uint64 `json:"t"`
-	// Shared is set if the lease is held together with others.
+	// Shared reports whether the lease is shared.
 	Shared bool `json:"s,omitempty"`
 	// Owner is the owner label. A Locker fills it in; a Backend leaves it empty.
 	Owner string `json:"o,omitempty"`
@@ -35,8 +35,8 @@ func (h Handle) Encode() (string, error) {
 	return handlePrefix + base64.RawURLEncoding.EncodeToString(b), nil
 }
 
-// DecodeHandle reads what Encode wrote. A string that is no handle is an
-// ErrBadOption; the error does not repeat the string, which is a secret.
+// DecodeHandle parses a string from [Handle.Encode], and returns [ErrBadOption] if the string is
+// not a handle. The error does not quote the string, because handles are secret.
 func DecodeHandle(s string) (Handle, error) {
 	bad := fmt.Errorf("redlock: %w: not a handle returned by Lease.Handle", ErrBadOption)
 	rest, ok := strings.CutPrefix(s, handlePrefix)
@@ -58,7 +58,7 @@ func DecodeHandle(s string) (Handle, error) {
 	return raw.Handle, nil
 }
 
-// HandleName returns the name that a handle is for.
+// HandleName returns the name of the lock that a handle refers to.
 func HandleName(s string) (string, error) {
 	h, err := DecodeHandle(s)
 	return h.Name, err

@@ -2,14 +2,14 @@ package backend
 
 import "fmt"
 
-// MismatchError is an ErrMismatch that says what differs. It is found, with errors.As, in
-// the error of a Vote, a NodeState or an Event.
+// MismatchError is an [ErrMismatch] that explains how the configurations differ. Use errors.As to
+// obtain it from the error of a [Vote], [NodeState] or [Event].
 type MismatchError struct {
-	// Text says it for people.
+	// Text is a human-readable explanation.
 	Text string
-	// Cluster is set if every node was declared under other addresses, or as another
-	// cluster, and nothing else differs. If they are the same servers, a client that has
-	// this as its Options.Cluster may use them.
+	// Cluster is set if the only difference is that every node was initialised with other addresses
+	// or another cluster name. If they really are the same servers, a client can use them by
+	// setting Options.Cluster to this value.
 	Cluster string
 }
 
@@ -20,5 +20,5 @@ func (e *MismatchError) Error() string {
 	return ErrMismatch.Error() + ": " + e.Text
 }
 
-// Unwrap gives errors.Is the sentinel.
+// Unwrap returns [ErrMismatch].
 func (e *MismatchError) Unwrap() error { return ErrMismatch }

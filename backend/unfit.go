@@ -1,45 +1,45 @@
 package backend
 
-// UnfitReason says in a word why a node cannot be trusted with a vote.
+// UnfitReason identifies why a node cannot safely vote.
 type UnfitReason string
 
-// The reasons.
+// These are the reasons for an [UnfitError].
 const (
-	// UnfitVersion: the server lacks a command or an option that locks need.
+	// UnfitVersion means that the server lacks a command or an option that locks need.
 	UnfitVersion UnfitReason = "version"
-	// UnfitMode: the server is not what its URL says, such as a member of a cluster or a
-	// sentinel under redis://, or it lacks the URL's database.
+	// UnfitMode means that the server does not match its URL. For example, a redis:// URL leads to
+	// a cluster member or a sentinel, or the server lacks the URL's database.
 	UnfitMode UnfitReason = "mode"
-	// UnfitReplica: the server repeats what another one says.
+	// UnfitReplica means that the server is a replica.
 	UnfitReplica UnfitReason = "replica"
-	// UnfitEviction: the server keeps deleting keys to make room, or may do so and is marked
-	// as durable.
+	// UnfitEviction means that the server keeps evicting keys, or that it is marked as durable but
+	// is allowed to evict keys.
 	UnfitEviction UnfitReason = "eviction"
-	// UnfitPersistence: the server does not keep all that it grants, and is marked as
-	// durable, or was to be.
+	// UnfitPersistence means that the server does not persist every write, although it is marked as
+	// durable or was about to be marked.
 	UnfitPersistence UnfitReason = "persistence"
-	// UnfitSameServer: the server is in the list under another address, too.
+	// UnfitSameServer means that the server is also listed under another address.
 	UnfitSameServer UnfitReason = "same server"
-	// UnfitSeveralServers: connections to the node's address reach different servers.
+	// UnfitSeveralServers means that connections to the node's address reach different servers.
 	UnfitSeveralServers UnfitReason = "several servers"
-	// UnfitInfo: the server's INFO lacks a field that a check needs.
+	// UnfitInfo means that the server's INFO lacks a field that a check needs.
 	UnfitInfo UnfitReason = "info"
-	// UnfitPermission: the credentials do not allow what a lock needs. The error
-	// is an ErrNotPermitted as well.
+	// UnfitPermission means that the user lacks a permission that locks need. The error also
+	// matches ErrNotPermitted.
 	UnfitPermission UnfitReason = "permission"
 )
 
-// UnfitError is an ErrUnfit that says why. It is found, with errors.As, in the
-// error of a Vote, a NodeState or an Event.
+// UnfitError is an [ErrUnfit] that explains why a node cannot safely vote. Use errors.As to obtain
+// it from the error of a [Vote], [NodeState] or [Event].
 type UnfitError struct {
 	Reason UnfitReason
-	// Other is the other server, where the reason is about two: the master of a
-	// replica, by the name that it has in the list if it is there, or the node
-	// that the same server is already.
+	// Other names the second server involved, if any. For a replica it is the master, under its
+	// node name if the master is a node too. For a server that is listed twice it is the other
+	// node.
 	Other string
-	// Text says it for people.
+	// Text is a human-readable explanation.
 	Text string
-	// Err is what the server said, if that is how it was found out.
+	// Err is the server's error, if that error revealed the problem.
 	Err error
 }
 
@@ -57,7 +57,7 @@ func (e *UnfitError) Error() string {
 	return text
 }
 
-// Unwrap gives errors.Is the sentinels, and what the server said.
+// Unwrap returns [ErrUnfit], followed by [ErrNotPermitted] and Err where they apply.
 func (e *UnfitError) Unwrap() []error {
 	errs := []error{ErrUnfit}
 	if e.Reason == UnfitPermission {

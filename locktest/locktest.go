@@ -1,9 +1,14 @@
-// Package locktest gives tests a redlock.Locker that needs no server. Its nodes are in
-// memory, are declared from the start, and fail when a test tells them to.
+// Package locktest provides a [redlock.Locker] for tests that needs no server:
 //
-// It also works in a bubble of testing/synctest, where a lease of ten seconds ends at once.
-// With -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156).
-// The flag -cpu 1 avoids that.
+//	lk, service := locktest.New(t, 3, nil)
+//	service.Nodes[0].Down(true) // lk still works, because two of three nodes are up
+//
+// The nodes run in memory and are already initialised. A test can make them fail with the methods
+// of [memnode.Node].
+//
+// The package also works inside a testing/synctest bubble, where waiting for a lease to expire
+// takes no real time. With -race, Go 1.26 can crash if several threads fire timers in one bubble
+// (golang/go#78156). Run the tests with -cpu 1 to avoid the crash.
 package locktest
 
 import (
@@ -18,16 +23,16 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// Service is a set of nodes that Lockers can be opened on, as processes on
-// different hosts would.
+// Service is a set of in-memory nodes. Open several Lockers on it to simulate processes on
+// different hosts.
 type Service struct {
-	// Nodes can be frozen, cut off, wiped and so on.
+	// Nodes lets a test inject faults, for example by freezing, disconnecting or wiping a node.
 	Nodes []*memnode.Node
 }
 
-// New returns a Locker over n fresh nodes, and their Service. The Locker is
-// closed at the end of the test. Of o, nil for defaults, the fields apply that
-// redlock.Open takes, but for TLS: there are no connections.
+// New creates n nodes, and returns a Locker that uses them and their [Service]. The Locker is
+// closed when the test ends. The options may be nil, and work as in [redlock.Open], except that TLS
+// does not apply because there are no connections.
 func New(t testing.TB, n int, o *redlock.Options) (*redlock.Locker, *Service) {
 	t.Helper()
 	s := &Service{}
@@ -41,8 +46,7 @@ func New(t testing.TB, n int, o *redlock.Options) (*redlock.Locker, *Service) {
 	return lk, s
 }
 
-// Open returns another Locker over the same nodes. It is closed at the end of
-// the test.
+// Open returns another Locker that uses the same nodes. The Locker is closed when the test ends.
 func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	t.Helper()
 	if o == nil {
@@ -79,8 +83,9 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	return lk
 }
 
-// InMemory returns a Locker over three fresh nodes, for examples and other programs that have no
-// testing.TB. It excludes nobody outside this Locker. The caller closes it.
+// InMemory returns a Locker with three new in-memory nodes, for examples and other programs that
+// have no [testing.TB]. Its locks exclude only other callers of the same Locker. The caller must
+// close it.
 func InMemory() *redlock.Locker {
 	b, err := quorum.New([]quorum.Node{memnode.New("node1"), memnode.New("node2"), memnode.New("node3")}, nil)
 	must(err)

@@ -7,8 +7,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Client is one of several connections to a Node: closing it leaves the node to
-// the others.
+// Client is one connection to a [Node]. Closing it does not affect the node's other clients.
 type Client struct {
 	node  *Node
 	name  string
@@ -18,22 +17,21 @@ type Client struct {
 	end   context.CancelFunc
 }
 
-// Client returns a connection of its own to the node, for one Locker among
-// several.
+// Client returns a new connection to the node, so that several Lockers can share the node.
 func (n *Node) Client() *Client {
 	c := &Client{node: n, name: n.name, conn: &connection{}}
 	c.life, c.end = context.WithCancel(context.Background())
 	return c
 }
 
-// Named returns the same connection under another name, as to a server with two addresses.
+// Named returns the same connection under another name, to simulate a server with two addresses.
 func (c *Client) Named(name string) *Client {
 	named := *c
 	named.name = name
 	return &named
 }
 
-// Name is the name of the node, or the one that Named was given.
+// Name returns the node's name, or the name passed to [Client.Named].
 func (c *Client) Name() string { return c.name }
 
 // Hello introduces the client to the node.
@@ -41,17 +39,17 @@ func (c *Client) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloRep
 	return through(ctx, c, Hello, c.node.Hello, h)
 }
 
-// Watch says how long the node's quarantine has been watched, and may end it.
+// Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
 func (c *Client) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return through(ctx, c, Watch, c.node.Watch, w)
 }
 
-// Tokens asks for the largest number given out.
+// Tokens returns the largest token number that the node has issued.
 func (c *Client) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return through(ctx, c, Tokens, c.node.Tokens, t)
 }
 
-// Configure gives the node another configuration.
+// Configure changes the configuration stored on the node.
 func (c *Client) Configure(ctx context.Context, conf protocol.Configure) (protocol.ConfigureReply, error) {
 	return through(ctx, c, Configure, c.node.Configure, conf)
 }
@@ -71,17 +69,17 @@ func (c *Client) Send(call *protocol.Call, done func(*protocol.Reply, error)) {
 	start(c.life, Request{Kind: Send, Body: &sent, hooks: c.hooks, arrive: arrive}, done)
 }
 
-// Call carries out a call, and waits for the reply.
+// Call sends a call and waits for the reply.
 func (c *Client) Call(ctx context.Context, call *protocol.Call) (*protocol.Reply, error) {
 	return through(ctx, c, Call, c.node.Call, call)
 }
 
-// Scan returns a page of the names of leases.
+// Scan returns one page of lock names.
 func (c *Client) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	return through(ctx, c, Scan, c.node.Scan, s)
 }
 
-// Line lists who waits for a name.
+// Line returns the queue of a lock.
 func (c *Client) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	return through(ctx, c, Line, c.node.Line, l)
 }
@@ -91,7 +89,7 @@ func (c *Client) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamRep
 	return through(ctx, c, Examine, c.node.Examine, e)
 }
 
-// Listen hears what the node publishes to the client: see Node.Listen.
+// Listen subscribes to the node's wake-up messages for client. See [Node.Listen].
 func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	_, err := through(ctx, c, Listen, func(ctx context.Context, s Subscription) (any, error) {
 		return nil, c.node.Listen(ctx, keys, client, s.Ready, s.Got)
@@ -99,8 +97,8 @@ func (c *Client) Listen(ctx context.Context, keys protocol.Keyspace, client stri
 	return err
 }
 
-// Close ends the calls of this client that are in flight. What has been sent is
-// still carried out.
+// Close fails this client's calls in flight. The node still executes the calls that were already
+// sent.
 func (c *Client) Close() error {
 	c.end()
 	c.node.closeConnection(c.conn)

@@ -6,16 +6,15 @@ import (
 	"example.com/redlock/internal/redis/nodemodel"
 )
 
-// Freeze stops the node: calls arrive and wait.
+// Freeze pauses the node. Calls still arrive, and wait until [Node.Thaw].
 func (n *Node) Freeze() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.frozen = true
 }
 
-// Thaw lets a frozen node go on. It carries out all that has arrived
-// meanwhile, also for callers who have given up, as a server does with what is
-// in its socket's buffer.
+// Thaw resumes a frozen node. Like a real server reading its socket buffer, the node executes all
+// calls that have arrived, even if their callers have given up.
 func (n *Node) Thaw() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -23,25 +22,23 @@ func (n *Node) Thaw() {
 	n.serve()
 }
 
-// Delay makes each further call travel for d before it reaches the node. Calls
-// keep their order.
+// Delay delays each later call by d on its way to the node. Calls keep their order.
 func (n *Node) Delay(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.delay = d
 }
 
-// DelayReplies makes what the node answers and publishes from now on travel for d until
-// the client has it.
+// DelayReplies delays each later reply and published message by d on its way to the client.
 func (n *Node) DelayReplies(d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.replyDelay = d
 }
 
-// Down takes the node down, or up again with its data: further calls are
-// refused with ErrDown; those that have not been carried out never will be,
-// and all that are unanswered fail with ErrReset.
+// Down stops the node, or starts it again with its data if down is false. Stopping the node
+// discards the calls that it has not executed, and fails all unanswered calls with [ErrReset].
+// While it is down, new calls fail with [ErrDown].
 func (n *Node) Down(down bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -51,8 +48,9 @@ func (n *Node) Down(down bool) {
 	}
 }
 
-// DropReplies lets the node carry calls out and the callers not hear of it
-// until their ctx ends. Send has no ctx: its calls fail with ErrReset when the dropping ends.
+// DropReplies makes the node execute calls without replying, so that callers wait until their
+// context is done. Because Send has no context, its calls fail with [ErrReset] when dropping is
+// turned off.
 func (n *Node) DropReplies(drop bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -64,23 +62,22 @@ func (n *Node) DropReplies(drop bool) {
 	}
 }
 
-// DropPushes loses what the node publishes, unnoticed by it.
+// DropPushes discards the messages that the node publishes, without the node noticing.
 func (n *Node) DropPushes(drop bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.dropPushes = drop
 }
 
-// CutListeners ends the connections over which clients listen.
+// CutListeners closes the connections of all subscriptions.
 func (n *Node) CutListeners() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cutListeners(ErrReset)
 }
 
-// Restart puts a new process in the node's place, with a run_id of its own and
-// thawed. With keep it finds the data of the old one. Unanswered calls fail
-// with ErrReset.
+// Restart simulates a server restart. The node gets a new run_id, is no longer frozen, and retains
+// its data only if keep is true. Unanswered calls fail with [ErrReset].
 func (n *Node) Restart(keep bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -96,37 +93,38 @@ func (n *Node) reset() {
 	n.session = newSession(n.name)
 }
 
-// Durable makes the node say that it writes everything to disk before it answers.
+// Durable sets whether the node reports that it writes everything to disk before it answers.
 func (n *Node) Durable(durable bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.model.SetLog(durable)
 }
 
-// MayEvict makes the node say that it has a memory limit, and the policy volatile-lru.
+// MayEvict sets whether the node reports a memory limit and the policy volatile-lru.
 func (n *Node) MayEvict(may bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.model.SetEviction(may)
 }
 
-// Evict deletes all keys that expire, as a server does that is short of memory, and counts them.
+// Evict deletes all keys that have a TTL and counts them as evicted, like a server that is short of
+// memory.
 func (n *Node) Evict() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.model.EvictExpiring(n.now())
 }
 
-// Promote makes the node a master again. It was a replica meanwhile, and came
-// back with the data it has.
+// Promote simulates a node that was a replica for a while and has become a master again, with its
+// current data.
 func (n *Node) Promote() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.model.Promote(n.nextRunID())
 }
 
-// Snapshot returns a function that puts the node's data back to what it is now,
-// under the process that runs then, as a snapshot of a machine does.
+// Snapshot returns a function that restores the node's current data. Like restoring a snapshot of a
+// virtual machine, the function does not restart the server process.
 func (n *Node) Snapshot() func() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -138,7 +136,7 @@ func (n *Node) Snapshot() func() {
 	}
 }
 
-// Wipe deletes all data, as FLUSHALL does: the process stays the same.
+// Wipe deletes all data without a restart, as FLUSHALL does.
 func (n *Node) Wipe() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -156,8 +154,8 @@ func (n *Node) ShiftClock(d time.Duration) {
 	n.model.Sweep(n.now())
 }
 
-// Set stores a string with a remaining time of ttl, or without end if that is
-// 0, as any other client of a server can.
+// Set stores a string, as another client of the server might. The key expires after ttl, or never
+// if ttl is 0.
 func (n *Node) Set(key, value string, ttl time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -168,7 +166,7 @@ func (n *Node) Set(key, value string, ttl time.Duration) {
 	n.model.Set(key, v)
 }
 
-// Get returns a string and its remaining time, 0 for no end.
+// Get returns a stored string and its remaining TTL, which is 0 if the key never expires.
 func (n *Node) Get(key string) (value string, ttl time.Duration, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -179,14 +177,14 @@ func (n *Node) Get(key string) (value string, ttl time.Duration, ok bool) {
 	return v.Text, ttl, ok
 }
 
-// Keys are the keys of all that is stored, of any type.
+// Keys returns all stored keys, of any type.
 func (n *Node) Keys() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.model.Keys(n.now())
 }
 
-// Delete removes a key, as an operator may.
+// Delete removes a key, as an operator might.
 func (n *Node) Delete(key string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -7,10 +7,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Kind is the method of Client by which a request was made. Kinds can be joined with |.
+// Kind identifies the [Client] method that made a request. Combine kinds with the | operator.
 type Kind uint
 
-// The kinds of requests.
+// These are the kinds of request.
 const (
 	Hello Kind = 1 << iota
 	Send
@@ -23,22 +23,23 @@ const (
 	Examine
 	Listen
 
-	// Any is all kinds together.
+	// Any matches every kind of request.
 	Any Kind = 1<<iota - 1
 )
 
-// Hook decides what becomes of a request. It calls Pass, Ask, Answer or Fail, at once or later.
-// A request that gets no answer is held until its caller gives up or the Client is closed.
+// Hook intercepts a request, and calls its Pass, Ask, Answer or Fail method, immediately or later.
+// An unanswered request waits until its caller gives up or the [Client] is closed.
 //
-// A hook runs in the goroutine of the caller, so several may run at once. It must not block
-// a Send. Sends and their answers keep their order only if the hook keeps it.
+// A hook runs on the caller's goroutine, so several hooks may run concurrently. It must not block a
+// Send. Sends and their answers stay in order only if the hook preserves the order.
 type Hook func(Request)
 
 // Request is a request on its way from a Client to the node.
 type Request struct {
 	Kind Kind
-	// Body is the argument of the method, and a Subscription for Listen. A hook may put another
-	// of the same type in its place. The types belong to the protocol, and change with it.
+	// Body is the method's argument, or a Subscription for Listen. A hook may replace it with
+	// another value of the same type. The types belong to the internal protocol, and change with
+	// it.
 	Body any
 
 	hooks  []Hook        // that have yet to see it
@@ -52,8 +53,8 @@ type Subscription struct {
 	Got   func(protocol.Wake)
 }
 
-// On returns the same connection with a hook for requests of the given kinds. The hook sees a
-// request before the hooks that c has. c is not changed.
+// On returns the same connection with a hook for requests of the given kinds, and does not modify
+// c. The new hook sees each request before c's existing hooks do.
 func (c *Client) On(kinds Kind, hook Hook) *Client {
 	hooked := *c
 	hooked.hooks = append([]Hook{func(r Request) {
@@ -66,8 +67,8 @@ func (c *Client) On(kinds Kind, hook Hook) *Client {
 	return &hooked
 }
 
-// Pass lets the request go on to the node, and the answer to the caller. It waits for the node,
-// unless the request is a Send.
+// Pass forwards the request to the node and the answer to the caller. It waits for the node unless
+// the request is a Send.
 func (r Request) Pass() {
 	next := r.arrive
 	if len(r.hooks) > 0 {
@@ -77,7 +78,8 @@ func (r Request) Pass() {
 	next(r)
 }
 
-// Ask is Pass, but the answer goes to got. The caller waits on for Answer or Fail.
+// Ask is like [Request.Pass], but delivers the answer to got. The caller keeps waiting until the
+// hook calls Answer or Fail.
 func (r Request) Ask(got func(reply any, err error)) {
 	r.answer = got
 	r.Pass()
@@ -86,8 +88,7 @@ func (r Request) Ask(got func(reply any, err error)) {
 // Answer gives the caller the results of its method. Only the first answer counts.
 func (r Request) Answer(reply any, err error) { r.answer(reply, err) }
 
-// Fail answers as a connection that fails. sent says whether the node may have carried
-// the request out.
+// Fail answers with a connection failure. Set sent if the node may have executed the request.
 func (r Request) Fail(err error, sent bool) {
 	r.Answer(nil, &protocol.CallError{Sent: sent, Err: err})
 }

@@ -16,9 +16,9 @@ type listener struct {
 	err      error           // why it did
 }
 
-// Listen hears what the node publishes to the client until ctx ends or the connection
-// does, as by CutListeners: it returns why. It calls ready once the node publishes to
-// it, and then got for each wake, in order.
+// Listen subscribes to the node's wake-up messages for client. It calls ready once the subscription
+// is active, and then calls got for each message, in order. It returns the reason when ctx is done
+// or the connection ends, for example after [Node.CutListeners].
 func (n *Node) Listen(ctx context.Context, _ protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	l := &listener{client: client, wake: make(chan struct{}, 1), over: make(chan struct{})}
 	defer n.hangUpListener(l)

@@ -1,10 +1,11 @@
-// Package memnode is a node in memory, for tests. It follows the rules of a real one. A test
-// can freeze it, cut it off, restart it and set its clock. With [Client.On] it can count, fail,
-// delay, hold or alter the requests of one client.
+// Package memnode provides an in-memory node for tests, which follows the same rules as a Redis
+// node. A test can freeze, disconnect or restart the node, and shift its clock. With [Client.On], a
+// test can also count, fail, delay, hold or alter one client's requests. Package
+// [example.com/redlock/locktest] opens a Locker on such nodes.
 //
-// It also works in a bubble of testing/synctest, where nothing takes real time.
-// With -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156).
-// The flag -cpu 1 avoids that.
+// The package also works inside a testing/synctest bubble, where waiting takes no real time. With
+// -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156). Run the
+// tests with -cpu 1 to avoid the crash.
 package memnode
 
 import (
@@ -21,17 +22,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Errors of calls that a node in memory does not answer.
+// These errors are returned for calls that the node does not answer.
 var (
-	// ErrDown: the node is down, as a server that refuses connections.
+	// ErrDown means that the node is down, like a server that refuses connections.
 	ErrDown = errors.New("memnode: down")
-	// ErrReset: the node went down or restarted with the call unanswered.
+	// ErrReset means that the node went down or restarted before it answered.
 	ErrReset = errors.New("memnode: connection reset")
-	// ErrClosed: the client has closed the node.
+	// ErrClosed means that the client has closed the node.
 	ErrClosed = errors.New("memnode: closed")
 )
 
-// Node is a node in memory. Its methods may be called from any goroutine.
+// Node is an in-memory node. It is safe for concurrent use.
 type Node struct {
 	name string
 
@@ -65,8 +66,8 @@ type request struct {
 	dropped bool // its reply was lost
 }
 
-// New returns a blank node. Nodes of one lock need different names, of which
-// each makes its run_ids.
+// New returns an empty node. Nodes that are used together need different names, because each node
+// derives its run_id from its name.
 func New(name string) *Node {
 	n := &Node{name: name, session: newSession(name), unanswered: map[*request]struct{}{}, listeners: map[*listener]struct{}{}}
 	n.model = nodemodel.New(n.nextRunID())
@@ -80,7 +81,7 @@ func (n *Node) nextRunID() string {
 	return hex.EncodeToString(sum[:20])
 }
 
-// Name is the name that New was given.
+// Name returns the name passed to [New].
 func (n *Node) Name() string { return n.name }
 
 // Hello introduces the client to the node.
@@ -94,7 +95,7 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	})
 }
 
-// Call carries out a call, and waits for the reply.
+// Call sends a call and waits for the reply.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	// The caller may be gone, and use c again, before this arrives.
 	sent := *c
@@ -105,17 +106,17 @@ func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, err
 	})
 }
 
-// Watch says how long the node's quarantine has been watched, and may end it.
+// Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return ask(ctx, n, func(now int64) protocol.WatchReply { return n.model.Watch(w, now) })
 }
 
-// Tokens asks for the largest number given out.
+// Tokens returns the largest token number that the node has issued.
 func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return ask(ctx, n, func(now int64) protocol.TokensReply { return n.model.Tokens(t, now) })
 }
 
-// Configure gives the node another configuration.
+// Configure changes the configuration stored on the node.
 func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	return ask(ctx, n, func(now int64) protocol.ConfigureReply { return n.model.Configure(c, now) })
 }
@@ -129,18 +130,18 @@ func ask[T any](ctx context.Context, n *Node, reply func(now int64) T) (T, error
 	return r, nil
 }
 
-// Scan returns a page of the names of leases.
+// Scan returns one page of lock names.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	return ask(ctx, n, func(now int64) protocol.ScanReply { return n.model.Scan(s, now) })
 }
 
-// Line lists who waits for a name.
+// Line returns the queue of a lock.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	return ask(ctx, n, func(now int64) protocol.LineReply { return n.model.Line(l, now) })
 }
 
-// Examine answers as a server in good order: a node in memory has no users, no
-// disk unless Durable says so, and no other keys than its own.
+// Examine reports a healthy server. An in-memory node has no users, no keys other than its own, and
+// no disk unless [Node.Durable] is set.
 func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply, error) {
 	return ask(ctx, n, func(int64) protocol.ExamReply {
 		enabled := "0"
@@ -154,7 +155,7 @@ func (n *Node) Examine(ctx context.Context, _ protocol.Exam) (protocol.ExamReply
 	})
 }
 
-// Close ends the calls in flight. What has been sent is still carried out.
+// Close fails the calls in flight. The node still executes the calls that were already sent.
 func (n *Node) Close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

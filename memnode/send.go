@@ -17,8 +17,8 @@ type outcome struct {
 	err   error
 }
 
-// Send writes a call, and does not wait for the node. done is called once, in the order of
-// sending, from a goroutine that holds no lock of the node.
+// Send writes a call without waiting for the node. done is called once, in the order of sending,
+// from a goroutine that holds none of the node's mutexes.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) { n.sendOn(&n.conn, c, done) }
 
 func (n *Node) sendOn(conn *connection, c *protocol.Call, done func(*protocol.Reply, error)) {

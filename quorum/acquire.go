@@ -12,9 +12,9 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// Acquire implements backend.Backend. While somebody holds the name, or votes are split, it waits
-// for as long as ctx and r allow. If no quorum answers, it gives up after Config.ConnectWait, or at
-// once with Config.FailFast.
+// Acquire implements backend.Backend. While another client holds the lock or the votes are split,
+// it waits for as long as ctx and r allow. If too few nodes answer, it fails after
+// Config.ConnectWait, or immediately with Config.FailFast.
 func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	return b.acquire(ctx, "acquire", r, "")
 }

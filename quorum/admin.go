@@ -39,13 +39,13 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	return b.operator().Doctor(ctx)
 }
 
-// Reconfigure gives the nodes the configuration of b in place of the one that
-// they, or the nodes of old, have. It may be run while leases of the old
-// configuration are held, and again if it was interrupted. It returns the states of
-// b's nodes, followed by those of the old nodes that are left behind.
+// Reconfigure replaces the configuration of b's nodes, or of the nodes in old, with b's
+// configuration. You can call it while leases of the old configuration are held, and call it again
+// after an interruption. It returns the states of b's nodes, followed by the states of the removed
+// nodes.
 //
-// Nodes of an earlier version are upgraded first. If only the version differs, that is
-// all, and nodes that voted go on voting.
+// Nodes with data from an earlier version are upgraded first. If only the version differs, nothing
+// else changes, and nodes that were voting continue to vote.
 func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeState, error) {
 	nodes := make([]membership.Node, len(old))
 	for i, n := range old {

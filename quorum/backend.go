@@ -17,7 +17,8 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// Backend takes leases on a quorum of nodes. Make it with New. It is safe for concurrent use.
+// Backend acquires leases on a quorum of nodes. Create it with [New]. It is safe for concurrent
+// use.
 type Backend struct {
 	cfg Config
 	// longestTTL is the longest TTL that a caller may ask for.
@@ -75,8 +76,8 @@ type Backend struct {
 
 var _ backend.Backend = (*Backend)(nil)
 
-// New returns a backend over nodes, which it then owns. All options are checked
-// here; nothing is sent before the first use.
+// New returns a Backend that uses nodes and takes ownership of them. It validates all options, but
+// sends nothing until the first use.
 func New(nodes []Node, c *Config) (*Backend, error) {
 	cfg, err := c.withDefaults(len(nodes))
 	if err != nil {
@@ -155,12 +156,12 @@ func (b *Backend) addPeer(n Node) {
 	b.peers = append(b.peers, p)
 }
 
-// CheckName returns an error unless name can be locked. A name has 1 to 512 bytes. It must not
-// begin with the namespace and a colon, because the keys of the service itself do.
+// CheckName returns an error if name is not a valid name for a lock. A name has 1 to 512 bytes. It
+// must not begin with the namespace and a colon, because the library's own keys use that prefix.
 func (b *Backend) CheckName(name string) error { return b.roster.CheckName(name) }
 
-// Limits returns the TTLs and minimum holds that can be asked for. There is no minimum hold with
-// plain keys: they are shared with clients of other kinds, which know no kept names.
+// Limits returns the supported TTLs and minimum holds. Plain keys do not support minimum holds,
+// because the other libraries that share those keys would ignore them.
 func (b *Backend) Limits() backend.Limits {
 	limits := backend.Limits{MinTTL: MinTTL, MaxTTL: b.longestTTL}
 	if !b.cfg.PlainKeys {

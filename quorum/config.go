@@ -16,8 +16,8 @@ import (
 	"example.com/redlock/internal/shared/option"
 )
 
-// Config configures a Backend. The zero value, or nil, means every default.
-// redlock.Options describes the fields of the same names.
+// Config configures a [Backend]. A nil pointer or the zero value selects all defaults. Each field
+// has the same meaning as in [example.com/redlock.Options].
 type Config struct {
 	Namespace   string
 	Cluster     string
@@ -36,7 +36,7 @@ type Config struct {
 }
 
 const (
-	// MinTTL is the shortest lease.
+	// MinTTL is the shortest TTL that a lease may have.
 	MinTTL = 20 * time.Millisecond
 	// minMaxTTL keeps a quarantine well above the steps of a clock that go unnoticed.
 	minMaxTTL = 2 * time.Second

@@ -8,21 +8,22 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Node is one master: redisnode has the real one, memnode one in memory. The
-// operations it carries out are the project's own protocol, which is not open
-// to other implementations.
+// Node is one voter. Package redisnode implements it for real servers, and package memnode in
+// memory. Other implementations are not supported, because the operations belong to an internal
+// protocol.
 type Node interface {
 	// The embedded interface has Name, and the requests that block until the node answers.
 	membership.Node
-	// Send writes a call, and does not wait for the node. Calls reach the server in the order
-	// in which they were sent, while its connection lasts. done is called once, from any
-	// goroutine, perhaps before Send returns; if the node never answers, at Close at the latest.
-	// done must not block, but may call Send. An error is a *protocol.CallError. c is not
-	// changed, by either side, until done has got a reply. The node must not read it after that.
+	// Send writes a call without waiting for the node. While the connection lasts, calls reach the
+	// server in the order in which they were sent.
+	//
+	// done is called exactly once, from any goroutine, possibly before Send returns and no later
+	// than Close. It must not block, but may call Send. Any error is a *protocol.CallError. Neither
+	// side may modify c until done has received a reply, and the node must not read c afterwards.
 	Send(c *protocol.Call, done func(*protocol.Reply, error))
-	// Listen subscribes to the wakes of client, on a
-	// connection of its own. It calls ready once the node has acknowledged that, and
-	// got for each wake, in order. It returns when ctx or the connection ends.
+	// Listen subscribes to the wake-up messages for client, on a separate connection. It calls
+	// ready once the node has confirmed the subscription, and then calls got for each message, in
+	// order. It returns when ctx is done or the connection ends.
 	Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error
 	// Close closes the connection. Calls in flight fail.
 	Close() error

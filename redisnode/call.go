@@ -8,13 +8,13 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Send writes a call, and does not wait for the server. It calls done once, perhaps before it
+// Send writes a call without waiting for the server. It calls done once, possibly before Send
 // returns. done must not block, but may call Send. The reply is valid until done returns.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	n.send(&exchange{node: n, call: c, mode: n.firstEvalMode(), done: done})
 }
 
-// Call is Send for a caller that waits for the reply, up to ctx.
+// Call is like [Node.Send], but waits until the reply arrives or ctx is done.
 func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
 	ended := make(chan error, 1)
 	x := &exchange{node: n, call: c, mode: n.firstEvalMode()}

@@ -1,17 +1,25 @@
-// Package redisnode keeps locks on one Redis or Valkey server. It sends many operations in
-// one write, in order, over one connection. An exclusive lock is taken by plain commands.
-// All other operations on locks share one script.
+// Package redisnode stores locks on one Redis or Valkey server. Most programs use it through
+// redlock.Open. Import it if you need a custom dialer or rotating credentials (see [Hooks]), and
+// pass the nodes to redlock.OpenNodes.
 //
-// Open connects by URL, also through sentinels, and OpenAll to the three slots of a Redis Cluster.
-// New, which takes a Conn of your own, is deprecated.
+// [Open] returns the node for a URL, including a master behind Sentinel. [OpenAll] also supports a
+// Redis Cluster, in which three hash slots act as nodes. [New], which takes your own [Conn], is
+// deprecated.
 //
-// The package speaks the server's protocol (RESP) itself. A lock sends one command to each node and
-// waits for one answer. A general client spent more time on that than the server did, because its
-// goroutines handed each request on. Here a caller that finds the connection idle writes at once,
-// and commands that come together leave in one write. A server that reads nothing holds no caller
-// up. The library also needs no Redis client as a dependency.
+// # Permissions
 //
-// The server must let its user run the commands that docs/operations.md lists, on the keys and the
-// channels of the namespace. If one of them is denied, the node does not vote. Some can be
-// missing: SCAN serves lists alone, and EVALSHA and SCRIPT LOAD save bandwidth.
+// The Redis user needs permission to run the commands listed in docs/operations.md on the keys and
+// channels of the namespace. If a command is denied, the node does not vote. The exceptions are
+// SCAN, which is only needed to list locks, and EVALSHA and SCRIPT LOAD, which only save bandwidth.
+//
+// # Design
+//
+// A node sends its operations in order over one connection. It acquires an exclusive lock with
+// plain commands, and uses a single script for all other lock operations.
+//
+// The package implements the Redis protocol (RESP) itself, so the library does not depend on a
+// Redis client. Acquiring a lock takes one request to each node, and a general-purpose client spent
+// longer passing that request between goroutines than the server spent on it. Here a caller writes
+// directly if the connection is idle, and concurrent commands are combined into one write. A server
+// that stops reading does not block callers.
 package redisnode

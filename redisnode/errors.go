@@ -10,8 +10,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// ErrNotSent is what a Conn wraps in an error if it is certain that the
-// command was not written.
+// ErrNotSent is wrapped by a [Conn] when it is certain that the command was not written.
 var ErrNotSent = errors.New("not sent")
 
 func notSent(err error) error {

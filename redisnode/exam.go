@@ -20,8 +20,8 @@ func examProbes(k protocol.Keyspace) [][]string {
 	return append(probes, hsetProbe(k).words, []string{"SCAN", firstCursor, "MATCH", k.Glob("*"), "COUNT", "1"})
 }
 
-// Examine asks the server about itself. An error is a *protocol.CallError; a command
-// that is not permitted is none.
+// Examine collects the information about the server that Doctor needs. Any error is a
+// *protocol.CallError. A denied command does not count as an error.
 func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error) {
 	var r protocol.ExamReply
 	e.Keys = n.keyspace(e.Keys)

@@ -87,17 +87,17 @@ func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
 	return &guardStore{ctx: ctx, node: n, keys: n.keyspace(keys), check: new(commandCheck)}
 }
 
-// Watch says how long the node's quarantine has been watched, and may end it.
+// Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return guard.Watch(n.store(ctx, w.Keys), w)
 }
 
-// Tokens asks for the largest number given out.
+// Tokens returns the largest token number that the node has issued.
 func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return guard.Tokens(n.store(ctx, t.Keys), t)
 }
 
-// Configure gives the node another configuration.
+// Configure changes the configuration stored on the node.
 func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	return guard.Configure(n.store(ctx, c.Keys), c)
 }

@@ -9,10 +9,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Listen hears what the node publishes to the client, on a connection of its own,
-// until ctx ends or the connection does: it returns why. It calls ready once the node
-// publishes to it, and then got for each wake, in order. Neither may block: the server's
-// silence would go unnoticed.
+// Listen subscribes to the node's wake-up messages for client, on a separate connection. It calls
+// ready once the subscription is active, and then calls got for each message, in order. When ctx is
+// done or the connection ends, Listen returns the reason. The callbacks must not block, because an
+// unresponsive server would then go unnoticed.
 func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	err := n.conn.Listen(ctx, n.keyspace(keys).Channel(client), ready, func(message string) {
 		// Any user with the right to publish can say anything on the channel.

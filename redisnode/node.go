@@ -7,33 +7,31 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Conn is one connection to a server. It may be made and made again as
-// needed. It must lead to one server only. Unlike Open, New does not check for several
-// servers behind a Conn, and each of them would vote for itself.
+// Conn is a connection to a server, which may connect and reconnect as needed. It must always lead
+// to the same server. Unlike [Open], [New] does not detect several servers behind one Conn, and
+// each of them would vote separately.
 //
 // Deprecated: Only New takes a Conn. Use Open instead.
 type Conn interface {
-	// Do sends one command and returns the reply: nil, int64, string, or []any
-	// of these. A server's error reply is an error whose text contains the
-	// server's. An error that wraps ErrNotSent promises that nothing was
-	// written.
+	// Do sends one command and returns the reply as nil, an int64, a string, or a []any of these
+	// types. It returns an error reply as an error that contains the server's text. An error that
+	// wraps ErrNotSent guarantees that nothing was written.
 	//
-	// Do returns when ctx ends, whatever the server does; the command may be
-	// carried out after that, but a ctx that has ended before sends nothing. Do
-	// is safe for concurrent use, and commands begun one after the other reach
-	// the server in that order as long as the connection lasts. Do never sends a
-	// command twice.
+	// Do returns as soon as ctx is done, although the server may still execute the command. If ctx
+	// is already done, it sends nothing. Do is safe for concurrent use and never sends a command
+	// twice. While the connection lasts, commands reach the server in the order in which they were
+	// started.
 	Do(ctx context.Context, args ...string) (any, error)
-	// Listen subscribes to the channel, on a connection of its own, and returns when
-	// ctx ends or that connection does. It calls ready when the server has confirmed
-	// the subscription, then got for each message, in order; neither blocks. It does
-	// not connect again, and notices within seconds that a server is silent.
+	// Listen subscribes to channel on a separate connection, and returns when ctx is done or that
+	// connection ends. It calls ready once the server has confirmed the subscription, and then
+	// calls got for each message, in order. Neither callback blocks. Listen does not reconnect, and
+	// detects an unresponsive server within seconds.
 	Listen(ctx context.Context, channel string, ready func(), got func(message string)) error
-	// Close gives the connections up. Commands in flight fail.
+	// Close closes the connections. Commands in flight fail.
 	Close() error
 }
 
-// Node is a server as a node of a lock.
+// Node is a Redis server, or a hash slot of a Redis Cluster, that votes on locks.
 type Node struct {
 	name  string
 	conn  Conn
@@ -47,9 +45,9 @@ type Node struct {
 	sentinels *sentinels
 }
 
-// New returns the node that conn connects to. The name is for people and for
-// the configuration that clients of the node share: host:port/db, lower case,
-// without credentials. The Node closes conn.
+// New returns a node that uses conn and takes ownership of it. The name appears in messages and in
+// the configuration that all clients of the node share. Write it as host:port/db, in lower case and
+// without credentials.
 //
 // Deprecated: Use Open. Its Hooks can dial the server and supply credentials, and its connection
 // needs fewer round trips. New continues to work.
@@ -61,12 +59,12 @@ func newNode(conn Conn, name string) *Node {
 	return n
 }
 
-// Name is the address without credentials: host:port/db, or path/db. Behind Sentinel it is
-// master/db, and in a cluster slot:number.
+// Name returns the node's address without credentials, as host:port/db or path/db. The form is
+// master/db behind Sentinel, and slot:number in a Redis Cluster.
 func (n *Node) Name() string { return n.name }
 
-// HashTag is what follows the namespace in the keys of a node that is a slot of a Redis Cluster, such
-// as "{543}". It is empty for any other node.
+// HashTag returns the tag, such as "{543}", that follows the namespace in the keys of a Redis
+// Cluster node. It is empty for any other node.
 func (n *Node) HashTag() string {
 	if n.slot == nil {
 		return ""
@@ -98,7 +96,7 @@ var (
 	recordsScript = newScript("constants", "records")
 )
 
-// Line lists who waits for a name.
+// Line returns the queue of a lock.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
 	return ask(ctx, n, waitersScript, encodeQueue(l), decodeQueue)
@@ -118,8 +116,8 @@ func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode f
 	return r, nil
 }
 
-// Scan returns a page of the names of leases. It takes one command or, with plain
-// keys, whose values show which are leases, two.
+// Scan returns one page of lock names. It needs one command, or two with plain keys, because only
+// the values show which plain keys are leases.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	s.Keys = n.keyspace(s.Keys)
 	if s.Kept {

@@ -9,50 +9,52 @@ import (
 	"sync/atomic"
 )
 
-// Options are the choices of Open. Nil means all defaults.
+// Options configures [Open] and [OpenAll]. A nil pointer selects all defaults.
 type Options struct {
-	// TLS is for rediss URLs. Nil means the system's roots and the host of the
-	// URL as the name to verify.
+	// TLS configures connections to rediss URLs. If it is nil, the certificate is verified against
+	// the system's root certificates and the URL's host.
 	TLS *tls.Config
-	// Hooks take part in making each connection. Nil means none.
+	// Hooks, if not nil, customises how each connection is made.
 	Hooks *Hooks
-	// BestEffort is for a node of a client with best effort, and no other client accepts it. A new
-	// connection then sends no INFO, and needs no majority of the sentinels.
+	// BestEffort opens the node for a best-effort client, and a client in checked mode rejects such
+	// a node. New connections then send no INFO and do not need a majority of the sentinels.
 	BestEffort bool
 }
 
-// Hooks are called for each new connection, from any goroutine. They are no fields of Options,
-// which programs may compare.
+// Hooks holds functions that are called for each new connection, from any goroutine. They are in a
+// separate struct so that [Options] stays comparable.
 type Hooks struct {
-	// Dial makes the connection, also to sentinels, and must return when ctx ends. For a rediss
-	// URL TLS is spoken over what it returns, which must support deadlines. Nil means our own
-	// dialer, which does not wait long for a dead nameserver or a silent address.
+	// Dial opens a connection to a server or a sentinel, and must return when ctx is done. For a
+	// rediss URL, the node runs TLS over the returned connection, which must support deadlines. If
+	// Dial is nil, the node uses a dialer that does not wait long for an unresponsive nameserver or
+	// address.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Credentials replaces those of the URL, but not those of the sentinels.
-	// It must return when ctx ends. An empty password means no login. An error is an outage of
-	// the node, and must not quote a secret.
+	// Credentials returns a user and password that replace the credentials in the URL, except for
+	// the sentinels' credentials. It must return when ctx is done. An empty password skips the
+	// login. An error makes the node count as unavailable, and must not contain a secret.
 	Credentials func(ctx context.Context) (user, password string, err error)
 }
 
-// Open returns the node at rawURL. It does no I/O: the first use connects, and
-// a server that is down is an error of each use until it is back. A bad URL is
-// an error that quotes no credentials.
+// Open returns the node at rawURL. It does no I/O, because the node connects on first use. While
+// the server is down, each use returns an error. The error for an invalid URL never contains
+// credentials.
 //
-// These are URLs:
+// A URL has one of these forms:
 //
 //	redis://user:password@host:6379/0
-//	rediss://host                      TLS
-//	unix:///run/redis.sock?db=0        unix://user:password@/run/redis.sock
+//	rediss://host (with TLS)
+//	unix:///run/redis.sock?db=0
+//	unix://user:password@/run/redis.sock
 //	host:6379
 //	redis+sentinel://user:password@h1:26379,h2,h3/mymaster/0?sentinel_password=secret
 //
-// The port is 6379 by default, the database 0. valkey and valkeys mean redis and rediss.
-// User and password are percent-decoded where they are validly encoded, and
-// may contain any character; a colon in the user must be encoded. They may also be
-// parameters, like the database: ?username=u&password=p&db=1.
+// The default port is 6379 and the default database is 0. The schemes valkey and valkeys are
+// synonyms for redis and rediss. The user and password may contain any character, and are
+// percent-decoded where the encoding is valid. A colon in the user name must be encoded. You can
+// also give the credentials and the database as parameters, as in ?username=u&password=p&db=1.
 //
-// Parameters by which other clients are tuned have no effect. One that concerns security is
-// honoured or refused, and so is an unknown one. docs/redis.md has the lists.
+// Tuning parameters of other Redis clients are ignored. Security parameters are either honoured or
+// rejected, and unknown parameters are rejected. See docs/redis.md#urls.
 func Open(rawURL string, o *Options) (*Node, error) {
 	nodes, err := OpenAll(rawURL, o)
 	if err != nil {
@@ -64,8 +66,8 @@ func Open(rawURL string, o *Options) (*Node, error) {
 	return nodes[0], nil
 }
 
-// OpenAll is Open for any URL, also that of a Redis Cluster. That stands for three nodes, which
-// are hash slots:
+// OpenAll is like [Open], but also accepts the URL of a Redis Cluster, for which it returns three
+// nodes, each on its own hash slot:
 //
 //	redis+cluster://user:password@h1:6379,h2?slots=1000,8500,15500
 func OpenAll(rawURL string, o *Options) ([]*Node, error) {
