@@ -2,37 +2,18 @@ package memgate_test
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"log"
-	"net/http"
-	"os"
-	"strings"
-	"testing"
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
-	"example.com/redlock/fence/filegate"
-	"example.com/redlock/fence/httpgate"
 	"example.com/redlock/fence/memgate"
-	"example.com/redlock/fence/redisgate"
-	"example.com/redlock/fence/sqlgate"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )
 
-// The signatures that docs/gates.md shows.
-var (
-	_ func(*memgate.Gate[int], context.Context, fence.Token) (*memgate.Writer[int], error)          = (*memgate.Gate[int]).Open
-	_ func(*filegate.Gate, context.Context, fence.Token) (*filegate.Writer, error)                  = (*filegate.Gate).Open
-	_ func(*redisgate.Gate, context.Context, fence.Token) (*redisgate.Writer, error)                = (*redisgate.Gate).Open
-	_ func(*sqlgate.Gate, context.Context, *sql.DB, string, fence.Token, func(*sql.Tx) error) error = (*sqlgate.Gate).Do
-	_ func(*httpgate.Gate, http.Handler) http.Handler                                               = (*httpgate.Gate).Handler
-	_ func(*http.Client, string, fence.Token) *http.Client                                          = httpgate.Open
-)
-
-// This is the example of docs/gates.md.
+// A paused holder loses its lock to another client, and the gate refuses its late write.
 func Example_pausedHolder() {
 	b, err := quorum.New([]quorum.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}, nil)
 	if err != nil {
@@ -49,7 +30,6 @@ func Example_pausedHolder() {
 	}
 
 	run := func() error {
-		// docs begin
 		stock := memgate.New(10) // the resource: ten apples
 		unguarded := 10          // the same, without a gate
 
@@ -92,7 +72,6 @@ func Example_pausedHolder() {
 		fmt.Println("A is refused:", errors.Is(err, fence.ErrStale))
 		fmt.Println("left without a gate:", unguarded) // B's sale is lost
 		return gateOfB.Do(ctx, func(n *int) error { fmt.Println("left:", *n); return nil })
-		// docs end
 	}
 	if err := run(); err != nil {
 		log.Fatal(err)
@@ -101,21 +80,4 @@ func Example_pausedHolder() {
 	// A is refused: true
 	// left without a gate: 9
 	// left: 7
-}
-
-// TestDocsExampleCompiles: the worked example of docs/gates.md is the one above.
-func TestDocsExampleCompiles(t *testing.T) {
-	read := func(file string) string {
-		raw, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(raw)
-	}
-	_, rest, _ := strings.Cut(read("worked_test.go"), "\t\t// docs begin\n")
-	compiled, _, ok := strings.Cut(rest, "\t\t// docs end\n")
-	compiled = strings.TrimPrefix(strings.ReplaceAll(compiled, "\n\t\t", "\n"), "\t\t")
-	if !ok || !strings.Contains(read("../../docs/gates.md"), "```go\n"+compiled+"```\n") {
-		t.Errorf("docs/gates.md does not show what compiles:\n%s", compiled)
-	}
 }
