@@ -1,10 +1,10 @@
-// Package elect makes one of many processes the leader.
+// Package elect chooses one leader among many processes.
 //
-// The leader is the holder of a lock, and the other candidates wait in its queue. So there is one
-// leader at a time under the conditions of docs/promises.md, and each term has a larger fencing
-// token than the one before. A candidate goes on through lost leases and outages.
+// The leader holds a lock, and the other candidates wait in the lock's queue. There is therefore one
+// leader at a time, under the conditions in docs/promises.md. Each term of leadership has a larger
+// fencing token than the previous term. Candidates stay in the election after lost leases and outages.
 //
-// A process that is no candidate learns the leader from redlock.Locker.Inspect.
+// A process that is not a candidate can find the leader with [redlock.Locker.Inspect].
 package elect
 
 import (
@@ -21,30 +21,30 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 )
 
-// ErrSteppedDown is the cause with which StepDown ends the context of a term.
+// ErrSteppedDown is the context.Cause of a term that was ended by StepDown.
 var ErrSteppedDown = errors.New("stepped down")
 
-// Options says how a candidate campaigns. The zero value, or nil, means every default.
-// The callbacks run in the goroutine of Run, and must not block.
+// Options configures a candidate. The zero value or nil selects the defaults. The callbacks are called
+// from Run's goroutine, and must not block.
 type Options struct {
-	// TTL is how long a leader that died blocks the next one. The default is that of the Locker.
+	// TTL is how long a crashed leader blocks its successor. The default is the Locker's TTL.
 	TTL time.Duration
-	// Owner is the label by which the others know this candidate, such as its address: at most
-	// 128 bytes of printable UTF-8. The default is that of the Locker, user@host:pid.
+	// Owner identifies this candidate to the others, for example by its address. It may have up to 128
+	// bytes of printable UTF-8. The default is the Locker's owner, normally user@host:pid.
 	Owner string
-	// OnLeader is called with each new result of Candidate.Leader, also with an empty one. It hears
-	// of the end of this candidate's own term only when the work has returned.
+	// OnLeader is called when the result of Candidate.Leader changes, including to "". The end of this
+	// candidate's own term is reported only after the work function has returned.
 	OnLeader func(owner string)
-	// OnError is called with each error after which Run campaigns again: an outage, a lost lease,
-	// a refused login, or what the work returned after its term had ended. With
-	// redlock.Options.FailFast it is called up to four times a second during an outage or a
-	// quarantine. Without OnError, a refused login is logged to slog.Default().
+	// OnError is called for each error that Run recovers from: an outage, a lost lease, a refused login,
+	// or an error that the work function returned after its term ended. With redlock.Options.FailFast, it
+	// is called up to four times a second during an outage or quarantine. If OnError is nil, refused
+	// logins are logged to slog.Default().
 	OnError func(error)
 	// OnWait is called while the candidate waits, as redlock.AcquireOptions.OnWait is.
 	OnWait func(redlock.Wait)
 }
 
-// Candidate takes part in the election of one name. It is safe for concurrent use.
+// Candidate takes part in the election for one lock. It is safe for concurrent use.
 type Candidate struct {
 	locker  *redlock.Locker
 	name    string
@@ -84,7 +84,7 @@ func (t *term) explains(err error) bool {
 	return errors.Is(err, t.ctx.Err()) || errors.Is(err, context.Cause(t.ctx))
 }
 
-// New returns a candidate for the lock name. It sends nothing: Run checks name and o.
+// New returns a candidate for the named lock without contacting the store. Run validates name and o.
 func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 	c := &Candidate{locker: lk, name: name}
 	if o != nil {
@@ -93,25 +93,26 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 	return c
 }
 
-// Run campaigns, and calls work in each term in which this candidate leads. The context of work
-// ends with the term, before anybody else can lead, and context.Cause says why. work must return
-// then. Only after that does Run release the lock, and wait in the queue again.
+// Run joins the election and calls work each time this candidate becomes the leader. The context
+// passed to work is cancelled when the term ends, before another candidate can lead, and context.Cause
+// gives the reason. The function must then return. Only afterwards does Run release the lock and
+// rejoin the queue.
 //
-// Run returns in three cases, and has left the election by then:
-//   - ctx has ended. The error is that of ctx, joined with another that work has returned.
-//   - work has returned while its term lasted. The error is that of work, joined with that of the
-//     release. ErrLost and fence.ErrStale from work are the exceptions: they end only the term.
-//   - No retry can help: ErrBadOption, ErrClosed, ErrNested, ErrUnsupported, ErrMismatch or
-//     ErrForeignKey. ErrNotPermitted and ErrUnfit are such errors only until this Run has led or
-//     seen a leader. A node that is a replica or evicts keys never ends it.
+// Run leaves the election and returns in three cases:
+//   - When ctx ends, Run returns ctx.Err(), joined with any other error from work.
+//   - When work returns during its term, Run returns work's error, joined with any error from
+//     releasing the lock. However, ErrLost and fence.ErrStale from work only end the term.
+//   - When retrying cannot help, Run returns ErrBadOption, ErrClosed, ErrNested, ErrUnsupported,
+//     ErrMismatch or ErrForeignKey. It also returns ErrNotPermitted and ErrUnfit, but only if it has
+//     not yet led or seen a leader. It always retries if a node is a replica or evicts keys.
 //
-// A nil work is ErrBadOption, and so is a second Run while the first lasts.
+// Run returns ErrBadOption if work is nil or the candidate is already running.
 func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
 	if work == nil {
-		return backend.BadOption("the work of the candidate for %q is nil", c.name)
+		return backend.BadOption("the work function of the candidate for %q is nil", c.name)
 	}
 	if !c.setRunning(true) {
-		return backend.BadOption("the candidate for %q runs already", c.name)
+		return backend.BadOption("the candidate for %q is already running", c.name)
 	}
 	defer c.setRunning(false)
 	c.served = false
@@ -231,7 +232,7 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 		c.options.OnError(err)
 	case refused && !c.refusalLogged: // unlike an outage, it may never pass by itself
 		c.refusalLogged = true
-		slog.Error("redlock: the store refuses a candidate, which keeps trying", "name", c.name, "err", err)
+		slog.Error("redlock: the store denied access to this candidate; retrying", "name", c.name, "err", err)
 	}
 	pause := minPause
 	if refused {
@@ -243,24 +244,25 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 	}
 }
 
-// StepDown ends the context of the present term with ErrSteppedDown, and does not wait. Once the
-// work has returned, the first in the queue leads, and this candidate goes to the end of the queue. If it
-// is alone, it leads again at once. StepDown does nothing while the candidate does not lead.
+// StepDown cancels the current term's context with ErrSteppedDown and returns immediately. Once the
+// work function returns, the next candidate leads and this candidate joins the end of the queue. A
+// sole candidate therefore leads again at once. StepDown does nothing if this candidate is not the
+// leader.
 func (c *Candidate) StepDown() {
 	if t := c.currentTerm(); t != nil {
 		t.cancel(ErrSteppedDown)
 	}
 }
 
-// IsLeader reports whether a term of this candidate lasts. It sends nothing. The answer may be
-// outdated a moment later, so work that only a leader may do belongs in Run.
+// IsLeader reports whether this candidate is the leader, without contacting the store. The answer may
+// be outdated a moment later, so do work that requires leadership inside Run.
 func (c *Candidate) IsLeader() bool {
 	t := c.currentTerm()
 	return t != nil && t.lasts()
 }
 
-// Leader returns the owner label of the leader, as far as this candidate knows. It sends nothing.
-// It is empty outside Run, in an outage, and between two leaders. A follower hears of a new leader
+// Leader returns the owner label of the last known leader, without contacting the store. It returns ""
+// outside Run, during an outage and between two leaders. A waiting candidate learns of a new leader
 // within a third of the TTL.
 func (c *Candidate) Leader() string {
 	c.mu.Lock()

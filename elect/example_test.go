@@ -19,7 +19,7 @@ func Example() {
 	err := candidate.Run(ctx, func(ctx context.Context, l *redlock.Lease) error {
 		fmt.Println(candidate.Leader(), "leads")
 		shutDown()
-		<-ctx.Done() // the work of a leader goes on until here
+		<-ctx.Done() // a leader works until its context ends
 		return nil
 	})
 	fmt.Println(err)

@@ -105,7 +105,7 @@ func TestOnlyACandidateThatHasWorkedOutlastsARefusal(t *testing.T) {
 				t.Error("it has tried more than once a second")
 			}
 			time.Sleep(62 * time.Second)
-			if !candidate.IsLeader() || strings.Count(logged.String(), "refuses a candidate") != round {
+			if !candidate.IsLeader() || strings.Count(logged.String(), "denied access to this candidate") != round {
 				t.Fatalf("after round %d IsLeader is %v, and the log is:\n%s", round, candidate.IsLeader(), &logged)
 			}
 		}

@@ -10,22 +10,22 @@ import (
 )
 
 // ErrStillRunning means that Options.Wait ended while another caller was still running the job of
-// this period. The error is also an ErrHeld.
+// this period. The error also matches redlock.ErrHeld.
 var ErrStillRunning = errors.New("the job is still running, so its outcome is unknown")
 
-// OverdueError means that the job was not started, because a run from an earlier period still has
-// the name. It is an ErrHeld, and errors.As finds it.
+// OverdueError means that the job was not started, because a run from an earlier period still blocks
+// the lock. It matches redlock.ErrHeld. Use errors.As to get the details.
 type OverdueError struct {
 	Name string
 	// Owner is the label of the holder, if it has one.
 	Owner string
-	// Since is about when the holder took the name. It is zero if the store cannot tell, for example
-	// because readers or another library hold the name.
+	// Since is approximately when the holder acquired the lock. It is zero if the store cannot tell, for
+	// example because readers or another library hold the lock.
 	Since time.Time
-	// Age is how long ago Since was when the job was refused, or 0.
+	// Age is the time from Since until the job was refused, or 0 if Since is unknown.
 	Age time.Duration
-	// KeptUntil is set if the earlier run has ended, but keeps the name until then. That happens
-	// after a change of the schedule, or if two schedules share a name.
+	// KeptUntil is the end of the earlier run's minimum hold, if that run has already finished. This
+	// happens after the schedule changes, or if two schedules share a lock.
 	KeptUntil time.Time
 
 	refusal error
@@ -56,11 +56,12 @@ func (e *OverdueError) Error() string {
 	return fmt.Sprintf("redlock: %q is overdue and was not started: %s and %s", e.Name, holder, state)
 }
 
-// Unwrap returns the ErrHeld with which the store has refused the name.
+// Unwrap returns the store's refusal, which matches redlock.ErrHeld.
 func (e *OverdueError) Unwrap() error { return e.refusal }
 
-// IsSkip reports whether an error of Start, StartSchedule or Acquire only means that another caller
-// has this period. It is false for an OverdueError and for ErrStillRunning.
+// IsSkip reports whether an error from Start, StartSchedule or Acquire only means that another caller
+// is running or has run this period's job. It returns false for an OverdueError and for
+// ErrStillRunning.
 func IsSkip(err error) bool {
 	_, overdue := errors.AsType[*OverdueError](err)
 	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
@@ -81,7 +82,7 @@ func (e stillRunningError) Unwrap() []error { return []error{ErrStillRunning, re
 
 // unknownHolderError is no ErrHeld, because the job may not be running anywhere.
 func unknownHolderError(name string) error {
-	return fmt.Errorf("redlock: %q was not started: the name is blocked, but %w shows a run that holds it", name, redlock.ErrNoQuorum)
+	return fmt.Errorf("redlock: %q was not started: the lock is not free, but its holder could not be determined: %w", name, redlock.ErrNoQuorum)
 }
 
 // lateError replaces err, the error of a try that limit has ended. That would look like the end of

@@ -1,22 +1,24 @@
-// Package every runs a job once for each period, although many hosts start it.
+// Package every runs a job once per period, even though many hosts start it.
 //
-// It is not a scheduler: all hosts start the job themselves, for example from cron. The first host
-// takes the lock, and the store keeps its name after the job has ended. The others find the name held
-// or kept, and skip. A run that still lasts in the next period is overdue: see OverdueError.
+// It is not a scheduler: each host starts the job itself, for example from cron. The first host
+// acquires the lock with a minimum hold, which keeps the lock unavailable after the job ends, so the
+// other hosts skip the job. An outage is reported as an error rather than a skip. If a run continues
+// into the next period, it is overdue: see [OverdueError].
 //
-// With DoSchedule the periods follow the schedule. The name is kept until shortly before the next
-// tick, so a late host runs the job only if the period has not run, and does not use up the next one.
+// With [DoSchedule], periods follow a schedule and the hold lasts until shortly before the next tick.
+// A late host runs the job only if it has not run in this period, and does not use up the next period.
+// Give each schedule its own lock name. If two jobs must not overlap, acquire a second, common lock
+// inside both.
 //
-// With Do a period has a fixed length, and counts from each run. The name is kept for half the period,
-// but a week at most. So the job runs once if the hosts start it less than a third of the period apart,
-// and a later start may repeat it and cost the next period. With a period below 6 s the store must also
-// answer each host within a sixth of the period. With one above two weeks the hosts must start well
-// within a week.
+// With [Do], a period has a fixed length and the hold lasts for half of it, up to a week. The job runs
+// once if the hosts start less than a third of the period apart. A later start may repeat the job and
+// cause the next period to be skipped. For periods below 6 s, the store must also answer each host
+// within a sixth of the period. For periods above two weeks, the hosts must start well within a week
+// of each other.
 //
-// docs/promises.md has the exact conditions under "Once for each period". On etcd, Locker.Close waits
-// for a name that is kept for up to 1.3 s, because etcd cannot free a name so soon by itself.
-//
-// The store must be able to keep names, which excludes ZooKeeper, and Redis with plain keys.
+// The store must support minimum holds, which excludes ZooKeeper, and Redis with plain keys. On etcd,
+// Locker.Close waits for holds that end within 1.3 s, because etcd cannot expire them so soon by
+// itself. See "Once for each period" in docs/promises.md for the exact guarantees.
 package every
 
 import (
@@ -34,7 +36,7 @@ import (
 // MinPeriod is the shortest period.
 const MinPeriod = time.Second
 
-// Options says how a run is made. The zero value, or nil, means every default.
+// Options configures a run. The zero value or nil selects the defaults.
 type Options struct {
 	// RetryFailed makes a period count as done only when the job has returned nil while it still had
 	// its lease. After an error or a panic the period is free at once, and after a crash once the lease
@@ -43,35 +45,40 @@ type Options struct {
 	// The job should not release its lease. If it does, the period counts as done until the job fails,
 	// so waiters skip instead of taking over, and a crash does not free the period.
 	RetryFailed bool
-	// Wait is how long a caller that finds the job running waits for the outcome. It skips if the job
-	// succeeds, and takes over if the job fails or its process dies. The wait also ends with the period
-	// of a Schedule, or after a sixth of a fixed period. The error is then ErrStillRunning, or an
-	// OverdueError. Wait needs RetryFailed. With the default, 0, the caller does not wait for the outcome.
+	// Wait is how long to wait for the outcome if another caller is running the job. The waiter skips the
+	// job if that run succeeds, and takes over if it fails or its process dies. The wait also ends when a
+	// Schedule's period ends, or after a sixth of a fixed period. A wait that times out returns
+	// ErrStillRunning or an OverdueError. Wait requires RetryFailed. The default, 0, does not wait.
 	Wait time.Duration
-	// TTL is how long a lease outlives its process. The default is the Locker's TTL, but at most TTLLimit.
+	// TTL is how long the lease lasts without renewal. The default is the Locker's TTL, but at most
+	// TTLLimit.
 	TTL time.Duration
-	// Owner labels the lease for people.
+	// Owner is a label that identifies the holder in status output and errors.
 	Owner string
-	// MaxHold bounds a run. Default 24 h; a negative value is no bound.
+	// MaxHold limits how long a run holds its lease. The default is 24 h, and a negative value means no
+	// limit.
 	MaxHold time.Duration
-	// OnWait is called while the caller waits for the nodes, for rivals or for an outcome. It must not block.
+	// OnWait is called while the caller waits for the store, competing callers or an outcome. It must not
+	// block.
 	OnWait func(redlock.Wait)
 	// OnOverdue is called when Do skips because of an overdue run. The default logs a warning to
 	// slog.Default(). All other functions return the error instead.
 	OnOverdue func(*OverdueError)
 }
 
-// DoSchedule runs job under the lock name, unless another caller has the current period of s. It
-// reports whether job was called, and returns when job does. A skip is no error, but an overdue run is
-// an OverdueError. A nil job is ErrBadOption. The other errors are those of StartSchedule,
-// Run.Succeeded and redlock.Locker.Do.
+// DoSchedule runs job under the named lock, unless another caller is running or has run it in the
+// current period of s. It waits for job to return, and reports whether job was called.
+//
+// A skip returns false and nil. If a run from an earlier period still blocks the lock, the error is an
+// *OverdueError. A nil job causes ErrBadOption. DoSchedule also returns errors from StartSchedule,
+// Run.Succeeded and redlock.Locker.Do, for example during an outage.
 func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
 	return do(ctx, name, job, func() (*Run, error) { return StartSchedule(ctx, lk, name, s, o) })
 }
 
-// Do is DoSchedule for a period of a fixed length. An overdue run is a skip here, and is passed to
-// o.OnOverdue, unless the caller has asked for the outcome with o.Wait.
+// Do is like DoSchedule for a period of fixed length. Unless o.Wait is set, it reports an overdue run
+// to o.OnOverdue and skips the job instead of returning an error.
 func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
 	o = cmp.Or(o, &Options{})
@@ -102,10 +109,12 @@ func do(ctx context.Context, name string, job jobFunc, start func() (*Run, error
 	return false, err
 }
 
-// StartSchedule takes the lock name for the current period of s, for a caller that cannot pass its
-// job to DoSchedule. It fails with an ErrHeld if the name is taken: see IsSkip.
+// StartSchedule acquires the named lock for the current period of s. Use it if you cannot pass your
+// job to DoSchedule as a function. It returns ErrHeld if the lock is not free; use IsSkip to tell an
+// ordinary skip from a problem.
 //
-// It waits for a quarantine until the period ends, and otherwise has the errors of Start and PeriodAt.
+// StartSchedule waits for nodes in quarantine until the period ends. Otherwise it returns the same
+// errors as Start and PeriodAt.
 func StartSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule, o *Options) (*Run, error) {
 	period, err := PeriodAt(s, time.Now())
 	if err != nil {
@@ -114,18 +123,19 @@ func StartSchedule(ctx context.Context, lk *redlock.Locker, name string, s Sched
 	return start(ctx, lk, name, scheduled{s, period}, o)
 }
 
-// Start is StartSchedule for a period of a fixed length.
+// Start is like StartSchedule for a period of fixed length. It calls Check before contacting the
+// store.
 //
-// While too few nodes vote it waits for a sixth of the period at most, or a second if that is more.
-// Then it fails with ErrNoQuorum, or with ErrOverloaded if it has spent that time behind other calls of
-// this Locker. With redlock.Options.FailFast it does not wait, and a quarantine is ErrQuarantined.
-// It also has the errors of Check, and has sent nothing then.
+// If too few nodes vote, Start waits for up to a sixth of the period or one second, whichever is
+// longer. It then returns ErrNoQuorum, or ErrOverloaded if it spent that time queued behind other
+// calls on this Locker. With redlock.Options.FailFast it does not wait, and reports a quarantine as
+// ErrQuarantined.
 func Start(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*Run, error) {
 	return start(ctx, lk, name, fixed{period: period, began: time.Now(), maxKeep: lk.Limits().MaxKeep}, o)
 }
 
-// Acquire is Start without o.RetryFailed and o.Wait, so the period is used up at once. The caller
-// releases the lease when its job ends, and the name stays kept. Lease.EndMinHold frees the period.
+// Acquire is like Start, but ignores o.RetryFailed and o.Wait, so the period is used up immediately.
+// Release the lease when the job ends. The minimum hold remains unless you call Lease.EndMinHold.
 func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*redlock.Lease, error) {
 	once := *cmp.Or(o, &Options{})
 	once.RetryFailed = false
@@ -137,14 +147,16 @@ func Acquire(ctx context.Context, lk *redlock.Locker, name string, period time.D
 	return run.Lease, nil
 }
 
-// Check lets a program fail at its start, and not when its job is first due. It sends nothing.
-// A period below MinPeriod is ErrBadOption, and a store that keeps no names is ErrUnsupported.
+// Check validates the configuration without contacting the store, so that a program can fail at
+// startup rather than when its job is first due. It returns ErrBadOption if period is below MinPeriod,
+// and ErrUnsupported if the store does not support minimum holds.
 func Check(lk *redlock.Locker, period time.Duration) error {
 	switch {
 	case period < MinPeriod:
 		return backend.BadOption("period %v is below %v", period, MinPeriod)
 	case lk.Limits().MaxKeep == 0:
-		return fmt.Errorf("redlock: %w: once for each period: ZooKeeper, and Redis with plain keys, keep no names", redlock.ErrUnsupported)
+		return fmt.Errorf("redlock: %w: scheduled jobs need minimum holds, which are unavailable on ZooKeeper and with plain keys",
+			redlock.ErrUnsupported)
 	}
 	return nil
 }

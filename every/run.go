@@ -10,8 +10,9 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 )
 
-// Run is the right to run the job of one period. The caller runs the job under Lease, calls Succeeded
-// if all went well, and releases Lease. If the job never started, Lease.EndMinHold frees the period.
+// Run represents one period's run of a job. Run the job under Lease, call Succeeded if it succeeds,
+// and then release Lease. If the job could not start, call Lease.EndMinHold so that another caller can
+// run it.
 type Run struct {
 	Lease *redlock.Lease
 

@@ -6,26 +6,31 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Schedule says when a job is due. The schedules of robfig/cron implement it. They have no tick in an
-// hour that daylight saving time skips, so use them only if the job is not started for such an hour.
+// Schedule determines when a job is due. For example, cron.ParseStandard("0 3 * * *") from robfig/cron
+// returns a Schedule.
+//
+// The implementation decides the syntax and how to handle daylight saving time, so both can differ
+// from the command's --schedule. In particular, robfig/cron has no tick in an hour that daylight
+// saving time skips, so use it only if your scheduler also skips those runs.
 type Schedule interface {
 	// Next returns the first tick after t. All hosts must get the same ticks whenever they ask, so a
 	// schedule that counts from t, such as "@every 1h", does not work.
 	Next(t time.Time) time.Time
 }
 
-// Period is the time in which a start counts for one tick of a Schedule. It begins a margin before
-// that tick, for hosts that are early. The margin is a sixth of the time since the previous tick, but at
-// most a minute.
+// Period is the interval in which a run counts for one tick of a Schedule. To allow for early hosts,
+// it begins shortly before the tick. This margin is a sixth of the time since the previous tick, but
+// at most a minute.
 type Period struct {
 	// Tick is when the job is due, and Next is the tick after it.
 	Tick, Next time.Time
-	// Begin is the margin before Tick, and End is the Begin of the next period.
+	// Begin is Tick minus the margin, and End is when the next period begins.
 	Begin, End time.Time
 }
 
-// PeriodAt returns the period of s in which t lies. It fails with ErrBadOption if s is nil, counts from
-// the time that it is given, has ticks less than MinPeriod apart, or has no next tick within ten years.
+// PeriodAt returns the period of s that contains t. It returns ErrBadOption if s is nil, is a relative
+// interval such as "@every 24h", has ticks less than MinPeriod apart, or has no next tick within ten
+// years.
 func PeriodAt(s Schedule, t time.Time) (Period, error) {
 	if s == nil {
 		return Period{}, backend.BadOption("the schedule is nil")
@@ -44,7 +49,7 @@ func periodOfLastTick(s Schedule, t time.Time) (Period, error) {
 	case !next.After(t) || next.Sub(t) > backend.MaxKeepUntil:
 		return Period{}, backend.BadOption("the schedule has no next tick")
 	case !s.Next(next.Add(-time.Nanosecond)).Equal(next):
-		return Period{}, backend.BadOption("the schedule is an interval, so each host would have its own ticks: use times of the clock, or every.Do")
+		return Period{}, backend.BadOption("the schedule is an interval, so each host would have its own ticks: use fixed times or every.Do")
 	}
 	tick := lastTick(s, t)
 	if gap := next.Sub(tick); gap < MinPeriod {

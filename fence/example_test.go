@@ -18,7 +18,7 @@ func Example() {
 	first, second := fence.Claim{Token: 33}, fence.Claim{Token: 34}
 	open(first)
 	open(second)
-	fmt.Println(gate.Check(first)) // who had been asleep
+	fmt.Println(gate.Check(first)) // the first holder wakes up too late
 	// Output:
 	// exclusive token 33: <nil>
 	// exclusive token 34: <nil>

@@ -1,35 +1,42 @@
-// Package fence has the fencing token, a number by which a resource tells a late holder of a
-// lock from the present one, and the rule by which gates check it. The packages below it are
-// ready-made gates: memgate, sqlgate, httpgate, redisgate and filegate. docs/gates.md says
-// which one to take.
+// Package fence defines fencing tokens and the rule by which a gate checks them. A gate protects a
+// resource from late writes: it remembers the highest token that it has seen, and refuses older
+// tokens.
+//
+// The subpackages memgate, sqlgate, httpgate, redisgate and filegate provide gates for common
+// resources. See docs/gates.md for an introduction.
 package fence
 
 import "strconv"
 
-// Token is the fencing number of one grant. For one lock name tokens are
-// unique, but for readers that come at the same time, who may share one, and a
-// grant whose Acquire began after another Acquire had returned has the larger
-// token. Zero is no token.
+// Token is the fencing token of a lease. If one Acquire returns before another is called for the same
+// lock, the later lease has the larger token. The tokens of a lock are unique, except that
+// simultaneous readers may get the same token. Zero is not a valid token.
 //
-// Open the gate of the guarded resource with the token before anything is read
-// there: from then on older tokens are refused, and a holder which slept past
-// the end of its lease is stopped. See Martin Kleppmann, "How to do
-// distributed locking" (2016), for why no lease can do without it.
+// Open the resource's gate with the token before you read anything. From then on the gate refuses
+// older tokens, which stops a holder that was paused until after its lease expired. Martin Kleppmann's
+// "How to do distributed locking" (2016) explains why a lease alone is not enough.
 type Token uint64
 
-// MaxToken is the largest token that can be given out. Nodes count in Lua
-// numbers, which are exact below 2^53.
+// MaxToken is the largest valid token, about 9e15. Redis nodes count in Lua numbers, which are exact
+// only below 2^53.
 const MaxToken Token = 1<<53 - 1
 
 // String returns the token in decimal digits.
 func (t Token) String() string { return strconv.FormatUint(uint64(t), 10) }
 
-// Plus returns t + offset, for a gate whose lock has moved to a store with smaller tokens. All
-// holders add the same offset from then on, which lifts their tokens above those of the old store.
-// The gate stays as it is, so it refuses late holders of the old store. docs/gates.md says how to
-// find the offset.
+// Plus returns t + offset. Use it after moving a lock to a store that issues smaller tokens, so that
+// the gate accepts the new holders and still refuses late holders from the old store. See
+// docs/gates.md for the steps.
 //
-// If t or the sum is no valid token, Plus returns zero, which every gate refuses.
+// All holders, exclusive or shared, must add the same offset, because a client without it is refused
+// once a client with it has opened the gate. Only the gate sees the offset: status output, handles,
+// logs and REDLOCK_FENCES show the store's own tokens.
+//
+// An offset that is larger than necessary is safe, so any number above all of the old store's tokens
+// works for every lock. Redis and PostgreSQL tokens follow the microseconds since 1970, and stay below
+// 2e15 until 2033. Tokens start near 1 on etcd, and near 1 or 2^32 on ZooKeeper.
+//
+// If t is invalid or the sum exceeds MaxToken, Plus returns zero, which every gate refuses.
 func (t Token) Plus(offset uint64) Token {
 	if !t.Valid() || offset > uint64(MaxToken-t) {
 		return 0

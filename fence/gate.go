@@ -7,26 +7,23 @@ import (
 )
 
 var (
-	// ErrStale: the gate has been opened with a token that goes before this
-	// one. Stop the work: somebody else has the lock, or had it since. The
-	// error is a *StaleError.
+	// ErrStale means that the gate has been opened with a newer token. Stop working, because another
+	// client has acquired the lock in the meantime. Use errors.As to get the *StaleError.
 	ErrStale = errors.New("fence: the token is stale")
-	// ErrNotOpen: the gate has not been opened with this token, or what it
-	// remembered was lost since. Take a new lease and begin again from what
-	// the resource says.
+	// ErrNotOpen means that the gate was never opened with this token, or has lost its tokens since.
+	// Acquire a new lease and start again from the resource's current state.
 	ErrNotOpen = errors.New("fence: the gate was not opened with this token")
-	// ErrBadToken: not a token that can have been given out.
-	ErrBadToken = errors.New("fence: not a token")
+	// ErrBadToken means that a value is not a valid token, which indicates a bug in the caller.
+	ErrBadToken = errors.New("fence: invalid token")
 )
 
-// Claim is what the holder of a lease shows to a gate: its token, and whether
-// it holds the lock together with others.
+// Claim is what a holder presents to a gate: its token, and whether its lease is shared.
 type Claim struct {
 	Token  Token
 	Shared bool
 }
 
-// String says, for example, "exclusive token 33".
+// String returns a description such as "exclusive token 33".
 func (c Claim) String() string {
 	if c.Shared {
 		return "shared token " + c.Token.String()
@@ -34,11 +31,11 @@ func (c Claim) String() string {
 	return "exclusive token " + c.Token.String()
 }
 
-// StaleError says which token was refused, and which one had been there.
+// StaleError reports a refused token and the token that superseded it.
 type StaleError struct {
 	Resource string // empty if the gate has no name for it
-	Claim    Claim  // what was refused
-	Seen     Claim  // what the gate had been opened with
+	Claim    Claim  // the refused claim
+	Seen     Claim  // the claim that superseded it
 }
 
 func (e *StaleError) Error() string {
@@ -49,29 +46,29 @@ func (e *StaleError) Error() string {
 	return fmt.Sprintf("fence: %v is stale%s: the gate was opened with %v", e.Claim, of, e.Seen)
 }
 
-// Is makes errors.Is find ErrStale.
+// Is reports whether target is ErrStale.
 func (e *StaleError) Is(target error) bool { return target == ErrStale }
 
-// Gate is what a gate remembers of one resource, and the decision that every
-// gate makes from it. It is a plain value without a lock or a store. The
-// packages below this one are gates that are ready to use; whoever writes
-// another one keeps a Gate together with the data and changes both in one step.
+// Gate holds the tokens of one resource and implements the rule that all gates follow. It is a plain
+// value, with no synchronisation or storage of its own.
 //
-// One resource is guarded by one lock: the tokens of two lock names say nothing
-// about each other.
+// To protect a new kind of resource, store a Gate with the data and update both atomically. For
+// example, in an object store that supports If-Match, keep the tokens inside the object.
+//
+// Always use the same lock for a resource, because tokens of different locks cannot be compared.
 type Gate struct {
 	Exclusive Token // the highest exclusive token it was opened with
 	Shared    Token // the highest shared token it was opened with
 }
 
-// Open returns the gate as it is after c was admitted, or a *StaleError or
-// ErrBadToken and the gate unchanged. A holder opens the gate before it reads
-// anything: if its first operation were a write, an older holder could still
-// write between what it read and what it writes. Opening again is allowed.
+// Open returns the state of the gate after admitting c. If c is refused, Open returns the unchanged
+// gate and a *StaleError or ErrBadToken.
 //
-// A shared token is admitted if it is above every exclusive one; an exclusive
-// token if none of the others, of either kind, is above it, and no shared one
-// is equal to it.
+// A shared token is admitted if it is greater than g.Exclusive. An exclusive token is admitted if it
+// is at least g.Exclusive and greater than g.Shared. A holder may open the gate more than once.
+//
+// Open the gate before the first read. Otherwise an older holder could still write between your read
+// and your write, and you would overwrite its change.
 func (g Gate) Open(c Claim) (Gate, error) {
 	if !c.Token.Valid() {
 		return g, fmt.Errorf("%w: %v", ErrBadToken, c)
@@ -87,9 +84,8 @@ func (g Gate) Open(c Claim) (Gate, error) {
 	return g, nil
 }
 
-// Check tells whether c may act now: read, and write if it is exclusive. The
-// error is a *StaleError if another claim was admitted since that goes before
-// c, and ErrNotOpen if c was never admitted.
+// Check returns nil if c may use the resource now: to read, and also to write if c is exclusive. It
+// returns a *StaleError if a newer claim has superseded c, and ErrNotOpen if c was never admitted.
 func (g Gate) Check(c Claim) error {
 	if seen, stale := g.before(c); stale {
 		return &StaleError{Claim: c, Seen: seen}
@@ -104,7 +100,7 @@ func (g Gate) Check(c Claim) error {
 	return nil
 }
 
-// before returns the claim, if any, that goes before c.
+// before returns the claim, if any, that supersedes c.
 func (g Gate) before(c Claim) (seen Claim, stale bool) {
 	switch {
 	case c.Shared:
@@ -117,13 +113,11 @@ func (g Gate) before(c Claim) (seen Claim, stale bool) {
 	return Claim{}, false
 }
 
-// Valid tells whether t can have been given out: it is neither zero nor above
-// MaxToken.
+// Valid reports whether t is between 1 and MaxToken.
 func (t Token) Valid() bool { return t > 0 && t <= MaxToken }
 
-// ParseToken reads a token as String writes it, and as `redlock run` hands it
-// to its command in REDLOCK_FENCE: decimal digits and nothing else. The error
-// is ErrBadToken.
+// ParseToken parses a token in decimal digits, as returned by Token.String or passed by `redlock run`
+// in REDLOCK_FENCE. It returns ErrBadToken for any other input.
 func ParseToken(s string) (Token, error) {
 	n, err := strconv.ParseUint(s, 10, 64)
 	t := Token(n)

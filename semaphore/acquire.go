@@ -14,14 +14,15 @@ import (
 	"example.com/redlock"
 )
 
-// Acquire takes a slot, and waits in the queue while all are taken. A caller that is alone gets slot 0.
-// The caller releases the slot. The errors are those of redlock.Locker.Acquire: if o.Wait is over,
-// it is ErrHeld.
+// Acquire acquires a slot, waiting in the queue if none is free. A sole caller gets slot 0. The caller
+// must release the slot. Acquire returns the same errors as redlock.Locker.Acquire, including ErrHeld
+// when o.Wait expires.
 //
-// With the context of a slot a caller may take another one, but gets ErrNested if all slots are its own.
-// If the holders of all slots wait for another, and neither o.Wait nor a deadline bounds their waits,
-// the holder of slot 0 gets ErrNested after about ten seconds, one call at a time. It should then release
-// its slot. The deadlock is not detected if a holder waits with an n that is too small to include its own slot.
+// A holder may pass its slot's context to acquire another slot, but gets ErrNested if it already holds
+// them all. If every holder waits for another slot without o.Wait or a deadline, they deadlock. The
+// holder of slot 0 then gets ErrNested after about ten seconds, one call at a time, and should release
+// its slot. The deadlock is not detected if a holder waits with an n that is too small to include its
+// own slot.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})
 	lease, err := s.locker.Compose(s.name, o.forSlot(o.Wait, o.OnWait), func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
@@ -35,10 +36,11 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	return &Slot{Lease: lease, Index: slices.Index(s.slotNames(), lease.Name())}, nil
 }
 
-// TryAcquire takes a slot that is free, and that no caller waits for. If there is none, it fails with
-// ErrHeld. o.Wait does not apply.
+// TryAcquire acquires a free slot that no other caller is waiting for, or returns ErrHeld if there is
+// none. It ignores o.Wait.
 //
-// It does not look at the queue, so it can take a slot that the first waiter has not yet asked for.
+// Because TryAcquire does not check the queue, it can get a slot that the first waiter has not yet
+// requested.
 func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
 	try := *cmp.Or(o, &Options{})
 	try.Wait = redlock.NoWait

@@ -30,5 +30,5 @@ func Example() {
 	// Output:
 	// slot 0 is the lock import#0
 	// slot 1 is the lock import#1
-	// redlock: acquire "import": every slot (of 2) is held by somebody else
+	// redlock: acquire "import": every slot (of 2) is held by another client
 }

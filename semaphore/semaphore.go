@@ -1,23 +1,24 @@
-// Package semaphore lets at most n callers work at the same time, over many processes.
+// Package semaphore lets at most n callers work at the same time, across many processes.
 //
-// A semaphore is n ordinary locks, the slots, and one more, the entrance. For the name "import"
-// they are "import#0", "import#1" and so on, and "import#entrance". While no caller waits, callers take
-// free slots in parallel. The others queue for the entrance, whose holder waits for all slots and keeps the
-// first that it gets. So waiters are served in order, and only one of them at a time waits for n locks.
+// A semaphore consists of n ordinary locks, called slots. Each slot has its own fencing tokens and one
+// holder at a time, under the conditions in docs/promises.md. A crashed holder's slot becomes free
+// after its TTL. If callers disagree on n, the largest value is the limit.
 //
-// One caller at a time cannot keep a large semaphore busy. So with more than 16 slots, waiters near the
-// front of a moving queue count the free slots, and take one if that leaves enough for all callers ahead.
-// When k slots come free, the first k waiters still get them, but may start in any order. The waiters of
-// one Locker share these counts, each of which inspects up to n locks.
+// While no caller is waiting, callers acquire free slots in parallel. Waiters are served in order, and
+// each costs several round trips, so a semaphore suits jobs rather than individual requests. The
+// Locker's Observer and Logger see one wait and one lease per caller, under the semaphore's name.
 //
-// The Observer and the Logger see one wait and one lease for each caller, under the name "import".
+// # Locks in the store
 //
-// While the holder of "import#2" waits without a bound for another slot, it also holds "import#2#waiting",
-// so that a deadlock can be detected.
+// The semaphore "import" is independent of the lock "import". Its slots are named "import#0",
+// "import#1" and so on. Waiters queue for the lock "import#entrance", whose holder waits for all slots
+// and keeps the first that it gets. While the holder of "import#2" waits for a second slot without a
+// time limit, it also holds "import#2#waiting", so that deadlocks can be detected.
 //
-// Each slot has one holder under the conditions of docs/promises.md, and has its own fencing tokens.
-// The slot of a holder that died is free after its TTL. If callers disagree on n, the largest is
-// the bound. The lock "import" itself has nothing to do with the semaphore.
+// Serving one waiter at a time cannot keep a large semaphore busy. With more than 16 slots, waiters
+// near the front of a moving queue therefore count the free slots, and acquire one if that leaves
+// enough for all callers ahead. When k slots become free, the first k waiters still get them, but may
+// start in any order. Each count inspects up to n locks, and is shared by the waiters of one Locker.
 package semaphore
 
 import (
@@ -30,27 +31,27 @@ import (
 )
 
 const (
-	// MaxSlots is the largest n.
+	// MaxSlots is the largest number of slots that a semaphore can have.
 	MaxSlots = 256
 	// maxNameBytes leaves room for the suffixes in the name of a lock.
 	maxNameBytes = 500
 )
 
-// Semaphore has n slots. It is safe for concurrent use.
+// Semaphore limits concurrent work to a fixed number of slots. It is safe for concurrent use.
 type Semaphore struct {
 	locker *redlock.Locker
 	name   string
 	n      int
 }
 
-// New returns the semaphore name, with n slots. It sends nothing. It fails with ErrBadOption unless
-// n is 1 to MaxSlots, and name has 1 to 500 bytes.
+// New returns a semaphore with the given name and n slots, without contacting the store. It returns
+// ErrBadOption unless n is between 1 and MaxSlots and name has 1 to 500 bytes.
 func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 	switch {
 	case n < 1 || n > MaxSlots:
-		return nil, backend.BadOption("%d slots, not 1 to %d", n, MaxSlots)
+		return nil, backend.BadOption("the semaphore has %d slots, but must have 1 to %d", n, MaxSlots)
 	case name == "" || len(name) > maxNameBytes:
-		return nil, backend.BadOption("the name of a semaphore has %d bytes, not 1 to %d", len(name), maxNameBytes)
+		return nil, backend.BadOption("the name of a semaphore has %d bytes, but must have 1 to %d", len(name), maxNameBytes)
 	}
 	return &Semaphore{locker: lk, name: name, n: n}, nil
 }
@@ -68,18 +69,19 @@ func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
 
 func (s *Semaphore) markerName(i int) string { return s.name + "#" + strconv.Itoa(i) + "#waiting" }
 
-// Options says how a slot is taken. The zero value, or nil, means every default. A field that
-// redlock.AcquireOptions also has means the same here.
+// Options configures how a slot is acquired. The zero value or nil selects the defaults. Fields that
+// also exist in redlock.AcquireOptions have the same meaning here.
 type Options struct {
-	// TTL is how long a slot outlives a holder that died.
+	// TTL is how long a crashed holder blocks its slot.
 	TTL time.Duration
-	// Owner labels the slot for people.
+	// Owner is a label that identifies the holder in status output.
 	Owner string
-	// Wait bounds the whole wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends.
-	// A caller that is still in the queue when it is over tries once more, as TryAcquire does.
-	// Tries are interrupted two seconds after the end of the wait.
+	// Wait limits the total wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends. A caller
+	// that is still queued when the time is up makes a last attempt like TryAcquire, and so may get a slot
+	// that the first waiter has not yet requested. Attempts are interrupted two seconds after the wait
+	// ends.
 	Wait time.Duration
-	// MaxHold bounds the life of the lease. Default 24 h; a negative value is no bound.
+	// MaxHold limits how long the slot is held. The default is 24 h, and a negative value means no limit.
 	MaxHold time.Duration
 	// OnWait is called in the caller's goroutine while it waits, and must not block. Position counts
 	// the callers before this one. Owner is empty, because there is no single holder.
@@ -90,16 +92,17 @@ type Options struct {
 	Inherited func(ctx context.Context, slot string) bool
 }
 
-// Slot is the lease of one slot. Its Name is that of the slot's lock, such as "import#2".
-// Tokens of different slots cannot be compared, so show a gate that name with the token.
+// Slot is a lease on one slot. Its Name method returns the name of the slot's lock, such as
+// "import#2". Use that name as the resource of a gate, because tokens of different slots cannot be
+// compared.
 type Slot struct {
 	*redlock.Lease
-	// Index is the number of the slot, from 0 to n-1. Nobody else has it while the lease lasts.
+	// Index is the number of the slot, from 0 to n-1. No other caller has it during the lease.
 	Index int
 }
 
-// Do takes a slot, runs body and releases the slot, as redlock.Locker.Do does with a lock.
-// A nil body is ErrBadOption.
+// Do acquires a slot, runs body and releases the slot, as redlock.Locker.Do does with a lock.
+// It returns ErrBadOption if body is nil.
 func (s *Semaphore) Do(ctx context.Context, o *Options, body func(ctx context.Context, slot *Slot) error) error {
 	if body == nil {
 		return backend.BadOption("the body for a slot of %q is nil", s.name)

@@ -8,17 +8,17 @@ import (
 	"example.com/redlock"
 )
 
-// Status says who has the slots of a semaphore, and who waits.
+// Status describes the holders and waiters of a semaphore.
 type Status struct {
 	// Slots has the status of each slot, by its index.
 	Slots []redlock.Status
-	// Line has the first callers that wait, in order, and Waiting says how many there are.
+	// Line lists the first callers in the queue, in order. Waiting is the total number of waiters.
 	Line    []redlock.Waiter
 	Waiting int
 }
 
-// Inspect says who has the slots and who waits. It reads n+1 locks, and not at one instant.
-// If one cannot be read, it returns the first such error with what it has found.
+// Inspect returns the semaphore's holders and waiters. It reads n+1 locks separately, so the result is
+// not an atomic snapshot. If a read fails, Inspect returns the first error with a partial result.
 func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
 	found, err := s.inspectAll(ctx, append([]string{s.entranceName()}, s.slotNames()...))
 	entrance := found[0]

@@ -1,24 +1,24 @@
-// Package filegate is a gate around one file. Processes on one host that go through it use
-// the file one after the other and always see it whole. Late holders of a lock are refused.
+// Package filegate protects a local file from late writes by checking fencing tokens. Processes that
+// use the gate access the file one at a time, and never see a partial write.
 //
-// It keeps two more files beside FILE, and both stay. FILE.gate has the highest tokens that
-// the gate was opened with. FILE.lock excludes other processes during an operation (flock).
-// A file is never changed in place: a new one is written beside it (FILE.new), synced and
-// renamed. The same holds for FILE.gate. So after a crash each of them is the old one or the
-// new one.
+// The gate keeps two permanent files beside FILE. FILE.gate stores the highest tokens, and FILE.lock
+// is locked with flock during each operation. A write creates FILE.new, syncs it and renames it.
+// FILE.gate is updated in the same way, so after a crash each file is either the old or the new
+// version.
 //
-// The new file keeps the mode of the old one, and its owner and group as far as the process
-// may set them. Access lists (ACLs), other extended attributes and hard links are not kept. A symbolic link stays, and the file
-// that it leads to is replaced. One that leads nowhere gives way to the new file.
+// The new file keeps the old file's mode, and its owner and group if the process may set them. Only
+// root can set the owner, so otherwise the file belongs to the user who wrote it last. Access control
+// lists, other extended attributes and hard links are not preserved. If FILE is a symbolic link, its
+// target is replaced, or the link itself if the target does not exist.
 //
-// It protects one name of the file, and only what goes through the gate:
+// The gate has these limits:
 //   - Other programs may read the file, but must not write it.
-//   - A symbolic or hard link to the file counts as another resource.
+//   - It protects one path. A symbolic or hard link to the file counts as another resource.
 //   - It does not work between hosts on a network file system whose flock is local.
-//   - On Windows the error is errors.ErrUnsupported.
+//   - On Windows it returns errors.ErrUnsupported.
 //
-// Several files are not replaced together: a holder that fails half-way leaves what it had
-// done. It opens all their gates, in a fixed order, before it reads from the first.
+// To use several files, open all their gates in a fixed order before reading. The files are replaced
+// separately, so a holder that fails may leave only some of them changed.
 package filegate
 
 import (
@@ -32,21 +32,22 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Gate guards one file. Its methods may be called from any goroutine.
+// Gate guards one file. It is safe for concurrent use.
 type Gate struct {
 	path string
 	run  func([]step) error
 }
 
-// New returns the gate of the file at path. The file need not exist; its folder
-// must, once the gate is opened.
+// New returns a gate for the file at path. The file need not exist, but its directory must exist when
+// the gate is opened.
 func New(path string) *Gate { return &Gate{path: path, run: runAll} }
 
-// Open opens the gate for the holder of an exclusive lease. From then on older
-// tokens are refused, also after a crash. ctx bounds the wait for operations of
-// others. The error is a *fence.StaleError if the gate was opened with a token
-// that goes before this one, fence.ErrBadToken, ctx.Err(), or of the file system: then
-// the gate may or may not be open, and Open may be called again.
+// Open opens the gate with an exclusive lease's token, so that older tokens are refused from now on,
+// even after a crash. The context limits the wait for other operations to finish.
+//
+// Open returns a *fence.StaleError if a newer token has opened the gate, and can also fail with
+// fence.ErrBadToken or ctx.Err(). After a file system error the gate may or may not be open, and it is
+// safe to call Open again.
 func (g *Gate) Open(ctx context.Context, token fence.Token) (*Writer, error) {
 	p := pass{g, fence.Claim{Token: token}}
 	if err := p.open(ctx); err != nil {
@@ -55,8 +56,7 @@ func (g *Gate) Open(ctx context.Context, token fence.Token) (*Writer, error) {
 	return &Writer{p}, nil
 }
 
-// OpenShared opens the gate for the holder of a shared lease, which may read
-// beside others. Its errors are those of Open.
+// OpenShared is like Open for a shared lease, whose holder may read alongside other readers.
 func (g *Gate) OpenShared(ctx context.Context, token fence.Token) (*Reader, error) {
 	p := pass{g, fence.Claim{Token: token, Shared: true}}
 	if err := p.open(ctx); err != nil {
@@ -65,24 +65,23 @@ func (g *Gate) OpenShared(ctx context.Context, token fence.Token) (*Reader, erro
 	return &Reader{p}, nil
 }
 
-// Writer is an opened gate that one may read and write through. It is for one
-// lease, and needs no closing. Goroutines that share it, or the token, are let in
-// alike: nothing keeps another's write out between a read and a write of one.
+// Writer reads and writes through an open gate. Use it for one lease only; it does not need to be
+// closed. Each operation is atomic, but goroutines that share a Writer or a token need their own mutex
+// to keep a read and a later write together.
 type Writer struct{ pass pass }
 
-// ReadFile returns what the file holds. If the token is stale by now, the error
-// is a *fence.StaleError; fence.ErrNotOpen if FILE.gate was deleted;
-// fs.ErrNotExist if there is no file.
+// ReadFile returns the contents of the file. It fails with a *fence.StaleError if the token has become
+// stale, fence.ErrNotOpen if FILE.gate was deleted, and fs.ErrNotExist if the file does not exist.
 func (w *Writer) ReadFile(ctx context.Context) ([]byte, error) { return w.pass.readFile(ctx) }
 
-// WriteFile replaces what the file holds, and returns when that would survive a power
-// cut. If the token is stale by now, nothing is done and the error is that of ReadFile.
-// After an error of the file system the file is the old one or the new one.
+// WriteFile replaces the contents of the file, and returns once the change would survive a power cut.
+// It checks the token as ReadFile does, and writes nothing if the token is refused. After a file
+// system error, the file has either its old or its new contents.
 func (w *Writer) WriteFile(ctx context.Context, data []byte) error {
 	return w.pass.locked(ctx, func() error { return w.pass.gate.replace(w.pass.gate.path, data) })
 }
 
-// Reader is an opened gate that one may read through.
+// Reader reads through a gate that was opened for a shared lease. It does not need to be closed.
 type Reader struct{ pass pass }
 
 // ReadFile is like Writer.ReadFile.
@@ -172,7 +171,7 @@ func (g *Gate) read() (fence.Gate, error) {
 	}
 	_, err = fmt.Sscanf(string(text), gateFormat, &has.Exclusive, &has.Shared)
 	if err != nil || fmt.Sprintf(gateFormat, has.Exclusive, has.Shared) != string(text) {
-		return has, fmt.Errorf("filegate: %s%s is not what this package wrote: %q", g.path, gateSuffix, strings.TrimSpace(string(text)))
+		return has, fmt.Errorf("filegate: %s%s has an invalid format: %q", g.path, gateSuffix, strings.TrimSpace(string(text)))
 	}
 	return has, nil
 }

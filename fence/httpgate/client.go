@@ -7,17 +7,18 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Open returns a client like c (nil for http.DefaultClient) for the holder of an
-// exclusive lease: all its requests carry the name of the lock and the token.
-// The first request opens the gate, so whoever is to read and then write reads
-// through this client as well. If c is of an earlier Open, its name and token are
-// replaced. There is nothing to close: it shares c's Transport. A stale token comes
-// back as a response with status 412, not as an error: see Refused.
+// Open returns a copy of c that sends the lock's name and an exclusive lease's token with every
+// request. The first request opens the gate, so use the returned client for reads as well as writes. A
+// stale token produces a response with status 412 rather than an error, so pass every response to
+// [Refused].
+//
+// A nil c means http.DefaultClient. If c came from an earlier Open, its name and token are replaced.
+// The copy shares c's Transport and does not need to be closed.
 func Open(c *http.Client, name string, token fence.Token) *http.Client {
 	return withClaim(c, name, fence.Claim{Token: token})
 }
 
-// OpenShared is Open for the holder of a shared lease, which may only read.
+// OpenShared is like Open for a shared lease, which may only read.
 func OpenShared(c *http.Client, name string, token fence.Token) *http.Client {
 	return withClaim(c, name, fence.Claim{Token: token, Shared: true})
 }
@@ -76,9 +77,9 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// Refused returns the *fence.StaleError if resp is a gate's answer to a stale
-// token, and nil if not. A 412 of other origin (If-Match) is none. If resp does
-// not say which request it answers, the error lacks the name and the claim.
+// Refused returns a *fence.StaleError if a gate has refused the request's token as stale. It returns
+// nil for any other response, including a 412 caused by If-Match. If resp.Request is nil, the error's
+// Resource and Claim are empty.
 func Refused(resp *http.Response) error {
 	if resp.StatusCode != http.StatusPreconditionFailed {
 		return nil

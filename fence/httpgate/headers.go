@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// The headers.
+// These headers carry the lock's name, the fencing token and the lease's mode.
 const (
 	KeyHeader   = "Redlock-Key"
 	FenceHeader = "Redlock-Fence"
@@ -45,7 +45,7 @@ func single(h http.Header, name string) (string, error) {
 	case 1:
 		return values[0], nil
 	default:
-		return "", fmt.Errorf("httpgate: %s comes %d times", name, len(values))
+		return "", fmt.Errorf("httpgate: the header %s appears %d times", name, len(values))
 	}
 }
 

@@ -1,31 +1,29 @@
-// Package httpgate is a gate in front of an http.Handler, and the client's side of it.
-// Requests carry the fencing token of the lock that they are made under.
+// Package httpgate protects an HTTP service from late writes by checking a fencing token on every
+// request. Servers wrap their handlers with [Gate.Handler], and clients send the token with [Open].
 //
-// It protects what the handler reads and changes while it serves a request:
-//   - Requests of a late holder of the lock get 412 Precondition Failed.
-//   - The others are served one after the other, and readers beside each other.
-//   - A newer holder is served only once the request of an older one is over.
+// A request with a stale token gets 412 Precondition Failed. Other requests for a resource are served
+// one at a time, except that holders of shared leases can read concurrently. A new holder waits until
+// the previous holder's request has finished.
 //
-// It does not protect what can be changed around the handler, nor what the handler goes on
-// doing after it has returned. A handler that fails half-way leaves what it had done. A holder
-// of several locks opens all gates, in a fixed order, before it reads from the first.
+// The gate does not protect changes that bypass the handler or continue after it returns, and does not
+// undo the work of a handler that fails. A client that holds several locks must open all their gates,
+// in a fixed order, before reading.
 //
-// Tokens are kept in memory unless Options.Store says otherwise. After a restart the first
-// request of each resource is believed, and two processes that serve the same resource do not
-// know of each other's tokens. If the handler keeps its data in a database, check the token
-// there, in the same transaction: ClaimOf returns it, and package sqlgate checks it.
+// Tokens are kept in memory unless you set Options.Store. The gate therefore accepts any token after a
+// restart, and two server processes do not see each other's tokens. If the handler uses a database,
+// get the token from [ClaimOf] and check it in the transaction with package sqlgate.
 //
-// The headers, for clients in other languages:
+// Clients in other languages send these headers:
 //
-//	Redlock-Key    the name of the lock; bytes other than visible ASCII, and %, as %XX
+//	Redlock-Key    the name of the lock, with % and all but visible ASCII encoded as %XX
 //	Redlock-Fence  the fencing token, in decimal digits
-//	Redlock-Mode   exclusive, the default, or shared
+//	Redlock-Mode   exclusive (the default) or shared
 //
-// A response of 412 has the last two as well. They say what the gate had been opened with.
+// In a 412 response, the last two headers describe the newer token that opened the gate.
 //
-// An answer from a cache would bypass the gate. So all answers have Cache-Control: no-store,
-// and Vary with these headers. A handler may set another Cache-Control, as long as caches
-// still ask the gate each time: no-cache does.
+// Because a cached response would bypass the gate, every response has Cache-Control: no-store and
+// lists these headers in Vary. A handler may set another Cache-Control value, such as no-cache,
+// provided that caches still contact the server for every request.
 package httpgate
 
 import (
@@ -38,45 +36,40 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 )
 
-// Store remembers for each resource what it was opened with, and admits
-// requests to it. Memory is one; one that survives a restart can stand on a
-// database.
+// Store records the tokens of each resource and admits requests to it. The default is Memory. To keep
+// tokens across restarts, implement Store on a database.
 type Store interface {
-	// Enter opens resource for claim, waits until those who are inside and may
-	// not be there together with claim have left, and returns. Until leave is
-	// called, nobody enters who may not be there together with claim: an
-	// exclusive one is alone. The error is fence.ErrStale if resource was opened
-	// with a token that goes before this one, also while Enter waited; or
-	// ctx.Err(). Enter is called from any goroutine.
+	// Enter opens resource for claim, and waits for conflicting requests to finish. It then excludes
+	// conflicting requests until leave is called. An exclusive claim conflicts with every other request.
+	// Enter returns fence.ErrStale if a newer token opened the resource before or during the wait, and
+	// ctx.Err() if ctx ends. It must be safe for concurrent use.
 	//
-	// In a Store that is to survive a restart the opening must be durable before
-	// Enter returns. In a transaction that is committed only when leave is called
-	// it is lost if the process dies meanwhile, and the handler's doings stay: a
-	// late holder would be let in to them.
+	// A persistent Store must make the token durable before Enter returns. If it committed only in leave,
+	// a crash could lose the token but keep the handler's changes, which a late holder could then
+	// overwrite.
 	Enter(ctx context.Context, resource string, claim fence.Claim) (leave func(), err error)
 }
 
-// Options are the choices of New. Nil means all defaults.
+// Options configures New. A nil *Options selects the defaults.
 type Options struct {
 	Store Store // default: a new Memory
-	// MissingStatus answers requests without a token: 428 Precondition Required
-	// by default, or 400.
+	// MissingStatus is the status code for requests without a token. It must be 428 (the default) or 400.
 	MissingStatus int
-	// OnRefuse is told of each request that is not let through, and why: for
-	// logs and metrics.
+	// OnRefuse is called for each refused request, for example to log or count it.
 	OnRefuse func(r *http.Request, status int, err error)
 }
 
-// Gate lets requests with good tokens through.
+// Gate is HTTP middleware that checks fencing tokens.
 type Gate struct {
 	name func(*http.Request) string
 	o    Options
 }
 
-// New returns a gate. name tells which lock guards what a request is about; a
-// request that names another one, or for which name returns "", is refused. So a
-// client cannot get in with the token of some other lock. One gate, or one Store,
-// must be in front of all handlers of a resource, those that only read included.
+// New returns a gate. The function name returns the name of the lock that guards a request's resource.
+// The gate refuses the request if that name is empty or differs from the request's Redlock-Key header,
+// so that a token for another lock is not accepted.
+//
+// All handlers of a resource, including read-only handlers, must share one Gate or one Store.
 func New(name func(*http.Request) string, o *Options) (*Gate, error) {
 	g := &Gate{name: name}
 	if o != nil {
@@ -90,19 +83,24 @@ func New(name func(*http.Request) string, o *Options) (*Gate, error) {
 		g.o.MissingStatus = http.StatusPreconditionRequired
 	case http.StatusPreconditionRequired, http.StatusBadRequest:
 	default:
-		return nil, fmt.Errorf("httpgate: MissingStatus is %d, not 428 or 400", g.o.MissingStatus)
+		return nil, fmt.Errorf("httpgate: MissingStatus is %d, but must be 428 or 400", g.o.MissingStatus)
 	}
 	if name == nil {
-		return nil, errors.New("httpgate: no function that names the lock of a request")
+		return nil, errors.New("httpgate: the name function is nil")
 	}
 	return g, nil
 }
 
-// Handler returns next behind the gate. Every request opens it, those that only
-// read included: the resource can be read in no other way. The answer to others
-// than those let through is 412 if the token is stale, 428 (see Options) if there
-// is none, 400 if it is malformed or of another lock, 403 if the token is shared
-// and the method is none that only reads, 500 if the store fails.
+// Handler wraps next so that every request, including a read, opens the gate first. Refused requests
+// get one of these status codes:
+//   - 412 if the token is stale.
+//   - 428, or Options.MissingStatus, if the token is missing.
+//   - 400 if the token is malformed or belongs to another lock.
+//   - 403 if the token is shared and the method is not GET, HEAD or OPTIONS.
+//   - 500 if the Store fails.
+//
+// The gate recognises reads only by their method, so next must not change data for those three
+// methods.
 func (g *Gate) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		neverCached(w.Header())
@@ -143,7 +141,7 @@ func (g *Gate) claim(r *http.Request, want string) (c fence.Claim, status int, e
 		return c, g.o.MissingStatus, fmt.Errorf("httpgate: a request needs the headers %s and %s", KeyHeader, FenceHeader)
 	}
 	if got, err := decodeName(key); err != nil || got != want || want == "" {
-		return c, http.StatusBadRequest, fmt.Errorf("httpgate: %s is %q, but what the request is about is guarded by %q",
+		return c, http.StatusBadRequest, fmt.Errorf("httpgate: %s is %q, but this resource is guarded by the lock %q",
 			KeyHeader, key, encodeName(want))
 	}
 	c.Token, err = fence.ParseToken(token)
@@ -155,10 +153,10 @@ func (g *Gate) claim(r *http.Request, want string) (c fence.Claim, status int, e
 	case modeShared:
 		c.Shared = true
 	default:
-		return c, http.StatusBadRequest, fmt.Errorf("httpgate: %s is %q, not %s or %s", ModeHeader, mode, modeExclusive, modeShared)
+		return c, http.StatusBadRequest, fmt.Errorf("httpgate: %s is %q, but must be %s or %s", ModeHeader, mode, modeExclusive, modeShared)
 	}
 	if c.Shared && !onlyReads(r.Method) {
-		return c, http.StatusForbidden, fmt.Errorf("httpgate: %s with a shared token, which may only read", r.Method)
+		return c, http.StatusForbidden, fmt.Errorf("httpgate: %s is not allowed with a shared token, which may only read", r.Method)
 	}
 	return c, 0, nil
 }
@@ -180,8 +178,8 @@ func (g *Gate) refuse(w http.ResponseWriter, r *http.Request, status int, err er
 
 type claimKey struct{}
 
-// ClaimOf returns what a request showed to the gate that let it through. A
-// handler passes it on to a gate at the data, if there is one.
+// ClaimOf returns the claim of an admitted request from the request's context, so that the handler can
+// pass the token to another gate, such as sqlgate.
 func ClaimOf(ctx context.Context) (c fence.Claim, ok bool) {
 	c, ok = ctx.Value(claimKey{}).(fence.Claim)
 	return c, ok

@@ -8,9 +8,8 @@ import (
 	"example.com/redlock/fence/internal/turn"
 )
 
-// Memory is a Store in the memory of one process. It remembers every resource
-// that was ever opened, in about 200 bytes and the name. The zero value is
-// ready.
+// Memory is a Store that keeps tokens in memory. It never forgets a resource, and uses about 200 bytes
+// plus the name for each. The zero value is ready to use.
 type Memory struct {
 	mu        sync.Mutex // guards resources
 	resources map[string]*turn.Turn

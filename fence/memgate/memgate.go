@@ -1,13 +1,9 @@
-// Package memgate is a gate around a value, or a piece of work, in the memory of one
-// process.
+// Package memgate protects a value in memory from late writes. Once a new holder of the lock has
+// opened the gate with its fencing token, earlier holders can neither read nor write the value.
 //
-// A holder that slept past the end of its lock, and whose lock somebody else has taken since,
-// can neither read nor write the value any more.
-//
-// It does not protect what goes around the gate: a pointer, map or slice that was taken out
-// of Do and is used afterwards. The tokens end with the process, as the value does. Work that
-// fails half-way leaves what it had done, and the next holder must be able to go on from
-// there.
+// Do not keep a pointer, map or slice from the value after Do returns, because using it bypasses the
+// gate. Like the value, the tokens are lost when the process exits. Work that fails is not rolled
+// back, so the next holder must be able to continue from a partial change.
 package memgate
 
 import (
@@ -17,20 +13,19 @@ import (
 	"example.com/redlock/fence/internal/turn"
 )
 
-// Gate guards one value of type T. Guard a piece of work that has no value with
-// a Gate[struct{}]. Its methods may be called from any goroutine.
+// Gate guards a value of type T. To guard work that has no value, use a Gate[struct{}]. A Gate is safe
+// for concurrent use.
 type Gate[T any] struct {
 	turn  turn.Turn
 	value T
 }
 
-// New returns a gate around value that nobody has opened.
+// New returns an unopened gate that guards value.
 func New[T any](value T) *Gate[T] { return &Gate[T]{value: value} }
 
-// Open opens the gate for the holder of an exclusive lease. From then on older
-// tokens are refused. The error is a *fence.StaleError if the gate was opened
-// with a token that goes before this one, fence.ErrBadToken, or ctx.Err(): then
-// the gate is as before.
+// Open opens the gate with an exclusive lease's token, so that older tokens are refused from now on.
+// It returns a *fence.StaleError if a newer token has opened the gate, and can also fail with
+// fence.ErrBadToken or ctx.Err(). An error leaves the gate unchanged.
 func (g *Gate[T]) Open(ctx context.Context, token fence.Token) (*Writer[T], error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -42,8 +37,7 @@ func (g *Gate[T]) Open(ctx context.Context, token fence.Token) (*Writer[T], erro
 	return w, nil
 }
 
-// OpenShared opens the gate for the holder of a shared lease, which may read
-// beside others. Its errors are those of Open.
+// OpenShared is like Open for a shared lease, whose holder may read alongside other readers.
 func (g *Gate[T]) OpenShared(ctx context.Context, token fence.Token) (*Reader[T], error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -55,18 +49,17 @@ func (g *Gate[T]) OpenShared(ctx context.Context, token fence.Token) (*Reader[T]
 	return r, nil
 }
 
-// Writer is an opened gate that one may read and write through. It is for one
-// lease, and needs no closing. Goroutines that share it, or the token, are let in
-// alike: nothing keeps another's write out between a read and a write of one.
+// Writer reads and writes through an open gate. Use it for one lease only; it does not need to be
+// closed. Each operation is atomic, but goroutines that share a Writer or a token need their own mutex
+// to keep a read and a later write together.
 type Writer[T any] struct {
 	gate  *Gate[T]
 	claim fence.Claim
 }
 
-// Do runs work alone, with the value to read and to change, and returns its
-// error. If the token is stale by now, work does not run and the error is a
-// *fence.StaleError. ctx bounds the wait for work that runs already. work must
-// not use the same gate, or it waits for itself.
+// Do calls work with exclusive access to the value, and returns its error. If the token has become
+// stale, Do returns a *fence.StaleError without calling work. The context limits the wait for other
+// calls to finish. Using the same gate from inside work causes a deadlock.
 func (w *Writer[T]) Do(ctx context.Context, work func(value *T) error) error {
 	leave, err := w.gate.turn.Enter(ctx, w.claim)
 	if err != nil {
@@ -76,15 +69,14 @@ func (w *Writer[T]) Do(ctx context.Context, work func(value *T) error) error {
 	return work(&w.gate.value)
 }
 
-// Reader is an opened gate that one may read through.
+// Reader reads through a gate that was opened for a shared lease. It does not need to be closed.
 type Reader[T any] struct {
 	gate  *Gate[T]
 	claim fence.Claim
 }
 
-// Do runs work with the value, beside other readers and no writer. Otherwise it
-// is like Writer.Do. If T is or has a pointer, map or slice, work must not
-// change what that leads to.
+// Do is like Writer.Do, except that other readers may run concurrently. If T contains a pointer, map
+// or slice, work must not modify the data that it refers to.
 func (r *Reader[T]) Do(ctx context.Context, work func(value T) error) error {
 	leave, err := r.gate.turn.Enter(ctx, r.claim)
 	if err != nil {

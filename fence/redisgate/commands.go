@@ -77,7 +77,7 @@ func counted(args []string) ([]string, error) {
 func (p pass) keys(command, key string, args []string) ([]string, error) {
 	more, ok := commands[strings.ToUpper(command)]
 	if !ok {
-		return nil, fmt.Errorf("%w: which keys %q takes is not known", ErrBadKey, command)
+		return nil, fmt.Errorf("%w: %q is unsupported, because the position of its keys is not known", ErrBadKey, command)
 	}
 	rest, err := more(args)
 	if err != nil {

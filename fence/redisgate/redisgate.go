@@ -1,18 +1,16 @@
-// Package redisgate is a gate around keys in Redis. One script checks the fencing token and
-// carries out the command. It needs Redis 7.0 or newer, and works with any client.
+// Package redisgate protects Redis keys from late writes. A script checks the fencing token and runs
+// your command atomically. The package needs Redis 7.0 or later, and works with any client library.
 //
-// It protects keys with a hash tag, as {42} in stock:{42}, from late holders of a lock, as
-// long as nobody uses these keys around the gate. The hash redlock-gate:{42} has the tokens,
-// and must stay as long as the keys do: give it no expiry, and use the eviction policy
-// noeviction.
+// A gate covers all keys with one hash tag, such as {42} in stock:{42}, provided that all access goes
+// through the gate. The tokens are stored in the hash redlock-gate:{42}. That hash must last as long
+// as the data, so give it no expiry and use the noeviction policy.
 //
-// A server can forget its last seconds, in a crash without appendfsync always or in a
-// failover to a replica. Then it forgets tokens and data alike. A holder that opened the gate
-// in those seconds is refused with fence.ErrNotOpen until it opens the gate again.
+// Redis can lose its latest writes in a failover, or in a crash without appendfsync always. Tokens and
+// data are then lost together, and a holder whose token was lost gets fence.ErrNotOpen until it opens
+// the gate again.
 //
-// Each command is atomic, several are not: a holder that fails half-way leaves what it had
-// done. A holder that needs several gates opens all of them, in a fixed order, before it
-// reads from the first.
+// A sequence of commands is not atomic, so a holder that fails may leave a partial change. To use
+// several gates, open all of them in a fixed order before reading.
 package redisgate
 
 import (
@@ -26,16 +24,15 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Conn is a connection to the server, or a pool of them. That of a Redis
-// Cluster sends a script to the node that has its keys.
+// Conn is a Redis connection or connection pool. On a Redis Cluster, it must route each script to the
+// server that owns the script's keys.
 type Conn interface {
 	// Do sends one command and returns the reply: nil, int64, string, or []any
 	// of these. A server's error reply is an error.
 	Do(ctx context.Context, args ...string) (any, error)
 }
 
-// ErrBadKey: a key, a tag, or a command with its keys, that the gate cannot
-// guard. Nothing was sent.
+// ErrBadKey means that the gate cannot guard a key, hash tag or command. Nothing was sent to Redis.
 var ErrBadKey = errors.New("redisgate: not a key of this gate")
 
 //go:embed scripts/common.lua
@@ -49,15 +46,14 @@ var doPart string
 
 var openScript, doScript = common + openPart, common + doPart
 
-// Gate guards the keys of one hash tag. Its methods may be called from any
-// goroutine.
+// Gate guards the keys with one hash tag. It is safe for concurrent use.
 type Gate struct {
 	conn Conn
 	tag  string
 }
 
-// New returns the gate of all keys with the hash tag {tag}. tag is usually the
-// name of the lock; it must not be empty or have a closing brace.
+// New returns a gate for all keys with the hash tag {tag}. The tag is usually the name of the lock,
+// and must not be empty or contain a closing brace.
 func New(conn Conn, tag string) (*Gate, error) {
 	if tag == "" || strings.Contains(tag, "}") {
 		return nil, fmt.Errorf("%w: %q cannot be a hash tag", ErrBadKey, tag)
@@ -65,10 +61,10 @@ func New(conn Conn, tag string) (*Gate, error) {
 	return &Gate{conn, tag}, nil
 }
 
-// Open opens the gate for the holder of an exclusive lease. From then on older
-// tokens are refused. The error is a *fence.StaleError if the gate was opened
-// with a token that goes before this one, fence.ErrBadToken, or that of Conn: then
-// the gate may or may not be open, and Open may be called again.
+// Open opens the gate with an exclusive lease's token, so that older tokens are refused from now on.
+// It returns a *fence.StaleError if a newer token has opened the gate, and fence.ErrBadToken for an
+// invalid token. After an error from Conn the gate may or may not be open, and it is safe to call Open
+// again.
 func (g *Gate) Open(ctx context.Context, token fence.Token) (*Writer, error) {
 	p := pass{g, fence.Claim{Token: token}}
 	if err := p.open(ctx); err != nil {
@@ -77,8 +73,7 @@ func (g *Gate) Open(ctx context.Context, token fence.Token) (*Writer, error) {
 	return &Writer{p}, nil
 }
 
-// OpenShared opens the gate for the holder of a shared lease, which may read
-// beside others. Its errors are those of Open.
+// OpenShared is like Open for a shared lease, whose holder may read alongside other readers.
 func (g *Gate) OpenShared(ctx context.Context, token fence.Token) (*Reader, error) {
 	p := pass{g, fence.Claim{Token: token, Shared: true}}
 	if err := p.open(ctx); err != nil {
@@ -87,26 +82,30 @@ func (g *Gate) OpenShared(ctx context.Context, token fence.Token) (*Reader, erro
 	return &Reader{p}, nil
 }
 
-// Writer is an opened gate that one may read and write through. It is for one
-// lease, and needs no closing. Goroutines that share it, or the token, are let in
-// alike: nothing keeps another's write out between a read and a write of one.
+// Writer reads and writes through an open gate. Use it for one lease only; it does not need to be
+// closed. Each operation is atomic, but goroutines that share a Writer or a token need their own mutex
+// to keep a read and a later write together.
 type Writer struct{ pass pass }
 
-// Do carries out one command and returns its reply, as Conn gives it, a status
-// included: Do(ctx, "HINCRBY", "stock:{42}", "apples", "-3"). It must be a
-// command of Redis with a key right after its name, and one of which this package
-// knows where all keys are: of those that Redis 7 lets scripts call, all but COPY,
-// MOVE, SORT, SORT_RO, GEORADIUS and GEORADIUSBYMEMBER (use GEOSEARCH), SPUBLISH,
-// those that wait, as BLPOP, and those of modules. If the token is stale by now,
-// nothing is done and the error is a *fence.StaleError; fence.ErrNotOpen if the
-// server has forgotten the tokens; ErrBadKey if the command is another one, or a
-// key does not have the tag or is the gate's own. After another error the command
-// may or may not have been carried out.
+// Do runs one command and returns the reply from Conn, which may be a status reply. For example:
+//
+//	w.Do(ctx, "HINCRBY", "stock:{42}", "apples", "-3")
+//
+// Do supports the commands that Redis 7 allows in scripts and whose first argument is a key. The
+// exceptions are COPY, MOVE, SORT, SORT_RO, GEORADIUS and GEORADIUSBYMEMBER (use GEOSEARCH), SPUBLISH,
+// module commands, and blocking commands such as BLPOP.
+//
+// These errors mean that the command did not run:
+//   - A *fence.StaleError, if the token has become stale.
+//   - fence.ErrNotOpen, if the server has lost the tokens.
+//   - ErrBadKey, if the command is unsupported, or a key lacks the tag or is the gate's own key.
+//
+// After any other error, the command may or may not have run.
 func (w *Writer) Do(ctx context.Context, command, key string, args ...string) (any, error) {
 	return w.pass.do(ctx, "EVAL", command, key, args)
 }
 
-// Reader is an opened gate that one may read through.
+// Reader reads through a gate that was opened for a shared lease. It does not need to be closed.
 type Reader struct{ pass pass }
 
 // Do is like Writer.Do; the server refuses commands that write.
@@ -181,7 +180,7 @@ func (p pass) verdict(reply any) (any, error) {
 }
 
 func (p pass) odd(reply any) error {
-	return fmt.Errorf("redisgate: %q: the script answered %v", p.gate.tag, reply)
+	return fmt.Errorf("redisgate: %q: unexpected reply from the script: %v", p.gate.tag, reply)
 }
 
 // token returns 0 for what is none: the gate was opened with no such token.

@@ -1,20 +1,18 @@
-// Package sqlgate is a gate in an SQL database. The first statement of each transaction
-// checks and raises the tokens in a row of a small table. It needs database/sql only, and a
-// table made by CreateTable. It is tested on PostgreSQL and SQLite.
+// Package sqlgate protects data in an SQL database from late writes. Each transaction first opens the
+// gate, which checks the holder's fencing token and records it in a small table. Call [CreateTable]
+// once, and then run your transactions with [Gate.Do]. The package needs only database/sql, and is
+// tested on PostgreSQL and SQLite.
 //
-// It protects what is read and written in transactions that begin with it. It does not protect
-// what is done without the gate, or outside the database.
+// Only transactions that begin by opening the gate are protected. Opening the gate is a write, so it
+// fails in a read-only transaction. It also blocks all other transactions for that resource, including
+// readers, so keep transactions short.
 //
-// A transaction that has opened the gate keeps all others of the same resource waiting until
-// it ends, readers included: keep it short. Its reads are good until then, and after a
-// commit as long as the token is not refused. After a rollback of the whole transaction the
-// gate may be as before, so read again, even if the transaction only read. Do avoids such a
-// rollback where work fails.
+// Data that you have read remains valid after a commit, as long as the gate accepts your token. A
+// rollback may undo the opening, so read the data again afterwards, even if the transaction wrote
+// nothing. Gate.Do avoids such a rollback when your function returns an error.
 //
-// Several transactions are not one: a holder that fails between two leaves what the first one
-// did. A transaction that needs several resources opens all of them first, in a fixed order.
-//
-// It does not work with read-only transactions, because opening the gate writes.
+// A holder that fails between two transactions leaves the first one's changes behind. A transaction
+// that uses several resources must first open all their gates, in a fixed order.
 package sqlgate
 
 import (
@@ -29,9 +27,10 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Schema makes the table, if it does not exist. It is for migrations, which one
-// process runs at a time; programs that may start together use CreateTable. Rows
-// must not be deleted as long as somebody may come late.
+// Schema is the statement that creates the gate's table if it does not exist. Use it in migrations.
+// Programs that may start concurrently should call CreateTable instead.
+//
+// Do not delete a row while a late holder may exist, because the gate would accept any token next.
 const Schema = `CREATE TABLE IF NOT EXISTS redlock_gate (
 	resource        VARCHAR(512) NOT NULL PRIMARY KEY,
 	exclusive_token BIGINT       NOT NULL,
@@ -45,9 +44,9 @@ const (
 	createPause = 10 * time.Millisecond
 )
 
-// CreateTable runs Schema, and tries again if that fails because others run it at
-// the same time: in PostgreSQL two that create a table at once collide in spite of IF
-// NOT EXISTS. If the table exists, no right to create tables is needed.
+// CreateTable executes Schema, and is safe to call from several processes at once. It retries after a
+// failure, because concurrent attempts can collide in PostgreSQL despite IF NOT EXISTS. If the table
+// exists, the caller needs no permission to create tables.
 func CreateTable(ctx context.Context, db *sql.DB) error {
 	pause := createPause
 	for try := 1; ; try++ {
@@ -70,8 +69,8 @@ func CreateTable(ctx context.Context, db *sql.DB) error {
 	}
 }
 
-// Placeholders are how a database writes the arguments of a statement. Dollar
-// stands for the dialect of PostgreSQL as well: see DoShared.
+// Placeholders selects the database's syntax for statement parameters. Dollar also selects the
+// PostgreSQL behaviour of Gate.DoShared.
 type Placeholders uint8
 
 // The kinds of placeholders.
@@ -82,18 +81,18 @@ const (
 
 const openTries = 3
 
-// Options are the choices of New. Nil means all defaults.
+// Options configures New. A nil *Options selects the defaults, which suit PostgreSQL.
 type Options struct {
 	Placeholders Placeholders
-	// Insert adds the row of a resource, its one argument, with three zeros, and
-	// does nothing if there is one: also if another transaction, that this one
-	// waits for, adds it. The default is an INSERT with ON CONFLICT DO NOTHING,
-	// which PostgreSQL and SQLite have; MySQL would have INSERT IGNORE.
+	// Insert is the statement that adds a resource's row. It takes the resource as its only parameter and
+	// sets the other three columns to zero. It must do nothing if the row exists, even if a concurrent
+	// transaction has just added it. The default uses ON CONFLICT DO NOTHING, which PostgreSQL and SQLite
+	// support. MySQL would need INSERT IGNORE.
 	Insert string
 }
 
-// Gate opens rows of the table. It has no state, so that one does for all
-// databases of a kind.
+// Gate checks tokens against the table. It is stateless, so one Gate can serve all databases of the
+// same kind.
 type Gate struct {
 	openExclusive, openShared, look, insert string
 	readOnly                                string // for the rest of a transaction; may be empty
@@ -136,44 +135,40 @@ func dollars(query string) string {
 	return b.String() + parts[len(parts)-1]
 }
 
-// Do runs work in a transaction of db that has opened the gate of resource for
-// the holder of an exclusive lease, and commits it if work returns nil. resource
-// is usually the name of the lock. If the token is stale, work does not run and
-// the error is a *fence.StaleError. Errors of the database are wrapped, so that a
-// caller finds out, with errors.As, whether to try again: serialization failures
-// and deadlocks. ctx is for the whole; give it the lease's context, and the
-// transaction is rolled back when the lease ends.
+// Do begins a transaction, opens the gate of resource with an exclusive lease's token, and calls work.
+// It commits if work returns nil. The resource is usually the name of the lock. Pass the lease's
+// context, so that the transaction is rolled back when the lease ends.
 //
-// If work returns an error, Do returns it as it is, undoes what work did and
-// commits the opening: what work read stays good for the next Do. If that cannot
-// be done (ctx has ended, work has ended the transaction, the connection is lost),
-// the whole is rolled back, and the error is one of this package that wraps both.
-// After it, after any other error of this package, and after a panic of work,
-// the gate may be as before.
+// If the token is stale, Do returns a *fence.StaleError without calling work. Database errors are
+// wrapped, so you can use errors.As to recognise serialisation failures and deadlocks, and retry.
+//
+// If work fails, Do undoes its changes, commits the opening of the gate and returns work's error
+// unchanged. Data that work has read then remains valid for the next Do. If that commit is impossible,
+// because ctx, the transaction or the connection has ended, Do rolls everything back and wraps both
+// errors. After a panic, or any error other than work's own, the gate may not be open, so read the
+// data again.
 func (g *Gate) Do(ctx context.Context, db *sql.DB, resource string, token fence.Token, work func(tx *sql.Tx) error) error {
 	return g.do(ctx, db, resource, fence.Claim{Token: token}, work)
 }
 
-// DoShared is Do for the holder of a shared lease. work must only read.
-// PostgreSQL refuses what writes or locks rows, the opening of another gate
-// included: the transaction is read-only once the gate is open. On other databases
-// nothing stops work.
+// DoShared is like Do for a shared lease, so work must only read. On PostgreSQL the transaction
+// becomes read-only, which also prevents locking rows and opening another gate. On other databases the
+// restriction is not enforced.
 func (g *Gate) DoShared(ctx context.Context, db *sql.DB, resource string, token fence.Token, work func(tx *sql.Tx) error) error {
 	return g.do(ctx, db, resource, fence.Claim{Token: token, Shared: true}, work)
 }
 
-// Open opens the gate in a transaction that the caller has begun, and has not
-// read in yet. It is for transactions with an isolation level of their own and
-// for several resources; Do is simpler. Its errors are those of Do. On each of
-// them it rolls the transaction back, so that whatever the caller does with it
-// afterwards, Commit included, ends in sql.ErrTxDone and changes nothing; other
-// gates that the transaction had opened are then as before.
+// Open opens the gate in an existing transaction, which must not have read or written any data yet.
+// Use it instead of Do if you need a particular isolation level or several resources.
+//
+// Open returns the same errors as Do. After an error it rolls tx back, including any other gates that
+// tx has opened, so that all further calls on tx fail with sql.ErrTxDone.
 func (g *Gate) Open(ctx context.Context, tx *sql.Tx, resource string, token fence.Token) error {
 	return g.open(ctx, tx, resource, fence.Claim{Token: token})
 }
 
-// OpenShared is Open for the holder of a shared lease. The transaction must only
-// read: nothing else stops it.
+// OpenShared is like Open for a shared lease. The transaction must only read, but this is not
+// enforced.
 func (g *Gate) OpenShared(ctx context.Context, tx *sql.Tx, resource string, token fence.Token) error {
 	return g.open(ctx, tx, resource, fence.Claim{Token: token, Shared: true})
 }
