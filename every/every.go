@@ -17,7 +17,7 @@
 // of each other.
 //
 // The store must support minimum holds, which excludes ZooKeeper, and Redis with plain keys. On etcd,
-// Locker.Close waits for holds that end within 1.3 s, because etcd cannot expire them so soon by
+// Locker.Close waits for holds of up to 1.3 s, because etcd cannot expire them so soon by
 // itself. See "Once for each period" in docs/promises.md for the exact guarantees.
 package every
 
