@@ -120,10 +120,11 @@ func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 	return b.nodeStates(ctx, b.store.Nodes)
 }
 
-// Init implements backend.Backend. Its options are about quarantines, and ErrUnsupported.
+// Init implements backend.Backend. It refuses all options with ErrUnsupported, because they apply only to
+// Redis.
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
 	if o != (backend.InitOptions{}) {
-		err := fmt.Errorf("%w: force, durable and forgetful are for Redis", backend.ErrUnsupported)
+		err := fmt.Errorf("%w: the options force, durable and forgetful are for Redis only", backend.ErrUnsupported)
 		return []backend.NodeState{{Node: b.store.Name(), Standing: "unfit", Err: err}}
 	}
 	return b.nodeStates(ctx, b.store.Init)

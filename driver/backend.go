@@ -45,7 +45,7 @@ type Backend struct {
 
 var _ backend.Backend = (*Backend)(nil)
 
-// New returns a backend over s, which it then owns. It sends nothing.
+// New returns a Backend that takes ownership of s. It does not contact the store.
 func New(s Store, c Config) *Backend {
 	b := &Backend{
 		store:  s,
@@ -62,7 +62,7 @@ func New(s Store, c Config) *Backend {
 	return b
 }
 
-// NewLocker returns a Locker over s, which it then owns, also if it fails.
+// NewLocker returns a Locker that uses s. It takes ownership of s even if it returns an error.
 func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 	b := New(s, c)
 	lk, err := redlock.New(b, &redlock.Options{TTL: c.ttl, Owner: c.owner})
@@ -72,7 +72,7 @@ func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 	return lk, nil
 }
 
-// CheckName reports whether name has 1 to 512 bytes.
+// CheckName returns an error unless name has 1 to 512 bytes.
 func (b *Backend) CheckName(name string) error { return option.CheckName(name) }
 
 // Limits implements backend.Backend.

@@ -8,13 +8,13 @@ import (
 	"sync"
 )
 
-// ErrUnsent is in the error of a request that has never left this process, and never will.
+// ErrUnsent is wrapped by the error of a request that was not sent and never will be.
 var ErrUnsent = errors.New("the request was not sent")
 
-// Batcher lets the requests of many claims share a round trip. A request leaves at once if it can.
-// Otherwise it goes with the next batch, so a batch is always sent after its requests were made.
-// The wait for a batch does not count as time that the store has taken: see Queued.
-// Make it with NewBatcher. It has goroutines only while batches are in flight.
+// Batcher combines the requests of many claims into one round trip. A request is sent at once if possible,
+// and otherwise with the next batch, so it never joins a batch that is already in flight. Waiting for a
+// batch does not count against the request's timeout: see [Queued]. Create a Batcher with [NewBatcher]. It
+// runs goroutines only while batches are in flight.
 type Batcher[Request, Answer any] struct {
 	size     int // the most requests in one batch
 	parallel int // the most batches in flight

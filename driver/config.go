@@ -16,17 +16,17 @@ import (
 	"example.com/redlock/internal/shared/tlshost"
 )
 
-// Config is redlock.Options for a Store, checked and with the defaults. Make it with Configure.
+// Config is a validated [redlock.Options] with the defaults filled in. Create it with [Configure].
 type Config struct {
 	// Namespace has 1 to 40 letters, digits, dots, dashes and underscores, and no dot in front.
 	Namespace string
-	// MaxTTL is a day by default: no quarantine depends on it.
+	// MaxTTL is the longest allowed TTL. It defaults to a day, because these stores have no quarantine.
 	MaxTTL time.Duration
 	TLS    *tls.Config
 	Logger *slog.Logger
-	// MaxTries limits the first tries of callers that are in flight at a time, 64 by default. Retries
-	// after an outage have a limit of the same size, as do Inspect with Break, and List. Tries of waiters
-	// and releases each have four times as much. Renewals have no limit. A store may set it before New.
+	// MaxTries limits how many first tries run at once, and defaults to 64. The same limit applies separately
+	// to retries after an outage, to Inspect and Break together, and to List. Waiters' tries and releases each
+	// have four times the limit, and renewals are unlimited. A store may set MaxTries before it calls New.
 	MaxTries int
 	// Kind names the store in errors, as in "PostgreSQL". A store may set it before New.
 	Kind string
@@ -45,8 +45,8 @@ const defaultMaxTries = 64
 
 var namespacePattern = regexp.MustCompile(`^[\w-][\w.-]{0,39}$`)
 
-// Configure checks o, which may be nil. The options of a quorum are ErrUnsupported: Cluster,
-// PlainKeys, Quorum, CounterOnly and BestEffort.
+// Configure validates o, which may be nil, and fills in the defaults. It returns ErrUnsupported for the
+// options that only Redis supports: Cluster, PlainKeys, Quorum, CounterOnly and BestEffort.
 func Configure(o *redlock.Options) (Config, error) {
 	o = cmp.Or(o, &redlock.Options{})
 	common, err := option.Common{
@@ -70,7 +70,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	}
 	switch {
 	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly || o.BestEffort:
-		return c, fmt.Errorf("redlock: %w: cluster, plain keys, quorum, counter only and best effort are for Redis", backend.ErrUnsupported)
+		return c, fmt.Errorf("redlock: %w: the options cluster, plain keys, quorum, counter only and best effort are for Redis only", backend.ErrUnsupported)
 	case !namespacePattern.MatchString(c.Namespace):
 		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", oneline.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
@@ -79,8 +79,8 @@ func Configure(o *redlock.Options) (Config, error) {
 	return c, err
 }
 
-// TLSFor returns a copy of config, which may be nil, for the server at host:port. Its
-// VerifyConnection is told the host also if that is an IP address.
+// TLSFor returns a copy of config, which may be nil, for the server at host:port. The copy passes the host
+// to VerifyConnection even if the host is an IP address.
 func TLSFor(address string, config *tls.Config) *tls.Config { return tlshost.For(address, config) }
 
 // requestTimeout returns the timeout of one request for a lease with this TTL. It is NodeTimeout if

@@ -13,7 +13,7 @@ import (
 // so a store should keep one Dialer. The zero value is ready for use, and it is safe for concurrent use.
 type Dialer struct{ dialer netdial.Dialer }
 
-// DialContext is like that of net.Dialer. Only ctx limits how long it takes.
+// DialContext is like [net.Dialer.DialContext]. Only ctx limits how long it takes.
 func (d *Dialer) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
 	return d.dialer.DialContext(ctx, network, address)
 }

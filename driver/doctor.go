@@ -46,19 +46,19 @@ func (b *Backend) checkLocking(ctx context.Context) backend.Finding {
 	limits := b.Limits()
 	ttl := cmp.Or(b.cfg.ttl, option.DefaultTTL(limits))
 	shortTTL := max(fallbackTTL, limits.MinTTL)
-	f := backend.Finding{Node: b.store.Name(), Check: "lock", Severity: backend.SeverityOK, Text: "one was taken, renewed and released"}
+	f := backend.Finding{Node: b.store.Name(), Check: "lock", Severity: backend.SeverityOK, Text: "a test lock was acquired, renewed and released"}
 	err := b.runTestLock(ctx, ttl)
 	if errors.Is(err, backend.ErrBadOption) && shortTTL < ttl {
 		f.Severity = backend.SeverityWarning
 		f.Text = err.Error()
-		f.Remedy = "give every lock a shorter TTL, or allow this one"
+		f.Remedy = "give every lock a shorter TTL, or configure the server to allow this TTL"
 		err = b.runTestLock(ctx, shortTTL)
 	}
 	if err != nil {
 		f.Severity = backend.SeverityFailure
 		f.Text = err.Error()
 		f.Err = err
-		f.Remedy = "check that the server can commit a write, and that this user may make one"
+		f.Remedy = "check that the server can commit a write, and that this user has permission to write"
 	}
 	return f
 }
@@ -77,7 +77,7 @@ func (b *Backend) runTestLock(ctx context.Context, ttl time.Duration) error {
 	a := &attempt{backend: b, op: "acquire", quiet: true, newClaim: b.store.Claim, class: classUnlimited}
 	l, err := a.acquire(ctx, r)
 	if err != nil {
-		return testLockError("take", err)
+		return testLockError("acquire", err)
 	}
 	extendErr := b.health.retry(ctx, adminTimeout, l.Extend)
 	releaseErr := l.Release(ctx)

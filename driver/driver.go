@@ -1,28 +1,28 @@
-// Package driver makes a backend of a store that is consistent by itself, such as PostgreSQL,
-// etcd or ZooKeeper. The store implements Store and Claim: single requests, without timers or
-// retries. This package adds the parts that all stores share: checks, waiting, retries, the
-// validity, renewal, the undo of failed attempts, errors and events.
+// Package driver builds a Locker on a store that provides its own consistency, such as PostgreSQL, etcd or
+// ZooKeeper. You need this package only to add support for another store.
+//
+// Implement [Store] and [Claim] as single requests, without timers or retries, and pass the Store to
+// [NewLocker]. This package adds what all stores have in common: argument checks, waiting, retries, lease
+// deadlines, renewal, cleanup after failed attempts, errors and events. Every method that you implement
+// must return when its context ends.
 //
 // # Errors of a store
 //
-// An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey,
-// ErrBadOption or ErrUnsupported is final, and the caller gets it. So is an ErrOverloaded of a Try.
-// Any other is an outage: the request may have been carried out or not, and is repeated. The caller
-// gets ErrNoQuorum in the end. No error may have a password in its text.
-//
-// Every method returns when its ctx ends.
+// An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey, ErrBadOption
+// or ErrUnsupported is final, and is returned to the caller. ErrOverloaded is also final if Try returns it.
+// Any other error counts as an outage: the request may or may not have taken effect, and is retried. If the
+// outage continues, the caller gets ErrNoQuorum. Error messages must never contain a password.
 //
 // # Load
 //
-// Config.MaxTries limits the calls of a Store and its claims in flight, and the others queue here. Renewals
-// bypass the limiter and have no limit. A store must therefore keep them apart from the tries, and
-// send many in one request: see Batcher. While the store does not answer, failed requests are not
-// all retried. One renewal and one other request go out every 5 to 200 ms as probes, and the rest
-// wait for an answer.
+// Config.MaxTries limits the concurrent calls to a Store and its claims, and further calls queue in this
+// package. Renewals have no limit, so a store must keep them separate from tries and combine them into few
+// requests, for example with a [Batcher]. During an outage, one renewal and one other request are sent
+// every 5 to 200 ms as probes, and the remaining requests wait until the store answers.
 //
-// A queue is no outage. While the store answers other requests, a call's timeout does not count its
-// wait in the limiter, in a Batcher, or in a queue that the store reports with Queued. A caller whose
-// own context runs out there gets ErrOverloaded.
+// Queueing does not count as an outage. As long as the store answers other requests, a call's timeout
+// excludes the time spent in this package's queue, in a Batcher, or in a queue that the store reports with
+// [Queued]. A caller whose own context expires in such a queue gets ErrOverloaded.
 //
 // # Files
 //
@@ -67,47 +67,48 @@ import (
 // Store is one client of a store. Its methods may be called from any goroutine. Names have 1 to
 // 512 bytes of any value, and requests are within Limits.
 type Store interface {
-	// Name is the store's address for people, without credentials.
+	// Name returns the store's address for use in messages, without credentials.
 	Name() string
-	// Limits says what the store can be asked for. Config.MaxTTL may narrow it.
+	// Limits returns the limits that the store supports. Config.MaxTTL may narrow them.
 	Limits() backend.Limits
-	// Claim returns a new claim for r, and sends nothing. It uses Name, Mode, TTL, Owner and
-	// NoWait. The claim calls wake, from any goroutine, whenever it may have won or been lost: a Try
-	// or a Renew follows. wake does not block, and a needless call does no harm.
+	// Claim returns a new claim for r without contacting the store. It uses the fields Name, Mode, TTL, Owner
+	// and NoWait. The claim must call wake, from any goroutine, whenever it may have won or lost the lock,
+	// which triggers a Try or a Renew. wake does not block, and extra calls are harmless.
 	Claim(r backend.Request, wake func()) Claim
-	// Inspect says who has a name and who waits. Name and Votes are filled in for it.
+	// Inspect returns the holders and waiters of a lock. This package fills in Name and Votes.
 	Inspect(ctx context.Context, name string) (backend.Status, error)
-	// List is Inspect, with Name and without the queue, for all names that match and that somebody
-	// has, in any order.
+	// List returns the status of every lock that matches and is not free, in any order. Unlike Inspect, it must
+	// set Name, and it omits the queue.
 	List(ctx context.Context, match func(name string) bool) ([]backend.Status, error)
-	// Break, Nodes, Init and Doctor are those of backend.Backend. Break is not repeated, because
-	// it might hit the next holder.
+	// Break, Nodes, Init and Doctor work as in [backend.Backend]. Break is never retried, because a retry might
+	// break the next holder's lease.
 	Break(ctx context.Context, name string, now bool) error
 	Nodes(ctx context.Context) []backend.NodeState
 	Init(ctx context.Context) []backend.NodeState
 	Doctor(ctx context.Context) ([]backend.Finding, error)
-	// Close ends the store's goroutines and connections. Claims that were not dropped must last
-	// for their time all the same: their holders may still act.
+	// Close stops the store's goroutines and closes its connections. Claims that were not dropped must still
+	// last until they expire, because their holders may still be working.
 	Close(ctx context.Context) error
 }
 
-// Claim is one caller in the store: a place in the queue, and then the lease. Its methods are called
-// one at a time. Each may be repeated after an error, and an earlier request may arrive late.
+// Claim represents one caller in the store, first as a place in the queue and then as a lease. Its methods
+// are called one at a time. Any call may be retried after an error, and the earlier request may still reach
+// the store afterwards.
 type Claim interface {
 	// Try acquires the name if it is this claim's turn. Otherwise it takes a place in the queue, or
 	// renews the place. A claim with NoWait needs no place. Try is called again after a wake, after
 	// Turn.Again, and after a third of the TTL. It fails with ErrLost if the place has ended.
 	Try(ctx context.Context) (Turn, error)
-	// Renew extends the lease. lasts has the meaning of Turn.Lasts. It fails with ErrLost if
-	// the lease has ended or is broken. It never brings a lease back.
+	// Renew extends the lease, and returns how long it lasts, as in Turn.Lasts. It fails with ErrLost if the
+	// lease has ended or is broken, and must never restore such a lease.
 	Renew(ctx context.Context) (lasts time.Duration, err error)
-	// Drop removes the lease or the place, also one that a failed Try has left, and never those of
-	// another claim. It fails with ErrLost if there was none. A lease that is not renewed is dropped
-	// when its time is over, so a store may keep all claims in one session.
+	// Drop removes this claim's lease or place in the queue, even if a failed Try created it. It fails with
+	// ErrLost if there is nothing to remove, and must never affect another claim. Drop is also called when a
+	// lease expires, so a store may keep all claims in one session.
 	Drop(ctx context.Context) error
-	// Close frees the claim's resources in this process, and waits for nothing. It is the last call.
-	// No Drop has succeeded before it if there was no Try, if the lease was moved, if the store is being
-	// closed, or if the store has answered no Drop within the TTL. The claim must end by itself then.
+	// Close frees the claim's resources in this process, without blocking. It is always the last call. It
+	// follows a successful Drop, unless Try was never called, the lease was moved, the store is closing, or no
+	// Drop was answered within the TTL. In those cases the claim must expire by itself.
 	Close()
 }
 
@@ -115,28 +116,35 @@ type Claim interface {
 type Turn struct {
 	// Token is the token of a claim that has won, and 0 for one that has to wait.
 	Token fence.Token
-	// Lasts is for how long the store gives the name to nobody else, from the start of the call
-	// on, if nothing more reaches it. This package subtracts the margin for drift. If too little
-	// is left, a Renew follows at once. If that grants too little as well, the TTL is an ErrBadOption.
+	// Lasts is how long the store reserves the lock without further requests, measured from the start of the
+	// call. This package subtracts a margin for clock drift, and calls Renew at once if too little is left. If
+	// Renew also grants too little, the TTL is refused with ErrBadOption.
 	Lasts time.Duration
-	// Wait describes the obstacle of a claim that has to wait: Position, Owner, Readers, Kept and Remaining.
+	// Wait describes what blocks a waiting claim. Set Position, Owner, Readers, Kept and Remaining.
 	Wait backend.Wait
-	// HeldSince is the Status.Since of that obstacle, or zero if it is unknown.
+	// HeldSince is the Status.Since of the lock that the claim waits for, or zero if it is unknown.
 	HeldSince time.Time
-	// Again is when to try again without a wake, or 0.
+	// Again, if not 0, is how long to wait before the next Try if wake is not called.
 	Again time.Duration
 }
 
-// Keeper is a Claim of a store that has a Limits.MaxKeep. Keep and Unkeep may be repeated. Unkeep
-// may be called after Close. It may also be a backend.UntilKeeper.
+// Keeper adds minimum holds to a Claim. The claims of a store that sets Limits.MaxKeep must implement it,
+// and may also implement [backend.UntilKeeper]. It is an alias of [backend.Keeper], which documents its
+// methods:
+//
+//	Keep(ctx context.Context, d time.Duration) error
+//	Unkeep(ctx context.Context) error
+//
+// Both methods may be retried, and Unkeep may be called after Close.
 type Keeper = backend.Keeper
 
-// Mover is a Store whose leases can move to another process. Without it handles are ErrUnsupported.
+// Mover is a Store that can pass a lease to another process. On any other Store, handles fail with
+// ErrUnsupported.
 type Mover interface {
-	// Secret returns the Handle.ID of a claim that has won, and sends nothing.
+	// Secret returns the Handle.ID of a claim that holds its lock, without contacting the store.
 	Secret(c Claim) string
-	// Adopt returns a claim whose Try takes the lease of h over, under a larger token, or fails with
-	// ErrLost. Only one claim ever succeeds. A Drop without a Try removes the lease of h, broken or
-	// not. Adopt sends nothing.
+	// Adopt returns a claim for the lease that h describes, without contacting the store. The claim's Try takes
+	// over the lease with a larger token, or fails with ErrLost. Only one claim may ever succeed. Calling Drop
+	// without Try removes the lease, even if it is broken.
 	Adopt(h backend.Handle, r backend.Request, wake func()) Claim
 }

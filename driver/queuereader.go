@@ -11,9 +11,10 @@ import (
 // readsPerQueue lets a hand-over read its queue beside one arrival, without waiting for it.
 const readsPerQueue = 2
 
-// QueueReader is for a store whose waiters have to read their whole queue. Those that ask at about the
-// same time share a read, so that n waiters do not cost n reads of n entries. It is no cache: every
-// caller gets the result of a read that was sent after its call. Make it with NewQueueReader.
+// QueueReader helps a store whose waiters must read their whole queue. Waiters that ask at about the same
+// time share one read, so that n waiters do not cost n reads of n entries. Results are not cached: every
+// caller gets the result of a read that was sent after its call. Create a QueueReader with
+// [NewQueueReader].
 type QueueReader[Queue any] struct {
 	read func(ctx context.Context, key string) (Queue, error)
 	// epoch is what Again counts from. It differs between processes, so that they do not all read at once.

@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-// Queued reports that the request under ctx starts to wait behind other requests of this process. The
-// store calls leave when the wait is over. The wait does not count against the request's timeout as
-// long as the server answers others. The requests ahead must end in bounded time, so a wait for
-// anything else, such as a login, must not be reported.
+// Queued reports that the request with this context has started to wait behind other requests from this
+// process. The store must call leave when the wait is over. As long as the server answers other requests,
+// the wait does not count against the request's timeout. Only report a wait for requests that end in
+// bounded time, and not, for example, a wait for a login.
 //
-// Batcher reports its own queue. The context of its send stands for all requests of the batch.
+// A [Batcher] reports its own queue. The context that it passes to send represents all requests in the
+// batch.
 func Queued(ctx context.Context) (leave func()) {
 	timeouts := timeoutsOf(ctx)
 	for _, t := range timeouts {
@@ -35,7 +36,7 @@ func timeoutsOf(ctx context.Context) []*storeTimeout {
 }
 
 // errTimedOut is the cause with which a storeTimeout ends by itself.
-var errTimedOut = errors.New("the store has used up its time")
+var errTimedOut = errors.New("the request to the store timed out")
 
 // storeTimeout is a context that limits the time which the store gets for a call. Time in our own
 // queues is excused up to the store's latest answer: see lastProgress. So a call outlasts any queue that

@@ -30,10 +30,10 @@ type Watched interface {
 	Check(ctx context.Context, staysSilent func() bool)
 }
 
-// Watchdog finds connections that the network has dropped silently, sooner than a timeout could. It
-// tells them from a slow server by comparing them with a new connection. It runs one check at a time,
-// and becomes more patient with each false alarm, so that a slow server gets few extra connections.
-// The zero value is ready for use, and it is safe for concurrent use.
+// Watchdog detects connections that the network has dropped silently, sooner than a timeout could. To
+// distinguish a dead connection from a slow server, it compares the connection with a new one. It runs one
+// check at a time and waits longer after each false alarm, so that a slow server gets few extra
+// connections. The zero value is ready for use, and it is safe for concurrent use.
 type Watchdog struct {
 	mu sync.Mutex // guards what follows
 	// checked is closed when the running check ends. It is nil if none runs.
@@ -42,8 +42,9 @@ type Watchdog struct {
 	lastFalseAlarm time.Time
 }
 
-// Watch watches c while it owes an answer, which is until stop is called. A check that has begun ends
-// only with lifeCtx, because a new connection may take longer than any one request waits.
+// Watch monitors c until stop is called, which should happen when the answer arrives. Calling stop does not
+// cancel a running check, because connecting may take longer than any one request waits. Ending lifeCtx
+// does cancel it.
 func (w *Watchdog) Watch(lifeCtx context.Context, c Watched) (stop func()) {
 	stopped := make(chan struct{})
 	silentSince, received := time.Now(), c.Received()

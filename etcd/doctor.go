@@ -113,7 +113,7 @@ func (s *store) Init(ctx context.Context) []backend.NodeState { return s.Nodes(c
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
 	reports, err := s.checkMembers(ctx)
 	for _, e := range reports {
-		findings = append(findings, finding(e.addr, "member", "serves, with a majority behind it", e.err))
+		findings = append(findings, finding(e.addr, "member", "the member answers and can reach a majority", e.err))
 		if e.status != nil {
 			findings = append(findings, checkVersion(e.addr, e.status.Version))
 		}
@@ -125,7 +125,7 @@ func finding(node, check, okText string, err error) backend.Finding {
 	if err == nil {
 		return backend.Finding{Node: node, Check: check, Severity: backend.SeverityOK, Text: okText}
 	}
-	remedy := "check the address and TLS, and that most members run: etcdctl endpoint health --cluster"
+	remedy := "check the address and TLS, and that a majority of the members is running: etcdctl endpoint health --cluster"
 	_, lone := errors.AsType[*standaloneError](err)
 	switch {
 	case lone || isAny(err, backend.ErrMismatch):
@@ -133,7 +133,7 @@ func finding(node, check, okText string, err error) backend.Finding {
 	case isAny(err, backend.ErrNotPermitted):
 		remedy = "check user and password, and run: etcdctl role grant-permission ROLE --prefix=true readwrite PREFIX"
 	case isAny(err, backend.ErrUnfit):
-		remedy = "see etcdctl alarm list; for space, compact, defragment and disarm, and set --auto-compaction-retention"
+		remedy = "run etcdctl alarm list; if etcd is full, compact and defragment it, disarm the alarm, and set --auto-compaction-retention"
 	}
 	return backend.Finding{Node: node, Check: check, Severity: backend.SeverityFailure, Text: err.Error(), Remedy: remedy, Err: err}
 }
@@ -150,11 +150,11 @@ func checkVersion(node, version string) backend.Finding {
 	switch {
 	case before(3, 4):
 		f.Severity = backend.SeverityWarning
-		f.Text += " wakes no waiter"
+		f.Text += " is too old to notify waiting clients"
 		f.Remedy = "upgrade to 3.5.13 or later"
 	case before(3, 4, 31) || unpatched35:
 		f.Severity = backend.SeverityHint
-		f.Text += ": a leader that has stood still may end leases early"
+		f.Text += ": a leader that was paused may end leases early"
 		f.Remedy = "upgrade to 3.4.31, 3.5.13 or later"
 	}
 	return f

@@ -13,12 +13,12 @@ import (
 )
 
 var (
-	errGone            = fmt.Errorf("%w: its key is gone, or was taken over", backend.ErrLost)
+	errGone            = fmt.Errorf("%w: its key was deleted, or another process has resumed the lease", backend.ErrLost)
 	errExpired         = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
 	errBroken          = fmt.Errorf("%w: it was broken", backend.ErrLost)
 	errDeposed         = errors.New("the keep-alive was answered under a former leader")
 	errNotRenewed      = errors.New("the keep-alive has not renewed the lease")
-	errMemberAbandoned = errors.New("the member was given up")
+	errMemberAbandoned = errors.New("the client has stopped using this member")
 )
 
 func isAny(err error, targets ...error) bool {

@@ -1,39 +1,3 @@
-// Package etcd keeps the leases of a redlock.Locker in etcd 3.4 or later.
-//
-// The keys are those of clientv3/concurrency, so the name NAME and `etcdctl lock redlock/NAME` are
-// one lock. README.md says what is stored, and what holds.
-//
-// # Files
-//
-// Package driver does the waiting, the retries and the timing of renewals. Here a claim is one key.
-// The keys of a name form its queue, in the order of their creation. In this package "lease" means a
-// lease of etcd, which a key is attached to.
-//
-//	The lock
-//	  etcd.go        Open, New and the driver.Store; url.go parses the URL
-//	  queue.go       what a key stores, and who holds a name, given its keys
-//	  claim.go       the driver.Claim: Try, Renew and Drop
-//	  enter.go       the first write of a claim's key; contenders.go paces it if many claims want one name
-//	  draw.go        the write that gives a waiter its token
-//	  keep.go        the minimum hold; shorthold.go ends one that is shorter than etcd's leases
-//	  handle.go      the takeover by another process
-//	  watch.go       the watches that wake claims; stream.go carries them
-//	Leases of etcd
-//	  lease.go       grant, revoke and time to live
-//	  pool.go        unused leases, for the next claim
-//	  renew.go       the renewal of holders, and why it can be trusted
-//	  waiters.go     the renewal of waiters
-//	Connections
-//	  cluster.go     the choice of a member
-//	  link.go        requests to that member, the login, and failover
-//	  connection.go  the connection to a member, which is replaced if it is dead; dial.go makes it
-//	  membership.go  the check that all addresses lead to one cluster
-//	  batch.go       many operations in one transaction
-//	  errors.go      which errors of etcd are final
-//	  lazy.go and parallel.go have small generic helpers
-//	Administration
-//	  admin.go       Inspect, List and Break
-//	  doctor.go      Nodes, Init and Doctor
 package etcd
 
 import (
@@ -50,23 +14,29 @@ import (
 	"example.com/redlock/driver"
 )
 
-// MinTTL is the shortest lease, because etcd grants no less by default.
+// MinTTL is the shortest supported TTL, because etcd grants no shorter lease by default.
 const MinTTL = 2 * time.Second
 
-// Open returns a Locker for the cluster at etcd://[user:password@]host[:port][,host[:port]...], or
-// etcds:// for TLS. Keys begin with the namespace and a slash, or with what ?prefix= says. Open
-// sends nothing. o may be nil.
+// Open returns a Locker for the cluster at url. Open does not contact the cluster. o may be nil.
+//
+//	etcd://[user:password@]host[:port][,host[:port]...][?prefix=PREFIX]
+//
+// Use etcds:// for TLS, with Options.TLS or the system's root certificates. All keys begin with the prefix,
+// which defaults to the namespace and a slash.
 func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
 	return newLocker(o, func(c driver.Config) (target, error) { return parseURL(url, c) })
 }
 
-// New is Open with the endpoints, TLS, dial options and user of a client, which must stay open
-// for as long as the Locker. The Locker has connections of its own, so wrappers around client.KV,
-// such as those of clientv3/namespace, do not apply.
+// New is like [Open], but uses the endpoints, TLS settings, dial options and user of client. Keep the
+// client open until you have closed the Locker. The Locker makes its own connections, so wrappers around
+// client.KV, such as clientv3/namespace, have no effect.
+//
+// The Locker shares the client's login. On etcd 3.4.23, clientv3 cannot renew an expired login, whereas a
+// Locker from Open can.
 func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
 	return newLocker(o, func(c driver.Config) (target, error) {
 		if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil {
-			return target{}, backend.BadOption("etcd: New needs a client with endpoints, and takes TLS from it alone")
+			return target{}, backend.BadOption("etcd: New needs a client with endpoints, and Options.TLS must be nil because the client's TLS settings apply")
 		}
 		addrs := client.Endpoints()
 		dial := func(addr string, _ func()) (*grpc.ClientConn, error) { return client.Dial(addr) }

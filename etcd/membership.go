@@ -38,7 +38,7 @@ type separateError struct{ home, other string }
 
 func (e *separateError) Error() string {
 	return fmt.Sprintf("%v: %s and %s are not members of one etcd cluster, so each would grant the same lock: "+
-		"name only the members of one", backend.ErrUnfit, e.home, e.other)
+		"name only the members of one cluster", backend.ErrUnfit, e.home, e.other)
 }
 
 func (e *separateError) Unwrap() []error { return []error{backend.ErrUnfit, backend.ErrMismatch} }
@@ -175,7 +175,7 @@ func (c *cluster) compareByLease(ctx context.Context, home *link, other *member)
 	}
 	// Only a lease that is still there shows that the other has never had it.
 	if _, err := home.leases.LeaseRevoke(home.withToken(ctx), revoke); err != nil {
-		return fmt.Errorf("the lease that was to compare %s with %s: %v", home.addr, other.addr, translate(ctx, err))
+		return fmt.Errorf("cannot check that %s and %s belong to one cluster: %v", home.addr, other.addr, translate(ctx, err))
 	}
 	return &separateError{home.addr, other.addr}
 }

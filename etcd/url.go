@@ -29,7 +29,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	case scheme == "etcds":
 		c.TLS = cmp.Or(c.TLS, &tls.Config{})
 	case scheme != "etcd":
-		return t, backend.BadOption("etcd: the URL begins with neither etcd:// nor etcds://")
+		return t, backend.BadOption("etcd: the URL must begin with etcd:// or etcds://")
 	case c.TLS != nil:
 		return t, backend.BadOption("etcd: TLS is set, but the URL is not etcds://")
 	}
@@ -38,7 +38,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	begin := strings.LastIndex(rest[:end], "@") + 1
 	u, err := url.Parse("//" + rest[:begin] + "hosts" + rest[end:])
 	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
-		return t, backend.BadOption("etcd: the URL is not etcd://host:port,host:port without a path (there is ?prefix=), with special characters as %%XX")
+		return t, backend.BadOption("etcd: the URL must look like etcd://host:port,host:port; use ?prefix= instead of a path, and write special characters as %%XX")
 	}
 	password, _ := u.User.Password()
 	incomplete := password == "" || u.User.Username() == ""
@@ -68,7 +68,7 @@ func parseHosts(list string) (addrs []string, err error) {
 		port := cmp.Or(u.Port(), "2379")
 		addr := net.JoinHostPort(u.Hostname(), port)
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || slices.Contains(addrs, addr) {
-			return nil, backend.BadOption("etcd: a member in the URL has a bad port, or is there twice")
+			return nil, backend.BadOption("etcd: a member in the URL has an invalid port, or is listed twice")
 		}
 		addrs = append(addrs, addr)
 	}

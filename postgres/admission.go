@@ -33,7 +33,7 @@ const countSessionsSQL = beginSQL + `SELECT json_build_object('pid', pg_backend_
     (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())))
 FROM pg_stat_activity WHERE application_name = 'redlock' OR query LIKE '/* redlock %'`
 
-var errOrphans = errors.New("the server is still working on requests that were given up, so no more are sent")
+var errOrphans = errors.New("the server is still working on abandoned requests, so no more are sent")
 
 // admission keeps a client from piling up sessions on the server.
 //
@@ -85,7 +85,7 @@ func (a *admission) admit(ctx context.Context, l *link, k requestKind) error {
 	}
 	switch {
 	case a.stuck >= maxStuck && k != kindQuery:
-		return fmt.Errorf("%d sessions of Redlock wait for a synchronous standby, so nothing more is written until that is back", a.stuck)
+		return fmt.Errorf("%d sessions of Redlock wait for a synchronous standby, so nothing more is written until the standby is back", a.stuck)
 	case len(a.orphans) >= limit:
 		return errOrphans
 	}

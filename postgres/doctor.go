@@ -23,7 +23,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(), f.catalog.checkRights(s.schema),
-			okFinding("role", "the server takes writes"),
+			okFinding("role", "the server accepts writes"),
 			f.checkPersistence(), f.checkStandbys(), s.checkNotifications(ctx),
 		}
 	}
@@ -69,7 +69,7 @@ func (s *store) diagnose(err error) backend.Finding {
 			"SELECT, INSERT, UPDATE, DELETE on its tables, and EXECUTE on its functions")
 	default:
 		f.Check = "reachable"
-		f.Remedy = "check the URL, and that the server runs"
+		f.Remedy = "check the URL, and that the server is running"
 	}
 	return f
 }
@@ -84,7 +84,7 @@ func (f facts) checkSchema() backend.Finding {
 	hint := backend.Finding{Check: "schema", Severity: backend.SeverityHint}
 	switch altered := c.altered(); {
 	case len(altered) > 0:
-		return warningFinding("schema", "functions differ from those of "+text+", so locks may not exclude: "+strings.Join(altered, ", "), install)
+		return warningFinding("schema", "functions differ from "+text+", so a lock could have two holders: "+strings.Join(altered, ", "), install)
 	case c.revision() < revision:
 		hint.Text = text + " works, but until it is upgraded " + drawbacksOf(c.revision())
 		hint.Remedy = install
@@ -108,32 +108,32 @@ func (c catalog) checkRights(s schema) backend.Finding {
 
 func (f facts) checkPersistence() backend.Finding {
 	if f.neon {
-		return okFinding("persistence", "fsync is off, as always on Neon, where grants wait for the service's own storage")
+		return okFinding("persistence", "fsync is off, as always on Neon, where commits wait for the service's own storage")
 	}
 	if !f.Fsync {
-		return warningFinding("persistence", "fsync is off: a power cut may lose leases whose holders still act", "set fsync = on")
+		return warningFinding("persistence", "fsync is off: a power cut may lose leases that are still in use", "set fsync = on")
 	}
-	return okFinding("persistence", "fsync is on; synchronous_commit is "+f.Commit+", and grants always wait for the disk")
+	return okFinding("persistence", "fsync is on; synchronous_commit is "+f.Commit+", and changes to leases always wait for the disk")
 }
 
 func (f facts) checkStandbys() backend.Finding {
 	switch {
 	case f.Synchronous != "":
-		return okFinding("standbys", "grants wait for "+f.Synchronous+": promote only a standby that was synchronous")
+		return okFinding("standbys", "commits wait for "+f.Synchronous+": promote only a standby that was synchronous")
 	case f.Standbys > 0:
-		return warningFinding("standbys", fmt.Sprintf("%d asynchronous: a promotion may lose leases whose holders still act", f.Standbys),
+		return warningFinding("standbys", fmt.Sprintf("%d asynchronous: a promotion may lose leases that are still in use", f.Standbys),
 			"set synchronous_standby_names, or wait for the longest TTL before a promotion, or check tokens at the resource")
 	}
-	return okFinding("standbys", "none is connected")
+	return okFinding("standbys", "no standby is connected")
 }
 
 func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	err := s.listener.check(ctx, notificationTimeout)
 	if err == nil {
-		return okFinding("notifications", "they arrive")
+		return okFinding("notifications", "notifications arrive")
 	}
-	f := warningFinding("notifications", fmt.Sprintf("none arrive, so waiters poll: %v", classify(err)),
-		"for a faster hand-over, give the URL a parameter listen, with a direct URL of the same database")
+	f := warningFinding("notifications", fmt.Sprintf("no notifications arrive, so waiters poll: %v", classify(err)),
+		"for a faster hand-over, set the URL parameter listen to a direct URL of the same database")
 	if !s.listener.separateDirect { // nobody has asked for them
 		f.Severity = backend.SeverityHint
 	}

@@ -13,7 +13,7 @@ const useRealPostgres = "use PostgreSQL 13 or later"
 var (
 	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
 	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database, or on a schema that was made for it; --print-sql gives the SQL for an administrator)", backend.ErrUnfit)
-	errTooOld       = fmt.Errorf("%w: the schema is of a later revision, which does not serve this version of Redlock", backend.ErrUnfit)
+	errTooOld       = fmt.Errorf("%w: the schema has a later revision, which does not support this version of Redlock", backend.ErrUnfit)
 	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs; %s", backend.ErrUnfit, useRealPostgres)
 	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )

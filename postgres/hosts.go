@@ -303,7 +303,7 @@ func (s *discovery) addWritable(v probeResult) {
 	}
 	hangUp(v.conn)
 	if s.conflict == nil && v.Started != s.primary.Started {
-		s.conflict = separateError(s.primary.address, v.address, "both take writes")
+		s.conflict = separateError(s.primary.address, v.address, "both accept writes")
 	}
 }
 

@@ -48,22 +48,22 @@ func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
 	copied := s.on(server.Copy)
 	both := user.and(copied)
 	lk := both.open()
-	both.separate("both take writes", func() error {
+	both.separate("both accept writes", func() error {
 		_, err := lk.Init(t.Context(), nil)
 		return err
 	})
 	_, err := lk.TryAcquire(t.Context(), "job", nil)
 	s.want(err, redlock.ErrUnfit)
 	both.finds("hosts", backend.SeverityFailure)
-	both.separate("both take writes", both.inspects(New(both.pool(), &s.options)))
-	both.separate("both take writes", both.inspects(NewDB(both.database("pgx"), &s.options)))
+	both.separate("both accept writes", both.inspects(New(both.pool(), &s.options)))
+	both.separate("both accept writes", both.inspects(NewDB(both.database("pgx"), &s.options)))
 
 	late, proxy := copied.proxied()
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	inspect := s.inspects(Open(t.Context(), user.and(late).url+"?connect_timeout=60", &s.options))
 	s.must(inspect())
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
-	s.separate("both take writes", inspect)
+	s.separate("both accept writes", inspect)
 }
 
 // The cases share the other server, because initdb takes a second.

@@ -102,7 +102,7 @@ func borrowConn[C any](ctx context.Context, from *lender, acquire func(context.C
 		stop()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return conn, fmt.Errorf("the pool has given no connection within %v: %w", borrowTimeout, err)
+			return conn, fmt.Errorf("the pool provided no connection within %v: %w", borrowTimeout, err)
 		case err == nil || !errors.Is(context.Cause(watched), errDeadConnection):
 			return conn, err
 		}

@@ -25,7 +25,7 @@ const (
 )
 
 var (
-	errPooler   = errors.New("a pooler is in between")
+	errPooler   = errors.New("the connection goes through a pooler")
 	errBorrowed = errors.New("the Locker has only borrowed connections")
 	errCrowded  = errors.New("the server has no connection to spare")
 )

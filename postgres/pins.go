@@ -65,7 +65,7 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 		case err != nil || len(holders) == 0:
 			return err
 		case terminated && waited > pinTimeout:
-			return s.stillPinned(ctx, broken, fmt.Errorf("%w: it has not ended", backend.ErrUnfit))
+			return s.stillPinned(ctx, broken, fmt.Errorf("%w: the session has not ended", backend.ErrUnfit))
 		case !terminated && waited > pinGrace:
 			if err := s.terminate(ctx, broken); err != nil {
 				return s.stillPinned(ctx, broken, err)
@@ -102,7 +102,7 @@ func (s *store) stillPinned(ctx context.Context, condition string, why error) er
 	const who = "SELECT DISTINCT coalesce('session ' || pid, 'a prepared transaction') "
 	err := s.queryJSON(ctx, "SELECT json_build_object('known', ARRAY("+who+pinLocks(condition)+"), 'suspects', ARRAY("+who+locksHere+
 		" AND relation = '@.leases'::regclass AND mode = 'RowShareLock'))", &sessions)
-	const broken = "the lease is broken, but an open transaction keeps the name"
+	const broken = "the lease is broken, but an open transaction keeps the lock"
 	switch {
 	case err != nil || len(sessions.Known)+len(sessions.Suspects) == 0:
 		return fmt.Errorf("%s: %w", broken, why)

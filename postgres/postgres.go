@@ -1,47 +1,3 @@
-// Package postgres keeps leases in PostgreSQL: a row for each, which expires by the database's
-// clock. It has no state in a session, so it works behind PgBouncer in transaction mode.
-//
-// Open, New and NewDB return a redlock.Locker. Its Init makes the tables, or Schema has the SQL for them.
-// Transact checks a lease and writes in one transaction. README.md says what holds, and when not.
-//
-// # Files
-//
-// The rules of the lock are SQL functions in schema.sql. Package driver does the waiting, the retries and
-// the renewal. The code here gets each request to the server: a claim adds an operation to a batch, and
-// the batch goes through a route, which borrows a connection from a pool.
-//
-//	The API
-//	  postgres.go      Open, New and NewDB
-//	  transact.go      Transact and Do; transact_sql.go has them for database/sql
-//	  schema.go        Schema, and the name of a namespace's schema
-//	The lock
-//	  store.go         the driver.Store
-//	  claim.go         the driver.Claim: Try, Renew and Drop; how often a waiter polls
-//	  batch.go         many operations in one round trip; batches of renewals
-//	  change.go        batches of tries, drops and keeps, which lock their names
-//	  heartbeat.go     batches for the waiters far back in a queue, which lock no name
-//	  listener.go      notifications, which wake waiters
-//	  database.go      the text of statements; requests outside a batch
-//	  errors.go        which errors of the server are final
-//	Connections
-//	  open.go          which pools each kind of Locker has
-//	  poolset.go       the pools of one store, and their shared state
-//	  pool.go          when connections are opened, lent and closed
-//	  route.go         one request on a borrowed connection
-//	  admission.go     the limit on requests that pile up on the server
-//	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
-//	  hosts.go         the search for the one primary among several hosts
-//	  login.go         the choice among the addresses of one host
-//	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
-//	  wire.go          the simple query protocol
-//	  tasks.go         the goroutines that Close waits for
-//	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
-//	Administration
-//	  admin.go         Inspect, List and Break
-//	  pins.go          leases that an open transaction keeps
-//	  fitness.go       Nodes and Init
-//	  revision.go      the comparison of the installed functions with schema.sql
-//	  doctor.go        Doctor
 package postgres
 
 import (
@@ -55,11 +11,17 @@ import (
 	"example.com/redlock/driver"
 )
 
-// Open returns a Locker on the database at url, with connections of its own. It sends nothing. o may be nil.
+// Open returns a Locker that manages its own connections to the database at url. Open does not contact the
+// server. o may be nil.
 //
-// The URL begins with postgres:// or postgresql://, and has the parameters of pgxpool.ParseConfig.
-// Prisma's are understood, too. Keywords do as well as a URL: "host=db user=app dbname=shop".
-// The parameter listen is a second URL, which leads past a pooler: waiters are notified there.
+// The URL begins with postgres:// or postgresql://, and accepts the parameters of [pgxpool.ParseConfig] and
+// of Prisma. If it points to a pooler such as PgBouncer, set the parameter listen to a direct URL, so that
+// waiters receive notifications. Options.TLS replaces the URL's TLS settings and forbids unencrypted
+// connections.
+//
+// Instead of a URL you can pass keywords, for example "host=db user=app dbname=shop". They must include a
+// host, port, user, database or service. Put single quotes around a value that is empty or contains a space
+// or "=". Open refuses "user= password=x", because libpq would read the password as the user name.
 func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
 	cfg, err := driver.Configure(o)
 	if err != nil {
@@ -72,19 +34,24 @@ func Open(_ context.Context, url string, o *redlock.Options) (*redlock.Locker, e
 	return newLocker(s, cfg)
 }
 
-// New returns a Locker on the caller's pool, and never closes that. It sends nothing. o may be nil.
+// New returns a Locker that uses your pool, and never closes the pool. New does not contact the server. o
+// may be nil.
 //
-// It borrows up to three connections, each for one round trip. To renew and to listen it makes one
-// more, with the pool's configuration and hooks. So leases stay while other work exhausts the pool.
+// The Locker borrows up to three connections, each for one round trip. For renewals and notifications it
+// opens one more connection outside the pool, with the pool's configuration and hooks. If other work
+// exhausts the pool, new callers therefore wait, but held leases are still renewed. While the server
+// refuses the extra connection, renewals borrow from the pool too.
 //
-// If a borrowed connection is silent, the Locker briefly opens another to check it. If the connection
-// turns out to be dead, the Locker calls pool.Reset, because the idle ones are probably dead too.
+// If a borrowed connection is silent, the Locker briefly opens another to check it, even if Redlock already
+// uses a quarter of the allowed connections. If the silent connection is dead, the Locker calls
+// [pgxpool.Pool.Reset], because the idle connections are probably dead too. The check is skipped while pgx
+// is pinging the only free connection of a full pool, because that looks the same as an exhausted pool.
 func New(pool *pgxpool.Pool, o *redlock.Options) (*redlock.Locker, error) {
 	return NewListening(pool, pool, o)
 }
 
-// NewListening is New for a pool behind a pooler. Waiters are notified on a connection with the
-// configuration of direct.
+// NewListening is like [New], for a pool that connects through a pooler such as PgBouncer. Waiters receive
+// notifications on a connection that is configured like direct, which should bypass the pooler.
 func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Locker, error) {
 	cfg, err := driver.Configure(o)
 	switch {
@@ -93,20 +60,27 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 	case pool == nil || direct == nil:
 		return nil, backend.BadOption("the pool is nil")
 	case cfg.TLS != nil:
-		return nil, backend.BadOption("TLS belongs in the configuration of the pool")
+		return nil, backend.BadOption("configure TLS on the pool, not in Options.TLS")
 	}
 	return newLocker(poolStore(pool, direct, cfg), cfg)
 }
 
-// NewDB returns a Locker on the caller's database, and never closes that. It sends nothing. o may be nil.
+// NewDB returns a Locker that uses db, and never closes db. NewDB does not contact the server. o may be
+// nil.
 //
-// The driver is github.com/jackc/pgx/v5/stdlib or github.com/lib/pq, and any other is ErrUnsupported.
-// With lib/pq a server that has a synchronous standby is ErrUnfit. Waiters poll.
+// The driver must be github.com/jackc/pgx/v5/stdlib or github.com/lib/pq. Any other driver, including a
+// wrapper, fails with ErrUnsupported. With lib/pq, a server that sets synchronous_standby_names is refused
+// with ErrUnfit, because lib/pq hides the warning that a commit has missed the standby. Waiters receive no
+// notifications, and poll every 5 to 250 ms.
 //
-// The Locker borrows up to four connections, and fewer than SetMaxOpenConns allows at this moment.
-// It keeps one while it holds or awaits a lease, so leases stay while other work exhausts db. If only
-// one is allowed, it borrows that for each round trip. To check a connection that is silent, it may
-// briefly borrow all idle connections and a new one.
+// Set the limits of db before you call NewDB, and allow more connections than you have Lockers. The Locker
+// borrows up to four connections, and fewer than SetMaxOpenConns allows. It keeps one while it holds or
+// waits for a lock, so leases are renewed even if other work exhausts db. That protection is lost if db
+// allows only one connection, which the Locker then borrows for each round trip.
+//
+// To check a silent connection, the Locker borrows another. If that is silent too, it sends a query on
+// every idle connection and on a new one, and closes the connections that do not answer. A full pool cannot
+// be checked, so keep SetMaxIdleConns at least two below SetMaxOpenConns.
 func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 	cfg, err := driver.Configure(o)
 	switch {
@@ -115,7 +89,7 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 	case db == nil:
 		return nil, backend.BadOption("the database is nil")
 	case cfg.TLS != nil:
-		return nil, backend.BadOption("TLS belongs in the configuration of the database")
+		return nil, backend.BadOption("configure TLS on the sql.DB, not in Options.TLS")
 	}
 	s, err := dbStore(db, cfg)
 	if err != nil {

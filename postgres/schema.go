@@ -13,11 +13,23 @@ import (
 //go:embed schema.sql
 var schemaSQL string
 
-// Schema returns the SQL that Locker.Init runs, for a migration or an administrator. It is one
-// statement, which creates the schema, or mends and upgrades it while it is in use. It leaves a later
-// revision alone. namespace is that of redlock.Options, and may be empty.
+// Schema returns the SQL that Locker.Init runs, for use in a migration or by an administrator. namespace is
+// the value of Options.Namespace, and may be empty.
 //
-// An upgrade that adds an index holds up all locking until its commit, so run it in a transaction of its own.
+// The SQL is a single statement that creates, repairs or upgrades the schema, even while leases are held
+// and Transact is running. It restores a missing index and modified functions, resets anything set by ALTER
+// FUNCTION, and keeps all grants. It does not change a schema that has a later revision.
+//
+// Revision 1 lets waiters detect and end a holder that is frozen in Transact. Revision 2 adds an index for
+// long queues, speeds up List, and limits an idle Transact of older clients to the TTL as well.
+//
+// Run the upgrade to revision 2 in its own transaction, because no lock can be acquired or renewed between
+// building the index and the commit. The upgrade first waits for the table up to six times, delaying
+// clients by at most 200 ms each time. If the table stays busy, it fails and changes nothing. Afterwards,
+// requests may read the whole table until older write transactions have ended. To avoid all of this, build
+// the index first:
+//
+//	CREATE INDEX CONCURRENTLY leases_by_place ON locks_redlock.leases ((name || ''), place);
 func Schema(namespace string) (string, error) {
 	cfg, err := driver.Configure(&redlock.Options{Namespace: namespace})
 	if err != nil {

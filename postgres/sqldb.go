@@ -29,7 +29,7 @@ const noStandby = `DO $$ BEGIN IF current_setting('synchronous_standby_names') <
 
 const pqStandbyCode = "RLPQ1"
 
-var errPQStandby = fmt.Errorf("%w: the server has a synchronous standby, and lib/pq does not tell if a commit has missed it; "+
+var errPQStandby = fmt.Errorf("%w: the server has a synchronous standby, and lib/pq does not report whether a commit has missed it; "+
 	"use pgx's driver for database/sql, or postgres.Open", backend.ErrUnfit)
 
 // guardOf returns the SQL that must come first in each transaction on db. It fails for a driver that is not
@@ -42,7 +42,7 @@ func guardOf(db *sql.DB) (string, error) {
 	case pqDriver:
 		return noStandby, nil
 	}
-	return "", fmt.Errorf("redlock: %w: the driver %T is not that of %s or %s; use postgres.Open",
+	return "", fmt.Errorf("redlock: %w: the driver %T is neither %s nor %s; use postgres.Open",
 		backend.ErrUnsupported, db.Driver(), pgxDriver, pqDriver)
 }
 

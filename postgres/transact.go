@@ -16,19 +16,35 @@ type Beginner interface {
 	Begin(ctx context.Context) (pgx.Tx, error)
 }
 
-// Transact runs write in a transaction that has checked the lease, and commits if write returns
-// nil. No successor gets the name before the transaction has ended, even if the lease expires, or
-// is released or broken. The lease is renewed meanwhile. If the database does not have the lease,
-// write is not called and the error is ErrLost.
+// Transact starts a transaction, checks that the database still has the lease, and calls write. It commits
+// if write returns nil. If the lease is gone, Transact returns ErrLost without calling write.
 //
-// db leads to the Locker's database. namespace must be that of its Options: an empty one is "redlock",
-// whatever the Locker has. If db is a transaction, its snapshot must be younger than the Acquire and
-// than a TTL. If Transact returns nil, the guarantee then lasts until that one ends. A shared lease
-// keeps out no other reader.
+// The lock cannot pass to another client until the transaction ends, even if the lease expires, is released
+// or is broken. A shared lease does not exclude other readers, however. Renewal continues during the
+// transaction, and each lease uses one entry in the server's lock table until the transaction ends.
+// Locker.Resume waits for the transaction, and fails with ErrNoQuorum after Options.ConnectWait.
 //
-// A frozen holder does not have the name for ever. The server ends a transaction that is idle or
-// leaves a result unread for the lease's TTL, or sooner if its own limits are shorter. A break
-// with BreakOptions.Now ends it, too. README.md has the details.
+// db must connect to the Locker's database, and namespace must match its Options.Namespace. An empty
+// namespace always means "redlock". If db is itself a transaction, its snapshot must have been taken after
+// Acquire, and less than a TTL ago. Once Transact has returned nil, the guarantee then lasts until that
+// outer transaction ends.
+//
+// A frozen holder cannot keep the lock for ever. Its transaction is rolled back and its session is ended in
+// these cases:
+//
+//   - The holder sends nothing for the lease's TTL, or for the server's idle_in_transaction_session_timeout
+//     if that is shorter.
+//   - The holder leaves a result unread for the same time, or for the server's tcp_user_timeout if that is
+//     shorter. This needs a TCP connection to a Linux server.
+//   - The holder freezes during a COPY or in the middle of a result, on any kind of socket. The next client
+//     that wants the lock ends the session, once the lease has expired without being broken and the
+//     statement is older than the TTL. This needs revision 1 or later of the schema.
+//   - A client breaks the lock with BreakOptions.Now, which ends the session after half a second, whatever
+//     it is doing.
+//
+// The first two cases also apply to a healthy holder, so choose a TTL longer than any pause between your
+// statements. In the last two, the other client must connect as the same user, or have the roles
+// pg_signal_backend and pg_read_all_stats.
 func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock.Lease, write func(pgx.Tx) error) error {
 	p, err := newPin(namespace, lease)
 	if err != nil {
@@ -42,9 +58,9 @@ func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock
 	})
 }
 
-// Do waits for name, runs write under its lease as Transact does, and releases it. Unlike with
-// Locker.Do, a transaction that was committed gives nil, whatever has become of the lease: nobody
-// else had the name before the commit. A lease whose release fails ends with its TTL.
+// Do waits for the named lock, runs write as [Transact] does, and releases the lock. Unlike Locker.Do, it
+// returns nil after a successful commit even if the lease was lost, because no other client can have
+// acquired the lock before the commit. If the release fails, the lease expires after its TTL.
 func Do(ctx context.Context, lk *redlock.Locker, db Beginner, namespace, name string, write func(pgx.Tx) error) error {
 	return do(ctx, lk, name, func(lease *redlock.Lease) error { return Transact(ctx, db, namespace, lease, write) })
 }

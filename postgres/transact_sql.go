@@ -7,14 +7,16 @@ import (
 	"example.com/redlock"
 )
 
-// SQLBeginner is what package database/sql has for a Beginner. The driver is pgx's stdlib or lib/pq.
+// SQLBeginner is the database/sql equivalent of [Beginner]. The driver must be pgx's stdlib or lib/pq.
 type SQLBeginner interface {
 	*sql.DB | *sql.Conn | *sql.Tx
 }
 
-// TransactSQL is Transact for package database/sql. If db is a transaction, write runs under a
-// savepoint in it, and the commit is left to the caller. That is also the way to an isolation level.
-// If a write that has failed cannot be undone by itself, as when ctx has ended, all of db is rolled back.
+// TransactSQL is like [Transact], for package database/sql.
+//
+// If db is a transaction, write runs under a savepoint and the caller must commit. Use this to choose an
+// isolation level, for example. If write fails and the savepoint cannot be restored, as happens when ctx
+// has ended, the whole transaction is rolled back.
 func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, lease *redlock.Lease, write func(*sql.Tx) error) error {
 	p, err := newPin(namespace, lease)
 	if err != nil {
@@ -32,7 +34,7 @@ func TransactSQL[DB SQLBeginner](ctx context.Context, db DB, namespace string, l
 	return inTransaction(ctx, any(db).(txBeginner), checked)
 }
 
-// DoSQL is Do for package database/sql.
+// DoSQL is like [Do], for package database/sql.
 func DoSQL[DB SQLBeginner](ctx context.Context, lk *redlock.Locker, db DB, namespace, name string, write func(*sql.Tx) error) error {
 	return do(ctx, lk, name, func(lease *redlock.Lease) error { return TransactSQL(ctx, db, namespace, lease, write) })
 }

@@ -131,7 +131,7 @@ func (s *session) breakNode(path string, now bool) error {
 		return err
 	}
 	if parseLabel(data).foreign {
-		return fmt.Errorf("%w: the holder uses another library, and can only be broken at once", backend.ErrForeignKey)
+		return fmt.Errorf("%w: the holder uses another library, so only break --now (BreakOptions.Now) can remove it", backend.ErrForeignKey)
 	}
 	_, err = s.conn.Set(path, data, anyVersion)
 	return err

@@ -127,17 +127,17 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	for _, e := range reports {
 		findings = append(findings, e.findings()...)
 	}
-	all := backend.Finding{Check: "quorum", Severity: backend.SeverityOK, Text: "locks can be taken below " + s.base}
+	all := backend.Finding{Check: "quorum", Severity: backend.SeverityOK, Text: "locks can be acquired below " + s.base}
 	switch {
 	case !slices.ContainsFunc(reports, func(e memberReport) bool { return e.Err == nil }):
 		err = reports[0].Err
 		all.Severity = backend.SeverityFailure
-		all.Text = "no member takes a lock"
-		all.Remedy = "mend the members"
+		all.Text = "no member can grant a lock"
+		all.Remedy = "fix the problems reported for each member"
 		all.Err = err
 	case len(reports) == 1:
 		all.Severity = backend.SeverityHint
-		all.Text = "locks stop with the one member that the URL names"
+		all.Text = "the URL names only one member, so locks are unavailable whenever it is down"
 		all.Remedy = "name three members of an ensemble"
 	case errors.Is(ensembleErr, errSeparate):
 		err = ensembleErr
@@ -148,7 +148,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	case ensembleErr != nil:
 		all.Severity = backend.SeverityFailure
 		all.Text = "it is unknown whether the servers are one ensemble: " + ensembleErr.Error()
-		all.Remedy = "mend the members, and try again"
+		all.Remedy = "fix the problems reported for each member, and try again"
 		all.Err = ensembleErr
 	}
 	return append(findings, all), err
@@ -159,15 +159,15 @@ func (e memberReport) findings() []backend.Finding {
 	if e.Err != nil {
 		member.Severity = backend.SeverityFailure
 		member.Text = e.Err.Error()
-		member.Remedy = "check the address and TLS, and that most members of the ensemble run"
+		member.Remedy = "check the address and TLS, and that a majority of the members is running"
 		if errors.Is(e.Err, backend.ErrNotPermitted) {
-			member.Remedy = "check the password, and give the user the rights cdrw on the base"
+			member.Remedy = "check the password, and give the user the permissions cdrw on the base path"
 		} else if errors.Is(e.Err, backend.ErrUnfit) {
 			member.Remedy = "change the server's settings"
 		}
 		return []backend.Finding{member}
 	}
-	member.Text = fmt.Sprintf("%s, version %s", cmp.Or(e.mode, "serves"), cmp.Or(e.Version, "unknown"))
+	member.Text = fmt.Sprintf("%s, version %s", cmp.Or(e.mode, "available"), cmp.Or(e.Version, "unknown"))
 	findings := []backend.Finding{member, {
 		Node: e.Node, Check: "session", Severity: backend.SeverityOK, Text: fmt.Sprintf("a TTL can be %v at most", e.longest),
 	}}

@@ -59,7 +59,7 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 	if login != "" {
 		e.login, err = url.PathUnescape(login)
 		if err != nil || strings.Index(login, ":") < 1 {
-			return nil, badURL("has no user:password, in percent encoding, before the @")
+			return nil, badURL("needs a percent-encoded user:password before the @")
 		}
 		e.acl = zk.AuthACL(zk.PermAll)
 	}
@@ -73,7 +73,7 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 		e.base += "/" + cfg.Namespace
 	}
 	if err != nil || pathOf("", e.base[1:]) != e.base {
-		return nil, badURL("has a base that is no plain path")
+		return nil, badURL("has a base that is not a plain path")
 	}
 	if len(e.base) > longestBase {
 		return nil, badURL(fmt.Sprintf("has a base of more than %d bytes", longestBase))

@@ -15,11 +15,11 @@ var errLocalSession = fmt.Errorf(
 
 // unnamed has errors for the codes of ZooKeeper that the client has no errors for.
 var unnamed = map[zk.ErrCode]error{
-	-6:   fmt.Errorf("%w: the server does not know a request: it takes ZooKeeper 3.5 or later", backend.ErrUnfit),
+	-6:   fmt.Errorf("%w: the server does not support a request: Redlock needs ZooKeeper 3.5 or later", backend.ErrUnfit),
 	-120: errLocalSession,
 	-124: fmt.Errorf("%w: the server enforces a login, by SASL or another scheme that the URL does not give", backend.ErrNotPermitted),
 	-125: fmt.Errorf("%w: a hard quota on the base or above it is used up: raise it with setquota", backend.ErrUnfit),
-	-127: errors.New("the server is overloaded, and has turned the request away"),
+	-127: errors.New("the server is overloaded, and has rejected the request"),
 }
 
 // nameCode returns the error for a code in err, or err. The client has the code only in its text.

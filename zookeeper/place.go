@@ -21,7 +21,7 @@ import (
 var (
 	errGone     = fmt.Errorf("%w: its node is gone", backend.ErrLost)
 	errBroken   = fmt.Errorf("%w: it was broken", backend.ErrLost)
-	errUnproven = errors.New("the leader may not have heard of the session lately")
+	errUnproven = errors.New("cannot confirm that the leader has extended the session")
 )
 
 // briefWait is how long a waiter makes only the requests that a hand-over needs.

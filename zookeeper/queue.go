@@ -111,7 +111,7 @@ func (q queue) blocker(i int) entry {
 func (q queue) checkDialect(ours *dialect) error {
 	for _, e := range q {
 		if e.dialect != ours {
-			return fmt.Errorf("%w: the queue has %s, named as by %s, and the URL means names=%s",
+			return fmt.Errorf("%w: the queue contains %s, which is named in the style of %s, but this client uses names=%s",
 				backend.ErrMismatch, e.node, e.dialect.name, ours.name)
 		}
 	}

@@ -116,7 +116,7 @@ func (r *route) disconnected() (wasUp bool) {
 		if errors.Is(err, net.ErrClosed) {
 			err = context.DeadlineExceeded
 		}
-		r.failed(fmt.Errorf("%s gives no session: %w", r.link.RemoteAddr(), cmp.Or(err, net.ErrClosed)))
+		r.failed(fmt.Errorf("%s did not grant a session: %w", r.link.RemoteAddr(), cmp.Or(err, net.ErrClosed)))
 	}
 	return wasUp
 }

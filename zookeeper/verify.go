@@ -29,8 +29,8 @@ const (
 )
 
 var (
-	errSeparate   = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold one name", backend.ErrUnfit)
-	errUnverified = errors.New("only one server of the URL answers, and it does not say whether it stands alone")
+	errSeparate   = fmt.Errorf("%w: the servers of the URL are not one ensemble, so two clients could hold the same lock", backend.ErrUnfit)
+	errUnverified = errors.New("only one server of the URL answers, and it does not say whether it is standalone")
 )
 
 // verification is the result of the check that the servers are one ensemble, for one session.
@@ -145,7 +145,7 @@ func (s *store) verifyEnsemble(z *session, others memberSessions, node string, s
 	_, mode := s.describe(ctx, l.member)
 	switch {
 	case mode == "standalone":
-		return fmt.Errorf("%w: %s stands alone: take %s out of the URL", errSeparate, l.member, silent[0])
+		return fmt.Errorf("%w: %s is a standalone server: remove %s from the URL", errSeparate, l.member, silent[0])
 	case mode == "" && len(silent) == len(s.members)-1:
 		return errUnverified
 	}

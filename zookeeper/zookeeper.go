@@ -1,36 +1,3 @@
-// Package zookeeper keeps the leases of package redlock in ZooKeeper 3.5 or later. A lock is a
-// queue of ephemeral nodes, which Curator or kazoo may stand in too. The token is the czxid of the
-// holder's node. Handles and minimum holds are ErrUnsupported. README.md says what holds and when not.
-//
-// # Files
-//
-// Package driver does the waiting, the retries and the timing of renewals. Here a claim has a place,
-// which is one node in a queue. Many places share a session. A session follows a route from member to
-// member, with one link at a time.
-//
-//	The lock
-//	  zookeeper.go  Open and the driver.Store; ensemble.go parses the URL
-//	  claim.go      the driver.Claim, which binds a place to a session
-//	  place.go      the lock recipe: create a node, wait, win, renew, delete
-//	  queue.go      the order of a lock's nodes, and which of them hold it
-//	  names.go      the paths, names and data of nodes
-//	  validity.go   how long a session is known to live
-//	  janitor.go    the removal of leftover nodes and empty parents
-//	Sessions
-//	  pool.go       which session a claim gets
-//	  session.go    one session, from its start to its end
-//	  user.go       one user of a session; requests with a context
-//	  route.go      the choice of the next member
-//	  dial.go       the dials of members, which may overlap
-//	  link.go       one connection, with the features that the client library lacks
-//	  overdue.go    the check whether a silent link is dead
-//	  verify.go     the check that all servers of the URL are one ensemble
-//	  batch.go      many operations in one transaction
-//	  parallel.go   many requests at a time
-//	  errors.go     which errors of ZooKeeper are final
-//	Administration
-//	  admin.go      Inspect and Break; list.go has List
-//	  doctor.go     Nodes, Init and Doctor
 package zookeeper
 
 import (
@@ -43,11 +10,16 @@ import (
 	"example.com/redlock/driver"
 )
 
-// Open returns a Locker on the ensemble at url. It checks its arguments and sends nothing.
+// Open returns a Locker for the ensemble at url. Open does not contact the ensemble. o may be nil.
 //
 //	zk://[user:password@]host[:port][,host[:port]...][/base][?names=curator|kazoo]
 //
-// The scheme zks means TLS. o may be nil.
+// Use zks:// for TLS, with Options.TLS or the system's root certificates. The names parameter chooses the
+// library to share queues with, and defaults to curator.
+//
+// The base is the znode that contains all locks, and its path may have up to 2,048 bytes. It defaults to a
+// slash and the namespace. If you set both a base and a non-default namespace, the namespace is nested
+// inside the base, so its lock "job" is the same lock as "NAMESPACE/job" in the default namespace.
 func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
 	s, cfg, err := newStore(url, o)
 	if err != nil {

@@ -1,0 +1,135 @@
+// Package postgres stores locks in PostgreSQL. Each lease is a row that expires by the database's clock.
+// Locks do not depend on session state, so they also work through PgBouncer in transaction mode.
+//
+// [Open], [New] and [NewDB] return a [redlock.Locker]. Create its tables with Locker.Init, or with the SQL
+// that [Schema] returns. [Transact] checks a lease and runs your writes in one transaction.
+//
+// README.md in this directory covers setup, guarantees and limits. The sections below add detail.
+//
+// # Stored data
+//
+// Each namespace is a schema called locks_<namespace>, with two tables and the functions in schema.sql. The
+// table counters has at most 1024 rows. The table leases has a row for each holder, waiter and minimum
+// hold. A client that gives up during an outage may leave a row in the state "dropped", which blocks no
+// other client and expires after a minute. A Locker deletes up to 1,000 expired rows on its first try and
+// on every 512th try.
+//
+// # Requests
+//
+// Acquiring, renewing, releasing and setting a minimum hold each take one round trip, which a Locker shares
+// among up to 256 requests. A lock that another client is changing may need a second shared round trip. A
+// lock that is blocked or fails does not delay the renewal of other locks. Inspect, List, Break and Resume
+// are not batched, and run two at a time.
+//
+// Each connection uses up to 48 advisory locks in the server's lock table. Renewals use none. Neither does
+// a waiter with eight or more others ahead, so a long queue does not delay a hand-over.
+//
+// A waiter's reported position is exact up to 100. Beyond that it may be too high, because it includes
+// waiters that have left. The order of the queue is not affected.
+//
+// # Connections
+//
+// A Locker from Open uses up to four connections, or pool_max_conns if that is lower, and leaves one of
+// them free for renewals. The listen parameter adds one connection. Idle connections close after 10 s, or
+// after pool_max_conn_idle_time, but one stays open while the Locker holds or waits for a lock.
+//
+// A Locker logs in on one connection at a time, apart from the check described under Network trouble. It
+// retries a failed login within 0.3 s, or after about 1 s if the server is full. Meanwhile, requests share
+// the existing connections.
+//
+// Three more limits protect the server. They apply only if the user may read pg_stat_activity, and that
+// view only shows the activity of the user's own role.
+//
+//   - Waiting redlock commands together keep at most a quarter of the connections allowed by
+//     max_connections, or by the limit of the role or database. Further waiters log in for each try, every
+//     25 ms to 3 s, and the first in the queue tries at least once a second. Holders always keep their
+//     connections.
+//   - An abandoned request counts as a connection for as long as the server is working on it. The Locker
+//     uses one extra connection to find that out.
+//   - Once three Redlock sessions have waited a second for a synchronous standby, clients that connect stop
+//     writing. Inspect and List still work, but Break does not. The sessions end when the standby returns.
+//
+// # Several hosts
+//
+// A Locker checks that the hosts of its URL have the same system identifier, and that only one of them
+// accepts writes. The user must be allowed to call pg_postmaster_start_time(), which is the default. An
+// unresponsive host delays the first connection by half a second. If its late answer, or a later login,
+// reveals an independent server or a second primary, the Locker stops granting locks.
+//
+// If the primary stops responding, one renewal fails and the next goes to the promoted standby. While a
+// login waits for an unresponsive host, the Locker retries the other hosts every 250 ms.
+//
+// # Network trouble
+//
+// With Open, an unavailable first nameserver delays the first connection by a second, and an unresponsive
+// address of a host name delays it by 250 ms. The TLS handshake and the login must finish within
+// connect_timeout, which is 3 s by default. New and NewDB use your pool's dialer and resolver.
+//
+// If a connection is silent for 300 ms after a request, the Locker briefly opens another connection and
+// looks for the request in pg_stat_activity. If the request never arrived, the Locker replaces its
+// connections, so acquiring the lock takes about half a second, or under a second on your own pool. If the
+// request is only slow, the delay before the next check doubles, up to 4.8 s. The check never interrupts a
+// connection that your application is using.
+//
+// The check is skipped if the user cannot see its own activity, or if Redlock already uses a quarter of the
+// allowed connections; New and NewDB describe how they differ. When the check is skipped, or outlasts the
+// request's timeout, a dead connection delays a lock by 3 s or more. With NewDB, that can also end a lease
+// with a short TTL.
+//
+// A waiter that has received no notification for 4 s sends a test notification, and listens on a new
+// connection if the test does not arrive. Waiters also poll every 1.5 s.
+//
+// # Prisma's URL parameters
+//
+//   - connection_limit, max_connection_lifetime and max_idle_connection_lifetime set the pool's limits,
+//     unless the URL also has pgx's corresponding pool_ parameters.
+//   - connect_timeout, application_name, options, host, sslmode and channel_binding work as in pgx. A
+//     timeout of 0 means the default.
+//   - schema, pgbouncer, statement_cache_size, pool_timeout, socket_timeout and single_use_connections are
+//     ignored.
+//   - sslaccept=strict means sslmode=verify-full, unless sslmode is disable.
+//   - sslcert without sslkey names the server's CA file, relative to the working directory. The host name
+//     is verified too, unless sslmode is require or verify-ca. With sslaccept=accept_invalid_certs, the CA
+//     is used only if sslmode is verify-ca or verify-full.
+//   - sslidentity is refused. Convert the file with "openssl pkcs12 -nodes", and set sslcert, sslkey and
+//     sslrootcert instead.
+//
+// # Files
+//
+// The rules of the lock are SQL functions in schema.sql. Package driver does the waiting, the retries and
+// the renewal. The code here gets each request to the server: a claim adds an operation to a batch, and
+// the batch goes through a route, which borrows a connection from a pool.
+//
+//	The API
+//	  postgres.go      Open, New and NewDB
+//	  transact.go      Transact and Do; transact_sql.go has them for database/sql
+//	  schema.go        Schema, and the name of a namespace's schema
+//	The lock
+//	  store.go         the driver.Store
+//	  claim.go         the driver.Claim: Try, Renew and Drop; how often a waiter polls
+//	  batch.go         many operations in one round trip; batches of renewals
+//	  change.go        batches of tries, drops and keeps, which lock their names
+//	  heartbeat.go     batches for the waiters far back in a queue, which lock no name
+//	  listener.go      notifications, which wake waiters
+//	  database.go      the text of statements; requests outside a batch
+//	  errors.go        which errors of the server are final
+//	Connections
+//	  open.go          which pools each kind of Locker has
+//	  poolset.go       the pools of one store, and their shared state
+//	  pool.go          when connections are opened, lent and closed
+//	  route.go         one request on a borrowed connection
+//	  admission.go     the limit on requests that pile up on the server
+//	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
+//	  hosts.go         the search for the one primary among several hosts
+//	  login.go         the choice among the addresses of one host
+//	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
+//	  wire.go          the simple query protocol
+//	  tasks.go         the goroutines that Close waits for
+//	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
+//	Administration
+//	  admin.go         Inspect, List and Break
+//	  pins.go          leases that an open transaction keeps
+//	  fitness.go       Nodes and Init
+//	  revision.go      the comparison of the installed functions with schema.sql
+//	  doctor.go        Doctor
+package postgres
