@@ -23,7 +23,7 @@ func TestDemo(t *testing.T) {
 		t.Error("no token")
 	}
 	p.WantExit(0)
-	if !strings.Contains(p.Stderr.String(), "nobody else") {
+	if !strings.Contains(p.Stderr.String(), "does not exclude other processes") {
 		t.Errorf("not said: %s", p.Stderr)
 	}
 }
