@@ -409,8 +409,8 @@ func TestDoctorOfManyNodes(t *testing.T) {
 		"one":   {1, 0, nil},
 		"two":   {2, 0, []string{"hint, nodes: 2, quorum 2: up to 0 may fail, no more than with one node fewer"}},
 		"four":  {4, 0, []string{"hint, nodes: 4, quorum 3: up to 1 may fail, no more than with one node fewer"}},
-		"wide":  {5, 4, []string{"hint, nodes: 5, quorum 4: up to 1 may fail; it is more than the majority, so that 2 may lose their data"}},
-		"broad": {3, 3, []string{"hint, nodes: 3, quorum 3: up to 0 may fail; it is more than the majority, so that 2 may lose their data"}},
+		"wide":  {5, 4, []string{"hint, nodes: 5, quorum 4: up to 1 may fail; the quorum is more than the majority, so that 2 may lose their data"}},
+		"broad": {3, 3, []string{"hint, nodes: 3, quorum 3: up to 0 may fail; the quorum is more than the majority, so that 2 may lose their data"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
