@@ -12,9 +12,9 @@
 //	})
 //
 // Before the first lock on new Redis servers or on PostgreSQL, run the command "redlock init" once.
-// [Locker.Init] does the same from Go, but read its warning before you call it on Redis.
-// [Options.BestEffort] needs no such step, in exchange for weaker guarantees. For tests, package
-// [example.com/redlock/locktest] provides a Locker that needs no server.
+// [Locker.Init] does the same from Go, but read its warning before you call it on Redis. With
+// [Options.BestEffort], Redis needs no such step, in exchange for weaker guarantees. For tests,
+// package [example.com/redlock/locktest] provides a Locker that needs no server.
 //
 // # Leases and fencing tokens
 //
