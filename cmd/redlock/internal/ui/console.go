@@ -2,6 +2,7 @@
 //
 //	console.go       the Console: how much is written, and the error at the end
 //	log.go           events as lines of text or as JSON
+//	events.go        the names of events in JSON
 //	statuswriter.go  writes without blocking, and keeps a status line on a terminal
 //	columns_unix.go  the width of the terminal; columns_other.go for other systems
 //	wait.go          what a waiting command says
