@@ -121,7 +121,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	finished := wait.Group(waitCtx, &b.inFlight)
 	var err error
 	if !finished && ctx.Err() != nil { // our own closeTimeout is no error
-		err = fmt.Errorf("redlock: close: operations have not ended: %w", ctx.Err())
+		err = fmt.Errorf("redlock: close: operations have not finished: %w", ctx.Err())
 	}
 	b.markClosed(backend.ErrClosed)
 	err = oneline.Join(err, b.store.Close(ctx))
