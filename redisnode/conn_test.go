@@ -290,3 +290,23 @@ func pingOnce(conn net.Conn) {
 		}
 	}
 }
+
+func TestInitOfASilentServerReportsATimeout(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	for _, scheme := range []string{"redis://", "rediss://"} {
+		node, err := Open(scheme+silent.Addr().String(), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		if err := node.checkOneServer(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("%s: got %v, want a timeout", scheme, err)
+		}
+		cancel()
+		node.Close()
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"slices"
 	"sync"
 )
@@ -138,7 +139,11 @@ func (n *Node) checkOneServer(ctx context.Context) error {
 		return err
 	}
 	defer end()
-	return c.checkOneServer(life)
+	err = c.checkOneServer(life)
+	if interrupted := errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed); interrupted && ctx.Err() != nil {
+		return ctx.Err() // to the connections, a timeout looks like a cancellation
+	}
+	return err
 }
 
 // checkOneServer makes some connections at once, to see whether all reach the same server. It fails unless
