@@ -168,7 +168,8 @@ func (p *Proxy) Duplicate(n int) {
 	p.duplicates = n
 }
 
-// Retarget forwards new connections to a different server. Call Cut to make existing clients reconnect.
+// Retarget forwards new connections to a different server. Existing connections are not affected, so
+// call Cut to make their clients reconnect.
 func (p *Proxy) Retarget(upstream string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 // built here, or from what is built here by the scripts.
 //
 // All stored numbers are below 2^53, so that they are exact in Lua and in sorted sets. A lock named n
-// has these keys after the prefix:
+// has these keys after the prefix, except that with Plain the lease is stored under n itself:
 //
 //	{n}              expiring string: the lease, "[~broken ]<id>:<token>[ <owner>]", or "~readers" until
 //	                 the last shared lease ends. A value in any other format is never changed.
