@@ -21,20 +21,22 @@ func onOneRedis(d time.Duration) []section {
 	return []section{
 		{
 			title: "The first lock on an empty server", about: firstLocks,
-			text: "A new process opens its client and takes one lock, on a server that has just started and has had no init. " +
-				"The time is from before Open to the return of Acquire. Ours has best effort.",
+			text: "A new process opens its client and acquires one lock on a server that has just started, without " +
+				"`redlock init`. Redlock uses best effort. The time includes both Open and Acquire.",
 			rows: []row{on(time.Millisecond, "one node", first, ours, redsync)},
 		},
 		{
-			title: "Watching eviction", about: watchedEviction,
-			text: "Own names on one server with a memory limit that is never reached. With volatile-lru, the default of " +
-				"hosted services, each write also asks how many keys the server has evicted.",
+			title: "Checking for evictions", about: watchedEviction,
+			text: "Each caller uses its own locks on one server, whose memory limit is never reached. With " +
+				"volatile-lru, the default on hosted services, Redlock also reads the count of evicted keys with each " +
+				"write.",
 			rows: []row{policies(d, "1 goroutine", solo(1)), policies(d, "128 goroutines", solo(128))},
 		},
 		{
 			title: "Redis Cluster", servers: "Cluster of three", onCluster: true,
-			text: "Own names on a cluster of three masters, which both locks use in turn. Ours is a Redlock of three slots, " +
-				"and asks three masters for each lock. redsync has the cluster client of go-redis, and asks one.",
+			text: "Each caller uses its own locks, and both libraries take turns on one Cluster of three masters. " +
+				"Redlock asks all three masters for each lock, whereas redsync asks one, through go-redis's Cluster " +
+				"client.",
 			rows: []row{on(d, "1 goroutine", solo(1), ours, redsync), on(d, "128 goroutines", solo(128), ours, redsync)},
 		},
 	}

@@ -122,7 +122,7 @@ func (r row) writeFrozen(b *strings.Builder) {
 
 // writeCrowds adds the table of a row whose runs have more and more callers.
 func (r row) writeCrowds(b *strings.Builder) {
-	fmt.Fprintf(b, "\n%s requests a lock and node |\n|---|%s\n", header, strings.Repeat("---:|", 10))
+	fmt.Fprintf(b, "\n%s requests per lock and node |\n|---|%s\n", header, strings.Repeat("---:|", 10))
 	for i, c := range r.runs {
 		requests := median(values(r.results[i], func(r load.Result) float64 { return r.RequestsPerCycle }))
 		fmt.Fprintf(b, "%s %.1f |\n", line(fmt.Sprintf("%s, %d callers", c.Peer, c.C*c.Procs), r.results[i]), requests)

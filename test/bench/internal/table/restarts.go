@@ -19,7 +19,7 @@ type restartRow struct {
 }
 
 var restartRows = []restartRow{
-	{title: "restart at once", Restart: load.Restart{Leases: 10_000, TTL: peers.TTL}},
+	{title: "immediate restart", Restart: load.Restart{Leases: 10_000, TTL: peers.TTL}},
 	{title: "restart after 3 s", Restart: load.Restart{Leases: 10_000, TTL: peers.TTL, Down: 3 * time.Second}},
 	{title: "restart, 20 ms away", Restart: load.Restart{Leases: 10_000, TTL: peers.TTL, RoundTrip: 20 * time.Millisecond}},
 	// After a split vote among the sentinels, a failover takes longer than the default TTL.
@@ -78,6 +78,6 @@ func restartParts(rows string, m machine, rounds int) []part {
 	const head = "| fault | leases | most lost in a run | seconds until each is restored or lost | seconds until new locks |\n|---|---:|---:|---:|---:|\n"
 	return []part{
 		{name: "restarts", text: head + rows},
-		{name: "restarts machine", text: m.table(fmt.Sprintf("rounds: %d; medians, with the least and the greatest", rounds))},
+		{name: "restarts machine", text: m.table(fmt.Sprintf("rounds: %d; medians, with the minimum and maximum", rounds))},
 	}
 }

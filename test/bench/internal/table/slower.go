@@ -23,7 +23,7 @@ func slowerList(list []section) string {
 		}
 	}
 	if b.Len() == 0 {
-		return "Nowhere in these tables, by rate or lock p99 with all nodes alive."
+		return "With all nodes running, no other lock in these tables has a higher rate or a lower p99 for acquiring."
 	}
 	return b.String()
 }
@@ -38,7 +38,7 @@ func (about subject) losses(our, its []load.Result, peer string) []string {
 			list = append(list, fmt.Sprintf("%.2f times the rate of %s", rate, peer))
 		}
 		if p99 := ratio(our, its, lockP99); p99 > 1 {
-			list = append(list, fmt.Sprintf("lock p99 %.2f times that of %s", p99, peer))
+			list = append(list, fmt.Sprintf("lock p99 %.2f times as high as with %s", p99, peer))
 		}
 	case firstLocks:
 		if took := ratio(its, our, lockMillis); took < 1 {

@@ -72,7 +72,7 @@ func storesBesidePeers(list []section) string {
 // storesListing says how long each store takes to list many names.
 func storesListing(list []section) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "A new client lists %d names at a round trip of %v, while another renews them.\n\n", listedNames, listedRoundTrip)
+	fmt.Fprintf(&b, "A new client lists %d locks at a round trip of %v, while another client renews them.\n\n", listedNames, listedRoundTrip)
 	b.WriteString("| store | time |\n|---|---:|\n")
 	for _, s := range list {
 		if len(s.listed) > 0 {

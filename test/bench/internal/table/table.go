@@ -28,7 +28,7 @@ type Config struct {
 
 // runs describes the rounds, for the table of the machine.
 func (c Config) runs() string {
-	return fmt.Sprintf("rounds: %d, each run %v unless said otherwise; medians", c.Rounds, c.Duration)
+	return fmt.Sprintf("rounds: %d, each run %v unless noted otherwise; medians", c.Rounds, c.Duration)
 }
 
 // section is a group of loads under one heading.
@@ -109,8 +109,8 @@ func besidePeers(d time.Duration) []section {
 	return []section{
 		{
 			title: "Own names", servers: "five",
-			text: "Each goroutine locks and unlocks names of its own and holds them for no time: what a lock costs " +
-				"where nobody is in the way.",
+			text: "Each goroutine acquires its own locks and releases them immediately, which shows the cost of a lock " +
+				"without contention.",
 			rows: []row{
 				on(d, "1 goroutine", solo(1), all...),
 				on(d, "16 goroutines", solo(16), all...),
@@ -120,9 +120,9 @@ func besidePeers(d time.Duration) []section {
 		},
 		{
 			title: "One name for all", servers: "five",
-			text: "All goroutines want the same name and hold it for 1 ms. Fewest and most are the locks that the " +
-				"least and the most successful goroutine got in one run. Runs of several processes last " + long.String() +
-				", so that long waits end within them. Those with work between locks last half as long.",
+			text: "All goroutines compete for one lock and hold it for 1 ms. The fewest–most column shows how often the " +
+				"least and the most successful goroutine acquired it in one run. Runs with several processes last " + long.String() + ", " +
+				"so that long waits can finish, or half as long if callers work between locks.",
 			rows: []row{
 				on(d, "8 goroutines", hot(1, 8), ours, redsync),
 				on(long, "4 processes × 8 goroutines", hot(4, 8), ours, redsync),
@@ -132,8 +132,8 @@ func besidePeers(d time.Duration) []section {
 		},
 		{
 			title: "One node", servers: "one",
-			text: "The same loads on a single server, beside redsync and two locks that are made for one. A wait that the end of the " +
-				"run cuts off shows under max, but not in the p99.",
+			text: "These runs repeat the loads on a single server, and add redislock and rueidislock. A wait that is " +
+				"unfinished when the run ends counts toward the maximum, but not the p99.",
 			rows: []row{
 				oneNode("own names, 1 goroutine", solo(1)),
 				oneNode("own names, 16 goroutines", solo(16)),
@@ -143,7 +143,8 @@ func besidePeers(d time.Duration) []section {
 		},
 		{
 			title: "Nodes 20 ms away", servers: "five, 20 ms away",
-			text: "Own names, with 20 ms added to each round trip by a proxy, which also takes its share of the processors.",
+			text: "Each caller uses its own locks. A proxy adds 20 ms to each round trip, and also uses some processor " +
+				"time.",
 			rows: []row{
 				on(d, "1 goroutine", load.Config{Workload: load.Solo, C: 1, Latency: rtt}, ours, redsync),
 				on(d, "128 goroutines", load.Config{Workload: load.Solo, C: 128, Latency: rtt}, ours, redsync),
@@ -157,16 +158,16 @@ func besideItself(d time.Duration) []section {
 	crowded, kept := 4*d, 10*d
 	return []section{
 		{
-			title: "What a lock costs where many wait", about: growingCrowds,
-			text: "Goroutines of four processes want the same name and hold it for 1 ms, in runs of " + crowded.String() +
-				". Requests are the scripts and the SET commands in a node's own statistics. The plain commands behind a SET " +
-				"are not counted; a SET within a script is. So are the requests of callers that still wait when the run ends.",
+			title: "Requests under contention", about: growingCrowds,
+			text: "Goroutines in four processes compete for one lock and hold it for 1 ms, in runs of " + crowded.String() + ". Requests are " +
+				"the scripts and SET commands in a node's statistics, including SETs inside scripts and requests from " +
+				"callers that are still waiting at the end. The commands that accompany a SET are not counted.",
 			rows: []row{crowds(crowded, 32, 1024)},
 		},
 		{
 			title: "Two of five nodes frozen", about: frozenNodes,
-			text: "Own names; two servers are stopped (SIGSTOP) at the moment the measurement begins. " +
-				"The ratios are to the same load with all five alive, run beside it.",
+			text: "Each caller uses its own locks, and two servers are frozen with SIGSTOP when the measurement begins. " +
+				"The ratios compare this with the same load on five healthy servers.",
 			rows: []row{
 				frozen(d, "1 goroutine", solo(1), []int{2}, ours),
 				frozen(d, "16 goroutines", solo(16), []int{2}, ours, redsyncFailfast, redsync),
@@ -174,15 +175,14 @@ func besideItself(d time.Duration) []section {
 		},
 		{
 			title: "One name for all, one or two of five nodes frozen", about: frozenNodes,
-			text: "All goroutines want the same name and hold it for 1 ms; they wait in the queue.",
+			text: "All goroutines queue for one lock and hold it for 1 ms.",
 			rows: []row{frozen(d, "4 processes × 8 goroutines", hot(4, 8), []int{1, 2}, ours)},
 		},
 		{
 			title: "Holding leases", about: heldLeases,
-			text: "One process takes the leases, and then only holds them for " + kept.String() + ". The share of a core is its " +
-				"processor time meanwhile, without that of the servers. Memory is the most that the whole process had resident " +
-				"until then. A lease counts as lost unless it is taken within a minute, and released within a minute afterwards. " +
-				"Those of all rounds are added up.",
+			text: "One process acquires the leases and holds them for " + kept.String() + ". The table shows its processor use while " +
+				"holding them, excluding the servers, and its peak resident memory. A lease counts as lost unless it " +
+				"is acquired within a minute and later released within a minute. Losses are totals over all rounds.",
 			rows: []row{
 				on(kept, "10,000", load.Config{Workload: load.Keep, C: 1, Leases: 10_000}, ours),
 				on(kept, "100,000", load.Config{Workload: load.Keep, C: 1, Leases: 100_000}, ours),

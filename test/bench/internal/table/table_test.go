@@ -114,11 +114,11 @@ func TestTheDocumentSaysWhatIsSlower(t *testing.T) {
 		return r
 	}
 	faster := redisPage([]section{{title: "Own names", rows: []row{peers(40, 100)}}})
-	if !strings.Contains(faster, "Nowhere in these tables") || !strings.Contains(faster, "**2.50** (2.50–2.50) | **2.00**") {
+	if !strings.Contains(faster, "no other lock in these tables") || !strings.Contains(faster, "**2.50** (2.50–2.50) | **2.00**") {
 		t.Errorf("2.5 times the rate at half the p99 gives:\n%s", faster)
 	}
 	slower := redisPage([]section{{title: "Own names", rows: []row{peers(200, 25)}}})
-	for _, says := range []string{"0.50 times the rate of redsync", "lock p99 2.00 times that of redsync"} {
+	for _, says := range []string{"0.50 times the rate of redsync", "lock p99 2.00 times as high as with redsync"} {
 		if !strings.Contains(slower, says) {
 			t.Errorf("does not say %q:\n%s", says, slower)
 		}
