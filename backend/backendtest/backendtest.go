@@ -1,11 +1,11 @@
-// Package backendtest is the conformance suite of package backend. It judges every store alike,
-// and a redlock.Locker can stand on one that passes.
+// Package backendtest is the conformance suite for implementations of backend.Backend. It runs the
+// same tests on every store, and a store that passes them can be used with a redlock.Locker.
 //
 // # Writing a store
 //
-// A store that is consistent by itself implements driver.Store and driver.Claim. A claim is one
-// caller. Its Try takes the name or a place in the queue, Renew prolongs the lease, and Drop removes
-// either. Each is a single request, such as this one:
+// A store that is already consistent implements driver.Store and driver.Claim. A claim represents one
+// caller: Try acquires the lock or a place in the queue, Renew extends the lease, and Drop removes
+// the lease or the place. Each method makes a single request, for example:
 //
 //	func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 //		found, err := c.client.Touch(ctx, c.key, c.ttl)
@@ -15,8 +15,8 @@
 //		return c.ttl, err
 //	}
 //
-// driver.New adds waiting, retries, renewal and the undo of what failed. Any other store
-// implements backend.Backend itself. Either is tested against real servers:
+// driver.New adds waiting, retries, renewal and clean-up after failed attempts. Any other kind of
+// store implements backend.Backend directly. In both cases, run the suite against real servers:
 //
 //	func TestConformance(t *testing.T) {
 //		servers := start(t)
@@ -31,15 +31,15 @@
 //		})
 //	}
 //
-// Soak is for the long tests: it has ten thousand leases, and takes minutes.
+// Call [Soak] only from your long tests, because it holds ten thousand leases and takes minutes.
 //
-// # What a store may lack
+// # Optional features
 //
-// Shared mode, handles and a Break that is not at once may be backend.ErrUnsupported.
-// Limits.MaxKeep may be 0, and a Harness needs only Open. The cases that need more are skipped,
-// and Run lists what was lacking: see go test -v.
+// A store may return backend.ErrUnsupported for shared leases, for handles, and for a Break with now
+// set to false. Limits.MaxKeep may be 0, and Open is the only required field of a [Harness]. [Run]
+// skips the cases that need a missing feature, and lists those features in the output of go test -v.
 //
-// The cases use names that no other run uses. They leave some names kept for ten minutes.
+// Each run uses unique lock names, and leaves some locks under a minimum hold of ten minutes.
 package backendtest
 
 import (
@@ -52,29 +52,29 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Harness gives the suite access to one running service. Its functions are called from several
-// goroutines. The names that they get have only letters, digits and a slash.
+// Harness gives the suite access to one running store. Its functions must be safe for concurrent use.
+// The lock names that they receive contain only letters, digits and a slash.
 type Harness struct {
-	// Open connects a new client to the service: always the same service,
-	// never a client that was returned before. The suite closes it.
+	// Open connects to the store. Every call must return a new client of the same store. The suite
+	// closes the client.
 	Open func(t *testing.T) backend.Backend
-	// Entries counts the leases and the places in the queue that the service has of a name. The queue
-	// is judged only with it.
+	// Entries returns how many leases and waiters the store has recorded for a lock. If Entries is nil,
+	// the queue is not tested.
 	Entries func(t *testing.T, name string) int
-	// EndSessions ends the sessions or entries of a name behind the clients' backs: first those of
-	// the waiters, then that of the holder.
+	// EndSessions ends a lock's sessions or deletes its entries directly on the server, first for the
+	// waiters and then for the holder.
 	EndSessions func(t *testing.T, name string)
-	// Sessions means that holder and waiters then get ErrLost at once. Otherwise the holder gets
-	// it with its next extension, and a waiter may go on.
+	// Sessions declares that the holder and the waiters get ErrLost immediately after EndSessions.
+	// Otherwise the holder gets ErrLost at its next extension, and waiters may continue to wait.
 	Sessions bool
-	// Plant puts an entry of another program at a free name. remove takes it away, and fails t
-	// if it was gone.
+	// Plant stores an entry under the name of a free lock, as another program would. The returned
+	// function removes the entry, and fails t if it no longer exists.
 	Plant func(t *testing.T, name string) (remove func())
-	// Dial is Open for a client with an Observer, which may be nil, and a network of its own. Load,
-	// outages and events are judged only with it.
+	// Dial is like Open, but gives the client an observer, which may be nil, and its own Network. If
+	// Dial is nil, load, outages and events are not tested.
 	Dial func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network)
-	// DeadWaitersStay means that a waiter which has died keeps its place, and then the name, for its
-	// TTL. Otherwise it must be passed over within seconds.
+	// DeadWaitersStay declares that a dead waiter keeps its place in the queue, and then the lock, until
+	// its TTL expires. Otherwise the store must skip a dead waiter within seconds.
 	DeadWaitersStay bool
 }
 
@@ -84,7 +84,7 @@ const maxParallelCases = 8
 // loadCases run last and alone. They may take the processor from the short leases of other cases.
 var loadCases = []string{"ManyKeptNamesAtOnce", "LongQueue", "CrowdBesideLeases"}
 
-// Run runs every case against the service behind h, and returns when all are done.
+// Run runs every test case against the store that h provides, and waits for all of them to finish.
 func Run(t *testing.T, h Harness) {
 	t.Helper()
 	var (

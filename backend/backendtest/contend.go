@@ -12,11 +12,13 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Contend has three clients contend for one name while disturb kills, freezes and restarts
-// servers. It checks exclusion and the order of tokens, and that nothing is left in the end.
+// Contend makes three clients compete for one lock while disturb kills, freezes and restarts servers.
+// It checks that there is one holder at a time, that tokens grow, and that no entries are left
+// behind.
 //
-// progress returns once every client has had the name anew, and ends the test if that takes a
-// minute. Contend calls it before and after disturb. Both run on the goroutine of the test.
+// The progress function waits until every client has acquired the lock again, and fails the test if
+// that takes a minute. Contend also calls progress before and after disturb. Both functions run on
+// the test's goroutine.
 func Contend(t *testing.T, h Harness, disturb func(progress func())) {
 	t.Helper()
 	c := &contest{fixture: newFixture(t, h), inside: make(map[*holder]backend.Mode)}

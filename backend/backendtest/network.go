@@ -6,14 +6,14 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Network is the way from one client to all servers of the service. At first it is sound and
-// has no delay. Package testkit/faultproxy has one for TCP.
+// Network controls the connections between one client and all servers of the store. It starts without
+// faults or delay. Package testkit/faultproxy implements it for TCP.
 type Network interface {
-	// SetRoundTrip delays what is sent from now on, in both directions together by d.
+	// SetRoundTrip delays data that is sent from now on, so that a round trip takes d longer.
 	SetRoundTrip(d time.Duration)
-	// SetDown resets all connections and refuses new ones, or accepts them again.
+	// SetDown(true) resets all connections and refuses new ones until SetDown(false) is called.
 	SetDown(down bool) error
-	// SetSilent loses all that is sent, or passes it again.
+	// SetSilent sets whether the network discards all data.
 	SetSilent(silent bool)
 }
 

@@ -14,11 +14,13 @@ const (
 	soakSlack     = 100 * time.Millisecond
 )
 
-// Soak has one client, 20 ms away, hold 10,000 leases of 10 s beside 2,000 callers for a minute.
-// None may be lost. Then the service is gone, once refusing and once silent, and each loss must be
-// told within 100 ms of its deadline.
+// Soak tests a store under load. One client, with a round trip of 20 ms, holds 10,000 leases with a
+// TTL of 10 s for a minute while 2,000 callers use other locks. No lease may be lost. Soak then makes
+// the store unavailable, once by refusing connections and once by dropping all traffic. Each lease
+// must be reported as lost within 100 ms of its deadline.
 //
-// Soak needs Harness.Dial, a few minutes, and a machine that does nothing else. go test -v shows the figures.
+// Soak takes a few minutes, and needs Harness.Dial and an otherwise idle machine. Use go test -v to
+// see its measurements.
 func Soak(t *testing.T, h Harness) {
 	t.Helper()
 	soak := func(name string, run func(*fixture, remote, *leaseGroup)) {
