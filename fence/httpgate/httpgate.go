@@ -9,9 +9,10 @@
 // undo the work of a handler that fails. A client that holds several locks must open all their gates,
 // in a fixed order, before reading.
 //
-// Tokens are kept in memory unless you set Options.Store. The gate therefore accepts any token after a
-// restart, and two server processes do not see each other's tokens. If the handler uses a database,
-// get the token from [ClaimOf] and check it in the transaction with package sqlgate.
+// Tokens are kept in memory unless you set Options.Store. After a restart the gate therefore accepts
+// each resource's first token, even a stale one, and two server processes never see each other's
+// tokens. If the handler uses a database, get the token from [ClaimOf] and check it in the transaction
+// with package sqlgate.
 //
 // Clients in other languages send these headers:
 //
@@ -95,7 +96,7 @@ func New(name func(*http.Request) string, o *Options) (*Gate, error) {
 // get one of these status codes:
 //   - 412 if the token is stale.
 //   - 428, or Options.MissingStatus, if the token is missing.
-//   - 400 if the token is malformed or belongs to another lock.
+//   - 400 if a header is malformed, or Redlock-Key names another lock.
 //   - 403 if the token is shared and the method is not GET, HEAD or OPTIONS.
 //   - 500 if the Store fails.
 //
