@@ -37,7 +37,8 @@ the session of a transaction that is keeping the lock, or fails and names that s
 
 NAME is an exact name, not a pattern. Breaking a free lock succeeds with exit code 0. If
 'redlock run --slots' uses NAME, break lists the occupied slots but does not break them. To
-break a slot, use its own name, such as NAME#2.`
+break a slot, use its own name, such as NAME#2. The exit code is 78 if a node has a
+different configuration.`
 
 func (a *app) breakCommand() *cobra.Command {
 	var now bool

@@ -22,8 +22,9 @@ TERM and INT are forwarded to the command's process group, or only to the comman
 HUP, USR1 and USR2 are forwarded only to the command, and a standby ignores them.
 
 If the command exits by itself, redlock exits with the same code. The other exit codes are
-listed in 'redlock help run', but lead does not exit after a lost lock or an outage. It also
-retries a refused login once it has been a leader or a standby.`
+listed in 'redlock help run', but lead does not exit during an outage, and exits after a
+lost lock only if a process survives KILL. It also retries a refused login once it has been
+a leader or a standby.`
 
 func (a *app) leadCommand() *cobra.Command {
 	f := jobFlags{signalMain: true}

@@ -24,8 +24,14 @@ approximate time of acquisition, which on Redis is estimated from the fencing to
 REMAINING is the time until the lock expires unless it is renewed. NODES counts the nodes
 that have the lock, and -v names them.
 
-The list includes keys that are on too few nodes to count as a lock, and keys without a TTL,
-with advice on what to do. With --plain-keys, keys that do not contain a lease are left out.
+NOTE shows anything unusual:
+
+  kept until ...     only a minimum hold or the period of a scheduled job remains
+  partial            too few nodes have the lease, for example while it is being acquired
+  broken             the lease cannot be renewed
+  no TTL             the key never expires on some node; advice follows the table
+  no lease of ours   another program wrote the key; not listed with --plain-keys
+
 On Redis, list scans all keys of each server, 1,000 at a time.
 
 Quote PATTERN so that the shell does not expand it. It can be up to 1,024 bytes long:
@@ -36,7 +42,8 @@ Quote PATTERN so that the shell does not expand it. It can be up to 1,024 bytes 
   \*                   a literal *, because a backslash escapes the next byte
 
 An unclosed bracket or a trailing backslash is an error. The exit codes are the same as for
-'redlock status'. If too few nodes answer, list still prints what it found.`
+'redlock status'. If too few nodes answer, or a node has a different configuration, list
+still prints what it found.`
 
 func (a *app) listCommand() *cobra.Command {
 	return &cobra.Command{

@@ -16,16 +16,18 @@ import (
 )
 
 const statusHelp = `Show who holds the lock NAME and who is waiting for it. The exit code is 0 whether or not
-the lock is held.
+the lock is held. It is 78 if a node has a different configuration, because that node might
+report a held lock as free.
 
 To test a lock from a script, use --free, and add -q to suppress the output. Another client
 can acquire a free lock at any moment, so use 'redlock run -n' if you want to run a command
 only when the lock is free.
 
 If NAME is free but 'redlock run --slots' uses the name, status shows the occupied slots and
-their queue. To find them, it reads all 256 possible slots whenever NAME is free. With
---slots N it shows exactly N slots, and --free tests whether any of them is free. Without
---slots, --free tests only the lock NAME.
+their queue. To find them, it reads all 256 possible slots if NAME has no holder or waiter,
+which takes 15 to 30 round trips however large the store is. With --slots N it shows exactly
+N slots, and --free tests whether any of them is free. Without --slots, --free tests only
+the lock NAME.
 
 Without NAME, status shows the state of each node. The exit code is 0 if enough nodes vote
 to grant a lock. Otherwise it is 69 (unavailable), 77 (not permitted) or 78 (configuration).`

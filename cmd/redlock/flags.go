@@ -120,7 +120,8 @@ func (f *jobFlags) bindJob(flags *pflag.FlagSet) {
 	flags.SetInterspersed(false) // what follows NAME belongs to the command
 	flags.Var(&f.grace, "grace", "time between TERM and KILL, at most TTL/3 (default TTL/6, capped at 5s)")
 	flags.StringVar(&f.killMode, "kill-mode", killControlGroup,
-		"`mode` for sending TERM, as in systemd: control-group (all processes) or mixed (only the main process; not with --wait-all)")
+		"`mode` for sending TERM, as in systemd: control-group (all processes) or mixed (only the main process; not with --wait-all); "+
+			"neither uses cgroups")
 	flags.BoolVar(&f.waitAll, "wait-all", false, "hold the lock until the command's background processes have also exited")
 	flags.BoolVar(&f.demo, "demo", false,
 		"try redlock without servers, on five nodes inside this process; does not exclude other processes")

@@ -41,7 +41,7 @@ func (l Loader) readConfig() (Config, error) {
 			continue
 		case errors.Is(err, fs.ErrPermission):
 			// It may name other nodes, or a namespace. Without it we might lock elsewhere.
-			return Config{}, exit.Configf("you may not read %s, which may configure the nodes: "+
+			return Config{}, exit.Configf("you may not read %s, which may set the nodes or the namespace: "+
 				"ask for read permission, or pass your own file with --config", path)
 		case err != nil:
 			return Config{}, exit.Configf("%v", err)
