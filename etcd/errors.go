@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	errGone            = fmt.Errorf("%w: its key was deleted, or another process has resumed the lease", backend.ErrLost)
+	errGone            = fmt.Errorf("%w: its key has expired or was deleted, or another process has resumed the lease", backend.ErrLost)
 	errExpired         = fmt.Errorf("%w: its etcd lease has ended", backend.ErrLost)
 	errBroken          = fmt.Errorf("%w: it was broken", backend.ErrLost)
 	errDeposed         = errors.New("the keep-alive was answered under a former leader")

@@ -21,8 +21,9 @@
 // lock that is blocked or fails does not delay the renewal of other locks. Inspect, List, Break and Resume
 // are not batched, and run two at a time.
 //
-// Each connection uses up to 48 advisory locks in the server's lock table. Renewals use none. Neither does
-// a waiter with eight or more others ahead, so a long queue does not delay a hand-over.
+// Each connection uses up to 48 advisory locks in the server's lock table. Renewals use none. A waiter
+// with eight or more others ahead also renews its place without one, so a long queue does not delay a
+// hand-over.
 //
 // A waiter's reported position is exact up to 100. Beyond that it may be too high, because it includes
 // waiters that have left. The order of the queue is not affected.

@@ -34,8 +34,9 @@ func New(o *redlock.Options, clients ...redis.UniversalClient) (*redlock.Locker,
 
 // NewFailover is like [New] for masters behind Sentinel, and takes the same options as
 // redis.NewFailoverClient. Each master is one node, like a redis+sentinel:// URL. SentinelAddrs should
-// list every sentinel, or a DNS name that resolves to all of them. A master votes only while a majority
-// of all sentinels reports it as the master.
+// list every sentinel, or a DNS name that resolves to all of them. In the checked mode, a master votes
+// only while a majority of all sentinels reports it as the master. For the exception, see
+// docs/reference.md#too-few-sentinels.
 func NewFailover(o *redlock.Options, masters ...*redis.FailoverOptions) (*redlock.Locker, error) {
 	nodes, err := openNodes(o, masters, ofSentinels)
 	if err != nil {

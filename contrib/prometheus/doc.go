@@ -1,8 +1,9 @@
 // Package redlockprom exports the activity of a redlock.Locker as Prometheus metrics. A scrape only
 // reads counters in memory, and does not contact the store.
 //
-// All series except redlock_node_voting start at zero when the Collector is created. Histogram
-// buckets range from 100 µs to a day.
+// All series except redlock_node_voting start at zero when the Collector is created, apart from
+// groups that were not listed in the call to [NewGrouped]. Histogram buckets range from 100 µs to a
+// day.
 //
 // # Acquiring locks
 //
