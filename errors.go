@@ -38,12 +38,13 @@ var (
 	// ErrClosed means that the Locker is closed.
 	ErrClosed = backend.ErrClosed
 	// ErrMismatch means that a node and this Locker disagree about the list of nodes, the quorum,
-	// MaxTTL or PlainKeys.
+	// MaxTTL or PlainKeys. On etcd, it means that the endpoints belong to different clusters, and
+	// on ZooKeeper that another client of the lock uses a different naming style.
 	ErrMismatch = backend.ErrMismatch
 	// ErrUnfit means that a node cannot safely vote, for example because it is a replica.
 	ErrUnfit = backend.ErrUnfit
-	// ErrNotPermitted accompanies ErrUnfit when the user in the node's URL lacks a permission that
-	// locks need.
+	// ErrNotPermitted means that a server refused the login, or that the user lacks a permission
+	// that locks need. On Redis, it accompanies ErrUnfit.
 	ErrNotPermitted = backend.ErrNotPermitted
 	// ErrForeignKey means that the key contains data that this library did not write. The key was
 	// left unchanged. With PlainKeys, it may be an active lock of a client that sets no TTL, such
@@ -86,7 +87,9 @@ type UnfitError = backend.UnfitError
 // It is an alias of [backend.MismatchError], which has these fields:
 //
 //	Text    string // a human-readable description of the difference
-//	Cluster string // the Options.Cluster to use, if only the addresses or that name differ
+//	Cluster string // the nodes' cluster name, if only the addresses or that name differ
+//
+// If they really are the same servers, a client can use them by setting [Options.Cluster] to that name.
 type MismatchError = backend.MismatchError
 
 // ClockError describes the clock problem that prevents a node from voting. Use [errors.As] to
