@@ -75,6 +75,7 @@ func newReaderTerminal(t *testing.T, local *strings.Replacer, env ...string) rea
 	cmd.Args = []string{"bash", "--norc", "--noprofile", "--noediting", "-i"}
 	term := readerTerminal{newConsole(t, cmd), local}
 	term.finish("")
+	term.play(exchange{command: "stty cols 400"}) // at 80 columns, a status line with a long host name is cut off
 	return term
 }
 
