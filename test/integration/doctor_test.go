@@ -362,14 +362,14 @@ func TestDoctorOfClocks(t *testing.T) {
 		spoil func(*clockshim.Clock)
 		finds []string
 	}{
-		"true":         {spoil: func(*clockshim.Clock) {}},
-		"ahead":        {spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, time: 1h0m0."}},
-		"behind":       {spoil: func(c *clockshim.Clock) { c.Jump(-ahead) }, finds: []string{"hint, time: -1h0m0."}},
+		"true":        {spoil: func(*clockshim.Clock) {}},
+		"ahead":       {spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, time: 1h0m0."}},
+		"behind":      {spoil: func(c *clockshim.Clock) { c.Jump(-ahead) }, finds: []string{"hint, time: -1h0m0."}},
 		"has stopped": {spoil: (*clockshim.Clock).Freeze, finds: []string{"warning, clock: has stopped"}},
-		"fast":         {spoil: func(c *clockshim.Clock) { c.Rate(1.08) }, finds: []string{"warning, clock: runs fast, by "}},
-		"slow":         {spoil: func(c *clockshim.Clock) { c.Rate(0.92) }, finds: []string{"warning, clock: runs slow, by "}},
-		"slewed":       {spoil: func(c *clockshim.Clock) { c.Rate(1.0005) }},
-		"all ahead":    {all: true, spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, local time: -1h0m0."}},
+		"fast":        {spoil: func(c *clockshim.Clock) { c.Rate(1.08) }, finds: []string{"warning, clock: runs fast, by "}},
+		"slow":        {spoil: func(c *clockshim.Clock) { c.Rate(0.92) }, finds: []string{"warning, clock: runs slow, by "}},
+		"slewed":      {spoil: func(c *clockshim.Clock) { c.Rate(1.0005) }},
+		"all ahead":   {all: true, spoil: func(c *clockshim.Clock) { c.Jump(ahead) }, finds: []string{"hint, local time: -1h0m0."}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			longUnless(t, name, "ahead", "has stopped", "fast")

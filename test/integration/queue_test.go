@@ -21,7 +21,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// heartbeat is how often a waiter checks by itself whether the name is free, by docs/promises.md.
+// heartbeat is how often a waiter checks by itself whether the name is free: see docs/protocol.md#the-queue.
 // How long each fault in this file delays the queue is tested under a fake clock, in package quorum.
 const heartbeat = time.Second
 
