@@ -9,8 +9,9 @@
 // # Permissions
 //
 // The Redis user needs permission to run the commands listed in docs/operations.md on the keys and
-// channels of the namespace. If a command is denied, the node does not vote. The exceptions are
-// SCAN, which is only needed to list locks, and EVALSHA and SCRIPT LOAD, which only save bandwidth.
+// channels of the namespace. If a required command is denied, the node does not vote. Some are
+// optional: for example, SCAN is only needed to list locks, and EVALSHA and SCRIPT LOAD only save
+// bandwidth.
 //
 // # Design
 //

@@ -54,7 +54,7 @@ type Hooks struct {
 // also give the credentials and the database as parameters, as in ?username=u&password=p&db=1.
 //
 // Tuning parameters of other Redis clients are ignored. Security parameters are either honoured or
-// rejected, and unknown parameters are rejected. See docs/redis.md#urls.
+// rejected, and unknown parameters are rejected. See docs/reference.md#other-redis-urls.
 func Open(rawURL string, o *Options) (*Node, error) {
 	nodes, err := OpenAll(rawURL, o)
 	if err != nil {

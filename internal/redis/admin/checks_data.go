@@ -120,7 +120,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	}
 	switch n.standing() {
 	case protocol.StandingOK:
-		return passed("none: the node has not lost any leases")
+		return passed("none: the node shows no sign of lost leases")
 	case protocol.StandingDurable:
 		if n.examErr != nil {
 			return unknown

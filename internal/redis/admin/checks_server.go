@@ -107,7 +107,7 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 		if hasRemovableMark(n.last.reply) {
 			return failed(e, "redlock init --durable=false")
 		}
-		return failed(e, "remove the durable mark as described in docs/operations.md#durable-nodes")
+		return failed(e, "remove the durable mark as described in docs/operations.md#removing-the-mark")
 	}
 	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
 		return failed(e, "run CONFIG SET appendonly yes; if you do not want the AOF, run redlock init --durable=false next, "+
