@@ -67,7 +67,8 @@ func documents(b builder, native string, licences []byte) ([]entry, error) {
 		}
 		list = append(list, entry{c.name, []byte(script + "\n")})
 	}
-	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "docs/*.yml", "docs/*.png", "docs/scenarios/*.svg", "cmd/redlock/*.md", "postgres/*.md", "etcd/*.md", "zookeeper/*.md", "contrib/*/*.md")
+	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "docs/*.yml", "docs/*.png", "docs/scenarios/*.svg", "cmd/redlock/*.md", "postgres/*.md", "etcd/*.md", "zookeeper/*.md", "contrib/*/*.md",
+		"test/*.md", "test/*/*.md")
 	if err != nil {
 		return nil, err
 	}
