@@ -152,7 +152,7 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 }
 
 // errGivenUp is why a name was not waited for any longer, or is released.
-var errGivenUp = errors.New("released because another of the locks was lost")
+var errGivenUp = errors.New("abandoned because another of the locks was lost")
 
 // givenUp returns the failure of name if a loss has ended the set, and nil otherwise. We have cancelled the
 // wait ourselves then. The backend's error, err, is not passed on: its context.Canceled would look like the

@@ -162,7 +162,7 @@ func (r *run) awaitWhole(ctx context.Context) error {
 	return nil
 }
 
-// noticeTime is how long a holder may take to notice that a node is back, by docs/promises.md.
+// noticeTime is how long a holder may take to notice that a node is back, by docs/reference.md.
 const noticeTime = time.Second
 
 // awaitBack waits until a node is no longer out. If it is nil, or one of a group, all must be back.

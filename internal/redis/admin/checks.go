@@ -9,7 +9,7 @@ import (
 )
 
 // nodeChecks are run for every node. The names are for users: they are listed in
-// cmd/redlock/README.md.
+// docs/json.md.
 var nodeChecks = []struct {
 	name string
 	of   func(*facts, *nodeFacts) backend.Finding

@@ -49,7 +49,9 @@ func missingSettings(mine, theirs protocol.Conf) (settings []string) {
 	// Their majority needs no setting: it follows from their list of nodes.
 	quorumFollows := otherCount && theirs.Q == client.Majority(theirs.N)
 
-	add(otherCount || otherAddresses, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
+	otherList := otherCount || otherAddresses
+	add(otherList && theirs.N == 1, "REDLOCK_NODES to the one node in use")
+	add(otherList && theirs.N != 1, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
 	add(otherMembers && named, "REDLOCK_CLUSTER=%s", theirs.Members)
 	add(mine.Q != theirs.Q && !quorumFollows, "REDLOCK_QUORUM=%d", theirs.Q)
 	add(mine.MaxTTL != theirs.MaxTTL, "REDLOCK_MAX_TTL=%gs", float64(theirs.MaxTTL)/1000)
