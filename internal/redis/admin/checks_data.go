@@ -96,8 +96,8 @@ func (f *facts) othersConfigured(n *nodeFacts) bool {
 }
 
 const (
-	remedyWait = "wait: the countdown starts when a client asks for a lock, and the first lock after the countdown ends " +
-		"the quarantine; if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
+	remedyWait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " +
+		"if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
 	remedyDeclare = "if it has never held locks, run redlock init"
 )
 

@@ -78,7 +78,7 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 	for _, replica := range slices.Sorted(maps.Keys(n.exam.ReplicaTimeouts)) {
 		switch ms := n.exam.ReplicaTimeouts[replica]; {
 		case ms == 0:
-			v.Text += fmt.Sprintf(", but that of its replica %s cannot be read", replica)
+			v.Text += fmt.Sprintf(", but the setting cannot be read on its replica %s", replica)
 		case ms != n.exam.ClusterTimeout:
 			v.Text += fmt.Sprintf(", but %v on its replica %s", time.Duration(ms)*time.Millisecond, replica)
 		default:
