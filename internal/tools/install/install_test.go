@@ -177,13 +177,20 @@ func checkManPages(t *testing.T, content string) {
 	help := func(args ...string) string {
 		return must(t, content, nil, "usr/bin/redlock", append(args, "--help")...)
 	}
-	before, rest, found := strings.Cut(help(), "Available Commands:\n")
+	before, rest, found := strings.Cut(help(), "Run a command under a lock:\n")
 	if !found {
 		t.Fatalf("the help lists no commands:\n%s", before)
 	}
-	commands, after, _ := strings.Cut(rest, "\n\n")
-	front := helpTexts(before + after)
+	commands, after, _ := strings.Cut(rest, "Examples:\n")
+	_, connectionFlags, found := strings.Cut(must(t, content, nil, "usr/bin/redlock", "help", "connection"), "\nFlags:\n")
+	if !found {
+		t.Fatal("the help lists no connection flags")
+	}
+	front := helpTexts(before + after + "\n" + connectionFlags)
 	for line := range strings.Lines(commands) {
+		if !strings.HasPrefix(line, " ") { // the title of a group, or the gap before it
+			continue
+		}
 		name, summary, _ := strings.Cut(strings.TrimSpace(line), " ")
 		front = append(front, "redlock-"+name+"(1)"+summary)
 		checkManPage(t, content, "redlock-"+name, helpTexts(help(name)))
@@ -205,8 +212,8 @@ func checkManPage(t *testing.T, content, page string, texts []string) {
 }
 
 var (
-	// cobraLine matches the lines that cobra adds to a help text and that a page has in other words.
-	cobraLine = regexp.MustCompile(`^(Usage:|Examples:|(Global )?Flags:|  redlock \[command\]|Use "redlock .*)$`)
+	// templateLine matches the lines that the template adds to a help text and that a page has in other words.
+	templateLine = regexp.MustCompile(`^(Usage:|Examples:|Flags:|Global flags:|  redlock COMMAND \[flags\]|Run 'redlock help .*)$`)
 	// flagLine matches the line of a flag, with its name and its description.
 	flagLine = regexp.MustCompile(`^ +(?:-\w, )?(--[\w-]+).*?  +(.*)$`)
 )
@@ -216,7 +223,7 @@ func helpTexts(help string) (texts []string) {
 	for line := range strings.SplitSeq(help, "\n") {
 		if flag := flagLine.FindStringSubmatch(line); flag != nil {
 			texts = append(texts, flag[1:]...)
-		} else if !cobraLine.MatchString(line) {
+		} else if !templateLine.MatchString(line) {
 			texts = append(texts, line)
 		}
 	}
