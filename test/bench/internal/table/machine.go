@@ -87,14 +87,14 @@ func loadAverage() string {
 	return strings.Fields(string(text))[0]
 }
 
-// commit names what was measured. Changes in docs do not count, because an earlier run writes there.
+// commit names what was measured. Changes in the manual and the results do not count, because earlier runs write there.
 func commit(ctx context.Context) string {
 	head, err := exec.CommandContext(ctx, "git", "rev-parse", "--short=10", "HEAD").Output()
 	if err != nil {
 		return "unknown"
 	}
 	name := strings.TrimSpace(string(head))
-	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":(top,exclude)docs").Output()
+	changed, err := exec.CommandContext(ctx, "git", "status", "--porcelain", "--", ":(top,exclude)docs", ":(top,exclude)*.md").Output()
 	if err != nil || len(strings.TrimSpace(string(changed))) > 0 {
 		name += ", with changes"
 	}
