@@ -44,7 +44,7 @@ PAGE = TestPage
 
 # What the targets that run whole packages pass to go test. The mutants have a target of their own,
 # and make sim has all seeds.
-SUITE = -vet=off -tags fewseeds -skip '^($(INSTALL)|$(CROWD)|$(PAGE)|TestMutants)$$'
+SUITE = -vet=off -skip '^($(INSTALL)|$(CROWD)|$(PAGE)|TestMutants)$$'
 ROUNDS = 5
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
@@ -150,9 +150,10 @@ chaos-partition: ## chaos on Cluster and Sentinel with real partitions; needs ro
 	@mkdir -p bin/chaos
 	@$(GO) run $(AS_ROOT) ./test/chaos -partition $(CHAOS_FLAGS)
 
-sim: ## the simulator: all fixed seeds, or SEED=17, with SEEDS=100 from there on; SCRIPT='freeze(n1)@1s'
-	$(GO) test ./internal/redis/sim -count=1 -timeout 1h -v -run '^TestSim$$' \
-		-sim.seed="$(or $(SEED),0)" -sim.seeds="$(or $(SEEDS),0)" -sim.script="$(SCRIPT)"
+CHOSEN_SEEDS = -v -run '^TestSim$$' -sim.seed="$(or $(SEED),0)" -sim.seeds="$(or $(SEEDS),0)" -sim.script="$(SCRIPT)"
+
+sim: ## every simulator test with all its fixed seeds; or TestSim with SEED=17, SEEDS=100, SCRIPT='freeze(n1)@1s'
+	$(GO) test ./internal/redis/sim -count=1 -timeout 1h $(if $(SEED)$(SEEDS)$(SCRIPT),$(CHOSEN_SEEDS),-skip '^TestMutants$$')
 
 explore: ## every state of small configurations of waiters (internal/redis/explore)
 	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestExplore$$' -explore.all

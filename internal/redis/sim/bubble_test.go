@@ -13,10 +13,10 @@ type bubbleRun func(t *testing.T, seed uint64) *Counts
 // no few seeds are sure to meet a rare one.
 const spareSeeds = 300
 
-// runUntilSeen runs the seeds that the flags ask for. Without flags it runs the first count,
+// runUntilSeen runs the seeds that the flags ask for. Without flags it runs the fixed ones,
 // and continues until all events have occurred.
-func runUntilSeen(t *testing.T, count uint64, run bubbleRun, events ...string) {
-	first, count, fixed := seedRange(count)
+func runUntilSeen(t *testing.T, total uint64, run bubbleRun, events ...string) {
+	first, count, fixed := seedRange(total)
 	if !fixed {
 		events = nil
 	}

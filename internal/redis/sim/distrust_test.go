@@ -13,7 +13,7 @@ func TestDistrust(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, count, _ := seedRange(40 / raceFactor)
+	first, count, _ := seedRange(40)
 	runSeeds(t, first, count, func(seed uint64) (Config, Script) {
 		return Config{
 			Seed: seed, Nodes: 3, Quorum: 2, Clients: 1, Names: 2, Workers: 3, Readers: 1,

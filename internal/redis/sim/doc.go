@@ -1,6 +1,7 @@
 // Package sim runs the lock in a simulation that is generated from one number. One goroutine, one seed, one
 // run: a run that fails once fails again.
 //
+//	make sim                                 runs every test with all its fixed seeds
 //	make sim SEED=17                         writes down all that happens
 //	make sim SEED=17 SCRIPT='freeze(n0)@1s'  the same nodes and clients, with other faults
 //
@@ -100,7 +101,7 @@
 //
 // # Mutants
 //
-// testdata/mutants has planted mistakes, and TestMutants demands that each is caught. One is
-// missing because it does no harm: a quarantine without the time for rounds under way. Their votes
-// were sent before the node forgot, so they end with the leases.
+// testdata/mutants has planted mistakes, and TestMutants demands that the fixed seeds catch each.
+// One is missing because it does no harm: a quarantine without the time for rounds under way. Their
+// votes were sent before the node forgot, so they end with the leases.
 package sim

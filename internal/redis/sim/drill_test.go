@@ -46,7 +46,7 @@ const (
 // runDrill plays a drill for each seed. It takes the flags of TestSim.
 func runDrill(t *testing.T, name string, play func(*drill), changes ...func(*Config)) {
 	t.Run(name, func(t *testing.T) {
-		first, count, _ := seedRange(max(drillSeeds/raceFactor, 2))
+		first, count, _ := seedRange(drillSeeds)
 		var trace io.Writer
 		if count == 1 {
 			trace = t.Output()

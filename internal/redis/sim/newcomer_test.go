@@ -24,7 +24,7 @@ const newcomerSeeds = 30
 // remember what the clocks showed. Other nodes hang at times, so that leases are on no
 // more than a quorum. The clocks are steadily apart.
 func TestNewcomers(t *testing.T) {
-	runUntilSeen(t, newcomerSeeds/min(raceFactor, 10), runNewcomers,
+	runUntilSeen(t, newcomerSeeds, runNewcomers,
 		"granted", "not granted", "clock: ahead", "clock: back", "clock: named", "node: hung")
 }
 

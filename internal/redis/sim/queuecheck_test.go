@@ -8,7 +8,7 @@ import (
 // TestLongQueue has many wait for seconds, with wrong clocks, some in fresh processes. One node
 // stays frozen in a part of the runs. The queues of drawn runs are mostly short.
 func TestLongQueue(t *testing.T) {
-	first, count, _ := seedRange(60 / raceFactor)
+	first, count, _ := seedRange(60)
 	counts := runSeeds(t, first, count, func(seed uint64) (Config, Script) {
 		c := Config{
 			Seed: seed, Nodes: 3, Quorum: 2, Clients: 12, Brief: 4, Names: 1, Workers: 1, Queued: 0.9, Readers: 0.2,

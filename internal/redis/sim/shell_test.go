@@ -25,7 +25,7 @@ const shellSeeds = 200
 // porcupine, progress once all is well; and that nothing stays on any node.
 // What goroutines do first, and the library's own dice, differ from run to run.
 func TestShell(t *testing.T) {
-	runUntilSeen(t, shellSeeds/raceFactor, runShell,
+	runUntilSeen(t, shellSeeds, runShell,
 		"granted", "held", "no quorum", "lost", "release failed", "moved", "granted after the heal", "network: lost",
 		"network: doubled", "network: overtaken", "answer: enter turn", "answer: enter held", "answer: enter waiting",
 		"wake: sent", "wake: arrived", "granted shared", "answer: extend done", "answer: join done", "answer: raise done",
@@ -35,7 +35,7 @@ func TestShell(t *testing.T) {
 
 func TestSoakShell(t *testing.T) {
 	soak.Only(t)
-	runBubbles(t, 1_000_000, 1000/raceFactor, runShell, nil)
+	runBubbles(t, 1_000_000, 1000, runShell, nil)
 }
 
 // shell is one run.

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"flag"
 	"fmt"
 	"runtime"
 	"sync"
@@ -12,36 +11,22 @@ import (
 	"example.com/redlock/internal/testutil/soak"
 )
 
-var (
-	simSeed   = flag.Uint64("sim.seed", 0, "run from this seed on, instead of the fixed ones")
-	simSeeds  = flag.Uint64("sim.seeds", 0, "how many seeds to run; 1 if only -sim.seed is given, and then TestSim writes down what happens")
-	simAll    = flag.Bool("sim.all", false, "TestSim continues after a seed that fails")
-	simScript = flag.String("sim.script", "", "run this script instead of the one drawn from -sim.seed")
-)
-
-// seedRange returns the seeds that the flags ask for, or the fixed ones: the
-// first count.
-func seedRange(count uint64) (from, n uint64, fixed bool) {
-	if *simSeed == 0 && *simSeeds == 0 {
-		return 1, count, true
-	}
-	return *simSeed, max(*simSeeds, 1), false
-}
-
 // gateSeeds is how many seeds must pass before a change is merged.
 const gateSeeds = 2000
 
 // TestSim runs the fixed seeds, or those that the flags ask for:
 //
-//	make sim
 //	make sim SEED=17
 //	make sim SEED=17 SCRIPT='freeze(n1)@1s'
 //	make sim SEED=10000 SEEDS=5000
 func TestSim(t *testing.T) {
-	first, count, fixed := seedRange(gateSeeds / raceFactor)
+	first, count, fixed := seedRange(gateSeeds)
 	if count == 1 {
 		runOne(t, first, drawRun)
 		return
+	}
+	if *simScript != "" {
+		t.Fatal("a script needs exactly one seed, which draws its nodes and clients")
 	}
 	counts := runSeeds(t, first, count, drawRun)
 	if fixed && count == gateSeeds && !t.Failed() {
@@ -53,7 +38,7 @@ func TestSim(t *testing.T) {
 // flags of TestSim.
 func TestMinority(t *testing.T) {
 	draw := func(seed uint64) (Config, Script) { return DrawMinority(seed), nil }
-	first, count, _ := seedRange(gateSeeds / 4 / raceFactor)
+	first, count, _ := seedRange(gateSeeds / 4)
 	if count == 1 {
 		runOne(t, first, draw)
 		return
@@ -75,7 +60,7 @@ func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Confi
 		c := variant(seed)
 		return c, DrawScript(c)
 	}
-	first, count, fixed := seedRange(max(seeds/raceFactor, 2))
+	first, count, fixed := seedRange(seeds)
 	if count == 1 {
 		runOne(t, first, draw)
 		return
@@ -89,19 +74,17 @@ func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Confi
 // TestSoakSim runs many more seeds, and says how fast.
 func TestSoakSim(t *testing.T) {
 	soak.Only(t)
-	const seeds = 14_000 / raceFactor
+	const seeds = 14_000
 	began := time.Now()
 	counts := runSeeds(t, 1_000_000, seeds, drawRun)
 	t.Logf("%.0f seeds a minute", seeds/time.Since(began).Minutes())
-	if raceFactor == 1 {
-		expectAll(t, counts)
-		expect(t, counts, []string{"queue: passed by an earlier ticket"}) // too rare for the fixed seeds
-	}
+	expectAll(t, counts)
+	expect(t, counts, []string{"queue: passed by an earlier ticket"}) // too rare for the fixed seeds
 }
 
 func TestSoakWalk(t *testing.T) {
 	soak.Only(t)
-	runWalks(t, 1_000_000, 150_000/raceFactor)
+	runWalks(t, 1_000_000, 150_000)
 }
 
 func drawRun(seed uint64) (Config, Script) {
@@ -177,7 +160,7 @@ func reportRun(t *testing.T, r *Result) (failed bool) {
 }
 
 func TestRunsRepeat(t *testing.T) {
-	for seed := range uint64(20 / min(raceFactor, 10)) {
+	for seed := range sampleSize(20) {
 		c := Draw(seed)
 		one, two := Run(c, DrawScript(c), nil), Run(c, DrawScript(c), nil)
 		if one.Events != two.Events || fmt.Sprint(one.Counts) != fmt.Sprint(two.Counts) || len(one.History) != len(two.History) {

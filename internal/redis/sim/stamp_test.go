@@ -29,7 +29,7 @@ func TestStamps(t *testing.T) {
 		"step(n0,+1h)@3s wall(c0,+1h)@3s down(n1)@3s down(n2)@3s",
 		"restart(n0,keep)@3s",
 	}
-	first, count, _ := seedRange(40 / raceFactor)
+	first, count, _ := seedRange(40)
 	runSeeds(t, first, count, func(seed uint64) (Config, Script) {
 		c, script := threeNodes(t, seed, 1, stamped+scripts[seed%uint64(len(scripts))])
 		c.FaultPeriod = 2 * c.MaxTTL

@@ -5,9 +5,10 @@ import (
 	"testing"
 )
 
-// TestWalk looks at tokens alone, over many short walks.
+// TestWalk looks at tokens alone, over many short walks. It takes so many because only one walk in
+// 15,000 catches the mutant key-not-read-behind-the-number.
 func TestWalk(t *testing.T) {
-	first, count, _ := seedRange(10_000 / raceFactor)
+	first, count, _ := seedRange(50_000)
 	runWalks(t, first, count)
 }
 

@@ -16,19 +16,18 @@ import (
 // Mutant is a mistake planted into the library, from testdata/mutants:
 //
 //	# why it is one
-//	run TestSim -sim.seed=1 -sim.seeds=200
+//	run TestSim
 //	file internal/redis/client/round.go
 //	--- old
 //	text that is there exactly once
 //	--- new
 //	text in its place
 //
-// run names the test that must fail, and flags for its binary. A line "in redisnode" names its
-// folder, if that is not the suite's. More texts may follow, and another file with its own,
-// after a line "--- file" with its path.
+// run names the test that must fail. It takes no flags, because a mutant that only other seeds catch
+// would pass the tests as CI runs them. A line "in redisnode" names the test's folder, if that is not
+// the suite's. More texts may follow, and another file with its own, after a line "--- file" with its path.
 type Mutant struct {
 	Test  string
-	Args  []string
 	Dir   string
 	edits []edit
 }
@@ -46,8 +45,10 @@ func Parse(text string) (Mutant, error) {
 			file = words[1]
 		case len(words) == 2 && words[0] == "in":
 			m.Dir = words[1]
-		case len(words) >= 2 && words[0] == "run":
-			m.Test, m.Args = words[1], words[2:]
+		case len(words) == 2 && words[0] == "run":
+			m.Test = words[1]
+		case len(words) > 2 && words[0] == "run":
+			return m, fmt.Errorf("run takes only the name of a test, not %q", words[2:])
 		}
 	}
 	for part := range strings.SplitSeq(rest, "--- old\n") {

@@ -1,13 +1,10 @@
 package mutant
 
-import (
-	"slices"
-	"testing"
-)
+import "testing"
 
 func TestMutantsThatNoLongerFitAreFound(t *testing.T) {
-	m, err := Parse("# why\nrun TestSim -x=1 -y\nfile a.go\n--- old\n\tx()\n--- new\n\ty()\n--- old\nz\n--- new\n\n--- file b.go\n--- old\nu\n--- new\nv\n")
-	if err != nil || m.Test != "TestSim" || !slices.Equal(m.Args, []string{"-x=1", "-y"}) {
+	m, err := Parse("# why\nrun TestSim\nfile a.go\n--- old\n\tx()\n--- new\n\ty()\n--- old\nz\n--- new\n\n--- file b.go\n--- old\nu\n--- new\nv\n")
+	if err != nil || m.Test != "TestSim" {
 		t.Fatalf("%+v, %v", m, err)
 	}
 	plant := func(a, b string) (map[string]string, error) {
@@ -20,5 +17,11 @@ func TestMutantsThatNoLongerFitAreFound(t *testing.T) {
 		if _, err := plant(sources[0], sources[1]); err == nil {
 			t.Errorf("fits %q", sources)
 		}
+	}
+}
+
+func TestAMutantCannotChooseItsSeeds(t *testing.T) {
+	if m, err := Parse("run TestSim -sim.seeds=5000\nfile a.go\n--- old\nx\n--- new\ny\n"); err == nil {
+		t.Errorf("accepted: %+v", m)
 	}
 }

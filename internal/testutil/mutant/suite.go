@@ -60,13 +60,12 @@ func (s Suite) catch(name string, m Mutant, build buildFunc) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	args := []string{"-test.failfast", "-test.timeout=4m", "-test.run=" + m.pattern()}
-	cmd := exec.Command(binary, append(args, m.Args...)...)
+	cmd := exec.Command(binary, "-test.failfast", "-test.timeout=4m", "-test.run="+m.pattern())
 	cmd.Dir = m.folder(s.Root)
 	cmd.Env = append(cmd.Environ(), chosenEnv+"="+name)
 	out, err := cmd.CombinedOutput()
 	if err == nil {
-		return "", fmt.Errorf("not caught by %s %v", m.Test, m.Args)
+		return "", fmt.Errorf("not caught by %s", m.Test)
 	}
 	caught := s.Caught.Find(out)
 	if caught == nil {

@@ -1,5 +1,0 @@
-//go:build !race && !fewseeds
-
-package sim
-
-const raceFactor = 1
