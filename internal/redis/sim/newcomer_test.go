@@ -16,8 +16,9 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// newcomerSeeds is how many of the fixed seeds run TestNewcomers.
-const newcomerSeeds = 30
+// newcomerSeeds is how many of the fixed seeds run TestNewcomers. A seed does not fix the order of
+// goroutines, and thirty seeds miss the test's mutant in one run of eight.
+const newcomerSeeds = 150
 
 // TestNewcomers lets the clocks of nodes jump, one at a time, while Lockers that live
 // for one lease only, and a long-lived one, want the same name: only the nodes
