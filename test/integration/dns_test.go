@@ -30,13 +30,9 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 	lk := open(t, []string{"redis://node.test:" + port}, nil)
 	release(t, mustAcquire(t, lk, "x", nil))
 
-	// The same port at another of loopback's addresses.
-	moved, err := net.Listen("tcp", "127.0.0.3:"+port)
-	if err != nil {
-		t.Fatal(err)
-	}
+	moved := listenAtAnotherAddress(t, port)
 	fixture.Forward(t, moved, start(t, 1).Servers[0].Addr)
-	addr.Store(netip.MustParseAddr("127.0.0.3"))
+	addr.Store(netip.MustParseAddrPort(moved.Addr().String()).Addr())
 	first.Kill(0)
 	await.True(t, patience, "a lease from the server that the name means now", func() bool {
 		l, err := lk.TryAcquire(context.Background(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
@@ -47,6 +43,19 @@ func TestAHostNameIsLookedUpAgain(t *testing.T) {
 		release(t, l)
 		return true
 	})
+}
+
+// listenAtAnotherAddress listens on a loopback address other than 127.0.0.1. A Mac has only ::1,
+// and a Linux container may have only the rest of 127.0.0.0/8.
+func listenAtAnotherAddress(t *testing.T, port string) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "[::1]:"+port)
+	if err != nil {
+		t.Log(err)
+		l, err = net.Listen("tcp", "127.0.0.3:"+port)
+	}
+	fixture.Must(t, err)
+	return l
 }
 
 // Faults: B85.
@@ -62,7 +71,7 @@ func TestAnUnknownHostCostsOnlyItsVote(t *testing.T) {
 }
 
 // serveNames makes this process ask a name server of our own, which answers
-// every question for an IPv4 address with addr, if that is one.
+// every question for an address of its family with addr.
 func serveNames(t *testing.T, addr *atomic.Value) {
 	conn, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
@@ -108,12 +117,17 @@ func answerName(query []byte, addr netip.Addr) []byte {
 	reply := append([]byte(nil), query[:end]...)
 	reply[2], reply[3] = 0x84, 0 // an answer with authority
 	clear(reply[6:header])
-	const typeA = 1
-	if binary.BigEndian.Uint16(query[end-4:]) != typeA || !addr.IsValid() {
+	const typeA, typeAAAA = 1, 28
+	recordType := byte(typeA)
+	if addr.Is6() {
+		recordType = typeAAAA
+	}
+	if binary.BigEndian.Uint16(query[end-4:]) != uint16(recordType) || !addr.IsValid() {
 		return reply // no such record
 	}
 	reply[7] = 1
-	ip := addr.As4()
-	// A pointer to the name, type A, class IN, no time to live, four bytes.
-	return append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4, ip[0], ip[1], ip[2], ip[3])
+	ip := addr.AsSlice()
+	// A pointer to the name, the type, class IN, no time to live, and the length of the address.
+	reply = append(reply, 0xc0, header, 0, recordType, 0, 1, 0, 0, 0, 0, 0, byte(len(ip)))
+	return append(reply, ip...)
 }
