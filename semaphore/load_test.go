@@ -47,7 +47,7 @@ func TestSimultaneousTriesCostLittle(t *testing.T) {
 }
 
 // 400 callers arrive within the time of one job, and each comes back when its job is done.
-func TestAStandingQueueKeepsTheSlotsBusy(t *testing.T) {
+func TestAStandingQueueKeepsTheSlotsBusyAtScale(t *testing.T) {
 	if testaid.RaceDetector {
 		t.Skip("it takes too long with the race detector")
 	}

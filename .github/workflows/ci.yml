@@ -18,7 +18,7 @@ jobs:
   ci:
     # The release is fixed, because its packages are the servers that the tests run.
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v7
         with:
@@ -39,6 +39,6 @@ jobs:
         with:
           init-shell: none
 
-      # The runner's user is not root. scripts/install-deps.sh and make test-partition use sudo, and
+      # The runner's user is not root. scripts/install-deps.sh and the partition tests use sudo, and
       # make test names the few tests that it leaves out.
       - run: bash .ci/run

@@ -33,7 +33,7 @@ type object = map[string]any
 func startBrowser(t *testing.T) *browser {
 	t.Helper()
 	if _, err := exec.LookPath("chromedriver"); err != nil {
-		t.Fatal(err, "(`make test-page` installs it)")
+		t.Fatal(err, "(`make suite NAME=page` installs it)")
 	}
 	// With port 0 ChromeDriver picks a port that is free for IPv6, and exits if it is taken for IPv4.
 	cmd := exec.Command("chromedriver", "--port="+cliproc.FreePorts())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -17,8 +18,9 @@ import (
 // Fifty hosts start the same job at the same instant, on a machine that has too much to do. One
 // runs it, and all others are told that it is held: late answers are no outage.
 //
-// `make test-crowd` runs this test by itself, because its load would starve the others.
+// This test runs by itself, because its load would starve the others.
 func TestCrowdBesideLoad(t *testing.T) {
+	testaid.OptIn(t, "make suite NAME=crowd")
 	for range 2 * runtime.NumCPU() {
 		startCommand(t, exec.Command("sh", "-c", "while :; do :; done"))
 	}

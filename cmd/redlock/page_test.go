@@ -15,12 +15,14 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/redisserver"
 )
 
-// TestPage looks at the page of monitor in Chromium, and has promtool check its metrics. `make test-page`
-// runs it, because no other test needs these two programs.
+// TestPage looks at the page of monitor in Chromium, and has promtool check its metrics. It runs
+// by itself, because no other test needs these two programs.
 func TestPage(t *testing.T) {
+	testaid.OptIn(t, "make suite NAME=page")
 	for name, test := range map[string]func(*testing.T){
 		"names stay text, and a node goes down": pageOfNamesAndNodes,
 		"10,000 locks":                          pageOfManyLocks,
@@ -207,7 +209,7 @@ func checkWithPromtool(t *testing.T) {
 		cmd := exec.Command("promtool", args...)
 		cmd.Stdin = strings.NewReader(metrics)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v (`make test-page` installs it)\n%s", args, err, out)
+			t.Errorf("promtool %s: %v (`make suite NAME=page` installs it)\n%s", args, err, out)
 		}
 	}
 	metricName := regexp.MustCompile(`redlock_\w+`)

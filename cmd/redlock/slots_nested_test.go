@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func TestARunWithinASlotWaitsForAnother(t *testing.T) {
@@ -19,10 +19,8 @@ func TestARunWithinASlotWaitsForAnother(t *testing.T) {
 	nested.WantExit(0)
 }
 
-func TestRunsWithinSlotsDoNotDeadlockSoak(t *testing.T) {
-	if !soak.On() {
-		t.Skip("it takes ten seconds to detect a deadlock")
-	}
+func TestRunsWithinSlotsDoNotDeadlock(t *testing.T) {
+	testaid.Long(t, "it takes ten seconds to detect a deadlock")
 	t.Parallel()
 	name := lockName(t)
 	input, proceed := gate(t)

@@ -225,7 +225,7 @@ func TestAnyStretchMayComeFirst(t *testing.T) {
 func TestBadArgumentsAreRefused(t *testing.T) {
 	for args, want := range map[string]string{
 		"-setup one,redis":      `there is no set-up "redis", only zookeeper, `,
-		"-setup valkey":         "which make servers installs", // as the test does not run in the repository's root
+		"-setup valkey":         "which make deps installs", // as the test does not run in the repository's root
 		"-partition -setup one": "only split-cluster, split-sentinel",
 		"-time 0s":              "not positive",
 		"-parallel -1":          "cannot run at once",

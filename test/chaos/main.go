@@ -110,11 +110,10 @@ func command(ctx context.Context, args []string, out io.Writer) int {
 
 // repeat returns the command line that gives these set-ups the same faults again.
 func (o options) repeat(setups string) string {
-	target := "chaos"
+	line := fmt.Sprintf("make chaos SEED=%d TIME=%v", o.seed, o.length)
 	if o.partition {
-		target = "chaos-partition"
+		line += " PARTITION=1"
 	}
-	line := fmt.Sprintf("make %s SEED=%d TIME=%v", target, o.seed, o.length)
 	if setups != "" {
 		line += " SETUP=" + setups
 	}

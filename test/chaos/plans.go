@@ -18,7 +18,7 @@ import (
 // the README of each store.
 type plan struct {
 	name string
-	// program is the path of a Redis server that make servers installs. Empty means the one on PATH.
+	// program is the path of a Redis server that make deps installs. Empty means the one on PATH.
 	program string
 	start   func(ctx context.Context, program string) (*setup.Setup, error)
 	config  client.Config
@@ -88,7 +88,7 @@ func choosePlans(all []plan, names string, out io.Writer) (chosen []plan, err er
 
 func (p plan) checkProgram() error {
 	if _, err := os.Stat(p.program); p.program != "" && err != nil {
-		return fmt.Errorf("the set-up %s needs %s, which make servers installs with micromamba", p.name, p.program)
+		return fmt.Errorf("the set-up %s needs %s, which make deps installs with micromamba", p.name, p.program)
 	}
 	return nil
 }

@@ -68,8 +68,8 @@ func (l *apiListing) add(format string, args ...any) {
 	l.lines = append(l.lines, fmt.Sprintf(format, args...))
 }
 
-// qualifier leaves out the module's path, which `make rename` changes. It also leaves out the
-// folders between internal and a package: no program can import that package, so it may move.
+// qualifier leaves out the module's path, which internal/tools/rename changes. It also leaves out
+// the folders between internal and a package: no program can import that package, so it may move.
 func (l *apiListing) qualifier(pkg *types.Package) string {
 	if pkg.Path() == l.module {
 		return pkg.Name()

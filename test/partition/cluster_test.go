@@ -50,10 +50,7 @@ func (s *site) awaitPong(member, from *redisserver.Server) {
 func TestATakeoverWaitsForTheOldMaster(t *testing.T) {
 	t.Parallel()
 	t.Run("short max-ttl", func(t *testing.T) { testTakeover(t, 5*time.Second, 2*time.Second) })
-	t.Run("ratio of the defaults", func(t *testing.T) {
-		long(t)
-		testTakeover(t, 6*time.Second, 12*time.Second)
-	})
+	t.Run("ratio of the defaults", func(t *testing.T) { testTakeover(t, 6*time.Second, 12*time.Second) })
 }
 
 func testTakeover(t *testing.T, nodeTimeout, maxTTL time.Duration) {
@@ -95,7 +92,6 @@ func testTakeover(t *testing.T, nodeTimeout, maxTTL time.Duration) {
 //
 // Faults: F131.
 func TestAReplacedMasterThatRestartsCutOffGetsNoVote(t *testing.T) {
-	long(t)
 	s := newSite(t, setup.StartClusterOnHosts, redisserver.ClusterOptions{Replicas: 1, NodeTimeout: 10 * time.Second})
 	members := s.Cluster.Servers()
 	oldMaster, second, third, replica := members[0], members[1], members[2], members[3]

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package partition tests locks under real partitions, with each server and client in a network
-// namespace of its own. It needs root: run make test-partition.
+// namespace of its own. It needs root: run make suite NAME=partition.
 package partition
 
 import (
@@ -31,14 +31,6 @@ const (
 	// testLimit bounds a whole test. Only a failing one uses it up.
 	testLimit = 150 * time.Second
 )
-
-// long leaves a test out of the selection that CI runs.
-func long(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("it waits for long timeouts: make test-partition runs it without SHORT")
-	}
-}
 
 type hosts = []*netns.Host
 

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // Suite is the mutants of a package, in its testdata/mutants.
@@ -20,9 +22,7 @@ type Suite struct {
 
 // Run demands of each mutant that its test catches it.
 func (s Suite) Run(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds and runs tests for each mutant")
-	}
+	testaid.OptIn(t, "make mutants")
 	paths, err := filepath.Glob("testdata/mutants/*.txt")
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("no mutants: %v", err)

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // modulePath ends in .git, so that Go asks git itself where the module is, and
@@ -61,9 +63,10 @@ var asReleased = []string{"GOFLAGS=-trimpath -ldflags=-s -modcacherw", "CGO_ENAB
 // TestInstall makes a release of the work tree, and then installs and uses it as
 // others will: with an empty module cache, by `go install` and `go get`.
 func TestInstall(t *testing.T) {
+	testaid.OptIn(t, "make suite NAME=install")
 	t.Parallel()
 	repo := snapshot(t)
-	must(t, repo, asReleased, "make", "--silent", "rename", "MODULE="+modulePath)
+	must(t, repo, asReleased, "go", "run", "./internal/tools/rename", "-module", modulePath)
 	if found, _ := command(repo, nil, "git", "grep", "-E", "published yet|^<!-- (until|once) published|go mod edit -replace", "--", "*.md"); found != "" {
 		t.Errorf("the manual still says that nothing is published:\n%s", found)
 	}

@@ -1,7 +1,8 @@
 // Command rename sets the module path of the repository: in go.mod files,
 // imports, documentation and scripts. It also replaces the passages of the manual
-// that say that nothing is published. `make rename MODULE=…` runs it in the
-// root of the repository.
+// that say that nothing is published. Run it in the root of the repository:
+//
+//	go run ./internal/tools/rename -module github.com/you/redlock
 package main
 
 import (

@@ -55,6 +55,7 @@ var mayImport = map[string][]string{
 	"internal/testutil/gatemodel": {"fence"},
 	"internal/testutil/memstore":  {"backend", "driver", "fence"},
 	"internal/testutil/cliproc":   {"internal/testutil/testaid"},
+	"internal/testutil/mutant":    {"internal/testutil/testaid"},
 	"internal/testutil/...":       {},
 	"internal/tools/...":          {},
 

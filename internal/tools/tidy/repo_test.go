@@ -196,7 +196,7 @@ func byPackage(list []*file) map[string][]*file {
 	return m
 }
 
-// modulePath reads the module path of the root module, which `make rename`
+// modulePath reads the module path of the root module, which internal/tools/rename
 // changes.
 func modulePath(t *testing.T) string {
 	t.Helper()

@@ -1,0 +1,120 @@
+package tidy
+
+import (
+	"go/build/constraint"
+	"os/exec"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// TestCIRunsEveryTestInFull finds the tests that -short, the race detector, a build tag, a pattern
+// or a list of packages keeps out of every step of CI, or lets run only in part.
+func TestCIRunsEveryTestInFull(t *testing.T) {
+	realMake, err := exec.LookPath("make")
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A make that has started this test would pass its variables on.
+	dryRun := map[string]string{"make": `exec env -u MAKEFLAGS -u SEED -u SEEDS -u SCRIPT "` + realMake + `" -n "$@"`}
+	commands, code := runShell(t, "bash ../../../.ci/run", dryRun)
+	if code != 0 {
+		t.Fatalf("exit %d:\n%s", code, commands)
+	}
+	runs := goTestRuns(modulePath(t), commands)
+	for _, list := range byPackage(files(t, (*file).isTest)) {
+		report(t, neverRunInFull(list, runs))
+	}
+}
+
+// goTestRun is what a go test command selects.
+type goTestRun struct {
+	folders     []string
+	short, race bool
+	run, skip   string
+}
+
+// goTestRuns finds the commands that run tests in the output of make -n.
+func goTestRuns(module, commands string) (runs []goTestRun) {
+	for line := range strings.Lines(commands) {
+		if !strings.Contains(line, "go test ") && !strings.Contains(line, "scripts/test.sh ") {
+			continue
+		}
+		words := strings.Fields(strings.ReplaceAll(line, "'", " "))
+		r := goTestRun{short: slices.Contains(words, "-short"), race: slices.Contains(words, "-race")}
+		for i, word := range words {
+			switch folder, ours := within(module, word); {
+			case ours:
+				r.folders = append(r.folders, folder)
+			case strings.HasPrefix(word, "./"):
+				r.folders = append(r.folders, path.Clean(word))
+			case word == "-run":
+				r.run = words[i+1]
+			case word == "-skip":
+				r.skip = words[i+1]
+			}
+		}
+		runs = append(runs, r)
+	}
+	return runs
+}
+
+// selects reports whether the command runs a test of f.
+func (r goTestRun) selects(f *file, test string) bool {
+	return slices.Contains(r.folders, f.pkg()) && r.compiles(f) &&
+		regexp.MustCompile(r.run).MatchString(test) &&
+		(r.skip == "" || !regexp.MustCompile(r.skip).MatchString(test))
+}
+
+func (r goTestRun) compiles(f *file) bool {
+	firstLine, _, _ := strings.Cut(f.text, "\n")
+	tags, err := constraint.Parse(firstLine)
+	return err != nil || tags.Eval(func(tag string) bool { return tag == "linux" || tag == "unix" || tag == "race" && r.race })
+}
+
+var (
+	hasLongForm = regexp.MustCompile(`\b(testaid\.Long|testing\.Short)\(`)
+	isOptIn     = regexp.MustCompile(`\b(testaid\.OptIn\(|mutant\.Suite\{)`)
+)
+
+// neverRunInFull checks the test files of one package. Any of its tests may depend on -short through
+// a helper, and with the race detector testaid.ProtectBubbles limits them all to one thread.
+func neverRunInFull(list []*file, runs []goTestRun) (violations []string) {
+	needsLong := slices.ContainsFunc(list, func(f *file) bool { return hasLongForm.MatchString(f.text) })
+	needsThreads := slices.ContainsFunc(list, func(f *file) bool { return slices.Contains(f.imports(), "testing/synctest") })
+	for _, f := range list {
+		for _, fn := range slices.Concat(f.funcs("Test"), f.funcs("Fuzz"), f.funcs("Example")) {
+			name := fn.Name.Name
+			optIn := isOptIn.MatchString(f.text[fn.Pos()-f.ast.FileStart : fn.End()-f.ast.FileStart])
+			inFull := func(r goTestRun) bool {
+				return r.selects(f, name) && !(r.short && needsLong) && !(r.race && needsThreads) && !(optIn && r.run == "")
+			}
+			if name != "TestMain" && !slices.ContainsFunc(runs, inFull) {
+				violations = append(violations, f.at(fn)+": no step of .ci/run runs "+name+" in full")
+			}
+		}
+	}
+	return violations
+}
+
+func TestGapInCIIsFound(t *testing.T) {
+	// The names of the helpers are split, or this package would seem to call them.
+	list := []*file{
+		parse(t, "a/a_test.go", "package a\nimport \"testing/synctest\"\nfunc TestSeeds() { testing."+"Short() }\n"),
+		parse(t, "a/b_test.go", "package a\nfunc TestAlone() { testaid."+"OptIn(t) }\n"),
+		parse(t, "a/c_test.go", "//go:build slow\n\npackage a\nfunc TestTagged() {}\n"),
+	}
+	for commands, missed := range map[string][]string{
+		"go test ./a\ngo test -run '^TestAlone$' m/a": {"TestTagged"},
+		"go test -run . ./b":                          {"TestSeeds", "TestAlone", "TestTagged"},
+		"sh scripts/test.sh 'm/a m/b' -run . -short":  {"TestSeeds", "TestAlone", "TestTagged"},
+		"go test -race -run . ./a":                    {"TestSeeds", "TestAlone", "TestTagged"},
+		"go test ./a":                                 {"TestAlone", "TestTagged"},
+		"go test -run '^TestSeeds$' ./a":              {"TestAlone", "TestTagged"},
+		"go test -run . -skip Seeds ./a":              {"TestSeeds", "TestTagged"},
+	} {
+		t.Run(commands, func(t *testing.T) { wantViolations(t, neverRunInFull(list, goTestRuns("m", commands)), missed...) })
+	}
+}
