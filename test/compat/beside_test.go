@@ -57,13 +57,18 @@ func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client
 	v := newVersions(t, s, first, second)
 	t.Run("exclusion", v.excludeAndWake) // alone, so that a wake can only be its own
 
-	// These wait for a holder's next renewal, so they run beside the rest.
+	// These wait for a holder's next renewal or a quarantine, so they run beside the rest.
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	waiting.Go(func() { t.Run("break", v.breaks) })
 	waiting.Go(func() { t.Run("break --now", v.breaksNow) })
 	if r.recipes {
 		waiting.Go(func() { t.Run("lead", v.takeTurnsLeading) })
+	}
+	if r.history && s.nodes != nil {
+		const setting = "REDLOCK_MAX_TTL=4s" // for a short quarantine
+		brief := newVersions(t, s, first.With(setting), second.With(setting))
+		waiting.Go(func() { t.Run("reconfigure", brief.reconfigureInTurn) })
 	}
 	if s.nodes != nil {
 		// With a name for the set, a client may have another address for a node.
@@ -86,6 +91,9 @@ func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client
 	}
 	if r.recipes && s.keepsNames() {
 		t.Run("periods", v.sharePeriods)
+	}
+	if r.schedules && s.keepsNames() {
+		t.Run("schedules", v.shareSchedules)
 	}
 }
 
@@ -180,6 +188,19 @@ func (v versions) breaksPastANode(t *testing.T, now, shared string) {
 	via(v.second, 2, "nobody:wrong@"+v.masters[2].Addr()).BreakHeld(t, now, name)
 	holder.WantExit(exitLost)
 	v.second.TakesAfter(t, token, name)
+}
+
+// reconfigureInTurn has the second version reverse a change of the first. After each change, the
+// other version is refused with the former settings, and sees the quarantine through with the new ones.
+func (v versions) reconfigureInTurn(t *testing.T) {
+	token := v.first.TakesAfter(t, 0, "job")
+	v.first.Want(t, 0, "init", "--reconfigure", "--quorum", "3")
+	v.second.Want(t, exitConfig, "run", "-n", "job", "true")
+	token = v.second.TakesAfter(t, token, "--quorum", "3", "job")
+
+	v.second.Want(t, 0, "init", "--reconfigure")
+	v.first.Want(t, exitConfig, "run", "-n", "--quorum", "3", "job", "true")
+	v.first.TakesAfter(t, token, "job")
 }
 
 // key returns the key of a lease on the first Redis master.

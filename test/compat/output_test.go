@@ -30,7 +30,8 @@ type handleJSON struct {
 // statusJSON is what status NAME prints.
 type statusJSON struct {
 	cliproc.Lock
-	Queue []struct {
+	RemainingMS int64 `json:"remaining_ms"`
+	Queue       []struct {
 		Owner string `json:"owner"`
 	} `json:"line"`
 	Slots []cliproc.Lock `json:"slots"`

@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"regexp"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
@@ -50,6 +52,27 @@ func (v versions) sharePeriods(t *testing.T) {
 	v.second.BreakHeld(t, "nightly")
 	v.first.TakesAfter(t, token, "--every", "24h", "--retry-failed", "nightly")
 	v.second.Want(t, 0, "run", "--every", "24h", "nightly", "false")
+}
+
+// shareSchedules has the second version take over from the first one's failed run, and the first skip
+// the period in which the second has succeeded. The hold lasts for months, unlike those of --every.
+func (v versions) shareSchedules(t *testing.T) {
+	inHalfAYear := (time.Now().Month()+5)%12 + 1
+	schedule := fmt.Sprintf("--schedule=CRON_TZ=UTC 0 0 1 %d *", inHalfAYear)
+	holder, token := v.first.Hold(t, schedule, "--retry-failed", "yearly")
+	v.second.Want(t, 0, "run", schedule, "yearly", "false")
+	waiter := v.second.Start(t, "run", "--json", schedule, "--retry-failed", "-w", "1m", "yearly", "printenv", "REDLOCK_FENCE")
+	waiter.AwaitEvent("waiting")
+	holder.Signal(syscall.SIGTERM)
+	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
+	waiter.WantExit(0)
+
+	v.first.Want(t, 0, "run", schedule, "yearly", "false")
+	if left := time.Duration(status(t, v.first, "yearly").RemainingMS) * time.Millisecond; left < 100*24*time.Hour {
+		t.Errorf("the period is reserved for only %v", left)
+	}
+	v.first.BreakHeld(t, "yearly")
+	v.second.Want(t, 1, "run", schedule, "yearly", "false")
 }
 
 // takeTurnsLeading moves the lead to the second version by a break, and back by a signal.

@@ -64,6 +64,8 @@ func writeText(t *testing.T, path, text string) {
 	fixture.Must(t, os.WriteFile(path, []byte(text), 0o644))
 }
 
+var year2100 = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
+
 // inTheYear2100 sets the clock of the servers that the test starts from now on. Their data then do not
 // expire, and their counters stay ahead of the true clock, so that no larger token comes by chance.
 func inTheYear2100(t *testing.T) {
@@ -75,7 +77,7 @@ func inTheYear2100(t *testing.T) {
 	fixture.Must(t, err)
 	_, err = output(dir, "chmod", "-R", "a+rwX", ".")
 	fixture.Must(t, err)
-	clock.Jump(time.Until(time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)))
+	clock.Jump(time.Until(year2100))
 	for _, setting := range clock.Env() {
 		name, value, _ := strings.Cut(setting, "=")
 		t.Setenv(name, value)

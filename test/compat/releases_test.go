@@ -18,6 +18,10 @@ type release struct {
 	scriptArgs func(*testing.T, servers) []string
 	// recipes is true if it has slots, periods, lead and monitor.
 	recipes bool
+	// schedules is true if it has --schedule.
+	schedules bool
+	// history is true if its reconfigurations leave a history on Redis nodes.
+	history bool
 	// revision is that of its PostgreSQL schema.
 	revision int
 }
@@ -35,6 +39,15 @@ var releases = []release{
 		scriptArgs: freePortArgs,
 		recipes:    true,
 		revision:   1,
+	},
+	{
+		name:       "fcf2b8a",
+		stores:     []store{redis, postgres, etcd, zooKeeper, cluster, sentinel, bestEffort},
+		scriptArgs: optionalTLSArgs,
+		recipes:    true,
+		schedules:  true,
+		history:    true,
+		revision:   2,
 	},
 }
 

@@ -5,6 +5,7 @@ package compat
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -78,6 +79,14 @@ type etcdListing struct {
 	}
 }
 
+var holdEnd = regexp.MustCompile(`"until":\d+`)
+
+// postponed moves the end of a minimum hold in an etcd value to the year 2100. The clients' clocks
+// decide when such a hold is over, and they showed the true time during the recording.
+func postponed(value []byte) string {
+	return holdEnd.ReplaceAllString(string(value), fmt.Sprint(`"until":`, year2100.UnixMilli()))
+}
+
 // restoreEtcd writes each key at the revisions that it had, because tokens and handles are made
 // of them. Another key uses up the revisions in between.
 func restoreEtcd(t *testing.T, folder string) servers {
@@ -98,7 +107,7 @@ func restoreEtcd(t *testing.T, folder string) servers {
 		puts := []clientv3.Op{clientv3.OpPut("other", "")}
 		for _, k := range listing.KVs {
 			if k.Created == revision || k.Modified == revision {
-				puts = append(puts, clientv3.OpPut(string(k.Key), string(k.Value), clientv3.WithLease(k.Lease)))
+				puts = append(puts, clientv3.OpPut(string(k.Key), postponed(k.Value), clientv3.WithLease(k.Lease)))
 			}
 		}
 		_, err := c.Txn(t.Context()).Then(puts...).Commit()

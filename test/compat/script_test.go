@@ -51,15 +51,21 @@ func runScript(t *testing.T, script string, env []string, command cliproc.Client
 
 // storeAndTLSArgs are the arguments of the script of 62b49af, which starts Redis nodes by itself.
 func storeAndTLSArgs(t *testing.T, s servers) []string {
-	ca := certs.New(t)
-	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-	first, _, _ := strings.Cut(s.url, ",")
-	tlsURL, _ := cliproc.BehindTLS(t, first, s.addr, pair.Cert, pair.Key, ca.Pool(t))
 	store := s.url
 	if s.nodes != nil {
 		store = cliproc.FreePorts()
 	}
-	return []string{store, tlsURL, ca.File, pair.Cert, pair.Key}
+	return append([]string{store}, tlsArgs(t, s)...)
+}
+
+// tlsArgs puts TLS in front of the first server. It returns that URL, and the files of the CA and of
+// a client's certificate and key.
+func tlsArgs(t *testing.T, s servers) []string {
+	ca := certs.New(t)
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
+	first, _, _ := strings.Cut(s.url, ",")
+	tlsURL, _ := cliproc.BehindTLS(t, first, s.addr, pair.Cert, pair.Key, ca.Pool(t))
+	return []string{tlsURL, ca.File, pair.Cert, pair.Key}
 }
 
 // freePortArgs are the arguments of the script of e1fbaa2. With a port it also runs the part that is
@@ -69,4 +75,13 @@ func freePortArgs(_ *testing.T, s servers) []string {
 		return []string{s.url}
 	}
 	return []string{s.url, cliproc.FreePorts()}
+}
+
+// optionalTLSArgs are the arguments of the script of fcf2b8a. Sentinels and a Cluster would send the
+// client past the TLS proxy, so they get none.
+func optionalTLSArgs(t *testing.T, s servers) []string {
+	if strings.HasPrefix(s.url, "redis+") {
+		return []string{s.url}
+	}
+	return append([]string{s.url}, tlsArgs(t, s)...)
 }

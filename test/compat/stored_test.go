@@ -43,6 +43,22 @@ func opensStored(t *testing.T, r release, s servers, folder string) {
 	for name, token := range last {
 		c.TakesAfter(t, token, "-n", name)
 	}
+	if r.history && s.nodes != nil {
+		extendsHistory(t, c, s)
+	}
+}
+
+// extendsHistory reconfigures the nodes once more. A history that cannot be read counts as empty, so
+// only its content shows that it was opened.
+func extendsHistory(t *testing.T, c cliproc.Client, s servers) {
+	replaced := func() []string {
+		return cliproc.Decode[struct{ Replaced []string }](t, s.nodes.Text(0, "GET", "redlock:history")).Replaced
+	}
+	before := replaced()
+	c.Want(t, 0, "init", "--reconfigure", "--quorum", "3")
+	if after := replaced(); len(before) != 1 || len(after) != 2 || after[0] != before[0] {
+		t.Errorf("the replaced configurations were %q, and are %q", before, after)
+	}
 }
 
 // endQuarantine is for servers that were given the data of others. Every version puts them in
