@@ -57,13 +57,16 @@ func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client
 	v := newVersions(t, s, first, second)
 	t.Run("exclusion", v.excludeAndWake) // alone, so that a wake can only be its own
 
-	// These wait for a holder's next renewal or a quarantine, so they run beside the rest.
+	// These wait for seconds, for example for a holder's next renewal, so they run beside the rest.
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	waiting.Go(func() { t.Run("break", v.breaks) })
 	waiting.Go(func() { t.Run("break --now", v.breaksNow) })
 	if r.recipes {
 		waiting.Go(func() { t.Run("lead", v.takeTurnsLeading) })
+	}
+	if r.findsDeadlocks && s.nodes != nil {
+		waiting.Go(func() { t.Run("deadlock", v.resolveDeadlock) })
 	}
 	if r.history && s.nodes != nil {
 		const setting = "REDLOCK_MAX_TTL=4s" // for a short quarantine

@@ -14,6 +14,7 @@ import (
 
 const (
 	exitNeedsRepair  = 1
+	exitUsage        = 64
 	exitUnavailable  = 69
 	exitHeld         = 75
 	exitNotPermitted = 77

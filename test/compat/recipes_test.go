@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -39,6 +40,22 @@ func (v versions) shareSlots(t *testing.T) {
 	cliproc.WantGrowth(t, token1, cliproc.Token(t, early.Line()))
 	holder0.Signal(syscall.SIGTERM)
 	cliproc.WantGrowth(t, token0, cliproc.Token(t, late.Line()))
+}
+
+// resolveDeadlock has each version hold one of two slots and wait for another. The first gives up,
+// which it does only if it understands the marker that the second has set on its slot.
+func (v versions) resolveDeadlock(t *testing.T) {
+	proceed := filepath.Join(t.TempDir(), "proceed")
+	nest := func(c cliproc.Client) *cliproc.Process {
+		const script = `echo holding; until [ -e "$0" ]; do sleep 0.1; done; exec "$@"`
+		p := c.Start(t, "run", "--slots", "2", "nested", "sh", "-c", script, proceed, c.Path, "run", "--slots", "2", "nested", "true")
+		p.Line()
+		return p
+	}
+	inSlot0, inSlot1 := nest(v.first), nest(v.second)
+	writeText(t, proceed, "")
+	inSlot0.WantExit(exitUsage)
+	inSlot1.WantExit(0)
 }
 
 // sharePeriods has one version skip a period that the other has used, and run one that the other has freed.

@@ -22,6 +22,10 @@ type release struct {
 	schedules bool
 	// history is true if its reconfigurations leave a history on Redis nodes.
 	history bool
+	// reclaims is true if its holders reclaim their leases after a restart, with best effort.
+	reclaims bool
+	// findsDeadlocks is true if it detects that all holders of a semaphore wait for a second slot.
+	findsDeadlocks bool
 	// revision is that of its PostgreSQL schema.
 	revision int
 }
@@ -41,13 +45,15 @@ var releases = []release{
 		revision:   1,
 	},
 	{
-		name:       "fcf2b8a",
-		stores:     []store{redis, postgres, etcd, zooKeeper, cluster, sentinel, bestEffort},
-		scriptArgs: optionalTLSArgs,
-		recipes:    true,
-		schedules:  true,
-		history:    true,
-		revision:   2,
+		name:           "fcf2b8a",
+		stores:         []store{redis, postgres, etcd, zooKeeper, cluster, sentinel, bestEffort},
+		scriptArgs:     optionalTLSArgs,
+		recipes:        true,
+		schedules:      true,
+		history:        true,
+		reclaims:       true,
+		findsDeadlocks: true,
+		revision:       2,
 	},
 }
 

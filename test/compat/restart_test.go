@@ -4,6 +4,7 @@ package compat
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
@@ -60,4 +61,36 @@ func restartUnderBoth(t *testing.T, r release) {
 		takes(turn[1])
 		sameGuard("after a quarantine that one version began and the other ended")
 	}
+}
+
+// TestReclaimsUnderBothVersions restarts a server without its data, while one version holds a lock
+// with best effort and the other waits for it. The test is not parallel, because the holder has only
+// a second to reclaim its lease.
+func TestReclaimsUnderBothVersions(t *testing.T) {
+	for _, r := range releases {
+		if r.reclaims {
+			t.Run(r.name+" holds", func(t *testing.T) { reclaimBeside(t, r.command(t), today(t)) })
+			t.Run(r.name+" waits", func(t *testing.T) { reclaimBeside(t, today(t), r.command(t)) })
+		}
+	}
+}
+
+func reclaimBeside(t *testing.T, holds, waits cliproc.Client) {
+	nodes := fixture.StartRedis(t, 1)
+	s := independent(nodes)
+	s.env = append(s.env, "REDLOCK_BEST_EFFORT=true")
+	holds, waits = s.client(holds, ""), s.client(waits, "")
+	holder, token := holds.Hold(t, "job")
+	waiter := waits.Queue(t, "--owner", "bob", "job")
+	awaitQueue(t, waits, "job", "bob")
+
+	nodes.Kill(0)
+	nodes.Restart(0)
+	await.True(t, patience, "the holder has its lease again, and the other version waits", func() bool {
+		st := status(t, waits, "job")
+		return st.Token == token && len(st.Queue) == 1
+	})
+	holder.Signal(syscall.SIGTERM)
+	holder.WantExit(128 + int(syscall.SIGTERM))
+	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
 }

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -81,15 +82,13 @@ type etcdListing struct {
 
 var holdEnd = regexp.MustCompile(`"until":\d+`)
 
-// postponed moves the end of a minimum hold in an etcd value to the year 2100. The clients' clocks
-// decide when such a hold is over, and they showed the true time during the recording.
-func postponed(value []byte) string {
-	return holdEnd.ReplaceAllString(string(value), fmt.Sprint(`"until":`, year2100.UnixMilli()))
-}
+// restoreEtcd moves the end dates of minimum holds to the year 2100. The clients' clocks decide when
+// such a hold is over, and they showed the true time during the recording.
+func restoreEtcd(t *testing.T, folder string) servers { return restoreEtcdUntil(t, folder, year2100) }
 
-// restoreEtcd writes each key at the revisions that it had, because tokens and handles are made
-// of them. Another key uses up the revisions in between.
-func restoreEtcd(t *testing.T, folder string) servers {
+// restoreEtcdUntil writes each key at the revisions that it had, because tokens and handles are made
+// of them. Another key uses up the revisions in between. Every hold with an end date gets this one.
+func restoreEtcdUntil(t *testing.T, folder string, end time.Time) servers {
 	listing := cliproc.Decode[etcdListing](t, readText(t, folder+"/keys.json"))
 	s := single(fixture.StartEtcd(t, 1))
 	c, err := clientv3.NewFromURL(s.addr)
@@ -107,7 +106,8 @@ func restoreEtcd(t *testing.T, folder string) servers {
 		puts := []clientv3.Op{clientv3.OpPut("other", "")}
 		for _, k := range listing.KVs {
 			if k.Created == revision || k.Modified == revision {
-				puts = append(puts, clientv3.OpPut(string(k.Key), postponed(k.Value), clientv3.WithLease(k.Lease)))
+				value := holdEnd.ReplaceAllString(string(k.Value), fmt.Sprint(`"until":`, end.UnixMilli()))
+				puts = append(puts, clientv3.OpPut(string(k.Key), value, clientv3.WithLease(k.Lease)))
 			}
 		}
 		_, err := c.Txn(t.Context()).Then(puts...).Commit()

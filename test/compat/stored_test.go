@@ -5,6 +5,7 @@ package compat
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
 )
@@ -84,5 +85,20 @@ func findsSlotsAndPeriod(t *testing.T, c cliproc.Client, s servers) {
 	c.Want(t, exitHeld, "run", "-n", "--slots", "3", "import", "true")
 	if s.keepsNames() {
 		c.Want(t, 0, "run", "--every", "168h", "weekly", "false")
+	}
+}
+
+// TestStoredEtcdHoldEndsOnItsDate finds a schedule's period over, although its etcd lease lasts longer.
+// The hold of --every has no date, and remains.
+func TestStoredEtcdHoldEndsOnItsDate(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		if r.schedules {
+			t.Run(r.name, func(t *testing.T) {
+				c := restoreEtcdUntil(t, r.path("stored", etcd.name), time.Now().Add(-time.Hour)).client(today(t), "")
+				c.Want(t, 0, "run", "-n", "leap-day", "true")
+				c.Want(t, exitHeld, "run", "-n", "weekly", "true")
+			})
+		}
 	}
 }

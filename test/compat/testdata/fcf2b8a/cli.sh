@@ -122,7 +122,8 @@ schedules() {
 	is 0 status --json report
 	says '"held":true' '"kept":true' '"owner":"me"' '"kept_until":"2'
 	is 0 break report
-	is 0 run --schedule "$yearly" --retry-failed report -- true
+	is 0 run --schedule "$yearly" --retry-failed report -- echo ran
+	says ran
 	is 0 run --schedule "$yearly" --retry-failed report -- false
 }
 

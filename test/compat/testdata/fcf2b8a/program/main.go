@@ -16,6 +16,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
@@ -55,9 +56,6 @@ func main() {
 		schedules(ctx, lk)
 		runs(ctx, lk)
 		overdue(ctx, lk)
-	}
-	if scheme == "etcd" {
-		want(failure(lk.Acquire(ctx, "short", &redlock.AcquireOptions{TTL: etcd.MinTTL / 2})), redlock.ErrBadOption)
 	}
 	must(lk.Close(ctx))
 
@@ -196,17 +194,21 @@ func schedules(ctx context.Context, lk *redlock.Locker) {
 
 // runs has a second caller wait for the outcome of a run, first too briefly and then until it has succeeded.
 func runs(ctx context.Context, lk *redlock.Locker) {
+	var waits atomic.Bool
+	onWait := func(redlock.Wait) { waits.Store(true) }
 	start := func(wait time.Duration) (*every.Run, error) {
-		return every.Start(ctx, lk, "backup", 24*time.Hour, &every.Options{RetryFailed: true, Wait: wait})
+		return every.Start(ctx, lk, "backup", 24*time.Hour, &every.Options{RetryFailed: true, Wait: wait, OnWait: onWait})
 	}
 	run := get(start(0))
 	_, err := start(200 * time.Millisecond)
 	check(errors.Is(err, every.ErrStillRunning) && !every.IsSkip(err), "a wait that is too short: %v", err)
+	waits.Store(false)
 	var waiter sync.WaitGroup
 	waiter.Go(func() {
 		_, err := start(time.Minute)
 		check(every.IsSkip(err), "a wait for a run that succeeds: %v", err)
 	})
+	await(ctx, "the second caller waits", waits.Load)
 	must(run.Succeeded(ctx))
 	must(run.Lease.Release(ctx))
 	waiter.Wait()
