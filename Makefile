@@ -1,5 +1,4 @@
-# Everything that is done to this repository is one of the targets that make help lists. They
-# cover all modules of go.work.
+# make help lists the targets. They cover all modules of go.work.
 
 GO ?= go
 
@@ -99,10 +98,10 @@ mutants: debian-deps ## planted mistakes, each of which a test, the simulator, t
 
 CHAOS_FLAGS = $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 	$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
+PARTITIONED = $(filter-out 0,$(PARTITION))
 
-chaos: ## real servers under random faults; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4; PARTITION=1 has real partitions and needs root
-ifeq ($(filter-out 0,$(PARTITION)),)
-	sh scripts/install-deps.sh
+chaos: $(if $(PARTITIONED),,debian-deps) ## real servers under random faults; SETUP=five,etcd SEED=17 TIME=5m PARALLEL=4; PARTITION=1 has real partitions and needs root
+ifeq ($(PARTITIONED),)
 	sh scripts/install-servers.sh
 	@$(GO) run ./test/chaos $(CHAOS_FLAGS)
 else
@@ -165,7 +164,7 @@ suite-crowd: debian-deps
 	$(GO) test -vet=off -timeout 5m -run '^TestCrowdBesideLoad$$' ./cmd/redlock
 
 suite-explore:
-	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestExplore$$' -explore.all
+	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestExplore(Medium)?$$'
 
 suite-install:
 	$(GO) test -vet=off -run '^TestInstall$$' ./internal/tools/install

@@ -1,23 +1,24 @@
 package explore
 
 import (
-	"flag"
 	"runtime/debug"
 	"testing"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
+	"example.com/redlock/internal/testutil/testaid"
 )
-
-var all = flag.Bool("explore.all", false, "also the configurations that take seconds")
 
 // TestExplore visits every state of small configurations.
 func TestExplore(t *testing.T) {
 	visit(t, small)
-	if *all {
-		visit(t, medium)
-	}
+}
+
+// TestExploreMedium visits every state of configurations that take seconds each.
+func TestExploreMedium(t *testing.T) {
+	testaid.OptIn(t, "make suite NAME=explore")
+	visit(t, medium)
 }
 
 // TestSoakExplore visits every state of configurations with millions of them.

@@ -23,8 +23,8 @@ func seedRange(total uint64) (first, count uint64, fixed bool) {
 	return *simSeed, max(*simSeeds, 1), false
 }
 
-// sampleSize returns how many of a test's seeds to run. That is all of them, except with -short, and
-// with the race detector, which is slow and finds nothing in a run on one goroutine.
+// sampleSize returns how many of a test's seeds to run. That is all of them, except with -short and
+// with the race detector, which is too slow for that.
 func sampleSize(total uint64) uint64 {
 	if !testing.Short() && !testaid.RaceDetector {
 		return total

@@ -11,15 +11,16 @@ import (
 )
 
 // TestCIRunsEveryTestInFull finds the tests that -short, the race detector, a build tag, a pattern
-// or a list of packages keeps out of every step of CI, or lets run only in part.
+// or a list of packages keeps out of every step of CI, or lets run only in part. It does not check
+// what package soak adds, which is run by hand.
 func TestCIRunsEveryTestInFull(t *testing.T) {
 	realMake, err := exec.LookPath("make")
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A make that has started this test would pass its variables on.
-	dryRun := map[string]string{"make": `exec env -u MAKEFLAGS -u SEED -u SEEDS -u SCRIPT "` + realMake + `" -n "$@"`}
-	commands, code := runShell(t, "bash ../../../.ci/run", dryRun)
+	dryRun := map[string]string{"make": `exec "` + realMake + `" -n "$@"`}
+	// A seed in the environment must not narrow a step.
+	commands, code := runShell(t, "SEED=1 bash ../../../.ci/run", dryRun)
 	if code != 0 {
 		t.Fatalf("exit %d:\n%s", code, commands)
 	}
@@ -42,18 +43,20 @@ func goTestRuns(module, commands string) (runs []goTestRun) {
 		if !strings.Contains(line, "go test ") && !strings.Contains(line, "scripts/test.sh ") {
 			continue
 		}
-		words := strings.Fields(strings.ReplaceAll(line, "'", " "))
-		r := goTestRun{short: slices.Contains(words, "-short"), race: slices.Contains(words, "-race")}
+		words := strings.Fields(strings.NewReplacer("'", " ", `"`, " ", "=", " ").Replace(line))
+		r := goTestRun{race: slices.Contains(words, "-race")}
 		for i, word := range words {
 			switch folder, ours := within(module, word); {
 			case ours:
 				r.folders = append(r.folders, folder)
 			case strings.HasPrefix(word, "./"):
 				r.folders = append(r.folders, path.Clean(word))
+			case word == "-short", strings.HasPrefix(word, "-sim.seed"):
+				r.short = true
 			case word == "-run":
 				r.run = words[i+1]
 			case word == "-skip":
-				r.skip = words[i+1]
+				r.skip, _, _ = strings.Cut(words[i+1], "/") // without a subtest, a test does not run in full
 			}
 		}
 		runs = append(runs, r)
@@ -76,6 +79,7 @@ func (r goTestRun) compiles(f *file) bool {
 
 var (
 	hasLongForm = regexp.MustCompile(`\b(testaid\.Long|testing\.Short)\(`)
+	skipsInRace = regexp.MustCompile(`testaid\.RaceDetector.*\{\s+t\.Skip`)
 	isOptIn     = regexp.MustCompile(`\b(testaid\.OptIn\(|mutant\.Suite\{)`)
 )
 
@@ -83,13 +87,15 @@ var (
 // a helper, and with the race detector testaid.ProtectBubbles limits them all to one thread.
 func neverRunInFull(list []*file, runs []goTestRun) (violations []string) {
 	needsLong := slices.ContainsFunc(list, func(f *file) bool { return hasLongForm.MatchString(f.text) })
-	needsThreads := slices.ContainsFunc(list, func(f *file) bool { return slices.Contains(f.imports(), "testing/synctest") })
+	needsNoRace := slices.ContainsFunc(list, func(f *file) bool {
+		return slices.Contains(f.imports(), "testing/synctest") || skipsInRace.MatchString(f.text)
+	})
 	for _, f := range list {
 		for _, fn := range slices.Concat(f.funcs("Test"), f.funcs("Fuzz"), f.funcs("Example")) {
 			name := fn.Name.Name
 			optIn := isOptIn.MatchString(f.text[fn.Pos()-f.ast.FileStart : fn.End()-f.ast.FileStart])
 			inFull := func(r goTestRun) bool {
-				return r.selects(f, name) && !(r.short && needsLong) && !(r.race && needsThreads) && !(optIn && r.run == "")
+				return r.selects(f, name) && !(r.short && needsLong) && !(r.race && needsNoRace) && !(optIn && r.run == "")
 			}
 			if name != "TestMain" && !slices.ContainsFunc(runs, inFull) {
 				violations = append(violations, f.at(fn)+": no step of .ci/run runs "+name+" in full")
@@ -113,7 +119,8 @@ func TestGapInCIIsFound(t *testing.T) {
 		"go test -race -run . ./a":                    {"TestSeeds", "TestAlone", "TestTagged"},
 		"go test ./a":                                 {"TestAlone", "TestTagged"},
 		"go test -run '^TestSeeds$' ./a":              {"TestAlone", "TestTagged"},
-		"go test -run . -skip Seeds ./a":              {"TestSeeds", "TestTagged"},
+		"go test -run . -sim.seeds=5 ./a":             {"TestSeeds", "TestAlone", "TestTagged"},
+		`go test -run=. -skip="Seeds/x" ./a`:          {"TestSeeds", "TestTagged"},
 	} {
 		t.Run(commands, func(t *testing.T) { wantViolations(t, neverRunInFull(list, goTestRuns("m", commands)), missed...) })
 	}

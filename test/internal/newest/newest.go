@@ -1,6 +1,7 @@
 // Package newest keeps current versions of these libraries in the workspace, so that the modules of
-// contrib are tested with them. Those modules require the oldest versions that work, which make
-// test-oldest tests. Without an import, go mod tidy would drop a requirement from test/go.mod.
+// contrib are tested with them. Those modules require the oldest versions that work, and
+// `make suite NAME=oldest` tests those. Without an import, go mod tidy would drop a requirement
+// from test/go.mod.
 package newest
 
 import (
