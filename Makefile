@@ -74,17 +74,17 @@ help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 11
 
 # quorum takes longest and spends half of that time waiting, so it begins first and others run beside it.
-quick: ## the root module's short tests, which need no server: under 30 s once compiled
+quick: ## the library's short tests, without servers, other stores or the command: under 30 s once compiled
 	$(GO) test -vet=off -short -p 4 -parallel 8 -skip 'AtScale$$' ./quorum ./...
 
-test: ## the library and the command on real servers of all four stores, which it installs if it can; STRICT=1 fails if it cannot
+test: ## the library and the command on all four stores; installs missing servers, or skips their tests (STRICT=1: fails)
 	@GO='$(GO)' sh scripts/test.sh '$(HEAVY)' '$(filter-out $(EXTRA),$(LIGHT))' -timeout 10m $(TEST_FLAGS)
 
 test-race: deps compiled-race ## more packages than make test, in their long forms, with the race detector
 	$(GO) test -race -timeout 12m $(RACE_FLAGS) -p 1 $(HEAVY)
 	@$(GO) test -race -timeout 12m $(RACE_FLAGS) $(RACE_LIGHT)
 
-suite: ## one more suite of test/README.md: NAME=compat, crowd, explore, install, oldest, page, partition or threads
+suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, install, oldest, page, partition or threads
 	$(if $(filter-out $(SUITES),$(or $(NAME),none)),$(error NAME must be one of: $(SUITES)))
 	@$(MAKE) --no-print-directory $(addprefix suite-,$(NAME))
 
@@ -110,18 +110,18 @@ else
 	@$(GO) run $(AS_ROOT) ./test/chaos -partition $(CHAOS_FLAGS)
 endif
 
-scenarios: debian-deps ## the known failures of Redis locks, against redsync and ours, into test/scenarios/README.md: three minutes
+scenarios: debian-deps ## the known failures of Redis locks, with redsync and Redlock; rewrites test/scenarios/README.md: three minutes
 	$(GO) run ./test/scenarios test/scenarios/README.md
 
 # One package at a time: those that time real servers need the machine to themselves.
-soak: deps ## the long tests: half an hour
+soak: deps ## the soak tests: 30 to 40 minutes
 	REDLOCK_SOAK=1 $(GO) test -p 1 -timeout 3h -count=1 -v -run 'Soak|Differential|AtScale' $(PACKAGES)
 
 flaky: deps compiled-race ## the tests of test-race again and again, shuffled, on busy processors; lists what failed; ROUNDS=5
 	@$(GO) list -export -test $(PACKAGES) >/dev/null
 	@GO='$(GO)' sh scripts/flaky.sh '$(ROUNDS)' bin/flaky '$(HEAVY)' '$(RACE_LIGHT)' -timeout 20m $(RACE_FLAGS)
 
-check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Windows, the workflow
+check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Windows, lint of the GitHub workflow
 	@case "$$(sh scripts/missing-deps.sh)" in *gcc*) sh scripts/install-deps.sh gcc libc6-dev ;; esac
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
@@ -133,7 +133,7 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Win
 	GOOS=windows GOARCH=amd64 $(CROSSVET) $(SHIPPED)
 	$(ACTIONLINT) .github/workflows/*.yml
 
-bench: debian-deps ## the benchmarks, beside other locks, into test/bench/README.md: about half an hour
+bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README.md: about half an hour
 	$(GO) run ./test/bench -table test/bench/README.md
 	$(GO) run ./test/bench -stores test/bench/README.md
 	$(GO) run ./test/bench -recipes test/bench/README.md
