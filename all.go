@@ -85,7 +85,7 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 		return s, nil
 	}
 	// The release of one that was lost says so.
-	failed = append(failed, each(s.members, func(l *Lease) error { return l.Release(ctx) })...)
+	failed = append(failed, each(s.members, func(l *Lease) error { return l.releaseOnTime(ctx) })...)
 	return nil, leasesError("acquire", failed)
 }
 

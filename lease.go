@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Lease is one client's time-limited hold on a lock. Each acquisition returns a new Lease. It is
@@ -29,6 +30,7 @@ type Lease struct {
 	maxHold       *time.Timer
 	ended         bool           // by Release, Handle or MaxHold: extensions are refused
 	keeper        backend.Keeper // nil until the store is asked to keep the name
+	keepDone      chan struct{}  // is closed when that request has ended
 	unkept        bool           // EndMinHold was called
 	beforeRelease func()
 }
@@ -80,17 +82,6 @@ func (l *Lease) TokenByClock() bool { return l.held.TokenByClock() }
 // The deadline has a monotonic clock reading, and moves forward with each renewal.
 func (l *Lease) Deadline() time.Time { return l.held.Deadline() }
 
-// Do runs body and then releases the lease. It is like [Locker.Do] for a lease that you already
-// hold, and [Locker.Close] waits for body in the same way. If the lease has already ended, Do
-// returns the reason without running body. Call Do at most once for each lease.
-func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease) error) error {
-	if ended := context.Cause(l.ctx); ended != nil {
-		_ = l.Release(ctx) // nodes may still have the key, which expires anyway
-		return ended
-	}
-	return l.locker.runBody(ctx, l, body)
-}
-
 // Extend renews the lease, so that it lasts for its TTL from now. You only need to call it if you
 // set [AcquireOptions.NoRenew].
 //
@@ -131,6 +122,19 @@ func (l *Lease) endIfLost(err error) error {
 // If the lease had already been lost, Release returns [ErrLost]. If too few nodes confirmed, it
 // returns a [*QuorumError] that matches [ErrNoQuorum], and for which [MayBeHeld] is true.
 func (l *Lease) Release(ctx context.Context) error {
+	l.stop()
+	defer l.locker.forget(l)
+	return l.held.Release(ctx)
+}
+
+// releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.
+func (l *Lease) releaseOnTime(ctx context.Context) error {
+	l.stop()
+	return wait.Change(ctx, "release", l.name, func() error { return l.Release(ctx) })
+}
+
+// stop is the part of Release that concerns only this process. It may be repeated.
+func (l *Lease) stop() {
 	l.mu.Lock()
 	before := l.beforeRelease
 	l.mu.Unlock()
@@ -138,8 +142,6 @@ func (l *Lease) Release(ctx context.Context) error {
 		before()
 	}
 	l.end(ErrReleased)
-	defer l.locker.forget(l)
-	return l.held.Release(ctx)
 }
 
 // BeforeRelease registers f, which [Lease.Release] calls once before it ends the lease. Use it when

@@ -3,16 +3,13 @@ package redlock
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
-	"example.com/redlock/internal/shared/wait"
 )
 
 // Locker acquires locks in one store and renews their leases. It is safe for concurrent use, so a
@@ -22,11 +19,12 @@ type Locker struct {
 	ttl     time.Duration
 	owner   string
 
-	mu     sync.Mutex                         // guards leases and waits, which are nil once Close has begun
-	leases map[*Lease]bool                    // true while a body of Do runs under it
-	waits  map[*Lease]context.CancelCauseFunc // end the calls that are acquiring these leases
-	bodies sync.WaitGroup
-	calls  sync.WaitGroup // that may yield a lease
+	mu      sync.Mutex                         // guards the maps; leases and waits are nil once Close has begun
+	leases  map[*Lease]bool                    // those that Close has to end
+	waits   map[*Lease]context.CancelCauseFunc // end the calls that are acquiring these leases
+	running map[*Lease]bool                    // a body of Do runs under each
+	bodies  sync.WaitGroup                     // of Do, with their releases
+	calls   sync.WaitGroup                     // that may yield a lease
 }
 
 // New returns a Locker that uses b and takes ownership of it. Most programs call [Open] instead.
@@ -49,14 +47,17 @@ func (o Options) hasBackendField() bool {
 }
 
 func newLocker(b backend.Backend, o *Options) (*Locker, error) {
-	ttl := cmp.Or(o.TTL, option.DefaultTTL(b.Limits()))
+	ttl := option.RoundTTL(cmp.Or(o.TTL, option.DefaultTTL(b.Limits())))
 	if err := option.CheckTTL(ttl, b.Limits()); err != nil {
 		return nil, err
 	}
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
-	lk := &Locker{backend: b, ttl: ttl, owner: o.Owner, leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc)}
+	lk := &Locker{
+		backend: b, ttl: ttl, owner: o.Owner,
+		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]bool),
+	}
 	if lk.owner == "" { // the look-up of the user may ask a server
 		lk.owner = defaultOwner()
 	}
@@ -67,10 +68,12 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 func (lk *Locker) TTL() time.Duration { return lk.ttl }
 
 // Acquire acquires the named lock, and waits while other clients hold it. ctx limits only the wait,
-// so cancelling ctx later does not end the lease. A nil o selects the default options.
+// so cancelling ctx later does not end the lease. A nil o selects the default options. Acquire
+// returns within 50 ms of the deadline of ctx, and finishes any clean-up in the background.
 //
 // If too few nodes answer, Acquire returns [ErrNoQuorum] after [Options.ConnectWait], or
-// immediately with [Options.FailFast]. After a failure, a key may briefly remain in the store while
+// immediately with [Options.FailFast]. If ctx ends first, the error matches ErrNoQuorum as well as
+// the context's error, provided that the outage is known by then. After a failure, a key may briefly remain in the store while
 // the attempt is undone (see [MayBeHeld]). On PostgreSQL, etcd and ZooKeeper, Acquire returns
 // [ErrLost] if the store has dropped the caller's place in the queue, and you can then call it
 // again.
@@ -234,7 +237,7 @@ func (lk *Locker) remember(l *Lease) bool {
 		return false
 	}
 	if l.ctx.Err() == nil {
-		lk.leases[l] = false
+		lk.leases[l] = true
 	}
 	return true
 }
@@ -243,64 +246,6 @@ func (lk *Locker) forget(l *Lease) {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	delete(lk.leases, l)
-}
-
-// Do acquires the named lock, runs body, and releases the lock, even if body panics. The context
-// passed to body is derived from ctx, and is also cancelled when the lease ends, with the reason as
-// its [context.Cause].
-//
-// Do returns the error from body. It joins that error with [ErrLost] or [ErrMaxHold] if the lease
-// ended before body returned, and with any error from the release.
-//
-// Even if nothing fails, the lease ends after [AcquireOptions.MaxHold], which is 24 hours by
-// default. Set MaxHold to a negative duration for work that may run longer, such as a leader.
-func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
-	body func(ctx context.Context, l *Lease) error) error {
-	l, err := lk.Acquire(ctx, name, o)
-	if err != nil {
-		return err
-	}
-	return lk.runBody(ctx, l, body)
-}
-
-// runBody runs body under l, and releases l.
-func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Context, *Lease) error) (err error) {
-	if !lk.trackBody(l) {
-		return oneline.Join(ErrClosed, l.EndMinHold(context.WithoutCancel(ctx)), l.Release(ctx))
-	}
-	defer lk.bodies.Done()
-	bodyCtx, cancel := context.WithCancelCause(withHolding(ctx, holdingOf(l.ctx)))
-	defer cancel(nil)
-	stop := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
-	defer stop()
-	defer func() {
-		ended := context.Cause(l.ctx)
-		if errors.Is(ended, ErrReleased) || errors.Is(ended, ErrClosed) {
-			ended = nil // the body's own doing, or an orderly shutdown
-		}
-		released := l.Release(ctx)
-		if errors.Is(ended, ErrLost) && errors.Is(released, ErrLost) {
-			released = nil // said already
-		}
-		if ended != nil || released != nil {
-			err = oneline.Join(err, ended, released)
-		}
-	}()
-	return body(bodyCtx, l)
-}
-
-// trackBody records that a body of Do runs under l. It returns false once Close has started.
-func (lk *Locker) trackBody(l *Lease) bool {
-	lk.mu.Lock()
-	defer lk.mu.Unlock()
-	if lk.leases == nil {
-		return false
-	}
-	if _, held := lk.leases[l]; held {
-		lk.leases[l] = true
-	}
-	lk.bodies.Add(1)
-	return true
 }
 
 // Status describes a lock's holder and its queue, as returned by [Locker.Inspect] and
@@ -382,99 +327,4 @@ func (lk *Locker) checkNameOpen(name string) error {
 		return ErrClosed
 	}
 	return lk.backend.CheckName(name)
-}
-
-// Close cancels the contexts of all leases with [ErrClosed], waits for the functions passed to Do
-// to return, releases all leases and closes the connections.
-//
-// ctx limits how long Close takes, but the releases always get one second, because ctx is often
-// already done during a shutdown. If ctx is done while functions are still running, Close leaves
-// their leases to expire after the TTL and returns the context's error.
-func (lk *Locker) Close(ctx context.Context) error {
-	lk.mu.Lock()
-	running, waits := lk.leases, lk.waits
-	lk.leases = nil
-	lk.waits = nil
-	lk.mu.Unlock()
-	for _, cancel := range waits {
-		cancel(ErrClosed)
-	}
-	for l := range running {
-		l.end(ErrClosed)
-	}
-	var waited error
-	if !wait.Group(ctx, &lk.bodies) {
-		waited = fmt.Errorf("redlock: close: functions passed to Do are still running: %w", ctx.Err())
-	}
-	ctx, cancel := atLeast(ctx, closeGrace)
-	defer cancel()
-	released := lk.releaseAll(ctx, running, waited == nil)
-	lk.awaitCalls()
-	return oneline.Join(waited, released, lk.backend.Close(ctx))
-}
-
-// awaitCalls lets calls that have just won a lease release it. One that is stuck in the
-// caller's own OnWait, or has called Close from there, is not waited for any longer.
-func (lk *Locker) awaitCalls() {
-	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
-	defer cancel()
-	wait.Group(ctx, &lk.calls)
-}
-
-// closeGrace is how long Close has for its releases although its ctx has ended:
-// what ended it is often what ends the process.
-const closeGrace = time.Second
-
-// atLeast returns a context that ends with ctx, but not before d has passed.
-func atLeast(ctx context.Context, d time.Duration) (context.Context, func()) {
-	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	timer := time.AfterFunc(d, func() { context.AfterFunc(ctx, cancel) })
-	return out, func() {
-		timer.Stop()
-		cancel()
-	}
-}
-
-// closeWorkers bounds how many releases Close waits for in parallel. It is
-// large: when no node answers, each takes until it is given up.
-const closeWorkers = 1024
-
-// releaseAll releases what no body runs under, up to ctx.
-func (lk *Locker) releaseAll(ctx context.Context, running map[*Lease]bool, bodiesDone bool) error {
-	work := make(chan *Lease, len(running))
-	for l, body := range running {
-		if body && !bodiesDone {
-			l.held.StopRenewal()
-			continue
-		}
-		work <- l
-	}
-	close(work)
-	errs := make(chan error, len(work)+1)
-	var wg sync.WaitGroup
-	for range min(closeWorkers, len(work)) {
-		wg.Go(func() {
-			for l := range work {
-				if ctx.Err() != nil {
-					l.held.StopRenewal()
-					continue
-				}
-				if err := l.Release(ctx); err != nil && !errors.Is(err, ErrLost) {
-					errs <- err
-				}
-			}
-		})
-	}
-	if !wait.Group(ctx, &wg) {
-		errs <- fmt.Errorf("redlock: close: releases are still in progress: %w", ctx.Err())
-	}
-	var all []error
-	for {
-		select {
-		case err := <-errs:
-			all = append(all, err)
-		default:
-			return oneline.Join(all...)
-		}
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/keep"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Limits describes the TTLs and minimum holds that a store supports.
@@ -34,12 +35,27 @@ func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 func (l *Lease) EndMinHold(ctx context.Context) error {
 	l.mu.Lock()
 	l.unkept = true
-	keeper := l.keeper
+	keeper, keepDone := l.keeper, l.keepDone
 	l.mu.Unlock()
 	if keeper == nil {
 		return nil
 	}
+	select {
+	case <-keepDone: // a request that has outlasted its caller's deadline must not store the hold afterwards
+	case <-ctx.Done():
+	}
 	return keeper.Unkeep(ctx)
+}
+
+// undoMinHold is EndMinHold for a call that has failed. It works even if ctx is done, but does not
+// outlast its deadline.
+func (l *Lease) undoMinHold(ctx context.Context) error {
+	return wait.Change(ctx, "unkeep", l.name, func() error {
+		if l.locker.trackCall() { // Close leaves the connections open for it
+			defer l.locker.calls.Done()
+		}
+		return l.EndMinHold(context.WithoutCancel(ctx))
+	})
 }
 
 // KeepUntil gives the lease a minimum hold that lasts until end, for example once its work has
@@ -64,11 +80,19 @@ func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
 	case time.Until(end) <= 0:
 		return nil
 	}
+	return l.storeMinHold(ctx, func(keeper backend.Keeper) error { return keep.Until(ctx, keeper, limits, end) })
+}
+
+// storeMinHold calls store for the only minimum hold of l, unless EndMinHold has come first.
+func (l *Lease) storeMinHold(ctx context.Context, store func(backend.Keeper) error) error {
 	keeper, err := l.beginMinHold()
 	if keeper == nil {
 		return err
 	}
-	return keep.Until(ctx, keeper, limits, end)
+	return wait.Change(ctx, "keep", l.name, func() error {
+		defer close(l.keepDone)
+		return store(keeper)
+	})
 }
 
 // beginMinHold returns the Keeper for the only minimum hold of l. After EndMinHold it returns nil, and no error.
@@ -85,6 +109,7 @@ func (l *Lease) beginMinHold() (backend.Keeper, error) {
 	if l.keeper == nil {
 		return nil, errNoKeeper
 	}
+	l.keepDone = make(chan struct{})
 	return l.keeper, nil
 }
 
@@ -134,18 +159,14 @@ func (lk *Locker) keep(ctx context.Context, leases []*Lease, d time.Duration, re
 	if failed == nil {
 		return nil
 	}
-	return slices.Concat(failed, each(leases, func(l *Lease) error { return l.EndMinHold(context.WithoutCancel(ctx)) }))
+	return slices.Concat(failed, each(leases, func(l *Lease) error { return l.undoMinHold(ctx) }))
 }
 
 func (l *Lease) keep(ctx context.Context, d time.Duration) error {
-	keeper, err := l.beginMinHold()
-	if keeper == nil {
-		return err
-	}
-	wait, cancel := context.WithCancelCause(ctx)
+	held, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
-	err = keeper.Keep(wait, d)
+	err := l.storeMinHold(ctx, func(keeper backend.Keeper) error { return keeper.Keep(held, d) })
 	if ended := context.Cause(l.ctx); ended != nil {
 		return &QuorumError{Op: "acquire", Name: l.name, Reasons: []error{ended}}
 	}
@@ -163,7 +184,7 @@ func (lk *Locker) keepOne(ctx context.Context, l *Lease, r backend.Request, d ti
 	for _, f := range failed {
 		errs = append(errs, f.Err)
 	}
-	if err := l.Release(ctx); MayBeHeld(err) {
+	if err := l.releaseOnTime(ctx); MayBeHeld(err) {
 		errs = append(errs, err)
 	}
 	return nil, oneline.Join(errs...)

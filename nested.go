@@ -34,6 +34,11 @@ func holdingOf(ctx context.Context) *holding {
 	return h
 }
 
+// within reports whether h, or a lease that it was acquired under, has one of these contexts.
+func (h *holding) within(leases map[context.Context]bool) bool {
+	return h != nil && (leases[h.ctx] || h.outer.within(leases))
+}
+
 // withHolding returns a child of ctx that holds h too. h may have been acquired with another context.
 func withHolding(ctx context.Context, h *holding) context.Context {
 	if outer := holdingOf(ctx); outer != h.outer {

@@ -6,7 +6,8 @@ import "example.com/redlock/backend"
 // not block or call the Locker, and it must be safe for concurrent use.
 //
 // EventAcquiring, EventAttemptLost, EventAcquired, EventAcquireFailed, EventReleased and EventMoved
-// are delivered on the goroutine that made the call. All other events are delivered in order on a
+// are delivered on the goroutine that made the call. A call with a deadline, such as Do, releases on
+// a goroutine of its own, so that it can return on time. All other events are delivered in order on a
 // single goroutine. If too many of these are pending, they are dropped, except for EventLost,
 // EventNodeVoting and EventNodeNotVoting.
 //

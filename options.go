@@ -112,6 +112,9 @@ type Options struct {
 	//
 	// A call without OnWait that has waited for five seconds also logs the reason, once for each
 	// lock. TryAcquire logs the reason as soon as it waits for the servers.
+	//
+	// A message that keeps recurring, as in an outage, is logged once and then summed up, with the
+	// attribute "repeats": after a minute, at growing intervals, and when it has stopped.
 	Logger *slog.Logger
 	// Observer, if not nil, is called for every event.
 	Observer Observer
@@ -133,9 +136,9 @@ const NoWait time.Duration = -1
 
 // AcquireOptions configures one acquisition. A nil pointer or the zero value selects all defaults.
 type AcquireOptions struct {
-	// TTL is how long this lease lasts without renewal. It must be a whole number of milliseconds,
-	// up to Options.MaxTTL. The minimum is 20 ms on Redis and PostgreSQL, 2 s on etcd, and 1 s on
-	// ZooKeeper. The default is Options.TTL.
+	// TTL is how long this lease lasts without renewal. It is rounded up to whole milliseconds, and
+	// cannot exceed Options.MaxTTL. The minimum is 20 ms on Redis and PostgreSQL, 2 s on etcd, and
+	// 1 s on ZooKeeper. The default is Options.TTL.
 	TTL time.Duration
 	// Mode is Exclusive (the default) or Shared.
 	Mode Mode
@@ -203,12 +206,10 @@ func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Req
 		o = &AcquireOptions{}
 	}
 	r := backend.Request{
-		Name: name, Mode: o.Mode, TTL: o.TTL, MinValidity: o.MinValidity, Owner: cmp.Or(o.Owner, lk.owner),
+		Name: name, Mode: o.Mode, Owner: cmp.Or(o.Owner, lk.owner),
+		TTL: option.RoundTTL(cmp.Or(o.TTL, lk.ttl)), MinValidity: o.MinValidity,
 		MaxAttempts: o.MaxAttempts, NoRenew: o.NoRenew, OnWait: o.OnWait,
 		NoWait: o.Wait == NoWait || (o.Wait == 0 && try), Wait: max(o.Wait, 0),
-	}
-	if r.TTL == 0 {
-		r.TTL = lk.ttl
 	}
 	maxHold := o.MaxHold
 	if maxHold == 0 {

@@ -100,8 +100,8 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 //
 // Run leaves the election and returns in three cases:
 //   - When ctx ends, Run returns ctx.Err(), joined with any other error from work.
-//   - When work returns during its term, Run returns work's error, joined with any error from
-//     releasing the lock. However, ErrLost and fence.ErrStale from work only end the term.
+//   - When work returns during its term, Run returns work's error, as redlock.Locker.Do does.
+//     However, ErrLost and fence.ErrStale from work only end the term.
 //   - When retrying cannot help, Run returns ErrBadOption, ErrClosed, ErrNested, ErrUnsupported,
 //     ErrMismatch or ErrForeignKey. It also returns ErrNotPermitted and ErrUnfit, but only if it has
 //     not yet led or seen a leader. It always retries if a node is a replica or evicts keys.

@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -57,7 +58,8 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 		err = lease.KeepUntil(ctx, run.keepUntil)
 	}
 	if err != nil {
-		return nil, oneline.Join(run.freePeriod(ctx, err), lease.Release(ctx))
+		undo := func() error { return oneline.Join(run.freePeriod(ctx, nil), lease.Release(ctx)) }
+		return nil, oneline.Join(err, wait.Change(ctx, "release", name, undo))
 	}
 	return run, nil
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Acquire acquires a slot, waiting in the queue if none is free. A sole caller gets slot 0. The caller
@@ -26,7 +27,7 @@ import (
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = cmp.Or(o, &Options{})
 	lease, err := s.locker.Compose(s.name, o.forSlot(o.Wait, o.OnWait), func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-		c := &call{Semaphore: s, options: o, acquire: acquire, began: time.Now(), candidates: s.slotsToAsk(ctx)}
+		c := &call{Semaphore: s, options: o, acquire: acquire, began: time.Now(), callerCtx: ctx, candidates: s.slotsToAsk(ctx)}
 		c.asked = make(chan struct{})
 		return c.run(ctx)
 	})
@@ -68,6 +69,8 @@ type call struct {
 	// acquire takes the inner locks, which the Observer does not see.
 	acquire redlock.AcquireFunc
 	began   time.Time
+	// callerCtx is the context of Acquire, whose deadline also limits the waits for releases.
+	callerCtx context.Context
 	// candidates is the result of slotsToAsk.
 	candidates []string
 	// mayRemain is set once a failed attempt may have left a key behind.
@@ -121,7 +124,7 @@ const releaseWait = 500 * time.Millisecond
 
 // discard releases a lease, which may be nil. A release that is slow continues in the background, so that
 // it does not prolong a bounded wait. If it fails, the lease expires.
-func discard(lease *redlock.Lease) {
+func (c *call) discard(lease *redlock.Lease) {
 	if lease == nil {
 		return
 	}
@@ -132,7 +135,7 @@ func discard(lease *redlock.Lease) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(releaseWait):
+	case <-time.After(wait.Limit(c.callerCtx, releaseWait)):
 	}
 }
 

@@ -39,7 +39,7 @@ func (c *call) waitNested(ctx context.Context) (*redlock.Lease, error) {
 	}
 	defer func() { // also if OnWait panics
 		stop()
-		discard(spare)
+		c.discard(spare)
 	}()
 	lease, err := c.wait(ctx)
 	stop()
@@ -106,7 +106,7 @@ func (w *deadlockWatch) markOwnSlots(ctx context.Context) (holdsAny bool) {
 		holdsAny = holdsAny || holds
 		switch marker := w.markers[i]; {
 		case !holds:
-			discard(marker)
+			w.discard(marker)
 			w.markers[i] = nil
 		case marker == nil || marker.Context().Err() != nil:
 			options := w.forWaiter(strconv.Itoa(w.n))
@@ -120,7 +120,7 @@ func (w *deadlockWatch) markOwnSlots(ctx context.Context) (holdsAny bool) {
 func (w *deadlockWatch) unmarkAll() {
 	var wg sync.WaitGroup
 	for _, marker := range w.markers {
-		wg.Go(func() { discard(marker) })
+		wg.Go(func() { w.discard(marker) })
 	}
 	wg.Wait()
 }

@@ -109,7 +109,7 @@ func (s *search) releaseRest() {
 	var wg sync.WaitGroup
 	for range s.pending {
 		if r := <-s.results; r.lease != nil {
-			wg.Go(func() { discard(r.lease) })
+			wg.Go(func() { s.call.discard(r.lease) })
 		}
 	}
 	wg.Wait()

@@ -87,8 +87,8 @@ type Options struct {
 	// the callers before this one. Owner is empty, because there is no single holder.
 	OnWait func(redlock.Wait)
 	// Inherited reports whether a slot, such as "import#2", is held for the caller although its context
-	// does not say so, for example by a parent process. Acquire uses it only to detect a deadlock,
-	// and calls it repeatedly from another goroutine. It may be nil.
+	// does not say so, for example by a parent process. Acquire uses it only to detect a deadlock in
+	// a wait without a time limit, and calls it repeatedly from another goroutine. It may be nil.
 	Inherited func(ctx context.Context, slot string) bool
 }
 

@@ -3,9 +3,11 @@ package semaphore
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // blindTries is how many slots a caller tries before it inspects the others.
@@ -69,8 +71,17 @@ func (t tries) run(ctx context.Context, names []string) (*redlock.Lease, error) 
 			t.interrupt()
 		}
 	})
-	if err != nil && t.ctx.Err() != nil && ctx.Err() == nil {
+	if err == nil || t.ctx.Err() == nil {
+		return lease, err
+	}
+	if ctx.Err() == nil {
 		return nil, errInterrupted
 	}
-	return lease, err
+	// ctx may have ended while an interrupted try was being undone. The interruption is not the caller's.
+	if failed, ok := errors.AsType[*redlock.QuorumError](err); ok && !errors.Is(err, ctx.Err()) {
+		reworded := *failed
+		reworded.Reasons = append(wait.Reasons(ctx), slices.DeleteFunc(slices.Clone(failed.Reasons), func(e error) bool { return e == t.ctx.Err() })...)
+		return nil, &reworded
+	}
+	return nil, err
 }

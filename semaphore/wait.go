@@ -35,7 +35,7 @@ func (c *call) wait(ctx context.Context) (*redlock.Lease, error) {
 		return lease, err
 	}
 	// The entrance only keeps the order, so its loss is no failure.
-	defer discard(lease)
+	defer c.discard(lease)
 	return c.firstOf(ctx, c.candidates, c.waitLeft, c.options.report)
 }
 
@@ -57,7 +57,7 @@ func (c *call) tryOnArrival(ctx context.Context) (*redlock.Lease, error) {
 	}()
 	lease, err := tries.run(ctx, c.candidates[:min(arrivalSlots, len(c.candidates))])
 	if err == nil && !<-queueIsEmpty {
-		discard(lease)
+		c.discard(lease)
 		return nil, errInterrupted
 	}
 	return lease, err
@@ -96,10 +96,10 @@ func (c *call) queue(ctx context.Context) (*redlock.Lease, error) {
 	}
 	ctx, leave := context.WithCancel(ctx)
 	scout := c.startScout(ctx, leave)
-	defer func() { discard(scout.stop()) }() // in case OnWait panics
+	defer func() { c.discard(scout.stop()) }() // in case OnWait panics
 	entrance, err := c.acquireEntrance(ctx, scout.setPosition)
 	if slot := scout.stop(); slot != nil {
-		discard(entrance)
+		c.discard(entrance)
 		return slot, nil
 	}
 	return entrance, err

@@ -50,6 +50,15 @@ func (c Common) Resolve() (Common, error) {
 // DefaultTTL is the TTL of a lease for which nobody has chosen one.
 func DefaultTTL(limits backend.Limits) time.Duration { return min(10*time.Second, limits.MaxTTL) }
 
+// RoundTTL rounds ttl up to whole milliseconds, in which stores count, so that a lease never lasts less
+// than was asked. A TTL that no store accepts stays as it is, for the error to quote.
+func RoundTTL(ttl time.Duration) time.Duration {
+	if ttl <= 0 || ttl > LongestTTL {
+		return ttl
+	}
+	return (ttl + time.Millisecond - 1).Truncate(time.Millisecond)
+}
+
 // CheckName reports whether name has 1 to MaxNameBytes bytes.
 func CheckName(name string) error {
 	switch {

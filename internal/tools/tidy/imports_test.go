@@ -18,14 +18,14 @@ var mayImport = map[string][]string{
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
 	"backend":             {"fence"},
-	"backend/backendtest": {"backend", "fence"},
+	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence"},
 
 	// Recipes stand on the public API, so they are the same on every store.
 	"elect":        {".", "backend", "fence", "internal/shared/oneline"},
-	"semaphore":    {".", "backend"},
-	"every":        {".", "backend", "internal/shared/oneline"},
+	"semaphore":    {".", "backend", "internal/shared/wait"},
+	"every":        {".", "backend", "internal/shared/oneline", "internal/shared/wait"},
 	"examples/...": public,
 
 	// What both engines share knows neither of them.

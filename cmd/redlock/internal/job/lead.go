@@ -61,10 +61,6 @@ func (j *Job) Lead(ctx context.Context) error {
 	if l.result == nil {
 		return signals.Cause(ctx, err)
 	}
-	// err also has the end of ctx, which would read as the cause of the failure.
-	if release, ok := errors.AsType[*redlock.QuorumError](err); ok && redlock.MayBeHeld(release) {
-		j.Log.Warn("release", "name", j.Name, "error", release)
-	}
 	return l.result
 }
 
@@ -115,6 +111,9 @@ func (l *leader) serve(ctx context.Context, lease *redlock.Lease) error {
 	}
 	l.result = err
 	l.leave(nil)
+	if err := lease.Release(ctx); redlock.MayBeHeld(err) { // Run would only log this, under another name
+		j.Log.Warn("release", "name", j.Name, "error", err)
+	}
 	return nil
 }
 

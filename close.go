@@ -1,0 +1,125 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/wait"
+)
+
+// Close cancels the contexts of all leases with [ErrClosed], waits for the functions passed to Do
+// to return, releases all leases and closes the connections. The lease of a function is released as
+// soon as that function returns.
+//
+// ctx limits how long Close takes. However, it is often already done during a shutdown, so the
+// functions always get one second to return, and the releases get another. If a function is still
+// running after that, Close returns the context's error. It leaves the function's lease, and any
+// lease acquired with the function's context, to expire after the TTL.
+func (lk *Locker) Close(ctx context.Context) error {
+	lk.mu.Lock()
+	leases, waits := lk.leases, lk.waits
+	lk.leases = nil
+	lk.waits = nil
+	lk.mu.Unlock()
+	for _, cancel := range waits {
+		cancel(ErrClosed)
+	}
+	for l := range leases {
+		l.end(ErrClosed)
+	}
+	running := lk.awaitBodies(ctx)
+	var waited error
+	if len(running) > 0 {
+		waited = fmt.Errorf("redlock: close: functions passed to Do are still running: %w", ctx.Err())
+	}
+	ctx, cancel := atLeast(ctx, closeGrace)
+	defer cancel()
+	released := releaseAll(ctx, leases, running)
+	lk.awaitCalls()
+	return oneline.Join(waited, released, lk.backend.Close(ctx))
+}
+
+// awaitBodies waits for the bodies of Do and their releases. It returns the contexts of the leases
+// whose bodies are still running afterwards.
+func (lk *Locker) awaitBodies(ctx context.Context) (running map[context.Context]bool) {
+	ctx, cancel := atLeast(ctx, closeGrace)
+	defer cancel()
+	wait.Group(ctx, &lk.bodies)
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	running = make(map[context.Context]bool)
+	for l := range lk.running {
+		running[l.ctx] = true
+	}
+	return running
+}
+
+// awaitCalls lets calls that have just won a lease release it. One that is stuck in the
+// caller's own OnWait, or has called Close from there, is not waited for any longer.
+func (lk *Locker) awaitCalls() {
+	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
+	defer cancel()
+	wait.Group(ctx, &lk.calls)
+}
+
+// closeGrace is how long Close waits for the bodies of Do, and then for its releases, although its
+// ctx has ended: what ended it is often what ends the process.
+const closeGrace = time.Second
+
+// atLeast returns a context that ends with ctx, but not before d has passed.
+func atLeast(ctx context.Context, d time.Duration) (context.Context, func()) {
+	out, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	timer := time.AfterFunc(d, func() { context.AfterFunc(ctx, cancel) })
+	return out, func() {
+		timer.Stop()
+		cancel()
+	}
+}
+
+// closeWorkers bounds how many releases Close waits for in parallel. It is
+// large: when no node answers, each takes until it is given up.
+const closeWorkers = 1024
+
+// releaseAll releases the leases that no running body may rely on, up to ctx.
+func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context.Context]bool) error {
+	work := make(chan *Lease, len(leases))
+	for l := range leases {
+		if holdingOf(l.ctx).within(running) {
+			l.held.StopRenewal()
+			continue
+		}
+		work <- l
+	}
+	close(work)
+	errs := make(chan error, len(work)+1)
+	var wg sync.WaitGroup
+	for range min(closeWorkers, len(work)) {
+		wg.Go(func() {
+			for l := range work {
+				if ctx.Err() != nil {
+					l.held.StopRenewal()
+					continue
+				}
+				if err := l.Release(ctx); err != nil && !errors.Is(err, ErrLost) {
+					errs <- err
+				}
+			}
+		})
+	}
+	if !wait.Group(ctx, &wg) {
+		errs <- fmt.Errorf("redlock: close: releases are still in progress: %w", ctx.Err())
+	}
+	var all []error
+	for {
+		select {
+		case err := <-errs:
+			all = append(all, err)
+		default:
+			return oneline.Join(all...)
+		}
+	}
+}
