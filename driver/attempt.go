@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // phase is what an attempt does next. attempt.run makes every transition:
@@ -34,7 +36,7 @@ const (
 )
 
 // attempt is one call of Acquire or Resume, from its first try until it wins or fails.
-// Only the caller's goroutine uses it, except for obstacle.
+// Only the caller's goroutine uses it, except for obstacle, and for what a request in flight changes.
 type attempt struct {
 	backend *Backend
 	// op names the call in errors: "acquire" or "resume".
@@ -47,10 +49,13 @@ type attempt struct {
 	trace *report.Trace
 	// newClaim is Store.Claim, or Mover.Adopt for a takeover.
 	newClaim claimFunc
+	request  backend.Request
 	start    time.Time
 
-	// lease has the request and the claim. It is replaced if the claim wins but expires before
-	// the caller gets it.
+	// sending counts the try in flight, which changes the next three fields. It may outlast a caller
+	// that has a deadline.
+	sending sync.WaitGroup
+	// lease has the claim. It is replaced if the claim wins but expires before the caller gets it.
 	lease *lease
 	// claimSent is set once Try was called on the claim. Until then there is nothing to undo.
 	claimSent bool
@@ -108,7 +113,7 @@ func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease
 func (a *attempt) awaitLease(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	b := a.backend
 	if ctx.Err() != nil {
-		return nil, b.opError(ctx, a.op, r.Name, context.Cause(b.closing))
+		return nil, b.opError(ctx, a.op, r.Name, cmp.Or(context.Cause(b.closing), b.health.currentFailure()))
 	}
 	if err := b.track(); err != nil {
 		return nil, b.opError(ctx, a.op, r.Name, err)
@@ -119,7 +124,8 @@ func (a *attempt) awaitLease(ctx context.Context, r backend.Request) (backend.Le
 		return nil, b.opError(ctx, a.op, r.Name, cmp.Or(context.Cause(b.closing), err))
 	}
 	a.start = time.Now()
-	a.startClaim(r)
+	a.request = r
+	a.startClaim()
 	if err := a.runOrUndo(ctx); err != nil {
 		return nil, err
 	}
@@ -127,9 +133,9 @@ func (a *attempt) awaitLease(ctx context.Context, r backend.Request) (backend.Le
 	return a.lease, nil
 }
 
-// startClaim gives the attempt a new claim for r, in a lease that is not held yet. It sends nothing.
-func (a *attempt) startClaim(r backend.Request) {
-	a.lease = a.backend.newLease(r, a.newClaim)
+// startClaim gives the attempt a new claim, in a lease that is not held yet. It sends nothing.
+func (a *attempt) startClaim() {
+	a.lease = a.backend.newLease(a.request, a.newClaim)
 	a.lease.trace = a.trace
 	a.claimSent = false
 }
@@ -145,7 +151,7 @@ func (a *attempt) runOrUndo(ctx context.Context) error {
 		if won {
 			return
 		}
-		mayRemain := a.undo(ctx)
+		mayRemain := a.undoOnTime(ctx)
 		if failure != nil {
 			failure.MayRemain = mayRemain
 		}
@@ -154,8 +160,19 @@ func (a *attempt) runOrUndo(ctx context.Context) error {
 	if won {
 		return nil
 	}
+	a.settleError(ctx)
 	failure = a.currentError(ctx)
 	return failure
+}
+
+// settleError replaces the result of the last try if more is known of why the attempt has failed.
+func (a *attempt) settleError(ctx context.Context) {
+	if ctx.Err() != nil && !isOutage(a.err) && !isRefusal(a.err) {
+		a.err = cmp.Or(a.backend.health.currentFailure(), a.err)
+	}
+	if demoted, ok := errors.AsType[demotedError](a.err); ok && !time.Now().Before(a.outageDeadline()) && a.inOutage() {
+		a.err = demoted.final()
+	}
 }
 
 // run moves the attempt through its phases, and reports whether it has won.
@@ -169,7 +186,7 @@ func (a *attempt) run(ctx context.Context) bool {
 	stopWatchingClose := context.AfterFunc(a.backend.closing, cancel)
 	defer stopWatchingClose()
 	waitCtx := queueCtx
-	if wait := a.lease.request.Wait; wait > 0 {
+	if wait := a.request.Wait; wait > 0 {
 		var cancelQueue, cancelWait func()
 		queueCtx, cancelQueue = context.WithTimeout(queueCtx, max(wait, wait+gracePeriod)) // the sum may overflow
 		defer cancelQueue()
@@ -181,7 +198,9 @@ func (a *attempt) run(ctx context.Context) bool {
 	for {
 		switch next {
 		case phaseTrying:
-			a.try(queueCtx, waitCtx)
+			if !a.try(ctx, queueCtx, waitCtx) {
+				return false
+			}
 			next = a.phaseAfterTry(ctx)
 		case phaseWaiting:
 			next = a.waitForTurn(waitCtx)
@@ -197,7 +216,7 @@ func (a *attempt) run(ctx context.Context) bool {
 
 // phaseAfterTry decides from the result of the last try how the attempt goes on. ctx is the caller's.
 func (a *attempt) phaseAfterTry(ctx context.Context) phase {
-	r := &a.lease.request
+	r := &a.request
 	switch {
 	case a.err == nil:
 		// A takeover has used up its handle, so its caller gets the lease even after ctx has ended.
@@ -233,12 +252,23 @@ func (a *attempt) outageDeadline() time.Time {
 // currentError returns the error that the caller would get if the attempt failed now.
 func (a *attempt) currentError(ctx context.Context) *backend.QuorumError {
 	b := a.backend
-	e := b.opError(ctx, a.op, a.lease.request.Name, cmp.Or(context.Cause(b.closing), a.err))
+	e := b.opError(ctx, a.op, a.request.Name, cmp.Or(context.Cause(b.closing), a.err))
 	if errors.Is(a.err, backend.ErrHeld) {
 		e.Votes = b.refusedVotes(a.turn.Wait, true)
 		e.Votes[0].Since = a.turn.HeldSince
 	}
 	return e
+}
+
+// undoOnTime is undo, but continues in the background if the caller's deadline passes.
+func (a *attempt) undoOnTime(ctx context.Context) (mayRemain bool) {
+	a.backend.inFlight.Add(1)
+	mayRemain, done := wait.OnTime(ctx, func() bool {
+		defer a.backend.inFlight.Done()
+		a.sending.Wait()
+		return a.undo(ctx)
+	})
+	return mayRemain || !done
 }
 
 // undo releases the place or the lease of a failed attempt, and closes its claim. It reports

@@ -25,6 +25,7 @@ type Backend struct {
 	health   *health
 	// knownOutage is used only with FailFast.
 	knownOutage knownOutage
+	readOnly    readOnlyWatch
 	clock       *hostclock.Clock
 	report      *report.Reporter
 
@@ -53,6 +54,7 @@ func New(s Store, c Config) *Backend {
 		clock:  hostclock.New(),
 		report: report.New(c.Logger, c.observer),
 	}
+	b.readOnly.connectWait = c.common.ConnectWait
 	b.health = newHealth(b.report, s.Name())
 	maxTries := max(c.MaxTries, 1)
 	b.limiter = newLimiter(maxTries, b.health)

@@ -15,12 +15,16 @@ type claimFunc func(r backend.Request, wake func()) Claim
 // monitoredClaim is a Claim that records the result of each request in the store's health.
 type monitoredClaim struct {
 	Claim
-	health *health
+	health   *health
+	readOnly *readOnlyWatch
 }
+
+func (b *Backend) monitor(c Claim) monitoredClaim { return monitoredClaim{c, b.health, &b.readOnly} }
 
 func (c monitoredClaim) Try(ctx context.Context) (Turn, error) {
 	before := c.health.snapshot()
 	turn, err := c.Claim.Try(ctx)
+	err = c.readOnly.judge(err)
 	c.health.record(ctx, before, err)
 	return turn, err
 }
@@ -28,13 +32,14 @@ func (c monitoredClaim) Try(ctx context.Context) (Turn, error) {
 func (c monitoredClaim) Renew(ctx context.Context) (time.Duration, error) {
 	before := c.health.snapshot()
 	lasts, err := c.Claim.Renew(ctx)
+	err = c.readOnly.judge(err)
 	c.health.record(ctx, before, err)
 	return lasts, err
 }
 
 func (c monitoredClaim) Drop(ctx context.Context) error {
 	before := c.health.snapshot()
-	err := c.Claim.Drop(ctx)
+	err := c.readOnly.judge(c.Claim.Drop(ctx))
 	// An ErrLost is no sign of life: a claim may know without a request that it has nothing to drop.
 	if !errors.Is(err, backend.ErrLost) {
 		c.health.record(ctx, before, err)

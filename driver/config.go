@@ -33,7 +33,7 @@ type Config struct {
 
 	// common has the timeouts and the clock drift, which both engines resolve alike.
 	common option.Common
-	// The rest are Options.TTL, Owner, FailFast and Observer, as given.
+	// The rest are Options.TTL, Owner, FailFast and Observer, without defaults.
 	ttl      time.Duration
 	owner    string
 	failFast bool
@@ -57,13 +57,13 @@ func Configure(o *redlock.Options) (Config, error) {
 	}.Resolve()
 	c := Config{
 		Namespace: common.Namespace,
-		MaxTTL:    cmp.Or(o.MaxTTL, option.LongestTTL),
+		MaxTTL:    option.RoundTTL(cmp.Or(o.MaxTTL, option.LongestTTL)),
 		TLS:       o.TLS,
 		Logger:    cmp.Or(o.Logger, slog.Default()),
 		MaxTries:  defaultMaxTries,
 		Kind:      "the store",
 		common:    common,
-		ttl:       o.TTL,
+		ttl:       option.RoundTTL(o.TTL),
 		owner:     o.Owner,
 		failFast:  o.FailFast,
 		observer:  o.Observer,

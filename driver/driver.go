@@ -10,6 +10,7 @@
 //
 // An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey, ErrBadOption
 // or ErrUnsupported is final, and is returned to the caller. ErrOverloaded is also final if Try returns it.
+// A backend.UnfitReplica from a store that has worked is final only once it has lasted for ConnectWait.
 // Any other error counts as an outage: the request may or may not have taken effect, and is retried. If the
 // outage continues, the caller gets ErrNoQuorum. Error messages must never contain a password.
 //
@@ -44,6 +45,7 @@
 //	claim.go    how a lease calls its Claim
 //	limiter.go  the limits on requests in flight
 //	health.go   outages and probes
+//	readonly.go a store that has become read-only, as in a failover
 //	retry.go    retries and backoff
 //	failfast.go ends calls early in an outage, if Options.FailFast is set
 //	timeout.go  timeouts that leave out the time in our own queues

@@ -51,7 +51,7 @@ func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 		return err
 	}
 	// A Drop without a Try removes the lease of the handle: see Mover.Adopt.
-	c := monitoredClaim{newClaim(r, func() {}), b.health}
+	c := b.monitor(newClaim(r, func() {}))
 	defer c.Close()
 	err = b.retryRelease(ctx, idempotentDrop(c))
 	return b.releaseError(ctx, r.Name, err)

@@ -43,7 +43,8 @@ type health struct {
 	// outage is nil while the store is up.
 	outage *outage
 	// lastFailure is the error of the latest request that counts.failures includes.
-	lastFailure error
+	lastFailure   error
+	lastFailureAt time.Time
 	// voter is what the Observer knows of the store's vote.
 	voter report.Voter
 	// closed ends the reports: a request may outlast Close.
@@ -100,6 +101,17 @@ func (h *health) failureSince(before requestCounts) error {
 		return h.lastFailure
 	}
 	return nil
+}
+
+// currentFailure returns the latest failure if the store is known to be down, and otherwise nil. After
+// a while without requests that is no longer known.
+func (h *health) currentFailure() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.outage == nil || time.Since(h.lastFailureAt) > outageMemory {
+		return nil
+	}
+	return h.lastFailure
 }
 
 // lastProgress returns up to when the queues are known to have moved, for a call that began at start.
@@ -171,6 +183,7 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 	}
 	h.counts.failures++
 	h.lastFailure = err
+	h.lastFailureAt = time.Now()
 	h.reportVoteLocked(false)
 	if h.outage == nil {
 		h.outage = &outage{start: time.Now(), over: make(chan struct{})}

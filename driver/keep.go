@@ -45,7 +45,7 @@ func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 	defer cancel()
 	go l.cancelAtDeadline(ctx, cancel)
 	send := b.throttleRelease(l.requestTimeout(), func(ctx context.Context) error {
-		return l.sendWhileHeld(ctx, func() error { return request(ctx, keeper) }, func() {})
+		return l.sendWhileHeld(ctx, func() error { return b.readOnly.judge(request(ctx, keeper)) }, func() {})
 	})
 	return b.retryOrFailFast(ctx, timeout, send)
 }
@@ -69,7 +69,7 @@ func (l *lease) Unkeep(ctx context.Context) error {
 		return nil
 	}
 	err := l.backend.retryRelease(ctx, func(ctx context.Context) error {
-		return l.withClaimLock(ctx, func() error { return keeper.Unkeep(ctx) })
+		return l.withClaimLock(ctx, func() error { return l.backend.readOnly.judge(keeper.Unkeep(ctx)) })
 	})
 	return l.backend.releaseError(ctx, l.request.Name, err)
 }

@@ -90,7 +90,7 @@ func (b *Backend) newLease(r backend.Request, newClaim claimFunc) *lease {
 		woken:     make(chan struct{}, 1),
 		claimLock: make(chan struct{}, 1),
 	}
-	l.claim = monitoredClaim{newClaim(r, l.wake), b.health}
+	l.claim = b.monitor(newClaim(r, l.wake))
 	return l
 }
 

@@ -84,15 +84,17 @@ func (h *health) callWithTimeout(ctx context.Context, limit time.Duration, reque
 // has given up after spending most of its time in our queues.
 func (t *storeTimeout) blame(err error) error {
 	callerGaveUp := isTimeout(err) && t.Err() != nil && !timedOut(t)
-	if !callerGaveUp {
-		return err
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.excusedLocked() > time.Since(t.start)/2 {
+	if callerGaveUp && t.mostlyQueued() {
 		return errQueueTimeout
 	}
 	return err
+}
+
+// mostlyQueued reports whether the call has spent most of its time so far in queues that were moving.
+func (t *storeTimeout) mostlyQueued() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.excusedLocked() > time.Since(t.start)/2
 }
 
 // timedOut reports whether ctx is a storeTimeout that has ended because the store did not answer.

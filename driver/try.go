@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // errWonTooLate means that the store granted the lock, but less than MinValidity was left of it.
@@ -14,8 +16,9 @@ import (
 var errWonTooLate = errors.New("too little of the TTL was left")
 
 // try asks the store for the lock once, and leaves the result in a.turn and a.err. queueCtx bounds
-// the wait in the limiter. The request itself is cancelled a grace period after waitCtx ends.
-func (a *attempt) try(queueCtx, waitCtx context.Context) {
+// the wait in the limiter. The request itself is cancelled a grace period after waitCtx ends. If the
+// deadline of the caller's ctx passes first, try returns false and leaves the request in flight.
+func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 	start := time.Now()
 	timeout := a.lease.requestTimeout()
 	if a.inOutage() {
@@ -31,15 +34,28 @@ func (a *attempt) try(queueCtx, waitCtx context.Context) {
 
 	a.tries++
 	a.tryStart = start
-	previousTurn := a.turn
-	cancelled := false
-	err := a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error {
-		ctx, cancel := withGracePeriod(waitCtx)
-		defer cancel()
-		err := a.backend.health.callWithTimeout(ctx, timeout, a.sendTry)
-		cancelled = ctx.Err() != nil
-		return err
+	turn, cancelled := a.turn, false
+	var request atomic.Pointer[storeTimeout]
+	a.sending.Add(1)
+	err, ended := wait.OnTime(ctx, func() error {
+		defer a.sending.Done()
+		return a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error {
+			ctx, cancel := withGracePeriod(waitCtx)
+			defer cancel()
+			t := a.backend.health.withTimeout(ctx, timeout)
+			defer t.stop()
+			request.Store(t)
+			err := t.blame(a.sendTry(t, &turn))
+			cancelled = ctx.Err() != nil
+			return err
+		})
 	})
+	if !ended {
+		if t := request.Load(); a.err == nil && t != nil && t.mostlyQueued() {
+			a.err = rejectedError{backend.ErrOverloaded}
+		}
+		return false
+	}
 
 	overloaded := err == errQueueTimeout
 	abandoned := cancelled || overloaded || err == errQueueStalled
@@ -47,14 +63,15 @@ func (a *attempt) try(queueCtx, waitCtx context.Context) {
 	case abandoned && isOutage(err) && a.err != nil:
 		// We gave this try up ourselves, so it says nothing about the store. The caller is better
 		// served by the result of the try before, which stays in a.err.
-		a.turn = previousTurn
 	case overloaded:
 		a.err = rejectedError{backend.ErrOverloaded}
 	default:
+		a.turn = turn
 		a.err = err
 	}
 	a.updateOutage(start, timeout)
 	a.emitFailedTry(start)
+	return true
 }
 
 // tryClass returns the limiter's class for the next try. A new caller that has met an outage moves
@@ -94,9 +111,9 @@ func (a *attempt) emitFailedTry(start time.Time) {
 	}
 }
 
-// sendTry calls Claim.Try. It returns nil if the claim has won with at least MinValidity left, and
-// an ErrHeld if the claim has to wait.
-func (a *attempt) sendTry(ctx context.Context) error {
+// sendTry calls Claim.Try, and stores its result in answer. It returns nil if the claim has won with at
+// least MinValidity left, and an ErrHeld if the claim has to wait.
+func (a *attempt) sendTry(ctx context.Context, answer *Turn) error {
 	l := a.lease
 	if l.token != 0 {
 		// An earlier try has won, but too late, and its extension has failed.
@@ -105,7 +122,7 @@ func (a *attempt) sendTry(ctx context.Context) error {
 	sent := a.backend.now()
 	a.claimSent = true
 	turn, err := l.claim.Try(ctx)
-	a.turn = turn
+	*answer = turn
 	if errors.Is(err, backend.ErrOverloaded) {
 		return rejectedError{err}
 	}
@@ -138,7 +155,7 @@ func (a *attempt) extendLateWin(ctx context.Context) error {
 	if errors.Is(err, backend.ErrLost) && !a.isResume {
 		// The lease ended before the caller had it, so the attempt starts over with a new claim.
 		_ = l.releaseClaimWithin(gracePeriod)
-		a.startClaim(*r)
+		a.startClaim()
 		a.class = classNew
 		return errWonTooLate
 	}

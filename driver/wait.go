@@ -22,7 +22,7 @@ func (a *attempt) waitForTurn(ctx context.Context) phase {
 
 // pollInterval returns how long a waiter that is not woken waits before its next try.
 func (a *attempt) pollInterval() time.Duration {
-	r := &a.lease.request
+	r := &a.request
 	// Each try renews the place in the queue, which would expire after a TTL.
 	renewPlace := r.TTL / 3
 	if r.MaxAttempts > 0 {
@@ -80,7 +80,7 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 // reportWait passes the reason for the wait to the caller's OnWait. With a logName it leaves
 // the reason for longWait, which logs it if the wait takes long or the caller expects none.
 func (a *attempt) reportWait() {
-	r := &a.lease.request
+	r := &a.request
 	w := a.turn.Wait
 	if a.inOutage() {
 		w = backend.Wait{Position: -1} // neither the holder nor the position is known now

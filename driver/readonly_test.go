@@ -1,0 +1,50 @@
+package driver_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+var errReplica = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby"}
+
+const connectWait = 10 * time.Second
+
+func TestAReplicaIsRefusedAtFirstContact(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.next(always, "Try", fails(errReplica))
+		err := f.refused(f.Context(), backend.ErrUnfit)
+		f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
+		f.took(0, 0)
+	})
+}
+
+func TestCallsOutlastAFailover(t *testing.T) {
+	run(t, func(f *fixture) {
+		for range 3 { // each failover has the whole ConnectWait
+			held := f.acquire()
+			f.next(3, "Drop", fails(errReplica))
+			f.is(held.Release(f.Context()), nil)
+			f.next(10, "Try", fails(errReplica))
+			f.is(f.acquire().Release(f.Context()), nil)
+			time.Sleep(time.Hour)
+		}
+	})
+}
+
+func TestAStoreThatStaysReadOnlyIsUnfit(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.is(f.acquire().Release(f.Context()), nil)
+		f.next(always, "Try", fails(errReplica))
+		f.is(f.refused(f.Context(), backend.ErrUnfit), backend.ErrNoQuorum)
+		f.took(connectWait, connectWait+time.Second)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		f.begun = time.Now()
+		f.is(f.refused(f.Context(), backend.ErrUnfit), backend.ErrNoQuorum)
+		f.took(0, 0)
+	})
+}
