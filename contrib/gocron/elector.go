@@ -24,15 +24,32 @@ type Elector struct {
 
 // NewElector returns an Elector that uses the named lock. It does not contact the store, and leaves it
 // to Run to validate name and o, which may be nil. Outages, lost leases and logins that have stopped
-// working are reported to o.OnError, or by default logged to slog.Default().
+// working are reported to o.OnError. By default, the first error since a leader was last known is logged
+// to slog.Default().
 func NewElector(lk *redlock.Locker, name string, o *elect.Options) *Elector {
 	options := *cmp.Or(o, &elect.Options{})
 	if options.OnError == nil {
-		options.OnError = func(err error) {
-			slog.Error("redlock: scheduler election failed; retrying", "name", name, "err", err)
-		}
+		logFirstError(name, &options)
 	}
 	return &Elector{candidate: elect.New(lk, name, &options)}
+}
+
+// logFirstError sets callbacks that log one line for each outage, although every retry fails.
+func logFirstError(name string, o *elect.Options) {
+	logged := false // the callbacks all run in the goroutine of Run
+	onLeader := o.OnLeader
+	o.OnLeader = func(owner string) {
+		logged = logged && owner == ""
+		if onLeader != nil {
+			onLeader(owner)
+		}
+	}
+	o.OnError = func(err error) {
+		if !logged {
+			slog.Error("redlock: scheduler election failed; retrying", "name", name, "err", err)
+		}
+		logged = true
+	}
 }
 
 // Run competes for leadership, retrying after lost leases and outages. When ctx ends, it resigns and

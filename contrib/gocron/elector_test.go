@@ -47,15 +47,15 @@ func TestJobsPauseInAnOutageAndTheLogSaysWhy(t *testing.T) {
 		for _, minute := range []struct {
 			down bool
 			want int32
-		}{{false, 1}, {true, 0}, {true, 0}, {false, 1}} {
+		}{{false, 1}, {true, 0}, {true, 0}, {false, 1}, {true, 0}, {false, 1}} {
 			service.Nodes[0].Down(minute.down)
 			time.Sleep(time.Minute)
 			if got := runs.Swap(0); got != minute.want {
 				t.Errorf("%d runs in a minute with %+v", got, minute)
 			}
 		}
-		if !strings.Contains(out.String(), "scheduler election failed") {
-			t.Errorf("the log is:\n%s", out)
+		if strings.Count(out.String(), "scheduler election failed") != 2 {
+			t.Errorf("want one line for each outage, but the log is:\n%s", out)
 		}
 	})
 }

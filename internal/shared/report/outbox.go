@@ -95,26 +95,34 @@ func (o *outbox[T]) flush(ctx context.Context) {
 	}
 }
 
-// queuedHandler is the user's handler behind an outbox.
+// queuedHandler is the user's handler behind a repeatFilter and an outbox.
 type queuedHandler struct {
 	slog.Handler
+	filter  *repeatFilter
 	records *outbox[slog.Record]
 }
 
 // newQueuedHandler returns a handler that queues each record for h.
 func newQueuedHandler(h slog.Handler) queuedHandler {
-	return queuedHandler{h, &outbox[slog.Record]{limit: maxRecords, deliver: func(r slog.Record) {
+	records := &outbox[slog.Record]{limit: maxRecords, deliver: func(r slog.Record) {
 		if ctx := context.Background(); h.Enabled(ctx, r.Level) {
 			_ = h.Handle(ctx, r) // there is nobody to tell
 		}
-	}}}
+	}}
+	return queuedHandler{h, &repeatFilter{write: records.put, topics: make(map[topicKey]*topic)}, records}
+}
+
+// flush writes the repeats that are held back, and waits for the user's handler.
+func (q queuedHandler) flush(ctx context.Context) {
+	q.filter.flush()
+	q.records.flush(ctx)
 }
 
 // Enabled is always true. The user's Enabled may block, too, so it is asked on delivery.
 func (queuedHandler) Enabled(context.Context, slog.Level) bool { return true }
 
-// Handle queues a copy of r.
+// Handle queues a copy of r, unless it is a repeat.
 func (q queuedHandler) Handle(_ context.Context, r slog.Record) error {
-	q.records.put(r.Clone())
+	q.filter.add(r.Clone())
 	return nil
 }

@@ -18,11 +18,11 @@ const WatchEvery = time.Second
 
 // Reporter stands between a backend and the user's callbacks. Make it with New.
 type Reporter struct {
-	// Logger does not wait for the user's handler.
+	// Logger does not wait for the user's handler, and holds repeated messages back.
 	Logger *slog.Logger
 
 	observer func(backend.Event)
-	records  *outbox[slog.Record]
+	handler  queuedHandler
 	events   *outbox[backend.Event]
 
 	// mu guards longWaiters, and the state of each LongWait.
@@ -37,7 +37,7 @@ func New(logger *slog.Logger, observer func(backend.Event)) *Reporter {
 	return &Reporter{
 		Logger:      slog.New(handler),
 		observer:    observer,
-		records:     handler.records,
+		handler:     handler,
 		events:      &outbox[backend.Event]{deliver: observer, limit: maxEvents},
 		longWaiters: make(map[waitKey]int),
 	}
@@ -69,5 +69,5 @@ func (r *Reporter) Suspended(d time.Duration) {
 // Flush waits until both queues are empty. It gives up when ctx ends, or after a second for each.
 func (r *Reporter) Flush(ctx context.Context) {
 	r.events.flush(ctx)
-	r.records.flush(ctx)
+	r.handler.flush(ctx)
 }

@@ -1,0 +1,165 @@
+package report
+
+import (
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// calmAfter is how often a topic is checked. One without a new record since the last check is over.
+	calmAfter = 10 * time.Second
+	// While a topic lasts, its repeats are summed up at intervals that double from firstReminder to lastReminder.
+	firstReminder = time.Minute
+	lastReminder  = 10 * time.Minute
+	// maxHolderLines is how many waits for a holder are logged before the rest count as repeats. Unlike
+	// an outage, each is news about one lock.
+	maxHolderLines = 5
+	// maxNodeLines is the same for each message about a node, provided that it comes at least flapGap
+	// after the one before. A second outage is news, whereas a state that flaps is not.
+	maxNodeLines = 3
+	flapGap      = time.Second
+)
+
+// repeatFilter makes the amount of logging follow the state of the store, and not the number of
+// callers and locks. It passes on the first record with a message at once. Of the repeats it passes
+// on only the latest, with their number, when the topic has calmed down or a reminder is due.
+//
+// All records about a node are one topic, and its repeats keep their order. So after a node has
+// flapped, the last line says which state it has ended in. Any other message is a topic of its own.
+type repeatFilter struct {
+	write func(slog.Record)
+
+	mu     sync.Mutex // guards topics and their contents, and is held during write, which does not block
+	topics map[topicKey]*topic
+}
+
+// topicKey has either a node or a message.
+type topicKey struct {
+	node, message string
+	// aboutHolder is set for a wait that is not caused by the store.
+	aboutHolder bool
+}
+
+type topic struct {
+	messages map[string]messageHistory
+	// repeats has the latest repeat of each message, oldest first.
+	repeats []repeat
+	// active is set if there was a record since the last check.
+	active bool
+	timer  *time.Timer
+	// nextReminder is reminderInterval after the last reminder, or after the first record.
+	nextReminder     time.Time
+	reminderInterval time.Duration
+}
+
+type messageHistory struct {
+	// written counts the records that were passed on at once.
+	written int
+	last    time.Time
+}
+
+// isNews reports whether the next record with the message is passed on at once.
+func (h messageHistory) isNews(key topicKey) bool {
+	switch {
+	case key.aboutHolder:
+		return h.written < maxHolderLines
+	case key.node != "":
+		return h.written < maxNodeLines && time.Since(h.last) >= flapGap
+	}
+	return h.written == 0
+}
+
+type repeat struct {
+	latest slog.Record
+	count  int
+}
+
+func topicOf(r slog.Record) topicKey {
+	key := topicKey{message: r.Message}
+	r.Attrs(func(a slog.Attr) bool {
+		switch a.Key {
+		case "node":
+			key = topicKey{node: a.Value.String()}
+		case "held_by":
+			key.aboutHolder = true
+		}
+		return key.node == ""
+	})
+	return key
+}
+
+// add passes r on, or keeps it as a repeat. It never blocks.
+func (f *repeatFilter) add(r slog.Record) {
+	key := topicOf(r)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	t := f.topics[key]
+	if t == nil {
+		t = &topic{messages: make(map[string]messageHistory), nextReminder: time.Now().Add(firstReminder), reminderInterval: firstReminder}
+		t.timer = time.AfterFunc(calmAfter, func() { f.check(key, t) })
+		f.topics[key] = t
+	} else {
+		t.active = true
+	}
+	history := t.messages[r.Message]
+	if history.isNews(key) {
+		t.messages[r.Message] = messageHistory{history.written + 1, time.Now()}
+		f.writeRepeats(t)
+		f.write(r)
+		return
+	}
+	t.messages[r.Message] = messageHistory{history.written, time.Now()}
+	next := repeat{latest: r, count: 1}
+	if i := slices.IndexFunc(t.repeats, func(e repeat) bool { return e.latest.Message == r.Message }); i >= 0 {
+		next.count += t.repeats[i].count
+		t.repeats = slices.Delete(t.repeats, i, i+1)
+	}
+	t.repeats = append(t.repeats, next)
+}
+
+// check runs every calmAfter for as long as t lasts.
+func (f *repeatFilter) check(key topicKey, t *topic) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.topics[key] != t { // flush has ended it
+		return
+	}
+	if !t.active {
+		f.end(key, t)
+		return
+	}
+	t.active = false
+	t.timer.Reset(calmAfter)
+	if now := time.Now(); !now.Before(t.nextReminder) {
+		f.writeRepeats(t)
+		t.reminderInterval = min(2*t.reminderInterval, lastReminder)
+		t.nextReminder = now.Add(t.reminderInterval)
+	}
+}
+
+// flush ends all topics.
+func (f *repeatFilter) flush() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for key, t := range f.topics {
+		f.end(key, t)
+	}
+}
+
+func (f *repeatFilter) end(key topicKey, t *topic) {
+	t.timer.Stop()
+	f.writeRepeats(t)
+	delete(f.topics, key)
+}
+
+func (f *repeatFilter) writeRepeats(t *topic) {
+	for _, e := range t.repeats {
+		if e.count > 1 {
+			e.latest.AddAttrs(slog.Int("repeats", e.count))
+		}
+		f.write(e.latest)
+	}
+	t.repeats = nil
+}
