@@ -172,7 +172,13 @@ func TestFailFastInThePauseAfterALoss(t *testing.T) {
 		c.want(nil, instantly, c.try)
 		c.majority(func(n *memnode.Node) { n.Restart(true) }) // only the connection is lost
 		c.want(nil, 300*time.Millisecond, c.try)
-		c.majority(func(n *memnode.Node) { n.Restart(false) })
+		c.majority(func(n *memnode.Node) { n.Restart(false) }) // no outage was seen, so the pause is waited out
+		c.want(nil, 1100*time.Millisecond, c.try)
+
+		c.setDown(true)
+		c.want(redlock.ErrNoQuorum, 300*time.Millisecond, c.try)
+		c.setDown(false)
+		time.Sleep(300 * time.Millisecond)
 		c.want(redlock.ErrNoQuorum, instantly, c.try)
 		time.Sleep(2 * time.Second)
 		c.want(nil, instantly, c.try)

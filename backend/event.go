@@ -42,7 +42,7 @@ const (
 	EventVanished EventKind = "vanished"
 	// EventNodeVoting and EventNodeNotVoting report whether a node can vote for this client,
 	// whatever the reason. One of them follows the first contact with the node, and each change
-	// that a request reveals, so an idle client sees no changes. After Close no node votes.
+	// that a request or a reconnect reveals, so an idle client may miss changes. After Close no node votes.
 	// PostgreSQL, etcd and ZooKeeper each count as one node.
 	EventNodeVoting    EventKind = "node voting"
 	EventNodeNotVoting EventKind = "node not voting"
@@ -57,7 +57,7 @@ const (
 	// if its token counters now depend on its clock.
 	EventNodeLifted EventKind = "node lifted"
 	// EventNodeRefused reports that a node does not vote. Err is an ErrMismatch, an *UnfitError, a
-	// *ClockError, or an error about an outdated configuration.
+	// *ClockError, or an error about an outdated configuration or refused writes.
 	EventNodeRefused EventKind = "node refused"
 	// EventClockMoved reports that a node's clock moved by at least Took. The node does not vote
 	// until its clock has been steady for the length of the longest lease, or its quarantine is

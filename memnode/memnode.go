@@ -88,9 +88,7 @@ func (n *Node) Name() string { return n.name }
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	return ask(ctx, n, func(now int64) protocol.HelloReply {
 		r := n.model.Hello(h, now)
-		if h.BestEffort {
-			r.Connection = n.session
-		}
+		r.Connection = n.session
 		return r
 	})
 }

@@ -60,7 +60,7 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (bac
 	defer w.abandon()
 	for {
 		if !b.awaitFirstHellos(w.ctx, r.TTL) {
-			return nil, b.roster.Failure(w.op, r.Name, nil, b.stopReasons(w.ctx, nil)...)
+			return nil, b.roster.Failure(w.op, r.Name, nil, b.stopReasons(w.ctx, b.currentOutage())...)
 		}
 		l := b.newLease(w, r, handleID)
 		w.unreturned = l

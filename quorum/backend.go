@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -31,6 +32,9 @@ type Backend struct {
 	clock    *hostclock.Clock
 	// id names this backend in the queue. Nodes address their wakes to it.
 	id string
+	// redialFactor shortens the pauses of redialWhenIdle at random, because the clients of a server all
+	// lose it at the same moment.
+	redialFactor float64
 	// wall returns the time of day. No lease depends on it.
 	wall func() time.Time
 
@@ -43,6 +47,8 @@ type Backend struct {
 	// background counts the running subscriptions and polls of quarantines.
 	background sync.WaitGroup
 
+	// askedForLock is set by the first Acquire or Resume.
+	askedForLock atomic.Bool
 	// firstHellosAwaited is set once a caller has completed awaitFirstHellos.
 	firstHellosAwaited atomic.Bool
 	// quorumContacted is closed when contacted reaches the quorum.
@@ -96,6 +102,7 @@ func New(nodes []Node, c *Config) (*Backend, error) {
 		clock:           hostclock.New(),
 		wall:            time.Now,
 		id:              membership.NewID(),
+		redialFactor:    1 - rand.Float64()/4,
 		quorumContacted: make(chan struct{}),
 	}
 	if cfg.BestEffort && c.MaxTTL == 0 {

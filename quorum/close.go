@@ -80,6 +80,7 @@ func (b *Backend) shutDown() {
 	stopTimer(&b.listener.linger)
 	for _, p := range b.peers {
 		stopTimer(&p.hello.timer)
+		stopTimer(&p.idle.timer)
 		stopTimer(&p.pollTimer)
 	}
 }

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -33,7 +34,8 @@ type helloState struct {
 	// firstDone is closed when the first hello has ended, with or without a reply.
 	firstDone chan struct{}
 
-	// failures counts the hellos without a reply since the node was last accepted.
+	// failures counts the hellos without a reply since the node was last accepted, and those
+	// that have found it unable to write.
 	failures int
 	// notBefore is the end of the backoff after a hello that failed, or after a holder's reconnect.
 	notBefore monotime.Instant
@@ -75,7 +77,7 @@ func (p *peer) startHello() {
 }
 
 // startHelloIfDue sends a hello to a node that is about to be used, if the link is not ready or
-// the last hello is old. So an idle backend sends none. b.mu is held.
+// the last hello is old. An idle backend has only those of idle.go. b.mu is held.
 func (p *peer) startHelloIfDue() {
 	now := p.backend.now
 	if now < p.hello.notBefore {
@@ -132,7 +134,7 @@ func (p *peer) runHello(h protocol.Hello) {
 	defer b.flushAndUnlock()
 	p.endHello(h, sent)
 	if err == nil {
-		err = p.Judge(reply)
+		err = cmp.Or(p.Judge(reply), refusesWrites(reply))
 	}
 	if err != nil {
 		p.reject(err)
@@ -140,6 +142,10 @@ func (p *peer) runHello(h protocol.Hello) {
 		p.accept(reply)
 		p.settleSuspicion(h, reply)
 	}
+	if p.idle.inFlight && p.refusal == nil && !p.link.NeedsHello() {
+		p.hello.notBefore = b.now // no call has met this failure, so the next tries the node itself
+	}
+	p.idle.inFlight = false
 	if p.hello.newRecord != "" || p.hello.repeat {
 		p.startHello()
 	}
@@ -185,6 +191,7 @@ func (b *Backend) awaitFirstHellos(ctx context.Context, ttl time.Duration) bool 
 	if b.firstHellosAwaited.Load() {
 		return true
 	}
+	b.askedForLock.Store(true)
 	b.lockAndReadClock()
 	b.startDueHellos()
 	b.flushAndUnlock()

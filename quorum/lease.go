@@ -130,7 +130,11 @@ func (l *lease) Extend(ctx context.Context) error {
 	case err := <-result:
 		return err
 	case <-ctx.Done():
-		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: wait.Reasons(ctx)}
+		reasons := wait.Reasons(ctx)
+		if outage := l.backend.currentOutage(); outage != nil {
+			reasons = append(reasons, outage)
+		}
+		return &backend.QuorumError{Op: "extend", Name: l.name(), Reasons: reasons}
 	}
 }
 

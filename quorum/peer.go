@@ -20,7 +20,7 @@ import (
 //	state        the hello found                set by           shown by
 //	voting       a fit node of ours             accept           link.Ready()
 //	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
-//	refused      an unfit node, or a mismatch   reject           refusal != nil
+//	refused      a node that may not vote       reject           refusal != nil
 //	down         no answer                      reject           lastErr != nil
 //
 // Between two hellos:
@@ -28,7 +28,7 @@ import (
 //   - A batch that fails marks the node as down (markDown).
 //   - A trailer that shows a change, or a suspicion (requestQuarantine), makes the link unready.
 //     Requests then wait for the next hello.
-//   - With best effort, so does the end of the connection (handleClosed).
+//   - With best effort, so does the end of the connection (handleClosed). In either mode a hello follows.
 //   - A clock that cannot be verified limits the node to extensions (setClockUnsure).
 //
 // whyBlocked says what a node may be sent in each state.
@@ -45,17 +45,20 @@ type peer struct {
 	// link is the machine's state for the node: its queues, and its batches in flight.
 	link  *client.Link
 	hello helloState
+	idle  idleState
 	// runID identifies the server process that answered the last hello.
 	runID string
 	// connection carried the last accepted hello. It is nil in the checked mode.
 	connection protocol.Connection
 	// settlesBy is when the node should vote again after a reconnect without a sign of loss.
 	settlesBy monotime.Instant
-	// nextReclaimLog is the earliest time at which another reclaim is logged.
-	nextReclaimLog monotime.Instant
 
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
+	// hasVoted is set once a hello has accepted the node.
+	hasVoted bool
+	// demotedAt is when such a node was found to be a replica. It is zero again once it is accepted.
+	demotedAt monotime.Instant
 	// lastErr is why the node could not be reached. A reply to a hello clears it.
 	lastErr error
 	// reportedDown is set from an EventNodeDown until the next EventNodeUp.
@@ -122,6 +125,8 @@ func (p *peer) accept(r protocol.HelloReply) {
 	}
 	p.refusal = nil
 	p.lastErr = nil
+	p.hasVoted = true
+	p.demotedAt = 0
 	p.hello.failures = 0
 	p.hello.notBefore = 0
 	if quarantined {
@@ -131,6 +136,7 @@ func (p *peer) accept(r protocol.HelloReply) {
 	}
 	p.markUp()
 	p.admit(r)
+	p.watchConnection(r.Connection)
 }
 
 // reject handles a hello that has failed with err: the node is either refused or down. It also
@@ -139,17 +145,31 @@ func (p *peer) reject(err error) {
 	b := p.backend
 	p.ForgetServer()
 	err = membership.AsRefusal(err)
-	refused := membership.IsRefusal(err)
+	p.recordDemotion(err)
+	readOnly := errors.Is(err, errRefusesWrites) || p.demotedAt != 0 && isReplica(err)
+	refused := readOnly || membership.IsRefusal(err)
 	if refused {
 		p.markRefused(err)
-		p.hello.notBefore = b.now.Add(refusedBackoff)
 	} else {
 		p.refusal = nil
 		p.markDown(err)
-		p.hello.notBefore = b.now.Add(downBackoff(p.hello.failures))
-		p.hello.failures++
 	}
-	p.hurryIfHolding(err, refused)
+	switch {
+	case readOnly: // it passes like an outage, but each hello may cost the server a connection
+		p.hello.notBefore = b.now.Add(maxDownBackoff)
+	case refused:
+		p.hello.notBefore = b.now.Add(refusedBackoff)
+	case p.link.GuardsLeases() && p.hello.failures < hurriedHellos: // it must reclaim before the pause of its rivals ends
+		p.hello.notBefore = b.now.Add(min(downBackoff(p.hello.failures), client.RedialInterval))
+	default:
+		p.hello.notBefore = b.now.Add(downBackoff(p.hello.failures))
+	}
+	if readOnly || !refused {
+		p.hello.failures++
+		p.redialWhenIdle()
+	} else {
+		p.hello.failures = 0
+	}
 	b.machine.Refuse(b.now, p.Index, refused)
 }
 

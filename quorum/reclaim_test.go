@@ -200,7 +200,7 @@ func TestLengthOfThePause(t *testing.T) {
 		idle, want time.Duration
 	}{
 		"lower counter":             {false, 0, time.Second},
-		"lower counter, much later": {false, time.Hour, time.Second},
+		"lower counter, much later": {false, time.Hour, 0},
 		"quick reconnect":           {true, 0, 100 * time.Millisecond},
 		"idle connection closed":    {true, time.Second, 0},
 	} {

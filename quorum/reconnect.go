@@ -10,15 +10,15 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// reclaimLogInterval keeps a restart with thousands of leases from logging each of them.
-const reclaimLogInterval = 10 * time.Second
-
 // hurriedHellos is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
 // which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
 // which is still well within the pause of the rivals.
 const hurriedHellos = 100
 
-var errPausedNode = errors.New("paused after a reconnect or failover")
+var (
+	errPausedNode    = errors.New("paused after a reconnect or failover")
+	errRefusesWrites = errors.New("the server refuses writes")
+)
 
 // pauseError is why a caller gets no lock during the pause after a reconnect or failover. It is an
 // ErrNoQuorum, because the pause is the end of an outage.
@@ -37,6 +37,9 @@ func (e *pauseError) PausedForReclaims() {}
 // b.mu is held.
 func (p *peer) admit(r protocol.HelloReply) {
 	b := p.backend
+	if !b.cfg.BestEffort {
+		r.Connection = nil // the trailers show a restart, so calls may take any connection
+	}
 	before := p.link.PausedUntil()
 	if p.connection != nil && r.Connection != p.connection {
 		p.settlesBy = b.now.Add(client.LossPause)
@@ -53,7 +56,6 @@ func (p *peer) admit(r protocol.HelloReply) {
 	}
 	if c := r.Connection; c != nil && c != p.connection {
 		p.connection = c
-		c.OnClose(func() { p.handleClosed(c) })
 		if p.link.GuardsLeases() { // a server that closes every connection must not be dialled in a tight loop
 			p.hello.notBefore = b.now.Add(client.RedialInterval)
 		}
@@ -66,33 +68,17 @@ func (p *peer) isReconnecting() bool {
 	return p.lastErr == nil && p.refusal == nil && (p.link.Disconnected() || p.backend.now < p.settlesBy)
 }
 
-// handleClosed tells the machine that a connection has ended.
-func (p *peer) handleClosed(c protocol.Connection) {
-	b := p.backend
-	b.lockAndReadClock()
-	defer b.flushAndUnlock()
-	b.machine.HandleClosed(b.now, p.Index, c)
-}
-
-// hurryIfHolding shortens the backoff after a hello that has failed with err, so that the process
-// can reclaim its leases before the pause of its rivals ends. b.mu is held.
-func (p *peer) hurryIfHolding(err error, refused bool) {
-	unfit, isUnfit := errors.AsType[*backend.UnfitError](err)
-	switch now := p.backend.now; {
-	case !p.link.GuardsLeases():
-	case !refused && p.hello.failures < hurriedHellos:
-		p.hello.notBefore = min(p.hello.notBefore, now.Add(client.RedialInterval))
-	case isUnfit && unfit.Reason == backend.UnfitReplica: // its address may soon lead to the new master
-		p.hello.notBefore = now.Add(maxDownBackoff)
+// refusesWrites returns an error if a hello has found that the node takes no writes for now. It is not
+// accepted until it does, because a pause that began earlier could be over before any holder can reclaim.
+func refusesWrites(r protocol.HelloReply) error {
+	if r.WriteRefusal == "" {
+		return nil
 	}
+	return fmt.Errorf("%w: %s", errRefusesWrites, r.WriteRefusal)
 }
 
 // reportReclaimed tells the Observer and the Logger that the node had lost l. b.mu is held.
 func (p *peer) reportReclaimed(l *lease) {
-	b := p.backend
 	l.emit(backend.Event{Kind: backend.EventVanished, Node: p.node.Name()})
-	if b.now >= p.nextReclaimLog {
-		p.nextReclaimLog = b.now.Add(reclaimLogInterval)
-		b.cfg.Logger.Warn("redlock: reclaimed a lock that the server had lost", "name", l.name(), "node", p.node.Name())
-	}
+	p.backend.cfg.Logger.Warn("redlock: reclaimed a lock that the server had lost", "name", l.name(), "node", p.node.Name())
 }

@@ -70,8 +70,9 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 		l := acquire(t, lk, "x", nil)
 		time.Sleep(100 * time.Millisecond)
 		hangs.Down(true)
+		synctest.Wait()
 		_ = l.Release(t.Context())
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(290 * time.Millisecond)
 		hangs.DelayReplies(250 * time.Millisecond) // a slower hello would be repeated
 		hangs.Down(false)
 		time.Sleep(245 * time.Millisecond) // the hello is on its way back
@@ -81,7 +82,8 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 		time.Sleep(260 * time.Millisecond)
 		begun := time.Now()
 		_, err := lk.TryAcquire(t.Context(), "y", &redlock.AcquireOptions{MaxAttempts: 1})
-		if took := time.Since(begun); !errors.Is(err, redlock.ErrNoQuorum) || took > 200*time.Millisecond {
+		const nodeTimeout = 250 * time.Millisecond // of a client that knows that no quorum votes
+		if took := time.Since(begun); !errors.Is(err, redlock.ErrNoQuorum) || took > nodeTimeout {
 			t.Errorf("%v after %v", err, took)
 		}
 	})

@@ -184,8 +184,14 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	switch {
 	case queued && undecided: // no node was asked
 		obstacle = backend.ErrOverloaded
-	case w.ctx.Err() != nil && errors.Is(obstacle, backend.ErrNoQuorum): // the nodes have not had their time
-		obstacle = nil
+	case w.ctx.Err() == nil:
+	case !b.knowsOutage(verdict.Outcomes):
+		if errors.Is(obstacle, backend.ErrNoQuorum) && !verdict.Paused { // the nodes have not had their time
+			obstacle = nil
+		}
+	default: // the verdict may date from before the outage
+		obstacle = backend.ErrNoQuorum
+		b.markDownVotes(votes)
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
 	if queued && !undecided && !b.isClosed() {
@@ -199,7 +205,7 @@ func (w *waiter) cancelAttempt(l *lease) error {
 // return, but not in between.
 func (w *waiter) awaitLeftQueue(l *lease) {
 	b := l.backend
-	timeout := time.After(b.machine.Timeout(b.now, l.attempt.Request().TTL))
+	timeout := time.After(wait.Limit(w.ctx, b.machine.Timeout(b.now, l.attempt.Request().TTL)))
 	timedOut := false
 	for !w.leftQueue && !timedOut {
 		b.flushAndUnlock()
@@ -266,7 +272,7 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 			w.signal()
 		}
 	case client.EffectGaveUp:
-		w.err = w.verdictError(l)
+		w.err = w.finalError(l)
 		w.signal()
 	case client.EffectLeftQueue:
 		w.leftQueue = true
@@ -294,6 +300,16 @@ func (w *waiter) verdictError(l *lease) *backend.QuorumError {
 	verdict := l.attempt.Verdict()
 	votes := l.backend.verdictVotes(verdict)
 	return l.failure(w.op, votes, reasonOf(verdict, votes))
+}
+
+// finalError is verdictError for an attempt that has given up. b.mu is held.
+func (w *waiter) finalError(l *lease) *backend.QuorumError {
+	b, err := l.backend, w.verdictError(l)
+	waitedOut := errors.Is(err, backend.ErrNoQuorum) && b.now.Sub(w.began) >= b.cfg.ConnectWait
+	if demotion := b.lastingDemotion(); demotion != nil && (waitedOut || isReplica(err)) {
+		err.Reasons = []error{demotion}
+	}
+	return err
 }
 
 // describeWait returns the argument for OnWait: what the caller waits for. b.mu is held.

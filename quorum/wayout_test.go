@@ -98,6 +98,7 @@ func (in interruption) play(c *letteredCluster, way string) {
 	} else {
 		c.setDown(in.dead, true)
 	}
+	synctest.Wait() // the holder reconnects, and would otherwise change the node during the run
 	b, old := c.open(list, in.config(way)), minus(all, list)
 	_, err = b.Reconfigure(c.t.Context(), c.nodes(old))
 	if err != nil && strings.Contains(err.Error(), leaveItOut) {
@@ -110,6 +111,7 @@ func (in interruption) play(c *letteredCluster, way string) {
 			empty = in.dead
 			c.at[empty].Restart(false)
 			c.setDown(empty, false)
+			synctest.Wait()
 		}
 		_, err = b.Reconfigure(c.t.Context(), c.nodes(old+empty))
 	}

@@ -79,6 +79,16 @@ func (c *reconn) needsDial() bool {
 	return c.pipe == nil || c.pipe.isClosed()
 }
 
+// openPipe returns the connection that the next request takes, or nil if that has to be made first.
+func (c *reconn) openPipe() *pipe {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.dialing || c.needsDial() {
+		return nil
+	}
+	return c.pipe
+}
+
 // hangUp makes the next request dial again. Requests in flight get their answers.
 func (c *reconn) hangUp() {
 	c.mu.Lock()

@@ -22,14 +22,20 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 		c.target.urgent.Add(1)
 		defer c.target.urgent.Add(-1)
 	}
+	var idle *pipe
+	if ours {
+		idle = c.openPipe()
+	}
 	r, err := n.hello(ctx, h)
-	if ours && err == nil && r.Role != "master" {
-		r, err = n.hello(ctx, h) // on a new connection, before callers are told that the node is unfit
+	// Both say something about the old connection only. So callers are told of neither before a new one is tried.
+	wasReset := err != nil && ctx.Err() == nil && idle != nil && idle.wasReset()
+	if wasReset || ours && err == nil && r.Role != "master" {
+		r, err = n.hello(ctx, h)
 	}
 	if err == nil && r.Role != "master" && r.Placement != protocol.AtAddress {
 		return protocol.HelloReply{}, &protocol.CallError{Err: errStillNamed}
 	}
-	if ours && err == nil && h.BestEffort {
+	if ours && err == nil {
 		r.Connection, err = c.pin(n.keyspace(h.Keys))
 	}
 	return r, err
@@ -51,6 +57,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	n.misplaced.Store(nil)
 	r.Placement = n.placement()
 	r.Tag = store.keys.Tag
+	r.WriteRefusal = store.writeRefusal
 	if c, ours := n.conn.(*reconn); ours && r.Role != "master" { // its address may lead to the new master by now
 		c.hangUp()
 	}

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"time"
 
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// pingTimeout is how long a server may be silent after a ping. A holder must give a dead connection
-// up sooner than its rivals, which wait for giveUpAfter unless they find that it was dropped.
-const pingTimeout = time.Second
+// pingPatience is how long a server may be silent after a ping before new connections are tried, one
+// after the other. A holder must not wait for giveUpAfter, because its rivals may find the server back
+// sooner. Nor may it give the connection up, because the server may only be slow.
+const pingPatience = time.Second
 
 var errConnectionEnded = errors.New("redisnode: the connection has ended")
 
@@ -56,9 +58,23 @@ func (c pinnedConn) Ping() {
 	before := c.pipe.answers()
 	ping := &commandBatch{commands: [][]string{{"DEL", c.unusedKey}}, ended: make(chan error, 1)}
 	c.send(ping)
-	select {
-	case <-ping.ended:
-	case <-time.After(pingTimeout):
-		c.pipe.endIfSilentSince(before, errQuiet)
+	for pause := pingPatience; ; pause = client.RedialInterval {
+		select {
+		case <-ping.ended:
+			return
+		case <-time.After(pause):
+		}
+		if c.pipe.answers() != before {
+			return
+		}
+		c.checkUrgently(before)
 	}
+}
+
+// checkUrgently ends the connection if it has no more answers than these while a new one works.
+func (c pinnedConn) checkUrgently(answers int64) {
+	urgent := c.pipe.conn.target.urgent
+	urgent.Add(1)
+	defer urgent.Add(-1)
+	c.pipe.overdue(answers)
 }

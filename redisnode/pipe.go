@@ -3,6 +3,8 @@ package redisnode
 import (
 	"bufio"
 	"errors"
+	"io"
+	"net"
 	"slices"
 	"sync"
 )
@@ -258,6 +260,15 @@ func (p *pipe) fail(err error) {
 		_ = p.conn.Close()
 		p.loan.end()
 	}
+}
+
+// wasReset reports whether the other end, or something in between, has ended the connection. A load
+// balancer that has forgotten an idle connection does that at its next use.
+func (p *pipe) wasReset() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, byNetwork := errors.AsType[*net.OpError](p.err)
+	return byNetwork || errors.Is(p.err, io.EOF) || errors.Is(p.err, io.ErrUnexpectedEOF)
 }
 
 // isClosed reports whether the connection takes no more requests.

@@ -151,6 +151,18 @@ func roleOf(failures []string) string {
 	return "master"
 }
 
+// writeRefusalOf returns the code with which a master has refused the probes as writes, or "". A lack of
+// memory does not count, because a full server still renews leases.
+func writeRefusalOf(failures []string) string {
+	all := strings.Join(failures, " ")
+	for _, code := range []string{"NOREPLICAS", "MISCONF"} {
+		if strings.Contains(all, code+" ") {
+			return code
+		}
+	}
+	return ""
+}
+
 // result takes the error text of each probe of the script, and returns why the user cannot lock.
 func (c *commandCheck) result(ctx context.Context, failures []string) error {
 	var found shortfall

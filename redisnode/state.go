@@ -27,6 +27,8 @@ type guardStore struct {
 	bestEffort bool
 	// check goes with the first read.
 	check *commandCheck
+	// writeRefusal is protocol.HelloReply.WriteRefusal, by the last read.
+	writeRefusal string
 }
 
 // readTries bounds the reads of a server whose life changes during each.
@@ -264,6 +266,7 @@ func (s *guardStore) decode(reply any, n *guard.Node) error {
 	n.CountersV1.Highest, errs[2] = parseToken(cmp.Or(counterV1, "0"))
 	if s.bestEffort {
 		n.Process.Role = roleOf(probeErrors)
+		s.writeRefusal = writeRefusalOf(probeErrors)
 	}
 	return cmp.Or(cmp.Or(errs[:]...), s.check.result(s.ctx, probeErrors))
 }

@@ -354,7 +354,7 @@ func (c *comparison) introduce(intent protocol.Intent) {
 		c.t.Fatalf("hello: %v", err)
 	}
 	want := c.model.Hello(h, got.Time)
-	want.Version = got.Version
+	want.Version, want.Connection = got.Version, got.Connection
 	if got != want {
 		c.t.Fatalf("hello %+v\nserver %+v\n model %+v", h, got, want)
 	}

@@ -135,6 +135,9 @@ func (a *Attempt) Due() Instant {
 	due := monotime.Earlier(a.timerAt, a.queueDue())
 	switch a.phase {
 	case phaseHolding, phaseMoving:
+		if a.cfg.BestEffort {
+			due = monotime.Earlier(due, a.nextReclaim())
+		}
 		return monotime.Earlier(due, a.validUntil)
 	case phaseReleasing:
 		return a.releaseDeadline.at
@@ -153,6 +156,7 @@ func (a *Attempt) tick(now Instant) {
 			a.renew(now, a.req.NoRenew)
 		}
 	}
+	a.sendReclaims(now)
 	if a.phase == phaseReleasing {
 		a.releaseDeadline.extendIfLate(now)
 		if a.releaseDeadline.at.Reached(now) {

@@ -18,7 +18,11 @@ func (a *Attempt) failsFast(now Instant) bool {
 	}
 	// The first round may only have found a broken connection to a healthy node.
 	repeated := a.outageSince < a.startedAt
-	return repeated && (a.quorumIsOut() || now.Sub(a.outageSince) >= failFastPatience)
+	patience := failFastPatience
+	if a.count(func(n *nodeState) bool { return n.Fault.is(FaultPaused) }) > 0 {
+		patience += sentinelLossPause
+	}
+	return repeated && (a.quorumIsOut() || now.Sub(a.outageSince) >= patience)
 }
 
 // quorumIsOut reports whether the nodes' last outcomes show that too few of them can vote.
@@ -36,7 +40,9 @@ func (f *Fault) mayPassAtOnce() bool {
 	case FaultQuarantined:
 		return f.Left == 0 // only the lift is left to do
 	case FaultPaused:
-		return f.Left <= reconnectPause // a healthy node has such a pause after a broken connection
+		// Without an outage just before, the node may have been healthy for hours, and only this call has
+		// found out that the connection had ended.
+		return !f.AfterOutage || f.Left <= reconnectPause
 	}
 	return false
 }

@@ -47,6 +47,8 @@ const (
 type Fault struct {
 	Kind FaultKind
 	Left time.Duration
+	// AfterOutage (FaultPaused) is true if the pause follows an outage that the process has just seen.
+	AfterOutage bool
 	// Err says more, for people. It may be nil.
 	Err error
 }
@@ -55,6 +57,9 @@ type Fault struct {
 func (f *Fault) TemporarilyExcluded() bool {
 	return f.is(FaultClockMoved) || f.is(FaultQuarantined) || f.is(FaultStuck) || f.is(FaultPaused)
 }
+
+// ShowsOutage reports whether the node has failed, as opposed to being slow or excluded. f may be nil.
+func (f *Fault) ShowsOutage() bool { return f.is(FaultDown) }
 
 // is reports whether f is a fault of this kind. f may be nil.
 func (f *Fault) is(k FaultKind) bool { return f != nil && f.Kind == k }

@@ -1,12 +1,15 @@
 package client
 
-import "example.com/redlock/internal/redis/protocol"
+import (
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/protocol"
+)
 
 // With best effort a holder reclaims its lease on a node that has lost it, unless there is a sign
 // that the lease was ended on purpose or that a rival came first. docs/protocol.md has the reasons.
 //
-// A node counts for the lease until its reclaim is refused or fails. If a node reports a break late,
-// the nodes that have lost the lease since that node's last extension count as broken too, because they
+// A node counts for the lease until its reclaim is refused, or has failed for as long as rivals pause.
+// If a node reports a break late, the nodes that have lost the lease since that node's last extension count as broken too, because they
 // may have lost the break as well. A reader cannot tell its own break from a break of earlier readers
 // that a node still remembers. Readers' tokens are not stored, so readers are replaced only if the
 // counter is below the holder's token.
@@ -14,6 +17,10 @@ import "example.com/redlock/internal/redis/protocol"
 // reclaimTimeout is the least time that a node gets to answer a reclaim. A timeout costs the lease,
 // and a server that has just started is busy with the reclaims of all its clients.
 const reclaimTimeout = LossPause
+
+// breakWait is how long a reclaim waits for the other nodes to report a break. Their timeout may be
+// longer than the pause of the rivals.
+const breakWait = LossPause / 5
 
 // restoreRetryDelay gives a renewal that follows a reconnect several tries within the pause of its rivals.
 const restoreRetryDelay = LossPause / 4
@@ -34,6 +41,10 @@ type reclaimState struct {
 type nodeReclaimState struct {
 	// reclaimedAt is when the last reclaim began, or zero. After one, the counter may be below the token.
 	reclaimedAt Instant
+	// missingSince is when the node was found to lack the lease. It is valid unless reclaim is reclaimNone.
+	missingSince Instant
+	// reclaimAt is when a reclaim that is due is sent at the latest, or one that has failed is sent again.
+	reclaimAt Instant
 	// ackSent is when the last request was sent that the node has granted or extended, and
 	// ackReconnects is its Event.Reconnects.
 	ackSent       Instant
@@ -52,6 +63,7 @@ const (
 	reclaimNone reclaimStep = iota
 	reclaimDue              // the node lacks the lease, and the other nodes have yet to answer
 	reclaimSent
+	reclaimFailed // the node has answered with an error that may pass, and is asked again
 )
 
 // SetMinHold records until when the nodes keep the name for this lease. Zero means that they do not.
@@ -99,17 +111,58 @@ func (a *Attempt) mayReclaim(now Instant, n *nodeState, ev *Event) bool {
 	return explainedByLoss(ev.Answer.Code)
 }
 
-// sendReclaims sends the reclaims that are due, once no node can still report a break that counts.
+// beginReclaim records that the node lacks the lease, unless a reclaim is already under way.
+func (n *nodeState) beginReclaim(now Instant) {
+	if n.reclaim == reclaimNone {
+		n.missingSince = now
+		n.reclaimAt = now.Add(breakWait)
+	}
+	if n.reclaim != reclaimFailed {
+		n.reclaim = reclaimDue
+	}
+	n.mayLackRecord = true
+}
+
+// awaitsReclaim reports whether a reclaim is still to be sent to the node.
+func (n *nodeState) awaitsReclaim() bool {
+	return n.reclaim == reclaimDue || n.reclaim == reclaimFailed
+}
+
+// nextReclaim is when sendReclaims has something to do, or zero.
+func (a *Attempt) nextReclaim() (due Instant) {
+	for i := range a.nodes {
+		if n := &a.nodes[i]; n.awaitsReclaim() {
+			due = monotime.Earlier(due, n.reclaimAt)
+		}
+	}
+	return due
+}
+
+// retryReclaim schedules another reclaim after one has failed with f, and reports whether it has. A
+// node that has just started may refuse writes for a moment. But the holder knows that its lease is not
+// there, so it goes on only for as long as rivals pause.
+func (n *nodeState) retryReclaim(now Instant, f *Fault) bool {
+	retryAt := now.Add(RedialInterval)
+	if f.Kind != FaultDown || retryAt.Sub(n.missingSince) >= LossPause {
+		return false
+	}
+	n.reclaim = reclaimFailed
+	n.reclaimAt = retryAt
+	return true
+}
+
+// sendReclaims sends the reclaims that are due, once no node can still report a break that counts, or
+// breakWait is over.
 func (a *Attempt) sendReclaims(now Instant) {
 	unheard := a.count(func(n *nodeState) bool { return n.status == statusPending && n.reclaim == reclaimNone })
 	// A break takes effect on so many nodes that no quorum extends.
 	breakRuledOut := unheard == 0 || a.countStatus(statusOK) >= a.cfg.Quorum
 	for i := range a.nodes {
 		switch n := &a.nodes[i]; {
-		case n.reclaim != reclaimDue || !a.hasLease():
+		case !n.awaitsReclaim() || !a.hasLease():
 		case a.sawBreak, a.phase == phaseMoving:
 			a.abandonReclaim(now, i)
-		case breakRuledOut:
+		case breakRuledOut && n.reclaim == reclaimDue, n.reclaimAt.Reached(now):
 			n.reclaim = reclaimSent
 			n.reclaimedAt = now
 			a.request(i, protocol.Reclaim)

@@ -37,8 +37,8 @@ type reconnectState struct {
 	reconnects uint32
 	// closedAt is when the connection of the last accepted hello ended. It is zero while that lasts.
 	closedAt Instant
-	// wasAway is true if a hello has failed since the last accepted one.
-	wasAway bool
+	// connectedAt is when the connection was first accepted.
+	connectedAt Instant
 	// highestCounter is the highest counter that the node is known to have had, in any shard.
 	highestCounter uint64
 
@@ -50,6 +50,8 @@ type reconnectState struct {
 	// paused is true while the node gets no acquire or join: until pausedUntil, and until both queues are empty.
 	paused      bool
 	pausedUntil Instant
+	// pausedAfterOutage is the pause's Fault.AfterOutage.
+	pausedAfterOutage bool
 	// toRestore has the leases that wait for their EventReconnected, and restoring those that have had it.
 	toRestore, restoring fifo[*Attempt]
 }
@@ -81,16 +83,18 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 		}
 		// Reclaims do not raise the counters, so an active client remembers the old number to recognise
 		// a second loss. An idle one must not, or it would pause whenever the server has closed its connection.
-		if l.wasIdle(now) && !l.wasAway {
+		if (l.wasIdle(now) || l.wasUnused(now)) && !l.wasAway() {
 			l.highestCounter = 0
 		}
+		l.pausedAfterOutage = l.wasAway() && now.Sub(l.lastAway) < LossPause || l.paused && l.pausedAfterOutage
 		l.closedAt = 0
+		l.connectedAt = now
 		m.queueRestores(l)
 		l.paused = l.paused || l.pausedUntil != 0 || l.toRestore.len() > 0
 	} else if l.info.Connection == nil {
 		l.pauseAfterPromotion(now, info.PromotedAgo)
+		l.connectedAt = now
 	}
-	l.wasAway = false
 	l.highestCounter = max(l.highestCounter, info.Counter)
 }
 
@@ -98,9 +102,15 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 // A first connection counts only if the client had to wait for the server, as holders did.
 func (l *Link) isReconnect(info NodeInfo) bool {
 	if l.info.Connection == nil {
-		return l.wasAway
+		return l.wasAway()
 	}
 	return info.Connection != l.info.Connection
+}
+
+// wasUnused reports whether the connection has outlasted a pause, and yet has carried no operation.
+// The host has then only made it to notice the next restart.
+func (l *Link) wasUnused(now Instant) bool {
+	return l.lastReply < l.connectedAt && now.Sub(l.connectedAt) >= LossPause
 }
 
 // wasIdle reports whether the connection ended so long ago that holders have had time to reconnect.
@@ -108,7 +118,7 @@ func (l *Link) wasIdle(now Instant) bool { return l.closedAt != 0 && now.Sub(l.c
 
 // pauseAfterReconnect is how long the node gets no acquire after the hello that has found info.
 func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
-	signOfLoss := l.wasAway || info.Server != l.info.Server || info.Counter < l.highestCounter
+	signOfLoss := l.wasAway() || info.Server != l.info.Server || info.Counter < l.highestCounter
 	switch {
 	case signOfLoss && info.BehindSentinel:
 		return sentinelLossPause
@@ -176,7 +186,7 @@ func (m *Machine) advancePauses(now Instant) {
 
 // pauseFault is why a paused node gets no acquire. Restores may outlast pausedUntil by an unknown time.
 func (l *Link) pauseFault(now Instant) *Fault {
-	return &Fault{Kind: FaultPaused, Left: max(l.pausedUntil.Sub(now), minTimeout)}
+	return &Fault{Kind: FaultPaused, Left: max(l.pausedUntil.Sub(now), minTimeout), AfterOutage: l.pausedAfterOutage}
 }
 
 // countHolder updates the number of leases that the links guard after a step.

@@ -36,8 +36,8 @@ func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 	if ev.answeredWith(protocol.Done) { // a minimum hold outlasts a lease that was released meanwhile
 		a.restoreMinHold(now, ev.Msg.Node)
 	}
-	reclaimFailed := ev.Kind == EventFailed && ev.Msg.Kind == protocol.Reclaim && n.reclaim == reclaimSent
-	oldFailure := ev.Kind == EventFailed && !current && !reclaimFailed
+	failedReclaim := ev.Kind == EventFailed && ev.Msg.Kind == protocol.Reclaim && n.reclaim == reclaimSent
+	oldFailure := ev.Kind == EventFailed && !current && !failedReclaim
 	if !a.hasLease() || oldFailure {
 		return
 	}
@@ -49,11 +49,15 @@ func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 		n.record(now, ev)
 		status = a.applyExtension(now, n, ev)
 	}
+	retries := failedReclaim && n.retryReclaim(now, ev.Fault)
+	if retries {
+		status = statusPending
+	}
 	n.restoring = n.restoring && n.reclaim != reclaimNone
 	if a.phase == phaseHolding && current {
 		n.status = status
 	}
-	if reclaimFailed {
+	if failedReclaim && !retries {
 		a.abandonReclaim(now, ev.Msg.Node)
 	}
 	a.sendReclaims(now)
@@ -84,8 +88,7 @@ func (a *Attempt) applyExtension(now Instant, n *nodeState, ev *Event) nodeStatu
 	case ev.Msg.Kind == protocol.Join:
 		return statusFailed
 	case a.mayReclaim(now, n, ev):
-		n.reclaim = reclaimDue
-		n.mayLackRecord = true
+		n.beginReclaim(now)
 		return statusPending
 	}
 	return a.handleMissingLease(now, n, ev)
@@ -129,7 +132,7 @@ func (a *Attempt) markBroken(n *nodeState) {
 	a.sawBreak = true
 	a.tampered = true
 	mayBeBroken := a.count(func(other *nodeState) bool {
-		return other.broken || other.reclaim == reclaimDue || other.reclaimedAt > n.ackSent
+		return other.broken || other.awaitsReclaim() || other.reclaimedAt > n.ackSent
 	})
 	if a.hasLease() && mayBeBroken > a.cfg.spare() {
 		a.loseLease(EndingBroken)

@@ -105,7 +105,7 @@ func (m *Machine) whyBlocked(now Instant, l *Link, k protocol.Kind, timeout time
 		return &Fault{Kind: FaultStalled}
 	case l.paused && (k == protocol.Acquire || k == protocol.Join): // a join counts too, which would block reclaims
 		return l.pauseFault(now)
-	case k == protocol.Enter && !l.subscribed:
+	case k == protocol.Enter && !l.subscribed && !l.wasAway(): // otherwise its next hello gives the better reason
 		return &Fault{Kind: FaultNotSubscribed}
 	}
 	return nil

@@ -141,7 +141,9 @@ type HelloReply struct {
 	Warning string
 	// Counter (best effort) is the highest counter of all shards.
 	Counter uint64
-	// Connection (best effort) has carried the hello. It is nil if the node cannot see its connections.
+	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.
+	WriteRefusal string
+	// Connection has carried the hello. It is nil if the node cannot see its connections.
 	Connection Connection
 }
 

@@ -44,6 +44,8 @@ type Config struct {
 	Reclaims bool
 	// PlainKeys stores leases where other libraries do.
 	PlainKeys bool
+	// FailFast is set for all clients. Only drills use it.
+	FailFast bool
 	// Floor is the one that the nodes begin with.
 	Floor uint64
 	// NodeOffset and ClientOffset are how wrong the wall clocks are.
@@ -193,7 +195,8 @@ func (c Config) timeout(ttl time.Duration) time.Duration {
 func (c Config) machine(index int, name string) client.Config {
 	return client.Config{
 		Client: name, Keys: c.keys(), Nodes: c.Nodes, Quorum: c.Quorum, Drift: c.Drift, MaxTTL: c.maxTTL(index),
-		NodeTimeout: c.NodeTimeout, ConnectWait: time.Second, BestEffort: c.bestEffort(index), CheckTransitions: true,
+		NodeTimeout: c.NodeTimeout, ConnectWait: time.Second, BestEffort: c.bestEffort(index), FailFast: c.FailFast,
+		CheckTransitions: true,
 	}
 }
 

@@ -88,7 +88,7 @@
 //
 // Random faults rarely make one condition of a reclaim decide alone. In a drill the test directs
 // the callers and the faults, and the seed draws the nodes, the modes and the timing.
-// TestLeaseSurvives, TestLeaseEnds, TestHoldersGoFirst and TestPauseEnds are drills.
+// TestLeaseSurvives, TestLeaseEnds, TestHoldersGoFirst, TestPauseEnds and TestFailFastInAPause are drills.
 //
 //	go test ./internal/redis/sim -v -run TestLeaseEnds/deleted$ -sim.seed=3
 //

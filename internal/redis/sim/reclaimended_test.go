@@ -24,6 +24,7 @@ func TestLeaseEnds(t *testing.T) {
 	runDrill(t, "clock-ahead", endsByRivalOnClockAhead, onThreeNodes)
 	runDrill(t, "plain-keys", endsWithPlainKeys, withPlainKeys)
 	runDrill(t, "failed-reclaim", endsByFailedReclaim, onOneNode)
+	runDrill(t, "lasting-refusal", endsByLastingRefusal, onOneNode)
 	runDrill(t, "moved", endsIfMovedWhileMissing, onThreeNodes, withLongTimeout)
 }
 
@@ -177,6 +178,13 @@ func endsByFailedReclaim(d *drill) {
 	d.awaitAnswer(protocol.Extend, protocol.Absent)
 	d.inflict("partition(c0->n*)")
 	d.wantLost(k)
+}
+
+// endsByLastingRefusal demands that a holder whose lease is not stored gives up when the pause of its rivals ends.
+func endsByLastingRefusal(d *drill) {
+	k := d.hold()
+	d.refuseReclaims()
+	d.within(client.LossPause+moment, "the holder is told of its loss", func() bool { return !k.holds() })
 }
 
 // endsIfMovedWhileMissing hands a lease over while its reclaims wait for a silent node.

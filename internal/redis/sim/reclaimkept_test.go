@@ -21,6 +21,8 @@ func TestLeaseSurvives(t *testing.T) {
 	runDrill(t, "during-renewal", survivesLossDuringRenewal, onThreeNodes, withLongTimeout)
 	runDrill(t, "slow-reclaim", survivesSlowReclaim)
 	runDrill(t, "busy-node", survivesBusyNode)
+	runDrill(t, "refused-reclaim", survivesRefusedReclaim)
+	runDrill(t, "silent-third-node", survivesSilentThirdNode, onThreeNodes, withLongTimeout)
 	runDrill(t, "frozen-node", survivesBesideFrozenNode, withLongTimeout, func(c *Config) { c.Nodes = 5 })
 	runDrill(t, "min-hold", survivesWithMinHold)
 }
@@ -115,18 +117,46 @@ func survivesSlowReclaim(d *drill) {
 // survivesBusyNode has the first try fail for a lease that no renewal would restore later.
 func survivesBusyNode(d *drill) {
 	k := d.acquire(holder, contestedName, client.Request{Mode: d.mode, NoRenew: d.rnd.IntN(2) == 0})
-	setBusy := func(busy bool) {
-		for _, s := range d.servers {
-			s.busy = busy
-		}
-	}
-	setBusy(true)
+	d.setBusy(true)
 	d.inflict("restart(n*,forget)")
 	d.pass(moment)
 	d.order(k, client.EventStopRenewal)
-	setBusy(false)
+	d.setBusy(false)
 	d.within(holderLag, "the lease is stored again", func() bool { return d.stored(contestedKey) })
 	d.wantKept(k)
+}
+
+func (d *drill) setBusy(busy bool) {
+	for _, s := range d.servers {
+		s.busy = busy
+	}
+}
+
+// refuseReclaims restarts the nodes, and has them answer with errors once the holder knows of its loss.
+func (d *drill) refuseReclaims() {
+	d.inflict("restart(n*,forget)")
+	for range d.servers {
+		d.awaitAnswer(protocol.Extend, protocol.Absent)
+	}
+	d.setBusy(true)
+}
+
+func survivesRefusedReclaim(d *drill) {
+	k := d.hold()
+	d.visit(rival)
+	d.refuseReclaims()
+	d.poll(rival, contestedName)
+	d.pass(moment + d.net.upTo(holderLag))
+	d.setBusy(false)
+	d.wantKept(k)
+}
+
+// survivesSilentThirdNode has a node that might report a break, and whose timeout outlasts the rival's pause.
+func survivesSilentThirdNode(d *drill) {
+	k := d.hold()
+	d.visit(rival)
+	d.inflict("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
+	d.race(k)
 }
 
 func survivesBesideFrozenNode(d *drill) {

@@ -20,7 +20,7 @@ func TestHoldersGoFirst(t *testing.T) {
 	runDrill(t, "new-client", waitsAfterRecentPromotion, behindSentinel)
 	runDrill(t, "quick-reconnect", waitsAfterQuickReconnect)
 	runDrill(t, "unnoticed-close", waitsAfterUnnoticedClose)
-	runDrill(t, "own-restores", waitsForOwnRestores, onThreeNodes, withLongTimeout)
+	runDrill(t, "own-restores", waitsForOwnRestores, onOneNode, withLongTimeout)
 	runDrill(t, "join", waitsWithJoin, onThreeNodes)
 	runDrill(t, "open-round", dropsVoteOfRestartedNode, onThreeNodes, withLongTimeout)
 }
@@ -33,6 +33,33 @@ func TestPauseEnds(t *testing.T) {
 	runDrill(t, "new-client", resumesWithRunningClients, behindSentinel)
 	runDrill(t, "hangup", resumesWithin(200*time.Millisecond, "hangup(c*->n*)"))
 	runDrill(t, "idle", resumesAtOnceWhenIdle)
+	runDrill(t, "unused-connections", resumesAtOnceAfterUnusedConnections)
+}
+
+// TestFailFastInAPause demands that only the pause after an outage that the client has seen ends a call.
+func TestFailFastInAPause(t *testing.T) {
+	failFast := func(c *Config) { c.FailFast = true }
+	runDrill(t, "unseen-restart", waitsOutThePause, failFast)
+	runDrill(t, "seen-outage", failsInThePause, failFast)
+}
+
+func waitsOutThePause(d *drill) {
+	d.visit(rival)
+	d.inflict("vanish(n*)", "restart(n*,forget)", "up(n*)")
+	d.pass(time.Second + d.net.upTo(time.Second))
+	k := d.begin(rival, contestedName, client.Request{NoWait: true})
+	d.within(2*client.LossPause, "the call wins", k.holds)
+}
+
+func failsInThePause(d *drill) {
+	d.visit(rival)
+	d.inflict("down(n*)")
+	d.begin(rival, otherName, client.Request{NoWait: true})
+	d.pass(5 * moment)
+	d.inflict("restart(n*,forget)", "up(n*)")
+	d.pass(redialAfter)
+	k := d.begin(rival, contestedName, client.Request{NoWait: true})
+	d.within(client.LossPause/2, "the call fails", func() bool { return k.over })
 }
 
 // race demands that the holder keeps its lease against a rival that starts to poll now.
@@ -137,12 +164,16 @@ func waitsAfterUnnoticedClose(d *drill) {
 	d.race(k)
 }
 
-// waitsForOwnRestores has reclaims wait for a silent node until after the pause. An acquire of
-// another name would raise the counters meanwhile.
+// waitsForOwnRestores has the holder learn of its loss only after the pause. An acquire of another
+// name would raise the counters meanwhile.
 func waitsForOwnRestores(d *drill) {
 	k := d.hold()
-	d.inflict("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
+	d.inflict("restart(n0,forget)")
+	link := d.clients[holder].running.machine.Link(0)
+	d.within(moment, "the pause begins", func() bool { return link.PausedUntil() != 0 })
+	d.inflict("slow(n0->c0,1200ms)")
 	d.pass(moment)
+	d.inflict("slow(n0->c0,0s)")
 	d.within(nextRenewal, "the other name is acquired", d.poll(holder, otherName))
 	d.wantKept(k)
 }
@@ -200,5 +231,21 @@ func resumesAtOnceWhenIdle(d *drill) {
 	d.pass(checkEvery + 2*time.Second)
 	d.inflict("hangup(c*->n*)")
 	d.pass(2 * time.Second)
+	d.visit(rival)
+}
+
+// resumesAtOnceAfterUnusedConnections has a host that reconnects at once whenever the nodes close its
+// idle connection, as that of package quorum does.
+func resumesAtOnceAfterUnusedConnections(d *drill) {
+	d.visit(rival)
+	for _, fault := range []string{"restart(n*,forget)", "hangup(c*->n*)", "hangup(c*->n*)"} {
+		d.pass(2 * time.Second)
+		d.inflict(fault)
+		d.pass(moment)
+		for _, p := range d.clients[rival].running.peers {
+			p.do(p.sendHello)
+		}
+	}
+	d.pass(5 * moment)
 	d.visit(rival)
 }

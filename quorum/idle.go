@@ -1,0 +1,90 @@
+package quorum
+
+import (
+	"time"
+
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// A restart is followed by a pause or a quarantine, which begins only when a client notices it. If
+// that were left to the next call, the call would have to wait, or fail, hours after the restart. So a
+// backend that has been asked for a lock says hello by itself when a connection ends, and until the
+// node answers. One that has only inspected locks does not.
+
+const (
+	// maxIdleRedial is the longest pause between two such hellos to a node that is down.
+	maxIdleRedial = 5 * time.Second
+	// A server may close idle connections. The least time between two hellos for closed connections
+	// therefore doubles from minIdleSpacing to maxIdleSpacing, until a connection lasts or a hello fails.
+	minIdleSpacing = time.Second
+	maxIdleSpacing = time.Minute
+)
+
+// idleState is when a node gets a hello that no call needs. Backend.mu guards it.
+type idleState struct {
+	// watched carried the last accepted hello. It is nil once it has ended, or if the node cannot tell.
+	watched protocol.Connection
+	// timer starts the hello. It is nil unless one is scheduled.
+	timer *time.Timer
+	// inFlight is set while the hello in flight is one that timer has started.
+	inFlight bool
+	// lastDue is when the last hello for a closed connection was due, and spacing is the least time until the next.
+	lastDue monotime.Instant
+	spacing time.Duration
+}
+
+// watchConnection follows an accepted hello, and arranges the next for when c ends. c may be nil. b.mu is held.
+func (p *peer) watchConnection(c protocol.Connection) {
+	stopTimer(&p.idle.timer)
+	if c != nil && c != p.idle.watched {
+		p.idle.watched = c
+		c.OnClose(func() { p.handleClosed(c) })
+	}
+}
+
+// handleClosed handles the end of a connection that a hello has named.
+func (p *peer) handleClosed(c protocol.Connection) {
+	b, idle := p.backend, &p.idle
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	b.machine.HandleClosed(b.now, p.Index, c)
+	if c != idle.watched {
+		return
+	}
+	idle.watched = nil
+	if b.now.Sub(idle.lastDue) >= 2*maxIdleSpacing {
+		idle.spacing = 0
+	}
+	idle.lastDue = max(b.now, idle.lastDue.Add(idle.spacing))
+	idle.spacing = min(max(2*idle.spacing, minIdleSpacing), maxIdleSpacing)
+	p.helloWhenIdle(idle.lastDue.Sub(b.now))
+}
+
+// redialWhenIdle follows a hello that has found the node down, or read-only. b.mu is held.
+func (p *peer) redialWhenIdle() {
+	p.idle.lastDue = 0
+	p.idle.spacing = 0
+	backoff := min(minDownBackoff<<min(p.hello.failures, 10), maxIdleRedial)
+	p.helloWhenIdle(time.Duration(float64(backoff) * p.backend.redialFactor))
+}
+
+// helloWhenIdle sends a hello after d, or at the end of the backoff, unless one has been accepted by then.
+// b.mu is held.
+func (p *peer) helloWhenIdle(d time.Duration) {
+	b := p.backend
+	stopTimer(&p.idle.timer)
+	if b.askedForLock.Load() && !b.isClosed() {
+		p.idle.timer = time.AfterFunc(max(d, p.hello.notBefore.Sub(b.now)), p.startIdleHello)
+	}
+}
+
+func (p *peer) startIdleHello() {
+	b := p.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	if !b.isClosed() && !p.hello.inFlight {
+		p.idle.inFlight = true
+		p.startHello()
+	}
+}

@@ -1,0 +1,130 @@
+package quorum
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/memnode"
+)
+
+// idleProcess is a backend that has held one lock, and the count of its hellos to the first node.
+type idleProcess struct {
+	*Backend
+	hellos *atomic.Int64
+}
+
+// distantNode gets each hello a moment later, so that none meets a fault that takes no time.
+type distantNode struct{ Node }
+
+func (n distantNode) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	select {
+	case <-time.After(time.Millisecond):
+	case <-ctx.Done():
+	}
+	return n.Node.Hello(ctx, h)
+}
+
+func (c *memCluster) openCounted(cfg Config) idleProcess {
+	hellos := new(atomic.Int64)
+	b := c.openWith(&cfg, func(i int, n *memnode.Client) Node {
+		if i > 0 {
+			return n
+		}
+		return distantNode{helloCountingNode{n, hellos}}
+	})
+	return idleProcess{b, hellos}
+}
+
+func (c *memCluster) openIdle(cfg Config) idleProcess {
+	p := c.openCounted(cfg)
+	_ = c.acquire(p.Backend, request10s).Release(c.t.Context())
+	time.Sleep(time.Minute)
+	p.hellos.Store(0)
+	return p
+}
+
+// wantLockAtOnce demands a lease without any pause.
+func (c *memCluster) wantLockAtOnce(b *Backend) {
+	c.t.Helper()
+	began := time.Now()
+	l, err := b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
+	if took := time.Since(began); err != nil || took > 20*time.Millisecond {
+		c.t.Fatalf("got %v after %v", err, took)
+	}
+	_ = l.Release(c.t.Context())
+}
+
+func inBothModes(t *testing.T, test func(t *testing.T, c *memCluster, cfg Config)) {
+	for name, bestEffort := range map[string]bool{"checked": false, "best effort": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, newMemCluster(t, 1), Config{BestEffort: bestEffort, FailFast: true}) })
+		})
+	}
+}
+
+func TestIdleBackendSeesARestartThrough(t *testing.T) {
+	inBothModes(t, func(t *testing.T, c *memCluster, cfg Config) {
+		p := c.openIdle(cfg)
+		for _, outage := range []time.Duration{0, time.Second, time.Hour} {
+			c.nodes[0].Down(true)
+			time.Sleep(outage)
+			c.nodes[0].Restart(false)
+			c.nodes[0].Down(false)
+			time.Sleep(time.Minute)
+			c.wantLockAtOnce(p.Backend)
+		}
+	})
+}
+
+func TestIdleBackendCostsNextToNothing(t *testing.T) {
+	inBothModes(t, func(t *testing.T, c *memCluster, cfg Config) {
+		p := c.openIdle(cfg)
+		wantHellos := func(what string, most int64) {
+			t.Helper()
+			synctest.Wait()
+			if got := p.hellos.Swap(0); got > most {
+				t.Errorf("%s: %d hellos in an hour, want at most %d", what, got, most)
+			}
+		}
+		time.Sleep(time.Hour)
+		wantHellos("a healthy server", 0)
+
+		c.nodes[0].Down(true)
+		time.Sleep(time.Hour)
+		wantHellos("a server that is down", 1000)
+		c.nodes[0].Down(false)
+		time.Sleep(time.Minute)
+		p.hellos.Store(0)
+
+		for range 3600 {
+			c.nodes[0].Down(true) // only its connections end
+			c.nodes[0].Down(false)
+			time.Sleep(time.Second)
+		}
+		wantHellos("a server that closes idle connections", 130) // a checked client also stores a clock record each time
+		c.nodes[0].Restart(false)
+		time.Sleep(2 * time.Minute)
+		c.wantLockAtOnce(p.Backend)
+	})
+}
+
+func TestABackendThatOnlyLooksDoesNotReconnect(t *testing.T) {
+	inBothModes(t, func(t *testing.T, c *memCluster, cfg Config) {
+		p := c.openCounted(cfg)
+		if _, err := p.Inspect(t.Context(), "x"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		p.hellos.Store(0)
+		c.nodes[0].Restart(false)
+		time.Sleep(time.Hour)
+		if got := p.hellos.Load(); got > 0 {
+			t.Errorf("%d hellos", got)
+		}
+	})
+}
