@@ -137,11 +137,11 @@ func (s servers) awaitKeys(t *testing.T, name string, n int64) {
 func (s servers) harness() backendtest.Harness {
 	return backendtest.Harness{
 		Open: func(t *testing.T) backend.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
-		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
 			network := must(faultproxy.StartNetwork(s.Addrs()...))
 			t.Cleanup(func() { _ = network.Close() })
 			st := storeAt(t, "etcd://"+strings.Join(network.Addrs(), ","))
-			return driver.New(st, must(driver.Configure(&redlock.Options{Observer: observer}))), network
+			return driver.New(st, must(driver.Configure(&o))), network
 		},
 		Entries:  func(t *testing.T, name string) int { return int(s.keys(t, name).Count) },
 		Sessions: true,

@@ -44,12 +44,12 @@ func (s setup) harness(url string) backendtest.Harness {
 // farHarness is harness with the cases that need a network.
 func (s setup) farHarness() backendtest.Harness {
 	h := s.harness(s.url)
-	h.Dial = func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+	h.Connect = func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
 		far := s.in(t)
 		network, err := faultproxy.StartNetwork(server.Addr())
 		far.must(err)
 		t.Cleanup(func() { _ = network.Close() })
-		far.options.Observer = observer
+		far.options.Logger, far.options.Observer, far.options.FailFast = o.Logger, o.Observer, o.FailFast
 		return driver.New(far.at(strings.Replace(s.url, server.Addr(), network.Addrs()[0], 1)).store()), network
 	}
 	return h

@@ -39,12 +39,12 @@ func (s *setup) harness() backendtest.Harness {
 		Entries:         func(t *testing.T, name string) int { return meddle(t, name, nil) },
 		Sessions:        true,
 		DeadWaitersStay: true,
-		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
 			in := newSetup(t)
 			network, err := faultproxy.StartNetwork(cluster.Addrs()...)
 			in.want(err, nil)
 			t.Cleanup(func() { _ = network.Close() })
-			return in.open("zk://"+strings.Join(network.Addrs(), ",")+s.base, redlock.Options{Observer: observer}), network
+			return in.open("zk://"+strings.Join(network.Addrs(), ",")+s.base, o), network
 		},
 		EndSessions: func(t *testing.T, name string) {
 			meddle(t, name, func(z *session, dir string, q queue) error {

@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -96,7 +97,7 @@ func (s *setup) open(url string, o redlock.Options) client {
 	if o.ConnectWait == 0 {
 		o.ConnectWait = testTimeout
 	}
-	o.Logger = slog.New(slog.DiscardHandler)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	store, cfg, err := newStore(url, &o)
 	s.want(err, nil)
 	b := driver.New(store, cfg)

@@ -49,6 +49,7 @@ import (
 	"sync"
 	"testing"
 
+	"example.com/redlock"
 	"example.com/redlock/backend"
 )
 
@@ -70,8 +71,11 @@ type Harness struct {
 	// Plant stores an entry under the name of a free lock, as another program would. The returned
 	// function removes the entry, and fails t if it no longer exists.
 	Plant func(t *testing.T, name string) (remove func())
-	// Dial is like Open, but gives the client an observer, which may be nil, and its own Network. If
-	// Dial is nil, load, outages and events are not tested.
+	// Connect is like Open, but gives the client its own Network, and the Logger, Observer and FailFast
+	// of o. If Connect is nil, the suite does not test how a Locker serves request handlers.
+	Connect func(t *testing.T, o redlock.Options) (backend.Backend, Network)
+	// Dial is like Connect with only an observer, which may be nil. It is used only if Connect is nil.
+	// Without either, load, outages and events are not tested.
 	Dial func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network)
 	// DeadWaitersStay declares that a dead waiter keeps its place in the queue, and then the lock, until
 	// its TTL expires. Otherwise the store must skip a dead waiter within seconds.
@@ -129,6 +133,12 @@ var cases = []struct {
 	{"OutageWithManyLeases", outageWithManyLeases},
 	{"OutlivesItsContext", outlivesItsContext},
 	{"Observer", observerPromise},
+	{"SlowRelease", slowRelease},
+	{"DeadlineOnSilentStore", deadlineOnSilentStore},
+	{"DeadlineLeavesNothing", deadlineLeavesNothing},
+	{"DeadlineInOutage", deadlineInOutage},
+	{"OneOutageIsLoggedOnce", oneOutageIsLoggedOnce},
+	{"FailFastAfterReset", failFastAfterReset},
 	{"NoRenewEnds", noRenewEnds},
 	{"StopRenewalEnds", stopRenewalEnds},
 	{"ExtendProlongs", extendProlongs},
@@ -178,6 +188,8 @@ var cases = []struct {
 	{"Nodes", nodes},
 	{"Doctor", doctor},
 	{"CloseWhileWaiting", closeWhileWaiting},
+	{"CloseAfterSignal", closeAfterSignal},
+	{"ComputedTTL", computedTTL},
 	{"ManyKeptNamesAtOnce", manyKeptNamesAtOnce},
 	{"LongQueue", longQueue},
 	{"CrowdBesideLeases", crowdBesideLeases},

@@ -3,6 +3,7 @@ package backendtest
 import (
 	"time"
 
+	"example.com/redlock"
 	"example.com/redlock/backend"
 )
 
@@ -27,8 +28,16 @@ type remote struct {
 // dial connects a client whose network and Observer belong to the case. observer may be nil.
 func (f *fixture) dial(observer func(backend.Event)) remote {
 	f.Helper()
+	if f.harness.Connect != nil {
+		return f.adoptRemote(f.harness.Connect(f.T, redlock.Options{Observer: observer}))
+	}
 	f.need("Harness.Dial", f.harness.Dial != nil)
-	b, network := f.harness.Dial(f.T, observer)
+	return f.adoptRemote(f.harness.Dial(f.T, observer))
+}
+
+// adoptRemote is adopt for a client with its own network.
+func (f *fixture) adoptRemote(b backend.Backend, network Network) remote {
+	f.Helper()
 	r := remote{f.adopt(b), network, f}
 	f.Cleanup(r.restore) // Close then need not wait for an outage
 	return r

@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/testutil/memstore"
 )
 
@@ -43,8 +45,10 @@ const (
 // reference returns the harness of a new service in memory, which is a millisecond away.
 func reference(m memstore.Mistake) Harness {
 	s := &memstore.Service{Mistake: m}
-	open := func(t *testing.T, observer func(backend.Event), stay time.Duration) (backend.Backend, Network) {
-		config, err := driver.Configure(&redlock.Options{Logger: slog.New(slog.DiscardHandler), Observer: flawedObserver(observer, m)})
+	open := func(t *testing.T, o redlock.Options, stay time.Duration) (backend.Backend, Network) {
+		o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+		o.Observer = flawedObserver(o.Observer, m)
+		config, err := driver.Configure(&o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -59,14 +63,14 @@ func reference(m memstore.Mistake) Harness {
 		return flawed{driver.New(store, config), m}, w
 	}
 	return Harness{
-		Dial: func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network) {
+		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, Network) {
 			if m == deadWaiterStays {
-				return open(t, observer, 0)
+				return open(t, o, 0)
 			}
-			return open(t, observer, 5*time.Second)
+			return open(t, o, 5*time.Second)
 		},
 		Open: func(t *testing.T) backend.Backend {
-			b, _ := open(t, nil, 0)
+			b, _ := open(t, redlock.Options{}, 0)
 			return b
 		},
 		Entries:     func(_ *testing.T, name string) int { return s.Entries(name) },
@@ -133,6 +137,10 @@ func (plainStore) Limits() backend.Limits {
 type flawed struct {
 	backend.Backend
 	mistake memstore.Mistake
+}
+
+func (b flawed) Reporter() (*report.Reporter, report.Clock) {
+	return b.Backend.(*driver.Backend).Reporter()
 }
 
 func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {

@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/soak"
@@ -107,7 +109,7 @@ func (rs *redisServers) harness(t *testing.T) backendtest.Harness {
 // farHarness is harness with the cases that need a network.
 func (rs *redisServers) farHarness(t *testing.T) backendtest.Harness {
 	h := rs.harness(t)
-	h.Dial = rs.dialFar
+	h.Connect = rs.dialFar
 	return h
 }
 
@@ -173,11 +175,11 @@ func otherServer(t *testing.T, folder string) string {
 // dial returns a backend over servers.
 func dial(t *testing.T, urls []string) backend.Backend {
 	t.Helper()
-	return dialWith(t, urls, redisnode.Hooks{}, nil)
+	return dialWith(t, urls, redisnode.Hooks{}, redlock.Options{})
 }
 
-// dialFar is backendtest.Harness.Dial. The nodes keep their names, which all clients must agree on.
-func (rs *redisServers) dialFar(t *testing.T, observer func(backend.Event)) (backend.Backend, backendtest.Network) {
+// dialFar is backendtest.Harness.Connect. The nodes keep their names, which all clients must agree on.
+func (rs *redisServers) dialFar(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
 	var addrs []string
 	for _, s := range rs.Servers {
 		addrs = append(addrs, s.Addr())
@@ -186,10 +188,10 @@ func (rs *redisServers) dialFar(t *testing.T, observer func(backend.Event)) (bac
 	hooks := redisnode.Hooks{Dial: func(ctx context.Context, kind, addr string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, kind, network[slices.Index(addrs, addr)].Addr())
 	}}
-	return dialWith(t, rs.URLs(), hooks, observer), network
+	return dialWith(t, rs.URLs(), hooks, o), network
 }
 
-func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, observer func(backend.Event)) backend.Backend {
+func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, o redlock.Options) backend.Backend {
 	t.Helper()
 	nodes := make([]quorum.Node, len(urls))
 	for i, url := range urls {
@@ -199,7 +201,7 @@ func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, observer func(
 		}
 		nodes[i] = n
 	}
-	b, err := quorum.New(nodes, &quorum.Config{Logger: quiet, NodeTimeout: nodeTimeout, Observer: observer})
+	b, err := quorum.New(nodes, &quorum.Config{Logger: cmp.Or(o.Logger, quiet), NodeTimeout: nodeTimeout, Observer: o.Observer, FailFast: o.FailFast})
 	if err != nil {
 		t.Fatal(err)
 	}
