@@ -5,6 +5,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"testing"
 )
 
@@ -17,6 +18,9 @@ var outputs = map[string]string{
 	"steps":   `between the steps: held true, by "pipeline-812"\nafter the last: held false, by ""\n`,
 }
 
+// server runs until it is stopped, so package test/service tests it.
+const server = "orders/main.go"
+
 func TestProgramsRun(t *testing.T) {
 	bin := t.TempDir()
 	// Linking takes most of the time, above all for debug information. Without -buildvcs
@@ -27,6 +31,7 @@ func TestProgramsRun(t *testing.T) {
 	}
 	// Looking at the sources also makes go test run again when one has changed.
 	sources, err := filepath.Glob("*/main.go")
+	sources = slices.DeleteFunc(sources, func(source string) bool { return filepath.ToSlash(source) == server })
 	if err != nil || len(sources) != len(outputs) {
 		t.Fatalf("%d outputs for the programs %q: %v", len(outputs), sources, err)
 	}

@@ -1,0 +1,107 @@
+// Command orders is a web service that locks an order while it charges it:
+//
+//	go run ./examples/orders &
+//	curl -i -X POST localhost:8080/orders/7/charge
+//
+// It keeps its locks in memory, or in the Redis that -redis names.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/locktest"
+)
+
+func main() {
+	address := flag.String("listen", "localhost:8080", "the address to listen on")
+	redis := flag.String("redis", "", "the URL of a Redis, such as redis://localhost:6379")
+	bestEffort := flag.Bool("best-effort", false, "use a Redis without running redlock init")
+	flag.Parse()
+
+	listener, err := net.Listen("tcp", *address)
+	if err != nil {
+		log.Fatal(err)
+	}
+	lk, err := open(*redis, *bestEffort)
+	if err != nil {
+		log.Fatal(err)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("POST /orders/{id}/charge", chargeHandler(lk))
+	if err := serve(&http.Server{Handler: mux}, listener, lk); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func open(redis string, bestEffort bool) (*redlock.Locker, error) {
+	if redis == "" {
+		return locktest.InMemory(), nil
+	}
+	return redlock.Open(context.Background(), []string{redis}, &redlock.Options{BestEffort: bestEffort})
+}
+
+func chargeHandler(lk *redlock.Locker) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
+		defer cancel()
+		id := r.PathValue("id")
+		err := lk.Do(ctx, "order/"+id, &redlock.AcquireOptions{Wait: time.Second}, func(ctx context.Context, l *redlock.Lease) error {
+			return charge(ctx, id) // must return when ctx is cancelled
+		})
+		switch {
+		case err == nil:
+			fmt.Fprintln(w, "charged")
+		case errors.Is(err, redlock.ErrLost):
+			http.Error(w, "the lock was lost: check the order before you retry", http.StatusInternalServerError)
+		case errors.Is(err, redlock.ErrHeld):
+			http.Error(w, "the order is busy: retry", http.StatusConflict)
+		case errors.Is(err, redlock.ErrNoQuorum), errors.Is(err, redlock.ErrQuarantined), errors.Is(err, redlock.ErrOverloaded):
+			http.Error(w, "locks are unavailable: retry", http.StatusServiceUnavailable)
+		default:
+			log.Printf("order %q: %v", id, err)
+			http.Error(w, "failed: check the order before you retry", http.StatusInternalServerError)
+		}
+	}
+}
+
+// charge stands for work that must not be done twice.
+func charge(ctx context.Context, id string) error {
+	select {
+	case <-time.After(20 * time.Millisecond):
+		fmt.Printf("charged order %q\n", id)
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// serve answers requests until the process is told to stop.
+func serve(server *http.Server, listener net.Listener, lk *redlock.Locker) error {
+	stopping, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	failed := make(chan error, 1)
+	go func() { failed <- server.Serve(listener) }()
+	fmt.Println("listening on", listener.Addr())
+	select {
+	case err := <-failed:
+		return cmp.Or(err, lk.Close(context.Background()))
+	case <-stopping.Done():
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	err := server.Shutdown(ctx) // lets the requests in progress finish
+	return cmp.Or(err, lk.Close(ctx))
+}

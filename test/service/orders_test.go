@@ -1,0 +1,298 @@
+//go:build unix
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// instance is one process of examples/orders.
+type instance struct {
+	cmd         *exec.Cmd
+	url         string
+	output, log testaid.Buffer
+}
+
+func startInstance(t *testing.T, args ...string) *instance {
+	t.Helper()
+	in := &instance{cmd: exec.CommandContext(t.Context(), ordersProgram, append(args, "-listen", "127.0.0.1:0")...)}
+	in.cmd.Stdout, in.cmd.Stderr = &in.output, &in.log
+	fixture.Must(t, in.cmd.Start())
+	t.Cleanup(func() { _ = in.cmd.Wait() }) // the end of the test's context has killed it
+	await.True(t, patience, "the service listens", func() bool { return strings.Contains(in.output.String(), "\n") })
+	in.url = "http://" + strings.TrimSpace(strings.TrimPrefix(in.output.String(), "listening on"))
+	return in
+}
+
+// stop sends SIGTERM, and demands a clean exit.
+func (in *instance) stop(t *testing.T) {
+	t.Helper()
+	fixture.Must(t, in.cmd.Process.Signal(syscall.SIGTERM))
+	if err := in.cmd.Wait(); err != nil {
+		t.Errorf("the service has ended with %v:\n%s", err, in.log.String())
+	}
+}
+
+// client opens a connection for each request, so that it never repeats one by itself.
+var client = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+
+// charge returns the status and the text of the answer.
+func (in *instance) charge(ctx context.Context, order string) (int, string, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, in.url+"/orders/"+order+"/charge", nil)
+	if err != nil {
+		return 0, "", err
+	}
+	response, err := client.Do(request)
+	if err != nil {
+		return 0, "", err
+	}
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	return response.StatusCode, string(text), err
+}
+
+// shop is three instances behind a load balancer, and their customers.
+type shop struct {
+	t *testing.T
+
+	mu sync.Mutex // guards what follows
+	// serving get the requests, in turn. all also has the instances that have stopped.
+	serving, all []*instance
+	turn         int
+	// answers counts the answers by their status.
+	answers map[int]int
+	// confirmed has the orders that were answered with 200.
+	confirmed []string
+}
+
+func (s *shop) add(in *instance) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.serving = append(s.serving, in)
+	s.all = append(s.all, in)
+}
+
+// retireOldest takes an instance out of the rotation, and stops it while it still has requests.
+func (s *shop) retireOldest() {
+	s.mu.Lock()
+	old := s.serving[0]
+	s.serving = s.serving[1:]
+	s.mu.Unlock()
+	old.stop(s.t)
+}
+
+func (s *shop) route() *instance {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.turn++
+	return s.serving[s.turn%len(s.serving)]
+}
+
+func (s *shop) count(status int) int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.answers[status]
+}
+
+// submit charges an order, and retries as docs/recipes.md says: after 409, 503 and a refused connection.
+func (s *shop) submit(order string) {
+	for s.t.Context().Err() == nil {
+		status, _, err := s.route().charge(s.t.Context(), order)
+		s.mu.Lock()
+		s.answers[status]++
+		if status == http.StatusOK {
+			s.confirmed = append(s.confirmed, order)
+		}
+		s.mu.Unlock()
+		if status != http.StatusConflict && status != http.StatusServiceUnavailable && !errors.Is(err, syscall.ECONNREFUSED) {
+			return
+		}
+		pause(s.t.Context(), 50*time.Millisecond)
+	}
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// open has customers submit new orders until the returned function is called.
+func (s *shop) open() (closeShop func()) {
+	const customers = 12
+	ctx, cancel := context.WithCancel(s.t.Context())
+	var wg sync.WaitGroup
+	for c := range customers {
+		wg.Go(func() {
+			for i := 0; ctx.Err() == nil; i++ {
+				s.submit(fmt.Sprint(c, "-", i))
+				pause(ctx, 20*time.Millisecond)
+			}
+		})
+	}
+	s.t.Cleanup(wg.Wait)
+	return func() {
+		cancel()
+		wg.Wait()
+	}
+}
+
+// disturb demands that orders are charged again after disturbance, and that no instance has much to say about it.
+func (s *shop) disturb(what string, disturbance func()) {
+	s.t.Helper()
+	const mostLines, orders = 19, 50
+	before := make(map[*instance]int)
+	for _, in := range s.all {
+		before[in] = countLines(&in.log)
+	}
+	disturbance()
+	if len(s.serving) > 0 {
+		charged := s.count(http.StatusOK)
+		await.True(s.t, 2*time.Minute, "orders are charged after "+what, func() bool { return s.count(http.StatusOK) >= charged+orders })
+	}
+	for _, in := range s.all {
+		if lines := countLines(&in.log) - before[in]; lines > mostLines {
+			s.t.Errorf("%s: an instance has logged %d lines:\n%s", what, lines, in.log.String())
+		}
+	}
+}
+
+// wantEachChargedOnce compares what the instances have done with what the customers were told.
+func (s *shop) wantEachChargedOnce() {
+	s.t.Helper()
+	charges := make(map[string]int)
+	for _, in := range s.all {
+		for line := range strings.Lines(in.output.String()) {
+			if order, ok := strings.CutPrefix(line, "charged order "); ok {
+				charges[strings.Trim(order, "\"\n")]++
+			}
+		}
+	}
+	for order, n := range charges {
+		if n > 1 {
+			s.t.Errorf("order %s was charged %d times", order, n)
+		}
+	}
+	if i := slices.IndexFunc(s.confirmed, func(order string) bool { return charges[order] == 0 }); i >= 0 {
+		s.t.Errorf("order %s was confirmed, but not charged", s.confirmed[i])
+	}
+}
+
+// Faults: F01.
+func TestOrdersAreChargedOnceThroughADeployAStallAndARestart(t *testing.T) {
+	inBothModes(t, func(t *testing.T, bestEffort bool) {
+		if !bestEffort {
+			testaid.Long(t, "it waits for a quarantine")
+		}
+		redis := fixture.StartRedis(t, 1)
+		redis.AddProxies()
+		operator := open(t, redis.URLs(), redlock.Options{BestEffort: bestEffort})
+		wantNoLocks := func(when string) {
+			t.Helper()
+			if left, err := operator.List(t.Context(), "order/*"); err != nil || len(left) > 0 {
+				t.Errorf("%s: the locks %+v remain (%v)", when, left, err)
+			}
+		}
+		s := &shop{t: t, answers: make(map[int]int)}
+		start := func() { s.add(startInstance(t, "-redis", redis.URLs()[0], fmt.Sprint("-best-effort=", bestEffort))) }
+		for range 3 {
+			start()
+		}
+		closeShop := s.open()
+		s.disturb("the start", func() {})
+
+		for range 3 {
+			s.disturb("a deploy", func() {
+				start()
+				old := s.serving[0]
+				s.retireOldest()
+				held, err := operator.List(t.Context(), "order/*")
+				fixture.Must(t, err)
+				if slices.ContainsFunc(held, func(st redlock.Status) bool { return strings.HasSuffix(st.Owner, fmt.Sprint(":", old.cmd.Process.Pid)) }) {
+					t.Errorf("an instance that has stopped still holds one of %+v", held)
+				}
+			})
+		}
+		s.disturb("a busy order", func() {
+			lease, err := operator.Acquire(t.Context(), "order/busy", nil)
+			fixture.Must(t, err)
+			var customer sync.WaitGroup
+			customer.Go(func() { s.submit("busy") })
+			await.True(t, patience, "the order is reported as busy", func() bool { return s.count(http.StatusConflict) > 0 })
+			fixture.Must(t, lease.Release(t.Context()))
+			customer.Wait()
+		})
+		for range 3 { // each catches other requests between their work and their release
+			s.disturb("a stall", func() {
+				refused := s.count(http.StatusServiceUnavailable)
+				redis.SetMode(faultproxy.ToServer, faultproxy.Hold, 0)
+				await.True(t, patience, "the stall is reported", func() bool { return s.count(http.StatusServiceUnavailable) >= refused+12 })
+				redis.SetMode(faultproxy.ToServer, faultproxy.Pass, 0)
+			})
+		}
+		s.disturb("a restart", func() {
+			refused := s.count(http.StatusServiceUnavailable)
+			redis.Kill(0)
+			await.True(t, patience, "the outage is reported", func() bool { return s.count(http.StatusServiceUnavailable) > refused })
+			redis.Restart(0)
+		})
+		s.disturb("the stop", func() {
+			closeShop()
+			for range 3 {
+				s.retireOldest()
+			}
+		})
+		wantNoLocks("after the stop")
+		s.wantEachChargedOnce()
+		for _, in := range s.all {
+			t.Logf("an instance has logged:\n%s", in.log.String())
+		}
+		t.Logf("answers by status: %v", s.answers)
+	})
+}
+
+func TestOrdersRunsWithoutAServer(t *testing.T) {
+	t.Parallel()
+	in := startInstance(t)
+	if status, text, err := in.charge(t.Context(), "7"); status != http.StatusOK {
+		t.Errorf("got %d %q, %v", status, text, err)
+	}
+	in.stop(t)
+}
+
+func TestOrdersTellsOfALostLock(t *testing.T) {
+	t.Parallel()
+	redis := fixture.StartRedis(t, 1)
+	operator := open(t, redis.URLs(), redlock.Options{})
+	in := startInstance(t, "-redis", redis.URLs()[0])
+	await.True(t, patience, "a break hits the work", func() bool {
+		ctx, stop := context.WithCancel(t.Context())
+		var breaker sync.WaitGroup
+		defer breaker.Wait()
+		defer stop()
+		breaker.Go(func() {
+			pause(ctx, 10*time.Millisecond)
+			_ = operator.Break(ctx, "order/7", &redlock.BreakOptions{Now: true})
+		})
+		status, text, _ := in.charge(ctx, "7")
+		return status == http.StatusInternalServerError && strings.Contains(text, "lost")
+	})
+}
