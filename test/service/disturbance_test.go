@@ -138,9 +138,9 @@ func TestReclaimDoesNotWaitOutASilentNode(t *testing.T) {
 	for i := range 2 {
 		await.True(t, patience, "the node has the lease", func() bool { return redis.Text(i, "TYPE", "redlock:{import}") == "string" })
 	}
+	redis.Kill(0, 1)
 	redis.Freeze(2)
 	defer redis.Thaw(2)
-	redis.Kill(0, 1)
 	redis.Restart(0, 1)
 	if _, err := rival.TryAcquire(t.Context(), "import", nil); !errors.Is(err, redlock.ErrHeld) {
 		t.Errorf("the rival got %v, want ErrHeld", err)
