@@ -17,8 +17,8 @@ import (
 //
 // ctx limits how long Close takes. However, it is often already done during a shutdown, so the
 // functions always get one second to return, and the releases get another. If a function is still
-// running after that, Close returns the context's error. It leaves the function's lease, and any
-// lease acquired with the function's context, to expire after the TTL.
+// running after that, Close returns the context's error. It leaves the function's lease to expire
+// after the TTL, and likewise the leases that were acquired with its context or that it was nested in.
 func (lk *Locker) Close(ctx context.Context) error {
 	lk.mu.Lock()
 	leases, waits := lk.leases, lk.waits
@@ -44,7 +44,7 @@ func (lk *Locker) Close(ctx context.Context) error {
 }
 
 // awaitBodies waits for the bodies of Do and their releases. It returns the contexts of the leases
-// whose bodies are still running afterwards.
+// under which bodies are still running afterwards.
 func (lk *Locker) awaitBodies(ctx context.Context) (running map[context.Context]bool) {
 	ctx, cancel := atLeast(ctx, closeGrace)
 	defer cancel()
@@ -52,8 +52,10 @@ func (lk *Locker) awaitBodies(ctx context.Context) (running map[context.Context]
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	running = make(map[context.Context]bool)
-	for l := range lk.running {
-		running[l.ctx] = true
+	for _, h := range lk.running {
+		for ; h != nil; h = h.outer {
+			running[h.ctx] = true
+		}
 	}
 	return running
 }

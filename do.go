@@ -6,7 +6,9 @@ import (
 	"log/slog"
 	"time"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -15,7 +17,7 @@ import (
 // its [context.Cause].
 //
 // If body has run, Do returns its error, joined with [ErrLost] or [ErrMaxHold] if the lease ended
-// before body returned. Any other error of Do means that body was not called. A release that the
+// before body returned. Any other error from Redlock means that body was not called. A release that the
 // store does not confirm is therefore reported only to the Logger and the Observer. If it outlasts
 // the deadline of ctx, it continues in the background.
 //
@@ -43,11 +45,12 @@ func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease)
 
 // runBody runs body under l, and releases l.
 func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Context, *Lease) error) (err error) {
-	if !lk.beginBody(l) {
+	held := withHolding(ctx, holdingOf(l.ctx))
+	if !lk.beginBody(l, holdingOf(held)) {
 		return oneline.Join(ErrClosed, l.undoMinHold(ctx), l.releaseOnTime(ctx))
 	}
 	defer lk.bodies.Done()
-	bodyCtx, cancel := context.WithCancelCause(withHolding(ctx, holdingOf(l.ctx)))
+	bodyCtx, cancel := context.WithCancelCause(held)
 	defer cancel(nil)
 	stop := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
 	defer stop()
@@ -59,6 +62,9 @@ func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Conte
 		lost := lk.releaseAfterBody(ctx, l)
 		if errors.Is(ended, ErrLost) {
 			lost = nil // said already
+		}
+		if errors.Is(err, ended) {
+			ended = nil // the body has returned the cause of its context
 		}
 		if ended != nil || lost != nil {
 			err = oneline.Join(err, ended, lost)
@@ -73,22 +79,20 @@ func (lk *Locker) releaseAfterBody(ctx context.Context, l *Lease) error {
 	lk.endBody(l)
 	bodyKnows := errors.Is(context.Cause(l.ctx), ErrReleased) // it has called Release, and got the result
 	l.stop()
-	var returned time.Time
-	if deadline, ok := ctx.Deadline(); ok {
-		returned = time.Now()
-		if deadline.Before(returned) { // the process may exit next, so even a late body's release gets a moment
-			var cancel func()
-			ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), returned)
-			defer cancel()
-		}
+	returned := time.Now()
+	if deadline, ok := ctx.Deadline(); ok && deadline.Before(returned) {
+		// The process may exit next, so even the release of a late body gets a moment.
+		var cancel func()
+		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), returned)
+		defer cancel()
 	}
 	lost, done := wait.OnTime(ctx, func() error {
 		err := l.Release(ctx)
-		if errors.Is(err, ErrLost) {
+		if errors.Is(err, ErrLost) && !l.expiredSince(returned) {
 			return err
 		}
 		if err != nil && !bodyKnows {
-			lk.logger().Warn("redlock: a release was not confirmed, so the lock may stay held until its TTL ends", "name", l.name, "err", err)
+			lk.logger.Warn("redlock: a release was not confirmed, so the lock may stay held until its TTL ends", "name", l.name, "err", err)
 		}
 		return nil
 	})
@@ -98,23 +102,30 @@ func (lk *Locker) releaseAfterBody(ctx context.Context, l *Lease) error {
 	return lost
 }
 
-// logger returns the backend's Logger, or the default for a backend of the user's own.
-func (lk *Locker) logger() *slog.Logger {
-	if b, ok := lk.backend.(reporting); ok {
+// expiredSince reports whether the lease was still valid at t, and is no longer. A release that takes so
+// long finds no lease, although none was lost.
+func (l *Lease) expiredSince(t time.Time) bool {
+	deadline := l.Deadline()
+	return t.Before(deadline) && !time.Now().Before(deadline)
+}
+
+// loggerOf returns the Logger of b, or the default for a backend of the user's own.
+func loggerOf(b backend.Backend) *slog.Logger {
+	if b, ok := b.(reporting); ok {
 		reporter, _ := b.Reporter()
 		return reporter.Logger
 	}
-	return slog.Default()
+	return report.New(nil, nil).Logger
 }
 
-// beginBody records that a body of Do runs under l. It returns false once Close has started.
-func (lk *Locker) beginBody(l *Lease) bool {
+// beginBody records that a body of Do runs under l, and holds h. It returns false once Close has started.
+func (lk *Locker) beginBody(l *Lease, h *holding) bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	if lk.leases == nil {
 		return false
 	}
-	lk.running[l] = true
+	lk.running[l] = h
 	lk.bodies.Add(1)
 	return true
 }

@@ -90,6 +90,39 @@ func TestDoReturnsOnTimeAndReleasesInTheBackground(t *testing.T) {
 	})
 }
 
+// net/http recovers from a panic in a handler, but not from one in another goroutine.
+func TestAPanicOfTheObserverReachesACallerWithADeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, &redlock.Options{Observer: func(e redlock.Event) {
+			if e.Kind == redlock.EventReleased {
+				panic("observer")
+			}
+		}})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		defer func() {
+			if got := recover(); got != "observer" {
+				t.Errorf("recovered %v", got)
+			}
+		}()
+		_ = lk.Do(ctx, "x", nil, noWork)
+	})
+}
+
+func TestAnUnrecordedJobDoesNotLookLikeOneThatNeverBegan(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 1, nil)
+		defer s.Nodes[0].Thaw()
+		ran, err := every.Do(t.Context(), lk, "x", time.Hour, &every.Options{RetryFailed: true}, func(context.Context, *redlock.Lease) error {
+			s.Nodes[0].Freeze()
+			return nil
+		})
+		if !ran || err == nil || errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("got %v, %v", ran, err)
+		}
+	})
+}
+
 // A process that exits after Do, without Close, must not leave its lock behind.
 func TestDoWaitsForTheReleaseOfALateFunction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -154,7 +187,11 @@ func TestCloseReleasesNothingUnderAFunctionThatStillRuns(t *testing.T) {
 			<-ctx.Done()
 			return nil
 		})
-		go lk.Do(t.Context(), "stuck", nil, func(ctx context.Context, _ *redlock.Lease) error {
+		outer, err := lk.Acquire(t.Context(), "around stuck", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		go lk.Do(outer.Context(), "stuck", nil, func(ctx context.Context, _ *redlock.Lease) error {
 			_, err := lk.AcquireAll(ctx, []string{"under stuck"}, nil)
 			<-free
 			return err
@@ -167,11 +204,11 @@ func TestCloseReleasesNothingUnderAFunctionThatStillRuns(t *testing.T) {
 		began := time.Now()
 		go func() { closed <- lk.Close(endedContext()) }()
 		time.Sleep(100 * time.Millisecond)
-		wantLocks(t, s, "plain", "stuck", "under stuck")
+		wantLocks(t, s, "around stuck", "plain", "stuck", "under stuck")
 		if err := <-closed; !errors.Is(err, context.Canceled) || time.Since(began) > 1100*time.Millisecond {
 			t.Errorf("got %v after %v", err, time.Since(began))
 		}
-		wantLocks(t, s, "stuck", "under stuck")
+		wantLocks(t, s, "around stuck", "stuck", "under stuck")
 	})
 }
 
@@ -204,6 +241,8 @@ func TestADeadlineShowsOnlyAKnownOutage(t *testing.T) {
 		want("a silent server", true, 100*time.Millisecond, lock("x"))
 		want("a deadline that has passed", true, 0, lock("x"))
 		want("Extend", true, 0, held.Extend)
+		want("KeepUntil", true, 100*time.Millisecond, func(ctx context.Context) error { return held.KeepUntil(ctx, time.Now().Add(time.Hour)) })
+		want("elect", true, 100*time.Millisecond, func(ctx context.Context) error { return elect.New(lk, "x", nil).Run(ctx, noWork) })
 		s.Nodes[0].Thaw()
 		time.Sleep(time.Second)
 		want("after the outage", false, 0, lock("x"))

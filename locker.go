@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -18,11 +19,12 @@ type Locker struct {
 	backend backend.Backend
 	ttl     time.Duration
 	owner   string
+	logger  *slog.Logger
 
 	mu      sync.Mutex                         // guards the maps; leases and waits are nil once Close has begun
 	leases  map[*Lease]bool                    // those that Close has to end
 	waits   map[*Lease]context.CancelCauseFunc // end the calls that are acquiring these leases
-	running map[*Lease]bool                    // a body of Do runs under each
+	running map[*Lease]*holding                // a body of Do runs under each, and has this in its context
 	bodies  sync.WaitGroup                     // of Do, with their releases
 	calls   sync.WaitGroup                     // that may yield a lease
 }
@@ -55,8 +57,8 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 		return nil, err
 	}
 	lk := &Locker{
-		backend: b, ttl: ttl, owner: o.Owner,
-		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]bool),
+		backend: b, ttl: ttl, owner: o.Owner, logger: loggerOf(b),
+		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]*holding),
 	}
 	if lk.owner == "" { // the look-up of the user may ask a server
 		lk.owner = defaultOwner()
@@ -73,10 +75,10 @@ func (lk *Locker) TTL() time.Duration { return lk.ttl }
 //
 // If too few nodes answer, Acquire returns [ErrNoQuorum] after [Options.ConnectWait], or
 // immediately with [Options.FailFast]. If ctx ends first, the error matches ErrNoQuorum as well as
-// the context's error, provided that the outage is known by then. After a failure, a key may briefly remain in the store while
-// the attempt is undone (see [MayBeHeld]). On PostgreSQL, etcd and ZooKeeper, Acquire returns
-// [ErrLost] if the store has dropped the caller's place in the queue, and you can then call it
-// again.
+// the context's error, provided that the outage is known by then. After a failure, a key may briefly
+// remain in the store while the attempt is undone (see [MayBeHeld]). On PostgreSQL, etcd and
+// ZooKeeper, Acquire returns [ErrLost] if the store has dropped the caller's place in the queue, and
+// you can then call it again.
 //
 // Locks are not reentrant, and a shared lease cannot be upgraded to an exclusive lease. If ctx
 // belongs to a lease on the same lock, Acquire immediately returns [ErrNested]. With an unrelated

@@ -41,10 +41,54 @@ func TestADeadlineShowsASilentStoreOnceThatIsKnown(t *testing.T) {
 		f.next(always, "Try", hangs)
 		f.next(always, "Drop", hangs)
 		f.refused(f.withDeadline(), context.DeadlineExceeded)
-		time.Sleep(2 * time.Second)
+		time.Sleep(5 * time.Second)
 		f.is(f.refused(f.withDeadline(), context.DeadlineExceeded), backend.ErrNoQuorum)
 		f.took(requestDeadline, requestDeadline+wait.Overrun)
 		f.next(0, "Drop", nil)
+	})
+}
+
+func TestADeadlineDoesNotMakeASlowStoreAnOutage(t *testing.T) {
+	run(t, func(f *fixture) {
+		slow := func(ctx context.Context, arrive func() error) error {
+			select {
+			case <-time.After(1200 * time.Millisecond):
+				return arrive()
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		f.next(always, "Try", slow)
+		f.next(always, "Drop", slow)
+		for range 40 {
+			f.equal("an outage", errors.Is(f.refused(f.withDeadline(), context.DeadlineExceeded), backend.ErrNoQuorum), false)
+		}
+	})
+}
+
+func TestADeadlineShowsAnOutageAtTheMinimumHold(t *testing.T) {
+	run(t, func(f *fixture) {
+		lk, err := redlock.New(f.b, nil)
+		f.is(err, nil)
+		f.next(always, "Keep", fails(errDown))
+		_, err = lk.Acquire(f.withDeadline(), name, &redlock.AcquireOptions{MinHold: time.Hour})
+		f.is(err, context.DeadlineExceeded)
+		f.is(err, backend.ErrNoQuorum)
+	})
+}
+
+func TestALeaseThatExpiresDuringItsReleaseWasNotLost(t *testing.T) {
+	run(t, func(f *fixture) {
+		lk, err := redlock.New(f.b, nil)
+		f.is(err, nil)
+		f.next(1, "Drop", func(_ context.Context, arrive func() error) error {
+			time.Sleep(2 * time.Second)
+			return arrive()
+		})
+		f.is(lk.Do(f.Context(), name, &redlock.AcquireOptions{TTL: ttl, NoRenew: true}, func(context.Context, *redlock.Lease) error {
+			time.Sleep(ttl - time.Second)
+			return nil
+		}), nil)
 	})
 }
 
@@ -74,6 +118,9 @@ func TestAMinimumHoldDoesNotOutlastTheDeadline(t *testing.T) {
 				f.equal("may be held", backend.MayBeHeld(err), true)
 				f.is(lk.Close(f.Context()), nil)
 				f.entries(0)
+				status, err := f.store.Inspect(f.Context(), name)
+				f.is(err, nil)
+				f.equal("kept", status.Kept, false)
 			})
 		})
 	}

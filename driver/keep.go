@@ -2,6 +2,7 @@ package driver
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"example.com/redlock/backend"
@@ -41,13 +42,35 @@ func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 	b := l.backend
 	timeout := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, adminTimeout))
 	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
+	callerCtx := ctx
 	ctx, cancel := withGracePeriod(ctx)
 	defer cancel()
 	go l.cancelAtDeadline(ctx, cancel)
 	send := b.throttleRelease(l.requestTimeout(), func(ctx context.Context) error {
 		return l.sendWhileHeld(ctx, func() error { return b.readOnly.judge(request(ctx, keeper)) }, func() {})
 	})
-	return b.retryOrFailFast(ctx, timeout, send)
+	// Between two retries nothing is in flight, so the caller need not wait for the grace period to hear of the outage.
+	stopWithCaller := sync.OnceFunc(func() { go l.cancelWhenIdle(callerCtx, ctx, cancel) })
+	return b.retryOrFailFast(ctx, timeout, func(ctx context.Context) error {
+		err := send(ctx)
+		if isOutage(err) {
+			stopWithCaller()
+		}
+		return err
+	})
+}
+
+// cancelWhenIdle calls cancel once callerCtx has ended and no request of the claim is in flight. It
+// returns early if ctx ends.
+func (l *lease) cancelWhenIdle(callerCtx, ctx context.Context, cancel func()) {
+	select {
+	case <-callerCtx.Done():
+		_ = l.withClaimLock(ctx, func() error {
+			cancel()
+			return nil
+		})
+	case <-ctx.Done():
+	}
 }
 
 // cancelAtDeadline calls cancel at the lease's deadline, which renewals move. It returns early if ctx ends.

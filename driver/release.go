@@ -66,9 +66,11 @@ func (l *lease) releaseLost(inOutage bool) {
 // releaseClaimWithin is releaseClaim for a caller that has failed already, and must not be held up.
 // Time in a queue counts against limit, too.
 func (l *lease) releaseClaimWithin(limit time.Duration) error {
-	ctx, cancel := context.WithTimeout(l.backend.closed, limit)
+	// The limit cancels the request instead of timing it out, because it is too short to show an outage.
+	ctx, cancel := context.WithCancel(l.backend.closed)
 	defer cancel()
-	return l.releaseClaim(ctx, limit)
+	defer time.AfterFunc(limit, cancel).Stop()
+	return l.releaseClaim(ctx, limit+gracePeriod)
 }
 
 // unlessClosed calls release, and makes Close wait for it. Once Close has started, it only closes

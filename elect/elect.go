@@ -99,7 +99,8 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 // rejoin the queue.
 //
 // Run leaves the election and returns in three cases:
-//   - When ctx ends, Run returns ctx.Err(), joined with any other error from work.
+//   - When ctx ends, Run returns ctx.Err(), joined with any other error from work, or with the
+//     ErrNoQuorum of an outage in which its deadline has passed.
 //   - When work returns during its term, Run returns work's error, as redlock.Locker.Do does.
 //     However, ErrLost and fence.ErrStale from work only end the term.
 //   - When retrying cannot help, Run returns ErrBadOption, ErrClosed, ErrNested, ErrUnsupported,
@@ -139,7 +140,8 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 		MaxHold: -1,
 		OnWait:  c.follow,
 	})
-	if ctx.Err() != nil && err != nil {
+	outlastedByOutage := errors.Is(err, context.DeadlineExceeded) && errors.Is(err, redlock.ErrNoQuorum)
+	if ctx.Err() != nil && err != nil && !outlastedByOutage {
 		return true, nil // the error only repeats that of ctx
 	}
 	if err != nil {

@@ -70,8 +70,9 @@ type Options struct {
 // current period of s. It waits for job to return, and reports whether job was called.
 //
 // A skip returns false and nil. If a run from an earlier period still blocks the lock, the error is an
-// *OverdueError. A nil job causes ErrBadOption. DoSchedule also returns errors from StartSchedule,
-// Run.Succeeded and redlock.Locker.Do, for example during an outage.
+// *OverdueError. A nil job causes ErrBadOption. DoSchedule also returns errors from StartSchedule
+// and redlock.Locker.Do, for example during an outage. With Options.RetryFailed it calls Run.Succeeded,
+// whose error then does not match ErrNoQuorum, because the job has run.
 func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
 	return do(ctx, name, job, func() (*Run, error) { return StartSchedule(ctx, lk, name, s, o) })

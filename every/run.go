@@ -2,6 +2,7 @@ package every
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -22,7 +23,7 @@ type Run struct {
 
 // Succeeded records the period as done. Call it once, before the lease is released. If it fails, another
 // host may repeat the job. Without Options.RetryFailed it does nothing, because the period was recorded
-// at the start.
+// at the start. It works even if ctx is done, and in an outage takes up to the lease's TTL.
 func (r *Run) Succeeded(ctx context.Context) error {
 	if !r.retryFailed {
 		return nil
@@ -65,7 +66,11 @@ func (r *Run) doAndRecord(ctx context.Context, job jobFunc) (err error) {
 		return err
 	}
 	succeeded = true
-	return record()
+	err = record()
+	if errors.Is(err, redlock.ErrNoQuorum) {
+		return errors.New(err.Error()) // ErrNoQuorum would look like a job that never began
+	}
+	return err
 }
 
 // freePeriod lets another caller have the period of a run that has failed with err. It returns err,

@@ -114,7 +114,7 @@ func (b *Backend) retryUntilQuorum(
 			return nil, err
 		}
 		if !b.sleep(bounded, keepRetryPause) {
-			return nil, b.roster.Failure(opName, op.Name, admin.Votes(views), b.stopReasons(ctx, nil)...)
+			return nil, b.roster.Failure(opName, op.Name, admin.Votes(views), b.stopReasons(ctx, b.currentOutage())...)
 		}
 	}
 }

@@ -79,8 +79,9 @@ func (t tries) run(ctx context.Context, names []string) (*redlock.Lease, error) 
 	}
 	// ctx may have ended while an interrupted try was being undone. The interruption is not the caller's.
 	if failed, ok := errors.AsType[*redlock.QuorumError](err); ok && !errors.Is(err, ctx.Err()) {
+		isInterruption := func(reason error) bool { return reason == t.ctx.Err() }
 		reworded := *failed
-		reworded.Reasons = append(wait.Reasons(ctx), slices.DeleteFunc(slices.Clone(failed.Reasons), func(e error) bool { return e == t.ctx.Err() })...)
+		reworded.Reasons = slices.DeleteFunc(slices.Concat(wait.Reasons(ctx), failed.Reasons), isInterruption)
 		return nil, &reworded
 	}
 	return nil, err

@@ -3,7 +3,8 @@
 //	go run ./examples/orders &
 //	curl -i -X POST localhost:8080/orders/7/charge
 //
-// It keeps its locks in memory, or in the Redis that -redis names.
+// It keeps its locks in memory. To use Redis, pass -redis redis://localhost:6379, and either run
+// "redlock init" first or add -best-effort.
 package main
 
 import (
@@ -64,6 +65,7 @@ func chargeHandler(lk *redlock.Locker) http.HandlerFunc {
 		case err == nil:
 			fmt.Fprintln(w, "charged")
 		case errors.Is(err, redlock.ErrLost):
+			log.Printf("order %q: %v", id, err)
 			http.Error(w, "the lock was lost: check the order before you retry", http.StatusInternalServerError)
 		case errors.Is(err, redlock.ErrHeld):
 			http.Error(w, "the order is busy: retry", http.StatusConflict)
@@ -102,6 +104,8 @@ func serve(server *http.Server, listener net.Listener, lk *redlock.Locker) error
 
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	err := server.Shutdown(ctx) // lets the requests in progress finish
-	return cmp.Or(err, lk.Close(ctx))
+	if err := server.Shutdown(ctx); err != nil {
+		log.Print("requests are still in progress: ", err)
+	}
+	return lk.Close(ctx)
 }

@@ -263,7 +263,7 @@ func TestOrdersAreChargedOnceThroughADeployAStallAndARestart(t *testing.T) {
 		wantNoLocks("after the stop")
 		s.wantEachChargedOnce()
 		for _, in := range s.all {
-			t.Logf("an instance has logged:\n%s", in.log.String())
+			t.Logf("an instance has logged %d lines in all", countLines(&in.log))
 		}
 		t.Logf("answers by status: %v", s.answers)
 	})

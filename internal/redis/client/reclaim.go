@@ -9,10 +9,10 @@ import (
 // that the lease was ended on purpose or that a rival came first. docs/protocol.md has the reasons.
 //
 // A node counts for the lease until its reclaim is refused, or has failed for as long as rivals pause.
-// If a node reports a break late, the nodes that have lost the lease since that node's last extension count as broken too, because they
-// may have lost the break as well. A reader cannot tell its own break from a break of earlier readers
-// that a node still remembers. Readers' tokens are not stored, so readers are replaced only if the
-// counter is below the holder's token.
+// If a node reports a break late, the nodes that have lost the lease since that node's last extension
+// count as broken too, because they may have lost the break as well. A reader cannot tell its own
+// break from a break of earlier readers that a node still remembers. Readers' tokens are not stored,
+// so readers are replaced only if the counter is below the holder's token.
 
 // reclaimTimeout is the least time that a node gets to answer a reclaim. A timeout costs the lease,
 // and a server that has just started is busy with the reclaims of all its clients.

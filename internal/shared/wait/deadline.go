@@ -2,6 +2,7 @@ package wait
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"example.com/redlock/backend"
@@ -22,19 +23,55 @@ func Limit(ctx context.Context, d time.Duration) time.Duration {
 // OnTime returns the result of work, which cannot be interrupted. If work is not done by Overrun
 // after the deadline of ctx, OnTime returns false and leaves it running in the background. Without a
 // deadline, work runs in the caller's goroutine.
+//
+// work may run a user's callback. If that panics or ends its goroutine while the caller still waits,
+// the same happens to the caller.
 func OnTime[T any](ctx context.Context, work func() T) (result T, done bool) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return work(), true
 	}
-	results := make(chan T, 1)
-	go func() { results <- work() }()
+	outcomes, late := make(chan outcome[T]), make(chan struct{})
+	go func() {
+		var o outcome[T]
+		defer func() {
+			o.panicked = recover()
+			select {
+			case outcomes <- o:
+			case <-late:
+				if o.panicked != nil {
+					panic(o.panicked)
+				}
+			}
+		}()
+		o.result = work()
+		o.returned = true
+	}()
 	select {
-	case result = <-results:
-		return result, true
+	case o := <-outcomes:
+		return o.replay(), true
 	case <-time.After(time.Until(deadline.Add(Overrun))):
+		close(late)
 		return result, false
 	}
+}
+
+// outcome is how a function has ended in another goroutine.
+type outcome[T any] struct {
+	result   T
+	returned bool
+	panicked any
+}
+
+// replay ends in the same way in this goroutine.
+func (o outcome[T]) replay() T {
+	if o.panicked != nil {
+		panic(o.panicked)
+	}
+	if !o.returned {
+		runtime.Goexit()
+	}
+	return o.result
 }
 
 // Change is OnTime for the operation op, which stores or removes something under the lock name. If that
