@@ -36,6 +36,21 @@ func TestAGrantAfterTheDeadlineIsUndoneInTheBackground(t *testing.T) {
 	})
 }
 
+// lateContext ends after its deadline, as any context may on a busy machine.
+type lateContext struct {
+	context.Context
+	deadline time.Time
+}
+
+func (c lateContext) Deadline() (time.Time, bool) { return c.deadline, true }
+
+func TestAContextThatEndsLateIsStillTheReason(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.next(1, "Try", hangs)
+		f.refused(lateContext{f.withDeadline(), time.Now()}, context.DeadlineExceeded)
+	})
+}
+
 func TestADeadlineShowsASilentStoreOnceThatIsKnown(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.next(always, "Try", hangs)

@@ -3,7 +3,7 @@ package driver_test
 import (
 	"cmp"
 	"log/slog"
-	"strings"
+	"regexp"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -119,13 +119,15 @@ func TestFailFastEndsInspect(t *testing.T) {
 	})
 }
 
+var tryWaits = regexp.MustCompile("waiting until locks are available.*" + errDown.Error())
+
 func TestATryLogsAtOnceWhyItWaits(t *testing.T) {
 	run(t, func(f *fixture) {
 		log := &testaid.Buffer{}
 		f.useOptions(redlock.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
 		f.request.NoWait = true
 		f.everyRequest(fails(errDown))
-		wantOneLine := func() { f.equal("lines", strings.Count(log.String(), errDown.Error()), 1) }
+		wantOneLine := func() { f.equal("lines", len(tryWaits.FindAllString(log.String(), -1)), 1) }
 		time.AfterFunc(time.Millisecond, wantOneLine)
 		_ = f.refused(f.Context(), backend.ErrNoQuorum)
 		wantOneLine()

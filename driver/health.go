@@ -62,6 +62,8 @@ type outage struct {
 	start time.Time
 	// over is closed by the first answer.
 	over chan struct{}
+	// logged is set once the Logger has been told. health.mu guards it.
+	logged bool
 }
 
 // prober lets the retries of one kind of request through one at a time, at intervals.
@@ -170,6 +172,9 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 			h.reportVoteLocked(err == nil)
 		}
 		if h.outage != nil {
+			if h.outage.logged && !h.closed {
+				h.reporter.Logger.Info("redlock: node answers again", "node", h.store)
+			}
 			close(h.outage.over)
 			h.outage = nil
 		}
@@ -187,6 +192,10 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 	h.reportVoteLocked(false)
 	if h.outage == nil {
 		h.outage = &outage{start: time.Now(), over: make(chan struct{})}
+	}
+	if !h.outage.logged && !h.closed && time.Since(h.outage.start) >= confirmOutage {
+		h.outage.logged = true
+		h.reporter.Logger.Warn("redlock: node does not answer", "node", h.store, "err", rewordTimeout(err))
 	}
 }
 

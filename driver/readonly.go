@@ -15,8 +15,8 @@ type readOnlyWatch struct {
 
 	mu        sync.Mutex // guards the fields below
 	hasWorked bool
-	// since is when the store first refused a write after the last that it carried out, or zero.
-	since time.Time
+	// since and last are the first and the latest refusal of a series. A success or a gap ends the series.
+	since, last time.Time
 }
 
 // judge takes the result of a claim's request, and returns the error that counts for it.
@@ -26,14 +26,15 @@ func (w *readOnlyWatch) judge(err error) error {
 	defer w.mu.Unlock()
 	if err == nil {
 		w.hasWorked = true
-		w.since = time.Time{}
+		w.last = time.Time{}
 	}
 	if !w.hasWorked || !isUnfit || unfit.Reason != backend.UnfitReplica {
 		return err
 	}
-	if w.since.IsZero() {
+	if time.Since(w.last) > outageMemory {
 		w.since = time.Now()
 	}
+	w.last = time.Now()
 	if time.Since(w.since) >= w.connectWait {
 		return demotedError{err}.final()
 	}

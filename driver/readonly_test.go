@@ -35,6 +35,18 @@ func TestCallsOutlastAFailover(t *testing.T) {
 	})
 }
 
+// No request has found the store writable between the two.
+func TestAnEarlierFailoverDoesNotCountAgainstTheNext(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.is(f.acquire().Release(f.Context()), nil)
+		f.next(always, "Try", fails(errReplica))
+		f.refused(f.withDeadline(), backend.ErrNoQuorum)
+		time.Sleep(time.Hour)
+		f.next(3, "Try", fails(errReplica))
+		f.is(f.acquire().Release(f.Context()), nil)
+	})
+}
+
 func TestAStoreThatStaysReadOnlyIsUnfit(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.is(f.acquire().Release(f.Context()), nil)

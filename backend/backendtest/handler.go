@@ -199,6 +199,10 @@ func deadlineInOutage(f *fixture) {
 		f.wantErr(what, err, backend.ErrNoQuorum)
 		f.wantErr(what, err, context.DeadlineExceeded)
 	}
+	f.eventually("the outage is logged, although no call waits for long", func() bool {
+		_ = try(lockCalls["Do"])
+		return s.log.String() != ""
+	})
 }
 
 // closeAfterSignal gives Close a context that has ended, as signal.NotifyContext does.

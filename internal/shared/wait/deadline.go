@@ -51,6 +51,11 @@ func OnTime[T any](ctx context.Context, work func() T) (result T, done bool) {
 	case o := <-outcomes:
 		return o.replay(), true
 	case <-time.After(time.Until(deadline.Add(Overrun))):
+	}
+	select {
+	case o := <-outcomes:
+		return o.replay(), true
+	case <-ctx.Done(): // on a busy machine its timer may run after ours, and callers report its error
 		close(late)
 		return result, false
 	}
