@@ -155,9 +155,9 @@ func (p *peer) reject(err error) {
 		p.markDown(err)
 	}
 	switch {
-	case readOnly: // it passes like an outage, but each hello may cost the server a connection
+	case readOnly && isReplica(err): // it passes like an outage, but each hello costs the server two connections
 		p.hello.notBefore = b.now.Add(maxDownBackoff)
-	case refused:
+	case refused && !readOnly:
 		p.hello.notBefore = b.now.Add(refusedBackoff)
 	case p.link.GuardsLeases() && p.hello.failures < hurriedHellos: // it must reclaim before the pause of its rivals ends
 		p.hello.notBefore = b.now.Add(min(downBackoff(p.hello.failures), client.RedialInterval))

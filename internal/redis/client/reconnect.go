@@ -50,6 +50,8 @@ type reconnectState struct {
 	// paused is true while the node gets no acquire or join: until pausedUntil, and until both queues are empty.
 	paused      bool
 	pausedUntil Instant
+	// unproven is true from a sign of loss until the node next grants a lease to this process.
+	unproven bool
 	// pausedAfterOutage is the pause's Fault.AfterOutage.
 	pausedAfterOutage bool
 	// toRestore has the leases that wait for their EventReconnected, and restoring those that have had it.
@@ -80,6 +82,7 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 		l.reconnects++
 		if pause := l.pauseAfterReconnect(now, info); pause > 0 {
 			l.pausedUntil = max(l.pausedUntil, now.Add(pause))
+			l.unproven = l.unproven || pause >= LossPause
 		}
 		// Reclaims do not raise the counters, so an active client remembers the old number to recognise
 		// a second loss. An idle one must not, or it would pause whenever the server has closed its connection.
@@ -94,6 +97,11 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 	} else if l.info.Connection == nil {
 		l.pauseAfterPromotion(now, info.PromotedAgo)
 		l.connectedAt = now
+	} else if l.wasAway() && l.unproven {
+		// The node has refused requests since the loss, so holders may not have had their turn.
+		l.paused = true
+		l.pausedAfterOutage = true
+		l.pausedUntil = max(l.pausedUntil, now.Add(LossPause))
 	}
 	l.highestCounter = max(l.highestCounter, info.Counter)
 }

@@ -160,6 +160,9 @@ func (m *Machine) deliver(now Instant, b *Batch, i int, r *protocol.Reply, resta
 		t.standalone.report(now, &ev, *ans)
 		return
 	}
+	if ans.Code == protocol.Granted {
+		b.link.unproven = false
+	}
 	m.releaseAgainIfUnacked(now, b.link, t, op)
 	m.reenterIfLost(b.link, t.attempt, ans)
 	m.step(now, t.attempt, &ev)

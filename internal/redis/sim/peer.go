@@ -86,10 +86,10 @@ func (p *peer) sendHello() {
 	c := p.conn()
 	query(c, func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
 		p.wanted = false
-		if r == nil {
+		if r == nil || r.WriteRefusal != "" {
 			p.downUntil = p.now.Add(p.redialDelay())
 			p.after(p.redialDelay(), func() { p.helloPending = false })
-			p.machine.Refuse(p.now, p.node, false)
+			p.machine.Refuse(p.now, p.node, r != nil)
 			return
 		}
 		p.helloPending = false

@@ -15,6 +15,7 @@ func TestHoldersGoFirst(t *testing.T) {
 	runDrill(t, "second-reconnect", waitsThroughSecondReconnect)
 	runDrill(t, "failed-dial", waitsAfterFailedDial)
 	runDrill(t, "failed-first-dial", waitsAfterFailedFirstDial)
+	runDrill(t, "late-refusal", waitsAfterLateRefusal)
 	runDrill(t, "cluster-master", waitsAfterFailover, inCluster)
 	runDrill(t, "sentinel-master", waitsAfterFailover, behindSentinel)
 	runDrill(t, "new-client", waitsAfterRecentPromotion, behindSentinel)
@@ -130,6 +131,30 @@ func waitsThroughSecondReconnect(d *drill) {
 	d.failDials(restore)
 	d.pass(2 * redialAfter)
 	d.inflict("hangup(c1->n*)")
+	d.wantKept(k)
+}
+
+// waitsAfterLateRefusal has the nodes refuse writes from just after the rival's reconnect until long
+// after its pause. The holder comes in between, and is not accepted either.
+func waitsAfterLateRefusal(d *drill) {
+	const refusal = 2 * time.Second
+	k, restart := d.holdUnseen("restart(n*,forget)")
+	d.delayHolder(moment + refusal + holderLag/2)
+	restart()
+	d.poll(rival, contestedName)
+	d.pass(moment)
+	refuseWrites := func(refuse bool) {
+		for _, s := range d.servers {
+			s.busy, s.refusesWrites = refuse, refuse
+		}
+	}
+	refuseWrites(true)
+	p := d.clients[rival].running
+	for _, peer := range p.peers { // as a real host does after a failed write
+		p.do(func() { p.machine.Link(peer.node).RequireHello(p.now) })
+	}
+	d.pass(refusal)
+	refuseWrites(false)
 	d.wantKept(k)
 }
 

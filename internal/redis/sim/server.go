@@ -31,8 +31,10 @@ type server struct {
 	frozen barrier
 	down   bool
 	// busy makes it answer every operation with an error, as during a long script.
-	busy  bool
-	conns []*conn
+	busy bool
+	// refusesWrites makes hellos with best effort find that out, too.
+	refusesWrites bool
+	conns         []*conn
 	// backups is the data that faults bring back, by fault; loss, what the node last
 	// suffered, for the counts.
 	backups map[Fault]*nodemodel.Node
@@ -161,6 +163,9 @@ func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	}
 	r := s.model.Hello(h, s.clock())
 	r.Placement = s.cfg.Placement
+	if s.refusesWrites && h.BestEffort {
+		r.WriteRefusal = "NOREPLICAS"
+	}
 	if r.Placement == protocol.BehindSentinel && s.failovers > 0 {
 		r.PromotedAgo = max(s.now.Sub(s.promoted), time.Millisecond)
 	}
