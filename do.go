@@ -47,7 +47,7 @@ func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease)
 func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Context, *Lease) error) (err error) {
 	held := withHolding(ctx, holdingOf(l.ctx))
 	if !lk.beginBody(l, holdingOf(held)) {
-		return oneline.Join(ErrClosed, l.undoMinHold(ctx), l.releaseOnTime(ctx))
+		return oneline.Join(ErrClosed, l.EndMinHold(ctx), l.releaseOnTime(ctx))
 	}
 	defer lk.bodies.Done()
 	bodyCtx, cancel := context.WithCancelCause(held)

@@ -31,7 +31,8 @@ func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 //
 // It only ends a hold that this Lease requested with [AcquireOptions.MinHold] or [Lease.KeepUntil],
 // so use [Locker.Break] for a hold from before [Locker.Resume]. If too few nodes confirmed,
-// EndMinHold returns [ErrNoQuorum], and you can try again.
+// EndMinHold returns [ErrNoQuorum], and you can try again. It works even if ctx is done, and
+// continues in the background if it outlasts the deadline of ctx.
 func (l *Lease) EndMinHold(ctx context.Context) error {
 	l.mu.Lock()
 	l.unkept = true
@@ -40,21 +41,13 @@ func (l *Lease) EndMinHold(ctx context.Context) error {
 	if keeper == nil {
 		return nil
 	}
-	select {
-	case <-keepDone: // a request that has outlasted its caller's deadline must not store the hold afterwards
-	case <-ctx.Done():
-	}
-	return keeper.Unkeep(ctx)
-}
-
-// undoMinHold is EndMinHold for a call that has failed. It works even if ctx is done, but does not
-// outlast its deadline.
-func (l *Lease) undoMinHold(ctx context.Context) error {
+	tracked := l.locker.trackCall() // Close leaves the connections open for it
 	return wait.Change(ctx, "unkeep", l.name, func() error {
-		if l.locker.trackCall() { // Close leaves the connections open for it
+		if tracked {
 			defer l.locker.calls.Done()
 		}
-		return l.EndMinHold(context.WithoutCancel(ctx))
+		<-keepDone // a request that has outlasted its caller's deadline must not store the hold afterwards
+		return keeper.Unkeep(context.WithoutCancel(ctx))
 	})
 }
 
@@ -159,7 +152,7 @@ func (lk *Locker) keep(ctx context.Context, leases []*Lease, d time.Duration, re
 	if failed == nil {
 		return nil
 	}
-	return slices.Concat(failed, each(leases, func(l *Lease) error { return l.undoMinHold(ctx) }))
+	return slices.Concat(failed, each(leases, func(l *Lease) error { return l.EndMinHold(ctx) }))
 }
 
 func (l *Lease) keep(ctx context.Context, d time.Duration) error {

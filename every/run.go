@@ -76,7 +76,7 @@ func (r *Run) doAndRecord(ctx context.Context, job jobFunc) (err error) {
 // freePeriod lets another caller have the period of a run that has failed with err. It returns err,
 // joined with the reason if the name is still kept.
 func (r *Run) freePeriod(ctx context.Context, err error) error {
-	if stillKept := r.Lease.EndMinHold(context.WithoutCancel(ctx)); stillKept != nil {
+	if stillKept := r.Lease.EndMinHold(ctx); stillKept != nil {
 		return oneline.Join(err, stillKept)
 	}
 	return err

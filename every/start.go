@@ -58,8 +58,8 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 		err = lease.KeepUntil(ctx, run.keepUntil)
 	}
 	if err != nil {
-		undo := func() error { return oneline.Join(run.freePeriod(ctx, nil), lease.Release(ctx)) }
-		return nil, oneline.Join(err, wait.Change(ctx, "release", name, undo))
+		release := func() error { return lease.Release(ctx) }
+		return nil, oneline.Join(run.freePeriod(ctx, err), wait.Change(ctx, "release", name, release))
 	}
 	return run, nil
 }
