@@ -41,9 +41,9 @@
 //
 //	peer.go        its states and their transitions
 //	hello.go       when it is sent a hello, and what follows from the reply
-//	reconnect.go   with best effort: losing its connection, and the pause after reconnecting
-//	idle.go        reconnecting while no call needs it
-//	outage.go      when it is known to be down, or has become a replica
+//	reconnect.go   with best effort: the pause after reconnecting
+//	idle.go        losing its connection, and reconnecting while no call needs it
+//	outage.go      when it is known to be down; demotion.go, when it has become a replica
 //	clock.go       the readings of its clock; clockcheck.go decides whose clock has moved
 //	quarantine.go  timing and lifting its quarantine
 //	listen.go      the subscription to its wake-up messages

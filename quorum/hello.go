@@ -16,11 +16,27 @@ const (
 	maxDownBackoff = 250 * time.Millisecond
 	// refusedBackoff is the pause between two hellos to a node that answers, but gets no vote.
 	refusedBackoff = time.Second
+	// hurriedHellos is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
+	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
+	// which is still well within the pause of the rivals.
+	hurriedHellos = 100
 )
 
 // downBackoff returns the pause before the next try to reach a node. It doubles with each failure.
 func downBackoff(failures int) time.Duration {
 	return min(minDownBackoff<<min(failures, 10), maxDownBackoff)
+}
+
+// outageBackoff returns the pause after a hello that has found the node down or read-only. b.mu is held.
+func (p *peer) outageBackoff(err error) time.Duration {
+	backoff := downBackoff(p.hello.failures)
+	switch {
+	case p.isDemoted(err): // each hello costs a replica two connections
+		return maxDownBackoff
+	case p.link.GuardsLeases() && p.hello.failures < hurriedHellos: // it must reclaim before the pause of its rivals ends
+		return min(backoff, client.RedialInterval)
+	}
+	return backoff
 }
 
 // helloState is when a node gets its next hello, and what that carries. Backend.mu guards it.
@@ -34,8 +50,7 @@ type helloState struct {
 	// firstDone is closed when the first hello has ended, with or without a reply.
 	firstDone chan struct{}
 
-	// failures counts the hellos without a reply since the node was last accepted, and those
-	// that have found it unable to write.
+	// failures counts the hellos in a row that have found the node down or read-only.
 	failures int
 	// notBefore is the end of the backoff after a hello that failed, or after a holder's reconnect.
 	notBefore monotime.Instant
@@ -77,7 +92,7 @@ func (p *peer) startHello() {
 }
 
 // startHelloIfDue sends a hello to a node that is about to be used, if the link is not ready or
-// the last hello is old. An idle backend has only those of idle.go. b.mu is held.
+// the last hello is old. b.mu is held.
 func (p *peer) startHelloIfDue() {
 	now := p.backend.now
 	if now < p.hello.notBefore {
@@ -142,10 +157,7 @@ func (p *peer) runHello(h protocol.Hello) {
 		p.accept(reply)
 		p.settleSuspicion(h, reply)
 	}
-	if p.idle.inFlight && p.refusal == nil && !p.link.NeedsHello() {
-		p.hello.notBefore = b.now // no call has met this failure, so the next tries the node itself
-	}
-	p.idle.inFlight = false
+	p.endIdleHello()
 	if p.hello.newRecord != "" || p.hello.repeat {
 		p.startHello()
 	}

@@ -34,7 +34,8 @@ type idleState struct {
 	spacing time.Duration
 }
 
-// watchConnection follows an accepted hello, and arranges the next for when c ends. c may be nil. b.mu is held.
+// watchConnection schedules a hello for when c ends. c has carried an accepted hello, and is nil if the
+// node cannot see its connections. b.mu is held.
 func (p *peer) watchConnection(c protocol.Connection) {
 	stopTimer(&p.idle.timer)
 	if c != nil && c != p.idle.watched {
@@ -61,7 +62,7 @@ func (p *peer) handleClosed(c protocol.Connection) {
 	p.helloWhenIdle(idle.lastDue.Sub(b.now))
 }
 
-// redialWhenIdle follows a hello that has found the node down, or read-only. b.mu is held.
+// redialWhenIdle schedules the next hello to a node that was found down or read-only. b.mu is held.
 func (p *peer) redialWhenIdle() {
 	p.idle.lastDue = 0
 	p.idle.spacing = 0
@@ -79,6 +80,7 @@ func (p *peer) helloWhenIdle(d time.Duration) {
 	}
 }
 
+// startIdleHello is called by p.idle.timer.
 func (p *peer) startIdleHello() {
 	b := p.backend
 	b.lockAndReadClock()
@@ -87,4 +89,13 @@ func (p *peer) startIdleHello() {
 		p.idle.inFlight = true
 		p.startHello()
 	}
+}
+
+// endIdleHello is called after every hello. One that no call has needed leaves no backoff behind, so
+// that the next call tries the node itself instead of failing with an old error. b.mu is held.
+func (p *peer) endIdleHello() {
+	if p.idle.inFlight && p.refusal == nil && !p.link.NeedsHello() {
+		p.hello.notBefore = p.backend.now
+	}
+	p.idle.inFlight = false
 }

@@ -2,8 +2,6 @@ package quorum
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
@@ -23,14 +21,15 @@ func (b *Backend) knowsOutage(outcomes []client.Outcome) bool {
 
 // whyDown returns the failure of the node's last hello or batch, or nil if it has served since. b.mu is held.
 func (p *peer) whyDown() error {
-	if p.link.Ready() || p.refusal != nil && p.hello.failures == 0 {
+	lastingRefusal := p.refusal != nil && p.hello.failures == 0 // a node that only takes no writes counts as down
+	if p.link.Ready() || lastingRefusal {
 		return nil
 	}
 	return cmp.Or(p.lastErr, p.refusal)
 }
 
-// markDownVotes replaces the votes of the nodes that have gone down since they gave them. b.mu is held.
-func (b *Backend) markDownVotes(votes []backend.Vote) {
+// replaceVotesOfDownNodes replaces the votes of nodes that have gone down since by failures. b.mu is held.
+func (b *Backend) replaceVotesOfDownNodes(votes []backend.Vote) {
 	for i, p := range b.peers {
 		if err := p.whyDown(); err != nil {
 			votes[i] = backend.Vote{Node: p.node.Name(), Outcome: backend.OutcomeFailed, Err: err}
@@ -46,42 +45,4 @@ func (b *Backend) currentOutage() error {
 		return backend.ErrNoQuorum
 	}
 	return nil
-}
-
-// isReplica reports whether err refuses a server because it is a replica.
-func isReplica(err error) bool {
-	unfit, ok := errors.AsType[*backend.UnfitError](err)
-	return ok && unfit.Reason == backend.UnfitReplica
-}
-
-// recordDemotion updates p.demotedAt after a hello that has failed with err. b.mu is held.
-func (p *peer) recordDemotion(err error) {
-	if p.demotedAt == 0 && p.hasVoted && isReplica(err) {
-		p.demotedAt = p.backend.now
-	}
-}
-
-// faultOf classifies why the node is blocked. In a planned failover an address leads to a replica for a
-// moment, so a node that has voted before counts as down, and as unfit only after ConnectWait. b.mu is held.
-func (p *peer) faultOf(err error) *client.Fault {
-	b := p.backend
-	if p.demotedAt != 0 && b.now.Sub(p.demotedAt) < b.cfg.ConnectWait && isReplica(err) {
-		return &client.Fault{Kind: client.FaultDown, Err: err}
-	}
-	return asFault(err)
-}
-
-// lastingDemotion returns the error for a call that has waited in vain for nodes that have become
-// replicas, or nil if the other nodes would be a quorum. b.mu is held.
-func (b *Backend) lastingDemotion() error {
-	var refusals []error
-	for _, p := range b.peers {
-		if p.demotedAt != 0 && isReplica(p.refusal) {
-			refusals = append(refusals, p.refusal)
-		}
-	}
-	if len(refusals) <= len(b.peers)-b.cfg.Quorum {
-		return nil
-	}
-	return fmt.Errorf("%w: %w", backend.ErrNoQuorum, refusals[0])
 }

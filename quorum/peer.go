@@ -55,8 +55,8 @@ type peer struct {
 
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
-	// hasVoted is set once a hello has accepted the node.
-	hasVoted bool
+	// wasAccepted is set once a hello has accepted the node.
+	wasAccepted bool
 	// demotedAt is when such a node was found to be a replica. It is zero again once it is accepted.
 	demotedAt monotime.Instant
 	// lastErr is why the node could not be reached. A reply to a hello clears it.
@@ -125,7 +125,7 @@ func (p *peer) accept(r protocol.HelloReply) {
 	}
 	p.refusal = nil
 	p.lastErr = nil
-	p.hasVoted = true
+	p.wasAccepted = true
 	p.demotedAt = 0
 	p.hello.failures = 0
 	p.hello.notBefore = 0
@@ -146,7 +146,7 @@ func (p *peer) reject(err error) {
 	p.ForgetServer()
 	err = membership.AsRefusal(err)
 	p.recordDemotion(err)
-	readOnly := errors.Is(err, errRefusesWrites) || p.demotedAt != 0 && isReplica(err)
+	readOnly := errors.Is(err, errRefusesWrites) || p.isDemoted(err)
 	refused := readOnly || membership.IsRefusal(err)
 	if refused {
 		p.markRefused(err)
@@ -154,21 +154,13 @@ func (p *peer) reject(err error) {
 		p.refusal = nil
 		p.markDown(err)
 	}
-	switch {
-	case readOnly && isReplica(err): // it passes like an outage, but each hello costs the server two connections
-		p.hello.notBefore = b.now.Add(maxDownBackoff)
-	case refused && !readOnly:
+	if refused && !readOnly {
 		p.hello.notBefore = b.now.Add(refusedBackoff)
-	case p.link.GuardsLeases() && p.hello.failures < hurriedHellos: // it must reclaim before the pause of its rivals ends
-		p.hello.notBefore = b.now.Add(min(downBackoff(p.hello.failures), client.RedialInterval))
-	default:
-		p.hello.notBefore = b.now.Add(downBackoff(p.hello.failures))
-	}
-	if readOnly || !refused {
+		p.hello.failures = 0
+	} else { // a node that takes no writes is expected back, like one that is down
+		p.hello.notBefore = b.now.Add(p.outageBackoff(err))
 		p.hello.failures++
 		p.redialWhenIdle()
-	} else {
-		p.hello.failures = 0
 	}
 	b.machine.Refuse(b.now, p.Index, refused)
 }

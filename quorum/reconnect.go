@@ -10,11 +10,6 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// hurriedHellos is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
-// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
-// which is still well within the pause of the rivals.
-const hurriedHellos = 100
-
 var (
 	errPausedNode    = errors.New("paused after a reconnect or failover")
 	errRefusesWrites = errors.New("the server refuses writes")

@@ -181,17 +181,15 @@ func (w *waiter) cancelAttempt(l *lease) error {
 
 	undecided := verdict.Reason == client.ReasonUndecided
 	obstacle := reasonOf(verdict, votes)
+	ctxEnded := w.ctx.Err() != nil
 	switch {
 	case queued && undecided: // no node was asked
 		obstacle = backend.ErrOverloaded
-	case w.ctx.Err() == nil:
-	case !b.knowsOutage(verdict.Outcomes):
-		if errors.Is(obstacle, backend.ErrNoQuorum) && !verdict.Paused { // the nodes have not had their time
-			obstacle = nil
-		}
-	default: // the verdict may date from before the outage
+	case ctxEnded && b.knowsOutage(verdict.Outcomes): // the verdict may date from before the outage
 		obstacle = backend.ErrNoQuorum
-		b.markDownVotes(votes)
+		b.replaceVotesOfDownNodes(votes)
+	case ctxEnded && errors.Is(obstacle, backend.ErrNoQuorum) && !verdict.Paused: // the nodes have not had their time
+		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
 	if queued && !undecided && !b.isClosed() {

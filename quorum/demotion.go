@@ -1,0 +1,50 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
+)
+
+// isReplica reports whether err refuses a server because it is a replica.
+func isReplica(err error) bool {
+	unfit, ok := errors.AsType[*backend.UnfitError](err)
+	return ok && unfit.Reason == backend.UnfitReplica
+}
+
+// recordDemotion updates p.demotedAt after a hello that has failed with err. b.mu is held.
+func (p *peer) recordDemotion(err error) {
+	if p.demotedAt == 0 && p.wasAccepted && isReplica(err) {
+		p.demotedAt = p.backend.now
+	}
+}
+
+// isDemoted reports whether err refuses the node as a replica, although it was a master before. b.mu is held.
+func (p *peer) isDemoted(err error) bool { return p.demotedAt != 0 && isReplica(err) }
+
+// faultOf classifies why the node is blocked. In a planned failover an address leads to a replica for a
+// moment, so a node that has voted before counts as down, and as unfit only after ConnectWait. b.mu is held.
+func (p *peer) faultOf(err error) *client.Fault {
+	b := p.backend
+	if p.isDemoted(err) && b.now.Sub(p.demotedAt) < b.cfg.ConnectWait {
+		return &client.Fault{Kind: client.FaultDown, Err: err}
+	}
+	return asFault(err)
+}
+
+// lastingDemotion returns the error for a call that has waited in vain for nodes that have become
+// replicas, or nil if the other nodes would be a quorum. b.mu is held.
+func (b *Backend) lastingDemotion() error {
+	var refusals []error
+	for _, p := range b.peers {
+		if p.isDemoted(p.refusal) {
+			refusals = append(refusals, p.refusal)
+		}
+	}
+	if len(refusals) <= len(b.peers)-b.cfg.Quorum {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", backend.ErrNoQuorum, refusals[0])
+}
