@@ -20,7 +20,7 @@ import (
 //	phaseTrying   phaseWon      the store granted the lock, and the caller still wants it
 //	phaseTrying   phaseWaiting  the lock is held, and the caller may wait
 //	phaseTrying   phaseOutage   the store gave no usable answer, and neither ConnectWait nor FailFast ends the call
-//	phaseTrying   phaseFailed   in every other case
+//	phaseTrying   phaseFailed   in every other case, and if the try outlasts the caller's deadline
 //	phaseWaiting  phaseTrying   the claim was woken, or the next try is due
 //	phaseWaiting  phaseFailed   the caller's ctx or Wait ended, or Close started
 //	phaseOutage   phaseTrying   the backoff is over, and health.awaitRetry lets the attempt retry
@@ -49,8 +49,9 @@ type attempt struct {
 	trace *report.Trace
 	// newClaim is Store.Claim, or Mover.Adopt for a takeover.
 	newClaim claimFunc
-	request  backend.Request
-	start    time.Time
+	// request is also in lease, but a try in flight may replace that.
+	request backend.Request
+	start   time.Time
 
 	// sending counts the try in flight, which changes the next three fields. It may outlast a caller
 	// that has a deadline.
@@ -170,7 +171,8 @@ func (a *attempt) settleError(ctx context.Context) {
 	if ctx.Err() != nil && !isOutage(a.err) && !isRefusal(a.err) {
 		a.err = cmp.Or(a.backend.health.currentFailure(), a.err)
 	}
-	if demoted, ok := errors.AsType[demotedError](a.err); ok && !time.Now().Before(a.outageDeadline()) && a.inOutage() {
+	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
+	if demoted, ok := errors.AsType[demotedError](a.err); ok && waitedOut {
 		a.err = demoted.final()
 	}
 }

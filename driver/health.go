@@ -42,7 +42,8 @@ type health struct {
 	servedAt, failedAt time.Time
 	// outage is nil while the store is up.
 	outage *outage
-	// lastFailure is the error of the latest request that counts.failures includes.
+	// lastFailure is the error of the latest request that counts.failures includes, and
+	// lastFailureAt is when that request ended.
 	lastFailure   error
 	lastFailureAt time.Time
 	// voter is what the Observer knows of the store's vote.

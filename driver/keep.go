@@ -41,8 +41,8 @@ func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 	}
 	b := l.backend
 	timeout := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, adminTimeout))
-	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
 	callerCtx := ctx
+	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
 	ctx, cancel := withGracePeriod(ctx)
 	defer cancel()
 	go l.cancelAtDeadline(ctx, cancel)

@@ -34,8 +34,9 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 
 	a.tries++
 	a.tryStart = start
+	// The try may outlast this call, so it writes to these variables and not to a.turn or a.err.
 	turn, cancelled := a.turn, false
-	var request atomic.Pointer[storeTimeout]
+	var request atomic.Pointer[storeTimeout] // nil while the try waits in the limiter
 	a.sending.Add(1)
 	err, ended := wait.OnTime(ctx, func() error {
 		defer a.sending.Done()

@@ -27,7 +27,8 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 		idle = c.openPipe()
 	}
 	r, err := n.hello(ctx, h)
-	// Both say something about the old connection only. So callers are told of neither before a new one is tried.
+	// An idle connection may have been reset, or lead to a master that has become a replica. Callers
+	// hear of neither before a new connection has been tried.
 	wasReset := err != nil && ctx.Err() == nil && idle != nil && idle.wasReset()
 	if wasReset || ours && err == nil && r.Role != "master" {
 		r, err = n.hello(ctx, h)

@@ -71,7 +71,8 @@ func (c pinnedConn) Ping() {
 	}
 }
 
-// checkUrgently ends the connection if it has no more answers than these while a new one works.
+// checkUrgently tries a new connection without delay. If that works, and the pinned one still has only
+// this number of answers, it ends the pinned one.
 func (c pinnedConn) checkUrgently(answers int64) {
 	urgent := c.pipe.conn.target.urgent
 	urgent.Add(1)
