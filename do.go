@@ -3,12 +3,9 @@ package redlock
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -107,15 +104,6 @@ func (lk *Locker) releaseAfterBody(ctx context.Context, l *Lease) error {
 func (l *Lease) expiredSince(t time.Time) bool {
 	deadline := l.Deadline()
 	return t.Before(deadline) && !time.Now().Before(deadline)
-}
-
-// loggerOf returns the Logger of b, or the default for a backend of the user's own.
-func loggerOf(b backend.Backend) *slog.Logger {
-	if b, ok := b.(reporting); ok {
-		reporter, _ := b.Reporter()
-		return reporter.Logger
-	}
-	return report.New(nil, nil).Logger
 }
 
 // beginBody records that a body of Do runs under l, and holds h. It returns false once Close has started.

@@ -130,7 +130,7 @@ func (l *Lease) Release(ctx context.Context) error {
 // releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.
 func (l *Lease) releaseOnTime(ctx context.Context) error {
 	l.stop()
-	return wait.Change(ctx, "release", l.name, func() error { return l.Release(ctx) })
+	return wait.WriteOnTime(ctx, "release", l.name, func() error { return l.Release(ctx) })
 }
 
 // stop is the part of Release that concerns only this process. It may be repeated.

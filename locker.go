@@ -66,6 +66,15 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	return lk, nil
 }
 
+// loggerOf returns the Logger of b, or the default for a backend of the user's own.
+func loggerOf(b backend.Backend) *slog.Logger {
+	if b, ok := b.(reporting); ok {
+		reporter, _ := b.Reporter()
+		return reporter.Logger
+	}
+	return report.New(nil, nil).Logger
+}
+
 // TTL returns the default TTL, which applies when [AcquireOptions.TTL] is not set.
 func (lk *Locker) TTL() time.Duration { return lk.ttl }
 

@@ -42,7 +42,7 @@ func (l *Lease) EndMinHold(ctx context.Context) error {
 		return nil
 	}
 	tracked := l.locker.trackCall() // Close leaves the connections open for it
-	return wait.Change(ctx, "unkeep", l.name, func() error {
+	return wait.WriteOnTime(ctx, "unkeep", l.name, func() error {
 		if tracked {
 			defer l.locker.calls.Done()
 		}
@@ -82,7 +82,7 @@ func (l *Lease) storeMinHold(ctx context.Context, store func(backend.Keeper) err
 	if keeper == nil {
 		return err
 	}
-	return wait.Change(ctx, "keep", l.name, func() error {
+	return wait.WriteOnTime(ctx, "keep", l.name, func() error {
 		defer close(l.keepDone)
 		return store(keeper)
 	})

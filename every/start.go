@@ -59,7 +59,7 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 	}
 	if err != nil {
 		release := func() error { return lease.Release(ctx) }
-		return nil, oneline.Join(run.freePeriod(ctx, err), wait.Change(ctx, "release", name, release))
+		return nil, oneline.Join(run.freePeriod(ctx, err), wait.WriteOnTime(ctx, "release", name, release))
 	}
 	return run, nil
 }

@@ -79,10 +79,10 @@ func (o outcome[T]) replay() T {
 	return o.result
 }
 
-// Change is OnTime for the operation op, which stores or removes something under the lock name. If that
-// is late, the error says that it may remain in the store.
-func Change(ctx context.Context, op, name string, change func() error) error {
-	if err, done := OnTime(ctx, change); done {
+// WriteOnTime is OnTime for the operation op, which stores or removes something under the lock name. If
+// that is late, the error says that it may remain in the store.
+func WriteOnTime(ctx context.Context, op, name string, write func() error) error {
+	if err, done := OnTime(ctx, write); done {
 		return err
 	}
 	return &backend.QuorumError{Op: op, Name: name, Reasons: []error{context.DeadlineExceeded}, MayRemain: true}
