@@ -28,7 +28,7 @@ func (p *peer) whyDown() error {
 	return cmp.Or(p.lastErr, p.refusal)
 }
 
-// replaceVotesOfDownNodes replaces the votes of nodes that have gone down since by failures. b.mu is held.
+// replaceVotesOfDownNodes reports each node that is down now as failed, whatever it voted. b.mu is held.
 func (b *Backend) replaceVotesOfDownNodes(votes []backend.Vote) {
 	for i, p := range b.peers {
 		if err := p.whyDown(); err != nil {
