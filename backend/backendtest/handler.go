@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
 
@@ -22,7 +23,7 @@ import (
 type service struct {
 	*redlock.Locker
 	remote remote
-	log    *logRecorder
+	log    *testaid.Buffer
 	// sharesLogger is false for a backend of the user's own, for which the Locker logs to slog.Default.
 	sharesLogger bool
 }
@@ -31,7 +32,7 @@ type service struct {
 func (f *fixture) startService(o redlock.Options) service {
 	f.Helper()
 	f.need("Harness.Connect", f.harness.Connect != nil)
-	log := &logRecorder{}
+	log := &testaid.Buffer{}
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
 	b, network := f.harness.Connect(f.T, o)
 	s := service{remote: f.adoptRemote(b, network), log: log}
@@ -50,24 +51,6 @@ func (f *fixture) startService(o redlock.Options) service {
 }
 
 func doNothing(context.Context, *redlock.Lease) error { return nil }
-
-// logRecorder keeps the lines that a Locker logs.
-type logRecorder struct {
-	mu   sync.Mutex // guards text
-	text strings.Builder
-}
-
-func (r *logRecorder) Write(line []byte) (int, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.Write(line)
-}
-
-func (r *logRecorder) String() string {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.text.String()
-}
 
 // lockCall is one of the ways to take the lock name.
 type lockCall func(ctx context.Context, lk *redlock.Locker, name string) error

@@ -18,7 +18,7 @@ var mayImport = map[string][]string{
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
 	"backend":             {"fence"},
-	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report"},
+	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/testutil/testaid"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence"},
 
