@@ -115,7 +115,7 @@ func (p *peer) scheduleHello() {
 		return
 	}
 	if p.hello.timer == nil && !p.hello.inFlight {
-		p.hello.timer = time.AfterFunc(backoff, p.lockAndStartHello)
+		p.backend.startTimer(&p.hello.timer, backoff, p.startHello)
 	}
 }
 

@@ -74,18 +74,14 @@ func (p *peer) redialWhenIdle() {
 // b.mu is held.
 func (p *peer) helloWhenIdle(d time.Duration) {
 	b := p.backend
-	stopTimer(&p.idle.timer)
 	if b.askedForLock.Load() && !b.isClosed() {
-		p.idle.timer = time.AfterFunc(max(d, p.hello.notBefore.Sub(b.now)), p.startIdleHello)
+		b.startTimer(&p.idle.timer, max(d, p.hello.notBefore.Sub(b.now)), p.startIdleHello)
 	}
 }
 
-// startIdleHello is called by p.idle.timer.
+// startIdleHello is called by p.idle.timer. b.mu is held.
 func (p *peer) startIdleHello() {
-	b := p.backend
-	b.lockAndReadClock()
-	defer b.flushAndUnlock()
-	if !b.isClosed() && !p.hello.inFlight {
+	if !p.backend.isClosed() && !p.hello.inFlight {
 		p.idle.inFlight = true
 		p.startHello()
 	}

@@ -38,7 +38,7 @@ func (b *Backend) setListening(wanted bool) {
 	}
 	l.wanted = wanted
 	if !wanted {
-		l.linger = time.AfterFunc(lingerTime, b.stopListening)
+		b.startTimer(&l.linger, lingerTime, b.stopListening)
 		return
 	}
 	stopTimer(&l.linger)
@@ -52,14 +52,9 @@ func (b *Backend) setListening(wanted bool) {
 	}
 }
 
-// stopListening ends the subscriptions, unless a waiter has come meanwhile.
+// stopListening ends the subscriptions. b.mu is held.
 func (b *Backend) stopListening() {
-	b.lockAndReadClock()
-	defer b.flushAndUnlock()
 	l := &b.listener
-	if l.wanted || l.cancel == nil {
-		return
-	}
 	l.cancel()
 	l.cancel = nil
 	for _, p := range b.peers {

@@ -220,7 +220,6 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 		b.roster.EstimateFromStamp(p.quarantine, r, b.wall(), awake)
 		p.reportQuarantined(p.quarantine.EstimatedLeft(awake))
 		if !p.quarantine.StampDone { // its stamp may prove that it is over already
-			stopTimer(&p.pollTimer)
 			p.pollIn(0)
 		}
 	}

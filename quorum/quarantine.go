@@ -36,9 +36,10 @@ func (p *peer) schedulePoll() {
 	p.pollIn(delay)
 }
 
-// pollIn runs pollQuarantine after d. b.mu is held.
+// pollIn runs pollQuarantine after d, in place of a poll that is scheduled. b.mu is held.
 func (p *peer) pollIn(d time.Duration) {
-	p.pollTimer = time.AfterFunc(d, func() { p.pollQuarantine(p.backend.ctx) })
+	b := p.backend
+	b.startTimer(&p.pollTimer, d, func() { go p.pollQuarantine(b.ctx) })
 }
 
 // quarantineLeft returns how much longer q lasts. It first updates the length of q, which depends

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -43,6 +44,35 @@ func TestHolderSlowsDownInALongOutage(t *testing.T) {
 		c.nodes[0].Down(false)
 		time.Sleep(300 * time.Millisecond)
 		c.wantStored(keyOfX, true)
+	})
+}
+
+// The timers of all nodes are due together, and the first one starts the hellos to all nodes. The other
+// timers have already fired, and must not send a second hello.
+func TestHolderRedialsEachNodeOncePerInterval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 9)
+		hellos := make([]atomic.Int64, len(c.nodes))
+		b := c.openWith(&Config{BestEffort: true}, func(i int, n *memnode.Client) Node { return helloCountingNode{n, &hellos[i]} })
+		c.acquire(b, backend.Request{Name: "x", TTL: 30 * time.Second})
+		for range 10 {
+			c.onEachNode(func(m *memnode.Node) { m.Down(true) })
+			time.Sleep(time.Second)
+			synctest.Wait()
+			for i := range hellos {
+				hellos[i].Store(0)
+			}
+			const redials = 60
+			time.Sleep(redials * client.RedialInterval)
+			synctest.Wait()
+			for i := range hellos {
+				if got := hellos[i].Load(); got != redials {
+					t.Fatalf("n%d got %d hellos, want %d", i, got, redials)
+				}
+			}
+			c.onEachNode(func(m *memnode.Node) { m.Down(false) })
+			time.Sleep(5 * time.Second)
+		}
 	})
 }
 

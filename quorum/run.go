@@ -182,7 +182,23 @@ func (b *Backend) runDueTimers() {
 	b.timerDue = 0
 }
 
-// stopTimer stops the timer in *t, if there is one, and sets *t to nil.
+// startTimer replaces the timer in *t. After d, the new timer takes b.mu, sets *t to nil and calls f.
+// A timer that was stopped or replaced does nothing, even if it has already fired. The caller holds b.mu.
+func (b *Backend) startTimer(t **time.Timer, d time.Duration, f func()) {
+	stopTimer(t)
+	var timer *time.Timer
+	timer = time.AfterFunc(d, func() {
+		b.lockAndReadClock()
+		defer b.flushAndUnlock()
+		if *t == timer {
+			*t = nil
+			f()
+		}
+	})
+	*t = timer
+}
+
+// stopTimer stops the timer in *t, if there is one, and sets *t to nil. b.mu is held.
 func stopTimer(t **time.Timer) {
 	if *t != nil {
 		(*t).Stop()
