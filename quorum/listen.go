@@ -68,13 +68,15 @@ func (b *Backend) stopListening() {
 func (p *peer) keepListening(ctx context.Context) {
 	b := p.backend
 	for retries := 0; ctx.Err() == nil; retries++ {
-		timeout := time.AfterFunc(subscribeTimeout, func() { p.handleSubscribeTimeout(ctx) })
+		tryCtx, endTry := context.WithCancel(ctx)
+		timeout := time.AfterFunc(subscribeTimeout, func() { p.handleSubscribeTimeout(tryCtx) })
 		ready := func() {
 			retries = 0
 			p.handleSubscribed(ctx)
 		}
 		err := p.node.Listen(ctx, b.keys, b.id, ready, p.handleWake)
 		timeout.Stop()
+		endTry() // the timer may have fired already
 		p.handleUnsubscribed(ctx, err, retries)
 		pause := downBackoff(retries)
 		if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.Denied && retries > 0 && b.cfg.BestEffort {

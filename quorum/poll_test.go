@@ -93,6 +93,31 @@ func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
 	}
 }
 
+// The timeout fires as the subscription is cut, and must not count against it. Either may be handled first.
+func TestAWaiterStaysInTheQueueWhenItsSubscriptionIsCut(t *testing.T) {
+	for range 50 {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, 1)
+			c.holdFor(c.open(nil), 2*subscribeTimeout)
+			var wasCut atomic.Bool
+			cutOnce := func(r memnode.Request) {
+				if wasCut.Swap(true) {
+					r.Pass()
+					return
+				}
+				r.Body.(memnode.Subscription).Ready()
+				time.Sleep(subscribeTimeout)
+				r.Fail(errCutOff, true)
+			}
+			ts := newTaps()
+			c.acquire(c.open(func(i int, n *memnode.Client) Node { return ts.wrap(i, n.On(memnode.Listen, cutOnce)) }), request10s)
+			if tries := ts.count(protocol.Acquire); tries > 2 {
+				t.Fatalf("%d tries, want one before the wait and one after it", tries)
+			}
+		})
+	}
+}
+
 func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, ts := newMemCluster(t, 3), newTaps()
