@@ -22,14 +22,14 @@ const (
 	hurriedHellos = 100
 )
 
-// downBackoff returns the pause before the next try to reach a node. It doubles with each failure.
-func downBackoff(failures int) time.Duration {
-	return min(minDownBackoff<<min(failures, 10), maxDownBackoff)
+// downBackoff returns the pause before the next try to reach a node. It doubles with each failure, up to limit.
+func downBackoff(failures int, limit time.Duration) time.Duration {
+	return min(minDownBackoff<<min(failures, 10), limit)
 }
 
 // outageBackoff returns the pause after a hello that has found the node down or read-only. b.mu is held.
 func (p *peer) outageBackoff(err error) time.Duration {
-	backoff := downBackoff(p.hello.failures)
+	backoff := downBackoff(p.hello.failures, maxDownBackoff)
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
 		return maxDownBackoff

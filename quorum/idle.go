@@ -23,7 +23,8 @@ const (
 
 // idleState is when a node gets a hello that no call needs. Backend.mu guards it.
 type idleState struct {
-	// watched carried the last accepted hello. It is nil once it has ended, or if the node cannot tell.
+	// watched is the connection of the last accepted hello. It is nil once that has ended, or if the
+	// node cannot see its connections.
 	watched protocol.Connection
 	// timer starts the hello. It is nil unless one is scheduled.
 	timer *time.Timer
@@ -66,7 +67,7 @@ func (p *peer) handleClosed(c protocol.Connection) {
 func (p *peer) redialWhenIdle() {
 	p.idle.lastDue = 0
 	p.idle.spacing = 0
-	backoff := min(minDownBackoff<<min(p.hello.failures, 10), maxIdleRedial)
+	backoff := downBackoff(p.hello.failures, maxIdleRedial)
 	p.helloWhenIdle(time.Duration(float64(backoff) * p.backend.redialFactor))
 }
 

@@ -12,13 +12,14 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// idleProcess is a backend that has held one lock, and the count of its hellos to the first node.
+// idleProcess is a backend that has held one lock, and the count of its hellos.
 type idleProcess struct {
 	*Backend
 	hellos *atomic.Int64
 }
 
-// distantNode gets each hello a moment later, so that none meets a fault that takes no time.
+// distantNode delays each hello by a millisecond. A test can then close the node's connections by
+// taking it down and up again, without a hello finding it down in between.
 type distantNode struct{ Node }
 
 func (n distantNode) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
@@ -31,12 +32,7 @@ func (n distantNode) Hello(ctx context.Context, h protocol.Hello) (protocol.Hell
 
 func (c *memCluster) openCounted(cfg Config) idleProcess {
 	hellos := new(atomic.Int64)
-	b := c.openWith(&cfg, func(i int, n *memnode.Client) Node {
-		if i > 0 {
-			return n
-		}
-		return distantNode{helloCountingNode{n, hellos}}
-	})
+	b := c.openWith(&cfg, func(_ int, n *memnode.Client) Node { return distantNode{helloCountingNode{n, hellos}} })
 	return idleProcess{b, hellos}
 }
 

@@ -78,7 +78,7 @@ func (p *peer) keepListening(ctx context.Context) {
 		timeout.Stop()
 		endTry() // the timer may have fired already
 		p.handleUnsubscribed(ctx, err, retries)
-		pause := downBackoff(retries)
+		pause := downBackoff(retries, maxDownBackoff)
 		if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.Denied && retries > 0 && b.cfg.BestEffort {
 			pause = refusedSubscribeBackoff
 		}
