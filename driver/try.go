@@ -34,32 +34,21 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 
 	a.tries++
 	a.tryStart = start
-	// The try may outlast this call, so it writes to these variables and not to a.turn or a.err.
-	turn, cancelled := a.turn, false
-	var request atomic.Pointer[storeTimeout] // nil while the try waits in the limiter
+	pending := &pendingTry{turn: a.turn}
 	a.sending.Add(1)
 	err, ended := wait.OnTime(ctx, func() error {
 		defer a.sending.Done()
-		return a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error {
-			ctx, cancel := withGracePeriod(waitCtx)
-			defer cancel()
-			t := a.backend.health.withTimeout(ctx, timeout)
-			defer t.stop()
-			request.Store(t)
-			err := t.blame(a.sendTry(t, &turn))
-			cancelled = ctx.Err() != nil
-			return err
-		})
+		return a.backend.limiter.run(queueCtx, a.tryClass(), timeout, func() error { return a.sendWithTimeout(waitCtx, timeout, pending) })
 	})
 	if !ended {
-		if t := request.Load(); a.err == nil && t != nil && t.mostlyQueued() {
+		if a.err == nil && pending.mostlyQueued() {
 			a.err = rejectedError{backend.ErrOverloaded}
 		}
 		return false
 	}
 
 	overloaded := err == errQueueTimeout
-	abandoned := cancelled || overloaded || err == errQueueStalled
+	abandoned := pending.cancelled || overloaded || err == errQueueStalled
 	switch {
 	case abandoned && isOutage(err) && a.err != nil:
 		// We gave this try up ourselves, so it says nothing about the store. The caller is better
@@ -67,12 +56,40 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 	case overloaded:
 		a.err = rejectedError{backend.ErrOverloaded}
 	default:
-		a.turn = turn
+		a.turn = pending.turn
 		a.err = err
 	}
 	a.updateOutage(start, timeout)
 	a.emitFailedTry(start)
 	return true
+}
+
+// pendingTry is the state of one try. The try may outlast its caller, so it writes here and not to
+// a.turn or a.err. Until it has ended, the caller may only call mostlyQueued.
+type pendingTry struct {
+	turn Turn
+	// cancelled is set if the grace period ended before the request did.
+	cancelled bool
+	// timeout is nil while the try waits in the limiter.
+	timeout atomic.Pointer[storeTimeout]
+}
+
+// mostlyQueued reports whether the request has left the limiter, and has since mostly waited in other queues.
+func (p *pendingTry) mostlyQueued() bool {
+	t := p.timeout.Load()
+	return t != nil && t.mostlyQueued()
+}
+
+// sendWithTimeout is the part of try that runs once the limiter has let it through.
+func (a *attempt) sendWithTimeout(waitCtx context.Context, timeout time.Duration, pending *pendingTry) error {
+	ctx, cancel := withGracePeriod(waitCtx)
+	defer cancel()
+	t := a.backend.health.withTimeout(ctx, timeout)
+	defer t.stop()
+	pending.timeout.Store(t)
+	err := t.blame(a.sendTry(t, &pending.turn))
+	pending.cancelled = ctx.Err() != nil
+	return err
 }
 
 // tryClass returns the limiter's class for the next try. A new caller that has met an outage moves
