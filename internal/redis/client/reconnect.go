@@ -50,8 +50,8 @@ type reconnectState struct {
 	// paused is true while the node gets no acquire or join: until pausedUntil, and until both queues are empty.
 	paused      bool
 	pausedUntil Instant
-	// unproven is true from a sign of loss until the node next grants a lease to this process.
-	unproven bool
+	// lossSinceGrant is true from a sign of loss until the node next grants a lease to this process.
+	lossSinceGrant bool
 	// pausedAfterOutage is the pause's Fault.AfterOutage.
 	pausedAfterOutage bool
 	// toRestore has the leases that wait for their EventReconnected, and restoring those that have had it.
@@ -82,14 +82,16 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 		l.reconnects++
 		if pause := l.pauseAfterReconnect(now, info); pause > 0 {
 			l.pausedUntil = max(l.pausedUntil, now.Add(pause))
-			l.unproven = l.unproven || pause >= LossPause
+			l.lossSinceGrant = l.lossSinceGrant || pause >= LossPause
 		}
 		// Reclaims do not raise the counters, so an active client remembers the old number to recognise
 		// a second loss. An idle one must not, or it would pause whenever the server has closed its connection.
 		if (l.wasIdle(now) || l.wasUnused(now)) && !l.wasAway() {
 			l.highestCounter = 0
 		}
-		l.pausedAfterOutage = l.wasAway() && now.Sub(l.lastAway) < LossPause || l.paused && l.pausedAfterOutage
+		outageJustEnded := l.wasAway() && now.Sub(l.lastAway) < LossPause
+		pausedByEarlierOutage := l.paused && l.pausedAfterOutage
+		l.pausedAfterOutage = outageJustEnded || pausedByEarlierOutage
 		l.closedAt = 0
 		l.connectedAt = now
 		m.queueRestores(l)
@@ -97,7 +99,7 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 	} else if l.info.Connection == nil {
 		l.pauseAfterPromotion(now, info.PromotedAgo)
 		l.connectedAt = now
-	} else if l.wasAway() && l.unproven {
+	} else if l.wasAway() && l.lossSinceGrant {
 		// The node has refused requests since the loss, so holders may not have had their turn.
 		l.paused = true
 		l.pausedAfterOutage = true

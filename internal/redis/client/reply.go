@@ -161,7 +161,7 @@ func (m *Machine) deliver(now Instant, b *Batch, i int, r *protocol.Reply, resta
 		return
 	}
 	if ans.Code == protocol.Granted {
-		b.link.unproven = false
+		b.link.lossSinceGrant = false
 	}
 	m.releaseAgainIfUnacked(now, b.link, t, op)
 	m.reenterIfLost(b.link, t.attempt, ans)
