@@ -10,14 +10,14 @@ import (
 const (
 	// calmAfter is how often a topic is checked. One without a new record since the last check is over.
 	calmAfter = 10 * time.Second
-	// While a topic lasts, its repeats are summed up at intervals that double from firstReminder to lastReminder.
-	firstReminder = time.Minute
-	lastReminder  = 10 * time.Minute
+	// While a topic lasts, its repeats are summed up in reminders, at intervals that double between these two.
+	minReminderInterval = time.Minute
+	maxReminderInterval = 10 * time.Minute
 	// maxHolderLines is how many waits for a holder are logged before the rest count as repeats. Unlike
 	// an outage, each is news about one lock.
 	maxHolderLines = 5
-	// maxNodeLines is the same for each message about a node, provided that it comes at least flapGap
-	// after the one before. A second outage is news, whereas a state that flaps is not.
+	// maxNodeLines is how often a message about a node is logged before the rest count as repeats, so
+	// that a second outage shows at once. Within flapGap of the one before, it is always a repeat.
 	maxNodeLines = 3
 	flapGap      = time.Second
 )
@@ -97,7 +97,7 @@ func (f *repeatFilter) add(r slog.Record) {
 	defer f.mu.Unlock()
 	t := f.topics[key]
 	if t == nil {
-		t = &topic{messages: make(map[string]messageHistory), nextReminder: time.Now().Add(firstReminder), reminderInterval: firstReminder}
+		t = &topic{messages: make(map[string]messageHistory), nextReminder: time.Now().Add(minReminderInterval), reminderInterval: minReminderInterval}
 		t.timer = time.AfterFunc(calmAfter, func() { f.check(key, t) })
 		f.topics[key] = t
 	} else {
@@ -134,7 +134,7 @@ func (f *repeatFilter) check(key topicKey, t *topic) {
 	t.timer.Reset(calmAfter)
 	if now := time.Now(); !now.Before(t.nextReminder) {
 		f.writeRepeats(t)
-		t.reminderInterval = min(2*t.reminderInterval, lastReminder)
+		t.reminderInterval = min(2*t.reminderInterval, maxReminderInterval)
 		t.nextReminder = now.Add(t.reminderInterval)
 	}
 }
