@@ -17,6 +17,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -79,7 +80,7 @@ func TestFailFastOutlastsTheResetOfAnIdleConnection(t *testing.T) {
 		for range 10 {
 			hosts = append(hosts, open(t, []string{proxy.URL()}, redlock.Options{BestEffort: bestEffort, FailFast: true}))
 		}
-		pause(t.Context(), 10*time.Second+100*time.Millisecond)
+		stage.Sleep(t.Context(), 10*time.Second+100*time.Millisecond)
 		proxy.Abandon(true)
 		for i, lk := range hosts {
 			if _, err := lk.TryAcquire(t.Context(), fmt.Sprint("job/", i), nil); err != nil {
@@ -118,7 +119,7 @@ func TestHolderReclaimsOnceTheServerTakesWrites(t *testing.T) {
 	redis.Restart(0)
 	var tried sync.WaitGroup
 	tried.Go(func() { _, err = rival.TryAcquire(t.Context(), "import", nil) })
-	pause(t.Context(), 2*time.Second) // the length of the fault
+	stage.Sleep(t.Context(), 2*time.Second) // the length of the fault
 	allowWrites()
 	tried.Wait()
 	if !errors.Is(err, redlock.ErrHeld) {

@@ -19,6 +19,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -111,7 +112,8 @@ func (s *shop) count(status int) int {
 	return s.answers[status]
 }
 
-// submit charges an order, and retries as docs/recipes.md says: after 409, 503 and a refused connection.
+// submit charges an order. It retries after 409 and 503, as docs/recipes.md says, and after a refused
+// connection, because that request has reached no instance.
 func (s *shop) submit(order string) {
 	for s.t.Context().Err() == nil {
 		status, _, err := s.route().charge(s.t.Context(), order)
@@ -124,14 +126,7 @@ func (s *shop) submit(order string) {
 		if status != http.StatusConflict && status != http.StatusServiceUnavailable && !errors.Is(err, syscall.ECONNREFUSED) {
 			return
 		}
-		pause(s.t.Context(), 50*time.Millisecond)
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
+		stage.Sleep(s.t.Context(), 50*time.Millisecond)
 	}
 }
 
@@ -144,7 +139,7 @@ func (s *shop) open() (closeShop func()) {
 		wg.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				s.submit(fmt.Sprint(c, "-", i))
-				pause(ctx, 20*time.Millisecond)
+				stage.Sleep(ctx, 20*time.Millisecond)
 			}
 		})
 	}
@@ -289,7 +284,7 @@ func TestOrdersTellsOfALostLock(t *testing.T) {
 		defer breaker.Wait()
 		defer stop()
 		breaker.Go(func() {
-			pause(ctx, 10*time.Millisecond)
+			stage.Sleep(ctx, 10*time.Millisecond)
 			_ = operator.Break(ctx, "order/7", &redlock.BreakOptions{Now: true})
 		})
 		status, text, _ := in.charge(ctx, "7")
