@@ -80,7 +80,9 @@ func TestSentinelFailback(t *testing.T) {
 	s := sentinelStart(t, redisserver.SentinelOptions{DownAfter: sentinelsStay})
 	urls, first := []string{s.URL()}, s.Servers()[0]
 	idle := open(t, urls, &redlock.Options{Namespace: "idle"})
-	warmUp(t, idle)
+	// A Locker that has asked for a lock would reconnect by itself, and so see the master in between.
+	_, err := idle.Inspect(t.Context(), "x")
+	fixture.Must(t, err)
 	closeLocker(t, open(t, urls, &redlock.Options{Namespace: "new"}))
 
 	ctx := sentinelContext(t)
