@@ -27,6 +27,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -66,8 +67,14 @@ type arguments struct {
 	rounds   int
 }
 
+// pages returns the files that the flags name. A single run has none.
+func (a arguments) pages() []string {
+	all := []string{a.table, a.stores, a.recipes, a.bursts, a.restarts}
+	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
+}
+
 // page returns the file that the run writes to, or "" for a single run.
-func (a arguments) page() string { return cmp.Or(a.table, a.stores, a.recipes, a.bursts, a.restarts) }
+func (a arguments) page() string { return cmp.Or(a.pages()...) }
 
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	a, err := parse(args, stderr)
@@ -116,15 +123,22 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 			"on their stores sql, etcd, zookeeper")
 	f.StringVar(&c.Store, "store", "", "`kind` of own servers for redlock: redis (default), postgres, etcd, zookeeper")
 	f.StringVar(&c.Workload, "workload", load.Solo,
-		"solo (own names for each goroutine), hot (one name for all), keep (hold -leases) or first (open, and lock once)")
+		"solo (own names for each goroutine), hot (one name for all), keep (hold -leases), first (open, and lock once) "+
+			"or arrivals (requests for one name, at a -rate and with a -deadline)")
 	nodes := f.String("nodes", "", "`URLs` of the nodes, with commas; default: servers of its own")
 	f.IntVar(&c.N, "n", 5, "number of own servers")
 	f.StringVar(&c.Policy, "policy", "", "maxmemory-policy of own servers, which then have a memory limit")
 	f.BoolVar(&c.BestEffort, "best-effort", false, "redlock has best effort, and no init")
 	f.IntVar(&c.C, "c", 1, "goroutines in each process")
 	f.IntVar(&c.Procs, "procs", 1, "processes")
-	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 0 for solo)")
+	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 20ms for arrivals, 0 for solo)")
 	f.DurationVar(&c.Work, "work", 0, "time for which a caller of hot stays away between two locks")
+	f.Float64Var(&c.Rate, "rate", 0, "mean number of requests that arrive in a second, over all processes")
+	f.Func("deadline", "`times` that a request of arrivals has, with commas; each request gets one at random", func(list string) (err error) {
+		c.Deadlines, err = parseDurations(list)
+		return err
+	})
+	f.IntVar(&c.Slots, "slots", 0, "arrivals uses a semaphore of this size")
 	f.IntVar(&c.Batch, "batch", 1, "locks that raw takes with one call")
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
@@ -145,17 +159,8 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	if f.NArg() > 0 {
 		return a, fmt.Errorf("unexpected argument %q", f.Arg(0))
 	}
-	if a.table != "" && a.stores != "" {
-		return a, errors.New("give -table or -stores, not both")
-	}
-	if a.recipes != "" && cmp.Or(a.table, a.stores) != "" {
-		return a, errors.New("give -recipes without -table and -stores")
-	}
-	if a.bursts != "" && cmp.Or(a.table, a.stores, a.recipes) != "" {
-		return a, errors.New("give -bursts without -table, -stores and -recipes")
-	}
-	if a.restarts != "" && cmp.Or(a.table, a.stores, a.recipes, a.bursts) != "" {
-		return a, errors.New("give -restarts without -table, -stores, -recipes and -bursts")
+	if len(a.pages()) > 1 {
+		return a, errors.New("give only one of the flags that rewrite a FILE")
 	}
 	if stores.Of(*nodes) != stores.Redis || stores.IsRedisCluster(*nodes) {
 		c.Nodes = []string{*nodes} // its commas separate members
@@ -167,6 +172,18 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 		return a, fmt.Errorf("%d rounds", a.rounds)
 	}
 	return a, nil
+}
+
+func parseDurations(list string) ([]time.Duration, error) {
+	var all []time.Duration
+	for text := range strings.SplitSeq(list, ",") {
+		d, err := time.ParseDuration(text)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, d)
+	}
+	return all, nil
 }
 
 // defaultDuration is the length of a run without -d.

@@ -158,6 +158,29 @@ func TestCallersWorkBetweenLocks(t *testing.T) {
 	}
 }
 
+func TestArrivingRequestsFinish(t *testing.T) {
+	t.Parallel()
+	for _, lock := range []string{"-peer=redlock", "-peer=redsync", "-slots=2"} {
+		t.Run(lock, func(t *testing.T) {
+			t.Parallel()
+			r := measure(t, someCycled, lock, "-n", "1", "-procs", "2", "-workload", "arrivals", "-rate", "100", "-hold", "2ms", "-deadline", "50ms,200ms")
+			if r.CapacityPerS <= 0 || r.CapacityPerS > 1000 {
+				t.Error("the capacity makes no sense:", r.JSON())
+			}
+		})
+	}
+}
+
+func TestADeadlineCancelsTheWorkAndIsNoError(t *testing.T) {
+	t.Parallel()
+	// The lock lets every request start, so that the arbiter sees them overlap.
+	overlapped := func(r load.Result) bool { return r.Overlaps > 0 && r.ArrivedPerS > 0 }
+	r := measure(t, overlapped, "-peer", "naive", "-n", "1", "-workload", "arrivals", "-rate", "500", "-deadline", "10ms")
+	if r.HoldUs != 20_000 || r.CyclesPerS > 0 || r.CapacityPerS <= 0 || r.CapacityPerS > 50 {
+		t.Error(r.JSON())
+	}
+}
+
 func TestEachCallOfAProgramIsTimed(t *testing.T) {
 	t.Parallel()
 	for p, packages := range map[load.Program][]need.Package{

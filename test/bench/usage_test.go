@@ -22,9 +22,9 @@ func TestTheFlagsStay(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	want := []string{
-		"batch int", "best-effort", "bursts FILE", "c int", "cpuprofile FILE", "d duration", "freeze int", "hold duration", "json",
-		"latency duration", "leases int", "n int", "nodes URLs", "only text", "peer lock", "policy string", "procs int",
-		"recipes FILE", "restarts FILE", "rounds int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
+		"batch int", "best-effort", "bursts FILE", "c int", "cpuprofile FILE", "d duration", "deadline times", "freeze int", "hold duration", "json",
+		"latency duration", "leases int", "n int", "nodes URLs", "only text", "peer lock", "policy string", "procs int", "rate float",
+		"recipes FILE", "restarts FILE", "rounds int", "slots int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
 	}
 	if got := submatches(`(?m)^  -(.*)`, help.Bytes()); !slices.Equal(got, want) {
 		t.Errorf("the flags are %q, want %q", got, want)
@@ -49,8 +49,9 @@ func TestTheFieldsOfTheJSONStay(t *testing.T) {
 		"lock_max_us", "unlock_p50_us", "unlock_p99_us", "worker_min", "worker_max", "errors", "overlaps",
 	}
 	for args, want := range map[string][]string{
-		"-peer naive -n 1":                          always,
-		"-peer naive -n 1 -workload keep -leases 1": slices.Concat(always, []string{"leases", "cores", "memory_mb", "lost"}),
+		"-peer naive -n 1":                                                  always,
+		"-peer naive -n 1 -workload keep -leases 1":                         slices.Concat(always, []string{"leases", "cores", "memory_mb", "lost"}),
+		"-peer naive -n 1 -workload arrivals -rate 1 -deadline 1ms -hold 0": slices.Concat(always, []string{"arrived_per_s", "capacity_per_s", "share"}),
 	} {
 		line, _ := output(t, strings.Fields(args)...)
 		if !json.Valid(line) || bytes.Count(line, []byte("\n")) != 1 {
@@ -77,14 +78,14 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-peer sql":                            "one server",
 		"-store chubby":                        "there are redis, postgres",
 		"-store etcd -nodes x:1":               "not those of etcd",
-		"-table a -stores b":                   "not both",
-		"-table a -recipes b":                  "without -table",
+		"-table a -stores b":                   "only one of",
+		"-table a -recipes b":                  "only one of",
 		"-peer redislock":                      "on one node",
 		"-peer rueidislock":                    "on one node",
 		"-workload keep":                       "number of -leases",
 		"-leases 5":                            "number of -leases",
 		"-peer chubby":                         "there are etcd, naive, raw, redislock, redlock, redlock-prometheus, redsync, redsync-failfast, rueidislock, sql, zookeeper",
-		"-workload warm":                       "there are solo, hot, keep and first",
+		"-workload warm":                       "there are solo, hot, keep, first and arrivals",
 		"-workload first -c 2":                 "takes one lock",
 		"-policy x -nodes x:1":                 "get a policy",
 		"-peer raw -nodes redis+cluster://x:1": "a cluster is for",
@@ -98,6 +99,16 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-d -1s":                               "not positive",
 		"solo":                                 "unexpected argument",
 		"-rounds 0":                            "0 rounds",
+
+		"-rate 5":                                                    "only arrivals",
+		"-workload arrivals -deadline 1s":                            "needs a -rate",
+		"-workload arrivals -deadline 1s -rate NaN":                  "needs a -rate",
+		"-workload arrivals -rate 5":                                 "positive -deadline",
+		"-workload arrivals -rate 5 -deadline 1s,0s":                 "positive -deadline",
+		"-workload arrivals -rate 5 -deadline 1s,":                   "invalid duration",
+		"-workload arrivals -rate 5 -deadline 1s -c 2":               "leave -c out",
+		"-workload arrivals -rate 5 -deadline 1s -slots 257":         "1 to 256 slots",
+		"-workload arrivals -rate 5 -deadline 1s -slots 2 -peer raw": "only redlock",
 	} {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), strings.Fields(args), &stdout, &stderr); code != exitUsage {

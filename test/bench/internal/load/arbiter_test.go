@@ -16,7 +16,7 @@ func TestTokensAreInOrderOverAllProcesses(t *testing.T) {
 	t.Cleanup(func() { os.Remove(path) })
 	var arbiters [2]*arbiter
 	for i := range arbiters {
-		if arbiters[i], err = openArbiter(path); err != nil {
+		if arbiters[i], err = openArbiter(path, 1); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { arbiters[i].close() })

@@ -23,6 +23,8 @@ type arbiter struct {
 	page   []byte
 	inside *atomic.Int64
 	last   *atomic.Uint64 // token
+	// holders is how many may be inside at once.
+	holders int64
 }
 
 // newArbiterFile makes the file that arbiters open.
@@ -38,7 +40,7 @@ func newArbiterFile() (string, error) {
 	return f.Name(), err
 }
 
-func openArbiter(path string) (*arbiter, error) {
+func openArbiter(path string, holders int) (*arbiter, error) {
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
@@ -49,11 +51,11 @@ func openArbiter(path string) (*arbiter, error) {
 		return nil, fmt.Errorf("map %s: %w", path, err)
 	}
 	// The kernel hands out whole pages, so both are aligned.
-	return &arbiter{page, (*atomic.Int64)(unsafe.Pointer(&page[0])), (*atomic.Uint64)(unsafe.Pointer(&page[8]))}, nil
+	return &arbiter{page, (*atomic.Int64)(unsafe.Pointer(&page[0])), (*atomic.Uint64)(unsafe.Pointer(&page[8])), int64(holders)}, nil
 }
 
-// enter tells whether somebody else is inside.
-func (a *arbiter) enter() bool { return a.inside.Add(1) > 1 }
+// enter tells whether too many are inside now.
+func (a *arbiter) enter() bool { return a.inside.Add(1) > a.holders }
 
 // inOrder tells whether the token of a holder who has come in is larger than the last
 // one's. A token of 0 is none.

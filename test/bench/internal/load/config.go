@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"example.com/redlock/semaphore"
 	"example.com/redlock/test/bench/internal/peers"
 	"example.com/redlock/test/bench/internal/stores"
 )
@@ -22,6 +23,8 @@ const (
 	Hot   = "hot"   // one name for all
 	Keep  = "keep"  // many leases are held, and nothing else is done
 	First = "first" // one lock of a new process, whose time includes the opening
+	// Arrivals are requests for one name that come at a given rate, each with a deadline.
+	Arrivals = "arrivals"
 )
 
 // Config is one run.
@@ -38,11 +41,17 @@ type Config struct {
 	BestEffort bool
 	// C is how many goroutines each of Procs processes has.
 	C, Procs int
-	// Hold is how long a lock is held. Negative means 1 ms for Hot, and no time
-	// for Solo.
+	// Hold is how long a lock is held. Negative means 1 ms for Hot, 20 ms for
+	// Arrivals, and no time for Solo.
 	Hold time.Duration
 	// Work is how long each caller of Hot stays away between a release and its next lock.
 	Work time.Duration
+	// Rate is the mean number of requests of Arrivals in a second, over all processes.
+	Rate float64
+	// Deadlines are the times that requests of Arrivals have. Each request gets one of them at random.
+	Deadlines []time.Duration
+	// Slots makes the lock of Arrivals a semaphore of that size.
+	Slots int
 	// Batch is how many locks raw takes with one call.
 	Batch int
 	// Leases is how many each process holds for Keep.
@@ -57,22 +66,22 @@ type Config struct {
 	CPUProfile string
 }
 
-const hotHold = time.Millisecond
+var defaultHolds = map[string]time.Duration{Hot: time.Millisecond, Arrivals: 20 * time.Millisecond}
+
+// The limits of Config.Rate. Each request is a goroutine that lives until its deadline.
+const minRate, maxRate = 1, 100_000
 
 // Check completes c with defaults and reports what cannot be run.
 func (c *Config) Check() error {
 	if c.Hold < 0 {
-		c.Hold = 0
-		if c.Workload == Hot {
-			c.Hold = hotHold
-		}
+		c.Hold = defaultHolds[c.Workload]
 	}
 	if err := peers.Check(c.Peer); err != nil {
 		return err
 	}
 	switch {
-	case !slices.Contains([]string{Solo, Hot, Keep, First}, c.Workload):
-		return fmt.Errorf("no workload %q: there are %s, %s, %s and %s", c.Workload, Solo, Hot, Keep, First)
+	case !slices.Contains([]string{Solo, Hot, Keep, First, Arrivals}, c.Workload):
+		return fmt.Errorf("no workload %q: there are %s, %s, %s, %s and %s", c.Workload, Solo, Hot, Keep, First, Arrivals)
 	case c.Workload == First && c.C != 1:
 		return errors.New("first takes one lock: leave -c out")
 	case c.Leases < 0 || (c.Leases > 0) != (c.Workload == Keep):
@@ -98,7 +107,27 @@ func (c *Config) Check() error {
 	case len(c.Nodes) == 0 && (c.N < 1 || c.Freeze < 0 || c.Freeze > c.N):
 		return fmt.Errorf("cannot freeze %d of %d servers", c.Freeze, c.N)
 	}
-	return c.checkStore()
+	return cmp.Or(c.checkArrivals(), c.checkStore())
+}
+
+func (c *Config) checkArrivals() error {
+	switch {
+	case c.Workload != Arrivals:
+		if c.Rate != 0 || len(c.Deadlines) > 0 || c.Slots != 0 {
+			return errors.New("only arrivals takes -rate, -deadline and -slots")
+		}
+	case !(c.Rate >= minRate && c.Rate <= maxRate):
+		return fmt.Errorf("arrivals needs a -rate from %d to %d", minRate, maxRate)
+	case len(c.Deadlines) == 0 || slices.Min(c.Deadlines) <= 0:
+		return errors.New("arrivals needs a positive -deadline")
+	case c.C != 1:
+		return errors.New("arrivals starts a goroutine for each request: leave -c out")
+	case c.Slots < 0 || c.Slots > semaphore.MaxSlots:
+		return fmt.Errorf("a semaphore has 1 to %d slots", semaphore.MaxSlots)
+	case c.Slots > 0 && c.Peer != "redlock":
+		return errors.New("only redlock has a semaphore")
+	}
+	return nil
 }
 
 func (c *Config) checkStore() error {
@@ -118,8 +147,8 @@ func (c *Config) checkStore() error {
 	case c.onCluster():
 	case c.Store == stores.Redis:
 		return c.checkNodes()
-	case c.Freeze > 0 || c.Latency > 0 || c.Workload == Keep || c.Policy != "" || c.BestEffort:
-		return errors.New("-freeze, -latency, -policy, -best-effort and keep are for redis")
+	case c.Freeze > 0 || c.Workload == Keep || c.Policy != "" || c.BestEffort:
+		return errors.New("-freeze, -policy, -best-effort and keep are for redis")
 	case c.Store == stores.Postgres && cmp.Or(len(c.Nodes), c.N) != 1:
 		return errors.New("postgres is one server: give -n 1, or one URL")
 	case c.Peer == "sql" && c.Workload != Solo:
@@ -176,6 +205,8 @@ type Result struct {
 	Overlaps int64 `json:"overlaps"`
 	// Holding is nil but for Keep.
 	*Holding
+	// Serving is nil but for Arrivals. CyclesPerS and the times are then those of requests that finished.
+	*Serving
 
 	// FirstError says what the first of the errors was.
 	FirstError string `json:"-"`
@@ -193,6 +224,16 @@ type Holding struct {
 	MemoryMB float64 `json:"memory_mb"`
 	// Lost counts leases that were not taken, or whose release failed. They are among the errors, too.
 	Lost int64 `json:"lost"`
+}
+
+// Serving compares the requests that finished with those that could have.
+type Serving struct {
+	// ArrivedPerS differs from Config.Rate by chance.
+	ArrivedPerS float64 `json:"arrived_per_s"`
+	// CapacityPerS is the rate of one caller in a loop, times the slots of a semaphore.
+	CapacityPerS float64 `json:"capacity_per_s"`
+	// Share is the rate of finished requests, divided by the smaller of these two rates.
+	Share float64 `json:"share"`
 }
 
 // JSON returns r as one line.

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -44,7 +43,7 @@ func Run(ctx context.Context, c Config) (Result, error) {
 type runner struct {
 	config  Config
 	servers *stores.Servers // nil if the nodes were given
-	proxies []*faultproxy.Proxy
+	proxies faultproxy.Network
 	urls    []string // as the workers see the nodes
 	arbiter string
 	workers []*process
@@ -59,12 +58,13 @@ func startRunner(ctx context.Context, c Config) (*runner, error) {
 			return r, err
 		}
 	}
+	var err error
 	if c.Latency > 0 {
-		if err := r.delay(); err != nil {
+		r.urls, r.proxies, err = stores.Far(r.urls, c.Latency)
+		if err != nil {
 			return r, err
 		}
 	}
-	var err error
 	r.arbiter, err = newArbiterFile()
 	if err != nil {
 		return r, err
@@ -103,26 +103,6 @@ func (r *runner) nodes() int {
 		return len(stores.Addrs(r.urls[0]))
 	}
 	return len(r.urls)
-}
-
-// delay puts a proxy before each node: half of the latency on each way.
-func (r *runner) delay() error {
-	for i, node := range r.urls {
-		u, err := url.Parse(node)
-		if err != nil {
-			return err
-		}
-		p, err := faultproxy.Start(u.Host)
-		if err != nil {
-			return err
-		}
-		r.proxies = append(r.proxies, p)
-		p.SetDelay(faultproxy.ToServer, r.config.Latency/2)
-		p.SetDelay(faultproxy.ToClient, r.config.Latency/2)
-		u.Host = p.Addr()
-		r.urls[i] = u.String()
-	}
-	return nil
 }
 
 // measure lets all workers begin at the same time, once all are warm. It returns what they
@@ -194,13 +174,10 @@ func (r *runner) reports() ([]report, error) {
 }
 
 func (r *runner) stop() error {
-	var errs []error
 	for _, w := range r.workers {
 		w.kill()
 	}
-	for _, p := range r.proxies {
-		errs = append(errs, p.Close())
-	}
+	errs := []error{r.proxies.Close()}
 	if r.servers != nil {
 		errs = append(errs, r.servers.Stop())
 	}
@@ -301,6 +278,9 @@ func (c Config) result(nodes int, reports []report, requests int64) Result {
 		cycles += n
 	}
 	r.CyclesPerS = float64(int64(float64(cycles)/c.Duration.Seconds()*10)) / 10
+	if c.Workload == Arrivals {
+		r.Serving = serving(r.CyclesPerS, float64(sum.Arrived)/c.Duration.Seconds(), sum.Capacity)
+	}
 	r.RequestsPerCycle = float64(requests*100/max(cycles, 1)) / 100
 	for _, p := range []struct {
 		to      *float64
@@ -314,4 +294,13 @@ func (c Config) result(nodes int, reports []report, requests int64) Result {
 	}
 	r.LockMaxUs = micros(sum.Lock.Max())
 	return r
+}
+
+// serving compares three rates of requests.
+func serving(finished, arrived, capacity float64) *Serving {
+	s := &Serving{ArrivedPerS: math.Round(arrived*10) / 10, CapacityPerS: math.Round(capacity*10) / 10}
+	if possible := min(arrived, capacity); possible > 0 {
+		s.Share = math.Round(finished/possible*1000) / 1000
+	}
+	return s
 }

@@ -42,6 +42,9 @@ type report struct {
 	// Cores, Memory (in bytes) and Lost are those of Holding.
 	Cores, Memory float64
 	Lost          int64
+	// Arrived counts the requests of Arrivals. Only the first process reports a Capacity.
+	Arrived  int64
+	Capacity float64
 }
 
 // IsWorker tells whether this process was started to be a worker. Then it is to
@@ -119,11 +122,14 @@ const openWithin = 20 * time.Second
 func newWorker(ctx context.Context, t task) (*worker, error) {
 	ctx, cancel := context.WithTimeout(ctx, openWithin)
 	defer cancel()
-	a, err := openArbiter(t.Arbiter)
+	a, err := openArbiter(t.Arbiter, t.Config.holders())
 	if err != nil {
 		return nil, err
 	}
-	s := peers.Settings{Nodes: t.Nodes, Own: t.Own, Goroutines: t.Config.C, Latency: t.Config.Latency, BestEffort: t.Config.BestEffort}
+	s := peers.Settings{
+		Nodes: t.Nodes, Own: t.Own, Goroutines: t.Config.C, Latency: t.Config.Latency, BestEffort: t.Config.BestEffort,
+		Slots: t.Config.Slots, Deadlines: t.Config.Workload == Arrivals,
+	}
 	if t.Config.Workload == First {
 		return &worker{task: t, peer: &unopened{name: t.Config.Peer, settings: s}, arbiter: a}, nil
 	}
@@ -181,27 +187,29 @@ func (w *worker) measure(ctx context.Context) report {
 		return w.keep(ctx)
 	case First:
 		return w.first(ctx)
+	case Arrivals:
+		return w.arrivals(ctx)
 	}
 	shared := []string{w.name("hot", 0)}
 	return w.all(ctx, c.Duration, func(ctx context.Context, g int, r *report) {
 		if c.Workload == Hot {
 			w.cycle(ctx, shared, c.Hold, w.arbiter, r)
-			stayAway(ctx, c.Work)
+			_ = idle(ctx, c.Work) // it only ends early with the run
 		} else {
 			w.cycle(ctx, w.names("solo", g), c.Hold, nil, r)
 		}
 	})
 }
 
-// stayAway stands for a caller's work between two locks. It uses no processor, and ends with the run.
-func stayAway(ctx context.Context, d time.Duration) {
-	if d == 0 {
-		return
+// idle stands for work that uses no processor. It returns an error if ctx has ended.
+func idle(ctx context.Context, d time.Duration) error {
+	if d > 0 {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
 	}
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	return ctx.Err()
 }
 
 // all runs cycle in all goroutines, again and again for the given time, and
@@ -235,18 +243,16 @@ func (r *report) add(part *report) {
 	r.Cores += part.Cores
 	r.Memory += part.Memory
 	r.Lost += part.Lost
+	r.Arrived += part.Arrived
+	r.Capacity += part.Capacity
 	r.Overlaps += part.Overlaps
 	if r.FirstError == "" {
 		r.FirstError = part.FirstError
 	}
 }
 
-const (
-	// errorPause keeps a peer that fails at once from failing a million times.
-	errorPause = time.Millisecond
-	// unlockWithin bounds an unlock for which a peer has no bound of its own.
-	unlockWithin = 10 * time.Second
-)
+// errorPause keeps a peer that fails at once from failing a million times.
+const errorPause = time.Millisecond
 
 var errOrder = errors.New("a token that is not larger than the last holder's")
 
@@ -257,8 +263,7 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 	held, err := w.peer.Lock(ctx, names)
 	locked := time.Now()
 	if err != nil {
-		// A server that was told the deadline may act on it before ctx does.
-		if end, _ := ctx.Deadline(); ctx.Err() != nil || locked.After(end) {
+		if cutOff(ctx) {
 			r.Lock.AtLeast(locked.Sub(asked))
 			return
 		}
@@ -266,11 +271,8 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 		time.Sleep(errorPause)
 		return
 	}
-	if a != nil && a.enter() {
-		r.Overlaps++
-	}
-	if a != nil && !a.inOrder(held.Token) {
-		r.failed(errOrder)
+	if a != nil {
+		r.enter(a, held.Token)
 	}
 	if holdFor > 0 {
 		hold(holdFor)
@@ -278,7 +280,7 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 	if a != nil {
 		a.leave()
 	}
-	unlockCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockWithin)
+	unlockCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.UnlockWithin)
 	defer cancel()
 	giving := time.Now()
 	err = held.Unlock(unlockCtx)
@@ -289,6 +291,23 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 	}
 	r.Unlock.Add(time.Since(giving))
 	r.Cycles[0] += int64(len(names))
+}
+
+// cutOff reports whether the time of a call is over. A server that was told the deadline may act on
+// it before ctx does.
+func cutOff(ctx context.Context) bool {
+	end, _ := ctx.Deadline()
+	return ctx.Err() != nil || time.Now().After(end)
+}
+
+// enter tells the arbiter of a new holder, and counts what is wrong with it.
+func (r *report) enter(a *arbiter, token uint64) {
+	if a.enter() {
+		r.Overlaps++
+	}
+	if !a.inOrder(token) {
+		r.failed(errOrder)
+	}
 }
 
 func (r *report) failed(err error) {

@@ -11,7 +11,7 @@ import (
 
 // collectedPeer is redlockPeer with the Prometheus collector as its Observer.
 type collectedPeer struct {
-	Peer
+	redlockPeer
 	registry *prometheus.Registry
 }
 
@@ -28,7 +28,7 @@ func openCollected(ctx context.Context, s Settings) (Peer, error) {
 
 // Close fails if the collector has seen no call, because the run has not measured its cost then.
 func (p collectedPeer) Close() error {
-	closeErr := p.Peer.Close()
+	closeErr := p.redlockPeer.Close()
 	families, err := p.registry.Gather()
 	for _, family := range families {
 		for _, metric := range family.GetMetric() {

@@ -45,6 +45,10 @@ type Settings struct {
 	Latency time.Duration
 	// BestEffort is the option of redlock. The other locks on Redis have nothing else.
 	BestEffort bool
+	// Slots makes Do of redlock use a semaphore of that size.
+	Slots int
+	// Deadlines tells that callers will often run out of time.
+	Deadlines bool
 }
 
 var built = map[string]func(context.Context, Settings) (Peer, error){

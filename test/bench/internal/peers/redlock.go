@@ -16,13 +16,22 @@ import (
 // that of the others is.
 type redlockPeer struct{ lk *redlock.Locker }
 
-func openRedlock(ctx context.Context, s Settings) (Peer, error) { return openObserved(ctx, s, nil) }
-
-// openObserved is openRedlock with an Observer, which may be nil.
-func openObserved(ctx context.Context, s Settings, observer redlock.Observer) (Peer, error) {
-	lk, err := openLocker(ctx, s.Nodes, &redlock.Options{BestEffort: s.BestEffort, Observer: observer})
+func openRedlock(ctx context.Context, s Settings) (Peer, error) {
+	p, err := openObserved(ctx, s, nil)
 	if err != nil {
 		return nil, err
+	}
+	if s.Slots > 0 {
+		return semaphorePeer{p, s.Slots}, nil
+	}
+	return p, nil
+}
+
+// openObserved opens a redlockPeer with an Observer, which may be nil.
+func openObserved(ctx context.Context, s Settings, observer redlock.Observer) (redlockPeer, error) {
+	lk, err := openLocker(ctx, s.Nodes, &redlock.Options{BestEffort: s.BestEffort, Observer: observer})
+	if err != nil {
+		return redlockPeer{}, err
 	}
 	if s.BestEffort {
 		return redlockPeer{lk}, nil
@@ -30,7 +39,7 @@ func openObserved(ctx context.Context, s Settings, observer redlock.Observer) (P
 	// Servers that were given may be new, too. On others it changes nothing.
 	if _, err := lk.Init(ctx, nil); err != nil && s.Own {
 		_ = lk.Close(ctx) // the first error says more
-		return nil, err
+		return redlockPeer{}, err
 	}
 	return redlockPeer{lk}, nil
 }
@@ -61,6 +70,10 @@ func (p redlockPeer) Lock(ctx context.Context, names []string) (Held, error) {
 		return Held{}, err
 	}
 	return Held{Unlock: l.Release, Token: uint64(l.Token())}, nil
+}
+
+func (p redlockPeer) do(ctx context.Context, name string, body Body) error {
+	return p.lk.Do(ctx, name, nil, func(ctx context.Context, l *redlock.Lease) error { return body(ctx, uint64(l.Token())) })
 }
 
 func (p redlockPeer) Close() error {

@@ -23,7 +23,8 @@ import (
 //   - tries: as many as fit into the run, in place of 32, after which it would
 //     give up on a contended name;
 //   - ContextTimeoutEnabled, without which go-redis ignores the node timeout
-//     that redsync asks for (a twentieth of the expiry);
+//     that redsync asks for (a twentieth of the expiry). It stays off if callers
+//     have deadlines, because a SET that is cut off can block the lock for a TTL;
 //   - Unlock gets the same node timeout, for which redsync has no default: a
 //     frozen node would hold it up for go-redis's read timeouts;
 //   - with distant nodes, a pool that has a connection for every goroutine. On
@@ -57,13 +58,13 @@ func openRedsync(s Settings, failFast bool) (Peer, error) {
 
 func redsyncClient(url string, s Settings) (redis.UniversalClient, error) {
 	if stores.IsRedisCluster(url) {
-		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: stores.Addrs(url), ContextTimeoutEnabled: true}), nil
+		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: stores.Addrs(url), ContextTimeoutEnabled: !s.Deadlines}), nil
 	}
 	o, err := redis.ParseURL(url)
 	if err != nil {
 		return nil, err
 	}
-	o.ContextTimeoutEnabled = true
+	o.ContextTimeoutEnabled = !s.Deadlines
 	if s.Latency > 0 {
 		o.PoolSize = max(10*runtime.GOMAXPROCS(0), s.Goroutines)
 	}
