@@ -46,6 +46,7 @@ type Attempt struct {
 
 	retryState
 	queueState
+	handOverState
 	reclaimState
 
 	phase  phase
@@ -69,14 +70,14 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 	a.checkValidity(now) // no answer counts after the end: a rival may have held the name since
 	switch ev.Kind {
 	case EventBegin:
-		a.begin(now, ev.LocalWaiters)
+		a.begin(now, ev)
 	case EventStartRound:
 		a.handleStartRound(now, ev)
 	case EventAnswered, EventFailed:
 		a.handleOutcome(now, ev)
 	case EventDistrusted:
 		a.distrust(now, ev.Node)
-	case EventWoken, EventReenter, EventFirstInProcess, EventQueueUnreachable, EventUnsubscribed:
+	case EventWoken, EventReenter, EventFirstInProcess, EventLocalRelease, EventQueueUnreachable, EventUnsubscribed:
 		a.stepQueue(now, ev)
 	case EventTimer:
 		a.tick(now)

@@ -13,7 +13,7 @@
 //	round.go      collecting votes; token.go makes sure of the fencing token
 //	outcome.go    what one node said; inquiry.go asks who holds the name
 //	verdict.go    why a round was lost; retry.go, failfast.go and backoff.go decide what follows
-//	queue.go      waiting in the queue
+//	queue.go      waiting in the queue; handover.go has two shortcuts through it
 //	validity.go   until when a lease is held
 //	renewal.go    keeping the lease; reclaim.go gets it back from a node that has lost it
 //	release.go    releasing it; move.go hands it over instead
@@ -21,7 +21,7 @@
 // A Machine is one process, with all its attempts and a Link for each node:
 //
 //	machine.go    steps the attempts, and limits the open rounds; timers.go orders their timers
-//	waiters.go    its callers in the queue; contested.go has the names that it probes first
+//	waiters.go    its callers in the queue; recent.go has the names that were recently in demand
 //	task.go       an operation on its way to a node
 //	link.go       the queues of tasks for a node; batch.go makes a Batch of them
 //	hello.go      whether a node may be used

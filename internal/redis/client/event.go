@@ -28,6 +28,8 @@ const (
 	// EventFirstInProcess means that the caller is now the first of its process in the queue. It sends
 	// the heartbeats from At on.
 	EventFirstInProcess
+	// EventLocalRelease means that the holder, which belongs to the same process, has just sent its release.
+	EventLocalRelease
 	// EventQueueUnreachable means that the first caller of the process has not reached the queue since At.
 	EventQueueUnreachable
 	// EventUnsubscribed means that the process cannot subscribe to wakes at enough nodes.
@@ -55,6 +57,8 @@ type Event struct {
 	Kind EventKind
 	// LocalWaiters (Begin, StartRound) is true if other callers of the process wait in the queue for the name.
 	LocalWaiters bool
+	// HandedOver (Begin) is true if a release of the name by the process has just woken a waiter.
+	HandedOver bool
 	// Contested (StartRound) is true if a caller of the process has recently found the name taken.
 	Contested bool
 	// CannotSubscribe (StartRound) is true if too few nodes could wake the process.
@@ -70,6 +74,8 @@ type Event struct {
 	Reconnects uint32
 	// Node (Distrusted, Woken, Reenter, Reconnected) is the index of the node.
 	Node int
+	// LocalAhead (Answered, to an Enter) is how many waiters of the process came before the caller.
+	LocalAhead int
 	// At (FirstInProcess, QueueUnreachable) is explained at those kinds.
 	At Instant
 	// Blocked (StartRound) has, for each node, the reason why it gets no frame, or nil.
@@ -82,7 +88,8 @@ type Event struct {
 	Sent Instant
 	// Lasts (Answered) is how long after Sent the node keeps the key that it stored or extended.
 	Lasts time.Duration
-	// Highest (Answered, Woken) is the larger of the node's counter and its floor.
+	// Highest (Answered, Woken) is the larger of the node's counter and its floor. In a LocalRelease it
+	// is the holder's token.
 	Highest uint64
 }
 

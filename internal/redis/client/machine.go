@@ -39,12 +39,15 @@ type Host interface {
 //  3. ping the connection that NextPing returns, for each link;
 //  4. arrange for Tick to be called at Due.
 type Machine struct {
-	cfg       Config
-	host      Host
-	links     []Link
-	timers    timerHeap
-	waiters   waiters
-	contested contested
+	cfg     Config
+	host    Host
+	links   []Link
+	timers  timerHeap
+	waiters waiters
+	// contested has the names that callers have recently found taken.
+	contested recentNames
+	// handedOver has the names whose last release has recently woken a waiter.
+	handedOver recentNames
 
 	// rounds is the number of attempts in phaseVoting.
 	rounds int
@@ -78,17 +81,20 @@ type pendingEvent struct {
 
 // schedulerState records where the Machine has filed an attempt, so that it sees what a step has changed.
 type schedulerState struct {
-	heapIndex int32 // its index in Machine.timers plus 1, or 0 if it is not there
-	inRound   bool  // it counts in Machine.rounds
-	guarded   bool  // it counts in Machine.guarded
-	inQueue   bool  // it is in waiters.byName
-	hasPlace  bool  // it is in waiters.byPlace
-	polling   bool  // it counts in waiters.polling
+	arrival   uint64 // orders the attempts in waiters.byName
+	heapIndex int32  // its index in Machine.timers plus 1, or 0 if it is not there
+	inRound   bool   // it counts in Machine.rounds
+	guarded   bool   // it counts in Machine.guarded
+	inQueue   bool   // it is in waiters.byName
+	hasPlace  bool   // it is in waiters.byPlace
+	polling   bool   // it counts in waiters.polling
 }
 
 // NewMachine returns a machine that has not said hello to any node yet.
 func NewMachine(cfg Config, host Host) *Machine {
 	m := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), blocked: make([]*Fault, cfg.Nodes), waiters: newWaiters()}
+	m.contested.span = contestedFor
+	m.handedOver.span = handedOverFor
 	for i := range m.links {
 		m.links[i] = Link{node: i, Clock: NewClockWatch(cfg.MaxTTL, cfg.Drift.Rate), seen: make(map[int]uint64)}
 	}
@@ -104,7 +110,16 @@ func (m *Machine) NewAttempt(r Request) *Attempt { return NewAttempt(&m.cfg, r) 
 // Do handles what a caller asks for: EventBegin, EventCancel, EventExtend, EventStopRenewal,
 // EventRelease or EventMove. With EventTimer the attempt only checks the time.
 func (m *Machine) Do(now Instant, a *Attempt, k EventKind) {
-	m.step(now, a, &Event{Kind: k, LocalWaiters: k == EventBegin && m.waiters.has(a.req.Name)})
+	ev := Event{Kind: k}
+	if k == EventBegin {
+		ev.LocalWaiters = m.waiters.has(a.req.Name)
+		ev.HandedOver = m.justHandedOver(now, a.req.Name)
+	}
+	held := a.Held()
+	m.step(now, a, &ev)
+	if held && a.phase == phaseReleasing {
+		m.tellSuccessor(now, a)
+	}
 	if k == EventMove {
 		m.dropUnwanted(now, a)
 	}
@@ -195,7 +210,7 @@ func (m *Machine) step(now Instant, a *Attempt, ev *Event) {
 		case EffectWithdrew:
 			m.withdrawFollowers(a)
 		default:
-			m.contested.observe(now, a, e.Kind)
+			m.updateRecent(now, a, e.Kind)
 			m.host.Notify(now, a, *e)
 		}
 	}

@@ -47,7 +47,7 @@ type transition struct{ from, to phase }
 // transitions lists every change of phase, with its cause and the function that makes it.
 var transitions = []transition{
 	{phaseReady, phaseVoting},  // the Machine has room: startRound
-	{phaseReady, phaseWaiting}, // other callers of the process already wait: enterQueue
+	{phaseReady, phaseWaiting}, // others are known to wait: enterQueue
 
 	{phaseVoting, phaseHolding}, // a quorum has voted, and witnessed the token: win
 	{phaseVoting, phaseJudging}, // the round is lost outside the queue, or only probes: loseRound
@@ -61,7 +61,7 @@ var transitions = []transition{
 	{phaseBackoff, phaseReady},   // the pause is over, outside the queue: endBackoff
 	{phaseBackoff, phaseWaiting}, // the pause is over, in the queue: endBackoff
 
-	{phaseWaiting, phaseReady}, // the caller is woken, or withdraws: awaitWakes, heartbeat, withdraw, stepQueue
+	{phaseWaiting, phaseReady}, // the caller is woken, expects to be, or leaves: awaitWakes, heartbeat, withdraw, stepQueue, handleEnter
 
 	// The caller cancels while it waits in the queue: cancel.
 	{phaseReady, phaseLeaving},

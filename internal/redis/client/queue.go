@@ -54,6 +54,8 @@ type queueState struct {
 type nodeQueueState struct {
 	// ahead is the number of waiters before the caller there.
 	ahead int32
+	// onlyLocalAhead is true if the process had at least as many earlier waiters itself when the node said so.
+	onlyLocalAhead bool
 	// mayHavePlace is true from the write of an Enter until the node has confirmed the removal.
 	mayHavePlace bool
 	// enterUnwritten is true while an Enter waits to be written.
@@ -180,12 +182,18 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 		return
 	}
 	n.record(now, ev)
-	if a.req.Watched && a.Position() != before && a.placedAtQuorum() {
+	if a.placedAtQuorum() && a.countWakes() < a.cfg.Quorum {
+		a.rejoining = false
+	}
+	if a.req.Watched && !a.rejoining && a.Position() != before && a.placedAtQuorum() {
 		a.emit(EffectWaiting)
 	}
 	switch {
 	case a.reason().final():
 		a.giveUpInQueue()
+	case a.rejoining && a.noQuorumSince != 0: // the round that it skipped finds out what is wrong
+		a.leaveQueue()
+		a.requestRound()
 	case a.cfg.FailFast && a.noQuorumSince != 0 && a.quorumIsOut():
 		a.emit(EffectWithdrew)
 		a.withdraw(now, now)
@@ -199,6 +207,7 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 func (a *Attempt) recordPlace(now Instant, n *nodeState, ev *Event) {
 	ans := ev.Answer
 	n.ahead = int32(ans.Ahead)
+	n.onlyLocalAhead = ans.Ahead <= ev.LocalAhead
 	n.woke = n.woke || ans.Code == protocol.Turn
 	a.highest = max(a.highest, ev.Highest)
 	waitsForHolder := ans.Code.Taken() && a.phase == phaseWaiting
@@ -237,6 +246,8 @@ func (a *Attempt) stepQueue(now Instant, ev *Event) {
 	case EventFirstInProcess:
 		a.firstInProcess = true
 		a.heartbeatAt = max(a.heartbeatAt, ev.At)
+	case EventLocalRelease:
+		a.handleLocalRelease(ev)
 	case EventQueueUnreachable:
 		if a.phase == phaseWaiting {
 			a.withdraw(now, ev.At)
@@ -352,7 +363,9 @@ func (a *Attempt) loseInQueue(now Instant) {
 // quorum was left, or some refused and none gave an error. A timeout is no error here, because it
 // already slows the rounds down.
 func (a *Attempt) lostToRival() bool {
-	refusals := a.count(func(n *nodeState) bool { return n.Response == ResponseNo || n.Response == ResponseBehind })
+	refusals := a.count(func(n *nodeState) bool {
+		return n.Response == ResponseNo || n.Response == ResponseBehind || n.Response == ResponseYielded
+	})
 	errors := a.count(func(n *nodeState) bool { return n.frameWritten() && n.Fault != nil && n.Fault.Kind != FaultTimeout })
 	if errors == 0 {
 		return refusals > 0

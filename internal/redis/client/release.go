@@ -108,6 +108,7 @@ func (a *Attempt) handleRelease(now Instant, n *nodeState, ev *Event) {
 	if a.phase != phaseReleasing || ev.Msg.ID != a.id || n.status == statusOK {
 		return
 	}
+	a.wokeWaiter = a.wokeWaiter || ev.Kind == EventAnswered && ev.Answer.Queued
 	// A release is unwanted if the key is known to be gone, or must have expired.
 	failed := ev.Kind == EventFailed && ev.Fault.Kind != FaultUnwanted
 	// A missing key is not always a lost lease: it may have expired, or an earlier try of this

@@ -163,6 +163,9 @@ func (m *Machine) deliver(now Instant, b *Batch, i int, r *protocol.Reply, resta
 	if ans.Code == protocol.Granted {
 		b.link.lossSinceGrant = false
 	}
+	if op.Kind == protocol.Enter {
+		ev.LocalAhead = m.waiters.countAhead(t.attempt)
+	}
 	m.releaseAgainIfUnacked(now, b.link, t, op)
 	m.reenterIfLost(b.link, t.attempt, ans)
 	m.step(now, t.attempt, &ev)

@@ -2,12 +2,16 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
-// begin makes a first round, unless other callers of the process already wait: the round would
-// only be refused.
-func (a *Attempt) begin(now Instant, localWaiters bool) {
-	if localWaiters && a.canUseQueue(now) {
+// begin makes a first round, unless others are known to wait: the round would only be lost. A reader
+// does not rejoin, because its frame takes nothing from a waiter, and it may share the name at once.
+func (a *Attempt) begin(now Instant, ev *Event) {
+	switch {
+	case ev.LocalWaiters && a.canUseQueue(now):
 		a.enterQueue(now)
-	} else {
+	case ev.HandedOver && a.canUseQueue(now) && a.req.Mode == protocol.Exclusive:
+		a.rejoining = true
+		a.enterQueue(now)
+	default:
 		a.requestRound()
 	}
 }
@@ -60,6 +64,9 @@ func (a *Attempt) startRound(now Instant, blocked []*Fault, contested bool) {
 	if a.probing || a.cannotWin() {
 		a.loseRound(now)
 		return
+	}
+	if a.early {
+		a.enterAll(now) // the answers say whether it is the caller's turn
 	}
 	for i := range a.nodes {
 		if a.nodes[i].status == statusPending {
@@ -129,7 +136,7 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 	}
 	a.highest = max(a.highest, ev.Highest)
 	granted := ev.Answer.Code == protocol.Granted
-	jumpsQueue := ev.Answer.Queued && !a.inQueue
+	jumpsQueue := ev.Answer.Queued && !a.mayPassQueue(n)
 	switch {
 	case !granted && ev.Answer.Queued && a.req.Mode == protocol.Shared:
 		n.Response = ResponseBehind
@@ -232,6 +239,8 @@ func (a *Attempt) win(now Instant) {
 
 // loseRound undoes the round. Outside the queue it also finds out why the round was lost.
 func (a *Attempt) loseRound(now Instant) {
+	a.rejoining = false
+	a.early = false
 	a.undoRound()
 	if a.inQueue {
 		a.loseInQueue(now)

@@ -190,7 +190,7 @@ type Verdict struct {
 func (a *Attempt) Verdict() Verdict {
 	v := a.currentVerdict()
 	midRound := a.phase == phaseVoting || a.phase == phaseJudging
-	if midRound && !a.inQueue {
+	if midRound && (!a.inQueue || a.rejoining) {
 		v = Verdict{Outcomes: v.Outcomes}
 	}
 	if v.Reason == ReasonUndecided && a.lastVerdict != nil {

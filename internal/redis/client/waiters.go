@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -14,6 +15,8 @@ type waiters struct {
 	byPlace map[string]*Attempt
 	// polling is the number of callers that would wait in the queue if the process could subscribe.
 	polling int
+	// arrivals is how often a caller was added to byName.
+	arrivals uint64
 }
 
 func newWaiters() waiters {
@@ -21,6 +24,14 @@ func newWaiters() waiters {
 }
 
 func (w *waiters) has(name string) bool { return len(w.byName[name]) > 0 }
+
+// countAhead returns how many of the waiters for a's name came before a.
+func (w *waiters) countAhead(a *Attempt) int {
+	index, _ := slices.BinarySearchFunc(w.byName[a.req.Name], a.sched.arrival, func(other *Attempt, arrival uint64) int {
+		return cmp.Compare(other.sched.arrival, arrival)
+	})
+	return index
+}
 
 // HasWaiters reports whether some caller waits in the queue or wants to. The host must then subscribe to wakes.
 func (m *Machine) HasWaiters() bool { return len(m.waiters.byName) > 0 || m.waiters.polling > 0 }
@@ -37,9 +48,11 @@ func (m *Machine) updateWaiters(a *Attempt, heartbeatAt Instant) {
 	queue := m.waiters.byName[a.req.Name]
 	index := len(queue)
 	if a.inQueue {
+		m.waiters.arrivals++
+		a.sched.arrival = m.waiters.arrivals
 		queue = append(queue, a)
 	} else {
-		index = slices.Index(queue, a)
+		index = m.waiters.countAhead(a)
 		queue = slices.Delete(queue, index, index+1)
 	}
 	if len(queue) == 0 {

@@ -1,0 +1,63 @@
+package client
+
+import "example.com/redlock/internal/redis/protocol"
+
+// Two shortcuts each save a round trip when a name passes from its holder to a waiter. Both begin with
+// a guess, and a wrong guess costs only time, because the nodes' queues still decide who is next.
+//
+// Rejoin: a process whose release has just woken a waiter would take the key from that waiter with a
+// round, see the queue, and undo the round. So its next writer enters the queue without a round.
+//
+// Early round: if the next waiter seems to belong to the process that releases, its frame follows the
+// release without waiting for the wake. No process can know that its waiter is next, because another
+// can enter with an older ticket at any time. So an Enter travels between the release and the frame,
+// and a grant is a vote only at a node which has said that it is the caller's turn.
+
+// handOverState is an attempt's part in the two shortcuts.
+type handOverState struct {
+	// wokeWaiter is true if the release of the lease has woken a waiter at some node.
+	wokeWaiter bool
+	// rejoining is true if the caller has entered the queue without a round, and has found no reason
+	// to wait so far.
+	rejoining bool
+	// early is true if the caller has asked for its current round without being woken.
+	early bool
+}
+
+// justHandedOver reports whether a recent release of the name has woken a waiter, and the queue would
+// work for the process at once.
+func (m *Machine) justHandedOver(now Instant, name string) bool {
+	if !m.handedOver.has(now, name) {
+		return false
+	}
+	wakers := 0
+	for i := range m.links {
+		if l := &m.links[i]; l.subscribed && l.Votes(now) {
+			wakers++
+		}
+	}
+	return wakers >= m.cfg.Quorum
+}
+
+// tellSuccessor tells the first waiter of the process that the release of holder is on its way. A
+// reader's release may not free the name, and neither does a release during a minimum hold.
+func (m *Machine) tellSuccessor(now Instant, holder *Attempt) {
+	queue := m.waiters.byName[holder.req.Name]
+	if len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.keptUntil {
+		m.post(queue[0], Event{Kind: EventLocalRelease, Highest: holder.token})
+	}
+}
+
+// handleLocalRelease asks for an early round if the caller is probably the next in the queue. Readers
+// wait for their wakes, so that they start together.
+func (a *Attempt) handleLocalRelease(ev *Event) {
+	seemsNext := a.count(func(n *nodeState) bool { return n.placeConfirmed && n.onlyLocalAhead }) >= a.cfg.Quorum
+	if seemsNext && a.phase == phaseWaiting && a.req.Mode == protocol.Exclusive {
+		a.highest = max(a.highest, ev.Highest)
+		a.early = true
+		a.requestRound()
+	}
+}
+
+// mayPassQueue reports whether the caller may use a grant of a node at which there is a queue.
+func (a *Attempt) mayPassQueue(n *nodeState) bool { return a.inQueue && (!a.early || n.woke) }
