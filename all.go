@@ -206,6 +206,9 @@ func (s *Leases) hold(maxHold time.Duration, noRenew bool) {
 func (s *Leases) reachMaxHold() {
 	s.stopRenewal() // first, as for a single lease
 	s.cancel(ErrMaxHold)
+	for _, l := range s.members {
+		l.turn.Leave()
+	}
 }
 
 // onEnd runs when the set's context has ended. If one name was lost, the others are of no more use. But the

@@ -28,6 +28,7 @@ func (lk *Locker) Close(ctx context.Context) error {
 	for _, cancel := range waits {
 		cancel(ErrClosed)
 	}
+	lk.overload.Close()
 	for l := range leases {
 		l.end(ErrClosed)
 	}

@@ -2,8 +2,10 @@ package redlock
 
 import (
 	"context"
+	"sync/atomic"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -13,6 +15,13 @@ type AcquireFunc func(ctx context.Context, name string, o *AcquireOptions) (*Lea
 // reporting is a backend that has an Observer and a Logger.
 type reporting interface {
 	Reporter() (*report.Reporter, report.Clock)
+}
+
+// part is one of the acquisitions that make up a call of Compose.
+type part struct {
+	report.Part
+	// caller is shared by all parts of the call. It is set by the first one that the overload rule applies to.
+	caller *atomic.Pointer[overload.Caller]
 }
 
 // Compose lets a package build a new kind of lock from several ordinary locks, as package semaphore
@@ -34,15 +43,17 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 	if !ok {
 		return choose(lk.Acquire)
 	}
+	var caller atomic.Pointer[overload.Caller]
 	acquirePart := func(ctx context.Context, partName string, o *AcquireOptions) (*Lease, error) {
 		// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
 		isTry := o != nil && o.Wait == NoWait
-		return lk.acquire(ctx, partName, o, false, &report.Part{Of: name, LogWait: whole.OnWait == nil && isTry == whole.NoWait})
+		return lk.acquire(ctx, partName, o, false, &part{report.Part{Of: name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}, &caller})
 	}
 	var chosen *Lease
 	reporter, clock := b.Reporter()
 	err = reporter.Compose(name, clock, func() (backend.Lease, *report.Part, error) {
 		l, err := choose(acquirePart)
+		caller.Load().WaitEnded(err)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -50,7 +61,8 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 			return nil, nil, backend.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
 		}
 		chosen = l
-		return l.held, l.part, nil
+		l.setCaller(caller.Load())
+		return l.held, &l.part.Part, nil
 	})
 	return chosen, err
 }

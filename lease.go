@@ -8,7 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -24,7 +24,9 @@ type Lease struct {
 	owner  string
 	shared bool
 	// part is nil unless the lease was acquired within Compose.
-	part *report.Part
+	part *part
+	// turn passes to the next caller of an overloaded lock when the lease ends. It may be nil.
+	turn *overload.Caller
 
 	mu            sync.Mutex // guards what follows
 	maxHold       *time.Timer
@@ -33,6 +35,7 @@ type Lease struct {
 	keepDone      chan struct{}  // is closed when that request has ended
 	unkept        bool           // EndMinHold was called
 	beforeRelease func()
+	caller        *overload.Caller // is told of the release, and differs from turn only within Compose
 }
 
 // newLease returns a lease that is not held yet, with the values of ctx and a
@@ -136,8 +139,9 @@ func (l *Lease) releaseOnTime(ctx context.Context) error {
 // stop is the part of Release that concerns only this process. It may be repeated.
 func (l *Lease) stop() {
 	l.mu.Lock()
-	before := l.beforeRelease
+	before, caller := l.beforeRelease, l.caller
 	l.mu.Unlock()
+	caller.Released()
 	if before != nil {
 		before()
 	}
@@ -196,4 +200,5 @@ func (l *Lease) reachMaxHold() {
 	// lease that is still being renewed.
 	l.held.StopRenewal()
 	l.end(ErrMaxHold)
+	l.turn.Leave()
 }

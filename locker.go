@@ -10,16 +10,18 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 )
 
 // Locker acquires locks in one store and renews their leases. It is safe for concurrent use, so a
 // process needs only one Locker for each store. Call [Locker.Close] when you no longer need it.
 type Locker struct {
-	backend backend.Backend
-	ttl     time.Duration
-	owner   string
-	logger  *slog.Logger
+	backend  backend.Backend
+	ttl      time.Duration
+	owner    string
+	logger   *slog.Logger
+	overload *overload.Rule
 
 	mu      sync.Mutex                         // guards the maps; leases and waits are nil once Close has begun
 	leases  map[*Lease]bool                    // those that Close has to end
@@ -56,8 +58,9 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
+	reporter := reporterOf(b)
 	lk := &Locker{
-		backend: b, ttl: ttl, owner: o.Owner, logger: loggerOf(b),
+		backend: b, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter),
 		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]*holding),
 	}
 	if lk.owner == "" { // the look-up of the user may ask a server
@@ -66,13 +69,13 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	return lk, nil
 }
 
-// loggerOf returns the Logger of b, or the default for a backend of the user's own.
-func loggerOf(b backend.Backend) *slog.Logger {
+// reporterOf returns the Reporter of b. A backend of the user's own gets one with the default Logger.
+func reporterOf(b backend.Backend) *report.Reporter {
 	if b, ok := b.(reporting); ok {
 		reporter, _ := b.Reporter()
-		return reporter.Logger
+		return reporter
 	}
-	return report.New(nil, nil).Logger
+	return report.New(nil, nil)
 }
 
 // TTL returns the default TTL, which applies when [AcquireOptions.TTL] is not set.
@@ -88,6 +91,10 @@ func (lk *Locker) TTL() time.Duration { return lk.ttl }
 // remain in the store while the attempt is undone (see [MayBeHeld]). On PostgreSQL, etcd and
 // ZooKeeper, Acquire returns [ErrLost] if the store has dropped the caller's place in the queue, and
 // you can then call it again.
+//
+// Waiters are served in order of arrival. The exception is an overloaded lock, on which callers keep
+// reaching the deadlines of their contexts: among callers with a deadline, the one with the most
+// time left then goes first (see docs/promises.md#overloaded-locks).
 //
 // Locks are not reentrant, and a shared lease cannot be upgraded to an exclusive lease. If ctx
 // belongs to a lease on the same lock, Acquire immediately returns [ErrNested]. With an unrelated
@@ -110,7 +117,7 @@ func (lk *Locker) TryAcquire(ctx context.Context, name string, o *AcquireOptions
 }
 
 // acquire is Acquire or TryAcquire. part is nil except within Compose.
-func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, try bool, part *report.Part) (*Lease, error) {
+func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, try bool, part *part) (*Lease, error) {
 	r, maxHold, err := lk.request(name, o, try)
 	if err == nil {
 		err = lk.checkNested(ctx, r)
@@ -119,8 +126,11 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 		return nil, err
 	}
 	l := newLease(ctx, lk, name)
-	l.part = part
-	l, err = lk.acquireNew(part.Context(ctx), l, r, maxHold)
+	if part != nil {
+		l.part = part
+		ctx = part.Context(ctx)
+	}
+	l, err = lk.acquireNew(ctx, l, r, maxHold)
 	if err != nil || o.minHold() == 0 {
 		return l, err
 	}
@@ -175,8 +185,11 @@ func (lk *Locker) acquireNew(ctx context.Context, l *Lease, r backend.Request, m
 	l.owner = r.Owner
 	l.shared = r.Mode == Shared
 	r.Lost = l.lost
+	l.followOverloadRule(ctx, r)
 	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
-		return lk.backend.Acquire(ctx, r)
+		held, err := lk.acquireInTurn(ctx, l, r)
+		l.caller.WaitEnded(err)
+		return held, err
 	})
 }
 
@@ -253,7 +266,9 @@ func (lk *Locker) remember(l *Lease) bool {
 	return true
 }
 
+// forget is called once l is no longer held in the store, as far as this process is concerned.
 func (lk *Locker) forget(l *Lease) {
+	l.turn.Leave()
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	delete(lk.leases, l)

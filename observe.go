@@ -9,7 +9,7 @@ import "example.com/redlock/backend"
 // are delivered on the goroutine that made the call. A call with a deadline, such as Do, releases on
 // a goroutine of its own, so that it can return on time. All other events are delivered in order on a
 // single goroutine. If too many of these are pending, they are dropped, except for EventLost,
-// EventNodeVoting and EventNodeNotVoting.
+// EventNodeVoting, EventNodeNotVoting, EventOverloadBegan and EventOverloadEnded.
 //
 // Every wait and every lease has exactly one start event and one end event, so you can use them to
 // maintain a gauge (see [backend.EventKind]). If Close does not release a lease, its end event
@@ -47,6 +47,8 @@ const (
 	EventLost            = backend.EventLost
 	EventReleased        = backend.EventReleased
 	EventMoved           = backend.EventMoved
+	EventOverloadBegan   = backend.EventOverloadBegan
+	EventOverloadEnded   = backend.EventOverloadEnded
 	EventVanished        = backend.EventVanished
 	EventNodeVoting      = backend.EventNodeVoting
 	EventNodeNotVoting   = backend.EventNodeNotVoting

@@ -38,6 +38,12 @@ const (
 	EventReleased EventKind = "released"
 	// EventMoved reports that Handle detached a lease from this process.
 	EventMoved EventKind = "moved"
+	// EventOverloadBegan reports that this Locker's callers keep running out of time on a lock, so
+	// that those with the most time left go first (see docs/promises.md#overloaded-locks). It is
+	// unrelated to ErrOverloaded. Exactly one EventOverloadEnded follows, at the latest in Close,
+	// and its Took is how long the overload lasted.
+	EventOverloadBegan EventKind = "overload began"
+	EventOverloadEnded EventKind = "overload ended"
 	// EventVanished reports that a node lost a lease before it expired.
 	EventVanished EventKind = "vanished"
 	// EventNodeVoting and EventNodeNotVoting report whether a node can vote for this client,

@@ -7,6 +7,7 @@
 // While no caller is waiting, callers acquire free slots in parallel. Waiters are served in order, and
 // each costs several round trips, so a semaphore suits jobs rather than individual requests. The
 // Locker's Observer and Logger see one wait and one lease per caller, under the semaphore's name.
+// If callers with deadlines overload the semaphore, their order changes as in redlock.Locker.Acquire.
 //
 // # Locks in the store
 //

@@ -137,6 +137,7 @@ var cases = []struct {
 	{"DeadlineOnSilentStore", deadlineOnSilentStore},
 	{"DeadlineLeavesNothing", deadlineLeavesNothing},
 	{"DeadlineInOutage", deadlineInOutage},
+	{"OverloadedLock", overloadedLock},
 	{"OneOutageIsLoggedOnce", oneOutageIsLoggedOnce},
 	{"FailFastAfterReset", failFastAfterReset},
 	{"NoRenewEnds", noRenewEnds},

@@ -188,6 +188,47 @@ func deadlineInOutage(f *fixture) {
 	})
 }
 
+// overloadedLock demands what the Locker's overload rule needs of a store: a caller that runs out of time in
+// the queue gets ErrHeld. The caller with the most time left must then go first.
+func overloadedLock(f *fixture) {
+	s, rival := f.startService(redlock.Options{}), f.client()
+	holder := f.must(rival, f.request(f.lasting()))
+	var calls sync.WaitGroup
+	call := func(timeout time.Duration, onWait func(redlock.Wait), body func()) error {
+		ctx, cancel := context.WithTimeout(f.Context(), timeout)
+		defer cancel()
+		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, func(context.Context, *redlock.Lease) error {
+			body()
+			return nil
+		})
+	}
+	for range 3 {
+		calls.Go(func() {
+			f.wantErr("a waiter that ran out of time", call(2500*time.Millisecond, nil, func() {}), backend.ErrHeld)
+		})
+	}
+	calls.Wait()
+
+	served := make(chan int, 3)
+	for i := range cap(served) {
+		waits := make(chan struct{})
+		signal := sync.OnceFunc(func() { close(waits) })
+		calls.Go(func() {
+			defer signal()
+			if err := call(time.Duration(1+i)*time.Minute, func(redlock.Wait) { signal() }, func() { served <- i }); err != nil {
+				f.Errorf("caller %d: %v", i, err)
+				served <- i
+			}
+		})
+		<-waits
+	}
+	f.mustRelease(holder)
+	calls.Wait()
+	if got, want := [...]int{<-served, <-served, <-served}, [...]int{0, 2, 1}; got != want {
+		f.Errorf("the callers were served in the order %v, want %v", got, want)
+	}
+}
+
 // closeAfterSignal gives Close a context that has ended, as signal.NotifyContext does.
 func closeAfterSignal(f *fixture) {
 	const handlers = 20

@@ -15,7 +15,7 @@ type Part struct {
 	// LogWait says whether a long wait is logged. The part's OnWait is not the user's, so it cannot tell.
 	LogWait bool
 
-	// trace is set by Reporter.Acquire, if there is an Observer.
+	// trace is set by Reporter.Acquire or Reporter.Delayed, if there is an Observer.
 	trace *Trace
 }
 
@@ -23,9 +23,6 @@ type partKey struct{}
 
 // Context returns the context for the backend's Acquire.
 func (p *Part) Context(ctx context.Context) context.Context {
-	if p == nil {
-		return ctx
-	}
 	return context.WithValue(ctx, partKey{}, p)
 }
 
@@ -44,6 +41,14 @@ func (p *Part) LogName(r backend.Request) string {
 		return p.Of
 	}
 	return ""
+}
+
+// Delayed is Acquire for a call that may wait before it reaches the backend. acquire passes the Part to
+// the backend, which then continues the same wait instead of reporting a second one.
+func (r *Reporter) Delayed(req backend.Request, clock Clock, acquire func(*Part) (backend.Lease, error)) (backend.Lease, error) {
+	return r.Acquire(req.Name, nil, clock, func(t *Trace) (backend.Lease, error) {
+		return acquire(&Part{Of: req.Name, LogWait: req.OnWait == nil, trace: t})
+	})
 }
 
 // Compose is Acquire for a call that consists of parts. acquire returns the lease that the user

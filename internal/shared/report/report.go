@@ -48,7 +48,7 @@ func (r *Reporter) Observed() bool { return r.observer != nil }
 
 // Event delivers e as redlock.Observer promises. EventAttemptLost runs the Observer at once, so it
 // must come from the goroutine of the call, with no lock held. All others are queued, and may be
-// dropped. Trace and Voting deliver the events that must not be.
+// dropped. Trace and the other methods deliver the events that must not be.
 func (r *Reporter) Event(e backend.Event) {
 	if r.observer == nil {
 		return
@@ -64,6 +64,21 @@ func (r *Reporter) Event(e backend.Event) {
 func (r *Reporter) Suspended(d time.Duration) {
 	r.Logger.Warn("redlock: the machine was suspended", "for", d)
 	r.Event(backend.Event{Kind: backend.EventSuspended, Took: d})
+}
+
+// OverloadBegan tells the Logger and the Observer that the lock name is overloaded. It never blocks.
+func (r *Reporter) OverloadBegan(name string) {
+	r.Logger.Warn("redlock: callers keep running out of time on a busy lock, so those with the most time left go first", "name", name)
+	if r.observer != nil {
+		r.events.putAlways(backend.Event{Kind: backend.EventOverloadBegan, Name: name})
+	}
+}
+
+// OverloadEnded tells the Observer that the overload of the lock name has ended after d. It never blocks.
+func (r *Reporter) OverloadEnded(name string, d time.Duration) {
+	if r.observer != nil {
+		r.events.putAlways(backend.Event{Kind: backend.EventOverloadEnded, Name: name, Took: d})
+	}
 }
 
 // Flush waits until both queues are empty. It gives up when ctx ends, or after a second for each.

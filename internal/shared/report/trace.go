@@ -48,7 +48,9 @@ func (r *Reporter) Acquire(name string, part *Part, clock Clock, acquire func(*T
 		return acquire(nil)
 	}
 	if part != nil {
-		part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true}
+		if part.trace == nil {
+			part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true}
+		}
 		return acquire(part.trace)
 	}
 	t := &Trace{reporter: r, clock: clock, name: name}

@@ -32,6 +32,7 @@ var mayImport = map[string][]string{
 	"internal/monotime":           {},
 	"internal/monotime/hostclock": {"internal/monotime"},
 	"internal/shared/...":         {"backend", "fence", "internal/monotime"},
+	"internal/shared/overload":    {"backend", "internal/shared/report"},
 
 	// The engine of consistent stores imports nothing of the Redis engine. It imports the API
 	// because NewLocker returns a Locker.

@@ -1,0 +1,109 @@
+package overload
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// notParked is the index of a Caller that is in no heap.
+const notParked = -1
+
+// Caller is one call that waits for an exclusive lease and has a deadline, from its beginning until
+// the end of its lease. A nil Caller stands for any other call, which the rule ignores.
+type Caller struct {
+	rule        *Rule
+	name, label string
+	ctx         context.Context
+	began       time.Time
+	// deadline is that of ctx. waitEnd is the same, or earlier because of Request.Wait.
+	deadline, waitEnd time.Time
+	// lock is set by Join, if that returns true. unparked is also set if the caller has to wait for
+	// the turn, and is closed when it may ask the store.
+	lock     *lock
+	unparked chan struct{}
+
+	// Rule.mu guards the fields below.
+
+	// index is the caller's place in lock.parked, or notParked.
+	index int
+	// arrival orders the parked callers of a lock.
+	arrival int
+	// servedBefore is the value of lock.served at which a fair queue would have reached the caller.
+	servedBefore int
+	// dismissed is set if the order was restored while the caller was parked or had the turn. The
+	// time that it lost before says nothing about that order.
+	dismissed bool
+	// waited is how long it took to acquire the lease.
+	waited time.Duration
+	// released is set once the end of the lease has been recorded.
+	released bool
+}
+
+// Begin returns the Caller for a call of Acquire that begins now, or nil if the rule does not apply to
+// it. label is the name under which an overload is reported.
+func (r *Rule) Begin(ctx context.Context, req backend.Request, label string) *Caller {
+	deadline, ok := ctx.Deadline()
+	if !ok || req.Mode == backend.Shared || req.NoWait || req.MaxAttempts > 0 || ctx.Err() != nil {
+		return nil
+	}
+	c := &Caller{rule: r, name: req.Name, label: label, ctx: ctx, began: time.Now(), deadline: deadline, waitEnd: deadline, index: notParked}
+	if req.Wait > 0 && req.Wait < deadline.Sub(c.began) {
+		c.waitEnd = c.began.Add(req.Wait)
+	}
+	return c
+}
+
+func (c *Caller) isParked() bool { return c.index != notParked }
+
+// WaitEnded records the result of the wait for the lease.
+func (c *Caller) WaitEnded(err error) {
+	if c == nil {
+		return
+	}
+	now := time.Now()
+	c.rule.mu.Lock()
+	defer c.rule.mu.Unlock()
+	switch {
+	case err == nil:
+		c.waited = now.Sub(c.began)
+	case isOutage(err):
+		c.rule.recordOutage(c)
+	case errors.Is(err, backend.ErrHeld) && c.waitEnd.Sub(now) <= c.slack(c.waitEnd):
+		c.rule.recordMiss(c)
+	}
+}
+
+// Released records that the caller has begun to release its lease. Only the first call counts.
+//
+// The context of Acquire need not limit the work, so a lease that outlasts the deadline is not yet a
+// miss. It must end at about that time, as cancelled work does. And the wait must have taken a good
+// part of the time, because no order helps work that is too slow by itself.
+func (c *Caller) Released() {
+	if c == nil {
+		return
+	}
+	left, slack, ctxEnded := time.Until(c.deadline), c.slack(c.deadline), c.ctx.Err() != nil
+	c.rule.mu.Lock()
+	defer c.rule.mu.Unlock()
+	if c.released {
+		return
+	}
+	c.released = true
+	switch {
+	case !ctxEnded || left > slack:
+		c.rule.recordServed(c)
+	case -left <= slack && c.waited >= c.deadline.Sub(c.began)/4:
+		c.rule.recordMiss(c)
+	}
+}
+
+// slack is how far from end a call may stop, and still count as ended by it. Work takes a moment to stop,
+// and a remote client with the same deadline may cancel the context just before.
+func (c *Caller) slack(end time.Time) time.Duration { return end.Sub(c.began) / 10 }
+
+func isOutage(err error) bool {
+	return errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrQuarantined)
+}

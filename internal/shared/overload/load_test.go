@@ -1,0 +1,229 @@
+package overload_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/semaphore"
+)
+
+// request does some work under the lock, unless ctx ends first.
+type request func(ctx context.Context, lk *redlock.Locker) error
+
+func workFor(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func withDo(ctx context.Context, lk *redlock.Locker) error {
+	return lk.Do(ctx, hot, nil, func(ctx context.Context, _ *redlock.Lease) error { return workFor(ctx, work) })
+}
+
+func withAcquire(ctx context.Context, lk *redlock.Locker) error {
+	l, err := lk.Acquire(ctx, hot, nil)
+	if err != nil {
+		return err
+	}
+	defer l.Release(ctx)
+	return workFor(ctx, work)
+}
+
+func withWait(ctx context.Context, lk *redlock.Locker) error {
+	o := &redlock.AcquireOptions{Wait: timeout * 3 / 4}
+	return lk.Do(ctx, hot, o, func(ctx context.Context, _ *redlock.Lease) error { return workFor(ctx, work) })
+}
+
+func withSet(ctx context.Context, lk *redlock.Locker) error {
+	set, err := lk.AcquireAll(ctx, []string{fmt.Sprintf("cart/%p", ctx), hot}, nil)
+	if err != nil {
+		return err
+	}
+	defer set.Release(ctx)
+	return workFor(ctx, work)
+}
+
+// withSemaphore has the same capacity as the lock, because the work grows with the slots.
+func withSemaphore(slots int) request {
+	return func(ctx context.Context, lk *redlock.Locker) error {
+		s, err := semaphore.New(lk, hot, slots)
+		if err != nil {
+			return err
+		}
+		return s.Do(ctx, nil, func(ctx context.Context, _ *semaphore.Slot) error { return workFor(ctx, time.Duration(slots)*work) })
+	}
+}
+
+// arrivals is a load of requests with deadlines, which arrive at random Lockers.
+type arrivals struct {
+	request request
+	// load is the rate of arrivals, in multiples of the capacity.
+	load    float64
+	lockers int
+	lasts   time.Duration
+}
+
+// run returns the share of the capacity that was used for finished requests, after the first three seconds.
+func (a arrivals) run(f *fixture) float64 {
+	const settle = 3 * time.Second
+	lockers := []*redlock.Locker{f.lk}
+	for len(lockers) < a.lockers {
+		lockers = append(lockers, f.observed(redlock.Options{}))
+	}
+	random := rand.New(rand.NewPCG(1, 2))
+	var finished atomic.Int64
+	var requests sync.WaitGroup
+	for began := time.Now(); time.Since(began) < settle+a.lasts; {
+		pass(time.Duration(random.ExpFloat64() / (a.load * capacity) * float64(time.Second)))
+		lk := lockers[random.IntN(len(lockers))]
+		requests.Go(func() {
+			ctx, cancel := context.WithTimeout(context.Background(), timeout)
+			defer cancel()
+			if err := a.request(ctx, lk); err != nil {
+				f.wantTimeout(err)
+			} else if at := time.Since(began); at > settle && at < settle+a.lasts {
+				finished.Add(1)
+			}
+		})
+	}
+	requests.Wait()
+	return float64(finished.Load()) / a.lasts.Seconds() / capacity
+}
+
+// wantTimeout demands the error of work that was cancelled, or of a wait that other callers made too long.
+func (f *fixture) wantTimeout(err error) {
+	if errors.Is(err, redlock.ErrNoQuorum) || !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, redlock.ErrHeld) {
+		f.Errorf("a request failed with %v", err)
+	}
+}
+
+// wantProgress demands that a share of the capacity is used, and that only the busy lock is reported.
+func (f *fixture) wantProgress(a arrivals, share float64) {
+	f.Helper()
+	if got := a.run(f); got < share {
+		f.Errorf("with %d Lockers and %v times its capacity, the lock finished %.2f of that, want %.2f", a.lockers, a.load, got, share)
+	}
+	for _, e := range f.heard(redlock.EventOverloadBegan) {
+		if e.Name != hot {
+			f.Errorf("the overload of %q was reported", e.Name)
+		}
+	}
+}
+
+func TestAnOverloadedLockKeepsWorking(t *testing.T) {
+	const lasts = 4 * time.Second
+	for name, c := range map[string]struct {
+		arrivals
+		want float64
+	}{
+		"twice the capacity":  {arrivals{withDo, 2, 3, lasts}, 0.9},
+		"one Locker":          {arrivals{withDo, 5, 1, lasts}, 0.9},
+		"ten Lockers":         {arrivals{withDo, 2, 10, lasts}, 0.9},
+		"Acquire and Release": {arrivals{withAcquire, 2, 3, lasts}, 0.9},
+		"Wait":                {arrivals{withWait, 5, 3, lasts}, 0.9},
+		"AcquireAll":          {arrivals{withSet, 5, 3, lasts}, 0.9},
+		"one slot":            {arrivals{withSemaphore(1), 2, 3, lasts}, 0.8},
+		"four slots":          {arrivals{withSemaphore(4), 5, 3, lasts}, 0.8},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothEngines(t, func(f *fixture) { f.wantProgress(c.arrivals, c.want) })
+		})
+	}
+}
+
+// The driver's store in memory takes too long for these loads.
+func TestALockKeepsWorkingUnderAHeavyOverload(t *testing.T) {
+	for _, c := range []struct {
+		arrivals
+		want float64
+	}{{arrivals{withDo, 25, 3, 2 * time.Second}, 0.9}, {arrivals{withDo, 25, 10, 2 * time.Second}, 0.9}, {arrivals{withDo, 5, 30, 4 * time.Second}, 0.6}} {
+		onStore(t, newQuorum, func(f *fixture) { f.wantProgress(c.arrivals, c.want) })
+	}
+}
+
+// At this load the Locker tries the plain queue again every ten seconds.
+func TestAMildOverloadIsReportedOnce(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.wantProgress(arrivals{withDo, 1.5, 1, 40 * time.Second}, 0.9)
+		f.wantOverloads(1, 0)
+	})
+}
+
+func TestBelowCapacityTheOrderIsUnchanged(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		var arrived, served atomic.Int64
+		inOrder := func(ctx context.Context, lk *redlock.Locker) error {
+			n := arrived.Add(1)
+			return lk.Do(ctx, hot, nil, func(ctx context.Context, _ *redlock.Lease) error {
+				// The stores may swap callers that arrive within a round trip.
+				if overtook := n - served.Add(1); overtook > 2 {
+					f.Errorf("caller %d has overtaken %d others", n, overtook)
+				}
+				return workFor(ctx, work)
+			})
+		}
+		arrivals{inOrder, 0.75, 3, 20 * time.Second}.run(f)
+		if served.Load() != arrived.Load() {
+			f.Errorf("%d of %d callers were served", served.Load(), arrived.Load())
+		}
+		f.wantOverloads(0, 0)
+	})
+}
+
+func TestACallerWithoutADeadlineIsServedDuringAnOverload(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		var patient sync.WaitGroup
+		patient.Go(func() {
+			pass(2 * time.Second)
+			for range 10 {
+				began := time.Now()
+				if err := withDo(f.Context(), f.lk); err != nil || time.Since(began) > 6*(work+2*roundTrip) {
+					f.Errorf("the call returned %v after %v", err, time.Since(began))
+				}
+			}
+			f.wantOverloads(3, 0)
+		})
+		arrivals{withDo, 5, 3, time.Second}.run(f)
+		patient.Wait()
+		pass(5 * timeout)
+		f.wantOverloads(3, 3)
+		f.wantFair(f.block())
+	})
+}
+
+// A fair queue serves these workers in time. With the most time left first, some would always starve,
+// and their misses would keep the lock overloaded.
+func TestWorkersInALoopRecoverFromALongHolder(t *testing.T) {
+	for _, c := range []struct{ lockers, workers int }{{1, 12}, {3, 4}} {
+		onBothEngines(t, func(f *fixture) {
+			time.AfterFunc(3*timeout, f.block())
+			recovered := time.Now().Add(15 * time.Second)
+			var workers sync.WaitGroup
+			for range c.lockers {
+				lk := f.observed(redlock.Options{})
+				for range c.workers {
+					workers.Go(func() {
+						for time.Until(recovered) > -10*time.Second {
+							if err := withDo(f.within(timeout), lk); err != nil && time.Now().After(recovered) {
+								f.Errorf("%+v: a worker still fails: %v", c, err)
+								return
+							}
+						}
+					})
+				}
+			}
+			workers.Wait()
+			f.wantOverloads(c.lockers, c.lockers)
+		})
+	}
+}

@@ -1,0 +1,70 @@
+package overload_test
+
+import (
+	"context"
+	"log/slog"
+	"runtime"
+	"strconv"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/overload"
+	"example.com/redlock/internal/shared/report"
+)
+
+func liveBytes() int64 {
+	runtime.GC()
+	runtime.GC()
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// overloadAll lets three callers run out of time on each of n locks, after d.
+func overloadAll(rule *overload.Rule, prefix string, n int, d time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	defer cancel()
+	var callers []*overload.Caller
+	for i := range 3 * n {
+		name := prefix + strconv.Itoa(i%n)
+		callers = append(callers, rule.Begin(ctx, backend.Request{Name: name}, name))
+	}
+	<-ctx.Done()
+	for _, c := range callers {
+		c.WaitEnded(backend.ErrHeld)
+	}
+}
+
+func TestMemoryReturnsAfterManyLocksWereOverloaded(t *testing.T) {
+	const locks = 100_000
+	synctest.Test(t, func(t *testing.T) {
+		var overloaded atomic.Int64
+		reporter := report.New(slog.New(slog.DiscardHandler), func(e backend.Event) {
+			overloaded.Add(map[backend.EventKind]int64{backend.EventOverloadBegan: 1, backend.EventOverloadEnded: -1}[e.Kind])
+		})
+		defer reporter.Flush(t.Context())
+		rule := overload.New(reporter)
+		defer rule.Close()
+		wantOverloaded := func(want int64) {
+			if synctest.Wait(); overloaded.Load() != want {
+				t.Fatalf("%d locks are overloaded, want %d", overloaded.Load(), want)
+			}
+		}
+
+		overloadAll(rule, "stays/", 1, time.Minute) // so the state is never empty
+		before := liveBytes()
+		overloadAll(rule, "lock/", locks, timeout)
+		wantOverloaded(1 + locks)
+		during := liveBytes()
+		time.Sleep(5 * timeout)
+		wantOverloaded(1)
+		after := liveBytes()
+		t.Logf("%d bytes for each lock, and %d bytes remain", (during-before)/locks, after-before)
+		if after-before > locks {
+			t.Errorf("%d bytes remain", after-before)
+		}
+	})
+}

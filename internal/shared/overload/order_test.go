@@ -1,0 +1,143 @@
+package overload_test
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+)
+
+func TestTheMostTimeLeftGoesFirst(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.overload()
+		f.join(f.within(time.Second), "has the turn", nil)
+		f.join(f.within(time.Minute), "minute", nil)
+		f.join(f.within(time.Hour), "hour", nil)
+		f.join(f.within(2*time.Hour), "short wait", &redlock.AcquireOptions{Wait: 5 * time.Second})
+		f.join(f.within(time.Minute), "newer minute", nil)
+		if st, err := f.rival.Inspect(f.Context(), hot); err != nil || st.Waiting != 1 {
+			f.Errorf("%d callers are in the store's queue (%v), want 1", st.Waiting, err)
+		}
+		unblock()
+		f.wantOrder("has the turn", "hour", "newer minute", "minute", "short wait")
+	})
+}
+
+func TestCallersWithTheSameDeadlineKeepTheirOrder(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.overload()
+		job, workers := f.within(time.Minute), strings.Split("abcdefgh", "")
+		for _, w := range workers {
+			f.join(job, w, nil)
+		}
+		unblock()
+		f.wantOrder(workers...)
+	})
+}
+
+func TestOnlyThreeMissesInARowChangeTheOrder(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		for range 3 {
+			unblock := f.block()
+			f.miss(2, time.Minute)
+			f.wantFair(unblock)
+		}
+		unblock := f.block()
+		for range 5 {
+			f.miss(1, timeout)
+			pass(5 * timeout) // so it is forgotten
+		}
+		f.wantFair(unblock)
+		f.wantOverloads(0, 0)
+	})
+}
+
+func TestOtherFailuresAreNoMisses(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.block()
+		for range 5 {
+			ctx, cancel := context.WithCancel(f.within(time.Minute))
+			time.AfterFunc(timeout, cancel)
+			f.wantErr(<-f.join(ctx, "cancelled", nil), context.Canceled)
+			f.wantErr(<-f.join(f.Context(), "no deadline", &redlock.AcquireOptions{Wait: timeout}), redlock.ErrHeld)
+			f.wantErr(<-f.join(f.within(timeout), "reader", &redlock.AcquireOptions{Mode: redlock.Shared}), redlock.ErrHeld)
+		}
+		f.wantFair(unblock)
+		f.wantOverloads(0, 0)
+	})
+}
+
+func TestSlowWorkIsNoOverload(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		for range 5 {
+			err := f.lk.Do(f.within(timeout), hot, nil, func(ctx context.Context, _ *redlock.Lease) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			f.wantErr(err, context.DeadlineExceeded)
+		}
+		for range 5 { // here the deadline limits only the wait
+			time.AfterFunc(timeout/2, f.block())
+			l, err := f.lk.Acquire(f.within(timeout), hot, nil)
+			must(f.T, err)
+			pass(timeout * 3 / 4)
+			must(f.T, l.Release(f.Context()))
+		}
+		f.wantOverloads(0, 0)
+	})
+}
+
+func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.overload()
+		f.join(f.within(time.Minute), "has the turn", nil)
+		f.join(f.within(time.Hour), "parked", nil)
+		f.join(f.Context(), "no deadline", nil)
+		f.join(f.within(time.Minute), "reader", &redlock.AcquireOptions{Mode: redlock.Shared})
+		began := time.Now()
+		for _, o := range []*redlock.AcquireOptions{{Wait: redlock.NoWait}, {MaxAttempts: 1}} {
+			f.wantErr(<-f.join(f.within(time.Minute), "try", o), redlock.ErrHeld)
+		}
+		if took := time.Since(began); took > timeout {
+			f.Errorf("two tries took %v", took)
+		}
+		unblock()
+		f.wantOrder("has the turn", "no deadline", "reader", "parked")
+	})
+}
+
+func TestOrderReturns(t *testing.T) {
+	for deadline, calm := range map[time.Duration]time.Duration{timeout: 4 * timeout, time.Hour: 10 * time.Second} {
+		onBothEngines(t, func(f *fixture) {
+			unblock := f.block()
+			f.miss(3, deadline)
+			pass(calm / 2)
+			f.miss(1, timeout/10) // must not shorten the overload
+			pass(calm/2 - timeout/5)
+			f.wantOverloads(1, 0)
+			pass(timeout / 2)
+			f.wantOverloads(1, 1)
+			if e := f.heard(redlock.EventOverloadEnded)[0]; e.Name != hot || (e.Took-calm).Abs() > timeout/4 {
+				f.Errorf("the overload ended with %+v, want it to last %v", e, calm)
+			}
+			f.wantFair(unblock)
+			if log := f.log.String(); strings.Count(log, "running out of time") != 1 || !strings.Contains(log, "name="+hot) {
+				f.Errorf("the log has %q", log)
+			}
+		})
+	}
+}
+
+func TestParkedCallersJoinTheQueueWhenOrderReturns(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.overload()
+		f.join(f.within(time.Hour), "has the turn", nil)
+		f.join(f.within(time.Hour), "parked", nil)
+		pass(11 * time.Second)
+		f.join(f.within(time.Hour), "later", nil)
+		unblock()
+		f.wantOrder("has the turn", "parked", "later")
+	})
+}

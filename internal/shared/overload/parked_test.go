@@ -1,0 +1,222 @@
+package overload_test
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+)
+
+// The tests in this file demand that a parked caller is treated as in the store's queue.
+
+func TestAParkedCallerFailsAsInTheQueue(t *testing.T) {
+	const wait = 2500 * time.Millisecond
+	onBothEngines(t, func(f *fixture) {
+		f.overload()
+		f.join(f.within(time.Hour), "has the turn", nil)
+		for _, limit := range []struct{ deadline, wait time.Duration }{{wait, 0}, {time.Hour, wait}} {
+			var waits []redlock.Wait
+			began := time.Now()
+			_, err := f.lk.Acquire(f.within(limit.deadline), hot, &redlock.AcquireOptions{
+				Wait: limit.wait, OnWait: func(w redlock.Wait) { waits = append(waits, w) },
+			})
+			failure, _ := errors.AsType[*redlock.QuorumError](err)
+			switch {
+			case time.Since(began) != wait:
+				f.Errorf("the call took %v, want %v", time.Since(began), wait)
+			case !errors.Is(err, redlock.ErrHeld), errors.Is(err, context.DeadlineExceeded) != (limit.wait == 0), redlock.MayBeHeld(err):
+				f.Errorf("with %+v the error is %v", limit, err)
+			case failure.Op != "acquire" || failure.Name != hot || failure.Need != 1 || failure.Votes[0].Owner != "rival":
+				f.Errorf("the error is %#v", failure)
+			case len(waits) != 3 || waits[2].Position != 1 || waits[2].Owner != "rival" || !errors.Is(waits[2].Err, redlock.ErrHeld):
+				f.Errorf("OnWait got %+v", waits)
+			}
+			failed := f.heard(redlock.EventAcquireFailed)
+			if last := failed[len(failed)-1]; last.Err != err || last.Took != wait || last.Name != hot {
+				f.Errorf("the last failure is %+v", last)
+			}
+		}
+		must(f.T, f.lk.Close(f.Context()))
+	})
+}
+
+func TestAParkedCallerSeesAMinimumHold(t *testing.T) {
+	onStore(t, newQuorum, func(f *fixture) {
+		must(f.T, f.rival.Do(f.Context(), hot, &redlock.AcquireOptions{MinHold: time.Hour}, func(context.Context, *redlock.Lease) error { return nil }))
+		f.miss(3, time.Minute)
+		f.join(f.within(2*time.Second), "has the turn", nil)
+		err := <-f.join(f.within(timeout), "parked", nil)
+		if kept, ok := errors.AsType[*redlock.KeptError](err); !ok || kept.Owner != "rival" {
+			f.Errorf("got %v, want the rival's minimum hold", err)
+		}
+	})
+}
+
+func TestWaitCoversTheTimeInTheProcessAndInTheQueue(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload()
+		f.join(f.within(time.Second), "has the turn", nil)
+		began := time.Now()
+		f.wantErr(<-f.join(f.within(time.Hour), "parked", &redlock.AcquireOptions{Wait: 2 * time.Second}), redlock.ErrHeld)
+		if took := time.Since(began); took < 2*time.Second || took > 2*time.Second+2*roundTrip {
+			f.Errorf("a wait of 2s took %v", took)
+		}
+	})
+}
+
+func TestAParkedCallerHasOneWaitAndOneLease(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.overload()
+		f.join(f.within(time.Hour), "has the turn", nil)
+		f.join(f.within(time.Hour), "parked", nil)
+		if n := len(f.heard(redlock.EventAcquiring)); n != 5 {
+			f.Errorf("%d waits have begun, want 5", n)
+		}
+		pass(7 * time.Second)
+		if !strings.Contains(f.log.String(), "still waiting") {
+			f.Errorf("the long wait was not logged: %q", f.log.String())
+		}
+		unblock()
+		f.wantOrder("has the turn", "parked")
+		acquiring, acquired, released := f.heard(redlock.EventAcquiring), f.heard(redlock.EventAcquired), f.heard(redlock.EventReleased)
+		if len(acquiring) != 5 || len(acquired) != 2 || len(released) != 2 || acquired[1].Took < 7*time.Second || released[1].Token != acquired[1].Token {
+			f.Errorf("the events are %+v, %+v and %+v", acquiring, acquired, released)
+		}
+	})
+}
+
+func TestCloseEndsTheWaitAndTheOverload(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload()
+		first, parked := f.join(f.within(time.Hour), "has the turn", nil), f.join(f.within(time.Hour), "parked", nil)
+		began := time.Now()
+		must(f.T, f.lk.Close(f.Context()))
+		f.wantErr(<-first, redlock.ErrClosed)
+		f.wantErr(<-parked, redlock.ErrClosed)
+		if took := time.Since(began); took > 5*roundTrip {
+			f.Errorf("Close took %v", took)
+		}
+		f.wantOverloads(1, 1)
+	})
+}
+
+func TestAnOutageIsNoOverload(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.setDown(true)
+		for range 10 {
+			f.wantErr(<-f.join(f.within(timeout), "", nil), redlock.ErrNoQuorum, context.DeadlineExceeded)
+		}
+		f.wantOverloads(0, 0)
+	})
+}
+
+func TestParkedCallersLearnOfAnOutage(t *testing.T) {
+	const connectWait = time.Second
+	for _, failFast := range []bool{false, true} {
+		onBothEngines(t, func(f *fixture) {
+			f.lk = f.observed(redlock.Options{FailFast: failFast, ConnectWait: connectWait})
+			f.overload()
+			var results []<-chan error
+			for range 20 {
+				results = append(results, f.join(f.within(time.Hour), "", nil))
+			}
+			f.setDown(true)
+			defer f.setDown(false)
+			began := time.Now()
+			for _, result := range results {
+				f.wantErr(<-result, redlock.ErrNoQuorum)
+			}
+			// A waiter asks the store again within a third of the TTL.
+			if took := time.Since(began); took > f.lk.TTL()/3+2*connectWait {
+				f.Errorf("the last caller failed after %v", took)
+			}
+			f.wantOverloads(1, 1)
+		})
+	}
+}
+
+func TestADeadlineDoesNotHideAnOutageFromAParkedCaller(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload()
+		f.join(f.within(3*time.Second), "has the turn", nil)
+		parked := f.join(f.within(time.Second), "parked", nil)
+		f.setDown(true)
+		defer f.setDown(false)
+		_, err := f.lk.Acquire(f.within(timeout), "other", nil)
+		f.wantErr(err, redlock.ErrNoQuorum)
+		f.wantErr(<-parked, redlock.ErrNoQuorum, context.DeadlineExceeded)
+	})
+}
+
+func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
+	const soon = 100 * time.Millisecond
+	acquire := func(f *fixture, o *redlock.AcquireOptions) *redlock.Lease {
+		l, err := f.lk.Acquire(f.within(time.Hour), hot, o)
+		if err != nil {
+			f.Error(err)
+			runtime.Goexit()
+		}
+		return l
+	}
+	panics := func(f *fixture, call func()) {
+		defer func() {
+			if recover() == nil {
+				f.Error("the panic was lost")
+			}
+		}()
+		call()
+	}
+	for name, c := range map[string]struct {
+		first func(*fixture)
+		// within is when the next caller must have reached the store, after the rival has released the lock.
+		within time.Duration
+	}{
+		"Release": {func(f *fixture) { _ = acquire(f, nil).Release(f.Context()) }, soon},
+		"Handle":  {func(f *fixture) { _, _ = acquire(f, nil).Handle() }, soon},
+		"MaxHold": {func(f *fixture) { acquire(f, &redlock.AcquireOptions{MaxHold: soon / 2}) }, soon},
+		"MaxHold of a set": {func(f *fixture) {
+			_, _ = f.lk.AcquireAll(f.within(time.Hour), []string{"a", hot}, &redlock.AcquireOptions{MaxHold: soon / 2})
+		}, soon},
+		"loss": {func(f *fixture) {
+			l := acquire(f, nil)
+			_ = f.rival.Break(f.Context(), hot, nil)
+			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
+		}, soon},
+		"a panic in the body": {func(f *fixture) {
+			panics(f, func() {
+				_ = f.lk.Do(f.within(time.Hour), hot, nil, func(context.Context, *redlock.Lease) error { panic("oops") })
+			})
+		}, soon},
+		"a panic in OnWait": {func(f *fixture) {
+			panics(f, func() { acquire(f, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { panic("oops") }}) })
+		}, soon},
+		"a panic in the Observer": {func(f *fixture) {
+			f.hook.Store(new(redlock.Observer(func(e redlock.Event) {
+				if e.Kind == redlock.EventAcquired {
+					f.hook.Store(nil)
+					panic("oops")
+				}
+			})))
+			panics(f, func() { acquire(f, nil) })
+		}, soon},
+		"not at all": {func(f *fixture) { acquire(f, nil) }, time.Second + soon},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothEngines(t, func(f *fixture) {
+				unblock := f.overload()
+				go c.first(f)
+				pass(soon)
+				next := f.join(f.within(time.Hour), "next", nil)
+				unblock()
+				pass(c.within)
+				if st, err := f.rival.Inspect(f.Context(), hot); err != nil || st.Waiting == 0 && len(next) == 0 {
+					f.Errorf("the next caller is still parked (%v)", err)
+				}
+			})
+		})
+	}
+}

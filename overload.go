@@ -1,0 +1,52 @@
+package redlock
+
+import (
+	"context"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/overload"
+	"example.com/redlock/internal/shared/report"
+)
+
+// followOverloadRule makes the call that acquires l subject to the overload rule, if that applies to r.
+//
+// In a call of Compose, only the first lock that it waits for is limited, because that is where its
+// callers queue. Whether it ran out of time depends on the whole call, so Compose records that.
+func (l *Lease) followOverloadRule(ctx context.Context, r backend.Request) {
+	if l.part == nil {
+		l.turn = l.locker.overload.Begin(ctx, r, r.Name)
+		l.caller = l.turn
+		return
+	}
+	if c := l.locker.overload.Begin(ctx, r, l.part.Of); l.part.caller.CompareAndSwap(nil, c) {
+		l.turn = c
+	}
+}
+
+// acquireInTurn acquires the lease for l from the backend. If the lock is overloaded, it first waits in
+// this process for its turn.
+func (lk *Locker) acquireInTurn(ctx context.Context, l *Lease, r backend.Request) (held backend.Lease, err error) {
+	if !l.turn.Join() {
+		return lk.backend.Acquire(ctx, r)
+	}
+	defer func() {
+		if held == nil { // also if OnWait or the Observer panics
+			l.turn.Leave()
+		}
+	}()
+	b, ok := lk.backend.(reporting)
+	if !ok || l.part != nil {
+		return l.turn.Acquire(ctx, lk.backend, r)
+	}
+	reporter, clock := b.Reporter()
+	return reporter.Delayed(r, clock, func(part *report.Part) (backend.Lease, error) {
+		return l.turn.Acquire(part.Context(ctx), lk.backend, r)
+	})
+}
+
+// setCaller makes the release of l count for c, which may be nil.
+func (l *Lease) setCaller(c *overload.Caller) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.caller = c
+}
