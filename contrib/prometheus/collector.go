@@ -29,7 +29,7 @@ func New() *Collector {
 }
 
 // NewGrouped returns a Collector that adds a "group" label to the lock metrics. The group function maps
-// a lock's name to the label value. Use few groups, because each adds 92 series. If group is nil,
+// a lock's name to the label value. Use few groups, because each adds 94 series. If group is nil,
 // NewGrouped is equivalent to [New].
 //
 // The function is called concurrently and several times for each lock, so it must be fast and always
@@ -58,6 +58,10 @@ func (c *Collector) Observe(e redlock.Event) {
 		c.seriesOf(e.Name).failWait(e.Took, e.Err)
 	case redlock.EventReleased, redlock.EventMoved, redlock.EventLost:
 		c.seriesOf(e.Name).endLease(e.Held, e.Loss)
+	case redlock.EventOverloadBegan:
+		c.seriesOf(e.Name).beginOverload()
+	case redlock.EventOverloadEnded:
+		c.seriesOf(e.Name).endOverload()
 	case redlock.EventNodeVoting:
 		c.families.nodeVoting.WithLabelValues(labelValue(e.Node)).Set(1)
 	case redlock.EventNodeNotVoting:

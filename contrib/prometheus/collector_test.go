@@ -194,6 +194,23 @@ func TestAnyBytesMayBeALabel(t *testing.T) {
 	})
 }
 
+func TestAnOverloadIsCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := redlockprom.NewGrouped(prefix)
+		lk, _ := locktest.New(t, 1, &redlock.Options{Observer: c.Observe})
+		acquire(t, lk, "cart/1", nil)
+		for range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, _ = lk.Acquire(ctx, "cart/1", nil)
+			cancel()
+		}
+		synctest.Wait()
+		wantLines(t, scrape(t, c), `redlock_locks_overloaded{group="cart"} 1`, `redlock_overloads_total{group="cart"} 1`)
+		time.Sleep(5 * time.Second)
+		wantLines(t, scrape(t, c), `redlock_locks_overloaded{group="cart"} 0`, `redlock_overloads_total{group="cart"} 1`)
+	})
+}
+
 func TestTheGroupsAreBounded(t *testing.T) {
 	c := redlockprom.NewGrouped(prefix, "known")
 	observeAll := func(kind redlock.EventKind) {
@@ -208,7 +225,7 @@ func TestTheGroupsAreBounded(t *testing.T) {
 	observeAll(redlock.EventAcquireFailed)
 	page := scrape(t, c)
 	wantLines(t, page, `redlock_waiters{group="other"} 0`)
-	if got := strings.Count(page, "\nredlock_"); got != 101*92 {
+	if got := strings.Count(page, "\nredlock_"); got != 101*94 {
 		t.Errorf("%d series", got)
 	}
 }

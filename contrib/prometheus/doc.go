@@ -33,6 +33,13 @@
 //     the same AcquireAll was lost.
 //   - closed: the lease expired because Close could not release it.
 //
+// # Overloaded locks
+//
+// redlock_locks_overloaded is the number of locks on which the Locker's callers keep running out of
+// time, so that those with the most time left go first (see docs/promises.md#overloaded-locks).
+// redlock_overloads_total counts how often a lock became overloaded, and so also shows an overload
+// that began and ended between two scrapes.
+//
 // # Voting nodes
 //
 // redlock_node_voting is 1 for a node that votes. It is 0 for a node that is down, unresponsive,

@@ -20,6 +20,8 @@ type families struct {
 	held       *prometheus.GaugeVec
 	holdTime   *prometheus.HistogramVec
 	lost       *prometheus.CounterVec
+	overloaded *prometheus.GaugeVec
+	overloads  *prometheus.CounterVec
 	nodeVoting *prometheus.GaugeVec
 }
 
@@ -53,6 +55,14 @@ func newFamilies(lockLabels ...string) *families {
 			Name: "redlock_leases_lost_total",
 			Help: "Number of leases that ended before their holder released them, by reason.",
 		}, with("reason")),
+		overloaded: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "redlock_locks_overloaded",
+			Help: "Number of locks on which callers in this process keep running out of time.",
+		}, lockLabels),
+		overloads: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "redlock_overloads_total",
+			Help: "Number of times that a lock became overloaded.",
+		}, lockLabels),
 		nodeVoting: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "redlock_node_voting",
 			Help: "Whether a node could vote (1) or not (0) when this process last used it.",
@@ -61,5 +71,5 @@ func newFamilies(lockLabels ...string) *families {
 }
 
 func (f *families) all() []prometheus.Collector {
-	return []prometheus.Collector{f.waiters, f.acquires, f.waitTime, f.held, f.holdTime, f.lost, f.nodeVoting}
+	return []prometheus.Collector{f.waiters, f.acquires, f.waitTime, f.held, f.holdTime, f.lost, f.overloaded, f.overloads, f.nodeVoting}
 }

@@ -3,7 +3,7 @@ package redlockprom
 import "sync"
 
 const (
-	// maxGroups bounds the series, of which a group has 92. A function that returns a part of the
+	// maxGroups bounds the series, of which a group has 94. A function that returns a part of the
 	// name with an id in it would otherwise fill the memory of this process, and of Prometheus.
 	maxGroups = 100
 	// otherGroup takes in the groups beyond maxGroups.

@@ -47,6 +47,9 @@ type series struct {
 	held    prometheus.Gauge
 	heldFor prometheus.Observer
 	lost    map[redlock.LossReason]prometheus.Counter
+
+	overloaded prometheus.Gauge
+	overloads  prometheus.Counter
 }
 
 // newSeries adds all series of one group, with the value zero. It takes a value for each label
@@ -62,6 +65,8 @@ func (f *families) newSeries(lockValues ...string) *series {
 		held:            f.held.WithLabelValues(lockValues...),
 		heldFor:         f.holdTime.WithLabelValues(lockValues...),
 		lost:            make(map[redlock.LossReason]prometheus.Counter),
+		overloaded:      f.overloaded.WithLabelValues(lockValues...),
+		overloads:       f.overloads.WithLabelValues(lockValues...),
 	}
 	for i, failure := range failures {
 		s.failed[i] = f.acquires.WithLabelValues(with(failure.outcome)...)
@@ -105,3 +110,10 @@ func (s *series) endLease(held time.Duration, loss redlock.LossReason) {
 	}
 	s.held.Dec()
 }
+
+func (s *series) beginOverload() {
+	s.overloads.Inc()
+	s.overloaded.Inc()
+}
+
+func (s *series) endOverload() { s.overloaded.Dec() }
