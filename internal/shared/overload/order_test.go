@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/semaphore"
 )
 
 func TestTheMostTimeLeftGoesFirst(t *testing.T) {
@@ -89,6 +90,23 @@ func TestSlowWorkIsNoOverload(t *testing.T) {
 	})
 }
 
+// These callers pass the semaphore's entrance in time, and only their work is cut short.
+func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		s, err := semaphore.New(f.lk, hot, 1)
+		must(f.T, err)
+		for range 3 {
+			slot, err := f.rival.Acquire(f.Context(), hot+"#0", nil)
+			must(f.T, err)
+			time.AfterFunc(timeout/2, func() { _ = slot.Release(f.Context()) })
+			f.wantErr(s.Do(f.within(timeout), nil, func(ctx context.Context, _ *semaphore.Slot) error {
+				return workFor(ctx, timeout)
+			}), context.DeadlineExceeded)
+		}
+		f.wantOverloads(1, 0)
+	})
+}
+
 func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		unblock := f.overload()
@@ -139,5 +157,13 @@ func TestParkedCallersJoinTheQueueWhenOrderReturns(t *testing.T) {
 		f.join(f.within(time.Hour), "later", nil)
 		unblock()
 		f.wantOrder("has the turn", "parked", "later")
+	})
+}
+
+func TestTimeLostWhileParkedDoesNotCountAgainstTheQueue(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload()
+		f.miss(5, 15*time.Second) // order returns after ten of these seconds
+		f.wantOverloads(1, 1)
 	})
 }
