@@ -21,6 +21,7 @@ import (
 //	A extend done newest                 of the newest; with "late", of one that has failed
 //	A wakes, A stirs, A jumps            other news of a node
 //	A reconnects                         its connection was replaced; needs "begin besteffort"
+//	succeeds                             the holder, of the same process, has sent its release
 //	due                                  the time moves to Due
 //	cancel, extend, release, move, ...   see events
 //
@@ -42,7 +43,7 @@ const origin = Instant(time.Hour)
 var (
 	events = map[string]EventKind{
 		"wakes": EventWoken, "stirs": EventReenter, "jumps": EventDistrusted, "reconnects": EventReconnected,
-		"leads": EventFirstInProcess, "due": EventTimer, "cancel": EventCancel,
+		"leads": EventFirstInProcess, "succeeds": EventLocalRelease, "due": EventTimer, "cancel": EventCancel,
 		"extend": EventExtend, "stop": EventStopRenewal, "release": EventRelease, "move": EventMove,
 	}
 	faults = map[string]FaultKind{
@@ -155,7 +156,7 @@ func (s *story) begin(o options) {
 			s.bars[i] = &Fault{Kind: faults[why], Left: time.Duration(i) * time.Minute}
 		}
 	}
-	s.step(Event{Kind: EventBegin, LocalWaiters: o.has("crowded")})
+	s.step(Event{Kind: EventBegin, LocalWaiters: o.has("crowded"), HandedOver: o.has("handedover")})
 }
 
 func (s *story) outcome(node int, kind string, o options) Event {
@@ -180,7 +181,7 @@ func (s *story) outcome(node int, kind string, o options) Event {
 	}
 	s.open = slices.Delete(s.open, at, at+1)
 	ev.Kind, ev.Lasts, ev.Highest = EventAnswered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
-	ev.Restart = o.text("restarted", "")
+	ev.Restart, ev.LocalAhead = o.text("restarted", ""), o.number("local", 0)
 	ev.Answer = &protocol.Answer{
 		Queued: o.has("queued"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
 		Remaining: o.duration("for", 0).Milliseconds(),

@@ -37,7 +37,9 @@ const (
 var (
 	ww, wr, rw, www = callers("ww"), callers("wr"), callers("rw"), callers("www")
 
-	ofOne     = []Caller{{}, {Process: 1}, {Process: 1}}
+	ofOne = []Caller{{}, {Process: 1}, {Process: 1}}
+	// successor has a waiter in the holder's process, which makes an early round.
+	successor = []Caller{{}, {}, {Process: 1}}
 	deadAhead = []Caller{{}, {Process: 1, Dies: true}, {Process: 2}}
 	// long holds for longer than a lease or a place lasts by itself.
 	long = []Caller{{Holds: lapse}, {Process: 1}, {Process: 1}, {Process: 2}}
@@ -65,6 +67,7 @@ var small = []namedConfig{
 	{"a lease is deleted", Config{Nodes: 1, Callers: ww, Counters: uneven, Split: true, Faults: 1, Of: []Kind{Free}, Within: pauses}},
 	{"a waiter cancels", Config{Nodes: 1, Callers: www, Settled: 3, Faults: 1, Of: []Kind{Cancel}}},
 	{"two of one process", Config{Nodes: 1, Callers: ofOne, Settled: 1}},
+	{"an early round", Config{Nodes: 1, Callers: successor, Settled: 1, Split: true}},
 	{"a handle", Config{Nodes: 1, Callers: callers("wpw")}},
 	{"a kept name", Config{Nodes: 3, Callers: wr, Kept: pauses, Within: beat, Detours: 1}},
 	{"a long hold", Config{Nodes: 1, Callers: long, Settled: 4, Within: lapse, Prompt: true}},
@@ -98,6 +101,7 @@ var medium = []namedConfig{
 	{"3 nodes, one is down", Config{Nodes: 3, Callers: ww, Cut: oneDown, Split: true, Prompt: true}},
 	{"3 nodes, three writers", Config{Nodes: 3, Callers: www, Counters: uneven, Split: true, Detours: 4}},
 	{"3 nodes, a handle", Config{Nodes: 3, Callers: callers("wpw"), Counters: uneven, Detours: 4}},
+	{"3 nodes, an early round", Config{Nodes: 3, Callers: successor, Settled: 1, Detours: 3}},
 	{"3 nodes, a kept name", Config{Nodes: 3, Callers: wr, Kept: pauses, Within: beat, Detours: 3}},
 	{"3 nodes, a lease is deleted", Config{Nodes: 3, Callers: ww, Counters: uneven, Faults: 1, Of: []Kind{Free}, Detours: 2}},
 	{"3 nodes, the network fails", Config{Nodes: 3, Callers: ww, Faults: 1, Of: network, Within: pauses, Detours: 2}},

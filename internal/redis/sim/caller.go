@@ -19,6 +19,7 @@ type caller struct {
 	over bool
 	ledger
 	wait
+	shortcuts
 }
 
 // call begins an attempt, and cancels it at limit unless it has won.
@@ -26,10 +27,11 @@ func (w *worker) call(lock int, r client.Request, limit monotime.Instant) *calle
 	r.Name, r.ID = lockNames[lock], w.newID()
 	k := &caller{worker: w, lock: lock, attempt: w.machine.NewAttempt(r), ledger: newLedger(w.cfg.Nodes)}
 	k.attempt.Caller, w.byWaiter[r.ID[:protocol.WaiterDigits]] = k, k
+	k.turns = map[int]bool{}
 	k.beginWait()
 	w.callers = append(w.callers, k)
 	w.tracef("%s wants %+v", short(r.ID), r)
-	k.ask(client.EventBegin)
+	k.begin()
 	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
 	return k
 }
@@ -126,6 +128,7 @@ func (k *caller) won() {
 	}
 	k.checkValidity()
 	k.checkTurn()
+	k.checkEarlyWin()
 	k.checkHeeded()
 	k.history = append(k.history, k.hold)
 	k.counts.either(k.resumes(), "resume: won", "acquire: won")

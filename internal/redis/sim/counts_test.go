@@ -67,6 +67,10 @@ gate: admitted a reader
 gate: refused a reader
 gate: refused a write
 gate: refused to open
+hand-over: early round
+hand-over: early round won
+hand-over: rejoined
+hand-over: won after a lost early round
 hello: new
 hello: ok
 hello: quarantined

@@ -17,7 +17,8 @@
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
 //	stamp.go    the time that no client watched: the host's part, and its check
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
-//	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue
+//	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue,
+//	            handovercheck.go of its shortcuts
 //	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
 //	eviction.go, failover.go, besteffort.go and reclaim.go are variants of the simulation
 //	counts.go   how often everything occurred
@@ -53,6 +54,7 @@
 //   - A waiter leaves a queue that no quorum answers for, and no other.
 //   - Once all is well, waiters are woken at once, and win in the order in which they came.
 //     Clocks that drift may swap callers that came close together.
+//   - Even during faults, a waiter wins an early round only if it was next on a quorum of nodes.
 //
 // Some runs go beyond what the lock promises:
 //
@@ -89,6 +91,7 @@
 // Random faults rarely make one condition of a reclaim decide alone. In a drill the test directs
 // the callers and the faults, and the seed draws the nodes, the modes and the timing.
 // TestLeaseSurvives, TestLeaseEnds, TestHoldersGoFirst, TestPauseEnds and TestFailFastInAPause are drills.
+// So are TestBusyLock and TestWrongSuccessor, which check the order around the shortcuts of a hand-over.
 //
 //	go test ./internal/redis/sim -v -run TestLeaseEnds/deleted$ -sim.seed=3
 //

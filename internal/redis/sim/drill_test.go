@@ -139,7 +139,7 @@ func (d *drill) order(k *caller, what client.EventKind) { k.do(func() { k.ask(wh
 
 func (d *drill) release(k *caller) {
 	k.endHold()
-	d.order(k, client.EventRelease)
+	k.do(k.release)
 	d.pass(moment)
 }
 

@@ -244,7 +244,9 @@ func (s *server) advance(r *reading) {
 	if op.Kind == protocol.Release && a.Code == protocol.Done {
 		s.checkReleased(op.ID)
 	}
+	s.noteAnswer(op, a)
 	for _, w := range s.model.TakeWakes() {
+		s.noteTurn(w.Place)
 		s.publish(w)
 	}
 }

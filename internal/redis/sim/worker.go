@@ -152,8 +152,7 @@ func (k *caller) leave() {
 	switch way := k.rnd.IntN(10); {
 	case k.over:
 	case k.calm || way < 7:
-		k.endHold()
-		k.ask(client.EventRelease)
+		k.release()
 	case way < 9 && !k.cfg.Reclaims: // no process restores a lease that is between two owners
 		k.ask(client.EventMove)
 	default:

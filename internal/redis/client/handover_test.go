@@ -1,0 +1,117 @@
+package client
+
+import (
+	"strconv"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+func wokeWaiter(r *protocol.Reply) { r.Answers[0].Queued = true }
+
+// handOver has the process release a name for which another process waits, on a single node.
+func (h *testHost) handOver(name string) {
+	h.Do(h.now, h.hold(name, 0), EventRelease)
+	h.land(h.take(0, "release"), wokeWaiter)
+}
+
+func TestWhoRejoins(t *testing.T) {
+	for name, test := range map[string]struct {
+		meanwhile func(*testHost)
+		want      string
+	}{
+		"at once":                {func(*testHost) {}, "enter"},
+		"a little later":         {func(h *testHost) { h.pass(handedOverFor) }, "enter"},
+		"much later":             {func(h *testHost) { h.pass(2 * handedOverFor) }, "acquire"},
+		"without a subscription": {func(h *testHost) { h.SetSubscribed(h.now, 0, false) }, "acquire"},
+		"after a release that woke no waiter": {func(h *testHost) {
+			a := h.begin("a")
+			h.land(h.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Turn })
+			h.land(h.take(0, "acquire"))
+			h.Do(h.now, a, EventRelease)
+			h.land(h.take(0, "release"))
+		}, "acquire"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newTestHost(t, 0)
+			h.handOver("a")
+			test.meanwhile(h)
+			a := h.begin("a")
+			if h.take(0, test.want); test.want == "acquire" && a.place != "" {
+				t.Error("the caller has tried the queue first")
+			}
+		})
+	}
+}
+
+// A node that has missed the waiter's Enter must not hide the queue that the others have.
+func TestOneWakeIsEnoughToRejoin(t *testing.T) {
+	h := newTestHost(t, 0, 0, 0)
+	h.Do(h.now, h.hold("a", 0, 1, 2), EventRelease)
+	h.land(h.take(0, "release"), wokeWaiter)
+	h.land(h.take(1, "release"))
+	h.land(h.take(2, "release"))
+	h.begin("a")
+	h.take(0, "enter")
+}
+
+func TestHandOversAreForgotten(t *testing.T) {
+	const each = handedOverFor / 10
+	h := newTestHost(t, 0)
+	for i := range 1000 {
+		h.handOver(strconv.Itoa(i))
+		h.pass(each)
+		if n := len(h.handedOver.newer) + len(h.handedOver.older); n > int(2*handedOverFor/each) {
+			t.Fatalf("%d names are remembered after %d hand-overs", n, i+1)
+		}
+	}
+}
+
+// enqueue has a caller wait for a name that the process holds on a single node, behind so many waiters.
+func (h *testHost) enqueue(name string, ahead int) *Attempt {
+	first := !h.waiters.has(name)
+	a := h.begin(name)
+	if first {
+		h.land(h.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
+		h.land(h.take(0, "release"))
+	}
+	h.land(h.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Code, r.Answers[0].Ahead = protocol.Held, ahead })
+	return a
+}
+
+func TestEarlyRoundsShareTheWriteOfTheRelease(t *testing.T) {
+	h := newTestHost(t, 0)
+	holder := h.hold("a", 0)
+	next := []*Attempt{h.enqueue("a", 0), h.enqueue("a", 1)}
+	h.enqueue("a", 3) // behind a waiter of another process
+	for _, a := range next {
+		h.Do(h.now, holder, EventRelease)
+		h.land(h.take(0, "release enter acquire"), func(r *protocol.Reply) {
+			r.Answers[1].Code = protocol.Turn
+			r.Answers[2].Queued = true
+		})
+		if !a.Held() || a.Token() <= holder.Token() {
+			t.Fatalf("held %t, with token %d after %d", a.Held(), a.Token(), holder.Token())
+		}
+		holder = a
+	}
+	h.Do(h.now, holder, EventRelease)
+	h.take(0, "release")
+}
+
+func TestNoEarlyRoundUnlessTheReleaseFreesTheName(t *testing.T) {
+	for name, change := range map[string]func(holder *Attempt){
+		"a minimum hold": func(holder *Attempt) { holder.SetMinHold(origin.Add(time.Minute)) },
+		"a reader":       func(holder *Attempt) { holder.req.Mode = protocol.Shared },
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newTestHost(t, 0)
+			holder := h.hold("a", 0)
+			h.enqueue("a", 0)
+			change(holder)
+			h.Do(h.now, holder, EventRelease)
+			h.take(0, "release")
+		})
+	}
+}

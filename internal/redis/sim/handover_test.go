@@ -1,0 +1,140 @@
+package sim
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// inEitherMode gives half of the seeds the checked mode.
+func inEitherMode(c *Config) {
+	if c.Seed%2 == 0 {
+		c.BestEffort, c.Reclaims = 0, false
+	}
+}
+
+// wantCounted demands that something has occurred, because the drill proves nothing otherwise.
+func (d *drill) wantCounted(what string) {
+	if d.counts.of[what] == 0 {
+		d.violation("drill: %q never occurred", what)
+	}
+}
+
+// loop has a caller of a client take the contested name again and again, for a few round trips each
+// time. Some of its waits are cancelled.
+func (d *drill) loop(who int, readers float64) {
+	var r client.Request
+	if d.rnd.Float64() < readers {
+		r.Mode = protocol.Shared
+	}
+	k := d.begin(who, contestedName, r)
+	if d.rnd.IntN(10) == 0 {
+		k.after(k.upTo(moment), k.cancel)
+	}
+	var proceed func()
+	proceed = func() {
+		if k.over {
+			d.loop(who, readers)
+			return
+		}
+		if k.holds() {
+			k.release()
+		}
+		k.after(k.upTo(4*d.cfg.Latency), proceed)
+	}
+	proceed()
+}
+
+// TestBusyLock has callers come back as soon as they have released, which the workers of drawn runs
+// rarely do. There are no faults, so checkTurn judges every winner.
+func TestBusyLock(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		callers []int // by client
+		readers float64
+		want    []string
+	}{
+		{"one caller in each process", []int{1, 1, 1}, 0, []string{"hand-over: rejoined"}},
+		{"one process has most callers", []int{4, 1}, 0, []string{"hand-over: rejoined", "hand-over: early round won"}},
+		{"readers and writers", []int{3, 1}, 0.3, []string{"hand-over: rejoined", "hand-over: early round won"}},
+	} {
+		runDrill(t, test.name, func(d *drill) {
+			d.calm, d.whole = true, true
+			for who, callers := range test.callers {
+				for range callers {
+					d.loop(who, test.readers)
+				}
+				d.pass(moment)
+			}
+			d.within(time.Minute, "300 leases are won", func() bool { return len(d.history) >= 300 })
+			d.wantExclusion()
+			d.wantCounted("queue: others stood before")
+			for _, what := range test.want {
+				d.wantCounted(what)
+			}
+		}, inEitherMode)
+	}
+}
+
+// enqueue has a writer of a client wait for the contested name.
+func (d *drill) enqueue(who int) *caller {
+	k := d.begin(who, contestedName, client.Request{})
+	d.pass(moment)
+	return k
+}
+
+// enqueueWithLateRival makes a rival draw the older ticket, but reach the nodes only after they have told
+// a waiter of the holder's process that it is first. The rival is cut off from so many nodes.
+func (d *drill) enqueueWithLateRival(cutOff int) (first, second *caller) {
+	const delay = 3 * moment
+	subscriber := d.enqueue(rival) // otherwise the rival's Enters would wait for their subscriptions
+	subscriber.do(subscriber.cancel)
+	d.pass(moment)
+	for node := range cutOff {
+		d.inflict(fmt.Sprintf("partition(c%d->n%d)", rival, node))
+	}
+	d.inflict(fmt.Sprintf("slow(c%d->n*,%v)", rival, delay))
+	first = d.begin(rival, contestedName, client.Request{})
+	d.within(10*delay, "the rival draws a ticket", func() bool { return first.ticket != 0 })
+	d.inflict(fmt.Sprintf("slow(c%d->n*,0s)", rival))
+	d.pass(moment) // more than the error of a ticket
+	second = d.enqueue(holder)
+	d.pass(delay)
+	return first, second
+}
+
+// TestWrongSuccessor misleads a waiter of the holder's process into an early round while a rival
+// is ahead of it.
+func TestWrongSuccessor(t *testing.T) {
+	for name, enqueue := range map[string]func(*drill) (first, second *caller){
+		"an older ticket arrives late": func(d *drill) (first, second *caller) { return d.enqueueWithLateRival(0) },
+		"the nodes disagree": func(d *drill) (first, second *caller) {
+			return d.enqueueWithLateRival(d.cfg.Nodes - d.cfg.Quorum)
+		},
+		"an earlier waiter of the process is not stored": func(d *drill) (first, second *caller) {
+			unstored := d.enqueue(holder)
+			for _, s := range d.servers {
+				s.model.Delete(keyspace.Queue(lockNames[contestedName]))
+			}
+			first, second = d.enqueue(rival), d.enqueue(holder)
+			unstored.do(unstored.cancel)
+			return first, second
+		},
+	} {
+		runDrill(t, name, func(d *drill) {
+			held := d.acquire(holder, contestedName, client.Request{})
+			first, second := enqueue(d)
+			d.release(held)
+			d.wantCounted("hand-over: early round")
+			d.inflict(fmt.Sprintf("heal(c%d->n*)", rival))
+			for _, k := range []*caller{first, second} {
+				d.within(handOverWithin, "the waiters are served in their order", k.holds)
+				d.release(k)
+			}
+			d.wantExclusion()
+		}, inEitherMode, withLongTimeout)
+	}
+}

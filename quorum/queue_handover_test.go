@@ -1,0 +1,126 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/memnode"
+)
+
+// onOneThreeAndFiveNodes runs test in a bubble for each size of cluster.
+func onOneThreeAndFiveNodes(t *testing.T, test func(*testing.T, *memCluster)) {
+	for _, n := range []int{1, 3, 5} {
+		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newMemCluster(t, n)
+				c.delay(time.Millisecond)
+				test(t, c)
+			})
+		})
+	}
+}
+
+// handOver has b, which is subscribed, release the name to a waiter of another process. It returns that
+// waiter's lease.
+func (c *memCluster) handOver(b *Backend) backend.Lease {
+	held := c.waitedFor(b)
+	time.AfterFunc(100*time.Millisecond, func() { _ = held.Release(context.Background()) })
+	next := c.acquire(c.open(nil), request10s)
+	time.Sleep(5 * time.Millisecond) // all nodes have answered
+	return next
+}
+
+func TestARejoiningCallerLearnsWhoHolds(t *testing.T) {
+	onOneThreeAndFiveNodes(t, func(t *testing.T, c *memCluster) {
+		b, ts := c.openTapped()
+		c.handOver(b)
+		frames := ts.count(protocol.Acquire)
+
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		if _, err := b.Acquire(ctx, request10s); !errors.Is(err, backend.ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("with a deadline: %v", err)
+		}
+		r, began := request10s, time.Now()
+		r.Wait = time.Nanosecond
+		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrHeld) || time.Since(began) > 20*time.Millisecond {
+			t.Errorf("with a short wait, after %v: %v", time.Since(began), err)
+		}
+		if n := ts.count(protocol.Acquire) - frames; n > 0 {
+			t.Errorf("%d frames were sent, so the callers did not rejoin", n)
+		}
+	})
+}
+
+// The nodes are so slow that the Enter uses up all the overtime that a waiter gets.
+func TestARejoiningCallerWinsAFreeNameWithAShortWait(t *testing.T) {
+	onOneThreeAndFiveNodes(t, func(t *testing.T, c *memCluster) {
+		ts := newTaps()
+		b := c.openWith(&Config{NodeTimeout: 2 * time.Second}, ts.wrap)
+		_ = c.handOver(b).Release(t.Context())
+		c.delay(700 * time.Millisecond)
+		enters := ts.count(protocol.Enter)
+
+		r := request10s
+		r.Wait = time.Nanosecond
+		c.acquire(b, r)
+		if ts.count(protocol.Enter) == enters {
+			t.Error("the caller did not rejoin")
+		}
+		c.delay(0)
+	})
+}
+
+func TestARejoiningCallerReportsAnOutageInTime(t *testing.T) {
+	for name, test := range map[string]struct {
+		cfg    Config
+		within time.Duration
+	}{
+		"ConnectWait": {Config{ConnectWait: 500 * time.Millisecond}, time.Second},
+		"FailFast":    {Config{FailFast: true}, 200 * time.Millisecond},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneThreeAndFiveNodes(t, func(t *testing.T, c *memCluster) {
+				ts := newTaps()
+				b := c.openWith(new(test.cfg), func(_ int, n *memnode.Client) Node { // counts the calls that fail, too
+					return n.On(memnode.Send|memnode.Hello, while(&ts.cutOff, refuse(errCutOff))).On(memnode.Send, ts.send)
+				})
+				c.handOver(b)
+				enters, began := ts.count(protocol.Enter), time.Now()
+				ts.cutOff.Store(true)
+				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrNoQuorum) || time.Since(began) > test.within {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+				if ts.count(protocol.Enter) == enters {
+					t.Error("the caller did not rejoin")
+				}
+			})
+		})
+	}
+}
+
+func TestWaitersOfOneProcessFollowInOneRoundTrip(t *testing.T) {
+	onOneThreeAndFiveNodes(t, func(t *testing.T, c *memCluster) {
+		const callers = 10
+		b := c.open(nil)
+		held := c.acquire(b, request10s)
+		q := &waiters{cluster: c}
+		for i := range callers {
+			q.wait(i, b, 0)
+		}
+		released := time.Now()
+		_ = held.Release(t.Context())
+		roundTrip := time.Since(released)
+		q.want(callers)
+		if took := q.at[callers-1].Sub(released); took > callers*roundTrip {
+			t.Errorf("%d hand-overs took %v, with a round trip of %v", callers, took, roundTrip)
+		}
+		c.wantNoKeys(time.Second)
+	})
+}
