@@ -3,11 +3,15 @@
 //
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
-// or runs all loads on Redis (-table), compares the stores (-stores), times the command
-// beside other programs (-recipes), makes many calls at once on each store (-bursts), or
-// restarts Redis under many leases (-restarts):
+// or runs all loads on Redis (-table), puts the load of a service on one lock (-services), overloads
+// a lock on each store (-overloads), finds what locks cost a Redis server (-capacity), compares the
+// stores (-stores), times the command beside other programs (-recipes), makes many calls at once on
+// each store (-bursts), or restarts Redis under many leases (-restarts):
 //
 //	go run ./test/bench -table test/bench/README.md
+//	go run ./test/bench -services test/bench/README.md
+//	go run ./test/bench -overloads test/bench/README.md
+//	go run ./test/bench -capacity test/bench/README.md
 //	go run ./test/bench -stores test/bench/README.md
 //	go run ./test/bench -recipes test/bench/README.md
 //	go run ./test/bench -bursts test/bench/README.md
@@ -56,20 +60,23 @@ const (
 )
 
 type arguments struct {
-	config   load.Config
-	json     bool
-	table    string
-	only     string
-	stores   string
-	recipes  string
-	bursts   string
-	restarts string
-	rounds   int
+	config    load.Config
+	json      bool
+	table     string
+	only      string
+	services  string
+	overloads string
+	capacity  string
+	stores    string
+	recipes   string
+	bursts    string
+	restarts  string
+	rounds    int
 }
 
 // pages returns the files that the flags name. A single run has none.
 func (a arguments) pages() []string {
-	all := []string{a.table, a.stores, a.recipes, a.bursts, a.restarts}
+	all := []string{a.table, a.services, a.overloads, a.capacity, a.stores, a.recipes, a.bursts, a.restarts}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
@@ -95,6 +102,12 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case a.table != "":
 		err = table.Write(ctx, page, a.only)
+	case a.services != "":
+		err = table.WriteServices(ctx, page)
+	case a.overloads != "":
+		err = table.WriteOverloads(ctx, page)
+	case a.capacity != "":
+		err = table.WriteCapacity(ctx, page)
 	case a.stores != "":
 		err = table.WriteStores(ctx, page)
 	case a.recipes != "":
@@ -143,11 +156,14 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of the table 1s; for -stores 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -table and -capacity 1s, of -services and -overloads 2s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, -bursts or -restarts, run only the sections, stores or faults with this `text` in their title; the file loses the others")
+	f.StringVar(&a.services, "services", "", "like -table, but put the load of a service on one lock, and rewrite its marked parts of `FILE`")
+	f.StringVar(&a.overloads, "overloads", "", "like -table, but overload a lock on each store, and rewrite its marked parts of `FILE`")
+	f.StringVar(&a.capacity, "capacity", "", "like -table, but measure what locks cost a Redis server, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.bursts, "bursts", "", "run many periodic jobs and a long queue on each store, and rewrite their marked parts of `FILE`; of the other flags, -only counts")
@@ -189,8 +205,10 @@ func parseDurations(list string) ([]time.Duration, error) {
 // defaultDuration is the length of a run without -d.
 func (a arguments) defaultDuration() time.Duration {
 	switch {
-	case a.table != "":
+	case a.table != "", a.capacity != "":
 		return table.Run
+	case a.services != "", a.overloads != "":
+		return table.ServiceRun
 	case a.stores != "":
 		return table.StoreRun
 	case a.config.Workload == load.Keep:

@@ -260,8 +260,24 @@ func TestPlainCommandsAreRequests(t *testing.T) {
 			break
 		}
 	}
-	if r.RequestsPerCycle < 2 || r.RequestsPerCycle >= 3 {
-		t.Errorf("%v requests a cycle", r.RequestsPerCycle)
+	if r.Server.RequestsPerCycle < 2 || r.Server.RequestsPerCycle >= 3 {
+		t.Errorf("%v requests a cycle", r.Server.RequestsPerCycle)
+	}
+	if r.Server.MicrosPerCycle <= 0 {
+		t.Error("the server has used no processor time")
+	}
+}
+
+func TestTheCostOfLeasesToTheServerIsMeasured(t *testing.T) {
+	t.Parallel()
+	need.Installed(t, need.Redis)
+	c := load.Config{Peer: "redlock", Workload: load.Keep, N: 1, C: 1, Procs: 2, Batch: 1, Leases: 2000, Duration: peers.TTL / 2}
+	r, err := load.Run(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if cost := r.Server; cost.MicrosPerRenewal <= 0 || cost.BytesPerLease < 100 || cost.KeysLeft < 1 || cost.KeysLeft > float64(10+r.Lost) {
+		t.Errorf("%+v makes no sense", cost)
 	}
 }
 

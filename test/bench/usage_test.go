@@ -22,9 +22,10 @@ func TestTheFlagsStay(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	want := []string{
-		"batch int", "best-effort", "bursts FILE", "c int", "cpuprofile FILE", "d duration", "deadline times", "freeze int", "hold duration", "json",
-		"latency duration", "leases int", "n int", "nodes URLs", "only text", "peer lock", "policy string", "procs int", "rate float",
-		"recipes FILE", "restarts FILE", "rounds int", "slots int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
+		"batch int", "best-effort", "bursts FILE", "c int", "capacity FILE", "cpuprofile FILE", "d duration", "deadline times",
+		"freeze int", "hold duration", "json", "latency duration", "leases int", "n int", "nodes URLs", "only text", "overloads FILE",
+		"peer lock", "policy string", "procs int", "rate float", "recipes FILE", "restarts FILE", "rounds int",
+		"services FILE", "slots int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
 	}
 	if got := submatches(`(?m)^  -(.*)`, help.Bytes()); !slices.Equal(got, want) {
 		t.Errorf("the flags are %q, want %q", got, want)

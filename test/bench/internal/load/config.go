@@ -209,10 +209,8 @@ type Result struct {
 	*Serving
 
 	// FirstError says what the first of the errors was.
-	FirstError string `json:"-"`
-	// RequestsPerCycle is how many requests each node had for a cycle, by the statistics of
-	// one of them. Only Redis is asked.
-	RequestsPerCycle float64 `json:"-"`
+	FirstError string     `json:"-"`
+	Server     ServerCost `json:"-"`
 }
 
 // Holding is what it cost all processes together to hold their leases.

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -32,11 +33,11 @@ func Run(ctx context.Context, c Config) (Result, error) {
 	if err != nil {
 		return Result{}, errors.Join(err, r.stop())
 	}
-	reports, requests, err := r.measure(ctx)
+	reports, err := r.measure(ctx)
 	if err := errors.Join(err, r.stop()); err != nil {
 		return Result{}, err
 	}
-	return c.result(r.nodes(), reports, requests), nil
+	return c.result(r.nodes(), reports, r.node), nil
 }
 
 // runner has the servers, proxies and workers of one run.
@@ -47,6 +48,7 @@ type runner struct {
 	urls    []string // as the workers see the nodes
 	arbiter string
 	workers []*process
+	node    readings
 }
 
 // startRunner starts servers, proxies and workers. What it returns is to be stopped
@@ -64,6 +66,9 @@ func startRunner(ctx context.Context, c Config) (*runner, error) {
 		if err != nil {
 			return r, err
 		}
+	}
+	if err := r.read(ctx, &r.node.blank); err != nil {
+		return r, err
 	}
 	r.arbiter, err = newArbiterFile()
 	if err != nil {
@@ -105,56 +110,73 @@ func (r *runner) nodes() int {
 	return len(r.urls)
 }
 
-// measure lets all workers begin at the same time, once all are warm. It returns what they
-// report, and how many requests one node had meanwhile.
-func (r *runner) measure(ctx context.Context) ([]report, int64, error) {
-	for _, w := range r.workers {
-		if _, err := w.line(); err != nil {
-			return nil, 0, err
-		}
+// measure lets all workers begin at the same time, once all are warm, and returns what they report.
+func (r *runner) measure(ctx context.Context) ([]report, error) {
+	if err := r.awaitPause(); err != nil {
+		return nil, err
 	}
 	for _, server := range r.frozen() {
 		if err := server.Freeze(); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 	}
-	before, err := r.requests(ctx)
-	if err != nil {
-		return nil, 0, err
+	if err := r.readAndResume(ctx, &r.node.before); err != nil {
+		return nil, err
 	}
-	for _, w := range r.workers {
-		if _, err := fmt.Fprintln(w.in, "go"); err != nil {
-			return nil, 0, err
-		}
+	if err := r.awaitPause(); err != nil {
+		return nil, err
+	}
+	if err := r.readAndResume(ctx, &r.node.after); err != nil {
+		return nil, err
 	}
 	reports, err := r.reports()
 	if err != nil {
-		return nil, 0, err
-	}
-	after, err := r.requests(ctx)
-	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	// Nodes come back before the workers say good-bye to them.
 	for _, server := range r.frozen() {
 		if err := server.Thaw(); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 	}
 	for _, w := range r.workers {
 		if err := w.end(); err != nil {
-			return nil, 0, err
+			return nil, err
 		}
 	}
-	return reports, after - before, ctx.Err()
+	return reports, cmp.Or(ctx.Err(), r.read(ctx, &r.node.left))
 }
 
-// requests asks the last node, which is the last to be frozen.
-func (r *runner) requests(ctx context.Context) (int64, error) {
-	if r.config.Store != stores.Redis || r.config.onCluster() || r.config.Freeze == len(r.urls) {
-		return 0, nil
+// awaitPause returns once all workers have paused.
+func (r *runner) awaitPause() error {
+	for _, w := range r.workers {
+		if _, err := w.line(); err != nil {
+			return err
+		}
 	}
-	return requests(ctx, r.urls[len(r.urls)-1])
+	return nil
+}
+
+// readAndResume reads the node's statistics, and lets the paused workers continue.
+func (r *runner) readAndResume(ctx context.Context, into *statistics) error {
+	if err := r.read(ctx, into); err != nil {
+		return err
+	}
+	for _, w := range r.workers {
+		if _, err := fmt.Fprintln(w.in, "go"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// read asks the last node, which is the last to be frozen.
+func (r *runner) read(ctx context.Context, into *statistics) (err error) {
+	if r.config.Store != stores.Redis || r.config.onCluster() || r.config.Freeze == len(r.urls) {
+		return nil
+	}
+	*into, err = readStatistics(ctx, r.urls[len(r.urls)-1])
+	return err
 }
 
 func (r *runner) reports() ([]report, error) {
@@ -258,7 +280,7 @@ func (p *process) kill() {
 }
 
 // result puts together what the workers of all processes reported.
-func (c Config) result(nodes int, reports []report, requests int64) Result {
+func (c Config) result(nodes int, reports []report, node readings) Result {
 	var sum report
 	for i := range reports {
 		sum.add(&reports[i])
@@ -281,7 +303,7 @@ func (c Config) result(nodes int, reports []report, requests int64) Result {
 	if c.Workload == Arrivals {
 		r.Serving = serving(r.CyclesPerS, float64(sum.Arrived)/c.Duration.Seconds(), sum.Capacity)
 	}
-	r.RequestsPerCycle = float64(requests*100/max(cycles, 1)) / 100
+	r.Server = node.cost(cycles, c.Leases*c.Procs)
 	for _, p := range []struct {
 		to      *float64
 		from    *hist.Hist
@@ -298,9 +320,8 @@ func (c Config) result(nodes int, reports []report, requests int64) Result {
 
 // serving compares three rates of requests.
 func serving(finished, arrived, capacity float64) *Serving {
-	s := &Serving{ArrivedPerS: math.Round(arrived*10) / 10, CapacityPerS: math.Round(capacity*10) / 10}
-	if possible := min(arrived, capacity); possible > 0 {
-		s.Share = math.Round(finished/possible*1000) / 1000
+	return &Serving{
+		ArrivedPerS: math.Round(arrived*10) / 10, CapacityPerS: math.Round(capacity*10) / 10,
+		Share: math.Round(per(finished, min(arrived, capacity))*1000) / 1000,
 	}
-	return s
 }

@@ -51,9 +51,9 @@ type report struct {
 // do nothing but exit with what Work returns.
 func IsWorker() bool { return os.Getenv(workerEnv) != "" }
 
-// Work carries out one task: it warms up, says so with an empty line, waits for
-// a line that says go, measures, and reports. It ends at once when its standard
-// input does, so that it does not outlive who started it.
+// Work carries out one task: it warms up, measures, and reports. Before and after the
+// measurement it pauses: it writes an empty line, and waits for a line that says go. It ends at
+// once when its standard input does, so that it does not outlive who started it.
 func Work() int {
 	if err := work(os.Stdin, os.Stdout); err != nil {
 		fmt.Fprintln(os.Stderr, "bench worker:", err)
@@ -80,19 +80,22 @@ func work(in io.Reader, out io.Writer) error {
 	}
 	w.warmUp(ctx)
 	w.takeLeases(ctx)
-	if _, err := fmt.Fprintln(out); err != nil {
-		return err
-	}
-	if _, err := r.ReadBytes('\n'); err != nil {
-		return err
-	}
+	resume := make(chan struct{}, 1)
 	go func() {
-		if _, err := r.ReadByte(); err != nil {
-			cancel()
+		defer close(resume)
+		defer cancel()
+		for lines := bufio.NewScanner(r); lines.Scan(); {
+			resume <- struct{}{}
 		}
 	}()
+	if err := pause(out, resume); err != nil {
+		return err
+	}
 	measured, err := w.profile(ctx)
 	if err != nil {
+		return err
+	}
+	if err := pause(out, resume); err != nil {
 		return err
 	}
 	w.releaseLeases(ctx, &measured)
@@ -107,6 +110,16 @@ func work(in io.Reader, out io.Writer) error {
 		return nil // an overloaded peer may fail to close, which would discard the report
 	}
 	return w.close()
+}
+
+func pause(out io.Writer, resume <-chan struct{}) error {
+	if _, err := fmt.Fprintln(out); err != nil {
+		return err
+	}
+	if _, open := <-resume; !open {
+		return io.ErrUnexpectedEOF
+	}
+	return nil
 }
 
 type worker struct {

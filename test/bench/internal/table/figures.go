@@ -14,6 +14,14 @@ func unlockP99(r load.Result) float64 { return r.UnlockP99Us }
 func cores(r load.Result) float64     { return r.Cores }
 func memory(r load.Result) float64    { return r.MemoryMB }
 
+// faults is the number of errors and overlaps.
+func faults(results []load.Result) (n int64) {
+	for _, r := range results {
+		n += r.Errors + r.Overlaps
+	}
+	return n
+}
+
 // ratio is the median of the ratios of a to b, round by round: both runs of a
 // round met the same machine.
 func ratio(a, b []load.Result, of func(load.Result) float64) float64 {

@@ -124,7 +124,7 @@ func (r row) writeFrozen(b *strings.Builder) {
 func (r row) writeCrowds(b *strings.Builder) {
 	fmt.Fprintf(b, "\n%s requests per lock and node |\n|---|%s\n", header, strings.Repeat("---:|", 10))
 	for i, c := range r.runs {
-		requests := median(values(r.results[i], func(r load.Result) float64 { return r.RequestsPerCycle }))
+		requests := median(values(r.results[i], func(r load.Result) float64 { return r.Server.RequestsPerCycle }))
 		fmt.Fprintf(b, "%s %.1f |\n", line(fmt.Sprintf("%s, %d callers", c.Peer, c.C*c.Procs), r.results[i]), requests)
 	}
 }

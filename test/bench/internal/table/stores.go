@@ -68,35 +68,43 @@ func (s storeSetup) section(nodes []string, d time.Duration) section {
 	}}
 }
 
-// measure starts the servers, runs all rounds on them, and stops them. It notes their version in m.
-func (s storeSetup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (_ section, err error) {
-	var nodes []string
-	if s.store != stores.Redis {
-		var servers *stores.Servers
-		servers, err = stores.Start(ctx, s.store, s.servers, "") // not :=, or the deferred call would set another err
-		if err != nil {
-			return section{}, err
-		}
-		defer func() { err = errors.Join(err, servers.Stop()) }()
-		nodes = servers.URLs
-		crowd := load.Config{Workload: load.Solo, Procs: 6, C: 8} // processes spread over the members
-		if err := s.row(nodes, time.Duration(s.warmUp)*d, "warm-up", crowd).run(ctx, 0, progress); err != nil {
-			return section{}, fmt.Errorf("%s: warm-up: %w", s.title, err)
-		}
-		version, err := peers.ServerVersion(ctx, nodes)
-		if err != nil {
-			return section{}, err
-		}
-		if !strings.Contains(m.server, s.store) {
-			m.server += ", " + s.store + " " + version
-		}
+// start starts the servers and warms them up, for runs of length d. It notes their version in m.
+// For Redis it returns no URLs, because each run starts its own.
+func (s storeSetup) start(ctx context.Context, m *machine, d time.Duration, progress io.Writer) (*stores.Servers, error) {
+	if s.store == stores.Redis {
+		return &stores.Servers{Stop: func() error { return nil }}, nil
 	}
+	servers, err := stores.Start(ctx, s.store, s.servers, "")
+	if err != nil {
+		return nil, err
+	}
+	crowd := load.Config{Workload: load.Solo, Procs: 6, C: 8} // processes spread over the members
+	if err := s.row(servers.URLs, time.Duration(s.warmUp)*d, "warm-up", crowd).run(ctx, 0, progress); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: warm-up: %w", s.title, err), servers.Stop())
+	}
+	version, err := peers.ServerVersion(ctx, servers.URLs)
+	if err != nil {
+		return nil, errors.Join(err, servers.Stop())
+	}
+	if !strings.Contains(m.server, s.store) {
+		m.server += ", " + s.store + " " + version
+	}
+	return servers, nil
+}
+
+// measure starts the servers, runs all rounds on them, and stops them.
+func (s storeSetup) measure(ctx context.Context, m *machine, rounds int, d time.Duration, progress io.Writer) (section, error) {
+	servers, err := s.start(ctx, m, d, progress)
+	if err != nil {
+		return section{}, err
+	}
+	nodes := servers.URLs
 	measured := s.section(nodes, d)
 	err = runRounds(ctx, []section{measured}, rounds, progress)
 	if err == nil && nodes != nil {
 		measured.listed, err = load.Listing{URL: nodes[0], Names: listedNames, Rounds: rounds, RoundTrip: listedRoundTrip}.Run(ctx)
 	}
-	return measured, err
+	return measured, errors.Join(err, servers.Stop())
 }
 
 // WriteStores puts the same loads on one store after the other, and rewrites its parts of the page.

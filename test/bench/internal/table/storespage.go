@@ -39,15 +39,13 @@ func storesSummary(list []section) string {
 func (s section) writeStore(b *strings.Builder) {
 	fmt.Fprintf(b, "| %s |", s.title)
 	var results []load.Result
-	var faults int64
+	var faulty int64
 	for _, r := range s.rows {
 		results = r.of(ours)
 		fmt.Fprintf(b, " %s |", rateAndP99(results))
-		for _, result := range slices.Concat(r.results...) {
-			faults += result.Errors + result.Overlaps
-		}
+		faulty += faults(slices.Concat(r.results...))
 	}
-	fmt.Fprintf(b, " %s | %d |\n", span(median(values(results, handOver))), faults)
+	fmt.Fprintf(b, " %s | %d |\n", span(median(values(results, handOver))), faulty)
 }
 
 // handOver is for how many microseconds a contended name is unused between two holders, on average.

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/test/bench/internal/load"
 )
 
-// Config says how long Write and WriteStores measure, and where their output goes.
+// Config says how long a part of the page is measured, and where the output goes.
 type Config struct {
 	// Path is the page whose marked parts are rewritten. It is made if it does not exist.
 	Path string
@@ -245,10 +245,16 @@ func Write(ctx context.Context, c Config, only string) error {
 	if len(list) == 0 {
 		return fmt.Errorf("no section has %q in its title", only)
 	}
-	if err := checkPage(c.Path, redisParts(machine{}, c, nil)); err != nil { // before minutes are spent
+	return c.write(ctx, list, func(m machine) []part { return redisParts(m, c, list) })
+}
+
+// write measures sections on Redis, and rewrites the parts that show them. It also calls parts
+// before there are any results.
+func (c Config) write(ctx context.Context, list []section, parts func(machine) []part) error {
+	if err := checkPage(c.Path, parts(machine{})); err != nil { // before minutes are spent
 		return err
 	}
-	m, err := thisMachine(ctx, "github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9", "github.com/bsm/redislock", "github.com/redis/rueidis")
+	m, err := thisMachine(ctx, modulesOf(list)...)
 	if err != nil {
 		return err
 	}
@@ -256,7 +262,26 @@ func Write(ctx context.Context, c Config, only string) error {
 		return err
 	}
 	m.loadAfter = loadAverage()
-	return rewritePage(c.Path, redisParts(m, c, list))
+	return rewritePage(c.Path, parts(m))
+}
+
+// peerModules are the modules of other locks on Redis.
+var peerModules = map[string][]string{
+	redsync:     {"github.com/go-redsync/redsync/v4", "github.com/redis/go-redis/v9"},
+	redislock:   {"github.com/bsm/redislock"},
+	rueidislock: {"github.com/redis/rueidis"},
+}
+
+// modulesOf returns the modules that the sections compare this project with.
+func modulesOf(list []section) (modules []string) {
+	for _, s := range list {
+		for _, r := range s.rows {
+			for _, c := range r.runs {
+				modules = append(modules, peerModules[c.Peer]...)
+			}
+		}
+	}
+	return modules
 }
 
 // runRounds fills the rows of all sections with results.

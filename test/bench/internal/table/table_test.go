@@ -10,8 +10,13 @@ import (
 )
 
 func TestEveryRunOfTheTableCanBeRun(t *testing.T) {
+	wantFiveRoundsWithin(t, 15*time.Minute, sections(Run))
+}
+
+func wantFiveRoundsWithin(t *testing.T, promised time.Duration, list []section) {
+	t.Helper()
 	var round time.Duration
-	for _, s := range sections(Run) {
+	for _, s := range list {
 		for _, r := range s.rows {
 			if s.onCluster {
 				round += 3 * time.Second // its start
@@ -19,14 +24,17 @@ func TestEveryRunOfTheTableCanBeRun(t *testing.T) {
 			for _, c := range r.runs {
 				// Servers and warm-up take half a second, and 10,000 leases a second to take and release.
 				round += c.Duration + time.Second/2 + time.Duration(c.Leases)*time.Second/10_000
+				if c.Workload == load.Arrivals { // the capacity is measured, and the overload settles
+					round += 20*c.Hold + 4*slices.Max(c.Deadlines)
+				}
 				if err := c.Check(); err != nil {
 					t.Errorf("%s: %s: %s: %v", s.title, r.name, c.Peer, err)
 				}
 			}
 		}
 	}
-	if took := 5 * round; took > 15*time.Minute {
-		t.Errorf("five rounds take %v, more than the fifteen minutes that are promised", took)
+	if took := 5 * round; took > promised {
+		t.Errorf("five rounds take %v, more than the %v that are promised", took, promised)
 	}
 }
 
@@ -142,11 +150,15 @@ func TestTheFrozenCaseIsComparedWithItself(t *testing.T) {
 	}
 }
 
-// TestTablesHaveAsManyFieldsInEachLine: a line with one more would lose it when
-// it is shown.
 func TestTablesHaveAsManyFieldsInEachLine(t *testing.T) {
+	wantEvenTables(t, redisPage(filled(func(load.Config, *load.Result) {})))
+}
+
+// wantEvenTables finds a line with more or fewer fields than its table, which would lose a field when it is shown.
+func wantEvenTables(t *testing.T, page string) {
+	t.Helper()
 	fields := 0
-	for line := range strings.Lines(redisPage(filled(func(load.Config, *load.Result) {}))) {
+	for line := range strings.Lines(page) {
 		n := strings.Count(line, "|")
 		if n > 0 && fields > 0 && n != fields {
 			t.Errorf("%d fields in place of %d: %s", n, fields, line)
