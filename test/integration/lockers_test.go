@@ -1,0 +1,83 @@
+package integration
+
+import (
+	"fmt"
+	"hash/crc32"
+	"os"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// docs begin
+func lockerFor(lockers []*redlock.Locker, name string) *redlock.Locker {
+	return lockers[crc32.ChecksumIEEE([]byte(name))%uint32(len(lockers))]
+}
+
+// docs end
+
+// slotsOnSixShards put two Lockers on different masters of a cluster with six even shards.
+var slotsOnSixShards = []string{"?slots=1000,6500,12000", "?slots=4000,9500,15000"}
+
+func TestManualShowsHowToSpreadNames(t *testing.T) {
+	source, err := os.ReadFile("lockers_test.go")
+	fixture.Must(t, err)
+	_, code, _ := strings.Cut(string(source), "// docs begin\n")
+	code, _, _ = strings.Cut(code, "\n// docs end\n")
+	page, err := os.ReadFile("../../docs/benchmarks.md")
+	fixture.Must(t, err)
+	for _, text := range append([]string{"```go\n" + code + "```\n"}, slotsOnSixShards...) {
+		if !strings.Contains(string(page), text) {
+			t.Errorf("docs/benchmarks.md does not show:\n%s", text)
+		}
+	}
+}
+
+func TestNamesSpreadOverSeparateServers(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 2)
+	wantHalfOnEach(t, rs.URLs(), rs.Servers)
+
+	// With another number of Lockers, a name that moves has two holders.
+	mustAcquire(t, lockerFor(openEach(t, rs.URLs()), "order/1"), "order/1", nil)
+	mustAcquire(t, lockerFor(openEach(t, rs.URLs()[:1]), "order/1"), "order/1", nil)
+}
+
+func TestNamesSpreadOverTheShardsOfACluster(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, redisserver.ClusterOptions{Shards: 6, NodeTimeout: calmTimeout})
+	wantHalfOnEach(t, []string{c.URL() + slotsOnSixShards[0], c.URL() + slotsOnSixShards[1]}, c.Servers())
+}
+
+// openEach returns a Locker for each URL.
+func openEach(t *testing.T, urls []string) (lockers []*redlock.Locker) {
+	t.Helper()
+	for _, url := range urls {
+		lockers = append(lockers, open(t, []string{url}, nil))
+	}
+	return lockers
+}
+
+// wantHalfOnEach locks names through the Lockers of two URLs. A second client must find them held,
+// and each server must store half of them.
+func wantHalfOnEach(t *testing.T, urls []string, servers []*redisserver.Server) {
+	t.Helper()
+	const names = 40
+	holder, rival := openEach(t, urls), openEach(t, urls)
+	for i := range names {
+		name := fmt.Sprint("job/", i)
+		mustAcquire(t, lockerFor(holder, name), name, nil)
+		_, err := lockerFor(rival, name).TryAcquire(t.Context(), name, nil)
+		wantErrors(t, err, []error{redlock.ErrHeld})
+	}
+	for _, s := range servers {
+		// A lock does not wait for the last of its three nodes.
+		await.True(t, patience, s.Addr()+" has half of the leases", func() bool {
+			return len(askMember(t, s, "KEYS", "*{job/*}").([]any)) == names/2
+		})
+	}
+}
