@@ -61,7 +61,11 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 			return nil, nil, backend.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
 		}
 		chosen = l
-		l.setCaller(caller.Load())
+		if c := caller.Load(); c != nil {
+			l.setCaller(c)
+		} else {
+			lk.overload.Served(overload.Key{Name: name, Composed: true})
+		}
 		return l.held, &l.part.Part, nil
 	})
 	return chosen, err

@@ -60,7 +60,7 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	}
 	reporter := reporterOf(b)
 	lk := &Locker{
-		backend: b, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter),
+		backend: b, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, outageCheckOf(b)),
 		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]*holding),
 	}
 	if lk.owner == "" { // the look-up of the user may ask a server
@@ -185,10 +185,10 @@ func (lk *Locker) acquireNew(ctx context.Context, l *Lease, r backend.Request, m
 	l.owner = r.Owner
 	l.shared = r.Mode == Shared
 	r.Lost = l.lost
-	l.followOverloadRule(ctx, r)
+	caller := l.followOverloadRule(ctx, r)
 	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
 		held, err := lk.acquireInTurn(ctx, l, r)
-		l.caller.WaitEnded(err)
+		caller.WaitEnded(err)
 		return held, err
 	})
 }

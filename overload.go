@@ -8,19 +8,31 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// followOverloadRule makes the call that acquires l subject to the overload rule, if that applies to r.
+// outageCheckOf returns a function that reports whether b knows its store to be unavailable. With a backend
+// of the user's own, only errors and OnWait reveal an outage.
+func outageCheckOf(b backend.Backend) func() bool {
+	if b, ok := b.(interface{ InOutage() bool }); ok {
+		return b.InOutage
+	}
+	return func() bool { return false }
+}
+
+// followOverloadRule makes the call that acquires l subject to the overload rule, if that applies to r. It
+// returns the Caller that must be told the result of the wait, or nil.
 //
 // In a call of Compose, only the first lock that it waits for is limited, because that is where its
 // callers queue. Whether it ran out of time depends on the whole call, so Compose records that.
-func (l *Lease) followOverloadRule(ctx context.Context, r backend.Request) {
+func (l *Lease) followOverloadRule(ctx context.Context, r backend.Request) *overload.Caller {
 	if l.part == nil {
-		l.turn = l.locker.overload.Begin(ctx, r, r.Name)
-		l.caller = l.turn
-		return
+		l.turn = l.locker.overload.Begin(ctx, overload.Key{Name: r.Name}, r)
+		l.setCaller(l.turn)
+		return l.turn
 	}
-	if c := l.locker.overload.Begin(ctx, r, l.part.Of); l.part.caller.CompareAndSwap(nil, c) {
+	c := l.locker.overload.Begin(ctx, overload.Key{Name: l.part.Of, Composed: true}, r)
+	if l.part.caller.CompareAndSwap(nil, c) {
 		l.turn = c
 	}
+	return nil
 }
 
 // acquireInTurn acquires the lease for l from the backend. If the lock is overloaded, it first waits in

@@ -134,3 +134,7 @@ func (b *Backend) Close(ctx context.Context) error {
 
 // Reporter connects redlock.Locker.Compose to the Observer. It is of no use outside this module.
 func (b *Backend) Reporter() (*report.Reporter, report.Clock) { return b.report, b.clock }
+
+// InOutage reports whether the store is known to be unavailable, without asking it. A Locker uses it to
+// tell an outage from an overloaded lock.
+func (b *Backend) InOutage() bool { return b.health.currentFailure() != nil }

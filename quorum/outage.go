@@ -37,6 +37,10 @@ func (b *Backend) replaceVotesOfDownNodes(votes []backend.Vote) {
 	}
 }
 
+// InOutage reports whether too many nodes are known to be down, without asking them. A Locker uses it to
+// tell an outage from an overloaded lock.
+func (b *Backend) InOutage() bool { return b.currentOutage() != nil }
+
 // currentOutage returns ErrNoQuorum during a known outage, and otherwise nil. b.mu is not held.
 func (b *Backend) currentOutage() error {
 	b.lockAndReadClock()

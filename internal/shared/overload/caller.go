@@ -14,11 +14,11 @@ const notParked = -1
 // Caller is one call that waits for an exclusive lease and has a deadline, from its beginning until
 // the end of its lease. A nil Caller stands for any other call, which the rule ignores.
 type Caller struct {
-	rule        *Rule
-	name, label string
-	ctx         context.Context
-	began       time.Time
-	// deadline is that of ctx. waitEnd is the same, or earlier because of Request.Wait.
+	rule  *Rule
+	key   Key
+	ctx   context.Context
+	began time.Time
+	// deadline is when ctx expires. waitEnd is the same, or earlier because of Request.Wait.
 	deadline, waitEnd time.Time
 	// lock is set by Join, if that returns true. unparked is also set if the caller has to wait for
 	// the turn, and is closed when it may ask the store.
@@ -31,8 +31,8 @@ type Caller struct {
 	index int
 	// arrival orders the parked callers of a lock.
 	arrival int
-	// servedBefore is the value of lock.served at which a fair queue would have reached the caller.
-	servedBefore int
+	// heldSince is when the caller acquired the lock in its turn, or zero.
+	heldSince time.Time
 	// dismissed is set if the order was restored while the caller was parked or had the turn. The
 	// time that it lost before says nothing about that order.
 	dismissed bool
@@ -43,20 +43,18 @@ type Caller struct {
 }
 
 // Begin returns the Caller for a call of Acquire that begins now, or nil if the rule does not apply to
-// it. label is the name under which an overload is reported.
-func (r *Rule) Begin(ctx context.Context, req backend.Request, label string) *Caller {
+// it.
+func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller {
 	deadline, ok := ctx.Deadline()
 	if !ok || req.Mode == backend.Shared || req.NoWait || req.MaxAttempts > 0 || ctx.Err() != nil {
 		return nil
 	}
-	c := &Caller{rule: r, name: req.Name, label: label, ctx: ctx, began: time.Now(), deadline: deadline, waitEnd: deadline, index: notParked}
+	c := &Caller{rule: r, key: key, ctx: ctx, began: time.Now(), deadline: deadline, waitEnd: deadline, index: notParked}
 	if req.Wait > 0 && req.Wait < deadline.Sub(c.began) {
 		c.waitEnd = c.began.Add(req.Wait)
 	}
 	return c
 }
-
-func (c *Caller) isParked() bool { return c.index != notParked }
 
 // WaitEnded records the result of the wait for the lease.
 func (c *Caller) WaitEnded(err error) {
@@ -70,7 +68,7 @@ func (c *Caller) WaitEnded(err error) {
 	case err == nil:
 		c.waited = now.Sub(c.began)
 	case isOutage(err):
-		c.rule.recordOutage(c)
+		c.rule.recordOutage(c.key)
 	case errors.Is(err, backend.ErrHeld) && c.waitEnd.Sub(now) <= c.slack(c.waitEnd):
 		c.rule.recordMiss(c)
 	}
@@ -94,7 +92,7 @@ func (c *Caller) Released() {
 	c.released = true
 	switch {
 	case !ctxEnded || left > slack:
-		c.rule.recordServed(c)
+		c.rule.recordServed(c.key)
 	case -left <= slack && c.waited >= c.deadline.Sub(c.began)/4:
 		c.rule.recordMiss(c)
 	}

@@ -151,10 +151,10 @@ func TestALockKeepsWorkingUnderAHeavyOverload(t *testing.T) {
 	}
 }
 
-// At this load the Locker tries the plain queue again every ten seconds.
+// At this load the Locker retries the fair queue every 16 seconds.
 func TestAMildOverloadIsReportedOnce(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.wantProgress(arrivals{withDo, 1.5, 1, 40 * time.Second}, 0.9)
+		f.wantProgress(arrivals{withDo, 1.6, 1, 40 * time.Second}, 0.9)
 		f.wantOverloads(1, 0)
 	})
 }
@@ -201,29 +201,66 @@ func TestACallerWithoutADeadlineIsServedDuringAnOverload(t *testing.T) {
 	})
 }
 
-// A fair queue serves these workers in time. With the most time left first, some would always starve,
-// and their misses would keep the lock overloaded.
-func TestWorkersInALoopRecoverFromALongHolder(t *testing.T) {
-	for _, c := range []struct{ lockers, workers int }{{1, 12}, {3, 4}} {
-		onBothEngines(t, func(f *fixture) {
-			time.AfterFunc(3*timeout, f.block())
-			recovered := time.Now().Add(15 * time.Second)
-			var workers sync.WaitGroup
-			for range c.lockers {
-				lk := f.observed(redlock.Options{})
-				for range c.workers {
-					workers.Go(func() {
-						for time.Until(recovered) > -10*time.Second {
-							if err := withDo(f.within(timeout), lk); err != nil && time.Now().After(recovered) {
-								f.Errorf("%+v: a worker still fails: %v", c, err)
-								return
-							}
+// A fair queue serves these loads in time. While callers take turns, some always starve, and their misses
+// would keep the lock overloaded.
+func TestAnOverloadDoesNotSustainItself(t *testing.T) {
+	const recovery, lasts = 27 * time.Second, 32 * time.Second
+	for name, c := range map[string]struct {
+		lockers, workers int
+		// patient is the number of other workers, which have no deadline.
+		patient int
+	}{"one Locker": {1, 12, 0}, "three Lockers": {3, 4, 0}, "beside workers without a deadline": {1, 4, 8}} {
+		t.Run(name, func(t *testing.T) {
+			onStore(t, newQuorum, func(f *fixture) {
+				time.AfterFunc(3*timeout, f.block())
+				began := time.Now()
+				var workers sync.WaitGroup
+				loop := func(lk *redlock.Locker, newContext func() context.Context) {
+					for time.Since(began) < lasts {
+						if err := withDo(newContext(), lk); err != nil && time.Since(began) > recovery {
+							f.Errorf("a worker still fails: %v", err)
+							return
 						}
-					})
+					}
 				}
-			}
-			workers.Wait()
-			f.wantOverloads(c.lockers, c.lockers)
+				for range c.lockers {
+					lk := f.observed(redlock.Options{})
+					for range c.workers {
+						workers.Go(func() { loop(lk, func() context.Context { return f.within(timeout) }) })
+					}
+				}
+				for range c.patient {
+					workers.Go(func() { loop(f.rival, f.Context) })
+				}
+				workers.Wait()
+				f.wantOverloads(c.lockers, c.lockers)
+			})
 		})
 	}
+}
+
+// The rule has no time scale of its own.
+func TestALockForLongJobsKeepsWorking(t *testing.T) {
+	const scale = 100
+	onStore(t, newQuorum, func(f *fixture) {
+		var finished atomic.Int64
+		var jobs sync.WaitGroup
+		const count = 400
+		for i := range count { // twice the capacity
+			pass(scale * work / 2)
+			jobs.Go(func() {
+				err := f.lk.Do(f.within(scale*timeout), hot, nil, func(ctx context.Context, _ *redlock.Lease) error {
+					return workFor(ctx, scale*work)
+				})
+				if err == nil && i >= count/2 {
+					finished.Add(1)
+				}
+			})
+		}
+		jobs.Wait()
+		if got := finished.Load(); got < count/4*9/10 {
+			f.Errorf("%d of the last %d jobs have finished, want about half", got, count/2)
+		}
+		f.wantOverloads(1, 0)
+	})
 }

@@ -164,7 +164,7 @@ func (f *fixture) miss(n int, d time.Duration) {
 	calls.Wait()
 }
 
-// overload makes the lock overloaded for the next ten seconds. The rival holds it until unblock.
+// overload makes the lock overloaded for the next twelve seconds. The rival holds it until unblock.
 func (f *fixture) overload() (unblock func()) {
 	unblock = f.block()
 	f.miss(3, 3*time.Second)

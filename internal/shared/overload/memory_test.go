@@ -30,7 +30,7 @@ func overloadAll(rule *overload.Rule, prefix string, n int, d time.Duration) {
 	var callers []*overload.Caller
 	for i := range 3 * n {
 		name := prefix + strconv.Itoa(i%n)
-		callers = append(callers, rule.Begin(ctx, backend.Request{Name: name}, name))
+		callers = append(callers, rule.Begin(ctx, overload.Key{Name: name}, backend.Request{Name: name}))
 	}
 	<-ctx.Done()
 	for _, c := range callers {
@@ -46,7 +46,7 @@ func TestMemoryReturnsAfterManyLocksWereOverloaded(t *testing.T) {
 			overloaded.Add(map[backend.EventKind]int64{backend.EventOverloadBegan: 1, backend.EventOverloadEnded: -1}[e.Kind])
 		})
 		defer reporter.Flush(t.Context())
-		rule := overload.New(reporter)
+		rule := overload.New(reporter, func() bool { return false })
 		defer rule.Close()
 		wantOverloaded := func(want int64) {
 			if synctest.Wait(); overloaded.Load() != want {

@@ -3,6 +3,7 @@ package overload_test
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -107,6 +108,23 @@ func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 	})
 }
 
+func TestASlotThatWasFreeInterruptsTheMisses(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		s, err := semaphore.New(f.lk, hot, 1)
+		must(f.T, err)
+		for range 3 {
+			slot, err := f.rival.Acquire(f.Context(), hot+"#0", nil)
+			must(f.T, err)
+			_, err = s.Acquire(f.within(timeout), nil)
+			f.wantErr(err, redlock.ErrHeld)
+			must(f.T, slot.Release(f.Context()))
+			pass(work)
+			must(f.T, withSemaphore(1)(f.within(timeout), f.lk))
+		}
+		f.wantOverloads(0, 0)
+	})
+}
+
 func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		unblock := f.overload()
@@ -127,7 +145,7 @@ func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
 }
 
 func TestOrderReturns(t *testing.T) {
-	for deadline, calm := range map[time.Duration]time.Duration{timeout: 4 * timeout, time.Hour: 10 * time.Second} {
+	for deadline, calm := range map[time.Duration]time.Duration{timeout: 4 * timeout, time.Minute: 4 * time.Minute} {
 		onBothEngines(t, func(f *fixture) {
 			unblock := f.block()
 			f.miss(3, deadline)
@@ -148,12 +166,34 @@ func TestOrderReturns(t *testing.T) {
 	}
 }
 
+func TestOrderReturnsSoonAfterALongHolderHasGone(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.block()
+		f.miss(3, 10*time.Minute)
+		unblock()
+		began := time.Now()
+		var workers sync.WaitGroup
+		for range 8 {
+			workers.Go(func() {
+				for time.Since(began) < 2*time.Second {
+					if err := withDo(f.within(10*time.Minute), f.lk); err != nil {
+						f.Error(err)
+					}
+				}
+			})
+		}
+		workers.Wait()
+		f.wantOverloads(1, 1)
+		f.wantFair(f.block())
+	})
+}
+
 func TestParkedCallersJoinTheQueueWhenOrderReturns(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		unblock := f.overload()
 		f.join(f.within(time.Hour), "has the turn", nil)
 		f.join(f.within(time.Hour), "parked", nil)
-		pass(11 * time.Second)
+		pass(13 * time.Second)
 		f.join(f.within(time.Hour), "later", nil)
 		unblock()
 		f.wantOrder("has the turn", "parked", "later")
@@ -163,7 +203,7 @@ func TestParkedCallersJoinTheQueueWhenOrderReturns(t *testing.T) {
 func TestTimeLostWhileParkedDoesNotCountAgainstTheQueue(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.overload()
-		f.miss(5, 15*time.Second) // order returns after ten of these seconds
+		f.miss(5, 15*time.Second) // order returns after twelve of these seconds
 		f.wantOverloads(1, 1)
 	})
 }

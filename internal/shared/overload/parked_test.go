@@ -5,6 +5,7 @@ import (
 	"errors"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -44,6 +45,22 @@ func TestAParkedCallerFailsAsInTheQueue(t *testing.T) {
 	})
 }
 
+func TestAParkedCallerNamesAHolderOfItsOwnLocker(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload()()
+		_, err := f.lk.Acquire(f.within(time.Hour), hot, &redlock.AcquireOptions{Owner: "colleague"})
+		must(f.T, err)
+		err = <-f.join(f.within(7*time.Second), "parked", nil)
+		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
+		if failure, ok := errors.AsType[*redlock.QuorumError](err); !ok || failure.Votes[0].Owner != "colleague" {
+			f.Errorf("got %v", err)
+		}
+		if log := f.log.String(); !strings.Contains(log, `still waiting for a lock" name=hot held_by=colleague`) {
+			f.Errorf("the long wait is not in the log: %q", log)
+		}
+	})
+}
+
 func TestAParkedCallerSeesAMinimumHold(t *testing.T) {
 	onStore(t, newQuorum, func(f *fixture) {
 		must(f.T, f.rival.Do(f.Context(), hot, &redlock.AcquireOptions{MinHold: time.Hour}, func(context.Context, *redlock.Lease) error { return nil }))
@@ -77,9 +94,6 @@ func TestAParkedCallerHasOneWaitAndOneLease(t *testing.T) {
 			f.Errorf("%d waits have begun, want 5", n)
 		}
 		pass(7 * time.Second)
-		if !strings.Contains(f.log.String(), "still waiting") {
-			f.Errorf("the long wait was not logged: %q", f.log.String())
-		}
 		unblock()
 		f.wantOrder("has the turn", "parked")
 		acquiring, acquired, released := f.heard(redlock.EventAcquiring), f.heard(redlock.EventAcquired), f.heard(redlock.EventReleased)
@@ -139,6 +153,33 @@ func TestParkedCallersLearnOfAnOutage(t *testing.T) {
 	}
 }
 
+// No caller is in the store's queue here, where it would notice the outage.
+func TestNoCallerStaysParkedInAKnownOutage(t *testing.T) {
+	for _, parkedBefore := range []bool{false, true} {
+		onBothEngines(t, func(f *fixture) {
+			f.lk = f.observed(redlock.Options{FailFast: true})
+			f.overload()()
+			_, err := f.lk.Acquire(f.within(time.Hour), hot, nil)
+			must(f.T, err)
+			park := sync.OnceValue(func() <-chan error {
+				return f.join(f.within(time.Hour), "parked", &redlock.AcquireOptions{Wait: time.Second})
+			})
+			if parkedBefore {
+				park()
+			}
+			f.setDown(true)
+			defer f.setDown(false)
+			_, err = f.lk.Acquire(f.within(time.Minute), "other", nil)
+			f.wantErr(err, redlock.ErrNoQuorum)
+			began := time.Now()
+			f.wantErr(<-park(), redlock.ErrNoQuorum)
+			if took := time.Since(began); !parkedBefore && took > timeout {
+				f.Errorf("the call failed after %v", took)
+			}
+		})
+	}
+}
+
 func TestADeadlineDoesNotHideAnOutageFromAParkedCaller(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.overload()
@@ -170,31 +211,27 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 		}()
 		call()
 	}
-	for name, c := range map[string]struct {
-		first func(*fixture)
-		// within is when the next caller must have reached the store, after the rival has released the lock.
-		within time.Duration
-	}{
-		"Release": {func(f *fixture) { _ = acquire(f, nil).Release(f.Context()) }, soon},
-		"Handle":  {func(f *fixture) { _, _ = acquire(f, nil).Handle() }, soon},
-		"MaxHold": {func(f *fixture) { acquire(f, &redlock.AcquireOptions{MaxHold: soon / 2}) }, soon},
-		"MaxHold of a set": {func(f *fixture) {
+	for name, first := range map[string]func(*fixture){
+		"Release": func(f *fixture) { _ = acquire(f, nil).Release(f.Context()) },
+		"Handle":  func(f *fixture) { _, _ = acquire(f, nil).Handle() },
+		"MaxHold": func(f *fixture) { acquire(f, &redlock.AcquireOptions{MaxHold: soon / 2}) },
+		"MaxHold of a set": func(f *fixture) {
 			_, _ = f.lk.AcquireAll(f.within(time.Hour), []string{"a", hot}, &redlock.AcquireOptions{MaxHold: soon / 2})
-		}, soon},
-		"loss": {func(f *fixture) {
+		},
+		"loss": func(f *fixture) {
 			l := acquire(f, nil)
 			_ = f.rival.Break(f.Context(), hot, nil)
 			f.wantErr(l.Extend(f.Context()), redlock.ErrLost)
-		}, soon},
-		"a panic in the body": {func(f *fixture) {
+		},
+		"a panic in the body": func(f *fixture) {
 			panics(f, func() {
 				_ = f.lk.Do(f.within(time.Hour), hot, nil, func(context.Context, *redlock.Lease) error { panic("oops") })
 			})
-		}, soon},
-		"a panic in OnWait": {func(f *fixture) {
+		},
+		"a panic in OnWait": func(f *fixture) {
 			panics(f, func() { acquire(f, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { panic("oops") }}) })
-		}, soon},
-		"a panic in the Observer": {func(f *fixture) {
+		},
+		"a panic in the Observer": func(f *fixture) {
 			f.hook.Store(new(redlock.Observer(func(e redlock.Event) {
 				if e.Kind == redlock.EventAcquired {
 					f.hook.Store(nil)
@@ -202,17 +239,16 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 				}
 			})))
 			panics(f, func() { acquire(f, nil) })
-		}, soon},
-		"not at all": {func(f *fixture) { acquire(f, nil) }, time.Second + soon},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBothEngines(t, func(f *fixture) {
 				unblock := f.overload()
-				go c.first(f)
+				go first(f)
 				pass(soon)
 				next := f.join(f.within(time.Hour), "next", nil)
 				unblock()
-				pass(c.within)
+				pass(soon)
 				if st, err := f.rival.Inspect(f.Context(), hot); err != nil || st.Waiting == 0 && len(next) == 0 {
 					f.Errorf("the next caller is still parked (%v)", err)
 				}

@@ -10,72 +10,51 @@
 package overload
 
 import (
-	"container/heap"
 	"maps"
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/report"
 )
 
 const (
 	// missLimit is how many misses in a row make a lock overloaded.
 	missLimit = 3
-	// calmDeadlines is how long a miss counts, in multiples of the time that its caller had.
-	calmDeadlines = 4
-	// maxCalm limits that time, so that a long holder does not disturb the order for hours after it has
-	// gone. It is also how long a Rule accepts misses that it has caused itself.
-	maxCalm = 10 * time.Second
-	// sweepInterval is how often a Rule looks for locks that have calmed down. With a timer for each lock,
-	// the end of a burst would start thousands of goroutines, whose memory is never returned.
-	sweepInterval = 100 * time.Millisecond
+	// calmTimeouts is how long a miss counts, in multiples of its caller's timeout.
+	calmTimeouts = 4
+	// sweepDelay is how long after its time a lock is forgotten, so that one sweep finds many. With a timer
+	// for each lock, the end of a burst would start thousands of goroutines, whose memory is never returned.
+	sweepDelay = 100 * time.Millisecond
 )
+
+// Key identifies what callers wait for.
+type Key struct {
+	Name string
+	// Composed distinguishes a semaphore, for example, from the lock of the same name.
+	Composed bool
+}
 
 // Rule applies the overload rule to the locks of one Locker. It is safe for concurrent use.
 type Rule struct {
 	reporter *report.Reporter
+	// inOutage must not be called while mu is held.
+	inOutage func() bool
 
 	mu sync.Mutex // guards the fields below, every lock, and a part of every Caller
 	// locks has only the locks with recent misses.
-	locks map[string]*lock
+	locks map[Key]*lock
 	// peak is the largest size that the current map has had.
 	peak int
-	// sweeper is nil while no sweep is planned.
+	// sweeper runs at sweepAt, unless that is zero.
 	sweeper *time.Timer
+	sweepAt time.Time
 	closed  bool
 }
 
-// lock is the state of one lock on which callers have recently run out of time.
-type lock struct {
-	name string
-	// label is the name that the user knows, which differs for a part of a semaphore.
-	label string
-	// misses counts the latest misses in a row.
-	misses int
-	// served counts the callers that have finished in time.
-	served int
-	// calmAt is when the lock is forgotten.
-	calmAt time.Time
-	// overloadedSince is zero until the overload has been reported.
-	overloadedSince time.Time
-
-	// limited is set while callers take turns.
-	limited bool
-	// retryOrderAt is from when an avoidable miss ends that.
-	retryOrderAt time.Time
-	// turn is nil only if no caller is parked.
-	turn   *Caller
-	parked byDeadline
-	// arrivals counts the callers that were ever parked.
-	arrivals int
-	// obstacle is what the callers with the turn have last learnt about the lock.
-	obstacle backend.Wait
-}
-
-// New returns a Rule that reports overloaded locks to reporter.
-func New(reporter *report.Reporter) *Rule {
-	return &Rule{reporter: reporter, locks: make(map[string]*lock)}
+// New returns a Rule that reports overloaded locks to reporter. inOutage reports, without any I/O, whether
+// the store is known to be unavailable.
+func New(reporter *report.Reporter, inOutage func() bool) *Rule {
+	return &Rule{reporter: reporter, inOutage: inOutage, locks: make(map[Key]*lock)}
 }
 
 // Close ends all overloads. No lock counts as overloaded afterwards.
@@ -91,140 +70,102 @@ func (r *Rule) Close() {
 	}
 }
 
-// recordServed records that c has finished in time. r.mu is held.
-func (r *Rule) recordServed(c *Caller) {
-	l := r.locks[c.name]
+// Served records that a call has succeeded without waiting, and so without a Caller.
+func (r *Rule) Served(key Key) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.recordServed(key)
+}
+
+// recordServed records that a caller has finished in time. r.mu is held.
+func (r *Rule) recordServed(key Key) {
+	l := r.locks[key]
 	if l == nil {
 		return
 	}
 	l.misses = 0
 	l.served++
-	if l.overloadedSince.IsZero() {
+	if l.overloadedSince.IsZero() || l.keepsUp() {
 		r.forget(l)
 	}
 }
 
 // recordMiss records that c has run out of time. r.mu is held.
-//
-// Putting old callers last causes misses of its own, which could sustain an overload for ever, for
-// example among workers that ask in a loop. So if the plain queue would have served every caller that
-// has missed for maxCalm, that queue gets another chance.
 func (r *Rule) recordMiss(c *Caller) {
 	if c.dismissed || r.closed {
 		return
 	}
 	now := time.Now()
-	l := r.remember(c, min(c.waitEnd.Sub(c.began), maxCalm/calmDeadlines)*calmDeadlines)
-	avoidable := c.lock == l && l.served > c.servedBefore
-	switch {
-	case !avoidable:
-		l.misses++
-		l.retryOrderAt = now.Add(maxCalm)
-	case !now.Before(l.retryOrderAt):
-		l.restoreOrder()
-		r.remember(c, maxCalm) // if the queue fails again, that is still the same overload
-	}
-	if l.misses < missLimit {
-		return
-	}
-	l.limited = true
-	if l.overloadedSince.IsZero() {
-		l.overloadedSince = now
-		r.reporter.OverloadBegan(l.label)
-	}
-}
-
-// recordOutage records that the store could not grant the lock of c at all. The parked callers must
-// find that out as they would in the store's queue, for example to fail fast. r.mu is held.
-func (r *Rule) recordOutage(c *Caller) {
-	if l := r.locks[c.name]; l != nil {
-		r.forget(l)
-	}
-}
-
-// remember returns the state of the lock of c, and keeps it for at least d. r.mu is held.
-func (r *Rule) remember(c *Caller, d time.Duration) *lock {
-	l := r.locks[c.name]
+	l := r.locks[c.key]
 	if l == nil {
-		l = &lock{name: c.name, label: c.label, obstacle: backend.Wait{Position: -1}}
-		r.locks[l.name] = l
+		l = &lock{key: c.key}
+		r.locks[l.key] = l
 		r.peak = max(r.peak, len(r.locks))
 	}
-	if calmAt := time.Now().Add(d); calmAt.After(l.calmAt) {
+	if calmAt := now.Add(calmTimeouts * c.waitEnd.Sub(c.began)); calmAt.After(l.calmAt) {
 		l.calmAt = calmAt
 	}
-	if r.sweeper == nil {
-		r.sweeper = time.AfterFunc(sweepInterval, r.sweep)
-	}
-	return l
-}
-
-// sweep forgets the locks that have calmed down. It runs again for as long as any lock is left.
-func (r *Rule) sweep() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	now := time.Now()
-	for _, l := range r.locks {
-		if !now.Before(l.calmAt) {
-			r.forget(l)
+	r.planSweep(l.calmAt)
+	l.served = 0
+	l.misses++
+	switch {
+	case l.limited():
+		l.retryOrderIfDue(now)
+	case l.misses >= missLimit:
+		l.limitedSince = now
+		if l.overloadedSince.IsZero() {
+			l.overloadedSince = now
+			r.reporter.OverloadBegan(l.key.Name)
 		}
 	}
-	if len(r.locks) < r.peak/4 { // a map never shrinks by itself
-		r.locks = maps.Collect(maps.All(r.locks))
-		r.peak = len(r.locks)
+}
+
+// recordOutage records that the store cannot grant a lock at all. The parked callers must find that out
+// as they would in the store's queue, for example to fail fast. r.mu is held.
+func (r *Rule) recordOutage(key Key) {
+	if l := r.locks[key]; l != nil {
+		r.forget(l)
 	}
-	if len(r.locks) == 0 {
-		r.sweeper = nil
-		return
-	}
-	r.sweeper.Reset(sweepInterval)
 }
 
 // forget drops the state of l, and ends its overload. r.mu is held.
 func (r *Rule) forget(l *lock) {
 	l.restoreOrder()
 	if !l.overloadedSince.IsZero() {
-		r.reporter.OverloadEnded(l.label, time.Since(l.overloadedSince))
+		r.reporter.OverloadEnded(l.key.Name, time.Since(l.overloadedSince))
 	}
-	delete(r.locks, l.name)
+	delete(r.locks, l.key)
 }
 
-// join gives c the turn if that is free, and otherwise parks c.
-func (l *lock) join(c *Caller) {
-	c.lock = l
-	c.servedBefore = l.served
-	if l.turn == nil {
-		l.turn = c
+// planSweep makes sure that a sweep follows soon after calmAt. r.mu is held.
+func (r *Rule) planSweep(calmAt time.Time) {
+	at := calmAt.Add(sweepDelay)
+	if !r.sweepAt.IsZero() && !r.sweepAt.After(at) {
 		return
 	}
-	c.servedBefore += 1 + len(l.parked)
-	l.arrivals++
-	c.arrival = l.arrivals
-	c.unparked = make(chan struct{})
-	heap.Push(&l.parked, c)
-}
-
-// leave takes c out. If c has the turn, the parked caller with the most time left gets it.
-func (l *lock) leave(c *Caller) {
-	if c.isParked() {
-		heap.Remove(&l.parked, c.index)
-	}
-	if l.turn != c {
-		return
-	}
-	l.turn = nil
-	if len(l.parked) > 0 {
-		l.turn = heap.Pop(&l.parked).(*Caller)
-		close(l.turn.unparked)
+	r.sweepAt = at
+	if r.sweeper == nil {
+		r.sweeper = time.AfterFunc(time.Until(at), r.sweep)
+	} else {
+		r.sweeper.Reset(time.Until(at))
 	}
 }
 
-// restoreOrder sends all parked callers to the store's queue, and later callers too.
-func (l *lock) restoreOrder() {
-	l.limited = false
-	l.misses = 0
-	for l.turn != nil {
-		l.turn.dismissed = true
-		l.leave(l.turn)
+// sweep forgets the locks that have calmed down.
+func (r *Rule) sweep() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.sweepAt = time.Time{}
+	now := time.Now()
+	for _, l := range r.locks {
+		if now.Before(l.calmAt) {
+			r.planSweep(l.calmAt)
+		} else {
+			r.forget(l)
+		}
+	}
+	if len(r.locks) < r.peak/4 { // a map never shrinks by itself
+		r.locks = maps.Collect(maps.All(r.locks))
+		r.peak = len(r.locks)
 	}
 }

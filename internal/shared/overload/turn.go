@@ -7,15 +7,13 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/report"
 )
 
 const (
-	// maxTurn is how long a holder keeps the turn. Only a caller in the store's queue notices an outage,
-	// or a lock that was broken, so the parked callers must not be without one for long.
-	maxTurn = time.Second
-	// onWaitInterval is how often a parked caller calls Request.OnWait.
-	onWaitInterval = time.Second
-	// shortestWait is the Request.Wait of a caller whose turn comes just as its wait ends.
+	// checkInterval is how often a parked caller checks for an outage, and calls Request.OnWait.
+	checkInterval = time.Second
+	// shortestWait is the Request.Wait of a caller that reaches the store just as its wait ends.
 	shortestWait = time.Millisecond
 )
 
@@ -27,7 +25,7 @@ func (c *Caller) Join() bool {
 	}
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	if l := c.rule.locks[c.name]; l != nil && l.limited {
+	if l := c.rule.locks[c.key]; l != nil && l.limited() {
 		l.join(c)
 	}
 	return c.lock != nil
@@ -47,8 +45,11 @@ func (c *Caller) Leave() {
 // wait looks like a wait in the store's queue.
 func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Request) (backend.Lease, error) {
 	if c.unparked != nil {
-		if inTime := c.park(ctx, r); !inTime {
-			return nil, c.refusal(backend.QuorumError{})
+		if name := report.PartOf(ctx).LogName(r); name != "" {
+			defer c.rule.reporter.WatchWait(name, 0, c.describeHolder).Stop()
+		}
+		if waitOver := c.park(ctx, r); waitOver {
+			return nil, c.refusal(r.Name, nil)
 		}
 		if r.Wait > 0 {
 			r.Wait = max(r.Wait-time.Since(c.began), shortestWait)
@@ -64,34 +65,45 @@ func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Reque
 	// If ctx has ended, b sends nothing, and its error says whether it knows of an outage.
 	lease, err := b.Acquire(ctx, r)
 	if err != nil {
-		return nil, c.explain(ctx, err)
+		return nil, c.explain(ctx, r.Name, err)
 	}
-	c.shareObstacle(backend.Wait{Position: -1, Owner: r.Owner})
-	time.AfterFunc(maxTurn, c.Leave)
+	c.shareLease(r.Owner)
 	return lease, nil
 }
 
-// park waits until the caller may ask the store, or ctx ends. It returns false if r.Wait runs out first.
-func (c *Caller) park(ctx context.Context, r backend.Request) (inTime bool) {
-	var waitOver, reportDue <-chan time.Time
-	if c.waitEnd.Before(c.deadline) {
-		waitOver = time.After(time.Until(c.waitEnd))
-	}
-	for {
+// park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.
+func (c *Caller) park(ctx context.Context, r backend.Request) (waitOver bool) {
+	for !c.endIfOutage() {
+		pause := checkInterval
+		if c.waitEnd.Before(c.deadline) {
+			pause = min(pause, time.Until(c.waitEnd))
+		}
+		if pause <= 0 {
+			return true
+		}
 		if r.OnWait != nil {
-			r.OnWait(c.describeWait())
-			reportDue = time.After(onWaitInterval)
+			r.OnWait(c.describeWait(r.Name))
 		}
 		select {
-		case <-reportDue:
+		case <-time.After(pause):
 		case <-c.unparked:
-			return true
+			return false
 		case <-ctx.Done():
-			return true
-		case <-waitOver:
 			return false
 		}
 	}
+	return false
+}
+
+// endIfOutage reports whether the store is known to be unavailable, and ends the overload if so.
+func (c *Caller) endIfOutage() bool {
+	if !c.rule.inOutage() {
+		return false
+	}
+	c.rule.mu.Lock()
+	defer c.rule.mu.Unlock()
+	c.rule.recordOutage(c.key)
+	return true
 }
 
 // shareObstacle tells the parked callers what the caller with the turn has learnt from the store.
@@ -101,52 +113,79 @@ func (c *Caller) shareObstacle(w backend.Wait) {
 	switch {
 	case c.lock.turn != c:
 	case isOutage(w.Err):
-		c.rule.recordOutage(c)
-	default:
-		c.lock.obstacle = w
+		c.rule.recordOutage(c.key)
+	case errors.Is(w.Err, backend.ErrHeld):
+		c.lock.obstacle = &w
 	}
 }
 
-// describeWait returns the argument of OnWait for a parked caller. Its position is not settled, so all
-// other parked callers count as ahead of it.
-func (c *Caller) describeWait() backend.Wait {
+// shareLease tells the parked callers that the caller with the turn holds the lock.
+func (c *Caller) shareLease(owner string) {
 	c.rule.mu.Lock()
-	w := c.lock.obstacle
+	defer c.rule.mu.Unlock()
+	if c.lock.turn == c {
+		c.heldSince = time.Now()
+		c.lock.obstacle = &backend.Wait{Position: -1, Owner: owner}
+	}
+}
+
+// obstacle returns what a parked caller waits for. Its position is not settled, so all other parked
+// callers count as ahead of it.
+func (c *Caller) obstacle() backend.Wait {
+	c.rule.mu.Lock()
+	defer c.rule.mu.Unlock()
+	w := backend.Wait{Position: -1}
+	if c.lock.obstacle != nil {
+		w = *c.lock.obstacle
+	}
 	w.Position += max(len(c.lock.parked), 1)
-	c.rule.mu.Unlock()
-	w.Attempts = 1
-	w.Err = c.refusal(backend.QuorumError{})
 	return w
+}
+
+// describeWait returns the argument of OnWait.
+func (c *Caller) describeWait(name string) backend.Wait {
+	w := c.obstacle()
+	w.Attempts = 1
+	w.Err = c.refusal(name, nil)
+	return w
+}
+
+// describeHolder returns what is logged about a long wait.
+func (c *Caller) describeHolder() report.Obstacle {
+	if c.key.Composed { // the holder of a part does not hold the whole
+		return report.Obstacle{}
+	}
+	w := c.obstacle()
+	return report.Obstacle{Holder: backend.Status{Owner: w.Owner, Readers: w.Readers}}
 }
 
 // explain adds the holder to the error of a caller whose context ended while it was parked, or before
 // the store had answered it.
-func (c *Caller) explain(ctx context.Context, err error) error {
+func (c *Caller) explain(ctx context.Context, name string, err error) error {
 	explained := errors.Is(err, backend.ErrHeld) || errors.Is(err, backend.ErrClosed) || isOutage(err)
 	if c.unparked == nil || ctx.Err() == nil || explained {
 		return err
 	}
+	reasons := []error{err}
 	if failure, ok := err.(*backend.QuorumError); ok {
-		return c.refusal(*failure)
+		reasons = failure.Reasons
 	}
-	return c.refusal(backend.QuorumError{Reasons: []error{err}})
+	refusal := c.refusal(name, reasons)
+	refusal.MayRemain = backend.MayBeHeld(err)
+	return refusal
 }
 
-// refusal completes e to an ErrHeld, with the store's last answer to a caller with the turn. There are
-// no votes while that caller holds the lock itself.
-func (c *Caller) refusal(e backend.QuorumError) error {
-	c.rule.mu.Lock()
-	last, _ := c.lock.obstacle.Err.(*backend.QuorumError)
-	c.rule.mu.Unlock()
-	e.Op = "acquire"
-	e.Name = c.name
-	if last == nil || !errors.Is(last, backend.ErrHeld) {
-		e.Reasons = append(slices.Clip(e.Reasons), backend.ErrHeld)
-		return &e
+// refusal returns an ErrHeld that also has these reasons. Its votes are the store's last answer to a caller
+// with the turn. If that caller holds the lock, or has no answer yet, the Locker itself is the voter.
+func (c *Caller) refusal(name string, reasons []error) *backend.QuorumError {
+	w := c.obstacle()
+	last, ok := w.Err.(*backend.QuorumError)
+	if !ok {
+		vote := backend.Vote{Node: "this Locker", Outcome: backend.OutcomeRefused, Owner: w.Owner}
+		last = &backend.QuorumError{Need: 1, Votes: []backend.Vote{vote}, Reasons: []error{backend.ErrHeld}}
 	}
-	e.Need = last.Need
-	e.Store = last.Store
-	e.Votes = slices.Clone(last.Votes)
-	e.Reasons = slices.Concat(e.Reasons, last.Reasons)
-	return &e
+	return &backend.QuorumError{
+		Op: "acquire", Name: name, Need: last.Need, Store: last.Store,
+		Votes: slices.Clone(last.Votes), Reasons: slices.Concat(reasons, last.Reasons),
+	}
 }
