@@ -77,7 +77,7 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 		a.handleOutcome(now, ev)
 	case EventDistrusted:
 		a.distrust(now, ev.Node)
-	case EventWoken, EventReenter, EventFirstInProcess, EventLocalRelease, EventQueueUnreachable, EventUnsubscribed:
+	case EventWoken, EventReenter, EventFirstInProcess, EventLocalRound, EventLocalRelease, EventQueueUnreachable, EventUnsubscribed:
 		a.stepQueue(now, ev)
 	case EventTimer:
 		a.tick(now)

@@ -28,6 +28,8 @@ const (
 	// EventFirstInProcess means that the caller is now the first of its process in the queue. It sends
 	// the heartbeats from At on.
 	EventFirstInProcess
+	// EventLocalRound means that the waiter before the caller in its process has started a round.
+	EventLocalRound
 	// EventLocalRelease means that the holder, which belongs to the same process, has just sent its release.
 	EventLocalRelease
 	// EventQueueUnreachable means that the first caller of the process has not reached the queue since At.

@@ -39,24 +39,49 @@ func (m *Machine) justHandedOver(now Instant, name string) bool {
 	return wakers >= m.cfg.Quorum
 }
 
-// tellSuccessor tells the first waiter of the process that the release of holder is on its way. A
+// announceRound tells the second waiter of the process that the first, a writer, has started a round.
+func (m *Machine) announceRound(a *Attempt) {
+	queue := m.waiters.byName[a.req.Name]
+	if len(queue) > 1 && queue[0] == a && a.req.Mode == protocol.Exclusive {
+		m.post(queue[1], Event{Kind: EventLocalRound})
+	}
+}
+
+// announceRelease tells the first waiter of the process that the release of holder is on its way. A
 // reader's release may not free the name, and neither does a release during a minimum hold.
-func (m *Machine) tellSuccessor(now Instant, holder *Attempt) {
+func (m *Machine) announceRelease(now Instant, holder *Attempt) {
 	queue := m.waiters.byName[holder.req.Name]
 	if len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.keptUntil {
 		m.post(queue[0], Event{Kind: EventLocalRelease, Highest: holder.token})
 	}
 }
 
-// handleLocalRelease asks for an early round if the caller is probably the next in the queue. Readers
-// wait for their wakes, so that they start together.
+// handleLocalRound asks the nodes whether waiters of other processes are still ahead of the caller. The
+// Enter shares the write of the round's frame, so the answer is there before the lease can be released.
+func (a *Attempt) handleLocalRound(now Instant) {
+	if a.isWaitingWriter() && !a.followsOwnProcess() {
+		a.enterAll(now)
+	}
+}
+
+// handleLocalRelease asks for an early round if the caller is probably the next in the queue.
 func (a *Attempt) handleLocalRelease(ev *Event) {
-	seemsNext := a.count(func(n *nodeState) bool { return n.placeConfirmed && n.onlyLocalAhead }) >= a.cfg.Quorum
-	if seemsNext && a.phase == phaseWaiting && a.req.Mode == protocol.Exclusive {
+	if a.isWaitingWriter() && a.followsOwnProcess() {
 		a.highest = max(a.highest, ev.Highest)
 		a.early = true
 		a.requestRound()
 	}
+}
+
+// isWaitingWriter reports whether the caller could make an early round. Readers wait for their wakes, so
+// that they start together.
+func (a *Attempt) isWaitingWriter() bool {
+	return a.phase == phaseWaiting && a.req.Mode == protocol.Exclusive
+}
+
+// followsOwnProcess guesses from a quorum's last answers that no waiter of another process is ahead.
+func (a *Attempt) followsOwnProcess() bool {
+	return a.count(func(n *nodeState) bool { return n.placeConfirmed && n.onlyLocalAhead }) >= a.cfg.Quorum
 }
 
 // mayPassQueue reports whether the caller may use a grant of a node at which there is a queue.

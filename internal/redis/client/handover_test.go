@@ -68,7 +68,7 @@ func TestHandOversAreForgotten(t *testing.T) {
 	}
 }
 
-// enqueue has a caller wait for a name that the process holds on a single node, behind so many waiters.
+// enqueue has a caller wait for a name that is held on a single node, behind so many waiters.
 func (h *testHost) enqueue(name string, ahead int) *Attempt {
 	first := !h.waiters.has(name)
 	a := h.begin(name)
@@ -83,9 +83,7 @@ func (h *testHost) enqueue(name string, ahead int) *Attempt {
 func TestEarlyRoundsShareTheWriteOfTheRelease(t *testing.T) {
 	h := newTestHost(t, 0)
 	holder := h.hold("a", 0)
-	next := []*Attempt{h.enqueue("a", 0), h.enqueue("a", 1)}
-	h.enqueue("a", 3) // behind a waiter of another process
-	for _, a := range next {
+	for _, a := range []*Attempt{h.enqueue("a", 0), h.enqueue("a", 1)} {
 		h.Do(h.now, holder, EventRelease)
 		h.land(h.take(0, "release enter acquire"), func(r *protocol.Reply) {
 			r.Answers[1].Code = protocol.Turn
@@ -96,8 +94,22 @@ func TestEarlyRoundsShareTheWriteOfTheRelease(t *testing.T) {
 		}
 		holder = a
 	}
-	h.Do(h.now, holder, EventRelease)
-	h.take(0, "release")
+}
+
+// Both waiters entered behind those of other processes, so only a new answer can show who is next.
+func TestTheSecondWaiterAsksWhetherItIsNext(t *testing.T) {
+	for ahead, want := range map[int]string{1: "release enter acquire", 2: "release"} {
+		h := newTestHost(t, 0)
+		first, second := h.enqueue("a", 5), h.enqueue("a", 7)
+		h.HandleWake(h.now, 0, protocol.Wake{Name: "a", Place: first.place})
+		b := h.take(0, "enter acquire")
+		if place := b.Call.Ops[0].Place; place != second.place {
+			t.Errorf("%q enters again, want %q", place, second.place)
+		}
+		h.land(b, func(r *protocol.Reply) { r.Answers[0].Code, r.Answers[0].Ahead = protocol.Waiting, ahead })
+		h.Do(h.now, first, EventRelease)
+		h.take(0, want)
+	}
 }
 
 func TestNoEarlyRoundUnlessTheReleaseFreesTheName(t *testing.T) {

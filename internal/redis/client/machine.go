@@ -118,7 +118,7 @@ func (m *Machine) Do(now Instant, a *Attempt, k EventKind) {
 	held := a.Held()
 	m.step(now, a, &ev)
 	if held && a.phase == phaseReleasing {
-		m.tellSuccessor(now, a)
+		m.announceRelease(now, a)
 	}
 	if k == EventMove {
 		m.dropUnwanted(now, a)
@@ -273,6 +273,9 @@ func (m *Machine) offerRound(now Instant, a *Attempt) {
 		Contested:       localWaiters || m.contested.has(now, a.req.Name),
 		CannotSubscribe: m.cannotSubscribe(now),
 	})
+	if a.inQueue && a.phase == phaseVoting {
+		m.announceRound(a)
+	}
 }
 
 // kthSmallest returns the value at index k, from 0, of the sorted values of all links.

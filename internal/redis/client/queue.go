@@ -246,6 +246,8 @@ func (a *Attempt) stepQueue(now Instant, ev *Event) {
 	case EventFirstInProcess:
 		a.firstInProcess = true
 		a.heartbeatAt = max(a.heartbeatAt, ev.At)
+	case EventLocalRound:
+		a.handleLocalRound(now)
 	case EventLocalRelease:
 		a.handleLocalRelease(ev)
 	case EventQueueUnreachable:

@@ -59,6 +59,7 @@ func TestBusyLock(t *testing.T) {
 	}{
 		{"one caller in each process", []int{1, 1, 1}, 0, []string{"hand-over: rejoined"}},
 		{"one process has most callers", []int{4, 1}, 0, []string{"hand-over: rejoined", "hand-over: early round won"}},
+		{"several callers in each process", []int{3, 3, 3}, 0, []string{"hand-over: early round won"}},
 		{"readers and writers", []int{3, 1}, 0.3, []string{"hand-over: rejoined", "hand-over: early round won"}},
 	} {
 		runDrill(t, test.name, func(d *drill) {
