@@ -46,8 +46,8 @@ type Attempt struct {
 
 	retryState
 	queueState
-	handOverState
 	reclaimState
+	handOverState
 
 	phase  phase
 	ending Ending
