@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -121,4 +122,28 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 		t.Error("the waiter was not served")
 	}
 	c.wantNoKeys(time.Second)
+}
+
+// The first waiter of a process keeps the places of the others alive, long after their own last Enter.
+func TestALongWaiterRemovesItsPlace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3)
+		c.acquireOnAll(c.open(nil))
+		b := c.open(nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		var first sync.WaitGroup
+		defer first.Wait()
+		defer cancel()
+		first.Go(func() { _, _ = b.Acquire(ctx, forLong(backend.Exclusive)) })
+		time.Sleep(time.Second)
+
+		second := forLong(backend.Exclusive)
+		second.Wait = time.Minute
+		if _, err := b.Acquire(t.Context(), second); !errors.Is(err, backend.ErrHeld) {
+			t.Fatalf("got %v, want ErrHeld", err)
+		}
+		if st, err := b.Inspect(t.Context(), second.Name); err != nil || st.Waiting != 1 {
+			t.Errorf("the queue has %d places (%v), want only the first waiter's", st.Waiting, err)
+		}
+	})
 }

@@ -68,6 +68,7 @@ func NewAttempt(cfg *Config, r Request) *Attempt {
 func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 	a.effects = effects
 	a.checkValidity(now) // no answer counts after the end: a rival may have held the name since
+	wasInQueue := a.inQueue
 	switch ev.Kind {
 	case EventBegin:
 		a.begin(now, ev)
@@ -96,6 +97,9 @@ func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 		a.move(now)
 	case EventShutdown:
 		a.finishRelease(EndingUnconfirmed)
+	}
+	if wasInQueue && !a.inQueue {
+		a.updatePlaceExpiry(now)
 	}
 	a.finishIfIdle(now)
 	effects = a.effects

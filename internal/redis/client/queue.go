@@ -395,6 +395,16 @@ func (a *Attempt) leaveQueue() {
 	a.removePlace()
 }
 
+// updatePlaceExpiry records how long the place may last from the end of the wait. At a node that answers,
+// the heartbeats of the process have kept it alive, however long ago the caller's own last Enter was.
+func (a *Attempt) updatePlaceExpiry(now Instant) {
+	for i := range a.nodes {
+		if n := &a.nodes[i]; n.mayHavePlace && !n.enterFailed {
+			n.mayStoreFor(now, protocol.QueueTTL*time.Millisecond)
+		}
+	}
+}
+
 // removePlace asks the nodes to remove the place, unless that was done. The lease is not affected.
 func (a *Attempt) removePlace() {
 	if a.heartbeatAt == 0 {
