@@ -17,6 +17,8 @@ const (
 	shortestWait = time.Millisecond
 )
 
+var errParked = errors.New("the lock is overloaded, so the call waited inside this process")
+
 // Join reports whether callers of the lock take turns. If so, the caller must acquire the lock with
 // [Caller.Acquire], and call [Caller.Leave] when that has failed or its lease has ended.
 func (c *Caller) Join() bool {
@@ -181,7 +183,7 @@ func (c *Caller) refusal(name string, reasons []error) *backend.QuorumError {
 	w := c.obstacle()
 	last, ok := w.Err.(*backend.QuorumError)
 	if !ok {
-		vote := backend.Vote{Node: "this Locker", Outcome: backend.OutcomeRefused, Owner: w.Owner}
+		vote := backend.Vote{Node: "this Locker", Outcome: backend.OutcomeRefused, Owner: w.Owner, Err: errParked}
 		last = &backend.QuorumError{Need: 1, Votes: []backend.Vote{vote}, Reasons: []error{backend.ErrHeld}}
 	}
 	return &backend.QuorumError{

@@ -28,6 +28,7 @@ func (s storeSetup) overloadSection(nodes []string, d time.Duration) section {
 	mixed := []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, time.Second}
 	return section{title: s.title, rows: []row{
 		varied(d, "a semaphore of 4 slots", func(c *load.Config) { c.Slots = 4 }),
+		varied(d, "a semaphore of 4 slots, 80 ms of work", func(c *load.Config) { c.Slots, c.Hold = 4, 80*time.Millisecond }),
 		varied(d, "5 ms of work", func(c *load.Config) { c.Hold = 5 * time.Millisecond }),
 		// So few of these requests finish that a shorter run would count them too coarsely.
 		varied(2*d, "100 ms of work", func(c *load.Config) { c.Hold = 100 * time.Millisecond }),
