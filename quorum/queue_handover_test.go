@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,6 +75,36 @@ func TestARejoiningCallerWinsAFreeNameWithAShortWait(t *testing.T) {
 			t.Error("the caller did not rejoin")
 		}
 		c.delay(0)
+	})
+}
+
+// One node has missed the last holder's release and still has its place, and another is slow.
+func TestARejoiningCallerAwaitsTheNodeThatDecides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3)
+		c.delay(time.Millisecond)
+		c.nodes[2].Delay(10 * time.Millisecond)
+		var cutOff atomic.Bool
+		b := c.open(nil)
+		rival := c.open(func(i int, n *memnode.Client) Node {
+			if i > 0 {
+				return n
+			}
+			return n.On(memnode.Send|memnode.Hello, while(&cutOff, refuse(errCutOff)))
+		})
+		held := c.waitedFor(b)
+		time.AfterFunc(100*time.Millisecond, func() {
+			cutOff.Store(true)
+			_ = held.Release(context.Background())
+		})
+		if err := c.acquire(rival, request10s).Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(20 * time.Millisecond)
+
+		r := request10s
+		r.Wait = time.Millisecond
+		c.acquire(b, r)
 	})
 }
 

@@ -39,10 +39,14 @@ func (m *Machine) justHandedOver(now Instant, name string) bool {
 	return wakers >= m.cfg.Quorum
 }
 
+// makesEarlyRounds is false with plain keys. Clients of other libraries poll, and would never find the key
+// free between a release and a frame that share a write.
+func (m *Machine) makesEarlyRounds() bool { return !m.cfg.Keys.Plain }
+
 // announceRound tells the second waiter of the process that the first, a writer, has started a round.
 func (m *Machine) announceRound(a *Attempt) {
 	queue := m.waiters.byName[a.req.Name]
-	if len(queue) > 1 && queue[0] == a && a.req.Mode == protocol.Exclusive {
+	if m.makesEarlyRounds() && len(queue) > 1 && queue[0] == a && a.req.Mode == protocol.Exclusive {
 		m.post(queue[1], Event{Kind: EventLocalRound})
 	}
 }
@@ -51,7 +55,7 @@ func (m *Machine) announceRound(a *Attempt) {
 // reader's release may not free the name, and neither does a release during a minimum hold.
 func (m *Machine) announceRelease(now Instant, holder *Attempt) {
 	queue := m.waiters.byName[holder.req.Name]
-	if len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.keptUntil {
+	if m.makesEarlyRounds() && len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.keptUntil {
 		m.post(queue[0], Event{Kind: EventLocalRelease, Highest: holder.token})
 	}
 }
@@ -82,6 +86,12 @@ func (a *Attempt) isWaitingWriter() bool {
 // followsOwnProcess guesses from a quorum's last answers that no waiter of another process is ahead.
 func (a *Attempt) followsOwnProcess() bool {
 	return a.count(func(n *nodeState) bool { return n.placeConfirmed && n.onlyLocalAhead }) >= a.cfg.Quorum
+}
+
+// mustWait reports whether the answers to the caller's Enter leave too few nodes that could give it its turn.
+func (a *Attempt) mustWait() bool {
+	withoutTurn := a.count(func(n *nodeState) bool { return !n.woke && (n.placeConfirmed || n.enterFailed) })
+	return a.placedAtQuorum() && withoutTurn > a.cfg.spare()
 }
 
 // mayPassQueue reports whether the caller may use a grant of a node at which there is a queue.

@@ -112,6 +112,19 @@ func TestTheSecondWaiterAsksWhetherItIsNext(t *testing.T) {
 	}
 }
 
+// Clients of other libraries poll, so the key must be free for a moment between two holders.
+func TestNoEarlyRoundWithPlainKeys(t *testing.T) {
+	h := newTestHost(t, 0)
+	h.cfg.Keys.Plain = true
+	first, second := h.enqueue("a", 5), h.enqueue("a", 1)
+	h.HandleWake(h.now, 0, protocol.Wake{Name: "a", Place: first.place})
+	h.land(h.take(0, "acquire"))
+	h.Do(h.now, first, EventRelease)
+	if h.take(0, "release"); second.phase != phaseWaiting {
+		t.Errorf("the second waiter is in phase %v", second.phase)
+	}
+}
+
 func TestNoEarlyRoundUnlessTheReleaseFreesTheName(t *testing.T) {
 	for name, change := range map[string]func(holder *Attempt){
 		"a minimum hold": func(holder *Attempt) { holder.SetMinHold(origin.Add(time.Minute)) },

@@ -182,10 +182,12 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 		return
 	}
 	n.record(now, ev)
-	if a.placedAtQuorum() && a.countWakes() < a.cfg.Quorum {
+	startsToWait := a.rejoining && a.mustWait()
+	if startsToWait {
 		a.rejoining = false
 	}
-	if a.req.Watched && !a.rejoining && a.Position() != before && a.placedAtQuorum() {
+	moved := !a.rejoining && a.Position() != before && a.placedAtQuorum()
+	if a.req.Watched && (startsToWait || moved) {
 		a.emit(EffectWaiting)
 	}
 	switch {

@@ -239,11 +239,15 @@ func (a *Attempt) win(now Instant) {
 
 // loseRound undoes the round. Outside the queue it also finds out why the round was lost.
 func (a *Attempt) loseRound(now Instant) {
+	rejoined := a.rejoining
 	a.rejoining = false
 	a.early = false
 	a.undoRound()
 	if a.inQueue {
 		a.loseInQueue(now)
+		if rejoined && a.req.Watched && a.inQueue { // it has heard of no wait so far
+			a.emit(EffectWaiting)
+		}
 		return
 	}
 	a.setPhase(phaseJudging)

@@ -186,11 +186,11 @@ type Verdict struct {
 }
 
 // Verdict says why the caller does not have the name. Half a round proves nothing, so in the middle
-// of one the verdict of the round before is returned.
+// of one the verdict of the round before is returned. Neither does a place that was taken without a round.
 func (a *Attempt) Verdict() Verdict {
 	v := a.currentVerdict()
 	midRound := a.phase == phaseVoting || a.phase == phaseJudging
-	if midRound && (!a.inQueue || a.rejoining) {
+	if midRound && !a.inQueue || a.rejoining && a.inQueue {
 		v = Verdict{Outcomes: v.Outcomes}
 	}
 	if v.Reason == ReasonUndecided && a.lastVerdict != nil {

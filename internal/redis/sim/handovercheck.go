@@ -61,8 +61,8 @@ func (s *server) noteTurn(id string) {
 	}
 }
 
-// checkEarlyWin demands that the winner of an early round was next on a quorum of nodes. Unlike
-// checkTurn, it holds during faults too.
+// checkEarlyWin demands that the winner of an early round has been next on a quorum of nodes at some time
+// during its wait. Unlike checkTurn, it holds during faults too.
 func (k *caller) checkEarlyWin() {
 	if k.earlyRound == 0 {
 		return
