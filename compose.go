@@ -21,7 +21,8 @@ type reporting interface {
 type part struct {
 	report.Part
 	// caller is shared by all parts of the call. It is set by the first one that the overload rule applies to.
-	caller *atomic.Pointer[overload.Caller]
+	caller      *atomic.Pointer[overload.Caller]
+	hasDeadline bool
 }
 
 // Compose lets a package build a new kind of lock from several ordinary locks, as package semaphore
@@ -47,7 +48,9 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 	acquirePart := func(ctx context.Context, partName string, o *AcquireOptions) (*Lease, error) {
 		// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
 		isTry := o != nil && o.Wait == NoWait
-		return lk.acquire(ctx, partName, o, false, &part{report.Part{Of: name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}, &caller})
+		p := &part{Part: report.Part{Of: name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}, caller: &caller}
+		_, p.hasDeadline = ctx.Deadline()
+		return lk.acquire(ctx, partName, o, false, p)
 	}
 	var chosen *Lease
 	reporter, clock := b.Reporter()
@@ -63,7 +66,7 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 		chosen = l
 		if c := caller.Load(); c != nil {
 			l.setCaller(c)
-		} else {
+		} else if l.part.hasDeadline {
 			lk.overload.Served(overload.Key{Name: name, Composed: true})
 		}
 		return l.held, &l.part.Part, nil

@@ -56,6 +56,9 @@ func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller 
 	return c
 }
 
+// timeout is for how long the caller can wait.
+func (c *Caller) timeout() time.Duration { return c.waitEnd.Sub(c.began) }
+
 // WaitEnded records the result of the wait for the lease.
 func (c *Caller) WaitEnded(err error) {
 	if c == nil {

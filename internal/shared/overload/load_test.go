@@ -76,10 +76,7 @@ type arrivals struct {
 // run returns the share of the capacity that was used for finished requests, after the first three seconds.
 func (a arrivals) run(f *fixture) float64 {
 	const settle = 3 * time.Second
-	lockers := []*redlock.Locker{f.lk}
-	for len(lockers) < a.lockers {
-		lockers = append(lockers, f.observed(redlock.Options{}))
-	}
+	lockers := f.lockers(a.lockers)
 	random := rand.New(rand.NewPCG(1, 2))
 	var finished atomic.Int64
 	var requests sync.WaitGroup
@@ -209,7 +206,19 @@ func TestAnOverloadDoesNotSustainItself(t *testing.T) {
 		lockers, workers int
 		// patient is the number of other workers, which have no deadline.
 		patient int
-	}{"one Locker": {1, 12, 0}, "three Lockers": {3, 4, 0}, "beside workers without a deadline": {1, 4, 8}} {
+		// other, unless nil, runs beside the workers on the first Locker.
+		other func(*fixture)
+	}{
+		"one Locker":                        {1, 12, 0, nil},
+		"three Lockers":                     {3, 4, 0, nil},
+		"beside workers without a deadline": {1, 4, 8, nil},
+		"beside a caller that keeps missing": {1, 12, 0, func(f *fixture) {
+			for range lasts / time.Second {
+				_ = withDo(f.within(work), f.lk)
+				pass(time.Second)
+			}
+		}},
+	} {
 		t.Run(name, func(t *testing.T) {
 			onStore(t, newQuorum, func(f *fixture) {
 				time.AfterFunc(3*timeout, f.block())
@@ -223,8 +232,10 @@ func TestAnOverloadDoesNotSustainItself(t *testing.T) {
 						}
 					}
 				}
-				for range c.lockers {
-					lk := f.observed(redlock.Options{})
+				if c.other != nil {
+					workers.Go(func() { c.other(f) })
+				}
+				for _, lk := range f.lockers(c.lockers) {
 					for range c.workers {
 						workers.Go(func() { loop(lk, func() context.Context { return f.within(timeout) }) })
 					}
@@ -237,6 +248,26 @@ func TestAnOverloadDoesNotSustainItself(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMissesWithLongTimeoutsDoNotPostponeTheRetryOfTheQueue(t *testing.T) {
+	onStore(t, newQuorum, func(f *fixture) {
+		unblock := f.block()
+		f.miss(3, time.Minute)
+		time.AfterFunc(3*timeout, unblock)
+		began := time.Now()
+		var workers sync.WaitGroup
+		for range 12 {
+			workers.Go(func() {
+				for time.Since(began) < 30*time.Second {
+					if err := withDo(f.within(timeout), f.lk); err != nil && time.Since(began) > 27*time.Second {
+						f.Errorf("a worker still fails: %v", err)
+					}
+				}
+			})
+		}
+		workers.Wait()
+	})
 }
 
 // The rule has no time scale of its own.

@@ -1,6 +1,7 @@
 package overload
 
 import (
+	"cmp"
 	"container/heap"
 	"time"
 
@@ -38,16 +39,16 @@ func (l *lock) limited() bool { return !l.limitedSince.IsZero() }
 
 // keepsUp reports whether the lock has recovered, for example because a long holder has gone. Misses take a
 // whole timeout to show, which may be hours. But under an overload of more than a fifth, the parked
-// callers would have grown faster than this. The store's queue can grow unseen, so only turns count.
+// callers would have grown faster than this. Without turns that says nothing, because the store's queue grows unseen.
 func (l *lock) keepsUp() bool { return l.limited() && l.served >= 5*(len(l.parked)+2) }
 
-// retryOrderIfDue gives the fair queue another chance from time to time. It follows a miss.
+// retryOrderIfDue gives the fair queue another chance from time to time. It follows the miss of c.
 //
 // Taking turns causes misses of its own: old callers starve, and the Locker has only one place in the
 // store's queue. These could sustain an overload for ever, under a load that the fair queue would serve.
 // The retries are due at round times of day, so that all Lockers pay for a failed one at the same time.
-func (l *lock) retryOrderIfDue(now time.Time) {
-	timeout := l.calmAt.Sub(now) / calmTimeouts // the longest among the recent misses
+func (l *lock) retryOrderIfDue(now time.Time, c *Caller) {
+	timeout := cmp.Or(l.turn, c).timeout() // the callers that are being served would pay for the retry
 	interval := time.Second
 	for interval/retryTimeouts < timeout {
 		interval *= 2

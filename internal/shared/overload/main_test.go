@@ -122,6 +122,15 @@ func (f *fixture) observed(o redlock.Options) *redlock.Locker {
 	return f.open(&o)
 }
 
+// lockers returns f.lk, and as many other observed Lockers as make n.
+func (f *fixture) lockers(n int) []*redlock.Locker {
+	lockers := []*redlock.Locker{f.lk}
+	for len(lockers) < n {
+		lockers = append(lockers, f.observed(redlock.Options{}))
+	}
+	return lockers
+}
+
 // heard returns the events of one kind so far.
 func (f *fixture) heard(kind redlock.EventKind) []redlock.Event {
 	synctest.Wait()

@@ -125,6 +125,38 @@ func TestASlotThatWasFreeInterruptsTheMisses(t *testing.T) {
 	})
 }
 
+func TestASemaphoreIgnoresCallersWithoutADeadline(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		s, err := semaphore.New(f.lk, hot, 1)
+		must(f.T, err)
+		for range 3 {
+			slot, err := s.Acquire(f.Context(), nil)
+			must(f.T, err)
+			_, err = s.Acquire(f.within(timeout), nil)
+			f.wantErr(err, redlock.ErrHeld)
+			must(f.T, slot.Release(f.Context()))
+		}
+		f.wantOverloads(1, 0)
+	})
+}
+
+func TestAnOverloadThatComesAndGoesIsLoggedOnce(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.block()
+		for range 5 {
+			f.miss(3, timeout)
+			pass(30 * time.Second)
+		}
+		f.wantOverloads(5, 5)
+		pass(time.Minute)
+		f.miss(3, timeout)
+		f.wantOverloads(6, 5)
+		if log := f.log.String(); strings.Count(log, "running out of time") != 2 {
+			f.Errorf("the log has %q, want the first overload and the last", log)
+		}
+	})
+}
+
 func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		unblock := f.overload()
@@ -204,6 +236,23 @@ func TestTimeLostWhileParkedDoesNotCountAgainstTheQueue(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.overload()
 		f.miss(5, 15*time.Second) // order returns after twelve of these seconds
+		f.wantOverloads(1, 1)
+	})
+}
+
+func TestScatteredMissesDoNotProlongAnOverloadOnceOrderHasReturned(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.block()
+		f.miss(3, timeout)
+		for range 32 { // until the fair queue is retried, 16 s after the start of the fake clock
+			f.miss(1, timeout)
+		}
+		for range 8 {
+			unblock()
+			must(f.T, withDo(f.within(timeout), f.lk))
+			unblock = f.block()
+			f.miss(1, timeout)
+		}
 		f.wantOverloads(1, 1)
 	})
 }

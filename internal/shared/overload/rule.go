@@ -70,7 +70,7 @@ func (r *Rule) Close() {
 	}
 }
 
-// Served records that a call has succeeded without waiting, and so without a Caller.
+// Served records that a call with a deadline has succeeded without waiting, and so without a Caller.
 func (r *Rule) Served(key Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -102,15 +102,17 @@ func (r *Rule) recordMiss(c *Caller) {
 		r.locks[l.key] = l
 		r.peak = max(r.peak, len(r.locks))
 	}
-	if calmAt := now.Add(calmTimeouts * c.waitEnd.Sub(c.began)); calmAt.After(l.calmAt) {
+	l.served = 0
+	l.misses++
+	// While the fair queue is retried, a few scattered misses must not prolong the overload.
+	queueCopes := !l.overloadedSince.IsZero() && !l.limited() && l.misses < missLimit
+	if calmAt := now.Add(calmTimeouts * c.timeout()); calmAt.After(l.calmAt) && !queueCopes {
 		l.calmAt = calmAt
 	}
 	r.planSweep(l.calmAt)
-	l.served = 0
-	l.misses++
 	switch {
 	case l.limited():
-		l.retryOrderIfDue(now)
+		l.retryOrderIfDue(now, c)
 	case l.misses >= missLimit:
 		l.limitedSince = now
 		if l.overloadedSince.IsZero() {

@@ -25,10 +25,12 @@ type Reporter struct {
 	handler  queuedHandler
 	events   *outbox[backend.Event]
 
-	// mu guards longWaiters, and the state of each LongWait.
+	// mu guards the fields below, and the state of each LongWait.
 	mu sync.Mutex
 	// longWaiters counts the callers that have waited for longer than LongAfter, and the tries that wait.
 	longWaiters map[waitKey]int
+	// lastOverload is the overload that has ended last.
+	lastOverload endedOverload
 }
 
 // New returns a Reporter. A nil logger is slog.Default(), and observer may be nil.
@@ -64,21 +66,6 @@ func (r *Reporter) Event(e backend.Event) {
 func (r *Reporter) Suspended(d time.Duration) {
 	r.Logger.Warn("redlock: the machine was suspended", "for", d)
 	r.Event(backend.Event{Kind: backend.EventSuspended, Took: d})
-}
-
-// OverloadBegan tells the Logger and the Observer that the lock name is overloaded. It never blocks.
-func (r *Reporter) OverloadBegan(name string) {
-	r.Logger.Warn("redlock: callers keep running out of time on a busy lock, so those with the most time left go first", "name", name)
-	if r.observer != nil {
-		r.events.putAlways(backend.Event{Kind: backend.EventOverloadBegan, Name: name})
-	}
-}
-
-// OverloadEnded tells the Observer that the overload of the lock name has ended after d. It never blocks.
-func (r *Reporter) OverloadEnded(name string, d time.Duration) {
-	if r.observer != nil {
-		r.events.putAlways(backend.Event{Kind: backend.EventOverloadEnded, Name: name, Took: d})
-	}
 }
 
 // Flush waits until both queues are empty. It gives up when ctx ends, or after a second for each.
