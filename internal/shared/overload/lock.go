@@ -9,7 +9,7 @@ import (
 )
 
 // retryTimeouts is the shortest time between two retries of the fair queue, in multiples of the callers'
-// timeout. A retry that fails wastes the lock for about two timeouts.
+// timeout. A retry that fails wastes the lock for two timeouts or more.
 const retryTimeouts = 32
 
 // lock is the state of one lock on which callers have recently run out of time. Rule.mu guards it.

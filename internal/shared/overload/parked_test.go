@@ -128,6 +128,19 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 	})
 }
 
+// These callers run out of time behind a holder, but have spent most of it on the outage.
+func TestTimeLostInAnOutageIsNoMiss(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.block()
+		f.setDown(true)
+		time.AfterFunc(2*timeout, func() { f.setDown(false) })
+		short := f.join(f.within(timeout), "", nil)
+		f.miss(3, 10*timeout)
+		f.wantErr(<-short, redlock.ErrNoQuorum)
+		f.wantOverloads(0, 0)
+	})
+}
+
 func TestParkedCallersLearnOfAnOutage(t *testing.T) {
 	const connectWait = time.Second
 	for _, failFast := range []bool{false, true} {

@@ -48,7 +48,9 @@ type Rule struct {
 	// sweeper runs at sweepAt, unless that is zero.
 	sweeper *time.Timer
 	sweepAt time.Time
-	closed  bool
+	// lastOutage is when a caller last met an outage. Those that were waiting then have lost time to it.
+	lastOutage time.Time
+	closed     bool
 }
 
 // New returns a Rule that reports overloaded locks to reporter. inOutage reports, without any I/O, whether
@@ -92,7 +94,7 @@ func (r *Rule) recordServed(key Key) {
 
 // recordMiss records that c has run out of time. r.mu is held.
 func (r *Rule) recordMiss(c *Caller) {
-	if c.dismissed || r.closed {
+	if c.dismissed || c.began.Before(r.lastOutage) || r.closed {
 		return
 	}
 	now := time.Now()
@@ -125,6 +127,7 @@ func (r *Rule) recordMiss(c *Caller) {
 // recordOutage records that the store cannot grant a lock at all. The parked callers must find that out
 // as they would in the store's queue, for example to fail fast. r.mu is held.
 func (r *Rule) recordOutage(key Key) {
+	r.lastOutage = time.Now()
 	if l := r.locks[key]; l != nil {
 		r.forget(l)
 	}
