@@ -133,7 +133,7 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Win
 	GOOS=windows GOARCH=amd64 $(CROSSVET) $(SHIPPED)
 	$(ACTIONLINT) .github/workflows/*.yml
 
-bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README.md: about 45 minutes
+bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README.md: about 50 minutes
 	$(GO) run ./test/bench -table test/bench/README.md
 	$(GO) run ./test/bench -services test/bench/README.md
 	$(GO) run ./test/bench -overloads test/bench/README.md

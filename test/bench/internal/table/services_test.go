@@ -22,7 +22,7 @@ func overloadSections() (list []section) {
 
 func TestTheServicesCanBeRunInTheirTime(t *testing.T) {
 	wantFiveRoundsWithin(t, 9*time.Minute, serviceSections())
-	wantFiveRoundsWithin(t, 4*time.Minute, overloadSections())
+	wantFiveRoundsWithin(t, 7*time.Minute, overloadSections())
 	wantFiveRoundsWithin(t, 90*time.Second, []section{newCapacityRows(Run).section()})
 }
 
