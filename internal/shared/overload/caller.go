@@ -56,7 +56,7 @@ func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller 
 	return c
 }
 
-// timeout is for how long the caller can wait.
+// timeout is the longest time that the caller waits.
 func (c *Caller) timeout() time.Duration { return c.waitEnd.Sub(c.began) }
 
 // WaitEnded records the result of the wait for the lease.
@@ -80,8 +80,8 @@ func (c *Caller) WaitEnded(err error) {
 // Released records that the caller has begun to release its lease. Only the first call counts.
 //
 // The context of Acquire need not limit the work, so a lease that outlasts the deadline is not yet a
-// miss. It must end at about that time, as cancelled work does. And the wait must have taken a good
-// part of the time, because no order helps work that is too slow by itself.
+// miss. It must end at about that time, as cancelled work does. The wait must also have taken a quarter
+// of the time, because no order helps work that is too slow by itself.
 func (c *Caller) Released() {
 	if c == nil {
 		return

@@ -31,15 +31,18 @@ type lock struct {
 	arrivals int
 	// obstacle is what the callers with the turn have last learnt from the store, or nil.
 	obstacle *backend.Wait
-	// lastHold is for how long the last holder kept the turn.
+	// lastHold is how long the last holder kept the turn.
 	lastHold time.Duration
 }
 
 func (l *lock) limited() bool { return !l.limitedSince.IsZero() }
 
-// keepsUp reports whether the lock has recovered, for example because a long holder has gone. Misses take a
-// whole timeout to show, which may be hours. But under an overload of more than a fifth, the parked
-// callers would have grown faster than this. Without turns that says nothing, because the store's queue grows unseen.
+// keepsUp reports whether the lock has recovered, for example because a long holder has gone. Waiting for
+// the misses to stop would take several timeouts, which may be hours.
+//
+// If a fifth more callers arrived than the lock serves, one more would be parked for every five that are
+// served. So a longer run of served callers shows that the load has fallen. That holds only while callers
+// take turns, because otherwise they wait in the store's queue, where the Rule cannot count them.
 func (l *lock) keepsUp() bool { return l.limited() && l.served >= 5*(len(l.parked)+2) }
 
 // retryOrderIfDue gives the fair queue another chance from time to time. It follows the miss of c.
@@ -49,12 +52,13 @@ func (l *lock) keepsUp() bool { return l.limited() && l.served >= 5*(len(l.parke
 // The retries are due at round times of day, so that all Lockers pay for a failed one at the same time.
 func (l *lock) retryOrderIfDue(now time.Time, c *Caller) {
 	timeout := cmp.Or(l.turn, c).timeout() // the callers that are being served would pay for the retry
+	// A power of two, so that Lockers with similar timeouts choose the same times.
 	interval := time.Second
 	for interval/retryTimeouts < timeout {
 		interval *= 2
 	}
 	switch {
-	case now.Truncate(interval).Sub(l.limitedSince) < interval/2:
+	case now.Truncate(interval).Sub(l.limitedSince) < interval/2: // not due yet
 	case time.Duration(len(l.parked))*l.lastHold > timeout: // hopeless, even without other Lockers
 		l.limitedSince = now
 	default:

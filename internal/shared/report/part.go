@@ -8,7 +8,8 @@ import (
 
 // Part marks a backend's Acquire as one of several that make up a single call of the user's, such as
 // the wait for a slot of a semaphore. The Observer learns nothing of a part, unless its lease becomes
-// the result of Compose. A nil Part stands for an ordinary call.
+// the result of Compose. The Part of Delayed is the only one of its call, and is not hidden. A nil Part
+// stands for an ordinary call.
 type Part struct {
 	// Of is the name of the whole call.
 	Of string
