@@ -56,9 +56,7 @@ func newConsistent(t *testing.T) connectFunc {
 				<-ctx.Done()
 				return ctx.Err()
 			}
-			time.Sleep(roundTrip / 2)
-			defer time.Sleep(roundTrip / 2)
-			return arrive()
+			return memstore.RoundTrip(ctx, roundTrip, arrive)
 		}
 		config, err := driver.Configure(&o)
 		must(t, err)

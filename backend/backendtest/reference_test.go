@@ -106,10 +106,16 @@ func (w *memNetwork) SetDown(down bool) error {
 
 func (w *memNetwork) carry(ctx context.Context, _ string, arrive func() error) error {
 	if w.connection != nil {
-		w.connection <- struct{}{}
-		defer func() { <-w.connection }()
+		select {
+		case w.connection <- struct{}{}:
+			defer func() { <-w.connection }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	<-time.After(time.Millisecond + time.Duration(w.roundTrip.Load()))
+	if err := memstore.Delay(ctx, time.Millisecond+time.Duration(w.roundTrip.Load())); err != nil {
+		return err
+	}
 	switch {
 	case w.down.Load():
 		return errors.New("connection refused")

@@ -51,13 +51,13 @@ func newQuorum(t *testing.T) store {
 func newDriver(t *testing.T) store {
 	service := &memstore.Service{}
 	var down atomic.Bool
-	way := func(_ context.Context, _ string, arrive func() error) error {
-		time.Sleep(roundTrip / 2)
-		defer time.Sleep(roundTrip / 2)
-		if down.Load() {
-			return errors.New("down")
-		}
-		return arrive()
+	way := func(ctx context.Context, _ string, arrive func() error) error {
+		return memstore.RoundTrip(ctx, roundTrip, func() error {
+			if down.Load() {
+				return errors.New("down")
+			}
+			return arrive()
+		})
 	}
 	return store{setDown: down.Store, open: func(o *redlock.Options) *redlock.Locker {
 		config, err := driver.Configure(o)
