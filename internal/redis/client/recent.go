@@ -10,7 +10,7 @@ const (
 	handedOverFor = 100 * time.Millisecond
 )
 
-// recentNames is a set that forgets a name after one to two spans. It keeps two generations, so that
+// recentNames is a set that forgets a name after one to three spans. It keeps two generations, so that
 // old names go without a search or a timer.
 type recentNames struct {
 	span         time.Duration
