@@ -137,7 +137,8 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 			}
 		}
 		member := &Lease{locker: s.locker, name: r.Name, ctx: s.ctx, cancel: s.cancel}
-		l, err := s.locker.acquireNew(wait, member, r, maxHold)
+		caller := member.followOverloadRule(ctx, r) // wait would end before the work does
+		l, err := s.locker.acquireNew(wait, member, r, maxHold, caller)
 		if err == nil {
 			s.members = append(s.members, l)
 		}

@@ -130,7 +130,7 @@ func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, t
 		l.part = part
 		ctx = part.Context(ctx)
 	}
-	l, err = lk.acquireNew(ctx, l, r, maxHold)
+	l, err = lk.acquireNew(ctx, l, r, maxHold, l.followOverloadRule(ctx, r))
 	if err != nil || o.minHold() == 0 {
 		return l, err
 	}
@@ -180,12 +180,13 @@ func (lk *Locker) ReleaseHandle(ctx context.Context, handle string) error {
 	return lk.backend.ReleaseHandle(ctx, withOwner(handle, ""))
 }
 
-// acquireNew acquires a new lease for r from the backend, and makes l hold it.
-func (lk *Locker) acquireNew(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration) (*Lease, error) {
+// acquireNew acquires a new lease for r from the backend, and makes l hold it. It tells caller, which may
+// be nil, how the wait ended.
+func (lk *Locker) acquireNew(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration,
+	caller *overload.Caller) (*Lease, error) {
 	l.owner = r.Owner
 	l.shared = r.Mode == Shared
 	r.Lost = l.lost
-	caller := l.followOverloadRule(ctx, r)
 	return lk.acquireWith(ctx, l, maxHold, func(ctx context.Context) (backend.Lease, error) {
 		held, err := lk.acquireInTurn(ctx, l, r)
 		caller.WaitEnded(err)

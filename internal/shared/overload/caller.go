@@ -14,8 +14,10 @@ const notParked = -1
 // Caller is one call that waits for an exclusive lease and has a deadline, from its beginning until
 // the end of its lease. A nil Caller stands for any other call, which the rule ignores.
 type Caller struct {
-	rule  *Rule
-	key   Key
+	rule *Rule
+	key  Key
+	// name is the lock that the caller asks the store for. It differs from key.Name in a call of Compose.
+	name  string
 	ctx   context.Context
 	began time.Time
 	// deadline is when ctx expires. waitEnd is the same, or earlier because of Request.Wait.
@@ -49,7 +51,10 @@ func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller 
 	if !ok || req.Mode == backend.Shared || req.NoWait || req.MaxAttempts > 0 || ctx.Err() != nil {
 		return nil
 	}
-	c := &Caller{rule: r, key: key, ctx: ctx, began: time.Now(), deadline: deadline, waitEnd: deadline, index: notParked}
+	c := &Caller{
+		rule: r, key: key, name: req.Name, ctx: ctx,
+		began: time.Now(), deadline: deadline, waitEnd: deadline, index: notParked,
+	}
 	if req.Wait > 0 && req.Wait < deadline.Sub(c.began) {
 		c.waitEnd = c.began.Add(req.Wait)
 	}

@@ -3,6 +3,7 @@ package overload
 import (
 	"cmp"
 	"container/heap"
+	"math"
 	"time"
 
 	"example.com/redlock/backend"
@@ -54,7 +55,7 @@ func (l *lock) retryOrderIfDue(now time.Time, c *Caller) {
 	timeout := cmp.Or(l.turn, c).timeout() // the callers that are being served would pay for the retry
 	// A power of two, so that Lockers with similar timeouts choose the same times.
 	interval := time.Second
-	for interval/retryTimeouts < timeout {
+	for interval/retryTimeouts < timeout && interval <= math.MaxInt64/2 {
 		interval *= 2
 	}
 	switch {
@@ -63,6 +64,18 @@ func (l *lock) retryOrderIfDue(now time.Time, c *Caller) {
 		l.limitedSince = now
 	default:
 		l.restoreOrder()
+		// If the retry works, older misses with long timeouts must not keep the overload going.
+		if calmAt := now.Add(calmTimeouts * timeout); calmAt.Before(l.calmAt) {
+			l.calmAt = calmAt
+		}
+	}
+}
+
+// passTurnIfOverdue takes the turn from a holder that has had the lock for longer than its timeout. It may be
+// stuck, and only a caller in the store's queue learns at once that an operator has broken its lease.
+func (l *lock) passTurnIfOverdue(now time.Time) {
+	if c := l.turn; c != nil && !c.heldSince.IsZero() && now.Sub(c.heldSince) > c.timeout() {
+		l.leave(c)
 	}
 }
 
@@ -75,6 +88,10 @@ func (l *lock) restoreOrder() {
 		l.leave(l.turn)
 	}
 }
+
+// admits reports whether c must take turns. Calls of Compose share a key even if they wait for different
+// locks, and none may be parked behind a caller of another lock while its own is free.
+func (l *lock) admits(c *Caller) bool { return l.limited() && (l.turn == nil || l.turn.name == c.name) }
 
 // join gives c the turn if that is free, and otherwise parks c.
 func (l *lock) join(c *Caller) {

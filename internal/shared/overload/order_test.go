@@ -2,6 +2,7 @@ package overload_test
 
 import (
 	"context"
+	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -91,6 +92,22 @@ func TestSlowWorkIsNoOverload(t *testing.T) {
 	})
 }
 
+// AcquireAll waits under a context of its own, which ends long before the caller's.
+func TestASetThatFinishesJustInTimeIsNoMiss(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		for range 3 {
+			time.AfterFunc(timeout/2, f.block())
+			ctx := f.within(timeout)
+			almostOver := time.After(timeout * 19 / 20)
+			set, err := f.lk.AcquireAll(ctx, []string{hot}, nil)
+			must(f.T, err)
+			<-almostOver
+			must(f.T, set.Release(ctx))
+		}
+		f.wantOverloads(0, 0)
+	})
+}
+
 // These callers pass the semaphore's entrance in time, and only their work is cut short.
 func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
@@ -142,19 +159,42 @@ func TestASemaphoreIgnoresCallersWithoutADeadline(t *testing.T) {
 
 func TestAnOverloadThatComesAndGoesIsLoggedOnce(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.block()
+		names := []string{hot, "other"}
+		_, err := f.rival.AcquireAll(f.Context(), names, nil)
+		must(f.T, err)
 		for range 5 {
-			f.miss(3, timeout)
+			for _, name := range names {
+				for range 3 {
+					_, err := f.lk.Acquire(f.within(timeout), name, nil)
+					f.wantErr(err, redlock.ErrHeld)
+				}
+			}
 			pass(30 * time.Second)
 		}
-		f.wantOverloads(5, 5)
+		f.wantOverloads(10, 10)
+		logged := f.log.String()
+		if strings.Count(logged, "running out of time") != len(names) {
+			f.Errorf("the log has %q, want one line for each lock", logged)
+		}
 		pass(time.Minute)
 		f.miss(3, timeout)
-		f.wantOverloads(6, 5)
-		if log := f.log.String(); strings.Count(log, "running out of time") != 2 {
-			f.Errorf("the log has %q, want the first overload and the last", log)
+		f.wantOverloads(11, 10)
+		if log := strings.TrimPrefix(f.log.String(), logged); strings.Count(log, "running out of time") != 1 {
+			f.Errorf("the log has %q, want the overload that came after a pause", log)
 		}
 	})
+}
+
+func TestACallerWithAFarDeadlineIsServed(t *testing.T) {
+	for _, far := range []time.Duration{10 * 365 * 24 * time.Hour, math.MaxInt64} {
+		onBothEngines(t, func(f *fixture) {
+			unblock := f.overload()
+			f.join(f.within(far), "far", nil)
+			f.miss(1, timeout)
+			unblock()
+			f.wantOrder("far")
+		})
+	}
 }
 
 func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
@@ -181,9 +221,8 @@ func TestOrderReturns(t *testing.T) {
 		onBothEngines(t, func(f *fixture) {
 			unblock := f.block()
 			f.miss(3, deadline)
-			pass(calm / 2)
-			f.miss(1, timeout/10) // must not shorten the overload
-			pass(calm/2 - timeout/5)
+			f.miss(1, timeout/10) // must not shorten the overload, as no retry of the queue is due
+			pass(calm - timeout/5)
 			f.wantOverloads(1, 0)
 			pass(timeout / 2)
 			f.wantOverloads(1, 1)
@@ -253,6 +292,20 @@ func TestScatteredMissesDoNotProlongAnOverloadOnceOrderHasReturned(t *testing.T)
 			unblock = f.block()
 			f.miss(1, timeout)
 		}
+		f.wantOverloads(1, 1)
+	})
+}
+
+func TestAnOverloadEndsSoonAfterARetryOfTheQueueHasWorked(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		unblock := f.block()
+		f.miss(3, 8*time.Minute)
+		for range 32 { // until the fair queue is retried, 16 s later
+			f.miss(1, timeout)
+		}
+		unblock()
+		f.wantOverloads(1, 0)
+		pass(5 * timeout)
 		f.wantOverloads(1, 1)
 	})
 }

@@ -269,3 +269,34 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 		})
 	}
 }
+
+// On Redis, the holder learns of the break only at its next renewal, but a waiter in the queue is woken.
+func TestParkedCallersProceedWhenAStuckHolderIsBroken(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload()()
+		_, err := f.lk.Acquire(f.within(timeout), hot, &redlock.AcquireOptions{TTL: 30 * time.Second})
+		must(f.T, err)
+		f.miss(1, 2*timeout)
+		f.join(f.within(timeout), "next", nil)
+		must(f.T, f.rival.Break(f.Context(), hot, &redlock.BreakOptions{Now: true}))
+		f.wantOrder("next")
+	})
+}
+
+func TestAComposedCallIsNotParkedBehindAnotherLock(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		take := func(part string) error {
+			_, err := f.lk.Compose("pool", nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+				return acquire(f.within(timeout), part, nil)
+			})
+			return err
+		}
+		f.block()
+		for range 3 {
+			f.wantErr(take(hot), redlock.ErrHeld)
+		}
+		f.wantOverloads(1, 0)
+		must(f.T, take("pool#1"))
+		must(f.T, take("pool#2"))
+	})
+}

@@ -111,10 +111,10 @@ func (r *Rule) recordMiss(c *Caller) {
 	if calmAt := now.Add(calmTimeouts * c.timeout()); calmAt.After(l.calmAt) && !queueCopes {
 		l.calmAt = calmAt
 	}
-	r.planSweep(l.calmAt)
 	switch {
 	case l.limited():
 		l.retryOrderIfDue(now, c)
+		l.passTurnIfOverdue(now)
 	case l.misses >= missLimit:
 		l.limitedSince = now
 		if l.overloadedSince.IsZero() {
@@ -122,6 +122,7 @@ func (r *Rule) recordMiss(c *Caller) {
 			r.reporter.OverloadBegan(l.key.Name)
 		}
 	}
+	r.planSweep(l.calmAt)
 }
 
 // recordOutage records that the store cannot grant a lock at all. The parked callers must find that out

@@ -27,7 +27,7 @@ func (c *Caller) Join() bool {
 	}
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	if l := c.rule.locks[c.key]; l != nil && l.limited() {
+	if l := c.rule.locks[c.key]; l != nil && l.admits(c) {
 		l.join(c)
 	}
 	return c.lock != nil

@@ -1,14 +1,19 @@
 package report
 
 import (
+	"slices"
 	"time"
 
 	"example.com/redlock/backend"
 )
 
-// sameOverloadWithin is how soon an overload must come back in order not to be logged again. Just above
-// the capacity of a lock, it comes and goes every few seconds.
-const sameOverloadWithin = time.Minute
+const (
+	// sameOverloadWithin is how soon an overload must come back in order not to be logged again. Just above
+	// the capacity of a lock, it comes and goes every few seconds.
+	sameOverloadWithin = time.Minute
+	// maxEndedOverloads bounds the memory for that. The Logger sums up the warnings about more locks.
+	maxEndedOverloads = 64
+)
 
 type endedOverload struct {
 	name string
@@ -18,9 +23,11 @@ type endedOverload struct {
 // OverloadBegan tells the Logger and the Observer that the lock name is overloaded. It never blocks.
 func (r *Reporter) OverloadBegan(name string) {
 	r.mu.Lock()
-	last := r.lastOverload
+	cameBack := slices.ContainsFunc(r.endedOverloads, func(e endedOverload) bool {
+		return e.name == name && time.Since(e.at) < sameOverloadWithin
+	})
 	r.mu.Unlock()
-	if name != last.name || time.Since(last.at) >= sameOverloadWithin {
+	if !cameBack {
 		r.Logger.Warn("redlock: callers keep running out of time on a busy lock, so those with the most time left go first", "name", name)
 	}
 	if r.observer != nil {
@@ -31,7 +38,11 @@ func (r *Reporter) OverloadBegan(name string) {
 // OverloadEnded tells the Observer that the overload of the lock name has ended after d. It never blocks.
 func (r *Reporter) OverloadEnded(name string, d time.Duration) {
 	r.mu.Lock()
-	r.lastOverload = endedOverload{name, time.Now()}
+	ended := slices.DeleteFunc(r.endedOverloads, func(e endedOverload) bool { return e.name == name })
+	if len(ended) == maxEndedOverloads {
+		ended = slices.Delete(ended, 0, 1)
+	}
+	r.endedOverloads = append(ended, endedOverload{name, time.Now()})
 	r.mu.Unlock()
 	if r.observer != nil {
 		r.events.putAlways(backend.Event{Kind: backend.EventOverloadEnded, Name: name, Took: d})

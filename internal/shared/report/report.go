@@ -29,8 +29,8 @@ type Reporter struct {
 	mu sync.Mutex
 	// longWaiters counts the callers that have waited for longer than LongAfter, and the tries that wait.
 	longWaiters map[waitKey]int
-	// lastOverload is the overload that has ended last.
-	lastOverload endedOverload
+	// endedOverloads has the locks whose overloads have ended last, oldest first.
+	endedOverloads []endedOverload
 }
 
 // New returns a Reporter. A nil logger is slog.Default(), and observer may be nil.
