@@ -37,9 +37,19 @@ func (b *Backend) replaceVotesOfDownNodes(votes []backend.Vote) {
 	}
 }
 
-// InOutage reports whether too many nodes are known to be down, without asking them. A Locker uses it to
-// tell an outage from an overloaded lock.
-func (b *Backend) InOutage() bool { return b.currentOutage() != nil }
+// InOutage reports whether too many nodes are known to be down or in the pause after a reconnect, without
+// asking them. A Locker uses it to tell an outage from an overloaded lock.
+func (b *Backend) InOutage() bool {
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	unavailable := 0
+	for _, p := range b.peers {
+		if p.whyDown() != nil || p.link.PausedUntil() != 0 {
+			unavailable++
+		}
+	}
+	return unavailable > len(b.peers)-b.cfg.Quorum
+}
 
 // currentOutage returns ErrNoQuorum during a known outage, and otherwise nil. b.mu is not held.
 func (b *Backend) currentOutage() error {

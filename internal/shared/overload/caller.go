@@ -70,14 +70,17 @@ func (c *Caller) WaitEnded(err error) {
 		return
 	}
 	now := time.Now()
+	ranOut := errors.Is(err, backend.ErrHeld) && c.waitEnd.Sub(now) <= c.slack(c.waitEnd)
+	// A store that grants no locks may still answer that other callers are ahead.
+	outage := isOutage(err) || ranOut && c.rule.inOutage()
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	switch {
 	case err == nil:
 		c.waited = now.Sub(c.began)
-	case isOutage(err):
+	case outage:
 		c.rule.recordOutage(c.key)
-	case errors.Is(err, backend.ErrHeld) && c.waitEnd.Sub(now) <= c.slack(c.waitEnd):
+	case ranOut:
 		c.rule.recordMiss(c)
 	}
 }

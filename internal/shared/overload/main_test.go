@@ -40,12 +40,19 @@ type store struct {
 	setDown func(bool)
 }
 
-func newQuorum(t *testing.T) store {
-	_, service := locktest.New(t, 1, nil)
+func newQuorum(t *testing.T) store { return newRedis(t, false) }
+
+func newBestEffort(t *testing.T) store { return newRedis(t, true) }
+
+func newRedis(t *testing.T, bestEffort bool) store {
+	_, service := locktest.New(t, 1, &redlock.Options{BestEffort: bestEffort})
 	node := service.Nodes[0]
 	node.Delay(roundTrip / 2)
 	node.DelayReplies(roundTrip / 2)
-	return store{open: func(o *redlock.Options) *redlock.Locker { return service.Open(t, o) }, setDown: node.Down}
+	return store{setDown: node.Down, open: func(o *redlock.Options) *redlock.Locker {
+		o.BestEffort = bestEffort
+		return service.Open(t, o)
+	}}
 }
 
 func newDriver(t *testing.T) store {

@@ -128,6 +128,29 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 	})
 }
 
+// Each caller joins the queue behind the ones before it, so the queue outlasts the outage. During the pause
+// that follows, the server's answer is that others are waiting.
+func TestThePauseAfterAnOutageIsNoOverload(t *testing.T) {
+	for range 10 { // whether the queue lasts depends on the random backoff
+		onStore(t, newBestEffort, func(f *fixture) {
+			l, err := f.lk.Acquire(f.Context(), hot, nil)
+			must(f.T, err)
+			for range 4 {
+				f.join(f.within(timeout), "", nil)
+			}
+			f.setDown(true)
+			go func() { _ = l.Release(f.Context()) }()
+			time.AfterFunc(2*time.Second, func() { f.setDown(false) })
+			var last <-chan error
+			for began := time.Now(); time.Since(began) < 4*time.Second; {
+				last = f.join(f.within(timeout), "", nil)
+			}
+			must(f.T, <-last)
+			f.wantOverloads(0, 0)
+		})
+	}
+}
+
 // These callers run out of time behind a holder, but have spent most of it on the outage.
 func TestTimeLostInAnOutageIsNoMiss(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
