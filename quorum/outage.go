@@ -37,14 +37,14 @@ func (b *Backend) replaceVotesOfDownNodes(votes []backend.Vote) {
 	}
 }
 
-// InOutage reports whether too many nodes are known to be down or in the pause after a reconnect, without
+// InOutage reports whether too many nodes are known to be down or in the pause after a restart, without
 // asking them. A Locker uses it to tell an outage from an overloaded lock.
 func (b *Backend) InOutage() bool {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	unavailable := 0
 	for _, p := range b.peers {
-		if p.whyDown() != nil || p.link.PausedUntil() != 0 {
+		if p.whyDown() != nil || p.link.PausedAfterLoss() {
 			unavailable++
 		}
 	}

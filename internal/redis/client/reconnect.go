@@ -68,6 +68,9 @@ func (l *Link) Disconnected() bool { return l.closedAt != 0 }
 // PausedUntil is the earliest end of the pause after a reconnect or failover. It is zero once that time has come.
 func (l *Link) PausedUntil() Instant { return l.pausedUntil }
 
+// PausedAfterLoss reports whether the node is in a pause that follows a sign of loss, not a routine reconnect.
+func (l *Link) PausedAfterLoss() bool { return l.pausedUntil != 0 && l.lossSinceGrant }
+
 // HandleClosed handles the end of a connection that a hello has named.
 func (m *Machine) HandleClosed(now Instant, node int, c protocol.Connection) {
 	if l := &m.links[node]; c == l.info.Connection {

@@ -40,6 +40,8 @@ type Caller struct {
 	dismissed bool
 	// waited is how long it took to acquire the lease.
 	waited time.Duration
+	// ctxEndedWithWait is set if ctx limited only the wait, as an inner context in a call of Compose does.
+	ctxEndedWithWait bool
 	// released is set once the end of the lease has been recorded.
 	released bool
 }
@@ -78,6 +80,7 @@ func (c *Caller) WaitEnded(err error) {
 	switch {
 	case err == nil:
 		c.waited = now.Sub(c.began)
+		c.ctxEndedWithWait = c.ctx.Err() != nil
 	case outage:
 		c.rule.recordOutage(c.key)
 	case ranOut:
@@ -102,7 +105,7 @@ func (c *Caller) Released() {
 	}
 	c.released = true
 	switch {
-	case !ctxEnded || left > slack:
+	case !ctxEnded || left > slack, c.ctxEndedWithWait && left > 0:
 		c.rule.recordServed(c.key)
 	case -left <= slack && c.waited >= c.deadline.Sub(c.began)/4:
 		c.rule.recordMiss(c)

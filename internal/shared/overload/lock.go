@@ -24,6 +24,10 @@ type lock struct {
 	overloadedSince time.Time
 	// limitedSince is zero unless callers take turns.
 	limitedSince time.Time
+	// limitedName is the lock for which they take turns. Calls of Compose share a key, but may wait for others.
+	limitedName string
+	// retryEnd is when the latest retry of the fair queue has worked, unless callers take turns again.
+	retryEnd time.Time
 
 	// turn is the caller that may ask the store. While it is nil, no caller is parked.
 	turn   *Caller
@@ -64,18 +68,23 @@ func (l *lock) retryOrderIfDue(now time.Time, c *Caller) {
 		l.limitedSince = now
 	default:
 		l.restoreOrder()
-		// If the retry works, older misses with long timeouts must not keep the overload going.
-		if calmAt := now.Add(calmTimeouts * timeout); calmAt.Before(l.calmAt) {
-			l.calmAt = calmAt
-		}
+		l.retryEnd = now.Add(calmTimeouts * timeout)
 	}
 }
 
-// passTurnIfOverdue takes the turn from a holder that has had the lock for longer than its timeout. It may be
-// stuck, and only a caller in the store's queue learns at once that an operator has broken its lease.
-func (l *lock) passTurnIfOverdue(now time.Time) {
-	if c := l.turn; c != nil && !c.heldSince.IsZero() && now.Sub(c.heldSince) > c.timeout() {
-		l.leave(c)
+// retryWorked reports whether the fair queue has coped for long enough since it was retried. Older misses
+// with long timeouts must not keep the overload going then.
+func (l *lock) retryWorked() bool { return !l.limited() && time.Now().After(l.retryEnd) }
+
+// passTurnIfOverdue takes the turn from a holder that has had the lock for longer than its own timeout, or
+// than that of the next caller. It may be stuck, and only a caller in the store's queue learns at once that
+// an operator has broken its lease.
+func (l *lock) passTurnIfOverdue() {
+	if len(l.parked) == 0 || l.turn.heldSince.IsZero() {
+		return
+	}
+	if time.Since(l.turn.heldSince) > min(l.turn.timeout(), l.parked[0].timeout()) {
+		l.leave(l.turn)
 	}
 }
 
@@ -88,10 +97,6 @@ func (l *lock) restoreOrder() {
 		l.leave(l.turn)
 	}
 }
-
-// admits reports whether c must take turns. Calls of Compose share a key even if they wait for different
-// locks, and none may be parked behind a caller of another lock while its own is free.
-func (l *lock) admits(c *Caller) bool { return l.limited() && (l.turn == nil || l.turn.name == c.name) }
 
 // join gives c the turn if that is free, and otherwise parks c.
 func (l *lock) join(c *Caller) {

@@ -211,6 +211,25 @@ func (f *fixture) join(ctx context.Context, label string, o *redlock.AcquireOpti
 	return result
 }
 
+// compose acquires part for the composed lock "pool", under a context that ends with the wait.
+func (f *fixture) compose(part string) (*redlock.Lease, error) {
+	return f.lk.Compose("pool", nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), timeout)
+		defer cancel()
+		return acquire(ctx, part, nil)
+	})
+}
+
+// wantQueue checks how many callers are in the store's queue.
+func (f *fixture) wantQueue(want int) {
+	f.Helper()
+	status, err := f.rival.Inspect(f.Context(), hot)
+	must(f.T, err)
+	if status.Waiting != want {
+		f.Errorf("%d callers are in the store's queue, want %d", status.Waiting, want)
+	}
+}
+
 // wantOrder checks which callers of join get the lock in the next moments.
 func (f *fixture) wantOrder(want ...string) {
 	f.Helper()

@@ -108,6 +108,23 @@ func TestASetThatFinishesJustInTimeIsNoMiss(t *testing.T) {
 	})
 }
 
+// So does a semaphore with many slots, and so may any caller of Compose.
+func TestAComposedCallIsNoMissUnlessItReachesItsDeadline(t *testing.T) {
+	for lasts, overloads := range map[time.Duration]int{timeout * 19 / 20: 0, timeout: 1} {
+		onBothEngines(t, func(f *fixture) {
+			for range 3 {
+				time.AfterFunc(timeout/2, f.block())
+				over := time.After(lasts)
+				l, err := f.compose(hot)
+				must(f.T, err)
+				<-over
+				must(f.T, l.Release(f.Context()))
+			}
+			f.wantOverloads(overloads, 0)
+		})
+	}
+}
+
 // These callers pass the semaphore's entrance in time, and only their work is cut short.
 func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
@@ -221,8 +238,9 @@ func TestOrderReturns(t *testing.T) {
 		onBothEngines(t, func(f *fixture) {
 			unblock := f.block()
 			f.miss(3, deadline)
-			f.miss(1, timeout/10) // must not shorten the overload, as no retry of the queue is due
-			pass(calm - timeout/5)
+			pass(calm / 2)
+			f.miss(1, timeout/10) // must not shorten the overload
+			pass(calm/2 - timeout/5)
 			f.wantOverloads(1, 0)
 			pass(timeout / 2)
 			f.wantOverloads(1, 1)
@@ -304,8 +322,10 @@ func TestAnOverloadEndsSoonAfterARetryOfTheQueueHasWorked(t *testing.T) {
 			f.miss(1, timeout)
 		}
 		unblock()
+		must(f.T, withDo(f.within(timeout), f.lk)) // a queue that fails also serves its first callers
+		pass(4 * timeout)
 		f.wantOverloads(1, 0)
-		pass(5 * timeout)
+		must(f.T, withDo(f.within(timeout), f.lk))
 		f.wantOverloads(1, 1)
 	})
 }

@@ -295,31 +295,56 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 
 // On Redis, the holder learns of the break only at its next renewal, but a waiter in the queue is woken.
 func TestParkedCallersProceedWhenAStuckHolderIsBroken(t *testing.T) {
+	for _, c := range []struct{ holder, next time.Duration }{{timeout, time.Minute}, {time.Minute, timeout}} {
+		onBothEngines(t, func(f *fixture) {
+			f.overload()()
+			_, err := f.lk.Acquire(f.within(c.holder), hot, &redlock.AcquireOptions{TTL: 30 * time.Second})
+			must(f.T, err)
+			pass(2 * timeout)
+			f.join(f.within(c.next), "next", nil)
+			must(f.T, f.rival.Break(f.Context(), hot, &redlock.BreakOptions{Now: true}))
+			f.wantOrder("next")
+		})
+	}
+}
+
+func TestComposedCallsTakeTurnsOnlyForTheBusyLock(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.overload()()
-		_, err := f.lk.Acquire(f.within(timeout), hot, &redlock.AcquireOptions{TTL: 30 * time.Second})
-		must(f.T, err)
-		f.miss(1, 2*timeout)
-		f.join(f.within(timeout), "next", nil)
-		must(f.T, f.rival.Break(f.Context(), hot, &redlock.BreakOptions{Now: true}))
-		f.wantOrder("next")
+		f.block()
+		var calls sync.WaitGroup
+		missThrice := func() {
+			for range 3 {
+				calls.Go(func() {
+					_, err := f.compose(hot)
+					f.wantErr(err, redlock.ErrHeld)
+				})
+			}
+		}
+		missThrice()
+		calls.Wait()
+		f.wantOverloads(1, 0)
+		for _, free := range []string{"pool#1", "pool#2"} {
+			_, err := f.compose(free)
+			must(f.T, err)
+		}
+		missThrice()
+		pass(timeout / 2)
+		f.wantQueue(1)
+		calls.Wait()
 	})
 }
 
-func TestAComposedCallIsNotParkedBehindAnotherLock(t *testing.T) {
-	onBothEngines(t, func(f *fixture) {
-		take := func(part string) error {
-			_, err := f.lk.Compose("pool", nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-				return acquire(f.within(timeout), part, nil)
-			})
-			return err
-		}
-		f.block()
-		for range 3 {
-			f.wantErr(take(hot), redlock.ErrHeld)
+// Healthy servers close connections too, and the pause that follows is short.
+func TestAReconnectDoesNotEndAnOverload(t *testing.T) {
+	onStore(t, newBestEffort, func(f *fixture) {
+		f.overload()
+		f.join(f.within(time.Minute), "", nil)
+		f.setDown(true)
+		f.setDown(false)
+		for range 10 {
+			f.join(f.within(time.Minute), "", nil)
 		}
 		f.wantOverloads(1, 0)
-		must(f.T, take("pool#1"))
-		must(f.T, take("pool#2"))
+		f.wantQueue(1)
 	})
 }

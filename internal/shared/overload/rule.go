@@ -87,7 +87,7 @@ func (r *Rule) recordServed(key Key) {
 	}
 	l.misses = 0
 	l.served++
-	if l.overloadedSince.IsZero() || l.keepsUp() {
+	if l.overloadedSince.IsZero() || l.keepsUp() || l.retryWorked() {
 		r.forget(l)
 	}
 }
@@ -111,18 +111,18 @@ func (r *Rule) recordMiss(c *Caller) {
 	if calmAt := now.Add(calmTimeouts * c.timeout()); calmAt.After(l.calmAt) && !queueCopes {
 		l.calmAt = calmAt
 	}
+	r.planSweep(l.calmAt)
 	switch {
 	case l.limited():
 		l.retryOrderIfDue(now, c)
-		l.passTurnIfOverdue(now)
 	case l.misses >= missLimit:
 		l.limitedSince = now
+		l.limitedName = c.name
 		if l.overloadedSince.IsZero() {
 			l.overloadedSince = now
 			r.reporter.OverloadBegan(l.key.Name)
 		}
 	}
-	r.planSweep(l.calmAt)
 }
 
 // recordOutage records that the store cannot grant a lock at all. The parked callers must find that out

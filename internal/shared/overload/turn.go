@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// checkInterval is how often a parked caller checks for an outage, and calls Request.OnWait.
+	// checkInterval is how often a parked caller checks for an outage and a stuck holder, and calls Request.OnWait.
 	checkInterval = time.Second
 	// shortestWait is the Request.Wait of a caller that reaches the store just as its wait ends.
 	shortestWait = time.Millisecond
@@ -27,7 +27,7 @@ func (c *Caller) Join() bool {
 	}
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	if l := c.rule.locks[c.key]; l != nil && l.admits(c) {
+	if l := c.rule.locks[c.key]; l != nil && l.limited() && l.limitedName == c.name {
 		l.join(c)
 	}
 	return c.lock != nil
@@ -76,6 +76,7 @@ func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Reque
 // park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.
 func (c *Caller) park(ctx context.Context, r backend.Request) (waitOver bool) {
 	for !c.endIfOutage() {
+		c.checkHolder()
 		pause := checkInterval
 		if c.waitEnd.Before(c.deadline) {
 			pause = min(pause, time.Until(c.waitEnd))
@@ -106,6 +107,13 @@ func (c *Caller) endIfOutage() bool {
 	defer c.rule.mu.Unlock()
 	c.rule.recordOutage(c.key)
 	return true
+}
+
+// checkHolder passes the turn on if its holder has kept it for too long.
+func (c *Caller) checkHolder() {
+	c.rule.mu.Lock()
+	defer c.rule.mu.Unlock()
+	c.lock.passTurnIfOverdue()
 }
 
 // shareObstacle tells the parked callers what the caller with the turn has learnt from the store.
