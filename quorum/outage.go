@@ -10,13 +10,21 @@ import (
 // knowsOutage reports whether too many nodes are known to be down, as opposed to not having answered
 // yet. outcomes are those of the caller's last round, or nil. b.mu is held.
 func (b *Backend) knowsOutage(outcomes []client.Outcome) bool {
-	down := 0
-	for i, p := range b.peers {
-		if p.whyDown() != nil || outcomes != nil && outcomes[i].Fault.ShowsOutage() {
-			down++
+	return b.lacksQuorumWithout(func(p *peer) bool {
+		return p.whyDown() != nil || outcomes != nil && outcomes[p.Index].Fault.ShowsOutage()
+	})
+}
+
+// lacksQuorumWithout reports whether too few nodes for a quorum remain without the unavailable ones.
+// b.mu is held.
+func (b *Backend) lacksQuorumWithout(unavailable func(*peer) bool) bool {
+	available := 0
+	for _, p := range b.peers {
+		if !unavailable(p) {
+			available++
 		}
 	}
-	return down > len(b.peers)-b.cfg.Quorum
+	return available < b.cfg.Quorum
 }
 
 // whyDown returns the failure of the node's last hello or batch, or nil if it has served since. b.mu is held.
@@ -42,13 +50,7 @@ func (b *Backend) replaceVotesOfDownNodes(votes []backend.Vote) {
 func (b *Backend) InOutage() bool {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
-	unavailable := 0
-	for _, p := range b.peers {
-		if p.whyDown() != nil || p.link.PausedAfterLoss() {
-			unavailable++
-		}
-	}
-	return unavailable > len(b.peers)-b.cfg.Quorum
+	return b.lacksQuorumWithout(func(p *peer) bool { return p.whyDown() != nil || p.link.PausedAfterLoss() })
 }
 
 // currentOutage returns ErrNoQuorum during a known outage, and otherwise nil. b.mu is not held.
