@@ -11,20 +11,15 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/semaphore"
 )
 
 // request does some work under the lock, unless ctx ends first.
 type request func(ctx context.Context, lk *redlock.Locker) error
 
-func workFor(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+// workFor stands for work that takes d, and stops when ctx ends.
+func workFor(ctx context.Context, d time.Duration) error { return memstore.Delay(ctx, d) }
 
 func withDo(ctx context.Context, lk *redlock.Locker) error {
 	return lk.Do(ctx, hot, nil, func(ctx context.Context, _ *redlock.Lease) error { return workFor(ctx, work) })

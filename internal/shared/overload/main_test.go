@@ -161,9 +161,14 @@ func (f *fixture) within(d time.Duration) context.Context {
 }
 
 // block lets the rival take the lock, and returns what releases it.
-func (f *fixture) block() (unblock func()) {
+func (f *fixture) block() (unblock func()) { return f.blockName(hot) }
+
+// blockSlot is block for the only slot of a semaphore.
+func (f *fixture) blockSlot() (unblock func()) { return f.blockName(hot + "#0") }
+
+func (f *fixture) blockName(name string) (unblock func()) {
 	f.Helper()
-	l, err := f.rival.Acquire(f.Context(), hot, nil)
+	l, err := f.rival.Acquire(f.Context(), name, nil)
 	must(f.T, err)
 	return func() { must(f.T, l.Release(f.Context())) }
 }

@@ -131,9 +131,7 @@ func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 		s, err := semaphore.New(f.lk, hot, 1)
 		must(f.T, err)
 		for range 3 {
-			slot, err := f.rival.Acquire(f.Context(), hot+"#0", nil)
-			must(f.T, err)
-			time.AfterFunc(timeout/2, func() { _ = slot.Release(f.Context()) })
+			time.AfterFunc(timeout/2, f.blockSlot())
 			f.wantErr(s.Do(f.within(timeout), nil, func(ctx context.Context, _ *semaphore.Slot) error {
 				return workFor(ctx, timeout)
 			}), context.DeadlineExceeded)
@@ -147,11 +145,10 @@ func TestASlotThatWasFreeInterruptsTheMisses(t *testing.T) {
 		s, err := semaphore.New(f.lk, hot, 1)
 		must(f.T, err)
 		for range 3 {
-			slot, err := f.rival.Acquire(f.Context(), hot+"#0", nil)
-			must(f.T, err)
+			unblock := f.blockSlot()
 			_, err = s.Acquire(f.within(timeout), nil)
 			f.wantErr(err, redlock.ErrHeld)
-			must(f.T, slot.Release(f.Context()))
+			unblock()
 			pass(work)
 			must(f.T, withSemaphore(1)(f.within(timeout), f.lk))
 		}
