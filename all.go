@@ -137,7 +137,8 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 			}
 		}
 		member := &Lease{locker: s.locker, name: r.Name, ctx: s.ctx, cancel: s.cancel}
-		caller := member.followOverloadRule(ctx, r) // wait would end before the work does
+		// The rule checks at the release whether the context has ended, and by then wait always has.
+		caller := member.followOverloadRule(ctx, r)
 		l, err := s.locker.acquireNew(wait, member, r, maxHold, caller)
 		if err == nil {
 			s.members = append(s.members, l)

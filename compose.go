@@ -21,7 +21,8 @@ type reporting interface {
 type part struct {
 	report.Part
 	// caller is shared by all parts of the call. It is set by the first one that the overload rule applies to.
-	caller      *atomic.Pointer[overload.Caller]
+	caller *atomic.Pointer[overload.Caller]
+	// hasDeadline is set if the part's context has one. The rule ignores the success of other calls.
 	hasDeadline bool
 }
 

@@ -245,7 +245,7 @@ func (a *Attempt) loseRound(now Instant) {
 	a.undoRound()
 	if a.inQueue {
 		a.loseInQueue(now)
-		if rejoined && a.req.Watched && a.inQueue { // it has heard of no wait so far
+		if rejoined && a.req.Watched && a.inQueue { // a rejoining caller has not yet been told that it waits
 			a.emit(EffectWaiting)
 		}
 		return

@@ -186,7 +186,8 @@ type Verdict struct {
 }
 
 // Verdict says why the caller does not have the name. Half a round proves nothing, so in the middle
-// of one the verdict of the round before is returned. Neither does a place that was taken without a round.
+// of one the verdict of the round before is returned. A caller that has rejoined the queue without a round
+// stays undecided until it is known to wait.
 func (a *Attempt) Verdict() Verdict {
 	v := a.currentVerdict()
 	midRound := a.phase == phaseVoting || a.phase == phaseJudging

@@ -24,9 +24,10 @@ type lock struct {
 	overloadedSince time.Time
 	// limitedSince is zero unless callers take turns.
 	limitedSince time.Time
-	// limitedName is the lock for which they take turns. Calls of Compose share a key, but may wait for others.
+	// limitedName is the lock for which they take turns. Calls of Compose that share the key but wait for
+	// another lock go straight to the store.
 	limitedName string
-	// retryEnd is when the latest retry of the fair queue has worked, unless callers take turns again.
+	// retryEnd is the time until which the latest retry of the fair queue must last to count as a success.
 	retryEnd time.Time
 
 	// turn is the caller that may ask the store. While it is nil, no caller is parked.

@@ -108,7 +108,7 @@ func TestASetThatFinishesJustInTimeIsNoMiss(t *testing.T) {
 	})
 }
 
-// So does a semaphore with many slots, and so may any caller of Compose.
+// The function passed to Compose may cancel its context after the wait, as a semaphore with many slots does.
 func TestAComposedCallIsNoMissUnlessItReachesItsDeadline(t *testing.T) {
 	for lasts, overloads := range map[time.Duration]int{timeout * 19 / 20: 0, timeout: 1} {
 		onBothEngines(t, func(f *fixture) {

@@ -11,7 +11,7 @@ const (
 	// sameOverloadWithin is how soon an overload must come back in order not to be logged again. Just above
 	// the capacity of a lock, it comes and goes every few seconds.
 	sameOverloadWithin = time.Minute
-	// maxEndedOverloads bounds the memory for that. The Logger sums up the warnings about more locks.
+	// maxEndedOverloads is how many locks are remembered for that. Beyond it, the Logger sums up the warnings.
 	maxEndedOverloads = 64
 )
 

@@ -48,7 +48,7 @@ type runner struct {
 	urls    []string // as the workers see the nodes
 	arbiter string
 	workers []*process
-	node    readings
+	node    readings // of the last node
 }
 
 // startRunner starts servers, proxies and workers. What it returns is to be stopped

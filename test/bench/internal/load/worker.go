@@ -112,6 +112,7 @@ func work(in io.Reader, out io.Writer) error {
 	return w.close()
 }
 
+// pause tells the runner that the worker waits, and returns when the runner lets it continue.
 func pause(out io.Writer, resume <-chan struct{}) error {
 	if _, err := fmt.Fprintln(out); err != nil {
 		return err
