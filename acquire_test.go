@@ -373,7 +373,7 @@ func TestTakenAndDownAreToldApart(t *testing.T) {
 		if q.Votes[0].Owner != "somebody" || !errors.Is(q.Votes[4].Err, memnode.ErrDown) {
 			t.Errorf("votes: %v", q.Votes)
 		}
-		for _, word := range []string{`"x"`, "node1 refused", `"somebody"`, "node5 failed", "need 3"} {
+		for _, word := range []string{`"x"`, "node1, node2 refused", `"somebody"`, "node4, node5 failed", "need 3"} {
 			if !strings.Contains(err.Error(), word) {
 				t.Errorf("%q is not in %q", word, err)
 			}

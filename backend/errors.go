@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -90,6 +89,12 @@ func (v Vote) String() string {
 	if v.Took > 0 {
 		s += " " + v.Took.Round(10*time.Microsecond).String()
 	}
+	return s + v.details()
+}
+
+// details returns the holder and the error, each after a comma.
+func (v Vote) details() string {
+	s := ""
 	if holder := v.holder(); holder != "" {
 		s += ", " + holder
 	}
@@ -112,7 +117,7 @@ func (v Vote) holder() string {
 	return ""
 }
 
-// QuorumError describes a failed operation, including each node's answer.
+// QuorumError describes a failed operation. Its text is a summary, and Votes has each node's answer.
 type QuorumError struct {
 	// Op is the operation, such as "acquire", "extend" or "release".
 	Op string
@@ -130,72 +135,6 @@ type QuorumError struct {
 	// Store names a store that provides its own consistency, such as "PostgreSQL", and is empty on
 	// Redis. Such a store has one vote, and ErrNoQuorum means that it is unavailable.
 	Store string
-}
-
-// Error describes the failure in one line.
-func (e *QuorumError) Error() string {
-	var b strings.Builder
-	b.WriteString("redlock: " + e.Op)
-	if e.Name != "" {
-		fmt.Fprintf(&b, " %q", e.Name)
-	}
-	b.WriteString(": ")
-	for i, r := range e.Reasons {
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		b.WriteString(e.reasonText(r))
-	}
-	if e.Store == "" {
-		return b.String() + e.quorumText()
-	}
-	for _, v := range e.Votes {
-		if v.Err != nil {
-			b.WriteString(": " + v.Node + ": " + v.Err.Error())
-		}
-	}
-	return b.String()
-}
-
-// reasonText has other words for a single store, which is no quorum and has one holder.
-func (e *QuorumError) reasonText(reason error) string {
-	switch {
-	case e.Store != "" && reason == ErrNoQuorum:
-		return e.Store + " is unavailable"
-	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
-		return "the lock is " + e.Votes[0].holder()
-	}
-	return reason.Error()
-}
-
-// quorumText counts the votes. A lease can be lost, or a wait cancelled, although enough nodes had
-// granted: then they are not why.
-func (e *QuorumError) quorumText() string {
-	granted, votes := 0, make([]string, len(e.Votes))
-	for i, v := range e.Votes {
-		votes[i] = v.String()
-		if v.Outcome == OutcomeGranted {
-			granted++
-		}
-	}
-	hadQuorum := granted >= e.Need && !errors.Is(e, ErrNoQuorum)
-	if len(votes) == 0 || hadQuorum {
-		return ""
-	}
-	if len(votes) == 1 {
-		return e.singleVoteText()
-	}
-	return fmt.Sprintf(": %d of %d nodes granted, need %d (%s)", granted, len(votes), e.Need, strings.Join(votes, "; "))
-}
-
-// singleVoteText is quorumText for one server. It does not repeat a quarantine that a reason describes.
-func (e *QuorumError) singleVoteText() string {
-	v := e.Votes[0]
-	describes := func(reason error) bool { return reason != ErrQuarantined && errors.Is(reason, ErrQuarantined) }
-	if v.Outcome == OutcomeQuarantined && slices.ContainsFunc(e.Reasons, describes) {
-		return ""
-	}
-	return " (" + v.String() + ")"
 }
 
 // Unwrap returns Reasons, for [errors.Is] and [errors.As]. It omits the nodes' own errors, which

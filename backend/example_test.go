@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// The error of a Backend says what happened, why, and what each node answered.
+// The error of a Backend says what happened, why, and which nodes were in the way.
 func ExampleQuorumError() {
 	var err error = &backend.QuorumError{
 		Op: "acquire", Name: "nightly", Need: 2,
@@ -23,7 +23,7 @@ func ExampleQuorumError() {
 	fmt.Println("no quorum:", errors.Is(err, backend.ErrNoQuorum))
 	fmt.Println("a key may remain:", backend.MayBeHeld(err))
 	// Output:
-	// redlock: acquire "nightly": no quorum: 1 of 3 nodes granted, need 2 (a:6379/0 granted; b:6379/0 refused, held by "host-b"; c:6379/0 silent)
+	// redlock: acquire "nightly": no quorum: 1 of 3 nodes granted, need 2 (b:6379/0 refused, held by "host-b"; c:6379/0 silent)
 	// no quorum: true
 	// a key may remain: true
 }

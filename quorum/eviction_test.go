@@ -42,7 +42,7 @@ func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 		c.nodes[0].Evict()
 		evicted := time.Now()
 		_, err := try(t, rival)
-		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") || !strings.Contains(err.Error(), membership.OrBestEffort) {
+		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") {
 			t.Fatalf("after an eviction: %v", err)
 		}
 		next := c.acquire(rival, request10s)

@@ -108,7 +108,7 @@ func TestUnfitReasons(t *testing.T) {
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "x:1" }), backend.UnfitReplica, "x:1", "server is a replica of x:1"},
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "a:1" }), backend.UnfitReplica, "a:1/0", "server is a replica of a:1/0, which is a node itself"},
 		{says(func(r *protocol.HelloReply) { r.Role, r.Master = "slave", "::1:2" }), backend.UnfitReplica, "[::1]:2/0", "server is a replica of [::1]:2/0, which is a node itself"},
-		{evicting, backend.UnfitEviction, "", "server keeps evicting keys (maxmemory-policy is allkeys-lru), and votes only after a whole quarantine without evictions; " + membership.OrBestEffort},
+		{evicting, backend.UnfitEviction, "", "server keeps evicting keys (maxmemory-policy is allkeys-lru); " + membership.OrBestEffort},
 		{func(*protocol.HelloReply) error {
 			return &protocol.CallError{Mode: "sentinel", Err: errors.New("ERR unknown command")}
 		},

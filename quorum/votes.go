@@ -193,7 +193,7 @@ func reasonOf(v client.Verdict, votes []backend.Vote) error {
 		}
 		return backend.ErrHeld
 	case client.ReasonContended:
-		return fmt.Errorf("%w, or other clients are asking for it at the same time", backend.ErrHeld)
+		return fmt.Errorf("%w, or contended", backend.ErrHeld)
 	case client.ReasonQuarantine:
 		if v.Paused {
 			return &pauseError{left: v.Remaining}

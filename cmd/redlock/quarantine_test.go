@@ -264,8 +264,11 @@ func TestInitForce(t *testing.T) {
 	await.True(t, patience, "the quarantine's time is over, and the node stays out", func() bool {
 		r = f.run("run", "--config", config, "-w", "2", "n", "true")
 		r.want(t, 69, "")
-		return strings.Contains(r.stderr, "init --force")
+		return strings.Contains(r.stderr, "run redlock doctor")
 	})
+	if doctor := f.run("doctor", "--config", config); !strings.Contains(doctor.stdout, "init --force") {
+		t.Errorf("doctor names no way out: %+v", doctor)
+	}
 	for _, want := range []string{f.servers[0].Addr(), "too few", "CounterOnly"} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("not said %q: %s", want, r.stderr)

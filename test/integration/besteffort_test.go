@@ -63,11 +63,11 @@ func TestRefusalsNameBestEffort(t *testing.T) {
 			t.Parallel()
 			urls := []string{url(t)}
 			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
-			caveat := "two clients may hold"
+			remedy := "--best-effort (Options.BestEffort) skips this check, but is less safe"
 			if name == "empty" {
-				caveat = "less safe"
+				remedy = "never held locks, run: redlock init"
 			}
-			if err == nil || !strings.Contains(err.Error(), "Options.BestEffort") || !strings.Contains(err.Error(), caveat) {
+			if err == nil || !strings.Contains(err.Error(), remedy) {
 				t.Errorf("checked: %v", err)
 			}
 			warmUp(t, openBlank(t, urls, bestEffort))
@@ -84,7 +84,7 @@ func TestWhatBestEffortDoesNotCure(t *testing.T) {
 		urls := []string{url(t)}
 		for _, o := range []*redlock.Options{{NodeTimeout: nodeTimeout}, bestEffort} {
 			_, err := openBlank(t, urls, o).Acquire(t.Context(), "x", nil)
-			if unfitFor(err) != reason || strings.Contains(err.Error(), "best effort") {
+			if unfitFor(err) != reason || strings.Contains(err.Error(), "--best-effort") {
 				t.Errorf("want %s, best effort %v: %v", reason, o.BestEffort, err)
 			}
 		}

@@ -51,8 +51,8 @@ var services = map[string]service{
 	"Azure Cache for Redis": {checked: "SET PXAT, ZADD GT", bestEffort: "SET PXAT, ZADD GT", rules: []replay.Rule{
 		oneSection, replay.InfoWithout("master_replid"), replay.Refuse(`^(SET .* PXAT|ZADD .* GT) `, "ERR syntax error"),
 	}},
-	"Envoy":          {rules: []replay.Rule{replay.Envoy}, checked: "best effort"},
-	"Envoy, sharded": {rules: []replay.Rule{replay.Envoy, replay.TwoShards}, checked: "best effort", bestEffort: "several servers"},
+	"Envoy":          {rules: []replay.Rule{replay.Envoy}, checked: "--best-effort"},
+	"Envoy, sharded": {rules: []replay.Rule{replay.Envoy, replay.TwoShards}, checked: "--best-effort", bestEffort: "several servers"},
 	"twemproxy":      {rules: []replay.Rule{replay.Twemproxy}, checked: "TIME", bestEffort: "TIME"},
 	"twemproxy with a password": {
 		url: "redis://:pw@%s", rules: []replay.Rule{replay.Twemproxy}, args: []string{"--requirepass", "pw"}, checked: "TIME", bestEffort: "TIME",

@@ -154,7 +154,8 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	case n.blank:
 		remedy = f.blankRemedy(n)
 	case n.left == 0 && f.CounterOnly && !f.Single():
-		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes"
+		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes, " +
+			"or let this node vote anyway with redlock init --force"
 	}
 	v := failed(n.quarantined, remedy)
 	if n.last.reply.Changed {

@@ -79,9 +79,7 @@ func (ro *Roster) memberAt(address string) *Member {
 // Evicts refuses a server that keeps evicting keys, so that its quarantine would never end.
 func Evicts(r protocol.HelloReply) *backend.UnfitError {
 	if r.Eviction == protocol.Evicting {
-		return unfit(backend.UnfitEviction, "server keeps evicting keys (maxmemory-policy is %s), and votes only after a "+
-			"whole quarantine without evictions; %s",
-			r.Memory.Policy, OrBestEffort)
+		return unfit(backend.UnfitEviction, "server keeps evicting keys (maxmemory-policy is %s); %s", r.Memory.Policy, OrBestEffort)
 	}
 	return nil
 }

@@ -3,25 +3,24 @@ package membership
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // The causes of a quarantine, for QuarantinedError.Why.
 const (
 	WhyRestarted = "restarted, or its data was replaced"
 	whyConf      = "was given another configuration"
-	whyEvicted   = "evicted keys, and each further eviction restarts the quarantine"
+	whyEvicted   = "evicted keys, and each eviction restarts the wait"
 	WhyLost      = "lost its data"
 	WhyBlank     = "no redlock data: new, or lost its data"
 	whyStuck     = "the latest tokens cannot be recovered, and CounterOnly is set"
 )
 
 // ErrFenced is why a fenced node does not vote. Waiting does not end that.
-var ErrFenced = fmt.Errorf("%w: its configuration is being changed; if that was interrupted, run init --reconfigure again "+
-	"with the same flags; if it was completed, use the new list of nodes", backend.ErrQuarantined)
+var ErrFenced = fmt.Errorf("%w: its configuration is being changed; finish init --reconfigure, and use the new list of nodes", backend.ErrQuarantined)
 
 // QuarantinedError is why a node does not vote, and for how long.
 type QuarantinedError struct {
@@ -66,78 +65,70 @@ func (e *QuarantinedError) Unwrap() []error {
 }
 
 // ExplainQuarantines returns the error for an attempt that gets no quorum because of quarantines.
-// It names the nodes and the causes in votes, and says what to do. left is the time until enough
-// nodes vote.
+// It names the most common cause in votes and its nodes, and gives one remedy. That is init only if
+// every node is blank. left is the time until enough nodes vote.
 func ExplainQuarantines(votes []backend.Vote, left time.Duration) error {
 	s := summarize(votes)
-	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.listCauses(len(votes)), s.outlook(left, len(votes) == 1))
-	if len(s.nodes[WhyBlank]) == len(votes) {
-		return fmt.Errorf("%w; best effort (--best-effort, Options.BestEffort) does not wait, but is less safe; %w", err, s.undeclared)
-	}
-	if s.bestEffortHelps {
-		err = fmt.Errorf("%w; %s", err, OrBestEffort)
+	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.mainCause(len(votes)), s.outlook(left, len(votes) == 1))
+	if s.blank == len(votes) {
+		return fmt.Errorf("%w; %w", err, s.undeclared)
 	}
 	return err
 }
 
 // quarantineSummary sums up the QuarantinedErrors of several nodes.
 type quarantineSummary struct {
-	// causes has each Why once, in the order of the nodes.
-	causes []string
-	// nodes has the names of the nodes by cause.
-	nodes map[string][]string
+	// causes groups the nodes by Why.
+	causes nodetext.Groups
+	// blank counts the nodes with WhyBlank.
+	blank int
 	// stuck and upperBound are set if they are in any of the errors.
 	stuck, upperBound bool
-	// bestEffortHelps is set if a client with best effort would ignore one of the quarantines.
-	bestEffortHelps bool
 	// undeclared is that of the last error.
 	undeclared error
 }
 
 // summarize collects the quarantines among votes.
 func summarize(votes []backend.Vote) quarantineSummary {
-	s := quarantineSummary{nodes: make(map[string][]string)}
+	var s quarantineSummary
 	for _, v := range votes {
 		q, ok := errors.AsType[*QuarantinedError](v.Err)
 		if !ok {
 			continue
 		}
-		if len(s.nodes[q.Why]) == 0 {
-			s.causes = append(s.causes, q.Why)
+		s.causes.Add(v.Node, q.Why)
+		if q.Why == WhyBlank {
+			s.blank++
 		}
-		s.nodes[q.Why] = append(s.nodes[q.Why], v.Node)
 		s.stuck = s.stuck || q.Stuck
 		s.upperBound = s.upperBound || q.upperBound
 		s.undeclared = q.undeclared
-		if q.Why != whyConf && !q.Stuck {
-			s.bestEffortHelps = true
-		}
 	}
 	return s
 }
 
-// listCauses returns a text such as "a, b (lost its data), c (…)". total is the number of all nodes.
-func (s quarantineSummary) listCauses(total int) string {
-	parts := make([]string, len(s.causes))
-	for i, why := range s.causes {
-		names := strings.Join(s.nodes[why], ", ")
-		if total > 1 && len(s.nodes[why]) == total {
-			names = fmt.Sprintf("all %d nodes", total)
-		}
-		parts[i] = fmt.Sprintf("%s (%s)", names, why)
+// mainCause returns a text such as "a, b (lost its data) and others". total is the number of all nodes.
+func (s quarantineSummary) mainCause(total int) string {
+	if len(s.causes) == 0 {
+		return ""
 	}
-	return strings.Join(parts, ", ")
+	cause := s.causes.LargestFirst()[0]
+	text := fmt.Sprintf("%s (%s)", cause.Names(total), cause.Text)
+	if len(s.causes) > 1 {
+		text += " and others"
+	}
+	return text
 }
 
 // outlook tells the user when the quarantines end, or what to do if waiting does not end them.
 func (s quarantineSummary) outlook(left time.Duration, single bool) string {
 	switch {
-	case len(s.nodes[errReconfigured.Why]) > 0:
-		return "acquire any lock without best effort, or use init --force if no client holds a lock"
+	case s.causes.Has(errReconfigured.Why):
+		return "acquire a lock with one"
 	case s.stuck && left == 0 && single:
-		return "end it with init --force"
+		return "waiting does not help, so run redlock doctor"
 	case s.stuck && left == 0:
-		return "wait for other nodes, or end it with init --force"
+		return "wait for other nodes, or run redlock doctor"
 	case left == 0:
 		return "the waiting time is over"
 	}

@@ -17,7 +17,7 @@ var mayImport = map[string][]string{
 	"fence/sqlgate":       {"fence"},
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
-	"backend":             {"fence"},
+	"backend":             {"fence", "internal/shared/nodetext"},
 	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/testutil/testaid"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence"},

@@ -21,10 +21,18 @@ func (e shortError) Error() string { return e.err.Error() }
 
 func (e shortError) Unwrap() error { return e.err }
 
-// FullText returns the whole text of err, on one line.
+// FullText returns the whole text of err on one line, with the answer of each node.
 func FullText(err error) string {
+	text := err.Error()
+	if q, ok := errors.AsType[*redlock.QuorumError](err); ok {
+		text = strings.Replace(text, q.Error(), withEachVote(q), 1)
+	}
+	return onOneLine(text)
+}
+
+func onOneLine(text string) string {
 	var parts []string
-	for line := range strings.Lines(err.Error()) { // joined errors and those of YAML have several
+	for line := range strings.Lines(text) { // joined errors and those of YAML have several
 		parts = append(parts, strings.TrimPrefix(strings.TrimSpace(line), "redlock: "))
 	}
 	return strings.Join(parts, "; ")
@@ -41,7 +49,7 @@ func ShortText(err error) string {
 	case *redlock.QuorumError:
 		return quorumText(e)
 	}
-	return withoutAdvice(err, FullText(err))
+	return withoutAdvice(err, onOneLine(err.Error()))
 }
 
 // undeclaredError is the library's ErrUndeclared. Its text is the advice to run init.
@@ -57,12 +65,12 @@ type pauseError interface {
 }
 
 // withoutAdvice removes from text, which is the text of err, what the advice below it would repeat.
+// That makes room for the other way to use a new server.
 func withoutAdvice(err error, text string) string {
-	advice := redlock.ErrUndeclared
 	if undeclared, ok := errors.AsType[undeclaredError](err); ok {
-		advice = undeclared
+		return strings.Replace(text, undeclared.Error(), "--best-effort does not wait, but is less safe", 1)
 	}
-	return strings.Replace(text, "; "+advice.Error(), "", 1)
+	return strings.Replace(text, "; "+redlock.ErrUndeclared.Error(), "", 1)
 }
 
 // maskPasswords hides passwords in text, which is the text of err. A user may have given a URL where

@@ -45,6 +45,21 @@ func quorumText(e *redlock.QuorumError) string {
 	return text
 }
 
+// withEachVote returns the text of e with all its votes, which the library only sums up.
+func withEachVote(e *redlock.QuorumError) string {
+	granted := countOutcome(e.Votes, backend.OutcomeGranted)
+	votesAreNotWhy := granted >= e.Need && !errors.Is(e, redlock.ErrNoQuorum)
+	if len(e.Votes) <= 1 || votesAreNotWhy {
+		return e.Error()
+	}
+	votes := make([]string, len(e.Votes))
+	for i, v := range e.Votes {
+		votes[i] = v.String()
+	}
+	reasons := &redlock.QuorumError{Op: e.Op, Name: e.Name, Reasons: e.Reasons}
+	return fmt.Sprintf("%v: %d of %d nodes granted, need %d (%s)", reasons, granted, len(votes), e.Need, strings.Join(votes, "; "))
+}
+
 // heldText says who holds a name, and for how long without renewal.
 func heldText(votes []redlock.Vote) string {
 	var last redlock.Vote

@@ -1,0 +1,121 @@
+package backend
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"example.com/redlock/internal/shared/nodetext"
+)
+
+// maxErrorText is the length beyond which a QuorumError names no further causes.
+const maxErrorText = 200
+
+// Error describes the failure in one line. It gives each cause once, with the nodes that have it. If
+// the line would be long, it leaves out the less common causes, which are still in Votes.
+func (e *QuorumError) Error() string {
+	text := "redlock: " + e.Op
+	if e.Name != "" {
+		text += fmt.Sprintf(" %q", e.Name)
+	}
+	reasons := make([]string, len(e.Reasons))
+	for i, r := range e.Reasons {
+		reasons[i] = e.reasonText(r)
+	}
+	text += ": " + strings.Join(reasons, ", ")
+	if e.Store == "" {
+		return e.withVotes(text)
+	}
+	for _, v := range e.Votes {
+		if v.Err != nil {
+			text += ": " + v.Node + ": " + v.Err.Error()
+		}
+	}
+	return text
+}
+
+// reasonText has other words for a single store, which is no quorum and has one holder.
+func (e *QuorumError) reasonText(reason error) string {
+	switch {
+	case e.Store != "" && reason == ErrNoQuorum:
+		return e.Store + " is unavailable"
+	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
+		return "the lock is " + e.Votes[0].holder()
+	}
+	return reason.Error()
+}
+
+// withVotes adds to text, which has the reasons, what the votes say beyond them.
+func (e *QuorumError) withVotes(text string) string {
+	granted := 0
+	for _, v := range e.Votes {
+		if v.Outcome == OutcomeGranted {
+			granted++
+		}
+	}
+	// A lease can be lost, or a wait cancelled, although enough nodes had granted: then they are not why.
+	hadQuorum := granted >= e.Need && !errors.Is(e, ErrNoQuorum)
+	if hadQuorum {
+		return text
+	}
+	causes, explained := e.causes()
+	if len(e.Votes) > 1 && !explained {
+		text += fmt.Sprintf(": %d of %d nodes granted, need %d", granted, len(e.Votes), e.Need)
+	}
+	var listed []string
+	fits := func(cause string) bool { return len(text+inBrackets(append(listed, cause))) <= maxErrorText }
+	for i, cause := range causes {
+		names := cause.Names(len(e.Votes)) + " "
+		outcome, _, _ := strings.Cut(cause.Text, ", ")
+		switch {
+		case i == 0 && !explained, fits(names + cause.Text):
+			listed = append(listed, names+cause.Text)
+		case fits(names + outcome):
+			listed = append(listed, names+outcome)
+		case i == 0:
+			return text
+		default:
+			return text + inBrackets(append(listed, "…"))
+		}
+	}
+	return text + inBrackets(listed)
+}
+
+func inBrackets(parts []string) string {
+	if len(parts) == 0 {
+		return ""
+	}
+	return " (" + strings.Join(parts, "; ") + ")"
+}
+
+// causes groups the nodes that have not granted, the most telling group first. explained reports
+// whether a reason gives the cause already.
+func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
+	var answered, pending nodetext.Groups
+	for _, v := range e.Votes {
+		switch {
+		case v.Outcome == OutcomeGranted:
+		case v.Outcome == OutcomeQuarantined && slices.ContainsFunc(e.Reasons, describesQuarantine):
+			explained = true
+		case v.Err != nil && slices.ContainsFunc(e.Reasons, func(r error) bool { return strings.Contains(r.Error(), v.Err.Error()) }):
+			explained = true
+			answered.Add(v.Node, string(v.Outcome))
+		case v.Err != nil:
+			answered.Add(v.Node, nodetext.WithoutAddress(string(v.Outcome)+v.details(), v.Err))
+		case v.Outcome == OutcomeOpen || v.Outcome == OutcomeUnasked:
+			pending.Add(v.Node, string(v.Outcome))
+		default:
+			answered.Add(v.Node, string(v.Outcome)+v.details())
+		}
+	}
+	if explained {
+		return answered.LargestFirst(), true
+	}
+	return append(answered.LargestFirst(), pending...), false
+}
+
+// describesQuarantine reports whether reason names the nodes that are in quarantine.
+func describesQuarantine(reason error) bool {
+	return reason != ErrQuarantined && errors.Is(reason, ErrQuarantined)
+}

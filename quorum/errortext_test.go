@@ -1,0 +1,90 @@
+package quorum
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/memnode"
+)
+
+// longestError is "about 200 characters", with the names and addresses of these tests.
+const longestError = 220
+
+// The faults go round the nodes, so several faults give a mix of causes.
+func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
+	restart := func(n *memnode.Node) { n.Restart(true) }
+	down := func(n *memnode.Node) { n.Down(true) }
+	jump := func(n *memnode.Node) { n.ShiftClock(time.Hour) }
+	wipe, evict := (*memnode.Node).Wipe, (*memnode.Node).Evict
+	type faults []func(*memnode.Node)
+	for name, test := range map[string]struct {
+		faults faults
+		// newcomer makes the failing client one that has not seen the nodes before.
+		newcomer, counterOnly bool
+		says                  string
+	}{
+		"blank":             {faults: faults{wipe}, newcomer: true, says: "no redlock data"},
+		"flushed":           {faults: faults{wipe}, says: "lost its data"},
+		"restarted":         {faults: faults{restart}, says: "restarted"},
+		"evicted":           {faults: faults{evict}, says: "evicted keys"},
+		"clock":             {faults: faults{jump, down, restart}, says: "clock moved"},
+		"stuck":             {faults: faults{wipe}, counterOnly: true, says: "CounterOnly is set"},
+		"restarted, blank":  {faults: faults{restart, wipe, wipe}, newcomer: true, says: "quarantine"},
+		"each another":      {faults: faults{evict, restart, wipe, down, jump}, says: "quarantine"},
+		"restarted or down": {faults: faults{restart, down, restart}, says: "restarted"},
+	} {
+		for _, n := range []int{1, 3, 5} {
+			t.Run(fmt.Sprint(name, "/", n), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					var servers []*memnode.Node
+					for i := range n {
+						servers = append(servers, memnode.New(fmt.Sprintf("10.20.30.4%d:6379/0", i)))
+						servers[i].MayEvict(true)
+					}
+					open := func() *Backend {
+						var nodes []Node
+						for _, s := range servers {
+							nodes = append(nodes, s.Client())
+						}
+						b, err := New(nodes, &Config{CounterOnly: test.counterOnly, Logger: slog.New(slog.DiscardHandler)})
+						if err != nil {
+							t.Fatal(err)
+						}
+						t.Cleanup(func() { _ = b.Close(t.Context()) })
+						return b
+					}
+					b := open()
+					b.Init(t.Context(), backend.InitOptions{})
+					if _, err := b.Acquire(t.Context(), request10s); err != nil {
+						t.Fatal(err)
+					}
+					if test.newcomer {
+						kill(b)
+						b = open()
+					}
+					for i, s := range servers {
+						test.faults[i%len(test.faults)](s)
+					}
+					r := backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second}
+					if test.counterOnly {
+						r.Wait = time.Minute
+					}
+					_, err := b.Acquire(t.Context(), r)
+					if !errors.Is(err, backend.ErrQuarantined) {
+						t.Fatal(err)
+					}
+					text := err.Error()
+					if len(text) > longestError || !strings.Contains(text, test.says) || strings.Contains(text, "init") != (name == "blank") {
+						t.Errorf("%d characters: %s", len(text), text)
+					}
+				})
+			})
+		}
+	}
+}
