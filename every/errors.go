@@ -59,6 +59,25 @@ func (e *OverdueError) Error() string {
 // Unwrap returns the store's refusal, which matches redlock.ErrHeld.
 func (e *OverdueError) Unwrap() error { return e.refusal }
 
+// SkipError means that the job was not started, because another caller is running or has run it in
+// this period. It matches redlock.ErrHeld. Use errors.As to get the details.
+type SkipError struct {
+	Name string
+	// Owner is the label of that caller, if it has one.
+	Owner string
+	// Since is approximately when that caller acquired the lock, or zero if the store cannot tell.
+	Since time.Time
+	// KeptUntil is the end of the run's minimum hold, or zero while the run is in progress.
+	KeptUntil time.Time
+
+	refusal error
+}
+
+func (e *SkipError) Error() string { return e.refusal.Error() }
+
+// Unwrap returns the store's refusal, which matches redlock.ErrHeld.
+func (e *SkipError) Unwrap() error { return e.refusal }
+
 // IsSkip reports whether an error from Start, StartSchedule or Acquire only means that another caller
 // is running or has run this period's job. It returns false for an OverdueError and for
 // ErrStillRunning.

@@ -112,7 +112,7 @@ func do(ctx context.Context, name string, job jobFunc, start func() (*Run, error
 
 // StartSchedule acquires the named lock for the current period of s. Use it if you cannot pass your
 // job to DoSchedule as a function. It returns ErrHeld if the lock is not free; use IsSkip to tell an
-// ordinary skip from a problem.
+// ordinary skip, which is a [SkipError], from a problem.
 //
 // StartSchedule waits for nodes in quarantine until the period ends. Otherwise it returns the same
 // errors as Start and PeriodAt.

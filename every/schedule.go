@@ -6,8 +6,9 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Schedule determines when a job is due. For example, cron.ParseStandard("0 3 * * *") from robfig/cron
-// returns a Schedule.
+// Schedule determines when a job is due. For example, cron.ParseStandard("CRON_TZ=UTC 0 3 * * *") from
+// robfig/cron returns a Schedule. Its time zone must be the scheduler's, or two starts can fall into one
+// period, and the second is skipped.
 //
 // The implementation decides the syntax and how to handle daylight saving time, so both can differ
 // from the command's --schedule. In particular, robfig/cron has no tick in an hour that daylight

@@ -74,6 +74,29 @@ func TestPeriodsFollowTheSchedule(t *testing.T) {
 	})
 }
 
+func TestASkipSaysWhoHasUsedThePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, nil)
+		began := time.Now()
+		run := mustStart(t, lk, each(time.Hour), &every.Options{Owner: "ann"})
+		wantSkip := func(kept bool) {
+			t.Helper()
+			time.Sleep(time.Minute)
+			_, err := every.StartSchedule(t.Context(), lk, "x", each(time.Hour), nil)
+			skip, ok := errors.AsType[*every.SkipError](err)
+			if !ok || !every.IsSkip(err) || !errors.As(err, new(*redlock.QuorumError)) {
+				t.Fatal(err)
+			}
+			if skip.Name != "x" || skip.Owner != "ann" || skip.Since.Sub(began).Abs() > time.Second || skip.KeptUntil.IsZero() == kept {
+				t.Errorf("kept: %v, but got %+v", kept, *skip)
+			}
+		}
+		wantSkip(false)
+		finish(t, run)
+		wantSkip(true)
+	})
+}
+
 func TestAHostWhoseClockIsBehindDoesNotRepeatAPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const lag = 2 * time.Second

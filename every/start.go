@@ -151,7 +151,7 @@ func (s *starter) judge(ctx context.Context, refusal error) error {
 	case s.mayBeRival(h, refusal):
 		return nil
 	case h.isKept() || s.options.Wait <= 0:
-		return refusal
+		return &SkipError{Name: s.name, Owner: h.owner, Since: h.since, KeptUntil: h.keptUntil, refusal: refusal}
 	case s.waitLeft() > 0:
 		return nil
 	}
