@@ -103,6 +103,17 @@ func checkJobArgs(cmd *cobra.Command, args []string) error {
 	return exit.Usagef("flags go before NAME; if %q is the command, put -- before it", args[1])
 }
 
+// warnOfForgottenName warns of "run -- nice job", which is what "run $NAME -- nice job" becomes if the variable
+// is empty. It cannot be an error, because a lock is often named after a program.
+func (a *app) warnOfForgottenName(cmd *cobra.Command, args []string) {
+	if cmd.ArgsLenAtDash() != 0 {
+		return
+	}
+	if _, err := supervise.FindCommand(args[0]); err == nil {
+		a.log.Warn("ambiguous name", "name", args[0], "because", "this program was read as the lock's NAME: put the NAME before --")
+	}
+}
+
 // commandArgs returns the command, without the -- that may stand before it.
 func commandArgs(args []string) []string {
 	if len(args) > 1 && args[1] == "--" {

@@ -124,6 +124,33 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 	}
 }
 
+func TestAProgramInPlaceOfTheNameGetsAWarning(t *testing.T) {
+	t.Parallel()
+	env := newStore(t, "redis").env()
+	for _, c := range []struct {
+		args  string
+		code  int
+		warns bool
+	}{
+		{"-- env true", 0, true},
+		{"-- /bin/sh true", 0, true},
+		{"-- env -- true", 0, true},
+		{"-- env no-such-program", 127, true}, // the warning explains this error
+		{"-- no-such-program true", 0, false},
+		{"-- /etc/passwd true", 0, false},
+		{"env -- true", 0, false},
+		{"env true", 0, false},
+		{"-q -- env true", 0, false},
+	} {
+		for _, subcommand := range []string{"run", "lead"} {
+			r := runEnv(t, env, strings.Fields(subcommand+" "+c.args)...)
+			if r.code != c.code || strings.Contains(r.stderr, "put the NAME before --") != c.warns {
+				t.Errorf("%s %s: %+v", subcommand, c.args, r)
+			}
+		}
+	}
+}
+
 func TestPlanDefaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -35,8 +35,9 @@ func (a *app) leadCommand() *cobra.Command {
 		Long:       leadHelp,
 		Example: `  redlock lead scheduler -- /usr/local/bin/scheduler --foreground
   redlock lead --ttl 10 --owner "$(hostname):8080" api -- ./api`,
-		Args: checkJobArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return a.withJob(cmd, &f, (*job.Job).Lead) },
+		Args:   checkJobArgs,
+		PreRun: a.warnOfForgottenName,
+		RunE:   func(cmd *cobra.Command, _ []string) error { return a.withJob(cmd, &f, (*job.Job).Lead) },
 	}
 	f.bindLease(cmd.Flags())
 	f.bindJob(cmd.Flags())

@@ -43,6 +43,10 @@ still holds the lock, they report it as overdue and exit with 75. --every takes 
 of the period instead. With --every, the hosts must start less than a third of the period
 apart, and an overdue run gives exit code 0 unless you pass -E or -w.
 
+Begin the schedule with the time zone of your scheduler, as in CRON_TZ=Europe/Berlin.
+Otherwise redlock assumes the local zone, and warns when it skips far from a scheduled time.
+In a terminal, a skip also says who has used the period.
+
 --schedule and --every do not work with -s, --slots, --min-hold, --if-held fail,
 --plain-keys or ZooKeeper. Both limit the default TTL to half the period (less with -w), as
 far as --grace and the store allow.
@@ -75,11 +79,13 @@ func (a *app) runCommand() *cobra.Command {
 		Example: `  redlock run nightly -- pg_dump -f /backup/db.sql db
   redlock run -w 30s deploy -- ./deploy.sh                # give up after 30 seconds
   redlock run --slots 3 import -- ./import.sh             # at most three at a time
-  redlock run --schedule '0 3 * * *' report -- ./report   # from cron, on every host`,
-		Args: checkJobArgs,
+  redlock run --schedule 'CRON_TZ=Europe/Berlin 0 3 * * *' report -- ./report`,
+		Args:   checkJobArgs,
+		PreRun: a.warnOfForgottenName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := a.withJob(cmd, &f, func(j *job.Job, ctx context.Context) error {
 				f.period.warnOfMissingUnit(a.log)
+				f.period.warnOfUnknownZone(a)
 				return j.Run(ctx)
 			})
 			if given := cmd.Flags().Changed; periodFlag(given) != "" && exit.IsHeld(err) {

@@ -128,7 +128,9 @@ func TestRetryFailedFreesThePeriodOfALostLease(t *testing.T) {
 }
 
 // farSchedule ticks once a year, in about six months, so that a test stays within one period.
-func farSchedule() string { return fmt.Sprintf("0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month()) }
+func farSchedule() string {
+	return fmt.Sprintf("CRON_TZ=UTC 0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month())
+}
 
 func TestAKilledJobIsRetried(t *testing.T) {
 	t.Parallel()

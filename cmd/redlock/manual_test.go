@@ -59,7 +59,7 @@ func TestGettingStartedInstalls(t *testing.T) {
 func TestGettingStarted(t *testing.T) {
 	t.Parallel()
 	port := cliproc.FreePorts()
-	local := strings.NewReplacer("redlock up", "redlock up --port "+port, "7101", port, "0 3 * * *", farSchedule())
+	local := strings.NewReplacer("redlock up", "redlock up --port "+port, "7101", port, "CRON_TZ=Europe/Berlin 0 3 * * *", farSchedule())
 	server, first, second := newReaderTerminal(t, local), newReaderTerminal(t, local), newReaderTerminal(t, local)
 
 	server.leaveRunning(transcript(t, gettingStarted, "Start a server"))

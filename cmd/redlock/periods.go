@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strconv"
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/crontab"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
 	"example.com/redlock/cmd/redlock/internal/store"
@@ -22,6 +24,11 @@ type periodFlags struct {
 	schedule    string
 	every       everyValue
 	retryFailed bool
+
+	// addTo sets these for --schedule. started is the time before any wait, and current is its period.
+	crontab *crontab.Schedule
+	started time.Time
+	current every.Period
 }
 
 // everyValue is the value of --every.
@@ -38,7 +45,8 @@ func (v *everyValue) Set(text string) error {
 
 func (f *periodFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.schedule, "schedule", "",
-		"crontab `expression`, such as '0 3 * * *' or @daily: run once per period; with six fields, the first is seconds")
+		"crontab `expression`, such as 'CRON_TZ=UTC 0 3 * * *' or 'CRON_TZ=UTC @daily': run once per period; "+
+			"with six fields, the first is seconds")
 	flags.Var(&f.every, "every", "run once per period of this length, such as 24h; at least 1s")
 	flags.BoolVar(&f.retryFailed, "retry-failed", false,
 		"count a period as done only if the command succeeds; with -w, wait for a run in progress and take over if it fails")
@@ -88,12 +96,13 @@ func (f *periodFlags) addTo(p job.Plan, given func(flag string) bool, c config.C
 		if err != nil {
 			return p, exit.Usagef("--schedule: %v", err)
 		}
-		current, err := every.PeriodAt(schedule, time.Now())
+		f.crontab, f.started = schedule, time.Now()
+		f.current, err = every.PeriodAt(schedule, f.started)
 		if err != nil {
 			return p, err
 		}
 		p.Period.Schedule = schedule
-		p.Period.Length = current.Next.Sub(current.Tick)
+		p.Period.Length = f.current.Next.Sub(f.current.Tick)
 	}
 	if p.Period.Length > 0 && !given("ttl") && c.TTL == 0 {
 		shortenTTL(&p, given("grace"), c.Store())
@@ -124,6 +133,25 @@ func (f *periodFlags) warnOfMissingUnit(log *slog.Logger) {
 	}
 }
 
+// warnOfUnknownZone warns if the schedule is read in UTC against the user's wish. The job still runs, because
+// UTC may be right: Debian's cron, for example, ignores a TZ in the crontab.
+func (f *periodFlags) warnOfUnknownZone(a *app) {
+	if tz := environ.Get(a.env, "TZ"); f.crontab != nil && f.crontab.IgnoresTZ(tz) {
+		a.console.UnknownZone(a.args[0], f.schedule, tz)
+	}
+}
+
+// reportSkip speaks up if the user may not expect the skip.
+func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
+	a.console.Skipped(skip, slices.ContainsFunc(a.nodeFlags, func(flag *pflag.Flag) bool { return flag.Changed }))
+	if f.crontab == nil {
+		return
+	}
+	if off, suspect := f.crontab.SuspectsZone(f.current.Tick, f.started, skip.Since); suspect {
+		a.console.OffSchedule(skip.Name, f.schedule, f.crontab.ZoneName(f.started), off)
+	}
+}
+
 // reportTakenPeriod says why the job was not started, and returns the exit code for err, which is an ErrHeld.
 func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err error) error {
 	name, code := a.args[0], f.conflictCode
@@ -134,7 +162,9 @@ func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err e
 	}
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
 		a.console.Overdue(overdue)
-	} else if !every.IsSkip(err) {
+	} else if skip, ok := errors.AsType[*every.SkipError](err); ok {
+		f.period.reportSkip(a, skip)
+	} else {
 		return exit.Error{Code: code, Err: err}
 	}
 	switch {

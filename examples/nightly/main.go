@@ -24,7 +24,7 @@ func main() {
 	}
 }
 
-// schedule could also be the result of ParseStandard("0 3 * * *") in robfig/cron.
+// schedule could also be the result of ParseStandard("CRON_TZ=UTC 0 3 * * *") in robfig/cron.
 var schedule = daily{at: 3 * time.Hour}
 
 // daily is due once a day, at a time after midnight in UTC.

@@ -80,5 +80,8 @@ func FuzzWhatParsesHasPeriods(f *testing.F) {
 		if p, err := every.PeriodAt(s, now); err != nil || now.Before(p.Begin) || !now.Before(p.End) {
 			t.Errorf("at %v: %+v, %v", now, p, err)
 		}
+		if _, suspect := s.SuspectsZone(now, now, now); suspect {
+			t.Error("a punctual start is suspect")
+		}
 	})
 }

@@ -2,9 +2,11 @@
 //
 //	parse.go     the fields and the time zone
 //	schedule.go  the ticks, also when the clocks change
+//	zone.go      the signs that the scheduler uses another time zone
 package crontab
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -42,7 +44,7 @@ func Parse(text string) (*Schedule, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schedule{zone: zone}
+	s := &Schedule{zone: cmp.Or(zone, time.Local), zoneNamed: zone != nil}
 	switch {
 	case len(fields) > 0 && strings.HasPrefix(fields[0], "@"):
 		err = s.parseName(strings.Join(fields, " "))
@@ -63,14 +65,15 @@ func Parse(text string) (*Schedule, error) {
 	return s, nil
 }
 
-// cutZone removes the time zone from the front of fields. The parser would panic at a zone that no space follows.
+// cutZone removes the time zone from the front of fields, and returns nil if there is none. The parser would
+// panic at a zone that no space follows.
 func cutZone(fields []string) (zone *time.Location, rest []string, err error) {
 	if len(fields) == 0 {
-		return time.Local, nil, nil
+		return nil, nil, nil
 	}
 	key, name, _ := strings.Cut(fields[0], "=")
 	if key != "CRON_TZ" && key != "TZ" {
-		return time.Local, fields, nil
+		return nil, fields, nil
 	}
 	zone, err = time.LoadLocation(name)
 	if err != nil || name == "" {

@@ -9,6 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// isTerminal reports whether w is a terminal, even if another job is in its foreground.
+func isTerminal(w io.Writer) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	_, err := unix.IoctlGetWinsize(int(file.Fd()), unix.TIOCGWINSZ)
+	return err == nil
+}
+
 // foregroundColumns returns how many columns the terminal w has. It returns 0 if w is no terminal, or
 // if another job is in its foreground.
 func foregroundColumns(w io.Writer) int {

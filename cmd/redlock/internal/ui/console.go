@@ -4,8 +4,9 @@
 //	log.go           events as lines of text or as JSON
 //	events.go        the names of events in JSON
 //	statuswriter.go  writes without blocking, and keeps a status line on a terminal
-//	columns_unix.go  the width of the terminal; columns_other.go for other systems
+//	columns_unix.go  the terminal and its width; columns_other.go for other systems
 //	wait.go          what a waiting command says
+//	skips.go         what a periodic job says when it does not start, or may miss runs
 //	errors.go        the short and the full text of an error
 //	quorum.go        the short text of an error with the votes of nodes
 //	slots.go         the errors of a semaphore
