@@ -146,8 +146,11 @@ bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README
 release: ## tag a version and build what users download: make release VERSION=v0.5.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
-deps: debian-deps ## install the servers of make test, other versions of Redis, and Node.js for test/interop
+deps: debian-deps ## install the servers of make test, other versions of Redis, MariaDB for test/gates, and Node.js for test/interop
 	sh scripts/install-servers.sh
+# This package has no service. It would replace an installed MySQL, so the tests use that instead.
+	@command -v mariadbd >/dev/null || command -v mysqld >/dev/null || [ -x /usr/sbin/mysqld ] || [ -x /usr/sbin/mariadbd ] || \
+		sh scripts/install-deps.sh mariadb-server-core
 	@command -v node >/dev/null || sh scripts/install-deps.sh nodejs
 	@command -v npm >/dev/null || sh scripts/install-deps.sh npm
 

@@ -39,6 +39,9 @@ jobs:
         with:
           init-shell: none
 
+      # The runner's image has MySQL, which make deps would leave in place of MariaDB.
+      - run: sh scripts/install-deps.sh mariadb-server-core
+
       # The runner's user is not root. scripts/install-deps.sh and the partition tests use sudo, and
       # make test names the few tests that it leaves out.
       - run: bash .ci/run

@@ -1,7 +1,8 @@
 // Package sqlgate protects data in an SQL database from late writes. Each transaction first opens the
 // gate, which checks the holder's fencing token and records it in a small table. Call [CreateTable]
 // once, and then run your transactions with [Gate.Do]. The package needs only database/sql, and is
-// tested on PostgreSQL and SQLite.
+// tested on PostgreSQL, SQLite, MySQL and MariaDB. For the last three, set Options.Placeholders to
+// [Question].
 //
 // Only transactions that begin by opening the gate are protected. Opening the gate is a write, so it
 // fails in a read-only transaction. It also blocks all other transactions for that resource, including
@@ -13,6 +14,10 @@
 //
 // A holder that fails between two transactions leaves the first one's changes behind. A transaction
 // that uses several resources must first open all their gates, in a fixed order.
+//
+// On MySQL and MariaDB, keep your data in InnoDB tables. Abandon a transaction after any database error,
+// and do not change the schema in it, because a deadlock or a statement such as CREATE TABLE ends the
+// transaction, and later statements then run without the gate.
 package sqlgate
 
 import (
@@ -27,8 +32,9 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Schema is the statement that creates the gate's table if it does not exist. Use it in migrations.
-// Programs that may start concurrently should call CreateTable instead.
+// Schema is the statement that creates the gate's table if it does not exist. Use it in migrations
+// for PostgreSQL and SQLite, and [MySQLSchema] for MySQL and MariaDB. Programs that may start
+// concurrently should call CreateTable instead.
 //
 // Do not delete a row while a late holder may exist, because the gate would accept any token next.
 const Schema = `CREATE TABLE IF NOT EXISTS redlock_gate (
@@ -44,13 +50,14 @@ const (
 	createPause = 10 * time.Millisecond
 )
 
-// CreateTable executes Schema, and is safe to call from several processes at once. It retries after a
-// failure, because concurrent attempts can collide in PostgreSQL despite IF NOT EXISTS. If the table
-// exists, the caller needs no permission to create tables.
+// CreateTable executes Schema or MySQLSchema, whichever suits the database, and is safe to call from
+// several processes at once. It retries after a failure, because concurrent attempts can collide in
+// PostgreSQL despite IF NOT EXISTS. If the table exists, it is not changed, and the caller needs no
+// permission to create tables.
 func CreateTable(ctx context.Context, db *sql.DB) error {
 	pause := createPause
 	for try := 1; ; try++ {
-		_, err := db.ExecContext(ctx, Schema)
+		err := executeSchema(ctx, db)
 		if err == nil {
 			return nil
 		}
@@ -69,6 +76,20 @@ func CreateTable(ctx context.Context, db *sql.DB) error {
 	}
 }
 
+func executeSchema(ctx context.Context, db *sql.DB) error {
+	conn, err := db.Conn(ctx) // isMySQL's answer holds only for one connection
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	schema := Schema
+	if isMySQL(ctx, conn) {
+		schema = MySQLSchema
+	}
+	_, err = conn.ExecContext(ctx, schema)
+	return err
+}
+
 // Placeholders selects the database's syntax for statement parameters. Dollar also selects the
 // PostgreSQL behaviour of Gate.DoShared.
 type Placeholders uint8
@@ -76,7 +97,7 @@ type Placeholders uint8
 // The kinds of placeholders.
 const (
 	Dollar   Placeholders = iota // $1, $2: PostgreSQL
-	Question                     // ?, ?: SQLite, MySQL
+	Question                     // ?, ?: SQLite, MySQL, MariaDB
 )
 
 const openTries = 3
@@ -87,7 +108,7 @@ type Options struct {
 	// Insert is the statement that adds a resource's row. It takes the resource as its only parameter and
 	// sets the other three columns to zero. It must do nothing if the row exists, even if a concurrent
 	// transaction has just added it. The default uses ON CONFLICT DO NOTHING, which PostgreSQL and SQLite
-	// support. MySQL would need INSERT IGNORE.
+	// support. On MySQL and MariaDB the gate ignores Insert and uses a statement of its own.
 	Insert string
 }
 
@@ -96,6 +117,7 @@ type Options struct {
 type Gate struct {
 	openExclusive, openShared, look, insert string
 	readOnly                                string // for the rest of a transaction; may be empty
+	mayBeMySQL                              bool
 }
 
 // New returns a gate. It does not touch the database.
@@ -114,6 +136,7 @@ func New(o *Options) *Gate {
 		insert: `INSERT INTO redlock_gate (resource, exclusive_token, shared_token, opened) VALUES (?, 0, 0, 0)
 			ON CONFLICT (resource) DO NOTHING`,
 	}
+	g.mayBeMySQL = o.Placeholders != Dollar
 	if o.Placeholders == Dollar {
 		for _, s := range []*string{&g.openExclusive, &g.openShared, &g.look, &g.insert} {
 			*s = dollars(*s)
@@ -163,25 +186,30 @@ func (g *Gate) DoShared(ctx context.Context, db *sql.DB, resource string, token 
 //
 // Open returns the same errors as Do. After an error it rolls tx back, including any other gates that
 // tx has opened, so that all further calls on tx fail with sql.ErrTxDone.
+//
+// On MySQL and MariaDB at REPEATABLE READ, their default, Open takes the transaction's snapshot. A second
+// Open therefore returns [ErrOldSnapshot] if its resource has been written since the first.
 func (g *Gate) Open(ctx context.Context, tx *sql.Tx, resource string, token fence.Token) error {
-	return g.open(ctx, tx, resource, fence.Claim{Token: token})
+	_, err := g.open(ctx, tx, resource, fence.Claim{Token: token}, true)
+	return err
 }
 
 // OpenShared is like Open for a shared lease. The transaction must only read, but this is not
 // enforced.
 func (g *Gate) OpenShared(ctx context.Context, tx *sql.Tx, resource string, token fence.Token) error {
-	return g.open(ctx, tx, resource, fence.Claim{Token: token, Shared: true})
+	_, err := g.open(ctx, tx, resource, fence.Claim{Token: token, Shared: true}, true)
+	return err
 }
 
 func (g *Gate) do(ctx context.Context, db *sql.DB, resource string, c fence.Claim, work func(*sql.Tx) error) error {
-	tx, err := db.BeginTx(ctx, nil)
-	if err != nil {
-		return failed("begin", resource, err)
+	tx, mysql, err := g.begin(ctx, db, resource, c)
+	for mysql && lostRace(err) { // nothing has been read yet, and another transaction has advanced
+		tx, mysql, err = g.begin(ctx, db, resource, c)
 	}
-	defer func() { _ = tx.Rollback() }() // does nothing after the commit
-	if err := g.open(ctx, tx, resource, c); err != nil {
+	if err != nil {
 		return err
 	}
+	defer func() { _ = tx.Rollback() }() // does nothing after the commit
 	// An older holder must not get in between two transactions of this one only
 	// because the first ended in an error: it may have read.
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT redlock_gate"); err != nil {
@@ -198,7 +226,22 @@ func (g *Gate) do(ctx context.Context, db *sql.DB, resource string, c fence.Clai
 		}
 		return err
 	}
+	if mysql {
+		if err := checkStillOpen(ctx, tx); err != nil {
+			return failed("commit", resource, err)
+		}
+	}
 	return failed("commit", resource, tx.Commit())
+}
+
+// begin returns a new transaction that has opened the gate, and whether the database is MySQL.
+func (g *Gate) begin(ctx context.Context, db *sql.DB, resource string, c fence.Claim) (tx *sql.Tx, mysql bool, err error) {
+	tx, err = db.BeginTx(ctx, nil)
+	if err != nil {
+		return nil, false, failed("begin", resource, err)
+	}
+	mysql, err = g.open(ctx, tx, resource, c, false)
+	return tx, mysql, err
 }
 
 // undo takes back what was done since the gate was opened, and commits the
@@ -212,19 +255,24 @@ func undo(ctx context.Context, tx *sql.Tx) error {
 
 // open leaves no transaction behind that is usable and has not opened the gate:
 // a caller who forgets to look at the error would commit a stale write.
-func (g *Gate) open(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) error {
-	err := g.tryOpen(ctx, tx, resource, c)
+func (g *Gate) open(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, mayHaveRead bool) (mysql bool, err error) {
+	switch {
+	case !c.Token.Valid():
+		err = fmt.Errorf("%w: %v", fence.ErrBadToken, c)
+	case g.mayBeMySQL && isMySQL(ctx, tx):
+		mysql, err = true, openMySQL(ctx, tx, resource, c, mayHaveRead)
+	default:
+		err = g.openByUpdate(ctx, tx, resource, c)
+	}
 	if err != nil {
 		// Also if this fails, tx is done: at worst the connection is closed.
 		_ = tx.Rollback()
 	}
-	return err
+	return mysql, err
 }
 
-func (g *Gate) tryOpen(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) error {
-	if !c.Token.Valid() {
-		return fmt.Errorf("%w: %v", fence.ErrBadToken, c)
-	}
+// openByUpdate needs only one statement if the row exists and the token is admitted.
+func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) error {
 	// A second try always tells, unless rows are deleted meanwhile.
 	for range openTries {
 		if ok, err := g.raise(ctx, tx, resource, c); ok || err != nil {
@@ -241,13 +289,20 @@ func (g *Gate) tryOpen(ctx context.Context, tx *sql.Tx, resource string, c fence
 			return failed("open", resource, err)
 		}
 		// No error: another transaction has added the row after raise had looked.
-		_, err = has.Open(c)
-		if stale, ok := errors.AsType[*fence.StaleError](err); ok {
-			stale.Resource = resource
-			return stale
+		if _, err := admit(has, resource, c); err != nil {
+			return err
 		}
 	}
 	return failed("open", resource, errors.New("its row was deleted while it was being opened"))
+}
+
+// admit is tokens.Open with the resource's name in a refusal.
+func admit(tokens fence.Gate, resource string, c fence.Claim) (fence.Gate, error) {
+	tokens, err := tokens.Open(c)
+	if stale, ok := errors.AsType[*fence.StaleError](err); ok {
+		stale.Resource = resource
+	}
+	return tokens, err
 }
 
 // raise opens the row if there is one and it may be opened.

@@ -1,4 +1,3 @@
-// Package gates tests the gates that need servers: on a real PostgreSQL, on
-// SQLite and on a real Redis; and all gates with a holder whose process was
-// stopped. It is a module of its own because of the drivers, and runs on Linux.
+// Package gates tests the gates that need servers on real ones: PostgreSQL, MariaDB or MySQL, SQLite
+// and Redis. It also tests all gates with a holder whose process was stopped. It runs on Linux.
 package gates

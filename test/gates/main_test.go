@@ -13,5 +13,5 @@ func TestMain(m *testing.M) {
 	if os.Getenv(roleEnv) != "" {
 		os.Exit(play())
 	}
-	fixture.Main(m, 8, stopPostgres)
+	fixture.Main(m, 8, stopPostgres, stopMySQL)
 }

@@ -35,29 +35,58 @@ type database struct {
 	set  string // a statement with the value as its argument
 }
 
+// databaseKind says how to make a database.
+type databaseKind struct {
+	name    string
+	open    func(t *testing.T) *sql.DB
+	options *sqlgate.Options
+	schema  string
+}
+
+var (
+	question   = &sqlgate.Options{Placeholders: sqlgate.Question}
+	otherKinds = []databaseKind{{"postgresql", postgres, nil, sqlgate.Schema}, {"sqlite", sqlite, question, sqlgate.Schema}}
+)
+
 func eachDatabase(t *testing.T, test func(t *testing.T, d database)) {
+	eachOf(t, slices.Concat(otherKinds, []databaseKind{defaultMySQL, textMySQL}), test)
+}
+
+// eachSetting adds the settings that change how MySQL locks rows and stores values.
+func eachSetting(t *testing.T, test func(t *testing.T, d database)) {
+	eachOf(t, slices.Concat(otherKinds, mysqlKinds), test)
+}
+
+func eachOf(t *testing.T, kinds []databaseKind, test func(t *testing.T, d database)) {
 	t.Parallel()
-	for _, kind := range []struct {
-		name string
-		open func(t *testing.T) *sql.DB
-		o    *sqlgate.Options
-		set  string
-	}{
-		{"postgresql", postgres, nil, "UPDATE stock SET value = $1"},
-		{"sqlite", sqlite, &sqlgate.Options{Placeholders: sqlgate.Question}, "UPDATE stock SET value = ?"},
-	} {
+	for _, kind := range kinds {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
-			db := kind.open(t)
-			for _, s := range []string{sqlgate.Schema, sqlgate.Schema, "CREATE TABLE stock (value TEXT)", "INSERT INTO stock VALUES ('')"} {
-				if _, err := db.Exec(s); err != nil {
-					t.Fatal(err)
-				}
-			}
-			test(t, database{kind.name, sqlgate.New(kind.o), db, kind.set})
+			test(t, kind.create(t))
 		})
 	}
 }
+
+func (k databaseKind) create(t *testing.T) database {
+	t.Helper()
+	d := database{k.name, sqlgate.New(k.options), k.open(t), "UPDATE stock SET value = ?"}
+	if k.options == nil {
+		d.set = "UPDATE stock SET value = $1"
+	}
+	d.exec(t, k.schema, k.schema, "CREATE TABLE stock (value TEXT)", "INSERT INTO stock VALUES ('')")
+	return d
+}
+
+func (d database) exec(t *testing.T, statements ...string) {
+	t.Helper()
+	for _, s := range statements {
+		if _, err := d.db.ExecContext(bounded(t), s); err != nil {
+			t.Fatalf("%s: %v", s, err)
+		}
+	}
+}
+
+func nothing(*sql.Tx) error { return nil }
 
 func sqlite(t *testing.T) *sql.DB {
 	return openDB(t, "sqlite", "file:"+filepath.Join(t.TempDir(), "db")+"?_pragma=busy_timeout(20000)&_pragma=synchronous(off)")
@@ -157,7 +186,7 @@ func (d database) read(ctx context.Context, c fence.Claim) (value string, err er
 // comes too late, before B's.
 // Faults: B26.
 func TestSQLRefusesALateWrite(t *testing.T) {
-	eachDatabase(t, func(t *testing.T, d database) {
+	eachSetting(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
 		if err := d.write(ctx, 5, "10"); err != nil {
 			t.Fatal(err)
@@ -243,7 +272,7 @@ func TestSQLAgainstModel(t *testing.T) {
 // TestSQLManyOpenFirst: sixteen transactions open a new resource at once. None
 // fails but those that are stale, and the highest token has been admitted.
 func TestSQLManyOpenFirst(t *testing.T) {
-	eachDatabase(t, func(t *testing.T, d database) {
+	eachSetting(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
 		for round := range 4 {
 			resource := fmt.Sprint("resource ", round)
@@ -278,7 +307,7 @@ func TestSQLManyOpenFirst(t *testing.T) {
 // TestSQLOneInsideAtATime: until A's transaction ends, B's is not admitted; then
 // B reads what A has written.
 func TestSQLOneInsideAtATime(t *testing.T) {
-	eachDatabase(t, func(t *testing.T, d database) {
+	eachSetting(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
 		for _, there := range []bool{false, true} { // the row
 			read := make(chan string, 1)
@@ -312,7 +341,7 @@ func TestSQLOneInsideAtATime(t *testing.T) {
 // has read is good for the next transaction. Also after an error of the database,
 // which would fail all further statements of PostgreSQL.
 func TestSQLFailedWork(t *testing.T) {
-	eachDatabase(t, func(t *testing.T, d database) {
+	eachSetting(t, func(t *testing.T, d database) {
 		ctx := bounded(t)
 		nothingToDo := errors.New("nothing to do")
 		if err := d.write(ctx, 5, "10"); err != nil {
@@ -366,7 +395,7 @@ func TestSQLSharedIsReadOnly(t *testing.T) {
 		if !hasCode(err, "25") {
 			t.Errorf("%q: %v", statements, err)
 		}
-		if err := gate.Do(ctx, db, "stock", token, func(*sql.Tx) error { return nil }); !errors.Is(err, fence.ErrStale) {
+		if err := gate.Do(ctx, db, "stock", token, nothing); !errors.Is(err, fence.ErrStale) {
 			t.Errorf("after %q: %v", statements, err)
 		}
 	}
@@ -409,7 +438,7 @@ func TestSQLRollback(t *testing.T) {
 		}
 		cancel()
 		ctx = bounded(t)
-		if err := d.gate.Do(ctx, d.db, "another", 9, func(*sql.Tx) error { return nil }); err != nil {
+		if err := d.gate.Do(ctx, d.db, "another", 9, nothing); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.write(ctx, 5, "10"); err != nil {
@@ -465,7 +494,6 @@ func TestSQLSerializationFailure(t *testing.T) {
 	if _, err := db.Exec(sqlgate.Schema); err != nil {
 		t.Fatal(err)
 	}
-	nothing := func(*sql.Tx) error { return nil }
 	for _, isolation := range []sql.IsolationLevel{sql.LevelRepeatableRead, sql.LevelSerializable} {
 		for _, there := range []bool{false, true} { // the row
 			resource := isolation.String()
@@ -516,7 +544,6 @@ func TestSQLContextEnds(t *testing.T) {
 	if _, err := db.Exec(sqlgate.Schema); err != nil {
 		t.Fatal(err)
 	}
-	nothing := func(*sql.Tx) error { return nil }
 	err := gate.Do(bounded(t), db, "stock", 5, func(*sql.Tx) error {
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
@@ -547,7 +574,7 @@ func (s sqlStore) Enter(ctx context.Context, resource string, c fence.Claim) (fu
 	if c.Shared {
 		do = s.d.gate.DoShared
 	}
-	if err := do(ctx, s.d.db, resource, c.Token, func(*sql.Tx) error { return nil }); err != nil {
+	if err := do(ctx, s.d.db, resource, c.Token, nothing); err != nil {
 		return nil, err
 	}
 	go func() {
