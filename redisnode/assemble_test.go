@@ -82,7 +82,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_READERS_V1": protocol.SharedHolderV1, "HOLDER_KEPT": protocol.KeptHolder,
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(formatInt(protocol.MaxExact)),
-		"CLOCK_SLACK": protocol.ClockSlack, "QUEUE_TTL": protocol.QueueTTL,
+		"CLOCK_SLACK": protocol.ClockSlack, "LONGEST_TTL": protocol.LongestTTL, "QUEUE_TTL": protocol.QueueTTL,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,
 	}
 	got := assemble("constants").constants

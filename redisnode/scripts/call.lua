@@ -5,7 +5,7 @@
 --   handover.lua    the fast path for a release that wakes one writer
 --   lease.lua       helpers for the lease of a name, its readers and its counter
 --   queue.lua       helpers for the queue of a name, and the operation enter
---   operations.lua  extend, release, probe and break
+--   operations.lua  extend, release, inspect, probe and break
 --   counting.lua    acquire, raise, replace and join
 --   reclaim.lua     reclaim
 --   kept.lua        keep, copy and free

@@ -74,6 +74,7 @@ local ANY_LIFE = '*' -- the life that a client with best effort expects
 local MAX_EXACT = 9007199254740992 -- 2^53: no number of the protocol reaches it
 local MAX_DIGITS = 16              -- the length of MAX_EXACT
 local CLOCK_SLACK = 250            -- ms
+local LONGEST_TTL = 86400000       -- ms
 local QUEUE_TTL = 3000             -- ms
 
 -- The key of the guard is "<namespace>:node". string.sub up to here leaves "<namespace>:".

@@ -153,16 +153,32 @@ local function addReader(id, expires)
   expireWithLastReader()
 end
 
--- Shortens a lease of ours to MaxTTL if it has more left, which means that the clock went back.
+-- Reports whether the lease, which has left ms left, may have been granted under another limit than
+-- the caller's MaxTTL.
+local function mayExceedMaxTTL(left)
+  -- Only a caller whose configuration the node shows is known to have the right MaxTTL. A plain key may
+  -- belong to another namespace.
+  local guard = ARGV[ARG_GUARD]
+  if not find(guard, '|%d') or typedCall('GET', KEYS[KEY_GUARD]) ~= guard or ARGV[ARG_KEYS] == KEYS_PLAIN then
+    return true
+  end
+  -- Until the node had a configuration, best effort allowed any TTL.
+  local adopted = match(typedCall('GET', namespace .. 'adopted') or '', '^%d+$')
+  if not adopted or left < 0 then
+    return false
+  end
+  if readersKey then -- the tokens of readers are not stored
+    return (now + left - LONGEST_TTL) * 1000 <= adopted + 0
+  end
+  return leaseToken + 0 <= adopted + 0
+end
+
+-- Shortens a lease of ours to MaxTTL if it has more left only because the clock went back.
 -- Returns the ms that the lease has left.
 local function cutToMaxTTL()
   local left = call('PTTL', leaseKey)
   local maxTTL = tonumber(ARGV[ARG_MAX_TTL])
-  if left >= 0 and left <= maxTTL + CLOCK_SLACK then
-    return left
-  end
-  -- Only a caller whose guard the node shows is known to have the right MaxTTL.
-  if ARGV[ARG_GUARD] == '' or typedCall('GET', KEYS[KEY_GUARD]) ~= ARGV[ARG_GUARD] then
+  if left >= 0 and left <= maxTTL + CLOCK_SLACK or mayExceedMaxTTL(left) then
     return left
   end
   call('PEXPIRE', leaseKey, ARGV[ARG_MAX_TTL])

@@ -1,4 +1,4 @@
--- The operations extend, release, probe and break. Each returns its answer. KEYS, ARGV and reply
+-- The operations extend, release, inspect, probe and break. Each returns its answer. KEYS, ARGV and reply
 -- are those of call.lua.
 
 -- Returns the answer that says who has the name. The options are those of describeHolder.
@@ -64,6 +64,11 @@ local function release(id, place)
     return code .. NUMBERS_WOKE .. details
   end
   return code .. NUMBERS_NONE .. details
+end
+
+local function inspect()
+  local code, details = describeHolder(OR_KEPT, WITHOUT_CUT)
+  return format('%s %d %s 0', code, NO_FLAGS, holder and readCounter() or '0') .. details
 end
 
 local function probe(isReader)

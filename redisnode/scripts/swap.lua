@@ -5,14 +5,14 @@
 --        fields and their values follow, nonce and credit first. An empty value means none.
 -- REPLY  1 if done, else 0
 
-local STRING_COUNT = 9
-local KEY_QUARANTINE = 10
-local KEY_FIRST_TO_DELETE = 11
+local STRING_COUNT = 11
+local KEY_QUARANTINE = 12
+local KEY_FIRST_TO_DELETE = 13
 
-local ARG_NONCE_FIELD = 19 -- the first field of the quarantine
-local ARG_NONCE = 20
-local ARG_CREDIT_FIELD = 21
-local ARG_CREDIT = 22
+local ARG_NONCE_FIELD = 23 -- the first field of the quarantine
+local ARG_NONCE = 24
+local ARG_CREDIT_FIELD = 25
+local ARG_CREDIT = 26
 
 local call = redis.call
 local quarantineKey = KEYS[KEY_QUARANTINE]

@@ -74,6 +74,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	}
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
+	r.BestEffortUse = n.bestEffortUse(v, h.SawConf)
 	next, leftAlone := n.nextGuard(h, v, log)
 	if leftAlone != "" {
 		r.Standing = leftAlone
@@ -82,6 +83,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	r.Changed = next != v.Guard
 	if r.Changed {
 		r.Previous = v.text
+		n.BestEffort = r.BestEffortUse.String() // once there is a guard, the counters no longer show it
 		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.whole(v))
 	}
 	if h.Intent != protocol.IntentReadOnly && log != parseNote(n.Note).log {
@@ -90,6 +92,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	n.show(next, log)
 	r.Guard = n.Guard
 	r.Record = n.Record
+	r.BestEffortUse = n.bestEffortUse(n.view(), h.SawConf)
 	r.Standing = n.standing(h.Conf, next)
 	if next.Nonce != "" {
 		r.Whole = n.Quarantine.Kept != ""
@@ -167,7 +170,7 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 		Time: n.Time, Guard: v.text, ByClock: n.ByClock != "", Record: n.Record, History: n.History,
 		Durable: log != unmarked, Unlogged: log == unlogged,
 		Life: p.life(), RunID: p.RunID, Version: p.Version, Role: p.Role, Master: p.Master, Mode: p.Mode,
-		Memory: p.Memory, Term: p.Term,
+		Memory: p.Memory, Term: p.Term, Counter: n.Counter,
 	}
 }
 

@@ -59,6 +59,10 @@ type State struct {
 	Term string
 	// History is the record of changes of configuration.
 	History string
+	// BestEffort is the protocol.BestEffortUse of a node without a configuration.
+	BestEffort string
+	// Adopted is a time in microseconds. No lease from before the node had a configuration has a larger token.
+	Adopted string
 	// Stamp is the nonce of a quarantine, a space, and what clocks showed during it.
 	Stamp      string
 	Quarantine Quarantine
@@ -96,7 +100,7 @@ func (s *State) Strings(k protocol.Keyspace) []Slot {
 	return []Slot{
 		{k.Guard(), &s.Guard}, {k.Durable(), &s.Durable}, {k.ByClock(), &s.ByClock},
 		{k.Clock(), &s.Record}, {k.Process(), &s.Note}, {k.Evictions(), &s.Evictions}, {k.Stamp(), &s.Stamp},
-		{k.Term(), &s.Term}, {k.History(), &s.History},
+		{k.Term(), &s.Term}, {k.History(), &s.History}, {k.BestEffort(), &s.BestEffort}, {k.Adopted(), &s.Adopted},
 	}
 }
 
@@ -167,9 +171,15 @@ func (n *Node) cameBack() bool {
 // foreign reports whether the guard was written by somebody else, or in another protocol.
 func (v view) foreign() bool { return !v.known && v.text != "" }
 
+// blank reports whether the node has no configuration, in quarantine or not.
+func (v view) blank() bool { return v.Conf == protocol.NoConf && !v.foreign() }
+
 // show stores a guard that names the present life, and notes the process beside it.
 func (n *Node) show(g protocol.Guard, log logState) {
 	g.Floor = min(g.Floor, protocol.MaxExact-1) // nobody could read a larger one
+	if g.Conf != protocol.NoConf && n.view().blank() {
+		n.adopt()
+	}
 	n.noteEvictions(g.Nonce)
 	n.Term = cmp.Or(n.Process.Term, n.Term)
 	if n.stamp(g.Nonce) == "" {

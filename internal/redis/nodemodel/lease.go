@@ -105,13 +105,39 @@ func (r *run) holder() protocol.Answer {
 	return a
 }
 
-// cut shortens a lease of ours that has more time than any is given, and returns its value.
-// Only a caller whose guard the node shows is known to have the right MaxTTL.
+// inspect is holder, with the shard's counter if there is a lease.
+func (r *run) inspect() protocol.Answer {
+	a := r.holder()
+	if (a.Code == protocol.Held || a.Code == protocol.Broken) && a.Holder != protocol.KeptHolder {
+		a.Counter, _ = r.counter()
+	}
+	return a
+}
+
+// mayExceedMaxTTL reports whether the lease may have been granted under another limit than the caller's
+// MaxTTL. lease.lua has the reasons.
+func (r *run) mayExceedMaxTTL(value Value) bool {
+	if protocol.Heeded(r.call.Guard).Conf == protocol.NoConf || r.shown() != r.call.Guard || r.call.Keys.Plain {
+		return true
+	}
+	stored, _ := r.node.get(r.call.Keys.Adopted(), r.now)
+	adopted, ok := protocol.ParseNumber(stored.Text)
+	if !ok || value.Expires == 0 {
+		return false
+	}
+	if r.readersKey(value) != "" {
+		return (value.Expires-protocol.LongestTTL)*1000 <= int64(adopted)
+	}
+	l, _ := parseLease(value.Text)
+	return l.number <= adopted
+}
+
+// cut shortens a lease of ours that has more time than it was given, and returns its value.
 func (r *run) cut() Value {
 	value, _ := r.value()
 	most := r.ms() + r.call.MaxTTL
 	withinLimit := value.Expires != 0 && value.Expires <= most+protocol.ClockSlack
-	if withinLimit || r.op.Kind == protocol.Inspect || r.call.Guard == "" || r.shown() != r.call.Guard {
+	if withinLimit || r.op.Kind == protocol.Inspect || r.mayExceedMaxTTL(value) {
 		return value
 	}
 	value.Expires = most

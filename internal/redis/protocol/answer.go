@@ -82,7 +82,7 @@ type Answer struct {
 	Denied bool
 	// Counter is the counter of the name's shard before the operation, 0 if there is none. It
 	// does not include the floor. One that is no whole number below MaxExact − 1 fails the
-	// operations that count.
+	// operations that count. Inspect reports it only with a lease.
 	Counter uint64
 	// Ahead (Enter) is how many stand before the place. The first in the queue is left out if it is
 	// the exclusive holder.

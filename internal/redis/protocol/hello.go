@@ -32,6 +32,9 @@ const (
 	// IntentUpgrade is IntentCheck, but first upgrades a node of protocol 1. The rest of its
 	// configuration stays. To every other intent such a node is StandingMismatch.
 	IntentUpgrade
+	// IntentAnnounce (best effort) adds the client to the BestEffortUse of a node that has no configuration.
+	// The MaxTTL of Hello.Conf is the longest TTL that the client has asked for.
+	IntentAnnounce
 )
 
 // Hello introduces a client to a node: the node compares the configuration
@@ -40,9 +43,12 @@ type Hello struct {
 	Keys   Keyspace
 	Conf   Conf
 	Intent Intent
-	// BestEffort asks no INFO and changes nothing, whatever the intent. With StandingOK
+	// BestEffort asks no INFO, and changes nothing except with IntentAnnounce. With StandingOK
 	// the guard is as Heeded returns it. Of the server only the role is reported.
 	BestEffort bool
+	// SawConf is true if the client has seen its configuration on some node. The counters of a blank node
+	// are then no sign of best effort, because the client's own frames may have reached it after a restart.
+	SawConf bool
 	// Urgent is true if leases are waiting to be reclaimed, so that the node should let its dials overlap.
 	Urgent bool
 	// Nonce names a quarantine that begins now: a fresh random text of
@@ -139,8 +145,10 @@ type HelloReply struct {
 	ClusterTimeout int64
 	// Warning, unless empty, is why the client cannot be sure that it has found the right server.
 	Warning string
-	// Counter (best effort) is the highest counter of all shards.
+	// Counter is the highest counter of all shards.
 	Counter uint64
+	// BestEffortUse is zero if the node has a configuration.
+	BestEffortUse BestEffortUse
 	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.
 	WriteRefusal string
 	// Connection has carried the hello. It is nil if the node cannot see its connections.

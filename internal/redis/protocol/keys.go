@@ -42,6 +42,9 @@ import (
 //	term        behind Sentinel, the master's config-epoch at the last hello
 //	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
+//	besteffort  until the node has a conf: the conf that clients with best effort need, with their longest TTL
+//	            as MaxTTL, then " mixed" if they differ; or "?" if their needs are unknown
+//	adopted     if the node granted leases before it had a conf: a time in µs that none of their tokens exceeds
 //
 // A client is woken on the channel "<namespace>:wake:<client>", or "<namespace>:wake:{TAG}:<client>" in a Cluster.
 type Keyspace struct {
@@ -91,6 +94,12 @@ func (k Keyspace) Term() string { return k.prefix() + "term" }
 
 // History is the key of the record of changes of configuration.
 func (k Keyspace) History() string { return k.prefix() + "history" }
+
+// BestEffort is the key of what clients with best effort need of a node without a configuration.
+func (k Keyspace) BestEffort() string { return k.prefix() + "besteffort" }
+
+// Adopted is the key that tells the leases from before the node had a configuration from later ones.
+func (k Keyspace) Adopted() string { return k.prefix() + "adopted" }
 
 // Counters is the key of the sorted set that has, for each shard, the highest number given out.
 func (k Keyspace) Counters() string { return k.prefix() + "counters" }

@@ -16,6 +16,9 @@ const MaxExact = 1 << 53
 // ClockSlack is by how many milliseconds a lease may outlast MaxTTL before it is cut.
 const ClockSlack = 250
 
+// LongestTTL is the longest TTL of any lease, in milliseconds: a day.
+const LongestTTL = 24 * 3600 * 1000
+
 // Kind says what an operation does.
 type Kind uint8
 
@@ -171,7 +174,8 @@ type Call struct {
 	Evictions bool
 	// MaxTTL is in milliseconds. A script that reports a lease of ours with more than this and
 	// ClockSlack left, or without an end, cuts it to MaxTTL: the node's clock went back. It does
-	// so only if the node shows Guard, and not for Inspect.
+	// so only if the node shows Guard with a configuration, and not for Inspect, for plain keys or
+	// for a lease from before the node had that configuration.
 	MaxTTL int64
 	Ops    []Op
 }
