@@ -307,6 +307,9 @@ type Status = backend.Status
 type Waiter = backend.Waiter
 
 // Inspect returns the holder and the queue of the named lock, as far as a quorum of nodes can tell.
+//
+// On Redis, Inspect stores nothing on nodes that have never shown this Locker its own configuration. Once
+// a node has, the Locker also starts and ends quarantines, like one that acquires locks.
 func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 	if err := lk.checkNameOpen(name); err != nil {
 		return Status{}, err

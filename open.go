@@ -187,6 +187,9 @@ type InitOptions = backend.InitOptions
 // and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and the
 // node votes when the quarantine ends.
 //
+// If the configuration would shut out clients that use the nodes with [Options.BestEffort], Init changes
+// nothing and returns [ErrMismatch], unless Force is set.
+//
 // On PostgreSQL, Init creates or upgrades the schema, and is safe to call at every start. etcd and
 // ZooKeeper do not need Init.
 func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error) {

@@ -41,6 +41,7 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, han
 	if err := b.checkRequest(r); err != nil {
 		return nil, err
 	}
+	b.recordTTL(r.TTL)
 	part := report.PartOf(ctx)
 	return b.reporter.Acquire(r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}

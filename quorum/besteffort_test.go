@@ -13,9 +13,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-func newBlankCluster(t *testing.T) *memCluster {
-	return &memCluster{t, []*memnode.Node{memnode.New("n0")}}
-}
+func newBlankCluster(t *testing.T) *memCluster { return newBlankNodes(t, 1) }
 
 func (c *memCluster) openBestEffort() *Backend { return c.openWith(&Config{BestEffort: true}, nil) }
 
@@ -50,7 +48,7 @@ func TestBestEffortNeedsNoQuarantine(t *testing.T) {
 	}
 }
 
-func TestBestEffortStoresNothingAboutTheNode(t *testing.T) {
+func TestBestEffortStoresNoGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankCluster(t)
 		b := c.openBestEffort()
@@ -65,7 +63,7 @@ func TestBestEffortStoresNothingAboutTheNode(t *testing.T) {
 		if _, err := b.Doctor(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if keys := c.nodes[0].Keys(); !slices.Equal(keys, []string{"redlock:counters"}) {
+		if keys := c.nodes[0].Keys(); !slices.Equal(keys, []string{"redlock:besteffort", "redlock:counters"}) {
 			t.Errorf("the node stores %q", keys)
 		}
 	})

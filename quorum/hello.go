@@ -139,6 +139,9 @@ func (p *peer) startHelloAfterChange() {
 // of its own.
 func (p *peer) runHello(h protocol.Hello) {
 	b := p.backend
+	if b.onlyLooks() && p.look(h) {
+		return
+	}
 	sent := b.clock.Now()
 	reply, err := p.SayHello(b.ctx, h)
 	if err == nil {
@@ -203,7 +206,7 @@ func (b *Backend) awaitFirstHellos(ctx context.Context, ttl time.Duration) bool 
 	if b.firstHellosAwaited.Load() {
 		return true
 	}
-	b.askedForLock.Store(true)
+	b.roster.AskedForLock.Store(true)
 	b.lockAndReadClock()
 	b.startDueHellos()
 	b.flushAndUnlock()

@@ -24,11 +24,17 @@ type memCluster struct {
 	nodes []*memnode.Node
 }
 
-func newMemCluster(t *testing.T, n int) *memCluster {
+func newBlankNodes(t *testing.T, n int) *memCluster {
 	c := &memCluster{t: t}
 	for i := range n {
 		c.nodes = append(c.nodes, memnode.New(fmt.Sprint("n", i)))
 	}
+	return c
+}
+
+// newMemCluster returns n nodes that have been initialised.
+func newMemCluster(t *testing.T, n int) *memCluster {
+	c := newBlankNodes(t, n)
 	b := c.open(nil)
 	b.Init(t.Context(), backend.InitOptions{})
 	return c

@@ -15,11 +15,12 @@ import (
 
 // peer is the backend's state for one node. All its transitions are in this file.
 //
-// A peer begins unknown. Each hello puts it in one of four states, whatever it was in before:
+// A peer begins unknown. Each hello puts it in one of five states, whatever it was in before:
 //
 //	state        the hello found                set by           shown by
 //	voting       a fit node of ours             accept           link.Ready()
 //	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
+//	blank        no configuration (look.go)     markBlank        blank
 //	refused      a node that may not vote       reject           refusal != nil
 //	down         no answer                      reject           lastErr != nil
 //
@@ -46,6 +47,8 @@ type peer struct {
 	link  *client.Link
 	hello helloState
 	idle  idleState
+	// announcement is used only with best effort.
+	announcement announcement
 	// runID identifies the server process that answered the last hello.
 	runID string
 	// connection carried the last accepted hello. It is nil in the checked mode.
@@ -53,6 +56,8 @@ type peer struct {
 	// settlesBy is when the node should vote again after a reconnect without a sign of loss.
 	settlesBy monotime.Instant
 
+	// blank is set if the last hello was a look, which has found no configuration.
+	blank bool
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
 	// wasAccepted is set once a hello has accepted the node.
@@ -123,12 +128,10 @@ func (p *peer) accept(r protocol.HelloReply) {
 	if p.refusal != nil && !p.clockUnsure && !quarantined {
 		p.reportAccepted()
 	}
-	p.refusal = nil
-	p.lastErr = nil
+	p.clearFailures()
+	p.blank = false
 	p.wasAccepted = true
 	p.demotedAt = 0
-	p.hello.failures = 0
-	p.hello.notBefore = 0
 	if quarantined {
 		p.enterQuarantine(r)
 	} else {
@@ -137,6 +140,23 @@ func (p *peer) accept(r protocol.HelloReply) {
 	p.markUp()
 	p.admit(r)
 	p.watchConnection(r.Connection)
+	p.checkAnnouncement(r)
+}
+
+// markBlank handles a look that has found a fit node without a configuration. b.mu is held.
+func (p *peer) markBlank() {
+	p.clearFailures()
+	p.blank = true
+	p.markUp()
+	p.backend.machine.Refuse(p.backend.now, p.Index, true)
+}
+
+// clearFailures forgets why earlier hellos have failed, and their backoff. b.mu is held.
+func (p *peer) clearFailures() {
+	p.refusal = nil
+	p.lastErr = nil
+	p.hello.failures = 0
+	p.hello.notBefore = 0
 }
 
 // reject handles a hello that has failed with err: the node is either refused or down. It also
@@ -144,6 +164,7 @@ func (p *peer) accept(r protocol.HelloReply) {
 func (p *peer) reject(err error) {
 	b := p.backend
 	p.ForgetServer()
+	p.blank = false
 	err = membership.AsRefusal(err)
 	p.recordDemotion(err)
 	readOnly := errors.Is(err, errRefusesWrites) || p.isDemoted(err)

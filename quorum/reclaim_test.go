@@ -264,7 +264,7 @@ func TestOwnAcquiresWaitUntilAllLeasesAreRestored(t *testing.T) {
 		c.delay(240 * time.Millisecond)
 		c.restartEmpty(0)
 		c.acquire(b, request10s)
-		if keys := len(c.nodes[0].Keys()); keys != leases+2 {
+		if keys := len(c.nodes[0].Keys()); keys != leases+3 {
 			t.Errorf("the node has %d keys", keys)
 		}
 	})

@@ -90,6 +90,9 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 	if err != nil {
 		return err
 	}
+	if st.NeedsBestEffort() && a.wantsAdvice() {
+		defer a.console.Advise("The server is in use with best effort, so add --best-effort and the other settings of its clients.")
+	}
 	return a.answer(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
 }
 

@@ -76,6 +76,9 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	case "":
 		return unknown
 	case protocol.StandingNew:
+		if inUse := f.InUse(); inUse != nil {
+			return inUseFinding(inUse, inUse)
+		}
 		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: f.quarantineTime(n, f.othersConfigured(n))}
 		if f.othersConfigured(n) {
 			e.Why = membership.WhyLost
@@ -83,6 +86,16 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 		return failed(e, f.blankRemedy(n))
 	}
 	return passed("the node has been initialised")
+}
+
+// inUseFinding returns the finding for a blank node that clients with best effort use. err is or wraps inUse.
+func inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
+	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; docs/redis.md explains how to switch to the checked mode")
+	v.Text = membership.InUseText
+	if inUse.Refuses() {
+		v.Text += ", and " + inUse.Consequence()
+	}
+	return v
 }
 
 // othersConfigured reports whether a node other than n has our configuration.
@@ -142,6 +155,9 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 
 // quarantineFinding returns the finding for a node in quarantine, with the remedy for its cause.
 func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
+	if inUse, ok := errors.AsType[*membership.InUseError](n.quarantined); ok && (inUse.Refuses() || n.left > 0) {
+		return inUseFinding(inUse, n.quarantined)
+	}
 	remedy := remedyWait
 	switch {
 	case n.fenced:

@@ -85,7 +85,8 @@ func (f *facts) votesError(votes []backend.Vote) error {
 			reasons = append(reasons, reason)
 		}
 	}
-	if !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew }) {
+	allBlank := !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew })
+	if allBlank && f.InUse() == nil {
 		reasons = append(reasons, f.Undeclared())
 	}
 	return f.Failure("doctor", "", votes, reasons...)

@@ -16,11 +16,22 @@ import (
 // Init declares new nodes, so that they vote at once. That is safe only if no node has ever held a
 // lease. So it looks first, and declares nothing if a node has records, or cannot be asked and may
 // have some. A blank node then begins a quarantine, because it may have lost its own.
+//
+// Unless it is forced, Init changes nothing if that would shut out clients with best effort.
 func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if o.BestEffort {
 		return o.initBestEffort(ctx, opts)
 	}
 	before := o.lookBeforeInit(ctx, opts)
+	if err := o.checkBestEffortUse(ctx, opts.Force); err != nil {
+		for i := range before {
+			if s := &before[i]; ShowsLoss(*s) {
+				s.Left = 0
+				describeError(s, err)
+			}
+		}
+		return before
+	}
 	records := false
 	var silent []string
 	for _, s := range before {
@@ -55,6 +66,28 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 	}
 	return states
+}
+
+// initSearchTimeout bounds the search for the leases of clients with best effort.
+const initSearchTimeout = 5 * time.Second
+
+// checkBestEffortUse returns an error if our configuration would shut out clients with best effort, unless
+// force is set. It warns of all others, because some may not have said what they need.
+func (o *Operator) checkBestEffortUse(ctx context.Context, force bool) error {
+	inUse := o.SearchInUse(ctx, initSearchTimeout)
+	if inUse.Refuses() && !force {
+		return &backend.MismatchError{Text: fmt.Sprintf("%s, and %s; once they have stopped, run init --force", membership.InUseText, inUse.Consequence())}
+	}
+	if inUse != nil {
+		o.warnOfBestEffort()
+	}
+	return nil
+}
+
+// warnOfBestEffort logs what our configuration demands of the clients with best effort that have used the nodes.
+func (o *Operator) warnOfBestEffort() {
+	o.Logger.Warn("redlock: clients with best effort have used these servers; from now on they are refused unless they have "+
+		"the same settings and their TTL is at most max-ttl", "max_ttl", o.MaxTTL)
 }
 
 // initBestEffort is Init with best effort, which stores nothing about the nodes.

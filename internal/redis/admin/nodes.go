@@ -15,8 +15,12 @@ import (
 // Nodes describes every node.
 func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 	states := o.lookAtAll(ctx)
+	inUse := o.InUse()
 	for i := range states {
 		s := &states[i]
+		if s.Standing == string(protocol.StandingNew) && s.Err == nil && inUse != nil {
+			s.Err = inUse
+		}
 		if out := o.Client.ClockQuarantine(i); s.Err == nil && out != nil {
 			s.Standing = standingQuarantined
 			s.Left = out.Left
@@ -24,6 +28,12 @@ func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 		}
 	}
 	return states
+}
+
+// ShowsLoss reports whether the node has restarted or lost data, and does not vote again yet.
+func ShowsLoss(s backend.NodeState) bool {
+	standing := protocol.Standing(s.Standing)
+	return standing == protocol.StandingNew || standing == protocol.StandingQuarantined || standing == protocol.StandingDurable
 }
 
 // lookAtAll returns the states of all nodes, and changes nothing on them.

@@ -166,7 +166,7 @@ func (ro *Roster) Mismatch(guard string) error {
 	}
 	// The error leaves out the differences that would not keep the node from voting.
 	mine := ro.currentConf()
-	if ro.ownConf.Load() == nil {
+	if !ro.SawConf() {
 		mine.Epoch = theirs.Epoch // we know of none, so any would do
 	}
 	if ro.BestEffort {

@@ -14,6 +14,7 @@ import (
 func (m *Member) Judge(r protocol.HelloReply) error {
 	m.logWarning(r.Warning)
 	m.recordOtherConf(r)
+	m.recordUse(r)
 	if err := m.roster.Unfit(r); err != nil {
 		return err
 	}
@@ -43,6 +44,7 @@ func (m *Member) logWarning(warning string) {
 // RecordConf records which configuration the node shows, as Judge does, but does not judge it.
 func (m *Member) RecordConf(r protocol.HelloReply) {
 	m.recordOtherConf(r)
+	m.recordUse(r)
 	if m.roster.Unfit(r) == nil {
 		m.roster.recordOwnConf(r)
 	}

@@ -43,8 +43,9 @@ func (m *Member) Lift(
 	defer q.endLift()
 	ro := m.roster
 	reports := ro.tokenReports(ctx, m)
-	if q.Blank && !m.mayAdopt(q, reports) {
-		return false // even by force: that does not say whose node it is either
+	forced := needMillis <= 0
+	if q.Blank && !m.mayAdopt(ctx, q, reports, forced) {
+		return false
 	}
 	floor, sure, byClock := client.Floor(len(ro.Members), ro.Conf.Q, reports, q.nodeTime.Load())
 	// A change of configuration has given the node its floor and the kept names. Whole alone does
@@ -54,7 +55,6 @@ func (m *Member) Lift(
 		return false
 	}
 	complete, err := m.restoreKeptNames(ctx, reports)
-	forced := needMillis <= 0
 	if err != nil && !forced {
 		if ctx.Err() == nil && !q.restoreWarned {
 			q.restoreWarned = true
@@ -97,14 +97,51 @@ func (q *Quarantine) endLift() { <-q.lifting }
 
 // mayAdopt reports whether a blank node may be given our configuration, judging by the reports of
 // the others. It records in q why not, and logs that unless the previous try was refused, too.
-func (m *Member) mayAdopt(q *Quarantine, others []client.TokenReport) bool {
-	err := m.roster.whyNotAdopt(others)
+func (m *Member) mayAdopt(ctx context.Context, q *Quarantine, others []client.TokenReport, forced bool) bool {
+	err := m.roster.whyNotAdopt(others) // even by force: that does not say whose node it is either
+	if err == nil && !forced && !m.roster.cameFirst() {
+		if !m.checkInUse(ctx, q) {
+			return false
+		}
+		if q.inUse.Refuses() {
+			err = q.inUse
+		}
+	}
 	previous := q.adoptErr.Swap(&err)
 	refusedBefore := previous != nil && *previous != nil
 	if err != nil && !refusedBefore {
 		m.roster.Logger.Warn("redlock: node stays in quarantine", "node", m.Node.Name(), "reason", err)
 	}
 	return err == nil
+}
+
+const (
+	// searchTimeout bounds the search for leases before a lift, which a client finishes before it closes.
+	searchTimeout = RequestTimeout / 2
+	// searchInterval is the least time between two such searches. A lift that is refused is tried every second.
+	searchInterval = 30 * time.Second
+)
+
+// checkInUse updates q.inUse, because clients with best effort may have arrived during the quarantine. It
+// reports false if it could not tell. The caller holds q.lifting.
+func (m *Member) checkInUse(ctx context.Context, q *Quarantine) bool {
+	ro := m.roster
+	hello, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, ro.NewHello(protocol.IntentReadOnly))
+	if err != nil {
+		return false
+	}
+	m.recordUse(hello)
+	if known := ro.InUse(); known.Refuses() {
+		q.inUse = known
+	} else if age := time.Duration(hello.Time-q.searchedAt) * time.Microsecond; q.searchedAt == 0 || age.Abs() >= searchInterval {
+		found := ro.SearchInUse(ctx, searchTimeout)
+		if ctx.Err() != nil {
+			return false
+		}
+		q.inUse = found
+		q.searchedAt = hello.Time
+	}
+	return true
 }
 
 // tokenReports asks all nodes except m for their reports, concurrently. That of m is the zero report.

@@ -53,8 +53,11 @@ type Quarantine struct {
 	adoptErr atomic.Pointer[error]
 	// nodeTime is the node's clock in its latest answer, in microseconds.
 	nodeTime atomic.Int64
-	// lifting is a semaphore that Lift holds. It guards restoreWarned.
+	// lifting is a semaphore that Lift holds. It guards the fields below.
 	lifting chan struct{}
+	// inUse is the result of the last SearchInUse, and searchedAt the node's time then, or zero.
+	inUse      *InUseError
+	searchedAt int64
 	// restoreWarned is set once a failure to copy the kept names has been logged.
 	restoreWarned bool
 }
@@ -92,7 +95,7 @@ func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
 	if q.Blank {
 		confNeed = max(confNeed, time.Duration(ro.longestNeed.Load())*time.Millisecond)
 	}
-	maxTTLKnown := !q.Blank || ro.ownConf.Load() != nil
+	maxTTLKnown := !q.Blank || ro.SawConf()
 	return max(ro.QuarantineTimeOf(q.placement, q.clusterTimeout, maxTTLKnown), confNeed)
 }
 
@@ -115,6 +118,10 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	if err := q.AdoptErr(); err != nil {
 		return err
 	}
+	inUse := ro.InUse()
+	if q.Blank && inUse.Refuses() {
+		return inUse
+	}
 	e := &QuarantinedError{Left: q.EstimatedLeft(awake)}
 	switch {
 	case q.Stuck && e.Left == 0:
@@ -126,7 +133,11 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 		e.Why = whyEvicted
 	case q.Whole: // of the remaining causes, only a clock that moved leaves the counters whole
 		return ClockQuarantine(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
-	case q.Blank && ro.ownConf.Load() != nil: // it has no configuration, but ours was seen on a node
+	case q.Blank && inUse != nil:
+		e.Why = inUse.Error()
+		e.upperBound = true
+		e.cause = inUse
+	case q.Blank && ro.SawConf(): // it has no configuration, but ours was seen on a node
 		e.Why = WhyLost
 	case q.Blank: // the namespace may be new, or mistyped
 		e.Why = WhyBlank

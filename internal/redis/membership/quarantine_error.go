@@ -31,15 +31,15 @@ type QuarantinedError struct {
 	// upperBound is set if Left may turn out to be less. No node has shown yet how long the
 	// forgotten leases may be.
 	upperBound bool
-	// clock is set if the node's clock is the cause.
-	clock *backend.ClockError
+	// cause is a *backend.ClockError or an *InUseError, or nil.
+	cause error
 	// undeclared is set if no node has shown our configuration. It says how to declare them.
 	undeclared error
 }
 
 // ClockQuarantine returns the error for a node that does not vote for left, because of its clock.
 func ClockQuarantine(fault *backend.ClockError, left time.Duration) *QuarantinedError {
-	return &QuarantinedError{Why: fault.Error(), Left: left, clock: fault}
+	return &QuarantinedError{Why: fault.Error(), Left: left, cause: fault}
 }
 
 // Error returns the cause, and when the node votes again.
@@ -56,10 +56,10 @@ func (e *QuarantinedError) Error() string {
 	}
 }
 
-// Unwrap returns ErrQuarantined, and the fault of the clock if there is one.
+// Unwrap returns ErrQuarantined, and the cause if there is one.
 func (e *QuarantinedError) Unwrap() []error {
-	if e.clock != nil {
-		return []error{backend.ErrQuarantined, e.clock}
+	if e.cause != nil {
+		return []error{backend.ErrQuarantined, e.cause}
 	}
 	return []error{backend.ErrQuarantined}
 }

@@ -14,6 +14,7 @@
 // Its quarantine:
 //
 //	quarantine.go        why and for how long; quarantine_error.go words that for the user
+//	inuse.go             gives way to clients with best effort; inuse_leases.go finds those of earlier versions
 //	undeclared.go        what a user is told who has not run init
 //	stamp.go             the time that has passed while no client was running
 //	lift.go              ends it; restore.go first copies the kept names back
@@ -37,7 +38,7 @@ import (
 const RequestTimeout = 2 * time.Second
 
 // Roster is the list of one client's nodes, and the configurations that they have shown. It is safe
-// for concurrent use. The exported fields do not change after the first use.
+// for concurrent use. The exported fields, except AskedForLock, do not change after the first use.
 type Roster struct {
 	Keys protocol.Keyspace
 	// Conf is the client's configuration. Its epoch is a placeholder: see currentConf.
@@ -52,6 +53,8 @@ type Roster struct {
 
 	Members []*Member
 
+	// AskedForLock is set by the client's first Acquire or Resume.
+	AskedForLock atomic.Bool
 	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration has
 	// imposed on one of our nodes.
 	longestNeed atomic.Int64
@@ -75,6 +78,8 @@ type Member struct {
 	recheck func()
 	// otherConf is the configuration that the node showed last, if that is not ours.
 	otherConf atomic.Pointer[protocol.Conf]
+	// shown is from the node's last hello, or nil.
+	shown atomic.Pointer[shownUse]
 	// voter identifies the server behind the node's address. It is empty if that is not known.
 	voter string
 	// warned is set if the last hello had a warning.
@@ -92,9 +97,12 @@ func (ro *Roster) Add(n Node, recheck func()) *Member {
 // Single reports whether the client has only one node. Its messages then mention no others.
 func (ro *Roster) Single() bool { return ro.Conf.N == 1 }
 
+// SawConf reports whether some node has ever shown this client its own configuration.
+func (ro *Roster) SawConf() bool { return ro.ownConf.Load() != nil }
+
 // NewHello returns a hello with our configuration and a fresh nonce.
 func (ro *Roster) NewHello(intent protocol.Intent) protocol.Hello {
-	return protocol.Hello{Keys: ro.Keys, Conf: ro.Conf, Intent: intent, BestEffort: ro.BestEffort, Nonce: NewNonce()}
+	return protocol.Hello{Keys: ro.Keys, Conf: ro.Conf, Intent: intent, BestEffort: ro.BestEffort, SawConf: ro.SawConf(), Nonce: NewNonce()}
 }
 
 // CheckName returns an error unless name can be locked. The keys of the service itself begin with

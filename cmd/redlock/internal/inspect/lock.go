@@ -124,6 +124,10 @@ func AllAnswered(votes []redlock.Vote) bool {
 	})
 }
 
+// NeedsBestEffort reports whether the nodes serve clients with best effort, and we have asked them in the
+// checked mode.
+func (l Lock) NeedsBestEffort() bool { return slices.ContainsFunc(l.nodes, UsedWithBestEffort) }
+
 // UnsureText says who cannot tell whether the lock is free.
 func (l Lock) UnsureText() string {
 	if len(l.Votes) == 1 {

@@ -48,7 +48,10 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 		err = fmt.Errorf("%w: no lock can be acquired", redlock.ErrNoQuorum)
 	}
 	allEmpty := !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !isEmpty(n) })
-	if allEmpty {
+	switch {
+	case slices.ContainsFunc(nodes, UsedWithBestEffort):
+		err = fmt.Errorf("%w: in use with best effort, but not in the checked mode", redlock.ErrNoQuorum)
+	case allEmpty:
 		reasons = append(reasons, redlock.ErrUndeclared)
 	}
 	return ui.WithShortText(err.Error(), errors.Join(append([]error{err}, reasons...)...))
@@ -94,6 +97,12 @@ func joinErrors(nodes []redlock.NodeState, match func(error) bool) (int, error) 
 
 // Votes reports whether the node votes. Such a node has forgotten nothing, as far as is known.
 func Votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new" }
+
+// UsedWithBestEffort reports whether the node does not vote for us because it serves clients with best effort.
+func UsedWithBestEffort(n redlock.NodeState) bool {
+	var inUse interface{ UsedWithBestEffort() }
+	return errors.As(n.Err, &inUse)
+}
 
 // isEmpty reports whether the node answers, and is new or has lost its data.
 func isEmpty(n redlock.NodeState) bool {

@@ -1,0 +1,187 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/cliproc"
+)
+
+// bestEffortService is a running service whose settings the default configuration would not allow.
+type bestEffortService struct {
+	name    string
+	options redlock.Options
+	// key has the lease of the lock "import".
+	key string
+}
+
+var bestEffortServices = []bestEffortService{
+	{"long TTL", redlock.Options{TTL: 10 * time.Minute}, "redlock:{import}"},
+	{"plain keys", redlock.Options{TTL: 30 * time.Second, PlainKeys: true}, "import"},
+}
+
+func (s bestEffortService) open(t *testing.T, url string) *redlock.Locker {
+	t.Helper()
+	o := s.options
+	o.BestEffort = true
+	o.NodeTimeout = 5 * time.Second
+	o.Logger = slog.New(slog.DiscardHandler)
+	lk, err := redlock.Open(t.Context(), []string{url}, &o)
+	must(t, err)
+	t.Cleanup(func() { must(t, lk.Close(context.Background())) })
+	return lk
+}
+
+// start returns the service once it holds the lock "import", and the server knows its settings.
+func (s bestEffortService) start(t *testing.T, url string) (*redlock.Locker, *redlock.Lease) {
+	t.Helper()
+	lk := s.open(t, url)
+	lease, err := lk.Acquire(t.Context(), "import", nil)
+	must(t, err)
+	awaitByCommand(t, "the service has announced itself", func() bool { return redisDo(t, url, "EXISTS", "redlock:besteffort") == ":1" })
+	return lk, lease
+}
+
+// mistake is a command line that lacks the settings of the service.
+type mistake struct {
+	// args may have HANDLE for a handle of the service, and PORT for a free port.
+	args string
+	// staysUp is set if the command runs until it gets a signal.
+	staysUp bool
+}
+
+var mistakes = []mistake{
+	{args: "run import true"},
+	{args: "run -n --slots 2 other true"},
+	{args: "lead import true", staysUp: true},
+	{args: "acquire import"},
+	{args: "extend HANDLE"},
+	{args: "release HANDLE"},
+	{args: "status"},
+	{args: "status import"},
+	{args: "status --free --slots 2 import"},
+	{args: "list"},
+	{args: "break other"},
+	{args: "up --nodes 1 --port PORT", staysUp: true},
+	{args: "init"},
+	{args: "init --reconfigure"},
+	{args: "doctor"},
+	{args: "monitor --listen 127.0.0.1:0", staysUp: true},
+	{args: "delay-start true", staysUp: true},
+	{args: "completion bash"},
+	{args: "version"},
+	{args: "help"},
+}
+
+func TestTheMistakesCoverEverySubcommand(t *testing.T) {
+	covered := make(map[string]bool)
+	for _, m := range mistakes {
+		covered[strings.Fields(m.args)[0]] = true
+	}
+	for _, cmd := range new(app).rootCommand().Commands() {
+		if !covered[cmd.Name()] {
+			t.Errorf("%s is missing", cmd.Name())
+		}
+	}
+}
+
+// The cases all run at the same time, because each waits for a whole quarantine.
+func TestNoSubcommandHarmsAServiceWithBestEffort(t *testing.T) {
+	t.Parallel()
+	var cases sync.WaitGroup
+	defer cases.Wait()
+	for _, s := range bestEffortServices {
+		for _, m := range mistakes {
+			url := ownServers(t, 1)[0]
+			cases.Go(func() { t.Run(s.name+", "+m.args, func(t *testing.T) { s.outlasts(t, url, m) }) })
+		}
+	}
+}
+
+// outlasts makes a mistake before and after the time of a quarantine, and checks the service afterwards.
+func (s bestEffortService) outlasts(t *testing.T, url string, m mistake) {
+	const pastQuarantine = 47 * time.Second
+	service, lease := s.start(t, url)
+	spare, err := service.Acquire(t.Context(), "spare", nil)
+	must(t, err)
+	handle, err := spare.Handle()
+	must(t, err)
+	env := []string{"REDLOCK_NODES=" + url}
+	args := strings.Fields(strings.NewReplacer("HANDLE", handle, "PORT", cliproc.FreePorts()).Replace(m.args))
+
+	if m.staysUp {
+		p := startEnv(t, env, args...)
+		<-time.After(pastQuarantine + 5*time.Second) // a monitor needs some seconds to begin
+		if !p.Ended() {
+			p.Signal(syscall.SIGTERM)
+		}
+		p.Wait()
+	} else {
+		runEnv(t, env, args...)
+		<-time.After(pastQuarantine)
+		runEnv(t, env, args...) // this one could end a quarantine
+		runEnv(t, env, args...) // and this one could shorten the lease
+	}
+
+	deadline := lease.Deadline()
+	left := time.Duration(number(t, strings.TrimPrefix(redisDo(t, url, "PTTL", s.key), ":"))) * time.Millisecond
+	if left < time.Until(deadline) {
+		t.Errorf("the lease has %v left, but its holder relies on %v", left, time.Until(deadline))
+	}
+	must(t, lease.Extend(t.Context()))
+	for i, lk := range []*redlock.Locker{service, s.open(t, url)} {
+		_, err := lk.TryAcquire(t.Context(), fmt.Sprint("new", i), nil)
+		must(t, err)
+	}
+}
+
+func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
+	t.Parallel()
+	for _, s := range bestEffortServices {
+		url := ownServers(t, 1)[0]
+		s.start(t, url)
+		for _, c := range []struct {
+			args string
+			code int
+			says string
+		}{
+			{"status", 69, "--best-effort"},
+			{"status import", 0, "--best-effort"},
+			{"doctor", 69, "--best-effort"},
+			{"init", 78, "--force"},
+			{"run import true", 69, "--best-effort"},
+			{"status", 69, "--best-effort"}, // now in quarantine
+			{"doctor", 69, "--best-effort"},
+			{"init --force", 0, "from now on they are refused"},
+		} {
+			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, strings.Fields(c.args)...)
+			said := r.stdout + r.stderr
+			misleads := strings.Contains(said, "redlock init") || strings.Contains(said, "no lock can be acquired")
+			if r.code != c.code || !strings.Contains(said, c.says) || !strings.Contains(said, "with best effort") || misleads {
+				t.Errorf("%s, %s: %+v", s.name, c.args, r)
+			}
+		}
+	}
+}
+
+func TestTheWayBackToBestEffort(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, 1)[0]
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
+	job := []string{"run", "-n", "--best-effort", "--ttl", "10m", "import", "true"}
+	c.Want(t, 0, "init")
+	c.Want(t, 78, job...)
+	command := strings.Fields(block(t, "docs/redis.md", "sh", "redis-cli DEL"))
+	redisDo(t, server.URL(), command[1:]...)
+	c.Want(t, 0, job...)
+	c.Want(t, 69, "run", "import", "true")
+}

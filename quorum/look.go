@@ -1,0 +1,48 @@
+package quorum
+
+import (
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// A hello may begin a quarantine, and the client that ends the quarantine of a blank node stores its own
+// configuration there. An operator who only inspects a lock may well have the wrong settings. So until a
+// backend has been asked for a lock, or has found its configuration on some node, it sends a look instead:
+// a hello that changes nothing. The node gets no vote by that, but inspections, breaks and releases need none.
+
+// onlyLooks reports whether the backend must leave the nodes as they are. A hello with best effort always does.
+func (b *Backend) onlyLooks() bool {
+	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.SawConf()
+}
+
+// look sends h as a look, and reports whether that has taken the place of the hello. It has not if the
+// backend no longer only looks when the node has answered. b.mu is not held.
+func (p *peer) look(h protocol.Hello) bool {
+	b := p.backend
+	h.Intent = protocol.IntentReadOnly
+	sent := b.clock.Now()
+	reply, err := p.SayHello(b.ctx, h)
+
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	if err == nil {
+		err = p.Judge(reply)
+	}
+	if err == nil && !b.onlyLooks() {
+		return false
+	}
+	p.endHello(h, sent)
+	if err != nil {
+		p.reject(err)
+		return true
+	}
+	p.link.Clock.Forget() // a blank node's clock is not watched: a jump would ask for a quarantine
+	p.observeClock(sent, reply, false)
+	p.markBlank()
+	return true
+}
+
+// lookIsRecent reports whether the node needs no look for now, although its link is not ready. b.mu is held.
+func (p *peer) lookIsRecent() bool {
+	b := p.backend
+	return p.blank && p.lastErr == nil && b.onlyLooks() && b.now.Sub(p.hello.lastSent) < refusedBackoff
+}

@@ -1,0 +1,412 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/memnode"
+)
+
+// These tests put a checked client, the newcomer, beside a service that uses best effort.
+
+const (
+	longTTL = 10 * time.Minute
+	// pastQuarantine is longer than a quarantine with the default settings.
+	pastQuarantine = time.Minute
+)
+
+// service is a client with best effort that a default configuration would shut out.
+type service struct {
+	name    string
+	plain   bool
+	request backend.Request
+	// conflict is how errors describe it.
+	conflict string
+}
+
+var services = []service{
+	{"long TTL", false, backend.Request{Name: "import", TTL: longTTL}, "a TTL of "},
+	{"long TTL, shared", false, backend.Request{Name: "import", TTL: longTTL, Mode: backend.Shared}, "a TTL of "},
+	{"plain keys", true, backend.Request{Name: "import", TTL: 10 * time.Second}, "plain keys"},
+}
+
+// open returns a process of the service. One of version 0.4 does not announce what it needs.
+func (s service) open(c *memCluster, version04 bool) *Backend {
+	return c.openWith(&Config{BestEffort: true, PlainKeys: s.plain}, func(_ int, n *memnode.Client) Node {
+		if version04 {
+			return silentAboutNeeds{n}
+		}
+		return n
+	})
+}
+
+type silentAboutNeeds struct{ Node }
+
+func (n silentAboutNeeds) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	if h.Intent == protocol.IntentAnnounce {
+		return protocol.HelloReply{}, errors.ErrUnsupported
+	}
+	return n.Node.Hello(ctx, h)
+}
+
+// wantUnharmed checks that held is still valid, and that a new process of the service gets a lock.
+func (s service) wantUnharmed(c *memCluster, held backend.Lease) {
+	c.t.Helper()
+	key := protocol.Keyspace{Namespace: "redlock", Plain: s.plain}.Lease(s.request.Name)
+	for _, n := range c.nodes {
+		if _, left, _ := n.Get(key); left < s.request.TTL/2 {
+			c.t.Errorf("the lease has %v left on %s", left, n.Name())
+		}
+	}
+	if err := held.Extend(c.t.Context()); err != nil {
+		c.t.Errorf("the service has lost its lease: %v", err)
+	}
+	c.acquire(s.open(c, true), backend.Request{Name: "other", TTL: s.request.TTL})
+}
+
+// forEachService runs test in a bubble for each service and version, on one node and on three.
+func forEachService(t *testing.T, test func(t *testing.T, c *memCluster, s service, version04 bool)) {
+	for _, s := range services {
+		for _, nodes := range []int{1, 3} {
+			for _, version04 := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, %d nodes, 0.4: %v", s.name, nodes, version04), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) { test(t, newBlankNodes(t, nodes), s, version04) })
+				})
+			}
+		}
+	}
+}
+
+// contents returns the keys of all nodes, with the values of those that are strings.
+func (c *memCluster) contents() map[string]string {
+	synctest.Wait()
+	all := make(map[string]string)
+	for _, n := range c.nodes {
+		for _, key := range n.Keys() {
+			all[n.Name()+" "+key], _, _ = n.Get(key)
+		}
+	}
+	return all
+}
+
+func TestLookingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
+		held := c.acquire(s.open(c, version04), s.request)
+		before := c.contents()
+		operator := c.open(nil)
+		for range 3 {
+			if st, err := operator.Inspect(t.Context(), "import"); err != nil || st.Held == s.plain {
+				t.Errorf("%+v, %v", st, err)
+			}
+			_, _ = operator.List(t.Context(), "")
+			_, _ = operator.Doctor(t.Context())
+			operator.Nodes(t.Context())
+			_ = operator.Break(t.Context(), "mistyped", false)
+			c.nodes[0].ShiftClock(time.Second)
+			time.Sleep(pastQuarantine)
+		}
+		_ = operator.Close(t.Context())
+		after := c.contents()
+		if !maps.Equal(before, after) {
+			t.Errorf("before: %v\n after: %v", before, after)
+		}
+		s.wantUnharmed(c, held)
+	})
+}
+
+func TestInspectionsShareALook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankCluster(t)
+		var looks atomic.Int64
+		operator := c.open(func(_ int, n *memnode.Client) Node { return countingHellos{n, &looks} })
+		for range 100 {
+			if _, err := operator.Inspect(t.Context(), "x"); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		if looks.Load() != 1 {
+			t.Errorf("%d looks", looks.Load())
+		}
+	})
+}
+
+type countingHellos struct {
+	Node
+	count *atomic.Int64
+}
+
+func (n countingHellos) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+	n.count.Add(1)
+	return n.Node.Hello(ctx, h)
+}
+
+func TestABackendThatHasLookedCanLock(t *testing.T) {
+	for _, initialised := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newBlankNodes(t, 3)
+			c.delay(20 * time.Millisecond)
+			b := c.open(nil)
+			if _, err := b.Inspect(t.Context(), "x"); err != nil {
+				t.Fatal(err)
+			}
+			limit := pastQuarantine
+			if initialised {
+				c.open(nil).Init(t.Context(), backend.InitOptions{})
+				limit = 200 * time.Millisecond
+			}
+			began := time.Now()
+			c.acquire(b, request10s)
+			if took := time.Since(began); took > limit {
+				t.Errorf("initialised: %v: took %v", initialised, took)
+			}
+		})
+	}
+}
+
+func TestANewcomerIsRefusedInsteadOfTheService(t *testing.T) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
+		held := c.acquire(s.open(c, version04), s.request)
+		synctest.Wait()
+		for range 2 {
+			began := time.Now()
+			_, err := c.open(nil).Acquire(t.Context(), backend.Request{Name: "import", TTL: time.Second})
+			if !errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrUndeclared) ||
+				!strings.Contains(err.Error(), "--best-effort") || !strings.Contains(err.Error(), s.conflict) {
+				t.Errorf("the newcomer got %v", err)
+			}
+			if took := time.Since(began); !version04 && took > time.Second {
+				t.Errorf("the refusal took %v", took)
+			}
+			time.Sleep(pastQuarantine) // the newcomer is still running
+		}
+		s.wantUnharmed(c, held)
+	})
+}
+
+// A cron job holds nothing between its runs, and one of its nodes may have restarted since the last.
+func TestAServiceIsProtectedBetweenItsLocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankNodes(t, 3)
+		job := c.openBestEffort()
+		_ = c.acquire(job, request10s).Release(t.Context())
+		_ = c.acquire(job, services[0].request).Release(t.Context())
+		_ = job.Close(t.Context())
+		c.nodes[1].Restart(false)
+		if _, err := c.open(nil).Acquire(t.Context(), request10s); err == nil || !strings.Contains(err.Error(), "a TTL of 10m") {
+			t.Errorf("the newcomer got %v", err)
+		}
+		time.Sleep(pastQuarantine)
+		c.acquire(c.openBestEffort(), services[0].request)
+	})
+}
+
+func TestAServiceThatArrivesDuringTheQuarantineIsProtected(t *testing.T) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
+		_, _ = try(t, c.open(nil))
+		time.Sleep(44 * time.Second)
+		held := c.acquire(s.open(c, version04), s.request)
+		time.Sleep(pastQuarantine)
+		s.wantUnharmed(c, held)
+	})
+}
+
+func TestANewcomerWithAnotherListIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankNodes(t, 3)
+		c.acquire(c.openBestEffort(), request10s)
+		synctest.Wait()
+		oneOfThree := &memCluster{t, c.nodes[:1]}
+		if _, err := oneOfThree.open(nil).Acquire(t.Context(), request10s); err == nil || !strings.Contains(err.Error(), "other settings") {
+			t.Errorf("the newcomer got %v", err)
+		}
+	})
+}
+
+func TestANewcomerThatSuitsTheServiceJoinsIt(t *testing.T) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
+		held := c.acquire(s.open(c, version04), s.request)
+		synctest.Wait()
+		newcomer := c.openWith(&Config{MaxTTL: longTTL, PlainKeys: s.plain}, nil)
+		if _, err := try(t, newcomer); err == nil || !strings.Contains(err.Error(), "--best-effort") || errors.Is(err, backend.ErrUndeclared) {
+			t.Errorf("during the quarantine: %v", err)
+		}
+		c.acquire(newcomer, request10s)
+		s.wantUnharmed(c, held)
+	})
+}
+
+// Plain keys do not show their namespace.
+func TestPlainKeysOfAnotherNamespaceAreNoConflict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankCluster(t)
+		c.acquire(c.openWith(&Config{BestEffort: true, PlainKeys: true, Namespace: "other"}, nil), services[0].request)
+		time.Sleep(time.Second)
+		_ = c.acquire(c.openBestEffort(), request10s).Release(t.Context())
+		c.acquire(c.open(nil), request10s)
+	})
+}
+
+func TestAPlainKeyOfAnotherNamespaceIsNotShortened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankCluster(t)
+		rival := c.openWith(&Config{PlainKeys: true}, nil)
+		rival.Init(t.Context(), backend.InitOptions{})
+		s := services[0]
+		c.acquire(c.openWith(&Config{BestEffort: true, PlainKeys: true, Namespace: "other"}, nil), s.request)
+		if _, err := rival.Acquire(t.Context(), backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
+			t.Error(err)
+		}
+		if _, left, _ := c.nodes[0].Get(s.request.Name); left < longTTL/2 {
+			t.Errorf("the lease has %v left", left)
+		}
+	})
+}
+
+func TestInitRefusesToShutAServiceOut(t *testing.T) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
+		held := c.acquire(s.open(c, version04), s.request)
+		before := c.contents()
+		for _, state := range c.open(nil).Init(t.Context(), backend.InitOptions{}) {
+			if state.Standing != "mismatch" || !errors.Is(state.Err, backend.ErrMismatch) || !strings.Contains(state.Err.Error(), s.conflict) {
+				t.Errorf("%+v", state)
+			}
+		}
+		if after := c.contents(); !maps.Equal(before, after) {
+			t.Errorf("before: %v\n after: %v", before, after)
+		}
+		s.wantUnharmed(c, held)
+	})
+}
+
+// The holder cannot renew it any more, but relies on it until its deadline.
+func TestALeaseFromBeforeTheConfigurationIsNotShortened(t *testing.T) {
+	for _, s := range services[:2] {
+		synctest.Test(t, func(t *testing.T) {
+			c := newBlankCluster(t)
+			deadline := c.acquire(s.open(c, false), s.request).Deadline()
+			rival := c.open(nil)
+			if state := rival.Init(t.Context(), backend.InitOptions{Force: true})[0]; state.Err != nil {
+				t.Fatal(state.Err)
+			}
+			c.acquire(rival, backend.Request{Name: s.request.Name, TTL: time.Second})
+			if time.Now().Before(deadline) {
+				t.Errorf("%s: two holders", s.name)
+			}
+		})
+	}
+}
+
+// After a clock has gone back, a dead holder's lease still ends within MaxTTL.
+func TestALeaseFromAfterTheConfigurationIsShortened(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankCluster(t)
+		_ = c.acquire(c.openBestEffort(), request10s).Release(t.Context())
+		c.open(nil).Init(t.Context(), backend.InitOptions{})
+		time.Sleep(5 * time.Second)
+		dead := c.open(nil)
+		c.acquire(dead, request10s)
+		_ = dead.Close(t.Context())
+		c.nodes[0].ShiftClock(-time.Hour)
+		began := time.Now()
+		c.acquire(c.open(nil), request10s)
+		if took := time.Since(began); took > pastQuarantine {
+			t.Errorf("took %v", took)
+		}
+	})
+}
+
+// The service was refused before the restart, and must not take the nodes away from the checked clients.
+func TestCheckedClientsThatCameFirstRecoverFromARestart(t *testing.T) {
+	for _, s := range services {
+		t.Run("a running client, "+s.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newMemCluster(t, 1)
+				b := c.open(nil)
+				_ = c.acquire(b, request10s).Release(t.Context())
+				c.nodes[0].Restart(false)
+				c.acquire(s.open(c, false), s.request)
+				c.acquire(b, request10s)
+			})
+		})
+		t.Run("a new client beside nodes that remember, "+s.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newMemCluster(t, 3)
+				c.nodes[0].Restart(false)
+				c.nodes[1].Restart(false)
+				c.nodes[2].Delay(10 * time.Millisecond)
+				_, _ = s.open(c, false).Acquire(t.Context(), s.request) // it leaves its announcement, lock or not
+				c.acquire(c.open(nil), request10s)
+			})
+		})
+	}
+}
+
+// A frame that reaches a restarted node leaves a counter there, as a lock with best effort would.
+func TestTheCountersOfCheckedClientsAreNoSignOfBestEffort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 1)
+		b := c.open(nil)
+		_ = c.acquire(b, request10s).Release(t.Context())
+		c.nodes[0].Wipe()
+		_, _ = try(t, b)
+		_ = b.Close(t.Context())
+		if _, counted := c.contents()["n0 redlock:counters"]; !counted {
+			t.Fatal("no frame has reached the node")
+		}
+		job := c.open(nil)
+		if _, err := try(t, job); !errors.Is(err, backend.ErrQuarantined) || strings.Contains(err.Error(), "in use") {
+			t.Error(err)
+		}
+		c.acquire(job, request10s)
+	})
+}
+
+func TestNodesAndDoctorSayThatBestEffortIsInUse(t *testing.T) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
+		c.acquire(s.open(c, version04), s.request)
+		synctest.Wait()
+		for _, standing := range []string{"new", "quarantined"} {
+			operator := c.open(nil)
+			if state := operator.Nodes(t.Context())[0]; state.Standing != standing || !strings.Contains(fmt.Sprint(state.Err), "in use with best effort") {
+				t.Errorf("%+v", state)
+			}
+			findings, err := operator.Doctor(t.Context())
+			text := fmt.Sprint(findings)
+			if !strings.Contains(text, "in use with best effort") || strings.Contains(text, "redlock init") || strings.Contains(text, "votes failure no lock") {
+				t.Errorf("%s: %s", standing, text)
+			}
+			if !errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrUndeclared) {
+				t.Errorf("%s: %v", standing, err)
+			}
+			_, _ = try(t, operator) // a forgotten flag
+			_ = operator.Close(t.Context())
+		}
+	})
+}
+
+func TestAnAnnouncementIsSentOnlyIfTheNodeLacksIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankCluster(t)
+		for _, want := range []int64{3, 1} { // the first process announces each longer TTL
+			var hellos atomic.Int64
+			b := c.openWith(&Config{BestEffort: true}, func(_ int, n *memnode.Client) Node { return countingHellos{n, &hellos} })
+			for _, seconds := range []time.Duration{10, 10, 5, 60, 10, 60} {
+				_ = c.acquire(b, backend.Request{Name: "x", TTL: seconds * time.Second}).Release(t.Context())
+				synctest.Wait()
+			}
+			if hellos.Load() != want {
+				t.Errorf("%d hellos, want %d", hellos.Load(), want)
+			}
+		}
+	})
+}
