@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 )
@@ -22,8 +21,6 @@ type health struct {
 	// node, and for err.
 	nodeChanged map[string]time.Time
 	changed     time.Time
-	// recordsSeen is when a node last had the records of its configuration.
-	recordsSeen time.Time
 }
 
 const (
@@ -45,12 +42,9 @@ func (m *Monitor) healthDue(s state) bool {
 
 func (m *Monitor) pollHealth(ctx context.Context, before state) {
 	began := time.Now()
-	h := health{nodes: m.inspector.Locker.Nodes(ctx), recordsSeen: before.health.recordsSeen}
-	if slices.ContainsFunc(h.nodes, hasRecords) {
-		h.recordsSeen = began
-	}
+	h := health{nodes: m.inspector.Locker.Nodes(ctx)}
 	for i, n := range h.nodes {
-		if m.hasSatOut(n) && !m.newClientsWaitLonger(h) {
+		if m.hasSatOut(n) {
 			h.nodes[i].Standing = standingReady
 			h.nodes[i].Err = nil
 		}
@@ -59,33 +53,30 @@ func (m *Monitor) pollHealth(ctx context.Context, before state) {
 	h.run = runSince(began)
 	h.noteChanges(before.health)
 	m.update(func(s *state) { s.health = h })
+	m.watchQuarantines(ctx, h)
+}
+
+// watchQuarantines makes our Locker begin and end the quarantine of a node that has restarted, which would
+// otherwise be left to the next job. Inspecting any lock does that, but only if the Locker has seen its own
+// configuration on a node. A monitor with the wrong settings therefore changes nothing.
+func (m *Monitor) watchQuarantines(ctx context.Context, h health) {
+	restarted := func(n redlock.NodeState) bool {
+		return slices.Contains([]string{"new", "quarantined", "durable", standingReady}, n.Standing)
+	}
+	if m.inspector.Store == store.Redis && slices.ContainsFunc(h.nodes, restarted) {
+		_, _ = m.inspector.Locker.Inspect(ctx, "monitor") // the next poll shows any failure
+	}
 }
 
 // standingReady is the standing that we give a node for which hasSatOut is true.
 const standingReady = "ready"
 
 // hasSatOut reports whether the quarantine of n is over, and only waits for a client to lift it. The
-// next lock does that, and gets the node's vote. Without this an idle store would seem to be down.
+// next lock does that, and gets the node's vote. Without this an idle store would seem to be down to a
+// monitor that was started after the nodes had lost their data, and so may not lift the quarantine itself.
 func (m *Monitor) hasSatOut(n redlock.NodeState) bool {
 	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
-	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices
-}
-
-func hasRecords(n redlock.NodeState) bool { return n.HasRecords }
-
-const (
-	// assumedMaxTTL is the least MaxTTL that a new client assumes if no node has records.
-	assumedMaxTTL = config.Seconds(30 * time.Second)
-	// assumedQuarantine is a little longer than the quarantine that follows from it.
-	assumedQuarantine = time.Minute
-)
-
-// newClientsWaitLonger reports whether all nodes have lately lost their records. Our Locker then
-// remembers a short MaxTTL, and sees the end of their quarantine too early for a new client.
-func (m *Monitor) newClientsWaitLonger(h health) bool {
-	maxTTL := m.advisor.Config.MaxTTL
-	short := maxTTL > 0 && maxTTL < assumedMaxTTL
-	return short && !slices.ContainsFunc(h.nodes, hasRecords) && time.Since(h.recordsSeen) < assumedQuarantine
+	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices && !inspect.UsedWithBestEffort(n)
 }
 
 // noteChanges fills in the times of changes, from the health of the poll before.

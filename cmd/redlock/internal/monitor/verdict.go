@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 )
@@ -47,6 +48,10 @@ func (m *Monitor) judge(s state) verdict {
 	}
 	if s.readOnly() {
 		return readOnlyVerdict
+	}
+	if slices.ContainsFunc(s.health.nodes, inspect.UsedWithBestEffort) {
+		why := "The server is in use with best effort. If your clients use it that way, start the monitor with --best-effort."
+		return verdict{levelBad, "No lock can be acquired in the checked mode.", []string{why}, 0}
 	}
 	working := slices.DeleteFunc(slices.Clone(s.health.nodes), func(n redlock.NodeState) bool { return !s.works(n) })
 	if why := m.obstacle(s, len(working)); why != "" {

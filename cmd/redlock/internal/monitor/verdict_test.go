@@ -97,7 +97,8 @@ func TestANodeOfTheEarlierProtocolOnlyLacksItsVote(t *testing.T) {
 func TestVerdictMindsAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
-		f.Nodes[0].Restart(true)
+		f.must(f.client.Close(t.Context()))
+		f.Nodes[0].Restart(false)
 		job := f.Open(t, nil)
 		briefly, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -118,8 +119,8 @@ func TestVerdictMindsAQuarantine(t *testing.T) {
 	})
 }
 
-// The monitor's own Locker remembers the short MaxTTL. A new client cannot, and waits for 45 s.
-func TestVerdictMindsNewClientsOfAnEmptyStore(t *testing.T) {
+// The monitor's own Locker remembers the short MaxTTL. A new client could not, and would wait for 45 s.
+func TestVerdictHoldsForNewClientsOfAnEmptyStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := redlock.Options{MaxTTL: 3 * time.Second}
 		f := newFixture(t, 1, o)
@@ -127,21 +128,12 @@ func TestVerdictMindsNewClientsOfAnEmptyStore(t *testing.T) {
 		f.start()
 		time.Sleep(soon)
 		f.Nodes[0].Restart(false)
-		try := func(d time.Duration) error {
-			job := f.Open(t, &o)
-			defer job.Close(t.Context())
-			briefly, cancel := context.WithTimeout(t.Context(), d)
-			defer cancel()
-			_, err := job.TryAcquire(briefly, "job", nil)
-			return err
-		}
-		if try(20*time.Second) == nil {
-			t.Fatal("there is no quarantine")
-		}
-		f.want("/", "No lock can be acquired.")
-		time.Sleep(time.Minute)
+		time.Sleep(15 * time.Second)
 		f.want("/", "Locks can be acquired.")
-		f.must(try(time.Second))
+		briefly, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := f.Open(t, &o).TryAcquire(briefly, "job", nil)
+		f.must(err)
 	})
 }
 

@@ -1,0 +1,75 @@
+package monitor
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/memnode"
+)
+
+// pastQuarantine leaves the monitor a few seconds to notice a loss.
+const pastQuarantine = 50 * time.Second
+
+func TestTheMonitorSeesAQuarantineThrough(t *testing.T) {
+	for name, lose := range map[string]func(*memnode.Node){
+		"restart":           func(n *memnode.Node) { n.Restart(false) },
+		"restart with data": func(n *memnode.Node) { n.Restart(true) },
+		"flush":             (*memnode.Node).Wipe,
+	} {
+		for _, nodes := range []int{1, 3} {
+			t.Run(fmt.Sprintf("%s of %d", name, nodes), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					f := newFixture(t, nodes, redlock.Options{})
+					f.start()
+					time.Sleep(5 * time.Second)
+					for range 2 { // by the second time, the monitor's Locker has accepted the nodes
+						for _, n := range f.Nodes {
+							lose(n)
+						}
+						time.Sleep(pastQuarantine)
+						f.want("/metrics", "redlock_store_available 1\n")
+						for _, n := range f.Open(t, nil).Nodes(t.Context()) {
+							if n.Standing != "ok" {
+								t.Fatalf("%+v", n)
+							}
+						}
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestTheMonitorLeavesAloneAServerThatItHasNotSeenConfigured(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		f.Nodes[0].Restart(false)
+		f.start()
+		time.Sleep(2 * pastQuarantine)
+		if keys := f.Nodes[0].Keys(); len(keys) > 0 {
+			t.Errorf("the server has %q", keys)
+		}
+	})
+}
+
+// The operator has deleted the configuration, and has forgotten the monitor.
+func TestTheMonitorGivesWayToBestEffort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		f.start()
+		time.Sleep(5 * time.Second)
+		f.Nodes[0].Wipe()
+		service := f.Open(t, &redlock.Options{BestEffort: true, TTL: 10 * time.Minute})
+		lease, err := service.Acquire(t.Context(), "import", nil)
+		f.must(err)
+		time.Sleep(2 * pastQuarantine)
+		_, err = service.TryAcquire(t.Context(), "other", nil)
+		f.must(errors.Join(err, lease.Extend(t.Context())))
+		f.want("/", "in use with best effort", "with --best-effort", "-redlock init", "<bdi>import</bdi>")
+		f.want("/metrics", "redlock_store_available 0\n")
+	})
+}
