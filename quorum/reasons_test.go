@@ -228,3 +228,36 @@ func TestWhoWaitedInTheQueueForAnOutage(t *testing.T) {
 		_ = held.Release(t.Context())
 	})
 }
+
+// The wait ends at each moment from the holder's release until the waiter's round is won.
+func TestAWaitThatEndsDuringARoundNamesTheLastHolder(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		for late := time.Millisecond; late < 50*time.Millisecond; late += 5 * time.Millisecond {
+			synctest.Test(t, func(t *testing.T) {
+				c := newMemCluster(t, nodes)
+				r := request10s
+				r.Owner = "ann"
+				held := c.acquire(c.open(nil), r)
+				b := c.open(nil)
+				c.delay(10 * time.Millisecond)
+				time.AfterFunc(betweenBeats, func() { _ = held.Release(t.Context()) })
+				ctx, cancel := context.WithTimeout(t.Context(), betweenBeats+late)
+				defer cancel()
+				var wg sync.WaitGroup
+				for range 2 { // the second enters the queue without a round
+					wg.Go(func() {
+						l, err := b.Acquire(ctx, request10s)
+						if err == nil {
+							time.Sleep(time.Second)
+							_ = l.Release(t.Context())
+						} else if !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), `held by "ann"`) {
+							t.Errorf("%d nodes, %v after the release: %v", nodes, late, err)
+						}
+					})
+					time.Sleep(100 * time.Millisecond)
+				}
+				wg.Wait()
+			})
+		}
+	}
+}

@@ -29,7 +29,7 @@ type retryState struct {
 	// blocker is the lease that has left too few nodes for a quorum in each round since blockedSince, or empty.
 	blocker      string
 	blockedSince Instant
-	// lastVerdict is the verdict of the last of those rounds. It is nil once it is out of date.
+	// lastVerdict is the verdict of the last of those rounds, or a later one that names a holder. It is nil once it is out of date.
 	lastVerdict *Verdict
 	// retriedEmptyQueue is true once a round was repeated because of a queue in which nobody waited.
 	retriedEmptyQueue bool

@@ -42,6 +42,7 @@ func (a *Attempt) startRound(now Instant, blocked []*Fault, contested bool) {
 	if a.phase != phaseReady {
 		return
 	}
+	a.rememberHolder()
 	// An id that was undone is never used again: a late undo would delete a later grant. A takeover
 	// undoes nothing, and keeps its id for the nodes that have already handed the lease over.
 	if a.seq > 0 && !a.req.isTakeover() {

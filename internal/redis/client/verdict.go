@@ -187,17 +187,35 @@ type Verdict struct {
 
 // Verdict says why the caller does not have the name. Half a round proves nothing, so in the middle
 // of one the verdict of the round before is returned. A caller that has rejoined the queue without a round
-// stays undecided until it is known to wait.
+// stays undecided until it is known to wait. A round of a waiter in the queue shows no holder at first, so the
+// last one that was known is returned.
 func (a *Attempt) Verdict() Verdict {
 	v := a.currentVerdict()
 	midRound := a.phase == phaseVoting || a.phase == phaseJudging
 	if midRound && !a.inQueue || a.rejoining && a.inQueue {
 		v = Verdict{Outcomes: v.Outcomes}
 	}
-	if v.Reason == ReasonUndecided && a.lastVerdict != nil {
+	if a.lastVerdict == nil {
+		return v
+	}
+	forgotHolder := midRound && v.Reason == ReasonHeld && a.lastVerdict.Reason == ReasonHeld && !a.knowsHolder()
+	if v.Reason == ReasonUndecided || forgotHolder {
 		return *a.lastVerdict
 	}
 	return v
+}
+
+// knowsHolder reports whether the nodes' last outcomes name a holder who keeps the caller out.
+func (a *Attempt) knowsHolder() bool {
+	holder, against := a.opposition()
+	return holder != "" && against >= a.cfg.Quorum
+}
+
+// rememberHolder saves what a waiter in the queue knows of the holder, before a round clears the outcomes.
+func (a *Attempt) rememberHolder() {
+	if a.inQueue && a.knowsHolder() {
+		a.lastVerdict = new(a.currentVerdict())
+	}
 }
 
 // currentVerdict is the verdict by the nodes' last outcomes.
