@@ -24,12 +24,17 @@ type memberReport struct {
 	longest time.Duration // session timeout
 }
 
-// checkMembers asks all members in parallel.
-func (s *store) checkMembers(ctx context.Context) []memberReport {
+// checkMembers asks all members in parallel. It calls passed for each one that can grant a lock.
+func (s *store) checkMembers(ctx context.Context, passed func()) []memberReport {
 	reports := make([]memberReport, len(s.members))
 	var wg sync.WaitGroup
 	for i, member := range s.members {
-		wg.Go(func() { reports[i] = s.checkMember(ctx, member) })
+		wg.Go(func() {
+			reports[i] = s.checkMember(ctx, member)
+			if reports[i].Err == nil {
+				passed()
+			}
+		})
 	}
 	wg.Wait()
 	return reports
@@ -97,15 +102,24 @@ func (s *store) describe(ctx context.Context, member string) (version, mode stri
 // checkAll runs checkMembers and verifyAllServers at the same time: a frozen member takes all the time there is.
 func (s *store) checkAll(ctx context.Context) (reports []memberReport, ensembleErr error) {
 	var wg sync.WaitGroup
-	wg.Go(func() { reports = s.checkMembers(ctx) })
+	wg.Go(func() { reports = s.checkMembers(ctx, func() {}) })
 	ensembleErr = s.verifyAllServers(ctx)
 	wg.Wait()
 	return reports, ensembleErr
 }
 
-// Nodes implements driver.Store.
+const (
+	// nodesTimeout lets Nodes answer a health check that allows five seconds.
+	nodesTimeout = 4 * time.Second
+	// stragglerGrace is how long Nodes waits for the other members once one has passed.
+	stragglerGrace = 1500 * time.Millisecond
+)
+
+// Nodes implements driver.Store. Unlike Doctor it serves health checks, so it soon gives up on a silent member.
 func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
-	for _, e := range s.checkMembers(ctx) {
+	ctx, cancel := context.WithTimeout(ctx, nodesTimeout)
+	defer cancel()
+	for _, e := range s.checkMembers(ctx, func() { time.AfterFunc(stragglerGrace, cancel) }) {
 		states = append(states, e.NodeState)
 	}
 	return states
