@@ -67,10 +67,14 @@ func (e *QuorumError) withVotes(text string) string {
 	fits := func(cause string) bool { return len(text+inBrackets(append(listed, cause))) <= maxErrorText }
 	for i, cause := range causes {
 		names := cause.Names(len(e.Votes)) + " "
+		full := names + cause.Text
+		if !fits(full) && len(cause.Nodes) > 1 && len(cause.Nodes) < len(e.Votes) {
+			full = fmt.Sprintf("%d nodes %s", len(cause.Nodes), cause.Text)
+		}
 		outcome, _, _ := strings.Cut(cause.Text, ", ")
 		switch {
-		case i == 0 && !explained, fits(names + cause.Text):
-			listed = append(listed, names+cause.Text)
+		case i == 0 && !explained, fits(full):
+			listed = append(listed, full)
 		case fits(names + outcome):
 			listed = append(listed, names+outcome)
 		case i == 0:

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
@@ -38,7 +40,28 @@ func translate(ctx context.Context, err error) error {
 	case isAny(err, rpctypes.ErrNoSpace, rpctypes.ErrCorrupt):
 		return fmt.Errorf("%w: %w", backend.ErrUnfit, err)
 	}
-	return cmp.Or(ctx.Err(), err)
+	return cmp.Or(ctx.Err(), withoutWrapping(err))
+}
+
+// grpcWrapping is the text that gRPC puts around the cause of a failed connection.
+var grpcWrapping = regexp.MustCompile(`^rpc error: code = Unavailable desc = connection error: desc = "(?:transport: )?(?:Error while dialing: )?(.*)"$`)
+
+// connectionError is a failed connection, with only its cause as the text.
+type connectionError struct {
+	cause string
+	err   error
+}
+
+func (e connectionError) Error() string { return e.cause }
+func (e connectionError) Unwrap() error { return e.err }
+
+// withoutWrapping shortens the text of a failed connection, and returns any other error as it is.
+func withoutWrapping(err error) error {
+	parts := grpcWrapping.FindStringSubmatch(err.Error())
+	if parts == nil {
+		return err
+	}
+	return connectionError{strings.ReplaceAll(parts[1], `\"`, `"`), err}
 }
 
 // answered reports whether a request with this outcome has reached a member that works.

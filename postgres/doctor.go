@@ -47,7 +47,8 @@ func (s *store) diagnose(err error) backend.Finding {
 	switch {
 	case errors.Is(err, errNoSchema):
 		f.Check = "table"
-		f.Remedy = "run: redlock init"
+		f.Remedy = "run: redlock init (it needs CREATE on the database, or on a schema that was made for it; " +
+			"--print-sql gives the SQL for an administrator)"
 	case errors.Is(err, errTooOld):
 		f.Check = "schema"
 		f.Remedy = "install a later version of Redlock"

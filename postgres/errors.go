@@ -12,7 +12,7 @@ const useRealPostgres = "use PostgreSQL 13 or later"
 
 var (
 	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
-	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init (it needs CREATE on the database, or on a schema that was made for it; --print-sql gives the SQL for an administrator)", backend.ErrUnfit)
+	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init", backend.ErrUnfit)
 	errTooOld       = fmt.Errorf("%w: the schema has a later revision, which does not support this version of Redlock", backend.ErrUnfit)
 	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs; %s", backend.ErrUnfit, useRealPostgres)
 	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
@@ -94,10 +94,3 @@ func classifyOnce(err error) error {
 	}
 	return classify(err)
 }
-
-// outage is an error that is not final. Its text is one line, whereas pgx writes a line for each address that
-// it has tried.
-type outage struct{ error }
-
-func (o outage) Error() string { return strings.Join(strings.Fields(o.error.Error()), " ") }
-func (o outage) Unwrap() error { return o.error }

@@ -349,7 +349,7 @@ func (h *hosts) probe(ctx context.Context, config *pgx.ConnConfig) probeResult {
 	case err != nil:
 		v.err = fmt.Errorf("%s: %w", v.address, err)
 	case !v.Writes:
-		v.err = fmt.Errorf("%s is a standby, or read-only", v.address)
+		v.err = fmt.Errorf("%s: a standby, or read-only", v.address)
 	default:
 		v.conn = conn
 		return v

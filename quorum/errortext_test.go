@@ -3,7 +3,6 @@ package quorum
 import (
 	"errors"
 	"fmt"
-	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -15,6 +14,17 @@ import (
 
 // longestError is "about 200 characters", with the names and addresses of these tests.
 const longestError = 220
+
+// newClusterAtAddresses returns a memCluster whose nodes may evict, and have names as long as real ones.
+func newClusterAtAddresses(t *testing.T, n int) *memCluster {
+	c := &memCluster{t: t}
+	for i := range n {
+		c.nodes = append(c.nodes, memnode.New(fmt.Sprintf("10.20.30.4%d:6379/0", i)))
+		c.nodes[i].MayEvict(true)
+	}
+	c.open(nil).Init(t.Context(), backend.InitOptions{})
+	return c
+}
 
 // The faults go round the nodes, so several faults give a mix of causes.
 func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
@@ -42,25 +52,9 @@ func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 		for _, n := range []int{1, 3, 5} {
 			t.Run(fmt.Sprint(name, "/", n), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					var servers []*memnode.Node
-					for i := range n {
-						servers = append(servers, memnode.New(fmt.Sprintf("10.20.30.4%d:6379/0", i)))
-						servers[i].MayEvict(true)
-					}
-					open := func() *Backend {
-						var nodes []Node
-						for _, s := range servers {
-							nodes = append(nodes, s.Client())
-						}
-						b, err := New(nodes, &Config{CounterOnly: test.counterOnly, Logger: slog.New(slog.DiscardHandler)})
-						if err != nil {
-							t.Fatal(err)
-						}
-						t.Cleanup(func() { _ = b.Close(t.Context()) })
-						return b
-					}
+					c := newClusterAtAddresses(t, n)
+					open := func() *Backend { return c.openWith(&Config{CounterOnly: test.counterOnly}, nil) }
 					b := open()
-					b.Init(t.Context(), backend.InitOptions{})
 					if _, err := b.Acquire(t.Context(), request10s); err != nil {
 						t.Fatal(err)
 					}
@@ -68,7 +62,7 @@ func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 						kill(b)
 						b = open()
 					}
-					for i, s := range servers {
+					for i, s := range c.nodes {
 						test.faults[i%len(test.faults)](s)
 					}
 					r := backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second}
@@ -87,4 +81,24 @@ func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestErrorsOfALeaseAreShort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newClusterAtAddresses(t, 5)
+		b := c.open(nil)
+		_, tooLong := b.Acquire(t.Context(), backend.Request{Name: "invoice/42", TTL: time.Hour})
+		lost := make(chan error, 1)
+		l := c.acquire(b, backend.Request{Name: "invoice/42", TTL: time.Second, Lost: func(err error) { lost <- err }})
+		c.nodes[0].Freeze()
+		for _, n := range c.nodes[1:] {
+			n.Down(true)
+		}
+		for _, err := range []error{tooLong, l.Extend(t.Context()), <-lost} {
+			if err == nil || len(err.Error()) > longestError {
+				t.Errorf("%d characters: %v", len(fmt.Sprint(err)), err)
+			}
+		}
+		c.nodes[0].Thaw()
+	})
 }

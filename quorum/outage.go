@@ -2,9 +2,12 @@ package quorum
 
 import (
 	"cmp"
+	"errors"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // knowsOutage reports whether too many nodes are known to be down, as opposed to not having answered
@@ -34,6 +37,15 @@ func (p *peer) whyDown() error {
 		return nil
 	}
 	return cmp.Or(p.lastErr, p.refusal)
+}
+
+// downMessage returns the log message for a node that is marked as down because of err.
+func downMessage(err error) string {
+	call, _ := errors.AsType[*protocol.CallError](err)
+	if call != nil && call.Busy || membership.IsRefusal(err) {
+		return "redlock: node refuses requests"
+	}
+	return "redlock: node does not answer"
 }
 
 // replaceVotesOfDownNodes reports each node that is down now as failed, whatever it voted. b.mu is held.

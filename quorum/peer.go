@@ -207,7 +207,7 @@ func (p *peer) markDown(err error) {
 		return
 	}
 	p.reportedDown = true
-	p.backend.cfg.Logger.Warn("redlock: node does not answer", "node", p.node.Name(), "err", err)
+	p.backend.cfg.Logger.Warn(downMessage(err), "node", p.node.Name(), "err", err)
 	p.emit(backend.Event{Kind: backend.EventNodeDown, Err: err})
 }
 

@@ -27,7 +27,7 @@ func setFlags(a *protocol.Answer, flags int64) {
 }
 
 func failedAnswer(why string) protocol.Answer {
-	return protocol.Answer{Code: protocol.Failed, Err: why, Denied: isDenied(why)}
+	return protocol.Answer{Code: protocol.Failed, Err: firstSentence(why), Denied: isDenied(why)}
 }
 
 // possibleCodes are the answers that each kind can get, besides Failed.

@@ -67,10 +67,11 @@ func callError(err error) *protocol.CallError {
 	if containsAny(text, clusterTexts) {
 		e.Mode = "cluster"
 	}
+	e.Busy = containsAny(text, refusedCodes)
 	e.Several = errors.Is(err, errSeveral)
 	var op *net.OpError
 	dial := errors.As(err, &op) && op.Op == "dial"
-	e.Sent = !(e.Denied || dial || errors.Is(err, ErrNotSent) || containsAny(text, refusedCodes))
+	e.Sent = !(e.Denied || dial || errors.Is(err, ErrNotSent) || e.Busy)
 	return e
 }
 
@@ -87,13 +88,21 @@ func concernsServer(refusal error) bool {
 	return code == "NOAUTH" || slices.Contains(refusedCodes, code+" ")
 }
 
-// withoutAdvice shortens the refusal of a server in protected mode, which goes on
-// for a thousand characters with ways to open it, to everybody.
+// withoutAdvice is firstSentence for an error.
 func withoutAdvice(err error) error {
-	if text, _, long := strings.Cut(err.Error(), " In this mode connections are only accepted"); long {
+	if text := firstSentence(err.Error()); text != err.Error() {
 		return errors.New(text)
 	}
 	return err
+}
+
+// firstSentence shortens the refusals in which a server goes on for hundreds of characters: in protected
+// mode with ways to open it to everybody, and after a failed snapshot with what that means.
+func firstSentence(text string) string {
+	for _, rest := range []string{" In this mode connections are only accepted", " Commands that may modify the data set are disabled"} {
+		text, _, _ = strings.Cut(text, rest)
+	}
+	return text
 }
 
 // isDenied reports whether a server's text means that the user lacks a right.

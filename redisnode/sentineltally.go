@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // onceEach returns what the votes say, with an error for each further address of a sentinel. Their
@@ -51,9 +52,7 @@ func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
 func (s *sentinels) noMajority(heard []protocol.Naming) error {
 	var denied, wrong int
 	var remedy string
-	var said []string
 	for _, n := range heard {
-		said = append(said, n.String())
 		known, isAdvised := errors.AsType[*advised](n.Err)
 		switch {
 		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice:
@@ -64,7 +63,7 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 			remedy = known.remedy
 		}
 	}
-	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.master, strings.Join(said, "; "))
+	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.master, summarize(heard))
 	spare := len(heard) - client.Majority(len(heard))
 	switch {
 	case wrong > spare:
@@ -77,6 +76,24 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 		return &protocol.CallError{Err: &advised{remedy: remedy, err: errors.New(text)}}
 	}
 	return &protocol.CallError{Err: errors.New(text)}
+}
+
+// summarize gives each answer once, with the sentinels that gave it.
+func summarize(heard []protocol.Naming) string {
+	var answers nodetext.Groups
+	for _, n := range heard {
+		if n.Err == nil {
+			answers.Add(n.Sentinel, "names "+n.Master)
+			continue
+		}
+		text := nodetext.WithoutAddress(n.Err.Error(), n.Err)
+		answers.Add(n.Sentinel, strings.TrimPrefix(text, ErrNotSent.Error()+": "))
+	}
+	said := make([]string, len(answers))
+	for i, a := range answers {
+		said[i] = a.Names(len(heard)) + ": " + a.Text
+	}
+	return strings.Join(said, "; ")
 }
 
 // smallestSetUp is the least number of sentinels of which a partition can leave a majority on the other side.

@@ -121,7 +121,7 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 func TestAdviceForALongTTLStopsNobody(t *testing.T) {
 	t.Parallel()
 	said := run(t, "acquire", "--ttl", "15m", "n").stderr
-	if !regexp.MustCompile("renewed.*namespace").MatchString(said) || strings.Contains(said, "reconfigure") {
+	if !regexp.MustCompile("(?s)renewed.*namespace").MatchString(said) || strings.Contains(said, "reconfigure") {
 		t.Fatal(said)
 	}
 	settings := regexp.MustCompile(`REDLOCK_\w+=\w+`).FindAllString(said, -1)

@@ -15,8 +15,8 @@ const failoverAddr = "FailoverClient"
 
 var (
 	errNil      = errors.New("it is nil")
-	errFailover = errors.New("a failover client does not expose its sentinels: pass its redis.FailoverOptions to goredis.NewFailover; " +
-		"Options.BestEffort accepts this client, but two processes may then hold a lock for up to a TTL after a failover")
+	errFailover = errors.New("a failover client does not expose its sentinels: pass its redis.FailoverOptions to goredis.NewFailover " +
+		"(only the less safe Options.BestEffort accepts it)")
 	errFailoverAmongOthers = errors.New("a failover client does not expose its master's name, so it must be the only client: " +
 		"pass the redis.FailoverOptions to goredis.NewFailover")
 	errNoCluster = errors.New("a client with ClusterSlots, for example from NewFailoverClusterClient, is not a Redis Cluster client: " +

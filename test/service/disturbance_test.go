@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -195,15 +194,9 @@ func TestAMasterThatBecomesAReplicaIsAnOutage(t *testing.T) {
 // Faults: F19.
 func TestAFlappingServerIsLoggedBriefly(t *testing.T) {
 	inBothModes(t, func(t *testing.T, bestEffort bool) {
-		dir := t.TempDir()
-		redis := fixture.StartRedis(t, 0)
-		redis.Add(redisserver.Options{Dir: dir, Args: []string{"--save", "3600 1"}})
+		redis := fixture.StartRedis(t, 1)
 		lk := open(t, redis.URLs(), redlock.Options{BestEffort: bestEffort})
-		fixture.Must(t, os.Mkdir(dir+"/dump.rdb", 0o700)) // no snapshot can be renamed to that
-		redis.Text(0, "BGSAVE")
-		await.True(t, patience, "the save fails", func() bool {
-			return strings.Contains(redis.Text(0, "INFO", "persistence"), "rdb_last_bgsave_status:err")
-		})
+		failSnapshot(redis, 0)
 		var requests sync.WaitGroup
 		for i := range 200 {
 			requests.Go(func() {
@@ -215,6 +208,11 @@ func TestAFlappingServerIsLoggedBriefly(t *testing.T) {
 		requests.Wait()
 		_ = lk.Close(t.Context()) // it writes out what was held back
 		wantBriefLog(t, lk.log, "MISCONF")
+		for line := range strings.Lines(lk.log.String()) {
+			if strings.Contains(line, "MISCONF") && strings.Contains(line, "node does not answer") {
+				t.Errorf("the server has answered: %s", line)
+			}
+		}
 	})
 }
 

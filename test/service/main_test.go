@@ -1,7 +1,7 @@
 //go:build unix
 
-// Package service tests the ordinary day of a service on real Redis: deploys, idle hours and brief
-// disturbances. It uses only the public API and the program in examples/orders.
+// Package service tests the ordinary day of a service on real servers: deploys, idle hours, brief
+// disturbances and the errors in its log. It uses only the public API and the program in examples/orders.
 package service
 
 import (

@@ -8,6 +8,8 @@ type CallError struct {
 	Sent bool
 	// Denied is true if the credentials do not allow what a lock needs.
 	Denied bool
+	// Busy is true if the server has answered, but refuses the call for now, as with a full disk.
+	Busy bool
 	// Mode is what the server runs as, if that is why it refused.
 	Mode string
 	// Misplaced says why the server does not fit the URL, and which URL would do if that is known.

@@ -14,9 +14,10 @@ func eventName(message string) string {
 // releasedEventNames maps log messages to the event names that scripts know them by. An event's name
 // is normally its message, so add an entry when you reword a message that has been released.
 var releasedEventNames = map[string]string{
-	"an even number of nodes tolerates no more failures than one node fewer would":                "with an even number of nodes no more may fail than with one node fewer",
-	"demo: using 5 nodes inside this process, so the lock does not exclude other processes":       "demo: 5 nodes inside this process, which exclude nobody else",
-	"no push messages from a node, so waiters in other processes are served first there":          "no push messages from a node: callers of other processes that wait there come first",
+	"an even number of nodes tolerates no more failures than one node fewer would":          "with an even number of nodes no more may fail than with one node fewer",
+	"demo: using 5 nodes inside this process, so the lock does not exclude other processes": "demo: 5 nodes inside this process, which exclude nobody else",
+	"no push messages from a node, so waiters in other processes are served first there":    "no push messages from a node: callers of other processes that wait there come first",
+	"node refuses requests": "node does not answer",
 	"node stays in quarantine until minimum holds can be copied":                                  "node stays in quarantine until kept names can be copied",
 	"the clock of a node jumped while no client was watching: the node is in quarantine":          "the clock of a node jumped while nobody looked: the node is in quarantine",
 	"the lock is free, but its previous holder may keep running for a while":                      "the lock is free, but a holder that still runs may go on for a while",

@@ -1,0 +1,48 @@
+package postgres
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// outage is an error that is not final.
+type outage struct{ error }
+
+func (o outage) Unwrap() error { return o.error }
+
+// pgx has no types for the parts of a failed connection, so these patterns match its text. Any other text stays
+// as it is.
+var (
+	// failureSeparator stands between the failures of two attempts.
+	failureSeparator = regexp.MustCompile("(?:; )?failed to connect to `[^`]*`:\\s*|\\s*\\n\\s*|; ")
+	// failureAtAddress has the address and the cause of one attempt.
+	failureAtAddress = regexp.MustCompile(`^(\S+:\d+|/\S+)(?: \(\S+\))?: (?:\w+ error: timeout: |dial error: (?:dial \w+ \S+ (?:connect: )?)?)?(.*)$`)
+)
+
+// Error gives each cause once, on one line. pgx writes a line for each address, and another for its attempt without TLS.
+func (o outage) Error() string {
+	var causes []string
+	addresses := make(map[string][]string)
+	for _, cause := range failureSeparator.Split(o.error.Error(), -1) {
+		if parts := failureAtAddress.FindStringSubmatch(cause); parts != nil {
+			cause = parts[2]
+			if !slices.Contains(addresses[cause], parts[1]) {
+				addresses[cause] = append(addresses[cause], parts[1])
+			}
+		}
+		if cause != "" && !slices.Contains(causes, cause) {
+			causes = append(causes, cause)
+		}
+	}
+	for i, cause := range causes {
+		switch at := addresses[cause]; {
+		case len(at) > 2:
+			causes[i] = fmt.Sprintf("%d hosts: %s", len(at), cause)
+		case len(at) > 0:
+			causes[i] = strings.Join(at, ", ") + ": " + cause
+		}
+	}
+	return strings.Join(causes, "; ")
+}
