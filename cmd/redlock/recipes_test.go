@@ -37,7 +37,7 @@ func TestLinesOfTheRecipesRun(t *testing.T) {
 	runEnv(t, env, "init")
 	runEnv(t, env, "--namespace", "long", "--max-ttl", "1h", "init")
 
-	cron := strings.NewReplacer("0 3 * * *  ", "", "0 3 * * *", farSchedule(), "/usr/local/bin/", "").Replace(recipeBlocks(t, "A nightly job", "cron"))
+	cron := strings.NewReplacer("0 3 * * *  ", "", "CRON_TZ=Europe/Berlin 0 3 * * *", farSchedule(), "/usr/local/bin/", "").Replace(recipeBlocks(t, "A nightly job", "cron"))
 	config := strings.Replace(recipeBlocks(t, "A nightly job", "yaml"), "redis://redis:6379", url, 1)
 	python := recipeBlocks(t, "From Python", "python") + `
 import multiprocessing

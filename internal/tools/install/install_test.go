@@ -66,6 +66,9 @@ func TestInstall(t *testing.T) {
 	testaid.OptIn(t, "make suite NAME=install")
 	t.Parallel()
 	repo := snapshot(t)
+	if recipe := dockerfile(t, repo); !strings.Contains(recipe, "@latest") { // once published, it needs the release below
+		checkImage(t, buildImage(t, recipe, repo, asReleased))
+	}
 	must(t, repo, asReleased, "go", "run", "./internal/tools/rename", "-module", modulePath)
 	if found, _ := command(repo, nil, "git", "grep", "-E", "published yet|^<!-- (until|once) published|go mod edit -replace", "--", "*.md"); found != "" {
 		t.Errorf("the manual still says that nothing is published:\n%s", found)
@@ -92,6 +95,7 @@ func TestInstall(t *testing.T) {
 	user := t.TempDir()
 	settings := userSettings(t, user, repo)
 	must(t, user, settings, "go", "install", modulePath+"/cmd/redlock@latest")
+	checkImage(t, buildImage(t, dockerfile(t, repo), repo, settings))
 	redlock := filepath.Join(user, "bin", "redlock")
 	noConfig := []string{"HOME=" + user, "XDG_CONFIG_HOME=" + user}
 	if got := must(t, user, noConfig, redlock, "version"); got != "redlock v0.1.0" {
