@@ -18,7 +18,7 @@ import (
 // such a table and keep its tokens. If two names have shared a row, stop their holders first, because
 // one of the names will start without a token.
 //
-//	ALTER TABLE redlock_gate ENGINE = InnoDB, ROW_FORMAT = DYNAMIC, CONVERT TO CHARACTER SET utf8mb4;
+//	ALTER TABLE redlock_gate ENGINE = InnoDB, ROW_FORMAT = DYNAMIC, CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;
 //	ALTER TABLE redlock_gate MODIFY resource VARBINARY(2048) NOT NULL;
 const MySQLSchema = `CREATE TABLE IF NOT EXISTS redlock_gate (
 	resource        VARBINARY(2048) NOT NULL PRIMARY KEY,
@@ -40,11 +40,29 @@ type rowQuerier interface {
 }
 
 // isMySQL asks the server, because MySQL and SQLite have the same Options. Only MySQL and MariaDB execute
-// a comment that begins with "!". They can answer as long as the connection works, so an error means
-// either another database or that the next statement on q fails too.
+// a comment that begins with "!". If they fail the statement, for example after KILL QUERY, their error
+// identifies them. Any other error means either another database or that the next statement on q fails too.
 func isMySQL(ctx context.Context, q rowQuerier) bool {
 	var executed bool
-	return q.QueryRowContext(ctx, "SELECT 0 /*! + 1 */").Scan(&executed) == nil && executed
+	err := q.QueryRowContext(ctx, "SELECT 0 /*! + 1 */").Scan(&executed)
+	return executed || errorNumber(err) != 0
+}
+
+// The numbers of MySQL's errors.
+const (
+	recordChanged = 1020
+	unknownColumn = 1054
+	deadlock      = 1213
+	noSavepoint   = 1305
+)
+
+// errorNumber returns the number of an error from MySQL, or 0. Without importing the driver, only the
+// error's text reveals it.
+func errorNumber(err error) (number int) {
+	for ; err != nil && number == 0; err = errors.Unwrap(err) {
+		_, _ = fmt.Sscanf(err.Error(), "Error %d", &number)
+	}
+	return number
 }
 
 // mysqlRow is a resource's row, which the transaction has locked.
@@ -137,19 +155,19 @@ func checkSnapshot(ctx context.Context, tx *sql.Tx, resource string, opened int6
 }
 
 // lostRace reports whether MySQL refused a statement so that another transaction could continue. That
-// happens to the waiters when a new row is rolled back (a deadlock, 1213), and at SERIALIZABLE with MariaDB's
-// innodb_snapshot_isolation when the row has changed (1020). Without importing the driver, only the
-// error's text reveals its number.
+// happens to the waiters when a new row is rolled back (a deadlock), and at SERIALIZABLE with MariaDB's
+// innodb_snapshot_isolation when the row has changed.
 func lostRace(err error) bool {
-	cause := errors.Unwrap(err) // without the resource's name
-	return cause != nil && (strings.HasPrefix(cause.Error(), "Error 1213") || strings.HasPrefix(cause.Error(), "Error 1020"))
+	number := errorNumber(err)
+	return number == deadlock || number == recordChanged
 }
 
 // checkStillOpen fails if the transaction that set the savepoint has ended. After a deadlock or a
 // statement such as CREATE TABLE, MySQL commits each further statement by itself and accepts COMMIT.
 func checkStillOpen(ctx context.Context, tx *sql.Tx) error {
-	if _, err := tx.ExecContext(ctx, "RELEASE SAVEPOINT redlock_gate"); err != nil {
+	_, err := tx.ExecContext(ctx, "RELEASE SAVEPOINT redlock_gate")
+	if errorNumber(err) == noSavepoint {
 		return fmt.Errorf("the transaction ended before the work did: %w", err)
 	}
-	return nil
+	return err
 }

@@ -263,6 +263,9 @@ func (g *Gate) open(ctx context.Context, tx *sql.Tx, resource string, c fence.Cl
 		mysql, err = true, openMySQL(ctx, tx, resource, c, mayHaveRead)
 	default:
 		err = g.openByUpdate(ctx, tx, resource, c)
+		if errorNumber(err) == unknownColumn { // which is how MySQL reads $1
+			err = fmt.Errorf("%w; on MySQL and MariaDB, set Options.Placeholders to sqlgate.Question", err)
+		}
 	}
 	if err != nil {
 		// Also if this fails, tx is done: at worst the connection is closed.

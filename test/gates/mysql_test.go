@@ -3,15 +3,20 @@
 package gates
 
 import (
+	"bytes"
 	"context"
 	"database/sql"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/go-sql-driver/mysql"
 
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
@@ -95,6 +100,64 @@ func TestMySQLTextColumn(t *testing.T) {
 			}
 			d.wantSeparate(t, pairs)
 		})
+	}
+}
+
+// TestMySQLConversionKeepsNamesApart that the old table tells apart, although the default collation does not.
+func TestMySQLConversionKeepsNamesApart(t *testing.T) {
+	t.Parallel()
+	for _, charset := range []string{"latin1", "utf8mb4 COLLATE utf8mb4_bin"} {
+		d := databaseKind{charset, mysqlWith(""), insertIgnore, sqlgate.Schema + " CHARACTER SET " + charset}.create(t)
+		d.exec(t, "INSERT INTO redlock_gate VALUES ('a', 5, 0, 1), ('ä', 9, 0, 1)")
+		d.exec(t, conversion(t)...)
+		fixture.Must(t, d.gate.Do(bounded(t), d.db, "a", 5, nothing))
+		if err := d.gate.Do(bounded(t), d.db, "ä", 8, nothing); !errors.Is(err, fence.ErrStale) {
+			t.Errorf("%s: the token was lost: %v", charset, err)
+		}
+	}
+}
+
+func TestMySQLWithTheDefaultOptionsNamesTheRightOnes(t *testing.T) {
+	t.Parallel()
+	err := sqlgate.New(nil).Do(bounded(t), defaultMySQL.create(t).db, "stock", 5, nothing)
+	if !strings.Contains(fmt.Sprint(err), "sqlgate.Question") {
+		t.Errorf("got %v, want a remedy", err)
+	}
+}
+
+// spoiltProbe is a connection on which the server fails the statement that identifies it, as after KILL QUERY.
+type spoiltProbe struct {
+	net.Conn
+	spoilt *atomic.Bool
+}
+
+func (c spoiltProbe) Write(packet []byte) (int, error) {
+	changed := bytes.Replace(packet, []byte("/*! + 1 */"), []byte("/*! + x */"), 1)
+	if !bytes.Equal(changed, packet) {
+		c.spoilt.Store(true)
+	}
+	return c.Conn.Write(changed)
+}
+
+// TestMySQLIsRecognisedByAnErrorToo, or the gate would use the statements that are unsafe there.
+func TestMySQLIsRecognisedByAnErrorToo(t *testing.T) {
+	t.Parallel()
+	d, config := textMySQL.create(t), mysql.NewConfig()
+	fixture.Must(t, d.db.QueryRow("SELECT database()").Scan(&config.DBName))
+	var spoilt atomic.Bool
+	config.User, config.Net, config.Addr = "root", "unix", mysqlSocket(t)
+	config.DialFunc = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, address)
+		return spoiltProbe{conn, &spoilt}, err
+	}
+	connector, err := mysql.NewConnector(config)
+	fixture.Must(t, err)
+	d.db = sql.OpenDB(connector)
+	defer d.db.Close()
+	fixture.Must(t, d.gate.Do(bounded(t), d.db, "job", 5, nothing))
+	d.wantUnsuitable(t, "JOB", `"job"`)
+	if !spoilt.Load() {
+		t.Error("the statement did not fail")
 	}
 }
 
@@ -214,6 +277,19 @@ func TestMySQLTransactionEndsUnderWork(t *testing.T) {
 		t.Errorf("got %v after %d runs, want an error after one", err, runs)
 	}
 	fixture.Must(t, <-opened)
+}
+
+// TestMySQLOtherFailuresAreNotBlamedOnTheTransaction, which is intact if work has only left a result unread.
+func TestMySQLOtherFailuresAreNotBlamedOnTheTransaction(t *testing.T) {
+	t.Parallel()
+	d := defaultMySQL.create(t)
+	err := d.gate.Do(bounded(t), d.db, "stock", 5, func(tx *sql.Tx) error {
+		_, err := tx.Query("SELECT value FROM stock")
+		return err
+	})
+	if err == nil || strings.Contains(err.Error(), "the transaction ended") {
+		t.Errorf("got %v, want only the driver's error", err)
+	}
 }
 
 // TestMySQLWaitEnds with the context or with the server's time limit.
