@@ -102,7 +102,7 @@ func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 		case v.Outcome == OutcomeGranted:
 		case v.Outcome == OutcomeQuarantined && slices.ContainsFunc(e.Reasons, describesQuarantine):
 			explained = true
-		case v.Err != nil && slices.ContainsFunc(e.Reasons, func(r error) bool { return strings.Contains(r.Error(), v.Err.Error()) }):
+		case v.Err != nil && e.quotesRefusal(v.Err):
 			explained = true
 			answered.Add(v.Node, string(v.Outcome))
 		case v.Err != nil:
@@ -117,6 +117,15 @@ func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 		return answered.LargestFirst(), true
 	}
 	return append(answered.LargestFirst(), pending...), false
+}
+
+// quotesRefusal reports whether a reason is the refusal that a node has answered with. A node's timeout is not
+// the caller's, although both may have the same text.
+func (e *QuorumError) quotesRefusal(nodeErr error) bool {
+	return slices.ContainsFunc(e.Reasons, func(reason error) bool {
+		isRefusal := errors.Is(reason, ErrUnfit) || errors.Is(reason, ErrMismatch)
+		return isRefusal && strings.Contains(reason.Error(), nodeErr.Error())
+	})
 }
 
 // describesQuarantine reports whether reason names the nodes that are in quarantine.
