@@ -308,8 +308,8 @@ type Waiter = backend.Waiter
 
 // Inspect returns the holder and the queue of the named lock, as far as a quorum of nodes can tell.
 //
-// On Redis, Inspect stores nothing on nodes that have never shown this Locker its own configuration. Once
-// a node has, the Locker also starts and ends quarantines, like one that acquires locks.
+// On Redis, a Locker that only inspects stores nothing until it has found its own configuration on a node.
+// From then on it starts and ends quarantines like any other client, unless it finds a different one.
 func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 	if err := lk.checkNameOpen(name); err != nil {
 		return Status{}, err

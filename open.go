@@ -170,7 +170,7 @@ func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 //
 // It is an alias of [backend.InitOptions], which explains when these fields are safe to use:
 //
-//	Force     bool // end the quarantine now; allows two holders if a lease is still held
+//	Force     bool // end the quarantine now, and ignore best-effort clients; safe only if no lease is held
 //	Durable   bool // mark the nodes as losing no data in a restart, which then causes no quarantine
 //	Forgetful bool // remove the durable mark
 type InitOptions = backend.InitOptions

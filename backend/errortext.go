@@ -123,7 +123,7 @@ func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 // the caller's, although both may have the same text.
 func (e *QuorumError) quotesRefusal(nodeErr error) bool {
 	return slices.ContainsFunc(e.Reasons, func(reason error) bool {
-		isRefusal := errors.Is(reason, ErrUnfit) || errors.Is(reason, ErrMismatch)
+		isRefusal := errors.Is(reason, ErrUnfit) || errors.Is(reason, ErrMismatch) || describesQuarantine(reason)
 		return isRefusal && strings.Contains(reason.Error(), nodeErr.Error())
 	})
 }

@@ -41,7 +41,6 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, han
 	if err := b.checkRequest(r); err != nil {
 		return nil, err
 	}
-	b.recordTTL(r.TTL)
 	part := report.PartOf(ctx)
 	return b.reporter.Acquire(r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}
@@ -71,6 +70,7 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (bac
 		}
 		if won {
 			w.unreturned = nil
+			b.recordTTL(r.TTL)
 			return l, nil
 		}
 	}

@@ -47,8 +47,8 @@ type Backend struct {
 	// background counts the running subscriptions and polls of quarantines.
 	background sync.WaitGroup
 
-	// longestAsked (best effort) is the longest TTL of a request so far, in milliseconds. It changes under mu.
-	longestAsked atomic.Int64
+	// longestGranted (best effort) is the longest TTL of a lease so far, in milliseconds. It changes under mu.
+	longestGranted atomic.Int64
 	// firstHellosAwaited is set once a caller has completed awaitFirstHellos.
 	firstHellosAwaited atomic.Bool
 	// quorumContacted is closed when contacted reaches the quorum.
@@ -73,8 +73,8 @@ type Backend struct {
 	clockCheck *clockCheck
 	// contacted counts the nodes whose first hello has ended, with or without a reply.
 	contacted int
-	// tracked counts the work outside the machine that Close waits for: admin calls, announcements,
-	// and clock records that are still to be stored.
+	// tracked counts the work outside the machine that Close waits for: admin calls, and clock
+	// records that are still to be stored.
 	tracked int
 	// drained is made by Close. It is closed once tracked is zero and the machine awaits no reply.
 	drained chan struct{}

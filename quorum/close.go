@@ -62,7 +62,7 @@ func (b *Backend) releaseUndelivered() {
 
 // signalIfDrained lets a waiting Close go on once nothing is in flight. b.mu is held.
 func (b *Backend) signalIfDrained() {
-	if b.drained != nil && b.tracked == 0 && !b.machine.Busy() {
+	if b.drained != nil && b.tracked == 0 && !b.awaitsAnnouncements() && !b.machine.Busy() {
 		close(b.drained)
 		b.drained = nil
 	}

@@ -161,6 +161,11 @@ func (p *peer) runHello(h protocol.Hello) {
 		p.settleSuspicion(h, reply)
 	}
 	p.endIdleHello()
+	p.repeatHelloIfDue()
+}
+
+// repeatHelloIfDue starts the hello that has had to wait for the one in flight. b.mu is held.
+func (p *peer) repeatHelloIfDue() {
 	if p.hello.newRecord != "" || p.hello.repeat {
 		p.startHello()
 	}

@@ -1,17 +1,16 @@
 package quorum
 
-import (
-	"example.com/redlock/internal/redis/protocol"
-)
+import "example.com/redlock/internal/redis/protocol"
 
 // A hello may begin a quarantine, and the client that ends the quarantine of a blank node stores its own
-// configuration there. An operator who only inspects a lock may well have the wrong settings. So until a
-// backend has been asked for a lock, or has found its configuration on some node, it sends a look instead:
-// a hello that changes nothing. The node gets no vote by that, but inspections, breaks and releases need none.
+// configuration there. An operator who only inspects a lock may well have the wrong settings. So a backend
+// that has never been asked for a lock sends a look instead, unless the nodes have shown that its settings are
+// right. A look is a hello that changes nothing. It gives the node no vote, but inspections, breaks and releases
+// need none.
 
 // onlyLooks reports whether the backend must leave the nodes as they are. A hello with best effort always does.
 func (b *Backend) onlyLooks() bool {
-	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.SawConf()
+	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.ConfIsCurrent()
 }
 
 // look sends h as a look, and reports whether that has taken the place of the hello. It has not if the
@@ -33,16 +32,17 @@ func (p *peer) look(h protocol.Hello) bool {
 	p.endHello(h, sent)
 	if err != nil {
 		p.reject(err)
-		return true
+	} else {
+		p.link.Clock.Forget() // the clock is not watched, because a jump would ask for a quarantine
+		p.observeClock(sent, reply, false)
+		p.markLookedAt()
 	}
-	p.link.Clock.Forget() // a blank node's clock is not watched: a jump would ask for a quarantine
-	p.observeClock(sent, reply, false)
-	p.markBlank()
+	p.repeatHelloIfDue()
 	return true
 }
 
 // lookIsRecent reports whether the node needs no look for now, although its link is not ready. b.mu is held.
 func (p *peer) lookIsRecent() bool {
 	b := p.backend
-	return p.blank && p.lastErr == nil && b.onlyLooks() && b.now.Sub(p.hello.lastSent) < refusedBackoff
+	return p.lookedAt && p.lastErr == nil && b.onlyLooks() && b.now.Sub(p.hello.lastSent) < refusedBackoff
 }

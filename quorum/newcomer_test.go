@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/memnode"
 )
 
@@ -184,7 +186,10 @@ func TestANewcomerIsRefusedInsteadOfTheService(t *testing.T) {
 				!strings.Contains(err.Error(), "--best-effort") || !strings.Contains(err.Error(), s.conflict) {
 				t.Errorf("the newcomer got %v", err)
 			}
-			if took := time.Since(began); !version04 && took > time.Second {
+			if len(err.Error()) > longestError {
+				t.Errorf("%d characters: %v", len(err.Error()), err)
+			}
+			if took := time.Since(began); took > 2*time.Second {
 				t.Errorf("the refusal took %v", took)
 			}
 			time.Sleep(pastQuarantine) // the newcomer is still running
@@ -308,21 +313,31 @@ func TestALeaseFromBeforeTheConfigurationIsNotShortened(t *testing.T) {
 
 // After a clock has gone back, a dead holder's lease still ends within MaxTTL.
 func TestALeaseFromAfterTheConfigurationIsShortened(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newBlankCluster(t)
-		_ = c.acquire(c.openBestEffort(), request10s).Release(t.Context())
-		c.open(nil).Init(t.Context(), backend.InitOptions{})
-		time.Sleep(5 * time.Second)
-		dead := c.open(nil)
-		c.acquire(dead, request10s)
-		_ = dead.Close(t.Context())
-		c.nodes[0].ShiftClock(-time.Hour)
-		began := time.Now()
-		c.acquire(c.open(nil), request10s)
-		if took := time.Since(began); took > pastQuarantine {
-			t.Errorf("took %v", took)
-		}
-	})
+	for name, c := range map[string]struct {
+		// earlier is held when the node gets its configuration, and later is the dead holder's.
+		earlier, later backend.Request
+		pause          time.Duration
+	}{
+		"at once":               {earlier: backend.Request{Name: "y", TTL: time.Second}, later: request10s},
+		"a reader":              {earlier: backend.Request{Name: "y", TTL: time.Second}, later: backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared}},
+		"beside a spared lease": {earlier: services[0].request, later: request10s, pause: 5 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			nodes := newBlankCluster(t)
+			nodes.acquire(nodes.openBestEffort(), c.earlier)
+			nodes.open(nil).Init(t.Context(), backend.InitOptions{Force: true})
+			time.Sleep(c.pause)
+			dead := nodes.open(nil)
+			nodes.acquire(dead, c.later)
+			_ = dead.Close(t.Context())
+			nodes.nodes[0].ShiftClock(-time.Hour)
+			began := time.Now()
+			nodes.acquire(nodes.open(nil), request10s)
+			if took := time.Since(began); took > pastQuarantine {
+				t.Errorf("%s: took %v", name, took)
+			}
+		})
+	}
 }
 
 // The service was refused before the restart, and must not take the nodes away from the checked clients.
@@ -408,5 +423,131 @@ func TestAnAnnouncementIsSentOnlyIfTheNodeLacksIt(t *testing.T) {
 				t.Errorf("%d hellos, want %d", hellos.Load(), want)
 			}
 		}
+	})
+}
+
+// A reclaim leaves no counter behind.
+func TestAReclaimedLeaseIsProtected(t *testing.T) {
+	for _, force := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c, s := newBlankCluster(t), services[0]
+			held := c.acquire(s.open(c, true), s.request)
+			c.nodes[0].Restart(false)
+			time.Sleep(5 * time.Second)
+			rival := c.open(nil)
+			if state := rival.Init(t.Context(), backend.InitOptions{Force: force})[0]; (state.Err == nil) != force {
+				t.Errorf("forced: %v: %+v", force, state)
+			}
+			_, _ = try(t, rival)
+			if _, left, _ := c.nodes[0].Get("redlock:{import}"); left < time.Until(held.Deadline()) {
+				t.Errorf("forced: %v: the lease has %v left", force, left)
+			}
+		})
+	}
+}
+
+func TestATTLThatWasRefusedIsNotAnnounced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 1)
+		service := c.openBestEffort()
+		_ = c.acquire(service, request10s).Release(t.Context())
+		if _, err := service.Acquire(t.Context(), services[0].request); !errors.Is(err, backend.ErrMismatch) {
+			t.Fatal(err)
+		}
+		c.nodes[0].Restart(false)
+		time.Sleep(5 * time.Second)
+		c.acquire(c.open(nil), request10s)
+	})
+}
+
+func TestOnlyAServiceThatStillRunsKeepsNewcomersOut(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankCluster(t)
+		runOnce := func(b *Backend, r backend.Request) error {
+			defer b.Close(t.Context())
+			l, err := b.Acquire(t.Context(), r)
+			if err != nil {
+				return err
+			}
+			return l.Release(t.Context())
+		}
+		for range 3 {
+			_ = runOnce(c.openBestEffort(), services[0].request)
+			time.Sleep(week)
+			if err := runOnce(c.open(nil), request10s); !errors.Is(err, backend.ErrQuarantined) {
+				t.Fatalf("beside a weekly job: %v", err)
+			}
+		}
+		time.Sleep(week)
+		if err := runOnce(c.open(nil), request10s); err != nil {
+			t.Errorf("after the job has stopped: %v", err)
+		}
+	})
+}
+
+func TestAConflictThatASearchHasFoundIsRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankCluster(t), services[0]
+		held := c.acquire(s.open(c, true), s.request)
+		first := c.open(nil)
+		_, _ = first.Acquire(t.Context(), request10s)
+		_ = errors.Join(first.Close(t.Context()), held.Release(t.Context()))
+		if _, err := c.open(nil).Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrQuarantined) {
+			t.Errorf("between two leases of the service: %v", err)
+		}
+	})
+}
+
+func TestTheSearchCoversALargeDatabase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankCluster(t), services[2]
+		for i := range 12 * membership.ScanCount {
+			c.nodes[0].Set(fmt.Sprint("cache/", i), "value", 0)
+		}
+		c.acquire(s.open(c, true), s.request)
+		c.delay(200 * time.Millisecond)
+		if _, err := c.open(nil).Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrQuarantined) {
+			t.Errorf("the newcomer got %v", err)
+		}
+	})
+}
+
+func TestCloseDoesNotWaitToAnnounceToAFrozenNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankNodes(t, 3)
+		b := c.openBestEffort()
+		_ = c.acquire(b, request10s).Release(t.Context())
+		synctest.Wait()
+		c.nodes[2].Freeze()
+		defer c.nodes[2].Thaw()
+		_ = c.acquire(b, services[0].request).Release(t.Context())
+		began := time.Now()
+		_ = b.Close(t.Context())
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("took %v", took)
+		}
+	})
+}
+
+// Scripts spare shared leases for as long as the longest TTL lasts.
+func TestScriptsKnowTheLongestTTL(t *testing.T) {
+	if protocol.LongestTTL != option.LongestTTL.Milliseconds() {
+		t.Errorf("scripts assume %d ms, but options allow %v", protocol.LongestTTL, option.LongestTTL)
+	}
+}
+
+func TestAServiceOf04WithShortLeasesIsNoticed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankCluster(t), services[0]
+		service := s.open(c, true)
+		_ = c.acquire(service, s.request).Release(t.Context())
+		_, _ = try(t, c.open(nil))
+		time.Sleep(10 * time.Second)
+		held := c.acquire(service, s.request)
+		time.Sleep(2 * time.Second)
+		_ = held.Release(t.Context())
+		time.Sleep(pastQuarantine)
+		c.acquire(s.open(c, true), s.request)
 	})
 }

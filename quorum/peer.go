@@ -20,7 +20,7 @@ import (
 //	state        the hello found                set by           shown by
 //	voting       a fit node of ours             accept           link.Ready()
 //	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
-//	blank        no configuration (look.go)     markBlank        blank
+//	looked at    it only looked: see look.go    markLookedAt     lookedAt
 //	refused      a node that may not vote       reject           refusal != nil
 //	down         no answer                      reject           lastErr != nil
 //
@@ -56,8 +56,8 @@ type peer struct {
 	// settlesBy is when the node should vote again after a reconnect without a sign of loss.
 	settlesBy monotime.Instant
 
-	// blank is set if the last hello was a look, which has found no configuration.
-	blank bool
+	// lookedAt is set if the last hello was a look. The node may have forgotten leases then.
+	lookedAt bool
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
 	// wasAccepted is set once a hello has accepted the node.
@@ -129,7 +129,7 @@ func (p *peer) accept(r protocol.HelloReply) {
 		p.reportAccepted()
 	}
 	p.clearFailures()
-	p.blank = false
+	p.lookedAt = false
 	p.wasAccepted = true
 	p.demotedAt = 0
 	if quarantined {
@@ -143,10 +143,11 @@ func (p *peer) accept(r protocol.HelloReply) {
 	p.checkAnnouncement(r)
 }
 
-// markBlank handles a look that has found a fit node without a configuration. b.mu is held.
-func (p *peer) markBlank() {
+// markLookedAt handles a look that has found a fit node without another configuration. b.mu is held.
+func (p *peer) markLookedAt() {
+	p.quarantine = nil
 	p.clearFailures()
-	p.blank = true
+	p.lookedAt = true
 	p.markUp()
 	p.backend.machine.Refuse(p.backend.now, p.Index, true)
 }
@@ -164,7 +165,7 @@ func (p *peer) clearFailures() {
 func (p *peer) reject(err error) {
 	b := p.backend
 	p.ForgetServer()
-	p.blank = false
+	p.lookedAt = false
 	err = membership.AsRefusal(err)
 	p.recordDemotion(err)
 	readOnly := errors.Is(err, errRefusesWrites) || p.isDemoted(err)

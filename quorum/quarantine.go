@@ -65,6 +65,8 @@ func (p *peer) pollQuarantine(ctx context.Context) {
 	length, over := b.quarantineOver(q)
 	if !changed && over && reply.Credit >= length.Milliseconds() {
 		changed = p.Lift(ctx, q, length.Milliseconds(), p.mayLift)
+	} else if !changed && !b.isClosed() {
+		p.SampleLeases(ctx, q)
 	}
 	if changed && !b.isClosed() { // a hello would hold Close up
 		p.startHelloAfterChange()
@@ -78,7 +80,7 @@ func (p *peer) beginPoll() *membership.Quarantine {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	stopTimer(&p.pollTimer)
-	if p.quarantine == nil || b.isShutDown() {
+	if p.quarantine == nil || b.isShutDown() || b.onlyLooks() {
 		return nil
 	}
 	p.schedulePoll()

@@ -55,28 +55,32 @@ func (s bestEffortService) start(t *testing.T, url string) (*redlock.Locker, *re
 type mistake struct {
 	// args may have HANDLE for a handle of the service, and PORT for a free port.
 	args string
-	// staysUp is set if the command runs until it gets a signal.
+	// code is its exit code. A command that staysUp gets TERM first.
+	code    int
 	staysUp bool
 }
 
+// anyCode is for a command whose result depends on the service, or on how far it got.
+const anyCode = -1
+
 var mistakes = []mistake{
-	{args: "run import true"},
-	{args: "run -n --slots 2 other true"},
-	{args: "lead import true", staysUp: true},
-	{args: "acquire import"},
-	{args: "extend HANDLE"},
-	{args: "release HANDLE"},
-	{args: "status"},
+	{args: "run import true", code: 69},
+	{args: "run -n --slots 2 other true", code: 69},
+	{args: "lead import true", code: 143, staysUp: true},
+	{args: "acquire import", code: 69},
+	{args: "extend HANDLE", code: 69},
+	{args: "release HANDLE", code: anyCode},
+	{args: "status", code: 69},
 	{args: "status import"},
-	{args: "status --free --slots 2 import"},
+	{args: "status --free --slots 2 import", code: 69},
 	{args: "list"},
 	{args: "break other"},
 	{args: "up --nodes 1 --port PORT", staysUp: true},
-	{args: "init"},
-	{args: "init --reconfigure"},
-	{args: "doctor"},
+	{args: "init", code: 78},
+	{args: "init --reconfigure", code: 64},
+	{args: "doctor", code: 69},
 	{args: "monitor --listen 127.0.0.1:0", staysUp: true},
-	{args: "delay-start true", staysUp: true},
+	{args: "delay-start true", code: anyCode, staysUp: true},
 	{args: "completion bash"},
 	{args: "version"},
 	{args: "help"},
@@ -118,18 +122,22 @@ func (s bestEffortService) outlasts(t *testing.T, url string, m mistake) {
 	env := []string{"REDLOCK_NODES=" + url}
 	args := strings.Fields(strings.NewReplacer("HANDLE", handle, "PORT", cliproc.FreePorts()).Replace(m.args))
 
+	var r result
 	if m.staysUp {
 		p := startEnv(t, env, args...)
 		<-time.After(pastQuarantine + 5*time.Second) // a monitor needs some seconds to begin
 		if !p.Ended() {
 			p.Signal(syscall.SIGTERM)
 		}
-		p.Wait()
+		r = result{code: p.Wait(), stderr: p.Stderr.String()}
 	} else {
 		runEnv(t, env, args...)
 		<-time.After(pastQuarantine)
-		runEnv(t, env, args...) // this one could end a quarantine
-		runEnv(t, env, args...) // and this one could shorten the lease
+		runEnv(t, env, args...)     // this one could end a quarantine
+		r = runEnv(t, env, args...) // and this one could shorten the lease
+	}
+	if r.code != m.code && (m.code != anyCode || r.code == 64) {
+		t.Errorf("%+v, want exit code %d", r, m.code)
 	}
 
 	deadline := lease.Deadline()
@@ -161,7 +169,7 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 			{"run import true", 69, "--best-effort"},
 			{"status", 69, "--best-effort"}, // now in quarantine
 			{"doctor", 69, "--best-effort"},
-			{"init --force", 0, "from now on they are refused"},
+			{"init --force", 0, "from now on they refuse"},
 		} {
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, strings.Fields(c.args)...)
 			said := r.stdout + r.stderr

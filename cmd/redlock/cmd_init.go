@@ -97,7 +97,7 @@ func (a *app) initCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.SortFlags = false
-	flags.BoolVar(&f.Force, "force", false, "end quarantines immediately; safe only if no client holds a lock (Redis only)")
+	flags.BoolVar(&f.Force, "force", false, "end quarantines immediately, and ignore best-effort clients; safe only if no client holds a lock (Redis only)")
 	flags.BoolVar(&f.Durable, "durable", false, "mark the nodes as keeping all data across restarts (Redis only)")
 	flags.BoolVar(&f.reconfigure, "reconfigure", false, "replace the stored configuration; not with --force or --durable (Redis only)")
 	flags.StringVar(&f.old, "old", "", "comma-separated `URLs` of the nodes to remove; needs --reconfigure")

@@ -23,6 +23,9 @@ prints its URL and runs until Ctrl-C or TERM. It starts even if the store is una
 All viewers share one poll of the store. On PostgreSQL, etcd and ZooKeeper the poll acquires
 and releases a test lock, as doctor does.
 
+On Redis, a monitor that has found its own configuration on the servers starts and ends the
+quarantine after a restart. Give it all of your clients' settings, including counter-only.
+
 There is no access control. Any client that can reach the address can see all lock names,
 their owners and the nodes. The page never shows passwords or handles.`
 

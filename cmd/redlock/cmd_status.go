@@ -91,7 +91,7 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 		return err
 	}
 	if st.NeedsBestEffort() && a.wantsAdvice() {
-		defer a.console.Advise("The server is in use with best effort, so add --best-effort and the other settings of its clients.")
+		defer a.console.Advise("If the server is in use with best effort, add --best-effort and the other settings of its clients.")
 	}
 	return a.answer(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
 }

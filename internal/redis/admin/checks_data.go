@@ -90,10 +90,11 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 
 // inUseFinding returns the finding for a blank node that clients with best effort use. err is or wraps inUse.
 func inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
-	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; docs/redis.md explains how to switch to the checked mode")
-	v.Text = membership.InUseText
-	if inUse.Refuses() {
-		v.Text += ", and " + inUse.Consequence()
+	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; if you mean to use the checked mode, see "+
+		"docs/redis.md#checked-clients-on-the-same-server")
+	v.Text = inUse.Cause()
+	if q, ok := errors.AsType[*membership.QuarantinedError](err); ok {
+		v.Text = (&membership.QuarantinedError{Why: v.Text, Left: q.Left}).Error()
 	}
 	return v
 }

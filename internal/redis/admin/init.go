@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Init declares new nodes, so that they vote at once. That is safe only if no node has ever held a
@@ -49,6 +50,11 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 		return protocol.IntentDeclareNew
 	})
+	wait.Each(o.Members, func(m *membership.Member) {
+		if states[m.Index].Standing == string(protocol.StandingNew) {
+			m.EndSparing(ctx)
+		}
+	})
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
 		s := &states[i]
@@ -68,17 +74,27 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	return states
 }
 
-// initSearchTimeout bounds the search for the leases of clients with best effort.
-const initSearchTimeout = 5 * time.Second
+// shutOutError is why Init has changed nothing. It is an ErrMismatch.
+type shutOutError struct{ inUse *membership.InUseError }
+
+func (e shutOutError) Error() string {
+	return e.inUse.Cause() + "; use init --force only if they have stopped and no lock is held"
+}
+
+func (shutOutError) Unwrap() error { return backend.ErrMismatch }
+
+// UsedWithBestEffort lets the command tell this error from other mismatches.
+func (shutOutError) UsedWithBestEffort() {}
 
 // checkBestEffortUse returns an error if our configuration would shut out clients with best effort, unless
 // force is set. It warns of all others, because some may not have said what they need.
 func (o *Operator) checkBestEffortUse(ctx context.Context, force bool) error {
-	inUse := o.SearchInUse(ctx, initSearchTimeout)
-	if inUse.Refuses() && !force {
-		return &backend.MismatchError{Text: fmt.Sprintf("%s, and %s; once they have stopped, run init --force", membership.InUseText, inUse.Consequence())}
+	if !force {
+		if inUse := o.SearchInUse(ctx); inUse.Refuses() {
+			return shutOutError{inUse}
+		}
 	}
-	if inUse != nil {
+	if o.GrantedWithoutConf() {
 		o.warnOfBestEffort()
 	}
 	return nil
@@ -86,8 +102,8 @@ func (o *Operator) checkBestEffortUse(ctx context.Context, force bool) error {
 
 // warnOfBestEffort logs what our configuration demands of the clients with best effort that have used the nodes.
 func (o *Operator) warnOfBestEffort() {
-	o.Logger.Warn("redlock: clients with best effort have used these servers; from now on they are refused unless they have "+
-		"the same settings and their TTL is at most max-ttl", "max_ttl", o.MaxTTL)
+	o.Logger.Warn("redlock: these servers have granted locks before; from now on they refuse clients with best effort "+
+		"that have other settings, or a TTL above max-ttl", "max_ttl", o.MaxTTL)
 }
 
 // initBestEffort is Init with best effort, which stores nothing about the nodes.

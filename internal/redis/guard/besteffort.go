@@ -13,7 +13,7 @@ func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	return update(s, func(n *Node) protocol.HelloReply {
 		v := n.view()
 		if h.Intent == protocol.IntentAnnounce && v.blank() {
-			n.BestEffort = protocol.ParseBestEffortUse(n.BestEffort).With(h.Conf).String()
+			n.BestEffort = protocol.ParseBestEffortUse(n.BestEffort, n.Time).With(h.Conf, n.Time).String()
 		}
 		return n.bestEffortReply(h.Conf, v)
 	})
@@ -47,9 +47,11 @@ func (n *Node) bestEffortUse(v view, sawConf bool) protocol.BestEffortUse {
 	if !v.blank() {
 		return protocol.BestEffortUse{}
 	}
-	use := protocol.ParseBestEffortUse(n.BestEffort)
+	use := protocol.ParseBestEffortUse(n.BestEffort, n.Time)
 	onlyCounters := n.Counter > 0 && n.Guard == "" && n.Note == ""
-	use.Seen = use.Seen || onlyCounters && !sawConf
+	if !use.Seen() && onlyCounters && !sawConf {
+		use.At = n.Time
+	}
 	return use
 }
 
@@ -57,10 +59,9 @@ func (n *Node) bestEffortUse(v view, sawConf bool) protocol.BestEffortUse {
 const swapTime = 2_000_000
 
 // adopt prepares a blank node for a configuration. Leases that it has granted until now may rightly
-// exceed MaxTTL, so it records how to recognise them, and scripts do not shorten them.
+// exceed MaxTTL, so it records how to recognise them, and scripts do not shorten them. A node without
+// counters may have such leases too, because a reclaim does not count.
 func (n *Node) adopt() {
-	if n.Counter > 0 {
-		n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+swapTime, 10)
-	}
+	n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+swapTime, 10)
 	n.BestEffort = ""
 }

@@ -71,6 +71,10 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 		n.finishUpgrade(h.Nonce)
 	case protocol.IntentMarkDurable:
 		n.setDurable(h.Conf, true)
+	case protocol.IntentEndSparing:
+		if h.Suspect == n.Guard {
+			n.Adopted = ""
+		}
 	}
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
@@ -170,7 +174,7 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 		Time: n.Time, Guard: v.text, ByClock: n.ByClock != "", Record: n.Record, History: n.History,
 		Durable: log != unmarked, Unlogged: log == unlogged,
 		Life: p.life(), RunID: p.RunID, Version: p.Version, Role: p.Role, Master: p.Master, Mode: p.Mode,
-		Memory: p.Memory, Term: p.Term, Counter: n.Counter,
+		Memory: p.Memory, Term: p.Term, Counter: n.Counter, Spares: n.Adopted != "",
 	}
 }
 

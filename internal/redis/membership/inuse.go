@@ -13,35 +13,31 @@ import (
 // A checked client that gave a blank node its configuration could therefore stop a running service. It
 // gives way to such clients, unless it was there before them.
 
-const (
-	// InUseText says that clients with best effort use a node that has no configuration.
-	InUseText = "the server is in use with best effort"
-	// whyInUse is the cause of a quarantine on such a node, with the remedy for the usual mistake.
-	whyInUse = InUseText + ", so add --best-effort"
-)
-
 // InUseError is why a blank node that clients with best effort use gives a checked client no vote. It is an
 // ErrQuarantined, like the error of every other blank node.
 type InUseError struct {
-	// Conflict describes the clients that our configuration would shut out. It is empty if none are known.
-	Conflict string
+	use protocol.BestEffortUse
+	// conflict describes the clients that our configuration would shut out. It is empty if none are known.
+	conflict string
 }
 
-// Error returns the cause and the remedy.
-func (e *InUseError) Error() string {
-	if !e.Refuses() {
-		return whyInUse
+// Error returns the cause, and the remedy for the usual mistake.
+func (e *InUseError) Error() string { return e.Cause() + ", so add --best-effort" }
+
+// Cause returns the text without the remedy.
+func (e *InUseError) Cause() string {
+	switch {
+	case e.Refuses():
+		return "the server is in use with best effort, and the checked mode would shut out clients with " + e.conflict
+	case e.use.Known():
+		return "the server is in use with best effort"
 	}
-	return whyInUse + ": " + e.Consequence()
+	return "the server seems to be in use with best effort" // a checked client's frames can look the same
 }
 
-// Refuses reports whether e has a Conflict, so that the quarantine does not end. e may be nil.
-func (e *InUseError) Refuses() bool { return e != nil && e.Conflict != "" }
-
-// Consequence says what our configuration would do. It needs a Conflict.
-func (e *InUseError) Consequence() string {
-	return "the checked mode would shut out clients with " + e.Conflict
-}
+// Refuses reports whether our configuration would shut clients out, so that the quarantine does not end.
+// e may be nil.
+func (e *InUseError) Refuses() bool { return e != nil && e.conflict != "" }
 
 // Unwrap returns ErrQuarantined.
 func (e *InUseError) Unwrap() error { return backend.ErrQuarantined }
@@ -58,11 +54,12 @@ func (ro *Roster) InUse() *InUseError {
 	}
 	var found *InUseError
 	for _, m := range ro.Members {
-		if use := m.lastShown().use; use.Seen {
-			if conflict := ro.conflictWith(use); conflict != "" {
-				return &InUseError{Conflict: conflict}
-			}
-			found = &InUseError{}
+		use := m.lastShown().use
+		switch e := ro.inUseError(use); {
+		case e.Refuses():
+			return e
+		case use.Known(), use.Seen() && found == nil:
+			found = e
 		}
 	}
 	if ro.SawConf() { // the nodes have lost it, and it would shut out none of these clients
@@ -79,42 +76,72 @@ func (ro *Roster) cameFirst() bool {
 	return ro.BestEffort || stillShown || ro.SawConf() && ro.AskedForLock.Load()
 }
 
-// conflictWith describes the clients of use that our configuration would shut out, or returns "".
-func (ro *Roster) conflictWith(use protocol.BestEffortUse) string {
+// ConfIsCurrent reports whether a node has shown our configuration, and none has last shown another that may
+// have replaced it.
+func (ro *Roster) ConfIsCurrent() bool {
+	own := ro.ownConf.Load()
+	return own != nil && !slices.ContainsFunc(ro.Members, func(m *Member) bool {
+		other := m.lastShown().otherConf
+		return other != nil && other.Epoch >= own.Epoch
+	})
+}
+
+// inUseError compares our configuration with what the clients of use need.
+func (ro *Roster) inUseError(use protocol.BestEffortUse) *InUseError {
+	e := &InUseError{use: use}
 	theirs := use.Needs
 	theirs.MaxTTL = ro.Conf.MaxTTL
 	switch {
 	case !use.Known():
-		return ""
 	case theirs.Plain && !ro.Conf.Plain:
-		return "plain keys"
+		e.conflict = "plain keys"
 	case !theirs.Plain && ro.Conf.Plain:
-		return "namespaced keys"
+		e.conflict = "namespaced keys"
 	case use.Needs.MaxTTL > ro.Conf.MaxTTL:
-		return fmt.Sprint("a TTL of ", time.Duration(use.Needs.MaxTTL)*time.Millisecond)
+		e.conflict = fmt.Sprint("a TTL of ", time.Duration(use.Needs.MaxTTL)*time.Millisecond)
 	case use.Mixed || !ro.Conf.Accepts(theirs.String()):
-		return "other settings"
+		e.conflict = "other settings"
 	}
-	return ""
+	return e
 }
 
 // shownUse is what a node's last hello says about who uses it.
 type shownUse struct {
 	// ownConf is set if the node has our configuration.
 	ownConf bool
-	use     protocol.BestEffortUse
-	// hasCounted is set if the node is blank, but has been asked for locks.
-	hasCounted bool
+	// otherConf is another one that the node has, or had until it became blank.
+	otherConf *protocol.Conf
+	blank     bool
+	// hasGranted is set if the node is blank, but has counters.
+	hasGranted bool
+	use        protocol.BestEffortUse
+}
+
+// needsUnknown reports whether the node has clients with best effort, of which none has said what it needs.
+func (s shownUse) needsUnknown() bool { return s.use.Seen() && !s.use.Known() }
+
+// GrantedWithoutConf reports whether the nodes may have served clients with best effort, although InUse
+// need not be sure enough to say so.
+func (ro *Roster) GrantedWithoutConf() bool {
+	return !ro.cameFirst() && slices.ContainsFunc(ro.Members, func(m *Member) bool {
+		shown := m.lastShown()
+		return shown.hasGranted || shown.use.Seen()
+	})
 }
 
 // recordUse sets m.shown from a reply.
 func (m *Member) recordUse(r protocol.HelloReply) {
-	blank := protocol.Heeded(r.Guard).Conf == protocol.NoConf
-	m.shown.Store(&shownUse{
-		ownConf:    !blank && r.Standing != protocol.StandingMismatch,
-		use:        r.BestEffortUse,
-		hasCounted: blank && r.Counter > 0,
-	})
+	conf := ConfOf(protocol.Heeded(r.Guard).Conf)
+	shown := shownUse{blank: conf == nil, hasGranted: conf == nil && r.Counter > 0, use: r.BestEffortUse}
+	switch {
+	case shown.blank:
+		shown.otherConf = m.lastShown().otherConf
+	case r.Standing == protocol.StandingMismatch:
+		shown.otherConf = conf
+	default:
+		shown.ownConf = true
+	}
+	m.shown.Store(&shown)
 }
 
 // lastShown returns the zero value if the node has not answered yet.

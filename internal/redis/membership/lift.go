@@ -72,6 +72,9 @@ func (m *Member) Lift(
 	if err != nil {
 		return false
 	}
+	if reply.Lifted && (q.Blank || reconfigured) {
+		m.EndSparing(ctx)
+	}
 	return reply.Lifted || !reply.Known
 }
 
@@ -113,35 +116,6 @@ func (m *Member) mayAdopt(ctx context.Context, q *Quarantine, others []client.To
 		m.roster.Logger.Warn("redlock: node stays in quarantine", "node", m.Node.Name(), "reason", err)
 	}
 	return err == nil
-}
-
-const (
-	// searchTimeout bounds the search for leases before a lift, which a client finishes before it closes.
-	searchTimeout = RequestTimeout / 2
-	// searchInterval is the least time between two such searches. A lift that is refused is tried every second.
-	searchInterval = 30 * time.Second
-)
-
-// checkInUse updates q.inUse, because clients with best effort may have arrived during the quarantine. It
-// reports false if it could not tell. The caller holds q.lifting.
-func (m *Member) checkInUse(ctx context.Context, q *Quarantine) bool {
-	ro := m.roster
-	hello, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, ro.NewHello(protocol.IntentReadOnly))
-	if err != nil {
-		return false
-	}
-	m.recordUse(hello)
-	if known := ro.InUse(); known.Refuses() {
-		q.inUse = known
-	} else if age := time.Duration(hello.Time-q.searchedAt) * time.Microsecond; q.searchedAt == 0 || age.Abs() >= searchInterval {
-		found := ro.SearchInUse(ctx, searchTimeout)
-		if ctx.Err() != nil {
-			return false
-		}
-		q.inUse = found
-		q.searchedAt = hello.Time
-	}
-	return true
 }
 
 // tokenReports asks all nodes except m for their reports, concurrently. That of m is the zero report.

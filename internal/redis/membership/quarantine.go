@@ -55,9 +55,9 @@ type Quarantine struct {
 	nodeTime atomic.Int64
 	// lifting is a semaphore that Lift holds. It guards the fields below.
 	lifting chan struct{}
-	// inUse is the result of the last SearchInUse, and searchedAt the node's time then, or zero.
+	// inUse is the result of the last SearchInUse, which is not repeated before nextSearch.
 	inUse      *InUseError
-	searchedAt int64
+	nextSearch time.Time
 	// restoreWarned is set once a failure to copy the kept names has been logged.
 	restoreWarned bool
 }
@@ -155,6 +155,9 @@ func (m *Member) QuarantineRecord(q *Quarantine, why error, allBlank bool) (mess
 	attrs = []any{"node", m.Node.Name()}
 	if e, ok := errors.AsType[*QuarantinedError](why); ok && allBlank && e.undeclared != nil && e.Left > 0 {
 		return undeclaredError{m.roster}.logMessage(e.Left), append(attrs, "reason", undeclaredReason{})
+	}
+	if _, inUse := errors.AsType[*InUseError](why); inUse {
+		return "redlock: node does not vote, because it has no configuration", append(attrs, "reason", why)
 	}
 	return "redlock: node does not vote, " + q.logReason(), append(attrs, "reason", why)
 }

@@ -176,6 +176,7 @@ func introduced(t *testing.T) *Node {
 	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentDeclareNew}, now); h.Standing != protocol.StandingNew || h.Guard != ourGuard {
 		t.Fatalf("%+v", h)
 	}
+	n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentEndSparing, Suspect: ourGuard}, now)
 	return n
 }
 

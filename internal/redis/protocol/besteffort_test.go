@@ -9,27 +9,33 @@ func TestBestEffortUseSumsUpItsClients(t *testing.T) {
 	otherAddress.Members = MembersHash([]string{"b"})
 	plain.Plain = true
 
-	use := ParseBestEffortUse("")
+	stored := ""
 	for _, step := range []struct {
+		what string
 		add  Conf
+		now  int64
 		want BestEffortUse
 	}{
-		{client, BestEffortUse{Seen: true, Needs: client}},
-		{longer, BestEffortUse{Seen: true, Needs: longer}},
-		{otherAddress, BestEffortUse{Seen: true, Needs: longer}},
-		{plain, BestEffortUse{Seen: true, Needs: longer, Mixed: true}},
-		{client, BestEffortUse{Seen: true, Needs: longer, Mixed: true}},
+		{"the first client", client, 1, BestEffortUse{At: 1, Needs: client}},
+		{"a longer TTL", longer, 2, BestEffortUse{At: 2, Needs: longer}},
+		{"one node under another address", otherAddress, 3, BestEffortUse{At: 2, Needs: longer}},
+		{"other settings", plain, 4, BestEffortUse{At: 4, Needs: longer, Mixed: true}},
+		{"no refresh by a client that needs less", client, 2 * day, BestEffortUse{At: 4, Needs: longer, Mixed: true}},
+		{"a refresh", longer, 2 * day, BestEffortUse{At: 2 * day, Needs: longer}},
+		{"a week later", client, 10 * day, BestEffortUse{At: 2 * day, Needs: longer}},
+		{"expired", client, 12 * day, BestEffortUse{At: 12 * day, Needs: client}},
 	} {
-		if use = ParseBestEffortUse(use.With(step.add).String()); use != step.want {
-			t.Errorf("with %v: %+v, want %+v", step.add, use, step.want)
+		stored = ParseBestEffortUse(stored, step.now).With(step.add, step.now).String()
+		if got := ParseBestEffortUse(stored, step.now); got != step.want {
+			t.Errorf("%s: %+v, want %+v", step.what, got, step.want)
 		}
 	}
 }
 
-func TestAnUnreadableBestEffortUseHasUnknownNeeds(t *testing.T) {
-	for _, stored := range []string{"?", "text", "text mixed"} {
-		if use := ParseBestEffortUse(stored); use != (BestEffortUse{Seen: true}) || use.String() != "?" {
-			t.Errorf("%q: %+v", stored, use)
+func TestUnreadableNeedsAreUnknown(t *testing.T) {
+	for stored, want := range map[string]string{"7 ?": "7 ?", "7 text mixed": "7 ?", "text": "", "": ""} {
+		if got := ParseBestEffortUse(stored, 8).String(); got != want {
+			t.Errorf("%q: %q, want %q", stored, got, want)
 		}
 	}
 }

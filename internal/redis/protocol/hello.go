@@ -32,6 +32,9 @@ const (
 	// IntentUpgrade is IntentCheck, but first upgrades a node of protocol 1. The rest of its
 	// configuration stays. To every other intent such a node is StandingMismatch.
 	IntentUpgrade
+	// IntentEndSparing lets scripts shorten every lease above MaxTTL, if the node still shows Hello.Suspect:
+	// it was seen to have no such lease from before it had a configuration.
+	IntentEndSparing
 	// IntentAnnounce (best effort) adds the client to the BestEffortUse of a node that has no configuration.
 	// The MaxTTL of Hello.Conf is the longest TTL that the client has asked for.
 	IntentAnnounce
@@ -55,7 +58,7 @@ type Hello struct {
 	// hexadecimal digits.
 	Nonce string
 	// Suspect is the guard that is to be distrusted (IntentDataLost, IntentClockJumped) or
-	// trusted (IntentConfirmDurable).
+	// trusted (IntentConfirmDurable, IntentEndSparing).
 	Suspect string
 	// Record, unless empty, replaces the record of the node's clock if that is still OldRecord,
 	// which the client has read before. The node does not interpret the record, and deletes it
@@ -147,6 +150,8 @@ type HelloReply struct {
 	Warning string
 	// Counter is the highest counter of all shards.
 	Counter uint64
+	// Spares is true if scripts spare the leases from before the node had a configuration.
+	Spares bool
 	// BestEffortUse is zero if the node has a configuration.
 	BestEffortUse BestEffortUse
 	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.

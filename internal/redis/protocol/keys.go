@@ -42,9 +42,10 @@ import (
 //	term        behind Sentinel, the master's config-epoch at the last hello
 //	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
-//	besteffort  until the node has a conf: the conf that clients with best effort need, with their longest TTL
-//	            as MaxTTL, then " mixed" if they differ; or "?" if their needs are unknown
-//	adopted     if the node granted leases before it had a conf: a time in µs that none of their tokens exceeds
+//	besteffort  until the node has a conf: a time in µs, then the conf that clients with best effort need, with
+//	            their longest TTL as MaxTTL, and " mixed" if they differ; or then "?" if their needs are unknown
+//	adopted     a time in µs that no token from before the node had a conf exceeds; deleted if none of those
+//	            leases exceeds MaxTTL
 //
 // A client is woken on the channel "<namespace>:wake:<client>", or "<namespace>:wake:{TAG}:<client>" in a Cluster.
 type Keyspace struct {

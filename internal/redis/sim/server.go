@@ -62,8 +62,12 @@ func newServer(sim *simulation, index int) *server {
 		s.model.NextTerm()
 	}
 	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: sim.cfg.conf(), Intent: protocol.IntentDeclareNew}).Guard)
+	s.endSparing()
 	return s
 }
+
+// endSparing stands for membership.Member.EndSparing, which finds no lease above MaxTTL here.
+func (s *server) endSparing() { s.model.Delete(keyspace.Adopted()) }
 
 func (s *server) nextRunID() string {
 	s.starts++
@@ -190,6 +194,7 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 			s.violation("quarantine: n%d votes again %v after it forgot", s.index, away)
 		}
 		s.forgetful = false
+		s.endSparing()
 		s.unsettle()
 		s.counts.either(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		s.notef("votes again: floor %d, by clock %v", w.Floor, w.ByClock)

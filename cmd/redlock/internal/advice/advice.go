@@ -47,11 +47,14 @@ func (a Advisor) ForError(cmd *cobra.Command, err error) string {
 func (a Advisor) forRedis(subcommand string, err error) string {
 	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
 	_, upgradeDue := nodeError[interface{ UpgradeDue() }](err)
+	_, usedWithBestEffort := nodeError[interface{ UsedWithBestEffort() }](err)
 	quorumErr, _ := errors.AsType[*redlock.QuorumError](err)
 	remedy := nodeRemedy(err)
 	switch {
 	case errors.Is(err, redlock.ErrUndeclared):
 		return a.Declare()
+	case usedWithBestEffort:
+		return "" // the error has the remedy
 	case upgradeDue && errors.Is(err, redlock.ErrMismatch):
 		return "Stop the clients of the earlier version, then " + a.runAdvice("redlock init --reconfigure")
 	case mismatch != nil && mismatch.Cluster != "":

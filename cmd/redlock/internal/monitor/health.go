@@ -57,8 +57,8 @@ func (m *Monitor) pollHealth(ctx context.Context, before state) {
 }
 
 // watchQuarantines makes our Locker begin and end the quarantine of a node that has restarted, which would
-// otherwise be left to the next job. Inspecting any lock does that, but only if the Locker has seen its own
-// configuration on a node. A monitor with the wrong settings therefore changes nothing.
+// otherwise be left to the next job. Inspecting any lock does that, but only if the last configuration that
+// the Locker has seen on the nodes was its own.
 func (m *Monitor) watchQuarantines(ctx context.Context, h health) {
 	restarted := func(n redlock.NodeState) bool {
 		return slices.Contains([]string{"new", "quarantined", "durable", standingReady}, n.Standing)

@@ -73,3 +73,22 @@ func TestTheMonitorGivesWayToBestEffort(t *testing.T) {
 		f.want("/metrics", "redlock_store_available 0\n")
 	})
 }
+
+// The server was set up again with other settings, and the operator has forgotten the monitor.
+func TestTheMonitorDoesNotBringAnOldConfigurationBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		f.start()
+		time.Sleep(5 * time.Second)
+		f.Nodes[0].Wipe()
+		time.Sleep(5 * time.Second)
+		_, err := f.Open(t, &redlock.Options{MaxTTL: time.Hour}).Init(t.Context(), nil)
+		f.must(err)
+		time.Sleep(5 * time.Second)
+		f.Nodes[0].Restart(false)
+		time.Sleep(2 * pastQuarantine)
+		if keys := f.Nodes[0].Keys(); len(keys) > 0 {
+			t.Errorf("the server has %q", keys)
+		}
+	})
+}
