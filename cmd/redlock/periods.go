@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strconv"
 	"time"
 
@@ -143,7 +142,7 @@ func (f *periodFlags) warnOfUnknownZone(a *app) {
 
 // reportSkip speaks up if the user may not expect the skip.
 func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
-	a.console.Skipped(skip, slices.ContainsFunc(a.nodeFlags, func(flag *pflag.Flag) bool { return flag.Changed }))
+	a.console.Skipped(skip, a.advisor().Break(skip.Name))
 	if f.crontab == nil {
 		return
 	}

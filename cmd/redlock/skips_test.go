@@ -112,7 +112,7 @@ func (s testStore) explainsASkipInATerminal(t *testing.T) {
 		first.WantExit(143)
 		term.play(
 			exchange{again(""), used + "run: redlock break " + name},
-			exchange{again("--namespace " + s.namespace), used + "run with the same connection flags: redlock break " + name},
+			exchange{again("--namespace " + s.namespace), used + "run: redlock break --namespace " + s.namespace + " " + name},
 			exchange{again("-q"), ""},
 			exchange{again("") + " 2>&1 | cat", ""},
 			exchange{"redlock break " + name + " >/dev/null", ""},

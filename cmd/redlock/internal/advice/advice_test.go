@@ -57,6 +57,14 @@ func TestForError(t *testing.T) {
 	}
 }
 
+func TestBreakCanBePasted(t *testing.T) {
+	for name, want := range map[string]string{"nightly": "nightly", "a b;c": "'a b;c'", "--now": "-- --now"} {
+		if got := advisor(t, "--namespace shop").Break(name); got != "run: redlock break --namespace shop "+want {
+			t.Errorf("%q: %s", name, got)
+		}
+	}
+}
+
 func TestAfterInitNamesTheSettingsThatClientsShare(t *testing.T) {
 	got := advisor(t, "--nodes redis://:secret@a --max-ttl 1h --connect-wait 1").AfterInit()
 	if !strings.HasPrefix(got, "Now set REDLOCK_NODES=redis://:PASSWORD@a REDLOCK_MAX_TTL=3600s for all clients") {

@@ -32,6 +32,15 @@ func (a Advisor) runAdvice(line string) string {
 	return "run" + how + ": " + line
 }
 
+// Break returns "run: " and the command that breaks the lock name on these nodes.
+func (a Advisor) Break(name string) string {
+	line := a.runAdvice("redlock break")
+	if strings.HasPrefix(name, "-") {
+		line += " --"
+	}
+	return line + " " + ui.ShellWord(name)
+}
+
 // flagWords writes a flag for a shell.
 func flagWords(f *pflag.Flag, value string) string {
 	switch {

@@ -10,9 +10,9 @@ import (
 )
 
 // Skipped tells a person at a terminal who has used the period, because a silent exit would look as if
-// the job had run. Anywhere else a skip is routine, and cron would mail the line. hasNodeFlags is
-// set if flags have chosen the store, because a break without them would be about another lock.
-func (c *Console) Skipped(e *every.SkipError, hasNodeFlags bool) {
+// the job had run. Anywhere else a skip is routine, and cron would mail the line. howToBreak
+// ends with the command that frees the period.
+func (c *Console) Skipped(e *every.SkipError, howToBreak string) {
 	if c.JSON || !isTerminal(c.stderr) {
 		return
 	}
@@ -24,20 +24,7 @@ func (c *Console) Skipped(e *every.SkipError, hasNodeFlags bool) {
 	if e.KeptUntil.IsZero() {
 		state, remedy = "is running it in this period", "stop that run and free the period"
 	}
-	how := "run"
-	if hasNodeFlags {
-		how = "run with the same connection flags"
-	}
-	c.log.Warn(fmt.Sprintf("%s was skipped, because %s %s; to %s, %s: redlock break %s",
-		Printable(e.Name), holder, state, remedy, how, nameArgument(e.Name)))
-}
-
-// nameArgument writes name for a shell, so that redlock does not take it for a flag.
-func nameArgument(name string) string {
-	if strings.HasPrefix(name, "-") {
-		return "-- " + ShellWord(name)
-	}
-	return ShellWord(name)
+	c.log.Warn(fmt.Sprintf("%s was skipped, because %s %s; to %s, %s", Printable(e.Name), holder, state, remedy, howToBreak))
 }
 
 // OffSchedule says that a job was skipped although the scheduler may have started it for another period. The
