@@ -106,7 +106,7 @@ func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 			explained = true
 			answered.Add(v.Node, string(v.Outcome))
 		case v.Err != nil:
-			answered.Add(v.Node, nodetext.WithoutAddress(string(v.Outcome)+v.details(), v.Err))
+			answered.Add(v.Node, nodetext.WithoutOwnAddress(v.Node, string(v.Outcome)+v.details(), v.Err))
 		case v.Outcome == OutcomeOpen || v.Outcome == OutcomeUnasked:
 			pending.Add(v.Node, string(v.Outcome))
 		default:

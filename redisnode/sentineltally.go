@@ -86,7 +86,7 @@ func summarize(heard []protocol.Naming) string {
 			answers.Add(n.Sentinel, "names "+n.Master)
 			continue
 		}
-		text := nodetext.WithoutAddress(n.Err.Error(), n.Err)
+		text := nodetext.WithoutOwnAddress(n.Sentinel, n.Err.Error(), n.Err)
 		answers.Add(n.Sentinel, strings.TrimPrefix(text, ErrNotSent.Error()+": "))
 	}
 	said := make([]string, len(answers))

@@ -59,13 +59,33 @@ func (g Group) Names(total int) string {
 	return list
 }
 
-// WithoutAddress removes the addresses of a failed network call from text, which ends with the text
-// of err. The same failure then reads the same at every node.
-func WithoutAddress(text string, err error) string {
+// WithoutOwnAddress shortens a failed network call in text, which ends with the text of err. It removes the
+// address if the name of node has it too, so that the same failure reads the same at every node. The name of a
+// Sentinel master or of a Cluster slot does not say which server has failed, so there the address stays.
+func WithoutOwnAddress(node, text string, err error) string {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Err == nil {
 		return text
 	}
 	// "dial tcp 10.0.0.1:6379: connect: connection refused" says one thing three times.
-	return strings.ReplaceAll(text, op.Error(), strings.TrimPrefix(op.Err.Error(), "connect: "))
+	cause := strings.TrimPrefix(op.Err.Error(), "connect: ")
+	lookup, _ := errors.AsType[*net.DNSError](op)
+	switch {
+	case lookup != nil && strings.HasPrefix(node, lookup.Name+":"):
+		cause = "lookup: " + lookup.Err
+	case lookup != nil:
+		cause = "lookup " + lookup.Name + ": " + lookup.Err
+	case op.Addr != nil && !hasAddress(node, op.Addr):
+		cause = op.Addr.String() + ": " + cause
+	}
+	return strings.ReplaceAll(text, op.Error(), cause)
+}
+
+// hasAddress reports whether the name of node has address. For TCP only the port counts, because the name may
+// have a host name where the address has an IP address.
+func hasAddress(node string, address net.Addr) bool {
+	if tcp, ok := address.(*net.TCPAddr); ok {
+		return strings.Contains(node, fmt.Sprintf(":%d", tcp.Port))
+	}
+	return strings.Contains(node, address.String())
 }
