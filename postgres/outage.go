@@ -19,18 +19,18 @@ var (
 	failureSeparator = regexp.MustCompile("(?:; )?failed to connect to `[^`]*`:\\s*|\\s*\\n\\s*|; ")
 	// failureAtAddress has the address and the cause of one attempt.
 	failureAtAddress = regexp.MustCompile(`^(\S+:\d+|/\S+)(?: \(\S+\))?: (?:\w+ error: timeout: |dial error: (?:dial \w+ \S+ (?:connect: )?)?)?(.*)$`)
+	// failedLookup has the host name and the cause.
+	failedLookup = regexp.MustCompile(`^lookup (\S+)(?: on \S+)?: (.*)$`)
 )
 
 // Error gives each cause once, on one line. pgx writes a line for each address, and another for its attempt without TLS.
 func (o outage) Error() string {
 	var causes []string
 	addresses := make(map[string][]string)
-	for _, cause := range failureSeparator.Split(o.error.Error(), -1) {
-		if parts := failureAtAddress.FindStringSubmatch(cause); parts != nil {
-			cause = parts[2]
-			if !slices.Contains(addresses[cause], parts[1]) {
-				addresses[cause] = append(addresses[cause], parts[1])
-			}
+	for _, failure := range failureSeparator.Split(o.error.Error(), -1) {
+		address, cause := splitFailure(failure)
+		if address != "" && !slices.Contains(addresses[cause], address) {
+			addresses[cause] = append(addresses[cause], address)
 		}
 		if cause != "" && !slices.Contains(causes, cause) {
 			causes = append(causes, cause)
@@ -45,4 +45,16 @@ func (o outage) Error() string {
 		}
 	}
 	return strings.Join(causes, "; ")
+}
+
+// splitFailure returns the address, if failure names one, and the cause of one attempt.
+func splitFailure(failure string) (address, cause string) {
+	failure = strings.Join(strings.Fields(failure), " ") // a server may quote a name that has a line break
+	if parts := failedLookup.FindStringSubmatch(failure); parts != nil {
+		return parts[1], "lookup: " + parts[2]
+	}
+	if parts := failureAtAddress.FindStringSubmatch(failure); parts != nil {
+		return parts[1], parts[2]
+	}
+	return "", failure
 }
