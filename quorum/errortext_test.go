@@ -102,3 +102,20 @@ func TestErrorsOfALeaseAreShort(t *testing.T) {
 		c.nodes[0].Thaw()
 	})
 }
+
+func TestBestEffortIsToldHowToEndTheQuarantineOfAChange(t *testing.T) {
+	for _, n := range []int{1, 3} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newClusterAtAddresses(t, n)
+			c.acquire(c.open(nil), request10s)
+			if _, err := c.openWith(&Config{PlainKeys: true}, nil).Reconfigure(t.Context(), nil); err != nil {
+				t.Fatal(err)
+			}
+			b := c.openWith(&Config{PlainKeys: true, BestEffort: true}, nil)
+			_, err := b.Acquire(t.Context(), backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second})
+			if text := fmt.Sprint(err); len(text) > longestError || !strings.HasSuffix(text, "; acquire any lock without best effort") {
+				t.Errorf("%d characters: %s", len(text), text)
+			}
+		})
+	}
+}

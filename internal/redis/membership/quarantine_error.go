@@ -124,7 +124,7 @@ func (s quarantineSummary) mainCause(total int) string {
 func (s quarantineSummary) outlook(left time.Duration, single bool) string {
 	switch {
 	case s.causes.Has(errReconfigured.Why):
-		return "acquire a lock with one"
+		return "acquire any lock without best effort"
 	case s.stuck && left == 0 && single:
 		return "waiting does not help, so run redlock doctor"
 	case s.stuck && left == 0:
