@@ -158,6 +158,7 @@ func failSnapshot(r *fixture.Redis, i int) {
 	fixture.Must(r.T, err)
 	fixture.Must(r.T, os.Mkdir(config["dir"]+"/dump.rdb", 0o700)) // no snapshot can be renamed to that
 	r.Text(i, "CONFIG", "SET", "save", "3600 1")
+	r.T.Cleanup(func() { r.Text(i, "CONFIG", "SET", "save", "") }) // otherwise it refuses to shut down
 	r.Text(i, "BGSAVE")
 	await.True(r.T, patience, "the save fails", func() bool {
 		return strings.Contains(r.Text(i, "INFO", "persistence"), "rdb_last_bgsave_status:err")
