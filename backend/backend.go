@@ -212,8 +212,8 @@ type Waiter struct {
 // InitOptions configures how nodes are initialised.
 type InitOptions struct {
 	// Force ends the nodes' quarantine, so that they vote immediately. Use it only if no lease is
-	// held, because two clients could otherwise hold the same lock. It also initialises nodes whose
-	// clients with best effort would be shut out by that.
+	// held, because two clients could otherwise hold the same lock. It also ignores clients with best
+	// effort that the configuration would shut out.
 	Force bool
 	// Durable marks the nodes as losing no data in a restart, so that they vote immediately
 	// afterwards. Forgetful removes the mark.

@@ -152,6 +152,7 @@ func (b *Backend) newRoster(nodes []Node) *membership.Roster {
 		CounterOnly: b.cfg.CounterOnly,
 		BestEffort:  b.cfg.BestEffort,
 		Logger:      b.cfg.Logger,
+		Closing:     b.closing.Done(),
 	}
 }
 

@@ -231,7 +231,7 @@ func TestANewcomerWithAnotherListIsRefused(t *testing.T) {
 		c.acquire(c.openBestEffort(), request10s)
 		synctest.Wait()
 		oneOfThree := &memCluster{t, c.nodes[:1]}
-		if _, err := oneOfThree.open(nil).Acquire(t.Context(), request10s); err == nil || !strings.Contains(err.Error(), "other settings") {
+		if _, err := oneOfThree.open(nil).Acquire(t.Context(), request10s); err == nil || !strings.Contains(err.Error(), "another list") {
 			t.Errorf("the newcomer got %v", err)
 		}
 	})
@@ -499,14 +499,48 @@ func TestAConflictThatASearchHasFoundIsRemembered(t *testing.T) {
 	})
 }
 
+// newLargeDatabase returns a blank node that takes several seconds to scan.
+func newLargeDatabase(t *testing.T) *memCluster {
+	c := newBlankCluster(t)
+	for i := range 40 * membership.ScanCount {
+		c.nodes[0].Set(fmt.Sprint("cache/", i), "value", 0)
+	}
+	c.delay(100 * time.Millisecond)
+	return c
+}
+
+// Each job gives up before it has searched the whole database.
+func TestShortJobsRecoverOnALargeDatabase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLargeDatabase(t)
+		_ = c.acquire(service{}.open(c, true), request10s).Release(t.Context())
+		var err error
+		for range 3 {
+			job := c.open(nil)
+			_, err = try(t, job)
+			_ = job.Close(t.Context())
+			time.Sleep(pastQuarantine)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestInitNoticesAServiceThatArrivesDuringItsSearch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLargeDatabase(t)
+		time.AfterFunc(time.Second, func() { _ = c.acquire(c.openBestEffort(), services[0].request).Release(t.Context()) })
+		if state := c.open(nil).Init(t.Context(), backend.InitOptions{})[0]; !errors.Is(state.Err, backend.ErrMismatch) {
+			t.Errorf("%+v", state)
+		}
+	})
+}
+
 func TestTheSearchCoversALargeDatabase(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, s := newBlankCluster(t), services[2]
-		for i := range 12 * membership.ScanCount {
-			c.nodes[0].Set(fmt.Sprint("cache/", i), "value", 0)
-		}
+		c, s := newLargeDatabase(t), services[2]
 		c.acquire(s.open(c, true), s.request)
-		c.delay(200 * time.Millisecond)
 		if _, err := c.open(nil).Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrQuarantined) {
 			t.Errorf("the newcomer got %v", err)
 		}
@@ -549,5 +583,17 @@ func TestAServiceOf04WithShortLeasesIsNoticed(t *testing.T) {
 		_ = held.Release(t.Context())
 		time.Sleep(pastQuarantine)
 		c.acquire(s.open(c, true), s.request)
+	})
+}
+
+func TestASearchDoesNotRecordTheNewcomersNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankNodes(t, 3), services[0]
+		c.acquire(s.open(c, true), s.request)
+		oneOfThree := &memCluster{t, c.nodes[:1]}
+		_, _ = oneOfThree.open(nil).Acquire(t.Context(), request10s)
+		if state := c.openWith(&Config{MaxTTL: longTTL}, nil).Init(t.Context(), backend.InitOptions{})[0]; state.Err != nil {
+			t.Error(state.Err)
+		}
 	})
 }

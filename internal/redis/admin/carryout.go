@@ -30,7 +30,7 @@ func (c *change) carryOut(ctx context.Context) error {
 	}
 	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
 	c.warnOfJumps()
-	if slices.ContainsFunc(fresh, func(s *changeNode) bool { return s.hello.BestEffortUse.Seen() }) {
+	if slices.ContainsFunc(fresh, func(s *changeNode) bool { return s.hello.BestEffortUse != "" }) {
 		c.warnOfBestEffort()
 	}
 	if err := c.fence(ctx); err != nil {

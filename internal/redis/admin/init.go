@@ -74,6 +74,9 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	return states
 }
 
+// initSearch is the limit of the search for the leases of clients with best effort.
+const initSearch = 5 * time.Second
+
 // shutOutError is why Init has changed nothing. It is an ErrMismatch.
 type shutOutError struct{ inUse *membership.InUseError }
 
@@ -90,8 +93,10 @@ func (shutOutError) UsedWithBestEffort() {}
 // force is set. It warns of all others, because some may not have said what they need.
 func (o *Operator) checkBestEffortUse(ctx context.Context, force bool) error {
 	if !force {
-		if inUse := o.SearchInUse(ctx); inUse.Refuses() {
-			return shutOutError{inUse}
+		for _, inUse := range wait.Map(o.Members, func(m *membership.Member) *membership.InUseError { return m.SearchInUse(ctx, initSearch) }) {
+			if inUse.Refuses() {
+				return shutOutError{inUse}
+			}
 		}
 	}
 	if o.GrantedWithoutConf() {

@@ -26,7 +26,7 @@ func (m *Machine) readTrailerBestEffort(now Instant, b *Batch, r *protocol.Reply
 type TooLongError struct{ MaxTTL time.Duration }
 
 func (e *TooLongError) Error() string {
-	return "the TTL is above " + e.MaxTTL.String() + ", the max TTL that the node was initialised with"
+	return "the TTL is above " + e.MaxTTL.String() + ", the max TTL that is stored on the node"
 }
 
 // exceedsMaxTTL reports whether a task would store or extend a lease for longer than the node's

@@ -13,7 +13,7 @@ func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	return update(s, func(n *Node) protocol.HelloReply {
 		v := n.view()
 		if h.Intent == protocol.IntentAnnounce && v.blank() {
-			n.BestEffort = protocol.ParseBestEffortUse(n.BestEffort, n.Time).With(h.Conf, n.Time).String()
+			n.BestEffort = string(protocol.BestEffortUse(n.BestEffort).At(n.Time).With(h.Conf, n.Time))
 		}
 		return n.bestEffortReply(h.Conf, v)
 	})
@@ -45,12 +45,12 @@ func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 // leave only counters, on a node that no checked client has visited. sawConf is as in protocol.Hello.
 func (n *Node) bestEffortUse(v view, sawConf bool) protocol.BestEffortUse {
 	if !v.blank() {
-		return protocol.BestEffortUse{}
+		return ""
 	}
-	use := protocol.ParseBestEffortUse(n.BestEffort, n.Time)
+	use := protocol.BestEffortUse(n.BestEffort).At(n.Time)
 	onlyCounters := n.Counter > 0 && n.Guard == "" && n.Note == ""
-	if !use.Seen() && onlyCounters && !sawConf {
-		use.At = n.Time
+	if use == "" && onlyCounters && !sawConf {
+		return use.With(protocol.UnknownNeeds, n.Time)
 	}
 	return use
 }

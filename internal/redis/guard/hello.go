@@ -87,7 +87,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	r.Changed = next != v.Guard
 	if r.Changed {
 		r.Previous = v.text
-		n.BestEffort = r.BestEffortUse.String() // once there is a guard, the counters no longer show it
+		n.BestEffort = string(r.BestEffortUse) // once there is a guard, the counters no longer show it
 		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.whole(v))
 	}
 	if h.Intent != protocol.IntentReadOnly && log != parseNote(n.Note).log {

@@ -1,12 +1,14 @@
 package membership
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Clients with best effort need no configuration on a node, but once it has one, they have to match it.
@@ -16,7 +18,7 @@ import (
 // InUseError is why a blank node that clients with best effort use gives a checked client no vote. It is an
 // ErrQuarantined, like the error of every other blank node.
 type InUseError struct {
-	use protocol.BestEffortUse
+	needs protocol.Conf
 	// conflict describes the clients that our configuration would shut out. It is empty if none are known.
 	conflict string
 }
@@ -29,7 +31,7 @@ func (e *InUseError) Cause() string {
 	switch {
 	case e.Refuses():
 		return "the server is in use with best effort, and the checked mode would shut out clients with " + e.conflict
-	case e.use.Known():
+	case e.needs != protocol.UnknownNeeds:
 		return "the server is in use with best effort"
 	}
 	return "the server seems to be in use with best effort" // a checked client's frames can look the same
@@ -54,12 +56,13 @@ func (ro *Roster) InUse() *InUseError {
 	}
 	var found *InUseError
 	for _, m := range ro.Members {
-		use := m.lastShown().use
-		switch e := ro.inUseError(use); {
-		case e.Refuses():
-			return e
-		case use.Known(), use.Seen() && found == nil:
-			found = e
+		for _, needs := range m.lastShown().needs {
+			switch e := ro.inUseError(needs); {
+			case e.Refuses():
+				return e
+			case found == nil, needs != protocol.UnknownNeeds:
+				found = e
+			}
 		}
 	}
 	if ro.SawConf() { // the nodes have lost it, and it would shut out none of these clients
@@ -86,23 +89,29 @@ func (ro *Roster) ConfIsCurrent() bool {
 	})
 }
 
-// inUseError compares our configuration with what the clients of use need.
-func (ro *Roster) inUseError(use protocol.BestEffortUse) *InUseError {
-	e := &InUseError{use: use}
-	theirs := use.Needs
+// inUseError compares our configuration with the needs of one client.
+func (ro *Roster) inUseError(needs protocol.Conf) *InUseError {
+	e := &InUseError{needs: needs}
+	theirs := needs
 	theirs.MaxTTL = ro.Conf.MaxTTL
 	switch {
-	case !use.Known():
-	case theirs.Plain && !ro.Conf.Plain:
+	case needs == protocol.UnknownNeeds:
+	case needs.Plain && !ro.Conf.Plain:
 		e.conflict = "plain keys"
-	case !theirs.Plain && ro.Conf.Plain:
+	case !needs.Plain && ro.Conf.Plain:
 		e.conflict = "namespaced keys"
-	case use.Needs.MaxTTL > ro.Conf.MaxTTL:
-		e.conflict = fmt.Sprint("a TTL of ", time.Duration(use.Needs.MaxTTL)*time.Millisecond)
-	case use.Mixed || !ro.Conf.Accepts(theirs.String()):
-		e.conflict = "other settings"
+	case needs.MaxTTL > ro.Conf.MaxTTL:
+		e.conflict = fmt.Sprint("a TTL of ", time.Duration(needs.MaxTTL)*time.Millisecond)
+	case needs.N > 0 && !ro.Conf.Accepts(theirs.String()): // a lease does not show the nodes
+		e.conflict = "another list of nodes or quorum"
 	}
 	return e
+}
+
+// Announce adds needs to what the node knows of its clients with best effort, unless it has a configuration.
+func (m *Member) Announce(ctx context.Context, needs protocol.Conf) (protocol.HelloReply, error) {
+	h := protocol.Hello{Keys: m.roster.Keys, Conf: needs, Intent: protocol.IntentAnnounce, BestEffort: true}
+	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 }
 
 // shownUse is what a node's last hello says about who uses it.
@@ -114,25 +123,25 @@ type shownUse struct {
 	blank     bool
 	// hasGranted is set if the node is blank, but has counters.
 	hasGranted bool
-	use        protocol.BestEffortUse
+	needs      []protocol.Conf
 }
 
-// needsUnknown reports whether the node has clients with best effort, of which none has said what it needs.
-func (s shownUse) needsUnknown() bool { return s.use.Seen() && !s.use.Known() }
+// needsUnknown reports whether the node has clients with best effort that have not said what they need.
+func (s shownUse) needsUnknown() bool { return slices.Contains(s.needs, protocol.UnknownNeeds) }
 
 // GrantedWithoutConf reports whether the nodes may have served clients with best effort, although InUse
 // need not be sure enough to say so.
 func (ro *Roster) GrantedWithoutConf() bool {
 	return !ro.cameFirst() && slices.ContainsFunc(ro.Members, func(m *Member) bool {
 		shown := m.lastShown()
-		return shown.hasGranted || shown.use.Seen()
+		return shown.hasGranted || len(shown.needs) > 0
 	})
 }
 
 // recordUse sets m.shown from a reply.
 func (m *Member) recordUse(r protocol.HelloReply) {
 	conf := ConfOf(protocol.Heeded(r.Guard).Conf)
-	shown := shownUse{blank: conf == nil, hasGranted: conf == nil && r.Counter > 0, use: r.BestEffortUse}
+	shown := shownUse{blank: conf == nil, hasGranted: conf == nil && r.Counter > 0, needs: r.BestEffortUse.Needs()}
 	switch {
 	case shown.blank:
 		shown.otherConf = m.lastShown().otherConf

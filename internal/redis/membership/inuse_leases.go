@@ -18,165 +18,170 @@ const (
 	ScanCount = 1000
 	// InspectBatch is how many names a node is asked about in one call.
 	InspectBatch = 64
+
+	// briefSearch is the time that a client can spend on a search before it closes.
+	briefSearch = RequestTimeout / 2
+	// pageTries is how often a page is asked for before the search gives up.
+	pageTries = 3
+	// sampleRest is how many times its own duration must pass before a sample is repeated.
+	sampleRest = 20
+	// liftSearchInterval is the least time between two searches for a lift, which may be tried every second.
+	liftSearchInterval = 30 * time.Second
 )
 
-// briefSearch bounds a search on nodes that show no sign of such clients. A client finishes it before it closes.
-const briefSearch = RequestTimeout / 2
-
-// SearchInUse is InUse, but if that knows of no conflict, it also searches the blank nodes for a lease that
-// our configuration would not allow. The result is incomplete if ctx has ended. A search that a node refuses
-// finds nothing, because locks must work without the permission to scan.
-func (ro *Roster) SearchInUse(ctx context.Context) *InUseError {
-	known := ro.InUse()
-	if ro.cameFirst() || known.Refuses() {
+// SearchInUse is Roster.InUse, but if that knows of no conflict, it also searches this node for a lease that
+// our configuration would not allow.
+//
+// The search ends after limit, unless the node shows signs of clients that have not said what they need. Then it
+// continues until it is done or the client closes. A search that ends early or that the node refuses finds nothing,
+// because checked clients must recover after a restart even if the database is large, or they may not scan it.
+func (m *Member) SearchInUse(ctx context.Context, limit time.Duration) *InUseError {
+	ro, shown := m.roster, m.lastShown()
+	if known := ro.InUse(); !shown.blank || ro.cameFirst() || known.Refuses() {
 		return known
 	}
-	type search struct {
-		node  Node
-		plain bool
-	}
-	var searches []search
-	needsUnknown := false
-	for _, m := range ro.Members {
-		shown := m.lastShown()
-		needsUnknown = needsUnknown || shown.needsUnknown()
-		if shown.blank {
-			searches = append(searches, search{m.Node, false})
+	searching, stop := context.WithCancel(ctx)
+	defer stop()
+	timer := time.AfterFunc(limit, func() {
+		defer stop()
+		if shown.needsUnknown() {
+			ro.Logger.Warn("redlock: still searching the database for the leases of clients with best effort", "node", m.Node.Name())
+			select {
+			case <-ro.Closing:
+			case <-searching.Done():
+			}
 		}
-		if shown.hasGranted { // this search reads the application's keys, so it needs a reason
-			searches = append(searches, search{m.Node, true})
-		}
+	})
+	defer timer.Stop()
+
+	plainKeys := []bool{false}
+	if shown.hasGranted { // that search reads the application's keys, so it needs a reason
+		plainKeys = append(plainKeys, true)
 	}
-	limit, cancel := context.WithTimeout(ctx, briefSearch)
-	defer cancel()
-	if needsUnknown {
-		limit = ctx
-	}
-	found := wait.Map(searches, func(s search) *InUseError {
-		conflict, _ := errors.AsType[*InUseError](ro.searchLeases(limit, s.node, s.plain))
+	found := wait.Map(plainKeys, func(plain bool) *InUseError {
+		conflict, _ := errors.AsType[*InUseError](m.searchLeases(searching, plain))
 		return conflict
 	})
-	return cmp.Or(cmp.Or(found...), known)
+	m.readUse(ctx) // a client may have announced itself meanwhile
+	return cmp.Or(cmp.Or(found...), ro.InUse())
 }
 
-// EndSparing is called after the node may have got its first configuration. From then on it grants no lease
-// above MaxTTL. If it has none from before either, scripts need not spare any, and can shorten all leases again
-// after its clock has gone back. If that is not found out quickly, the node is left as it is.
-func (m *Member) EndSparing(ctx context.Context) {
-	ro := m.roster
-	ctx, cancel := context.WithTimeout(ctx, briefSearch)
-	defer cancel()
-	look, err := m.Node.Hello(ctx, ro.NewHello(protocol.IntentReadOnly))
-	if err != nil || !look.Spares || look.Standing == protocol.StandingMismatch || ro.searchLeases(ctx, m.Node, false) != nil {
-		return
+// readUse updates m.shown, and reports whether the node has answered.
+func (m *Member) readUse(ctx context.Context) bool {
+	hello, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, m.roster.NewHello(protocol.IntentReadOnly))
+	if err == nil {
+		m.recordUse(hello)
 	}
-	h := ro.NewHello(protocol.IntentEndSparing)
-	h.Suspect = look.Guard
-	_, _ = m.Node.Hello(ctx, h)
+	return err == nil
 }
 
 // searchLeases returns an *InUseError for the first conflict among the node's leases with this kind of keys.
 // It returns nil only if it has seen them all.
-func (ro *Roster) searchLeases(ctx context.Context, n Node, plain bool) error {
-	page := protocol.Scan{Keys: protocol.Keyspace{Namespace: ro.Keys.Namespace, Plain: plain}, Pattern: "*", Count: ScanCount}
-	for {
-		reply, err := wait.Within(ctx, Timeout(n), n.Scan, page)
-		if err != nil {
+func (m *Member) searchLeases(ctx context.Context, plain bool) error {
+	page := protocol.Scan{Keys: protocol.Keyspace{Namespace: m.roster.Keys.Namespace, Plain: plain}, Pattern: "*", Count: ScanCount}
+	for failures := 0; ; {
+		next, err := m.searchPage(ctx, page)
+		_, conflict := errors.AsType[*InUseError](err)
+		switch {
+		case err == nil && next != "":
+			page.Cursor = next
+			failures = 0
+		case err == nil, conflict, ctx.Err() != nil, IsRefusal(AsRefusal(err)), failures == pageTries-1:
 			return err
+		default:
+			failures++
 		}
-		for names := range slices.Chunk(reply.Names, InspectBatch) {
-			if err := ro.inspectLeases(ctx, n, page.Keys, names); err != nil {
-				return err
-			}
-		}
-		if reply.Next == "" {
-			return nil
-		}
-		page.Cursor = reply.Next
 	}
 }
 
-// inspectLeases is searchLeases for some names.
-func (ro *Roster) inspectLeases(ctx context.Context, n Node, keys protocol.Keyspace, names []string) error {
-	call := &protocol.Call{Keys: keys, MaxTTL: ro.Conf.MaxTTL}
-	for _, name := range names {
-		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name})
-	}
-	reply, err := wait.Within(ctx, Timeout(n), n.Call, call)
+// searchPage is searchLeases for one page. It also returns the cursor of the next.
+func (m *Member) searchPage(ctx context.Context, page protocol.Scan) (next string, err error) {
+	found, err := wait.Within(ctx, Timeout(m.Node), m.Node.Scan, page)
 	if err != nil {
-		return err
+		return "", err
 	}
-	for _, a := range reply.Answers {
-		if a.Code == protocol.Failed {
-			return errors.New(a.Err)
+	for names := range slices.Chunk(found.Names, InspectBatch) {
+		call := &protocol.Call{Keys: page.Keys, MaxTTL: m.roster.Conf.MaxTTL}
+		for _, name := range names {
+			call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name})
 		}
-		isLease := (a.Code == protocol.Held || a.Code == protocol.Broken) && a.Holder != protocol.KeptHolder
-		// A plain key does not name its namespace. But a lease of ours has raised our counter to its token.
-		if !isLease || keys.Plain && a.Counter < max(a.Token, 1) {
-			continue
+		reply, err := wait.Within(ctx, Timeout(m.Node), m.Node.Call, call)
+		if err != nil {
+			return "", err
 		}
-		needs := ro.Conf
-		needs.Plain = keys.Plain
-		if a.Remaining > needs.MaxTTL+protocol.ClockSlack {
-			needs.MaxTTL = (a.Remaining + 999) / 1000 * 1000
+		for _, a := range reply.Answers {
+			if err := m.roster.checkLease(a, page.Keys.Plain); err != nil {
+				return "", err
+			}
 		}
-		if e := ro.inUseError(protocol.BestEffortUse{Needs: needs}); e.Refuses() {
-			return e
-		}
+	}
+	return found.Next, nil
+}
+
+// checkLease returns an *InUseError if the answer to an Inspect shows a lease that our configuration would not allow.
+func (ro *Roster) checkLease(a protocol.Answer, plain bool) error {
+	if a.Code == protocol.Failed {
+		return errors.New(a.Err)
+	}
+	isLease := (a.Code == protocol.Held || a.Code == protocol.Broken) && a.Holder != protocol.KeptHolder
+	// A plain key does not name its namespace. But a lease of ours has raised our counter to its token.
+	if !isLease || plain && a.Counter < max(a.Token, 1) {
+		return nil
+	}
+	needs := protocol.Conf{Plain: plain, MaxTTL: 1} // any TTL tells it from UnknownNeeds
+	if a.Remaining > ro.Conf.MaxTTL+protocol.ClockSlack {
+		needs.MaxTTL = (a.Remaining + 999) / 1000 * 1000
+	}
+	if e := ro.inUseError(needs); e.Refuses() {
+		return e
 	}
 	return nil
 }
 
-// searchRest is how many times its own duration must pass before a search is repeated.
-const searchRest = 20
+// searchAndRecord is SearchInUse for a client that takes locks. It stores a conflict on the node, because the next
+// newcomer may find those clients between two leases.
+func (m *Member) searchAndRecord(ctx context.Context) *InUseError {
+	found := m.SearchInUse(ctx, briefSearch)
+	if found.Refuses() && !m.roster.InUse().Refuses() {
+		if reply, err := m.Announce(ctx, found.needs); err == nil {
+			m.recordUse(reply)
+		}
+	}
+	return found
+}
 
 // SampleLeases searches during the quarantine q, if clients of unknown needs use the node. One search at its
 // end would miss a service whose leases are short.
 func (m *Member) SampleLeases(ctx context.Context, q *Quarantine) {
-	if !q.Blank || !m.lastShown().needsUnknown() || m.roster.InUse() == nil {
+	if !q.Blank || !m.lastShown().needsUnknown() {
 		return
 	}
 	select {
 	case q.lifting <- struct{}{}:
-		m.checkInUse(ctx, q)
-		q.endLift()
+		defer q.endLift()
 	default:
+		return
+	}
+	if began := time.Now(); !began.Before(q.nextSample) {
+		m.searchAndRecord(ctx)
+		q.nextSample = began.Add(sampleRest * time.Since(began))
 	}
 }
 
-// checkInUse updates q.inUse, because clients with best effort may have arrived during the quarantine. It
-// reports false if it could not tell. The caller holds q.lifting.
+// checkInUse updates q.inUse before a lift, because clients with best effort may have arrived during the
+// quarantine. It reports false if it could not tell. The caller holds q.lifting.
 func (m *Member) checkInUse(ctx context.Context, q *Quarantine) bool {
-	ro := m.roster
-	hello, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, ro.NewHello(protocol.IntentReadOnly))
-	if err != nil {
+	if !m.readUse(ctx) {
 		return false
 	}
-	m.recordUse(hello)
-	if known := ro.InUse(); known.Refuses() {
-		q.inUse = known
+	if !m.roster.InUse().Refuses() && time.Now().Before(q.nextSearch) {
 		return true
 	}
-	began := time.Now()
-	if began.Before(q.nextSearch) {
-		return true
-	}
-	found := ro.SearchInUse(ctx)
+	found := m.searchAndRecord(ctx)
 	if ctx.Err() != nil {
 		return false
 	}
 	q.inUse = found
-	q.nextSearch = began.Add(searchRest * time.Since(began))
-	if found.Refuses() { // the next newcomer may find those clients between two leases
-		if reply, err := m.Announce(ctx, found.use.Needs); err == nil {
-			m.recordUse(reply)
-		}
-	}
+	q.nextSearch = time.Now().Add(liftSearchInterval)
 	return true
-}
-
-// Announce adds needs to what the node knows of its clients with best effort, unless it has a configuration.
-func (m *Member) Announce(ctx context.Context, needs protocol.Conf) (protocol.HelloReply, error) {
-	h := protocol.Hello{Keys: m.roster.Keys, Conf: needs, Intent: protocol.IntentAnnounce, BestEffort: true}
-	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
 }

@@ -21,7 +21,7 @@ type Quarantine struct {
 	*client.Quarantine
 	// Guard is the node's guard. It identifies this quarantine.
 	Guard string
-	// Blank is set if the node has no configuration, and so no leases.
+	// Blank is set if the node has no configuration, and so no leases of checked clients.
 	Blank bool
 	// Whole is set if the node's counters have forgotten nothing.
 	Whole bool
@@ -55,9 +55,11 @@ type Quarantine struct {
 	nodeTime atomic.Int64
 	// lifting is a semaphore that Lift holds. It guards the fields below.
 	lifting chan struct{}
-	// inUse is the result of the last SearchInUse, which is not repeated before nextSearch.
+	// inUse is the result of the last search for a lift, which is not repeated before nextSearch.
 	inUse      *InUseError
 	nextSearch time.Time
+	// nextSample is the earliest time for SampleLeases.
+	nextSample time.Time
 	// restoreWarned is set once a failure to copy the kept names has been logged.
 	restoreWarned bool
 }

@@ -15,6 +15,7 @@
 //
 //	quarantine.go        why and for how long; quarantine_error.go words that for the user
 //	inuse.go             gives way to clients with best effort; inuse_leases.go finds those of earlier versions
+//	sparing.go           lets scripts shorten long leases again, once those clients hold none
 //	undeclared.go        what a user is told who has not run init
 //	stamp.go             the time that has passed while no client was running
 //	lift.go              ends it; restore.go first copies the kept names back
@@ -52,6 +53,8 @@ type Roster struct {
 	Logger      *slog.Logger
 
 	Members []*Member
+	// Closing is closed when the client begins to close.
+	Closing <-chan struct{}
 
 	// AskedForLock is set by the client's first Acquire or Resume.
 	AskedForLock atomic.Bool

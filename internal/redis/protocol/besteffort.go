@@ -1,84 +1,90 @@
 package protocol
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 )
 
-// BestEffortUse is what clients with best effort need of a node that has no configuration. They store
-// it there, so that a checked client can tell whether its configuration would shut them out. The zero
-// value means that no such client is known.
-type BestEffortUse struct {
-	// At is when the record was written, in microseconds by the node's clock.
-	At int64
-	// Needs has the settings of the first client, with the longest TTL of any client as MaxTTL. It is zero
-	// if there are only clients before version 0.5, which do not say what they need.
-	Needs Conf
-	// Mixed is true if other clients have other settings, so that no configuration suits them all.
-	Mixed bool
-}
+// BestEffortUse is the record of what clients with best effort need of a node that has no configuration. They
+// store it there, so that a checked client can tell whether its configuration would shut them out. It is
+// empty if no such client is known.
+//
+// Each need is a Conf whose MaxTTL is the longest TTL that a client has been granted. Clients before version 0.5
+// do not say what they need. UnknownNeeds stands for them, and a Conf without nodes for what one of their
+// leases has shown.
+type BestEffortUse string
+
+// UnknownNeeds is the need of a client of which nothing is known.
+var UnknownNeeds Conf
 
 const (
 	day = 24 * 3600 * 1_000_000 // in microseconds
-	// useLasts outlasts the pause of a weekly job. The record must expire, because a single run with best
+	// needLasts outlasts the pause of a weekly job. Needs must expire, because a single run with best
 	// effort after a restart would otherwise keep checked clients out for ever.
-	useLasts = 9 * day
-	// useRefresh is the age from which a client that still has these needs writes the record again.
-	useRefresh = day
-
-	unknownNeeds = "?"
-	mixedSuffix  = " mixed"
+	needLasts = 9 * day
+	// needRefresh is the age from which a client that still has a need writes it again.
+	needRefresh = day
+	// maxNeeds bounds the record. The oldest needs go first.
+	maxNeeds = 8
 )
 
-// String returns the form that is stored on nodes.
-func (u BestEffortUse) String() string {
-	if !u.Seen() {
-		return ""
-	}
-	at := strconv.FormatInt(u.At, 10) + " "
-	switch {
-	case !u.Known():
-		return at + unknownNeeds
-	case u.Mixed:
-		return at + u.Needs.String() + mixedSuffix
-	}
-	return at + u.Needs.String()
-}
-
-// ParseBestEffortUse reads what String wrote. It returns the zero value if that has expired by now.
-func ParseBestEffortUse(s string, now int64) BestEffortUse {
-	digits, text, _ := strings.Cut(s, " ")
-	at, ok := ParseNumber(digits)
-	text, mixed := strings.CutSuffix(text, mixedSuffix)
-	needs, err := ParseConf(text)
-	u := BestEffortUse{At: int64(at), Needs: needs, Mixed: mixed && err == nil}
-	if !ok || u.age(now) > useLasts {
-		return BestEffortUse{}
-	}
-	return u
+// need is one entry of a BestEffortUse.
+type need struct {
+	// at is when it was written, in microseconds by the node's clock.
+	at   int64
+	conf Conf
 }
 
 // age also counts the time by which the node's clock has gone back.
-func (u BestEffortUse) age(now int64) int64 { return max(now-u.At, u.At-now) }
+func (n need) age(now int64) int64 { return max(now-n.at, n.at-now) }
 
-// Seen reports whether the node has been used with best effort.
-func (u BestEffortUse) Seen() bool { return u.At != 0 }
+// covers reports whether every configuration that suits a also suits b.
+func covers(a, b Conf) bool {
+	longEnough := a.MaxTTL >= b.MaxTTL
+	b.MaxTTL = a.MaxTTL
+	return longEnough && b.Accepts(a.String())
+}
 
-// Known reports whether a client has said what it needs.
-func (u BestEffortUse) Known() bool { return u.Needs != Conf{} }
-
-// With returns u with one more client. The MaxTTL of needs is that client's longest TTL. A client that needs
-// less than u says does not refresh it, so that the needs of clients that have stopped expire.
-func (u BestEffortUse) With(needs Conf, now int64) BestEffortUse {
-	next := u
-	next.Needs.MaxTTL = max(u.Needs.MaxTTL, needs.MaxTTL)
-	if !u.Known() || needs.Accepts(next.Needs.String()) && u.age(now) > useRefresh {
-		return BestEffortUse{At: now, Needs: needs}
+// entries returns the entries that can be read, oldest first.
+func (u BestEffortUse) entries() (needs []need) {
+	for entry := range strings.FieldsSeq(string(u)) {
+		digits, text, _ := strings.Cut(entry, ":")
+		at, timed := ParseNumber(digits)
+		if conf, err := ParseConf(text); timed && err == nil {
+			needs = append(needs, need{int64(at), conf})
+		}
 	}
-	needs.MaxTTL = next.Needs.MaxTTL
-	next.Mixed = u.Mixed || !needs.Accepts(next.Needs.String())
-	if next != u {
-		next.At = now
+	return needs
+}
+
+func useOf(needs []need) BestEffortUse {
+	entries := make([]string, len(needs))
+	for i, n := range needs {
+		entries[i] = strconv.FormatInt(n.at, 10) + ":" + n.conf.String()
 	}
-	return next
+	return BestEffortUse(strings.Join(entries, " "))
+}
+
+// Needs returns what the clients need.
+func (u BestEffortUse) Needs() (confs []Conf) {
+	for _, n := range u.entries() {
+		confs = append(confs, n.conf)
+	}
+	return confs
+}
+
+// At returns u without the needs that have expired by now.
+func (u BestEffortUse) At(now int64) BestEffortUse {
+	return useOf(slices.DeleteFunc(u.entries(), func(n need) bool { return n.age(now) > needLasts }))
+}
+
+// With returns u with one more need. It returns u itself if a recent entry covers that.
+func (u BestEffortUse) With(conf Conf, now int64) BestEffortUse {
+	needs := u.entries()
+	if slices.ContainsFunc(needs, func(n need) bool { return covers(n.conf, conf) && n.age(now) <= needRefresh }) {
+		return u
+	}
+	needs = append(slices.DeleteFunc(needs, func(n need) bool { return covers(conf, n.conf) }), need{now, conf})
+	return useOf(needs[max(len(needs)-maxNeeds, 0):])
 }

@@ -1,41 +1,47 @@
 package protocol
 
-import "testing"
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
 
-func TestBestEffortUseSumsUpItsClients(t *testing.T) {
+func TestEachNeedLastsWhileAClientHasIt(t *testing.T) {
 	client := Conf{Epoch: 1, Protocol: Version, N: 1, Q: 1, MaxTTL: 5000, Members: MembersHash([]string{"a"})}
 	longer, otherAddress, plain := client, client, client
 	longer.MaxTTL = 9000
 	otherAddress.Members = MembersHash([]string{"b"})
 	plain.Plain = true
 
-	stored := ""
+	use := BestEffortUse("text 7:text")
 	for _, step := range []struct {
 		what string
 		add  Conf
 		now  int64
-		want BestEffortUse
+		want []Conf
 	}{
-		{"the first client", client, 1, BestEffortUse{At: 1, Needs: client}},
-		{"a longer TTL", longer, 2, BestEffortUse{At: 2, Needs: longer}},
-		{"one node under another address", otherAddress, 3, BestEffortUse{At: 2, Needs: longer}},
-		{"other settings", plain, 4, BestEffortUse{At: 4, Needs: longer, Mixed: true}},
-		{"no refresh by a client that needs less", client, 2 * day, BestEffortUse{At: 4, Needs: longer, Mixed: true}},
-		{"a refresh", longer, 2 * day, BestEffortUse{At: 2 * day, Needs: longer}},
-		{"a week later", client, 10 * day, BestEffortUse{At: 2 * day, Needs: longer}},
-		{"expired", client, 12 * day, BestEffortUse{At: 12 * day, Needs: client}},
+		{"an earlier version", UnknownNeeds, 1, []Conf{UnknownNeeds}},
+		{"the first client", client, 2, []Conf{UnknownNeeds, client}},
+		{"a longer TTL", longer, 3, []Conf{UnknownNeeds, longer}},
+		{"one node under another address", otherAddress, 4, []Conf{UnknownNeeds, longer}},
+		{"other settings", plain, 2 * day, []Conf{UnknownNeeds, longer, plain}},
+		{"a shorter TTL, days later", client, 3 * day, []Conf{UnknownNeeds, longer, plain, client}},
+		{"the first needs expire", client, 10 * day, []Conf{plain, client}},
+		{"only the refreshed need is left", client, 18 * day, []Conf{client}},
 	} {
-		stored = ParseBestEffortUse(stored, step.now).With(step.add, step.now).String()
-		if got := ParseBestEffortUse(stored, step.now); got != step.want {
-			t.Errorf("%s: %+v, want %+v", step.what, got, step.want)
+		use = use.At(step.now).With(step.add, step.now)
+		if got := use.Needs(); !slices.Equal(got, step.want) {
+			t.Errorf("%s: %v, want %v", step.what, got, step.want)
 		}
 	}
 }
 
-func TestUnreadableNeedsAreUnknown(t *testing.T) {
-	for stored, want := range map[string]string{"7 ?": "7 ?", "7 text mixed": "7 ?", "text": "", "": ""} {
-		if got := ParseBestEffortUse(stored, 8).String(); got != want {
-			t.Errorf("%q: %q, want %q", stored, got, want)
-		}
+func TestTheRecordOfNeedsStaysSmall(t *testing.T) {
+	var use BestEffortUse
+	for i := range 100 {
+		use = use.With(Conf{N: 3, Members: fmt.Sprint("set:", i)}, 1)
+	}
+	if needs := use.Needs(); len(needs) != maxNeeds || needs[maxNeeds-1].Members != "set:99" {
+		t.Errorf("%v", needs)
 	}
 }

@@ -36,7 +36,7 @@ const (
 	// it was seen to have no such lease from before it had a configuration.
 	IntentEndSparing
 	// IntentAnnounce (best effort) adds the client to the BestEffortUse of a node that has no configuration.
-	// The MaxTTL of Hello.Conf is the longest TTL that the client has asked for.
+	// The MaxTTL of Hello.Conf is the longest TTL that the client has been granted.
 	IntentAnnounce
 )
 
@@ -152,7 +152,7 @@ type HelloReply struct {
 	Counter uint64
 	// Spares is true if scripts spare the leases from before the node had a configuration.
 	Spares bool
-	// BestEffortUse is zero if the node has a configuration.
+	// BestEffortUse is empty if the node has a configuration.
 	BestEffortUse BestEffortUse
 	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.
 	WriteRefusal string

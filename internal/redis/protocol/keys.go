@@ -42,8 +42,8 @@ import (
 //	term        behind Sentinel, the master's config-epoch at the last hello
 //	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
-//	besteffort  until the node has a conf: a time in µs, then the conf that clients with best effort need, with
-//	            their longest TTL as MaxTTL, and " mixed" if they differ; or then "?" if their needs are unknown
+//	besteffort  until the node has a conf: what clients with best effort need, as a list of "<µs>:<conf>"
+//	            with spaces between them (see BestEffortUse)
 //	adopted     a time in µs that no token from before the node had a conf exceeds; deleted if none of those
 //	            leases exceeds MaxTTL
 //
