@@ -164,6 +164,7 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 		}{
 			{"status", 69, "--best-effort"},
 			{"status import", 0, "--best-effort"},
+			{"break other", 0, "--best-effort"},
 			{"doctor", 69, "--best-effort"},
 			{"init", 78, "--force"},
 			{"run import true", 69, "--best-effort"},
@@ -181,13 +182,23 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 	}
 }
 
+// The job suits the service, so it only has to wait, which a scheduled job usually does in silence.
+func TestAScheduledJobSaysThatItLacksBestEffort(t *testing.T) {
+	t.Parallel()
+	url := ownServers(t, 1)[0]
+	bestEffortService{}.start(t, url)
+	startEnv(t, []string{"REDLOCK_NODES=" + url}, "run", "-q", "--schedule", farSchedule(), "nightly", "true").AwaitStderr("add --best-effort")
+}
+
 func TestTheWayBackToBestEffort(t *testing.T) {
 	t.Parallel()
 	server := startRedis(t, 1)[0]
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
 	job := []string{"run", "-n", "--best-effort", "--ttl", "10m", "import", "true"}
 	c.Want(t, 0, "init")
-	c.Want(t, 78, job...)
+	if r := runEnv(t, c.Env, job...); r.code != 78 || !strings.Contains(r.stderr, "docs/redis.md#checked-clients-on-the-same-server") {
+		t.Errorf("%+v", r)
+	}
 	command := strings.Fields(block(t, "docs/redis.md", "sh", "redis-cli DEL"))
 	redisDo(t, server.URL(), command[1:]...)
 	c.Want(t, 0, job...)

@@ -64,6 +64,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if err != nil {
 		return err
 	}
+	a.warnOfBestEffort(st)
 	if st.Held || hasRemains(st) {
 		if err := lk.Break(ctx, name, &redlock.BreakOptions{Now: now}); err != nil {
 			return err

@@ -162,8 +162,10 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 		return err
 	}
 	var nodes []redlock.NodeState
+	if c.Store() == store.Redis {
+		a.console.ShowLibraryLog() // the library logs what a change costs before it begins
+	}
 	if f.reconfigure {
-		a.console.ShowLibraryLog() // the library logs what the change costs before it begins
 		nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
 		a.console.FlushWithin(time.Second)
 	} else {

@@ -90,10 +90,15 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 	if err != nil {
 		return err
 	}
-	if st.NeedsBestEffort() && a.wantsAdvice() {
-		defer a.console.Advise("If the server is in use with best effort, add --best-effort and the other settings of its clients.")
-	}
+	a.warnOfBestEffort(st)
 	return a.answer(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
+}
+
+// warnOfBestEffort says so if --best-effort is missing.
+func (a *app) warnOfBestEffort(st inspect.Lock) {
+	if err := st.BestEffortUse(); err != nil && a.wantsAdvice() {
+		a.log.Warn(err.Error())
+	}
 }
 
 func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string, n int, free bool) error {

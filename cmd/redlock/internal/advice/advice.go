@@ -6,6 +6,7 @@
 package advice
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -65,6 +66,9 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 		return "To do: " + foreignRemedy(a.Config, quorumErr.Name)
 	case remedy != "" && errors.Is(err, redlock.ErrMismatch) && subcommand == "init":
 		return "To do: " + remedy + "; if you want to change the stored settings instead, use redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
+	case errors.Is(err, redlock.ErrMismatch) && a.Config.BestEffort:
+		return "To do: " + cmp.Or(remedy, "match the stored configuration") + "; if no client uses the checked mode, you can instead " +
+			"remove that configuration (docs/redis.md#checked-clients-on-the-same-server)"
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
@@ -93,7 +97,8 @@ var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-tt
 // AfterInit returns which flags of a successful init other clients need as settings.
 func (a Advisor) AfterInit() string {
 	if a.Config.BestEffort {
-		return "Best effort needs no initialisation. Each client needs --best-effort, or " + config.Variable("best-effort") + "=true."
+		return "Nothing was changed, because best effort needs no initialisation. For the checked mode, run init without --best-effort and " +
+			config.Variable("best-effort") + "."
 	}
 	var settings []string
 	for _, f := range a.Flags {

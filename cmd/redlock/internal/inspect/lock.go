@@ -124,9 +124,14 @@ func AllAnswered(votes []redlock.Vote) bool {
 	})
 }
 
-// NeedsBestEffort reports whether the nodes serve clients with best effort, and we have asked them in the
-// checked mode.
-func (l Lock) NeedsBestEffort() bool { return slices.ContainsFunc(l.nodes, UsedWithBestEffort) }
+// BestEffortUse returns an error if the nodes serve clients with best effort, and we have asked them in the
+// checked mode. Those clients may then have the lock under another key.
+func (l Lock) BestEffortUse() error {
+	if i := slices.IndexFunc(l.nodes, UsedWithBestEffort); i >= 0 {
+		return l.nodes[i].Err
+	}
+	return nil
+}
 
 // UnsureText says who cannot tell whether the lock is free.
 func (l Lock) UnsureText() string {

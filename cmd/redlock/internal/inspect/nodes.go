@@ -99,10 +99,7 @@ func joinErrors(nodes []redlock.NodeState, match func(error) bool) (int, error) 
 func Votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new" }
 
 // UsedWithBestEffort reports whether the node does not vote for us because it serves clients with best effort.
-func UsedWithBestEffort(n redlock.NodeState) bool {
-	var inUse interface{ UsedWithBestEffort() }
-	return errors.As(n.Err, &inUse)
-}
+func UsedWithBestEffort(n redlock.NodeState) bool { return ui.IsBestEffortUse(n.Err) }
 
 // isEmpty reports whether the node answers, and is new or has lost its data.
 func isEmpty(n redlock.NodeState) bool {

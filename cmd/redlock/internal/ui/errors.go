@@ -64,6 +64,12 @@ type pauseError interface {
 	PausedForReclaims()
 }
 
+// IsBestEffortUse reports whether err, which is that of a node, says that clients with best effort use the node.
+func IsBestEffortUse(err error) bool {
+	var inUse interface{ UsedWithBestEffort() }
+	return errors.As(err, &inUse)
+}
+
 // withoutAdvice removes from text, which is the text of err, what the advice below it would repeat.
 // That makes room for the other way to use a new server.
 func withoutAdvice(err error, text string) string {

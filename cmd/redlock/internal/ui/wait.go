@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,7 +45,7 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 		}
 		shown := c.showStatus(name, w)
 		isNew := lastLogged == nil || *lastLogged != now
-		if isNew && (!shown || now.undeclared) {
+		if isNew && (!shown || now.undeclared || now.bestEffort) {
 			lastLogged = &now
 			c.logWait(name, w)
 		}
@@ -55,11 +56,11 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 }
 
 // OnSilentWait is OnWait for a command that may yet skip, and must leave no output then. It shows only
-// the status on a terminal, unless --json or -v ask for more, or the nodes were never declared.
+// the status on a terminal, unless --json or -v ask for more, or the nodes were never declared or serve best effort.
 func (c *Console) OnSilentWait(name string, declareAdvice func() string) func(redlock.Wait) {
 	onWait := c.OnWait(name, declareAdvice)
 	return func(w redlock.Wait) {
-		if c.JSON || c.Verbose || obstacleOf(w).undeclared {
+		if c.JSON || c.Verbose || obstacleOf(w).undeclared || obstacleOf(w).bestEffort {
 			onWait(w)
 		} else {
 			c.showStatus(name, w)
@@ -102,6 +103,7 @@ type obstacle struct {
 	held        bool
 	quarantined bool
 	undeclared  bool
+	bestEffort  bool
 	paused      bool
 	owner       string
 	readers     bool
@@ -114,11 +116,18 @@ func obstacleOf(w redlock.Wait) obstacle {
 		held:        errors.Is(w.Err, redlock.ErrHeld),
 		quarantined: errors.Is(w.Err, redlock.ErrQuarantined),
 		undeclared:  errors.Is(w.Err, redlock.ErrUndeclared),
+		bestEffort:  usedWithBestEffort(w.Err),
 		paused:      paused,
 		owner:       w.Owner,
 		readers:     w.Readers > 0,
 		kept:        w.Kept,
 	}
+}
+
+// usedWithBestEffort reports whether a node in the votes of err serves clients with best effort, and not us.
+func usedWithBestEffort(err error) bool {
+	q, ok := errors.AsType[*redlock.QuorumError](err)
+	return ok && slices.ContainsFunc(q.Votes, func(v redlock.Vote) bool { return IsBestEffortUse(v.Err) })
 }
 
 // waitAttrs returns the fields of the event "waiting".
