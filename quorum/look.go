@@ -8,13 +8,13 @@ import "example.com/redlock/internal/redis/protocol"
 // right. A look is a hello that changes nothing. It gives the node no vote, but inspections, breaks and releases
 // need none.
 
-// onlyLooks reports whether the backend must leave the nodes as they are. A hello with best effort always does.
+// onlyLooks reports whether the backend sends looks. One with best effort need not, because its hellos store nothing.
 func (b *Backend) onlyLooks() bool {
 	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.ConfIsCurrent()
 }
 
-// look sends h as a look, and reports whether that has taken the place of the hello. It has not if the
-// backend no longer only looks when the node has answered. b.mu is not held.
+// look sends h as a look. It returns false if a real hello must follow, because the reply has shown our
+// configuration, or a caller has asked for a lock meanwhile. b.mu is not held.
 func (p *peer) look(h protocol.Hello) bool {
 	b := p.backend
 	h.Intent = protocol.IntentReadOnly

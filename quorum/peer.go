@@ -20,7 +20,7 @@ import (
 //	state        the hello found                set by           shown by
 //	voting       a fit node of ours             accept           link.Ready()
 //	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
-//	looked at    it only looked: see look.go    markLookedAt     lookedAt
+//	looked at    a fit node, by a look only     markLookedAt     lookedAt
 //	refused      a node that may not vote       reject           refusal != nil
 //	down         no answer                      reject           lastErr != nil
 //

@@ -129,8 +129,8 @@ type shownUse struct {
 // needsUnknown reports whether the node has clients with best effort that have not said what they need.
 func (s shownUse) needsUnknown() bool { return slices.Contains(s.needs, protocol.UnknownNeeds) }
 
-// GrantedWithoutConf reports whether the nodes may have served clients with best effort, although InUse
-// need not be sure enough to say so.
+// GrantedWithoutConf reports whether a blank node may have served clients with best effort. Unlike InUse,
+// it takes any counter as a sign of them.
 func (ro *Roster) GrantedWithoutConf() bool {
 	return !ro.cameFirst() && slices.ContainsFunc(ro.Members, func(m *Member) bool {
 		shown := m.lastShown()

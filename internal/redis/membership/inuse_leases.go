@@ -19,7 +19,7 @@ const (
 	// InspectBatch is how many names a node is asked about in one call.
 	InspectBatch = 64
 
-	// briefSearch is the time that a client can spend on a search before it closes.
+	// briefSearch limits a search before or after a lift. It is short enough for Close to wait for it.
 	briefSearch = RequestTimeout / 2
 	// pageTries is how often a page is asked for before the search gives up.
 	pageTries = 3
@@ -34,7 +34,7 @@ const (
 //
 // The search ends after limit, unless the node shows signs of clients that have not said what they need. Then it
 // continues until it is done or the client closes. A search that ends early or that the node refuses finds nothing,
-// because checked clients must recover after a restart even if the database is large, or they may not scan it.
+// because checked clients must recover after a restart even if the database is large or SCAN is not permitted.
 func (m *Member) SearchInUse(ctx context.Context, limit time.Duration) *InUseError {
 	ro, shown := m.roster, m.lastShown()
 	if known := ro.InUse(); !shown.blank || ro.cameFirst() || known.Refuses() {
@@ -128,7 +128,7 @@ func (ro *Roster) checkLease(a protocol.Answer, plain bool) error {
 	if !isLease || plain && a.Counter < max(a.Token, 1) {
 		return nil
 	}
-	needs := protocol.Conf{Plain: plain, MaxTTL: 1} // any TTL tells it from UnknownNeeds
+	needs := protocol.Conf{Plain: plain, MaxTTL: 1} // a TTL of 0 could make it equal to UnknownNeeds
 	if a.Remaining > ro.Conf.MaxTTL+protocol.ClockSlack {
 		needs.MaxTTL = (a.Remaining + 999) / 1000 * 1000
 	}
