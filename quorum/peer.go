@@ -245,7 +245,7 @@ func (p *peer) enterQuarantine(r protocol.HelloReply) {
 			p.pollIn(0)
 		}
 	}
-	p.quarantine.Saw(awake, time.Duration(r.Credit)*time.Millisecond)
+	p.quarantine.RecordCredit(awake, time.Duration(r.Credit)*time.Millisecond)
 	p.schedulePoll()
 }
 

@@ -103,7 +103,7 @@ func (p *peer) reportCredit(ctx context.Context, q *membership.Quarantine) (prot
 	}
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
-	q.Saw(b.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
+	q.RecordCredit(b.clock.Awake(), time.Duration(reply.Credit)*time.Millisecond)
 	q.StampDone = q.StampDone || stampDone
 	return reply, nil
 }
@@ -125,7 +125,7 @@ func (b *Backend) applyStamp(ctx context.Context, q *membership.Quarantine) (new
 	credit, newStamp, done := client.CreditFromStamp(q.Stamp, clocks, b.cfg.Quorum, b.cfg.DriftRate)
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
-	q.Saw(b.clock.Awake(), credit)
+	q.RecordCredit(b.clock.Awake(), credit)
 	return newStamp, done
 }
 

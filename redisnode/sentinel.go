@@ -152,7 +152,7 @@ func (s *sentinels) vouchFor(address string, t *protocol.Trailer) {
 func (s *sentinels) keepUpWith(maxTTL time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.every = min(sentinelPollInterval, max(client.NamingLasts(maxTTL)/4, 100*time.Millisecond))
+	s.every = min(sentinelPollInterval, max(client.MasterValidity(maxTTL)/4, 100*time.Millisecond))
 }
 
 // poll asks again and again, until ctx ends. A master does not report that it has been replaced.

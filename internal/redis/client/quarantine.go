@@ -52,9 +52,9 @@ func NewQuarantine(need time.Duration) *Quarantine { return &Quarantine{need: ne
 // Require sets how long the quarantine has to last.
 func (q *Quarantine) Require(need time.Duration) { q.need = need }
 
-// Saw records the credit that the node has at now. The instants must come from a clock that stands
+// RecordCredit records the credit that the node has at now. The instants must come from a clock that stands
 // still while the machine is suspended. Otherwise the client would report time that it has not seen pass.
-func (q *Quarantine) Saw(now Instant, credit time.Duration) {
+func (q *Quarantine) RecordCredit(now Instant, credit time.Duration) {
 	if q.since == 0 || credit > q.Credit(now) {
 		q.credit = credit
 		q.since = now

@@ -65,17 +65,17 @@ func (m *Machine) shownGuard(b *Batch, r *protocol.Reply) protocol.Guard {
 	if r.Guard != b.Call.Guard {
 		shown, ok = protocol.ParseGuard(r.Guard)
 	}
-	mayBeDeposed := r.NamedAgo > NamingLasts(m.cfg.MaxTTL) || r.Term != b.info.Term
+	mayBeDeposed := r.NamedAgo > MasterValidity(m.cfg.MaxTTL) || r.Term != b.info.Term
 	if !ok || shown.Life != r.Life || r.Time == 0 || mayBeDeposed {
 		return protocol.Guard{}
 	}
 	return shown
 }
 
-// NamingLasts is how long a server counts as master after the sentinels have named it. A master that
+// MasterValidity is how long a server counts as master after the sentinels have named it. A master that
 // is cut off from them still grants for so long after a failover. Its last lease then ends within
 // the quarantine of its successor.
-func NamingLasts(maxTTL time.Duration) time.Duration { return maxTTL / 3 }
+func MasterValidity(maxTTL time.Duration) time.Duration { return maxTTL / 3 }
 
 // watchesEvictions reports whether the trailer must ask for the count of evicted keys. After a long
 // pause it always must: the policy may have changed, and the next hello is still in flight.

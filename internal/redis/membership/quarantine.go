@@ -86,7 +86,7 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 	}
 	q.nodeTime.Store(r.Time)
 	q.Quarantine = client.NewQuarantine(ro.QuarantineTime(q))
-	q.Saw(awake, time.Duration(r.Credit)*time.Millisecond)
+	q.RecordCredit(awake, time.Duration(r.Credit)*time.Millisecond)
 	return q
 }
 

@@ -72,7 +72,7 @@ func (ro *Roster) EstimateFromStamp(q *Quarantine, r protocol.HelloReply, wall t
 	lasted, usable := client.ParseStamp(r.Stamp).Lasted(StampOf([]protocol.HelloReply{r}, wall), 1, ro.DriftRate)
 	if usable {
 		q.estimate = new(*q.Quarantine)
-		q.estimate.Saw(awake, lasted)
+		q.estimate.RecordCredit(awake, lasted)
 	}
 }
 
@@ -90,7 +90,7 @@ func (q *Quarantine) EstimatedLeft(awake monotime.Instant) time.Duration {
 func (ro *Roster) PredictQuarantine(r protocol.HelloReply, clocks client.Stamp, awake monotime.Instant) *Quarantine {
 	q := ro.NewQuarantine(r, awake)
 	if lasted, usable := client.ParseStamp(r.Stamp).Lasted(clocks, ro.Conf.Q, ro.DriftRate); usable && !ro.CounterOnly {
-		q.Saw(awake, lasted)
+		q.RecordCredit(awake, lasted)
 	}
 	return q
 }

@@ -39,7 +39,7 @@ func (p *peer) enterQuarantine(r *protocol.HelloReply) {
 			p.after(0, p.watch)
 		}
 	}
-	p.quarantine.Saw(p.now, time.Duration(r.Credit)*time.Millisecond)
+	p.quarantine.RecordCredit(p.now, time.Duration(r.Credit)*time.Millisecond)
 	p.armWatcher()
 }
 
@@ -66,7 +66,7 @@ func (p *peer) watch() {
 		credit := q.Credit(p.now)
 		p.sendWatch(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp}, func(r *protocol.WatchReply) {
 			q.reckoned = q.reckoned || done
-			q.Saw(p.now, time.Duration(r.Credit)*time.Millisecond)
+			q.RecordCredit(p.now, time.Duration(r.Credit)*time.Millisecond)
 			if credit >= q.Need() {
 				p.tokenReports(func(reports []client.TokenReport) { p.lift(q, reports, r.Time) })
 			}

@@ -33,7 +33,7 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 			p.counts.either(credit > q.Credit(p.now), "stamp: time gained", "stamp: nothing gained")
 		}
 		p.tracef("c%d reckons %v for n%d from %q and %q", p.index, credit, p.node, q.stamp, clocks)
-		q.Saw(p.now, credit)
+		q.RecordCredit(p.now, credit)
 		then(stamp, done)
 	})
 }
