@@ -13,19 +13,19 @@ func smallStep(c Config) time.Duration { return min(250*time.Millisecond, c.MinT
 // suffers two.
 func stepApart(c Config) time.Duration { return 2 * c.MaxTTL }
 
-// Broken returns what in a script leases cannot bear, or "": with such a fault
+// UnsafeFault returns what in a script leases cannot bear, or "": with such a fault
 // two clients may believe to hold one name.
-func Broken(c Config, s Script) string {
-	if i := unbearable(c, s); i >= 0 {
+func UnsafeFault(c Config, s Script) string {
+	if i := firstUnsafeFault(c, s); i >= 0 {
 		return s[i].String()
 	}
 	return ""
 }
 
-// unbearable returns the first fault in a script that leases cannot bear, -1 if
+// firstUnsafeFault returns the first fault in a script that leases cannot bear, -1 if
 // there is none. What a node forgets is none: that is what quarantine is for,
 // unless a client locks with best effort. Then only the losses of a Reclaims run are borne.
-func unbearable(c Config, s Script) int {
+func firstUnsafeFault(c Config, s Script) int {
 	e := endurance{
 		Config: c, nodes: make([]struckNode, c.Nodes),
 	}
@@ -62,13 +62,13 @@ func (e *endurance) bears(f Fault) bool {
 	case f.To.Kind != 'n':
 		return true
 	}
-	loses, blank := f.loses()
+	loses, blank := f.losesData()
 	if loses && e.BestEffort > 0 && !e.Reclaims {
 		return false
 	}
 	for i := range e.Nodes {
 		switch {
-		case !f.To.is(i):
+		case !f.To.matches(i):
 		case blank && f.Verb != Squeeze:
 			e.nodes[i].blankUntil = f.At + client.QuarantineTime(e.MaxTTL, e.Drift.Rate, false)
 		case loses && f.Verb != Restart:
@@ -89,7 +89,7 @@ func (e *endurance) bearsStep(i int, f Fault) bool {
 	if small {
 		return true
 	}
-	e.jumps = append(e.jumps, Fault{At: f.At, To: End{'n', i}})
+	e.jumps = append(e.jumps, Fault{At: f.At, To: Target{'n', i}})
 	lately := map[int]bool{}
 	for _, j := range e.jumps {
 		if f.At-j.At < stepApart(e.Config) {
@@ -107,7 +107,7 @@ func ClocksAgree(c Config, s Script) bool {
 	for i, offset := range c.NodeOffset {
 		off, rate := max(offset, -offset), 0.0
 		for _, f := range s {
-			if f.To.Kind == 'n' && f.To.is(i) {
+			if f.To.Kind == 'n' && f.To.matches(i) {
 				switch f.Verb {
 				case Step:
 					off += max(f.For, -f.For)
@@ -116,7 +116,7 @@ func ClocksAgree(c Config, s Script) bool {
 				}
 			}
 		}
-		most = max(most, off+time.Duration(rate*float64(c.FaultPeriod+c.Patience(s))))
+		most = max(most, off+time.Duration(rate*float64(c.FaultPeriod+c.ProgressTimeout(s))))
 	}
 	return 2*most < c.MaxTTL
 }

@@ -9,10 +9,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// DrawBestEffort makes the configuration of a run in which some clients, or all, lock with best
+// BestEffortConfig makes the configuration of a run in which some clients, or all, lock with best
 // effort. Only in the wild ones do nodes forget.
-func DrawBestEffort(seed uint64) Config {
-	c := Draw(seed)
+func BestEffortConfig(seed uint64) Config {
+	c := GenerateConfig(seed)
 	rnd := stream(seed, streamVariant)
 	c.BestEffort, c.BeyondAssumptions = 1+rnd.IntN(c.Clients), rnd.IntN(3) == 0
 	c.Floor = pick[uint64](rnd, 0, epoch+uint64((24*time.Hour).Microseconds()))
@@ -50,7 +50,7 @@ func (s *server) setFloor(shown string) {
 // checkHeeded demands that a winner has heeded what the nodes were declared with, if they still know it.
 func (k *caller) checkHeeded() {
 	switch ttl := k.attempt.Request().TTL; {
-	case k.script.forgets():
+	case k.script.losesData():
 	case ttl > k.cfg.MaxTTL:
 		k.violation("max TTL: %v was granted for %v", k.hold, ttl)
 	case k.hold.Token <= k.cfg.Floor:

@@ -7,7 +7,7 @@ import (
 
 // TestBestEffort has clients with best effort beside checked ones. It takes the flags of TestSim.
 func TestBestEffort(t *testing.T) {
-	runVariant(t, DrawBestEffort,
+	runVariant(t, BestEffortConfig,
 		"won: with best effort", "won: checked", "best effort: served by a node that forgot", "no vote: mismatch", "round: fatal")
 }
 

@@ -63,7 +63,7 @@ func (k *caller) endWait() {
 
 func (k *caller) cancel() {
 	if k.hold == nil && !k.over {
-		k.counts.either(k.attempt.InQueue(), "cancelled: in the queue", "cancelled: outside the queue")
+		k.counts.addEither(k.attempt.InQueue(), "cancelled: in the queue", "cancelled: outside the queue")
 		k.tracef("%s is cancelled", short(k.attempt.ID()))
 		k.ask(client.EventCancel)
 		k.finish(!k.resumes())
@@ -101,7 +101,7 @@ func (k *caller) told(e client.EffectKind) {
 		k.checkRound()
 	case client.EffectGaveUp:
 		k.checkVerdict()
-		k.counts.either(k.resumes(), "resume: lost", "acquire: lost")
+		k.counts.addEither(k.resumes(), "resume: lost", "acquire: lost")
 		k.finish(!k.resumes())
 	case client.EffectLost:
 		k.checkLoss()
@@ -131,11 +131,11 @@ func (k *caller) won() {
 	k.checkEarlyWin()
 	k.checkHeeded()
 	k.history = append(k.history, k.hold)
-	k.counts.either(k.resumes(), "resume: won", "acquire: won")
-	k.counts.either(k.shared(), "won: shared", "won: exclusive")
-	k.counts.either(k.stood != 0, "won: in the queue", "won: outside the queue")
-	k.counts.either(a.ByClock(), "won: by a clock", "won: by counters")
-	k.counts.either(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
+	k.counts.addEither(k.resumes(), "resume: won", "acquire: won")
+	k.counts.addEither(k.shared(), "won: shared", "won: exclusive")
+	k.counts.addEither(k.stood != 0, "won: in the queue", "won: outside the queue")
+	k.counts.addEither(a.ByClock(), "won: by a clock", "won: by counters")
+	k.counts.addEither(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
 	if !k.directed {
 		k.use()
 	}

@@ -116,36 +116,36 @@ func twins(history []*Hold) bool {
 	return false
 }
 
-// judgement is what a history comes to.
-type judgement struct {
+// historyReport is what a history comes to.
+type historyReport struct {
 	failures []string
-	// overlaps and disorder tell what was found and is excused: the faults went
+	// excusedOverlap and disorder tell what was found and is excused: the faults went
 	// beyond what leases bear, or the clocks were wrong that tokens rest on.
-	overlaps, disorder bool
-	// sound tells that nothing was to be excused.
-	sound bool
+	excusedOverlap, excusedTokenOrder bool
+	// expectLinearizable tells that nothing was to be excused.
+	expectLinearizable bool
 }
 
-// judge looks for what must not be in the history of a run. misled is as in simulation.
-func judge(c Config, s Script, history []*Hold, misled bool) judgement {
-	bearable := Broken(c, s) == "" && !misled
-	var j judgement
+// checkHistory looks for what must not be in the history of a run. misled is as in simulation.
+func checkHistory(c Config, s Script, history []*Hold, misled bool) historyReport {
+	bearable := UnsafeFault(c, s) == "" && !misled
+	var j historyReport
 	if err := CheckIntervals(history); err != nil {
-		j.overlaps = !bearable
+		j.excusedOverlap = !bearable
 		if bearable {
 			j.failures = append(j.failures, err.Error())
 		}
 	}
 	// With best effort all tokens are marked, but they rest on the counters until a node forgets.
 	err := CheckTokens(history, !ClocksAgree(c, s) && c.BestEffort == 0)
-	if s.has(Rewind) || c.BestEffort > 0 && s.forgets() {
+	if s.has(Rewind) || c.BestEffort > 0 && s.losesData() {
 		err = nil // a process that never saw the counters cannot know that they went back
 	}
 	if err != nil {
 		j.failures = append(j.failures, err.Error())
 	}
-	j.disorder = err == nil && CheckTokens(history, false) != nil
-	j.sound = bearable && !j.disorder
+	j.excusedTokenOrder = err == nil && CheckTokens(history, false) != nil
+	j.expectLinearizable = bearable && !j.excusedTokenOrder
 	return j
 }
 

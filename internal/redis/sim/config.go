@@ -20,10 +20,10 @@ type Config struct {
 	NodeTimeout     time.Duration // 0: by the TTL and the round trips
 	Drift           monotime.Drift
 	Latency, Jitter time.Duration // of a link, one way
-	Hold            time.Duration // the longest time a worker wants a name
+	MaxHold         time.Duration // the longest time a worker wants a name
 	FaultPeriod     time.Duration // how long faults strike
-	// Brief is how many of the clients live for one lease only.
-	Brief int
+	// ShortLived is how many of the clients live for one lease only.
+	ShortLived int
 	// CounterOnly keeps nodes out that would begin to count at their clock.
 	CounterOnly bool
 	// Queued is the share of the acquires that wait in the queue, and Readers the share of readers.
@@ -67,8 +67,8 @@ const streamVariant = 1 << 32
 
 func stream(seed, which uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, which)) }
 
-// Draw makes a configuration from a seed.
-func Draw(seed uint64) Config {
+// GenerateConfig makes a configuration from a seed.
+func GenerateConfig(seed uint64) Config {
 	rnd := stream(seed, streamConfig)
 	c := Config{
 		Seed:              seed,
@@ -96,20 +96,20 @@ func Draw(seed uint64) Config {
 	if rnd.IntN(3) == 0 {
 		c.NodeTimeout = c.MinTTL / 4
 	}
-	c.Hold = pick(rnd, c.MaxTTL/50, c.MaxTTL/10, c.MaxTTL/2, 2*c.MaxTTL)
+	c.MaxHold = pick(rnd, c.MaxTTL/50, c.MaxTTL/10, c.MaxTTL/2, 2*c.MaxTTL)
 	c.FaultPeriod = 6 * c.MaxTTL
-	c.Brief = pick(rnd, 0, 0, 0, 1, c.Clients)
+	c.ShortLived = pick(rnd, 0, 0, 0, 1, c.Clients)
 	c.CounterOnly = rnd.IntN(8) == 0
 	right := rnd.IntN(2) == 0
 	for range c.Nodes {
-		offset := wrongClock(rnd)
+		offset := randomClockOffset(rnd)
 		if right {
 			offset = time.Duration(rnd.IntN(1000)) * time.Microsecond
 		}
 		c.NodeOffset = append(c.NodeOffset, offset)
 	}
 	for range c.Clients {
-		c.ClientOffset = append(c.ClientOffset, wrongClock(rnd))
+		c.ClientOffset = append(c.ClientOffset, randomClockOffset(rnd))
 	}
 	switch rnd.IntN(8) {
 	case 0, 1:
@@ -126,8 +126,8 @@ func Draw(seed uint64) Config {
 	return c
 }
 
-// wrongClock draws how far a wall clock is off.
-func wrongClock(rnd *rand.Rand) time.Duration {
+// randomClockOffset draws how far a wall clock is off.
+func randomClockOffset(rnd *rand.Rand) time.Duration {
 	limit := pick(rnd, time.Millisecond, time.Millisecond, time.Second, time.Hour)
 	return time.Duration(rnd.Int64N(2*int64(limit))) - limit
 }
@@ -137,21 +137,21 @@ func pick[T any](rnd *rand.Rand, from ...T) T { return from[rnd.IntN(len(from))]
 // String is the configuration on one line.
 func (c Config) String() string {
 	return fmt.Sprintf("seed %d: N=%d q=%d clients=%d×%d brief=%d names=%d ttl=%v..%v timeout=%v drift=%v latency=%v+%v hold=%v queued=%v readers=%v counteronly=%v wild=%v",
-		c.Seed, c.Nodes, c.Quorum, c.Clients, c.Workers, c.Brief, c.Names, c.MinTTL, c.MaxTTL, c.NodeTimeout,
-		c.Drift.Rate, c.Latency, c.Jitter, c.Hold, c.Queued, c.Readers, c.CounterOnly, c.BeyondAssumptions)
+		c.Seed, c.Nodes, c.Quorum, c.Clients, c.Workers, c.ShortLived, c.Names, c.MinTTL, c.MaxTTL, c.NodeTimeout,
+		c.Drift.Rate, c.Latency, c.Jitter, c.MaxHold, c.Queued, c.Readers, c.CounterOnly, c.BeyondAssumptions)
 }
 
-// Patience is how long after the heal every client must have had every name:
+// ProgressTimeout is how long after the heal every client must have had every name:
 // until what the dead have left behind is over, which a refusal may cut to a
 // MaxTTL once more; then every client's turn, with the longest pauses between. And
 // before all that, where a node was made to forget, its quarantine: short-lived
 // processes do not see all of it, and the end may be put off.
-func (c Config) Patience(s Script) time.Duration {
+func (c Config) ProgressTimeout(s Script) time.Duration {
 	turns := time.Duration(c.Clients * c.Names * (c.Workers + 1))
-	patience := 4*c.MaxTTL + c.Hold + 2*turns*time.Second + c.leftover()
+	patience := 4*c.MaxTTL + c.MaxHold + 2*turns*time.Second + c.leftoverTTL()
 	var longest time.Duration
 	for _, f := range s {
-		if loses, blank := f.loses(); loses || f.Verb == Step { // a node whose clock jumped is quarantined as well
+		if loses, blank := f.losesData(); loses || f.Verb == Step { // a node whose clock jumped is quarantined as well
 			longest = max(longest, c.quarantineTime(!blank))
 		}
 	}
@@ -161,9 +161,9 @@ func (c Config) Patience(s Script) time.Duration {
 	return patience
 }
 
-// leftover is for how long nodes may keep what no client uses any more: the lease of a process
+// leftoverTTL is for how long nodes may keep what no client uses any more: the lease of a process
 // that has ended, and places in the queue.
-func (c Config) leftover() time.Duration { return c.longestTTL() + queueTTL }
+func (c Config) leftoverTTL() time.Duration { return c.longestTTL() + queueTTL }
 
 // keyspace is where the locks live on the nodes.
 var keyspace = protocol.Keyspace{Namespace: "redlock"}

@@ -27,11 +27,11 @@ func (p *pipe) write(lag time.Duration, deliver func()) {
 }
 
 func (p *pipe) deliver() {
-	if p.link.cut.holds(p.deliver) {
+	if p.link.partition.blocks(p.deliver) {
 		p.counts.add("network: cut off")
 		return
 	}
-	if p.reader.holds(p.deliver) {
+	if p.reader.blocks(p.deliver) {
 		return
 	}
 	p.messages[0].run()
@@ -65,8 +65,8 @@ func (p *process) dial(node int) *conn {
 	s, r := cmp.Or(p.oldMasters[node], p.servers[node]), &p.net.routes[p.index][node]
 	c := &conn{
 		process: p, server: s, refused: s.down,
-		there: pipe{simulation: p.simulation, link: &r.there, reader: &s.frozen},
-		back:  pipe{simulation: p.simulation, link: &r.back, reader: &p.paused},
+		there: pipe{simulation: p.simulation, link: &r.toNode, reader: &s.frozen},
+		back:  pipe{simulation: p.simulation, link: &r.toClient, reader: &p.paused},
 	}
 	s.conns = append(s.conns, c)
 	if s.down {

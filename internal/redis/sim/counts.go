@@ -13,16 +13,16 @@ import (
 // Counts is how often everything occurred: faults, what the nodes answered to
 // each kind of operation, and the branches that decisions took.
 type Counts struct {
-	of      map[string]int
+	events  map[string]int
 	answers [protocol.Reclaim + 1][256]int
 }
 
-func newCounts() *Counts { return &Counts{of: make(map[string]int)} }
+func newCounts() *Counts { return &Counts{events: make(map[string]int)} }
 
-func (c *Counts) add(what string) { c.of[what]++ }
+func (c *Counts) add(what string) { c.events[what]++ }
 
-// either counts yes or no.
-func (c *Counts) either(is bool, yes, no string) {
+// addEither counts yes or no.
+func (c *Counts) addEither(is bool, yes, no string) {
 	if is {
 		c.add(yes)
 	} else {
@@ -32,8 +32,8 @@ func (c *Counts) either(is bool, yes, no string) {
 
 // Add adds the counts of another run.
 func (c *Counts) Add(d *Counts) {
-	for what, n := range d.of {
-		c.of[what] += n
+	for what, n := range d.events {
+		c.events[what] += n
 	}
 	for kind := range d.answers {
 		for code, n := range d.answers[kind] {
@@ -77,7 +77,7 @@ func (c *Counts) addRound(v client.Verdict) {
 
 // All returns the counts by what was counted.
 func (c *Counts) All() map[string]int {
-	all := maps.Clone(c.of)
+	all := maps.Clone(c.events)
 	for kind := range c.answers {
 		for code, n := range c.answers[kind] {
 			if n > 0 {

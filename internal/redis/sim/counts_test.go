@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// expected is what the fixed seeds must have met, or a green run means little.
+// expectedEvents is what the fixed seeds must have met, or a green run means little.
 // Missing on purpose: what foreign clients and full servers answer, which no run
 // has.
-const expected = `
+const expectedEvents = `
 acquire: lost
 acquire: won
 answer: acquire granted
@@ -155,22 +155,22 @@ won: outside the queue
 won: shared
 `
 
-func expectAll(t *testing.T, c *Counts) {
+func expectAllEvents(t *testing.T, c *Counts) {
 	t.Helper()
-	lines := strings.Split(strings.TrimSpace(expected), "\n")
+	lines := strings.Split(strings.TrimSpace(expectedEvents), "\n")
 	for verb := range shapes {
-		if !slices.Contains(ofVariants, verb) {
+		if !slices.Contains(variantVerbs, verb) {
 			lines = append(lines, "fault: "+string(verb))
 		}
 	}
 	slices.Sort(lines)
-	expect(t, c, lines)
+	expectEvents(t, c, lines)
 }
 
-// ofVariants are the faults that TestSim does not draw.
-var ofVariants = []Verb{Evict, Squeeze, Failover, Failback, Vanish}
+// variantVerbs are the faults that TestSim does not draw.
+var variantVerbs = []Verb{Evict, Squeeze, Failover, Failback, Vanish}
 
-func expect(t *testing.T, c *Counts, lines []string) {
+func expectEvents(t *testing.T, c *Counts, lines []string) {
 	t.Helper()
 	all := c.All()
 	for _, what := range lines {

@@ -17,8 +17,8 @@ func TestDistrust(t *testing.T) {
 	runSeeds(t, first, count, func(seed uint64) (Config, Script) {
 		return Config{
 			Seed: seed, Nodes: 3, Quorum: 2, Clients: 1, Names: 2, Workers: 3, Readers: 1,
-			MinTTL: time.Second / 2, MaxTTL: 2 * time.Second, NodeTimeout: time.Second, Drift: Draw(seed).Drift,
-			Latency: time.Millisecond, Hold: time.Second / 10, FaultPeriod: 11 * time.Second,
+			MinTTL: time.Second / 2, MaxTTL: 2 * time.Second, NodeTimeout: time.Second, Drift: GenerateConfig(seed).Drift,
+			Latency: time.Millisecond, MaxHold: time.Second / 10, FaultPeriod: 11 * time.Second,
 			NodeOffset: make([]time.Duration, 3), ClientOffset: make([]time.Duration, 1),
 		}, script
 	})

@@ -8,9 +8,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// DrawScript makes the faults of a run from its configuration. Each script
+// GenerateScript makes the faults of a run from its configuration. Each script
 // leaves out some kinds of fault altogether: the others then get further.
-func DrawScript(c Config) Script {
+func GenerateScript(c Config) Script {
 	d := drawer{Config: c, rnd: stream(c.Seed, streamScript)}
 	if c.Reclaims {
 		return d.reclaimableLosses()
@@ -47,7 +47,7 @@ func DrawScript(c Config) Script {
 		panic(err)
 	}
 	if !c.BeyondAssumptions {
-		for i := unbearable(c, s); i >= 0; i = unbearable(c, s) {
+		for i := firstUnsafeFault(c, s); i >= 0; i = firstUnsafeFault(c, s) {
 			s = slices.Delete(s, i, i+1)
 		}
 	}
@@ -80,8 +80,8 @@ func (d *drawer) upTo(limit time.Duration) time.Duration {
 	return time.Duration(1+d.rnd.Int64N(max(limit.Milliseconds(), 1))) * time.Millisecond
 }
 
-func (d *drawer) node() End   { return End{'n', d.rnd.IntN(d.Nodes)} }
-func (d *drawer) client() End { return End{'c', d.rnd.IntN(d.Clients)} }
+func (d *drawer) node() Target   { return Target{'n', d.rnd.IntN(d.Nodes)} }
+func (d *drawer) client() Target { return Target{'c', d.rnd.IntN(d.Clients)} }
 
 // part draws a part of 1 in steps that are printed exactly.
 func (d *drawer) part(limit float64) float64 {
@@ -93,7 +93,7 @@ func (d *drawer) clocks() {
 	for i := range d.Nodes {
 		if d.rnd.IntN(2) == 0 {
 			much := pick(d.rnd, d.Drift.Rate, d.Drift.Rate, -d.Drift.Rate, d.part(d.Drift.Rate))
-			d.add(0, Fault{Verb: Rate, To: End{'n', i}, Fraction: much})
+			d.add(0, Fault{Verb: Rate, To: Target{'n', i}, Fraction: much})
 		}
 	}
 }
@@ -213,7 +213,7 @@ func (d *drawer) operator() {
 	if d.BeyondAssumptions {
 		verb = pick(d.rnd, Break, Free, Free, Free)
 	}
-	d.add(0, Fault{Verb: verb, To: End{'x', d.rnd.IntN(d.Names)}})
+	d.add(0, Fault{Verb: verb, To: Target{'x', d.rnd.IntN(d.Names)}})
 }
 
 // step lets a clock jump: by what is allowed for; or, where the quorum is wide

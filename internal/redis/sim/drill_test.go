@@ -61,7 +61,7 @@ func runDrill(t *testing.T, name string, play func(*drill), changes ...func(*Con
 
 // newDrill has one node and several, with a writer and with a reader, in any four seeds in a row.
 func newDrill(seed uint64, trace io.Writer, changes []func(*Config)) *drill {
-	c := DrawReclaims(seed)
+	c := ReclaimsConfig(seed)
 	c.Clients, c.BestEffort, c.Workers, c.Names = 3, 3, 0, 2
 	c.Nodes, c.Placement = []int{1, 3, 1, 5}[seed/2%4], protocol.AtAddress
 	c.Latency, c.Jitter = min(c.Latency, time.Millisecond), min(c.Jitter, time.Millisecond)
@@ -101,7 +101,7 @@ func (d *drill) prepare(fault string) (strike func()) {
 		d.backUp(f)
 	}
 	return func() {
-		d.strike(f)
+		d.inject(f)
 		f.At = d.now.Sub(0)
 		d.script = append(d.script, f)
 	}

@@ -2,9 +2,9 @@ package sim
 
 import "slices"
 
-// DrawEviction makes the configuration of a run in which nodes evict keys.
-func DrawEviction(seed uint64) Config {
-	c := Draw(seed)
+// EvictionConfig makes the configuration of a run in which nodes evict keys.
+func EvictionConfig(seed uint64) Config {
+	c := GenerateConfig(seed)
 	c.Evictions = true
 	return c
 }
@@ -14,7 +14,7 @@ func (d *drawer) squeeze() { d.lose(Fault{Verb: Squeeze, Fraction: d.part(1)}) }
 
 // evicts reports whether a node ever evicts keys. Only such a one has a policy that allows it.
 func (s Script) evicts(node int) bool {
-	return slices.ContainsFunc(s, func(f Fault) bool { return (f.Verb == Evict || f.Verb == Squeeze) && f.To.is(node) })
+	return slices.ContainsFunc(s, func(f Fault) bool { return (f.Verb == Evict || f.Verb == Squeeze) && f.To.matches(node) })
 }
 
 // squeeze evicts a key of an application, and each of ours with probability p.

@@ -9,10 +9,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// DrawFailover makes the configuration of a run in which replicas replace masters that keep running:
+// FailoverConfig makes the configuration of a run in which replicas replace masters that keep running:
 // one node behind Sentinel, or three slots of a cluster.
-func DrawFailover(seed uint64) Config {
-	c := Draw(seed)
+func FailoverConfig(seed uint64) Config {
+	c := GenerateConfig(seed)
 	c.Placement, c.Nodes = protocol.BehindSentinel, 1
 	if seed%2 == 0 {
 		c.Placement, c.Nodes = protocol.InCluster, 3
@@ -22,16 +22,16 @@ func DrawFailover(seed uint64) Config {
 	return c
 }
 
-// oldMasterCounts is for how long after a failover a grant of the old master may still count.
-func (c Config) oldMasterCounts() time.Duration {
+// oldMasterGrantWindow is for how long after a failover a grant of the old master may still count.
+func (c Config) oldMasterGrantWindow() time.Duration {
 	if c.Placement == protocol.InCluster {
 		return 3 * c.ClusterTimeout / 2
 	}
 	return c.MaxTTL / 2
 }
 
-// oldMasterLasts is for how long after a failover clients may still use the old master.
-func (c Config) oldMasterLasts() time.Duration {
+// oldMasterLifetime is for how long after a failover clients may still use the old master.
+func (c Config) oldMasterLifetime() time.Duration {
 	sentinel := c.Placement == protocol.BehindSentinel
 	switch {
 	case c.Reclaims && sentinel:
@@ -41,7 +41,7 @@ func (c Config) oldMasterLasts() time.Duration {
 	case sentinel:
 		return 3 * c.MaxTTL
 	}
-	return c.oldMasterCounts()
+	return c.oldMasterGrantWindow()
 }
 
 func (d *drawer) failover() { d.lose(Fault{Verb: Failover, From: d.client(), For: d.ago()}) }
@@ -50,7 +50,7 @@ func (d *drawer) failback() { d.lose(Fault{Verb: Failback, For: d.ago()}) }
 
 // failOver returns the replica that takes the place of s. The clients that stay keep using s until
 // that stops: in a cluster by itself, and behind Sentinel when it is told to.
-func (s *server) failOver(stay End) *server {
+func (s *server) failOver(stay Target) *server {
 	s.frozen.open(s.net.rnd)
 	next := *s
 	next.model, next.conns = s.model.Clone(), nil
@@ -60,13 +60,13 @@ func (s *server) failOver(stay End) *server {
 	next.model.Promote(s.model.Life())
 	s.servers[s.index], s.replaced = &next, s.now
 	for _, c := range s.clients {
-		if !stay.is(c.index) {
-			s.cut(End{'c', c.index})
+		if !stay.matches(c.index) {
+			s.cut(Target{'c', c.index})
 		} else if c.oldMasters[s.index] == nil {
 			c.oldMasters[s.index] = s
 		}
 	}
-	longest := s.cfg.oldMasterLasts()
+	longest := s.cfg.oldMasterLifetime()
 	s.eventQueue.after(min(pick(s.net.rnd, longest, s.net.upTo(longest)), s.cfg.FaultPeriod-s.now.Sub(0)), s.stepDown)
 	return &next
 }
@@ -74,7 +74,7 @@ func (s *server) failOver(stay End) *server {
 // stepDown ends an old master.
 func (s *server) stepDown() {
 	s.notef("steps down as the old master")
-	s.cut(End{'c', -1})
+	s.cut(Target{'c', -1})
 	for _, c := range s.clients {
 		if c.oldMasters[s.index] == s {
 			c.oldMasters[s.index] = nil
@@ -97,19 +97,19 @@ func (s *server) outlived(until monotime.Instant) monotime.Instant {
 		return until
 	}
 	s.counts.add("failover: the old master has promised")
-	return min(until, s.replaced.Add(s.cfg.MaxTTL+s.cfg.oldMasterCounts()))
+	return min(until, s.replaced.Add(s.cfg.MaxTTL+s.cfg.oldMasterGrantWindow()))
 }
 
 // contested reports whether a master that the server has replaced may still grant its names. A
 // stamp that misleads may have ended the quarantine by then.
 func (s *server) contested() bool {
-	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.oldMasterCounts() && !s.misled
+	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.oldMasterGrantWindow() && !s.misled
 }
 
 // unknownLeasesLast is for how long after its last loss there may be leases that the server does not know.
 func (s *server) unknownLeasesLast() time.Duration {
 	if s.loss == string(Failover) && s.cfg.Placement == protocol.InCluster {
-		return s.cfg.oldMasterCounts() + s.cfg.MaxTTL
+		return s.cfg.oldMasterGrantWindow() + s.cfg.MaxTTL
 	}
 	return s.cfg.MaxTTL
 }

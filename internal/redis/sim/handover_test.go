@@ -18,7 +18,7 @@ func inEitherMode(c *Config) {
 
 // wantCounted demands that something has occurred, because the drill proves nothing otherwise.
 func (d *drill) wantCounted(what string) {
-	if d.counts.of[what] == 0 {
+	if d.counts.events[what] == 0 {
 		d.violation("drill: %q never occurred", what)
 	}
 }

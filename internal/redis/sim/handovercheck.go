@@ -68,7 +68,7 @@ func (k *caller) checkEarlyWin() {
 		return
 	}
 	wonEarly := k.earlyRound == k.attempt.StartedAt()
-	k.counts.either(wonEarly, "hand-over: early round won", "hand-over: won after a lost early round")
+	k.counts.addEither(wonEarly, "hand-over: early round won", "hand-over: won after a lost early round")
 	if wonEarly && len(k.turns) < k.cfg.Quorum {
 		k.violation("order: %s has won an early round, but was next on only %d nodes", short(k.attempt.ID()), len(k.turns))
 	}

@@ -57,7 +57,7 @@ func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) m
 	case op.Kind == protocol.Extend:
 	case s.forgetful && !bestEffort:
 		return 0
-	case bestEffort && s.script.setsBack(s.index): // a step before the trailer makes the key last longer
+	case bestEffort && s.script.setsClockBack(s.index): // a step before the trailer makes the key last longer
 	default:
 		left = op.Expires*1000 - s.clock()
 	}
@@ -121,7 +121,7 @@ func (p *process) noteLanded(t *trip) {
 		case until != 0 && !t.void:
 			k := p.callerOf(leaseOf(op))
 			if t.reply.Answers[i].Code == protocol.Granted && (k.hold != nil || k.over) {
-				p.counts.either(k.holds(), "late grant: kept", "late grant: undone")
+				p.counts.addEither(k.holds(), "late grant: kept", "late grant: undone")
 			}
 			if best := &k.promises[t.node]; best.id != leaseOf(op) || best.until < until {
 				*best = promise{leaseOf(op), until}

@@ -8,12 +8,12 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
-// DrawMinority makes the configuration of a run in which at most N − q nodes are out at any
+// MinorityConfig makes the configuration of a run in which at most N − q nodes are out at any
 // time, and nothing else goes wrong. It needs no script.
-func DrawMinority(seed uint64) Config {
-	c := Draw(seed)
-	c.Minority, c.BeyondAssumptions, c.CounterOnly, c.Brief = true, false, false, 0
-	c.Hold = pick(stream(seed, streamScript), c.Hold, 8*c.MaxTTL)
+func MinorityConfig(seed uint64) Config {
+	c := GenerateConfig(seed)
+	c.Minority, c.BeyondAssumptions, c.CounterOnly, c.ShortLived = true, false, false, 0
+	c.MaxHold = pick(stream(seed, streamScript), c.MaxHold, 8*c.MaxTTL)
 	c.NodeTimeout = 0 // a rival keeps a node for as long as it waits for a frozen one
 	c.FaultPeriod = 12 * c.MaxTTL
 	return c
@@ -43,9 +43,9 @@ func (r *rotation) takeOut() {
 	at := r.rnd.IntN(len(r.well))
 	s := r.well[at]
 	r.well = slices.Delete(r.well, at, at+1)
-	f := Fault{Verb: pick(r.rnd, Down, Freeze, Restart, Restore, Promote), To: End{'n', s.index}}
+	f := Fault{Verb: pick(r.rnd, Down, Freeze, Restart, Restore, Promote), To: Target{'n', s.index}}
 	f.Forget = f.Verb == Restart && r.rnd.IntN(2) == 0
-	r.strike(f)
+	r.inject(f)
 	if f.Verb == Restore || f.Verb == Promote { // with data from before the leases
 		for _, name := range lockNames {
 			s.model.Delete(keyspace.Lease(name))
@@ -53,8 +53,8 @@ func (r *rotation) takeOut() {
 	}
 	r.script = append(r.script, f) // the patience of the second phase depends on it
 	r.eventQueue.after(r.net.upTo(2*r.cfg.MaxTTL), func() {
-		r.strike(Fault{Verb: Up, To: f.To})
-		r.strike(Fault{Verb: Thaw, To: f.To})
+		r.inject(Fault{Verb: Up, To: f.To})
+		r.inject(Fault{Verb: Thaw, To: f.To})
 		r.awaitReturn(s)
 	})
 }

@@ -47,7 +47,7 @@ func runNewcomers(t *testing.T, seed uint64) *Counts {
 	n.maxTTL = pick(n.rnd, 2*time.Second, 5*time.Second)
 	for i := range pick(n.rnd, 3, 5) {
 		m := memnode.New(fmt.Sprint(i))
-		m.ShiftClock(wrongClock(n.rnd))
+		m.ShiftClock(randomClockOffset(n.rnd))
 		n.nodes = append(n.nodes, m)
 	}
 	steady := n.open()
@@ -77,7 +77,7 @@ func runNewcomers(t *testing.T, seed uint64) *Counts {
 	cancel()
 	wg.Wait()
 	n.close(steady)
-	time.Sleep(straggle)
+	time.Sleep(maxLag)
 	return n.counts
 }
 

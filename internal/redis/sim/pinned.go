@@ -24,7 +24,7 @@ func (c *conn) OnClose(f func()) { c.onClose = f }
 func (c *conn) Ping() {
 	if !c.hungUp {
 		query(c, func(*server) bool { return true }, func(reply *bool) {
-			c.counts.either(reply != nil, "ping: answered", "ping: failed")
+			c.counts.addEither(reply != nil, "ping: answered", "ping: failed")
 		})
 	}
 }

@@ -47,10 +47,10 @@ func (c *computer) upTo(limit time.Duration) time.Duration {
 func (c *computer) chance(p float64) bool { return c.rnd.Float64() < p }
 
 // brief reports whether a process lives for one lease only.
-func (c *computer) brief() bool { return c.index < c.cfg.Brief }
+func (c *computer) brief() bool { return c.index < c.cfg.ShortLived }
 
-// strike makes a fault happen at the client.
-func (c *computer) strike(f Fault) {
+// inject makes a fault happen at the client.
+func (c *computer) inject(f Fault) {
 	switch f.Verb {
 	case Pause:
 		c.running.pause(f.For)
@@ -111,7 +111,7 @@ func (p *process) replace() *process {
 
 // do has f happen in the process: later, if it stands still.
 func (p *process) do(f func()) {
-	if p.dead || p.paused.shut && p.paused.holds(func() { p.do(f) }) {
+	if p.dead || p.paused.closed && p.paused.blocks(func() { p.do(f) }) {
 		return
 	}
 	f()
@@ -149,7 +149,7 @@ func (p *process) serve() {
 
 // pause lets the process stand still.
 func (p *process) pause(d time.Duration) {
-	p.paused.shut, p.pausedUntil = true, max(p.pausedUntil, p.now.Add(d))
+	p.paused.closed, p.pausedUntil = true, max(p.pausedUntil, p.now.Add(d))
 	p.at(p.pausedUntil, func() {
 		if p.now == p.pausedUntil {
 			p.resume()
@@ -197,7 +197,7 @@ func (p *process) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect)
 
 // ClockMoved implements client.Host. It takes a host a round trip to rule out its own clock.
 func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
-	p.counts.either(by > 0, "node: clock jumped ahead", "node: clock fell behind")
+	p.counts.addEither(by > 0, "node: clock jumped ahead", "node: clock fell behind")
 	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
 	p.unsettle()
 	if by > 0 {
@@ -222,7 +222,7 @@ func (p *process) RolledBack(_ monotime.Instant, node int, guard string) {
 
 // BatchFailed implements client.Host.
 func (p *process) BatchFailed(_ monotime.Instant, _ int, f *client.Fault) {
-	p.counts.either(f.Kind == client.FaultDown, "batch: failed", "batch: given up")
+	p.counts.addEither(f.Kind == client.FaultDown, "batch: failed", "batch: given up")
 }
 
 // Wall implements client.Host.

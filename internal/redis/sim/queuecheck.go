@@ -29,7 +29,7 @@ type wait struct {
 }
 
 // unsettle takes in that a node has only just begun to vote, or ceased to.
-func (sim *simulation) unsettle() { sim.settled = max(sim.settled, sim.now.Add(sim.cfg.leftover())) }
+func (sim *simulation) unsettle() { sim.settled = max(sim.settled, sim.now.Add(sim.cfg.leftoverTTL())) }
 
 // quiet reports whether nothing has been left of the faults of the healed nodes since the caller began.
 func (k *caller) quiet() bool {

@@ -15,12 +15,12 @@ const (
 	longestOutage = 3 * time.Second
 )
 
-// DrawReclaims makes the configuration of a run within what best effort promises: all clients
+// ReclaimsConfig makes the configuration of a run within what best effort promises: all clients
 // keep running, all clocks are right, and leases outlast an outage.
-func DrawReclaims(seed uint64) Config {
-	c := Draw(seed)
+func ReclaimsConfig(seed uint64) Config {
+	c := GenerateConfig(seed)
 	rnd := stream(seed, streamVariant)
-	c.Reclaims, c.BestEffort, c.BeyondAssumptions, c.Brief = true, c.Clients, false, 0
+	c.Reclaims, c.BestEffort, c.BeyondAssumptions, c.ShortLived = true, c.Clients, false, 0
 	c.Nodes, c.Placement = pick(rnd, 1, 1, 3, 5), protocol.AtAddress
 	if c.Nodes == 1 {
 		c.Placement = pick(rnd, protocol.AtAddress, protocol.BehindSentinel, protocol.InCluster)
@@ -28,7 +28,7 @@ func DrawReclaims(seed uint64) Config {
 	c.Quorum = client.Majority(c.Nodes)
 	c.MinTTL, c.MaxTTL, c.NodeTimeout, c.Drift.Rate = 8*time.Second, 10*time.Second, 0, 0.01
 	c.ClusterTimeout = c.MaxTTL
-	c.Hold, c.FaultPeriod = pick(rnd, c.MaxTTL/20, c.MaxTTL/3, c.MaxTTL), 3*c.MaxTTL
+	c.MaxHold, c.FaultPeriod = pick(rnd, c.MaxTTL/20, c.MaxTTL/3, c.MaxTTL), 3*c.MaxTTL
 	c.NodeOffset, c.ClientOffset = make([]time.Duration, c.Nodes), make([]time.Duration, c.Clients)
 	return c
 }
@@ -37,7 +37,7 @@ func DrawReclaims(seed uint64) Config {
 func (d *drawer) reclaimableLosses() Script {
 	const apart = 4 * time.Second
 	for d.now = apart; d.now < d.FaultPeriod-apart; d.now += apart + d.upTo(apart) {
-		all := End{'n', -1}
+		all := Target{'n', -1}
 		switch nodes, kind := pick(d.rnd, all, all, d.node()), d.rnd.IntN(4); {
 		case kind == 0:
 			d.add(0, Fault{Verb: Restore, To: nodes, For: d.ago()})

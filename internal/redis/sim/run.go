@@ -51,9 +51,9 @@ type Result struct {
 	Failures []string
 	Counts   *Counts
 	History  []*Hold
-	// Sound tells that the history is to be one of a lock: the faults were no more
+	// ExpectLinearizable tells that the history is to be one of a lock: the faults were no more
 	// than what leases and tokens bear.
-	Sound bool
+	ExpectLinearizable bool
 	// Events is how many things happened, Progress how long the second phase
 	// took.
 	Events   uint64
@@ -79,7 +79,7 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 	}
 	failures, sound := sim.check() // counts, too
 	return &Result{
-		Config: c, Script: sim.script, Failures: failures, Counts: sim.counts, History: sim.history, Sound: sound,
+		Config: c, Script: sim.script, Failures: failures, Counts: sim.counts, History: sim.history, ExpectLinearizable: sound,
 		Events: sim.eventQueue.count, Progress: progress,
 	}
 }
@@ -104,7 +104,7 @@ func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 		if slices.Contains([]Verb{Restore, Promote, Rewind, Failover, Failback}, f.Verb) {
 			sim.eventQueue.after(f.At-f.For, func() { sim.backUp(f) })
 		}
-		sim.eventQueue.after(f.At, func() { sim.strike(f) })
+		sim.eventQueue.after(f.At, func() { sim.inject(f) })
 	}
 	for _, k := range sim.clients {
 		k.boot().employ()
@@ -132,29 +132,29 @@ func (sim *simulation) backUp(f Fault) {
 	each(f.To, sim.servers, func(s *server) { s.backups[f] = s.model.Clone() })
 }
 
-// strike makes a fault happen.
-func (sim *simulation) strike(f Fault) {
+// inject makes a fault happen.
+func (sim *simulation) inject(f Fault) {
 	sim.counts.add("fault: " + string(f.Verb))
 	sim.tracef("%v", f)
 	switch {
-	case sim.net.strike(f):
+	case sim.net.inject(f):
 	case f.Verb == Stall:
 		sim.stall = f.Fraction
 	case f.To.Kind == 'x':
 		each(f.To, lockNames[:sim.cfg.Names], func(name string) { sim.operate(name, f.Verb == Free) })
 	case f.To.Kind == 'c':
-		each(f.To, sim.clients, func(c *computer) { c.strike(f) })
+		each(f.To, sim.clients, func(c *computer) { c.inject(f) })
 	case f.Verb == Failover:
-		each(f.To, sim.servers, func(s *server) { s.failOver(f.From).strike(f) })
+		each(f.To, sim.servers, func(s *server) { s.failOver(f.From).inject(f) })
 	default:
-		each(f.To, sim.servers, func(s *server) { s.strike(f) })
+		each(f.To, sim.servers, func(s *server) { s.inject(f) })
 	}
 }
 
 // each calls f for those of all that e stands for.
-func each[T any](e End, all []T, f func(T)) {
+func each[T any](e Target, all []T, f func(T)) {
 	for i, one := range all {
-		if e.is(i) {
+		if e.matches(i) {
 			f(one)
 		}
 	}
@@ -184,7 +184,7 @@ func (sim *simulation) heal() {
 		sim.servers[i].frozen.open(rnd)
 	}
 	sim.calm = true
-	sim.end = sim.now.Add(sim.cfg.Patience(sim.script))
+	sim.end = sim.now.Add(sim.cfg.ProgressTimeout(sim.script))
 	sim.whole = well == sim.cfg.Nodes
 	sim.unsettle()
 	sim.missing = len(sim.clients)
@@ -204,10 +204,10 @@ func (sim *simulation) heal() {
 // checkNothingLeft demands that nodes and machines come to rest once no client wants a name. Keys
 // last longer where a clock went back.
 func (sim *simulation) checkNothingLeft() {
-	sim.until(sim.now.Add(3*sim.cfg.leftover()+sim.cfg.Hold), func() bool { return false })
+	sim.until(sim.now.Add(3*sim.cfg.leftoverTTL()+sim.cfg.MaxHold), func() bool { return false })
 	for _, s := range sim.servers {
 		for _, key := range s.model.Keys(s.clock()) {
-			if strings.HasPrefix(key, keyspace.Namespace+":{") && !sim.script.setsBack(s.index) {
+			if strings.HasPrefix(key, keyspace.Namespace+":{") && !sim.script.setsClockBack(s.index) {
 				sim.violation("left behind: n%d keeps %s", s.index, key)
 			}
 		}
@@ -221,27 +221,27 @@ func (sim *simulation) checkNothingLeft() {
 
 // lingers reports whether a clock went back, so that the key of a dead holder may still block a name.
 func (sim *simulation) lingers() bool {
-	return slices.ContainsFunc(sim.servers, func(s *server) bool { return sim.script.setsBack(s.index) })
+	return slices.ContainsFunc(sim.servers, func(s *server) bool { return sim.script.setsClockBack(s.index) })
 }
 
 // check returns everything that must hold and does not, and whether the history
 // has to be that of a lock.
 func (sim *simulation) check() (found []string, sound bool) {
-	j := judge(sim.cfg, sim.script, sim.history, sim.misled)
+	j := checkHistory(sim.cfg, sim.script, sim.history, sim.misled)
 	found = j.failures
 	for _, h := range sim.history {
 		if h.ByClock {
-			sim.counts.either(ClocksAgree(sim.cfg, sim.script), "tokens: by clocks that agree", "tokens: by clocks that do not")
+			sim.counts.addEither(ClocksAgree(sim.cfg, sim.script), "tokens: by clocks that agree", "tokens: by clocks that do not")
 			break
 		}
 	}
 	if twins(sim.history) {
 		sim.counts.add("tokens: one for two readers")
 	}
-	if j.overlaps {
+	if j.excusedOverlap {
 		sim.counts.add("beyond what leases bear: two holders")
 	}
-	if j.disorder {
+	if j.excusedTokenOrder {
 		sim.counts.add("beyond what clocks bear: tokens out of order")
 	}
 	fail := func(err error) {
@@ -250,7 +250,7 @@ func (sim *simulation) check() (found []string, sound bool) {
 		}
 	}
 	for _, r := range sim.registers {
-		if !j.disorder {
+		if !j.excusedTokenOrder {
 			fail(checkRegister(r))
 		}
 		if r.loose != r.written {
@@ -265,9 +265,9 @@ func (sim *simulation) check() (found []string, sound bool) {
 		sim.counts.add("beyond what best effort bears: no progress")
 	case sim.missing > 0:
 		found = append(found, fmt.Sprintf("progress: %d of %d clients have not had every name %v after the heal",
-			sim.missing, len(sim.clients), sim.cfg.Patience(sim.script)))
+			sim.missing, len(sim.clients), sim.cfg.ProgressTimeout(sim.script)))
 	}
-	return found, j.sound
+	return found, j.expectLinearizable
 }
 
 // violation notes what must not happen, where it happens.

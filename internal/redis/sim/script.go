@@ -64,7 +64,7 @@ type Fault struct {
 	At   time.Duration
 	Verb Verb
 	// From and To are the ends of a link; To alone is what is struck.
-	From, To End
+	From, To Target
 	// Fraction is a probability, or a part of a whole.
 	Fraction float64
 	For      time.Duration
@@ -72,9 +72,9 @@ type Fault struct {
 	Forget bool
 }
 
-// loses reports whether f has a node lose what it may have granted, and whether
+// losesData reports whether f has a node lose what it may have granted, and whether
 // its configuration may go with that: it is blank then.
-func (f Fault) loses() (loses, blank bool) {
+func (f Fault) losesData() (loses, blank bool) {
 	switch f.Verb {
 	case Restart:
 		return true, f.Forget
@@ -86,22 +86,22 @@ func (f Fault) loses() (loses, blank bool) {
 	return false, false
 }
 
-// End is a client, a node or a name: "c0", "n1", "x0". Index -1, "c*", is all
+// Target is a client, a node or a name: "c0", "n1", "x0". Index -1, "c*", is all
 // of them.
-type End struct {
+type Target struct {
 	Kind  byte
 	Index int
 }
 
-func (e End) String() string {
+func (e Target) String() string {
 	if e.Index < 0 {
 		return string(e.Kind) + "*"
 	}
 	return string(e.Kind) + strconv.Itoa(e.Index)
 }
 
-// is reports whether e stands for number i of its kind.
-func (e End) is(i int) bool { return e.Index < 0 || e.Index == i }
+// matches reports whether e stands for number i of its kind.
+func (e Target) matches(i int) bool { return e.Index < 0 || e.Index == i }
 
 // Script is what strikes in a run.
 type Script []Fault
@@ -119,17 +119,17 @@ func (s Script) has(v Verb) bool {
 	return slices.ContainsFunc(s, func(f Fault) bool { return f.Verb == v })
 }
 
-// forgets reports whether some node loses data.
-func (s Script) forgets() bool {
+// losesData reports whether some node loses data.
+func (s Script) losesData() bool {
 	return slices.ContainsFunc(s, func(f Fault) bool {
-		loses, _ := f.loses()
+		loses, _ := f.losesData()
 		return loses
 	})
 }
 
-// setsBack reports whether the clock of a node ever jumps back.
-func (s Script) setsBack(node int) bool {
-	return slices.ContainsFunc(s, func(f Fault) bool { return f.Verb == Step && f.For < 0 && f.To.is(node) })
+// setsClockBack reports whether the clock of a node ever jumps back.
+func (s Script) setsClockBack(node int) bool {
+	return slices.ContainsFunc(s, func(f Fault) bool { return f.Verb == Step && f.For < 0 && f.To.matches(node) })
 }
 
 func (f Fault) String() string {
@@ -270,16 +270,16 @@ func ending(kind byte) argument {
 	}
 }
 
-func parseEnd(s string) (End, error) {
+func parseEnd(s string) (Target, error) {
 	if len(s) < 2 || !strings.ContainsRune("cnx", rune(s[0])) {
-		return End{}, fmt.Errorf("%q is neither client, node nor name", s)
+		return Target{}, fmt.Errorf("%q is neither client, node nor name", s)
 	}
 	if s[1:] == "*" {
-		return End{s[0], -1}, nil
+		return Target{s[0], -1}, nil
 	}
 	i, err := strconv.Atoi(s[1:])
 	if err != nil || i < 0 {
-		return End{}, fmt.Errorf("%q has no number", s)
+		return Target{}, fmt.Errorf("%q has no number", s)
 	}
-	return End{s[0], i}, nil
+	return Target{s[0], i}, nil
 }

@@ -8,10 +8,10 @@ import (
 
 func TestScriptsSurvivePrinting(t *testing.T) {
 	verbs := map[Verb]bool{}
-	variants := []func(uint64) Config{Draw, Draw, DrawReclaims, DrawEviction, DrawFailover, DrawBestEffort, Draw}
+	variants := []func(uint64) Config{GenerateConfig, GenerateConfig, ReclaimsConfig, EvictionConfig, FailoverConfig, BestEffortConfig, GenerateConfig}
 	for seed := range uint64(500) {
 		c := variants[seed%uint64(len(variants))](seed)
-		drawn := DrawScript(c)
+		drawn := GenerateScript(c)
 		again, err := Parse(drawn.String())
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -25,7 +25,7 @@ func TestScriptsSurvivePrinting(t *testing.T) {
 				t.Fatalf("seed %d: %v became %+v, was %+v", seed, f, again[i], f)
 			}
 		}
-		if why := Broken(c, drawn); why != "" && !c.BeyondAssumptions {
+		if why := UnsafeFault(c, drawn); why != "" && !c.BeyondAssumptions {
 			t.Errorf("seed %d: leases cannot bear %s", seed, why)
 		}
 	}
@@ -57,7 +57,7 @@ func TestParse(t *testing.T) {
 }
 
 func TestBroken(t *testing.T) {
-	narrow := Draw(1)
+	narrow := GenerateConfig(1)
 	narrow.Nodes, narrow.Quorum, narrow.Drift.Rate, narrow.MaxTTL = 5, 3, 0.01, 2*time.Second
 	wide := narrow
 	wide.Quorum = 4
@@ -83,10 +83,10 @@ func TestBroken(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := Broken(narrow, s); got != want.narrow {
+		if got := UnsafeFault(narrow, s); got != want.narrow {
 			t.Errorf("%s: got %q with 3 of 5", script, got)
 		}
-		if got := Broken(wide, s); got != want.wide {
+		if got := UnsafeFault(wide, s); got != want.wide {
 			t.Errorf("%s: got %q with 4 of 5", script, got)
 		}
 	}

@@ -92,9 +92,9 @@ func (s *server) adjust(d time.Duration, rate float64) {
 	s.model.Sweep(s.clock())
 }
 
-// strike makes a fault happen at the node.
-func (s *server) strike(f Fault) {
-	if loses, blank := f.loses(); loses {
+// inject makes a fault happen at the node.
+func (s *server) inject(f Fault) {
+	if loses, blank := f.losesData(); loses {
 		s.loss = string(f.Verb)
 		if f.Verb == Restart && blank {
 			s.loss += " without data"
@@ -106,12 +106,12 @@ func (s *server) strike(f Fault) {
 	}
 	switch f.Verb {
 	case Freeze:
-		s.frozen.shut = true
+		s.frozen.closed = true
 	case Thaw:
 		s.frozen.open(s.net.rnd)
 	case Down:
 		s.down = true
-		s.cut(End{'c', -1})
+		s.cut(Target{'c', -1})
 	case Vanish:
 		s.down = true
 		for _, c := range slices.Clone(s.conns) {
@@ -122,13 +122,13 @@ func (s *server) strike(f Fault) {
 	case HangUp:
 		s.cut(f.From)
 	case Restart, Restore:
-		s.cut(End{'c', -1})
+		s.cut(Target{'c', -1})
 		s.model.Restart(s.nextRunID(), !f.Forget)
 		s.frozen.open(s.net.rnd)
 	case Promote: // the connections stay
 		s.model.Promote(s.nextRunID())
 	case Failback:
-		s.cut(End{'c', -1})
+		s.cut(Target{'c', -1})
 		s.model.NextTerm()
 	case Rewind: // nothing on the node tells of it
 		s.forgetful = false
@@ -146,9 +146,9 @@ func (s *server) strike(f Fault) {
 }
 
 // cut closes the connections of some clients.
-func (s *server) cut(clients End) {
+func (s *server) cut(clients Target) {
 	for _, c := range slices.Clone(s.conns) {
-		if clients.is(c.index) {
+		if clients.matches(c.index) {
 			c.cut(0)
 		}
 	}
@@ -185,7 +185,7 @@ func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 // watch takes in a client's part in a quarantine.
 func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 	r := s.model.Watch(w, s.clock())
-	s.counts.either(r.Known, "watch: known", "watch: unknown")
+	s.counts.addEither(r.Known, "watch: known", "watch: unknown")
 	if r.Known {
 		s.checkCredit(w)
 	}
@@ -196,7 +196,7 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 		s.forgetful = false
 		s.endSparing()
 		s.unsettle()
-		s.counts.either(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
+		s.counts.addEither(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		s.notef("votes again: floor %d, by clock %v", w.Floor, w.ByClock)
 	}
 	return r
@@ -206,14 +206,14 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 func (s *server) tokens() client.TokenReport {
 	shown, _ := s.model.Get(keyspace.Guard(), s.clock())
 	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: shown.Text}, s.clock())
-	s.counts.either(r.Voting, "tokens: voting", "tokens: not voting")
+	s.counts.addEither(r.Voting, "tokens: voting", "tokens: not voting")
 	return client.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 }
 
 // call carries out a call that comes over no connection of the run. A node that is down or
 // frozen gives no answers.
 func (s *server) call(c *protocol.Call) []protocol.Answer {
-	r := &reading{call: c, done: s.down || s.frozen.shut}
+	r := &reading{call: c, done: s.down || s.frozen.closed}
 	s.finish(r)
 	return r.reply.Answers
 }
@@ -259,7 +259,7 @@ func (s *server) advance(r *reading) {
 // publish sends a wake. Unlike a reply, it may get lost while its connection lasts.
 func (s *server) publish(w protocol.Wake) {
 	lost := s.net.chance(s.net.drop)
-	s.counts.either(lost, "wake: lost", "wake: sent")
+	s.counts.addEither(lost, "wake: lost", "wake: sent")
 	s.notef("wakes %s, lost %v", short(w.Place), lost)
 	for _, c := range s.conns {
 		if c.hears(w.Client) && !lost {

@@ -50,8 +50,8 @@ type shell struct {
 }
 
 func runShell(t *testing.T, seed uint64) *Counts {
-	c := Draw(seed)
-	script := DrawScript(c)
+	c := GenerateConfig(seed)
+	script := GenerateScript(c)
 	counts := newCounts()
 	s := &shell{t: t, Config: c, script: script, wires: newWires(c, counts), rnd: stream(seed, streamClient)}
 	for i := range c.Clients {
@@ -92,7 +92,7 @@ func runShell(t *testing.T, seed uint64) *Counts {
 			t.Errorf("seed %d failed: closing: %v", seed, err)
 		}
 	}
-	time.Sleep(2 * straggle) // a report of credit may be under way when its Locker is closed
+	time.Sleep(2 * maxLag) // a report of credit may be under way when its Locker is closed
 	synctest.Wait()
 	s.mu.Lock() // what straggled has been counted
 	defer s.mu.Unlock()
@@ -103,9 +103,9 @@ func runShell(t *testing.T, seed uint64) *Counts {
 }
 
 func (s *shell) check() (found []string) {
-	j := judge(s.Config, s.script, s.history, false)
+	j := checkHistory(s.Config, s.script, s.history, false)
 	found = j.failures
-	if j.sound {
+	if j.expectLinearizable {
 		found = append(found, checkLinearizable(s.history)...)
 	}
 	return found
@@ -167,7 +167,7 @@ func (s *shell) work(ctx context.Context, client int) {
 	}
 	shared := o.Mode == redlock.Shared
 	h := s.enter(&Hold{Name: name, Client: client, Shared: shared, Token: uint64(l.Token()), ByClock: l.TokenByClock(), Called: called})
-	s.holdFor(l, s.upTo(s.Hold))
+	s.holdFor(l, s.upTo(s.MaxHold))
 	s.leave(h, l)
 	if s.roll(4) == 0 {
 		s.move(l, h)
@@ -217,7 +217,7 @@ func (s *shell) move(l *redlock.Lease, h *Hold) {
 	h = s.enter(&Hold{
 		Name: h.Name, Client: client, Shared: h.Shared, Token: uint64(moved.Token()), ByClock: moved.TokenByClock(), Called: called,
 	})
-	s.holdFor(moved, s.upTo(s.Hold))
+	s.holdFor(moved, s.upTo(s.MaxHold))
 	s.leave(h, moved)
 	_ = moved.Release(context.Background())
 }
@@ -292,7 +292,7 @@ func (s *shell) operate(wg *sync.WaitGroup, f Fault) {
 // whether nodes that it does not need have forgotten meanwhile.
 func (s *shell) patience() time.Duration {
 	const look = 10 * time.Second
-	return s.Patience(s.script) + time.Duration(s.Nodes)*look
+	return s.ProgressTimeout(s.script) + time.Duration(s.Nodes)*look
 }
 
 // insist asks again after an outage: the last faults may outlast ConnectWait, which is short.
@@ -354,9 +354,9 @@ func (s *shell) askEverywhere() {
 // where the clock went back, and is good for nothing.
 func (s *shell) expectNothingLeft() {
 	s.askEverywhere()
-	time.Sleep(2*s.MaxTTL + queueTTL + straggle)
+	time.Sleep(2*s.MaxTTL + queueTTL + maxLag)
 	for i, n := range s.nodes {
-		wentBack := s.script.setsBack(i)
+		wentBack := s.script.setsClockBack(i)
 		for _, key := range n.Keys() {
 			if strings.HasPrefix(key, "redlock:{") && (!wentBack || strings.HasSuffix(key, "}")) {
 				s.t.Errorf("seed %d failed: n%d keeps %s", s.Seed, i, key)

@@ -22,22 +22,22 @@ const gateSeeds = 2000
 func TestSim(t *testing.T) {
 	first, count, fixed := seedRange(gateSeeds)
 	if count == 1 {
-		runOne(t, first, drawRun)
+		runOne(t, first, generateRun)
 		return
 	}
 	if *simScript != "" {
 		t.Fatal("a script needs exactly one seed, which draws its nodes and clients")
 	}
-	counts := runSeeds(t, first, count, drawRun)
+	counts := runSeeds(t, first, count, generateRun)
 	if fixed && count == gateSeeds && !t.Failed() {
-		expectAll(t, counts)
+		expectAllEvents(t, counts)
 	}
 }
 
 // TestMinority demands that callers notice nothing while at most N − q nodes are out. It takes the
 // flags of TestSim.
 func TestMinority(t *testing.T) {
-	draw := func(seed uint64) (Config, Script) { return DrawMinority(seed), nil }
+	draw := func(seed uint64) (Config, Script) { return MinorityConfig(seed), nil }
 	first, count, _ := seedRange(gateSeeds / 4)
 	if count == 1 {
 		runOne(t, first, draw)
@@ -58,7 +58,7 @@ func runVariant(t *testing.T, variant func(seed uint64) Config, expected ...stri
 func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Config, expected ...string) {
 	draw := func(seed uint64) (Config, Script) {
 		c := variant(seed)
-		return c, DrawScript(c)
+		return c, GenerateScript(c)
 	}
 	first, count, fixed := seedRange(seeds)
 	if count == 1 {
@@ -67,7 +67,7 @@ func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Confi
 	}
 	counts := runSeeds(t, first, count, draw)
 	if fixed && count == seeds && !t.Failed() {
-		expect(t, counts, expected)
+		expectEvents(t, counts, expected)
 	}
 }
 
@@ -76,10 +76,10 @@ func TestSoakSim(t *testing.T) {
 	soak.Only(t)
 	const seeds = 14_000
 	began := time.Now()
-	counts := runSeeds(t, 1_000_000, seeds, drawRun)
+	counts := runSeeds(t, 1_000_000, seeds, generateRun)
 	t.Logf("%.0f seeds a minute", seeds/time.Since(began).Minutes())
-	expectAll(t, counts)
-	expect(t, counts, []string{"queue: passed by an earlier ticket"}) // too rare for the fixed seeds
+	expectAllEvents(t, counts)
+	expectEvents(t, counts, []string{"queue: passed by an earlier ticket"}) // too rare for the fixed seeds
 }
 
 func TestSoakWalk(t *testing.T) {
@@ -87,9 +87,9 @@ func TestSoakWalk(t *testing.T) {
 	runWalks(t, 1_000_000, 150_000)
 }
 
-func drawRun(seed uint64) (Config, Script) {
-	c := Draw(seed)
-	return c, DrawScript(c)
+func generateRun(seed uint64) (Config, Script) {
+	c := GenerateConfig(seed)
+	return c, GenerateScript(c)
 }
 
 // runOne runs one seed and writes down what happens.
@@ -124,7 +124,7 @@ func runSeeds(t *testing.T, first, count uint64, draw func(seed uint64) (Config,
 				r := Run(c, script, nil)
 				mu.Lock()
 				total.Add(r.Counts)
-				longest = max(longest, r.Progress.Seconds()/c.Patience(r.Script).Seconds())
+				longest = max(longest, r.Progress.Seconds()/c.ProgressTimeout(r.Script).Seconds())
 				if reportRun(t, r) {
 					failed.Store(!*simAll)
 				}
@@ -141,7 +141,7 @@ func runSeeds(t *testing.T, first, count uint64, draw func(seed uint64) (Config,
 func reportRun(t *testing.T, r *Result) (failed bool) {
 	t.Helper()
 	failures := r.Failures
-	if r.Sound {
+	if r.ExpectLinearizable {
 		failures = append(failures, checkLinearizable(r.History)...)
 	}
 	for i, f := range failures {
@@ -161,8 +161,8 @@ func reportRun(t *testing.T, r *Result) (failed bool) {
 
 func TestRunsRepeat(t *testing.T) {
 	for seed := range sampleSize(20) {
-		c := Draw(seed)
-		one, two := Run(c, DrawScript(c), nil), Run(c, DrawScript(c), nil)
+		c := GenerateConfig(seed)
+		one, two := Run(c, GenerateScript(c), nil), Run(c, GenerateScript(c), nil)
 		if one.Events != two.Events || fmt.Sprint(one.Counts) != fmt.Sprint(two.Counts) || len(one.History) != len(two.History) {
 			t.Errorf("seed %d: two runs differ: %d and %d events", seed, one.Events, two.Events)
 		}

@@ -28,9 +28,9 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 		case !done:
 			p.counts.add("stamp: too few clocks")
 		case stamp != "":
-			p.counts.either(q.stamp == "", "stamp: made", "stamp: made again")
+			p.counts.addEither(q.stamp == "", "stamp: made", "stamp: made again")
 		default:
-			p.counts.either(credit > q.Credit(p.now), "stamp: time gained", "stamp: nothing gained")
+			p.counts.addEither(credit > q.Credit(p.now), "stamp: time gained", "stamp: nothing gained")
 		}
 		p.tracef("c%d reckons %v for n%d from %q and %q", p.index, credit, p.node, q.stamp, clocks)
 		q.RecordCredit(p.now, credit)

@@ -13,8 +13,8 @@ func threeNodes(t *testing.T, seed uint64, clients int, faults string) (Config, 
 	}
 	return Config{
 		Seed: seed, Nodes: 3, Quorum: 2, Clients: clients, Names: 1, Workers: 1,
-		MinTTL: time.Second, MaxTTL: 5 * time.Second, Drift: Draw(seed).Drift,
-		Latency: time.Millisecond, Hold: time.Second / 10, FaultPeriod: 6 * time.Second,
+		MinTTL: time.Second, MaxTTL: 5 * time.Second, Drift: GenerateConfig(seed).Drift,
+		Latency: time.Millisecond, MaxHold: time.Second / 10, FaultPeriod: 6 * time.Second,
 		NodeOffset: make([]time.Duration, 3), ClientOffset: make([]time.Duration, clients),
 	}, script
 }

@@ -36,7 +36,7 @@ func newWires(c Config, counts *Counts) *wires {
 		pausedUntil: make([]time.Time, c.Clients),
 	}
 	for i := range c.Nodes {
-		n := memnode.New(End{'n', i}.String())
+		n := memnode.New(Target{'n', i}.String())
 		n.ShiftClock(c.NodeOffset[i])
 		w.nodes = append(w.nodes, &driftingNode{Node: n})
 	}
@@ -78,11 +78,11 @@ type plan struct {
 func (w *wire) plan(way way) plan {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	n, l := w.net, &w.net.routes[w.client][w.node].back
+	n, l := w.net, &w.net.routes[w.client][w.node].toClient
 	if way == toNode {
-		l = &n.routes[w.client][w.node].there
+		l = &n.routes[w.client][w.node].toNode
 	}
-	p := plan{lost: l.cut.shut || n.chance(n.drop), doubled: way == toNode && n.chance(n.dup), straggles: way == toNode && n.chance(n.reorder)}
+	p := plan{lost: l.partition.closed || n.chance(n.drop), doubled: way == toNode && n.chance(n.dup), straggles: way == toNode && n.chance(n.reorder)}
 	held := w.instant(w.pausedUntil[w.client])
 	// Two messages never arrive at one instant: their order would be lost.
 	w.last[way] = max(w.last[way]+1, w.now().Add(n.delay(l)), held)
@@ -113,7 +113,7 @@ func (w *wire) Watch(ctx context.Context, watch protocol.Watch) (protocol.WatchR
 		if err == nil && reply.Lifted {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			w.counts.either(watch.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
+			w.counts.addEither(watch.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		}
 		return reply, err
 	})
@@ -131,14 +131,14 @@ func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	if there.straggles || there.doubled && repeatable(c) {
 		late := *c // the client uses c again once it has a reply
 		late.Ops = slices.Clone(c.Ops)
-		time.AfterFunc(w.upTo(straggle), func() { w.Client.Send(&late, func(*protocol.Reply, error) {}) })
+		time.AfterFunc(w.upTo(maxLag), func() { w.Client.Send(&late, func(*protocol.Reply, error) {}) })
 	}
 	replied := func(reply *protocol.Reply, err error) {
 		if err == nil {
 			w.tally(c.Ops, reply.Answers)
 		}
 		if back := w.plan(toClient); back.lost {
-			time.AfterFunc(w.upTo(straggle), reset)
+			time.AfterFunc(w.upTo(maxLag), reset)
 		} else {
 			time.AfterFunc(time.Until(back.arrives), func() { done(reply, err) })
 		}
@@ -147,7 +147,7 @@ func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	case there.straggles:
 		reset()
 	case there.lost:
-		time.AfterFunc(w.upTo(straggle), reset)
+		time.AfterFunc(w.upTo(maxLag), reset)
 	default:
 		time.AfterFunc(time.Until(there.arrives), func() {
 			// The node may reply within a fault, which holds mu.
@@ -203,9 +203,9 @@ func (w *wire) tally(ops []protocol.Op, answers []protocol.Answer) {
 func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, error)) (T, error) {
 	there := w.plan(toNode)
 	if there.doubled || there.straggles {
-		time.AfterFunc(w.upTo(straggle), func() {
+		time.AfterFunc(w.upTo(maxLag), func() {
 			// No caller waits for this answer.
-			ctx, cancel := context.WithTimeout(context.Background(), straggle)
+			ctx, cancel := context.WithTimeout(context.Background(), maxLag)
 			defer cancel()
 			_, _ = do(ctx)
 		})
@@ -239,19 +239,19 @@ func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, err
 func (w *wires) strike(f Fault) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.net.strike(f) {
+	if w.net.inject(f) {
 		return true
 	}
 	switch f.Verb {
 	case HangUp: // of all processes
 		for i, n := range w.nodes {
-			if f.To.is(i) {
+			if f.To.matches(i) {
 				n.CutListeners()
 			}
 		}
 	case Pause: // nothing comes from or to the process
 		for i := range w.pausedUntil {
-			if f.To.is(i) {
+			if f.To.matches(i) {
 				w.pausedUntil[i] = time.Now().Add(f.For)
 			}
 		}
@@ -259,7 +259,7 @@ func (w *wires) strike(f Fault) bool {
 		return false
 	default:
 		for i, n := range w.nodes {
-			if f.To.is(i) {
+			if f.To.matches(i) {
 				n.strike(f)
 			}
 		}

@@ -128,7 +128,7 @@ func (w *worker) request(ttl time.Duration) client.Request {
 // use works under the lease for a while.
 func (k *caller) use() {
 	k.work()
-	wanted := k.upTo(k.cfg.Hold)
+	wanted := k.upTo(k.cfg.MaxHold)
 	switch {
 	case k.secondPhase:
 		wanted = k.upTo(k.cfg.MinTTL / 10)
@@ -180,23 +180,23 @@ func (k *caller) work() {
 	r := k.registers[k.lock]
 	claim := fence.Claim{Token: fence.Token(k.hold.Token), Shared: k.shared()}
 	careless := k.rnd.IntN(2) == 0
-	k.after(k.upTo(k.cfg.Hold/4), func() {
+	k.after(k.upTo(k.cfg.MaxHold/4), func() {
 		seen, ok := r.open(claim)
 		loose := r.loose
 		if !ok {
 			k.counts.add("gate: refused to open")
 			return
 		}
-		k.after(k.upTo(k.cfg.Hold), func() {
+		k.after(k.upTo(k.cfg.MaxHold), func() {
 			if !k.holds() && !careless {
 				return
 			}
 			if claim.Shared {
-				k.counts.either(r.readAgain(claim, seen), "gate: admitted a reader", "gate: refused a reader")
+				k.counts.addEither(r.readAgain(claim, seen), "gate: admitted a reader", "gate: refused a reader")
 				return
 			}
 			r.writeLoose(loose + 1)
-			k.counts.either(r.write(claim, seen+1), "gate: accepted a write", "gate: refused a write")
+			k.counts.addEither(r.write(claim, seen+1), "gate: accepted a write", "gate: refused a write")
 		})
 	})
 }
