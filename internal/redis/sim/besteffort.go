@@ -41,14 +41,14 @@ func (c Config) longestTTL() time.Duration {
 }
 
 // setFloor gives the node the floor that an earlier quarantine has left.
-func (s *server) setFloor(shown string) {
-	g, _ := protocol.ParseGuard(shown)
+func (s *server) setFloor(guardText string) {
+	g, _ := protocol.ParseGuard(guardText)
 	g.Floor = s.cfg.Floor
 	s.model.Set(keyspace.Guard(), nodemodel.Value{Text: g.String()})
 }
 
-// checkHeeded demands that a winner has heeded what the nodes were declared with, if they still know it.
-func (k *caller) checkHeeded() {
+// checkDeclaredLimits demands that a winner has heeded what the nodes were declared with, if they still know it.
+func (k *caller) checkDeclaredLimits() {
 	switch ttl := k.attempt.Request().TTL; {
 	case k.script.losesData():
 	case ttl > k.cfg.MaxTTL:
@@ -58,15 +58,15 @@ func (k *caller) checkHeeded() {
 	}
 }
 
-// preserve is what a client with best effort has to leave alone on a node.
-type preserve struct {
+// protectedState is what a client with best effort has to leave alone on a node.
+type protectedState struct {
 	records guard.State
 	leases  []nodemodel.Value // by name
 }
 
-func (s *server) preserve() preserve {
+func (s *server) protectedState() protectedState {
 	read, _ := s.model.Store(keyspace, s.clock()).Read() // it never fails
-	p := preserve{records: read.State}
+	p := protectedState{records: read.State}
 	for _, name := range lockNames {
 		lease, _ := s.model.Get(keyspace.Lease(name), s.clock())
 		p.leases = append(p.leases, lease)
@@ -76,11 +76,11 @@ func (s *server) preserve() preserve {
 
 // checkPreserved demands that a step with best effort has changed no record, and cut no lease. The
 // key of readers ends sooner when one of them leaves.
-func (s *server) checkPreserved(before preserve) {
-	if s.forgetful {
+func (s *server) checkPreserved(before protectedState) {
+	if s.needsQuarantine {
 		s.counts.add("best effort: served by a node that forgot")
 	}
-	after := s.preserve()
+	after := s.protectedState()
 	if after.records != before.records {
 		s.violation("best effort: the records of n%d have changed from %+v to %+v", s.index, before.records, after.records)
 	}

@@ -11,8 +11,8 @@ func TestBestEffort(t *testing.T) {
 		"won: with best effort", "won: checked", "best effort: served by a node that forgot", "no vote: mismatch", "round: fatal")
 }
 
-// TestBestEffortGoesOnAtOnce, while the checked client beside it waits for the quarantine.
-func TestBestEffortGoesOnAtOnce(t *testing.T) {
+// TestBestEffortSkipsQuarantine, while the checked client beside it waits for the quarantine.
+func TestBestEffortSkipsQuarantine(t *testing.T) {
 	for _, loss := range []string{"flush(n*)", "restart(n*,keep)", "promote(n*,1s)", "evict(n*)"} {
 		c, script := threeNodes(t, 1, 2, loss+"@2s")
 		c.BestEffort = 1

@@ -15,22 +15,22 @@ type caller struct {
 	lock    int // which of lockNames
 	// hold is nil until the lease is won.
 	hold *Hold
-	// over tells that the worker has moved to its next step.
-	over bool
+	// finished tells that the worker has moved to its next step.
+	finished bool
 	ledger
-	wait
-	shortcuts
+	waitState
+	handOverState
 }
 
-// call begins an attempt, and cancels it at limit unless it has won.
-func (w *worker) call(lock int, r client.Request, limit monotime.Instant) *caller {
+// startCaller begins an attempt, and cancels it at limit unless it has won.
+func (w *worker) startCaller(lock int, r client.Request, limit monotime.Instant) *caller {
 	r.Name, r.ID = lockNames[lock], w.newID()
 	k := &caller{worker: w, lock: lock, attempt: w.machine.NewAttempt(r), ledger: newLedger(w.cfg.Nodes)}
 	k.attempt.Caller, w.byWaiter[r.ID[:protocol.WaiterDigits]] = k, k
 	k.turns = map[int]bool{}
 	k.beginWait()
 	w.callers = append(w.callers, k)
-	w.tracef("%s wants %+v", short(r.ID), r)
+	w.tracef("%s wants %+v", shortID(r.ID), r)
 	k.begin()
 	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
 	return k
@@ -41,7 +41,7 @@ func (sim *simulation) callerOf(id string) *caller {
 	return sim.byWaiter[id[:min(len(id), protocol.WaiterDigits)]]
 }
 
-func (k *caller) ask(what client.EventKind) { k.machine.Do(k.now, k.attempt, what) }
+func (k *caller) sendEvent(what client.EventKind) { k.machine.Do(k.now, k.attempt, what) }
 
 func (k *caller) shared() bool { return k.attempt.Request().Mode == protocol.Shared }
 
@@ -50,7 +50,7 @@ func (k *caller) resumes() bool { return k.attempt.Request().HandleID != "" }
 // endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
 func (k *caller) endWait() {
 	switch overtime := k.attempt.Overtime(k.now.Sub(k.began)); {
-	case k.hold != nil, k.over, k.resumes():
+	case k.hold != nil, k.finished, k.resumes():
 		k.cancel()
 	case overtime > 0:
 		k.counts.add("wait: overtime")
@@ -62,28 +62,28 @@ func (k *caller) endWait() {
 }
 
 func (k *caller) cancel() {
-	if k.hold == nil && !k.over {
+	if k.hold == nil && !k.finished {
 		k.counts.addEither(k.attempt.InQueue(), "cancelled: in the queue", "cancelled: outside the queue")
-		k.tracef("%s is cancelled", short(k.attempt.ID()))
-		k.ask(client.EventCancel)
+		k.tracef("%s is cancelled", shortID(k.attempt.ID()))
+		k.sendEvent(client.EventCancel)
 		k.finish(!k.resumes())
 	}
 }
 
 // finish lets the worker continue. tidy tells that the caller is to leave nothing on the nodes.
-func (k *caller) finish(tidy bool) {
-	k.over = true
+func (k *caller) finish(expectCleanup bool) {
+	k.finished = true
 	k.callers = slices.DeleteFunc(k.callers, func(other *caller) bool { return other == k })
-	if tidy {
+	if expectCleanup {
 		k.after(k.upTo(k.cfg.MinTTL/4), k.checkUndone)
 	} else {
-		k.abandoned[k.lock] = k.now.Add(k.cfg.longestTTL())
+		k.abandonedUntil[k.lock] = k.now.Add(k.cfg.longestTTL())
 	}
-	k.after(0, k.think)
+	k.after(0, k.next)
 }
 
-// told takes in an effect. It runs within the machine, so it puts off what it has to ask.
-func (k *caller) told(e client.EffectKind) {
+// handleEffect takes in an effect. It runs within the machine, so it puts off what it has to ask.
+func (k *caller) handleEffect(e client.EffectKind) {
 	what := effectNames[e]
 	if e == client.EffectLost || e == client.EffectReleased {
 		what += endingNames[k.attempt.Ending()]
@@ -91,11 +91,11 @@ func (k *caller) told(e client.EffectKind) {
 	}
 	k.counts.add(what)
 	if k.trace != nil {
-		k.tracef("%s %s, token %d until %v", short(k.attempt.ID()), what, k.attempt.Token(), k.attempt.ValidUntil().Sub(0))
+		k.tracef("%s %s, token %d until %v", shortID(k.attempt.ID()), what, k.attempt.Token(), k.attempt.ValidUntil().Sub(0))
 	}
 	switch e {
 	case client.EffectWon:
-		k.won()
+		k.handleWin()
 	case client.EffectRoundLost:
 		k.counts.addRound(k.attempt.Verdict())
 		k.checkRound()
@@ -107,7 +107,7 @@ func (k *caller) told(e client.EffectKind) {
 		k.checkLoss()
 		k.endHold()
 		if k.chance(0.5) { // for the others' sake
-			k.after(0, func() { k.ask(client.EventRelease) })
+			k.after(0, func() { k.sendEvent(client.EventRelease) })
 		}
 		k.finish(false)
 	case client.EffectReleased:
@@ -115,12 +115,12 @@ func (k *caller) told(e client.EffectKind) {
 	case client.EffectMoved:
 		k.checkMoved()
 		k.endHold()
-		k.passOn()
+		k.resumeElsewhere()
 		k.finish(false)
 	}
 }
 
-func (k *caller) won() {
+func (k *caller) handleWin() {
 	a := k.attempt
 	k.hold = &Hold{
 		Name: k.lock, Client: k.index, Shared: k.shared(), Token: a.Token(), ByClock: a.ByClock(),
@@ -129,15 +129,15 @@ func (k *caller) won() {
 	k.checkValidity()
 	k.checkTurn()
 	k.checkEarlyWin()
-	k.checkHeeded()
+	k.checkDeclaredLimits()
 	k.history = append(k.history, k.hold)
 	k.counts.addEither(k.resumes(), "resume: won", "acquire: won")
 	k.counts.addEither(k.shared(), "won: shared", "won: exclusive")
-	k.counts.addEither(k.stood != 0, "won: in the queue", "won: outside the queue")
+	k.counts.addEither(k.queuedAt != 0, "won: in the queue", "won: outside the queue")
 	k.counts.addEither(a.ByClock(), "won: by a clock", "won: by counters")
 	k.counts.addEither(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
 	if !k.directed {
-		k.use()
+		k.useLease()
 	}
 }
 

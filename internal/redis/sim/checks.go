@@ -70,7 +70,7 @@ func CheckIntervals(history []*Hold) error {
 //
 // Clocks do not matter to tokens, except to those that are marked: with excuse these need
 // not come after what went before. What comes after them must.
-func CheckTokens(history []*Hold, excuse bool) error {
+func CheckTokens(history []*Hold, exemptByClock bool) error {
 	byCall, byStart := slices.Clone(history), slices.Clone(history)
 	slices.SortStableFunc(byCall, func(a, b *Hold) int { return cmp.Compare(a.Called, b.Called) })
 	slices.SortStableFunc(byStart, func(a, b *Hold) int { return cmp.Compare(a.Start, b.Start) })
@@ -79,7 +79,7 @@ func CheckTokens(history []*Hold, excuse bool) error {
 		if owner[h.Name] == nil {
 			owner[h.Name] = map[uint64]*Hold{}
 		}
-		if other := owner[h.Name][h.Token]; other != nil && !(other.Shared && h.Shared) && !(excuse && h.ByClock) {
+		if other := owner[h.Name][h.Token]; other != nil && !(other.Shared && h.Shared) && !(exemptByClock && h.ByClock) {
 			return fmt.Errorf("tokens: %s has one token twice: %v and %v", lockNames[h.Name], other, h)
 		}
 		owner[h.Name][h.Token] = h
@@ -92,15 +92,15 @@ func CheckTokens(history []*Hold, excuse bool) error {
 			}
 			byStart = byStart[1:]
 		}
-		if g := highest[h.Name]; g != nil && g.Token >= h.Token && !(excuse && h.ByClock) {
+		if g := highest[h.Name]; g != nil && g.Token >= h.Token && !(exemptByClock && h.ByClock) {
 			return fmt.Errorf("tokens: %s: %v was granted before the attempt of %v began at %d", lockNames[h.Name], g, h, h.Called)
 		}
 	}
 	return nil
 }
 
-// twins reports whether two readers have one token.
-func twins(history []*Hold) bool {
+// readersShareToken reports whether two readers have one token.
+func readersShareToken(history []*Hold) bool {
 	type reader struct {
 		name  int
 		token uint64
@@ -127,13 +127,13 @@ type historyReport struct {
 }
 
 // checkHistory looks for what must not be in the history of a run. misled is as in simulation.
-func checkHistory(c Config, s Script, history []*Hold, misled bool) historyReport {
-	bearable := UnsafeFault(c, s) == "" && !misled
-	var j historyReport
+func checkHistory(c Config, s Script, history []*Hold, misledByStamp bool) historyReport {
+	tolerated := UnsafeFault(c, s) == "" && !misledByStamp
+	var report historyReport
 	if err := CheckIntervals(history); err != nil {
-		j.excusedOverlap = !bearable
-		if bearable {
-			j.failures = append(j.failures, err.Error())
+		report.excusedOverlap = !tolerated
+		if tolerated {
+			report.failures = append(report.failures, err.Error())
 		}
 	}
 	// With best effort all tokens are marked, but they rest on the counters until a node forgets.
@@ -142,11 +142,11 @@ func checkHistory(c Config, s Script, history []*Hold, misled bool) historyRepor
 		err = nil // a process that never saw the counters cannot know that they went back
 	}
 	if err != nil {
-		j.failures = append(j.failures, err.Error())
+		report.failures = append(report.failures, err.Error())
 	}
-	j.excusedTokenOrder = err == nil && CheckTokens(history, false) != nil
-	j.expectLinearizable = bearable && !j.excusedTokenOrder
-	return j
+	report.excusedTokenOrder = err == nil && CheckTokens(history, false) != nil
+	report.expectLinearizable = tolerated && !report.excusedTokenOrder
+	return report
 }
 
 // checkRegister reports a lost update behind the gate.
@@ -154,8 +154,8 @@ func checkRegister(r *register) error {
 	if r.value != r.accepted {
 		return fmt.Errorf("register: %d writes were accepted and only %d remain", r.accepted, r.value)
 	}
-	if r.torn > 0 {
-		return fmt.Errorf("register: %d readers saw it change", r.torn)
+	if r.tornReads > 0 {
+		return fmt.Errorf("register: %d readers saw it change", r.tornReads)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func TestChecksFindPlantedFaults(t *testing.T) {
 	}
 }
 
-func TestTokensByAClockAreExcused(t *testing.T) {
+func TestClockBasedTokensAreExempt(t *testing.T) {
 	before := &Hold{Token: 7, Called: 1, Start: 2, End: 3}
 	for what, c := range map[string]struct {
 		token, next uint64 // the second may be excused
@@ -85,7 +85,7 @@ func TestRegister(t *testing.T) {
 	}
 }
 
-func TestQueueKeepsOrder(t *testing.T) {
+func TestEventQueueKeepsOrder(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 1))
 	q := &eventQueue{}
 	type stamp struct {

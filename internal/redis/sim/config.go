@@ -100,10 +100,10 @@ func GenerateConfig(seed uint64) Config {
 	c.FaultPeriod = 6 * c.MaxTTL
 	c.ShortLived = pick(rnd, 0, 0, 0, 1, c.Clients)
 	c.CounterOnly = rnd.IntN(8) == 0
-	right := rnd.IntN(2) == 0
+	accurate := rnd.IntN(2) == 0
 	for range c.Nodes {
 		offset := randomClockOffset(rnd)
-		if right {
+		if accurate {
 			offset = time.Duration(rnd.IntN(1000)) * time.Microsecond
 		}
 		c.NodeOffset = append(c.NodeOffset, offset)
@@ -148,7 +148,7 @@ func (c Config) String() string {
 // processes do not see all of it, and the end may be put off.
 func (c Config) ProgressTimeout(s Script) time.Duration {
 	turns := time.Duration(c.Clients * c.Names * (c.Workers + 1))
-	patience := 4*c.MaxTTL + c.MaxHold + 2*turns*time.Second + c.leftoverTTL()
+	timeout := 4*c.MaxTTL + c.MaxHold + 2*turns*time.Second + c.leftoverTTL()
 	var longest time.Duration
 	for _, f := range s {
 		if loses, blank := f.losesData(); loses || f.Verb == Step { // a node whose clock jumped is quarantined as well
@@ -156,9 +156,9 @@ func (c Config) ProgressTimeout(s Script) time.Duration {
 		}
 	}
 	if longest > 0 && c.BestEffort < c.Clients {
-		patience += 3*longest/2 + client.MaxLiftTries*(watchEvery+2*queryLimit)
+		timeout += 3*longest/2 + client.MaxLiftTries*(watchEvery+2*queryTimeout)
 	}
-	return patience
+	return timeout
 }
 
 // leftoverTTL is for how long nodes may keep what no client uses any more: the lease of a process

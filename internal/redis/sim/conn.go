@@ -45,8 +45,8 @@ func (p *pipe) deliver() {
 // reading what a process wrote that has long dialled again.
 type conn struct {
 	*process
-	server      *server
-	there, back pipe
+	server           *server
+	toNode, toClient pipe
 	// hungUp tells that the process has closed its end, and reset that the node has.
 	hungUp, reset bool
 	// refused tells that the node was down when the process dialled.
@@ -55,32 +55,32 @@ type conn struct {
 	orphaned bool
 	// onClose is nil until a hello has named the connection to the machine.
 	onClose func()
-	// owed are the requests without a reply, in order. Each is told if the connection ends.
-	owed []func()
+	// pending are the requests without a reply, in order. Each is told if the connection ends.
+	pending []func()
 	// woken, unless nil, makes the connection a subscription.
-	woken func(protocol.Wake)
+	onWake func(protocol.Wake)
 }
 
 func (p *process) dial(node int) *conn {
 	s, r := cmp.Or(p.oldMasters[node], p.servers[node]), &p.net.routes[p.index][node]
 	c := &conn{
 		process: p, server: s, refused: s.down,
-		there: pipe{simulation: p.simulation, link: &r.toNode, reader: &s.frozen},
-		back:  pipe{simulation: p.simulation, link: &r.toClient, reader: &p.paused},
+		toNode:   pipe{simulation: p.simulation, link: &r.toNode, reader: &s.frozen},
+		toClient: pipe{simulation: p.simulation, link: &r.toClient, reader: &p.paused},
 	}
 	s.conns = append(s.conns, c)
 	if s.down {
 		p.counts.add("network: refused")
-		c.cut(0)
+		c.closeAtNode(0)
 	}
 	return c
 }
 
-func (c *conn) hears(client string) bool { return c.woken != nil && c.name == client }
+func (c *conn) subscribedAs(client string) bool { return c.onWake != nil && c.name == client }
 
 // request has the node take the steps, and the process then run replied, or else failed.
 func (c *conn) request(steps []func(), replied, failed func()) {
-	c.owed = append(c.owed, failed)
+	c.pending = append(c.pending, failed)
 	var lag time.Duration
 	if c.net.chance(c.net.reorder) {
 		c.counts.add("network: overtaken")
@@ -91,7 +91,7 @@ func (c *conn) request(steps []func(), replied, failed func()) {
 		if i > 0 && c.net.chance(0.5) {
 			lag += c.net.lag() / time.Duration(len(steps))
 		}
-		c.there.write(lag, func() {
+		c.toNode.write(lag, func() {
 			if c.survives() {
 				step()
 				if i == len(steps)-1 {
@@ -107,8 +107,8 @@ func (c *conn) reply(replied func()) {
 		c.counts.add("network: read after the break")
 	}
 	if c.survives() {
-		c.tell(0, func() {
-			c.owed = slices.Delete(c.owed, 0, 1)
+		c.sendToClient(0, func() {
+			c.pending = slices.Delete(c.pending, 0, 1)
 			replied()
 		})
 	}
@@ -117,30 +117,30 @@ func (c *conn) reply(replied func()) {
 // survives reports whether the node's end is open. A lost message takes the connection with it.
 func (c *conn) survives() bool {
 	if c.orphaned && !c.server.down { // the next server at that address does not know the connection
-		c.tell(0, c.hangUp)
+		c.sendToClient(0, c.hangUp)
 	}
 	if !c.reset && c.net.chance(c.net.drop) {
 		c.counts.add("network: lost")
-		c.cut(c.net.lag())
+		c.closeAtNode(c.net.lag())
 	}
 	return !c.reset
 }
 
-// tell has f happen in the process, unless that has hung up by then.
-func (c *conn) tell(lag time.Duration, f func()) {
-	c.back.write(lag, func() {
+// sendToClient has f happen in the process, unless that has hung up by then.
+func (c *conn) sendToClient(lag time.Duration, f func()) {
+	c.toClient.write(lag, func() {
 		if !c.hungUp {
 			c.do(f)
 		}
 	})
 }
 
-// cut closes the node's end. The process learns of it, later than usual by lag.
-func (c *conn) cut(lag time.Duration) {
+// closeAtNode closes the node's end. The process learns of it, later than usual by lag.
+func (c *conn) closeAtNode(lag time.Duration) {
 	if !c.reset {
 		c.reset = true
-		c.server.forget(c)
-		c.tell(lag, c.hangUp)
+		c.server.removeConn(c)
+		c.sendToClient(lag, c.hangUp)
 	}
 }
 
@@ -148,9 +148,9 @@ func (c *conn) cut(lag time.Duration) {
 // subscription does by itself.
 func (c *conn) orphan() {
 	c.reset, c.orphaned = true, true
-	c.server.forget(c)
-	if c.woken != nil {
-		c.tell(2*queryLimit, c.hangUp)
+	c.server.removeConn(c)
+	if c.onWake != nil {
+		c.sendToClient(2*queryTimeout, c.hangUp)
 	}
 }
 
@@ -160,23 +160,23 @@ func (c *conn) hangUp() {
 		return
 	}
 	c.hungUp = true
-	c.there.write(0, func() { c.cut(0) })
+	c.toNode.write(0, func() { c.closeAtNode(0) })
 	c.reportClosed()
-	for _, failed := range c.owed {
+	for _, failed := range c.pending {
 		if !c.dead {
 			failed()
 		}
 	}
 }
 
-// queryLimit is how long a process waits for the reply to a query before it hangs up.
-const queryLimit = time.Second
+// queryTimeout is how long a process waits for the reply to a query before it hangs up.
+const queryTimeout = time.Second
 
 // query has work happen at the node. The process gets its reply, or nil.
 func query[T any](c *conn, work func(*server) T, then func(*T)) {
 	var reply T
 	replied := false
-	c.after(queryLimit, func() {
+	c.after(queryTimeout, func() {
 		if !replied {
 			c.hangUp()
 		}
@@ -187,20 +187,20 @@ func query[T any](c *conn, work func(*server) T, then func(*T)) {
 	}, func() { then(nil) })
 }
 
-// carry takes a batch to the node, and its outcome to the machine.
-func (c *conn) carry(f *client.Batch) {
+// sendBatch takes a batch to the node, and its outcome to the machine.
+func (c *conn) sendBatch(f *client.Batch) {
 	s, t := c.server, c.noteWritten(c.server.index, &f.Call)
-	steps := []func(){func() { s.finish(t.reading) }}
+	steps := []func(){func() { s.finish(t.execution) }}
 	if c.net.chance(c.net.split) {
 		c.counts.add("network: split")
-		steps = slices.Repeat([]func(){func() { s.advance(t.reading) }}, t.steps())
+		steps = slices.Repeat([]func(){func() { s.advance(t.execution) }}, t.steps())
 	}
 	if c.net.chance(c.net.dup) && repeatable(&f.Call) {
 		c.counts.add("network: doubled")
 		c.eventQueue.after(c.net.lag(), func() { s.call(&f.Call) })
 	}
 	c.request(steps, func() {
-		c.noteLanded(t)
+		c.noteReply(t)
 		c.machine.HandleReply(c.now, f, &t.reply)
 	}, func() {
 		c.noteFailed(t, !c.refused)

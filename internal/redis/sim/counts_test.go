@@ -158,7 +158,7 @@ won: shared
 func expectAllEvents(t *testing.T, c *Counts) {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(expectedEvents), "\n")
-	for verb := range shapes {
+	for verb := range verbArgs {
 		if !slices.Contains(variantVerbs, verb) {
 			lines = append(lines, "fault: "+string(verb))
 		}

@@ -9,11 +9,11 @@
 // internal/redis/nodemodel. Only hellos, subscriptions and the care of quarantines are the simulator's own.
 //
 //	config.go   what a seed draws: nodes, quorum, clients, TTLs, clocks
-//	script.go   the fault language; draw.go draws a script, bear.go says what leases can bear
+//	script.go   the fault language; generate.go draws a script, tolerance.go says what leases can bear
 //	run.go      the phases of a run; eventqueue.go is its time
 //	network.go  links and their faults; conn.go has the connections over them
 //	pinned.go   with best effort: pings, and calls that are bound to one connection
-//	server.go   a node, its clock and its losses; reading.go takes a call apart
+//	server.go   a node, its clock and its losses; execution.go takes a call apart
 //	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
 //	stamp.go    the time that no client watched: the host's part, and its check
 //	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards

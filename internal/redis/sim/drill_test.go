@@ -81,18 +81,20 @@ func inCluster(c *Config)       { c.Nodes, c.Placement = 1, protocol.InCluster }
 func withPlainKeys(c *Config)   { c.PlainKeys = true }
 func withLongTimeout(c *Config) { c.NodeTimeout = 2 * time.Second }
 
-func (d *drill) pass(length time.Duration) { d.until(d.now.Add(length), func() bool { return false }) }
+func (d *drill) advance(length time.Duration) {
+	d.runUntil(d.now.Add(length), func() bool { return false })
+}
 
 // within lets time pass until done, which must not take longer than limit.
 func (d *drill) within(limit time.Duration, what string, done func() bool) {
-	d.until(d.now.Add(limit), done)
+	d.runUntil(d.now.Add(limit), done)
 	if !done() {
 		d.violation("drill: not within %v: %s", limit, what)
 	}
 }
 
 // prepare takes the snapshot that a fault needs, and returns the function that makes it strike.
-func (d *drill) prepare(fault string) (strike func()) {
+func (d *drill) prepare(fault string) (inject func()) {
 	f, err := parseFault(fault + "@0s")
 	if err != nil {
 		panic(err)
@@ -107,20 +109,22 @@ func (d *drill) prepare(fault string) (strike func()) {
 	}
 }
 
-func (d *drill) inflict(faults ...string) {
+func (d *drill) injectFaults(faults ...string) {
 	for _, fault := range faults {
 		d.prepare(fault)()
 	}
 }
 
 // delayHolder stops the holder's process, so that its rivals reach the nodes first.
-func (d *drill) delayHolder(by time.Duration) { d.inflict(fmt.Sprintf("pause(c%d,%v)", holder, by)) }
+func (d *drill) delayHolder(by time.Duration) {
+	d.injectFaults(fmt.Sprintf("pause(c%d,%v)", holder, by))
+}
 
 // begin has a client ask for a name.
 func (d *drill) begin(who, name int, r client.Request) (k *caller) {
 	r.TTL, r.MinValidity = drillTTL, drillTTL/2
 	w := &worker{process: d.clients[who].running, directed: true}
-	w.do(func() { k = w.call(name, r, d.now.Add(time.Hour)) })
+	w.do(func() { k = w.startCaller(name, r, d.now.Add(time.Hour)) })
 	return k
 }
 
@@ -128,30 +132,30 @@ func (d *drill) begin(who, name int, r client.Request) (k *caller) {
 func (d *drill) acquire(who, name int, r client.Request) *caller {
 	k := d.begin(who, name, r)
 	d.within(moment, "a free name is acquired", k.holds)
-	d.pass(moment)
+	d.advance(moment)
 	return k
 }
 
 // hold gives the holder the contested name.
 func (d *drill) hold() *caller { return d.acquire(holder, contestedName, client.Request{Mode: d.mode}) }
 
-func (d *drill) order(k *caller, what client.EventKind) { k.do(func() { k.ask(what) }) }
+func (d *drill) sendEvent(k *caller, what client.EventKind) { k.do(func() { k.sendEvent(what) }) }
 
 func (d *drill) release(k *caller) {
 	k.endHold()
 	k.do(k.release)
-	d.pass(moment)
+	d.advance(moment)
 }
 
-// visit has a client take the other name and release it, so that it knows the nodes and their counters.
-func (d *drill) visit(who int) { d.release(d.acquire(who, otherName, client.Request{})) }
+// warmUp has a client take the other name and release it, so that it knows the nodes and their counters.
+func (d *drill) warmUp(who int) { d.release(d.acquire(who, otherName, client.Request{})) }
 
 // poll has a client try for a name again and again, until it has won. It reports whether that is so.
 func (d *drill) poll(who, name int) (won func() bool) {
 	var k *caller
 	var try func()
 	try = func() {
-		if k == nil || k.over {
+		if k == nil || k.finished {
 			k = d.begin(who, name, client.Request{MaxAttempts: 1})
 		}
 		if k.hold == nil {
@@ -182,7 +186,7 @@ var contestedKey = keyspace.Lease(lockNames[contestedName])
 
 // wantKept demands that leases outlast their next renewal, and that no name has had two holders.
 func (d *drill) wantKept(leases ...*caller) {
-	d.pass(nextRenewal)
+	d.advance(nextRenewal)
 	d.wantExclusion()
 	for _, k := range leases {
 		if !k.holds() {

@@ -9,8 +9,8 @@ func EvictionConfig(seed uint64) Config {
 	return c
 }
 
-func (d *drawer) evict()   { d.lose(Fault{Verb: Evict}) }
-func (d *drawer) squeeze() { d.lose(Fault{Verb: Squeeze, Fraction: d.part(1)}) }
+func (g *generator) evict()   { g.addDataLoss(Fault{Verb: Evict}) }
+func (g *generator) squeeze() { g.addDataLoss(Fault{Verb: Squeeze, Fraction: g.fraction(1)}) }
 
 // evicts reports whether a node ever evicts keys. Only such a one has a policy that allows it.
 func (s Script) evicts(node int) bool {

@@ -44,9 +44,11 @@ func (c Config) oldMasterLifetime() time.Duration {
 	return c.oldMasterGrantWindow()
 }
 
-func (d *drawer) failover() { d.lose(Fault{Verb: Failover, From: d.client(), For: d.ago()}) }
+func (g *generator) failover() {
+	g.addDataLoss(Fault{Verb: Failover, From: g.client(), For: g.snapshotAge()})
+}
 
-func (d *drawer) failback() { d.lose(Fault{Verb: Failback, For: d.ago()}) }
+func (g *generator) failback() { g.addDataLoss(Fault{Verb: Failback, For: g.snapshotAge()}) }
 
 // failOver returns the replica that takes the place of s. The clients that stay keep using s until
 // that stops: in a cluster by itself, and behind Sentinel when it is told to.
@@ -55,13 +57,13 @@ func (s *server) failOver(stay Target) *server {
 	next := *s
 	next.model, next.conns = s.model.Clone(), nil
 	next.failovers++
-	next.promoted = s.now
+	next.promotedAt = s.now
 	next.model.Restart(next.nextRunID(), true)
 	next.model.Promote(s.model.Life())
-	s.servers[s.index], s.replaced = &next, s.now
+	s.servers[s.index], s.replacedAt = &next, s.now
 	for _, c := range s.clients {
 		if !stay.matches(c.index) {
-			s.cut(Target{'c', c.index})
+			s.disconnect(Target{'c', c.index})
 		} else if c.oldMasters[s.index] == nil {
 			c.oldMasters[s.index] = s
 		}
@@ -74,7 +76,7 @@ func (s *server) failOver(stay Target) *server {
 // stepDown ends an old master.
 func (s *server) stepDown() {
 	s.notef("steps down as the old master")
-	s.cut(Target{'c', -1})
+	s.disconnect(Target{'c', -1})
 	for _, c := range s.clients {
 		if c.oldMasters[s.index] == s {
 			c.oldMasters[s.index] = nil
@@ -85,30 +87,30 @@ func (s *server) stepDown() {
 // namedAgo is the Trailer.NamedAgo of the server. The sentinels have named an old master last
 // at the worst moment: as they replaced it.
 func (s *server) namedAgo() time.Duration {
-	if s.replaced == 0 || s.cfg.Placement != protocol.BehindSentinel {
+	if s.replacedAt == 0 || s.cfg.Placement != protocol.BehindSentinel {
 		return 0
 	}
-	return s.now.Sub(s.replaced)
+	return s.now.Sub(s.replacedAt)
 }
 
-// outlived cuts a promise of an old master to the time for which its successor keeps rivals out.
-func (s *server) outlived(until monotime.Instant) monotime.Instant {
-	if s.replaced == 0 {
+// capPromise cuts a promise of an old master to the time for which its successor keeps rivals out.
+func (s *server) capPromise(until monotime.Instant) monotime.Instant {
+	if s.replacedAt == 0 {
 		return until
 	}
 	s.counts.add("failover: the old master has promised")
-	return min(until, s.replaced.Add(s.cfg.MaxTTL+s.cfg.oldMasterGrantWindow()))
+	return min(until, s.replacedAt.Add(s.cfg.MaxTTL+s.cfg.oldMasterGrantWindow()))
 }
 
-// contested reports whether a master that the server has replaced may still grant its names. A
+// oldMasterMayGrant reports whether a master that the server has replaced may still grant its names. A
 // stamp that misleads may have ended the quarantine by then.
-func (s *server) contested() bool {
-	return s.loss == string(Failover) && s.now.Sub(s.lost) < s.cfg.oldMasterGrantWindow() && !s.misled
+func (s *server) oldMasterMayGrant() bool {
+	return s.lastLoss == string(Failover) && s.now.Sub(s.lastLossAt) < s.cfg.oldMasterGrantWindow() && !s.misledByStamp
 }
 
-// unknownLeasesLast is for how long after its last loss there may be leases that the server does not know.
-func (s *server) unknownLeasesLast() time.Duration {
-	if s.loss == string(Failover) && s.cfg.Placement == protocol.InCluster {
+// unknownLeaseWindow is for how long after its last loss there may be leases that the server does not know.
+func (s *server) unknownLeaseWindow() time.Duration {
+	if s.lastLoss == string(Failover) && s.cfg.Placement == protocol.InCluster {
 		return s.cfg.oldMasterGrantWindow() + s.cfg.MaxTTL
 	}
 	return s.cfg.MaxTTL

@@ -36,7 +36,7 @@ func (d *drill) loop(who int, readers float64) {
 	}
 	var proceed func()
 	proceed = func() {
-		if k.over {
+		if k.finished {
 			d.loop(who, readers)
 			return
 		}
@@ -63,12 +63,12 @@ func TestBusyLock(t *testing.T) {
 		{"readers and writers", []int{3, 1}, 0.3, []string{"hand-over: rejoined", "hand-over: early round won"}},
 	} {
 		runDrill(t, test.name, func(d *drill) {
-			d.calm, d.whole = true, true
+			d.healed, d.allNodesHealed = true, true
 			for who, callers := range test.callers {
 				for range callers {
 					d.loop(who, test.readers)
 				}
-				d.pass(moment)
+				d.advance(moment)
 			}
 			d.within(time.Minute, "300 leases are won", func() bool { return len(d.history) >= 300 })
 			d.wantExclusion()
@@ -83,7 +83,7 @@ func TestBusyLock(t *testing.T) {
 // enqueue has a writer of a client wait for the contested name.
 func (d *drill) enqueue(who int) *caller {
 	k := d.begin(who, contestedName, client.Request{})
-	d.pass(moment)
+	d.advance(moment)
 	return k
 }
 
@@ -93,17 +93,17 @@ func (d *drill) enqueueWithLateRival(cutOff int) (first, second *caller) {
 	const delay = 3 * moment
 	subscriber := d.enqueue(rival) // otherwise the rival's Enters would wait for their subscriptions
 	subscriber.do(subscriber.cancel)
-	d.pass(moment)
+	d.advance(moment)
 	for node := range cutOff {
-		d.inflict(fmt.Sprintf("partition(c%d->n%d)", rival, node))
+		d.injectFaults(fmt.Sprintf("partition(c%d->n%d)", rival, node))
 	}
-	d.inflict(fmt.Sprintf("slow(c%d->n*,%v)", rival, delay))
+	d.injectFaults(fmt.Sprintf("slow(c%d->n*,%v)", rival, delay))
 	first = d.begin(rival, contestedName, client.Request{})
 	d.within(10*delay, "the rival draws a ticket", func() bool { return first.ticket != 0 })
-	d.inflict(fmt.Sprintf("slow(c%d->n*,0s)", rival))
-	d.pass(moment) // more than the error of a ticket
+	d.injectFaults(fmt.Sprintf("slow(c%d->n*,0s)", rival))
+	d.advance(moment) // more than the error of a ticket
 	second = d.enqueue(holder)
-	d.pass(delay)
+	d.advance(delay)
 	return first, second
 }
 
@@ -130,7 +130,7 @@ func TestWrongSuccessor(t *testing.T) {
 			first, second := enqueue(d)
 			d.release(held)
 			d.wantCounted("hand-over: early round")
-			d.inflict(fmt.Sprintf("heal(c%d->n*)", rival))
+			d.injectFaults(fmt.Sprintf("heal(c%d->n*)", rival))
 			for _, k := range []*caller{first, second} {
 				d.within(handOverWithin, "the waiters are served in their order", k.holds)
 				d.release(k)

@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// shortcuts is what the checks know of a caller's use of the two shortcuts of a hand-over.
-type shortcuts struct {
+// handOverState is what the checks know of a caller's use of the two shortcuts of a hand-over.
+type handOverState struct {
 	// earlyRound is when a release in the caller's process last started a round of the caller, or zero.
 	earlyRound monotime.Instant
 	// turns has the nodes that have given the caller its turn, or have granted while they had no queue.
@@ -25,7 +25,7 @@ func (k *caller) localWaiters() []*caller {
 
 // begin begins the attempt, and counts a caller that skips its first round because of a recent release.
 func (k *caller) begin() {
-	k.ask(client.EventBegin)
+	k.sendEvent(client.EventBegin)
 	if k.attempt.InQueue() && k.attempt.StartedAt() == 0 && len(k.localWaiters()) == 0 {
 		k.counts.add("hand-over: rejoined")
 	}
@@ -35,7 +35,7 @@ func (k *caller) begin() {
 func (k *caller) release() {
 	k.endHold()
 	waiters := slices.DeleteFunc(k.localWaiters(), func(other *caller) bool { return other.attempt.StartedAt() == k.now })
-	k.ask(client.EventRelease)
+	k.sendEvent(client.EventRelease)
 	for _, other := range waiters {
 		if other.attempt.StartedAt() == k.now {
 			k.counts.add("hand-over: early round")
@@ -70,6 +70,6 @@ func (k *caller) checkEarlyWin() {
 	wonEarly := k.earlyRound == k.attempt.StartedAt()
 	k.counts.addEither(wonEarly, "hand-over: early round won", "hand-over: won after a lost early round")
 	if wonEarly && len(k.turns) < k.cfg.Quorum {
-		k.violation("order: %s has won an early round, but was next on only %d nodes", short(k.attempt.ID()), len(k.turns))
+		k.violation("order: %s has won an early round, but was next on only %d nodes", shortID(k.attempt.ID()), len(k.turns))
 	}
 }

@@ -14,8 +14,8 @@ import (
 type ledger struct {
 	// promises has, by node, the best one that has reached the process.
 	promises []promise
-	// traces are the keys and places that were written, and no release behind them.
-	traces []trace
+	// undos are the keys and places that were written, and no release behind them.
+	undos []pendingUndo
 }
 
 // promise is until when a node is sure to keep a lease, if its clock is as good as assumed.
@@ -24,16 +24,16 @@ type promise struct {
 	until monotime.Instant
 }
 
-// trace is an id or a place that a node may have until some time.
-type trace struct {
+// pendingUndo is an id or a place that a node may have until some time.
+type pendingUndo struct {
 	node  int
-	text  string
+	id    string
 	until monotime.Instant
 }
 
-// trip is a call under way.
-type trip struct {
-	*reading
+// inFlightCall is a call under way.
+type inFlightCall struct {
+	*execution
 	node int
 	sent monotime.Instant
 	// void tells that the process has learned since that the node may have dropped leases.
@@ -51,21 +51,21 @@ func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) m
 	switch {
 	case code != protocol.Granted && (code != protocol.Done || op.Kind != protocol.Extend && !op.Kind.Stores()):
 		return 0
-	case op.Kind == protocol.Extend && s.contested() && !bestEffort:
+	case op.Kind == protocol.Extend && s.oldMasterMayGrant() && !bestEffort:
 		s.counts.add("failover: the new master has extended")
 		return 0
 	case op.Kind == protocol.Extend:
-	case s.forgetful && !bestEffort:
+	case s.needsQuarantine && !bestEffort:
 		return 0
 	case bestEffort && s.script.setsClockBack(s.index): // a step before the trailer makes the key last longer
 	default:
 		left = op.Expires*1000 - s.clock()
 	}
-	return s.outlived(s.now.Add(time.Duration(float64(left)/(1+s.cfg.Drift.Rate)) * time.Microsecond))
+	return s.capPromise(s.now.Add(time.Duration(float64(left)/(1+s.cfg.Drift.Rate)) * time.Microsecond))
 }
 
 // noteWritten takes in a call that leaves.
-func (p *process) noteWritten(node int, c *protocol.Call) *trip {
+func (p *process) noteWritten(node int, c *protocol.Call) *inFlightCall {
 	for i := range c.Ops {
 		switch op := &c.Ops[i]; {
 		case op.Kind.Stores():
@@ -73,54 +73,54 @@ func (p *process) noteWritten(node int, c *protocol.Call) *trip {
 			if op.Kind == protocol.Reclaim {
 				k.checkReclaim(node)
 			}
-			k.traces = append(k.traces, trace{node, leaseOf(op), p.now.Add(k.attempt.Request().TTL)})
+			k.undos = append(k.undos, pendingUndo{node, leaseOf(op), p.now.Add(k.attempt.Request().TTL)})
 		case op.Kind == protocol.Enter:
-			p.erase(node, op.Place)
+			p.clearUndo(node, op.Place)
 			k := p.callerOf(op.Place)
-			k.traces = append(k.traces, trace{node, op.Place, p.now.Add(queueTTL)})
+			k.undos = append(k.undos, pendingUndo{node, op.Place, p.now.Add(queueTTL)})
 			k.place, k.ticket = op.Place, op.Ticket
 		case op.Kind == protocol.Release:
-			p.erase(node, op.ID)
-			p.erase(node, op.Place)
+			p.clearUndo(node, op.ID)
+			p.clearUndo(node, op.Place)
 		}
 	}
-	t := &trip{reading: &reading{call: c}, node: node, sent: p.now}
-	p.trips = append(p.trips, t)
+	t := &inFlightCall{execution: &execution{call: c}, node: node, sent: p.now}
+	p.inFlight = append(p.inFlight, t)
 	return t
 }
 
-func (p *process) erase(node int, text string) {
-	if k := p.callerOf(text); k != nil {
-		k.traces = slices.DeleteFunc(k.traces, func(t trace) bool { return t.node == node && t.text == text })
+func (p *process) clearUndo(node int, id string) {
+	if k := p.callerOf(id); k != nil {
+		k.undos = slices.DeleteFunc(k.undos, func(t pendingUndo) bool { return t.node == node && t.id == id })
 	}
 }
 
-func (p *process) endTrip(t *trip) {
-	p.trips = slices.DeleteFunc(p.trips, func(other *trip) bool { return other == t })
+func (p *process) endCall(t *inFlightCall) {
+	p.inFlight = slices.DeleteFunc(p.inFlight, func(other *inFlightCall) bool { return other == t })
 }
 
 // noteFailed takes in a call without a reply.
-func (p *process) noteFailed(t *trip, sent bool) {
-	p.endTrip(t)
+func (p *process) noteFailed(t *inFlightCall, sent bool) {
+	p.endCall(t)
 	for _, op := range t.call.Ops {
 		if !sent && op.Kind == protocol.Acquire {
-			p.erase(t.node, op.ID)
+			p.clearUndo(t.node, op.ID)
 		}
 	}
 }
 
-// noteLanded takes in a reply, before the machine does.
-func (p *process) noteLanded(t *trip) {
-	p.endTrip(t)
+// noteReply takes in a reply, before the machine does.
+func (p *process) noteReply(t *inFlightCall) {
+	p.endCall(t)
 	for i, until := range t.promises {
 		switch op := &t.call.Ops[i]; {
 		case op.Kind == protocol.Enter:
-			p.peers[t.node].entered = p.now
+			p.peers[t.node].lastEnterReply = p.now
 		case t.reply.Answers[i].Code == protocol.Refused:
-			p.erase(t.node, op.ID)
+			p.clearUndo(t.node, op.ID)
 		case until != 0 && !t.void:
 			k := p.callerOf(leaseOf(op))
-			if t.reply.Answers[i].Code == protocol.Granted && (k.hold != nil || k.over) {
+			if t.reply.Answers[i].Code == protocol.Granted && (k.hold != nil || k.finished) {
 				p.counts.addEither(k.holds(), "late grant: kept", "late grant: undone")
 			}
 			if best := &k.promises[t.node]; best.id != leaseOf(op) || best.until < until {
@@ -133,7 +133,7 @@ func (p *process) noteLanded(t *trip) {
 // voidPromises strikes out what a node has promised to rounds, or is about to. With leases
 // it strikes out what holders have, too.
 func (p *process) voidPromises(node int, leases bool) {
-	for _, t := range p.trips {
+	for _, t := range p.inFlight {
 		t.void = t.void || t.node == node
 	}
 	for _, k := range p.callers {
@@ -149,18 +149,18 @@ func (k *caller) checkValidity() {
 	if !k.holds() {
 		return
 	}
-	until, backers := k.attempt.ValidUntil(), 0
+	until, promised := k.attempt.ValidUntil(), 0
 	if k.hold.Deadline <= k.now && until > k.hold.Deadline {
 		k.violation("revival: %v came back at %d", k.hold, k.now)
 	}
 	k.hold.Deadline = max(until, min(k.hold.Deadline, k.now)) // the past cannot be taken back
 	for _, p := range k.promises {
 		if p.until >= until && p.id == k.attempt.ID() {
-			backers++
+			promised++
 		}
 	}
-	if backers < k.cfg.Quorum && until > k.now {
-		k.violation("validity: %v rests on %d nodes", k.hold, backers)
+	if promised < k.cfg.Quorum && until > k.now {
+		k.violation("validity: %v rests on %d nodes", k.hold, promised)
 	}
 }
 
@@ -173,9 +173,9 @@ func (s *server) checkReleased(id string) {
 
 // checkUndone demands a release behind all that a caller wrote, at the nodes that can be reached.
 func (k *caller) checkUndone() {
-	for _, t := range k.traces {
+	for _, t := range k.undos {
 		if l := k.machine.Link(t.node); k.now < t.until && l.Ready() && !l.HasBatch() {
-			k.violation("undo: %s was not released on n%d", short(t.text), t.node)
+			k.violation("undo: %s was not released on n%d", shortID(t.id), t.node)
 		}
 	}
 }
@@ -183,17 +183,17 @@ func (k *caller) checkUndone() {
 // checkMoved demands that a lease is not moved out while an extension may still be answered in time.
 func (k *caller) checkMoved() {
 	extends := func(op protocol.Op) bool { return op.Kind == protocol.Extend && op.ID == k.attempt.ID() }
-	for _, t := range k.trips {
+	for _, t := range k.inFlight {
 		if k.now.Sub(t.sent) < k.cfg.timeout(k.attempt.Request().TTL) && slices.ContainsFunc(t.call.Ops, extends) {
 			k.violation("move: %v is handed on while n%d extends it", k.hold, t.node)
 		}
 	}
 }
 
-// checkAwake demands that something is going to wake a caller that is not in the queue: a timer, or the
+// checkNotHung demands that something is going to wake a caller that is not in the queue: a timer, or the
 // outcome of a request. Most callers are cancelled at some time, which would hide one that hangs.
-func (k *caller) checkAwake() {
+func (k *caller) checkNotHung() {
 	if a := k.attempt; !a.InQueue() && a.Due() == 0 && !k.machine.Busy() {
-		k.violation("hang: %s waits for nothing", short(a.ID()))
+		k.violation("hang: %s waits for nothing", shortID(a.ID()))
 	}
 }

@@ -24,25 +24,25 @@ func MinorityConfig(seed uint64) Config {
 type rotation struct {
 	*simulation
 	rnd *rand.Rand
-	// well are the nodes that are not out.
-	well []*server
+	// healthy are the nodes that are not out.
+	healthy []*server
 }
 
 // rotate keeps N − q nodes out, in turns, until the second phase.
 func (sim *simulation) rotate() {
-	r := &rotation{simulation: sim, rnd: stream(sim.cfg.Seed, streamScript), well: slices.Clone(sim.servers)}
+	r := &rotation{simulation: sim, rnd: stream(sim.cfg.Seed, streamScript), healthy: slices.Clone(sim.servers)}
 	for range sim.cfg.Nodes - sim.cfg.Quorum {
 		r.eventQueue.after(r.net.upTo(sim.cfg.MaxTTL), r.takeOut)
 	}
 }
 
 func (r *rotation) takeOut() {
-	if r.calm {
+	if r.healed {
 		return
 	}
-	at := r.rnd.IntN(len(r.well))
-	s := r.well[at]
-	r.well = slices.Delete(r.well, at, at+1)
+	at := r.rnd.IntN(len(r.healthy))
+	s := r.healthy[at]
+	r.healthy = slices.Delete(r.healthy, at, at+1)
 	f := Fault{Verb: pick(r.rnd, Down, Freeze, Restart, Restore, Promote), To: Target{'n', s.index}}
 	f.Forget = f.Verb == Restart && r.rnd.IntN(2) == 0
 	r.inject(f)
@@ -67,12 +67,12 @@ func (r *rotation) awaitReturn(s *server) {
 		return p.quarantine != nil || p.helloPending
 	}
 	switch {
-	case r.calm:
-	case s.forgetful || slices.ContainsFunc(r.clients, misses):
+	case r.healed:
+	case s.needsQuarantine || slices.ContainsFunc(r.clients, misses):
 		r.eventQueue.after(10*time.Millisecond, func() { r.awaitReturn(s) })
 	default:
 		r.eventQueue.after(2*redialAfter, func() {
-			r.well = append(r.well, s)
+			r.healthy = append(r.healthy, s)
 			r.takeOut()
 		})
 	}
@@ -86,9 +86,9 @@ func (k *caller) checkEnding() {
 		return
 	}
 	taken := slices.ContainsFunc(a.Outcomes(), func(b client.Outcome) bool { return b.Holder != nil })
-	if taken && k.now < k.abandoned[k.lock] { // a node with such a key cannot take the lease, so it is out, too
+	if taken && k.now < k.abandonedUntil[k.lock] { // a node with such a key cannot take the lease, so it is out, too
 		k.counts.add("beyond a minority: a key that was left behind")
 		return
 	}
-	k.violation("liveness: %s has ended%s, although a quorum votes", short(a.ID()), endingNames[a.Ending()])
+	k.violation("liveness: %s has ended%s, although a quorum votes", shortID(a.ID()), endingNames[a.Ending()])
 }

@@ -50,17 +50,17 @@ func runNewcomers(t *testing.T, seed uint64) *Counts {
 		m.ShiftClock(randomClockOffset(n.rnd))
 		n.nodes = append(n.nodes, m)
 	}
-	steady := n.open()
-	if _, err := steady.Init(t.Context(), nil); err != nil {
+	longLived := n.open()
+	if _, err := longLived.Init(t.Context(), nil); err != nil {
 		t.Errorf("seed %d failed: declaring the nodes: %v", seed, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	n.hold(ctx, steady) // and has met the nodes
+	n.hold(ctx, longLived) // and has met the nodes
 	synctest.Wait()
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for ctx.Err() == nil {
-			n.hold(ctx, steady)
+			n.hold(ctx, longLived)
 		}
 	})
 	for range 3 {
@@ -73,10 +73,10 @@ func runNewcomers(t *testing.T, seed uint64) *Counts {
 			}
 		})
 	}
-	n.jump()
+	n.jumpClocks()
 	cancel()
 	wg.Wait()
-	n.close(steady)
+	n.close(longLived)
 	time.Sleep(maxLag)
 	return n.counts
 }
@@ -113,7 +113,7 @@ func (n *newcomers) close(lk *redlock.Locker) {
 // hold takes the name, unless it is held for too long, and believes to hold it for a
 // while.
 func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
-	l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: n.upTo(n.maxTTL), NoRenew: n.one(2)})
+	l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: n.upTo(n.maxTTL), NoRenew: n.oneIn(2)})
 	if err != nil {
 		n.count("not granted")
 		return
@@ -125,10 +125,10 @@ func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
 	}
 	n.holder = l
 	n.mu.Unlock()
-	wanted := time.NewTimer(n.upTo(2 * n.maxTTL))
-	defer wanted.Stop()
+	timer := time.NewTimer(n.upTo(2 * n.maxTTL))
+	defer timer.Stop()
 	select {
-	case <-wanted.C:
+	case <-timer.C:
 	case <-l.Context().Done():
 	}
 	n.mu.Lock()
@@ -139,20 +139,20 @@ func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
 	_ = l.Release(context.Background())
 }
 
-// jump lets one clock after the other jump, and other nodes hang: all that leases can
+// jumpClocks lets one clock after the other jump, and other nodes hang: all that leases can
 // bear. A node has left its quarantine before the next goes into one.
-func (n *newcomers) jump() {
-	over := client.QuarantineTime(n.maxTTL, 0.01, true) + 2*n.maxTTL + 2*time.Second
+func (n *newcomers) jumpClocks() {
+	recovery := client.QuarantineTime(n.maxTTL, 0.01, true) + 2*n.maxTTL + 2*time.Second
 	for range 6 {
-		i := n.roll(len(n.nodes))
-		hung := n.nodes[(i+1+n.roll(len(n.nodes)-1))%len(n.nodes)]
+		i := n.intN(len(n.nodes))
+		hung := n.nodes[(i+1+n.intN(len(n.nodes)-1))%len(n.nodes)]
 		hung.Freeze()
 		n.count("node: hung")
 		time.Sleep(n.upTo(n.maxTTL))
-		if n.one(2) {
+		if n.oneIn(2) {
 			hung.Thaw()
 		}
-		if by := time.Second + n.upTo(time.Hour); n.one(3) {
+		if by := time.Second + n.upTo(time.Hour); n.oneIn(3) {
 			n.count("clock: back")
 			n.nodes[i].ShiftClock(-by)
 		} else {
@@ -161,21 +161,21 @@ func (n *newcomers) jump() {
 		}
 		time.Sleep(n.upTo(n.maxTTL))
 		hung.Thaw()
-		time.Sleep(over)
+		time.Sleep(recovery)
 	}
 }
 
-func (n *newcomers) roll(k int) int {
+func (n *newcomers) intN(k int) int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.rnd.IntN(k)
 }
 
-// one reports whether the dice say so, one time out of k.
-func (n *newcomers) one(k int) bool { return n.roll(k) == 0 }
+// oneIn reports whether the dice say so, one time out of k.
+func (n *newcomers) oneIn(k int) bool { return n.intN(k) == 0 }
 
 func (n *newcomers) upTo(d time.Duration) time.Duration {
-	return time.Duration(n.roll(int(d))) + 1
+	return time.Duration(n.intN(int(d))) + 1
 }
 
 func (n *newcomers) count(what string) {

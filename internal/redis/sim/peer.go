@@ -26,11 +26,11 @@ type peer struct {
 	downUntil monotime.Instant
 	// quarantine is set while the node does not vote.
 	quarantine *quarantine
-	// entered is when the node last answered an Enter.
-	entered monotime.Instant
+	// lastEnterReply is when the node last answered an Enter.
+	lastEnterReply monotime.Instant
 
-	// wanted tells that the machine has asked for a hello since the last one ended.
-	wanted bool
+	// helloWanted tells that the machine has asked for a hello since the last one ended.
+	helloWanted bool
 
 	helloPending, listening, watching bool
 }
@@ -46,8 +46,8 @@ func (p *peer) conn() *conn {
 // serve does what the machine wants of the node, and reports whether that may want more now.
 func (p *peer) serve() bool {
 	link := p.machine.Link(p.node)
-	p.wanted = !link.Ready() && (p.wanted || link.NeedsHello())
-	if p.wanted || p.suspect != "" {
+	p.helloWanted = !link.Ready() && (p.helloWanted || link.NeedsHello())
+	if p.helloWanted || p.suspect != "" {
 		p.sendHello()
 	}
 	if p.machine.HasWaiters() && !p.listening {
@@ -56,12 +56,12 @@ func (p *peer) serve() bool {
 	if c := link.NextPing(); c != nil {
 		c.Ping()
 	}
-	loaded := link.HasBatch()
+	hadBatch := link.HasBatch()
 	if f := p.machine.NextBatch(p.now, p.node); f != nil {
 		p.write(f)
 		p.maybeStall(&f.Call)
 	}
-	return loaded
+	return hadBatch
 }
 
 // checkNodes sends a hello to all nodes. A process that waits for the quarantine of some would not notice
@@ -85,7 +85,7 @@ func (p *peer) sendHello() {
 	}
 	c := p.conn()
 	query(c, func(s *server) protocol.HelloReply { return s.hello(h) }, func(r *protocol.HelloReply) {
-		p.wanted = false
+		p.helloWanted = false
 		if r == nil || r.WriteRefusal != "" {
 			p.downUntil = p.now.Add(p.redialDelay())
 			p.after(p.redialDelay(), func() { p.helloPending = false })
@@ -98,13 +98,13 @@ func (p *peer) sendHello() {
 		}
 		if p.suspect == h.Suspect { // else the next hello has news for the node
 			p.suspect = ""
-			p.welcome(sent, r)
+			p.handleHello(sent, r)
 		}
 	})
 }
 
-// welcome takes in who the node is.
-func (p *peer) welcome(sent monotime.Instant, r *protocol.HelloReply) {
+// handleHello takes in who the node is.
+func (p *peer) handleHello(sent monotime.Instant, r *protocol.HelloReply) {
 	link := p.machine.Link(p.node)
 	if r.Standing == protocol.StandingMismatch {
 		p.violation("hello: n%d does not take the configuration of c%d", p.node, p.index)
@@ -117,7 +117,7 @@ func (p *peer) welcome(sent monotime.Instant, r *protocol.HelloReply) {
 		p.enterQuarantine(r)
 	} else if p.quarantine != nil {
 		p.quarantine = nil
-		p.unsettle()
+		p.postponeSettling()
 	}
 	link.ObserveRoundTrip(p.now.Sub(sent))
 	p.machine.ReadClock(p.now, p.node, sent, r.Time)
@@ -129,7 +129,7 @@ func (p *peer) listen() {
 	p.listening = true
 	c := p.dial(p.node)
 	query(c, func(s *server) bool {
-		c.woken = func(w protocol.Wake) { p.machine.HandleWake(p.now, p.node, w) }
+		c.onWake = func(w protocol.Wake) { p.machine.HandleWake(p.now, p.node, w) }
 		s.model.Listen(p.name, true)
 		return true
 	}, func(subscribed *bool) {
@@ -138,9 +138,9 @@ func (p *peer) listen() {
 			p.machine.SetSubscribed(p.now, p.node, true)
 		}
 	})
-	c.owed = append(c.owed, func() { // no reply ever settles this
+	c.pending = append(c.pending, func() { // no reply ever settles this
 		p.counts.add("subscription: broken")
-		if c.woken == nil {
+		if c.onWake == nil {
 			p.machine.SubscribeFailed(p.now, p.node)
 		} else {
 			p.machine.SetSubscribed(p.now, p.node, false)

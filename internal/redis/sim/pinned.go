@@ -41,14 +41,14 @@ func (c *conn) reportClosed() {
 func (p *peer) write(b *client.Batch) {
 	switch c, pinned := b.Call.Connection.(*conn); {
 	case !pinned:
-		p.conn().carry(b)
+		p.conn().sendBatch(b)
 	case c.hungUp:
 		const sent = false
 		p.counts.add("batch: its connection had ended")
 		p.noteFailed(p.noteWritten(p.node, &b.Call), sent)
 		p.machine.HandleFailure(p.now, b, &client.Fault{Kind: client.FaultDown}, sent)
 	default:
-		c.carry(b)
+		c.sendBatch(b)
 	}
 }
 

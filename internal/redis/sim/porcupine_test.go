@@ -26,11 +26,11 @@ func checkLinearizable(history []*Hold) []string {
 
 // lockOp takes a name with a token, or gives it up.
 type lockOp struct {
-	name   int
-	token  uint64
-	shared bool
-	take   bool
-	rank   int // how many do the same with the name before
+	name    int
+	token   uint64
+	shared  bool
+	acquire bool
+	rank    int // how many do the same with the name before
 }
 
 // operations turns holds into what porcupine wants. A client that stops holding
@@ -68,29 +68,29 @@ func operations(history []*Hold) []porcupine.Operation {
 // far, exclusive and of both kinds. Zero means none. taken counts those who have taken it,
 // and ended those who have given it up.
 type lockState struct {
-	holder            uint64
-	readers           int
-	exclusive, either uint64
-	taken, ended      int
+	holder                 uint64
+	readers                int
+	maxExclusive, maxToken uint64
+	acquired, released     int
 }
 
 // step returns whether op can happen, and what follows.
 func (s lockState) step(op lockOp) (bool, lockState) {
 	switch {
-	case op.take && op.rank != s.taken, !op.take && op.rank != s.ended:
+	case op.acquire && op.rank != s.acquired, !op.acquire && op.rank != s.released:
 		return false, s
-	case op.take && op.shared:
-		ok := s.holder == 0 && op.token > s.exclusive && op.token >= s.either
-		return ok, lockState{0, s.readers + 1, s.exclusive, op.token, s.taken + 1, s.ended}
-	case op.take:
-		ok := s.holder == 0 && s.readers == 0 && op.token > s.either
-		return ok, lockState{op.token, 0, op.token, op.token, s.taken + 1, s.ended}
+	case op.acquire && op.shared:
+		ok := s.holder == 0 && op.token > s.maxExclusive && op.token >= s.maxToken
+		return ok, lockState{0, s.readers + 1, s.maxExclusive, op.token, s.acquired + 1, s.released}
+	case op.acquire:
+		ok := s.holder == 0 && s.readers == 0 && op.token > s.maxToken
+		return ok, lockState{op.token, 0, op.token, op.token, s.acquired + 1, s.released}
 	case op.shared:
 		s.readers--
 	default:
 		s.holder = 0
 	}
-	s.ended++
+	s.released++
 	return s.readers >= 0, s
 }
 

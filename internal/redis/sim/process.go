@@ -14,11 +14,11 @@ import (
 // computer is a client that runs one process after the other.
 type computer struct {
 	*simulation
-	index   int
-	rnd     *rand.Rand
-	wall    time.Duration // how wrong its time of day is
-	ids     int
-	running *process
+	index      int
+	rnd        *rand.Rand
+	wallOffset time.Duration // how wrong its time of day is
+	ids        int
+	running    *process
 	// oldMasters has, by node, the old master that the client still reaches, or nil.
 	oldMasters []*server
 	// closeLag is how much later than usual its machine learns that a connection has ended.
@@ -31,8 +31,8 @@ func (c *computer) newID() string {
 	return fmt.Sprintf("c%x%022x%08x", c.index, c.ids, c.rnd.Uint32())
 }
 
-// short is an id or a place for people: the client, the caller, and the end of the round's part.
-func short(id string) string {
+// shortID is an id or a place for people: the client, the caller, and the end of the round's part.
+func shortID(id string) string {
 	if len(id) < 32 {
 		return id
 	}
@@ -46,8 +46,8 @@ func (c *computer) upTo(limit time.Duration) time.Duration {
 
 func (c *computer) chance(p float64) bool { return c.rnd.Float64() < p }
 
-// brief reports whether a process lives for one lease only.
-func (c *computer) brief() bool { return c.index < c.cfg.ShortLived }
+// shortLived reports whether a process lives for one lease only.
+func (c *computer) shortLived() bool { return c.index < c.cfg.ShortLived }
 
 // inject makes a fault happen at the client.
 func (c *computer) inject(f Fault) {
@@ -56,9 +56,9 @@ func (c *computer) inject(f Fault) {
 		c.running.pause(f.For)
 	case Crash:
 		next := c.running.replace()
-		next.after(c.upTo(c.cfg.MaxTTL), next.employ)
+		next.after(c.upTo(c.cfg.MaxTTL), next.startWorkers)
 	case Wall:
-		c.wall += f.For
+		c.wallOffset += f.For
 	}
 }
 
@@ -71,10 +71,10 @@ type process struct {
 	peers   []*peer
 	// callers are those that wait or hold.
 	callers []*caller
-	// trips are the calls under way.
-	trips []*trip
-	// alarm is when the machine is ticked next, or zero.
-	alarm monotime.Instant
+	// inFlight are the calls under way.
+	inFlight []*inFlightCall
+	// nextTick is when the machine is ticked next, or zero.
+	nextTick monotime.Instant
 
 	paused      barrier
 	pausedUntil monotime.Instant
@@ -134,13 +134,13 @@ func (p *process) serve() {
 	for _, k := range p.callers {
 		k.checkValidity()
 		k.checkWait()
-		k.checkAwake()
+		k.checkNotHung()
 	}
-	if due := p.machine.Due(); due != 0 && (p.alarm == 0 || due < p.alarm) {
-		p.alarm = due
+	if due := p.machine.Due(); due != 0 && (p.nextTick == 0 || due < p.nextTick) {
+		p.nextTick = due
 		p.after(due.Sub(p.now), func() {
-			if p.alarm == due {
-				p.alarm = 0
+			if p.nextTick == due {
+				p.nextTick = 0
 				p.machine.Tick(p.now)
 			}
 		})
@@ -165,7 +165,7 @@ func (p *process) resume() {
 // maybeStall lets the process stand still now and then with a call under way. The calls of
 // holders are rare, so they are struck more often.
 func (p *process) maybeStall(call *protocol.Call) {
-	odds := p.stall
+	odds := p.stallProbability
 	if slices.ContainsFunc(call.Ops, func(op protocol.Op) bool { return op.Kind != protocol.Acquire && op.Kind.Trailed() }) {
 		odds *= 10
 	}
@@ -192,14 +192,14 @@ func (p *process) Blocked(now monotime.Instant, node int, k protocol.Kind) *clie
 
 // Notify implements client.Host.
 func (p *process) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
-	a.Caller.(*caller).told(e.Kind)
+	a.Caller.(*caller).handleEffect(e.Kind)
 }
 
 // ClockMoved implements client.Host. It takes a host a round trip to rule out its own clock.
 func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 	p.counts.addEither(by > 0, "node: clock jumped ahead", "node: clock fell behind")
 	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
-	p.unsettle()
+	p.postponeSettling()
 	if by > 0 {
 		p.voidPromises(node, false)
 		p.after(2*p.cfg.Latency, func() {
@@ -213,7 +213,7 @@ func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 func (p *process) RolledBack(_ monotime.Instant, node int, guard string) {
 	p.counts.add("node: data went back")
 	p.tracef("c%d sees that n%d went back", p.index, node)
-	if p.servers[node].loss == "" {
+	if p.servers[node].lastLoss == "" {
 		p.violation("suspicion: c%d says that n%d went back, which has lost nothing", p.index, node)
 	}
 	p.voidPromises(node, false)
@@ -226,4 +226,4 @@ func (p *process) BatchFailed(_ monotime.Instant, _ int, f *client.Fault) {
 }
 
 // Wall implements client.Host.
-func (p *process) Wall() int64 { return epoch + (p.wall + p.now.Sub(0)).Microseconds() }
+func (p *process) Wall() int64 { return epoch + (p.wallOffset + p.now.Sub(0)).Microseconds() }

@@ -13,8 +13,8 @@ type quarantine struct {
 	guard string // what the node shows: the quarantine by name
 	blank bool   // it has no configuration, and so no leases
 	// stamp is the one that the node had. reckoned tells that nothing more is to be done about it.
-	stamp    string
-	reckoned bool
+	stamp        string
+	stampHandled bool
 }
 
 // watchEvery is how often the time that has passed is reported.
@@ -31,11 +31,11 @@ func (c Config) quarantineTime(maxTTLKnown bool) time.Duration {
 // enterQuarantine takes in that the node does not vote.
 func (p *peer) enterQuarantine(r *protocol.HelloReply) {
 	if p.quarantine == nil || p.quarantine.guard != r.Guard {
-		shown, _ := protocol.ParseGuard(r.Guard)
-		blank := shown.Conf == protocol.NoConf
+		parsed, _ := protocol.ParseGuard(r.Guard)
+		blank := parsed.Conf == protocol.NoConf
 		need := p.cfg.quarantineTime(!blank)
-		p.quarantine = &quarantine{Quarantine: client.NewQuarantine(need), guard: r.Guard, blank: blank, stamp: r.Stamp, reckoned: p.cfg.CounterOnly}
-		if !p.quarantine.reckoned { // it may be over already
+		p.quarantine = &quarantine{Quarantine: client.NewQuarantine(need), guard: r.Guard, blank: blank, stamp: r.Stamp, stampHandled: p.cfg.CounterOnly}
+		if !p.quarantine.stampHandled { // it may be over already
 			p.after(0, p.watch)
 		}
 	}
@@ -62,10 +62,10 @@ func (p *peer) watch() {
 		return
 	}
 	p.armWatcher()
-	p.reckon(q, func(stamp string, done bool) {
+	p.applyStamp(q, func(stamp string, done bool) {
 		credit := q.Credit(p.now)
 		p.sendWatch(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp}, func(r *protocol.WatchReply) {
-			q.reckoned = q.reckoned || done
+			q.stampHandled = q.stampHandled || done
 			q.RecordCredit(p.now, time.Duration(r.Credit)*time.Millisecond)
 			if credit >= q.Need() {
 				p.tokenReports(func(reports []client.TokenReport) { p.lift(q, reports, r.Time) })
@@ -91,18 +91,18 @@ func (p *peer) sendWatch(q *quarantine, w protocol.Watch, then func(*protocol.Wa
 // lift ends a quarantine that has lasted long enough, if the reports of the others allow that.
 func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 	floor, sure, byClock := client.Floor(p.cfg.Nodes, p.cfg.Quorum, reports, micros)
-	should := 0
+	voters := 0
 	for i := range p.peers {
 		if i != p.node && p.machine.Link(i).Votes(p.now) {
-			should++
+			voters++
 		}
 	}
-	switch q.Lift(sure, p.cfg.CounterOnly, p.cfg.Quorum, reports, should) {
+	switch q.Lift(sure, p.cfg.CounterOnly, p.cfg.Quorum, reports, voters) {
 	case client.LiftLeftToOthers:
 		p.counts.add("quarantine: end left to others")
 	case client.LiftRefused:
 		p.counts.add("quarantine: kept up for want of counters")
-		p.stuck = p.stuck || p.calm
+		p.stuck = p.stuck || p.healed
 	case client.LiftLater:
 		p.counts.add("quarantine: end put off")
 	case client.LiftNow:

@@ -17,23 +17,25 @@ const (
 	handOverWithin = 300 * time.Millisecond
 )
 
-// wait is what the checks know of a caller's wait.
-type wait struct {
+// waitState is what the checks know of a caller's wait.
+type waitState struct {
 	began monotime.Instant
-	// stood is since when the caller waits in the queue, or zero.
-	stood  monotime.Instant
-	place  string
-	ticket uint64
-	// before are the callers that waited in the queue on all nodes when this one began.
-	before []*caller
+	// queuedAt is since when the caller waits in the queue, or zero.
+	queuedAt monotime.Instant
+	place    string
+	ticket   uint64
+	// ahead are the callers that waited in the queue on all nodes when this one began.
+	ahead []*caller
 }
 
-// unsettle takes in that a node has only just begun to vote, or ceased to.
-func (sim *simulation) unsettle() { sim.settled = max(sim.settled, sim.now.Add(sim.cfg.leftoverTTL())) }
+// postponeSettling takes in that a node has only just begun to vote, or ceased to.
+func (sim *simulation) postponeSettling() {
+	sim.settledAt = max(sim.settledAt, sim.now.Add(sim.cfg.leftoverTTL()))
+}
 
-// quiet reports whether nothing has been left of the faults of the healed nodes since the caller began.
-func (k *caller) quiet() bool {
-	return k.calm && k.began >= k.settled && !slices.ContainsFunc(k.servers, func(s *server) bool { return s.forgetful }) &&
+// undisturbed reports whether nothing has been left of the faults of the healed nodes since the caller began.
+func (k *caller) undisturbed() bool {
+	return k.healed && k.began >= k.settledAt && !slices.ContainsFunc(k.servers, func(s *server) bool { return s.needsQuarantine }) &&
 		!slices.ContainsFunc(k.clients, func(c *computer) bool {
 			return slices.ContainsFunc(c.running.peers, func(p *peer) bool { return p.quarantine != nil })
 		})
@@ -41,19 +43,19 @@ func (k *caller) quiet() bool {
 
 func (k *caller) beginWait() {
 	k.began = k.now
-	if !k.quiet() {
+	if !k.undisturbed() {
 		return
 	}
 	for _, c := range k.clients {
 		for _, other := range c.running.callers {
-			if other.lock == k.lock && other.standsEverywhere() {
-				k.before = append(k.before, other)
+			if other.lock == k.lock && other.queuedOnAllNodes() {
+				k.ahead = append(k.ahead, other)
 			}
 		}
 	}
 }
 
-func (k *caller) standsEverywhere() bool {
+func (k *caller) queuedOnAllNodes() bool {
 	queue := keyspace.Queue(lockNames[k.lock])
 	return !k.dead && k.attempt.InQueue() &&
 		!slices.ContainsFunc(k.servers, func(s *server) bool { return s.model.Score(queue, k.place) == 0 })
@@ -62,56 +64,56 @@ func (k *caller) standsEverywhere() bool {
 // checkWait demands that a caller stays in a queue that a quorum answers for, and in no other.
 func (k *caller) checkWait() {
 	switch inQueue := k.attempt.InQueue(); {
-	case inQueue && k.stood == 0:
-		k.stood = k.now
+	case inQueue && k.queuedAt == 0:
+		k.queuedAt = k.now
 	case inQueue:
-		k.checkReach()
-	case k.stood != 0 && k.hold == nil:
+		k.checkQueueReachable()
+	case k.queuedAt != 0 && k.hold == nil:
 		k.counts.add("queue: withdrew")
-		k.stood = 0
-		if k.quiet() {
-			k.violation("queue: %s withdrew although a quorum answers", short(k.attempt.ID()))
+		k.queuedAt = 0
+		if k.undisturbed() {
+			k.violation("queue: %s withdrew although a quorum answers", shortID(k.attempt.ID()))
 		}
 	}
 }
 
-// checkReach allows for each caller of the process to find out in turn.
-func (k *caller) checkReach() {
+// checkQueueReachable allows for each caller of the process to find out in turn.
+func (k *caller) checkQueueReachable() {
 	limit := time.Duration(max(k.cfg.Workers, 1)) * (withdrawWithin + k.cfg.MaxTTL/4)
 	since, answered := k.now.Add(-limit), 0
 	for _, p := range k.peers {
-		if max(p.entered, k.stood, k.pausedUntil) > since {
+		if max(p.lastEnterReply, k.queuedAt, k.pausedUntil) > since {
 			answered++
 		}
 	}
 	if answered < k.cfg.Quorum {
-		k.violation("queue: %s waits, and no quorum has answered for %v", short(k.attempt.ID()), limit)
+		k.violation("queue: %s waits, and no quorum has answered for %v", shortID(k.attempt.ID()), limit)
 	}
 }
 
 // checkTurn demands, once all is well, that a winner has passed no waiter and was woken in time.
 func (k *caller) checkTurn() {
-	if !k.whole || !k.quiet() {
+	if !k.allNodesHealed || !k.undisturbed() {
 		return
 	}
-	for _, other := range k.before {
+	for _, other := range k.ahead {
 		k.counts.add("queue: others stood before")
 		switch {
-		case !other.standsEverywhere(), k.shared() && other.shared():
+		case !other.queuedOnAllNodes(), k.shared() && other.shared():
 		case k.ticket != 0 && k.ticket <= other.ticket && k.began.Sub(other.began) < k.ticketError():
 			k.counts.add("queue: passed by an earlier ticket")
 		default:
-			k.violation("order: %s has passed %s", short(k.attempt.ID()), short(other.attempt.ID()))
+			k.violation("order: %s has passed %s", shortID(k.attempt.ID()), shortID(other.attempt.ID()))
 		}
 	}
-	free := k.stood
+	free := k.queuedAt
 	for _, h := range k.history {
 		if h.Name == k.lock {
 			free = max(free, h.Until())
 		}
 	}
-	if k.stood != 0 && !k.lingers() && k.now.Sub(free) > handOverWithin {
-		k.violation("wake: %s has waited for a free name for %v", short(k.attempt.ID()), k.now.Sub(free))
+	if k.queuedAt != 0 && !k.anyClockSetBack() && k.now.Sub(free) > handOverWithin {
+		k.violation("wake: %s has waited for a free name for %v", shortID(k.attempt.ID()), k.now.Sub(free))
 	}
 }
 
@@ -122,5 +124,5 @@ func (sim *simulation) ticketError() time.Duration {
 	for _, s := range sim.servers {
 		rate = max(rate, s.rate, -s.rate)
 	}
-	return 2*minTimeout + smallStep(sim.cfg) + time.Duration(2*rate*float64(checkEvery))
+	return 2*minTimeout + maxSafeStep(sim.cfg) + time.Duration(2*rate*float64(checkEvery))
 }

@@ -34,23 +34,23 @@ func ReclaimsConfig(seed uint64) Config {
 }
 
 // reclaimableLosses draws losses of one node or all, each after the clients have recovered from the last.
-func (d *drawer) reclaimableLosses() Script {
+func (g *generator) reclaimableLosses() Script {
 	const apart = 4 * time.Second
-	for d.now = apart; d.now < d.FaultPeriod-apart; d.now += apart + d.upTo(apart) {
+	for g.now = apart; g.now < g.FaultPeriod-apart; g.now += apart + g.upTo(apart) {
 		all := Target{'n', -1}
-		switch nodes, kind := pick(d.rnd, all, all, d.node()), d.rnd.IntN(4); {
+		switch nodes, kind := pick(g.rnd, all, all, g.node()), g.rnd.IntN(4); {
 		case kind == 0:
-			d.add(0, Fault{Verb: Restore, To: nodes, For: d.ago()})
-		case kind == 1 && d.Placement != protocol.AtAddress:
-			d.add(0, Fault{Verb: Failover, From: d.client(), To: nodes, For: d.ago()})
+			g.add(0, Fault{Verb: Restore, To: nodes, For: g.snapshotAge()})
+		case kind == 1 && g.Placement != protocol.AtAddress:
+			g.add(0, Fault{Verb: Failover, From: g.client(), To: nodes, For: g.snapshotAge()})
 		default:
-			d.add(0, Fault{Verb: pick(d.rnd, Down, Vanish), To: nodes})
-			d.now += pick(d.rnd, 0, d.upTo(longestOutage))
-			d.add(0, Fault{Verb: Restart, To: nodes, Forget: true})
-			d.add(0, Fault{Verb: Up, To: nodes})
+			g.add(0, Fault{Verb: pick(g.rnd, Down, Vanish), To: nodes})
+			g.now += pick(g.rnd, 0, g.upTo(longestOutage))
+			g.add(0, Fault{Verb: Restart, To: nodes, Forget: true})
+			g.add(0, Fault{Verb: Up, To: nodes})
 		}
 	}
-	return d.script
+	return g.script
 }
 
 // checkLoss demands, in a Reclaims run, that a lease ends only at its expiry, and only if it is not renewed.
@@ -58,7 +58,7 @@ func (k *caller) checkLoss() {
 	a := k.attempt
 	expired := a.Request().NoRenew && k.now >= k.hold.Deadline
 	if k.cfg.Reclaims && !k.directed && !expired {
-		k.violation("reclaim: %s has ended%s", short(a.ID()), endingNames[a.Ending()])
+		k.violation("reclaim: %s has ended%s", shortID(a.ID()), endingNames[a.Ending()])
 	}
 }
 
@@ -66,8 +66,8 @@ func (k *caller) checkLoss() {
 func (k *caller) checkReclaim(node int) {
 	switch id := k.attempt.ID(); {
 	case !k.cfg.bestEffort(k.index):
-		k.violation("reclaim: %s is reclaimed in the checked mode", short(id))
+		k.violation("reclaim: %s is reclaimed in the checked mode", shortID(id))
 	case k.promises[node].id != id:
-		k.violation("reclaim: n%d has never had %s", node, short(id))
+		k.violation("reclaim: n%d has never had %s", node, shortID(id))
 	}
 }

@@ -34,8 +34,8 @@ func endsWithoutRenewal(d *drill) {
 
 func endsAfterStoppedRenewal(d *drill) {
 	k := d.hold()
-	d.pass(nextRenewal)
-	d.order(k, client.EventStopRenewal)
+	d.advance(nextRenewal)
+	d.sendEvent(k, client.EventStopRenewal)
 	d.wantSameExpiry(k)
 }
 
@@ -43,10 +43,10 @@ func endsAfterStoppedRenewal(d *drill) {
 func (d *drill) wantSameExpiry(k *caller) {
 	end := k.attempt.ValidUntil()
 	for range 2 {
-		d.pass(2 * time.Second)
-		d.inflict(pick(d.rnd, "restart(n*,forget)", "restart(n*,forget)", "restart(n*,keep)"))
+		d.advance(2 * time.Second)
+		d.injectFaults(pick(d.rnd, "restart(n*,forget)", "restart(n*,forget)", "restart(n*,keep)"))
 	}
-	d.pass(end.Sub(d.now) - moment)
+	d.advance(end.Sub(d.now) - moment)
 	d.within(d.cfg.Drift.Margin(drillTTL)+5*moment, "a rival wins after the expiry", d.poll(rival, contestedName))
 	if until := k.hold.Until(); until != end {
 		d.violation("drill: the end of the lease has moved by %v", until.Sub(end))
@@ -57,9 +57,9 @@ func (d *drill) wantSameExpiry(k *caller) {
 // endsByBreak has a quorum forget the break. The node that remembers it answers last.
 func endsByBreak(d *drill) {
 	k := d.hold()
-	d.inflict("break(x0)", "slow(n2->c0,20ms)", "restart(n0,forget)", "restart(n1,forget)")
+	d.injectFaults("break(x0)", "slow(n2->c0,20ms)", "restart(n0,forget)", "restart(n1,forget)")
 	d.wantLost(k)
-	d.pass(moment)
+	d.advance(moment)
 	if d.servers[0].has(contestedKey) || d.servers[1].has(contestedKey) {
 		d.violation("drill: a broken lease is stored again")
 	}
@@ -68,16 +68,16 @@ func endsByBreak(d *drill) {
 // endsByBreakHeardLate has that node answer after its timeout, when the others have the lease again.
 func endsByBreakHeardLate(d *drill) {
 	k := d.hold()
-	d.inflict(pick(d.rnd, "break(x0)", "free(x0)"), "slow(n2->c0,400ms)", "restart(n0,forget)", "restart(n1,forget)")
+	d.injectFaults(pick(d.rnd, "break(x0)", "free(x0)"), "slow(n2->c0,400ms)", "restart(n0,forget)", "restart(n1,forget)")
 	d.wantLost(k)
 }
 
 // endsByForgottenBreak has the holder hear of a break from one node, before all nodes restart.
 func endsByForgottenBreak(d *drill) {
 	k := d.hold()
-	d.inflict("freeze(n0)", "freeze(n1)", "break(x0)", "thaw(n*)")
+	d.injectFaults("freeze(n0)", "freeze(n1)", "break(x0)", "thaw(n*)")
 	d.wantKept(k)
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	d.wantLost(k)
 }
 
@@ -88,7 +88,7 @@ func endsByBreakBeforeReclaim(d *drill) {
 	if k.shared() {
 		op.ID = protocol.SharedHolder
 	}
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	d.awaitAnswer(protocol.Extend, protocol.Absent)
 	for _, s := range d.servers {
 		s.call(&protocol.Call{Keys: keyspace, MaxTTL: drillTTL.Milliseconds(), Ops: []protocol.Op{op}})
@@ -104,7 +104,7 @@ func (d *drill) deleteKey() {
 
 func endsByDeletion(d *drill) {
 	k := d.hold()
-	d.inflict("hangup(c0->n*)") // a reconnect before the last extension excuses nothing
+	d.injectFaults("hangup(c0->n*)") // a reconnect before the last extension excuses nothing
 	d.wantKept(k)
 	d.deleteKey()
 	d.wantLost(k)
@@ -112,14 +112,14 @@ func endsByDeletion(d *drill) {
 
 func endsByDeletionAfterReclaim(d *drill) {
 	k := d.hold()
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	d.wantKept(k)
 	d.deleteKey()
 	d.wantLost(k)
 }
 
-// intrude has a new process, which does not pause, take the name in a mode that excludes the holder.
-func (d *drill) intrude() *caller {
+// acquireAsRival has a new process, which does not pause, take the name in a mode that excludes the holder.
+func (d *drill) acquireAsRival() *caller {
 	var r client.Request
 	if d.mode == protocol.Exclusive {
 		r.Mode = pick(d.rnd, protocol.Exclusive, protocol.Shared)
@@ -131,19 +131,19 @@ func (d *drill) intrude() *caller {
 func (d *drill) holdUnaware() *caller {
 	k := d.hold()
 	d.delayHolder(holderLag)
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	return k
 }
 
 func endsByRival(d *drill) {
 	k := d.holdUnaware()
-	d.intrude()
+	d.acquireAsRival()
 	d.wantLost(k)
 }
 
 func endsByRivalThatReleased(d *drill) {
 	k := d.holdUnaware()
-	d.release(d.intrude())
+	d.release(d.acquireAsRival())
 	d.wantLost(k)
 }
 
@@ -153,30 +153,30 @@ func endsByRivalOnNewMaster(d *drill) {
 	failOver := d.prepare("failover(c0->n0,0s)")
 	k := d.hold()
 	failOver()
-	d.intrude()
-	d.order(k, client.EventExtend)
+	d.acquireAsRival()
+	d.sendEvent(k, client.EventExtend)
 	d.wantLost(k)
 }
 
 // endsByRivalOnClockAhead has the quorums of holder and rival meet only on a node whose clock is
 // far ahead of the tokens.
 func endsByRivalOnClockAhead(d *drill) {
-	d.inflict("step(n0,+1h)", "partition(c1->n2)")
+	d.injectFaults("step(n0,+1h)", "partition(c1->n2)")
 	endsByRivalThatReleased(d)
 }
 
 func endsWithPlainKeys(d *drill) {
 	k := d.acquire(holder, contestedName, client.Request{})
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	d.wantLost(k)
 }
 
 // endsByFailedReclaim cuts off a holder that knows that its lease is gone.
 func endsByFailedReclaim(d *drill) {
 	k := d.hold()
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	d.awaitAnswer(protocol.Extend, protocol.Absent)
-	d.inflict("partition(c0->n*)")
+	d.injectFaults("partition(c0->n*)")
 	d.wantLost(k)
 }
 
@@ -190,8 +190,8 @@ func endsByLastingRefusal(d *drill) {
 // endsIfMovedWhileMissing hands a lease over while its reclaims wait for a silent node.
 func endsIfMovedWhileMissing(d *drill) {
 	k := d.hold()
-	d.inflict("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
-	d.pass(moment)
-	d.order(k, client.EventMove)
+	d.injectFaults("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
+	d.advance(moment)
+	d.sendEvent(k, client.EventMove)
 	d.wantLost(k)
 }

@@ -27,24 +27,24 @@ func TestLeaseSurvives(t *testing.T) {
 	runDrill(t, "min-hold", survivesWithMinHold)
 }
 
-// contest gives the holder both names, and has a waiter and a poller want one of them.
-func (d *drill) contest() []*caller {
+// holdUnderContention gives the holder both names, and has a waiter and a poller want one of them.
+func (d *drill) holdUnderContention() []*caller {
 	leases := []*caller{d.hold(), d.acquire(holder, otherName, client.Request{})}
 	if d.mode == protocol.Shared {
 		leases = append(leases, d.acquire(bystander, contestedName, client.Request{Mode: protocol.Shared}))
 	}
 	d.begin(bystander, contestedName, client.Request{})
 	d.poll(rival, contestedName)
-	d.pass(moment + d.net.upTo(pick(d.rnd, moment, nextRenewal)))
+	d.advance(moment + d.net.upTo(pick(d.rnd, moment, nextRenewal)))
 	return leases
 }
 
 func survivesOutage(death string) func(*drill) {
 	return func(d *drill) {
-		leases := d.contest()
-		d.inflict(death)
-		d.pass(pick(d.rnd, 0, d.net.upTo(longestOutage)))
-		d.inflict("restart(n*,forget)", "up(n*)")
+		leases := d.holdUnderContention()
+		d.injectFaults(death)
+		d.advance(pick(d.rnd, 0, d.net.upTo(longestOutage)))
+		d.injectFaults("restart(n*,forget)", "up(n*)")
 		d.wantKept(leases...)
 	}
 }
@@ -55,7 +55,7 @@ func survivesOldData(loss string) func(*drill) {
 		earlier := d.acquire(rival, contestedName, client.Request{Mode: pick(d.rnd, protocol.Exclusive, protocol.Shared)})
 		lose := d.prepare(loss)
 		d.release(earlier)
-		leases := d.contest()
+		leases := d.holdUnderContention()
 		lose()
 		d.wantKept(leases...)
 	}
@@ -65,7 +65,7 @@ func survivesOldData(loss string) func(*drill) {
 func survivesExpiryInSnapshot(d *drill) {
 	k := d.hold()
 	restore := d.prepare("restore(n*,0s)")
-	d.pass(drillTTL + time.Second)
+	d.advance(drillTTL + time.Second)
 	restore()
 	d.wantKept(k)
 }
@@ -75,11 +75,11 @@ func survivesExpiryInSnapshot(d *drill) {
 func survivesEarlierBreak(d *drill) {
 	d.mode = protocol.Shared
 	earlier := d.hold()
-	d.inflict(pick(d.rnd, "break(x0)", "free(x0)"))
+	d.injectFaults(pick(d.rnd, "break(x0)", "free(x0)"))
 	restore := d.prepare("restore(n1,0s)")
 	d.release(earlier)
 	k := d.hold()
-	d.inflict("restart(n0,forget)")
+	d.injectFaults("restart(n0,forget)")
 	d.wantKept(k)
 	restore()
 	d.wantKept(k)
@@ -87,30 +87,30 @@ func survivesEarlierBreak(d *drill) {
 
 func survivesFlush(d *drill) {
 	k := d.hold()
-	d.inflict("flush(n*)")
+	d.injectFaults("flush(n*)")
 	d.wantKept(k)
 }
 
 // survivesLossDuringRenewal has a node forget an extension while the other nodes have yet to answer.
 func survivesLossDuringRenewal(d *drill) {
 	k := d.hold()
-	d.inflict("freeze(n1)", "freeze(n2)")
-	d.order(k, client.EventExtend)
-	d.pass(moment)
-	d.inflict("restart(n0,forget)")
-	d.pass(moment)
-	d.inflict("thaw(n*)")
+	d.injectFaults("freeze(n1)", "freeze(n2)")
+	d.sendEvent(k, client.EventExtend)
+	d.advance(moment)
+	d.injectFaults("restart(n0,forget)")
+	d.advance(moment)
+	d.injectFaults("thaw(n*)")
 	d.within(moment, "n0 has the lease again", func() bool { return d.servers[0].has(contestedKey) })
 	d.wantKept(k)
 }
 
 func survivesSlowReclaim(d *drill) {
 	k := d.hold()
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	d.awaitAnswer(protocol.Extend, protocol.Absent)
-	d.inflict("slow(c0->n*,500ms)")
-	d.pass(moment)
-	d.inflict("slow(c0->n*,0s)")
+	d.injectFaults("slow(c0->n*,500ms)")
+	d.advance(moment)
+	d.injectFaults("slow(c0->n*,0s)")
 	d.wantKept(k)
 }
 
@@ -118,9 +118,9 @@ func survivesSlowReclaim(d *drill) {
 func survivesBusyNode(d *drill) {
 	k := d.acquire(holder, contestedName, client.Request{Mode: d.mode, NoRenew: d.rnd.IntN(2) == 0})
 	d.setBusy(true)
-	d.inflict("restart(n*,forget)")
-	d.pass(moment)
-	d.order(k, client.EventStopRenewal)
+	d.injectFaults("restart(n*,forget)")
+	d.advance(moment)
+	d.sendEvent(k, client.EventStopRenewal)
 	d.setBusy(false)
 	d.within(holderLag, "the lease is stored again", func() bool { return d.stored(contestedKey) })
 	d.wantKept(k)
@@ -134,7 +134,7 @@ func (d *drill) setBusy(busy bool) {
 
 // refuseReclaims restarts the nodes, and has them answer with errors once the holder knows of its loss.
 func (d *drill) refuseReclaims() {
-	d.inflict("restart(n*,forget)")
+	d.injectFaults("restart(n*,forget)")
 	for range d.servers {
 		d.awaitAnswer(protocol.Extend, protocol.Absent)
 	}
@@ -143,10 +143,10 @@ func (d *drill) refuseReclaims() {
 
 func survivesRefusedReclaim(d *drill) {
 	k := d.hold()
-	d.visit(rival)
+	d.warmUp(rival)
 	d.refuseReclaims()
 	d.poll(rival, contestedName)
-	d.pass(moment + d.net.upTo(holderLag))
+	d.advance(moment + d.net.upTo(holderLag))
 	d.setBusy(false)
 	d.wantKept(k)
 }
@@ -154,14 +154,14 @@ func survivesRefusedReclaim(d *drill) {
 // survivesSilentThirdNode has a node that might report a break, and whose timeout outlasts the rival's pause.
 func survivesSilentThirdNode(d *drill) {
 	k := d.hold()
-	d.visit(rival)
-	d.inflict("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
-	d.race(k)
+	d.warmUp(rival)
+	d.injectFaults("freeze(n2)", "restart(n0,forget)", "restart(n1,forget)")
+	d.wantKeptAgainstRival(k)
 }
 
 func survivesBesideFrozenNode(d *drill) {
 	k := d.hold()
-	d.inflict("freeze(n1)", "restart(n0,forget)")
+	d.injectFaults("freeze(n1)", "restart(n0,forget)")
 	d.within(moment, "n0 has the lease again", func() bool { return d.servers[0].has(contestedKey) })
 	d.wantKept(k)
 }
@@ -177,12 +177,12 @@ func survivesWithMinHold(d *drill) {
 	}
 	end := d.now.Add(drillTTL)
 	k.attempt.SetMinHold(end)
-	d.pass(time.Second)
+	d.advance(time.Second)
 	lose()
 	d.wantKept(k)
 	d.release(k)
 
-	d.pass(end.Sub(d.now) - 5*moment)
+	d.advance(end.Sub(d.now) - 5*moment)
 	d.within(10*moment, "the minimum hold ends", d.poll(rival, contestedName))
 	if d.now < end.Add(-moment) {
 		d.violation("drill: a rival has won %v before the end of the minimum hold", end.Sub(d.now))

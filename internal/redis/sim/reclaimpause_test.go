@@ -45,33 +45,33 @@ func TestFailFastInAPause(t *testing.T) {
 }
 
 func waitsOutThePause(d *drill) {
-	d.visit(rival)
-	d.inflict("vanish(n*)", "restart(n*,forget)", "up(n*)")
-	d.pass(time.Second + d.net.upTo(time.Second))
+	d.warmUp(rival)
+	d.injectFaults("vanish(n*)", "restart(n*,forget)", "up(n*)")
+	d.advance(time.Second + d.net.upTo(time.Second))
 	k := d.begin(rival, contestedName, client.Request{NoWait: true})
 	d.within(2*client.LossPause, "the call wins", k.holds)
 }
 
 func failsInThePause(d *drill) {
-	d.visit(rival)
-	d.inflict("down(n*)")
+	d.warmUp(rival)
+	d.injectFaults("down(n*)")
 	d.begin(rival, otherName, client.Request{NoWait: true})
-	d.pass(5 * moment)
-	d.inflict("restart(n*,forget)", "up(n*)")
-	d.pass(redialAfter)
+	d.advance(5 * moment)
+	d.injectFaults("restart(n*,forget)", "up(n*)")
+	d.advance(redialAfter)
 	k := d.begin(rival, contestedName, client.Request{NoWait: true})
-	d.within(client.LossPause/2, "the call fails", func() bool { return k.over })
+	d.within(client.LossPause/2, "the call fails", func() bool { return k.finished })
 }
 
-// race demands that the holder keeps its lease against a rival that starts to poll now.
-func (d *drill) race(k *caller) {
+// wantKeptAgainstRival demands that the holder keeps its lease against a rival that starts to poll now.
+func (d *drill) wantKeptAgainstRival(k *caller) {
 	d.poll(rival, contestedName)
 	d.wantKept(k)
 }
 
 // holdUnseen prepares a loss that takes the holder's lease, but nothing that the rival has seen.
 func (d *drill) holdUnseen(loss string) (k *caller, lose func()) {
-	d.visit(rival)
+	d.warmUp(rival)
 	lose = d.prepare(loss)
 	return d.hold(), lose
 }
@@ -80,16 +80,16 @@ func waitsAfterLowerCounter(d *drill) {
 	k, restart := d.holdUnseen("restart(n*,forget)")
 	d.delayHolder(holderLag)
 	restart()
-	d.race(k)
+	d.wantKeptAgainstRival(k)
 }
 
 // waitsAfterLowerCounterThanHello has a rival that has not asked for any name yet.
 func waitsAfterLowerCounterThanHello(d *drill) {
 	k := d.hold()
-	d.pass(checkEvery)
+	d.advance(checkEvery)
 	d.delayHolder(holderLag)
-	d.inflict("restart(n*,forget)")
-	d.race(k)
+	d.injectFaults("restart(n*,forget)")
+	d.wantKeptAgainstRival(k)
 }
 
 // waitsAfterSecondLoss has the nodes restart again before anything has raised their counters.
@@ -97,7 +97,7 @@ func waitsAfterSecondLoss(d *drill) {
 	k, restart := d.holdUnseen("restart(n*,forget)")
 	restart()
 	d.poll(rival, contestedName)
-	d.pass(holderLag)
+	d.advance(holderLag)
 	d.delayHolder(holderLag)
 	restart()
 	d.wantKept(k)
@@ -105,12 +105,12 @@ func waitsAfterSecondLoss(d *drill) {
 
 // failDials has the rival find the nodes down, and the holder come late when they are back.
 func (d *drill) failDials(loss func()) {
-	d.inflict("down(n*)")
+	d.injectFaults("down(n*)")
 	d.poll(rival, contestedName)
-	d.pass(3 * moment)
+	d.advance(3 * moment)
 	d.delayHolder(holderLag)
 	loss()
-	d.inflict("up(n*)")
+	d.injectFaults("up(n*)")
 }
 
 func waitsAfterFailedDial(d *drill) {
@@ -129,8 +129,8 @@ func waitsAfterFailedFirstDial(d *drill) {
 func waitsThroughSecondReconnect(d *drill) {
 	k, restore := d.holdUnseen("restore(n*,0s)")
 	d.failDials(restore)
-	d.pass(2 * redialAfter)
-	d.inflict("hangup(c1->n*)")
+	d.advance(2 * redialAfter)
+	d.injectFaults("hangup(c1->n*)")
 	d.wantKept(k)
 }
 
@@ -142,7 +142,7 @@ func waitsAfterLateRefusal(d *drill) {
 	d.delayHolder(moment + refusal + holderLag/2)
 	restart()
 	d.poll(rival, contestedName)
-	d.pass(moment)
+	d.advance(moment)
 	refuseWrites := func(refuse bool) {
 		for _, s := range d.servers {
 			s.busy, s.refusesWrites = refuse, refuse
@@ -153,7 +153,7 @@ func waitsAfterLateRefusal(d *drill) {
 	for _, peer := range p.peers { // as a real host does after a failed write
 		p.do(func() { p.machine.Link(peer.node).RequireHello(p.now) })
 	}
-	d.pass(refusal)
+	d.advance(refusal)
 	refuseWrites(false)
 	d.wantKept(k)
 }
@@ -161,7 +161,7 @@ func waitsAfterLateRefusal(d *drill) {
 func waitsAfterFailover(d *drill) {
 	k, failOver := d.holdUnseen("failover(c0->n0,0s)")
 	failOver()
-	d.race(k)
+	d.wantKeptAgainstRival(k)
 }
 
 // waitsAfterRecentPromotion has a rival whose first connection is to the new master.
@@ -169,14 +169,14 @@ func waitsAfterRecentPromotion(d *drill) {
 	failOver := d.prepare("failover(c0->n0,0s)")
 	k := d.hold()
 	failOver()
-	d.race(k)
+	d.wantKeptAgainstRival(k)
 }
 
 func waitsAfterQuickReconnect(d *drill) {
 	k, restore := d.holdUnseen("restore(n*,0s)")
 	d.delayHolder(client.RedialInterval + moment/2)
 	restore()
-	d.race(k)
+	d.wantKeptAgainstRival(k)
 }
 
 // waitsAfterUnnoticedClose has the rival write before its machine knows that the connection has ended.
@@ -185,44 +185,44 @@ func waitsAfterUnnoticedClose(d *drill) {
 	k, restart := d.holdUnseen("restart(n*,forget)")
 	d.delayHolder(holderLag)
 	restart()
-	d.pass(moment)
-	d.race(k)
+	d.advance(moment)
+	d.wantKeptAgainstRival(k)
 }
 
 // waitsForOwnRestores has the holder learn of its loss only after the pause. An acquire of another
 // name would raise the counters meanwhile.
 func waitsForOwnRestores(d *drill) {
 	k := d.hold()
-	d.inflict("restart(n0,forget)")
+	d.injectFaults("restart(n0,forget)")
 	link := d.clients[holder].running.machine.Link(0)
 	d.within(moment, "the pause begins", func() bool { return link.PausedUntil() != 0 })
-	d.inflict("slow(n0->c0,1200ms)")
-	d.pass(moment)
-	d.inflict("slow(n0->c0,0s)")
+	d.injectFaults("slow(n0->c0,1200ms)")
+	d.advance(moment)
+	d.injectFaults("slow(n0->c0,0s)")
 	d.within(nextRenewal, "the other name is acquired", d.poll(holder, otherName))
 	d.wantKept(k)
 }
 
 // waitsWithJoin has a newer lease that could join the restarted node, which the holder needs for its quorum.
 func waitsWithJoin(d *drill) {
-	d.inflict("partition(c0->n2)")
+	d.injectFaults("partition(c0->n2)")
 	k := d.hold()
-	d.inflict("down(n0)")
+	d.injectFaults("down(n0)")
 	newer := d.acquire(bystander, otherName, client.Request{})
 	d.delayHolder(holderLag / 2)
-	d.inflict("restart(n0,forget)", "up(n0)")
+	d.injectFaults("restart(n0,forget)", "up(n0)")
 	d.wantKept(k, newer)
 }
 
 // dropsVoteOfRestartedNode has a round get its second vote after the first voter has restarted.
 func dropsVoteOfRestartedNode(d *drill) {
 	d.acquire(holder, otherName, client.Request{}) // so that the process reconnects at once
-	d.inflict("partition(c0->n2)", "freeze(n1)")
+	d.injectFaults("partition(c0->n2)", "freeze(n1)")
 	d.begin(holder, contestedName, client.Request{Mode: d.mode})
-	d.pass(moment)
-	d.inflict("restart(n0,forget)")
-	d.pass(moment)
-	d.inflict("thaw(n1)")
+	d.advance(moment)
+	d.injectFaults("restart(n0,forget)")
+	d.advance(moment)
+	d.injectFaults("thaw(n1)")
 	d.begin(rival, contestedName, client.Request{})
 	d.wantKept()
 }
@@ -233,9 +233,9 @@ func resumesWithin(limit time.Duration, fault string) func(*drill) {
 		k := d.hold()
 		d.acquire(rival, otherName, client.Request{})
 		waiter := d.begin(rival, contestedName, client.Request{})
-		d.pass(moment + d.net.upTo(time.Second))
-		d.inflict(fault)
-		d.pass(moment)
+		d.advance(moment + d.net.upTo(time.Second))
+		d.injectFaults(fault)
+		d.advance(moment)
 		d.release(k)
 		d.within(limit-2*moment, "the waiter wins", waiter.holds)
 	}
@@ -243,34 +243,34 @@ func resumesWithin(limit time.Duration, fault string) func(*drill) {
 
 // resumesWithRunningClients demands that a new client's pause counts from the promotion.
 func resumesWithRunningClients(d *drill) {
-	d.inflict("failover(c0->n0,0s)")
-	d.pass(1500 * time.Millisecond)
+	d.injectFaults("failover(c0->n0,0s)")
+	d.advance(1500 * time.Millisecond)
 	d.within(700*time.Millisecond, "a free name is acquired", d.poll(rival, contestedName))
-	d.visit(bystander)
+	d.warmUp(bystander)
 }
 
 // resumesAtOnceWhenIdle has the nodes close an idle connection, long after a loss.
 func resumesAtOnceWhenIdle(d *drill) {
-	d.visit(rival)
-	d.inflict("restart(n*,forget)")
-	d.pass(checkEvery + 2*time.Second)
-	d.inflict("hangup(c*->n*)")
-	d.pass(2 * time.Second)
-	d.visit(rival)
+	d.warmUp(rival)
+	d.injectFaults("restart(n*,forget)")
+	d.advance(checkEvery + 2*time.Second)
+	d.injectFaults("hangup(c*->n*)")
+	d.advance(2 * time.Second)
+	d.warmUp(rival)
 }
 
 // resumesAtOnceAfterUnusedConnections has a host that reconnects at once whenever the nodes close its
 // idle connection, as that of package quorum does.
 func resumesAtOnceAfterUnusedConnections(d *drill) {
-	d.visit(rival)
+	d.warmUp(rival)
 	for _, fault := range []string{"restart(n*,forget)", "hangup(c*->n*)", "hangup(c*->n*)"} {
-		d.pass(2 * time.Second)
-		d.inflict(fault)
-		d.pass(moment)
+		d.advance(2 * time.Second)
+		d.injectFaults(fault)
+		d.advance(moment)
 		for _, p := range d.clients[rival].running.peers {
 			p.do(p.sendHello)
 		}
 	}
-	d.pass(5 * moment)
-	d.visit(rival)
+	d.advance(5 * moment)
+	d.warmUp(rival)
 }

@@ -5,12 +5,12 @@ import "example.com/redlock/fence"
 // register is what a name guards: a number that every holder adds to by reading
 // it and writing one more. It is kept twice, behind a gate and without one.
 type register struct {
-	gate     fence.Gate
-	value    int
-	accepted int // writes
-	torn     int // readers that were admitted twice and saw two values
-	loose    int // without the gate
-	written  int // writes to loose
+	gate          fence.Gate
+	value         int
+	accepted      int // writes
+	tornReads     int // readers that were admitted twice and saw two values
+	ungatedValue  int // without the gate
+	ungatedWrites int // writes to loose
 }
 
 // open makes the gate refuse what goes before the claim, before the first read, and
@@ -40,12 +40,12 @@ func (r *register) readAgain(c fence.Claim, seen int) bool {
 		return false
 	}
 	if r.value != seen {
-		r.torn++
+		r.tornReads++
 	}
 	return true
 }
 
-func (r *register) writeLoose(value int) {
-	r.loose = value
-	r.written++
+func (r *register) writeUngated(value int) {
+	r.ungatedValue = value
+	r.ungatedWrites++
 }

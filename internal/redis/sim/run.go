@@ -16,31 +16,31 @@ type simulation struct {
 	cfg    Config
 	script Script
 	*eventQueue
-	net       *network
-	counts    *Counts
-	byWaiter  map[string]*caller
-	servers   []*server
-	clients   []*computer
-	registers []*register
-	history   []*Hold
-	failures  []string
-	trace     io.Writer
-	stall     float64 // how often a process stands still after a send
-	// calm is the second phase, which ends at the latest at end. missing counts
+	net              *network
+	counts           *Counts
+	byWaiter         map[string]*caller
+	servers          []*server
+	clients          []*computer
+	registers        []*register
+	history          []*Hold
+	failures         []string
+	trace            io.Writer
+	stallProbability float64 // how often a process stands still after a send
+	// healed is the second phase, which ends at the latest at end. missing counts
 	// the clients that have not had all names.
-	calm    bool
-	end     monotime.Instant
-	missing int
-	// settled is when, in that phase, nothing is left of the faults, nor of the last
+	healed           bool
+	progressDeadline monotime.Instant
+	unfinished       int
+	// settledAt is when, in that phase, nothing is left of the faults, nor of the last
 	// quarantine. whole tells that all nodes were healed.
-	settled monotime.Instant
-	whole   bool
+	settledAt      monotime.Instant
+	allNodesHealed bool
 	// stuck tells that in the second phase a node was kept out by CounterOnly.
 	stuck bool
-	// misled tells that so many clocks were wrong that a stamp has shortened a quarantine.
-	misled bool
-	// abandoned is, by name, until when nodes may have a key that no client is going to release.
-	abandoned []monotime.Instant
+	// misledByStamp tells that so many clocks were wrong that a stamp has shortened a quarantine.
+	misledByStamp bool
+	// abandonedUntil is, by name, until when nodes may have a key that no client is going to release.
+	abandonedUntil []monotime.Instant
 }
 
 // Result is what came of a run.
@@ -66,20 +66,20 @@ const maxEvents = 1_000_000
 // Run runs a script. What happens is written to trace, which may be nil.
 func Run(c Config, s Script, trace io.Writer) *Result {
 	sim := newSimulation(c, s, trace)
-	healed := sim.now.Add(c.FaultPeriod)
-	sim.until(healed, func() bool { return false })
+	healAt := sim.now.Add(c.FaultPeriod)
+	sim.runUntil(healAt, func() bool { return false })
 	sim.heal()
-	sim.until(sim.end, func() bool { return sim.missing == 0 })
-	progress := sim.now.Sub(healed)
-	if sim.missing > 0 {
+	sim.runUntil(sim.progressDeadline, func() bool { return sim.unfinished == 0 })
+	progress := sim.now.Sub(healAt)
+	if sim.unfinished > 0 {
 		progress = 0 // there was none
 	}
-	if sim.missing == 0 {
+	if sim.unfinished == 0 {
 		sim.checkNothingLeft()
 	}
-	failures, sound := sim.check() // counts, too
+	failures, expectLinearizable := sim.check() // counts, too
 	return &Result{
-		Config: c, Script: sim.script, Failures: failures, Counts: sim.counts, History: sim.history, ExpectLinearizable: sound,
+		Config: c, Script: sim.script, Failures: failures, Counts: sim.counts, History: sim.history, ExpectLinearizable: expectLinearizable,
 		Events: sim.eventQueue.count, Progress: progress,
 	}
 }
@@ -87,7 +87,7 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 	sim := &simulation{
 		cfg: c, script: s, trace: trace, eventQueue: &eventQueue{now: 1}, counts: newCounts(),
-		net: newNetwork(c), byWaiter: map[string]*caller{}, abandoned: make([]monotime.Instant, c.Names),
+		net: newNetwork(c), byWaiter: map[string]*caller{}, abandonedUntil: make([]monotime.Instant, c.Names),
 	}
 	for i := range c.Nodes {
 		sim.servers = append(sim.servers, newServer(sim, i))
@@ -97,7 +97,7 @@ func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 	}
 	for i := range c.Clients {
 		sim.clients = append(sim.clients, &computer{
-			simulation: sim, index: i, wall: c.ClientOffset[i], rnd: stream(c.Seed, streamClient+uint64(i)), oldMasters: make([]*server, c.Nodes),
+			simulation: sim, index: i, wallOffset: c.ClientOffset[i], rnd: stream(c.Seed, streamClient+uint64(i)), oldMasters: make([]*server, c.Nodes),
 		})
 	}
 	for _, f := range s {
@@ -107,7 +107,7 @@ func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 		sim.eventQueue.after(f.At, func() { sim.inject(f) })
 	}
 	for _, k := range sim.clients {
-		k.boot().employ()
+		k.boot().startWorkers()
 	}
 	if c.Minority {
 		sim.rotate()
@@ -115,8 +115,8 @@ func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 	return sim
 }
 
-// until lets time go by up to t, or until done.
-func (sim *simulation) until(t monotime.Instant, done func() bool) {
+// runUntil lets time go by up to t, or until done.
+func (sim *simulation) runUntil(t monotime.Instant, done func() bool) {
 	for !done() && sim.eventQueue.count < maxEvents && sim.step(t) {
 	}
 	if sim.eventQueue.count >= maxEvents {
@@ -139,9 +139,9 @@ func (sim *simulation) inject(f Fault) {
 	switch {
 	case sim.net.inject(f):
 	case f.Verb == Stall:
-		sim.stall = f.Fraction
+		sim.stallProbability = f.Fraction
 	case f.To.Kind == 'x':
-		each(f.To, lockNames[:sim.cfg.Names], func(name string) { sim.operate(name, f.Verb == Free) })
+		each(f.To, lockNames[:sim.cfg.Names], func(name string) { sim.breakLease(name, f.Verb == Free) })
 	case f.To.Kind == 'c':
 		each(f.To, sim.clients, func(c *computer) { c.inject(f) })
 	case f.Verb == Failover:
@@ -152,16 +152,16 @@ func (sim *simulation) inject(f Fault) {
 }
 
 // each calls f for those of all that e stands for.
-func each[T any](e Target, all []T, f func(T)) {
+func each[T any](target Target, all []T, f func(T)) {
 	for i, one := range all {
-		if e.matches(i) {
+		if target.matches(i) {
 			f(one)
 		}
 	}
 }
 
-// operate is an operator who breaks a lease on the nodes that can be reached.
-func (sim *simulation) operate(name string, now bool) {
+// breakLease is an operator who breaks a lease on the nodes that can be reached.
+func (sim *simulation) breakLease(name string, now bool) {
 	for _, s := range sim.servers {
 		call := &protocol.Call{Keys: keyspace, MaxTTL: sim.cfg.MaxTTL.Milliseconds(), Ops: []protocol.Op{{Kind: protocol.Inspect, Name: name}}}
 		for _, a := range s.call(call) {
@@ -176,18 +176,18 @@ func (sim *simulation) operate(name string, now bool) {
 // name. What is left of the nodes stays as it is.
 func (sim *simulation) heal() {
 	rnd := stream(sim.cfg.Seed, streamHeal)
-	sim.stall = 0
-	well := sim.cfg.Quorum + rnd.IntN(sim.cfg.Nodes-sim.cfg.Quorum+1)
-	for _, i := range rnd.Perm(sim.cfg.Nodes)[:well] {
+	sim.stallProbability = 0
+	healthy := sim.cfg.Quorum + rnd.IntN(sim.cfg.Nodes-sim.cfg.Quorum+1)
+	for _, i := range rnd.Perm(sim.cfg.Nodes)[:healthy] {
 		sim.net.heal(i)
 		sim.servers[i].down = false
 		sim.servers[i].frozen.open(rnd)
 	}
-	sim.calm = true
-	sim.end = sim.now.Add(sim.cfg.ProgressTimeout(sim.script))
-	sim.whole = well == sim.cfg.Nodes
-	sim.unsettle()
-	sim.missing = len(sim.clients)
+	sim.healed = true
+	sim.progressDeadline = sim.now.Add(sim.cfg.ProgressTimeout(sim.script))
+	sim.allNodesHealed = healthy == sim.cfg.Nodes
+	sim.postponeSettling()
+	sim.unfinished = len(sim.clients)
 	for _, c := range sim.clients {
 		c.running.resume()
 		k := &worker{process: c.running, secondPhase: true}
@@ -195,16 +195,16 @@ func (sim *simulation) heal() {
 			k.goals = append(k.goals, goal{name: name})
 		}
 		for name := range sim.cfg.Names {
-			k.goals = append(k.goals, goal{name: name, settled: true})
+			k.goals = append(k.goals, goal{name: name, afterSettling: true})
 		}
-		k.rest()
+		k.scheduleAcquire()
 	}
 }
 
 // checkNothingLeft demands that nodes and machines come to rest once no client wants a name. Keys
 // last longer where a clock went back.
 func (sim *simulation) checkNothingLeft() {
-	sim.until(sim.now.Add(3*sim.cfg.leftoverTTL()+sim.cfg.MaxHold), func() bool { return false })
+	sim.runUntil(sim.now.Add(3*sim.cfg.leftoverTTL()+sim.cfg.MaxHold), func() bool { return false })
 	for _, s := range sim.servers {
 		for _, key := range s.model.Keys(s.clock()) {
 			if strings.HasPrefix(key, keyspace.Namespace+":{") && !sim.script.setsClockBack(s.index) {
@@ -219,29 +219,29 @@ func (sim *simulation) checkNothingLeft() {
 	}
 }
 
-// lingers reports whether a clock went back, so that the key of a dead holder may still block a name.
-func (sim *simulation) lingers() bool {
+// anyClockSetBack reports whether a clock went back, so that the key of a dead holder may still block a name.
+func (sim *simulation) anyClockSetBack() bool {
 	return slices.ContainsFunc(sim.servers, func(s *server) bool { return sim.script.setsClockBack(s.index) })
 }
 
 // check returns everything that must hold and does not, and whether the history
 // has to be that of a lock.
-func (sim *simulation) check() (found []string, sound bool) {
-	j := checkHistory(sim.cfg, sim.script, sim.history, sim.misled)
-	found = j.failures
+func (sim *simulation) check() (found []string, expectLinearizable bool) {
+	report := checkHistory(sim.cfg, sim.script, sim.history, sim.misledByStamp)
+	found = report.failures
 	for _, h := range sim.history {
 		if h.ByClock {
 			sim.counts.addEither(ClocksAgree(sim.cfg, sim.script), "tokens: by clocks that agree", "tokens: by clocks that do not")
 			break
 		}
 	}
-	if twins(sim.history) {
+	if readersShareToken(sim.history) {
 		sim.counts.add("tokens: one for two readers")
 	}
-	if j.excusedOverlap {
+	if report.excusedOverlap {
 		sim.counts.add("beyond what leases bear: two holders")
 	}
-	if j.excusedTokenOrder {
+	if report.excusedTokenOrder {
 		sim.counts.add("beyond what clocks bear: tokens out of order")
 	}
 	fail := func(err error) {
@@ -250,24 +250,24 @@ func (sim *simulation) check() (found []string, sound bool) {
 		}
 	}
 	for _, r := range sim.registers {
-		if !j.excusedTokenOrder {
+		if !report.excusedTokenOrder {
 			fail(checkRegister(r))
 		}
-		if r.loose != r.written {
+		if r.ungatedValue != r.ungatedWrites {
 			sim.counts.add("beyond what leases bear: update lost without the gate")
 		}
 	}
 	found = append(found, sim.failures...)
 	switch {
-	case sim.missing > 0 && sim.stuck:
+	case sim.unfinished > 0 && sim.stuck:
 		sim.counts.add("beyond what counters bear: no progress")
-	case sim.missing > 0 && sim.cfg.BestEffort > 0 && sim.lingers():
+	case sim.unfinished > 0 && sim.cfg.BestEffort > 0 && sim.anyClockSetBack():
 		sim.counts.add("beyond what best effort bears: no progress")
-	case sim.missing > 0:
+	case sim.unfinished > 0:
 		found = append(found, fmt.Sprintf("progress: %d of %d clients have not had every name %v after the heal",
-			sim.missing, len(sim.clients), sim.cfg.ProgressTimeout(sim.script)))
+			sim.unfinished, len(sim.clients), sim.cfg.ProgressTimeout(sim.script)))
 	}
-	return found, j.expectLinearizable
+	return found, report.expectLinearizable
 }
 
 // violation notes what must not happen, where it happens.

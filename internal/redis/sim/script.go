@@ -46,16 +46,16 @@ const (
 	Free      Verb = "free"      // (x0): an operator takes the name from its holder
 )
 
-// shapes says which arguments a verb has.
-var shapes = map[Verb][]argument{
-	Partition: {ways}, Heal: {ways}, Slow: {ways, length}, HangUp: {ways},
-	Drop: {probability}, Dup: {probability}, Reorder: {probability}, Split: {probability}, Stall: {probability},
-	Pause: {client1, length}, Crash: {client1},
-	Freeze: {node1}, Thaw: {node1}, Down: {node1}, Vanish: {node1}, Up: {node1},
-	Restart: {node1, memory}, Restore: {node1, length}, Promote: {node1, length}, Rewind: {node1, length}, Flush: {node1},
-	Evict: {node1}, Squeeze: {node1, probability}, Failover: {ways, length}, Failback: {node1, length},
-	Rate: {node1, percent}, Step: {node1, shift}, Wall: {client1, shift},
-	Break: {name1}, Free: {name1},
+// verbArgs says which arguments a verb has.
+var verbArgs = map[Verb][]argument{
+	Partition: {linkArg}, Heal: {linkArg}, Slow: {linkArg, durationArg}, HangUp: {linkArg},
+	Drop: {probabilityArg}, Dup: {probabilityArg}, Reorder: {probabilityArg}, Split: {probabilityArg}, Stall: {probabilityArg},
+	Pause: {clientArg, durationArg}, Crash: {clientArg},
+	Freeze: {nodeArg}, Thaw: {nodeArg}, Down: {nodeArg}, Vanish: {nodeArg}, Up: {nodeArg},
+	Restart: {nodeArg, keepOrForgetArg}, Restore: {nodeArg, durationArg}, Promote: {nodeArg, durationArg}, Rewind: {nodeArg, durationArg}, Flush: {nodeArg},
+	Evict: {nodeArg}, Squeeze: {nodeArg, probabilityArg}, Failover: {linkArg, durationArg}, Failback: {nodeArg, durationArg},
+	Rate: {nodeArg, percentArg}, Step: {nodeArg, offsetArg}, Wall: {clientArg, offsetArg},
+	Break: {nameArg}, Free: {nameArg},
 }
 
 // Fault is one thing that strikes at one time. Its verb says which fields
@@ -93,15 +93,15 @@ type Target struct {
 	Index int
 }
 
-func (e Target) String() string {
-	if e.Index < 0 {
-		return string(e.Kind) + "*"
+func (t Target) String() string {
+	if t.Index < 0 {
+		return string(t.Kind) + "*"
 	}
-	return string(e.Kind) + strconv.Itoa(e.Index)
+	return string(t.Kind) + strconv.Itoa(t.Index)
 }
 
 // matches reports whether e stands for number i of its kind.
-func (e Target) matches(i int) bool { return e.Index < 0 || e.Index == i }
+func (t Target) matches(i int) bool { return t.Index < 0 || t.Index == i }
 
 // Script is what strikes in a run.
 type Script []Fault
@@ -134,7 +134,7 @@ func (s Script) setsClockBack(node int) bool {
 
 func (f Fault) String() string {
 	var args []string
-	for _, a := range shapes[f.Verb] {
+	for _, a := range verbArgs[f.Verb] {
 		args = append(args, a.print(f))
 	}
 	return fmt.Sprintf("%s(%s)@%v", f.Verb, strings.Join(args, ","), f.At)
@@ -162,12 +162,12 @@ func parseFault(word string) (Fault, error) {
 		return Fault{}, fmt.Errorf("want verb(arguments)@time")
 	}
 	f := Fault{Verb: Verb(verb)}
-	shape, known := shapes[f.Verb]
+	want, known := verbArgs[f.Verb]
 	args := strings.Split(inside, ",")
-	if !known || len(args) != len(shape) {
+	if !known || len(args) != len(want) {
 		return Fault{}, fmt.Errorf("no such verb with %d arguments", len(args))
 	}
-	for i, a := range shape {
+	for i, a := range want {
 		if err := a.parse(args[i], &f); err != nil {
 			return Fault{}, err
 		}
@@ -187,17 +187,17 @@ type argument struct {
 }
 
 var (
-	node1   = ending('n')
-	client1 = ending('c')
-	name1   = ending('x')
+	nodeArg   = targetArg('n')
+	clientArg = targetArg('c')
+	nameArg   = targetArg('x')
 
-	ways = argument{
+	linkArg = argument{
 		print: func(f Fault) string { return f.From.String() + "->" + f.To.String() },
 		parse: func(s string, f *Fault) (err error) {
 			from, to, _ := strings.Cut(s, "->")
-			f.From, err = parseEnd(from)
+			f.From, err = parseTarget(from)
 			if err == nil {
-				f.To, err = parseEnd(to)
+				f.To, err = parseTarget(to)
 			}
 			if err == nil && (f.From.Kind == f.To.Kind || f.From.Kind == 'x' || f.To.Kind == 'x') {
 				err = fmt.Errorf("a link is between a client and a node")
@@ -205,7 +205,7 @@ var (
 			return err
 		},
 	}
-	probability = argument{
+	probabilityArg = argument{
 		print: func(f Fault) string { return strconv.FormatFloat(f.Fraction, 'g', -1, 64) },
 		parse: func(s string, f *Fault) (err error) {
 			f.Fraction, err = strconv.ParseFloat(s, 64)
@@ -215,32 +215,32 @@ var (
 			return err
 		},
 	}
-	percent = argument{
+	percentArg = argument{
 		print: func(f Fault) string { return fmt.Sprintf("%+.6g%%", f.Fraction*100) },
 		parse: func(s string, f *Fault) error {
 			number, ok := strings.CutSuffix(s, "%")
 			if !ok {
 				return fmt.Errorf("%q lacks a %%", s)
 			}
-			much, err := strconv.ParseFloat(number, 64)
-			f.Fraction = much / 100
+			value, err := strconv.ParseFloat(number, 64)
+			f.Fraction = value / 100
 			return err
 		},
 	}
-	length = argument{
+	durationArg = argument{
 		print: func(f Fault) string { return f.For.String() },
 		parse: func(s string, f *Fault) (err error) { f.For, err = time.ParseDuration(s); return err },
 	}
-	shift = argument{
+	offsetArg = argument{
 		print: func(f Fault) string {
 			if f.For >= 0 {
 				return "+" + f.For.String()
 			}
 			return f.For.String()
 		},
-		parse: length.parse,
+		parse: durationArg.parse,
 	}
-	memory = argument{
+	keepOrForgetArg = argument{
 		print: func(f Fault) string {
 			if f.Forget {
 				return "forget"
@@ -257,11 +257,11 @@ var (
 	}
 )
 
-func ending(kind byte) argument {
+func targetArg(kind byte) argument {
 	return argument{
 		print: func(f Fault) string { return f.To.String() },
 		parse: func(s string, f *Fault) (err error) {
-			f.To, err = parseEnd(s)
+			f.To, err = parseTarget(s)
 			if err == nil && f.To.Kind != kind {
 				err = fmt.Errorf("%q should begin with %c", s, kind)
 			}
@@ -270,7 +270,7 @@ func ending(kind byte) argument {
 	}
 }
 
-func parseEnd(s string) (Target, error) {
+func parseTarget(s string) (Target, error) {
 	if len(s) < 2 || !strings.ContainsRune("cnx", rune(s[0])) {
 		return Target{}, fmt.Errorf("%q is neither client, node nor name", s)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestScriptsSurvivePrinting(t *testing.T) {
+func TestScriptRoundTrip(t *testing.T) {
 	verbs := map[Verb]bool{}
 	variants := []func(uint64) Config{GenerateConfig, GenerateConfig, ReclaimsConfig, EvictionConfig, FailoverConfig, BestEffortConfig, GenerateConfig}
 	for seed := range uint64(500) {
@@ -29,7 +29,7 @@ func TestScriptsSurvivePrinting(t *testing.T) {
 			t.Errorf("seed %d: leases cannot bear %s", seed, why)
 		}
 	}
-	for verb := range shapes {
+	for verb := range verbArgs {
 		if !verbs[verb] {
 			t.Errorf("no script has a %s", verb)
 		}
@@ -56,7 +56,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-func TestBroken(t *testing.T) {
+func TestUnsafeFault(t *testing.T) {
 	narrow := GenerateConfig(1)
 	narrow.Nodes, narrow.Quorum, narrow.Drift.Rate, narrow.MaxTTL = 5, 3, 0.01, 2*time.Second
 	wide := narrow

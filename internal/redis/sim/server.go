@@ -22,11 +22,11 @@ type server struct {
 	// failovers is how many masters the node has had before this one. Each has its own address.
 	failovers int
 	// The clock read micros at set and has run at 1 + rate since.
-	set    monotime.Instant
-	micros int64
-	rate   float64
-	// jumpedAhead is when it last jumped ahead, or zero.
-	jumpedAhead monotime.Instant
+	clockSetAt monotime.Instant
+	micros     int64
+	rate       float64
+	// jumpedAheadAt is when it last jumped ahead, or zero.
+	jumpedAheadAt monotime.Instant
 
 	frozen barrier
 	down   bool
@@ -37,15 +37,15 @@ type server struct {
 	conns         []*conn
 	// backups is the data that faults bring back, by fault; loss, what the node last
 	// suffered, for the counts.
-	backups map[Fault]*nodemodel.Node
-	loss    string
-	// lost is when that was. forgetful tells that the node has completed no quarantine since.
-	lost      monotime.Instant
-	forgetful bool
-	// began has, by guard, when each quarantine began.
-	began map[string]monotime.Instant
-	// promoted is when it took a master's place, and replaced when a replica took its own. Either may be zero.
-	promoted, replaced monotime.Instant
+	backups  map[Fault]*nodemodel.Node
+	lastLoss string
+	// lastLossAt is when that was. forgetful tells that the node has completed no quarantine since.
+	lastLossAt      monotime.Instant
+	needsQuarantine bool
+	// quarantineStarts has, by guard, when each quarantine began.
+	quarantineStarts map[string]monotime.Instant
+	// promotedAt is when it took a master's place, and replaced when a replica took its own. Either may be zero.
+	promotedAt, replacedAt monotime.Instant
 }
 
 // epoch is the time of day at which runs begin, in microseconds since 1970.
@@ -54,7 +54,7 @@ const epoch = 1_800_000_000_000_000
 func newServer(sim *simulation, index int) *server {
 	s := &server{
 		simulation: sim, index: index, micros: epoch + sim.cfg.NodeOffset[index].Microseconds(), backups: map[Fault]*nodemodel.Node{},
-		began: map[string]monotime.Instant{},
+		quarantineStarts: map[string]monotime.Instant{},
 	}
 	s.model = nodemodel.New(s.nextRunID())
 	s.model.SetEviction(sim.script.evicts(index))
@@ -77,15 +77,15 @@ func (s *server) nextRunID() string {
 
 // clock is the node's time of day in microseconds since 1970.
 func (s *server) clock() int64 {
-	passed := float64(s.now.Sub(s.set).Microseconds())
+	passed := float64(s.now.Sub(s.clockSetAt).Microseconds())
 	return s.micros + int64(passed*(1+s.rate))
 }
 
-// adjust lets the clock jump by d and run at 1 + rate from now on.
-func (s *server) adjust(d time.Duration, rate float64) {
-	s.micros, s.set, s.rate = s.clock()+d.Microseconds(), s.now, rate
+// adjustClock lets the clock jump by d and run at 1 + rate from now on.
+func (s *server) adjustClock(d time.Duration, rate float64) {
+	s.micros, s.clockSetAt, s.rate = s.clock()+d.Microseconds(), s.now, rate
 	if d > 0 {
-		s.jumpedAhead = s.now
+		s.jumpedAheadAt = s.now
 	}
 	// As a server does within a tenth of a second: if the clock then goes back,
 	// what had expired stays away.
@@ -95,11 +95,11 @@ func (s *server) adjust(d time.Duration, rate float64) {
 // inject makes a fault happen at the node.
 func (s *server) inject(f Fault) {
 	if loses, blank := f.losesData(); loses {
-		s.loss = string(f.Verb)
+		s.lastLoss = string(f.Verb)
 		if f.Verb == Restart && blank {
-			s.loss += " without data"
+			s.lastLoss += " without data"
 		}
-		s.lost, s.forgetful = s.now, true
+		s.lastLossAt, s.needsQuarantine = s.now, true
 	}
 	if backup := s.backups[f]; backup != nil {
 		s.model.Restore(backup)
@@ -111,7 +111,7 @@ func (s *server) inject(f Fault) {
 		s.frozen.open(s.net.rnd)
 	case Down:
 		s.down = true
-		s.cut(Target{'c', -1})
+		s.disconnect(Target{'c', -1})
 	case Vanish:
 		s.down = true
 		for _, c := range slices.Clone(s.conns) {
@@ -120,18 +120,18 @@ func (s *server) inject(f Fault) {
 	case Up:
 		s.down = false
 	case HangUp:
-		s.cut(f.From)
+		s.disconnect(f.From)
 	case Restart, Restore:
-		s.cut(Target{'c', -1})
+		s.disconnect(Target{'c', -1})
 		s.model.Restart(s.nextRunID(), !f.Forget)
 		s.frozen.open(s.net.rnd)
 	case Promote: // the connections stay
 		s.model.Promote(s.nextRunID())
 	case Failback:
-		s.cut(Target{'c', -1})
+		s.disconnect(Target{'c', -1})
 		s.model.NextTerm()
 	case Rewind: // nothing on the node tells of it
-		s.forgetful = false
+		s.needsQuarantine = false
 	case Flush:
 		s.model.Flush()
 	case Evict:
@@ -139,31 +139,31 @@ func (s *server) inject(f Fault) {
 	case Squeeze:
 		s.squeeze(f.Fraction)
 	case Rate:
-		s.adjust(0, f.Fraction)
+		s.adjustClock(0, f.Fraction)
 	case Step:
-		s.adjust(f.For, s.rate)
+		s.adjustClock(f.For, s.rate)
 	}
 }
 
-// cut closes the connections of some clients.
-func (s *server) cut(clients Target) {
+// disconnect closes the connections of some clients.
+func (s *server) disconnect(clients Target) {
 	for _, c := range slices.Clone(s.conns) {
 		if clients.matches(c.index) {
-			c.cut(0)
+			c.closeAtNode(0)
 		}
 	}
 }
 
-// forget drops a connection that is closed.
-func (s *server) forget(c *conn) {
+// removeConn drops a connection that is closed.
+func (s *server) removeConn(c *conn) {
 	s.conns = slices.DeleteFunc(s.conns, func(other *conn) bool { return other == c })
-	s.model.Listen(c.name, slices.ContainsFunc(s.conns, func(other *conn) bool { return other.hears(c.name) }))
+	s.model.Listen(c.name, slices.ContainsFunc(s.conns, func(other *conn) bool { return other.subscribedAs(c.name) }))
 }
 
 // hello introduces a client.
 func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	if h.BestEffort {
-		defer s.checkPreserved(s.preserve())
+		defer s.checkPreserved(s.protectedState())
 	}
 	r := s.model.Hello(h, s.clock())
 	r.Placement = s.cfg.Placement
@@ -171,13 +171,13 @@ func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 		r.WriteRefusal = "NOREPLICAS"
 	}
 	if r.Placement == protocol.BehindSentinel && s.failovers > 0 {
-		r.PromotedAgo = max(s.now.Sub(s.promoted), time.Millisecond)
+		r.PromotedAgo = max(s.now.Sub(s.promotedAt), time.Millisecond)
 	}
 	s.counts.add("hello: " + string(r.Standing))
 	if r.Changed && r.Standing == protocol.StandingQuarantined {
-		s.began[r.Guard] = s.now
-		s.counts.add("quarantine: begun after " + s.loss)
-		s.notef("is in quarantine after %s, and shows %s", s.loss, r.Guard)
+		s.quarantineStarts[r.Guard] = s.now
+		s.counts.add("quarantine: begun after " + s.lastLoss)
+		s.notef("is in quarantine after %s, and shows %s", s.lastLoss, r.Guard)
 	}
 	return r
 }
@@ -190,12 +190,12 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 		s.checkCredit(w)
 	}
 	if r.Lifted {
-		if away := s.now.Sub(s.lost); s.forgetful && away < s.unknownLeasesLast() && !s.misled {
+		if away := s.now.Sub(s.lastLossAt); s.needsQuarantine && away < s.unknownLeaseWindow() && !s.misledByStamp {
 			s.violation("quarantine: n%d votes again %v after it forgot", s.index, away)
 		}
-		s.forgetful = false
+		s.needsQuarantine = false
 		s.endSparing()
-		s.unsettle()
+		s.postponeSettling()
 		s.counts.addEither(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		s.notef("votes again: floor %d, by clock %v", w.Floor, w.ByClock)
 	}
@@ -204,8 +204,8 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 
 // tokens says what the node has given out.
 func (s *server) tokens() client.TokenReport {
-	shown, _ := s.model.Get(keyspace.Guard(), s.clock())
-	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: shown.Text}, s.clock())
+	stored, _ := s.model.Get(keyspace.Guard(), s.clock())
+	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: stored.Text}, s.clock())
 	s.counts.addEither(r.Voting, "tokens: voting", "tokens: not voting")
 	return client.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 }
@@ -213,22 +213,22 @@ func (s *server) tokens() client.TokenReport {
 // call carries out a call that comes over no connection of the run. A node that is down or
 // frozen gives no answers.
 func (s *server) call(c *protocol.Call) []protocol.Answer {
-	r := &reading{call: c, done: s.down || s.frozen.closed}
+	r := &execution{call: c, done: s.down || s.frozen.closed}
 	s.finish(r)
 	return r.reply.Answers
 }
 
 // finish takes all steps of a call at once.
-func (s *server) finish(r *reading) {
+func (s *server) finish(r *execution) {
 	for !r.done {
 		s.advance(r)
 	}
 }
 
 // advance takes one step of a call.
-func (s *server) advance(r *reading) {
+func (s *server) advance(r *execution) {
 	if r.call.BestEffort {
-		defer s.checkPreserved(s.preserve())
+		defer s.checkPreserved(s.protectedState())
 	}
 	if s.busy && len(r.reply.Answers) < len(r.call.Ops) {
 		r.reply.Answers = append(r.reply.Answers, protocol.Answer{Code: protocol.Failed, Err: "busy"})
@@ -244,7 +244,7 @@ func (s *server) advance(r *reading) {
 	s.counts.answers[op.Kind][a.Code]++
 	if s.trace != nil { // calls are many, so they are only formatted for a trace
 		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, queued %v, holder %q", op.Kind.String(), op.Name,
-			short(leaseOf(op)), short(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Queued, short(a.Holder))
+			shortID(leaseOf(op)), shortID(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Queued, shortID(a.Holder))
 	}
 	if op.Kind == protocol.Release && a.Code == protocol.Done {
 		s.checkReleased(op.ID)
@@ -260,10 +260,10 @@ func (s *server) advance(r *reading) {
 func (s *server) publish(w protocol.Wake) {
 	lost := s.net.chance(s.net.drop)
 	s.counts.addEither(lost, "wake: lost", "wake: sent")
-	s.notef("wakes %s, lost %v", short(w.Place), lost)
+	s.notef("wakes %s, lost %v", shortID(w.Place), lost)
 	for _, c := range s.conns {
-		if c.hears(w.Client) && !lost {
-			c.tell(0, func() { c.woken(w) })
+		if c.subscribedAs(w.Client) && !lost {
+			c.sendToClient(0, func() { c.onWake(w) })
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/internal/testutil/soak"
 )
 
-// gateSeeds is how many seeds must pass before a change is merged.
-const gateSeeds = 2000
+// fixedSeeds is how many seeds must pass before a change is merged.
+const fixedSeeds = 2000
 
 // TestSim runs the fixed seeds, or those that the flags ask for:
 //
@@ -20,7 +20,7 @@ const gateSeeds = 2000
 //	make sim SEED=17 SCRIPT='freeze(n1)@1s'
 //	make sim SEED=10000 SEEDS=5000
 func TestSim(t *testing.T) {
-	first, count, fixed := seedRange(gateSeeds)
+	first, count, fixed := seedRange(fixedSeeds)
 	if count == 1 {
 		runOne(t, first, generateRun)
 		return
@@ -29,7 +29,7 @@ func TestSim(t *testing.T) {
 		t.Fatal("a script needs exactly one seed, which draws its nodes and clients")
 	}
 	counts := runSeeds(t, first, count, generateRun)
-	if fixed && count == gateSeeds && !t.Failed() {
+	if fixed && count == fixedSeeds && !t.Failed() {
 		expectAllEvents(t, counts)
 	}
 }
@@ -37,13 +37,13 @@ func TestSim(t *testing.T) {
 // TestMinority demands that callers notice nothing while at most N − q nodes are out. It takes the
 // flags of TestSim.
 func TestMinority(t *testing.T) {
-	draw := func(seed uint64) (Config, Script) { return MinorityConfig(seed), nil }
-	first, count, _ := seedRange(gateSeeds / 4)
+	generate := func(seed uint64) (Config, Script) { return MinorityConfig(seed), nil }
+	first, count, _ := seedRange(fixedSeeds / 4)
 	if count == 1 {
-		runOne(t, first, draw)
+		runOne(t, first, generate)
 		return
 	}
-	runSeeds(t, first, count, draw)
+	runSeeds(t, first, count, generate)
 }
 
 // variantSeeds is how many seeds each variant of the simulation runs.
@@ -56,16 +56,16 @@ func runVariant(t *testing.T, variant func(seed uint64) Config, expected ...stri
 
 // runVariantSeeds is runVariant with another number of fixed seeds.
 func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Config, expected ...string) {
-	draw := func(seed uint64) (Config, Script) {
+	generate := func(seed uint64) (Config, Script) {
 		c := variant(seed)
 		return c, GenerateScript(c)
 	}
 	first, count, fixed := seedRange(seeds)
 	if count == 1 {
-		runOne(t, first, draw)
+		runOne(t, first, generate)
 		return
 	}
-	counts := runSeeds(t, first, count, draw)
+	counts := runSeeds(t, first, count, generate)
 	if fixed && count == seeds && !t.Failed() {
 		expectEvents(t, counts, expected)
 	}
@@ -93,8 +93,8 @@ func generateRun(seed uint64) (Config, Script) {
 }
 
 // runOne runs one seed and writes down what happens.
-func runOne(t *testing.T, seed uint64, draw func(seed uint64) (Config, Script)) {
-	c, script := draw(seed)
+func runOne(t *testing.T, seed uint64, generate func(seed uint64) (Config, Script)) {
+	c, script := generate(seed)
 	if *simScript != "" {
 		var err error
 		if script, err = Parse(*simScript); err != nil {
@@ -107,7 +107,7 @@ func runOne(t *testing.T, seed uint64, draw func(seed uint64) (Config, Script)) 
 }
 
 // runSeeds runs seeds on all processors and stops after the first that fails.
-func runSeeds(t *testing.T, first, count uint64, draw func(seed uint64) (Config, Script)) *Counts {
+func runSeeds(t *testing.T, first, count uint64, generate func(seed uint64) (Config, Script)) *Counts {
 	t.Helper()
 	total := newCounts()
 	var (
@@ -120,7 +120,7 @@ func runSeeds(t *testing.T, first, count uint64, draw func(seed uint64) (Config,
 	for range runtime.GOMAXPROCS(0) {
 		wg.Go(func() {
 			for i := next.Add(1) - 1; i < count && !failed.Load(); i = next.Add(1) - 1 {
-				c, script := draw(first + i)
+				c, script := generate(first + i)
 				r := Run(c, script, nil)
 				mu.Lock()
 				total.Add(r.Counts)
@@ -159,7 +159,7 @@ func reportRun(t *testing.T, r *Result) (failed bool) {
 	return len(failures) > 0
 }
 
-func TestRunsRepeat(t *testing.T) {
+func TestRunsAreDeterministic(t *testing.T) {
 	for seed := range sampleSize(20) {
 		c := GenerateConfig(seed)
 		one, two := Run(c, GenerateScript(c), nil), Run(c, GenerateScript(c), nil)

@@ -10,13 +10,13 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// stragglersLimit is how long the other nodes are waited for once a quorum of clocks has been read.
-const stragglersLimit = 50 * time.Millisecond
+// slowNodeTimeout is how long the other nodes are waited for once a quorum of clocks has been read.
+const slowNodeTimeout = 50 * time.Millisecond
 
-// reckon takes in the time that has passed since the quarantine was stamped. then gets a stamp to
+// applyStamp takes in the time that has passed since the quarantine was stamped. then gets a stamp to
 // store or nothing, and whether that is all there is to do.
-func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
-	if q.reckoned {
+func (p *peer) applyStamp(q *quarantine, then func(stamp string, done bool)) {
+	if q.stampHandled {
 		then("", true)
 		return
 	}
@@ -40,24 +40,24 @@ func (p *peer) reckon(q *quarantine, then func(stamp string, done bool)) {
 
 // readClocks reads the clocks of the nodes that answer, and the client's clock.
 func (p *process) readClocks(then func(client.Stamp)) {
-	var heard []protocol.HelloReply
-	open, over := len(p.peers), false
+	var replies []protocol.HelloReply
+	pending, finished := len(p.peers), false
 	finish := func() {
-		if !over {
-			over = true
-			then(membership.StampOf(heard, time.UnixMicro(p.Wall())))
+		if !finished {
+			finished = true
+			then(membership.StampOf(replies, time.UnixMicro(p.Wall())))
 		}
 	}
 	for _, peer := range p.peers {
 		query(peer.conn(), (*server).readOnlyHello, func(r *protocol.HelloReply) {
-			open--
+			pending--
 			if r != nil {
-				heard = append(heard, *r)
+				replies = append(replies, *r)
 			}
-			if open == 0 {
+			if pending == 0 {
 				finish()
-			} else if len(heard) == p.cfg.Quorum {
-				p.after(stragglersLimit, finish)
+			} else if len(replies) == p.cfg.Quorum {
+				p.after(slowNodeTimeout, finish)
 			}
 		})
 	}
@@ -70,12 +70,12 @@ func (s *server) readOnlyHello() protocol.HelloReply {
 
 // checkCredit demands that no client reports more time than the quarantine has lasted.
 func (s *server) checkCredit(w protocol.Watch) {
-	began, credit := s.began[w.Guard], time.Duration(w.Credit)*time.Millisecond
+	began, credit := s.quarantineStarts[w.Guard], time.Duration(w.Credit)*time.Millisecond
 	switch {
-	case credit <= s.now.Sub(began), s.misled:
+	case credit <= s.now.Sub(began), s.misledByStamp:
 	case s.clocksMislead(began):
 		s.counts.add("beyond what stamps bear: too much credit")
-		s.misled = true
+		s.misledByStamp = true
 	default:
 		s.violation("credit: %v is reported to n%d after %v", credit, s.index, s.now.Sub(began))
 	}
@@ -86,7 +86,7 @@ func (s *server) checkCredit(w protocol.Watch) {
 func (sim *simulation) clocksMislead(since monotime.Instant) bool {
 	ahead := 0
 	for _, s := range sim.servers {
-		if s.jumpedAhead >= since {
+		if s.jumpedAheadAt >= since {
 			ahead++
 		}
 	}

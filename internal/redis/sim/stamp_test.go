@@ -37,8 +37,8 @@ func TestStamps(t *testing.T) {
 	})
 }
 
-// TestAQuarantinePassesUnwatched has one process stamp, and the next come when the time is over.
-func TestAQuarantinePassesUnwatched(t *testing.T) {
+// TestQuarantineElapsesUnwatched has one process stamp, and the next come when the time is over.
+func TestQuarantineElapsesUnwatched(t *testing.T) {
 	first, _, _ := seedRange(1)
 	c, script := threeNodes(t, first, 1, "flush(n*)@0s crash(c0)@2s pause(c0,70s)@2s")
 	c.FaultPeriod = 80 * time.Second

@@ -20,11 +20,11 @@ func (k *caller) checkRound() {
 // while a quorum votes.
 func (k *caller) checkVerdict() {
 	v := k.attempt.Verdict()
-	granted, refused, failed, out := 0, 0, 0, 0
+	granted, refused, failed, excluded := 0, 0, 0, 0
 	for _, b := range v.Outcomes {
 		switch {
 		case b.Fault.TemporarilyExcluded():
-			out++
+			excluded++
 		case b.Fault != nil && b.Fault.Kind != client.FaultNotSubscribed:
 			failed++
 		case b.Response == client.ResponseYes:
@@ -33,27 +33,27 @@ func (k *caller) checkVerdict() {
 			refused++
 		}
 	}
-	spare, sound := k.cfg.Nodes-k.cfg.Quorum, false
+	spare, supported := k.cfg.Nodes-k.cfg.Quorum, false
 	switch v.Reason {
 	case client.ReasonFatal:
-		sound = k.attempt.Request().TTL > k.cfg.MaxTTL
+		supported = k.attempt.Request().TTL > k.cfg.MaxTTL
 	case client.ReasonLate:
-		sound = failed > 0 && granted < k.cfg.Quorum && !k.cfg.Minority
+		supported = failed > 0 && granted < k.cfg.Quorum && !k.cfg.Minority
 	case client.ReasonOutage:
-		sound = failed > spare && !k.cfg.Minority
+		supported = failed > spare && !k.cfg.Minority
 		if k.resumes() { // a node without the lease has no vote for its takeover
-			sound = failed > 0 && failed+refused > spare
+			supported = failed > 0 && failed+refused > spare
 		}
 	case client.ReasonQuarantine:
-		sound = out > 0 && (failed+out > spare || k.resumes() && granted < k.cfg.Quorum)
+		supported = excluded > 0 && (failed+excluded > spare || k.resumes() && granted < k.cfg.Quorum)
 	case client.ReasonHeld, client.ReasonContended, client.ReasonGone:
-		sound = k.attempt.Position() >= 0 && failed+out <= spare || refused+out > 0 && granted < k.cfg.Quorum
+		supported = k.attempt.Position() >= 0 && failed+excluded <= spare || refused+excluded > 0 && granted < k.cfg.Quorum
 	}
 	if v.Paused && !k.cfg.bestEffort(k.index) {
-		k.violation("verdict: %s is paused in the checked mode", short(k.attempt.ID()))
+		k.violation("verdict: %s is paused in the checked mode", shortID(k.attempt.ID()))
 	}
-	if !sound {
+	if !supported {
 		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d out",
-			short(k.attempt.ID()), reasonNames[v.Reason], granted, refused, failed, out)
+			shortID(k.attempt.ID()), reasonNames[v.Reason], granted, refused, failed, excluded)
 	}
 }

@@ -23,25 +23,25 @@ type walk struct {
 	now   monotime.Instant // counts steps
 	cfg   Config
 	nodes []walkNode
-	// forgetful walks have nodes lose what they know.
-	forgetful bool
-	walkers   []*walker // by client
-	messages  []*message
-	history   []*Hold
-	steps     []step
-	err       error // of a floor
+	// withDataLoss walks have nodes lose what they know.
+	withDataLoss bool
+	walkers      []*walker // by client
+	messages     []*message
+	history      []*Hold
+	log          []logEntry
+	err          error // of a floor
 }
 
 // walkNode is a node in a walk.
 type walkNode struct {
 	*nodemodel.Node
-	backup  *nodemodel.Node // what it may come back with
-	guard   string          // that it has shown last, to all clients
-	absence absence
+	backup     *nodemodel.Node // what it may come back with
+	guard      string          // that it has shown last, to all clients
+	quarantine walkQuarantine
 }
 
-// step is a line of a walk's story. Most are never printed.
-type step struct {
+// logEntry is a line of a walk's story. Most are never printed.
+type logEntry struct {
 	at     monotime.Instant
 	format string
 	args   []any
@@ -53,13 +53,13 @@ type walker struct {
 	client  int
 	machine *client.Machine
 	attempt *client.Attempt // the last one
-	// blind is a node that it never reaches, so that quorums share few nodes; -1 for none.
-	blind int
+	// unreachable is a node that it never reaches, so that quorums share few nodes; -1 for none.
+	unreachable int
 }
 
 // message is a batch on its way.
 type message struct {
-	reading
+	execution
 	from  *walker
 	node  int
 	batch *client.Batch
@@ -76,20 +76,20 @@ const walkSteps = 60
 // happen with the steps to it.
 func Walk(seed uint64) (granted int, steps []string, err error) {
 	rnd := stream(seed, streamConfig)
-	n, forgetful := pick(rnd, 2, 3, 3, 4, 5, 5), rnd.IntN(2) == 0
-	if forgetful {
+	n, withDataLoss := pick(rnd, 2, 3, 3, 4, 5, 5), rnd.IntN(2) == 0
+	if withDataLoss {
 		n = pick(rnd, n, 3)
 	}
 	w := &walk{
-		rnd: rnd, now: 1, forgetful: forgetful,
+		rnd: rnd, now: 1, withDataLoss: withDataLoss,
 		cfg: Config{Nodes: n, Quorum: client.Majority(n), MaxTTL: time.Hour, Readers: pick(rnd, 0, 0, 0.3)},
 	}
 	for client := range 2 + rnd.IntN(2) {
-		blind := -1
-		if w.forgetful {
-			blind = rnd.IntN(n+1) - 1
+		unreachable := -1
+		if w.withDataLoss {
+			unreachable = rnd.IntN(n+1) - 1
 		}
-		w.walkers = append(w.walkers, w.newWalker(client, blind))
+		w.walkers = append(w.walkers, w.newWalker(client, unreachable))
 	}
 	for i := range n {
 		model := nodemodel.New(fmt.Sprint("n", i))
@@ -102,7 +102,7 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 	}
 	err = cmp.Or(CheckTokens(w.history, false), w.err)
 	if err != nil {
-		for _, s := range w.steps {
+		for _, s := range w.log {
 			steps = append(steps, fmt.Sprintf("%d: ", s.at)+fmt.Sprintf(s.format, s.args...))
 		}
 	}
@@ -122,15 +122,15 @@ func (w *walk) step() {
 			}
 		}
 		w.begin(client)
-	case what == 3 && w.forgetful:
-		w.meddle(node)
-	case what < 9 && w.readmit():
+	case what == 3 && w.withDataLoss:
+		w.backUpOrLoseData(node)
+	case what < 9 && w.advanceQuarantine():
 	case old > 0:
-		w.move(w.messages[w.rnd.IntN(old)])
+		w.deliverOrFail(w.messages[w.rnd.IntN(old)])
 	}
 	for i := old; i < len(w.messages); i++ {
 		if m := w.messages[i]; w.rnd.IntN(4) != 0 {
-			w.move(m)
+			w.deliverOrFail(m)
 		}
 	}
 	w.messages = slices.DeleteFunc(w.messages, func(m *message) bool { return m.done })
@@ -146,7 +146,7 @@ func (w *walk) expire(i int) {
 func (w *walk) begin(index int) {
 	w.walkers[index].giveUp()
 	if w.rnd.IntN(2) == 0 {
-		w.walkers[index] = w.newWalker(index, w.walkers[index].blind) // it has seen nothing
+		w.walkers[index] = w.newWalker(index, w.walkers[index].unreachable) // it has seen nothing
 	}
 	k := w.walkers[index]
 	r := client.Request{
@@ -160,10 +160,10 @@ func (w *walk) begin(index int) {
 	k.serve()
 }
 
-// move has a node read a message or a part of it, or has its sender wait no longer.
-func (w *walk) move(m *message) {
+// deliverOrFail has a node read a message or a part of it, or has its sender wait no longer.
+func (w *walk) deliverOrFail(m *message) {
 	defer m.from.serve()
-	m.done = m.node == m.from.blind
+	m.done = m.node == m.from.unreachable
 	if m.done || w.rnd.IntN(20) == 0 {
 		w.notef("c%d gives up a call to n%d", m.from.client, m.node)
 		m.from.machine.HandleFailure(w.now, m.batch, &client.Fault{Kind: client.FaultDown}, true)
@@ -175,7 +175,7 @@ func (w *walk) move(m *message) {
 func (w *walk) read(m *message) {
 	for !m.done && w.rnd.IntN(10) != 0 {
 		if op, a := m.step(w.nodes[m.node].Node, walkClock); op != nil {
-			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, op.Kind.String(), op.Token, short(op.ID), a.Code, a.Counter)
+			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, op.Kind.String(), op.Token, shortID(op.ID), a.Code, a.Counter)
 		}
 	}
 	if m.done {
@@ -186,11 +186,11 @@ func (w *walk) read(m *message) {
 }
 
 func (w *walk) notef(format string, args ...any) {
-	w.steps = append(w.steps, step{w.now, format, args})
+	w.log = append(w.log, logEntry{w.now, format, args})
 }
 
-func (w *walk) newWalker(index, blind int) *walker {
-	k := &walker{walk: w, client: index, blind: blind}
+func (w *walk) newWalker(index, unreachable int) *walker {
+	k := &walker{walk: w, client: index, unreachable: unreachable}
 	k.machine = client.NewMachine(w.cfg.machine(0, ""), k)
 	return k
 }
@@ -214,7 +214,7 @@ func (k *walker) serve() {
 			k.machine.Admit(k.now, node, client.NodeInfo{Guard: k.nodes[node].guard})
 		}
 		if f := k.machine.NextBatch(k.now, node); f != nil {
-			k.messages = append(k.messages, &message{reading{call: &f.Call}, k, node, f})
+			k.messages = append(k.messages, &message{execution{call: &f.Call}, k, node, f})
 		}
 	}
 }
@@ -222,7 +222,7 @@ func (k *walker) serve() {
 // Notify implements client.Host.
 func (k *walker) Notify(now monotime.Instant, a *client.Attempt, e client.Effect) {
 	if e.Kind == client.EffectWon {
-		k.notef("%s holds with token %d", short(a.ID()), a.Token())
+		k.notef("%s holds with token %d", shortID(a.ID()), a.Token())
 		k.history = append(k.history, &Hold{
 			Client: k.client, Shared: a.Request().Mode == protocol.Shared, Token: a.Token(), Called: a.StartedAt(), Start: now,
 		})

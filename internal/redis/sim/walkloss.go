@@ -8,33 +8,33 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// absence is the quarantine of a node in a walk. Without time it lasts until what
+// walkQuarantine is the quarantine of a node in a walk. Without time it lasts until what
 // was under way when it began is given up.
-type absence struct {
+type walkQuarantine struct {
 	guard   string // the quarantine by name; empty while the node votes
 	since   monotime.Instant
-	over    bool
+	elapsed bool
 	reports []client.TokenReport
 	asked   int // how many of the others have been asked for a report
 }
 
-// meddle has a node keep its data for later, or lose what it has.
-func (w *walk) meddle(i int) {
+// backUpOrLoseData has a node keep its data for later, or lose what it has.
+func (w *walk) backUpOrLoseData(i int) {
 	if w.rnd.IntN(2) == 0 {
 		w.nodes[i].backup = w.nodes[i].Clone()
 		return
 	}
 	verb := pick(w.rnd, Restart, Restore, Promote, Flush)
-	life := fmt.Sprintf("n%dx%d", i, w.now)
+	runID := fmt.Sprintf("n%dx%d", i, w.now)
 	switch verb {
 	case Restart:
-		w.nodes[i].Restart(life, true)
+		w.nodes[i].Restart(runID, true)
 	case Restore:
 		w.nodes[i].Node = w.nodes[i].backup.Clone()
-		w.nodes[i].Restart(life, true)
+		w.nodes[i].Restart(runID, true)
 	case Promote:
 		w.nodes[i].Restore(w.nodes[i].backup)
-		w.nodes[i].Promote(life)
+		w.nodes[i].Promote(runID)
 	case Flush:
 		w.nodes[i].Flush()
 	}
@@ -46,44 +46,44 @@ func (w *walk) meddle(i int) {
 func (w *walk) announce(i int) {
 	r := w.nodes[i].Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Nonce: fmt.Sprint(w.now)}, walkClock)
 	w.nodes[i].guard = r.Guard
-	w.nodes[i].absence = absence{}
+	w.nodes[i].quarantine = walkQuarantine{}
 	if r.Standing == protocol.StandingQuarantined {
-		w.nodes[i].absence = absence{guard: r.Guard, since: w.now, reports: make([]client.TokenReport, len(w.nodes))}
+		w.nodes[i].quarantine = walkQuarantine{guard: r.Guard, since: w.now, reports: make([]client.TokenReport, len(w.nodes))}
 	}
 }
 
-// readmit takes a node in quarantine, if there is one, a step further: its time
+// advanceQuarantine takes a node in quarantine, if there is one, a step further: its time
 // passes, some of the others are asked for their counters, it votes again. Anything
 // may happen in between.
-func (w *walk) readmit() bool {
-	var away []int
+func (w *walk) advanceQuarantine() bool {
+	var quarantined []int
 	for i, n := range w.nodes {
-		if n.absence.guard != "" {
-			away = append(away, i)
+		if n.quarantine.guard != "" {
+			quarantined = append(quarantined, i)
 		}
 	}
-	if len(away) == 0 {
+	if len(quarantined) == 0 {
 		return false
 	}
-	i := pick(w.rnd, away...)
-	a := &w.nodes[i].absence
+	i := pick(w.rnd, quarantined...)
+	q := &w.nodes[i].quarantine
 	switch {
-	case !a.over:
+	case !q.elapsed:
 		w.notef("n%d has been away for long enough", i)
-		a.over = true
-		w.outlive(a.since)
-	case a.asked < len(w.nodes):
-		for a.asked < len(w.nodes) && w.rnd.IntN(4) != 0 {
-			w.report(i, a)
+		q.elapsed = true
+		w.endAttemptsUpTo(q.since)
+	case q.asked < len(w.nodes):
+		for q.asked < len(w.nodes) && w.rnd.IntN(4) != 0 {
+			w.collectReport(i, q)
 		}
 	default:
-		w.lift(i, a)
+		w.lift(i, q)
 	}
 	return true
 }
 
-// outlive has the attempts that began before an instant be over.
-func (w *walk) outlive(since monotime.Instant) {
+// endAttemptsUpTo has the attempts that began before an instant be over.
+func (w *walk) endAttemptsUpTo(since monotime.Instant) {
 	for _, k := range w.walkers {
 		if k.attempt != nil && k.attempt.StartedAt() <= since {
 			k.giveUp()
@@ -91,24 +91,24 @@ func (w *walk) outlive(since monotime.Instant) {
 	}
 }
 
-// report asks the next node for its counters, unless that is in vain.
-func (w *walk) report(i int, a *absence) {
-	from := a.asked
-	a.asked++
+// collectReport asks the next node for its counters, unless that is in vain.
+func (w *walk) collectReport(i int, q *walkQuarantine) {
+	from := q.asked
+	q.asked++
 	if from == i || w.rnd.IntN(4) == 0 {
 		return
 	}
 	r := w.nodes[from].Tokens(protocol.Tokens{Keys: keyspace, Guard: w.nodes[from].guard}, walkClock)
-	a.reports[from] = client.TokenReport{Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
+	q.reports[from] = client.TokenReport{Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 	w.notef("n%d tells n%d: %d, voting: %v", from, i, r.Highest, r.Voting)
 }
 
 // lift readmits a node if enough others have reported, or asks them again. In the end
 // it rests on a clock: one that is right, and ahead of all tokens.
-func (w *walk) lift(i int, a *absence) {
-	floor, sure, _ := client.Floor(len(w.nodes), w.cfg.Quorum, a.reports, 0)
+func (w *walk) lift(i int, q *walkQuarantine) {
+	floor, sure, _ := client.Floor(len(w.nodes), w.cfg.Quorum, q.reports, 0)
 	if !sure && w.rnd.IntN(3) != 0 {
-		a.asked, a.reports = 0, make([]client.TokenReport, len(w.nodes))
+		q.asked, q.reports = 0, make([]client.TokenReport, len(w.nodes))
 		return
 	}
 	if !sure {
@@ -118,16 +118,16 @@ func (w *walk) lift(i int, a *absence) {
 		}
 	}
 	w.notef("n%d votes again, above %d", i, floor)
-	w.nodes[i].Watch(protocol.Watch{Keys: keyspace, Guard: a.guard, Credit: 1, Lift: true, Need: 1, Conf: w.cfg.conf().String(), Floor: floor}, walkClock)
-	w.checkFloor(i, a.since)
+	w.nodes[i].Watch(protocol.Watch{Keys: keyspace, Guard: q.guard, Credit: 1, Lift: true, Need: 1, Conf: w.cfg.conf().String(), Floor: floor}, walkClock)
+	w.checkFloor(i, q.since)
 	w.announce(i)
 }
 
 // checkFloor demands that a node that votes again is above the tokens from before it forgot.
-func (w *walk) checkFloor(i int, forgot monotime.Instant) {
+func (w *walk) checkFloor(i int, lostAt monotime.Instant) {
 	highest := w.nodes[i].Tokens(protocol.Tokens{Keys: keyspace}, walkClock).Highest
 	for _, h := range w.history {
-		if h.Called <= forgot && h.Token > highest {
+		if h.Called <= lostAt && h.Token > highest {
 			w.err = fmt.Errorf("floor: n%d counts on from %d, below %v", i, highest, h)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// reading is a call that a node carries out step by step. Anything may happen between two steps.
-type reading struct {
+// execution is a call that a node carries out step by step. Anything may happen between two steps.
+type execution struct {
 	call  *protocol.Call
 	reply protocol.Reply
 	// set is the answer to the SET of the frame under way, or zero.
@@ -18,7 +18,7 @@ type reading struct {
 }
 
 // steps is how many the call takes.
-func (r *reading) steps() int {
+func (r *execution) steps() int {
 	n := len(r.call.Ops) + 1
 	for _, op := range r.call.Ops {
 		if nodemodel.Plain(op) {
@@ -30,7 +30,7 @@ func (r *reading) steps() int {
 
 // step takes the next step at the node's time. It returns the operation that it has answered,
 // if any, and the answer.
-func (r *reading) step(n *nodemodel.Node, micros int64) (op *protocol.Op, a protocol.Answer) {
+func (r *execution) step(n *nodemodel.Node, micros int64) (op *protocol.Op, a protocol.Answer) {
 	i := len(r.reply.Answers)
 	r.done = i == len(r.call.Ops)
 	if r.done {

@@ -17,10 +17,10 @@ import (
 	"example.com/redlock/quorum"
 )
 
-const comesLate = 500 * time.Millisecond
+const undoDelay = 500 * time.Millisecond
 
 // lateUndo breaks the connection under each call until breaks is false: an acquire has
-// been carried out then, and a release will be, after comesLate.
+// been carried out then, and a release will be, after undoDelay.
 func lateUndo(breaks *atomic.Bool) memnode.Hook {
 	return func(r memnode.Request) {
 		if !breaks.Load() {
@@ -29,7 +29,7 @@ func lateUndo(breaks *atomic.Bool) memnode.Hook {
 		}
 		read := func() { r.Ask(func(any, error) {}) }
 		if slices.ContainsFunc(r.Body.(*protocol.Call).Ops, func(op protocol.Op) bool { return op.Kind == protocol.Release }) {
-			time.AfterFunc(comesLate, read)
+			time.AfterFunc(undoDelay, read)
 		} else {
 			read()
 		}
@@ -37,9 +37,9 @@ func lateUndo(breaks *atomic.Bool) memnode.Hook {
 	}
 }
 
-// TestTheUndoOfATryComesLate, when a later try of the same caller has won: that keeps what
+// TestLateUndoKeepsNewerLease, when a later try of the same caller has won: that keeps what
 // it has. TestShell comes upon this too seldom.
-func TestTheUndoOfATryComesLate(t *testing.T) {
+func TestLateUndoKeepsNewerLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, service := locktest.New(t, 3, nil)
 		var breaks atomic.Bool
@@ -60,12 +60,12 @@ func TestTheUndoOfATryComesLate(t *testing.T) {
 			t.Fatal(err)
 		}
 		breaks.Store(true)
-		time.AfterFunc(comesLate/5, func() { breaks.Store(false) })
+		time.AfterFunc(undoDelay/5, func() { breaks.Store(false) })
 		l, err := lk.Acquire(t.Context(), "x", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * comesLate)
+		time.Sleep(2 * undoDelay)
 		if _, err := service.Open(t, nil).TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
 			t.Errorf("two holders: while %s is held, another is told %v", l.Name(), err)
 		}
