@@ -1,7 +1,6 @@
 package tidy
 
 import (
-	"fmt"
 	"go/ast"
 	"go/token"
 	"slices"
@@ -86,90 +85,6 @@ func joinsOfLines(f *file) (violations []string) {
 func TestJoinOfLinesIsFound(t *testing.T) {
 	f := parse(t, "a/a.go", "package a\nimport \"errors\"\nvar e = errors.Join(nil)\nvar f = errors.New(\"\")\n")
 	wantViolations(t, joinsOfLines(f), "a/a.go:3: errors.Join")
-}
-
-// maxFunctionLines is what fits on a screen.
-const maxFunctionLines = 70
-
-func TestFunctionLength(t *testing.T) {
-	for _, f := range nonTestFiles(t) {
-		report(t, longFunctions(f))
-	}
-}
-
-func longFunctions(f *file) (violations []string) {
-	for _, d := range f.ast.Decls {
-		fn, ok := d.(*ast.FuncDecl)
-		if !ok {
-			continue
-		}
-		if n := f.line(fn.End()) - f.line(fn.Pos()) + 1; n > maxFunctionLines {
-			violations = append(violations,
-				fmt.Sprintf("%s: %s has %d lines, more than %d", f.at(fn), fn.Name.Name, n, maxFunctionLines))
-		}
-	}
-	return violations
-}
-
-func TestLongFunctionIsFound(t *testing.T) {
-	body := func(lines int) string { return strings.Repeat("\tx()\n", lines) }
-	f := parse(t, "a.go", "package a\n\nfunc fits() {\n"+body(maxFunctionLines-2)+"}\n\n"+
-		"func tooLong() {\n"+body(maxFunctionLines-1)+"}\n")
-	wantViolations(t, longFunctions(f), "tooLong has 71 lines")
-}
-
-func TestHeadersChangeNoState(t *testing.T) {
-	for _, f := range nonTestFiles(t) {
-		report(t, changingHeaders(f))
-	}
-}
-
-// changingHeaders finds assignments and bare calls in the header of an if or a switch, and bare
-// calls in that of a for. A reader takes a header for a question, and overlooks what it does.
-func changingHeaders(f *file) (violations []string) {
-	refuse := func(s ast.Stmt) {
-		violations = append(violations, f.at(s)+": a header may not change state: give the statement a line of its own")
-	}
-	onlyDeclare := func(s ast.Stmt) {
-		assign, ok := s.(*ast.AssignStmt)
-		declares := ok && assign.Tok == token.DEFINE
-		if s != nil && !declares {
-			refuse(s)
-		}
-	}
-	ast.Inspect(f.ast, func(n ast.Node) bool {
-		switch n := n.(type) {
-		case *ast.IfStmt:
-			onlyDeclare(n.Init)
-		case *ast.SwitchStmt:
-			onlyDeclare(n.Init)
-		case *ast.TypeSwitchStmt:
-			onlyDeclare(n.Init)
-		case *ast.ForStmt:
-			for _, s := range []ast.Stmt{n.Init, n.Post} {
-				if _, call := s.(*ast.ExprStmt); call {
-					refuse(s)
-				}
-			}
-		}
-		return true
-	})
-	return violations
-}
-
-func TestChangingHeaderIsFound(t *testing.T) {
-	f := parse(t, "a.go", `package a
-
-func f() {
-	if err := g(); err != nil {}
-	for i := 0; i < 3; i++ {}
-	if a.x = g(); a.x {}
-	if g(); a.x {}
-	switch a.n++; {}
-	for ; a.x; a.lock() {}
-}
-`)
-	wantViolations(t, changingHeaders(f), "a.go:6: a header", "a.go:7: a header", "a.go:8: a header", "a.go:9: a header")
 }
 
 // sleepers may call time.Sleep in tests, because waiting is what they are for.

@@ -1,9 +1,14 @@
-// Package tidy holds the rules of this repository as tests: what may import
-// what and why not, what is documented, how long a function or the manual may be. The rules
-// themselves are in the test files; each has a test of its own in which it
-// finds a planted violation.
+// Package tidy has tests that find defects in the repository as a whole, which no compiler or linter
+// reports. Most rules have a second test, in which they must find a planted violation.
 //
-// The rules on length and comments are not left to a linter, because they check more. staticcheck
-// accepts a missing comment on a declaration. revive skips package main, methods such as Write and
-// Unwrap, and a second package comment, and it takes longer to compile than these tests take to run.
+//	imports_test.go        which package may import which, and which packages must be pure
+//	modules_test.go        what the root module may require
+//	code_test.go           clocks in pure code, multi-line errors, sleeps and unprotected bubbles in tests
+//	faults_test.go         test/faults.md matches the tests, and a soak run selects every long test
+//	docs_test.go           examples compile elsewhere, errors are documented, and cited files exist
+//	links_test.go          links and cited pages exist
+//	scripts_test.go        shell scripts stop on errors, and Lua scripts avoid INFO and ACL
+//	scripts_linux_test.go  the behaviour of the build and test scripts
+//	ci_linux_test.go       CI runs every test in full
+//	repo_test.go           reads and parses the repository for the other files
 package tidy

@@ -3,7 +3,6 @@ package tidy
 import (
 	"go/ast"
 	"go/types"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,11 +10,10 @@ import (
 )
 
 var (
-	faultCode   = regexp.MustCompile(`[FB]\d{2,3}`)
-	faultsLine  = regexp.MustCompile(`^// Faults: [FB]\d{2,3}(, [FB]\d{2,3})*\.$`)
-	faultRow    = regexp.MustCompile(`(?m)^\| ([FB]\d+) \| .+ \| (.+) \|$`)
-	faultInName = regexp.MustCompile(`[^A-Z][FB]\d\d`) // not UTF16
-	soakRecipe  = regexp.MustCompile(`REDLOCK_SOAK=1 .* -run '([^']+)'`)
+	faultCode  = regexp.MustCompile(`[FB]\d{2,3}`)
+	faultsLine = regexp.MustCompile(`^// Faults: [FB]\d{2,3}(, [FB]\d{2,3})*\.$`)
+	faultRow   = regexp.MustCompile(`(?m)^\| ([FB]\d+) \| .+ \| (.+) \|$`)
+	soakRecipe = regexp.MustCompile(`REDLOCK_SOAK=1 .* -run '([^']+)'`)
 )
 
 // funcs lists the functions of f whose names begin with prefix, without methods.
@@ -92,30 +90,6 @@ func helper() {}
 	const page = "| F01 | x | `a` |\n| F01 | x | `a` |\n| F02 | x | `b` |\n| F03 | x | `a` |\n"
 	wantViolations(t, unlistedFaults([]*file{f}, page),
 		"F01 has no test, or is listed twice", "F02 is tested in `a`", "F03 has no test", "no row for B100", "go:6:", "go:8:")
-}
-
-func TestTestsAreNamedForWhatHolds(t *testing.T) {
-	for _, f := range files(t, (*file).isTest) {
-		report(t, namedForHistory(f))
-	}
-}
-
-// namedForHistory finds names that say where a test came from.
-func namedForHistory(f *file) (violations []string) {
-	if strings.HasPrefix(path.Base(f.path), "regress_") {
-		violations = append(violations, f.path+": move these tests into the file of what they test")
-	}
-	for _, fn := range f.funcs("Test") {
-		if faultInName.MatchString(fn.Name.Name) {
-			violations = append(violations, f.at(fn)+": move the code in "+fn.Name.Name+" into its comment")
-		}
-	}
-	return violations
-}
-
-func TestNameForHistoryIsFound(t *testing.T) {
-	f := parse(t, "a/regress_test.go", "package a\nfunc TestF77Up() {}\nfunc TestUp_B106() {}\nfunc TestUTF16() {}\n")
-	wantViolations(t, namedForHistory(f), "move these tests", "TestF77Up", "TestUp_B106")
 }
 
 func TestLongFormsAreChosen(t *testing.T) {

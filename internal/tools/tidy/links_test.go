@@ -115,3 +115,27 @@ func TestDeadCitationIsFound(t *testing.T) {
 	wantViolations(t, deadCitations(repo, "b/b.go", text), "#end", "docs/gone.md", "temp.md")
 	wantViolations(t, deadCitations(repo, "b/b_test.go", text), "#end", "docs/gone.md")
 }
+
+func isPage(name string) bool { return path.Ext(name) == ".md" }
+
+func inTestdata(name string) bool { return strings.Contains("/"+name, "/testdata/") }
+
+// findFiles returns the paths that keep selects, apart from build output and downloads.
+func findFiles(t *testing.T, repo fs.FS, keep func(name string) bool) (names []string) {
+	t.Helper()
+	err := fs.WalkDir(repo, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "dist", "node_modules"}, d.Name()):
+			return fs.SkipDir
+		case !d.IsDir() && keep(name):
+			names = append(names, name)
+		}
+		return nil
+	})
+	if err != nil || len(names) == 0 {
+		t.Fatalf("found %d files: %v", len(names), err)
+	}
+	return names
+}

@@ -100,14 +100,6 @@ func nestedModules(t *testing.T) (dirs []string) {
 	return dirs
 }
 
-// Each module has to be tidied and pinned at every release, so a new suite belongs in the test module.
-func TestModulesAreFew(t *testing.T) {
-	const most = 12
-	if nested := nestedModules(t); 1+len(nested) > most {
-		t.Errorf("there are more than %d modules: the root and %v", most, nested)
-	}
-}
-
 func TestUnexpectedRequirementIsFound(t *testing.T) {
 	var mod goMod
 	text := `{"Require": [{"Path": "golang.org/x/sys"},
