@@ -139,9 +139,9 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 		member := &Lease{locker: s.locker, name: r.Name, ctx: s.ctx, cancel: s.cancel}
 		// The rule checks at the release whether the context has ended, and by then wait always has.
 		caller := member.followOverloadRule(ctx, r)
-		l, err := s.locker.acquireNew(wait, member, r, maxHold, caller)
+		err := s.locker.waitForLease(wait, member, r, maxHold, caller)
 		if err == nil {
-			s.members = append(s.members, l)
+			s.members = append(s.members, member)
 		}
 		if failed := s.givenUp(r.Name, err); failed != nil && ctx.Err() == nil {
 			return failed

@@ -38,8 +38,8 @@ type Lease struct {
 	caller        *overload.Caller // is told of the release, and differs from turn only within Compose
 }
 
-// newLease returns a lease that is not held yet, with the values of ctx and a
-// life of its own.
+// newLease returns a lease that is not held yet. Its context inherits the values of ctx, but not
+// its cancellation.
 func newLease(ctx context.Context, lk *Locker, name string) *Lease {
 	l := &Lease{locker: lk, name: name}
 	l.ctx, l.cancel = newHolding(ctx, lk, name)

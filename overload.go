@@ -5,7 +5,6 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
-	"example.com/redlock/internal/shared/report"
 )
 
 // outageCheckOf returns a function that reports whether b knows its store to be unavailable. With a backend
@@ -33,27 +32,6 @@ func (l *Lease) followOverloadRule(ctx context.Context, r backend.Request) *over
 		l.turn = c
 	}
 	return nil
-}
-
-// acquireInTurn acquires the lease for l from the backend. If the lock is overloaded, it first waits in
-// this process for its turn.
-func (lk *Locker) acquireInTurn(ctx context.Context, l *Lease, r backend.Request) (held backend.Lease, err error) {
-	if !l.turn.Join() {
-		return lk.backend.Acquire(ctx, r)
-	}
-	defer func() {
-		if held == nil { // also if OnWait or the Observer panics
-			l.turn.Leave()
-		}
-	}()
-	b, ok := lk.backend.(reporting)
-	if !ok || l.part != nil {
-		return l.turn.Acquire(ctx, lk.backend, r)
-	}
-	reporter, clock := b.Reporter()
-	return reporter.Delayed(r, clock, func(part *report.Part) (backend.Lease, error) {
-		return l.turn.Acquire(part.Context(ctx), lk.backend, r)
-	})
 }
 
 // setCaller makes the release of l count for c, which may be nil.

@@ -1,0 +1,121 @@
+package redlock
+
+import (
+	"context"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/overload"
+	"example.com/redlock/internal/shared/report"
+)
+
+// Acquire acquires the named lock, and waits while other clients hold it. ctx limits only the wait,
+// so cancelling ctx later does not end the lease. A nil o selects the default options. Acquire
+// returns within 50 ms of the deadline of ctx, and finishes any clean-up in the background.
+//
+// If too few nodes answer, Acquire returns [ErrNoQuorum] after [Options.ConnectWait], or
+// immediately with [Options.FailFast]. If ctx ends first, the error matches ErrNoQuorum as well as
+// the context's error, provided that the outage is known by then. After a failure, a key may briefly
+// remain in the store while the attempt is undone (see [MayBeHeld]). On PostgreSQL, etcd and
+// ZooKeeper, Acquire returns [ErrLost] if the store has dropped the caller's place in the queue, and
+// you can then call it again.
+//
+// Waiters are served in order of arrival. The exception is an overloaded lock, on which callers keep
+// reaching the deadlines of their contexts: among callers with a deadline, the one with the most
+// time left then goes first (see docs/promises.md#overloaded-locks).
+//
+// Locks are not reentrant, and a shared lease cannot be upgraded to an exclusive lease. If ctx
+// belongs to a lease on the same lock, Acquire immediately returns [ErrNested]. With an unrelated
+// context, it blocks until the first lease ends.
+func (lk *Locker) Acquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
+	return lk.acquire(ctx, name, o, false, nil)
+}
+
+// TryAcquire is like [Locker.Acquire], but does not wait for the lock to be released. It returns
+// [ErrHeld] if a quorum reports that another client holds the lock, or if other clients keep some
+// of the votes over several attempts. When several clients try for a free lock at the same moment,
+// one of them succeeds.
+//
+// TryAcquire may still wait for the servers. It waits for up to [Options.ConnectWait] during an
+// outage, and for the whole quarantine (45 s by default) of a Redis server that is new or has
+// restarted. As soon as it starts to wait, it logs the reason or passes it to o.OnWait. Set
+// [Options.FailFast] to get an error immediately, or limit the wait with ctx.
+func (lk *Locker) TryAcquire(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
+	return lk.acquire(ctx, name, o, true, nil)
+}
+
+// acquire implements Acquire and TryAcquire. part is nil except within Compose.
+func (lk *Locker) acquire(ctx context.Context, name string, o *AcquireOptions, try bool, part *part) (*Lease, error) {
+	r, maxHold, err := lk.request(name, o, try)
+	if err != nil {
+		return nil, err
+	}
+	if err := lk.checkNested(ctx, r); err != nil {
+		return nil, err
+	}
+
+	l := newLease(ctx, lk, name)
+	if part != nil {
+		l.part = part
+		ctx = part.Context(ctx)
+	}
+	caller := l.followOverloadRule(ctx, r)
+	if err := lk.waitForLease(ctx, l, r, maxHold, caller); err != nil {
+		return nil, err
+	}
+
+	if o.minHold() != 0 {
+		return lk.keepOne(ctx, l, r, o.MinHold)
+	}
+	return l, nil
+}
+
+// waitForLease waits until the backend grants r, and makes l hold the result. It reports the outcome
+// to the overload rule through caller, which may be nil. AcquireAll calls it for each of its locks.
+func (lk *Locker) waitForLease(ctx context.Context, l *Lease, r backend.Request, maxHold time.Duration, caller *overload.Caller) error {
+	l.owner = r.Owner
+	l.shared = r.Mode == Shared
+	r.Lost = l.lost
+
+	waitCtx, pending := lk.beginWait(ctx, l)
+	defer lk.endWait(pending)
+	held, err := lk.acquireInTurn(waitCtx, l, r)
+	caller.WaitEnded(err)
+	if err != nil {
+		l.cancel(err)
+		return err
+	}
+	return lk.activate(ctx, l, held, maxHold)
+}
+
+// acquireInTurn acquires the lease for l from the backend. If the lock is overloaded, it first waits in
+// this process for its turn.
+func (lk *Locker) acquireInTurn(ctx context.Context, l *Lease, r backend.Request) (held backend.Lease, err error) {
+	if !l.turn.Join() {
+		return lk.backend.Acquire(ctx, r)
+	}
+	defer func() {
+		if held == nil { // also if OnWait or the Observer panics
+			l.turn.Leave()
+		}
+	}()
+	b, ok := lk.backend.(reporting)
+	if !ok || l.part != nil {
+		return l.turn.Acquire(ctx, lk.backend, r)
+	}
+	reporter, clock := b.Reporter()
+	return reporter.Delayed(r, clock, func(part *report.Part) (backend.Lease, error) {
+		return l.turn.Acquire(part.Context(ctx), lk.backend, r)
+	})
+}
+
+// activate makes l hold the lease that the backend has granted, and registers l for Close. If Close has
+// already started, it would miss l, so activate releases the lease and returns ErrClosed.
+func (lk *Locker) activate(ctx context.Context, l *Lease, held backend.Lease, maxHold time.Duration) error {
+	l.hold(held, maxHold)
+	if !lk.remember(l) {
+		err := l.Release(ctx)
+		return &QuorumError{Op: "acquire", Name: l.name, Reasons: []error{ErrClosed}, MayRemain: MayBeHeld(err)}
+	}
+	return nil
+}

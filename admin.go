@@ -1,0 +1,150 @@
+package redlock
+
+import (
+	"context"
+	"fmt"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/redisnode"
+)
+
+// NodeState is the state that one node reports.
+//
+// It is an alias of [backend.NodeState], which has these fields:
+//
+//	Node       string        // the node's address, without credentials
+//	Standing   string        // for example "ok", "new", "quarantined" or "unreachable"
+//	Left       time.Duration // the rest of the quarantine
+//	Durable    bool          // the node votes immediately after a restart
+//	HasRecords bool          // the node had already been initialised
+//	ByClock    bool          // the order of tokens depends on the node's clock
+//	RunID      string        // identifies the server's process
+//	Version    string        // identifies the server's software
+//	Err        error         // why the node does not vote
+type NodeState = backend.NodeState
+
+// Nodes returns the state of every node, including whether it accepts this client's configuration.
+// It changes nothing in the store.
+func (lk *Locker) Nodes(ctx context.Context) []NodeState {
+	return lk.backend.Nodes(ctx)
+}
+
+// Finding is the result of one check by [Locker.Doctor].
+//
+// It is an alias of [backend.Finding], which has these fields:
+//
+//	Node     string   // the node's address, or empty for a finding about all nodes
+//	Check    string   // the name of the check
+//	Severity Severity // how serious the finding is
+//	Text     string   // what the check found
+//	Remedy   string   // what to do about it
+//	Err      error    // with SeverityFailure, why the node does not vote
+type Finding = backend.Finding
+
+// Severity indicates how serious a [Finding] is: [SeverityOK], [SeverityHint], [SeverityWarning] or
+// [SeverityFailure]. It is an alias of the string type [backend.Severity].
+type Severity = backend.Severity
+
+// These are the severities of a [Finding]. See [backend.Severity] for their meanings.
+const (
+	SeverityOK      = backend.SeverityOK
+	SeverityHint    = backend.SeverityHint
+	SeverityWarning = backend.SeverityWarning
+	SeverityFailure = backend.SeverityFailure
+)
+
+// Doctor checks every node and suggests a fix for each problem. If the nodes cannot currently grant
+// a lock, it returns the findings together with an [ErrNoQuorum] that gives the reasons.
+//
+// On Redis, Doctor changes nothing, and takes a second or two because it reads each node's clock
+// twice. On PostgreSQL, etcd and ZooKeeper, it acquires and releases a lock with a random name.
+func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
+	if lk.isClosed() {
+		return nil, ErrClosed
+	}
+	return lk.backend.Doctor(ctx)
+}
+
+// InitOptions configures [Locker.Init]. For new nodes, use nil or the zero value.
+//
+// It is an alias of [backend.InitOptions], which explains when these fields are safe to use:
+//
+//	Force     bool // end the quarantine now, and ignore best-effort clients; safe only if no lease is held
+//	Durable   bool // mark the nodes as losing no data in a restart, which then causes no quarantine
+//	Forgetful bool // remove the durable mark
+type InitOptions = backend.InitOptions
+
+// Init prepares a new store, like the command "redlock init". The returned error joins the errors
+// of all nodes that do not vote.
+//
+// On Redis, call Init only once, when you set up the servers, and never at program start-up. Init
+// stores this Locker's configuration on empty nodes and lets them vote immediately. A server that
+// restarted without its data also looks empty, and initialising it would let it grant a lock that
+// another client still holds.
+//
+// Init detects only some of these cases. An empty node has lost its data if other nodes are in use,
+// and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and the
+// node votes when the quarantine ends.
+//
+// If the configuration would shut out clients that use the nodes with [Options.BestEffort], Init changes
+// nothing and returns [ErrMismatch], unless Force is set.
+//
+// On PostgreSQL, Init creates or upgrades the schema, and is safe to call at every start. etcd and
+// ZooKeeper do not need Init.
+func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error) {
+	if o == nil {
+		o = &InitOptions{}
+	}
+	states := lk.backend.Init(ctx, *o)
+	var errs []error
+	for _, s := range states {
+		if s.Err != nil {
+			errs = append(errs, fmt.Errorf("redlock: init %s: %w", s.Node, s.Err))
+		}
+	}
+	return states, oneline.Join(errs...)
+}
+
+// Reconfigure changes the configuration stored on Redis nodes: the list of nodes, the quorum,
+// MaxTTL or PlainKeys. Afterwards the nodes accept a Locker opened with urls and o. Reconfigure
+// returns the states of the nodes at urls, followed by the states of the removed nodes.
+//
+// List the nodes that you are removing in oldURLs. You may omit unreachable nodes if they are too
+// few to form a quorum of the old configuration. If you list an unreachable node and Reconfigure
+// cannot prove this condition, it returns [ErrNoQuorum]. [Options.TLS] also applies to old nodes
+// with a rediss:// URL. If [Options.Cluster] is set, you must choose a new cluster name to replace
+// a node.
+//
+// You can reconfigure while leases are held, but their holders can no longer renew them and get
+// [ErrLost] at their deadline. Clients with the old configuration get [ErrMismatch]. Clients with
+// the new configuration wait until all old leases have expired, which takes at least 1.5 times the
+// larger MaxTTL.
+//
+// If Reconfigure fails, call it again, and it continues where it stopped. Until it succeeds, the
+// new configuration grants no lock that the old configuration could grant. To reverse the change
+// instead, pass the previous urls and options, with the added nodes as oldURLs.
+func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []string) ([]NodeState, error) {
+	if o == nil {
+		o = &Options{}
+	}
+	old, err := openEach(oldURLs, func(url string) *redisnode.Options {
+		if redisnode.UsesTLS(url) {
+			return &redisnode.Options{TLS: o.TLS}
+		}
+		return nil // the change may be the one to TLS
+	})
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := openList(urls, o)
+	if err != nil {
+		return nil, oneline.Join(err, closeNodes(old))
+	}
+	b, err := newBackend(nodes, o)
+	if err != nil {
+		return nil, oneline.Join(err, closeNodes(old))
+	}
+	states, err := b.Reconfigure(ctx, asQuorum(old))
+	return states, oneline.Join(err, b.Close(ctx), closeNodes(old))
+}

@@ -1,0 +1,79 @@
+package redlock
+
+import "context"
+
+// A Locker tracks its calls, waits and leases, so that Close can end them or wait for them.
+
+// isClosed reports whether Close has started.
+func (lk *Locker) isClosed() bool {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	return lk.leases == nil
+}
+
+// trackCall registers a call that Close must wait for. It returns false once Close has started.
+func (lk *Locker) trackCall() bool {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	if lk.leases != nil {
+		lk.calls.Add(1)
+	}
+	return lk.leases != nil
+}
+
+// pendingWait is a call that is waiting for the backend to grant a lease.
+type pendingWait struct {
+	lease   *Lease
+	cancel  context.CancelCauseFunc
+	tracked bool // Close waits for the call
+}
+
+// beginWait registers the wait for l, and returns a child of ctx that Close cancels. If Close has
+// started, that context is already cancelled, because Close would not wait for a lease that the call wins.
+//
+// The caller must defer endWait, so that the connections stay open if activate has to release the lease.
+func (lk *Locker) beginWait(ctx context.Context, l *Lease) (context.Context, pendingWait) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	w := pendingWait{lease: l, cancel: cancel, tracked: lk.trackCall()}
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	if lk.waits == nil {
+		cancel(ErrClosed)
+		return ctx, w
+	}
+	lk.waits[l] = cancel
+	return ctx, w
+}
+
+// endWait unregisters a wait and cancels its context.
+func (lk *Locker) endWait(w pendingWait) {
+	lk.mu.Lock()
+	delete(lk.waits, w.lease)
+	lk.mu.Unlock()
+	if w.tracked {
+		lk.calls.Done()
+	}
+	w.cancel(nil)
+}
+
+// remember keeps l for Close, unless the Locker is closed.
+func (lk *Locker) remember(l *Lease) bool {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	if lk.leases == nil {
+		return false
+	}
+	if l.ctx.Err() == nil {
+		lk.leases[l] = true
+	}
+	return true
+}
+
+// forget is called once l is no longer held in the store, as far as this process is concerned.
+func (lk *Locker) forget(l *Lease) {
+	l.turn.Leave()
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	delete(lk.leases, l)
+}
+
