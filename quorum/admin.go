@@ -27,13 +27,13 @@ func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 // Nodes implements backend.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 	states := b.operator().Nodes(ctx)
-	b.noticeLosses(states)
+	b.recheckAfterDataLoss(states)
 	return states
 }
 
-// noticeLosses makes the next use of a node begin with a hello, if its state shows a loss that we did not know
+// recheckAfterDataLoss makes the next use of a node begin with a hello, if its state shows a loss that we did not know
 // of. The replies to a client that only inspects locks have no trailers, which would show that. It sends nothing.
-func (b *Backend) noticeLosses(states []backend.NodeState) {
+func (b *Backend) recheckAfterDataLoss(states []backend.NodeState) {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	for i, p := range b.peers {

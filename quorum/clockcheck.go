@@ -85,8 +85,8 @@ func (b *Backend) runClockCheck(check *clockCheck, timeout time.Duration) {
 	check.decided = b.applySamples(samples)
 	for i, after := range b.compareClocks() {
 		// A node does not clear itself by missing the check.
-		evaded := before[i].InDoubt() && !samples[i].usable()
-		unsure := after.Unsure || evaded
+		missedCheck := before[i].InDoubt() && !samples[i].usable()
+		unsure := after.Unsure || missedCheck
 		check.unsure = append(check.unsure, unsure)
 		if unsure && check.decided { // it may have been accepted before there was a quorum to compare it with
 			b.peers[i].setClockUnsure(true)

@@ -34,9 +34,9 @@ func (p *peer) faultOf(err error) *client.Fault {
 	return asFault(err)
 }
 
-// lastingDemotion returns the error for a call that has waited in vain for nodes that have become
+// demotionError returns the error for a call that has waited in vain for nodes that have become
 // replicas, or nil if the other nodes would be a quorum. b.mu is held.
-func (b *Backend) lastingDemotion() error {
+func (b *Backend) demotionError() error {
 	var refusals []error
 	for _, p := range b.peers {
 		if p.isDemoted(p.refusal) {

@@ -5,13 +5,13 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// whyStillSilent returns the node's last error if FailFast is set, a hello has just failed, and the
+// whyUnresponsive returns the node's last error if FailFast is set, a hello has just failed, and the
 // next one is overdue as well. Otherwise each caller would wait for that hello to time out. It never
 // blocks an operation on a lease that is held. b.mu is held.
-func (p *peer) whyStillSilent(k protocol.Kind) error {
+func (p *peer) whyUnresponsive(k protocol.Kind) error {
 	b := p.backend
-	seeksLease := k == protocol.Acquire || k == protocol.Replace || k == protocol.Enter
-	if !b.cfg.FailFast || !seeksLease {
+	acquires := k == protocol.Acquire || k == protocol.Replace || k == protocol.Enter
+	if !b.cfg.FailFast || !acquires {
 		return nil
 	}
 	justFailed := p.hello.failures > 0 && b.now.Sub(p.hello.notBefore) < 2*membership.RequestTimeout

@@ -16,10 +16,10 @@ const (
 	maxDownBackoff = 250 * time.Millisecond
 	// refusedBackoff is the pause between two hellos to a node that answers, but gets no vote.
 	refusedBackoff = time.Second
-	// hurriedHellos is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
+	// maxFastRedials is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
 	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
 	// which is still well within the pause of the rivals.
-	hurriedHellos = 100
+	maxFastRedials = 100
 )
 
 // downBackoff returns the pause before the next try to reach a node. It doubles with each failure, up to limit.
@@ -33,7 +33,7 @@ func (p *peer) outageBackoff(err error) time.Duration {
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
 		return maxDownBackoff
-	case p.link.GuardsLeases() && p.hello.failures < hurriedHellos: // it must reclaim before the pause of its rivals ends
+	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // it must reclaim before the pause of its rivals ends
 		return min(backoff, client.RedialInterval)
 	}
 	return backoff
@@ -139,7 +139,7 @@ func (p *peer) startHelloAfterChange() {
 // of its own.
 func (p *peer) runHello(h protocol.Hello) {
 	b := p.backend
-	if b.onlyLooks() && p.look(h) {
+	if b.onlyInspects() && p.runReadOnlyHello(h) {
 		return
 	}
 	sent := b.clock.Now()
@@ -158,7 +158,7 @@ func (p *peer) runHello(h protocol.Hello) {
 		p.reject(err)
 	} else {
 		p.accept(reply)
-		p.settleSuspicion(h, reply)
+		p.resolveQuarantineRequest(h, reply)
 	}
 	p.endIdleHello()
 	p.repeatHelloIfDue()
@@ -189,10 +189,10 @@ func (p *peer) endHello(h protocol.Hello, sent monotime.Instant) {
 	}
 }
 
-// settleSuspicion drops a request for a quarantine if h has delivered it, or if the node shows
+// resolveQuarantineRequest drops a request for a quarantine if h has delivered it, or if the node shows
 // another guard by now. Otherwise the request came up while h was in flight, and is made again.
 // b.mu is held.
-func (p *peer) settleSuspicion(h protocol.Hello, reply protocol.HelloReply) {
+func (p *peer) resolveQuarantineRequest(h protocol.Hello, reply protocol.HelloReply) {
 	suspect := p.hello.suspectGuard
 	if suspect == h.Suspect || suspect != reply.Guard {
 		p.hello.suspectGuard = ""

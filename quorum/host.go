@@ -18,7 +18,7 @@ type host struct{ *Backend }
 func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
 	p.startHelloIfDue()
-	return p.faultOf(cmp.Or(p.whyBlocked(k), p.whyStillSilent(k)))
+	return p.faultOf(cmp.Or(p.whyBlocked(k), p.whyUnresponsive(k)))
 }
 
 // Notify passes news of an attempt to its lease.

@@ -167,13 +167,13 @@ func (l *lease) Release(context.Context) error {
 	switch was {
 	case leaseHeld:
 		l.released = make(chan struct{})
-		l.giveUp(client.EventRelease)
+		l.beginReleaseOrMove(client.EventRelease)
 	case leaseLost:
 		// Nodes may still have the key, so it is released. But the result is the loss, whatever
 		// they answer.
 		l.released = make(chan struct{})
 		close(l.released)
-		l.giveUp(client.EventRelease)
+		l.beginReleaseOrMove(client.EventRelease)
 	}
 	released := l.released
 	b.flushAndUnlock()
@@ -199,7 +199,7 @@ func (l *lease) Handle() (string, error) {
 		return "", err
 	}
 	l.moved = make(chan struct{})
-	l.giveUp(client.EventMove)
+	l.beginReleaseOrMove(client.EventMove)
 	h := backend.Handle{Name: l.name(), ID: l.attempt.ID(), Token: uint64(l.token), Shared: l.attempt.Request().Mode == protocol.Shared}
 	b.flushAndUnlock()
 
@@ -219,8 +219,8 @@ func (l *lease) submit(event client.EventKind) {
 	b.flushAndUnlock()
 }
 
-// giveUp begins a release or a move, and fails the calls of Extend that still wait. b.mu is held.
-func (l *lease) giveUp(event client.EventKind) {
+// beginReleaseOrMove begins a release or a move, and fails the calls of Extend that still wait. b.mu is held.
+func (l *lease) beginReleaseOrMove(event client.EventKind) {
 	if len(l.extenders) > 0 {
 		notifyAll(l.extenders, l.releasedError())
 		l.extenders = nil

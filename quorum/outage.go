@@ -32,8 +32,8 @@ func (b *Backend) lacksQuorumWithout(unavailable func(*peer) bool) bool {
 
 // whyDown returns the failure of the node's last hello or batch, or nil if it has served since. b.mu is held.
 func (p *peer) whyDown() error {
-	lastingRefusal := p.refusal != nil && p.hello.failures == 0 // a node that only takes no writes counts as down
-	if p.link.Ready() || lastingRefusal {
+	permanentRefusal := p.refusal != nil && p.hello.failures == 0 // a node that only takes no writes counts as down
+	if p.link.Ready() || permanentRefusal {
 		return nil
 	}
 	return cmp.Or(p.lastErr, p.refusal)

@@ -20,7 +20,7 @@ import (
 //	state        the hello found                set by           shown by
 //	voting       a fit node of ours             accept           link.Ready()
 //	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
-//	looked at    a fit node, by a look only     markLookedAt     lookedAt
+//	looked at    a fit node, by a look only     markInspected     inspected
 //	refused      a node that may not vote       reject           refusal != nil
 //	down         no answer                      reject           lastErr != nil
 //
@@ -53,11 +53,11 @@ type peer struct {
 	runID string
 	// connection carried the last accepted hello. It is nil in the checked mode.
 	connection protocol.Connection
-	// settlesBy is when the node should vote again after a reconnect without a sign of loss.
-	settlesBy monotime.Instant
+	// votesAgainBy is when the node should vote again after a reconnect without a sign of loss.
+	votesAgainBy monotime.Instant
 
-	// lookedAt is set if the last hello was a look. The node may have forgotten leases then.
-	lookedAt bool
+	// inspected is set if the last hello was a look. The node may have forgotten leases then.
+	inspected bool
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
 	// wasAccepted is set once a hello has accepted the node.
@@ -129,7 +129,7 @@ func (p *peer) accept(r protocol.HelloReply) {
 		p.reportAccepted()
 	}
 	p.clearFailures()
-	p.lookedAt = false
+	p.inspected = false
 	p.wasAccepted = true
 	p.demotedAt = 0
 	if quarantined {
@@ -143,11 +143,11 @@ func (p *peer) accept(r protocol.HelloReply) {
 	p.checkAnnouncement(r)
 }
 
-// markLookedAt handles a look that has found a fit node without another configuration. b.mu is held.
-func (p *peer) markLookedAt() {
+// markInspected handles a look that has found a fit node without another configuration. b.mu is held.
+func (p *peer) markInspected() {
 	p.quarantine = nil
 	p.clearFailures()
-	p.lookedAt = true
+	p.inspected = true
 	p.markUp()
 	p.backend.machine.Refuse(p.backend.now, p.Index, true)
 }
@@ -165,7 +165,7 @@ func (p *peer) clearFailures() {
 func (p *peer) reject(err error) {
 	b := p.backend
 	p.ForgetServer()
-	p.lookedAt = false
+	p.inspected = false
 	err = membership.AsRefusal(err)
 	p.recordDemotion(err)
 	readOnly := errors.Is(err, errRefusesWrites) || p.isDemoted(err)

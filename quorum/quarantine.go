@@ -80,7 +80,7 @@ func (p *peer) beginPoll() *membership.Quarantine {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	stopTimer(&p.pollTimer)
-	if p.quarantine == nil || b.isShutDown() || b.onlyLooks() {
+	if p.quarantine == nil || b.isShutDown() || b.onlyInspects() {
 		return nil
 	}
 	p.schedulePoll()

@@ -37,7 +37,7 @@ func (p *peer) admit(r protocol.HelloReply) {
 	}
 	before := p.link.PausedUntil()
 	if p.connection != nil && r.Connection != p.connection {
-		p.settlesBy = b.now.Add(client.LossPause)
+		p.votesAgainBy = b.now.Add(client.LossPause)
 	}
 	info := client.NodeInfoOf(r)
 	if old, ok := p.connection.(protocol.Droppable); ok {
@@ -45,7 +45,7 @@ func (p *peer) admit(r protocol.HelloReply) {
 	}
 	b.machine.Admit(b.now, p.Index, info)
 	if until := p.link.PausedUntil(); until != before && until.Sub(b.now) >= client.LossPause {
-		p.settlesBy = 0
+		p.votesAgainBy = 0
 		b.cfg.Logger.Warn("redlock: the server may have lost its locks, so holders reclaim theirs before it grants new ones",
 			"node", p.node.Name(), "pause", until.Sub(b.now))
 	}
@@ -60,7 +60,7 @@ func (p *peer) admit(r protocol.HelloReply) {
 // isReconnecting reports whether the connection is being replaced, with no sign of an outage or a
 // loss. Healthy servers close connections too, such as idle ones. b.mu is held.
 func (p *peer) isReconnecting() bool {
-	return p.lastErr == nil && p.refusal == nil && (p.link.Disconnected() || p.backend.now < p.settlesBy)
+	return p.lastErr == nil && p.refusal == nil && (p.link.Disconnected() || p.backend.now < p.votesAgainBy)
 }
 
 // refusesWrites returns an error if a hello has found that the node takes no writes for now. It is not

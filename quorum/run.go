@@ -49,7 +49,7 @@ func (b *Backend) flushAndUnlock() {
 // applyEffects does all that the machine needs after an input, except to write. b.mu is held.
 func (b *Backend) applyEffects() {
 	for _, p := range b.peers {
-		if p.link.NeedsHello() && !p.lookIsRecent() {
+		if p.link.NeedsHello() && !p.recentlyInspected() {
 			p.scheduleHello()
 		}
 		if c := p.link.NextPing(); c != nil {

@@ -303,8 +303,8 @@ func (w *waiter) verdictError(l *lease) *backend.QuorumError {
 // finalError is verdictError for an attempt that has given up. b.mu is held.
 func (w *waiter) finalError(l *lease) *backend.QuorumError {
 	b, err := l.backend, w.verdictError(l)
-	waitedOut := errors.Is(err, backend.ErrNoQuorum) && b.now.Sub(w.began) >= b.cfg.ConnectWait
-	if demotion := b.lastingDemotion(); demotion != nil && (waitedOut || isReplica(err)) {
+	connectWaitOver := errors.Is(err, backend.ErrNoQuorum) && b.now.Sub(w.began) >= b.cfg.ConnectWait
+	if demotion := b.demotionError(); demotion != nil && (connectWaitOver || isReplica(err)) {
 		err.Reasons = []error{demotion}
 	}
 	return err

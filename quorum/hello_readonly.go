@@ -8,14 +8,14 @@ import "example.com/redlock/internal/redis/protocol"
 // right. A look is a hello that changes nothing. It gives the node no vote, but inspections, breaks and releases
 // need none.
 
-// onlyLooks reports whether the backend sends looks. One with best effort need not, because its hellos store nothing.
-func (b *Backend) onlyLooks() bool {
+// onlyInspects reports whether the backend sends looks. One with best effort need not, because its hellos store nothing.
+func (b *Backend) onlyInspects() bool {
 	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.ConfIsCurrent()
 }
 
 // look sends h as a look. It returns false if a real hello must follow, because the reply has shown our
 // configuration, or a caller has asked for a lock meanwhile. b.mu is not held.
-func (p *peer) look(h protocol.Hello) bool {
+func (p *peer) runReadOnlyHello(h protocol.Hello) bool {
 	b := p.backend
 	h.Intent = protocol.IntentReadOnly
 	sent := b.clock.Now()
@@ -26,7 +26,7 @@ func (p *peer) look(h protocol.Hello) bool {
 	if err == nil {
 		err = p.Judge(reply)
 	}
-	if err == nil && !b.onlyLooks() {
+	if err == nil && !b.onlyInspects() {
 		return false
 	}
 	p.endHello(h, sent)
@@ -35,14 +35,14 @@ func (p *peer) look(h protocol.Hello) bool {
 	} else {
 		p.link.Clock.Forget() // the clock is not watched, because a jump would ask for a quarantine
 		p.observeClock(sent, reply, false)
-		p.markLookedAt()
+		p.markInspected()
 	}
 	p.repeatHelloIfDue()
 	return true
 }
 
-// lookIsRecent reports whether the node needs no look for now, although its link is not ready. b.mu is held.
-func (p *peer) lookIsRecent() bool {
+// recentlyInspected reports whether the node needs no look for now, although its link is not ready. b.mu is held.
+func (p *peer) recentlyInspected() bool {
 	b := p.backend
-	return p.lookedAt && p.lastErr == nil && b.onlyLooks() && b.now.Sub(p.hello.lastSent) < refusedBackoff
+	return p.inspected && p.lastErr == nil && b.onlyInspects() && b.now.Sub(p.hello.lastSent) < refusedBackoff
 }
