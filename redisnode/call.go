@@ -172,13 +172,13 @@ func (x *exchange) answered(p *pipe) {
 	case len(x.skipped) > 0:
 		// The same connection is the same process, so the later trailer speaks for both parts.
 		x.keepAnswers()
-		p.sendBehind(x.repetition)
+		p.sendAfterPending(x.retryRequest)
 	default:
-		if x.node.lives.isReused(p.conn.server, x.reply.Life) {
+		if x.node.replIDs.isReused(p.conn.runID, x.reply.Life) {
 			x.reply.Life = ""
 		}
 		if s := x.node.sentinels; s != nil {
-			s.vouchFor(p.conn.address, &x.reply.Trailer)
+			s.annotateTrailer(p.conn.address, &x.reply.Trailer)
 		}
 		x.done(&x.reply, nil)
 	}
@@ -189,17 +189,17 @@ func (x *exchange) keepAnswers() { x.reply.Answers = slices.Clone(x.reply.Answer
 
 func (x *exchange) fail(err error) {
 	failure := callError(err)
-	mayBeMisplaced := failure.Mode != "" || failure.Denied
-	if known := x.node.misplaced.Load(); known != nil && mayBeMisplaced {
+	mayBeWrongMode := failure.Mode != "" || failure.Denied
+	if known := x.node.wrongMode.Load(); known != nil && mayBeWrongMode {
 		failure = callError(known)
 	}
 	failure.Sent = failure.Sent || x.acted
 	x.done(nil, failure)
 }
 
-// repetition returns a request for the operations that were skipped. The requests in flight have
+// retryRequest returns a request for the operations that were skipped. The requests in flight have
 // overtaken them, so a release of what they store is sent once more behind them.
-func (x *exchange) repetition(inFlight []pendingRequest) request {
+func (x *exchange) retryRequest(inFlight []pendingRequest) request {
 	again := *x.call
 	again.Ops = nil
 	for _, i := range x.skipped {

@@ -119,7 +119,7 @@ func TestShortRepliesOfTheScript(t *testing.T) {
 	}
 }
 
-func TestAFrameIsGrantedOnlyIfItsKeyStillStands(t *testing.T) {
+func TestAFrameIsGrantedOnlyIfItsKeyStillExists(t *testing.T) {
 	for replies, want := range map[[2]string]protocol.Code{
 		{"+OK", "+" + idB}:      protocol.Granted,
 		{"+OK", "+" + idA}:      protocol.Stale,
@@ -167,7 +167,7 @@ func TestARepeatedScriptHasItsOwnTrailer(t *testing.T) {
 		done:    func(r *protocol.Reply, _ error) { got = r },
 	}
 	want := &protocol.Reply{Answers: []protocol.Answer{{Code: protocol.Done}}, Trailer: protocol.Trailer{Time: 2, Life: "after"}}
-	x.repetition(nil).(*exchange).done(want, nil)
+	x.retryRequest(nil).(*exchange).done(want, nil)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}

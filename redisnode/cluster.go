@@ -81,9 +81,9 @@ type searchResult struct {
 	err  error
 	// answered is true if the member itself answered.
 	answered bool
-	// metMember is true if a server was found to be of this cluster. stranger, unless nil, names one that was not.
-	metMember bool
-	stranger  error
+	// foundMember is true if a server was found to be of this cluster. stranger, unless nil, names one that was not.
+	foundMember bool
+	foreignErr  error
 }
 
 // find connects to the master of the slot.
@@ -95,11 +95,11 @@ func (s *slot) find(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 	best := s.search(ctx)
-	if best.stranger != nil && !best.metMember && s.startOver(ctx) {
+	if best.foreignErr != nil && !best.foundMember && s.startOver(ctx) {
 		best = s.search(ctx)
 	}
-	if best.conn == nil && best.stranger != nil && !errors.Is(best.err, errOtherCluster) {
-		best.err = fmt.Errorf("%w; %v", best.stranger, best.err)
+	if best.conn == nil && best.foreignErr != nil && !errors.Is(best.err, errOtherCluster) {
+		best.err = fmt.Errorf("%w; %v", best.foreignErr, best.err)
 	}
 	switch {
 	case best.conn != nil:
@@ -156,8 +156,8 @@ func (r searchResult) or(other searchResult) searchResult {
 	if other.conn != nil {
 		other.conn.Close()
 	}
-	r.metMember = r.metMember || other.metMember
-	r.stranger = cmp.Or(r.stranger, other.stranger)
+	r.foundMember = r.foundMember || other.foundMember
+	r.foreignErr = cmp.Or(r.foreignErr, other.foreignErr)
 	return r
 }
 
@@ -179,12 +179,12 @@ func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
 		if !member {
 			conn.Close()
 			r.err = fmt.Errorf("%s %w", address, errOtherCluster)
-			r.stranger = r.err
+			r.foreignErr = r.err
 			return r
 		}
 		r.answered = true
-		r.metMember = true
-		place := view.places[s.number]
+		r.foundMember = true
+		place := view.locations[s.number]
 		if place.here() {
 			r.conn = conn
 			r.view = view

@@ -51,8 +51,8 @@ const (
 	saysAsk     = "-ASK 1000 b:6379"
 )
 
-// madeUpSlot returns a slot of a cluster of the hosts a, b and c, that a has had last.
-func madeUpSlot(t *testing.T, a, b, c string) *slot {
+// fakeSlot returns a slot of a cluster of the hosts a, b and c, that a has had last.
+func fakeSlot(t *testing.T, a, b, c string) *slot {
 	target, err := parseURL("redis+cluster://a,b,c", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -61,19 +61,19 @@ func madeUpSlot(t *testing.T, a, b, c string) *slot {
 	target.dialer = newDialer()
 	target.dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		client, member := net.Pipe()
-		go playMember(member, says[address])
+		go serveAsMember(member, says[address])
 		return client, nil
 	}
 	s := slotsOf(target)[0]
-	s.identity.recordMaster(s.number, madeUpView("a:6379"))
+	s.identity.recordMaster(s.number, fakeView("a:6379"))
 	return s
 }
 
-func madeUpView(address string) *clusterView {
+func fakeView(address string) *clusterView {
 	return &clusterView{address: address, nodeIDs: map[string]bool{"id": true}}
 }
 
-func playMember(conn net.Conn, says string) {
+func serveAsMember(conn net.Conn, says string) {
 	if says == saysNothing {
 		io.Copy(io.Discard, conn)
 		return
@@ -110,7 +110,7 @@ func TestSearchForAMaster(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				got := foundBy(t, madeUpSlot(t, tt.a, tt.b, tt.c))
+				got := foundBy(t, fakeSlot(t, tt.a, tt.b, tt.c))
 				if took := time.Since(began); !strings.HasPrefix(got, tt.want) || took > tt.within {
 					t.Errorf("got %q after %v, want %q within %v", got, took, tt.want, tt.within)
 				}
@@ -130,7 +130,7 @@ func foundBy(t *testing.T, s *slot) string {
 
 // TestADialFunctionThatSpeaksTLSItself fails with errors of TLS, although the URL has none.
 func TestADialFunctionThatSpeaksTLSItself(t *testing.T) {
-	s := madeUpSlot(t, saysNothing, saysNothing, saysNothing)
+	s := fakeSlot(t, saysNothing, saysNothing, saysNothing)
 	s.target.dial = func(context.Context, string, string) (net.Conn, error) {
 		return nil, x509.HostnameError{Certificate: &x509.Certificate{}, Host: "a"}
 	}
@@ -143,15 +143,15 @@ func TestADialFunctionThatSpeaksTLSItself(t *testing.T) {
 // The URL names a master by its host, and MOVED by its IP address. Two searches may end at either.
 func TestASubscriptionEndsNoConnectionForCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := madeUpSlot(t, saysAbsent, saysAbsent, saysNothing)
+		s := fakeSlot(t, saysAbsent, saysAbsent, saysNothing)
 		c := newConn(s.target)
 		c.route = &route{find: s.find}
 		defer c.Close()
 		if _, err := c.Do(t.Context(), "PING"); err != nil {
 			t.Fatal(err)
 		}
-		s.identity.recordMaster(s.number, madeUpView("b:6379"))
-		subscription, err := c.reach(t.Context())
+		s.identity.recordMaster(s.number, fakeView("b:6379"))
+		subscription, err := c.connectToNode(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,7 +15,7 @@ type clusterIdentity struct {
 	listed     []string // the hosts of the URL
 	bestEffort bool
 	// connections are those of each slot.
-	connections []*servers
+	connections []*connSet
 
 	mu sync.Mutex // guards what follows
 	// latest is the view of the member that was seen last, or nil before the first.
@@ -29,7 +29,7 @@ type clusterIdentity struct {
 func (id *clusterIdentity) admit(slot int, view, referrer *clusterView) bool {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	if id.latest != nil && !id.recognises(view) && !id.presumes(slot, view, referrer) {
+	if id.latest != nil && !id.recognises(view) && !id.isLikelyMember(slot, view, referrer) {
 		return false
 	}
 	if !view.isBlank() {
@@ -48,8 +48,8 @@ func (id *clusterIdentity) recognises(view *clusterView) bool {
 	return id.latest.sameCluster(view)
 }
 
-// presumes reports whether a server passes for a member where there are no node ids to compare. id.mu is held.
-func (id *clusterIdentity) presumes(slot int, view, referrer *clusterView) bool {
+// isLikelyMember reports whether a server passes for a member where there are no node ids to compare. id.mu is held.
+func (id *clusterIdentity) isLikelyMember(slot int, view, referrer *clusterView) bool {
 	switch {
 	case view.nodeIDs != nil && id.latest.nodeIDs != nil:
 		return false

@@ -56,7 +56,7 @@ func (c *cluster) survey(ctx context.Context, need int) error {
 	}
 	// Only node ids show that two views are of different clusters.
 	mayBeOne := slices.ContainsFunc(views, func(v *clusterView) bool { return v.nodeIDs == nil })
-	switch view, count := commonest(views); {
+	switch view, count := mostCommonCluster(views); {
 	case count >= need && (mayBeOne || count >= client.Majority(len(views))):
 		c.identity.adopt(view)
 		err = nil
@@ -81,7 +81,7 @@ func (c *cluster) askHosts(ctx context.Context, need int) ([]*clusterView, error
 	}
 	var views []*clusterView
 	var failure searchResult
-	var patience <-chan time.Time
+	var grace <-chan time.Time
 	for range hosts {
 		select {
 		case r := <-results:
@@ -90,16 +90,16 @@ func (c *cluster) askHosts(ctx context.Context, need int) ([]*clusterView, error
 				continue
 			}
 			views = append(views, r.view)
-		case <-patience:
+		case <-grace:
 			return views, failure.err
 		}
-		switch _, count := commonest(views); {
+		switch _, count := mostCommonCluster(views); {
 		case count >= client.Majority(len(hosts)):
 			return views, failure.err
 		case count >= max(2, need, client.Majority(len(views))):
-			patience = time.After(nextMemberAfter)
+			grace = time.After(nextMemberAfter)
 		default:
-			patience = nil
+			grace = nil
 		}
 	}
 	return views, failure.err
@@ -118,8 +118,8 @@ func (c *cluster) askHost(ctx context.Context, host string) searchResult {
 	return searchResult{view: view}
 }
 
-// commonest returns a view of the cluster that most views are of, and how many are.
-func commonest(views []*clusterView) (view *clusterView, count int) {
+// mostCommonCluster returns a view of the cluster that most views are of, and how many are.
+func mostCommonCluster(views []*clusterView) (view *clusterView, count int) {
 	for _, v := range views {
 		same := 0
 		for _, other := range views {

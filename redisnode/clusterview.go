@@ -18,19 +18,19 @@ type clusterView struct {
 	// nodeIDs has the ids of the masters and their replicas. It is nil if the server does not tell
 	// them, and empty if the server has joined no cluster yet.
 	nodeIDs map[string]bool
-	// places has the slots of the URL.
-	places map[int]slotPlace
+	// locations has the slots of the URL.
+	locations map[int]slotLocation
 }
 
-// slotPlace is a server's answer to a question for a key of one slot.
-type slotPlace struct {
+// slotLocation is a server's answer to a question for a key of one slot.
+type slotLocation struct {
 	refusal serverError // empty if there was none
 	movedTo string      // empty unless the refusal names the master
 }
 
 // here reports whether the server is the slot's master. One whose slot is being moved out says ASK.
 // That is never followed: the node has an outage until the move is over.
-func (p slotPlace) here() bool {
+func (p slotLocation) here() bool {
 	return p.refusal == "" || strings.HasPrefix(string(p.refusal), "ASK ")
 }
 
@@ -64,20 +64,20 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 	}
 	// CLUSTERDOWN comes first if the slot of the first key has no master.
 	sharded := containsAny(fmt.Sprint(replies[len(keys)+1:]), []string{"CROSSSLOT ", "CLUSTERDOWN "})
-	view := &clusterView{address: conn.address, runID: conn.server, nodeIDs: decodeNodeIDs(replies[len(keys)]), places: make(map[int]slotPlace)}
+	view := &clusterView{address: conn.address, runID: conn.runID, nodeIDs: decodeNodeIDs(replies[len(keys)]), locations: make(map[int]slotLocation)}
 	for i, number := range c.target.slots {
 		refusal, refused := replies[i].(serverError)
 		master, _ := movedTo(refusal, conn.address)
-		place := slotPlace{refusal, master}
+		place := slotLocation{refusal, master}
 		switch {
 		case refused && isUnknown(refusal):
-			return nil, misplaced("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, c.target.tls != nil))
+			return nil, wrongModeError("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, c.target.tls != nil))
 		case !place.here() && !isWrongServer(refusal):
 			return nil, refusal
 		case !refused && !sharded:
-			return nil, misplaced("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(serverURL, c.target.paste(serverURL, conn.address)))
+			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(serverURL, c.target.paste(serverURL, conn.address)))
 		}
-		view.places[number] = place
+		view.locations[number] = place
 	}
 	return view, nil
 }
@@ -159,8 +159,8 @@ func (v *clusterView) sameCluster(other *clusterView) bool {
 		}
 		return false
 	}
-	for number, place := range v.places {
-		if place.movedTo != "" && place.movedTo == other.places[number].movedTo {
+	for number, place := range v.locations {
+		if place.movedTo != "" && place.movedTo == other.locations[number].movedTo {
 			return true
 		}
 	}
@@ -170,8 +170,8 @@ func (v *clusterView) sameCluster(other *clusterView) bool {
 // describes reports whether other has exactly the slots that v sends there, and v has the rest.
 // The masters of a cluster of one or two shards share no redirect, so without node ids that has to do.
 func (v *clusterView) describes(other *clusterView) bool {
-	for number, place := range v.places {
-		theirs := other.places[number]
+	for number, place := range v.locations {
+		theirs := other.locations[number]
 		sentThere := place.movedTo == other.address && theirs.here()
 		sentBack := place.here() && theirs.movedTo != ""
 		if !sentThere && !sentBack {
@@ -183,19 +183,19 @@ func (v *clusterView) describes(other *clusterView) bool {
 
 // masterOf returns the address of a slot's master, or is empty.
 func (v *clusterView) masterOf(slot int) string {
-	if v.places[slot].here() {
+	if v.locations[slot].here() {
 		return v.address
 	}
-	return v.places[slot].movedTo
+	return v.locations[slot].movedTo
 }
 
 // isSpread reports whether each slot has a master of its own. Any two members then share a redirect.
 func (v *clusterView) isSpread() bool {
 	masters := make(map[string]bool)
-	for number := range v.places {
+	for number := range v.locations {
 		masters[v.masterOf(number)] = true
 	}
-	return len(masters) == len(v.places) && !masters[""]
+	return len(masters) == len(v.locations) && !masters[""]
 }
 
 // isBlank reports whether the server has joined no cluster yet.

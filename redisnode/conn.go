@@ -13,9 +13,9 @@ import (
 type reconn struct {
 	target target
 	// route finds the server. It is nil for one at the target's address.
-	route *route
-	life  context.Context
-	end   context.CancelCauseFunc
+	route    *route
+	lifetime context.Context
+	cancel   context.CancelCauseFunc
 
 	mu           sync.Mutex    // guards what follows, up to awaitingDial
 	pipe         *pipe         // the newest, nil before the first use
@@ -23,7 +23,7 @@ type reconn struct {
 	dialing      bool          // the next connection is being made
 	awaitingDial []request     // the requests that wait for it
 	goroutines   sync.WaitGroup
-	servers      servers
+	conns        connSet
 
 	// unusedKey is a key of the last hello's namespace that never exists. It is nil for a sentinel.
 	unusedKey    atomic.Pointer[string]
@@ -32,8 +32,8 @@ type reconn struct {
 }
 
 func newConn(t target) *reconn {
-	c := &reconn{target: t, servers: servers{live: make(map[*connection]bool)}}
-	c.life, c.end = context.WithCancelCause(context.Background())
+	c := &reconn{target: t, conns: connSet{live: make(map[*connection]bool)}}
+	c.lifetime, c.cancel = context.WithCancelCause(context.Background())
 	return c
 }
 
@@ -41,7 +41,7 @@ func newConn(t target) *reconn {
 // while a dial is in progress share that dial.
 func (c *reconn) send(r request) {
 	c.mu.Lock()
-	if c.life.Err() != nil {
+	if c.lifetime.Err() != nil {
 		c.mu.Unlock()
 		r.fail(notSent(errClosed))
 		return
@@ -129,20 +129,20 @@ func (c *reconn) withdraw(r request) bool {
 
 // open connects, and returns when that connection has ended.
 func (c *reconn) open() {
-	conn, err := c.reach(c.life)
+	conn, err := c.connectToNode(c.lifetime)
 	if err != nil {
 		for _, r := range c.dialed(nil) {
 			r.fail(notSent(err))
 		}
 		return
 	}
-	defer c.servers.leave(conn)
+	defer c.conns.remove(conn)
 	p := newPipe(conn)
 	p.overdue = func(answers int64) { c.replaceIfDropped(p, answers) }
-	forget := context.AfterFunc(conn.life, func() { p.end(context.Cause(conn.life)) })
+	forget := context.AfterFunc(conn.lifetime, func() { p.end(context.Cause(conn.lifetime)) })
 	defer forget()
 	if c.route != nil {
-		c.settle(conn)
+		c.useForCommands(conn)
 	}
 	c.dialed(p)
 	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
@@ -152,8 +152,8 @@ func (c *reconn) open() {
 	}
 	// A subscription would notice a dropped connection late, and a demoted master never. Without a run_id
 	// the next connection cannot tell whether the address leads elsewhere by then.
-	if err == errWrongServer || err == errDropped || conn.server == "" {
-		c.servers.endAll(errWrongServer)
+	if err == errWrongServer || err == errDropped || conn.runID == "" {
+		c.conns.endAll(errWrongServer)
 	}
 }
 
@@ -175,7 +175,7 @@ func (c *reconn) dialed(p *pipe) []request {
 // Close implements Conn.
 func (c *reconn) Close() error {
 	c.mu.Lock()
-	c.end(errClosed)
+	c.cancel(errClosed)
 	c.mu.Unlock()
 	c.goroutines.Wait()
 	return nil
@@ -183,16 +183,16 @@ func (c *reconn) Close() error {
 
 // track registers a task that makes connections of its own. Close waits until the task calls end.
 // life ends with ctx, and when c is closed.
-func (c *reconn) track(ctx context.Context) (life context.Context, end func(), err error) {
+func (c *reconn) track(ctx context.Context) (taskCtx context.Context, end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.life.Err() != nil {
+	if c.lifetime.Err() != nil {
 		return nil, nil, notSent(errClosed)
 	}
 	c.goroutines.Add(1)
-	life, cancel := context.WithCancel(c.life)
+	taskCtx, cancel := context.WithCancel(c.lifetime)
 	stop := context.AfterFunc(ctx, cancel)
-	return life, func() {
+	return taskCtx, func() {
 		stop()
 		cancel()
 		c.goroutines.Done()

@@ -34,7 +34,7 @@ func TestConnectionEndedWhileIdle(t *testing.T) {
 }
 
 // A server that is busy with a script does not tell its run_id: that makes it no other one.
-func TestServerThatDoesNotAlwaysTellWhoItIs(t *testing.T) {
+func TestAMissingRunIDIsNotADifferentServer(t *testing.T) {
 	var connections atomic.Int64
 	c := serve(t, func(conn net.Conn) {
 		info := "+run_id:a\r\n"
@@ -72,15 +72,15 @@ func TestASurveyNeedsAllItsConnections(t *testing.T) {
 			answer(conn, func([]any) string { return "+run_id:a\r\n" })
 		}
 	})
-	c.servers.set(true)
-	if err := c.checkOneServer(t.Context()); err == nil || !c.servers.differ() {
+	c.conns.setSeveralServers(true)
+	if err := c.checkOneServer(t.Context()); err == nil || !c.conns.hasSeveralServers() {
 		t.Errorf("the address counts as one server: %v", err)
 	}
 }
 
 // Commands that wait for a connection leave in the order in which they were begun, without
 // those that nobody waits for any more.
-func TestOrderBehindADial(t *testing.T) {
+func TestCommandsKeepTheirOrderDuringADial(t *testing.T) {
 	const commands = 20
 	begun := make(chan struct{})
 	var got []any
@@ -141,7 +141,7 @@ func TestEndOfAFullConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	stuck.full = true
-	go newPipe(&connection{Conn: secure}).end(errQuiet)
+	go newPipe(&connection{Conn: secure}).end(errNoAnswer)
 	select {
 	case <-ended:
 	case <-time.After(2 * time.Second):

@@ -23,12 +23,12 @@ type connection struct {
 	net.Conn
 	r       *bufio.Reader // reads from the server
 	address string        // that was dialled
-	server  string        // its run_id, empty if the server does not report it
+	runID   string        // its run_id, empty if the server does not report it
 	// target makes another connection like this one.
 	target    target
 	loginTook time.Duration
-	life      context.Context
-	end       context.CancelCauseFunc // says why
+	lifetime  context.Context
+	cancel    context.CancelCauseFunc // says why
 }
 
 // Close ends the connection at once. TLS would say goodbye first, and wait for seconds where
@@ -70,13 +70,13 @@ func (t target) withCredentials(ctx context.Context) (target, error) {
 	defer cancel()
 	t.user, t.password, err = t.credentials(ctx)
 	if err != nil {
-		return t, outage(fmt.Errorf("redisnode: credentials: %w", err))
+		return t, outageError(fmt.Errorf("redisnode: credentials: %w", err))
 	}
 	return t, nil
 }
 
-// outage keeps the error of a user's function from being read as a server's refusal, whatever it says.
-func outage(err error) error { return &protocol.CallError{Err: err} }
+// outageError keeps the error of a user's function from being read as a server's refusal, whatever it says.
+func outageError(err error) error { return &protocol.CallError{Err: err} }
 
 // roundTrip sends commands on a connection that nobody else uses yet. With an error it returns the
 // replies that came before it.

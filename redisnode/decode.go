@@ -23,7 +23,7 @@ type decoder struct {
 	wrongServer bool
 	left        int // how many bytes of memory the replies to the request may still take
 	// These are of the last trailer. The next one mostly has the same.
-	guard, life, evicted string
+	guard, replID, evicted string
 	// lent is the memory of the last call's answers.
 	lent []protocol.Answer
 }
@@ -108,7 +108,7 @@ func (d *decoder) textUpTo(limit int) (text []byte, skipped bool, err error) {
 	n, err := strconv.Atoi(string(text))
 	switch {
 	case kind != '$' || err != nil || n < -1:
-		d.broken = noRedis(kind, text)
+		d.broken = notRedisError(kind, text)
 	case n > limit:
 		_, d.broken = d.r.Discard(n + len("\r\n"))
 		return nil, true, nil
@@ -184,13 +184,13 @@ func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call, splitInfo bool)
 		if c.Evictions && i == 0 {
 			t.Evicted = reuse(&d.evicted, evictedKeys(text))
 		}
-		if life := masterLife(text); life != nil {
-			t.Life = reuse(&d.life, life)
+		if replID := masterReplID(text); replID != nil {
+			t.Life = reuse(&d.replID, replID)
 		}
 	}
 	if c.Durable {
 		text, refusals[4] = d.text()
-		if !writesLog(text) {
+		if !aofEnabled(text) {
 			t.Life = ""
 		}
 	}
@@ -215,9 +215,9 @@ var (
 	infoWithStats   = []string{"INFO", "replication", "stats"}
 	infoPersistence = []string{"INFO", "persistence"}
 
-	lifeOnly          = [][]string{infoReplication}
-	lifeAndEvictions  = [][]string{infoWithStats}
-	evictionsThenLife = [][]string{{"INFO", "stats"}, infoReplication}
+	replIDOnly          = [][]string{infoReplication}
+	replIDAndEvictions  = [][]string{infoWithStats}
+	evictionsThenReplID = [][]string{{"INFO", "stats"}, infoReplication}
 )
 
 // infoIdentity returns the commands that show whether the node has restarted, been promoted or evicted
@@ -227,11 +227,11 @@ func infoIdentity(c *protocol.Call, split bool) [][]string {
 	case c.BestEffort:
 		return nil
 	case !c.Evictions:
-		return lifeOnly
+		return replIDOnly
 	case split:
-		return evictionsThenLife
+		return evictionsThenReplID
 	}
-	return lifeAndEvictions
+	return replIDAndEvictions
 }
 
 func evictedKeys(info []byte) []byte { return infoField(info, "\nevicted_keys:") }
@@ -243,13 +243,13 @@ func infoField(info []byte, head string) []byte {
 	return value
 }
 
-// masterLife finds master_replid in the reply to infoReplication. A replica has no life of its own.
-func masterLife(info []byte) []byte {
+// masterReplID finds master_replid in the reply to infoReplication. A replica has no life of its own.
+func masterReplID(info []byte) []byte {
 	if !bytes.Contains(info, []byte("\nrole:master\r")) {
 		return nil
 	}
 	return infoField(info, "\nmaster_replid:")
 }
 
-// writesLog reads the reply to infoPersistence.
-func writesLog(info []byte) bool { return bytes.Contains(info, []byte("\naof_enabled:1")) }
+// aofEnabled reads the reply to infoPersistence.
+func aofEnabled(info []byte) bool { return bytes.Contains(info, []byte("\naof_enabled:1")) }

@@ -31,14 +31,14 @@ type dialer struct {
 	mu sync.Mutex // guards what follows
 	// took has, by address, how long the last successful dial took. It is 0 if dials have only timed out.
 	took map[string]time.Duration
-	// overtime cancels, by address, the one dial that continues past its limit to find out how long it needs.
-	overtime map[string]context.CancelFunc
+	// overdue cancels, by address, the one dial that continues past its limit to find out how long it needs.
+	overdue map[string]context.CancelFunc
 }
 
 func newDialer() *dialer {
 	return &dialer{
 		tcp:  netdial.Dialer{Timeout: minDialLimit},
-		took: make(map[string]time.Duration), overtime: make(map[string]context.CancelFunc),
+		took: make(map[string]time.Duration), overdue: make(map[string]context.CancelFunc),
 	}
 }
 
@@ -100,9 +100,9 @@ func (d *dialer) abandon(address string, cancel context.CancelFunc, ended <-chan
 	if _, known := d.took[address]; !known {
 		d.took[address] = 0
 	}
-	continues := d.overtime[address] == nil
+	continues := d.overdue[address] == nil
 	if continues {
-		d.overtime[address] = cancel
+		d.overdue[address] = cancel
 	} else {
 		cancel()
 	}
@@ -113,16 +113,16 @@ func (d *dialer) abandon(address string, cancel context.CancelFunc, ended <-chan
 		if continues {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			delete(d.overtime, address)
+			delete(d.overdue, address)
 		}
 	}()
 }
 
-// endOvertime cancels the dials that no caller waits for.
-func (d *dialer) endOvertime() {
+// cancelOverdue cancels the dials that no caller waits for.
+func (d *dialer) cancelOverdue() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, cancel := range d.overtime {
+	for _, cancel := range d.overdue {
 		cancel()
 	}
 }
@@ -188,7 +188,7 @@ func (t target) dialOnce(ctx context.Context) (net.Conn, error) {
 	}
 	conn, err := t.dial(ctx, t.network, t.address)
 	if err != nil {
-		return nil, outage(err)
+		return nil, outageError(err)
 	}
 	return conn, nil
 }

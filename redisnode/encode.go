@@ -31,7 +31,7 @@ type layout struct {
 }
 
 // affixes surround the name of a lock in a key.
-type affixes struct{ before, behind string }
+type affixes struct{ prefix, suffix string }
 
 func (l *layout) use(k protocol.Keyspace) {
 	if l.of == k && l.guard != "" {
@@ -57,19 +57,19 @@ func (e *encoder) word(text string) {
 	e.out = appendBulk(e.out, text)
 }
 
-// built writes an argument that was put together in e.scratch.
-func (e *encoder) built(text []byte) {
+// scratchWord writes an argument that was put together in e.scratch.
+func (e *encoder) scratchWord(text []byte) {
 	e.words++
 	e.out = appendBulk(e.out, text)
 	e.scratch = text[:0]
 }
 
-func (e *encoder) number(n int64) { e.built(strconv.AppendInt(e.scratch, n, 10)) }
+func (e *encoder) number(n int64) { e.scratchWord(strconv.AppendInt(e.scratch, n, 10)) }
 
 func (e *encoder) shard(op *protocol.Op) { e.number(int64(protocol.Shard(op.Name))) }
 
 func (e *encoder) key(a affixes, name string) {
-	e.built(append(append(append(e.scratch, a.before...), name...), a.behind...))
+	e.scratchWord(append(append(append(e.scratch, a.prefix...), name...), a.suffix...))
 }
 
 // lease writes the value of an exclusive lease.
@@ -78,7 +78,7 @@ func (e *encoder) lease(id string, op *protocol.Op) {
 	if op.Owner != "" {
 		value = append(append(value, ' '), op.Owner...)
 	}
-	e.built(value)
+	e.scratchWord(value)
 }
 
 func (e *encoder) trailer(c *protocol.Call, splitInfo bool) {
@@ -98,8 +98,8 @@ type scriptRun struct {
 	mode evalMode
 	// merged lets it read several leases with one command.
 	merged bool
-	// trailed makes it also read the clock and the guard.
-	trailed bool
+	// withTrailer makes it also read the clock and the guard.
+	withTrailer bool
 }
 
 // What a run says about the keys of its leases, as in scripts/constants.lua.
@@ -124,10 +124,10 @@ func (e *encoder) run(how scriptRun, c *protocol.Call, ops []protocol.Op) {
 	for i := range ops {
 		letters = append(letters, letter(&ops[i]))
 	}
-	if how.trailed {
+	if how.withTrailer {
 		letters = append(letters, opTrailer)
 	}
-	e.built(letters)
+	e.scratchWord(letters)
 	e.word(c.Guard)
 	e.number(c.MaxTTL)
 	switch {

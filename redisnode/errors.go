@@ -59,16 +59,16 @@ func callError(err error) *protocol.CallError {
 		return new(*known)
 	}
 	text := err.Error()
-	e := &protocol.CallError{Err: adviseLogin(withoutAdvice(err)), Denied: isDenied(text)}
+	e := &protocol.CallError{Err: adviseLogin(shortenError(err)), Denied: isDenied(text)}
 	if isUnknown(err) {
-		e = unsupported("a command that locks need", err)
+		e = unsupportedError("a command that locks need", err)
 		e.Denied = true // no retry would help
 	}
 	if containsAny(text, clusterTexts) {
 		e.Mode = "cluster"
 	}
 	e.Busy = containsAny(text, refusedCodes)
-	e.Several = errors.Is(err, errSeveral)
+	e.Several = errors.Is(err, errSeveralServers)
 	var op *net.OpError
 	dial := errors.As(err, &op) && op.Op == "dial"
 	e.Sent = !(e.Denied || dial || errors.Is(err, ErrNotSent) || e.Busy)
@@ -88,8 +88,8 @@ func concernsServer(refusal error) bool {
 	return code == "NOAUTH" || slices.Contains(refusedCodes, code+" ")
 }
 
-// withoutAdvice is firstSentence for an error.
-func withoutAdvice(err error) error {
+// shortenError is firstSentence for an error.
+func shortenError(err error) error {
 	if text := firstSentence(err.Error()); text != err.Error() {
 		return errors.New(text)
 	}

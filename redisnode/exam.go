@@ -30,7 +30,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	}
 	if !e.SettingsOnly {
 		err := n.checkOneServer(ctx)
-		r.Several = errors.Is(err, errSeveral)
+		r.Several = errors.Is(err, errSeveralServers)
 		if err != nil && !r.Several {
 			r.Unsurveyed = err.Error()
 		}
@@ -63,7 +63,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.Address = c.address()
 		r.Unverified = c.unverified()
 	}
-	return r, callErrorOf(ctx)
+	return r, contextError(ctx)
 }
 
 // settings returns those that checks look at, or nil if the server does not tell them.
@@ -117,8 +117,8 @@ func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamR
 	}
 }
 
-// callErrorOf is the error of an exam that ran out of time.
-func callErrorOf(ctx context.Context) error {
+// contextError is the error of an exam that ran out of time.
+func contextError(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return callError(ctx.Err())
 	}
@@ -128,7 +128,7 @@ func callErrorOf(ctx context.Context) error {
 // denialOf reads whether err means that a command may not be run. A login that
 // is refused is none, and neither is a refusal by the sentinels: each has its own remedy.
 func denialOf(command string, err error) (protocol.Denial, bool) {
-	_, hasRemedy := errors.AsType[*advised](err)
+	_, hasRemedy := errors.AsType[*remedyError](err)
 	if err == nil || hasRemedy || !isRefusal(err) {
 		return protocol.Denial{}, false
 	}

@@ -82,9 +82,9 @@ func TestExamine(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsAsked: a hello is refused for want of any command that the scripts
+// TestEveryCommandIsProbed: a hello is refused for want of any command that the scripts
 // run, or that hears of a turn, and an exam names each.
-func TestEveryCommandIsAsked(t *testing.T) {
+func TestEveryCommandIsProbed(t *testing.T) {
 	runs := map[string]bool{"SUBSCRIBE": true}
 	files, _ := scripts.ReadDir("scripts")
 	for _, file := range files {
@@ -114,7 +114,7 @@ func TestEveryCommandIsAsked(t *testing.T) {
 	}
 }
 
-func TestExamineWhereNobodyIsLetIn(t *testing.T) {
+func TestExamineStopsAtARefusedLogin(t *testing.T) {
 	c := &answeringConn{replies: map[string]any{"INFO": errors.New("NOAUTH Authentication required.")}}
 	_, err := New(c, "a").Examine(t.Context(), protocol.Exam{})
 	var call *protocol.CallError

@@ -126,7 +126,7 @@ func (f *frameReader) read() {
 
 	for i := range f.answers {
 		flags, err := f.number()
-		if f.stands(i) {
+		if f.isIntact(i) {
 			setFlags(&f.answers[i], flags&(flagQueued|flagKept))
 		}
 		f.fail(i, err)
@@ -156,7 +156,7 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 	// are no votes, and the caller makes another round.
 	f.stopsMerging = true
 	for i := range f.answers {
-		if f.stands(i) {
+		if f.isIntact(i) {
 			f.answers[i] = protocol.Answer{Code: protocol.NoGuard}
 		}
 	}
@@ -164,7 +164,7 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 
 func (f *frameReader) readCounter(frame int) {
 	score, err := f.text()
-	if score != nil && f.stands(frame) {
+	if score != nil && f.isIntact(frame) {
 		f.answers[frame].Counter, err = parseCounter(score)
 	}
 	f.fail(frame, err)
@@ -183,15 +183,15 @@ func (f *frameReader) readHolder(frame int) {
 	}
 }
 
-// stands reports whether no command of a frame has failed so far.
-func (f *frameReader) stands(frame int) bool {
+// isIntact reports whether no command of a frame has failed so far.
+func (f *frameReader) isIntact(frame int) bool {
 	code := f.answers[frame].Code
 	return code != protocol.Failed && code != protocol.NoGuard
 }
 
 // fail makes err the answer of a frame, unless err is nil or not the frame's first error.
 func (f *frameReader) fail(frame int, err error) {
-	if err == nil || !f.stands(frame) {
+	if err == nil || !f.isIntact(frame) {
 		return
 	}
 	f.answers[frame] = failedAnswer(err.Error())

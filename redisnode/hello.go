@@ -55,7 +55,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	if err != nil {
 		return r, err
 	}
-	n.misplaced.Store(nil)
+	n.wrongMode.Store(nil)
 	r.Placement = n.placement()
 	r.Tag = store.keys.Tag
 	r.WriteRefusal = store.writeRefusal
@@ -80,7 +80,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 	case ours && c.target.bestEffort && !h.BestEffort:
 		return &protocol.CallError{Misplaced: errOnlyBestEffort.Error(), Err: errOnlyBestEffort}
 	case n.sentinels != nil:
-		n.sentinels.keepUpWith(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
+		n.sentinels.adjustPollInterval(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
 	case h.Intent == protocol.IntentDeclareNew:
 		if err := n.checkOneServer(ctx); err != nil {
 			return n.explainMode(ctx, callError(notSent(err)))

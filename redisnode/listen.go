@@ -44,22 +44,22 @@ func (n *Node) noteSubscribeError(err error) bool {
 
 // Listen implements Conn.
 func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got func(message string)) error {
-	life, end, err := c.track(ctx)
+	taskCtx, end, err := c.track(ctx)
 	if err != nil {
 		return err
 	}
 	defer end()
-	conn, err := c.reach(life)
+	conn, err := c.connectToNode(taskCtx)
 	if err != nil {
 		err = notSent(err) // a refused login says nothing about SUBSCRIBE
 	} else {
-		defer c.servers.leave(conn)
-		hungUp := context.AfterFunc(conn.life, func() { conn.Close() })
+		defer c.conns.remove(conn)
+		hungUp := context.AfterFunc(conn.lifetime, func() { conn.Close() })
 		defer hungUp()
 		err = conn.receive(channel, ready, got)
 		conn.Close()
-		if conn.life.Err() != nil {
-			err = context.Cause(conn.life)
+		if conn.lifetime.Err() != nil {
+			err = context.Cause(conn.lifetime)
 		}
 	}
 	if ctx.Err() != nil {

@@ -235,7 +235,7 @@ func TestLoanOfAConnectionThatEndsDuringACall(t *testing.T) {
 	}{
 		"Close":      {func(p *lentPipe) { p.end(errClosed) }, errClosed, 0},
 		"hang-up":    {func(p *lentPipe) { p.wire.Close() }, io.EOF, 0},
-		"silence":    {func(*lentPipe) {}, errQuiet, 3 * silenceTimeout},
+		"silence":    {func(*lentPipe) {}, errNoAnswer, 3 * silenceTimeout},
 		"bad number": {func(p *lentPipe) { p.deliver(p.seal("+OK\r\n:x\r\n")) }, errNoRedis, 0},
 		"bad length": {func(p *lentPipe) { p.deliver(p.seal("$x\r\n")) }, errNoRedis, 0},
 	} {

@@ -52,7 +52,7 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 				return t.explainRefusal(commands[i][0], withoutArguments(reply))
 			}
 		case string:
-			c.server = infoFields(reply)["run_id"]
+			c.runID = infoFields(reply)["run_id"]
 		}
 	}
 	return err
@@ -73,10 +73,10 @@ func (t target) explainRefusal(command string, refusal serverError) error {
 		return refusal
 	case command == "AUTH":
 		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)
-		return &protocol.CallError{Denied: true, Err: &advised{remedy: correctPassword, err: err}}
+		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: correctPassword, err: err}}
 	}
 	text := fmt.Sprintf("the server has no database %d (%s), so correct that number in the URL, or leave it out", t.db, refusal)
-	return &protocol.CallError{Misplaced: text, Err: &advised{text: text, remedy: "use a database that the server has: many services have only 0", err: refusal}}
+	return &protocol.CallError{Misplaced: text, Err: &remedyError{text: text, remedy: "use a database that the server has: many services have only 0", err: refusal}}
 }
 
 // withoutArguments cuts off what a server quotes of a command that it does not know: that may be a password.

@@ -37,9 +37,9 @@ type Node struct {
 	conn  Conn
 	relay relay // carries the calls if conn is not our own
 	features
-	lives lifeWatch
-	// misplaced is why the server does not fit the URL, if the last hello has found that.
-	misplaced atomic.Pointer[protocol.CallError]
+	replIDs replIDCheck
+	// wrongMode is why the server does not fit the URL, if the last hello has found that.
+	wrongMode atomic.Pointer[protocol.CallError]
 	// slot or sentinels finds the server, unless that is at an address.
 	slot      *slot
 	sentinels *sentinels
@@ -99,13 +99,13 @@ var (
 // Line returns the queue of a lock.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
-	return ask(ctx, n, waitersScript, encodeQueue(l), decodeQueue)
+	return runQuery(ctx, n, waitersScript, encodeQueue(l), decodeQueue)
 }
 
-// ask runs a script and reads its reply. An error is a *protocol.CallError.
-func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode func(any) (T, error)) (T, error) {
+// runQuery runs a script and reads its reply. An error is a *protocol.CallError.
+func runQuery[T any](ctx context.Context, n *Node, s *script, args []string, decode func(any) (T, error)) (T, error) {
 	var none T
-	reply, err := n.run(ctx, s, args)
+	reply, err := n.runScript(ctx, s, args)
 	if err != nil {
 		return none, n.explainMode(ctx, callError(err))
 	}
@@ -121,7 +121,7 @@ func ask[T any](ctx context.Context, n *Node, s *script, args []string, decode f
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	s.Keys = n.keyspace(s.Keys)
 	if s.Kept {
-		return ask(ctx, n, recordsScript, encodeRecords(s), decodeRecords)
+		return runQuery(ctx, n, recordsScript, encodeRecords(s), decodeRecords)
 	}
 	reply, err := n.conn.Do(ctx, encodeScan(s)...)
 	if err != nil {
@@ -129,7 +129,7 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	}
 	keys, next, err := decodeScan(reply)
 	if err == nil && s.Keys.Plain && len(keys) > 0 {
-		reply, err = n.run(ctx, leasesScript, encodeLeases(keys))
+		reply, err = n.runScript(ctx, leasesScript, encodeLeases(keys))
 		if err != nil {
 			return protocol.ScanReply{}, callError(err)
 		}
@@ -150,7 +150,7 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 // Close closes the connection. Calls in flight fail.
 func (n *Node) Close() error {
 	if c, ours := n.conn.(*reconn); ours {
-		defer c.target.dialer.endOvertime()
+		defer c.target.dialer.cancelOverdue()
 	}
 	if n.sentinels != nil {
 		defer n.sentinels.close()

@@ -249,11 +249,11 @@ func TestClosedNodeDoesNotConnect(t *testing.T) {
 	}
 }
 
-// curtConn ends a subscription without a reason.
-type curtConn struct{ Conn }
+// noReasonConn ends a subscription without a reason.
+type noReasonConn struct{ Conn }
 
-func (curtConn) Listen(context.Context, string, func(), func(string)) error { return nil }
+func (noReasonConn) Listen(context.Context, string, func(), func(string)) error { return nil }
 
 func TestListenEndsWithoutAReason(t *testing.T) {
-	wantCallError(t, New(curtConn{}, "n").Listen(t.Context(), keyspace, "c", nil, nil), true, false)
+	wantCallError(t, New(noReasonConn{}, "n").Listen(t.Context(), keyspace, "c", nil, nil), true, false)
 }

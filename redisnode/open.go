@@ -92,7 +92,7 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	for _, s := range slotsOf(t) {
 		c := newConn(t)
 		c.route = &route{find: s.find}
-		s.identity.connections = append(s.identity.connections, &c.servers)
+		s.identity.connections = append(s.identity.connections, &c.conns)
 		n := newNode(c, "slot:"+strconv.Itoa(s.number))
 		n.slot = s
 		nodes = append(nodes, n)
@@ -104,8 +104,8 @@ func openServer(t target) *Node {
 	c := newConn(t)
 	n := newNode(c, t.name)
 	if t.master != "" {
-		n.sentinels = newSentinels(t, &c.servers)
-		c.route = &route{find: n.sentinels.find, replaced: n.sentinels.replaced, beside: n.sentinels.poll, dropped: n.sentinels.reconnect}
+		n.sentinels = newSentinels(t, &c.conns)
+		c.route = &route{find: n.sentinels.find, replaced: n.sentinels.replaced, monitor: n.sentinels.poll, dropped: n.sentinels.reconnect}
 	}
 	return n
 }

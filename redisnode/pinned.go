@@ -9,10 +9,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// pingPatience is how long a server may be silent after a ping before new connections are tried, one
+// pingOverdueAfter is how long a server may be silent after a ping before new connections are tried, one
 // after the other. A holder must not wait for giveUpAfter, because its rivals may find the server back
 // sooner. Nor may it give the connection up, because the server may only be slow.
-const pingPatience = time.Second
+const pingOverdueAfter = time.Second
 
 var errConnectionEnded = errors.New("redisnode: the connection has ended")
 
@@ -28,7 +28,7 @@ func (c *reconn) pin(keys protocol.Keyspace) (protocol.Connection, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pipe == nil {
-		return nil, outage(errConnectionEnded)
+		return nil, outageError(errConnectionEnded)
 	}
 	return pinnedConn{pipe: c.pipe, unusedKey: keys.Nothing()}, nil
 }
@@ -50,7 +50,7 @@ func (c pinnedConn) WasDropped() bool {
 }
 
 // OnClose implements protocol.Connection.
-func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.pipe.conn.life, f) }
+func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.pipe.conn.lifetime, f) }
 
 // Ping implements protocol.Connection. A master that was replaced still answers PING. So this is
 // a write that changes nothing, whose READONLY or MOVED ends the pipe.
@@ -58,7 +58,7 @@ func (c pinnedConn) Ping() {
 	before := c.pipe.answers()
 	ping := &commandBatch{commands: [][]string{{"DEL", c.unusedKey}}, ended: make(chan error, 1)}
 	c.send(ping)
-	for pause := pingPatience; ; pause = client.RedialInterval {
+	for pause := pingOverdueAfter; ; pause = client.RedialInterval {
 		select {
 		case <-ping.ended:
 			return

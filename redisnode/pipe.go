@@ -114,8 +114,8 @@ func (p *pipe) send(r request) bool {
 	return true
 }
 
-// sendBehind sends a request that depends on those in flight. No other one comes between.
-func (p *pipe) sendBehind(build func(inFlight []pendingRequest) request) {
+// sendAfterPending sends a request that depends on those in flight. No other one comes between.
+func (p *pipe) sendAfterPending(build func(inFlight []pendingRequest) request) {
 	p.mu.Lock()
 	p.sendAndUnlock(build(p.pending.all()))
 }
@@ -275,5 +275,5 @@ func (p *pipe) wasReset() bool {
 func (p *pipe) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.err != nil || p.retired || p.conn.life.Err() != nil
+	return p.err != nil || p.retired || p.conn.lifetime.Err() != nil
 }

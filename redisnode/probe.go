@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// nobody is a client that does not exist.
-const nobody = ""
+// probeClientID is a client that does not exist.
+const probeClientID = ""
 
 // probe is a command that locks need, with arguments that change nothing.
 type probe struct {
@@ -62,7 +62,7 @@ func lockProbes(k protocol.Keyspace) []probe {
 		probeOf("ZREM", key, ""),
 	)
 	slices.SortFunc(probes, func(a, b probe) int { return strings.Compare(a.command(), b.command()) }) // as messages list them
-	return append(probes, probeOf("PUBLISH", k.Channel(nobody), ""))
+	return append(probes, probeOf("PUBLISH", k.Channel(probeClientID), ""))
 }
 
 // hsetProbe fails, because HSET has no harmless form. The server looks at the rights first.
@@ -83,7 +83,7 @@ func wordsOf(probes []probe) [][]string {
 func (n *Node) tryListening(ctx context.Context, k protocol.Keyspace) error {
 	ctx, heard := context.WithCancel(ctx)
 	defer heard()
-	return n.conn.Listen(ctx, k.Channel(nobody), heard, func(string) {})
+	return n.conn.Listen(ctx, k.Channel(probeClientID), heard, func(string) {})
 }
 
 // commandCheck finds out whether the server has all commands that locks need, and whether the user may
@@ -122,8 +122,8 @@ func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestE
 	return c
 }
 
-// doBeside is Node.doAll, but sends the plain probes along.
-func (c *commandCheck) doBeside(ctx context.Context, n *Node, commands ...[]string) ([]any, []error) {
+// doWithProbes is Node.doAll, but sends the plain probes along.
+func (c *commandCheck) doWithProbes(ctx context.Context, n *Node, commands ...[]string) ([]any, []error) {
 	own := len(commands)
 	replies, errs := n.doAll(ctx, append(commands, wordsOf(c.plain)...)...)
 	c.plainFailures = make([]string, len(c.plain))
@@ -165,7 +165,7 @@ func writeRefusalOf(failures []string) string {
 
 // result takes the error text of each probe of the script, and returns why the user cannot lock.
 func (c *commandCheck) result(ctx context.Context, failures []string) error {
-	var found shortfall
+	var found failedProbes
 	for i, text := range c.plainFailures {
 		found.add(c.plain[i], "", text)
 	}
@@ -173,13 +173,13 @@ func (c *commandCheck) result(ctx context.Context, failures []string) error {
 		found.add(c.inScript[i], " in scripts", text)
 	}
 	if c.listened == nil {
-		return c.judge(found)
+		return c.errorFor(found)
 	}
 	subscribed, refusal := c.awaitListening()
 	if refusal != nil && !c.bestEffort {
 		found.add(probeOf("SUBSCRIBE"), "", refusal.Error())
 	}
-	err := c.judge(found)
+	err := c.errorFor(found)
 	conclusive := len(c.plain) == 0 || c.plainCommandsWork()
 	if err == nil && c.bestEffort && !subscribed && c.plainCommandsWork() {
 		err = c.node.checkNotSharded(ctx, c.keys)
@@ -191,11 +191,11 @@ func (c *commandCheck) result(ctx context.Context, failures []string) error {
 	return err
 }
 
-// judge turns the failed probes into an error. A server that has run them before does not lose a
+// errorFor turns the failed probes into an error. A server that has run them before does not lose a
 // command, so there an unknown error is an outage, and waiters outlast it.
-func (c *commandCheck) judge(found shortfall) error {
-	if len(found.lacking) > 0 && len(found.denied) == 0 && !found.lacksOnlySubscribe() && c.node.hasPassed.Load() {
-		return outage(fmt.Errorf("redisnode: %s: %s", found.lacking[0], found.said))
+func (c *commandCheck) errorFor(found failedProbes) error {
+	if len(found.missing) > 0 && len(found.denied) == 0 && !found.lacksOnlySubscribe() && c.node.hasPassed.Load() {
+		return outageError(fmt.Errorf("redisnode: %s: %s", found.missing[0], found.firstError))
 	}
 	return found.err()
 }
@@ -218,44 +218,46 @@ func (c *commandCheck) awaitListening() (subscribed bool, refusal error) {
 	}
 }
 
-// shortfall collects the probes that have failed for a lasting reason.
-type shortfall struct {
-	denied, lacking []string
-	// said is the error of the first in lacking.
-	said string
+// failedProbes collects the probes that have failed for a lasting reason.
+type failedProbes struct {
+	denied, missing []string
+	// firstError is the error of the first in lacking.
+	firstError string
 }
 
 // add judges the error text of a probe. An error that it does not know counts as a failure.
-func (s *shortfall) add(p probe, where, text string) {
+func (s *failedProbes) add(p probe, where, text string) {
 	switch {
 	case text == "":
 	case isDenied(text) || strings.Contains(text, "can't publish"): // a denied channel, up to Redis 7.0
 		if !slices.Contains(s.denied, p.command()) {
 			s.denied = append(s.denied, p.command())
 		}
-	case isTemporary(text), slices.Contains(s.lacking, p.String()):
+	case isTemporary(text), slices.Contains(s.missing, p.String()):
 	case p.command() == "HSET" && isWrongArity(text):
 	default:
-		s.lacking = append(s.lacking, p.String()+where)
-		if s.said == "" {
-			s.said = text
+		s.missing = append(s.missing, p.String()+where)
+		if s.firstError == "" {
+			s.firstError = text
 		}
 	}
 }
 
-func (s *shortfall) lacksOnlySubscribe() bool { return slices.Equal(s.lacking, []string{"SUBSCRIBE"}) }
+func (s *failedProbes) lacksOnlySubscribe() bool {
+	return slices.Equal(s.missing, []string{"SUBSCRIBE"})
+}
 
-func (s *shortfall) err() error {
+func (s *failedProbes) err() error {
 	const mostShown = 4
 	switch {
 	case len(s.denied) > 0:
 		return fmt.Errorf("NOPERM user may not run %s on the keys and channels of the namespace", strings.Join(s.denied, ", "))
 	case s.lacksOnlySubscribe():
-		return unsupportedWith(useBestEffort, "SUBSCRIBE", errors.New(s.said))
-	case len(s.lacking) > mostShown:
-		return unsupported(strings.Join(s.lacking[:mostShown], ", ")+" and more", errors.New(s.said))
-	case len(s.lacking) > 0:
-		return unsupported(strings.Join(s.lacking, ", "), errors.New(s.said))
+		return unsupportedErrorWith(useBestEffort, "SUBSCRIBE", errors.New(s.firstError))
+	case len(s.missing) > mostShown:
+		return unsupportedError(strings.Join(s.missing[:mostShown], ", ")+" and more", errors.New(s.firstError))
+	case len(s.missing) > 0:
+		return unsupportedError(strings.Join(s.missing, ", "), errors.New(s.firstError))
 	}
 	return nil
 }

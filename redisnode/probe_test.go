@@ -25,7 +25,7 @@ func (c *slowListener) Listen(ctx context.Context, _ string, ready func(), _ fun
 	return ctx.Err()
 }
 
-func TestASlowRefusalToSubscribeIsNoRightGivenBack(t *testing.T) {
+func TestASlowRefusalOfSubscribeStillFailsTheCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		conn := &slowListener{refusal: errors.New("NOPERM this user has no permissions to run the command")}
 		n := New(conn, "a")

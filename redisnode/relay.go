@@ -136,13 +136,13 @@ func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, er
 	if err != nil {
 		return protocol.Reply{}, notSent(err)
 	}
-	reply, err := ask(ctx, r.node, operations, args, func(reply any) (protocol.Reply, error) { return decodeRelayed(c, reply) })
+	reply, err := runQuery(ctx, r.node, operations, args, func(reply any) (protocol.Reply, error) { return decodeRelayed(c, reply) })
 	if err != nil || !c.Trailed() || c.BestEffort {
 		return reply, err
 	}
 	// The life is read last, so that it speaks for all that went before.
 	if c.Durable {
-		if info, err := r.info(ctx, infoPersistence); !writesLog(info) {
+		if info, err := r.info(ctx, infoPersistence); !aofEnabled(info) {
 			return reply, err
 		}
 	}
@@ -154,7 +154,7 @@ func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, er
 		if i == 0 {
 			reply.Evicted = string(evictedKeys(info))
 		}
-		reply.Life = string(masterLife(info))
+		reply.Life = string(masterReplID(info))
 	}
 	return reply, nil
 }
@@ -176,7 +176,7 @@ func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 func encodeRelayed(c *protocol.Call, merged bool) ([]string, error) {
 	var e encoder
 	e.keys.use(c.Keys)
-	e.run(scriptRun{mode: evalBySHA, merged: merged, trailed: c.Trailed()}, c, c.Ops)
+	e.run(scriptRun{mode: evalBySHA, merged: merged, withTrailer: c.Trailed()}, c, c.Ops)
 	command, err := readReply(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
 	if err != nil {
 		return nil, err

@@ -60,7 +60,7 @@ func TestCallsOverAUsersConnShareACommand(t *testing.T) {
 	})
 }
 
-func TestAGrantWithoutItsLifeFailsAsSent(t *testing.T) {
+func TestAGrantWithoutAReplicationIDFailsAsSent(t *testing.T) {
 	relayed(t, func(t *testing.T, c *stepConn, n *Node) {
 		ended := make(chan error, 1)
 		n.Send(oneFrame, func(_ *protocol.Reply, err error) { ended <- err })

@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// advised is an error with a known remedy. Others find it by the method Remedy.
-type advised struct {
+// remedyError is an error with a known remedy. Others find it by the method Remedy.
+type remedyError struct {
 	text   string // what err means; empty if err says it
 	remedy string
 	err    error
 }
 
-func (e *advised) Error() string {
+func (e *remedyError) Error() string {
 	if e.text != "" {
 		return e.text
 	}
@@ -25,10 +25,10 @@ func (e *advised) Error() string {
 }
 
 // Unwrap returns the cause.
-func (e *advised) Unwrap() error { return e.err }
+func (e *remedyError) Unwrap() error { return e.err }
 
 // Remedy says what to do about the error.
-func (e *advised) Remedy() string { return e.remedy }
+func (e *remedyError) Remedy() string { return e.remedy }
 
 const (
 	giveCA = "set tls-ca to the CA that signed the server's certificate; if the service publishes none, " +
@@ -49,9 +49,9 @@ func adviseLogin(err error) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "NOAUTH "):
 		// The server's own text is about the protocol.
-		return &advised{text: "NOAUTH Authentication required", remedy: givePassword, err: err}
+		return &remedyError{text: "NOAUTH Authentication required", remedy: givePassword, err: err}
 	case strings.Contains(text, "WRONGPASS "):
-		return &advised{remedy: correctPassword, err: err}
+		return &remedyError{remedy: correctPassword, err: err}
 	}
 	return err
 }
@@ -107,7 +107,7 @@ func (h handshake) advise(t target, err error) error {
 	if t.tls == nil {
 		mayWantTLS := closed || errors.Is(err, errNoRedis)
 		if mayWantTLS && t.network == "tcp" && t.dial == nil { // a hook may speak TLS itself
-			return &advised{remedy: "check that the server is running; if it uses TLS on this port, write rediss:// in its URL", err: err}
+			return &remedyError{remedy: "check that the server is running; if it uses TLS on this port, write rediss:// in its URL", err: err}
 		}
 		return err
 	}
@@ -117,20 +117,20 @@ func (h handshake) advise(t target, err error) error {
 	rejected := alert || closed
 	switch {
 	case errors.As(err, &unknown):
-		return &advised{remedy: giveCA, err: err}
+		return &remedyError{remedy: giveCA, err: err}
 	case errors.As(err, &name):
-		return &advised{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host; " +
+		return &remedyError{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host; " +
 			"if a service gives you no choice, as Heroku does, set tls-insecure, which skips verification", err: err}
 	case errors.As(err, &invalid):
-		return &advised{remedy: "renew the server's certificate; if it is valid, check the clock of this machine", err: err}
+		return &remedyError{remedy: "renew the server's certificate; if it is valid, check the clock of this machine", err: err}
 	case h.wanted && !h.sent && rejected:
-		return &advised{text: "the server requires a client certificate", remedy: giveCertificate, err: err}
+		return &remedyError{text: "the server requires a client certificate", remedy: giveCertificate, err: err}
 	case h.wanted && alert:
-		return &advised{text: "the server refuses the client certificate: " + op.Err.Error(), remedy: giveCertificate, err: err}
+		return &remedyError{text: "the server refuses the client certificate: " + op.Err.Error(), remedy: giveCertificate, err: err}
 	case h.done, h.wanted: // the server does speak TLS
 		return err
 	case errors.As(err, &record), closed, errors.Is(err, context.DeadlineExceeded):
-		return &advised{text: "no answer to the TLS handshake: does the server speak TLS?",
+		return &remedyError{text: "no answer to the TLS handshake: does the server speak TLS?",
 			remedy: "if the server does not use TLS on this port, write redis:// in its URL, or give its TLS port", err: err}
 	}
 	return err

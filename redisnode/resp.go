@@ -56,7 +56,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := spend(left, len(text)); err != nil {
+	if err := reserve(left, len(text)); err != nil {
 		return nil, err
 	}
 	switch kind {
@@ -67,7 +67,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	case ':':
 		n, err := strconv.ParseInt(string(text), 10, 64)
 		if err != nil {
-			return nil, noRedis(kind, text)
+			return nil, notRedisError(kind, text)
 		}
 		return n, nil
 	}
@@ -75,7 +75,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	hasLength := kind == '$' || kind == '*'
 	switch {
 	case err != nil || n < -1 || !hasLength:
-		return nil, noRedis(kind, text)
+		return nil, notRedisError(kind, text)
 	case n == -1:
 		return nil, nil
 	case kind == '$':
@@ -90,9 +90,9 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	return readArray(r, n, left, depth+1)
 }
 
-// spend takes n bytes off left. Whatever the server announces, no more memory is used
+// reserve takes n bytes off left. Whatever the server announces, no more memory is used
 // than a reply may take.
-func spend(left *int, n int) error {
+func reserve(left *int, n int) error {
 	if n > *left {
 		return fmt.Errorf("redisnode: the reply is larger than %d MiB", maxReply>>20)
 	}
@@ -102,7 +102,7 @@ func spend(left *int, n int) error {
 
 // readBulk reads a string of n bytes. The result is good until the next read.
 func readBulk(r *bufio.Reader, n int, left *int) (text []byte, err error) {
-	if err := spend(left, n); err != nil {
+	if err := reserve(left, n); err != nil {
 		return nil, err
 	}
 	if n+2 > r.Size() {
@@ -118,14 +118,14 @@ func readBulk(r *bufio.Reader, n int, left *int) (text []byte, err error) {
 		return nil, err
 	}
 	if text[n] != '\r' || text[n+1] != '\n' {
-		return nil, noRedis('$', text[n:])
+		return nil, notRedisError('$', text[n:])
 	}
 	return text[:n], nil
 }
 
 func readArray(r *bufio.Reader, n int, left *int, depth int) (any, error) {
 	if n > *left/elementCost {
-		return nil, spend(left, *left+1)
+		return nil, reserve(left, *left+1)
 	}
 	*left -= n * elementCost
 	values := make([]any, n)
@@ -144,11 +144,11 @@ func readLine(r *bufio.Reader) (kind byte, text []byte, err error) {
 	line, err := r.ReadSlice('\n')
 	switch {
 	case errors.Is(err, bufio.ErrBufferFull):
-		return 0, nil, noRedis(line[0], line[1:])
+		return 0, nil, notRedisError(line[0], line[1:])
 	case err != nil:
 		return 0, nil, err
 	case len(line) < 3 || line[len(line)-2] != '\r':
-		return 0, nil, noRedis(line[0], line[1:])
+		return 0, nil, notRedisError(line[0], line[1:])
 	}
 	return line[0], line[1 : len(line)-2], nil
 }
@@ -189,8 +189,8 @@ func countValues(b []byte) int {
 
 var errNoRedis = errors.New("redisnode: no Redis server answers there")
 
-// noRedis is the error for an answer that is none of a Redis server.
-func noRedis(kind byte, text []byte) error {
+// notRedisError is the error for an answer that is none of a Redis server.
+func notRedisError(kind byte, text []byte) error {
 	const shown = 40
 	said := append([]byte{kind}, text...)
 	return fmt.Errorf("%w: it said %q", errNoRedis, said[:min(len(said), shown)])

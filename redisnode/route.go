@@ -17,8 +17,8 @@ type route struct {
 	find func(context.Context) (*connection, error)
 	// replaced, unless nil, reports whether another server than that at address has been found since.
 	replaced func(address string) bool
-	// beside, unless nil, runs for as long as each connection for commands lasts.
-	beside func(context.Context)
+	// monitor, unless nil, runs for as long as each connection for commands lasts.
+	monitor func(context.Context)
 	// dropped, unless nil, is told when the network has dropped the connection for commands.
 	dropped func()
 }
@@ -38,30 +38,30 @@ func isWrongServer(refusal serverError) bool {
 	return false
 }
 
-// follow is reach for a node with a route.
-func (c *reconn) follow(ctx context.Context) (*connection, error) {
+// connectByRoute is reach for a node with a route.
+func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {
 	conn, err := c.route.find(ctx)
 	if err != nil {
 		return nil, err
 	}
-	conn.life, conn.end = context.WithCancelCause(ctx)
-	c.servers.add(conn)
+	conn.lifetime, conn.cancel = context.WithCancelCause(ctx)
+	c.conns.add(conn)
 	if c.route.replaced != nil && c.route.replaced(conn.address) { // the goroutine that found that out may have missed this connection
-		c.servers.leave(conn)
+		c.conns.remove(conn)
 		conn.Close()
 		return nil, errWrongServer
 	}
 	return conn, nil
 }
 
-// settle records that commands go over conn now. A subscription has to be where their wakes are
+// useForCommands records that commands go over conn now. A subscription has to be where their wakes are
 // published, so one at another address starts over. That may only be another name of the same
 // server, which is why a subscription never ends the connection for commands.
-func (c *reconn) settle(conn *connection) {
-	c.servers.keepOnly(conn.address)
-	c.servers.keepOnlyProcess(conn.server)
-	if c.route.beside != nil {
-		c.goroutines.Go(func() { c.route.beside(conn.life) })
+func (c *reconn) useForCommands(conn *connection) {
+	c.conns.keepOnly(conn.address)
+	c.conns.keepOnlyProcess(conn.runID)
+	if c.route.monitor != nil {
+		c.goroutines.Go(func() { c.route.monitor(conn.lifetime) })
 	}
 }
 

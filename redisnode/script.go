@@ -75,8 +75,8 @@ func (n *Node) noteEvalMode(mode evalMode) {
 	}
 }
 
-// run runs s with args. It fills in the first two of args, which the caller leaves free.
-func (n *Node) run(ctx context.Context, s *script, args []string) (reply any, err error) {
+// runScript runs s with args. It fills in the first two of args, which the caller leaves free.
+func (n *Node) runScript(ctx context.Context, s *script, args []string) (reply any, err error) {
 	mode := n.firstEvalMode()
 	for {
 		var loadErr error

@@ -22,9 +22,9 @@ const (
 	sentinelTimeout = time.Second
 	// sentinelPollInterval is the longest pause between two questions while there is a connection to the master.
 	sentinelPollInterval = time.Second
-	// discoveryPatience is how much slower than the listed sentinels the others may be, if the client
+	// discoveryGrace is how much slower than the listed sentinels the others may be, if the client
 	// can do without them. Behind a firewall they never answer.
-	discoveryPatience = 250 * time.Millisecond
+	discoveryGrace = 250 * time.Millisecond
 )
 
 // sentinels is the route of a node that is the master which a majority of the sentinels names.
@@ -32,16 +32,16 @@ type sentinels struct {
 	target     target
 	listed     []*sentinel
 	discovered discoveredSentinels
-	// servers has the node's connections. They end when another master is named.
-	servers *servers
-	clock   *hostclock.Clock
+	// conns has the node's connections. They end when another master is named.
+	conns *connSet
+	clock *hostclock.Clock
 
 	mu sync.Mutex // guards what follows
 	// master was named last, in answer to a question that left at asked. That is zero if
 	// less than a majority has answered.
 	master          masterTerm
 	asked, answered monotime.Instant
-	every           time.Duration // the pause between two polls
+	pollInterval    time.Duration // the pause between two polls
 	// warning, unless empty, says that those who have named master are no majority of all sentinels.
 	warning string
 	// mostAlive is the largest number of sentinels that were seen running at one time.
@@ -53,8 +53,8 @@ type sentinels struct {
 // masterTerm is a master, and the term in which it is that. With best effort the term is left out.
 type masterTerm struct{ address, term string }
 
-func newSentinels(t target, s *servers) *sentinels {
-	all := &sentinels{target: t, servers: s, clock: hostclock.New(), every: sentinelPollInterval}
+func newSentinels(t target, s *connSet) *sentinels {
+	all := &sentinels{target: t, conns: s, clock: hostclock.New(), pollInterval: sentinelPollInterval}
 	for _, host := range t.hosts {
 		all.listed = append(all.listed, newSentinel(t.at(host)))
 	}
@@ -72,7 +72,7 @@ func (s *sentinels) close() {
 // dropped these too, and finding that out would take as long again.
 func (s *sentinels) reconnect() {
 	for _, one := range slices.Concat(s.listed, s.discovered.all()) {
-		one.conn.servers.endAll(errDropped)
+		one.conn.conns.endAll(errDropped)
 	}
 }
 
@@ -89,7 +89,7 @@ func (s *sentinels) now() monotime.Instant {
 
 // masterAddress needs a majority. With best effort any sentinel will do, or else the last master.
 func (s *sentinels) masterAddress(ctx context.Context) (string, error) {
-	if address := s.justNamed(); address != "" {
+	if address := s.recentlyConfirmed(); address != "" {
 		return address, nil
 	}
 	guess, err := s.confirm(ctx)
@@ -103,9 +103,9 @@ func (s *sentinels) masterAddress(ctx context.Context) (string, error) {
 	return s.master.address, err
 }
 
-// justNamed returns the master if a majority has named it a moment ago. A hello asks the sentinels and
+// recentlyConfirmed returns the master if a majority has named it a moment ago. A hello asks the sentinels and
 // then connects, and need not ask twice.
-func (s *sentinels) justNamed() string {
+func (s *sentinels) recentlyConfirmed() string {
 	moment := 10 * time.Millisecond
 	if s.target.isUrgent() { // holders redial often, just when the sentinels are busy with a failover
 		moment = 200 * time.Millisecond
@@ -126,7 +126,7 @@ func (s *sentinels) find(ctx context.Context) (*connection, error) {
 	}
 	conn, err := connectNamed(ctx, s.target, master)
 	if login, refused := errors.AsType[serverError](err); refused && isDenied(string(login)) {
-		return nil, &protocol.CallError{Denied: true, Err: &advised{remedy: giveMasterPassword, err: adviseLogin(withoutAdvice(err))}}
+		return nil, &protocol.CallError{Denied: true, Err: &remedyError{remedy: giveMasterPassword, err: adviseLogin(shortenError(err))}}
 	}
 	return conn, err
 }
@@ -137,8 +137,8 @@ func (s *sentinels) replaced(address string) bool {
 	return s.master.address != address
 }
 
-// vouchFor adds to a trailer what the sentinels have said of the server at address, and when.
-func (s *sentinels) vouchFor(address string, t *protocol.Trailer) {
+// annotateTrailer adds to a trailer what the sentinels have said of the server at address, and when.
+func (s *sentinels) annotateTrailer(address string, t *protocol.Trailer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	t.NamedAgo = s.now().Sub(s.asked)
@@ -148,21 +148,21 @@ func (s *sentinels) vouchFor(address string, t *protocol.Trailer) {
 	}
 }
 
-// keepUpWith makes poll ask so often that two questions may fail before the last answer is too old.
-func (s *sentinels) keepUpWith(maxTTL time.Duration) {
+// adjustPollInterval makes poll ask so often that two questions may fail before the last answer is too old.
+func (s *sentinels) adjustPollInterval(maxTTL time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.every = min(sentinelPollInterval, max(client.MasterValidity(maxTTL)/4, 100*time.Millisecond))
+	s.pollInterval = min(sentinelPollInterval, max(client.MasterValidity(maxTTL)/4, 100*time.Millisecond))
 }
 
 // poll asks again and again, until ctx ends. A master does not report that it has been replaced.
 func (s *sentinels) poll(ctx context.Context) {
 	for {
 		s.mu.Lock()
-		every := s.every
+		interval := s.pollInterval
 		s.mu.Unlock()
 		select {
-		case <-time.After(every):
+		case <-time.After(interval):
 			_, _ = s.confirm(ctx) // the next hello reports why it has failed
 			s.discovered.closeIdle()
 		case <-ctx.Done():
@@ -178,25 +178,25 @@ func (s *sentinels) poll(ctx context.Context) {
 func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
 	asked := s.now()
 	round := newSentinelRound()
-	defer func() { s.recordPromotion(round.heard, guess) }() // best effort may follow a guess
+	defer func() { s.recordPromotion(round.received, guess) }() // best effort may follow a guess
 	for _, one := range s.listed {
 		round.ask(ctx, one, question{})
 	}
 	for count := 0; count < client.Majority(len(s.listed)); {
 		if len(round.pending) == 0 {
-			return guess, s.noMajority(onceEach(round.heard))
+			return guess, s.noMajority(markDuplicates(round.received))
 		}
 		if !round.next(ctx) {
-			return guess, outage(fmt.Errorf("the sentinels have not answered: %w", ctx.Err()))
+			return guess, outageError(fmt.Errorf("the sentinels have not answered: %w", ctx.Err()))
 		}
-		guess, count = mostNamed(onceEach(round.heard))
+		guess, count = mostNamed(markDuplicates(round.received))
 	}
 	var warning string
 	if !s.target.bestEffort {
 		warning, err = s.confirmWithAll(ctx, round, guess)
 	}
 	if err == nil {
-		s.named(guess, asked, warning)
+		s.recordMaster(guess, asked, warning)
 	}
 	return guess, err
 }
@@ -207,9 +207,9 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 	if count := s.recordTally(round, master); count.isMajority() && count.agreeing > 1 {
 		return "", nil
 	}
-	patience := time.Since(round.began) + discoveryPatience
+	grace := time.Since(round.began) + discoveryGrace
 	s.askUnlisted(ctx, round, master)
-	briefly, cancel := context.WithTimeout(ctx, patience)
+	briefly, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	for {
 		count := s.recordTally(round, master)
@@ -218,11 +218,11 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 			return "", nil
 		case count.looksCutOff():
 			if !round.next(ctx) {
-				return "", outage(errors.New(count.refusal(s.target.master)))
+				return "", outageError(errors.New(count.refusal(s.target.master)))
 			}
 		case !round.expectsMore() || !round.next(briefly):
 			if ctx.Err() != nil {
-				return "", outage(ctx.Err())
+				return "", outageError(ctx.Err())
 			}
 			round.giveUp()
 			return count.warning(), nil
@@ -232,7 +232,7 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 
 // recordTally counts the votes so far, and remembers how many sentinels run.
 func (s *sentinels) recordTally(round *sentinelRound, master masterTerm) sentinelTally {
-	count := tallyOf(round.heard, master)
+	count := tallyOf(round.received, master)
 	count.addresses = len(s.listed) + round.aliases
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -241,8 +241,8 @@ func (s *sentinels) recordTally(round *sentinelRound, master masterTerm) sentine
 	return count
 }
 
-// named records the answer of a majority, unless a later question has been answered.
-func (s *sentinels) named(master masterTerm, asked monotime.Instant, warning string) {
+// recordMaster records the answer of a majority, unless a later question has been answered.
+func (s *sentinels) recordMaster(master masterTerm, asked monotime.Instant, warning string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if asked > s.asked {
@@ -250,11 +250,11 @@ func (s *sentinels) named(master masterTerm, asked monotime.Instant, warning str
 		s.asked = asked
 		s.answered = s.now()
 		s.warning = warning
-		s.servers.keepOnly(master.address)
+		s.conns.keepOnly(master.address)
 	}
 }
 
 // examine waits for the answer of each sentinel.
 func (s *sentinels) examine(ctx context.Context) []protocol.Naming {
-	return onceEach(wait.Map(s.listed, func(one *sentinel) vote { return one.ask(ctx) }))
+	return markDuplicates(wait.Map(s.listed, func(one *sentinel) vote { return one.ask(ctx) }))
 }

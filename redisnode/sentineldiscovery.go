@@ -25,7 +25,7 @@ func (s *sentinels) askUnlisted(ctx context.Context, round *sentinelRound, maste
 			round.ask(ctx, s.discovered.get(s.target, through.Sentinel, address), q)
 		}
 	}
-	agreeing := slices.DeleteFunc(slices.Clone(round.heard), func(v vote) bool { return !v.names(master) })
+	agreeing := slices.DeleteFunc(slices.Clone(round.received), func(v vote) bool { return !v.names(master) })
 	for _, v := range agreeing {
 		for _, address := range v.from.aliases.get(ctx, v.from.conn) {
 			ask(v, address, question{isAlias: true})
@@ -150,7 +150,7 @@ func (a *aliasCache) refresh(c *reconn) <-chan struct{} {
 	}
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(c.life, firstDialLimit)
+		ctx, cancel := context.WithTimeout(c.lifetime, firstDialLimit)
 		defer cancel()
 		host, _, _ := net.SplitHostPort(c.target.address)
 		if ips, err := c.target.dialer.tcp.Lookup(ctx, host); err == nil {

@@ -10,9 +10,9 @@ const maxSentinelsAsked = 2 * maxHosts
 
 // sentinelRound is one question to several sentinels. It belongs to one goroutine.
 type sentinelRound struct {
-	began time.Time
-	votes chan vote
-	heard []vote
+	began    time.Time
+	votes    chan vote
+	received []vote
 	// asked has addresses.
 	asked map[string]bool
 	// pending has those that have yet to answer.
@@ -37,7 +37,7 @@ func newSentinelRound() *sentinelRound {
 
 // mayAsk reports whether an address is new, and the round has room for it.
 func (r *sentinelRound) mayAsk(address string) bool {
-	return !r.asked[address] && len(r.heard)+len(r.pending) < maxSentinelsAsked
+	return !r.asked[address] && len(r.received)+len(r.pending) < maxSentinelsAsked
 }
 
 // ask sends the question. It may outlast the round, so that a slow sentinel is not taken for a
@@ -60,7 +60,7 @@ func (r *sentinelRound) next(ctx context.Context) bool {
 	case v := <-r.votes:
 		v.isAlias = r.pending[v.from].isAlias
 		delete(r.pending, v.from)
-		r.heard = append(r.heard, v)
+		r.received = append(r.received, v)
 		return true
 	case <-ctx.Done():
 		return false

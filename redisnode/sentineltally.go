@@ -14,9 +14,9 @@ import (
 	"example.com/redlock/internal/shared/nodetext"
 )
 
-// onceEach returns what the votes say, with an error for each further address of a sentinel. Their
+// markDuplicates returns what the votes say, with an error for each further address of a sentinel. Their
 // order makes no difference: a client logs each new text.
-func onceEach(votes []vote) []protocol.Naming {
+func markDuplicates(votes []vote) []protocol.Naming {
 	votes = slices.SortedFunc(slices.Values(votes), func(a, b vote) int { return cmp.Compare(a.Sentinel, b.Sentinel) })
 	voted := make(map[string]bool)
 	var namings []protocol.Naming
@@ -53,13 +53,13 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 	var denied, wrong int
 	var remedy string
 	for _, n := range heard {
-		known, isAdvised := errors.AsType[*advised](n.Err)
+		known, hasRemedy := errors.AsType[*remedyError](n.Err)
 		switch {
 		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice:
 			wrong++
 		case n.Err != nil && isDenied(n.Err.Error()):
 			denied++
-		case isAdvised:
+		case hasRemedy:
 			remedy = known.remedy
 		}
 	}
@@ -67,13 +67,13 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 	spare := len(heard) - client.Majority(len(heard))
 	switch {
 	case wrong > spare:
-		failure := misplaced("sentinel", text)
-		failure.Err = &advised{remedy: listSentinels, err: failure.Err}
+		failure := wrongModeError("sentinel", text)
+		failure.Err = &remedyError{remedy: listSentinels, err: failure.Err}
 		return failure
 	case denied > spare:
-		return &protocol.CallError{Denied: true, Err: &advised{remedy: giveSentinelPassword, err: errors.New(text)}}
+		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: giveSentinelPassword, err: errors.New(text)}}
 	case remedy != "":
-		return &protocol.CallError{Err: &advised{remedy: remedy, err: errors.New(text)}}
+		return &protocol.CallError{Err: &remedyError{remedy: remedy, err: errors.New(text)}}
 	}
 	return &protocol.CallError{Err: errors.New(text)}
 }
@@ -96,15 +96,15 @@ func summarize(heard []protocol.Naming) string {
 	return strings.Join(said, "; ")
 }
 
-// smallestSetUp is the least number of sentinels of which a partition can leave a majority on the other side.
-const smallestSetUp = 3
+// minSentinels is the least number of sentinels of which a partition can leave a majority on the other side.
+const minSentinels = 3
 
 // sentinelTally counts all sentinels, for the master that a majority of the listed ones names.
 type sentinelTally struct {
 	// known is how many sentinels there are by the listed ones' count, and agreeing how many name the master.
 	known, agreeing int
-	// inTouch is how many a listed sentinel hears from, itself included. It is 0 if none tells.
-	inTouch int
+	// reachable is how many a listed sentinel hears from, itself included. It is 0 if none tells.
+	reachable int
 	// lostTogether is the most peers that a listed sentinel has lost at one moment. A partition takes
 	// many at once, and a rolling update one at a time.
 	lostTogether int
@@ -134,13 +134,13 @@ func tallyOf(votes []vote, master masterTerm) (t sentinelTally) {
 			t.known = max(t.known, v.Others+1)
 		}
 		t.lostTogether = max(t.lostTogether, lostTogether(v.peers))
-		inTouch := 1
+		reachable := 1
 		for _, peer := range v.peers {
 			peers[peer.id] = true
-			if peer.inTouch {
-				inTouch++
+			if peer.reachable {
+				reachable++
 			}
-			t.inTouch = max(t.inTouch, inTouch)
+			t.reachable = max(t.reachable, reachable)
 		}
 	}
 	t.agreeing = len(voters)
@@ -171,8 +171,8 @@ func lostTogether(peers []sentinelPeer) (most int) {
 // total is how many sentinels there are. One that restarts without its state while it is cut off
 // believes that it is alone, but the client may remember others, or find their addresses silent.
 func (t sentinelTally) total() int {
-	if max(t.mostAlive, t.agreeing+t.addresses-t.agreeingAddresses) >= smallestSetUp {
-		return max(t.known, smallestSetUp)
+	if max(t.mostAlive, t.agreeing+t.addresses-t.agreeingAddresses) >= minSentinels {
+		return max(t.known, minSentinels)
 	}
 	return t.known
 }
@@ -182,18 +182,18 @@ func (t sentinelTally) isMajority() bool { return t.agreeing >= client.Majority(
 // alive is how many sentinels to remember as running. A round ends at a majority, so it seldom hears the third of three.
 func (t sentinelTally) alive() int {
 	if t.agreeing > 1 {
-		return max(t.inTouch, t.agreeing, min(t.known, smallestSetUp))
+		return max(t.reachable, t.agreeing, min(t.known, minSentinels))
 	}
-	return t.inTouch
+	return t.reachable
 }
 
 // looksCutOff decides for a tally that is no majority. The others may be behind a firewall, or gone
 // for good, and locks must go on then. It is a partition if more are missing of those that should run
 // than are left.
 func (t sentinelTally) looksCutOff() bool {
-	left := max(t.agreeing, t.inTouch)
-	shouldRun := max(t.mostAlive, left+t.lostTogether, smallestSetUp)
-	if t.inTouch == 0 { // nothing is known of the peers, so each address has to stand for one
+	left := max(t.agreeing, t.reachable)
+	shouldRun := max(t.mostAlive, left+t.lostTogether, minSentinels)
+	if t.reachable == 0 { // nothing is known of the peers, so each address has to stand for one
 		left = t.agreeingAddresses
 		shouldRun = max(t.mostAlive, t.addresses)
 	}
@@ -220,9 +220,9 @@ func (t sentinelTally) refusal(master string) string {
 func (t sentinelTally) warning() string {
 	remedy := forgetSentinels
 	switch {
-	case t.inTouch == 0:
+	case t.reachable == 0:
 		remedy = "list all sentinels in the URL, or give their user +sentinel|sentinels; " + forgetSentinels
-	case t.inTouch > t.agreeing:
+	case t.reachable > t.agreeing:
 		remedy = "list all sentinels in the URL, at addresses that this client can reach"
 	}
 	return fmt.Sprintf("this client reaches only %d of the %d sentinels: %s", t.agreeing, t.total(), remedy)

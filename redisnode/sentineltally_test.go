@@ -7,28 +7,28 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-func TestWhatAClientMakesOfTooFewSentinels(t *testing.T) {
+func TestTallyWithTooFewSentinels(t *testing.T) {
 	const safe, warns, stops = "safe", "warns", "stops"
 	for name, tt := range map[string]struct {
 		sentinelTally
 		want string
 	}{
-		"two of three":                      {sentinelTally{known: 3, agreeing: 2, inTouch: 2, addresses: 1, mostAlive: 3}, safe},
-		"a firewall":                        {sentinelTally{known: 3, agreeing: 1, inTouch: 3, addresses: 1, mostAlive: 3}, warns},
-		"a new client with one of three":    {sentinelTally{known: 3, agreeing: 1, inTouch: 1, addresses: 1, mostAlive: 1}, stops},
-		"a new client with two of five":     {sentinelTally{known: 5, agreeing: 2, inTouch: 2, lostTogether: 3, addresses: 3, mostAlive: 2}, stops},
-		"three of seven that all ran":       {sentinelTally{known: 7, agreeing: 3, inTouch: 3, addresses: 1, mostAlive: 7}, stops},
-		"four were replaced":                {sentinelTally{known: 7, agreeing: 3, inTouch: 3, addresses: 1, mostAlive: 4}, warns},
-		"four were replaced, one is down":   {sentinelTally{known: 7, agreeing: 2, inTouch: 2, lostTogether: 1, addresses: 1, mostAlive: 4}, warns},
-		"four were replaced, two are down":  {sentinelTally{known: 7, agreeing: 1, inTouch: 1, addresses: 3, mostAlive: 3}, stops},
+		"two of three":                      {sentinelTally{known: 3, agreeing: 2, reachable: 2, addresses: 1, mostAlive: 3}, safe},
+		"a firewall":                        {sentinelTally{known: 3, agreeing: 1, reachable: 3, addresses: 1, mostAlive: 3}, warns},
+		"a new client with one of three":    {sentinelTally{known: 3, agreeing: 1, reachable: 1, addresses: 1, mostAlive: 1}, stops},
+		"a new client with two of five":     {sentinelTally{known: 5, agreeing: 2, reachable: 2, lostTogether: 3, addresses: 3, mostAlive: 2}, stops},
+		"three of seven that all ran":       {sentinelTally{known: 7, agreeing: 3, reachable: 3, addresses: 1, mostAlive: 7}, stops},
+		"four were replaced":                {sentinelTally{known: 7, agreeing: 3, reachable: 3, addresses: 1, mostAlive: 4}, warns},
+		"four were replaced, one is down":   {sentinelTally{known: 7, agreeing: 2, reachable: 2, lostTogether: 1, addresses: 1, mostAlive: 4}, warns},
+		"four were replaced, two are down":  {sentinelTally{known: 7, agreeing: 1, reachable: 1, addresses: 3, mostAlive: 3}, stops},
 		"the only one":                      {sentinelTally{known: 1, agreeing: 1, addresses: 3, agreeingAddresses: 3}, safe},
 		"it has forgotten those we saw":     {sentinelTally{known: 1, agreeing: 1, addresses: 1, agreeingAddresses: 1, mostAlive: 3}, stops},
 		"it has forgotten those in DNS":     {sentinelTally{known: 1, agreeing: 1, addresses: 3, agreeingAddresses: 1}, stops},
-		"one of two":                        {sentinelTally{known: 2, agreeing: 1, inTouch: 1, addresses: 1, mostAlive: 2}, warns},
+		"one of two":                        {sentinelTally{known: 2, agreeing: 1, reachable: 1, addresses: 1, mostAlive: 2}, warns},
 		"hidden peers, one address":         {sentinelTally{known: 3, agreeing: 1, addresses: 1, agreeingAddresses: 1, mostAlive: 1}, warns},
 		"hidden peers, one of three":        {sentinelTally{known: 3, agreeing: 1, addresses: 3, agreeingAddresses: 1, mostAlive: 3}, stops},
 		"hidden peers, one at each address": {sentinelTally{known: 3, agreeing: 1, addresses: 3, agreeingAddresses: 3, mostAlive: 3}, warns},
-		"a peer knows of a later failover":  {sentinelTally{known: 3, agreeing: 1, inTouch: 3, addresses: 1, mostAlive: 3, superseded: true}, stops},
+		"a peer knows of a later failover":  {sentinelTally{known: 3, agreeing: 1, reachable: 3, addresses: 1, mostAlive: 3, superseded: true}, stops},
 	} {
 		got := warns
 		if tt.isMajority() {
@@ -67,7 +67,7 @@ func TestWhichDiscoveredSentinelsCount(t *testing.T) {
 	}
 }
 
-func TestWhichPeersAreInTouch(t *testing.T) {
+func TestWhichPeersAreReachable(t *testing.T) {
 	for name, tt := range map[string]struct {
 		flags, ping, pong, hello string
 		want                     bool
@@ -81,7 +81,7 @@ func TestWhichPeersAreInTouch(t *testing.T) {
 		"not heard since the start": {"sentinel", "300", "300", "300", false},
 	} {
 		reply := []any{[]any{"flags", tt.flags, "last-ping-sent", tt.ping, "last-ok-ping-reply", tt.pong, "last-hello-message", tt.hello}}
-		if got := decodePeers(reply)[0].inTouch; got != tt.want {
+		if got := decodePeers(reply)[0].reachable; got != tt.want {
 			t.Errorf("%s: in touch is %v", name, got)
 		}
 	}

@@ -121,8 +121,8 @@ type sentinelPeer struct {
 	id, address string
 	// down is true if the peer has been silent for down-after-milliseconds.
 	down bool
-	// inTouch is true if the sentinel would hear from this peer of a failover.
-	inTouch bool
+	// reachable is true if the sentinel would hear from this peer of a failover.
+	reachable bool
 	// lostFor is how long ago a peer that is out of touch has last answered. It is 0 if it never has.
 	lostFor time.Duration
 }
@@ -150,12 +150,12 @@ func decodePeers(reply any) []sentinelPeer {
 		down := strings.Contains(fields["flags"], "s_down")
 		connected := !down && !neverAnswered && !strings.Contains(fields["flags"], "disconnected")
 		peers[i] = sentinelPeer{
-			id:      fields["runid"],
-			address: net.JoinHostPort(fields["ip"], fields["port"]),
-			down:    down,
-			inTouch: connected && pongAge < maxPongAgeMillis && helloAge < maxHelloAgeMillis,
+			id:        fields["runid"],
+			address:   net.JoinHostPort(fields["ip"], fields["port"]),
+			down:      down,
+			reachable: connected && pongAge < maxPongAgeMillis && helloAge < maxHelloAgeMillis,
 		}
-		if !peers[i].inTouch && !neverAnswered {
+		if !peers[i].reachable && !neverAnswered {
 			peers[i].lostFor = time.Duration(pongAge) * time.Millisecond
 		}
 	}

@@ -15,14 +15,14 @@ const (
 	// minutes where packets vanish.
 	giveUpAfter = 2 * time.Second
 	// overdueAfter, plus a round trip, is the silence after which a new connection is tried. Together
-	// with lastChance it outlasts the 200 ms after which TCP sends a lost packet again.
+	// with replaceGrace it outlasts the 200 ms after which TCP sends a lost packet again.
 	overdueAfter = 190 * time.Millisecond
-	// slownessLasts is how long a late answer makes the next ones overdue later, so that an overloaded
+	// slownessWindow is how long a late answer makes the next ones overdue later, so that an overloaded
 	// server does not get a new connection for each.
-	slownessLasts = 5 * time.Second
-	// lastChance, plus one round trip, is how long the old connection has after the new one has answered.
+	slownessWindow = 5 * time.Second
+	// replaceGrace, plus one round trip, is how long the old connection has after the new one has answered.
 	// A server that wakes up answers its connections in any order.
-	lastChance = 50 * time.Millisecond
+	replaceGrace = 50 * time.Millisecond
 	// replacePause follows a replacement, so that a request that is slow in itself gets through at its next try.
 	replacePause = giveUpAfter
 	// silenceTick is the step in which silence is counted. Counting steps leaves out the time for which
@@ -31,8 +31,8 @@ const (
 )
 
 var (
-	errQuiet   = errors.New("redisnode: the server does not answer")
-	errDropped = errors.New("redisnode: the network has dropped the connection")
+	errNoAnswer = errors.New("redisnode: the server does not answer")
+	errDropped  = errors.New("redisnode: the network has dropped the connection")
 )
 
 // silence measures for how long a server has owed an answer, and said nothing. pipe.mu guards it.
@@ -52,7 +52,7 @@ type silence struct {
 func (s *silence) restart(answered int64) {
 	if s.length >= overdueAfter {
 		s.slowest = max(s.recentSlowness(), s.length)
-		s.slowUntil = time.Now().Add(slownessLasts)
+		s.slowUntil = time.Now().Add(slownessWindow)
 	}
 	s.length = 0
 	s.answered = answered
@@ -95,7 +95,7 @@ func (p *pipe) checkSilence() {
 	case p.pending.answered != s.answered:
 		s.restart(p.pending.answered)
 	case s.length >= giveUpAfter:
-		p.fail(errQuiet)
+		p.fail(errNoAnswer)
 		return
 	case p.overdue != nil && s.length >= overdue && !s.reported:
 		s.reported = true
@@ -125,7 +125,7 @@ func (p *pipe) endIfSilentSince(answers int64, why error) bool {
 // replaceIfDropped ends p if the server answers on a new connection while p stays silent. The next
 // request then dials as usual, with all the checks of its route.
 func (c *reconn) replaceIfDropped(p *pipe, answers int64) {
-	ctx, end, err := c.track(p.conn.life)
+	ctx, end, err := c.track(p.conn.lifetime)
 	if err != nil {
 		return
 	}
@@ -150,7 +150,7 @@ func (c *reconn) replaceIfDropped(p *pipe, answers int64) {
 		return
 	}
 	select {
-	case <-time.After(lastChance + p.conn.loginTook):
+	case <-time.After(replaceGrace + p.conn.loginTook):
 		if p.endIfSilentSince(answers, errDropped) {
 			c.lastReplaced = time.Now()
 		}

@@ -35,7 +35,7 @@ type guardStore struct {
 const readTries = 3
 
 var (
-	errLifeChanged    = errors.New("redisnode: the server does not show a steady master_replid")
+	errReplIDChanged  = errors.New("redisnode: the server does not show a steady master_replid")
 	errOneInfoSection = errors.New("redisnode: INFO takes only one section")
 )
 
@@ -69,7 +69,7 @@ func (s *guardStore) Read() (guard.Node, error) {
 func (s *guardStore) mayRetry(err error) bool {
 	refusal, refused := err.(serverError)
 	moved := refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
-	return err == errLifeChanged || err == errOneInfoSection || err == errDropped || moved || isReadOnly(err)
+	return err == errReplIDChanged || err == errOneInfoSection || err == errDropped || moved || isReadOnly(err)
 }
 
 // isReadOnly recognises a replica that runs no script at all, such as one of Kvrocks.
@@ -86,26 +86,26 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	const first, script, last = 0, 1, 2
 	args := s.encodeRead()
 	if s.bestEffort {
-		replies, errs := s.check.doBeside(s.ctx, s.node, args)
+		replies, errs := s.check.doWithProbes(s.ctx, s.node, args)
 		if errs[0] != nil && isRefusal(errs[0]) {
-			replies[0], errs[0] = s.node.run(s.ctx, stateScript, args)
+			replies[0], errs[0] = s.node.runScript(s.ctx, stateScript, args)
 		}
-		return nil, replies[0], s.withoutScripts(errs[0])
+		return nil, replies[0], s.explainScriptError(errs[0])
 	}
 	oneSection := s.node.oneInfoSection.Load()
 	opening := infoWithStats // it shows whether a trailer may ask for both
 	if oneSection {
 		opening = infoReplication
 	}
-	replies, errs := s.check.doBeside(s.ctx, s.node, slices.Clone(opening), args, []string{"INFO"})
+	replies, errs := s.check.doWithProbes(s.ctx, s.node, slices.Clone(opening), args, []string{"INFO"})
 	if errs[script] != nil && isRefusal(errs[script]) { // EVALSHA may be allowed
-		replies[script], errs[script] = s.node.run(s.ctx, stateScript, args)
+		replies[script], errs[script] = s.node.runScript(s.ctx, stateScript, args)
 		replies[last], errs[last] = s.node.conn.Do(s.ctx, "INFO")
 	}
 	text, _ := replies[last].(string)
 	info = infoFields(text)
 	if errs[script] != nil {
-		return info, nil, s.withoutScripts(errs[script])
+		return info, nil, s.explainScriptError(errs[script])
 	}
 	text, _ = replies[first].(string)
 	before := infoFields(text)
@@ -115,31 +115,31 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 		return info, nil, errOneInfoSection
 	}
 	if err := cmp.Or(errs[first], errs[last]); err != nil {
-		return info, nil, withoutInfo(err)
+		return info, nil, explainInfoError(err)
 	}
 	if err := checkInfo(info); err != nil {
 		// A missing command comes first, because best effort would not help then.
 		return info, nil, cmp.Or(s.decode(replies[script], new(guard.Node)), err)
 	}
 	if info["master_replid"] != before["master_replid"] || info["role"] != before["role"] {
-		return info, nil, errLifeChanged
+		return info, nil, errReplIDChanged
 	}
-	if !s.node.lives.record(info) {
-		return info, nil, &protocol.CallError{Sent: true, Lacks: "master_replid", Err: errConstantLife}
+	if !s.node.replIDs.record(info) {
+		return info, nil, &protocol.CallError{Sent: true, Lacks: "master_replid", Err: errConstantReplID}
 	}
 	return info, replies[script], nil
 }
 
-// withoutScripts explains the error of state.lua, if the server runs plain commands but no script.
-func (s *guardStore) withoutScripts(err error) error {
+// explainScriptError explains the error of state.lua, if the server runs plain commands but no script.
+func (s *guardStore) explainScriptError(err error) error {
 	if isLasting(err) && !isDenied(err.Error()) && s.check.plainCommandsWork() {
-		return unsupported("EVAL", err)
+		return unsupportedError("EVAL", err)
 	}
 	return err
 }
 
-// withoutInfo explains an error of INFO on a server that has run a script.
-func withoutInfo(err error) error {
+// explainInfoError explains an error of INFO on a server that has run a script.
+func explainInfoError(err error) error {
 	failed := callError(err)
 	_, refused := errors.AsType[serverError](err)
 	onlyInfoRefused := refused && !concernsServer(err)
@@ -285,7 +285,7 @@ func (s *guardStore) Swap(old, next guard.State) (bool, error) {
 			args = append(args, slot.Name, *slot.Text)
 		}
 	}
-	return ask(s.ctx, s.node, swapScript, args, func(reply any) (bool, error) {
+	return runQuery(s.ctx, s.node, swapScript, args, func(reply any) (bool, error) {
 		if reply != int64(0) && reply != int64(1) {
 			return false, errMalformed
 		}

@@ -9,19 +9,19 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// livesConn answers each INFO with the next of its lives.
-type livesConn struct {
+// replIDConn answers each INFO with the next of its replIDs.
+type replIDConn struct {
 	answeringConn
-	lives string // one letter each
+	replIDs string // one letter each
 }
 
-func (c *livesConn) Do(ctx context.Context, args ...string) (any, error) {
+func (c *replIDConn) Do(ctx context.Context, args ...string) (any, error) {
 	if args[0] != "INFO" {
 		return c.answeringConn.Do(ctx, args...)
 	}
-	life := c.lives[:1]
-	c.lives = c.lives[1:]
-	return processInfo + "role:master\r\nmaster_replid:" + life + "\r\n", nil
+	replID := c.replIDs[:1]
+	c.replIDs = c.replIDs[1:]
+	return processInfo + "role:master\r\nmaster_replid:" + replID + "\r\n", nil
 }
 
 // processInfo is what a fit server says beside its replication.
@@ -33,19 +33,19 @@ func stateOfA() []any {
 	return []any{guardOfA, "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "1", "70", "", "", ""}
 }
 
-func askTokens(t *testing.T, lives string, state any) (protocol.TokensReply, error) {
-	c := &livesConn{answeringConn{replies: map[string]any{"EVAL": state}}, lives}
+func askTokens(t *testing.T, replIDs string, state any) (protocol.TokensReply, error) {
+	c := &replIDConn{answeringConn{replies: map[string]any{"EVAL": state}}, replIDs}
 	return New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: guardOfA})
 }
 
 // A Conn may connect again between two commands. Data count only for the life that had them.
 func TestRestartDuringARead(t *testing.T) {
-	for lives, votes := range map[string]bool{"aa": true, "abbb": false} {
-		if r, err := askTokens(t, lives, stateOfA()); err != nil || r.Voting != votes || r.Highest != 70 {
-			t.Errorf("lives %s: %+v, %v", lives, r, err)
+	for replIDs, votes := range map[string]bool{"aa": true, "abbb": false} {
+		if r, err := askTokens(t, replIDs, stateOfA()); err != nil || r.Voting != votes || r.Highest != 70 {
+			t.Errorf("replIDs %s: %+v, %v", replIDs, r, err)
 		}
 	}
-	if _, err := askTokens(t, "ababab", stateOfA()); !errors.Is(err, errLifeChanged) {
+	if _, err := askTokens(t, "ababab", stateOfA()); !errors.Is(err, errReplIDChanged) {
 		t.Errorf("two servers in turn: %v", err)
 	}
 }

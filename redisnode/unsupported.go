@@ -17,14 +17,14 @@ const (
 	useAnotherServer = "use Redis 6.2 or later, or Valkey, with these commands enabled; docs/redis.md lists the servers and services that work"
 )
 
-// unsupported is the error about a server that lacks commands. said is its own error.
-func unsupported(commands string, said error) *protocol.CallError {
-	return unsupportedWith(useAnotherServer, commands, said)
+// unsupportedError is the error about a server that lacks commands. cause is its own error.
+func unsupportedError(commands string, cause error) *protocol.CallError {
+	return unsupportedErrorWith(useAnotherServer, commands, cause)
 }
 
-func unsupportedWith(remedy, commands string, said error) *protocol.CallError {
-	text := fmt.Sprintf("the server does not support %s (%s)", commands, withoutArguments(serverError(said.Error())))
-	return &protocol.CallError{Unsupported: true, Err: &advised{text: text, remedy: remedy, err: said}}
+func unsupportedErrorWith(remedy, commands string, cause error) *protocol.CallError {
+	text := fmt.Sprintf("the server does not support %s (%s)", commands, withoutArguments(serverError(cause.Error())))
+	return &protocol.CallError{Unsupported: true, Err: &remedyError{text: text, remedy: remedy, err: cause}}
 }
 
 // shardProbes is how many keys checkNotSharded writes. With two shards, one check in 65,536 misses them.
@@ -52,7 +52,7 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 		writes = append(writes, []string{"SET", keys[i], "", "PX", "10000"})
 	}
 	_, writeErrs := n.doAll(ctx, writes...)
-	inScript, scriptErr := n.run(ctx, existsScript, append([]string{"", "", "1", k.Guard()}, keys...))
+	inScript, scriptErr := n.runScript(ctx, existsScript, append([]string{"", "", "1", k.Guard()}, keys...))
 	plain, plainErr := n.conn.Do(ctx, append([]string{"EXISTS"}, keys...)...)
 	switch err := cmp.Or(cmp.Or(writeErrs...), scriptErr, plainErr); {
 	case err != nil:
@@ -63,7 +63,7 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 	case plain != int64(shardProbes):
 		return errors.New("redisnode: the server has lost keys that were just stored")
 	}
-	return &protocol.CallError{Unsupported: true, Err: &advised{
+	return &protocol.CallError{Unsupported: true, Err: &remedyError{
 		err:    errors.New("EVAL does not see the keys that SET has stored, so a proxy spreads them over several servers"),
 		remedy: "connect to one of those servers, or make the proxy send all keys of the namespace to one",
 	}}
@@ -73,11 +73,11 @@ func isHangUp(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
-// hangsUpOnTime reports whether the server answers PING, but closes the connection at TIME. That is
+// hangsUpOnTimeCommand reports whether the server answers PING, but closes the connection at TIME. That is
 // how twemproxy refuses a command. It tries several times, because a failing network can do the same.
-func (c *reconn) hangsUpOnTime(ctx context.Context) bool {
+func (c *reconn) hangsUpOnTimeCommand(ctx context.Context) bool {
 	const tries = 3
-	life, end, err := c.track(ctx)
+	taskCtx, end, err := c.track(ctx)
 	if err != nil {
 		return false
 	}
@@ -86,12 +86,12 @@ func (c *reconn) hangsUpOnTime(ctx context.Context) bool {
 	t.bestEffort = true // the login sends PING, and no INFO
 	t.withoutACL = true
 	for range tries {
-		conn, err := connect(life, t)
+		conn, err := connect(taskCtx, t)
 		if err != nil {
 			return false
 		}
-		_, controlErr := conn.roundTrip(life, []string{"PING"})
-		_, err = conn.roundTrip(life, []string{"TIME"})
+		_, controlErr := conn.roundTrip(taskCtx, []string{"PING"})
+		_, err = conn.roundTrip(taskCtx, []string{"TIME"})
 		conn.Close()
 		if controlErr != nil || !isHangUp(err) {
 			return false

@@ -200,7 +200,7 @@ func cutURL(raw string) (urlParts, error) {
 }
 
 func (u urlParts) target() (target, error) {
-	switch u.leadsTo() {
+	switch u.effectiveKind() {
 	case socketURL:
 		return u.socket()
 	case sentinelURL:
@@ -211,9 +211,9 @@ func (u urlParts) target() (target, error) {
 	return u.server()
 }
 
-// leadsTo is the kind of the scheme, unless parameters say another. go-redis has no schemes
+// effectiveKind is the kind of the scheme, unless parameters say another. go-redis has no schemes
 // for Sentinel and Cluster: only their URLs have master_name or addr.
-func (u urlParts) leadsTo() urlKind {
+func (u urlParts) effectiveKind() urlKind {
 	switch {
 	case u.kind != serverURL:
 		return u.kind

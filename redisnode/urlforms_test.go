@@ -93,7 +93,7 @@ func TestRefusalsOfURLsSayWhyAndQuoteNoSecret(t *testing.T) {
 	}
 }
 
-func TestParametersThatAskForWhatIsDoneAreHonoured(t *testing.T) {
+func TestParametersThatMatchTheDefaultsAreAccepted(t *testing.T) {
 	for _, query := range []string{"skip_verify=false", "verifyPeer=FULL", "ssl_cert_reqs=CERT_REQUIRED", "ssl_check_hostname=True"} {
 		url := "rediss://a?ssl=true&" + query
 		got, err := parseURL(url, nil)

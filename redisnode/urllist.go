@@ -35,14 +35,14 @@ func explainList(raw string, err error) error {
 		return errors.New("remove the quotes or brackets around it: they have become part of the value")
 	case secondHost.MatchString(raw):
 		return errSemicolon
-	case isHalf(raw):
+	case mayBeCutAtComma(raw):
 		return fmt.Errorf("%w (in a password, write a comma as %%2C)", err)
 	}
 	return err
 }
 
-// isHalf reports whether raw may be half of a URL that was cut at a comma in its password.
-func isHalf(raw string) bool {
+// mayBeCutAtComma reports whether raw may be half of a URL that was cut at a comma in its password.
+func mayBeCutAtComma(raw string) bool {
 	_, rest, hasScheme := strings.Cut(raw, "://")
 	if strings.Contains(raw, "@") {
 		return !hasScheme

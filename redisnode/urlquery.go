@@ -140,7 +140,7 @@ func (u urlParts) checkKnown(p urlParameter, config *tls.Config) error {
 	switch {
 	case security:
 		return rule.check(p, u, config)
-	case kinds != nil && !slices.Contains(kinds, u.leadsTo()):
+	case kinds != nil && !slices.Contains(kinds, u.effectiveKind()):
 		return fmt.Errorf("the parameter %s is for %s", p.written, schemeOfKind(kinds[0], false))
 	case p.name != "slots" && strings.Contains(p.value, ","):
 		// What follows may be the next node of a list, which would be left out.

@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// misplaced is the error about a server that runs in another mode than its URL says.
-func misplaced(mode, text string) *protocol.CallError {
+// wrongModeError is the error about a server that runs in another mode than its URL says.
+func wrongModeError(mode, text string) *protocol.CallError {
 	return &protocol.CallError{Mode: mode, Misplaced: text, Err: errors.New(text)}
 }
 
@@ -43,8 +43,8 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	if !ours || c.route != nil || c.target.network != "tcp" {
 		return failed
 	}
-	if isHangUp(failed) && !n.probed.Load() && c.hangsUpOnTime(ctx) {
-		return unsupported("TIME", errors.New("it closes the connection, as twemproxy does"))
+	if isHangUp(failed) && !n.probed.Load() && c.hangsUpOnTimeCommand(ctx) {
+		return unsupportedError("TIME", errors.New("it closes the connection, as twemproxy does"))
 	}
 	var right string
 	kind := clusterURL
@@ -63,7 +63,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 		if kind == clusterURL && c.target.db != 0 {
 			failed.Misplaced += " (a cluster has only database 0)"
 		}
-		n.misplaced.Store(new(*failed))
+		n.wrongMode.Store(new(*failed))
 	}
 	return failed
 }
@@ -71,23 +71,23 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 // sentinelURLAt returns a URL for each master of the sentinel at c, or nothing if that is no sentinel.
 func sentinelURLAt(ctx context.Context, c *reconn) string {
 	const mostShown = 3
-	life, end, err := c.track(ctx)
+	taskCtx, end, err := c.track(ctx)
 	if err != nil {
 		return ""
 	}
 	defer end()
 	t := c.target
 	t.db = 0 // a sentinel knows no SELECT
-	conn, err := connect(life, t)
+	conn, err := connect(taskCtx, t)
 	if err != nil {
 		return ""
 	}
 	defer conn.Close()
 	var urls []string
-	masters := conn.sentinelList(life, "MASTERS")
+	masters := conn.sentinelList(taskCtx, "MASTERS")
 	for _, master := range masters[:min(len(masters), mostShown)] {
 		hosts := []string{t.address}
-		for _, other := range conn.sentinelList(life, "SENTINELS", master["name"]) {
+		for _, other := range conn.sentinelList(taskCtx, "SENTINELS", master["name"]) {
 			hosts = append(hosts, net.JoinHostPort(other["ip"], other["port"]))
 		}
 		slices.Sort(hosts[1:])

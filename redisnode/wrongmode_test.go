@@ -8,7 +8,7 @@ import (
 )
 
 // The hook may speak TLS, and log in. A URL without both would send the password in plain text.
-func TestNoURLIsToBePastedWithHooks(t *testing.T) {
+func TestAdviceContainsNoURLWithHooks(t *testing.T) {
 	hooked := target{credentials: func(context.Context) (string, string, error) { return "", "", nil }}
 	if advice := hooked.advice(clusterURL, hooked.paste(clusterURL, "h:1")); strings.Contains(advice, "://") {
 		t.Error(advice)
@@ -19,7 +19,7 @@ func TestNoURLIsToBePastedWithHooks(t *testing.T) {
 	}
 }
 
-func TestURLsThatWouldMeanLessThanTheySay(t *testing.T) {
+func TestURLsThatWouldBePartlyIgnoredAreRejected(t *testing.T) {
 	for raw, want := range map[string]string{
 		"rediss+sentinel://:a@h1,:b@h2/mymaster": "more than one host",
 		"rediss+cluster://u:a@h1:1,u:b@h2:2":     "more than one host",

@@ -9,34 +9,34 @@ import (
 	"sync"
 )
 
-// errSeveral: a service in front of several pods, a name with several addresses, or a
+// errSeveralServers: a service in front of several pods, a name with several addresses, or a
 // pooler. Each server behind it would vote for itself, so two clients could get its vote.
-var errSeveral = errors.New("redisnode: the address leads to several servers")
+var errSeveralServers = errors.New("redisnode: the address leads to several servers")
 
-// errElsewhere ends the connections from before a restart or a move, which are found out by a
+// errServerChanged ends the connections from before a restart or a move, which are found out by a
 // new one. Whether there are several servers is known only after checkOneServer.
-var errElsewhere = errors.New("redisnode: the address leads to another server now")
+var errServerChanged = errors.New("redisnode: the address leads to another server now")
 
 // checkConnections is how many connections are made to find that out. Where each reaches one of two
 // servers at random, one check in 128 misses it.
 const checkConnections = 8
 
-// servers are those that the connections of a node reach.
-type servers struct {
+// connSet are those that the connections of a node reach.
+type connSet struct {
 	mu   sync.Mutex // guards what follows
 	live map[*connection]bool
 	// several is true if they were different ones. It holds until checkOneServer finds one only.
 	several bool
 }
 
-// enter records c, until it leaves. It reports whether all others reach the same server. If not,
+// addIfSameServer records c, until it leaves. It reports whether all others reach the same server. If not,
 // all end: an old one would else speak against every new one for as long as it lasts.
-func (s *servers) enter(c *connection) bool {
+func (s *connSet) addIfSameServer(c *connection) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for other := range s.live {
-		bothKnown := other.server != "" && c.server != ""
-		if bothKnown && other.server != c.server {
+		bothKnown := other.runID != "" && c.runID != ""
+		if bothKnown && other.runID != c.runID {
 			s.several = true
 		}
 	}
@@ -45,71 +45,71 @@ func (s *servers) enter(c *connection) bool {
 		return true
 	}
 	for other := range s.live {
-		other.end(errElsewhere)
+		other.cancel(errServerChanged)
 	}
 	clear(s.live)
 	return false
 }
 
 // add records c, until it leaves.
-func (s *servers) add(c *connection) {
+func (s *connSet) add(c *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live[c] = true
 }
 
 // keepOnly ends the connections to any other address.
-func (s *servers) keepOnly(address string) {
+func (s *connSet) keepOnly(address string) {
 	s.endIf(errWrongServer, func(c *connection) bool { return c.address != address })
 }
 
 // keepOnlyProcess ends the connections to a server with any other run_id.
-func (s *servers) keepOnlyProcess(runID string) {
-	s.endIf(errWrongServer, func(c *connection) bool { return c.server != runID })
+func (s *connSet) keepOnlyProcess(runID string) {
+	s.endIf(errWrongServer, func(c *connection) bool { return c.runID != runID })
 }
 
-func (s *servers) endAll(why error) {
+func (s *connSet) endAll(why error) {
 	s.endIf(why, func(*connection) bool { return true })
 }
 
-func (s *servers) endIf(why error, chosen func(*connection) bool) {
+func (s *connSet) endIf(why error, chosen func(*connection) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.live {
 		if chosen(c) {
-			c.end(why)
+			c.cancel(why)
 		}
 	}
 }
 
-// leave records that c has ended.
-func (s *servers) leave(c *connection) {
-	c.end(nil)
+// remove records that c has ended.
+func (s *connSet) remove(c *connection) {
+	c.cancel(nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.live, c)
 }
 
-func (s *servers) differ() bool {
+func (s *connSet) hasSeveralServers() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.several
 }
 
-func (s *servers) set(several bool) {
+func (s *connSet) setSeveralServers(several bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.several = several
 }
 
-// reach makes a connection that leads to the same server as the others. Where it does not,
+// connectToNode makes a connection that leads to the same server as the others. Where it does not,
 // checkOneServer finds out at once whether there are several servers, or another one than before.
-func (c *reconn) reach(ctx context.Context) (*connection, error) {
+func (c *reconn) connectToNode(ctx context.Context) (*connection, error) {
 	if c.route != nil {
-		return c.follow(ctx)
+		return c.connectByRoute(ctx)
 	}
 	for {
-		if c.servers.differ() {
+		if c.conns.hasSeveralServers() {
 			if err := c.checkOneServer(ctx); err != nil {
 				return nil, err
 			}
@@ -118,11 +118,11 @@ func (c *reconn) reach(ctx context.Context) (*connection, error) {
 		if err != nil {
 			return nil, err
 		}
-		conn.life, conn.end = context.WithCancelCause(ctx)
-		if c.servers.enter(conn) {
+		conn.lifetime, conn.cancel = context.WithCancelCause(ctx)
+		if c.conns.addIfSameServer(conn) {
 			return conn, nil
 		}
-		conn.end(nil)
+		conn.cancel(nil)
 		conn.Close()
 	}
 }
@@ -134,12 +134,12 @@ func (n *Node) checkOneServer(ctx context.Context) error {
 	if !ours || c.route != nil || c.target.bestEffort {
 		return nil
 	}
-	life, end, err := c.track(ctx)
+	taskCtx, end, err := c.track(ctx)
 	if err != nil {
 		return err
 	}
 	defer end()
-	err = c.checkOneServer(life)
+	err = c.checkOneServer(taskCtx)
 	if interrupted := errors.Is(err, context.Canceled) || errors.Is(err, net.ErrClosed); interrupted && ctx.Err() != nil {
 		return ctx.Err() // to the connections, a timeout looks like a cancellation
 	}
@@ -170,13 +170,13 @@ func (c *reconn) checkOneServer(ctx context.Context) error {
 	}
 	delete(found, "") // a server without a run_id has no vote
 	if len(found) > 1 {
-		c.servers.set(true)
-		return errSeveral
+		c.conns.setSeveralServers(true)
+		return errSeveralServers
 	}
 	if err := cmp.Or(errs[:]...); err != nil {
 		return err
 	}
-	c.servers.set(false)
+	c.conns.setSeveralServers(false)
 	return nil
 }
 
@@ -187,5 +187,5 @@ func (c *reconn) identify(ctx context.Context) (string, error) {
 		return "", err
 	}
 	conn.Close()
-	return conn.server, nil
+	return conn.runID, nil
 }
