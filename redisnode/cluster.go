@@ -55,9 +55,9 @@ type finishedSearch struct {
 
 func slotsOf(t target) []*slot {
 	c := &cluster{target: t, surveying: make(chan struct{}, 1)}
-	c.identity = clusterIdentity{listed: t.hosts, bestEffort: t.bestEffort, masters: make(map[int]*clusterView)}
-	slots := make([]*slot, len(t.slots))
-	for i, number := range t.slots {
+	c.identity = clusterIdentity{listed: t.Hosts, bestEffort: t.bestEffort, masters: make(map[int]*clusterView)}
+	slots := make([]*slot, len(t.Slots))
+	for i, number := range t.Slots {
 		slots[i] = &slot{cluster: c, number: number, tag: tagOf(number)}
 		c.tags = append(c.tags, slots[i].tag)
 	}

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // TestTagsNeverChange: they are part of stored keys. test/integration asks a server for their slots.
@@ -53,12 +55,12 @@ const (
 
 // fakeSlot returns a slot of a cluster of the hosts a, b and c, that a has had last.
 func fakeSlot(t *testing.T, a, b, c string) *slot {
-	target, err := parseURL("redis+cluster://a,b,c", nil)
+	u, err := redisurl.Parse("redis+cluster://a,b,c", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	says := map[string]string{"a:6379": a, "b:6379": b, "c:6379": c}
-	target.dialer = newDialer()
+	target := newTarget(u, &Options{})
 	target.dial = func(_ context.Context, _, address string) (net.Conn, error) {
 		client, member := net.Pipe()
 		go serveAsMember(member, says[address])

@@ -16,7 +16,7 @@ import (
 
 // identify chooses the cluster before the first search. Hosts that are down have no say.
 func (c *cluster) identify(ctx context.Context) error {
-	if len(c.target.hosts) == 1 || c.identity.latestView() != nil {
+	if len(c.target.Hosts) == 1 || c.identity.latestView() != nil {
 		return nil
 	}
 	return c.survey(ctx, 1)
@@ -26,7 +26,7 @@ func (c *cluster) identify(ctx context.Context) error {
 // then new clients use that one. This client follows them if most hosts of the URL agree. It reports
 // whether to search again.
 func (s *slot) startOver(ctx context.Context) bool {
-	hosts := s.target.hosts
+	hosts := s.target.Hosts
 	// One IP address is too easily reused to outweigh members that may only be cut off.
 	if len(hosts) == 1 && hasIP(hosts[0]) && len(s.identity.addressesFor(s.number)) > 1 {
 		return false
@@ -74,7 +74,7 @@ func (c *cluster) askHosts(ctx context.Context, need int) ([]*clusterView, error
 	defer visits.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	hosts := c.target.hosts
+	hosts := c.target.Hosts
 	results := make(chan searchResult, len(hosts))
 	for _, host := range hosts {
 		visits.Go(func() { results <- c.askHost(ctx, host) })

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // clusterView is what one server has said of its cluster. It does not change.
@@ -65,17 +66,17 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 	// CLUSTERDOWN comes first if the slot of the first key has no master.
 	sharded := containsAny(fmt.Sprint(replies[len(keys)+1:]), []string{"CROSSSLOT ", "CLUSTERDOWN "})
 	view := &clusterView{address: conn.address, runID: conn.runID, nodeIDs: decodeNodeIDs(replies[len(keys)]), locations: make(map[int]slotLocation)}
-	for i, number := range c.target.slots {
+	for i, number := range c.target.Slots {
 		refusal, refused := replies[i].(serverError)
 		master, _ := movedTo(refusal, conn.address)
 		place := slotLocation{refusal, master}
 		switch {
 		case refused && isUnknown(refusal):
-			return nil, wrongModeError("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+schemeOfKind(sentinelURL, c.target.tls != nil))
+			return nil, wrongModeError("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+redisurl.Scheme(redisurl.Sentinel, c.target.TLS != nil))
 		case !place.here() && !isWrongServer(refusal):
 			return nil, refusal
 		case !refused && !sharded:
-			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(serverURL, c.target.paste(serverURL, conn.address)))
+			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(redisurl.Server, c.target.Redacted(redisurl.Server, conn.address)))
 		}
 		view.locations[number] = place
 	}

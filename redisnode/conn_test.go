@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // An idle connection that has ended costs its next user nothing.
@@ -256,11 +257,11 @@ func serve(t *testing.T, server func(net.Conn)) *reconn {
 			})
 		}
 	})
-	target, err := parseURL(l.Addr().String(), nil)
+	u, err := redisurl.Parse(l.Addr().String(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	target.dialer = newDialer()
+	target := newTarget(u, &Options{})
 	c := newConn(target)
 	t.Cleanup(func() { c.Close() })
 	return c

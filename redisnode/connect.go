@@ -50,7 +50,7 @@ func connect(ctx context.Context, t target) (*connection, error) {
 	if made.err != nil {
 		return nil, made.handshake.advise(t, made.err)
 	}
-	c := &connection{Conn: made.conn, r: bufio.NewReader(made.conn), address: t.address, target: t}
+	c := &connection{Conn: made.conn, r: bufio.NewReader(made.conn), address: t.Address, target: t}
 	began := time.Now()
 	if err := c.logIn(ctx, current); err != nil {
 		c.Close()
@@ -58,21 +58,6 @@ func connect(ctx context.Context, t target) (*connection, error) {
 	}
 	c.loginTook = time.Since(began)
 	return c, nil
-}
-
-// withCredentials returns t with the credentials that are valid now.
-func (t target) withCredentials(ctx context.Context) (target, error) {
-	if t.credentials == nil {
-		return t, nil
-	}
-	var err error
-	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
-	defer cancel()
-	t.user, t.password, err = t.credentials(ctx)
-	if err != nil {
-		return t, outageError(fmt.Errorf("redisnode: credentials: %w", err))
-	}
-	return t, nil
 }
 
 // outageError keeps the error of a user's function from being read as a server's refusal, whatever it says.

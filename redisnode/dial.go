@@ -59,22 +59,22 @@ func (d *dialer) dial(ctx context.Context, t target) dialResult {
 		defer cancel()
 		r := t.dialAndSecure(own, &connected)
 		if r.err == nil {
-			d.record(t.address, time.Since(began))
+			d.record(t.Address, time.Since(began))
 		}
 		ended <- r
 	}()
-	for time.Since(began) < d.limit(t.address) { // an earlier dial may raise it meanwhile
+	for time.Since(began) < d.limit(t.Address) { // an earlier dial may raise it meanwhile
 		select {
 		case r := <-ended:
 			return r
-		case <-time.After(d.limit(t.address) - time.Since(began)):
+		case <-time.After(d.limit(t.Address) - time.Since(began)):
 		}
 	}
-	d.abandon(t.address, cancel, ended)
+	d.abandon(t.Address, cancel, ended)
 	if connected.Load() {
 		return dialResult{err: context.DeadlineExceeded}
 	}
-	return dialResult{err: &net.OpError{Op: "dial", Net: t.network + " " + t.address, Err: os.ErrDeadlineExceeded}}
+	return dialResult{err: &net.OpError{Op: "dial", Net: t.Network + " " + t.Address, Err: os.ErrDeadlineExceeded}}
 }
 
 func (d *dialer) record(address string, took time.Duration) {
@@ -153,11 +153,11 @@ func (n *Node) ConnectTime() time.Duration {
 // dialAndSecure sets connected when the TLS handshake begins.
 func (t target) dialAndSecure(ctx context.Context, connected *atomic.Bool) (r dialResult) {
 	conn, err := t.dialPlain(ctx)
-	if err != nil || t.tls == nil {
+	if err != nil || t.TLS == nil {
 		return dialResult{conn: conn, err: err}
 	}
 	connected.Store(true)
-	secure := tls.Client(conn, r.handshake.watch(t.tls))
+	secure := tls.Client(conn, r.handshake.watch(t.TLS))
 	r.err = secure.HandshakeContext(ctx)
 	if r.err != nil {
 		conn.Close()
@@ -179,14 +179,11 @@ func (t target) dialPlain(ctx context.Context) (net.Conn, error) {
 	return dialOverlapping(ctx, overlapInterval, t.dialOnce)
 }
 
-// isUrgent reports whether a holder is waiting to reclaim its leases.
-func (t target) isUrgent() bool { return t.urgent != nil && t.urgent.Load() > 0 }
-
 func (t target) dialOnce(ctx context.Context) (net.Conn, error) {
 	if t.dial == nil {
-		return t.dialer.tcp.DialContext(ctx, t.network, t.address)
+		return t.dialer.tcp.DialContext(ctx, t.Network, t.Address)
 	}
-	conn, err := t.dial(ctx, t.network, t.address)
+	conn, err := t.dial(ctx, t.Network, t.Address)
 	if err != nil {
 		return nil, outageError(err)
 	}

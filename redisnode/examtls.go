@@ -4,14 +4,15 @@ import (
 	"crypto/tls"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // unverified says why the certificate of c's server is not verified, if that is so.
 func (c *reconn) unverified() protocol.Unverified {
 	switch {
-	case verifiesNothing(c.target.tls):
+	case redisurl.VerifiesNothing(c.target.TLS):
 		return protocol.UnverifiedBySetting
-	case c.target.tls == nil && c.lacksVerifiedChain():
+	case c.target.TLS == nil && c.lacksVerifiedChain():
 		return protocol.UnverifiedByDialer
 	}
 	return 0

@@ -18,23 +18,23 @@ var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clien
 // logIn authenticates, chooses the database and asks who the server is. Only with an answer is
 // it known that the server reads what it is sent.
 func (c *connection) logIn(ctx context.Context, t target) error {
-	if t.password == "" {
+	if t.Password == "" {
 		return c.logInWith(ctx, t)
 	}
-	user := cmp.Or(t.user, "default")
+	user := cmp.Or(t.User, "default")
 	if !t.withoutACL || user != "default" {
 		// Unlike AUTH without a user, this works also where the default one needs no password.
-		err := c.logInWith(ctx, t, []string{"AUTH", user, t.password})
+		err := c.logInWith(ctx, t, []string{"AUTH", user, t.Password})
 		if !errors.Is(err, errLoginRefused) || user != "default" {
 			return err
 		}
 	}
-	return c.logInWith(ctx, t, []string{"AUTH", t.password})
+	return c.logInWith(ctx, t, []string{"AUTH", t.Password})
 }
 
 func (c *connection) logInWith(ctx context.Context, t target, commands ...[]string) error {
-	if t.db != 0 {
-		commands = append(commands, []string{"SELECT", strconv.Itoa(t.db)})
+	if t.DB != 0 {
+		commands = append(commands, []string{"SELECT", strconv.Itoa(t.DB)})
 	}
 	last := []string{"INFO", "server"}
 	if t.bestEffort {
@@ -75,7 +75,7 @@ func (t target) explainRefusal(command string, refusal serverError) error {
 		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)
 		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: correctPassword, err: err}}
 	}
-	text := fmt.Sprintf("the server has no database %d (%s), so correct that number in the URL, or leave it out", t.db, refusal)
+	text := fmt.Sprintf("the server has no database %d (%s), so correct that number in the URL, or leave it out", t.DB, refusal)
 	return &protocol.CallError{Misplaced: text, Err: &remedyError{text: text, remedy: "use a database that the server has: many services have only 0", err: refusal}}
 }
 

@@ -6,7 +6,8 @@ import (
 	"errors"
 	"net"
 	"strconv"
-	"sync/atomic"
+
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // Options configures [Open] and [OpenAll]. A nil pointer selects all defaults.
@@ -74,18 +75,12 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	t, err := parseURL(rawURL, o.TLS)
+	u, err := redisurl.Parse(rawURL, o.TLS)
 	if err != nil {
 		return nil, err
 	}
-	t.bestEffort = o.BestEffort
-	t.urgent = new(atomic.Int32)
-	t.dialer = newDialer()
-	if o.Hooks != nil {
-		t.dial = o.Hooks.Dial
-		t.credentials = o.Hooks.Credentials
-	}
-	if t.slots == nil {
+	t := newTarget(u, o)
+	if t.Slots == nil {
 		return []*Node{openServer(t)}, nil
 	}
 	var nodes []*Node
@@ -102,10 +97,14 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 
 func openServer(t target) *Node {
 	c := newConn(t)
-	n := newNode(c, t.name)
-	if t.master != "" {
+	n := newNode(c, t.Name)
+	if t.Master != "" {
 		n.sentinels = newSentinels(t, &c.conns)
 		c.route = &route{find: n.sentinels.find, replaced: n.sentinels.replaced, monitor: n.sentinels.poll, dropped: n.sentinels.reconnect}
 	}
 	return n
 }
+
+// UsesTLS reports whether the scheme of rawURL asks for TLS, as rediss does.
+// Only such a URL may be opened with Options.TLS.
+func UsesTLS(rawURL string) bool { return redisurl.UsesTLS(rawURL) }

@@ -104,9 +104,9 @@ func (h handshake) advise(t target, err error) error {
 	if isOp && op.Op == "dial" {
 		return err
 	}
-	if t.tls == nil {
+	if t.TLS == nil {
 		mayWantTLS := closed || errors.Is(err, errNoRedis)
-		if mayWantTLS && t.network == "tcp" && t.dial == nil { // a hook may speak TLS itself
+		if mayWantTLS && t.Network == "tcp" && t.dial == nil { // a hook may speak TLS itself
 			return &remedyError{remedy: "check that the server is running; if it uses TLS on this port, write rediss:// in its URL", err: err}
 		}
 		return err

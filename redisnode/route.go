@@ -7,8 +7,6 @@ import (
 	"net"
 	"net/netip"
 	"strings"
-
-	"example.com/redlock/internal/shared/tlshost"
 )
 
 // route finds the server of a node that moves between servers: sentinel.go and cluster.go have one each.
@@ -65,26 +63,17 @@ func (c *reconn) useForCommands(conn *connection) {
 	}
 }
 
-// at returns the target for one server of t.
-func (t target) at(address string) target {
-	t.address = address
-	if t.tls != nil {
-		t.tls = tlshost.For(address, t.tls)
-	}
-	return t
-}
-
 // connectNamed connects to a server that sentinels or a cluster have named. These often know each
 // other by IP address, while their certificates have the name that the URL has. Either will do.
 // Where the dial function speaks TLS, the name is its affair.
 func connectNamed(ctx context.Context, t target, address string) (*connection, error) {
 	conn, err := connect(ctx, t.at(address))
 	_, otherName := errors.AsType[x509.HostnameError](err)
-	if !otherName || t.tls == nil || t.tls.ServerName != "" || !hasIP(address) || hasIP(t.hosts[0]) {
+	if !otherName || t.TLS == nil || t.TLS.ServerName != "" || !hasIP(address) || hasIP(t.Hosts[0]) {
 		return conn, err
 	}
-	listed := t.at(t.hosts[0])
-	listed.address = address
+	listed := t.at(t.Hosts[0])
+	listed.Address = address
 	return connect(ctx, listed)
 }
 

@@ -55,7 +55,7 @@ type masterTerm struct{ address, term string }
 
 func newSentinels(t target, s *connSet) *sentinels {
 	all := &sentinels{target: t, conns: s, clock: hostclock.New(), pollInterval: sentinelPollInterval}
-	for _, host := range t.hosts {
+	for _, host := range t.Hosts {
 		all.listed = append(all.listed, newSentinel(t.at(host)))
 	}
 	return all
@@ -218,7 +218,7 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 			return "", nil
 		case count.looksCutOff():
 			if !round.next(ctx) {
-				return "", outageError(errors.New(count.refusal(s.target.master)))
+				return "", outageError(errors.New(count.refusal(s.target.Master)))
 			}
 		case !round.expectsMore() || !round.next(briefly):
 			if ctx.Err() != nil {

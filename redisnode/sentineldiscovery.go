@@ -62,8 +62,8 @@ func (d *discoveredSentinels) get(t target, listedHost, address string) *sentine
 	}
 	s := d.byAddress[address].sentinel
 	if s == nil {
-		t.address = address
-		t.hosts = []string{listedHost}
+		t.Address = address
+		t.Hosts = []string{listedHost}
 		s = newSentinel(t)
 		s.discovered = true
 		s.conn.route = &route{find: func(ctx context.Context) (*connection, error) { return connectNamed(ctx, s.conn.target, address) }}
@@ -118,7 +118,7 @@ type aliasCache struct {
 // get returns the addresses of c's host other than the one that c is connected to. Those of the other
 // IP version are the same sentinels again. A name for a user's dial function is not ours to resolve.
 func (a *aliasCache) get(ctx context.Context, c *reconn) (addresses []string) {
-	if c.target.dial != nil || hasIP(c.target.address) {
+	if c.target.dial != nil || hasIP(c.target.Address) {
 		return nil
 	}
 	select {
@@ -152,7 +152,7 @@ func (a *aliasCache) refresh(c *reconn) <-chan struct{} {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(c.lifetime, firstDialLimit)
 		defer cancel()
-		host, _, _ := net.SplitHostPort(c.target.address)
+		host, _, _ := net.SplitHostPort(c.target.Address)
 		if ips, err := c.target.dialer.tcp.Lookup(ctx, host); err == nil {
 			a.mu.Lock()
 			defer a.mu.Unlock()

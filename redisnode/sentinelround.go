@@ -3,10 +3,12 @@ package redisnode
 import (
 	"context"
 	"time"
+
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // maxSentinelsAsked bounds a round: the hosts of the URL, and as many again.
-const maxSentinelsAsked = 2 * maxHosts
+const maxSentinelsAsked = 2 * redisurl.MaxHosts
 
 // sentinelRound is one question to several sentinels. It belongs to one goroutine.
 type sentinelRound struct {
@@ -43,7 +45,7 @@ func (r *sentinelRound) mayAsk(address string) bool {
 // ask sends the question. It may outlast the round, so that a slow sentinel is not taken for a
 // silent one for ever. Its own timeout ends it, and so does closing the sentinel.
 func (r *sentinelRound) ask(ctx context.Context, s *sentinel, q question) {
-	r.asked[s.conn.target.address] = true
+	r.asked[s.conn.target.Address] = true
 	r.pending[s] = q
 	if q.isAlias {
 		r.aliases++

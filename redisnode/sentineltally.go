@@ -63,7 +63,7 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 			remedy = known.remedy
 		}
 	}
-	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.master, summarize(heard))
+	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.Master, summarize(heard))
 	spare := len(heard) - client.Majority(len(heard))
 	switch {
 	case wrong > spare:

@@ -35,10 +35,10 @@ type sentinel struct {
 
 func newSentinel(t target) *sentinel {
 	s := &sentinel{bestEffort: t.bestEffort}
-	t.user = t.sentinelUser
-	t.password = t.sentinelPassword
+	t.User = t.SentinelUser
+	t.Password = t.SentinelPassword
 	t.credentials = nil
-	t.db = 0
+	t.DB = 0
 	t.bestEffort = true // the login needs no INFO
 	t.urgent = nil      // the other sentinels answer for one that is down
 	s.conn = newConn(t)
@@ -73,7 +73,7 @@ func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
 func (s *sentinel) ask(ctx context.Context) vote {
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout+s.conn.target.dialer.allowance())
 	defer cancel()
-	name := s.conn.target.master
+	name := s.conn.target.Master
 	commands := [][]string{{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name}, {"SENTINEL", "MYID"}, {"SENTINEL", "MASTER", name}}
 	wantsPeers := !s.bestEffort && !s.discovered && !s.hidesPeers.Load()
 	if wantsPeers {
@@ -84,7 +84,7 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		replies, errs = s.conn.doAll(ctx, commands)
 	}
 	s.silent.Store(errs[0] != nil)
-	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.address, Err: errs[0]}, from: s}
+	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: errs[0]}, from: s}
 	v.id, _ = replies[1].(string)
 	if wantsPeers && v.Err == nil {
 		v.peers = decodePeers(replies[3])

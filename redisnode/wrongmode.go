@@ -4,12 +4,11 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/redisurl"
 )
 
 // wrongModeError is the error about a server that runs in another mode than its URL says.
@@ -17,21 +16,13 @@ func wrongModeError(mode, text string) *protocol.CallError {
 	return &protocol.CallError{Mode: mode, Misplaced: text, Err: errors.New(text)}
 }
 
-// paste returns a URL like that of t, for people. It has a word in the place of a password.
-func (t target) paste(kind urlKind, rest string) string {
-	if t.password != "" {
-		rest = t.user + ":PASSWORD@" + rest
-	}
-	return schemeOfKind(kind, t.tls != nil) + rest
-}
-
 // advice says what to use in place of t. With hooks the URL lacks TLS or the login, so none is to be
 // pasted. A word follows the URL, because a colon may follow the text.
-func (t target) advice(kind urlKind, url string) string {
+func (t target) advice(kind redisurl.Kind, url string) string {
 	if t.dial == nil && t.credentials == nil {
 		return "so write " + url + " instead"
 	}
-	return "so give it as " + map[urlKind]string{serverURL: "one server", sentinelURL: "a sentinel", clusterURL: "a cluster"}[kind] +
+	return "so give it as " + map[redisurl.Kind]string{redisurl.Server: "one server", redisurl.Sentinel: "a sentinel", redisurl.Cluster: "a cluster"}[kind] +
 		": by the scheme of its URL, or by the kind of go-redis client"
 }
 
@@ -40,18 +31,18 @@ func (t target) advice(kind urlKind, url string) string {
 // recognises a proxy that hangs up on commands.
 func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *protocol.CallError {
 	c, ours := n.conn.(*reconn)
-	if !ours || c.route != nil || c.target.network != "tcp" {
+	if !ours || c.route != nil || c.target.Network != "tcp" {
 		return failed
 	}
 	if isHangUp(failed) && !n.probed.Load() && c.hangsUpOnTimeCommand(ctx) {
 		return unsupportedError("TIME", errors.New("it closes the connection, as twemproxy does"))
 	}
 	var right string
-	kind := clusterURL
+	kind := redisurl.Cluster
 	if failed.Mode == "cluster" {
-		right = c.target.paste(kind, c.target.address)
+		right = c.target.Redacted(kind, c.target.Address)
 	} else if isUnknown(failed) {
-		kind = sentinelURL
+		kind = redisurl.Sentinel
 		right = sentinelURLAt(ctx, c)
 		if right != "" {
 			failed.Mode = "sentinel"
@@ -60,7 +51,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	}
 	if right != "" {
 		failed.Misplaced = "server runs in " + failed.Mode + " mode, " + c.target.advice(kind, right)
-		if kind == clusterURL && c.target.db != 0 {
+		if kind == redisurl.Cluster && c.target.DB != 0 {
 			failed.Misplaced += " (a cluster has only database 0)"
 		}
 		n.wrongMode.Store(new(*failed))
@@ -77,7 +68,7 @@ func sentinelURLAt(ctx context.Context, c *reconn) string {
 	}
 	defer end()
 	t := c.target
-	t.db = 0 // a sentinel knows no SELECT
+	t.DB = 0 // a sentinel knows no SELECT
 	conn, err := connect(taskCtx, t)
 	if err != nil {
 		return ""
@@ -86,29 +77,14 @@ func sentinelURLAt(ctx context.Context, c *reconn) string {
 	var urls []string
 	masters := conn.sentinelList(taskCtx, "MASTERS")
 	for _, master := range masters[:min(len(masters), mostShown)] {
-		hosts := []string{t.address}
+		hosts := []string{t.Address}
 		for _, other := range conn.sentinelList(taskCtx, "SENTINELS", master["name"]) {
 			hosts = append(hosts, net.JoinHostPort(other["ip"], other["port"]))
 		}
 		slices.Sort(hosts[1:])
-		urls = append(urls, c.target.pasteSentinel(hosts, master["name"]))
+		urls = append(urls, c.target.RedactedSentinel(hosts, master["name"]))
 	}
 	return strings.Join(urls, " or ")
-}
-
-// pasteSentinel is paste for a master behind the sentinels at hosts. t has the login of one of them.
-func (t target) pasteSentinel(hosts []string, master string) string {
-	rest := strings.Join(hosts, ",") + "/" + master
-	if t.db != 0 {
-		rest += "/" + strconv.Itoa(t.db)
-	}
-	if t.password != "" {
-		rest += "?password=MASTER_PASSWORD&sentinel_password=PASSWORD"
-	}
-	if t.password != "" && t.user != "" {
-		rest += "&sentinel_username=" + url.QueryEscape(t.user)
-	}
-	return schemeOfKind(sentinelURL, t.tls != nil) + rest
 }
 
 // sentinelList asks a sentinel for a list whose entries have names and values. After an error it is empty.

@@ -49,8 +49,11 @@ var mayImport = map[string][]string{
 	"internal/redis/explore":    redis("client", "nodemodel"),
 	"internal/redis/sim":        redis("client", "nodemodel", "guard", "membership"),
 	"quorum":                    redis("client", "membership", "admin"),
-	"redisnode":                 redis("client", "guard"),
+	"redisnode":                 append(redis("client", "guard"), "redisnode/internal/..."),
 	"memnode":                   redis("client", "nodemodel"),
+
+	// The layers below redisnode know nothing about connections.
+	"redisnode/internal/redisurl": {"internal/shared/tlshost"},
 
 	"internal/testutil/failfast":  {".", "backend/backendtest"},
 	"internal/testutil/gatemodel": {"fence"},

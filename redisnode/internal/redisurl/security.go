@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"crypto/tls"
@@ -71,7 +71,7 @@ func (r securityRule) check(p urlParameter, u urlParts, config *tls.Config) erro
 	case !asksForDefault && !skips && !redundant:
 		return fmt.Errorf("the parameter %s cannot be honoured: %s", p.written, r.instead)
 	case !u.secure:
-		return fmt.Errorf("the parameter %s asks for TLS, so the URL must begin with %s", p.written, schemeOfKind(u.kind, true))
+		return fmt.Errorf("the parameter %s asks for TLS, so the URL must begin with %s", p.written, Scheme(u.kind, true))
 	case p.name == "ssl_min_version" && config != nil && config.MinVersion != 0 && config.MinVersion < tls.VersionTLS12:
 		return fmt.Errorf("the parameter %s asks for TLS 1.2, but Options.TLS allows less", p.written)
 	case r.verifies && asksForDefault && skippedBy != "":
@@ -91,7 +91,7 @@ func (u urlParts) verificationSkippedBy(config *tls.Config) string {
 	if i := slices.IndexFunc(u.query, urlParameter.skipsVerification); i >= 0 {
 		return "the parameter " + u.query[i].written
 	}
-	if verifiesNothing(config) {
+	if VerifiesNothing(config) {
 		return "tls-insecure (in Go: Options.TLS)"
 	}
 	return ""
@@ -109,7 +109,7 @@ func (u urlParts) tlsConfig(config *tls.Config) *tls.Config {
 	return config
 }
 
-func verifiesNothing(config *tls.Config) bool {
+func VerifiesNothing(config *tls.Config) bool {
 	return config != nil && config.InsecureSkipVerify && !hasOwnVerification(config)
 }
 

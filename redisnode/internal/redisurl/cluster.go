@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"errors"
@@ -12,34 +12,34 @@ const defaultSlots = "1000,8500,15500"
 
 var errSlots = errors.New("the parameter slots needs three different numbers from 0 to 16383, such as slots=" + defaultSlots)
 
-// cluster is the target of a Redis Cluster.
-func (u urlParts) cluster() (target, error) {
+// cluster is the URL of a Redis Cluster.
+func (u urlParts) cluster() (URL, error) {
 	hosts, err := u.hosts()
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
-	t, err := u.session(u.login, u.path)
+	parsed, err := u.session(u.login, u.path)
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
-	if t.db != 0 {
-		return target{}, errors.New("a cluster has only database 0")
+	if parsed.DB != 0 {
+		return URL{}, errors.New("a cluster has only database 0")
 	}
 	slots, err := u.query.merge("slots", "")
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
 	if !u.query.has("slots") {
 		slots = defaultSlots
 	}
-	t.slots, err = parseSlots(slots)
+	parsed.Slots, err = parseSlots(slots)
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
-	t.network = "tcp"
-	t.name = "cluster"
-	t.hosts = hosts
-	return t, nil
+	parsed.Network = "tcp"
+	parsed.Name = "cluster"
+	parsed.Hosts = hosts
+	return parsed, nil
 }
 
 // parseSlots sorts the slots: their order in the URL must not make other nodes of them.

@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"errors"
@@ -13,19 +13,19 @@ import (
 const (
 	defaultPort         = "6379"
 	defaultSentinelPort = "26379"
-	// maxHosts bounds the connections that one URL can cause.
-	maxHosts = 64
+	// MaxHosts bounds the connections that one URL can cause.
+	MaxHosts = 64
 )
 
 // hosts returns the addresses before the path, and then those of the parameter addr.
 func (u urlParts) hosts() ([]string, error) {
 	port := defaultPort // go-redis has it for sentinels too
-	if u.kind == sentinelURL {
+	if u.kind == Sentinel {
 		port = defaultSentinelPort
 	}
 	hosts := slices.Concat(strings.Split(u.location, ","), u.query.values("addr"))
-	if len(hosts) > maxHosts {
-		return nil, fmt.Errorf("it has more than %d hosts", maxHosts)
+	if len(hosts) > MaxHosts {
+		return nil, fmt.Errorf("it has more than %d hosts", MaxHosts)
 	}
 	for i, host := range hosts {
 		address, err := hostPort(host, port)
@@ -60,11 +60,11 @@ func hostPort(s, port string) (string, error) {
 	// An address with a zone would be another node on each client's host.
 	addr, err := netip.ParseAddr(host)
 	if err == nil && addr.Zone() == "" {
-		return net.JoinHostPort(addr.String(), formatUint(n)), nil
+		return net.JoinHostPort(addr.String(), strconv.FormatUint(n, 10)), nil
 	}
 	host = strings.ToLower(host)
 	if bracketed || host == "" || strings.Trim(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_") != "" {
 		return "", errors.New("the host is not a name or address")
 	}
-	return net.JoinHostPort(host, formatUint(n)), nil
+	return net.JoinHostPort(host, strconv.FormatUint(n, 10)), nil
 }

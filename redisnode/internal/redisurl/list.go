@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"errors"

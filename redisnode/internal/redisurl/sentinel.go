@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"errors"
@@ -14,18 +14,18 @@ var (
 	databaseForm   = regexp.MustCompile(`^\d+$`)
 )
 
-// sentinel is the target of a master that sentinels name.
-func (u urlParts) sentinel() (target, error) {
+// sentinel is the URL of a master that sentinels name.
+func (u urlParts) sentinel() (URL, error) {
 	hosts, err := u.sentinelHosts()
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
 	master, db, err := u.masterAndDB()
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
 	var ofMaster, ofSentinels login
-	if u.kind == serverURL {
+	if u.kind == Server {
 		// In the form of go-redis, what stands before the @ is for the sentinels.
 		ofSentinels = u.login
 	} else {
@@ -33,19 +33,19 @@ func (u urlParts) sentinel() (target, error) {
 	}
 	ofSentinels, err = ofSentinels.with(u.query, "sentinel_username", "sentinel_password")
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
-	t, err := u.session(ofMaster, db)
+	parsed, err := u.session(ofMaster, db)
 	if err != nil {
-		return target{}, err
+		return URL{}, err
 	}
-	t.network = "tcp"
-	t.name = master + "/" + strconv.Itoa(t.db)
-	t.hosts = hosts
-	t.master = master
-	t.sentinelUser = ofSentinels.user
-	t.sentinelPassword = ofSentinels.password
-	return t, nil
+	parsed.Network = "tcp"
+	parsed.Name = master + "/" + strconv.Itoa(parsed.DB)
+	parsed.Hosts = hosts
+	parsed.Master = master
+	parsed.SentinelUser = ofSentinels.user
+	parsed.SentinelPassword = ofSentinels.password
+	return parsed, nil
 }
 
 func (u urlParts) sentinelHosts() ([]string, error) {

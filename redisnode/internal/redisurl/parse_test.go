@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"crypto/tls"
@@ -40,19 +40,19 @@ func TestParseURL(t *testing.T) {
 		{url: "unix://bob:p/w@d@/run/redis.sock", name: "/run/redis.sock/0", user: "bob", password: "p/w@d"},
 	}
 	for _, test := range tests {
-		got, err := parseURL(test.url, nil)
+		got, err := Parse(test.url, nil)
 		if err != nil {
 			t.Errorf("%s: %v", test.url, err)
 			continue
 		}
-		if got.name != test.name || got.user != test.user || got.password != test.password || got.db != test.db {
+		if got.Name != test.name || got.User != test.user || got.Password != test.password || got.DB != test.db {
 			t.Errorf("%s: got %+v", test.url, got)
 		}
-		if got.network != "tcp" {
+		if got.Network != "tcp" {
 			continue
 		}
-		if again, err := parseURL(got.name, nil); err != nil || again.name != got.name {
-			t.Errorf("%s: the name %q is read as %q, %v", test.url, got.name, again.name, err)
+		if again, err := Parse(got.Name, nil); err != nil || again.Name != got.Name {
+			t.Errorf("%s: the name %q is read as %q, %v", test.url, got.Name, again.Name, err)
 		}
 	}
 }
@@ -66,7 +66,7 @@ func TestBadURLsDoNotQuoteSecrets(t *testing.T) {
 		"unix://:s3cret@", "unix://s3cret", "unix://", "unix:///", "unix://:s3cret@/sock?s3cret", "s3cret:", "", "redis://host?db=",
 		"redis://:s3cret@a redis://:s3cret@b", "redis://:s3cret@a\nredis://:s3cret@b",
 	} {
-		_, err := Open(url, nil)
+		_, err := Parse(url, nil)
 		if err == nil {
 			t.Errorf("%s: no error", url)
 		} else if strings.Contains(err.Error(), "s3cret") {
@@ -80,7 +80,7 @@ func TestACommaInAPassword(t *testing.T) {
 	for _, list := range []string{"redis://:pass,word@host:1", "rediss://bob:1,2@host", "redis://:1,2@host", "unix://u:a,b@/run/redis.sock"} {
 		var said []string
 		for half := range strings.SplitSeq(list, ",") {
-			if _, err := Open(half, nil); err != nil {
+			if _, err := Parse(half, nil); err != nil {
 				said = append(said, err.Error())
 			}
 		}
@@ -89,7 +89,7 @@ func TestACommaInAPassword(t *testing.T) {
 		}
 	}
 	for _, url := range []string{"redis://:p@host:port", "host:port", "http://host"} {
-		if _, err := Open(url, nil); err == nil || strings.Contains(err.Error(), "comma") {
+		if _, err := Parse(url, nil); err == nil || strings.Contains(err.Error(), "comma") {
 			t.Errorf("%s: %v", url, err)
 		}
 	}
@@ -112,26 +112,26 @@ func TestMistakesInAListAreNamed(t *testing.T) {
 		"redis://a:1,b:2":               "several hosts",
 		"redis+cluster://a:1,b:x":       "host 2: the port",
 	} {
-		_, err := parseURL(url, nil)
+		_, err := Parse(url, nil)
 		if err == nil || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "%2C") {
 			t.Errorf("%s: %v, want %q", url, err, says)
 		}
 	}
-	if got, err := parseURL(`redis://:a;"b@host`, nil); err != nil || got.password != `a;"b` {
+	if got, err := Parse(`redis://:a;"b@host`, nil); err != nil || got.Password != `a;"b` {
 		t.Errorf("in a password: %+v, %v", got, err)
 	}
 }
 
 func TestTLS(t *testing.T) {
-	got, err := parseURL("rediss://host:1", nil)
-	if err != nil || got.tls.ServerName != "host" {
+	got, err := Parse("rediss://host:1", nil)
+	if err != nil || got.TLS.ServerName != "host" {
 		t.Errorf("got %+v, %v", got, err)
 	}
 	config := &tls.Config{ServerName: "other", MinVersion: tls.VersionTLS13}
-	if got, err = parseURL("rediss://[::1]", config); err != nil || got.tls.ServerName != "other" || got.tls == config {
+	if got, err = Parse("rediss://[::1]", config); err != nil || got.TLS.ServerName != "other" || got.TLS == config {
 		t.Errorf("got %+v, %v", got, err)
 	}
-	if _, err = parseURL("redis://host", config); err == nil {
+	if _, err = Parse("redis://host", config); err == nil {
 		t.Error("TLS options for a plain connection are accepted")
 	}
 }
@@ -144,15 +144,15 @@ func FuzzParseURL(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, url string) {
-		got, err := parseURL(url, nil)
-		if err == nil && UsesTLS(url) != (got.tls != nil) {
+		got, err := Parse(url, nil)
+		if err == nil && UsesTLS(url) != (got.TLS != nil) {
 			t.Errorf("%q: UsesTLS disagrees with %+v", url, got)
 		}
-		if err != nil || got.network != "tcp" || got.hosts != nil {
+		if err != nil || got.Network != "tcp" || got.Hosts != nil {
 			return
 		}
-		if again, err := parseURL(got.name, nil); err != nil || again.name != got.name {
-			t.Errorf("%q: the name %q is read as %q, %v", url, got.name, again.name, err)
+		if again, err := Parse(got.Name, nil); err != nil || again.Name != got.Name {
+			t.Errorf("%q: the name %q is read as %q, %v", url, got.Name, again.Name, err)
 		}
 	})
 }

@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"crypto/tls"
@@ -15,9 +15,9 @@ func TestAURLTurnsVerificationOffForItselfOnly(t *testing.T) {
 		"rediss+cluster://a,b?ssl_cert_reqs=none",
 	} {
 		for config, version := range map[*tls.Config]uint16{nil: tls.VersionTLS12, shared: tls.VersionTLS13} {
-			got, err := parseURL(url, config)
-			if err != nil || !verifiesNothing(got.tls) || got.tls.MinVersion != version {
-				t.Errorf("%s: %+v, %v", url, got.tls, err)
+			got, err := Parse(url, config)
+			if err != nil || !VerifiesNothing(got.TLS) || got.TLS.MinVersion != version {
+				t.Errorf("%s: %+v, %v", url, got.TLS, err)
 			}
 		}
 	}
@@ -32,7 +32,7 @@ func TestAURLDoesNotOverrideConfiguredVerification(t *testing.T) {
 		"VerifyConnection":      {InsecureSkipVerify: true, VerifyConnection: func(tls.ConnectionState) error { return nil }},
 		"VerifyPeerCertificate": {VerifyPeerCertificate: func([][]byte, [][]*x509.Certificate) error { return nil }},
 	} {
-		_, err := parseURL("rediss://a?skip_verify=true", config)
+		_, err := Parse("rediss://a?skip_verify=true", config)
 		if err == nil {
 			t.Errorf("skip_verify is accepted with %s", name)
 		}

@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"cmp"
@@ -22,15 +22,15 @@ type urlQuery []urlParameter
 
 // ownParameters are those that say where and as whom to connect, each with the kinds of URL
 // that it is for. Nil means all.
-var ownParameters = map[string][]urlKind{
+var ownParameters = map[string][]Kind{
 	"db":                nil,
 	"username":          nil,
 	"password":          nil,
-	"addr":              {sentinelURL, clusterURL},
-	"master_name":       {sentinelURL},
-	"sentinel_username": {sentinelURL},
-	"sentinel_password": {sentinelURL},
-	"slots":             {clusterURL},
+	"addr":              {Sentinel, Cluster},
+	"master_name":       {Sentinel},
+	"sentinel_username": {Sentinel},
+	"sentinel_password": {Sentinel},
+	"slots":             {Cluster},
 }
 
 // otherSpellings are the names that other clients have for our own parameters.
@@ -141,7 +141,7 @@ func (u urlParts) checkKnown(p urlParameter, config *tls.Config) error {
 	case security:
 		return rule.check(p, u, config)
 	case kinds != nil && !slices.Contains(kinds, u.effectiveKind()):
-		return fmt.Errorf("the parameter %s is for %s", p.written, schemeOfKind(kinds[0], false))
+		return fmt.Errorf("the parameter %s is for %s", p.written, Scheme(kinds[0], false))
 	case p.name != "slots" && strings.Contains(p.value, ","):
 		// What follows may be the next node of a list, which would be left out.
 		return fmt.Errorf("the parameter %s has a comma: write it as %%2C, or begin the next URL with its scheme", p.written)

@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"errors"
@@ -13,10 +13,10 @@ import (
 type login struct{ user, password string }
 
 // cutLogin takes the credentials off the part of a URL that follows the scheme.
-func cutLogin(s string, kind urlKind) (l login, rest string, err error) {
+func cutLogin(s string, kind Kind) (l login, rest string, err error) {
 	// The last @ ends the credentials: a host has none.
 	at := strings.LastIndexByte(s, '@')
-	if kind == socketURL {
+	if kind == unixSocket {
 		if strings.HasPrefix(s, "/") {
 			return login{}, s, nil
 		}

@@ -1,4 +1,4 @@
-package redisnode
+package redisurl
 
 import (
 	"crypto/tls"
@@ -9,28 +9,28 @@ import (
 
 func TestURLsOfSentinelAndCluster(t *testing.T) {
 	slots := []int{1000, 8500, 15500}
-	for url, want := range map[string]target{
-		"redis+sentinel://A:1,b,[::1]/myMaster": {name: "myMaster/0", master: "myMaster", hosts: []string{"a:1", "b:26379", "[::1]:26379"}},
+	for url, want := range map[string]URL{
+		"redis+sentinel://A:1,b,[::1]/myMaster": {Name: "myMaster/0", Master: "myMaster", Hosts: []string{"a:1", "b:26379", "[::1]:26379"}},
 		"valkey+sentinel://u:p,/@a/m/2?sentinel_username=su&sentinel_password=sp": {
-			name: "m/2", master: "m", db: 2, hosts: []string{"a:26379"}, user: "u", password: "p,/", sentinelUser: "su", sentinelPassword: "sp",
+			Name: "m/2", Master: "m", DB: 2, Hosts: []string{"a:26379"}, User: "u", Password: "p,/", SentinelUser: "su", SentinelPassword: "sp",
 		},
 		"redis+sentinel://a/m?password=p&sentinelPassword=sp&db=1": {
-			name: "m/1", master: "m", db: 1, hosts: []string{"a:26379"}, password: "p", sentinelPassword: "sp",
+			Name: "m/1", Master: "m", DB: 1, Hosts: []string{"a:26379"}, Password: "p", SentinelPassword: "sp",
 		},
-		"redis+sentinel://a/7/0": {name: "7/0", master: "7", hosts: []string{"a:26379"}},
+		"redis+sentinel://a/7/0": {Name: "7/0", Master: "7", Hosts: []string{"a:26379"}},
 		// Lettuce: the credentials are the master's.
-		"redis-sentinel://:p@a,b:2/3?timeout=1s#m": {name: "m/3", master: "m", db: 3, hosts: []string{"a:26379", "b:2"}, password: "p"},
-		"redis-sentinel://a?sentinelMasterId=m":    {name: "m/0", master: "m", hosts: []string{"a:26379"}},
+		"redis-sentinel://:p@a,b:2/3?timeout=1s#m": {Name: "m/3", Master: "m", DB: 3, Hosts: []string{"a:26379", "b:2"}, Password: "p"},
+		"redis-sentinel://a?sentinelMasterId=m":    {Name: "m/0", Master: "m", Hosts: []string{"a:26379"}},
 		// go-redis: they are the sentinels'.
 		"redis://su:sp@a/3?master_name=m&addr=b:2&addr=c:3&username=u&password=p": {
-			name: "m/3", master: "m", db: 3, hosts: []string{"a:6379", "b:2", "c:3"}, user: "u", password: "p", sentinelUser: "su", sentinelPassword: "sp",
+			Name: "m/3", Master: "m", DB: 3, Hosts: []string{"a:6379", "b:2", "c:3"}, User: "u", Password: "p", SentinelUser: "su", SentinelPassword: "sp",
 		},
-		"redis+cluster://u:p@a:1,b/0":        {name: "cluster", slots: slots, hosts: []string{"a:1", "b:6379"}, user: "u", password: "p"},
-		"valkey+cluster://a?slots=16383,0,7": {name: "cluster", slots: []int{0, 7, 16383}, hosts: []string{"a:6379"}},
-		"redis://:p@a:1?addr=b:2":            {name: "cluster", slots: slots, hosts: []string{"a:1", "b:2"}, password: "p"},
+		"redis+cluster://u:p@a:1,b/0":        {Name: "cluster", Slots: slots, Hosts: []string{"a:1", "b:6379"}, User: "u", Password: "p"},
+		"valkey+cluster://a?slots=16383,0,7": {Name: "cluster", Slots: []int{0, 7, 16383}, Hosts: []string{"a:6379"}},
+		"redis://:p@a:1?addr=b:2":            {Name: "cluster", Slots: slots, Hosts: []string{"a:1", "b:2"}, Password: "p"},
 	} {
-		want.network = "tcp"
-		got, err := parseURL(url, nil)
+		want.Network = "tcp"
+		got, err := Parse(url, nil)
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %v\ngot  %+v\nwant %+v", url, err, got, want)
 		}
@@ -86,7 +86,7 @@ func TestRefusalsOfURLsSayWhyAndQuoteNoSecret(t *testing.T) {
 		{"rediss://a?ssl_password=s3cret", "tls-key"},
 		{"rediss://a?ssl_min_version=772", "Options.TLS"},
 	} {
-		_, err := parseURL(c.url, nil)
+		_, err := Parse(c.url, nil)
 		if err == nil || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: %v, want %q", c.url, err, c.says)
 		}
@@ -96,16 +96,16 @@ func TestRefusalsOfURLsSayWhyAndQuoteNoSecret(t *testing.T) {
 func TestParametersThatMatchTheDefaultsAreAccepted(t *testing.T) {
 	for _, query := range []string{"skip_verify=false", "verifyPeer=FULL", "ssl_cert_reqs=CERT_REQUIRED", "ssl_check_hostname=True"} {
 		url := "rediss://a?ssl=true&" + query
-		got, err := parseURL(url, nil)
-		if err != nil || got.tls.InsecureSkipVerify {
+		got, err := Parse(url, nil)
+		if err != nil || got.TLS.InsecureSkipVerify {
 			t.Errorf("%s: %+v, %v", url, got, err)
 		}
-		_, err = parseURL(url, &tls.Config{InsecureSkipVerify: true})
+		_, err = Parse(url, &tls.Config{InsecureSkipVerify: true})
 		if err == nil {
 			t.Errorf("%s is accepted, but nothing is verified", url)
 		}
 	}
-	_, err := parseURL("redis://a?ssl=false&skip_verify=false", nil)
+	_, err := Parse("redis://a?ssl=false&skip_verify=false", nil)
 	if err != nil {
 		t.Error(err)
 	}
@@ -117,19 +117,31 @@ func TestTLSOfSeveralHostsIsBoundToNone(t *testing.T) {
 		"rediss+cluster://a,b", "VALKEYS+cluster://a", "valkeys://a?addr=b:1",
 	} {
 		for _, config := range []*tls.Config{nil, {MinVersion: tls.VersionTLS13}} {
-			got, err := parseURL(url, config)
-			if err != nil || !UsesTLS(url) || got.tls == nil || got.tls == config || got.tls.ServerName != "" {
+			got, err := Parse(url, config)
+			if err != nil || !UsesTLS(url) || got.TLS == nil || got.TLS == config || got.TLS.ServerName != "" {
 				t.Fatalf("%s: %+v, %v", url, got, err)
 			}
-			if config != nil && got.tls.MinVersion != config.MinVersion {
+			if config != nil && got.TLS.MinVersion != config.MinVersion {
 				t.Errorf("%s: the options are lost", url)
 			}
 		}
 	}
 	for _, url := range []string{"redis+sentinel://a/m", "valkey+cluster://a", "valkey://a", "rediss:1"} {
-		_, err := parseURL(url, &tls.Config{})
+		_, err := Parse(url, &tls.Config{})
 		if err == nil || UsesTLS(url) {
 			t.Errorf("%s is taken for TLS", url)
+		}
+	}
+}
+
+func TestURLsThatWouldBePartlyIgnoredAreRejected(t *testing.T) {
+	for raw, want := range map[string]string{
+		"rediss+sentinel://:a@h1,:b@h2/mymaster": "more than one host",
+		"rediss+cluster://u:a@h1:1,u:b@h2:2":     "more than one host",
+		"rediss://h?ssl_min_version=771":         "allows less",
+	} {
+		if _, err := Parse(raw, &tls.Config{MinVersion: tls.VersionTLS10}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", raw, err)
 		}
 	}
 }

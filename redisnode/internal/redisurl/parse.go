@@ -1,0 +1,221 @@
+package redisurl
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/shared/tlshost"
+)
+
+// urlScheme is what the scheme of a URL says.
+type urlScheme struct {
+	kind   Kind
+	secure bool
+	// fragment is true if a # is followed by the master's name, as Lettuce has it.
+	fragment bool
+}
+
+var urlSchemes = map[string]urlScheme{
+	"unix":             {kind: unixSocket},
+	"redis":            {kind: Server},
+	"valkey":           {kind: Server},
+	"rediss":           {kind: Server, secure: true},
+	"valkeys":          {kind: Server, secure: true},
+	"redis+sentinel":   {kind: Sentinel},
+	"valkey+sentinel":  {kind: Sentinel},
+	"rediss+sentinel":  {kind: Sentinel, secure: true},
+	"valkeys+sentinel": {kind: Sentinel, secure: true},
+	"redis-sentinel":   {kind: Sentinel, fragment: true},
+	"rediss-sentinel":  {kind: Sentinel, secure: true, fragment: true},
+	"redis+cluster":    {kind: Cluster},
+	"valkey+cluster":   {kind: Cluster},
+	"rediss+cluster":   {kind: Cluster, secure: true},
+	"valkeys+cluster":  {kind: Cluster, secure: true},
+}
+
+// urlParts is a URL that is cut up, but not yet understood.
+type urlParts struct {
+	urlScheme
+	login    login  // what stands before the @
+	location string // the hosts, or the path of a socket
+	path     string // what follows the hosts and their slash
+	query    urlQuery
+}
+
+// UsesTLS reports whether the scheme of rawURL asks for TLS, as rediss does.
+func UsesTLS(rawURL string) bool {
+	scheme, _ := cutScheme(rawURL)
+	return urlSchemes[scheme].secure
+}
+
+func cutScheme(raw string) (scheme, rest string) {
+	scheme, rest, found := strings.Cut(raw, "://")
+	if !found {
+		return "redis", raw
+	}
+	return strings.ToLower(scheme), rest
+}
+
+// Parse takes apart what Open documents. net/url would refuse the raw
+// passwords that people have, and quote them in its errors.
+func Parse(raw string, config *tls.Config) (URL, error) {
+	if raw == "" {
+		return URL{}, errors.New("redisnode: bad node URL: it is empty")
+	}
+	if strings.ContainsAny(raw, " \t\r\n") {
+		// Two URLs that were meant as a list would otherwise pass for one with
+		// an odd password, and the password be sent to the wrong server.
+		return URL{}, errors.New("redisnode: bad node URL: it contains white space (separate URLs with commas; " +
+			"in a password, write a space as %20)")
+	}
+	if secondURL.MatchString(raw) { // for the same reason
+		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", errSemicolon)
+	}
+	parsed, err := parse(raw, config)
+	if err != nil {
+		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", explainList(raw, err))
+	}
+	return parsed, nil
+}
+
+func parse(raw string, config *tls.Config) (URL, error) {
+	u, err := cutURL(raw)
+	if err != nil {
+		return URL{}, err
+	}
+	parsed, err := u.interpret()
+	if err != nil {
+		return URL{}, err
+	}
+	// The parameters come last: in half of a URL they may be part of a password.
+	err = u.checkParameters(config)
+	switch {
+	case err != nil:
+		return URL{}, err
+	case !u.secure && config != nil:
+		return URL{}, fmt.Errorf("TLS is configured, so it must begin with %s", Scheme(u.kind, true))
+	case !u.secure:
+		return parsed, nil
+	case parsed.Hosts == nil:
+		parsed.TLS = tlshost.For(parsed.Address, u.tlsConfig(config))
+	default:
+		parsed.TLS = u.tlsConfig(config)
+	}
+	return parsed, nil
+}
+
+func cutURL(raw string) (urlParts, error) {
+	name, rest := cutScheme(raw)
+	scheme, known := urlSchemes[name]
+	if !known {
+		return urlParts{}, errors.New("the scheme is not one of redis, rediss, valkey, valkeys (each also with +sentinel or " +
+			"+cluster), unix; other stores are postgres://, etcd:// and zk:// (in Go: their own packages)")
+	}
+	manyHosts := scheme.kind == Sentinel || scheme.kind == Cluster
+	if manyHosts && strings.Contains(rest, "://") {
+		return urlParts{}, errors.New("it contains a second URL: write the scheme once, before all hosts, and give each node a URL of its own")
+	}
+	if manyHosts && secondLogin.MatchString(rest) {
+		return urlParts{}, errors.New("it has credentials before more than one host: write them once, before the first (in a password, write @ as %40)")
+	}
+	u := urlParts{urlScheme: scheme}
+	var err error
+	u.login, rest, err = cutLogin(rest, scheme.kind)
+	if err != nil {
+		return urlParts{}, err
+	}
+	master := ""
+	if scheme.fragment {
+		rest, master, _ = strings.Cut(rest, "#")
+	}
+	rest, query, _ := strings.Cut(rest, "?")
+	u.location = rest
+	if scheme.kind != unixSocket {
+		u.location, u.path, _ = strings.Cut(rest, "/")
+	}
+	u.query = splitQuery(query)
+	if master != "" {
+		u.query = append(u.query, urlParameter{name: "master_name", value: master})
+	}
+	return u, nil
+}
+
+func (u urlParts) interpret() (URL, error) {
+	switch u.effectiveKind() {
+	case unixSocket:
+		return u.socket()
+	case Sentinel:
+		return u.sentinel()
+	case Cluster:
+		return u.cluster()
+	}
+	return u.server()
+}
+
+// effectiveKind is the kind of the scheme, unless parameters say another. go-redis has no schemes
+// for Sentinel and Cluster: only their URLs have master_name or addr.
+func (u urlParts) effectiveKind() Kind {
+	switch {
+	case u.kind != Server:
+		return u.kind
+	case u.query.has("master_name"):
+		return Sentinel
+	case u.query.has("addr"):
+		return Cluster
+	}
+	return Server
+}
+
+func (u urlParts) server() (URL, error) {
+	address, err := hostPort(u.location, defaultPort)
+	if err != nil {
+		return URL{}, err
+	}
+	return u.at("tcp", address)
+}
+
+func (u urlParts) socket() (URL, error) {
+	path := filepath.Clean(u.location)
+	if path == string(filepath.Separator) {
+		return URL{}, errors.New("the socket path is missing")
+	}
+	return u.at("unix", path)
+}
+
+// at is the URL of a server at one address.
+func (u urlParts) at(network, address string) (URL, error) {
+	parsed, err := u.session(u.login, u.path)
+	if err != nil {
+		return URL{}, err
+	}
+	parsed.Network = network
+	parsed.Address = address
+	parsed.Name = address + "/" + strconv.Itoa(parsed.DB)
+	return parsed, nil
+}
+
+// session is a URL with the credentials and the database, which the query may give too.
+func (u urlParts) session(l login, db string) (URL, error) {
+	l, err := l.with(u.query, "username", "password")
+	if err != nil {
+		return URL{}, err
+	}
+	parsed := URL{User: l.user, Password: l.password}
+	db, err = u.query.merge("db", db)
+	if err != nil {
+		return URL{}, err
+	}
+	if db == "" && !u.query.has("db") {
+		return parsed, nil
+	}
+	n, err := strconv.ParseUint(db, 10, 31)
+	if err != nil {
+		return URL{}, errors.New("the database is not a number")
+	}
+	parsed.DB = int(n)
+	return parsed, nil
+}
