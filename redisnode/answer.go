@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // The flags of an answer, as in scripts/constants.lua. The EXISTS of a frame also sums up the first two.
@@ -27,7 +29,7 @@ func setFlags(a *protocol.Answer, flags int64) {
 }
 
 func failedAnswer(why string) protocol.Answer {
-	return protocol.Answer{Code: protocol.Failed, Err: firstSentence(why), Denied: isDenied(why)}
+	return protocol.Answer{Code: protocol.Failed, Err: rediserr.Shorten(why), Denied: rediserr.IsDenied(why)}
 }
 
 // possibleCodes are the answers that each kind can get, besides Failed.
@@ -59,14 +61,14 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 	f := answerFields{rest: text}
 	code := f.word()
 	if len(code) != 1 {
-		return malformed(string(text))
+		return resp.Malformed(string(text))
 	}
 	if protocol.Code(code[0]) == protocol.Failed {
 		*a = failedAnswer(string(f.rest))
 		return nil
 	}
 	if !slices.Contains(possibleCodes[kind], protocol.Code(code[0])) {
-		return malformed(string(text))
+		return resp.Malformed(string(text))
 	}
 	a.Code = protocol.Code(code[0])
 	if len(text) > 1 || a.Code == protocol.Granted {
@@ -83,7 +85,7 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 		f.rest = nil
 	}
 	if f.bad || len(f.rest) > 0 {
-		return malformed(string(text))
+		return resp.Malformed(string(text))
 	}
 	return nil
 }
@@ -91,11 +93,11 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 // decodeAllDone reads the short reply of the script's fast path: how many operations it has done.
 func decodeAllDone(answers []protocol.Answer, ops []protocol.Op, done int64) error {
 	if done != int64(len(ops)) {
-		return malformed(fmt.Sprintf("%d of %d operations done", done, len(ops)))
+		return resp.Malformed(fmt.Sprintf("%d of %d operations done", done, len(ops)))
 	}
 	for i := range ops {
 		if kind := ops[i].Kind; kind != protocol.Extend && kind != protocol.Release {
-			return malformed(fmt.Sprintf("a number for %v", kind))
+			return resp.Malformed(fmt.Sprintf("a number for %v", kind))
 		}
 		answers[i].Code = protocol.Done
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // Send writes a call without waiting for the server. It calls done once, possibly before Send
@@ -107,7 +109,7 @@ func (x *exchange) encode(e *encoder) {
 			x.mode = max(x.mode, evalAfterLoad)
 		}
 		if x.mode == evalAfterLoad {
-			e.out = appendCommand(e.out, operations.load())
+			e.out = resp.AppendCommand(e.out, operations.load())
 		}
 		e.run(scriptRun{mode: x.mode, merged: x.merged}, c, c.Ops[from:to])
 	}
@@ -146,7 +148,7 @@ func (x *exchange) decodeFrames(d *decoder, from, to int) {
 func (x *exchange) decodeRun(d *decoder, from, to int) {
 	var loadErr error
 	if x.mode == evalAfterLoad {
-		_, loadErr = d.text()
+		_, loadErr = d.Text()
 	}
 	err := d.answers(x.reply.Answers[from:to], x.call.Ops[from:to])
 	next, again := x.mode.next(loadErr, err)
@@ -158,7 +160,7 @@ func (x *exchange) decodeRun(d *decoder, from, to int) {
 		}
 	case err != nil:
 		x.refusal = err
-		x.acted = x.acted || callError(err).Sent
+		x.acted = x.acted || rediserr.MayHaveRun(err)
 	default:
 		x.acted = true
 		x.node.noteEvalMode(x.mode)

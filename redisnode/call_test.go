@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 var (
@@ -45,8 +46,8 @@ func TestEncodeCall(t *testing.T) {
 		"GETRANGE,redlock:{x},0,31",
 		"TIME", "GET,redlock:node", "INFO,replication", "",
 	} {
-		command, _ := readReply(r)
-		if words, _ := decodeList(command); strings.Join(words, ",") != want {
+		command, _ := resp.Read(r)
+		if words, _ := resp.Strings(command); strings.Join(words, ",") != want {
 			t.Errorf("sent %q\nwant %s", words, want)
 		}
 	}
@@ -55,8 +56,8 @@ func TestEncodeCall(t *testing.T) {
 // replied returns what a caller hears if the server replies so.
 func replied(c *protocol.Call, replies string) (reply *protocol.Reply, err error) {
 	x := &exchange{node: new(Node), call: c, mode: evalBySource, done: func(r *protocol.Reply, e error) { reply, err = r, e }}
-	d := decoder{r: bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(replies)), 36)}
-	if broken := d.read(x); broken != nil {
+	d := newDecoder(bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(replies)), 36))
+	if broken := readReplies(d, x); broken != nil {
 		x.fail(broken)
 	} else {
 		x.answered(newPipe(new(connection)))
@@ -105,12 +106,12 @@ func TestShortRepliesOfTheScript(t *testing.T) {
 		c := &protocol.Call{Keys: keyspace, Ops: test.ops}
 		wire := fmt.Sprintf(":%d\r\n", test.reply)
 		if text, ok := test.reply.(string); ok {
-			wire = string(appendBulk(nil, text))
+			wire = string(resp.AppendBulk(nil, text))
 		}
 		own, ownErr := replied(c, wire)
 		relayed, relayErr := decodeRelayed(c, test.reply)
 		if test.want == nil {
-			if !errors.Is(ownErr, errMalformed) || !errors.Is(relayErr, errMalformed) {
+			if !errors.Is(ownErr, resp.ErrMalformed) || !errors.Is(relayErr, resp.ErrMalformed) {
 				t.Errorf("%q: %v, and relayed %v", wire, ownErr, relayErr)
 			}
 		} else if ownErr != nil || relayErr != nil || !slices.Equal(own.Answers, test.want) || !slices.Equal(relayed.Answers, test.want) {
@@ -190,12 +191,12 @@ func FuzzDecodeCall(f *testing.F) {
 
 func TestACallAllocatesNothing(t *testing.T) {
 	var replies strings.Reader
-	e, d, x := &encoder{loaded: true}, &decoder{r: bufio.NewReader(&replies)}, &exchange{node: new(Node), call: releaseAndFrame}
+	e, d, x := &encoder{loaded: true}, newDecoder(bufio.NewReader(&replies)), &exchange{node: new(Node), call: releaseAndFrame}
 	if n := testing.AllocsPerRun(100, func() {
 		e.out = e.out[:0]
 		x.encode(e)
 		replies.Reset(releaseReply + frameReply + trailerReply)
-		if err := d.read(x); err != nil {
+		if err := readReplies(d, x); err != nil {
 			t.Fatal(err)
 		}
 	}); n > 0 {
@@ -230,7 +231,7 @@ func TestSendDoesNotWaitForAServerThatDoesNotRead(t *testing.T) {
 	c := serve(t, func(conn net.Conn) {
 		r := bufio.NewReader(conn)
 		for range 2 {
-			_, _ = readReply(r)
+			_, _ = resp.Read(r)
 			io.WriteString(conn, "+OK\r\n")
 		}
 		<-t.Context().Done()

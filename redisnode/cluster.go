@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -204,6 +205,6 @@ func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
 
 // isAnswer reports whether visit has failed because of what the server said.
 func isAnswer(err error) bool {
-	_, refused := errors.AsType[serverError](err)
+	_, refused := errors.AsType[resp.Error](err)
 	return refused || callError(err).Misplaced != ""
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock/redisnode/internal/redisurl"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // TestTagsNeverChange: they are part of stored keys. test/integration asks a server for their slots.
@@ -24,7 +25,7 @@ func TestTagsNeverChange(t *testing.T) {
 }
 
 func TestFormsOfMoved(t *testing.T) {
-	for refusal, want := range map[serverError]string{
+	for refusal, want := range map[resp.Error]string{
 		"MOVED 1000 10.0.0.2:6380":   "10.0.0.2:6380",
 		"MOVED 1000 b.test:6380":     "b.test:6380",
 		"MOVED 1000 fd00::2:6380":    "[fd00::2]:6380",

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // clusterTimeoutSetting bounds how long a master grants after it was cut off from its cluster.
@@ -18,12 +20,12 @@ const clusterTimeoutSetting = "cluster-node-timeout"
 // failure is an error, because the default might be too short.
 func (n *Node) clusterTimeout(ctx context.Context) (int64, error) {
 	reply, err := n.conn.Do(ctx, "CONFIG", "GET", clusterTimeoutSetting)
-	_, refused := errors.AsType[serverError](err)
-	onlyConfigRefused := refused && !errors.Is(err, ErrNotSent) && !concernsServer(err)
+	_, refused := errors.AsType[resp.Error](err)
+	onlyConfigRefused := refused && !errors.Is(err, ErrNotSent) && !rediserr.ConcernsServer(err)
 	if err != nil && !onlyConfigRefused {
 		return 0, callError(err)
 	}
-	return clusterTimeoutOf(pairs(reply)), nil
+	return clusterTimeoutOf(resp.Pairs(reply)), nil
 }
 
 // clusterTimeoutOf cuts the value to 17 years, so that a quarantine's length cannot overflow.
@@ -61,5 +63,5 @@ func (c *cluster) timeoutAt(ctx context.Context, address string) int64 {
 	if err != nil {
 		return 0
 	}
-	return clusterTimeoutOf(pairs(replies[0]))
+	return clusterTimeoutOf(resp.Pairs(replies[0]))
 }

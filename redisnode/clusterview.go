@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/redisurl"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // clusterView is what one server has said of its cluster. It does not change.
@@ -25,8 +27,8 @@ type clusterView struct {
 
 // slotLocation is a server's answer to a question for a key of one slot.
 type slotLocation struct {
-	refusal serverError // empty if there was none
-	movedTo string      // empty unless the refusal names the master
+	refusal resp.Error // empty if there was none
+	movedTo string     // empty unless the refusal names the master
 }
 
 // here reports whether the server is the slot's master. One whose slot is being moved out says ASK.
@@ -64,16 +66,16 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 		return nil, err
 	}
 	// CLUSTERDOWN comes first if the slot of the first key has no master.
-	sharded := containsAny(fmt.Sprint(replies[len(keys)+1:]), []string{"CROSSSLOT ", "CLUSTERDOWN "})
+	sharded := rediserr.ContainsAny(fmt.Sprint(replies[len(keys)+1:]), []string{"CROSSSLOT ", "CLUSTERDOWN "})
 	view := &clusterView{address: conn.address, runID: conn.runID, nodeIDs: decodeNodeIDs(replies[len(keys)]), locations: make(map[int]slotLocation)}
 	for i, number := range c.target.Slots {
-		refusal, refused := replies[i].(serverError)
+		refusal, refused := replies[i].(resp.Error)
 		master, _ := movedTo(refusal, conn.address)
 		place := slotLocation{refusal, master}
 		switch {
-		case refused && isUnknown(refusal):
+		case refused && rediserr.IsUnknownCommand(refusal):
 			return nil, wrongModeError("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+redisurl.Scheme(redisurl.Sentinel, c.target.TLS != nil))
-		case !place.here() && !isWrongServer(refusal):
+		case !place.here() && !refusal.WrongServer():
 			return nil, refusal
 		case !refused && !sharded:
 			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(redisurl.Server, c.target.Redacted(redisurl.Server, conn.address)))
@@ -136,7 +138,7 @@ func (v *clusterView) withAllMembers(ctx context.Context, conn *connection) *clu
 
 // movedTo reads "MOVED <slot> <host>:<port>". Without a host it is that of the member that said it.
 // The host "?" is one that the member cannot name.
-func movedTo(refusal serverError, from string) (address string, ok bool) {
+func movedTo(refusal resp.Error, from string) (address string, ok bool) {
 	words := strings.Fields(string(refusal))
 	if len(words) != 3 || words[0] != "MOVED" {
 		return "", false

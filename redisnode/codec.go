@@ -2,12 +2,12 @@ package redisnode
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 func formatInt(n int64) string { return strconv.FormatInt(n, 10) }
@@ -20,9 +20,9 @@ func encodeQueue(l protocol.Line) []string {
 
 // decodeQueue reads the reply of waiters.lua. It leaves out members that are no place of ours.
 func decodeQueue(reply any) (protocol.LineReply, error) {
-	texts, err := decodeList(reply)
+	texts, err := resp.Strings(reply)
 	if err != nil || len(texts)%2 != 1 {
-		return protocol.LineReply{}, malformed(fmt.Sprintf("%d entries for a queue", len(texts)))
+		return protocol.LineReply{}, resp.Malformed(fmt.Sprintf("%d entries for a queue", len(texts)))
 	}
 	var r protocol.LineReply
 	r.Waiting, err = parseCount(texts[0])
@@ -57,16 +57,16 @@ func encodeLeases(keys []string) []string {
 func decodeScan(reply any) (keys []string, next string, err error) {
 	page, ok := reply.([]any)
 	if !ok || len(page) != 2 {
-		return nil, "", malformed(fmt.Sprintf("%T for a page", reply))
+		return nil, "", resp.Malformed(fmt.Sprintf("%T for a page", reply))
 	}
 	next, ok = page[0].(string)
 	if !ok {
-		return nil, "", malformed(fmt.Sprintf("%T for a cursor", page[0]))
+		return nil, "", resp.Malformed(fmt.Sprintf("%T for a cursor", page[0]))
 	}
 	if next == firstCursor {
 		next = ""
 	}
-	keys, err = decodeList(page[1])
+	keys, err = resp.Strings(page[1])
 	return keys, next, err
 }
 
@@ -75,9 +75,9 @@ func encodeRecords(s protocol.Scan) []string {
 }
 
 func decodeRecords(reply any) (protocol.ScanReply, error) {
-	texts, err := decodeList(reply)
+	texts, err := resp.Strings(reply)
 	if err != nil || len(texts)%4 != 2 {
-		return protocol.ScanReply{}, malformed(fmt.Sprintf("%d entries for minimum holds", len(texts)))
+		return protocol.ScanReply{}, resp.Malformed(fmt.Sprintf("%d entries for minimum holds", len(texts)))
 	}
 	page := protocol.ScanReply{Guard: texts[0], Next: texts[1]}
 	for fields := range slices.Chunk(texts[2:], 4) {
@@ -93,35 +93,10 @@ func decodeRecords(reply any) (protocol.ScanReply, error) {
 	return page, nil
 }
 
-// decodeList reads strings, however many.
-func decodeList(reply any) ([]string, error) {
-	list, _ := reply.([]any)
-	return decodeTexts(reply, len(list))
-}
-
-var errMalformed = errors.New("redisnode: malformed reply")
-
-func malformed(text string) error { return fmt.Errorf("%w: %.100q", errMalformed, text) }
-
-func decodeTexts(reply any, n int) ([]string, error) {
-	list, ok := reply.([]any)
-	if !ok || len(list) != n {
-		return nil, malformed(fmt.Sprintf("%T with %d of %d entries", reply, len(list), n))
-	}
-	texts := make([]string, n)
-	for i, entry := range list {
-		texts[i], ok = entry.(string)
-		if !ok {
-			return nil, malformed(fmt.Sprintf("entry %d is %T", i, entry))
-		}
-	}
-	return texts, nil
-}
-
 func parseInt(text string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, malformed(text)
+		return 0, resp.Malformed(text)
 	}
 	return n, nil
 }
@@ -129,7 +104,7 @@ func parseInt(text string) (int64, error) {
 func parseCount(text string) (int, error) {
 	n, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
-		return 0, malformed(text)
+		return 0, resp.Malformed(text)
 	}
 	return int(n), nil
 }
@@ -137,7 +112,7 @@ func parseCount(text string) (int, error) {
 func parseToken(text string) (uint64, error) {
 	n, ok := protocol.ParseNumber(text)
 	if !ok {
-		return 0, malformed(text)
+		return 0, resp.Malformed(text)
 	}
 	return n, nil
 }

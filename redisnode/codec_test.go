@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -34,7 +35,7 @@ func TestDecodeScan(t *testing.T) {
 		nil, "0", []any{}, []any{"0"}, []any{"0", nil}, []any{"0", "a"}, []any{int64(0), []any{}}, []any{"0", []any{int64(1)}},
 		[]any{"0", []any{}, []any{}},
 	} {
-		if keys, next, err := decodeScan(reply); !errors.Is(err, errMalformed) {
+		if keys, next, err := decodeScan(reply); !errors.Is(err, resp.ErrMalformed) {
 			t.Errorf("%v is read as %q, %q, %v", reply, keys, next, err)
 		}
 	}
@@ -50,7 +51,7 @@ func TestDecodeQueue(t *testing.T) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	for _, reply := range []any{nil, []any{}, []any{"x"}, []any{"1", "w"}, []any{"1", "w", "x", ""}, []any{"1", "w", nil}} {
-		if got, err := decodeQueue(reply); !errors.Is(err, errMalformed) {
+		if got, err := decodeQueue(reply); !errors.Is(err, resp.ErrMalformed) {
 			t.Errorf("%v is read as %+v, %v", reply, got, err)
 		}
 	}
@@ -69,7 +70,7 @@ func TestDecodeAnswers(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "Y", "G", "GG", "G 0 1", "G 0 -1 0", "G 16 1 0", "G 0 9007199254740991 0", "G 0 1 0 x", "H", "H 0 0 0 -2 1 0 id", "H 0 0 0 5 1 0 "} {
-		if err := decodeAnswer(new(protocol.Answer), protocol.Replace, []byte(text)); !errors.Is(err, errMalformed) {
+		if err := decodeAnswer(new(protocol.Answer), protocol.Replace, []byte(text)); !errors.Is(err, resp.ErrMalformed) {
 			t.Errorf("%q: %v", text, err)
 		}
 	}

@@ -3,6 +3,8 @@ package redisnode
 import (
 	"context"
 	"slices"
+
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // doAll sends the commands in order, and returns the reply and the error of each. On our own
@@ -68,13 +70,13 @@ type commandBatch struct {
 
 func (b *commandBatch) encode(e *encoder) {
 	for _, args := range b.commands {
-		e.out = appendCommand(e.out, args)
+		e.out = resp.AppendCommand(e.out, args)
 	}
 }
 
 func (b *commandBatch) decode(d *decoder) {
 	for range b.commands {
-		reply, err := d.value()
+		reply, err := d.Value()
 		b.replies = append(b.replies, reply)
 		b.errs = append(b.errs, err)
 	}

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // reconn is a Conn that connects on first use and again after each end of a connection.
@@ -146,7 +148,7 @@ func (c *reconn) open() {
 	}
 	c.dialed(p)
 	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
-	err = p.read(bufio.NewReaderSize(conn.r, bufferBytes))
+	err = p.read(bufio.NewReaderSize(conn.r, resp.BufferSize))
 	if err == errDropped && c.route != nil && c.route.dropped != nil {
 		c.route.dropped()
 	}

@@ -19,6 +19,7 @@ import (
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode/internal/redisurl"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // An idle connection that has ended costs its next user nothing.
@@ -175,7 +176,7 @@ func (c *stuckConn) Close() error {
 // been asked whether it is there.
 func TestMessageInPieces(t *testing.T) {
 	wantMessage(t, func(conn net.Conn) {
-		_, _ = readReply(bufio.NewReader(conn))
+		_, _ = resp.Read(bufio.NewReader(conn))
 		time.Sleep(silenceTimeout - time.Millisecond)
 		io.WriteString(conn, aMessage[:10])
 		time.Sleep(silenceTimeout / 2)
@@ -187,9 +188,9 @@ func TestMessageInPieces(t *testing.T) {
 func TestListeningWithoutPing(t *testing.T) {
 	wantMessage(t, func(conn net.Conn) {
 		r := bufio.NewReader(conn)
-		_, _ = readReply(r)
+		_, _ = resp.Read(r)
 		io.WriteString(conn, "*3\r\n+subscribe\r\n+x\r\n:1\r\n")
-		_, _ = readReply(r)
+		_, _ = resp.Read(r)
 		io.WriteString(conn, "-NOPERM this user has no permissions to run the 'ping' command\r\n"+aMessage)
 	})
 }
@@ -270,7 +271,7 @@ func serve(t *testing.T, server func(net.Conn)) *reconn {
 // answer answers commands until the connection ends.
 func answer(conn net.Conn, reply func(args []any) string) {
 	for r := bufio.NewReader(conn); ; {
-		command, err := readReply(r)
+		command, err := resp.Read(r)
 		if err != nil {
 			return
 		}

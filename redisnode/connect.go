@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -60,9 +60,6 @@ func connect(ctx context.Context, t target) (*connection, error) {
 	return c, nil
 }
 
-// outageError keeps the error of a user's function from being read as a server's refusal, whatever it says.
-func outageError(err error) error { return &protocol.CallError{Err: err} }
-
 // roundTrip sends commands on a connection that nobody else uses yet. With an error it returns the
 // replies that came before it.
 func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (replies []any, err error) {
@@ -70,7 +67,7 @@ func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (repli
 	defer stop()
 	var out []byte
 	for _, args := range commands {
-		out = appendCommand(out, args)
+		out = resp.AppendCommand(out, args)
 	}
 	if err := c.SetDeadline(time.Now().Add(loginTimeout)); err != nil {
 		return nil, err
@@ -79,7 +76,7 @@ func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (repli
 	// certificate after the client has begun to write.
 	_, _ = c.Write(out)
 	for _, args := range commands {
-		reply, err := readReply(c.r)
+		reply, err := resp.Read(c.r)
 		if err != nil {
 			return replies, fmt.Errorf("redisnode: %s: %w", args[0], err)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // operations carries out everything in a call that is no plain command.
@@ -48,19 +49,19 @@ func (l *layout) use(k protocol.Keyspace) {
 
 // command begins a command that has so many arguments.
 func (e *encoder) command(name string, arguments int) {
-	e.out = appendLength(e.out, '*', 1+arguments)
+	e.out = resp.AppendArray(e.out, 1+arguments)
 	e.word(name)
 }
 
 func (e *encoder) word(text string) {
 	e.words++
-	e.out = appendBulk(e.out, text)
+	e.out = resp.AppendBulk(e.out, text)
 }
 
 // scratchWord writes an argument that was put together in e.scratch.
 func (e *encoder) scratchWord(text []byte) {
 	e.words++
-	e.out = appendBulk(e.out, text)
+	e.out = resp.AppendBulk(e.out, text)
 	e.scratch = text[:0]
 }
 
@@ -86,10 +87,10 @@ func (e *encoder) trailer(c *protocol.Call, splitInfo bool) {
 	e.command("GET", 1)
 	e.word(e.keys.guard)
 	for _, command := range infoIdentity(c, splitInfo) {
-		e.out = appendCommand(e.out, command)
+		e.out = resp.AppendCommand(e.out, command)
 	}
 	if c.Durable {
-		e.out = appendCommand(e.out, infoPersistence)
+		e.out = resp.AppendCommand(e.out, infoPersistence)
 	}
 }
 
@@ -141,7 +142,7 @@ func (e *encoder) run(how scriptRun, c *protocol.Call, ops []protocol.Op) {
 	for i := range ops {
 		e.arguments(&ops[i])
 	}
-	e.out = slices.Insert(e.out, start, appendLength(e.scratch, '*', e.words)...)
+	e.out = slices.Insert(e.out, start, resp.AppendArray(e.scratch, e.words)...)
 }
 
 // The letters that name operations for the script. scripts/constants.lua has the same, with the

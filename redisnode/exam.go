@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // anySHA is the name of a script that no server has.
@@ -70,8 +72,8 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 func (n *Node) settings(ctx context.Context) map[string]string {
 	names := []string{"appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting}
 	reply, err := n.conn.Do(ctx, append([]string{"CONFIG", "GET"}, names...)...)
-	if err == nil || isRefusal(err) {
-		return pairs(reply)
+	if err == nil || rediserr.IsForbidden(err) {
+		return resp.Pairs(reply)
 	}
 	var commands [][]string // Redis 6.2 takes one name at a time
 	for _, name := range names {
@@ -83,7 +85,7 @@ func (n *Node) settings(ctx context.Context) map[string]string {
 	}
 	all := make(map[string]string)
 	for _, reply := range replies {
-		maps.Copy(all, pairs(reply))
+		maps.Copy(all, resp.Pairs(reply))
 	}
 	return all
 }
@@ -99,7 +101,7 @@ func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamR
 		}
 		if denial, denied := denialOf(command, errs[i]); denied {
 			r.Denied = append(r.Denied, denial)
-		} else if command == "SET" && errs[i] != nil && containsAny(errs[i].Error(), refusedCodes) {
+		} else if command == "SET" && errs[i] != nil && rediserr.IsBusy(errs[i].Error()) {
 			r.NoWrites = errs[i].Error()
 		}
 	}
@@ -129,7 +131,7 @@ func contextError(ctx context.Context) error {
 // is refused is none, and neither is a refusal by the sentinels: each has its own remedy.
 func denialOf(command string, err error) (protocol.Denial, bool) {
 	_, hasRemedy := errors.AsType[*remedyError](err)
-	if err == nil || hasRemedy || !isRefusal(err) {
+	if err == nil || hasRemedy || !rediserr.IsForbidden(err) {
 		return protocol.Denial{}, false
 	}
 	return newDenial(command, err), true
@@ -146,26 +148,6 @@ func infoFields(text string) map[string]string {
 		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
 			fields[name] = value
 		}
-	}
-	return fields
-}
-
-// pairs reads a reply of names and values, which clients hand on in one of two
-// ways. It is nil for any other reply.
-func pairs(reply any) map[string]string {
-	fields := make(map[string]string)
-	switch reply := reply.(type) {
-	case map[string]any:
-		for name, value := range reply {
-			fields[name], _ = value.(string)
-		}
-	case []any:
-		for i := 0; i+1 < len(reply); i += 2 {
-			name, _ := reply[i].(string)
-			fields[name], _ = reply[i+1].(string)
-		}
-	default:
-		return nil
 	}
 	return fields
 }

@@ -123,18 +123,6 @@ func TestExamineStopsAtARefusedLogin(t *testing.T) {
 	}
 }
 
-func TestPairs(t *testing.T) {
-	want := map[string]string{"a": "1", "b": ""}
-	for _, reply := range []any{map[string]any{"a": "1", "b": ""}, []any{"a", "1", "b", ""}, []any{"a", "1", "b", nil, "c"}} {
-		if got := pairs(reply); !maps.Equal(got, want) {
-			t.Errorf("%v: %v", reply, got)
-		}
-	}
-	if got := pairs("x"); got != nil {
-		t.Errorf("%v", got)
-	}
-}
-
 func TestExamineSettingsOnly(t *testing.T) {
 	c := &answeringConn{replies: map[string]any{"INFO": "aof_enabled:1", "CONFIG": []any{"appendfsync", "always"}}}
 	r, err := New(c, "n").Examine(t.Context(), protocol.Exam{SettingsOnly: true})

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // A frame is the five plain commands of an exclusive Acquire. SET goes first and the key is read
@@ -109,7 +111,7 @@ type frameReader struct {
 
 func (f *frameReader) read() {
 	for i := range f.answers {
-		stored, err := f.text()
+		stored, err := f.Text()
 		f.answers[i].Code = protocol.Refused
 		if string(stored) == "OK" {
 			f.answers[i].Code = protocol.Granted
@@ -120,12 +122,12 @@ func (f *frameReader) read() {
 
 	f.readEach(f.readCounter)
 
-	_, err := f.number()
+	_, err := f.Int()
 	f.acted = f.acted || err == nil
 	f.failAll(err)
 
 	for i := range f.answers {
-		flags, err := f.number()
+		flags, err := f.Int()
 		if f.isIntact(i) {
 			setFlags(&f.answers[i], flags&(flagQueued|flagKept))
 		}
@@ -141,14 +143,14 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 		readEntry(0)
 		return
 	}
-	err := f.array(len(f.answers))
+	err := f.Array(len(f.answers))
 	if err == nil {
 		for i := range f.answers {
 			readEntry(i)
 		}
 		return
 	}
-	if !isRefusal(err) {
+	if !rediserr.IsForbidden(err) {
 		f.failAll(err)
 		return
 	}
@@ -163,7 +165,7 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 }
 
 func (f *frameReader) readCounter(frame int) {
-	score, err := f.text()
+	score, err := f.Text()
 	if score != nil && f.isIntact(frame) {
 		f.answers[frame].Counter, err = parseCounter(score)
 	}
@@ -172,7 +174,7 @@ func (f *frameReader) readCounter(frame int) {
 
 func (f *frameReader) readHolder(frame int) {
 	// No lease is that long. MGET would send such a value again with each attempt, and hold up all behind it.
-	value, skipped, err := f.textUpTo(bufferBytes)
+	value, skipped, err := f.TextUpTo(resp.BufferSize)
 	f.stopsMerging = f.stopsMerging || skipped
 	a, id := &f.answers[frame], f.ops[frame].ID
 	if a.Code == protocol.Granted && !bytes.HasPrefix(value, []byte(id)) {
@@ -195,7 +197,7 @@ func (f *frameReader) fail(frame int, err error) {
 		return
 	}
 	f.answers[frame] = failedAnswer(err.Error())
-	if concernsServer(err) {
+	if rediserr.ConcernsServer(err) {
 		f.refusal = cmp.Or(f.refusal, err)
 	}
 }

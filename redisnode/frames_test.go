@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 var (
@@ -23,11 +24,11 @@ func mergedCommands(c *protocol.Call) (commands []string) {
 	(&exchange{call: c, keys: c.Keys, merged: true}).encode(&e)
 	r := bufio.NewReader(bytes.NewReader(e.out))
 	for {
-		command, err := readReply(r)
+		command, err := resp.Read(r)
 		if err != nil {
 			return commands
 		}
-		words, _ := decodeList(command)
+		words, _ := resp.Strings(command)
 		commands = append(commands, strings.Join(words, ","))
 	}
 }
@@ -104,8 +105,8 @@ func TestDecodeMergedFrames(t *testing.T) {
 	} {
 		x := &exchange{node: new(Node), call: twoFrames, merged: true}
 		x.node.mayMerge.Store(true)
-		d := decoder{r: bufio.NewReader(strings.NewReader(test.replies + trailerReply))}
-		if err := d.read(x); err != nil || !reflect.DeepEqual(x.reply.Answers, test.want) {
+		d := newDecoder(bufio.NewReader(strings.NewReader(test.replies + trailerReply)))
+		if err := readReplies(d, x); err != nil || !reflect.DeepEqual(x.reply.Answers, test.want) {
 			t.Errorf("%s: %+v, %v", name, x.reply.Answers, err)
 		}
 		if merges := x.node.merges(keyspace); merges != (test.want[0] != noVote) {

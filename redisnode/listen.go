@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // Listen subscribes to the node's wake-up messages for client, on a separate connection. It calls
@@ -32,7 +34,7 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 
 // noteSubscribeError reports whether err is a refusal of SUBSCRIBE. Then the next hello tries that again.
 func (n *Node) noteSubscribeError(err error) bool {
-	refused := err != nil && (isRefusal(err) || isLasting(err))
+	refused := err != nil && (rediserr.IsForbidden(err) || rediserr.IsPermanent(err))
 	if refused {
 		n.subscribeWasRefused.Store(true)
 		if !n.notSharded.Load() { // otherwise best effort has accepted the lack already
@@ -70,18 +72,18 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 
 // receive subscribes, and returns when that ends.
 func (c *connection) receive(channel string, ready func(), got func(message string)) error {
-	if _, err := c.Write(appendCommand(nil, []string{"SUBSCRIBE", channel})); err != nil {
+	if _, err := c.Write(resp.AppendCommand(nil, []string{"SUBSCRIBE", channel})); err != nil {
 		return err
 	}
 	for subscribed := false; ; {
 		if err := c.awaitMessage(); err != nil {
 			return err
 		}
-		reply, err := readReply(c.r)
+		reply, err := resp.Read(c.r)
 		if err != nil {
 			return err
 		}
-		if refusal, ok := reply.(serverError); ok && !subscribed { // later it is one of PING: the server is there
+		if refusal, ok := reply.(resp.Error); ok && !subscribed { // later it is one of PING: the server is there
 			return refusal
 		}
 		// It is kind, channel and message, or for a subscription how many there are. The
@@ -116,7 +118,7 @@ func (c *connection) awaitMessage() error {
 		if !errors.Is(err, os.ErrDeadlineExceeded) || asked {
 			return err
 		}
-		if _, err := c.Write(appendCommand(nil, []string{"PING"})); err != nil {
+		if _, err := c.Write(resp.AppendCommand(nil, []string{"PING"})); err != nil {
 			return err
 		}
 	}

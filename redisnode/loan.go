@@ -6,6 +6,8 @@ import (
 	"net"
 	"os"
 	"time"
+
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // Replies are normally read by the pipe's own goroutine, the reader, which then wakes their
@@ -31,7 +33,7 @@ type loan struct {
 	possible bool
 	// open is set while the reader stands by, and a caller may take its place.
 	open bool
-	// taken is set while a caller is in the reader's place. That caller owns pipe.decoder.
+	// taken is set while a caller is in the reader's place. That caller owns pipe.in and pipe.decoder.
 	taken bool
 	// ended wakes the reader after open, or later taken, has been cleared.
 	ended chan struct{}
@@ -103,7 +105,7 @@ func (p *pipe) readAndGiveBack() {
 	switch {
 	case !p.loan.open:
 		p.loan.wakeReader()
-	case p.pending.len() > 0 || p.decoder.r.Buffered() > 0:
+	case p.pending.len() > 0 || p.in.Buffered() > 0:
 		p.loan.end()
 	}
 }
@@ -115,14 +117,14 @@ func (p *pipe) readIfComplete() error {
 	if commands == 0 {
 		return nil
 	}
-	r := p.decoder.r
+	r := p.in
 	if _, err := r.Peek(1); err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) { // set by takeBack
 			return nil
 		}
 		return err
 	}
-	if arrived, _ := r.Peek(r.Buffered()); countValues(arrived) < commands {
+	if arrived, _ := r.Peek(r.Buffered()); resp.Count(arrived) < commands {
 		return nil
 	}
 	return p.readNext()
@@ -144,7 +146,7 @@ func (p *pipe) lend() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l := &p.loan
-	idle := p.err == nil && p.pending.len() == 0 && p.decoder.r.Buffered() == 0
+	idle := p.err == nil && p.pending.len() == 0 && p.in.Buffered() == 0
 	if !idle || l.loneCalls < callsBeforeLoan {
 		return nil
 	}

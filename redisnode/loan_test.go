@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // twoReplies answers the request that lentPipe.request sends.
@@ -236,8 +238,8 @@ func TestLoanOfAConnectionThatEndsDuringACall(t *testing.T) {
 		"Close":      {func(p *lentPipe) { p.end(errClosed) }, errClosed, 0},
 		"hang-up":    {func(p *lentPipe) { p.wire.Close() }, io.EOF, 0},
 		"silence":    {func(*lentPipe) {}, errNoAnswer, 3 * silenceTimeout},
-		"bad number": {func(p *lentPipe) { p.deliver(p.seal("+OK\r\n:x\r\n")) }, errNoRedis, 0},
-		"bad length": {func(p *lentPipe) { p.deliver(p.seal("$x\r\n")) }, errNoRedis, 0},
+		"bad number": {func(p *lentPipe) { p.deliver(p.seal("+OK\r\n:x\r\n")) }, resp.ErrNotRedis, 0},
+		"bad length": {func(p *lentPipe) { p.deliver(p.seal("$x\r\n")) }, resp.ErrNotRedis, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLoan(t, func(t *testing.T, p *lentPipe) {

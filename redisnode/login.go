@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // connectionRefusals are the errors with which a server ends a connection: in protected mode, and
@@ -43,9 +45,9 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 	replies, err := c.roundTrip(ctx, append(commands, last)...)
 	for i, reply := range replies {
 		switch reply := reply.(type) {
-		case serverError:
+		case resp.Error:
 			// The last command is there for any answer. A server that lets nobody in says so and hangs up.
-			if containsAny(string(reply), connectionRefusals) {
+			if rediserr.ContainsAny(string(reply), connectionRefusals) {
 				return reply
 			}
 			if i < len(commands) && !strings.Contains(string(reply), "no password is set") {
@@ -67,9 +69,9 @@ var subjects = map[string][]string{
 }
 
 // explainRefusal keeps a refusal of AUTH or SELECT that has no code of its own from looking like an outage.
-func (t target) explainRefusal(command string, refusal serverError) error {
+func (t target) explainRefusal(command string, refusal resp.Error) error {
 	switch {
-	case isDenied(string(refusal)), containsAny(string(refusal), clusterTexts), !isLasting(refusal), !containsAny(strings.ToLower(string(refusal)), subjects[command]):
+	case rediserr.IsDenied(string(refusal)), rediserr.IsFromCluster(string(refusal)), !rediserr.IsPermanent(refusal), !rediserr.ContainsAny(strings.ToLower(string(refusal)), subjects[command]):
 		return refusal
 	case command == "AUTH":
 		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)
@@ -80,7 +82,7 @@ func (t target) explainRefusal(command string, refusal serverError) error {
 }
 
 // withoutArguments cuts off what a server quotes of a command that it does not know: that may be a password.
-func withoutArguments(refusal serverError) serverError {
+func withoutArguments(refusal resp.Error) resp.Error {
 	text, _, _ := strings.Cut(string(refusal), ", with args beginning with")
-	return serverError(text)
+	return resp.Error(text)
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // Conn is a connection to a server, which may connect and reconnect as needed. It must always lead
@@ -133,7 +134,7 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 		if err != nil {
 			return protocol.ScanReply{}, callError(err)
 		}
-		keys, err = decodeList(reply)
+		keys, err = resp.Strings(reply)
 	}
 	if err != nil {
 		return protocol.ScanReply{}, &protocol.CallError{Sent: true, Err: err}

@@ -7,6 +7,8 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -15,8 +17,6 @@ const (
 	// maxInlineBytes is how many unanswered bytes a connection takes without making its writer
 	// wait: the kernels at both ends have room for more, also if the server reads nothing.
 	maxInlineBytes = 16 << 10
-	// bufferBytes is the room for replies that have arrived together.
-	bufferBytes = 64 << 10
 )
 
 var (
@@ -33,12 +33,20 @@ type request interface {
 	fail(error)
 }
 
+// readReplies reads the replies to r. An error means that the connection is unusable.
+func readReplies(d *decoder, r request) error {
+	d.ResetLimit()
+	r.decode(d)
+	return d.Err()
+}
+
 // pipe is one connection over which commands go out without waiting for the replies to
 // those before them. Replies come back in the same order. Commands that come together
 // leave in one write.
 type pipe struct {
 	conn *connection
-	// decoder belongs to the goroutine that runs read, except while loan.taken is set.
+	// in and its decoder belong to the goroutine that runs read, except while loan.taken is set.
+	in      *bufio.Reader
 	decoder *decoder
 	// overdue, unless nil, is told once in each silence that an answer is overdue, and how many came before.
 	overdue func(answers int64)
@@ -151,7 +159,7 @@ func (p *pipe) add(r request) {
 	added := pendingRequest{bytes: len(p.out) - before, request: r}
 	switch {
 	case p.loan.taken:
-		added.commands = countValues(p.out[before:])
+		added.commands = resp.Count(p.out[before:])
 	case p.loan.open: // no caller is going to read the reply
 		p.loan.end()
 	}
@@ -196,7 +204,7 @@ func (p *pipe) write(inline bool) {
 
 // read hands out replies until the connection ends, and returns why it has.
 func (p *pipe) read(r *bufio.Reader) error {
-	p.decoder = &decoder{r: r}
+	p.in, p.decoder = r, newDecoder(r)
 	var err error
 	for err == nil {
 		err = p.readNext()
@@ -204,7 +212,7 @@ func (p *pipe) read(r *bufio.Reader) error {
 			err = p.lend()
 		}
 	}
-	p.decoder = nil // the pipe may outlive its connection for long, and the buffer is large
+	p.in, p.decoder = nil, nil // the pipe may outlive its connection for long, and the buffer is large
 	p.mu.Lock()
 	p.fail(err)
 	left, err := p.pending.all(), p.err
@@ -220,7 +228,7 @@ func (p *pipe) read(r *bufio.Reader) error {
 // fall silent halfway.
 func (p *pipe) readNext() error {
 	d := p.decoder
-	if _, err := d.r.Peek(1); err != nil {
+	if _, err := p.in.Peek(1); err != nil {
 		return err
 	}
 	p.mu.Lock()
@@ -230,12 +238,12 @@ func (p *pipe) readNext() error {
 	}
 	r := p.pending.all()[0].request
 	p.mu.Unlock()
-	if err := d.read(r); err != nil {
+	if err := readReplies(d, r); err != nil {
 		return err
 	}
 	p.mu.Lock()
 	p.pending.pop()
-	p.retired = p.retired || d.wrongServer
+	p.retired = p.retired || d.SawWrongServer()
 	retired := p.retired
 	p.mu.Unlock()
 	r.answered(p)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
 )
 
 // probeClientID is a client that does not exist.
@@ -132,7 +133,7 @@ func (c *commandCheck) doWithProbes(ctx context.Context, n *Node, commands ...[]
 			c.plainFailures[i] = err.Error()
 		}
 	}
-	if len(c.plain) > 0 && (errs[own] == nil || isTemporary(errs[own].Error())) {
+	if len(c.plain) > 0 && (errs[own] == nil || rediserr.IsTemporary(errs[own].Error())) {
 		n.ignoresNX.Store(replies[own] != nil || errs[own] != nil) // in doubt, the script is safe
 	}
 	return replies[:own], errs[:own]
@@ -229,12 +230,12 @@ type failedProbes struct {
 func (s *failedProbes) add(p probe, where, text string) {
 	switch {
 	case text == "":
-	case isDenied(text) || strings.Contains(text, "can't publish"): // a denied channel, up to Redis 7.0
+	case rediserr.IsDenied(text) || strings.Contains(text, "can't publish"): // a denied channel, up to Redis 7.0
 		if !slices.Contains(s.denied, p.command()) {
 			s.denied = append(s.denied, p.command())
 		}
-	case isTemporary(text), slices.Contains(s.missing, p.String()):
-	case p.command() == "HSET" && isWrongArity(text):
+	case rediserr.IsTemporary(text), slices.Contains(s.missing, p.String()):
+	case p.command() == "HSET" && rediserr.IsWrongArity(text):
 	default:
 		s.missing = append(s.missing, p.String()+where)
 		if s.firstError == "" {

@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -162,7 +164,7 @@ func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, er
 // info asks for a part of the trailer. It is empty if the server refuses the command.
 func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 	reply, err := r.node.conn.Do(ctx, slices.Clone(command)...)
-	if err != nil && !isRefusal(err) {
+	if err != nil && !rediserr.IsForbidden(err) {
 		failure := callError(err)
 		failure.Sent = true // the script has run
 		return nil, failure
@@ -177,11 +179,11 @@ func encodeRelayed(c *protocol.Call, merged bool) ([]string, error) {
 	var e encoder
 	e.keys.use(c.Keys)
 	e.run(scriptRun{mode: evalBySHA, merged: merged, withTrailer: c.Trailed()}, c, c.Ops)
-	command, err := readReply(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
+	command, err := resp.Read(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
 	if err != nil {
 		return nil, err
 	}
-	return decodeList(command)
+	return resp.Strings(command)
 }
 
 func decodeRelayed(c *protocol.Call, reply any) (protocol.Reply, error) {
@@ -196,7 +198,7 @@ func decodeRelayed(c *protocol.Call, reply any) (protocol.Reply, error) {
 	if _, alone := reply.(string); alone {
 		reply = []any{reply}
 	}
-	texts, err := decodeTexts(reply, entries)
+	texts, err := resp.StringsN(reply, entries)
 	for i := 0; i < n && err == nil; i++ {
 		err = decodeAnswer(&r.Answers[i], c.Ops[i].Kind, []byte(texts[i]))
 	}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"net"
 	"strings"
+
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // remedyError is an error with a known remedy. Others find it by the method Remedy.
@@ -105,7 +107,7 @@ func (h handshake) advise(t target, err error) error {
 		return err
 	}
 	if t.TLS == nil {
-		mayWantTLS := closed || errors.Is(err, errNoRedis)
+		mayWantTLS := closed || errors.Is(err, resp.ErrNotRedis)
 		if mayWantTLS && t.Network == "tcp" && t.dial == nil { // a hook may speak TLS itself
 			return &remedyError{remedy: "check that the server is running; if it uses TLS on this port, write rediss:// in its URL", err: err}
 		}

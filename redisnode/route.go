@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"strings"
 )
 
 // route finds the server of a node that moves between servers: sentinel.go and cluster.go have one each.
@@ -23,18 +22,6 @@ type route struct {
 
 // errWrongServer ends a connection to a server that does not have the node any more.
 var errWrongServer = errors.New("redisnode: another server has replaced this server")
-
-// wrongServerCodes begin the refusals after which another server may do better.
-var wrongServerCodes = []string{"MOVED ", "READONLY ", "CLUSTERDOWN "}
-
-func isWrongServer(refusal serverError) bool {
-	for _, code := range wrongServerCodes {
-		if strings.HasPrefix(string(refusal), code) {
-			return true
-		}
-	}
-	return false
-}
 
 // connectByRoute is reach for a node with a route.
 func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {

@@ -5,6 +5,8 @@ import (
 	"crypto/fips140"
 	"crypto/sha1"
 	"fmt"
+
+	"example.com/redlock/redisnode/internal/rediserr"
 )
 
 // script is a Lua script and the name by which servers know it.
@@ -38,13 +40,13 @@ func (m evalMode) next(loadErr, runErr error) (evalMode, bool) {
 	if runErr == nil || m >= evalBySource {
 		return m, false
 	}
-	if isRefusal(runErr) {
+	if rediserr.IsForbidden(runErr) {
 		return evalOnlyBySource, true
 	}
-	if !isNoScript(runErr) {
+	if !rediserr.IsNoScript(runErr) {
 		return m, false
 	}
-	if loadErr != nil && isRefusal(loadErr) {
+	if loadErr != nil && rediserr.IsForbidden(loadErr) {
 		return evalOnlyBySource, true
 	}
 	return m + 1, true

@@ -15,6 +15,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -125,7 +127,7 @@ func (s *sentinels) find(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 	conn, err := connectNamed(ctx, s.target, master)
-	if login, refused := errors.AsType[serverError](err); refused && isDenied(string(login)) {
+	if login, refused := errors.AsType[resp.Error](err); refused && rediserr.IsDenied(string(login)) {
 		return nil, &protocol.CallError{Denied: true, Err: &remedyError{remedy: giveMasterPassword, err: adviseLogin(shortenError(err))}}
 	}
 	return conn, err

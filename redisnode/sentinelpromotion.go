@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // promotion is the age of a failover at the time when the client learned of it. An age of 0 means that none is known.
@@ -35,7 +36,7 @@ func (s *sentinel) promotedAgo(ctx context.Context, master string, details map[s
 	replies, _ := s.conn.doAll(ctx, [][]string{{"SENTINEL", "REPLICAS", s.conn.target.Master}})
 	replicas, _ := replies[0].([]any)
 	for _, replica := range replicas {
-		if fields := pairs(replica); describes(fields, master) {
+		if fields := resp.Pairs(replica); describes(fields, master) {
 			return timeInRole(fields)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/nodetext"
+	"example.com/redlock/redisnode/internal/rediserr"
 )
 
 // markDuplicates returns what the votes say, with an error for each further address of a sentinel. Their
@@ -57,7 +58,7 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 		switch {
 		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice:
 			wrong++
-		case n.Err != nil && isDenied(n.Err.Error()):
+		case n.Err != nil && rediserr.IsDenied(n.Err.Error()):
 			denied++
 		case hasRemedy:
 			remedy = known.remedy

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 var (
@@ -88,16 +90,16 @@ func (s *sentinel) ask(ctx context.Context) vote {
 	v.id, _ = replies[1].(string)
 	if wantsPeers && v.Err == nil {
 		v.peers = decodePeers(replies[3])
-		s.hidesPeers.Store(errs[3] != nil && isRefusal(errs[3]))
+		s.hidesPeers.Store(errs[3] != nil && rediserr.IsForbidden(errs[3]))
 	}
-	address, malformed := decodeTexts(replies[0], 2)
-	details := pairs(replies[2])
+	address, malformed := resp.StringsN(replies[0], 2)
+	details := resp.Pairs(replies[2])
 	v.Others, _ = strconv.Atoi(details["num-other-sentinels"])
 	if !s.bestEffort {
 		v.Term = details["config-epoch"]
 	}
 	switch {
-	case v.Err != nil && isUnknown(v.Err):
+	case v.Err != nil && rediserr.IsUnknownCommand(v.Err):
 		v.Err = errNoSentinel
 	case v.Err != nil:
 		return v
@@ -141,7 +143,7 @@ func decodePeers(reply any) []sentinelPeer {
 	}
 	peers := make([]sentinelPeer, len(list))
 	for i, each := range list {
-		fields := pairs(each)
+		fields := resp.Pairs(each)
 		pingAge, _ := strconv.Atoi(fields["last-ping-sent"]) // 0 once it is answered
 		pongAge, _ := strconv.Atoi(fields["last-ok-ping-reply"])
 		helloAge, _ := strconv.Atoi(fields["last-hello-message"])

@@ -11,6 +11,8 @@ import (
 
 	"example.com/redlock/internal/redis/guard"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 var (
@@ -67,14 +69,14 @@ func (s *guardStore) Read() (guard.Node, error) {
 
 // mayRetry reports whether a read has failed for a reason that the next one avoids.
 func (s *guardStore) mayRetry(err error) bool {
-	refusal, refused := err.(serverError)
+	refusal, refused := err.(resp.Error)
 	moved := refused && s.node.slot != nil && strings.HasPrefix(string(refusal), "MOVED ")
 	return err == errReplIDChanged || err == errOneInfoSection || err == errDropped || moved || isReadOnly(err)
 }
 
 // isReadOnly recognises a replica that runs no script at all, such as one of Kvrocks.
 func isReadOnly(err error) bool {
-	refusal, _ := err.(serverError)
+	refusal, _ := err.(resp.Error)
 	return strings.HasPrefix(string(refusal), "READONLY ")
 }
 
@@ -87,7 +89,7 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	args := s.encodeRead()
 	if s.bestEffort {
 		replies, errs := s.check.doWithProbes(s.ctx, s.node, args)
-		if errs[0] != nil && isRefusal(errs[0]) {
+		if errs[0] != nil && rediserr.IsForbidden(errs[0]) {
 			replies[0], errs[0] = s.node.runScript(s.ctx, stateScript, args)
 		}
 		return nil, replies[0], s.explainScriptError(errs[0])
@@ -98,7 +100,7 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 		opening = infoReplication
 	}
 	replies, errs := s.check.doWithProbes(s.ctx, s.node, slices.Clone(opening), args, []string{"INFO"})
-	if errs[script] != nil && isRefusal(errs[script]) { // EVALSHA may be allowed
+	if errs[script] != nil && rediserr.IsForbidden(errs[script]) { // EVALSHA may be allowed
 		replies[script], errs[script] = s.node.runScript(s.ctx, stateScript, args)
 		replies[last], errs[last] = s.node.conn.Do(s.ctx, "INFO")
 	}
@@ -132,7 +134,7 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 
 // explainScriptError explains the error of state.lua, if the server runs plain commands but no script.
 func (s *guardStore) explainScriptError(err error) error {
-	if isLasting(err) && !isDenied(err.Error()) && s.check.plainCommandsWork() {
+	if rediserr.IsPermanent(err) && !rediserr.IsDenied(err.Error()) && s.check.plainCommandsWork() {
 		return unsupportedError("EVAL", err)
 	}
 	return err
@@ -141,8 +143,8 @@ func (s *guardStore) explainScriptError(err error) error {
 // explainInfoError explains an error of INFO on a server that has run a script.
 func explainInfoError(err error) error {
 	failed := callError(err)
-	_, refused := errors.AsType[serverError](err)
-	onlyInfoRefused := refused && !concernsServer(err)
+	_, refused := errors.AsType[resp.Error](err)
+	onlyInfoRefused := refused && !rediserr.ConcernsServer(err)
 	if failed.Denied || onlyInfoRefused {
 		failed.Lacks = "INFO"
 	}
@@ -238,11 +240,11 @@ func (s *guardStore) encodeRead() []string {
 // decode reads the reply of state.lua into n.
 func (s *guardStore) decode(reply any, n *guard.Node) error {
 	probes := len(s.check.inScript)
-	if texts, err := decodeTexts(reply, probes+1); err == nil {
+	if texts, err := resp.StringsN(reply, probes+1); err == nil {
 		return cmp.Or(s.check.result(s.ctx, texts[:probes]), errors.New(texts[probes]))
 	}
 	slots := append(n.Strings(s.keys), n.Quarantine.Fields()...)
-	texts, err := decodeTexts(reply, len(slots)+5+probes)
+	texts, err := resp.StringsN(reply, len(slots)+5+probes)
 	if err != nil {
 		return err
 	}
@@ -287,7 +289,7 @@ func (s *guardStore) Swap(old, next guard.State) (bool, error) {
 	}
 	return runQuery(s.ctx, s.node, swapScript, args, func(reply any) (bool, error) {
 		if reply != int64(0) && reply != int64(1) {
-			return false, errMalformed
+			return false, resp.ErrMalformed
 		}
 		return reply == int64(1), nil
 	})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // replIDConn answers each INFO with the next of its replIDs.
@@ -56,7 +57,7 @@ func TestMalformedState(t *testing.T) {
 		states = append(states, slices.Replace(stateOfA(), i, i+1, odd))
 	}
 	for _, state := range states {
-		if r, err := askTokens(t, "aa", state); !errors.Is(err, errMalformed) {
+		if r, err := askTokens(t, "aa", state); !errors.Is(err, resp.ErrMalformed) {
 			t.Errorf("%v: %+v, %v", state, r, err)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -23,7 +25,7 @@ func unsupportedError(commands string, cause error) *protocol.CallError {
 }
 
 func unsupportedErrorWith(remedy, commands string, cause error) *protocol.CallError {
-	text := fmt.Sprintf("the server does not support %s (%s)", commands, withoutArguments(serverError(cause.Error())))
+	text := fmt.Sprintf("the server does not support %s (%s)", commands, withoutArguments(resp.Error(cause.Error())))
 	return &protocol.CallError{Unsupported: true, Err: &remedyError{text: text, remedy: remedy, err: cause}}
 }
 
@@ -40,9 +42,9 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 		return nil
 	}
 	// Without a channel, a server that knows the command objects to the arguments.
-	if _, err := n.conn.Do(ctx, "SUBSCRIBE"); !isLasting(err) {
+	if _, err := n.conn.Do(ctx, "SUBSCRIBE"); !rediserr.IsPermanent(err) {
 		return err
-	} else if isWrongArity(err.Error()) || isDenied(err.Error()) {
+	} else if rediserr.IsWrongArity(err.Error()) || rediserr.IsDenied(err.Error()) {
 		return nil
 	}
 	var keys []string

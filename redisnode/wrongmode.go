@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/redisurl"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 // wrongModeError is the error about a server that runs in another mode than its URL says.
@@ -41,7 +43,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	kind := redisurl.Cluster
 	if failed.Mode == "cluster" {
 		right = c.target.Redacted(kind, c.target.Address)
-	} else if isUnknown(failed) {
+	} else if rediserr.IsUnknownCommand(failed) {
 		kind = redisurl.Sentinel
 		right = sentinelURLAt(ctx, c)
 		if right != "" {
@@ -96,7 +98,7 @@ func (c *connection) sentinelList(ctx context.Context, args ...string) []map[str
 	list, _ := replies[0].([]any)
 	all := make([]map[string]string, len(list))
 	for i, entry := range list {
-		all[i] = pairs(entry)
+		all[i] = resp.Pairs(entry)
 	}
 	return all
 }

@@ -54,6 +54,8 @@ var mayImport = map[string][]string{
 
 	// The layers below redisnode know nothing about connections.
 	"redisnode/internal/redisurl": {"internal/shared/tlshost"},
+	"redisnode/internal/resp":     {},
+	"redisnode/internal/rediserr": {"redisnode/internal/resp"},
 
 	"internal/testutil/failfast":  {".", "backend/backendtest"},
 	"internal/testutil/gatemodel": {"fence"},

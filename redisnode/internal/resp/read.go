@@ -1,4 +1,4 @@
-package redisnode
+package resp
 
 import (
 	"bufio"
@@ -19,33 +19,9 @@ const (
 	elementCost = 16
 )
 
-// serverError is an error that the server replied with, as it stands.
-type serverError string
-
-func (e serverError) Error() string { return string(e) }
-
-// appendCommand appends a command in the form that servers read (RESP).
-func appendCommand(b []byte, args []string) []byte {
-	b = appendLength(b, '*', len(args))
-	for _, arg := range args {
-		b = appendBulk(b, arg)
-	}
-	return b
-}
-
-func appendBulk[T string | []byte](b []byte, text T) []byte {
-	return append(append(appendLength(b, '$', len(text)), text...), '\r', '\n')
-}
-
-func appendLength(b []byte, kind byte, n int) []byte {
-	b = append(b, kind)
-	b = strconv.AppendInt(b, int64(n), 10)
-	return append(b, '\r', '\n')
-}
-
-// readReply reads one reply of RESP2: nil, an int64, a string, a serverError, or an
+// Read reads one reply of RESP2: nil, an int64, a string, a Error, or an
 // []any of these. An error means that the connection is of no more use.
-func readReply(r *bufio.Reader) (any, error) {
+func Read(r *bufio.Reader) (any, error) {
 	left := maxReply
 	return readValue(r, &left, 0)
 }
@@ -63,7 +39,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	case '+':
 		return string(text), nil
 	case '-':
-		return serverError(text), nil
+		return Error(text), nil
 	case ':':
 		n, err := strconv.ParseInt(string(text), 10, 64)
 		if err != nil {
@@ -153,9 +129,9 @@ func readLine(r *bufio.Reader) (kind byte, text []byte, err error) {
 	return line[0], line[1 : len(line)-2], nil
 }
 
-// countValues returns how many complete commands or replies b begins with. It finds only their
+// Count returns how many complete commands or replies b begins with. It finds only their
 // bounds, and stops at a length that makes no sense.
-func countValues(b []byte) int {
+func Count(b []byte) int {
 	count := 0
 	missing := 1 // the parts that the current value still lacks
 	for {
@@ -185,13 +161,4 @@ func countValues(b []byte) int {
 			missing = 1
 		}
 	}
-}
-
-var errNoRedis = errors.New("redisnode: no Redis server answers there")
-
-// notRedisError is the error for an answer that is none of a Redis server.
-func notRedisError(kind byte, text []byte) error {
-	const shown = 40
-	said := append([]byte{kind}, text...)
-	return fmt.Errorf("%w: it said %q", errNoRedis, said[:min(len(said), shown)])
 }

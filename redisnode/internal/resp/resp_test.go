@@ -1,9 +1,10 @@
-package redisnode
+package resp
 
 import (
 	"bufio"
 	"bytes"
 	"io"
+	"maps"
 	"reflect"
 	"strings"
 	"testing"
@@ -17,11 +18,11 @@ func TestReadReply(t *testing.T) {
 		"*-1\r\n":                       nil,
 		"$0\r\n\r\n":                    "",
 		"$4\r\na\r\nb\r\n":              "a\r\nb",
-		"-NOPERM no\r\n":                serverError("NOPERM no"),
+		"-NOPERM no\r\n":                Error("NOPERM no"),
 		"*3\r\n$1\r\na\r\n*0\r\n:7\r\n": []any{"a", []any{}, int64(7)},
 	} {
 		r := bufio.NewReader(strings.NewReader(text))
-		if got, err := readReply(r); err != nil || !reflect.DeepEqual(got, want) {
+		if got, err := Read(r); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: %#v, %v", text, got, err)
 		}
 		if r.Buffered() != 0 {
@@ -49,7 +50,7 @@ func TestReadBadReplies(t *testing.T) {
 		"$5\r\nabc":                        "EOF",
 		"":                                 "EOF",
 	} {
-		got, err := readReply(bufio.NewReader(strings.NewReader(text)))
+		got, err := Read(bufio.NewReader(strings.NewReader(text)))
 		if err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%.40q: %v, %v, want %q", text, got, err, says)
 		}
@@ -63,7 +64,7 @@ func TestReplyOfLongLines(t *testing.T) {
 	for range 2000 {
 		parts = append(parts, strings.NewReader(line))
 	}
-	_, err := readReply(bufio.NewReaderSize(io.MultiReader(parts...), bufferBytes))
+	_, err := Read(bufio.NewReaderSize(io.MultiReader(parts...), BufferSize))
 	if err == nil || !strings.Contains(err.Error(), "larger than 64 MiB") {
 		t.Error(err)
 	}
@@ -73,7 +74,7 @@ func FuzzReadReply(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nabc\r\n:1\r\n"))
 	f.Add([]byte("*2\r\n*-1\r\n-ERR x\r\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		_, _ = readReply(bufio.NewReader(bytes.NewReader(text))) // returns, whatever came
+		_, _ = Read(bufio.NewReader(bytes.NewReader(text))) // returns, whatever came
 	})
 }
 
@@ -81,27 +82,39 @@ func FuzzReadReply(f *testing.F) {
 func FuzzCommand(f *testing.F) {
 	f.Add("SET", "a\r\n$1", "")
 	f.Fuzz(func(t *testing.T, a, b, c string) {
-		raw := appendCommand(nil, []string{a, b, c})
-		got, err := readReply(bufio.NewReader(bytes.NewReader(raw)))
+		raw := AppendCommand(nil, []string{a, b, c})
+		got, err := Read(bufio.NewReader(bytes.NewReader(raw)))
 		if want := []any{a, b, c}; err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%q, %v, want %q", got, err, want)
 		}
 	})
 }
 
-// countValues finds every value that can be read, and none for which a reader would have to wait.
+// Count finds every value that can be read, and none for which a reader would have to wait.
 func FuzzCountValues(f *testing.F) {
 	f.Add([]byte("*3\r\n$4\r\na\r\nb\r\n*0\r\n*1\r\n$-1\r\n*-1\r\n$0\r\n\r\n-ERR x\r\n$1\r\na\r"))
 	f.Add([]byte(":1\r\n$9223372036854775807\r\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		r, read := bufio.NewReader(bytes.NewReader(text)), 0
-		_, err := readReply(r)
+		_, err := Read(r)
 		for ; err == nil; read++ {
-			_, err = readReply(r)
+			_, err = Read(r)
 		}
 		incomplete := err == io.EOF || err == io.ErrUnexpectedEOF
-		if got := countValues(text); got < read || got > read && incomplete {
+		if got := Count(text); got < read || got > read && incomplete {
 			t.Errorf("counted %d, but read %d before %v", got, read, err)
 		}
 	})
+}
+
+func TestPairs(t *testing.T) {
+	want := map[string]string{"a": "1", "b": ""}
+	for _, reply := range []any{map[string]any{"a": "1", "b": ""}, []any{"a", "1", "b", ""}, []any{"a", "1", "b", nil, "c"}} {
+		if got := Pairs(reply); !maps.Equal(got, want) {
+			t.Errorf("%v: %v", reply, got)
+		}
+	}
+	if got := Pairs("x"); got != nil {
+		t.Errorf("%v", got)
+	}
 }

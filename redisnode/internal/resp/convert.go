@@ -1,0 +1,45 @@
+package resp
+
+import "fmt"
+
+// Strings reads strings, however many.
+func Strings(reply any) ([]string, error) {
+	list, _ := reply.([]any)
+	return StringsN(reply, len(list))
+}
+
+// StringsN converts an array of exactly n strings.
+func StringsN(reply any, n int) ([]string, error) {
+	list, ok := reply.([]any)
+	if !ok || len(list) != n {
+		return nil, Malformed(fmt.Sprintf("%T with %d of %d entries", reply, len(list), n))
+	}
+	texts := make([]string, n)
+	for i, entry := range list {
+		texts[i], ok = entry.(string)
+		if !ok {
+			return nil, Malformed(fmt.Sprintf("entry %d is %T", i, entry))
+		}
+	}
+	return texts, nil
+}
+
+// Pairs reads a reply of names and values, which clients hand on in one of two
+// ways. It is nil for any other reply.
+func Pairs(reply any) map[string]string {
+	fields := make(map[string]string)
+	switch reply := reply.(type) {
+	case map[string]any:
+		for name, value := range reply {
+			fields[name], _ = value.(string)
+		}
+	case []any:
+		for i := 0; i+1 < len(reply); i += 2 {
+			name, _ := reply[i].(string)
+			fields[name], _ = reply[i+1].(string)
+		}
+	default:
+		return nil
+	}
+	return fields
+}
