@@ -2,24 +2,27 @@ package redisnode
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"reflect"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/iotest"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/resp"
 )
 
+const (
+	idA = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+	idB = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
+)
+
 var (
+	keyspace        = protocol.Keyspace{Namespace: "redlock"}
 	aFrame          = protocol.Op{Kind: protocol.Acquire, Name: "x", ID: idB, Token: 7, Owner: "me", Expires: 1500}
 	oneFrame        = &protocol.Call{Keys: keyspace, Ops: []protocol.Op{aFrame}}
 	releaseAndFrame = &protocol.Call{Keys: keyspace, Guard: "g", MaxTTL: 9, Ops: []protocol.Op{oneRelease.Ops[0], aFrame}}
@@ -32,31 +35,10 @@ const (
 	trailerReply = "*2\r\n$1\r\n2\r\n$1\r\n5\r\n$5\r\nguard\r\n$36\r\n" + masterInfo + "\r\n"
 )
 
-func TestEncodeCall(t *testing.T) {
-	e := encoder{loaded: true}
-	(&exchange{call: releaseAndFrame, keys: releaseAndFrame.Keys}).encode(&e)
-	r := bufio.NewReader(bytes.NewReader(e.out))
-	shard := strconv.Itoa(protocol.Shard("x"))
-	for _, want := range []string{
-		"EVALSHA," + operations.sha + ",2,redlock:node,redlock:{x},d,g,9,," + shard + "," + idA,
-		"SET,redlock:{x}," + idB + ":7 me,NX,PXAT,1500",
-		"ZSCORE,redlock:counters," + shard,
-		"ZADD,redlock:counters,GT,7," + shard,
-		"EXISTS,redlock:{x}:kept,redlock:{x}:kept,redlock:{x}:queue",
-		"GETRANGE,redlock:{x},0,31",
-		"TIME", "GET,redlock:node", "INFO,replication", "",
-	} {
-		command, _ := resp.Read(r)
-		if words, _ := resp.Strings(command); strings.Join(words, ",") != want {
-			t.Errorf("sent %q\nwant %s", words, want)
-		}
-	}
-}
-
 // replied returns what a caller hears if the server replies so.
 func replied(c *protocol.Call, replies string) (reply *protocol.Reply, err error) {
-	x := &exchange{node: new(Node), call: c, mode: evalBySource, done: func(r *protocol.Reply, e error) { reply, err = r, e }}
-	d := newDecoder(bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(replies)), 36))
+	x := &exchange{node: new(Node), call: c, format: codec.Format{Mode: codec.EvalBySource}, done: func(r *protocol.Reply, e error) { reply, err = r, e }}
+	d := codec.NewDecoder(bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(replies)), 36))
 	if broken := readReplies(d, x); broken != nil {
 		x.fail(broken)
 	} else {
@@ -88,55 +70,6 @@ func TestDecodeCall(t *testing.T) {
 	}
 }
 
-func TestShortRepliesOfTheScript(t *testing.T) {
-	release, inspect := oneRelease.Ops[0], protocol.Op{Kind: protocol.Inspect, Name: "x"}
-	done := protocol.Answer{Code: protocol.Done}
-	for _, test := range []struct {
-		ops   []protocol.Op
-		reply any
-		want  []protocol.Answer // nil: the reply is malformed
-	}{
-		{[]protocol.Op{release, release}, int64(2), []protocol.Answer{done, done}},
-		{[]protocol.Op{release}, "A", []protocol.Answer{{Code: protocol.Absent}}},
-		{[]protocol.Op{release, release}, int64(1), nil},
-		{[]protocol.Op{release, release}, "Y", nil},
-		{[]protocol.Op{{Kind: protocol.Enter, Name: "x"}}, int64(1), nil},
-		{[]protocol.Op{inspect}, int64(1), nil},
-	} {
-		c := &protocol.Call{Keys: keyspace, Ops: test.ops}
-		wire := fmt.Sprintf(":%d\r\n", test.reply)
-		if text, ok := test.reply.(string); ok {
-			wire = string(resp.AppendBulk(nil, text))
-		}
-		own, ownErr := replied(c, wire)
-		relayed, relayErr := decodeRelayed(c, test.reply)
-		if test.want == nil {
-			if !errors.Is(ownErr, resp.ErrMalformed) || !errors.Is(relayErr, resp.ErrMalformed) {
-				t.Errorf("%q: %v, and relayed %v", wire, ownErr, relayErr)
-			}
-		} else if ownErr != nil || relayErr != nil || !slices.Equal(own.Answers, test.want) || !slices.Equal(relayed.Answers, test.want) {
-			t.Errorf("%q: %+v, %v, and relayed %+v, %v", wire, own, ownErr, relayed, relayErr)
-		}
-	}
-}
-
-func TestAFrameIsGrantedOnlyIfItsKeyStillExists(t *testing.T) {
-	for replies, want := range map[[2]string]protocol.Code{
-		{"+OK", "+" + idB}:      protocol.Granted,
-		{"+OK", "+" + idA}:      protocol.Stale,
-		{"+OK", "+"}:            protocol.Stale,
-		{"+OK", "-WRONGTYPE x"}: protocol.Stale,
-		{"+OK", "-NOPERM x"}:    protocol.Failed,
-		{"$-1", "+" + idB}:      protocol.Refused,
-		{"$-1", "-WRONGTYPE x"}: protocol.Refused,
-	} {
-		got, err := replied(oneFrame, replies[0]+"\r\n$-1\r\n:1\r\n:0\r\n"+replies[1]+"\r\n"+trailerReply)
-		if err != nil || got.Answers[0].Code != want {
-			t.Errorf("%q: %+v, %v", replies, got, err)
-		}
-	}
-}
-
 func TestRefusalsOfTheWholeServer(t *testing.T) {
 	const readOnly = "-READONLY x\r\n$-1\r\n-READONLY x\r\n:0\r\n+\r\n" + trailerReply
 	for _, test := range []struct {
@@ -158,14 +91,30 @@ func TestRefusalsOfTheWholeServer(t *testing.T) {
 	}
 }
 
+func TestANodeStopsMergingAfterARefusal(t *testing.T) {
+	other := protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA}
+	c := &protocol.Call{Keys: keyspace, Ops: []protocol.Op{aFrame, other}}
+	const beforeMGET = "$-1\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:2\r\n:0\r\n:0\r\n"
+	for mget, want := range map[string]bool{"*2\r\n+a\r\n+b\r\n": true, "-NOPERM x\r\n": false} {
+		x := &exchange{node: new(Node), call: c, format: codec.Format{Merged: true}}
+		x.node.mayMerge.Store(true)
+		err := readReplies(codec.NewDecoder(bufio.NewReader(strings.NewReader(beforeMGET+mget+trailerReply))), x)
+		if got := x.node.merges(keyspace); err != nil || got != want {
+			t.Errorf("after %q the node merges: %v, %v", mget, got, err)
+		}
+	}
+}
+
 // The first trailer was read before the repeated script ran. The node may have been promoted since.
 func TestARepeatedScriptHasItsOwnTrailer(t *testing.T) {
 	var got *protocol.Reply
 	x := &exchange{
-		call:    &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Extend, Name: "x", ID: idA}}},
-		reply:   protocol.Reply{Answers: make([]protocol.Answer, 1), Trailer: protocol.Trailer{Time: 1, Life: "before"}},
-		skipped: []int{0},
-		done:    func(r *protocol.Reply, _ error) { got = r },
+		call: &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Extend, Name: "x", ID: idA}}},
+		Result: codec.Result{
+			Reply:   protocol.Reply{Answers: make([]protocol.Answer, 1), Trailer: protocol.Trailer{Time: 1, Life: "before"}},
+			Skipped: []int{0},
+		},
+		done: func(r *protocol.Reply, _ error) { got = r },
 	}
 	want := &protocol.Reply{Answers: []protocol.Answer{{Code: protocol.Done}}, Trailer: protocol.Trailer{Time: 2, Life: "after"}}
 	x.retryRequest(nil).(*exchange).done(want, nil)
@@ -174,26 +123,12 @@ func TestARepeatedScriptHasItsOwnTrailer(t *testing.T) {
 	}
 }
 
-func FuzzDecodeCall(f *testing.F) {
-	f.Add(releaseReply + frameReply + trailerReply)
-	f.Add(strings.Repeat("-OOM x\r\n", 9))
-	f.Add("*1\r\n$9223372036854775807\r\n")
-	f.Fuzz(func(t *testing.T, replies string) {
-		if r, err := replied(releaseAndFrame, replies); err == nil {
-			wantWellFormed(t, r.Answers[0])
-			wantWellFormed(t, r.Answers[1])
-			if r.Answers[1].Code == protocol.Granted && !strings.Contains(replies, "OK\r\n") {
-				t.Error("granted without OK")
-			}
-		}
-	})
-}
-
 func TestACallAllocatesNothing(t *testing.T) {
 	var replies strings.Reader
-	e, d, x := &encoder{loaded: true}, newDecoder(bufio.NewReader(&replies)), &exchange{node: new(Node), call: releaseAndFrame}
+	e, d, x := new(codec.Encoder), codec.NewDecoder(bufio.NewReader(&replies)), &exchange{node: new(Node), call: releaseAndFrame}
+	e.Call(oneRelease, new(codec.Format)) // loads the script
 	if n := testing.AllocsPerRun(100, func() {
-		e.out = e.out[:0]
+		e.Out = e.Out[:0]
 		x.encode(e)
 		replies.Reset(releaseReply + frameReply + trailerReply)
 		if err := readReplies(d, x); err != nil {

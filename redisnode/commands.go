@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/resp"
 )
 
@@ -68,13 +69,13 @@ type commandBatch struct {
 	ended    chan error
 }
 
-func (b *commandBatch) encode(e *encoder) {
+func (b *commandBatch) encode(e *codec.Encoder) {
 	for _, args := range b.commands {
-		e.out = resp.AppendCommand(e.out, args)
+		e.Out = resp.AppendCommand(e.Out, args)
 	}
 }
 
-func (b *commandBatch) decode(d *decoder) {
+func (b *commandBatch) decode(d *codec.Decoder) {
 	for range b.commands {
 		reply, err := d.Value()
 		b.replies = append(b.replies, reply)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
 )
@@ -17,9 +18,9 @@ const anySHA = "0000000000000000000000000000000000000000"
 
 // examProbes are all commands that are used, with arguments that change nothing.
 func examProbes(k protocol.Keyspace) [][]string {
-	probes := [][]string{{"EVAL", "return 1", "0"}, {"EVALSHA", anySHA, "0"}, {"SCRIPT", "LOAD", stateScript.source}}
+	probes := [][]string{{"EVAL", "return 1", "0"}, {"EVALSHA", anySHA, "0"}, codec.ReadState(k, nil).Load()}
 	probes = append(probes, wordsOf(lockProbes(k))...)
-	return append(probes, hsetProbe(k).words, []string{"SCAN", firstCursor, "MATCH", k.Glob("*"), "COUNT", "1"})
+	return append(probes, hsetProbe(k).words, []string{"SCAN", "0", "MATCH", k.Glob("*"), "COUNT", "1"})
 }
 
 // Examine collects the information about the server that Doctor needs. Any error is a
@@ -139,15 +140,4 @@ func denialOf(command string, err error) (protocol.Denial, bool) {
 
 func newDenial(command string, err error) protocol.Denial {
 	return protocol.Denial{Command: command, OnKeys: strings.Contains(err.Error(), "to access"), Err: err.Error()}
-}
-
-// infoFields reads the fields of a reply to INFO.
-func infoFields(text string) map[string]string {
-	fields := make(map[string]string)
-	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
-			fields[name] = value
-		}
-	}
-	return fields
 }

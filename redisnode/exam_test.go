@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"os"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -86,9 +88,9 @@ func TestExamine(t *testing.T) {
 // run, or that hears of a turn, and an exam names each.
 func TestEveryCommandIsProbed(t *testing.T) {
 	runs := map[string]bool{"SUBSCRIBE": true}
-	files, _ := scripts.ReadDir("scripts")
+	files, _ := filepath.Glob("internal/codec/scripts/*.lua")
 	for _, file := range files {
-		text, _ := scripts.ReadFile("scripts/" + file.Name())
+		text, _ := os.ReadFile(file)
 		for _, m := range regexp.MustCompile(`(?:call|tryCall|typedCall)(?:\(|, )'([A-Z]+)'`).FindAllStringSubmatch(string(text), -1) {
 			runs[m[1]] = true
 		}

@@ -1,6 +1,11 @@
 package redisnode
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
+)
 
 // features is what a node has found out about its server by trying. The version that a server reports
 // says little: Kvrocks calls itself 4.0, and a proxy may refuse what the server behind it could do.
@@ -25,4 +30,25 @@ type features struct {
 	// ignoresNX is true if a SET whose expiry has passed deletes the key whatever its options say, as in
 	// Dragonfly 1.40. A late frame would then end a rival's lease, so the script takes the place of frames.
 	ignoresNX atomic.Bool
+}
+
+// merges reports whether frames and releases in k may share commands. Plain keys may not: they are
+// the application's, so the user may lack the right to one, and MGET would send a value of any size.
+func (n *Node) merges(k protocol.Keyspace) bool {
+	return !k.Plain && n.mayMerge.Load() && !n.stoppedMerging.Load()
+}
+
+// firstEvalMode returns the mode to try first.
+func (n *Node) firstEvalMode() codec.EvalMode {
+	if n.evalOnly.Load() {
+		return codec.EvalOnlyBySource
+	}
+	return codec.EvalBySHA
+}
+
+// noteEvalMode records that a script has run in this mode.
+func (n *Node) noteEvalMode(mode codec.EvalMode) {
+	if mode == codec.EvalOnlyBySource {
+		n.evalOnly.Store(true)
+	}
 }

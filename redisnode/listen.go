@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
 )
@@ -18,7 +19,7 @@ import (
 func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	err := n.conn.Listen(ctx, n.keyspace(keys).Channel(client), ready, func(message string) {
 		// Any user with the right to publish can say anything on the channel.
-		if wake, ok := decodeWake(client, message); ok {
+		if wake, ok := codec.DecodeWake(client, message); ok {
 			got(wake)
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/redisnode/internal/resp"
+	"example.com/redlock/redisnode/internal/codec"
 )
 
 // Conn is a connection to a server, which may connect and reconnect as needed. It must always lead
@@ -91,30 +91,10 @@ func (n *Node) placement() protocol.Placement {
 	return protocol.AtAddress
 }
 
-var (
-	waitersScript = newScript("constants", "waiters")
-	leasesScript  = newScript("constants", "leases")
-	recordsScript = newScript("constants", "records")
-)
-
 // Line returns the queue of a lock.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
-	return runQuery(ctx, n, waitersScript, encodeQueue(l), decodeQueue)
-}
-
-// runQuery runs a script and reads its reply. An error is a *protocol.CallError.
-func runQuery[T any](ctx context.Context, n *Node, s *script, args []string, decode func(any) (T, error)) (T, error) {
-	var none T
-	reply, err := n.runScript(ctx, s, args)
-	if err != nil {
-		return none, n.explainMode(ctx, callError(err))
-	}
-	r, err := decode(reply)
-	if err != nil {
-		return none, &protocol.CallError{Sent: true, Err: err}
-	}
-	return r, nil
+	return runQuery(ctx, n, codec.ReadQueue(l))
 }
 
 // Scan returns one page of lock names. It needs one command, or two with plain keys, because only
@@ -122,19 +102,20 @@ func runQuery[T any](ctx context.Context, n *Node, s *script, args []string, dec
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	s.Keys = n.keyspace(s.Keys)
 	if s.Kept {
-		return runQuery(ctx, n, recordsScript, encodeRecords(s), decodeRecords)
+		return runQuery(ctx, n, codec.ReadMinHolds(s))
 	}
-	reply, err := n.conn.Do(ctx, encodeScan(s)...)
+	reply, err := n.conn.Do(ctx, codec.EncodeScan(s)...)
 	if err != nil {
 		return protocol.ScanReply{}, n.explainMode(ctx, callError(err))
 	}
-	keys, next, err := decodeScan(reply)
+	keys, next, err := codec.DecodeScan(reply)
 	if err == nil && s.Keys.Plain && len(keys) > 0 {
-		reply, err = n.runScript(ctx, leasesScript, encodeLeases(keys))
+		filter := codec.FilterLeases(keys)
+		reply, err = n.runScript(ctx, filter.Eval)
 		if err != nil {
 			return protocol.ScanReply{}, callError(err)
 		}
-		keys, err = resp.Strings(reply)
+		keys, err = filter.Decode(reply)
 	}
 	if err != nil {
 		return protocol.ScanReply{}, &protocol.CallError{Sent: true, Err: err}

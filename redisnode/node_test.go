@@ -226,13 +226,6 @@ func TestEveryKeyComesFromTheKeyspace(t *testing.T) {
 	if len(keys) != 47 {
 		t.Errorf("keys %q", keys)
 	}
-	files, _ := scripts.ReadDir("scripts")
-	for _, file := range files {
-		name := strings.TrimSuffix(file.Name(), ".lua")
-		if strings.Contains(newScript(name).source, "redlock:") {
-			t.Errorf("%s.lua builds keys of its own", name)
-		}
-	}
 }
 
 func TestClosedNodeDoesNotConnect(t *testing.T) {

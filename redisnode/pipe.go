@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/resp"
 )
 
@@ -27,14 +28,14 @@ var (
 // request is one or more commands that leave together. It ends with one call of answered or
 // fail. No lock is held then, so both may send, but they must not block.
 type request interface {
-	encode(*encoder)
-	decode(*decoder)
+	encode(*codec.Encoder)
+	decode(*codec.Decoder)
 	answered(*pipe)
 	fail(error)
 }
 
 // readReplies reads the replies to r. An error means that the connection is unusable.
-func readReplies(d *decoder, r request) error {
+func readReplies(d *codec.Decoder, r request) error {
 	d.ResetLimit()
 	r.decode(d)
 	return d.Err()
@@ -47,16 +48,16 @@ type pipe struct {
 	conn *connection
 	// in and its decoder belong to the goroutine that runs read, except while loan.taken is set.
 	in      *bufio.Reader
-	decoder *decoder
+	decoder *codec.Decoder
 	// overdue, unless nil, is told once in each silence that an answer is overdue, and how many came before.
 	overdue func(answers int64)
 
-	mu      sync.Mutex // guards what follows
-	err     error      // why the pipe has ended
-	retired bool       // the pipe takes no new requests, and ends with the last answer
-	encoder            // holds the bytes that are yet to be written
-	spare   []byte     // the buffer for requests that come during a write
-	writing bool       // a goroutine is writing, and will also write the bytes in out
+	mu      sync.Mutex    // guards what follows
+	err     error         // why the pipe has ended
+	retired bool          // the pipe takes no new requests, and ends with the last answer
+	encoder codec.Encoder // holds the bytes that are yet to be written
+	spare   []byte        // the buffer for requests that come during a write
+	writing bool          // a goroutine is writing, and will also write the bytes in encoder
 	pending pendingQueue
 	loan    loan
 	silence silence
@@ -154,12 +155,12 @@ func (p *pipe) retire() {
 
 // add queues r for the next write. p.mu is held.
 func (p *pipe) add(r request) {
-	before := len(p.out)
+	before := len(p.encoder.Out)
 	r.encode(&p.encoder)
-	added := pendingRequest{bytes: len(p.out) - before, request: r}
+	added := pendingRequest{bytes: len(p.encoder.Out) - before, request: r}
 	switch {
 	case p.loan.taken:
-		added.commands = resp.Count(p.out[before:])
+		added.commands = resp.Count(p.encoder.Out[before:])
 	case p.loan.open: // no caller is going to read the reply
 		p.loan.end()
 	}
@@ -180,7 +181,7 @@ func (p *pipe) refusal() error {
 // maxInlineBytes are unanswered. p.mu is held, except during each write.
 func (p *pipe) write(inline bool) {
 	p.writing = true
-	for len(p.out) > 0 && p.err == nil {
+	for len(p.encoder.Out) > 0 && p.err == nil {
 		if inline && p.pending.bytes > maxInlineBytes {
 			go func() {
 				p.mu.Lock()
@@ -189,8 +190,8 @@ func (p *pipe) write(inline bool) {
 			}()
 			return
 		}
-		out := p.out
-		p.out = p.spare[:0]
+		out := p.encoder.Out
+		p.encoder.Out = p.spare[:0]
 		p.mu.Unlock()
 		_, err := p.conn.Write(out)
 		p.mu.Lock()
@@ -204,7 +205,7 @@ func (p *pipe) write(inline bool) {
 
 // read hands out replies until the connection ends, and returns why it has.
 func (p *pipe) read(r *bufio.Reader) error {
-	p.in, p.decoder = r, newDecoder(r)
+	p.in, p.decoder = r, codec.NewDecoder(r)
 	var err error
 	for err == nil {
 		err = p.readNext()

@@ -1,15 +1,13 @@
 package redisnode
 
 import (
-	"bufio"
-	"bytes"
 	"context"
 	"slices"
 	"sync"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
-	"example.com/redlock/redisnode/internal/resp"
 )
 
 const (
@@ -94,12 +92,12 @@ func (r *relay) work(ctx context.Context) {
 				continue
 			}
 			n := len(x.call.Ops)
-			x.reply.Answers = reply.Answers[:n:n]
+			x.Reply.Answers = reply.Answers[:n:n]
 			reply.Answers = reply.Answers[n:]
 			if x.call.Trailed() {
-				x.reply.Trailer = reply.Trailer
+				x.Reply.Trailer = reply.Trailer
 			}
-			x.done(&x.reply, nil)
+			x.done(&x.Reply, nil)
 		}
 	}
 }
@@ -134,31 +132,18 @@ func (r *relay) take() (batch []*exchange, all protocol.Call) {
 func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, relayTimeout)
 	defer cancel()
-	args, err := encodeRelayed(c, r.node.merges(c.Keys))
+	q, err := codec.Relay(c, r.node.merges(c.Keys))
 	if err != nil {
 		return protocol.Reply{}, notSent(err)
 	}
-	reply, err := runQuery(ctx, r.node, operations, args, func(reply any) (protocol.Reply, error) { return decodeRelayed(c, reply) })
+	reply, err := runQuery(ctx, r.node, q)
 	if err != nil || !c.Trailed() || c.BestEffort {
 		return reply, err
 	}
-	// The life is read last, so that it speaks for all that went before.
-	if c.Durable {
-		if info, err := r.info(ctx, infoPersistence); !aofEnabled(info) {
-			return reply, err
-		}
-	}
-	for i, command := range infoIdentity(c, r.node.oneInfoSection.Load()) {
-		info, err := r.info(ctx, command)
-		if err != nil {
-			return reply, err
-		}
-		if i == 0 {
-			reply.Evicted = string(evictedKeys(info))
-		}
-		reply.Life = string(masterReplID(info))
-	}
-	return reply, nil
+	err = codec.CompleteTrailer(&reply.Trailer, c, r.node.oneInfoSection.Load(), func(command []string) ([]byte, error) {
+		return r.info(ctx, command)
+	})
+	return reply, err
 }
 
 // info asks for a part of the trailer. It is empty if the server refuses the command.
@@ -171,40 +156,4 @@ func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 	}
 	text, _ := reply.(string)
 	return []byte(text), nil
-}
-
-// encodeRelayed returns the words of one run of the script for all of c. It reads back what our
-// own connection would write, so that there is one encoder.
-func encodeRelayed(c *protocol.Call, merged bool) ([]string, error) {
-	var e encoder
-	e.keys.use(c.Keys)
-	e.run(scriptRun{mode: evalBySHA, merged: merged, withTrailer: c.Trailed()}, c, c.Ops)
-	command, err := resp.Read(bufio.NewReaderSize(bytes.NewReader(e.out), len(e.out)))
-	if err != nil {
-		return nil, err
-	}
-	return resp.Strings(command)
-}
-
-func decodeRelayed(c *protocol.Call, reply any) (protocol.Reply, error) {
-	n, entries := len(c.Ops), len(c.Ops)
-	if c.Trailed() {
-		entries += 2
-	}
-	r := protocol.Reply{Answers: make([]protocol.Answer, n)}
-	if done, short := reply.(int64); short && !c.Trailed() {
-		return r, decodeAllDone(r.Answers, c.Ops, done)
-	}
-	if _, alone := reply.(string); alone {
-		reply = []any{reply}
-	}
-	texts, err := resp.StringsN(reply, entries)
-	for i := 0; i < n && err == nil; i++ {
-		err = decodeAnswer(&r.Answers[i], c.Ops[i].Kind, []byte(texts[i]))
-	}
-	if err == nil && c.Trailed() {
-		r.Time, err = parseInt(texts[n])
-		r.Guard = texts[n+1]
-	}
-	return r, err
 }

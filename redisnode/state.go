@@ -5,19 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"example.com/redlock/internal/redis/guard"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
-)
-
-var (
-	stateScript = newScript("state")
-	swapScript  = newScript("swap")
 )
 
 // guardStore is a guard.Store for one request. Its errors are *protocol.CallError.
@@ -51,17 +45,19 @@ func (s *guardStore) Read() (guard.Node, error) {
 			return guard.Node{}, err
 		}
 	}
-	info, reply, err := s.fetch()
+	q := codec.ReadState(s.keys, wordsOf(s.check.inScript))
+	info, reply, err := s.fetch(q)
 	for try := 1; s.mayRetry(err) && try < readTries; try++ {
-		info, reply, err = s.fetch()
+		info, reply, err = s.fetch(q)
 	}
-	n := guard.Node{Process: processOf(info)}
-	n.Process.Term = master.term
+	process := processOf(info)
+	process.Term = master.term
+	var n guard.Node
 	if err == nil {
-		err = s.decode(reply, &n)
+		n, err = s.decode(q, reply, process)
 	}
 	if err != nil {
-		return guard.Node{}, s.explain(err, n.Process)
+		return guard.Node{}, s.explain(err, process)
 	}
 	s.check = new(commandCheck)
 	return n, nil
@@ -84,24 +80,24 @@ func isReadOnly(err error) bool {
 // promoted between any two commands. So INFO comes first and last: if both name the
 // same life, all between them belongs to it. The script is sent whole, because a client that
 // lives for one lock must not wait for SCRIPT LOAD.
-func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
+func (s *guardStore) fetch(q codec.Query[codec.State]) (info map[string]string, reply any, err error) {
 	const first, script, last = 0, 1, 2
-	args := s.encodeRead()
+	args := q.Command(codec.EvalBySource)
 	if s.bestEffort {
 		replies, errs := s.check.doWithProbes(s.ctx, s.node, args)
 		if errs[0] != nil && rediserr.IsForbidden(errs[0]) {
-			replies[0], errs[0] = s.node.runScript(s.ctx, stateScript, args)
+			replies[0], errs[0] = s.node.runScript(s.ctx, q.Eval)
 		}
 		return nil, replies[0], s.explainScriptError(errs[0])
 	}
 	oneSection := s.node.oneInfoSection.Load()
-	opening := infoWithStats // it shows whether a trailer may ask for both
-	if oneSection {
-		opening = infoReplication
+	opening := []string{"INFO", "replication"}
+	if !oneSection {
+		opening = append(opening, "stats") // this shows whether a trailer may ask for both sections at once
 	}
-	replies, errs := s.check.doWithProbes(s.ctx, s.node, slices.Clone(opening), args, []string{"INFO"})
+	replies, errs := s.check.doWithProbes(s.ctx, s.node, opening, args, []string{"INFO"})
 	if errs[script] != nil && rediserr.IsForbidden(errs[script]) { // EVALSHA may be allowed
-		replies[script], errs[script] = s.node.runScript(s.ctx, stateScript, args)
+		replies[script], errs[script] = s.node.runScript(s.ctx, q.Eval)
 		replies[last], errs[last] = s.node.conn.Do(s.ctx, "INFO")
 	}
 	text, _ := replies[last].(string)
@@ -121,7 +117,8 @@ func (s *guardStore) fetch() (info map[string]string, reply any, err error) {
 	}
 	if err := checkInfo(info); err != nil {
 		// A missing command comes first, because best effort would not help then.
-		return info, nil, cmp.Or(s.decode(replies[script], new(guard.Node)), err)
+		_, commandErr := s.decode(q, replies[script], guard.Process{})
+		return info, nil, cmp.Or(commandErr, err)
 	}
 	if info["master_replid"] != before["master_replid"] || info["role"] != before["role"] {
 		return info, nil, errReplIDChanged
@@ -155,37 +152,6 @@ func explainInfoError(err error) error {
 	return failed
 }
 
-// checkInfo refuses a server whose INFO lacks a field that the checks of a vote need.
-func checkInfo(info map[string]string) error {
-	lacks := func(field, unnoticed string) error {
-		err := fmt.Errorf("the server's INFO lacks %s, so %s would go unnoticed", field, unnoticed)
-		return &protocol.CallError{Sent: true, Lacks: field, Err: err}
-	}
-	memory := memoryOf(info)
-	switch {
-	case info["run_id"] == "":
-		return lacks("run_id", "a restart")
-	case info["role"] == "":
-		return lacks("role", "a replica")
-	case info["master_replid"] == "":
-		return lacks("master_replid", "a failover")
-	case memory.MayEvict() && memory.Evicted == "":
-		return lacks("evicted_keys", "eviction")
-	}
-	return nil
-}
-
-func memoryOf(info map[string]string) protocol.Memory {
-	m := protocol.Memory{Limit: -1, Policy: info["maxmemory_policy"]}
-	if limit, err := strconv.ParseUint(info["maxmemory"], 10, 63); err == nil {
-		m.Limit = int64(limit)
-	}
-	if _, counted := protocol.ParseNumber(info["evicted_keys"]); counted {
-		m.Evicted = info["evicted_keys"]
-	}
-	return m
-}
-
 // explain adds the server's mode to a failure.
 func (s *guardStore) explain(err error, p guard.Process) *protocol.CallError {
 	failed := callError(err)
@@ -198,99 +164,24 @@ func (s *guardStore) explain(err error, p guard.Process) *protocol.CallError {
 	return s.node.explainMode(s.ctx, failed)
 }
 
-func processOf(info map[string]string) guard.Process {
-	p := guard.Process{
-		RunID: info["run_id"], ReplID: info["master_replid"], ReplID2: info["master_replid2"],
-		Received: cmp.Or(info["total_net_repl_input_bytes"], "0"),
-		Untold:   info["master_replid2"] == "" || info["total_net_repl_input_bytes"] == "",
-		Logs:     info["aof_enabled"] == "1",
-		Rewrites: info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
-		Rewrote:  info["aof_last_rewrite_time_sec"] != "-1",
-		Version:  info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
-		Memory: memoryOf(info),
-	}
-	if p.Role == "slave" {
-		p.Master = info["master_host"] + ":" + info["master_port"]
-	}
-	return p
-}
-
-// stateArgs begins the arguments of state.lua or swap.lua: two that are left free, and the keys.
-func (s *guardStore) stateArgs(more ...string) []string {
-	slots := new(guard.State).Strings(s.keys)
-	args := []string{"", "", strconv.Itoa(len(slots) + 1 + len(more))}
-	for _, slot := range slots {
-		args = append(args, slot.Name)
-	}
-	return append(append(args, s.keys.Quarantine()), more...)
-}
-
-func (s *guardStore) encodeRead() []string {
-	args := append(s.stateArgs(s.keys.Counters(), s.keys.CountersV1()), formatUint(guard.MaxCounter))
-	args[0], args[1] = stateScript.command(evalBySource)
-	for _, slot := range new(guard.Quarantine).Fields() {
-		args = append(args, slot.Name)
-	}
-	for _, probe := range s.check.inScript {
-		args = append(append(args, strconv.Itoa(len(probe.words))), probe.words...)
-	}
-	return args
-}
-
-// decode reads the reply of state.lua into n.
-func (s *guardStore) decode(reply any, n *guard.Node) error {
-	probes := len(s.check.inScript)
-	if texts, err := resp.StringsN(reply, probes+1); err == nil {
-		return cmp.Or(s.check.result(s.ctx, texts[:probes]), errors.New(texts[probes]))
-	}
-	slots := append(n.Strings(s.keys), n.Quarantine.Fields()...)
-	texts, err := resp.StringsN(reply, len(slots)+5+probes)
+// decode reads the reply of state.lua, and completes the check of the commands.
+func (s *guardStore) decode(q codec.Query[codec.State], reply any, p guard.Process) (guard.Node, error) {
+	state, err := q.Decode(reply)
 	if err != nil {
-		return err
+		return guard.Node{}, err
 	}
-	for i, slot := range slots {
-		*slot.Text = texts[i]
+	if state.ReadErr != nil { // a failed probe explains more than the read that has failed with it
+		return guard.Node{}, cmp.Or(s.check.result(s.ctx, state.ProbeErrors), state.ReadErr)
 	}
-	texts = texts[len(slots):]
-	clock := texts[0]
-	counter := texts[1]
-	counterV1 := texts[2]
-	byClockV1 := texts[3]
-	mayMerge := texts[4]
-	probeErrors := texts[5:]
-	s.node.mayMerge.Store(mayMerge != "")
-	n.Spoiled = counter == ""
-	n.CountersV1.Exists = counterV1 != ""
-	n.CountersV1.ByClock = byClockV1 != ""
-	var errs [3]error
-	n.Time, errs[0] = parseInt(clock)
-	n.Counter, errs[1] = parseToken(cmp.Or(counter, "0"))
-	n.CountersV1.Highest, errs[2] = parseToken(cmp.Or(counterV1, "0"))
+	s.node.mayMerge.Store(state.MayMerge)
 	if s.bestEffort {
-		n.Process.Role = roleOf(probeErrors)
-		s.writeRefusal = writeRefusalOf(probeErrors)
+		p.Role = roleOf(state.ProbeErrors)
+		s.writeRefusal = writeRefusalOf(state.ProbeErrors)
 	}
-	return cmp.Or(cmp.Or(errs[:]...), s.check.result(s.ctx, probeErrors))
+	state.Node.Process = p
+	return state.Node, s.check.result(s.ctx, state.ProbeErrors)
 }
 
 func (s *guardStore) Swap(old, next guard.State) (bool, error) {
-	var useless []string
-	if next.CountersV1 != old.CountersV1 {
-		useless = []string{s.keys.CountersV1(), s.keys.WaitingV1()}
-	}
-	args := s.stateArgs(useless...)
-	for _, slot := range append(old.Strings(s.keys), next.Strings(s.keys)...) {
-		args = append(args, *slot.Text)
-	}
-	if next.Quarantine != old.Quarantine {
-		for _, slot := range next.Quarantine.Fields() {
-			args = append(args, slot.Name, *slot.Text)
-		}
-	}
-	return runQuery(s.ctx, s.node, swapScript, args, func(reply any) (bool, error) {
-		if reply != int64(0) && reply != int64(1) {
-			return false, resp.ErrMalformed
-		}
-		return reply == int64(1), nil
-	})
+	return runQuery(s.ctx, s.node, codec.SwapState(s.keys, old, next))
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
 )
@@ -32,8 +33,6 @@ func unsupportedErrorWith(remedy, commands string, cause error) *protocol.CallEr
 // shardProbes is how many keys checkNotSharded writes. With two shards, one check in 65,536 misses them.
 const shardProbes = 16
 
-var existsScript = newScript("exists")
-
 // checkNotSharded fails if a proxy spreads the keys over several servers, and sends each script to one
 // of them, as Envoy can. Frames would then store leases that no script finds. The check has to write,
 // so it is made only if the server does not know SUBSCRIBE, which is the sign of such a proxy.
@@ -54,7 +53,7 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 		writes = append(writes, []string{"SET", keys[i], "", "PX", "10000"})
 	}
 	_, writeErrs := n.doAll(ctx, writes...)
-	inScript, scriptErr := n.runScript(ctx, existsScript, append([]string{"", "", "1", k.Guard()}, keys...))
+	inScript, scriptErr := n.runScript(ctx, codec.CountKeys(k, keys))
 	plain, plainErr := n.conn.Do(ctx, append([]string{"EXISTS"}, keys...)...)
 	switch err := cmp.Or(cmp.Or(writeErrs...), scriptErr, plainErr); {
 	case err != nil:

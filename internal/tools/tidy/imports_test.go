@@ -56,6 +56,7 @@ var mayImport = map[string][]string{
 	"redisnode/internal/redisurl": {"internal/shared/tlshost"},
 	"redisnode/internal/resp":     {},
 	"redisnode/internal/rediserr": {"redisnode/internal/resp"},
+	"redisnode/internal/codec":    {"redisnode/internal/resp", "redisnode/internal/rediserr", "internal/redis/protocol", "internal/redis/guard"},
 
 	"internal/testutil/failfast":  {".", "backend/backendtest"},
 	"internal/testutil/gatemodel": {"fence"},

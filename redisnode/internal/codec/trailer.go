@@ -1,63 +1,31 @@
-package redisnode
+package codec
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
-	"fmt"
-	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// decoder reads the replies to the calls of one connection, without allocating.
-type decoder struct {
-	*resp.Reader
-	// These are of the last trailer. The next one mostly has the same.
-	guard, replID, evicted string
-	// lent is the memory of the last call's answers.
-	lent []protocol.Answer
-}
+// A trailer is the commands at the end of a call that show which server has answered it, and when.
 
-// newDecoder returns a Decoder that reads from in.
-func newDecoder(in *bufio.Reader) *decoder { return &decoder{Reader: resp.NewReader(in)} }
-
-// lendAnswers returns n empty answers, which are valid until the next call. So renewals leave no
-// garbage, which would double the memory of a process that holds many leases.
-func (d *decoder) lendAnswers(n int) []protocol.Answer {
-	clear(d.lent)
-	d.lent = slices.Grow(d.lent[:0], n)[:n]
-	return d.lent
-}
-
-// answers reads the reply to one run of the script, in any of the forms that call.lua describes.
-func (d *decoder) answers(answers []protocol.Answer, ops []protocol.Op) error {
-	switch d.NextKind() {
-	case ':':
-		done, _ := d.Int()
-		d.Fail(decodeAllDone(answers, ops, done))
-		return nil
-	case '$':
-		if len(ops) != 1 {
-			d.Fail(resp.Malformed(fmt.Sprintf("one answer for %d operations", len(ops))))
-		}
-	default:
-		if refusal := d.Array(len(ops)); refusal != nil {
-			return refusal
-		}
+func (e *Encoder) trailer(c *protocol.Call, splitInfo bool) {
+	e.command("TIME", 0)
+	e.command("GET", 1)
+	e.word(e.keys.guard)
+	for _, command := range infoIdentity(c, splitInfo) {
+		e.Out = resp.AppendCommand(e.Out, command)
 	}
-	for i := range ops {
-		text, _ := d.Text() // an error in its place has no text, which is malformed
-		d.Fail(decodeAnswer(&answers[i], ops[i].Kind, text))
+	if c.Durable {
+		e.Out = resp.AppendCommand(e.Out, infoPersistence)
 	}
-	return nil
 }
 
 // trailer reads the replies to a trailer. It leaves out a part that is refused.
 // It returns only a refusal that concerns the whole server.
-func (d *decoder) trailer(t *protocol.Trailer, c *protocol.Call, splitInfo bool) error {
+func (d *Decoder) trailer(t *protocol.Trailer, c *protocol.Call, splitInfo bool) error {
 	var refusals [5]error
 	refusals[0] = d.Array(2)
 	if refusals[0] == nil {

@@ -1,4 +1,4 @@
-package redisnode
+package codec
 
 import (
 	"fmt"
@@ -81,7 +81,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 
 		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_READERS_V1": protocol.SharedHolderV1, "HOLDER_KEPT": protocol.KeptHolder,
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
-		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(formatInt(protocol.MaxExact)),
+		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(strconv.FormatInt(protocol.MaxExact, 10)),
 		"CLOCK_SLACK": protocol.ClockSlack, "LONGEST_TTL": protocol.LongestTTL, "QUEUE_TTL": protocol.QueueTTL,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,
 	}
@@ -110,4 +110,15 @@ func luaLiteral(value any) string {
 		return fmt.Sprintf("'%s'", value)
 	}
 	return fmt.Sprint(value)
+}
+
+// Faults: B108.
+func TestScriptsDoNotAssumeANamespace(t *testing.T) {
+	files, _ := scripts.ReadDir("scripts")
+	for _, file := range files {
+		name := strings.TrimSuffix(file.Name(), ".lua")
+		if strings.Contains(newScript(name).source, "redlock:") {
+			t.Errorf("%s.lua builds keys of its own", name)
+		}
+	}
 }

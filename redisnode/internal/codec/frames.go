@@ -1,4 +1,4 @@
-package redisnode
+package codec
 
 import (
 	"bytes"
@@ -39,14 +39,8 @@ func mergeable(ops []protocol.Op) int {
 	return len(ops)
 }
 
-// merges reports whether frames and releases in k may share commands. Plain keys may not: they are
-// the application's, so the user may lack the right to one, and MGET would send a value of any size.
-func (n *Node) merges(k protocol.Keyspace) bool {
-	return !k.Plain && n.mayMerge.Load() && !n.stoppedMerging.Load()
-}
-
 // frames writes one frame, or several merged. A single one needs no right to ZMSCORE and MGET.
-func (e *encoder) frames(ops []protocol.Op) {
+func (e *Encoder) frames(ops []protocol.Op) {
 	for i := range ops {
 		e.command("SET", 5)
 		e.key(e.keys.lease, ops[i].Name)
@@ -95,9 +89,9 @@ func (e *encoder) frames(ops []protocol.Op) {
 	}
 }
 
-// frameReader reads the replies to what encoder.frames has written, into one answer for each frame.
+// frameReader reads the replies to what Encoder.frames has written, into one answer for each frame.
 type frameReader struct {
-	*decoder
+	*resp.Reader
 	ops     []protocol.Op
 	answers []protocol.Answer
 

@@ -1,4 +1,4 @@
-package redisnode
+package codec
 
 import (
 	"bytes"
@@ -122,8 +122,8 @@ func (f *answerFields) number(least, most int64) int64 {
 	return n
 }
 
-// decodeWake reads what queue.lua publishes to a client.
-func decodeWake(client, text string) (protocol.Wake, bool) {
+// DecodeWake reads what queue.lua publishes to a client.
+func DecodeWake(client, text string) (protocol.Wake, bool) {
 	counter, text, _ := strings.Cut(text, " ")
 	length, text, _ := strings.Cut(text, " ")
 	number, counted := protocol.ParseNumber(counter)

@@ -1,4 +1,4 @@
-package redisnode
+package codec
 
 import (
 	"errors"
@@ -26,7 +26,7 @@ func TestDecodeScan(t *testing.T) {
 		{[]any{"0", []any{}}, []string{}, ""},
 		{[]any{"18446744073709551615", []any{"a", "\xff"}}, []string{"a", "\xff"}, "18446744073709551615"},
 	} {
-		keys, next, err := decodeScan(test.reply)
+		keys, next, err := DecodeScan(test.reply)
 		if err != nil || !reflect.DeepEqual(keys, test.keys) || next != test.next {
 			t.Errorf("%v: got %q, %q, %v", test.reply, keys, next, err)
 		}
@@ -35,7 +35,7 @@ func TestDecodeScan(t *testing.T) {
 		nil, "0", []any{}, []any{"0"}, []any{"0", nil}, []any{"0", "a"}, []any{int64(0), []any{}}, []any{"0", []any{int64(1)}},
 		[]any{"0", []any{}, []any{}},
 	} {
-		if keys, next, err := decodeScan(reply); !errors.Is(err, resp.ErrMalformed) {
+		if keys, next, err := DecodeScan(reply); !errors.Is(err, resp.ErrMalformed) {
 			t.Errorf("%v is read as %q, %q, %v", reply, keys, next, err)
 		}
 	}
@@ -77,11 +77,11 @@ func TestDecodeAnswers(t *testing.T) {
 }
 
 func TestDecodeWake(t *testing.T) {
-	if got, ok := decodeWake("c", "7 5 w c xa name"); !ok || got != (protocol.Wake{Client: "c", Counter: 7, Place: "w c x", Name: "a name"}) {
+	if got, ok := DecodeWake("c", "7 5 w c xa name"); !ok || got != (protocol.Wake{Client: "c", Counter: 7, Place: "w c x", Name: "a name"}) {
 		t.Errorf("%+v, %v", got, ok)
 	}
 	for _, text := range []string{"", "7", "x 1 ab", "7 -1 ab", "7 3 ab"} {
-		if got, ok := decodeWake("c", text); ok {
+		if got, ok := DecodeWake("c", text); ok {
 			t.Errorf("%q is read as %+v", text, got)
 		}
 	}
@@ -92,7 +92,7 @@ func FuzzDecode(f *testing.F) {
 		f.Add(uint8(kind), text)
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, text string) {
-		if wake, ok := decodeWake("c", text); ok && !strings.HasSuffix(text, wake.Place+wake.Name) {
+		if wake, ok := DecodeWake("c", text); ok && !strings.HasSuffix(text, wake.Place+wake.Name) {
 			t.Errorf("%q is read as %+v", text, wake)
 		}
 		var a protocol.Answer

@@ -1,4 +1,4 @@
-package redisnode
+package codec
 
 import (
 	"bufio"
@@ -20,9 +20,9 @@ var (
 
 // mergedCommands returns the commands of a call whose frames are merged, with commas between words.
 func mergedCommands(c *protocol.Call) (commands []string) {
-	e := encoder{loaded: true}
-	(&exchange{call: c, keys: c.Keys, merged: true}).encode(&e)
-	r := bufio.NewReader(bytes.NewReader(e.out))
+	e := Encoder{loaded: true}
+	e.Call(c, &Format{Keys: c.Keys, Merged: true})
+	r := bufio.NewReader(bytes.NewReader(e.Out))
 	for {
 		command, err := resp.Read(r)
 		if err != nil {
@@ -65,7 +65,7 @@ func TestWhichFramesAreMerged(t *testing.T) {
 		{[]protocol.Op{aFrame, otherFrame, aFrame}, 2},
 		{[]protocol.Op{aFrame, sameShard, otherFrame}, 1},
 		{[]protocol.Op{aFrame, reader}, 1},
-		{[]protocol.Op{aFrame, oneRelease.Ops[0], otherFrame}, 1},
+		{[]protocol.Op{aFrame, aRelease, otherFrame}, 1},
 	} {
 		if got := mergeable(test.ops); got != test.want {
 			t.Errorf("%d of %+v, want %d", got, test.ops, test.want)
@@ -103,14 +103,13 @@ func TestDecodeMergedFrames(t *testing.T) {
 		"ZMSCORE denied":   {stored + "-NOPERM x\r\n" + counted + holders, []protocol.Answer{noVote, noVote}},
 		"MGET unknown":     {stored + scores + counted + "-ERR unknown command\r\n", []protocol.Answer{noVote, noVote}},
 	} {
-		x := &exchange{node: new(Node), call: twoFrames, merged: true}
-		x.node.mayMerge.Store(true)
-		d := newDecoder(bufio.NewReader(strings.NewReader(test.replies + trailerReply)))
-		if err := readReplies(d, x); err != nil || !reflect.DeepEqual(x.reply.Answers, test.want) {
-			t.Errorf("%s: %+v, %v", name, x.reply.Answers, err)
+		d := NewDecoder(bufio.NewReader(strings.NewReader(test.replies + trailerReply)))
+		got := d.Call(twoFrames, &Format{Merged: true})
+		if err := d.Err(); err != nil || !reflect.DeepEqual(got.Reply.Answers, test.want) {
+			t.Errorf("%s: %+v, %v", name, got.Reply.Answers, err)
 		}
-		if merges := x.node.merges(keyspace); merges != (test.want[0] != noVote) {
-			t.Errorf("%s: merges afterwards: %v", name, merges)
+		if got.StopMerging != (test.want[0] == noVote) {
+			t.Errorf("%s: StopMerging is %v", name, got.StopMerging)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package redisnode
+package codec
 
 import (
 	"cmp"

@@ -1,0 +1,70 @@
+package redisnode
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/guard"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// infoFields reads the fields of a reply to INFO.
+func infoFields(text string) map[string]string {
+	fields := make(map[string]string)
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimRight(line, "\r\n"), ":"); ok {
+			fields[name] = value
+		}
+	}
+	return fields
+}
+
+// checkInfo refuses a server whose INFO lacks a field that the checks of a vote need.
+func checkInfo(info map[string]string) error {
+	lacks := func(field, unnoticed string) error {
+		err := fmt.Errorf("the server's INFO lacks %s, so %s would go unnoticed", field, unnoticed)
+		return &protocol.CallError{Sent: true, Lacks: field, Err: err}
+	}
+	memory := memoryOf(info)
+	switch {
+	case info["run_id"] == "":
+		return lacks("run_id", "a restart")
+	case info["role"] == "":
+		return lacks("role", "a replica")
+	case info["master_replid"] == "":
+		return lacks("master_replid", "a failover")
+	case memory.MayEvict() && memory.Evicted == "":
+		return lacks("evicted_keys", "eviction")
+	}
+	return nil
+}
+
+func memoryOf(info map[string]string) protocol.Memory {
+	m := protocol.Memory{Limit: -1, Policy: info["maxmemory_policy"]}
+	if limit, err := strconv.ParseUint(info["maxmemory"], 10, 63); err == nil {
+		m.Limit = int64(limit)
+	}
+	if _, counted := protocol.ParseNumber(info["evicted_keys"]); counted {
+		m.Evicted = info["evicted_keys"]
+	}
+	return m
+}
+
+func processOf(info map[string]string) guard.Process {
+	p := guard.Process{
+		RunID: info["run_id"], ReplID: info["master_replid"], ReplID2: info["master_replid2"],
+		Received: cmp.Or(info["total_net_repl_input_bytes"], "0"),
+		Untold:   info["master_replid2"] == "" || info["total_net_repl_input_bytes"] == "",
+		Logs:     info["aof_enabled"] == "1",
+		Rewrites: info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
+		Rewrote:  info["aof_last_rewrite_time_sec"] != "-1",
+		Version:  info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
+		Memory: memoryOf(info),
+	}
+	if p.Role == "slave" {
+		p.Master = info["master_host"] + ":" + info["master_port"]
+	}
+	return p
+}

@@ -1,0 +1,156 @@
+package codec
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
+)
+
+// Encoder writes the calls of one connection, without allocating. The zero value is ready to use.
+type Encoder struct {
+	// Out is the buffer that calls are appended to. The caller may append to it or replace it between calls.
+	Out []byte
+
+	words   int    // how many arguments were written since it was last reset
+	scratch []byte // an argument whose length is not yet known
+	keys    layout
+	loaded  bool // the connection has carried the script
+}
+
+// Call appends the commands of c to e.Out. The first script on a connection is always loaded, because
+// the server may be new, and Call records that in f.Mode.
+func (e *Encoder) Call(c *protocol.Call, f *Format) {
+	e.keys.use(f.Keys)
+	for from, to := range f.groups(c.Ops) {
+		if f.isFrame(&c.Ops[from]) {
+			e.frames(c.Ops[from:to])
+			continue
+		}
+		if !e.loaded {
+			e.loaded = true
+			f.Mode = max(f.Mode, EvalAfterLoad)
+		}
+		if f.Mode == EvalAfterLoad {
+			e.Out = resp.AppendCommand(e.Out, operations.load())
+		}
+		e.run(scriptRun{mode: f.Mode, merged: f.Merged}, c, c.Ops[from:to])
+	}
+	if c.Trailed() {
+		e.trailer(c, f.SplitInfo)
+	}
+}
+
+// layout has the keys of a keyspace ready to be written.
+type layout struct {
+	of                 protocol.Keyspace
+	guard, counters    string
+	lease, queue, kept affixes
+	// declared names a lock among the keys of a script. It is in the namespace even with plain
+	// keys, because a server refuses the whole run for one declared key that the user may not use.
+	declared affixes
+}
+
+// affixes surround the name of a lock in a key.
+type affixes struct{ prefix, suffix string }
+
+func (l *layout) use(k protocol.Keyspace) {
+	if l.of == k && l.guard != "" {
+		return
+	}
+	around := func(key func(name string) string) affixes {
+		sample := key("?")
+		at := strings.LastIndexByte(sample, '?')
+		return affixes{sample[:at], sample[at+1:]}
+	}
+	spaced := protocol.Keyspace{Namespace: k.Namespace, Tag: k.Tag}
+	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Queue), around(k.Kept), around(spaced.Lease)}
+}
+
+// command begins a command that has so many arguments.
+func (e *Encoder) command(name string, arguments int) {
+	e.Out = resp.AppendArray(e.Out, 1+arguments)
+	e.word(name)
+}
+
+func (e *Encoder) word(text string) {
+	e.words++
+	e.Out = resp.AppendBulk(e.Out, text)
+}
+
+// scratchWord writes an argument that was put together in e.scratch.
+func (e *Encoder) scratchWord(text []byte) {
+	e.words++
+	e.Out = resp.AppendBulk(e.Out, text)
+	e.scratch = text[:0]
+}
+
+func (e *Encoder) number(n int64) { e.scratchWord(strconv.AppendInt(e.scratch, n, 10)) }
+
+func (e *Encoder) shard(op *protocol.Op) { e.number(int64(protocol.Shard(op.Name))) }
+
+func (e *Encoder) key(a affixes, name string) {
+	e.scratchWord(append(append(append(e.scratch, a.prefix...), name...), a.suffix...))
+}
+
+// lease writes the value of an exclusive lease.
+func (e *Encoder) lease(id string, op *protocol.Op) {
+	value := strconv.AppendUint(append(append(e.scratch, id...), ':'), op.Token, 10)
+	if op.Owner != "" {
+		value = append(append(value, ' '), op.Owner...)
+	}
+	e.scratchWord(value)
+}
+
+// scriptRun is how the script is to carry out some operations of a call.
+type scriptRun struct {
+	mode EvalMode
+	// merged lets it read several leases with one command.
+	merged bool
+	// withTrailer makes it also read the clock and the guard.
+	withTrailer bool
+}
+
+// What a run says about the keys of its leases, as in scripts/constants.lua.
+const (
+	keysPlain  = "1"
+	keysMerged = "m"
+)
+
+// run writes one run of the script, as call.lua describes it.
+func (e *Encoder) run(how scriptRun, c *protocol.Call, ops []protocol.Op) {
+	start := len(e.Out)
+	e.words = 0
+	verb, name := operations.command(how.mode)
+	e.word(verb)
+	e.word(name)
+	e.number(int64(1 + len(ops)))
+	e.word(e.keys.guard)
+	for i := range ops {
+		e.key(e.keys.declared, ops[i].Name)
+	}
+	letters := e.scratch
+	for i := range ops {
+		letters = append(letters, letter(&ops[i]))
+	}
+	if how.withTrailer {
+		letters = append(letters, opTrailer)
+	}
+	e.scratchWord(letters)
+	e.word(c.Guard)
+	e.number(c.MaxTTL)
+	switch {
+	case c.Keys.Plain:
+		e.word(keysPlain)
+	case how.merged:
+		e.word(keysMerged)
+	default:
+		e.word("")
+	}
+	for i := range ops {
+		e.arguments(&ops[i])
+	}
+	e.Out = slices.Insert(e.Out, start, resp.AppendArray(e.scratch, e.words)...)
+}

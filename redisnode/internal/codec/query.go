@@ -1,0 +1,72 @@
+package codec
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/redisnode/internal/resp"
+)
+
+// Query is one run of a script, with the function that decodes its reply.
+type Query[T any] struct {
+	Eval
+	Decode func(reply any) (T, error)
+}
+
+// CountKeys counts how many of keys exist on the server that runs the scripts of k. The reply is an int64.
+func CountKeys(k protocol.Keyspace, keys []string) Eval {
+	return existsScript.eval([]string{k.Guard()}, keys...)
+}
+
+// ReadQueue reads the queue of a lock.
+func ReadQueue(l protocol.Line) Query[protocol.LineReply] {
+	keys := []string{l.Keys.Queue(l.Name), l.Keys.Clients()}
+	eval := waitersScript.eval(keys, strconv.Itoa(l.Most), strconv.Itoa(protocol.QueueTTL+protocol.ClockSlack))
+	return Query[protocol.LineReply]{eval, decodeQueue}
+}
+
+// decodeQueue reads the reply of waiters.lua. It leaves out members that are no place of ours.
+func decodeQueue(reply any) (protocol.LineReply, error) {
+	texts, err := resp.Strings(reply)
+	if err != nil || len(texts)%2 != 1 {
+		return protocol.LineReply{}, resp.Malformed(fmt.Sprintf("%d entries for a queue", len(texts)))
+	}
+	var r protocol.LineReply
+	r.Waiting, err = parseCount(texts[0])
+	if err != nil {
+		return protocol.LineReply{}, err
+	}
+	for pair := range slices.Chunk(texts[1:], 2) {
+		place, placed := protocol.ParsePlace(pair[0])
+		if ticket, numbered := protocol.ParseNumber(pair[1]); placed && numbered {
+			r.First = append(r.First, protocol.Entry{Place: place, Ticket: ticket})
+		}
+	}
+	return r, nil
+}
+
+func parseInt(text string) (int64, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return 0, resp.Malformed(text)
+	}
+	return n, nil
+}
+
+func parseCount(text string) (int, error) {
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return 0, resp.Malformed(text)
+	}
+	return int(n), nil
+}
+
+func parseToken(text string) (uint64, error) {
+	n, ok := protocol.ParseNumber(text)
+	if !ok {
+		return 0, resp.Malformed(text)
+	}
+	return n, nil
+}
