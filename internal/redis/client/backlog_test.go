@@ -16,7 +16,7 @@ func newBackloggedHost(t *testing.T) (h *testHost, leases []*Attempt) {
 		h.answerAll(0, 1, 2)
 		leases = append(leases, a)
 	}
-	h.pass(4 * time.Second)
+	h.advance(4 * time.Second)
 	for node := range h.links {
 		if queued := h.links[node].queued(); queued != maxBacklog {
 			t.Fatalf("%d extensions wait for node %d, want %d", queued, node, maxBacklog)
@@ -30,7 +30,7 @@ func (h *testHost) answerAll(nodes ...int) {
 	for slices.ContainsFunc(nodes, func(node int) bool { return h.links[node].HasBatch() }) {
 		for _, node := range nodes {
 			if b := h.NextBatch(h.now, node); b != nil {
-				h.land(b)
+				h.answer(b)
 			}
 		}
 	}
@@ -58,7 +58,7 @@ func TestAPostponedRenewalCanBeStopped(t *testing.T) {
 	}
 }
 
-func TestAnExtensionByHandReplacesAPostponedRenewal(t *testing.T) {
+func TestAManualExtensionReplacesAPostponedRenewal(t *testing.T) {
 	h, _ := newBackloggedHost(t)
 	overdue := h.overdue.all()
 	a := overdue[len(overdue)-1]
@@ -70,14 +70,14 @@ func TestAnExtensionByHandReplacesAPostponedRenewal(t *testing.T) {
 			if batch == nil {
 				t.Fatal("the lease was not extended")
 			}
-			h.land(batch)
+			h.answer(batch)
 		}
 	}
 	if h.overdue.len() == 0 {
 		t.Fatal("the renewal has started before the extension was done")
 	}
 	extended := a.ValidUntil()
-	h.pass(time.Millisecond)
+	h.advance(time.Millisecond)
 	h.answerAll(0, 1, 2)
 	if a.ValidUntil() != extended {
 		t.Error("it was renewed once more")
@@ -86,7 +86,7 @@ func TestAnExtensionByHandReplacesAPostponedRenewal(t *testing.T) {
 
 func TestALeaseExpiresWhileItsRenewalIsPostponed(t *testing.T) {
 	h, leases := newBackloggedHost(t)
-	h.pass(leases[0].ValidUntil().Sub(h.now))
+	h.advance(leases[0].ValidUntil().Sub(h.now))
 	h.answerAll(0, 1, 2)
 	if i := slices.IndexFunc(leases, (*Attempt).Held); i >= 0 || h.overdue.len() > 0 {
 		t.Errorf("lease %d is held, and %d renewals are overdue", i, h.overdue.len())

@@ -47,8 +47,8 @@ type ClockReading struct {
 // Wide reports whether the answer took so long that the clock should be read again.
 func (r ClockReading) Wide() bool { return r.Hi-r.Lo > clockStep }
 
-// noticedJump is the smallest jump of a clock that a new client notices however wide its readings are.
-const noticedJump = 1200 * time.Millisecond
+// minDetectedJump is the smallest jump of a clock that a new client notices however wide its readings are.
+const minDetectedJump = 1200 * time.Millisecond
 
 // ClockVerdict is the result of CompareClocks for one node.
 type ClockVerdict struct {
@@ -97,7 +97,7 @@ func CompareClocks(now Instant, readings []ClockReading, quorum int, window time
 			continue
 		}
 		agree++
-		verdicts[e.node].Unsure = e.mayHideJump(median, max(allowed, noticedJump))
+		verdicts[e.node].Unsure = e.mayHideJump(median, max(allowed, minDetectedJump))
 	}
 	if len(recorded) > 0 && 2*agree <= len(recorded) {
 		for _, e := range recorded {
@@ -107,7 +107,7 @@ func CompareClocks(now Instant, readings []ClockReading, quorum int, window time
 	}
 	for _, e := range recent {
 		v := &verdicts[e.node]
-		if !v.InDoubt() && !median.vague() && e.reading.replacesRecord(e.recordAge(median), window) {
+		if !v.InDoubt() && !median.imprecise() && e.reading.replacesRecord(e.recordAge(median), window) {
 			v.Record = e.reading.newRecord(median.middle())
 		}
 	}
@@ -140,7 +140,7 @@ func estimates(now Instant, readings []ClockReading, window time.Duration) (rece
 // medianOf returns the median, the lower one of two. It leaves out vague estimates if there are
 // others, because they agree with too much.
 func medianOf(all []estimate) estimate {
-	best := slices.DeleteFunc(slices.Clone(all), estimate.vague)
+	best := slices.DeleteFunc(slices.Clone(all), estimate.imprecise)
 	if len(best) == 0 {
 		best = slices.Clone(all)
 	}
@@ -148,7 +148,7 @@ func medianOf(all []estimate) estimate {
 	return best[(len(best)-1)/2]
 }
 
-func (e estimate) vague() bool { return e.hi-e.lo > 2*clockStep }
+func (e estimate) imprecise() bool { return e.hi-e.lo > 2*clockStep }
 
 func (e estimate) middle() time.Duration { return e.lo + (e.hi-e.lo)/2 }
 
@@ -180,9 +180,9 @@ func (r ClockReading) replacesRecord(age, window time.Duration) bool {
 	case age < -window: // the clocks went back, and the record would count as young for that long
 		return true
 	case age <= window:
-		return 2*uncertainty < had && had > goodReading
+		return 2*uncertainty < had && had > goodUncertainty
 	}
-	return uncertainty <= max(had, goodReading) || age >= 2*window
+	return uncertainty <= max(had, goodUncertainty) || age >= 2*window
 }
 
 // newRecord returns the record for this reading. reference is by how much the reference is ahead of

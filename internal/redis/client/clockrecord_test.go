@@ -5,69 +5,69 @@ import (
 	"time"
 )
 
-// hosts are nodes whose clocks differ: each keeps a record, read by one client or more.
-type hosts struct {
-	off     []time.Duration // of each clock, against the true time
-	records []ClockRecord
-	doubt   time.Duration // of each reading
+// testClocks are nodes whose clocks differ: each keeps a record, read by one client or more.
+type testClocks struct {
+	off         []time.Duration // of each clock, against the true time
+	records     []ClockRecord
+	uncertainty time.Duration // of each reading
 }
 
-func newHosts(off ...time.Duration) *hosts {
-	return &hosts{off: off, records: make([]ClockRecord, len(off)), doubt: 2 * time.Millisecond}
+func newTestClocks(off ...time.Duration) *testClocks {
+	return &testClocks{off: off, records: make([]ClockRecord, len(off)), uncertainty: 2 * time.Millisecond}
 }
 
 const (
-	hostWindow = 30 * time.Second
-	hostRate   = 0.01
+	testClockWindow = 30 * time.Second
+	testDriftRate   = 0.01
 )
 
 // compare reads the clocks of all but those that are down, with a client of which the
 // own clock is lag behind, and keeps the records that come of it. It returns what is
 // said of each, one letter: s suspect, r recorded, a dot for neither, d down.
-func (h *hosts) compare(at, lag time.Duration, down ...int) string {
+func (h *testClocks) compare(at, lag time.Duration, down ...int) string {
 	now := Instant(1).Add(at - lag)
 	readings := make([]ClockReading, len(h.off))
 	for i, off := range h.off {
-		readings[i] = ReadClock(now.Add(-h.doubt), now, clockAt(Instant(1).Add(at-h.doubt/2), off))
+		readings[i] = ReadClock(now.Add(-h.uncertainty), now, clockAt(Instant(1).Add(at-h.uncertainty/2), off))
 		readings[i].Record = h.records[i]
 	}
 	for _, i := range down {
 		readings[i] = ClockReading{}
 	}
-	said := ""
-	for i, v := range CompareClocks(now, readings, Majority(len(h.off)), hostWindow, hostRate) {
+	result := ""
+	for i, v := range CompareClocks(now, readings, Majority(len(h.off)), testClockWindow, testDriftRate) {
 		switch {
 		case readings[i].At == 0:
-			said += "d"
+			result += "d"
 		case v.Suspect:
-			said += "s"
+			result += "s"
 		case v.Record.At != 0:
-			said += "r"
+			result += "r"
 			h.records[i] = ParseClockRecord(v.Record.String())
 		default:
-			said += "."
+			result += "."
 		}
 	}
-	return said
+	return result
 }
 
 func TestCompareClocks(t *testing.T) {
 	const m = time.Minute
 	type step struct {
 		at   time.Duration
-		do   func(*hosts)
+		do   func(*testClocks)
 		down []int
 		want string
 	}
-	jump := func(by time.Duration, nodes ...int) func(*hosts) {
-		return func(h *hosts) {
+	jump := func(by time.Duration, nodes ...int) func(*testClocks) {
+		return func(h *testClocks) {
 			for _, i := range nodes {
 				h.off[i] += by
 			}
 		}
 	}
-	forget := func(nodes ...int) func(*hosts) {
-		return func(h *hosts) {
+	forget := func(nodes ...int) func(*testClocks) {
+		return func(h *testClocks) {
 			for _, i := range nodes {
 				h.records[i] = ClockRecord{}
 			}
@@ -136,7 +136,7 @@ func TestCompareClocks(t *testing.T) {
 		}},
 	} {
 		for _, lag := range []time.Duration{0, -time.Hour, 20 * 365 * 24 * time.Hour} {
-			h := newHosts(test.off...)
+			h := newTestClocks(test.off...)
 			for i, s := range test.steps {
 				if s.do != nil {
 					s.do(h)
@@ -152,7 +152,7 @@ func TestCompareClocks(t *testing.T) {
 // A clock at a wrong rate is found: its record is never replaced while it is young.
 func TestCompareClocksAtAnotherRate(t *testing.T) {
 	for _, rate := range []float64{0.08, -1, 0.03} {
-		h := newHosts(0, 0, 0)
+		h := newTestClocks(0, 0, 0)
 		found := time.Duration(0)
 		for at := time.Duration(0); at < time.Minute && found == 0; at += 100 * time.Millisecond {
 			h.off[1] = time.Duration(rate * float64(at))
@@ -160,7 +160,7 @@ func TestCompareClocksAtAnotherRate(t *testing.T) {
 				found = at
 			}
 		}
-		if want := time.Duration(float64(clockStep+h.doubt) / (max(rate, -rate) - 2*hostRate)); found == 0 || found > want+time.Second {
+		if want := time.Duration(float64(clockStep+h.uncertainty) / (max(rate, -rate) - 2*testDriftRate)); found == 0 || found > want+time.Second {
 			t.Errorf("rate %v: found after %v, want about %v", rate, found, want)
 		}
 	}
@@ -168,14 +168,14 @@ func TestCompareClocksAtAnotherRate(t *testing.T) {
 
 // A reading in much doubt says little, and its record is replaced by a better one soon;
 // a good one is kept.
-func TestCompareClocksInDoubt(t *testing.T) {
-	h := newHosts(0, 0, 0)
-	for doubt, want := range map[time.Duration]string{260 * time.Millisecond: "...", time.Hour: "..."} {
-		if h.doubt = doubt; h.compare(0, 0) != want {
-			t.Errorf("in doubt by %v, and recorded", doubt)
+func TestCompareClocksWithImpreciseReadings(t *testing.T) {
+	h := newTestClocks(0, 0, 0)
+	for uncertainty, want := range map[time.Duration]string{260 * time.Millisecond: "...", time.Hour: "..."} {
+		if h.uncertainty = uncertainty; h.compare(0, 0) != want {
+			t.Errorf("in doubt by %v, and recorded", uncertainty)
 		}
 	}
-	h.doubt = 240 * time.Millisecond
+	h.uncertainty = 240 * time.Millisecond
 	if got := h.compare(0, 0); got != "rrr" {
 		t.Error(got)
 	}
@@ -184,15 +184,15 @@ func TestCompareClocksInDoubt(t *testing.T) {
 		t.Errorf("within the doubt: %s", got)
 	}
 	h.off[0] = 0
-	h.doubt = time.Millisecond
+	h.uncertainty = time.Millisecond
 	for i, want := range []string{"rrr", "..."} {
 		if got := h.compare(2*time.Second, 0); got != want {
 			t.Errorf("%d: %s, want %s", i, got, want)
 		}
 	}
-	h.doubt = 200 * time.Millisecond
+	h.uncertainty = 200 * time.Millisecond
 	for at, want := range map[time.Duration]string{40 * time.Second: "...", 63 * time.Second: "rrr"} {
-		c := &hosts{h.off, append([]ClockRecord(nil), h.records...), h.doubt}
+		c := &testClocks{h.off, append([]ClockRecord(nil), h.records...), h.uncertainty}
 		if got := c.compare(at, 0); got != want {
 			t.Errorf("after %v: %s, want %s", at, got, want)
 		}

@@ -15,8 +15,8 @@ const (
 	// maxReadingGap is the longest time between two readings of the clock of a node in use. The
 	// hellos see to that, even if no operation reads the clock.
 	maxReadingGap = 15 * time.Second
-	// goodReading is the largest uncertainty of a reading that is good enough to keep as the baseline.
-	goodReading = 50 * time.Millisecond
+	// goodUncertainty is the largest uncertainty of a reading that is good enough to keep as the baseline.
+	goodUncertainty = 50 * time.Millisecond
 	// refineWithin is how long a good baseline may still be replaced by a more precise reading.
 	refineWithin = time.Second
 )
@@ -92,12 +92,12 @@ func (w *ClockWatch) setBaseline(r ClockReading) {
 func (w *ClockWatch) isBetterBaseline(uncertainty, age time.Duration) bool {
 	had := w.hi - w.lo
 	if age < w.window {
-		mayRefine := age < refineWithin || had > goodReading
+		mayRefine := age < refineWithin || had > goodUncertainty
 		if !mayRefine || 2*uncertainty >= had {
 			return false
 		}
 	}
-	return uncertainty <= max(had, goodReading) || age >= 2*w.window
+	return uncertainty <= max(had, goodUncertainty) || age >= 2*w.window
 }
 
 // gap is by how much at least the interval [lo, hi] lies above the interval [otherLo, otherHi]. It

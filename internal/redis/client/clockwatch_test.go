@@ -92,7 +92,7 @@ func TestClockWatch(t *testing.T) {
 
 // A surer reading takes the place of the one compared with when that was a bad one, or
 // is new; of a good one later it does not, or a clock that runs fast would be followed.
-func TestClockWatchSurerReadings(t *testing.T) {
+func TestClockWatchRefinesItsBaseline(t *testing.T) {
 	const ms = time.Millisecond
 	type reading struct{ at, took, off time.Duration }
 	fast := []reading{{0, 48 * ms, 0}}
@@ -119,7 +119,7 @@ func TestClockWatchSurerReadings(t *testing.T) {
 
 // What stood in a queue, here or there, is no movement; nor is the drift of a day
 // without a reading.
-func TestClockWatchDoubt(t *testing.T) {
+func TestClockWatchToleratesDelaysAndDrift(t *testing.T) {
 	w := NewClockWatch(30*time.Second, 0.01)
 	now := Instant(1)
 	for _, took := range []time.Duration{time.Millisecond, 10 * time.Second, time.Millisecond, 40 * time.Second, time.Millisecond} {

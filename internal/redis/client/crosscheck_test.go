@@ -18,9 +18,9 @@ type vote struct {
 	lasts           time.Duration
 }
 
-// dumb decides a round of a TTL of 1 s from all that has happened, with the rules written down
+// referenceModel decides a round of a TTL of 1 s from all that has happened, with the rules written down
 // one by one. It also returns the validity.
-func dumb(votes []vote, quorum int, token uint64, needed time.Duration) (string, time.Duration) {
+func referenceModel(votes []vote, quorum int, token uint64, needed time.Duration) (string, time.Duration) {
 	var ends []time.Duration
 	failed, witnesses := 0, 0
 	for _, v := range votes {
@@ -46,8 +46,8 @@ func dumb(votes []vote, quorum int, token uint64, needed time.Duration) (string,
 	return "open", 0
 }
 
-// TestRoundAgainstDumb compares the two on random histories, of 1 to 7 nodes and every quorum.
-func TestRoundAgainstDumb(t *testing.T) {
+// TestRoundMatchesReferenceModel compares the two on random histories, of 1 to 7 nodes and every quorum.
+func TestRoundMatchesReferenceModel(t *testing.T) {
 	const seed = 1
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	count := map[string]int{}
@@ -64,20 +64,20 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 	nodes := 1 + rnd.IntN(7)
 	quorum := Majority(nodes) + rnd.IntN(nodes-Majority(nodes)+1)
 	history := []string{fmt.Sprintf("begin nodes=%d quorum=%d ttl=1s min=%dms", nodes, quorum, 1+rnd.IntN(800))}
-	s, votes := tell(t, history...), make([]vote, nodes)
+	s, votes := runScenario(t, history...), make([]vote, nodes)
 	for at := time.Duration(0); ; at += time.Duration(rnd.IntN(50)) * time.Millisecond {
 		open := slices.DeleteFunc(slices.Clone(s.open), func(ev Event) bool { return ev.AfterFailure })
 		if len(open) == 0 {
 			t.Fatalf("the round is open, and no node owes an answer:\n%s", strings.Join(history, "\n"))
 		}
 		node := open[rnd.IntN(len(open))].Msg.Node
-		ask := open[slices.IndexFunc(open, func(ev Event) bool { return ev.Msg.Node == node })].Msg
-		history = append(history, fmt.Sprintf("at %v %c %s %s", at, 'A'+node, ask.Kind.String(), votes[node].answer(rnd, ask)))
+		msg := open[slices.IndexFunc(open, func(ev Event) bool { return ev.Msg.Node == node })].Msg
+		history = append(history, fmt.Sprintf("at %v %c %s %s", at, 'A'+node, msg.Kind.String(), votes[node].answer(rnd, msg)))
 		s.do(history[len(history)-1])
-		verdict, until := dumb(votes, quorum, s.Token(), at+s.req.MinValidity)
+		verdict, until := referenceModel(votes, quorum, s.Token(), at+s.req.MinValidity)
 		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Msg.Kind == protocol.Release })
 		if s.Held() != (verdict == "won") || s.Held() && s.ValidUntil() != origin.Add(until) || undone != (verdict == "lost") {
-			t.Fatalf("dumb says %s %v, the attempt %q, after\n%s", verdict, until, s.told, strings.Join(history, "\n"))
+			t.Fatalf("dumb says %s %v, the attempt %q, after\n%s", verdict, until, s.output, strings.Join(history, "\n"))
 		}
 		if verdict != "open" {
 			return verdict
@@ -86,15 +86,15 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 }
 
 // answer draws the outcome of an ask, in the words of a story.
-func (v *vote) answer(rnd *rand.Rand, ask Message) string {
+func (v *vote) answer(rnd *rand.Rand, msg Message) string {
 	fails := rnd.IntN(6) == 0
 	switch v.failed = v.failed || fails; {
-	case fails && ask.Kind == protocol.Raise:
+	case fails && msg.Kind == protocol.Raise:
 		return []string{"silent", "absent"}[rnd.IntN(2)]
 	case fails:
 		return []string{"silent", "refused", "granted queued"}[rnd.IntN(3)]
-	case ask.Kind == protocol.Raise:
-		v.counted = ask.Token
+	case msg.Kind == protocol.Raise:
+		v.counted = msg.Token
 		return "done"
 	}
 	*v = vote{granted: true, before: 97 + rnd.Uint64N(7), counted: 100, lasts: time.Duration(800+rnd.IntN(200)) * time.Millisecond}

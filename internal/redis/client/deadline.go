@@ -3,8 +3,8 @@ package client
 import "time"
 
 const (
-	// lateness is how late a timer may fire in a process that has enough processor time.
-	lateness = 5 * time.Millisecond
+	// timerTolerance is how late a timer may fire in a process that has enough processor time.
+	timerTolerance = 5 * time.Millisecond
 	// maxExtensions is how often a deadline is moved at most.
 	maxExtensions = 5
 )
@@ -20,7 +20,7 @@ type deadline struct {
 // DefaultTimeout.
 func (d *deadline) extendIfLate(now Instant) {
 	late := now.Sub(d.at)
-	if d.at == 0 || late <= lateness || d.extended == maxExtensions {
+	if d.at == 0 || late <= timerTolerance || d.extended == maxExtensions {
 		return
 	}
 	d.extended++

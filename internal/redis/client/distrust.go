@@ -81,6 +81,6 @@ func (b *Batch) recordCounters(r *protocol.Reply) {
 
 // hasCounter reports whether the node has counted the token of op, and ans has its counter.
 func hasCounter(op *protocol.Op, ans *protocol.Answer) bool {
-	carriedOut := ans.Code == protocol.Granted || ans.Code == protocol.Refused || ans.Code == protocol.Done
-	return op.Kind.Counts() && carriedOut
+	executed := ans.Code == protocol.Granted || ans.Code == protocol.Refused || ans.Code == protocol.Done
+	return op.Kind.Counts() && executed
 }

@@ -3,8 +3,8 @@ package client
 // With Config.FailFast a caller gives up as soon as it is known that too few nodes can vote. One lost
 // round does not show that: a connection may still be opening, or one answer may have been late.
 
-// failFastPatience is how long such a caller continues while it is not known whether a quorum can vote.
-const failFastPatience = slowestAnswer
+// failFastTimeout is how long such a caller continues while it is not known whether a quorum can vote.
+const failFastTimeout = maxRoundTrip
 
 // countsAsOutage reports whether a round that was lost for this reason begins or continues an outage.
 func (a *Attempt) countsAsOutage(r Reason) bool {
@@ -18,20 +18,20 @@ func (a *Attempt) failsFast(now Instant) bool {
 	}
 	// The first round may only have found a broken connection to a healthy node.
 	repeated := a.outageSince < a.startedAt
-	patience := failFastPatience
+	limit := failFastTimeout
 	if a.count(func(n *nodeState) bool { return n.Fault.is(FaultPaused) }) > 0 {
-		patience += sentinelLossPause
+		limit += sentinelLossPause
 	}
-	return repeated && (a.quorumIsOut() || now.Sub(a.outageSince) >= patience)
+	return repeated && (a.quorumUnavailable() || now.Sub(a.outageSince) >= limit)
 }
 
-// quorumIsOut reports whether the nodes' last outcomes show that too few of them can vote.
-func (a *Attempt) quorumIsOut() bool {
-	return a.count(func(n *nodeState) bool { return n.Fault != nil && !n.Fault.mayPassAtOnce() }) > a.cfg.spare()
+// quorumUnavailable reports whether the nodes' last outcomes show that too few of them can vote.
+func (a *Attempt) quorumUnavailable() bool {
+	return a.count(func(n *nodeState) bool { return n.Fault != nil && !n.Fault.isTransient() }) > a.cfg.spare()
 }
 
-// mayPassAtOnce reports whether the node may well vote in the next round.
-func (f *Fault) mayPassAtOnce() bool {
+// isTransient reports whether the node may well vote in the next round.
+func (f *Fault) isTransient() bool {
 	switch f.Kind {
 	case FaultTimeout, FaultStalled, FaultStale, FaultExpired, FaultUnwanted, FaultNotSubscribed:
 		return true // the node may only be slow

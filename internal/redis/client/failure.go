@@ -11,9 +11,9 @@ const (
 	firstRetryDelay = 50 * time.Millisecond
 	// awaitedRetries is how often that pause doubles. Only so many retries count for Busy.
 	awaitedRetries = 5
-	// straggleFor is how long after a release the node may still read a frame that was written
+	// secondReleaseDelay is how long after a release the node may still read a frame that was written
 	// before it, to a connection that has broken.
-	straggleFor = 500 * time.Millisecond
+	secondReleaseDelay = 500 * time.Millisecond
 )
 
 // HandleFailure handles a batch that gets no reply. sent is true if the node may have read it.
@@ -65,14 +65,14 @@ func (m *Machine) retryRelease(now Instant, l *Link, t task, why *Fault) {
 // connection broke while the frame was unanswered. The node may still read that frame from the old
 // connection, after the first release.
 func (m *Machine) releaseAgainIfUnacked(now Instant, l *Link, t *task, op *protocol.Op) {
-	frameMayStraggle := t.msg.UnackedSince != 0 && t.msg.UnackedSince <= l.lastFailure
-	if !frameMayStraggle {
+	frameMayArriveLate := t.msg.UnackedSince != 0 && t.msg.UnackedSince <= l.lastFailure
+	if !frameMayArriveLate {
 		return
 	}
 	again := protocol.Op{Kind: protocol.Release, Mode: op.Mode, Name: op.Name, ID: op.ID}
 	second := m.standaloneTask(now, l.node, &StandaloneOp{Op: again})
 	m.setAwaited(&second, true)
-	l.retryAt(now.Add(straggleFor), second)
+	l.retryAt(now.Add(secondReleaseDelay), second)
 }
 
 func (l *Link) retryAt(at Instant, t task) {

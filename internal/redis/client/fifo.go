@@ -2,8 +2,8 @@ package client
 
 import "slices"
 
-// keptCapacity is the largest buffer that an empty fifo keeps. That of a burst is freed.
-const keptCapacity = 1 << 12
+// maxIdleCapacity is the largest buffer that an empty fifo keeps. That of a burst is freed.
+const maxIdleCapacity = 1 << 12
 
 // fifo is a first-in, first-out list. It reuses its buffer, so that a steady load allocates nothing.
 type fifo[T any] struct {
@@ -39,7 +39,7 @@ func (q *fifo[T]) drop(n int) {
 	}
 	q.head = 0
 	q.buf = q.buf[:0]
-	if cap(q.buf) > keptCapacity {
+	if cap(q.buf) > maxIdleCapacity {
 		q.buf = nil
 	}
 }

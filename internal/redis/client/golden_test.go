@@ -41,7 +41,7 @@ func TestGolden(t *testing.T) {
 // results that came out.
 func replay(t *testing.T, file string) string {
 	var out strings.Builder
-	s := story{t: t}
+	s := scenario{t: t}
 	for block := range strings.SplitSeq(strings.TrimRight(file, "\n"), "\n\n") {
 		var command string
 		for line := range strings.SplitSeq(block, "\n") {

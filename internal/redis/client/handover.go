@@ -30,13 +30,13 @@ func (m *Machine) justHandedOver(now Instant, name string) bool {
 	if !m.handedOver.has(now, name) {
 		return false
 	}
-	wakers := 0
+	subscribed := 0
 	for i := range m.links {
 		if l := &m.links[i]; l.subscribed && l.Votes(now) {
-			wakers++
+			subscribed++
 		}
 	}
-	return wakers >= m.cfg.Quorum
+	return subscribed >= m.cfg.Quorum
 }
 
 // makesEarlyRounds is false with plain keys. Clients of other libraries poll, and would never find the key
@@ -55,7 +55,7 @@ func (m *Machine) announceRound(a *Attempt) {
 // reader's release may not free the name, and neither does a release during a minimum hold.
 func (m *Machine) announceRelease(now Instant, holder *Attempt) {
 	queue := m.waiters.byName[holder.req.Name]
-	if m.makesEarlyRounds() && len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.keptUntil {
+	if m.makesEarlyRounds() && len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.minHoldUntil {
 		m.post(queue[0], Event{Kind: EventLocalRelease, Highest: holder.token})
 	}
 }

@@ -13,24 +13,24 @@ func wokeWaiter(r *protocol.Reply) { r.Answers[0].Queued = true }
 // handOver has the process release a name for which another process waits, on a single node.
 func (h *testHost) handOver(name string) {
 	h.Do(h.now, h.hold(name, 0), EventRelease)
-	h.land(h.take(0, "release"), wokeWaiter)
+	h.answer(h.wantBatch(0, "release"), wokeWaiter)
 }
 
-func TestWhoRejoins(t *testing.T) {
+func TestWhenACallerRejoinsTheQueue(t *testing.T) {
 	for name, test := range map[string]struct {
 		meanwhile func(*testHost)
 		want      string
 	}{
 		"at once":                {func(*testHost) {}, "enter"},
-		"a little later":         {func(h *testHost) { h.pass(handedOverFor) }, "enter"},
-		"much later":             {func(h *testHost) { h.pass(2 * handedOverFor) }, "acquire"},
+		"a little later":         {func(h *testHost) { h.advance(handedOverFor) }, "enter"},
+		"much later":             {func(h *testHost) { h.advance(2 * handedOverFor) }, "acquire"},
 		"without a subscription": {func(h *testHost) { h.SetSubscribed(h.now, 0, false) }, "acquire"},
 		"after a release that woke no waiter": {func(h *testHost) {
 			a := h.begin("a")
-			h.land(h.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Turn })
-			h.land(h.take(0, "acquire"))
+			h.answer(h.wantBatch(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Turn })
+			h.answer(h.wantBatch(0, "acquire"))
 			h.Do(h.now, a, EventRelease)
-			h.land(h.take(0, "release"))
+			h.answer(h.wantBatch(0, "release"))
 		}, "acquire"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -38,7 +38,7 @@ func TestWhoRejoins(t *testing.T) {
 			h.handOver("a")
 			test.meanwhile(h)
 			a := h.begin("a")
-			if h.take(0, test.want); test.want == "acquire" && a.place != "" {
+			if h.wantBatch(0, test.want); test.want == "acquire" && a.place != "" {
 				t.Error("the caller has tried the queue first")
 			}
 		})
@@ -49,11 +49,11 @@ func TestWhoRejoins(t *testing.T) {
 func TestOneWakeIsEnoughToRejoin(t *testing.T) {
 	h := newTestHost(t, 0, 0, 0)
 	h.Do(h.now, h.hold("a", 0, 1, 2), EventRelease)
-	h.land(h.take(0, "release"), wokeWaiter)
-	h.land(h.take(1, "release"))
-	h.land(h.take(2, "release"))
+	h.answer(h.wantBatch(0, "release"), wokeWaiter)
+	h.answer(h.wantBatch(1, "release"))
+	h.answer(h.wantBatch(2, "release"))
 	h.begin("a")
-	h.take(0, "enter")
+	h.wantBatch(0, "enter")
 }
 
 func TestHandOversAreForgotten(t *testing.T) {
@@ -61,7 +61,7 @@ func TestHandOversAreForgotten(t *testing.T) {
 	h := newTestHost(t, 0)
 	for i := range 1000 {
 		h.handOver(strconv.Itoa(i))
-		h.pass(each)
+		h.advance(each)
 		if n := len(h.handedOver.newer) + len(h.handedOver.older); n > int(2*handedOverFor/each) {
 			t.Fatalf("%d names are remembered after %d hand-overs", n, i+1)
 		}
@@ -73,10 +73,10 @@ func (h *testHost) enqueue(name string, ahead int) *Attempt {
 	first := !h.waiters.has(name)
 	a := h.begin(name)
 	if first {
-		h.land(h.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
-		h.land(h.take(0, "release"))
+		h.answer(h.wantBatch(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
+		h.answer(h.wantBatch(0, "release"))
 	}
-	h.land(h.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Code, r.Answers[0].Ahead = protocol.Held, ahead })
+	h.answer(h.wantBatch(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Code, r.Answers[0].Ahead = protocol.Held, ahead })
 	return a
 }
 
@@ -85,7 +85,7 @@ func TestEarlyRoundsShareTheWriteOfTheRelease(t *testing.T) {
 	holder := h.hold("a", 0)
 	for _, a := range []*Attempt{h.enqueue("a", 0), h.enqueue("a", 1)} {
 		h.Do(h.now, holder, EventRelease)
-		h.land(h.take(0, "release enter acquire"), func(r *protocol.Reply) {
+		h.answer(h.wantBatch(0, "release enter acquire"), func(r *protocol.Reply) {
 			r.Answers[1].Code = protocol.Turn
 			r.Answers[2].Queued = true
 		})
@@ -102,13 +102,13 @@ func TestTheSecondWaiterAsksWhetherItIsNext(t *testing.T) {
 		h := newTestHost(t, 0)
 		first, second := h.enqueue("a", 5), h.enqueue("a", 7)
 		h.HandleWake(h.now, 0, protocol.Wake{Name: "a", Place: first.place})
-		b := h.take(0, "enter acquire")
+		b := h.wantBatch(0, "enter acquire")
 		if place := b.Call.Ops[0].Place; place != second.place {
 			t.Errorf("%q enters again, want %q", place, second.place)
 		}
-		h.land(b, func(r *protocol.Reply) { r.Answers[0].Code, r.Answers[0].Ahead = protocol.Waiting, ahead })
+		h.answer(b, func(r *protocol.Reply) { r.Answers[0].Code, r.Answers[0].Ahead = protocol.Waiting, ahead })
 		h.Do(h.now, first, EventRelease)
-		h.take(0, want)
+		h.wantBatch(0, want)
 	}
 }
 
@@ -118,9 +118,9 @@ func TestNoEarlyRoundWithPlainKeys(t *testing.T) {
 	h.cfg.Keys.Plain = true
 	first, second := h.enqueue("a", 5), h.enqueue("a", 1)
 	h.HandleWake(h.now, 0, protocol.Wake{Name: "a", Place: first.place})
-	h.land(h.take(0, "acquire"))
+	h.answer(h.wantBatch(0, "acquire"))
 	h.Do(h.now, first, EventRelease)
-	if h.take(0, "release"); second.phase != phaseWaiting {
+	if h.wantBatch(0, "release"); second.phase != phaseWaiting {
 		t.Errorf("the second waiter is in phase %v", second.phase)
 	}
 }
@@ -136,7 +136,7 @@ func TestNoEarlyRoundUnlessTheReleaseFreesTheName(t *testing.T) {
 			h.enqueue("a", 0)
 			change(holder)
 			h.Do(h.now, holder, EventRelease)
-			h.take(0, "release")
+			h.wantBatch(0, "release")
 		})
 	}
 }

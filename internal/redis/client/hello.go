@@ -74,7 +74,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	l.restarted = l.restartOf(guard) != ""
 	l.ready = true
 	l.refused = false
-	l.lastAway = 0
+	l.helloFailedAt = 0
 	l.info = info
 	l.guard = guard
 	l.admittedAt = now
@@ -106,7 +106,7 @@ func (m *Machine) Refuse(now Instant, node int, answered bool) {
 	l := &m.links[node]
 	l.RequireHello(now)
 	l.refused = answered
-	l.lastAway = now
+	l.helloFailedAt = now
 	m.finishHello(now, l)
 }
 

@@ -11,8 +11,8 @@ func (n *nodeState) awaitsHolder() bool {
 	return n.status == statusPending && n.key == keyRefused && n.Response == ResponseNo && n.Holder == nil
 }
 
-// awaitsKeptRecord reports whether the node keeps the name, and has yet to say for whom and how long.
-func (n *nodeState) awaitsKeptRecord() bool { return n.Holder != nil && *n.Holder == unknownKeeper }
+// awaitsMinHoldRecord reports whether the node keeps the name, and has yet to say for whom and how long.
+func (n *nodeState) awaitsMinHoldRecord() bool { return n.Holder != nil && *n.Holder == unknownMinHold }
 
 // reachable reports whether the node has answered, or will vote again in time. Such a node is no
 // part of an outage.
@@ -30,7 +30,7 @@ func (a *Attempt) inquire(node int) {
 	mayKnowHolder := n.Fault.TemporarilyExcluded() && a.req.NoWait && !takeover
 	gotNoFrame := n.Fault == nil && n.Response == ResponseNone && !n.frameWritten()
 	switch {
-	case n.awaitsKeptRecord():
+	case n.awaitsMinHoldRecord():
 		a.inquireOnce(node, protocol.Recall)
 	case mayKnowHolder, gotNoFrame:
 		a.inquireOnce(node, protocol.Probe)
@@ -58,7 +58,7 @@ func (a *Attempt) handleInquiry(now Instant, n *nodeState, ev *Event) {
 	if !aboutThisRound || a.hasWon() || a.phase == phaseVoting {
 		return
 	}
-	if n.awaitsKeptRecord() && ev.Msg.Kind != protocol.Recall {
+	if n.awaitsMinHoldRecord() && ev.Msg.Kind != protocol.Recall {
 		return // the undo has only found our own key
 	}
 	if ev.Kind == EventAnswered {
@@ -105,7 +105,7 @@ func (a *Attempt) inquiryComplete() bool {
 	pending := a.countStatus(statusPending)
 	t := a.tally()
 	reason := t.reason(a.cfg)
-	unknownKeepers := a.count((*nodeState).awaitsKeptRecord)
+	unknownHolds := a.count((*nodeState).awaitsMinHoldRecord)
 	switch {
 	case a.unanswered == 0, reason.final():
 		return true
@@ -113,9 +113,9 @@ func (a *Attempt) inquiryComplete() bool {
 		return false
 	case pending == 0:
 		return true
-	case t.endless > 0: // more keys without an expiry would make the verdict final
+	case t.permanent > 0: // more keys without an expiry would make the verdict final
 		return false
-	case unknownKeepers > 0 && t.against-unknownKeepers < quorum: // the caller must learn how long the name is kept
+	case unknownHolds > 0 && t.against-unknownHolds < quorum: // the caller must learn how long the name is kept
 		return false
 	case t.against < quorum && a.count((*nodeState).awaitsHolder) > 0: // an undo may still name the holder
 		return false

@@ -36,8 +36,8 @@ type Link struct {
 	ready bool
 	// refused is true if the node answered its hello, but has no vote.
 	refused bool
-	// lastAway is when a hello last failed, or zero if none has since the last accepted one.
-	lastAway Instant
+	// helloFailedAt is when a hello last failed, or zero if none has since the last accepted one.
+	helloFailedAt Instant
 	// info, guard and admittedAt are from the last hello that admitted the node.
 	info       NodeInfo
 	guard      protocol.Guard
@@ -82,8 +82,8 @@ type Link struct {
 // Ready reports whether the node was admitted, and nothing has called for another hello since.
 func (l *Link) Ready() bool { return l.ready }
 
-// wasAway reports whether a hello has failed since the last accepted one.
-func (l *Link) wasAway() bool { return l.lastAway != 0 }
+// helloFailed reports whether a hello has failed since the last accepted one.
+func (l *Link) helloFailed() bool { return l.helloFailedAt != 0 }
 
 // NeedsHello reports whether tasks wait for a hello to the node, or leases may have to be restored there.
 func (l *Link) NeedsHello() bool { return !l.ready && (l.queued() > 0 || l.guardsLeases) }

@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-func TestCallersShareAFlight(t *testing.T) {
+func TestCallersShareABatch(t *testing.T) {
 	h := newTestHost(t, 0)
 	a, b := h.hold("a", 0), h.hold("b", 0)
 	h.begin("c")
@@ -16,8 +16,8 @@ func TestCallersShareAFlight(t *testing.T) {
 	h.Do(h.now, h.begin("cancelled before it is written"), EventCancel)
 	h.begin("d")
 	h.Do(h.now, b, EventExtend)
-	h.land(h.take(0, "extend release 2*acquire"))
-	if h.take(0, ""); h.Busy() {
+	h.answer(h.wantBatch(0, "extend release 2*acquire"))
+	if h.wantBatch(0, ""); h.Busy() {
 		t.Error("the client is busy although all is answered")
 	}
 }
@@ -25,7 +25,7 @@ func TestCallersShareAFlight(t *testing.T) {
 func TestRoundsAreBounded(t *testing.T) {
 	h := newTestHost(t, 0)
 	h.begin("first")
-	f := h.take(0, "acquire")
+	f := h.wantBatch(0, "acquire")
 	for i := range maxRounds - 1 {
 		h.begin(strconv.Itoa(i))
 	}
@@ -33,52 +33,52 @@ func TestRoundsAreBounded(t *testing.T) {
 	if !next.Queued() {
 		t.Error("a round too many has begun")
 	}
-	if h.land(f); next.Queued() || !last.Queued() {
+	if h.answer(f); next.Queued() || !last.Queued() {
 		t.Errorf("after one round has ended: next is queued %t, last %t", next.Queued(), last.Queued())
 	}
 }
 
-func TestFlightsAreBoundedAndExtensionsPassTheRest(t *testing.T) {
+func TestBatchesInFlightAreBoundedAndExtensionsGoFirst(t *testing.T) {
 	h := newTestHost(t, 0)
 	a, full := h.hold("a", 0), strconv.Itoa(maxOthers)+"*acquire"
 	for i := range maxRounds {
 		h.begin(strconv.Itoa(i))
 	}
-	first := h.take(0, full)
+	first := h.wantBatch(0, full)
 	for range minInFlight - 1 {
-		h.take(0, full)
+		h.wantBatch(0, full)
 	}
-	h.take(0, "")
+	h.wantBatch(0, "")
 	h.Do(h.now, a, EventExtend)
-	h.land(first)
-	h.take(0, "extend "+full)
+	h.answer(first)
+	h.wantBatch(0, "extend "+full)
 }
 
 func TestSilentNodeGetsOnlyReleases(t *testing.T) {
 	h := newTestHost(t, 0, 0, 0)
 	a := h.hold("a", 0, 1)
-	owed := h.take(2, "acquire")
-	if h.pass(testNodeTimeout - 1); !h.Busy() {
+	unanswered := h.wantBatch(2, "acquire")
+	if h.advance(testNodeTimeout - 1); !h.Busy() {
 		t.Error("the node is not waited for")
 	}
-	if h.pass(1); h.Busy() || a.Outcome(2).Fault.Kind != FaultTimeout {
+	if h.advance(1); h.Busy() || a.Outcome(2).Fault.Kind != FaultTimeout {
 		t.Errorf("after the timeout: busy %t, %+v", h.Busy(), a.Outcome(2))
 	}
 	h.hold("b", 0, 1)
 	h.Do(h.now, a, EventRelease)
-	h.take(2, "release")
-	h.land(owed)
-	h.take(2, "acquire")
+	h.wantBatch(2, "release")
+	h.answer(unanswered)
+	h.wantBatch(2, "acquire")
 }
 
 func TestNodeThatStillAnswersIsNotSilent(t *testing.T) {
 	h := newTestHost(t, 0)
 	h.begin("a")
-	first := h.take(0, "acquire")
+	first := h.wantBatch(0, "acquire")
 	b := h.begin("b")
-	for _, f := range []*Batch{first, h.take(0, "acquire")} {
-		h.pass(testNodeTimeout - 1)
-		h.land(f)
+	for _, f := range []*Batch{first, h.wantBatch(0, "acquire")} {
+		h.advance(testNodeTimeout - 1)
+		h.answer(f)
 	}
 	if !b.Held() {
 		t.Errorf("the second caller has %+v", b.Outcome(0).Fault)
@@ -90,16 +90,16 @@ func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
 	a := h.hold("a", 0)
 	h.Do(h.now, a, EventRelease)
 	for i := 0; a.MayRemain(h.now); i++ {
-		h.HandleFailure(h.now, h.take(0, "release"), &Fault{Kind: FaultDown}, true)
+		h.HandleFailure(h.now, h.wantBatch(0, "release"), &Fault{Kind: FaultDown}, true)
 		if h.Busy() != (i < awaitedRetries) {
 			t.Errorf("after failure %d: busy %t", i, h.Busy())
 		}
 		h.admit(0)
-		h.pass(firstRetryDelay<<min(i, awaitedRetries) - 1)
-		h.take(0, "")
-		h.pass(1)
+		h.advance(firstRetryDelay<<min(i, awaitedRetries) - 1)
+		h.wantBatch(0, "")
+		h.advance(1)
 	}
-	if h.take(0, ""); h.now.Sub(origin) < a.Request().TTL || a.Ending() != EndingUnconfirmed {
+	if h.wantBatch(0, ""); h.now.Sub(origin) < a.Request().TTL || a.Ending() != EndingUnconfirmed {
 		t.Errorf("given up after %v, with ending %d", h.now.Sub(origin), a.Ending())
 	}
 }
@@ -107,18 +107,18 @@ func TestReleaseIsRepeatedUntilTheKeyHasExpired(t *testing.T) {
 func TestFrameOnABrokenConnectionIsReleasedTwice(t *testing.T) {
 	h := newTestHost(t, 0)
 	a := h.begin("a")
-	h.HandleFailure(h.now, h.take(0, "acquire"), &Fault{Kind: FaultDown}, true)
+	h.HandleFailure(h.now, h.wantBatch(0, "acquire"), &Fault{Kind: FaultDown}, true)
 	h.Do(h.now, a, EventCancel)
-	h.take(0, "")
+	h.wantBatch(0, "")
 	h.admit(0)
-	h.land(h.take(0, "release"))
-	h.pass(straggleFor)
-	if op := h.take(0, "release").Call.Ops[0]; op.ID != a.ID() {
+	h.answer(h.wantBatch(0, "release"))
+	h.advance(secondReleaseDelay)
+	if op := h.wantBatch(0, "release").Call.Ops[0]; op.ID != a.ID() {
 		t.Errorf("the second release is %+v", op)
 	}
 }
 
-func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
+func TestGrantCountsOnlyIfTheReplyPassesAllChecks(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*protocol.Reply)
 		want   FaultKind
@@ -138,22 +138,22 @@ func TestGrantIsNoVoteUnlessTheReplyIsSound(t *testing.T) {
 			h := newTestHost(t, 0)
 			h.hold("a", 0)
 			a := h.begin("a")
-			h.land(h.take(0, "acquire"), test.change)
+			h.answer(h.wantBatch(0, "acquire"), test.change)
 			h.admit(0)
-			h.take(0, "release") // and never the frame again
-			if f := a.Outcome(0).Fault; a.Held() || f == nil || f.Kind != test.want || h.wentBack != (test.want == FaultRolledBack) {
-				t.Errorf("held %t, fault %+v, went back %t", a.Held(), f, h.wentBack)
+			h.wantBatch(0, "release") // and never the frame again
+			if f := a.Outcome(0).Fault; a.Held() || f == nil || f.Kind != test.want || h.rolledBack != (test.want == FaultRolledBack) {
+				t.Errorf("held %t, fault %+v, went back %t", a.Held(), f, h.rolledBack)
 			}
 		})
 	}
 }
 
-func TestAnswerUnderWayDoesNotCountAfterDistrust(t *testing.T) {
+func TestAnswerInFlightDoesNotCountAfterDistrust(t *testing.T) {
 	h := newTestHost(t, 0)
 	a := h.begin("a")
-	f := h.take(0, "acquire")
+	f := h.wantBatch(0, "acquire")
 	h.Distrust(h.now, 0)
-	if h.land(f); a.Held() {
+	if h.answer(f); a.Held() {
 		t.Error("the lease is held")
 	}
 }
@@ -162,12 +162,12 @@ func TestLeaseEndsByTheClockOfEachNode(t *testing.T) {
 	const late = 80 * time.Millisecond
 	h := newTestHost(t, time.Hour)
 	a := h.begin("a")
-	f, ttl := h.take(0, "acquire"), a.Request().TTL
+	f, ttl := h.wantBatch(0, "acquire"), a.Request().TTL
 	if got, want := f.Call.Ops[0].Expires, clockAt(h.now, time.Hour+ttl)/1000; got != want {
 		t.Errorf("the key expires at %d, want %d", got, want)
 	}
-	h.pass(late)
-	if h.land(f); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
+	h.advance(late)
+	if h.answer(f); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
 		t.Errorf("a frame that was read %v late is valid until %v", late, a.ValidUntil().Sub(origin))
 	}
 }
@@ -205,15 +205,15 @@ func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
 	const high = protocol.MaxExact - 10
 	h := newTestHost(t, 0)
 	h.begin("a")
-	h.land(h.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Counter = high })
-	h.land(h.take(0, "raise"))
+	h.answer(h.wantBatch(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Counter = high })
+	h.answer(h.wantBatch(0, "raise"))
 	if same, other := h.hold("a", 0).Token(), h.hold("b", 0).Token(); same != high+2 || other >= high {
 		t.Errorf("after token %d the name has %d, and one of another shard %d", high+1, same, other)
 	}
 	for _, floor := range []uint64{high + 5, protocol.MaxExact - 1} {
 		h.Admit(h.now, 0, NodeInfo{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
 		h.begin("c")
-		if got := h.take(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
+		if got := h.wantBatch(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
 			t.Errorf("over a floor of %d the proposal is %d", floor, got)
 		}
 	}
@@ -222,25 +222,25 @@ func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
 func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 	h := newTestHost(t, 0)
 	first := h.begin("a")
-	h.land(h.take(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
-	h.land(h.take(0, "release"))
+	h.answer(h.wantBatch(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Code = protocol.Refused })
+	h.answer(h.wantBatch(0, "release"))
 	h.begin("a")
 	h.begin("a")
-	h.land(h.take(0, "3*enter"))
-	h.pass(heartbeatInterval)
+	h.answer(h.wantBatch(0, "3*enter"))
+	h.advance(heartbeatInterval)
 	// The others enter only if the node has taken the process for dead.
-	h.land(h.take(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
-	h.land(h.take(0, "2*enter"))
+	h.answer(h.wantBatch(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
+	h.answer(h.wantBatch(0, "2*enter"))
 	h.Do(h.now, first, EventCancel)
-	h.land(h.take(0, "release"))
-	h.pass(heartbeatInterval)
-	h.take(0, "enter")
+	h.answer(h.wantBatch(0, "release"))
+	h.advance(heartbeatInterval)
+	h.wantBatch(0, "enter")
 }
 
-func TestPlaceThatNobodyNeedsIsLeft(t *testing.T) {
+func TestAnAbandonedQueueEntryIsRemoved(t *testing.T) {
 	h := newTestHost(t, 0)
 	h.HandleWake(h.now, 0, protocol.Wake{Name: "a", Place: "gone"})
-	if op := h.take(0, "release").Call.Ops[0]; op.Name != "a" || op.Place != "gone" || op.ID != "" {
+	if op := h.wantBatch(0, "release").Call.Ops[0]; op.Name != "a" || op.Place != "gone" || op.ID != "" {
 		t.Errorf("the release is %+v", op)
 	}
 }
@@ -248,12 +248,12 @@ func TestPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 func TestClosedClientOnlyReleases(t *testing.T) {
 	h := newTestHost(t, 0)
 	a, b := h.hold("a", 0), h.begin("b")
-	f := h.take(0, "acquire")
+	f := h.wantBatch(0, "acquire")
 	h.Close(h.now)
-	h.land(f)
+	h.answer(f)
 	h.Do(h.now, a, EventExtend)
 	h.Do(h.now, a, EventRelease)
-	h.take(0, "2*release")
+	h.wantBatch(0, "2*release")
 	h.Shutdown(h.now)
 	if b.Held() || !b.MayRemain(h.now) || a.Ending() != EndingUnconfirmed || h.Busy() || h.Due() != 0 {
 		t.Errorf("held %t, may remain %t, ending %d, busy %t, due %d", b.Held(), b.MayRemain(h.now), a.Ending(), h.Busy(), h.Due())

@@ -51,7 +51,7 @@ func (a *Attempt) Wants(now Instant, msg *Message) bool {
 	case protocol.Reclaim:
 		return a.hasLease() && !a.sawBreak
 	case protocol.Copy:
-		return now < a.keptUntil
+		return now < a.minHoldUntil
 	case protocol.Enter:
 		return a.inQueue
 	case protocol.Inspect:
@@ -83,7 +83,7 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 			op.ID = a.req.HandleID
 			op.NewID = msg.ID
 		}
-		n.askedToCount = a.token
+		n.sentToken = a.token
 		n.key = keyPossible
 		n.unackedSince = monotime.Earlier(n.unackedSince, now)
 		n.mayStoreFor(now, a.req.TTL)
@@ -91,11 +91,11 @@ func (a *Attempt) BuildOp(now Instant, msg *Message, p Proposer) protocol.Op {
 		op.Token = msg.Token
 	case protocol.Copy:
 		op.Token = a.token
-		op.TTL = max(a.keptUntil.Sub(now).Milliseconds(), 1)
+		op.TTL = max(a.minHoldUntil.Sub(now).Milliseconds(), 1)
 	case protocol.Extend:
 		n.mayStoreFor(now, a.req.TTL)
 	case protocol.Enter:
-		a.drawTicket(now, p)
+		a.assignTicket(now, p)
 		op.Place = a.place
 		op.Ticket = a.ticket
 		n.mayHavePlace = true

@@ -10,8 +10,8 @@ type nodeState struct {
 	highestBefore uint64
 	// counted is the number that its counter has reached while it had our key.
 	counted uint64
-	// askedToCount is the last token that it was sent. It is zero until the frame is written.
-	askedToCount uint64
+	// sentToken is the last token that it was sent. It is zero until the frame is written.
+	sentToken uint64
 
 	// validUntil is until when the holder may rely on this node, or zero. It is earliestExpiry
 	// less the margin for drift.
@@ -65,7 +65,7 @@ const (
 )
 
 // frameWritten reports whether the frame of the current round was written to the node.
-func (n *nodeState) frameWritten() bool { return n.askedToCount != 0 }
+func (n *nodeState) frameWritten() bool { return n.sentToken != 0 }
 
 // count returns the number of nodes that satisfy match.
 func (a *Attempt) count(match func(*nodeState) bool) int {

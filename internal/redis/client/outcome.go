@@ -40,8 +40,8 @@ type Outcome struct {
 // failing reports whether the node has no vote. A node without a subscription still has one.
 func (o *Outcome) failing() bool { return o.Fault != nil && o.Fault.Kind != FaultNotSubscribed }
 
-// unknownKeeper is the Holder of a kept name until a Recall has fetched its record.
-var unknownKeeper = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
+// unknownMinHold is the Holder of a kept name until a Recall has fetched its record.
+var unknownMinHold = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
 
 // record replaces the outcome by that of ev. A message that was never needed changes nothing.
 func (o *Outcome) record(now Instant, ev *Event) {
@@ -58,7 +58,7 @@ func (o *Outcome) record(now Instant, ev *Event) {
 	switch code := ev.Answer.Code; {
 	case ev.Answer.Kept && code == protocol.Granted:
 		o.Response = ResponseNo
-		o.Holder = &unknownKeeper
+		o.Holder = &unknownMinHold
 	case code == protocol.Granted, code == protocol.Done, code == protocol.Turn:
 		o.Response = ResponseYes
 	case code == protocol.Waiting:

@@ -11,9 +11,9 @@ var drift = monotime.Drift{Rate: 0.01, Floor: 2 * time.Millisecond}
 
 // Another library added the drift to the validity.
 // Faults: B17.
-func TestDriftComesOffTheValidity(t *testing.T) {
+func TestDriftIsSubtractedFromTheValidity(t *testing.T) {
 	const ttl, elapsed = 10 * time.Second, time.Second
-	s := tell(t, "begin nodes=1", "at 1s A acquire granted")
+	s := runScenario(t, "begin nodes=1", "at 1s A acquire granted")
 	left := s.ValidUntil().Sub(s.now)
 	// 10 s - 1 s - (100 ms + 2 ms), and 250 ms for an unnoticed step.
 	if want := 8898*time.Millisecond - 250*time.Millisecond; left != want {
@@ -40,7 +40,7 @@ func TestMarginOfShortTTLs(t *testing.T) {
 // Faults: B19.
 func TestAQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
 	for _, delay := range []string{"600ms", "950ms", "1050ms"} {
-		s := tell(t, "begin ttl=1s min=500ms", "at "+delay+" ABC acquire granted")
+		s := runScenario(t, "begin ttl=1s min=500ms", "at "+delay+" ABC acquire granted")
 		if s.Held() || s.Verdict().Reason != ReasonLate {
 			t.Errorf("all grants after %v of a TTL of 1 s: held %t, %+v", delay, s.Held(), s.Verdict())
 		}
@@ -50,7 +50,7 @@ func TestAQuorumThatCameAfterTheTTLIsLost(t *testing.T) {
 // Faults: B48.
 func TestEachExtensionCountsFromItsOwnSend(t *testing.T) {
 	const ttl = 10 * time.Second
-	s := tell(t, "begin nodes=1", "A acquire granted")
+	s := runScenario(t, "begin nodes=1", "A acquire granted")
 	sent := s.now
 	for i := range 100 {
 		// Some are late and some early, so that a count on from the last end,
@@ -70,14 +70,14 @@ func TestEachExtensionCountsFromItsOwnSend(t *testing.T) {
 }
 
 // Faults: B20.
-func TestQuorumIsOfAllNodes(t *testing.T) {
+func TestQuorumSizeIncludesUnreachableNodes(t *testing.T) {
 	for n, want := range map[int]int{1: 1, 2: 2, 3: 2, 4: 3, 5: 3, 6: 4, 7: 4} {
 		if got := Majority(n); got != want {
 			t.Errorf("majority of %d is %d, want %d", n, got, want)
 		}
 	}
 	// Three of five cannot be reached: the two others are no quorum of those left.
-	if s := tell(t, "begin nodes=5", "DE acquire granted", "ABC acquire down"); s.Held() || s.Tries() != 1 {
+	if s := runScenario(t, "begin nodes=5", "DE acquire granted", "ABC acquire down"); s.Held() || s.Tries() != 1 {
 		t.Errorf("two of five: held %t, %d rounds lost", s.Held(), s.Tries())
 	}
 }
@@ -100,7 +100,7 @@ func TestDerivedTimesAreNeverZero(t *testing.T) {
 			}
 		}
 	}
-	s := tell(t, "begin nodes=1 ttl=20ms min=1ms renews", "A acquire granted")
+	s := runScenario(t, "begin nodes=1 ttl=20ms min=1ms renews", "A acquire granted")
 	for range 100 {
 		if every := s.Due().Sub(s.now); every < 5*time.Millisecond || every > 20*time.Millisecond/3 {
 			t.Fatalf("renew every %v", every)

@@ -84,7 +84,7 @@ func (m *Machine) earliestClock(now Instant) int64 {
 // nextNumber returns the number that follows last at a time. Callers keep their order, unless the clocks
 // have gone back by more than a reading can err.
 func nextNumber(last, micros uint64) uint64 {
-	if micros <= last && last-micros < uint64(slowestAnswer.Microseconds()) {
+	if micros <= last && last-micros < uint64(maxRoundTrip.Microseconds()) {
 		return last + 1
 	}
 	return micros

@@ -131,9 +131,9 @@ func (a *Attempt) enterQueue(now Instant) {
 	a.enterAll(now)
 }
 
-// drawTicket chooses the ticket when the first Enter is written. Before that moment no node's clock
+// assignTicket chooses the ticket when the first Enter is written. Before that moment no node's clock
 // may be known.
-func (a *Attempt) drawTicket(now Instant, p Proposer) {
+func (a *Attempt) assignTicket(now Instant, p Proposer) {
 	if a.ticket == 0 {
 		a.ticket = p.NextTicket(now)
 	}
@@ -196,7 +196,7 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 	case a.rejoining && a.noQuorumSince != 0: // the round that it skipped finds out what is wrong
 		a.leaveQueue()
 		a.requestRound()
-	case a.cfg.FailFast && a.noQuorumSince != 0 && a.quorumIsOut():
+	case a.cfg.FailFast && a.noQuorumSince != 0 && a.quorumUnavailable():
 		a.emit(EffectWithdrew)
 		a.withdraw(now, now)
 	default:

@@ -27,8 +27,8 @@ const restoreRetryDelay = LossPause / 4
 
 // reclaimState is an attempt's part in restoring its lease.
 type reclaimState struct {
-	// keptUntil is the end of the minimum hold, or zero.
-	keptUntil Instant
+	// minHoldUntil is the end of the minimum hold, or zero.
+	minHoldUntil Instant
 	// sawBreak is true once any node has shown the lease broken, even if it has forgotten that since.
 	sawBreak bool
 	// unconfirmed is true from a reconnect until a renewal succeeds.
@@ -67,7 +67,7 @@ const (
 )
 
 // SetMinHold records until when the nodes keep the name for this lease. Zero means that they do not.
-func (a *Attempt) SetMinHold(until Instant) { a.keptUntil = until }
+func (a *Attempt) SetMinHold(until Instant) { a.minHoldUntil = until }
 
 // isRestoring reports whether acquires at the node still have to wait for this lease.
 func (a *Attempt) isRestoring(node int) bool { return a.Held() && a.nodes[node].restoring }
@@ -154,9 +154,9 @@ func (n *nodeState) retryReclaim(now Instant, f *Fault) bool {
 // sendReclaims sends the reclaims that are due, once no node can still report a break that counts, or
 // breakWait is over.
 func (a *Attempt) sendReclaims(now Instant) {
-	unheard := a.count(func(n *nodeState) bool { return n.status == statusPending && n.reclaim == reclaimNone })
+	awaited := a.count(func(n *nodeState) bool { return n.status == statusPending && n.reclaim == reclaimNone })
 	// A break takes effect on so many nodes that no quorum extends.
-	breakRuledOut := unheard == 0 || a.countStatus(statusOK) >= a.cfg.Quorum
+	breakRuledOut := awaited == 0 || a.countStatus(statusOK) >= a.cfg.Quorum
 	for i := range a.nodes {
 		switch n := &a.nodes[i]; {
 		case !n.awaitsReclaim() || !a.hasLease():
@@ -199,7 +199,7 @@ func (m *Machine) reclaimBound(now Instant, l *Link, a *Attempt) uint64 {
 // restoreMinHold sends the record of the minimum hold to a node that has confirmed the lease.
 func (a *Attempt) restoreMinHold(now Instant, node int) {
 	n := &a.nodes[node]
-	if n.mayLackRecord && now < a.keptUntil {
+	if n.mayLackRecord && now < a.minHoldUntil {
 		a.request(node, protocol.Copy)
 	}
 	n.mayLackRecord = false

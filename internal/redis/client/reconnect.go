@@ -89,10 +89,10 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 		}
 		// Reclaims do not raise the counters, so an active client remembers the old number to recognise
 		// a second loss. An idle one must not, or it would pause whenever the server has closed its connection.
-		if (l.wasIdle(now) || l.wasUnused(now)) && !l.wasAway() {
+		if (l.wasIdle(now) || l.wasUnused(now)) && !l.helloFailed() {
 			l.highestCounter = 0
 		}
-		outageJustEnded := l.wasAway() && now.Sub(l.lastAway) < LossPause
+		outageJustEnded := l.helloFailed() && now.Sub(l.helloFailedAt) < LossPause
 		pausedByEarlierOutage := l.paused && l.pausedAfterOutage
 		l.pausedAfterOutage = outageJustEnded || pausedByEarlierOutage
 		l.closedAt = 0
@@ -102,7 +102,7 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 	} else if l.info.Connection == nil {
 		l.pauseAfterPromotion(now, info.PromotedAgo)
 		l.connectedAt = now
-	} else if l.wasAway() && l.lossSinceGrant {
+	} else if l.helloFailed() && l.lossSinceGrant {
 		// The node has refused requests since the loss, so holders may not have had their turn.
 		l.paused = true
 		l.pausedAfterOutage = true
@@ -115,7 +115,7 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 // A first connection counts only if the client had to wait for the server, as holders did.
 func (l *Link) isReconnect(info NodeInfo) bool {
 	if l.info.Connection == nil {
-		return l.wasAway()
+		return l.helloFailed()
 	}
 	return info.Connection != l.info.Connection
 }
@@ -131,7 +131,7 @@ func (l *Link) wasIdle(now Instant) bool { return l.closedAt != 0 && now.Sub(l.c
 
 // pauseAfterReconnect is how long the node gets no acquire after the hello that has found info.
 func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
-	signOfLoss := l.wasAway() || info.Server != l.info.Server || info.Counter < l.highestCounter
+	signOfLoss := l.helloFailed() || info.Server != l.info.Server || info.Counter < l.highestCounter
 	switch {
 	case signOfLoss && info.BehindSentinel:
 		return sentinelLossPause

@@ -7,8 +7,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// lingerFor is how long a release waits for late answers, once every node has answered or timed out.
-const lingerFor = 500 * time.Millisecond
+// releaseGracePeriod is how long a release waits for late answers, once every node has answered or timed out.
+const releaseGracePeriod = 500 * time.Millisecond
 
 // staleKey is a key that a node may still have under an id that the attempt no longer uses.
 type staleKey struct {
@@ -22,7 +22,7 @@ func (k staleKey) releasedBy(msg *Message) bool { return k.node == msg.Node && k
 // mayStoreFor records that the node may keep for ttl what is sent now. It allows for a node that
 // reads the request late.
 func (n *nodeState) mayStoreFor(now Instant, ttl time.Duration) {
-	n.latestExpiry = max(n.latestExpiry, now.Add(slowestAnswer+ttl))
+	n.latestExpiry = max(n.latestExpiry, now.Add(maxRoundTrip+ttl))
 }
 
 // MayRemain reports whether some node may still have a key or a place of the attempt.
@@ -153,17 +153,17 @@ func (a *Attempt) decideRelease(now Instant) {
 	case a.countStatus(statusOK)+missing >= a.cfg.Quorum:
 		a.finishRelease(0)
 	case a.countStatus(statusPending) == 0 && a.releaseDeadline.at == 0:
-		a.releaseDeadline.at = a.lingerUntil(now)
+		a.releaseDeadline.at = a.releaseWaitEnd(now)
 	}
 }
 
-// lingerUntil is when a release gives up on a quorum. In a cluster it waits out a failover, unless
+// releaseWaitEnd is when a release gives up on a quorum. In a cluster it waits out a failover, unless
 // the lease expires before that.
-func (a *Attempt) lingerUntil(now Instant) Instant {
+func (a *Attempt) releaseWaitEnd(now Instant) Instant {
 	if !a.cfg.InCluster {
-		return now.Add(lingerFor)
+		return now.Add(releaseGracePeriod)
 	}
-	return max(now.Add(lingerFor), min(a.validUntil, now.Add(a.cfg.ConnectWait)))
+	return max(now.Add(releaseGracePeriod), min(a.validUntil, now.Add(a.cfg.ConnectWait)))
 }
 
 // inspectMissing asks the nodes that lacked the lease whether they have restarted: see

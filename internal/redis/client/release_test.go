@@ -20,10 +20,10 @@ func TestInAClusterAReleaseWaitsOutAFailover(t *testing.T) {
 			h.cfg.ConnectWait = tt.connectWait
 			a := h.hold("a", 0)
 			h.Do(h.now, a, EventRelease)
-			h.HandleFailure(h.now, h.take(0, "release"), &Fault{Kind: FaultDown}, false)
-			h.pass(tt.down)
+			h.HandleFailure(h.now, h.wantBatch(0, "release"), &Fault{Kind: FaultDown}, false)
+			h.advance(tt.down)
 			h.admit(0)
-			h.land(h.take(0, "release"))
+			h.answer(h.wantBatch(0, "release"))
 			if a.phase != phaseDone || a.Ending() != tt.want {
 				t.Errorf("phase %d, ending %d, want ending %d", a.phase, a.Ending(), tt.want)
 			}

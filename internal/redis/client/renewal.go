@@ -119,8 +119,8 @@ func (a *Attempt) handleMissingLease(now Instant, n *nodeState, ev *Event) nodeS
 // isOurs reports whether the key that an answer describes is this lease, or that of the readers
 // with whom it shares the name.
 func (a *Attempt) isOurs(ans *protocol.Answer) bool {
-	fellowReaders := a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
-	return ans.Holder == a.id || fellowReaders
+	sharedWithUs := a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
+	return ans.Holder == a.id || sharedWithUs
 }
 
 // markBroken records that a node will never extend the lease again. The lease ends if the other

@@ -65,8 +65,8 @@ func (m *Machine) shownGuard(b *Batch, r *protocol.Reply) protocol.Guard {
 	if r.Guard != b.Call.Guard {
 		shown, ok = protocol.ParseGuard(r.Guard)
 	}
-	mayBeDeposed := r.NamedAgo > MasterValidity(m.cfg.MaxTTL) || r.Term != b.info.Term
-	if !ok || shown.Life != r.Life || r.Time == 0 || mayBeDeposed {
+	mayBeReplaced := r.NamedAgo > MasterValidity(m.cfg.MaxTTL) || r.Term != b.info.Term
+	if !ok || shown.Life != r.Life || r.Time == 0 || mayBeReplaced {
 		return protocol.Guard{}
 	}
 	return shown

@@ -69,7 +69,7 @@ func (a *Attempt) judge(now Instant) {
 	switch {
 	case a.shouldGiveUp(now, v.Reason):
 		a.giveUp()
-	case v.Reason.rivalry() && a.canUseQueue(now):
+	case v.Reason.isContention() && a.canUseQueue(now):
 		a.enterQueue(now)
 	default:
 		longWait := v.Reason == ReasonHeld || v.Reason == ReasonQuarantine
@@ -108,7 +108,7 @@ func (a *Attempt) recordLostRound(startedAt Instant, v *Verdict) {
 // recordBlocker updates blocker after a lost round.
 func (a *Attempt) recordBlocker(now Instant) {
 	t := a.tally()
-	if t.against+t.failed+t.out <= a.cfg.spare() {
+	if t.against+t.failed+t.excluded <= a.cfg.spare() {
 		a.blocker = ""
 	} else if t.holder != a.blocker {
 		a.blocker = t.holder
@@ -155,8 +155,8 @@ func (a *Attempt) releaseIfGone() {
 	}
 }
 
-// minContest is the shortest wait of callers that compete for a name that may be free.
-const minContest = time.Second
+// minContendedWait is the shortest wait of callers that compete for a name that may be free.
+const minContendedWait = time.Second
 
 // Overtime returns how much longer a caller should stay although its wait is over. The host then
 // asks again, until the result is zero. Without overtime a very short wait would look like an
@@ -168,7 +168,7 @@ func (a *Attempt) Overtime(waited time.Duration) time.Duration {
 	reason := a.Verdict().Reason
 	nextInQueue := reason == ReasonHeld && a.inQueue && a.Position() == 0 && a.tally().against < a.cfg.Quorum
 	mayBeFree := nextInQueue || reason == ReasonContended
-	competes := mayBeFree && waited < minContest
+	competes := mayBeFree && waited < minContendedWait
 	if reason != ReasonUndecided && !competes {
 		return 0
 	}

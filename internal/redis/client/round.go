@@ -145,7 +145,7 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 		n.status = statusOK
 		n.kept = ev.Answer.Kept
 		n.highestBefore = ev.Highest
-		n.counted = n.askedToCount
+		n.counted = n.sentToken
 		a.byClock = a.byClock || ev.ByClock
 		a.ack(n, ev)
 	case n.Response == ResponseYes:
@@ -181,7 +181,7 @@ func (a *Attempt) decideRound(now Instant) {
 		a.loseRound(now)
 		return
 	}
-	if a.countStatus(statusOK) < a.cfg.Quorum || !a.surelyNotKept() {
+	if a.countStatus(statusOK) < a.cfg.Quorum || !a.minHoldRuledOut() {
 		return // pending nodes can still change that
 	}
 	if a.count(a.isWitness) < a.cfg.Quorum {
@@ -194,19 +194,19 @@ func (a *Attempt) decideRound(now Instant) {
 // cannotWin reports whether the round is lost whatever the pending nodes answer. A node with
 // another configuration also loses it: that configuration's quorums need not overlap with ours.
 func (a *Attempt) cannotWin() bool {
-	mayVoteUnkept := a.count(func(n *nodeState) bool { return n.status != statusFailed && !n.kept })
+	possibleWithoutHold := a.count(func(n *nodeState) bool { return n.status != statusFailed && !n.kept })
 	mismatched := a.count(func(n *nodeState) bool { return n.Fault.is(FaultMismatch) })
-	return a.countStatus(statusFailed) > a.cfg.spare() || mayVoteUnkept <= a.cfg.spare() || mismatched > 0
+	return a.countStatus(statusFailed) > a.cfg.spare() || possibleWithoutHold <= a.cfg.spare() || mismatched > 0
 }
 
-// surelyNotKept reports whether so many voters lack a record of a kept name that no quorum can have one.
-func (a *Attempt) surelyNotKept() bool {
-	unkept := a.count(func(n *nodeState) bool { return n.status == statusOK && !n.kept })
-	return unkept > a.cfg.spare()
+// minHoldRuledOut reports whether so many voters lack a record of a kept name that no quorum can have one.
+func (a *Attempt) minHoldRuledOut() bool {
+	withoutHold := a.count(func(n *nodeState) bool { return n.status == statusOK && !n.kept })
+	return withoutHold > a.cfg.spare()
 }
 
 // dropShortVotes discards the votes that have less than MinValidity left. The validity, the token
-// and surelyNotKept then rest on the same nodes, and no rival has had one of them since it voted.
+// and minHoldRuledOut then rest on the same nodes, and no rival has had one of them since it voted.
 func (a *Attempt) dropShortVotes(now Instant) {
 	for i := range a.nodes {
 		n := &a.nodes[i]

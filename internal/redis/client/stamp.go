@@ -39,10 +39,10 @@ func ParseStamp(text string) Stamp {
 	if len(words) < 3 {
 		return Stamp{}
 	}
-	sound := true
+	valid := true
 	number := func(digits string, bits int) int64 {
 		n, err := strconv.ParseUint(digits, 10, bits)
-		sound = sound && err == nil
+		valid = valid && err == nil
 		return int64(n)
 	}
 	// So few bits keep every sum and difference within a Duration.
@@ -51,7 +51,7 @@ func ParseStamp(text string) Stamp {
 		voter, micros, _ := strings.Cut(word, "=")
 		s.Clocks[voter] = number(micros, 52)
 	}
-	if !sound {
+	if !valid {
 		return Stamp{}
 	}
 	return s

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestTheLeastAdvanceCounts(t *testing.T) {
+func TestStampUsesTheSlowestClock(t *testing.T) {
 	const second = 1_000_000
 	then := Stamp{Credit: 3 * time.Second, Wall: 100 * second, Clocks: map[string]int64{"a": 10 * second, "b": 500 * second, "c": 0}}
 	for name, tt := range map[string]struct {

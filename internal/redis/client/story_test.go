@@ -13,7 +13,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// story plays the nodes, the client and the caller of one Attempt. The nodes are A, B, C and so
+// scenario plays the nodes, the client and the caller of one Attempt. The nodes are A, B, C and so
 // on. Each command may begin with "at 5ms".
 //
 //	begin nodes=5 nowait C=quarantined   a new attempt; C gets no frames
@@ -27,14 +27,14 @@ import (
 //
 // An attempt has three nodes and a TTL of 10 s, of which half must be left. It proposes 100.
 // Its ids are shown by their last digit, which is f for the id of a handle.
-type story struct {
+type scenario struct {
 	*Attempt
-	t    *testing.T
-	now  Instant
-	bars []*Fault
+	t       *testing.T
+	now     Instant
+	blocked []*Fault
 	// open are the asks that have had no answer. Each has its Sent and Again.
-	open []Event
-	told []string
+	open   []Event
+	output []string
 }
 
 // origin is when a story begins.
@@ -61,8 +61,8 @@ var (
 	endingNames = map[Ending]string{EndingForgotten: ": forgotten", EndingExpired: ": passed", EndingBroken: ": broken", EndingUnconfirmed: ": unconfirmed"}
 )
 
-func tell(t *testing.T, commands ...string) *story {
-	s := &story{t: t}
+func runScenario(t *testing.T, commands ...string) *scenario {
+	s := &scenario{t: t}
 	for _, command := range commands {
 		s.do(command)
 	}
@@ -72,19 +72,19 @@ func tell(t *testing.T, commands ...string) *story {
 // options are the words of a command that have not been used.
 type options map[string]string
 
-func (o options) text(key, otherwise string) string {
+func (o options) text(key, fallback string) string {
 	defer delete(o, key)
-	return cmp.Or(o[key], otherwise)
+	return cmp.Or(o[key], fallback)
 }
 
 func (o options) has(key string) bool { return o.text(key, "") != "" }
 
-func (o options) number(key string, otherwise int) int {
-	return must(strconv.Atoi(o.text(key, strconv.Itoa(otherwise))))
+func (o options) number(key string, fallback int) int {
+	return must(strconv.Atoi(o.text(key, strconv.Itoa(fallback))))
 }
 
-func (o options) duration(key string, otherwise time.Duration) time.Duration {
-	return must(time.ParseDuration(o.text(key, otherwise.String())))
+func (o options) duration(key string, fallback time.Duration) time.Duration {
+	return must(time.ParseDuration(o.text(key, fallback.String())))
 }
 
 func must[T any](v T, err error) T {
@@ -95,7 +95,7 @@ func must[T any](v T, err error) T {
 }
 
 // do carries out a command, and returns what came of it.
-func (s *story) do(command string) string {
+func (s *scenario) do(command string) string {
 	words, nodes := strings.Fields(command), "A"
 	if words[0] == "at" {
 		s.now, words = origin.Add(must(time.ParseDuration(words[1]))), words[2:]
@@ -105,7 +105,7 @@ func (s *story) do(command string) string {
 	} else if words[0] == "due" {
 		s.now = s.Due()
 	}
-	s.told = nil
+	s.output = nil
 	for _, letter := range nodes {
 		o, node := options{}, int(letter-'A')
 		for _, word := range words[1:] {
@@ -125,15 +125,15 @@ func (s *story) do(command string) string {
 		}
 	}
 	if s.hasLease() {
-		s.say("valid until %v", s.ValidUntil().Sub(origin))
+		s.printf("valid until %v", s.ValidUntil().Sub(origin))
 	}
 	if due := s.Due(); due != 0 && due != s.ValidUntil() {
-		s.say("due at %v", due.Sub(origin).Round(time.Microsecond))
+		s.printf("due at %v", due.Sub(origin).Round(time.Microsecond))
 	}
-	return cmp.Or(strings.Join(s.told, "\n"), "nothing")
+	return cmp.Or(strings.Join(s.output, "\n"), "nothing")
 }
 
-func (s *story) begin(o options) {
+func (s *scenario) begin(o options) {
 	nodes := o.number("nodes", 3)
 	cfg := &Config{
 		CheckTransitions: true,
@@ -150,16 +150,16 @@ func (s *story) begin(o options) {
 	if o.has("takeover") {
 		r.HandleID = strings.Repeat("f", 32)
 	}
-	*s = story{Attempt: NewAttempt(cfg, r), t: s.t, now: origin, bars: make([]*Fault, nodes)}
-	for i := range s.bars {
+	*s = scenario{Attempt: NewAttempt(cfg, r), t: s.t, now: origin, blocked: make([]*Fault, nodes)}
+	for i := range s.blocked {
 		if why := o.text(string(rune('A'+i)), ""); why != "" {
-			s.bars[i] = &Fault{Kind: faults[why], Left: time.Duration(i) * time.Minute}
+			s.blocked[i] = &Fault{Kind: faults[why], Left: time.Duration(i) * time.Minute}
 		}
 	}
 	s.step(Event{Kind: EventBegin, LocalWaiters: o.has("crowded"), HandedOver: o.has("handedover")})
 }
 
-func (s *story) outcome(node int, kind string, o options) Event {
+func (s *scenario) outcome(node int, kind string, o options) Event {
 	at, late, newest := -1, o.has("late"), o.has("newest")
 	for i, ev := range s.open {
 		if ev.Msg.Node == node && ev.Msg.Kind.String() == kind && ev.AfterFailure == late && (at < 0 || newest) {
@@ -197,42 +197,42 @@ func (s *story) outcome(node int, kind string, o options) Event {
 	return ev
 }
 
-func (s *story) Propose(Instant, string) (micros, highest uint64) { return 100, 0 }
-func (s *story) NextTicket(Instant) uint64                        { return 200 }
+func (s *scenario) Propose(Instant, string) (micros, highest uint64) { return 100, 0 }
+func (s *scenario) NextTicket(Instant) uint64                        { return 200 }
 
-func (s *story) step(ev Event) {
+func (s *scenario) step(ev Event) {
 	for _, e := range s.Step(s.now, &ev, nil) {
 		switch what := effectNames[e.Kind]; {
 		case e.Kind == EffectSend:
 			s.write(e.Msg)
 		case e.Kind == EffectReady:
-			defer s.step(Event{Kind: EventStartRound, Blocked: s.bars})
+			defer s.step(Event{Kind: EventStartRound, Blocked: s.blocked})
 		case e.Kind == EffectWon:
-			s.say("won with token %d", s.Token())
+			s.printf("won with token %d", s.Token())
 		case e.Kind == EffectRoundLost:
-			s.say("round lost: %s", describe(s.Verdict()))
+			s.printf("round lost: %s", describe(s.Verdict()))
 		case e.Kind == EffectWaiting && s.Position() >= 0:
-			s.say("waits behind %d", s.Position())
+			s.printf("waits behind %d", s.Position())
 		case e.Kind == EffectVanished:
-			s.say("vanished from %c", 'A'+e.Msg.Node)
+			s.printf("vanished from %c", 'A'+e.Msg.Node)
 		case e.Kind == EffectReclaimed:
-			s.say("reclaimed on %c", 'A'+e.Msg.Node)
+			s.printf("reclaimed on %c", 'A'+e.Msg.Node)
 		case e.Kind == EffectLost, e.Kind == EffectReleased:
-			s.say("%s%s", what, endingNames[s.Ending()])
+			s.printf("%s%s", what, endingNames[s.Ending()])
 		default:
-			s.say("%s", what)
+			s.printf("%s", what)
 		}
 	}
 }
 
 // write sends an ask that is still wanted. The same operation for several nodes is told in one line.
-func (s *story) write(ask Message) {
-	if !s.Wants(s.now, &ask) {
-		s.step(Event{Kind: EventFailed, Msg: ask, Fault: &Fault{Kind: FaultUnwanted}})
+func (s *scenario) write(msg Message) {
+	if !s.Wants(s.now, &msg) {
+		s.step(Event{Kind: EventFailed, Msg: msg, Fault: &Fault{Kind: FaultUnwanted}})
 		return
 	}
-	op := s.BuildOp(s.now, &ask, s)
-	s.open = append(s.open, Event{Msg: ask, Sent: s.now})
+	op := s.BuildOp(s.now, &msg, s)
+	s.open = append(s.open, Event{Msg: msg, Sent: s.now})
 	text := op.Kind.String()
 	for _, id := range []string{op.ID, op.NewID} {
 		if id != "" {
@@ -250,14 +250,14 @@ func (s *story) write(ask Message) {
 	if s.keepsExpiry && op.Kind != protocol.Release {
 		text += fmt.Sprint(" ttl=", time.Duration(op.TTL)*time.Millisecond)
 	}
-	if text += " -> "; len(s.told) == 0 || !strings.HasPrefix(s.told[len(s.told)-1], text) {
-		s.say("%s", text)
+	if text += " -> "; len(s.output) == 0 || !strings.HasPrefix(s.output[len(s.output)-1], text) {
+		s.printf("%s", text)
 	}
-	s.told[len(s.told)-1] += string(rune('A' + ask.Node))
+	s.output[len(s.output)-1] += string(rune('A' + msg.Node))
 }
 
-func (s *story) say(format string, args ...any) {
-	s.told = append(s.told, fmt.Sprintf(format, args...))
+func (s *scenario) printf(format string, args ...any) {
+	s.output = append(s.output, fmt.Sprintf(format, args...))
 }
 
 // describe names the fields of a verdict that are set.

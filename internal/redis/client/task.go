@@ -66,7 +66,7 @@ func (m *Machine) Run(now Instant, node int, s *StandaloneOp) {
 // standaloneTask sets the deadline of s, and returns its task.
 func (m *Machine) standaloneTask(now Instant, node int, s *StandaloneOp) task {
 	timeout := max(DefaultTimeout, m.Timeout(now, m.cfg.MaxTTL))
-	s.deadline = now.Add(timeout + slowestAnswer)
+	s.deadline = now.Add(timeout + maxRoundTrip)
 	return task{standalone: s, msg: Message{Kind: s.Op.Kind, Node: node}, timeout: timeout}
 }
 
@@ -105,7 +105,7 @@ func (m *Machine) whyBlocked(now Instant, l *Link, k protocol.Kind, timeout time
 		return &Fault{Kind: FaultStalled}
 	case l.paused && (k == protocol.Acquire || k == protocol.Join): // a join counts too, which would block reclaims
 		return l.pauseFault(now)
-	case k == protocol.Enter && !l.subscribed && !l.wasAway(): // otherwise its next hello gives the better reason
+	case k == protocol.Enter && !l.subscribed && !l.helloFailed(): // otherwise its next hello gives the better reason
 		return &Fault{Kind: FaultNotSubscribed}
 	}
 	return nil

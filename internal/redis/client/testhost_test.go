@@ -14,9 +14,9 @@ type testHost struct {
 	t   *testing.T
 	now Instant
 	// ahead is by how much each node's clock is.
-	ahead    []time.Duration
-	attempts int
-	wentBack bool
+	ahead      []time.Duration
+	attempts   int
+	rolledBack bool
 }
 
 var testGuard = protocol.Guard{Life: "life", Conf: "conf"}
@@ -41,7 +41,7 @@ func newTestHost(t *testing.T, ahead ...time.Duration) *testHost {
 func (h *testHost) Blocked(Instant, int, protocol.Kind) *Fault { return nil }
 func (h *testHost) Notify(Instant, *Attempt, Effect)           {}
 func (h *testHost) ClockMoved(Instant, int, time.Duration)     {}
-func (h *testHost) RolledBack(Instant, int, string)            { h.wentBack = true }
+func (h *testHost) RolledBack(Instant, int, string)            { h.rolledBack = true }
 func (h *testHost) BatchFailed(Instant, int, *Fault)           {}
 func (h *testHost) Wall() int64                                { return clockAt(h.now, 0) }
 
@@ -65,7 +65,7 @@ func (h *testHost) hold(name string, nodes ...int) *Attempt {
 	h.t.Helper()
 	a := h.begin(name)
 	for _, node := range nodes {
-		h.land(h.take(node, "acquire"))
+		h.answer(h.wantBatch(node, "acquire"))
 	}
 	if !a.Held() {
 		h.t.Fatalf("%s is not held: %+v", name, a.Verdict())
@@ -73,8 +73,8 @@ func (h *testHost) hold(name string, nodes ...int) *Attempt {
 	return a
 }
 
-// take demands the next batch to a node: its operations, as "extend 3*acquire", or "" for none.
-func (h *testHost) take(node int, want string) *Batch {
+// wantBatch demands the next batch to a node: its operations, as "extend 3*acquire", or "" for none.
+func (h *testHost) wantBatch(node int, want string) *Batch {
 	h.t.Helper()
 	f, got := h.NextBatch(h.now, node), ""
 	for i, run := 0, 1; f != nil && i < len(f.Call.Ops); i++ {
@@ -93,8 +93,8 @@ func (h *testHost) take(node int, want string) *Batch {
 	return f
 }
 
-// land answers a batch with success, unless that is changed.
-func (h *testHost) land(f *Batch, changes ...func(*protocol.Reply)) {
+// answer answers a batch with success, unless that is changed.
+func (h *testHost) answer(f *Batch, changes ...func(*protocol.Reply)) {
 	var reply protocol.Reply
 	reply.Time, reply.Guard, reply.Life = clockAt(h.now, h.ahead[f.link.node]), testGuard.String(), testGuard.Life
 	for _, op := range f.Call.Ops {
@@ -110,8 +110,8 @@ func (h *testHost) land(f *Batch, changes ...func(*protocol.Reply)) {
 	h.HandleReply(h.now, f, &reply)
 }
 
-// pass lets time go by, with every timer on time.
-func (h *testHost) pass(d time.Duration) {
+// advance lets time go by, with every timer on time.
+func (h *testHost) advance(d time.Duration) {
 	end := h.now.Add(d)
 	for h.Due().Reached(end) {
 		h.now = max(h.now, h.Due())

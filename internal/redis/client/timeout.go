@@ -14,9 +14,9 @@ const (
 	// DefaultTimeout is the wait for nodes whose round trips are not known yet. It also caps the
 	// part of the node timeout that follows the TTL.
 	DefaultTimeout = 250 * time.Millisecond
-	// slowestAnswer is the longest round trip that the timeout adapts to. On an overloaded machine
+	// maxRoundTrip is the longest round trip that the timeout adapts to. On an overloaded machine
 	// answers come late. That is no outage, and a shorter timeout would never get a quorum.
-	slowestAnswer = 2 * time.Second
+	maxRoundTrip = 2 * time.Second
 	// giveUpAfter is how long after its timeout a batch is given up. The node then needs a new hello.
 	giveUpAfter = time.Second
 )
@@ -43,13 +43,13 @@ func (m *Machine) Timeout(now Instant, ttl time.Duration) time.Duration {
 	if needed == noVote { // no quorum votes
 		needed = max(DefaultTimeout, m.kthSmallest(m.cfg.Quorum-1, func(l *Link) time.Duration { return l.trips.LateAfter() }))
 	}
-	return NodeTimeout(m.cfg.NodeTimeout, ttl, min(needed, slowestAnswer))
+	return NodeTimeout(m.cfg.NodeTimeout, ttl, min(needed, maxRoundTrip))
 }
 
 // ObserveRoundTrip records how long the node took for a reply. The value is capped, because a node
 // that hung for a while says little about its next reply.
 func (l *Link) ObserveRoundTrip(d time.Duration) {
-	l.trips.Observe(min(d, slowestAnswer))
+	l.trips.Observe(min(d, maxRoundTrip))
 	if l.shortestTrip == 0 || d < l.shortestTrip {
 		l.shortestTrip = max(d, 1)
 	}
@@ -95,7 +95,7 @@ func (m *Machine) checkBatch(now Instant, b *Batch) {
 	l := b.link
 	start := b.sent
 	if !b.overtaken { // a node that is still answering earlier batches has not reached this one
-		start = min(max(b.sent, l.lastReply), b.sent.Add(slowestAnswer))
+		start = min(max(b.sent, l.lastReply), b.sent.Add(maxRoundTrip))
 	}
 	var lastDue Instant
 	for i := range b.tasks {

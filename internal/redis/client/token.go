@@ -38,8 +38,8 @@ func (a *Attempt) raise() {
 	}
 	for i := range a.nodes {
 		n := &a.nodes[i]
-		if a.canWitness(n) && n.askedToCount < a.token {
-			n.askedToCount = a.token
+		if a.canWitness(n) && n.sentToken < a.token {
+			n.sentToken = a.token
 			a.send(Message{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
 		}
 	}

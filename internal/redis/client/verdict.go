@@ -38,8 +38,8 @@ func (r Reason) final() bool { return r == ReasonFatal || r == ReasonForeignKey 
 // noQuorum reports whether too few nodes voted in time.
 func (r Reason) noQuorum() bool { return r == ReasonOutage || r == ReasonLate }
 
-// rivalry reports whether other callers are the reason.
-func (r Reason) rivalry() bool { return r == ReasonHeld || r == ReasonContended }
+// isContention reports whether other callers are the reason.
+func (r Reason) isContention() bool { return r == ReasonHeld || r == ReasonContended }
 
 // tally counts the nodes by their last outcomes. A node that has answered is counted in exactly one
 // of failed, out and voted.
@@ -48,12 +48,12 @@ type tally struct {
 	mismatched int // of failed: they have another configuration
 	unfit      int // of failed: they cannot vote as they are set up
 
-	out int // they are temporarily excluded
+	excluded int // they are temporarily excluded
 
-	voted   int // they gave an answer that counts
-	expired int // of voted: they granted, but too little time was left
-	refused int // of voted: they did not grant, for whatever reason
-	endless int // of voted: they have a foreign key that never expires
+	voted     int // they gave an answer that counts
+	expired   int // of voted: they granted, but too little time was left
+	refused   int // of voted: they did not grant, for whatever reason
+	permanent int // of voted: they have a foreign key that never expires
 
 	holder   string // the holder that most nodes name
 	against  int    // they name that holder, or say that other waiters come first
@@ -64,21 +64,21 @@ type tally struct {
 // reason decides why the round was lost. The first case that fits holds.
 func (t *tally) reason(cfg *Config) Reason {
 	quorum, spare := cfg.Quorum, cfg.spare()
-	unavailable := t.failed + t.out + t.refused
+	unavailable := t.failed + t.excluded + t.refused
 	switch {
 	case t.mismatched > 0, t.unfit > spare:
 		return ReasonFatal
 	case t.takeover && t.refused > spare:
 		return ReasonGone
-	case t.endless > spare:
+	case t.permanent > spare:
 		return ReasonForeignKey
 	case t.against >= quorum:
 		return ReasonHeld
 
 	// No quorum votes in time.
-	case t.failed+t.endless > spare: // a key that never expires takes its node out for this name
+	case t.failed+t.permanent > spare: // a key that never expires takes its node out for this name
 		return ReasonOutage
-	case t.failed+t.out > spare:
+	case t.failed+t.excluded > spare:
 		return ReasonQuarantine
 	case unavailable <= spare && unavailable+t.expired > spare: // only the expired votes are lacking
 		return ReasonLate
@@ -98,11 +98,11 @@ func (t *tally) reason(cfg *Config) Reason {
 
 func (a *Attempt) tally() tally {
 	t := tally{takeover: a.req.isTakeover(), queued: a.countPlaces()}
-	t.holder, t.against = a.opposition()
+	t.holder, t.against = a.leadingHolder()
 	for i := range a.nodes {
 		switch n := &a.nodes[i]; {
 		case n.Fault.TemporarilyExcluded():
-			t.out++
+			t.excluded++
 		case n.Fault.is(FaultExpired):
 			t.voted++
 			t.expired++
@@ -131,7 +131,7 @@ func (t *tally) addVote(o *Outcome) {
 		t.refused++
 	}
 	if o.Holder != nil && neverExpires(o.Holder) {
-		t.endless++
+		t.permanent++
 	}
 }
 
@@ -143,9 +143,9 @@ func neverExpires(ans *protocol.Answer) bool {
 	return ans.Code == protocol.WrongType
 }
 
-// opposition returns the holder that most nodes name, and the number of nodes that either name it
+// leadingHolder returns the holder that most nodes name, and the number of nodes that either name it
 // or say that other waiters come first.
-func (a *Attempt) opposition() (holder string, against int) {
+func (a *Attempt) leadingHolder() (holder string, against int) {
 	for i := range a.nodes {
 		h := a.nodes[i].Holder
 		if h == nil || h.Holder == "" {
@@ -207,7 +207,7 @@ func (a *Attempt) Verdict() Verdict {
 
 // knowsHolder reports whether the nodes' last outcomes name a holder who keeps the caller out.
 func (a *Attempt) knowsHolder() bool {
-	holder, against := a.opposition()
+	holder, against := a.leadingHolder()
 	return holder != "" && against >= a.cfg.Quorum
 }
 
@@ -230,7 +230,7 @@ func (a *Attempt) currentVerdict() Verdict {
 	case v.Reason == ReasonQuarantine:
 		v.Remaining = a.quarantineLeft(&t)
 		paused := a.count(func(n *nodeState) bool { return n.Fault.is(FaultPaused) })
-		v.Paused = paused > 0 && t.failed+t.out-paused <= a.cfg.spare()
+		v.Paused = paused > 0 && t.failed+t.excluded-paused <= a.cfg.spare()
 	case t.against >= a.cfg.Quorum:
 		a.describeHolder(&v, t.holder)
 	}
@@ -243,7 +243,7 @@ func (a *Attempt) describeHolder(v *Verdict, holder string) {
 	var newest uint64
 	for i := range a.nodes {
 		h := a.nodes[i].Holder
-		if h == nil || h.Holder != holder || *h == unknownKeeper || h.Token < newest {
+		if h == nil || h.Holder != holder || *h == unknownMinHold || h.Token < newest {
 			continue
 		}
 		v.Kept = holder == protocol.KeptHolder
@@ -276,9 +276,9 @@ func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 		}
 	}
 	slices.Sort(left)
-	lacking := t.failed + t.out - a.cfg.spare()
+	lacking := t.failed + t.excluded - a.cfg.spare()
 	if lacking <= 0 { // some have refused, and nobody knows for how long they will
 		lacking += t.refused
 	}
-	return left[min(max(lacking, 0), t.out)]
+	return left[min(max(lacking, 0), t.excluded)]
 }

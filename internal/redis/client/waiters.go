@@ -122,7 +122,7 @@ func (m *Machine) SubscribeFailed(now Instant, node int) {
 
 // cannotSubscribe reports whether a quorum votes, but too few of those nodes can wake the process.
 func (m *Machine) cannotSubscribe(now Instant) bool {
-	voters, wakers := 0, 0
+	voters, subscribed := 0, 0
 	for i := range m.links {
 		l := &m.links[i]
 		if !l.Votes(now) {
@@ -130,10 +130,10 @@ func (m *Machine) cannotSubscribe(now Instant) bool {
 		}
 		voters++
 		if !l.subscribeFailed {
-			wakers++
+			subscribed++
 		}
 	}
-	return voters >= m.cfg.Quorum && wakers < m.cfg.Quorum
+	return voters >= m.cfg.Quorum && subscribed < m.cfg.Quorum
 }
 
 // reenterAll makes the waiters of all names enter again at a node that may have lost their places.

@@ -55,13 +55,13 @@ func (n *Node) bestEffortUse(v view, sawConf bool) protocol.BestEffortUse {
 	return use
 }
 
-// swapTime is how many microseconds may pass between the read of a node and the write that follows from it.
-const swapTime = 2_000_000
+// maxSwapDelay is how many microseconds may pass between the read of a node and the write that follows from it.
+const maxSwapDelay = 2_000_000
 
 // adopt prepares a blank node for a configuration. Leases that it has granted until now may rightly
 // exceed MaxTTL, so it records how to recognise them, and scripts do not shorten them. A node without
 // counters may have such leases too, because a reclaim does not count.
 func (n *Node) adopt() {
-	n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+swapTime, 10)
+	n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+maxSwapDelay, 10)
 	n.BestEffort = ""
 }

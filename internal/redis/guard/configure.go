@@ -24,20 +24,20 @@ func Configure(s Store, c protocol.Configure) (protocol.ConfigureReply, error) {
 	}
 	v := n.view()
 	r.Highest = max(r.Highest, n.Counter)
-	r.Whole = r.Whole && v.same && v.Nonce == c.Nonce && !n.Spoiled
+	r.Whole = r.Whole && v.dataIntact && v.Nonce == c.Nonce && !n.Spoiled
 	return r, nil
 }
 
 func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	v := n.view()
 	r := protocol.ConfigureReply{
-		Time: n.Time, Shown: v.text, Was: v.Conf, Whole: n.whole(v), Highest: n.highest(v), ByClock: n.ByClock != "",
+		Time: n.Time, Shown: v.text, Was: v.Conf, Whole: n.countersIntact(v), Highest: n.highest(v), ByClock: n.ByClock != "",
 	}
 	if v.Nonce != "" && n.Quarantine.Was != "" {
 		r.Was = n.Quarantine.Was
 	}
 	next := protocol.Guard{Life: n.Process.life(), Nonce: c.Nonce, Floor: v.Floor, Conf: c.Conf.String()}
-	if next.Life == "" || v.text != c.Shown || v.foreign() || !newer(c.Conf, v.Conf) {
+	if next.Life == "" || v.text != c.Shown || v.foreign() || !mayReplaceConf(c.Conf, v.Conf) {
 		return r
 	}
 	n.beginQuarantine(v, c.Nonce, r.Whole || !c.Fence)
@@ -48,16 +48,16 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 		n.Quarantine.Need = strconv.FormatInt(c.Need, 10)
 		n.Quarantine.Was = ""
 		next.Floor = max(next.Floor, c.Floor)
-		n.ByClock = mark(c.ByClock)
+		n.ByClock = formatFlag(c.ByClock)
 	}
-	n.show(next, n.logState())
+	n.setGuard(next, n.logState())
 	r.Done = true
 	r.Guard = n.Guard
 	return r
 }
 
-// newer reports whether a node that has the configuration stored may be given conf.
-func newer(conf protocol.Conf, stored string) bool {
+// mayReplaceConf reports whether a node that has the configuration stored may be given conf.
+func mayReplaceConf(conf protocol.Conf, stored string) bool {
 	if stored == protocol.NoConf || stored == conf.String() {
 		return true
 	}

@@ -7,16 +7,16 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A server is Evicting if that was noticed evictsOften times without a vote in between, over evictsFor,
-// and within evictedLately. The last two are in milliseconds of its own clock. All this only decides
+// A server is Evicting if that was noticed evictingMinCount times without a vote in between, over evictingMinSpan,
+// and within evictingMaxAge. The last two are in milliseconds of its own clock. All this only decides
 // whether callers wait, never whether it votes.
 const (
-	evictsOften   = 3
-	evictsFor     = 1000
-	evictedLately = 2000
-	// rowEndsAfter is the pause after which evictions are counted from zero: about a default quarantine.
+	evictingMinCount = 3
+	evictingMinSpan  = 1000
+	evictingMaxAge   = 2000
+	// evictionStreakGap is the pause after which evictions are counted from zero: about a default quarantine.
 	// Nobody may have been there to end that.
-	rowEndsAfter = 45_000
+	evictionStreakGap = 45_000
 )
 
 // evictions is the stored record of the keys that a process has evicted. It names the process,
@@ -42,7 +42,7 @@ func parseEvictions(text string) evictions {
 	case 2:
 		return evictions{runID: words[0], count: words[1]}
 	case 6:
-		return evictions{words[0], words[1], words[2], millis(words[3]), millis(words[4]), millis(words[5])}
+		return evictions{words[0], words[1], words[2], parseMillis(words[3]), parseMillis(words[4]), parseMillis(words[5])}
 	}
 	return evictions{}
 }
@@ -61,8 +61,8 @@ func (n *Node) evicted() bool {
 	return memory.MayEvict() && memory.Evicted != "0"
 }
 
-// noteEvictions stores the present count, before the guard is replaced by one with this nonce.
-func (n *Node) noteEvictions(nonce string) {
+// recordEvictions stores the present count, before the guard is replaced by one with this nonce.
+func (n *Node) recordEvictions(nonce string) {
 	if n.Process.Memory.Evicted == "" {
 		return
 	}
@@ -71,7 +71,7 @@ func (n *Node) noteEvictions(nonce string) {
 	now := n.Time / 1000
 	var next evictions
 	switch {
-	case v.evicted && v.Nonce != "" && v.Nonce == seen.nonce && now-seen.last < rowEndsAfter: // evicted again
+	case v.evicted && v.Nonce != "" && v.Nonce == seen.nonce && now-seen.last < evictionStreakGap: // evicted again
 		next = evictions{nonce: nonce, times: seen.times + 1, first: seen.first, last: now}
 	case v.evicted:
 		next = evictions{nonce: nonce, times: 1, first: now, last: now}
@@ -90,7 +90,7 @@ func (n *Node) eviction(nonce string) protocol.Eviction {
 	switch {
 	case seen.nonce != nonce:
 		return protocol.NotEvicted
-	case seen.times >= evictsOften && seen.last-seen.first >= evictsFor && since >= 0 && since < evictedLately:
+	case seen.times >= evictingMinCount && seen.last-seen.first >= evictingMinSpan && since >= 0 && since < evictingMaxAge:
 		return protocol.Evicting
 	}
 	return protocol.Evicted

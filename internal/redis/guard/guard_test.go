@@ -23,8 +23,8 @@ func hello(intent protocol.Intent) protocol.Hello {
 	return protocol.Hello{Keys: keys, Conf: conf, Intent: intent, Nonce: "5f"}
 }
 
-// declared returns a node that votes, and writes a log.
-func declared() *nodemodel.Node {
+// newVotingNode returns a node that votes, and writes a log.
+func newVotingNode() *nodemodel.Node {
 	n := nodemodel.New("r0")
 	n.SetLog(true)
 	n.Restart("r1", false)
@@ -32,17 +32,17 @@ func declared() *nodemodel.Node {
 	return n
 }
 
-// raced is a store on which something happens between a read and the swap that rests on it.
-type raced struct {
+// racingStore is a store on which something happens between a read and the swap that rests on it.
+type racingStore struct {
 	guard.Store
 	before []func() error // one for each swap
 }
 
-func race(n *nodemodel.Node, happens func()) *raced {
-	return &raced{n.Store(keys, now), []func() error{func() error { happens(); return nil }}}
+func race(n *nodemodel.Node, happens func()) *racingStore {
+	return &racingStore{n.Store(keys, now), []func() error{func() error { happens(); return nil }}}
 }
 
-func (r *raced) Swap(old, next guard.State) (bool, error) {
+func (r *racingStore) Swap(old, next guard.State) (bool, error) {
 	if len(r.before) > 0 {
 		err := r.before[0]()
 		if r.before = r.before[1:]; err != nil {
@@ -55,7 +55,7 @@ func (r *raced) Swap(old, next guard.State) (bool, error) {
 func refuse() error { return errors.New("refused") }
 
 func TestTwoHellosBeginOneQuarantine(t *testing.T) {
-	n := declared()
+	n := newVotingNode()
 	n.Restart("r2", true)
 	var first protocol.HelloReply
 	h := hello(protocol.IntentCheck)
@@ -66,8 +66,8 @@ func TestTwoHellosBeginOneQuarantine(t *testing.T) {
 	}
 }
 
-func TestALiftDoesNotCoverTheNextProcess(t *testing.T) {
-	n := declared()
+func TestARestartDuringALiftBeginsANewQuarantine(t *testing.T) {
+	n := newVotingNode()
 	n.Restart("r2", true)
 	lift := protocol.Watch{Keys: keys, Guard: n.Hello(hello(protocol.IntentCheck), now).Guard, Lift: true}
 	guard.Watch(race(n, func() { n.Restart("r3", true) }), lift)
@@ -77,7 +77,7 @@ func TestALiftDoesNotCoverTheNextProcess(t *testing.T) {
 }
 
 func TestEachLiftRaisesTheFloor(t *testing.T) {
-	n := declared()
+	n := newVotingNode()
 	n.SetScore(keys.Counters(), "1", 70)
 	for i, intent := range []protocol.Intent{protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentDataLost} {
 		h := hello(intent)
@@ -90,20 +90,20 @@ func TestEachLiftRaisesTheFloor(t *testing.T) {
 	}
 }
 
-func TestCountersAreReadBehindTheFence(t *testing.T) {
+func TestCountersAreReadAfterFencing(t *testing.T) {
 	fence := protocol.Configure{Keys: keys, Conf: conf, Shown: guardOf(conf, "r1"), Nonce: "88", Fence: true}
-	n := declared()
+	n := newVotingNode()
 	if r, _ := guard.Configure(race(n, func() { n.SetScore(keys.Counters(), "1", 70) }), fence); r.Highest != 70 || !r.Whole {
 		t.Errorf("a last grant: %+v", r)
 	}
-	n = declared()
+	n = newVotingNode()
 	if r, _ := guard.Configure(race(n, func() { n.Restart("r2", true) }), fence); r.Whole {
 		t.Errorf("a restart: %+v", r)
 	}
 }
 
-func TestSpoiledCountersTellNothing(t *testing.T) {
-	n := declared()
+func TestANodeWithCorruptCountersDoesNotReportThatItVotes(t *testing.T) {
+	n := newVotingNode()
 	n.Set(keys.Counters(), nodemodel.Value{Text: "x"})
 	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: guardOf(conf, "r1")}, now); r.Voting {
 		t.Errorf("%+v", r)
@@ -111,7 +111,7 @@ func TestSpoiledCountersTellNothing(t *testing.T) {
 }
 
 func TestDurabilityChangesTheGuard(t *testing.T) {
-	n := declared()
+	n := newVotingNode()
 	seen := map[string]bool{guardOf(conf, "r1"): true}
 	for i, step := range []struct {
 		intent                 protocol.Intent
@@ -132,22 +132,22 @@ func TestDurabilityChangesTheGuard(t *testing.T) {
 }
 
 // The mark would come back with the log, which does not have its end.
-func TestLogEndsBeforeTheMark(t *testing.T) {
-	n := declared()
+func TestUnmarkingNoticesThatTheLogWasDisabled(t *testing.T) {
+	n := newVotingNode()
 	n.Hello(hello(protocol.IntentMarkDurable), now)
 	if r, _ := guard.Hello(race(n, func() { n.SetLog(false) }), hello(protocol.IntentUnmarkDurable)); !r.Unlogged {
 		t.Errorf("%+v", r)
 	}
 }
 
-func TestOnlyTheRecordMayBeRefused(t *testing.T) {
-	n, h := declared(), hello(protocol.IntentCheck)
+func TestHelloToleratesOnlyAFailedWriteOfTheClockRecord(t *testing.T) {
+	n, h := newVotingNode(), hello(protocol.IntentCheck)
 	h.Record = "1 2 3"
-	if r, err := guard.Hello(&raced{n.Store(keys, now), []func() error{refuse}}, h); err != nil || r.Record != "" {
+	if r, err := guard.Hello(&racingStore{n.Store(keys, now), []func() error{refuse}}, h); err != nil || r.Record != "" {
 		t.Errorf("%+v, %v", r, err)
 	}
 	n.FreeBacklog()
-	if r, err := guard.Hello(&raced{n.Store(keys, now), []func() error{refuse}}, h); err == nil {
+	if r, err := guard.Hello(&racingStore{n.Store(keys, now), []func() error{refuse}}, h); err == nil {
 		t.Errorf("a guard that is not stored: %+v", r)
 	}
 }
@@ -243,13 +243,13 @@ func TestTheLargestFloorStaysReadable(t *testing.T) {
 
 // A server that starts from an old snapshot shows the same guard, and has older counters.
 func TestARestartedNodeDoesNotReportThatItVotes(t *testing.T) {
-	n := declared()
-	ask := protocol.Tokens{Keys: keys, Guard: n.Hello(hello(protocol.IntentReadOnly), now).Guard}
-	if !n.Tokens(ask, now).Voting {
+	n := newVotingNode()
+	request := protocol.Tokens{Keys: keys, Guard: n.Hello(hello(protocol.IntentReadOnly), now).Guard}
+	if !n.Tokens(request, now).Voting {
 		t.Fatal("it does not vote before the restart")
 	}
 	n.Restart("r2", true)
-	if n.Tokens(ask, now).Voting {
+	if n.Tokens(request, now).Voting {
 		t.Error("it votes after the restart")
 	}
 }

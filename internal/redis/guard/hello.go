@@ -18,8 +18,8 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	}
 	type outcome struct {
 		reply protocol.HelloReply
-		// dispensable is true if nothing but the record of the clock changes.
-		dispensable bool
+		// writeOptional is true if nothing but the record of the clock changes.
+		writeOptional bool
 	}
 	o, err := update(s, func(n *Node) outcome {
 		old := n.State
@@ -28,12 +28,12 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 			n.State = old
 			return outcome{reply: reply}
 		}
-		dispensable := n.State == old
-		n.keepRecord(h, &reply)
-		return outcome{reply, dispensable}
+		writeOptional := n.State == old
+		n.storeClockRecord(h, &reply)
+		return outcome{reply, writeOptional}
 	})
 	if err != nil {
-		if !o.dispensable {
+		if !o.writeOptional {
 			return protocol.HelloReply{}, err
 		}
 		o.reply.Record = h.OldRecord // the new record was not stored
@@ -58,11 +58,11 @@ func prepare(s Store, h protocol.Hello) (err error) {
 // to vote, and to write a log that records the change.
 func (n *Node) setDurable(conf protocol.Conf, durable bool) bool {
 	v := n.view()
-	may := v.same && n.standing(conf, v.Guard) == protocol.StandingOK && n.logs()
-	if may {
-		n.Durable = mark(durable)
+	allowed := v.dataIntact && n.standing(conf, v.Guard) == protocol.StandingOK && n.logComplete()
+	if allowed {
+		n.Durable = formatFlag(durable)
 	}
-	return may
+	return allowed
 }
 
 func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
@@ -79,28 +79,28 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
 	r.BestEffortUse = n.bestEffortUse(v, h.SawConf)
-	next, leftAlone := n.nextGuard(h, v, log)
-	if leftAlone != "" {
-		r.Standing = leftAlone
+	next, unchanged := n.nextGuard(h, v, log)
+	if unchanged != "" {
+		r.Standing = unchanged
 		return r
 	}
 	r.Changed = next != v.Guard
 	if r.Changed {
 		r.Previous = v.text
 		n.BestEffort = string(r.BestEffortUse) // once there is a guard, the counters no longer show it
-		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.whole(v))
+		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.countersIntact(v))
 	}
 	if h.Intent != protocol.IntentReadOnly && log != parseNote(n.Note).log {
 		next.Floor++ // every client needs a new hello, to learn whether its trailers must ask for the log
 	}
-	n.show(next, log)
+	n.setGuard(next, log)
 	r.Guard = n.Guard
 	r.Record = n.Record
 	r.BestEffortUse = n.bestEffortUse(n.view(), h.SawConf)
 	r.Standing = n.standing(h.Conf, next)
 	if next.Nonce != "" {
 		r.Whole = n.Quarantine.Kept != ""
-		r.Need = millis(n.Quarantine.Need)
+		r.Need = parseMillis(n.Quarantine.Need)
 		r.Was = n.Quarantine.Was
 	}
 	switch {
@@ -115,7 +115,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 }
 
 // nextGuard returns the guard that the node is to show, or the standing of a node that is left alone.
-func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, leftAlone protocol.Standing) {
+func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, unchanged protocol.Standing) {
 	next = v.Guard
 	next.Life = n.Process.life()
 	if next.Life == "" {
@@ -132,7 +132,7 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 	// the guard that they name.
 	sameGuard := h.Suspect == n.Guard || h.Suspect == v.text
 	named := v.known && sameGuard
-	restartedFromLog := v.known && !v.same && v.Nonce == "" && log == logged && n.Process.cameFromLog(parseNote(n.Note))
+	restartedFromLog := v.known && !v.dataIntact && v.Nonce == "" && log == logged && n.Process.restoredFromLog(parseNote(n.Note))
 	if restartedFromLog && h.Intent != protocol.IntentDataLost {
 		if h.Intent == protocol.IntentConfirmDurable && named {
 			return next, "" // it votes in its new life, without a quarantine
@@ -148,7 +148,7 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 	case h.Intent == protocol.IntentDeclareNew && v.Conf == protocol.NoConf:
 		next.Nonce = ""
 		next.Conf = h.Conf.String()
-	case !v.same, named && distrusts:
+	case !v.dataIntact, named && distrusts:
 		next.Nonce = h.Nonce
 	}
 	return next, ""
@@ -178,8 +178,8 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 	}
 }
 
-// keepRecord stores the client's record of the clock, if the client knew the one before.
-func (n *Node) keepRecord(h protocol.Hello, r *protocol.HelloReply) {
+// storeClockRecord stores the client's record of the clock, if the client knew the one before.
+func (n *Node) storeClockRecord(h protocol.Hello, r *protocol.HelloReply) {
 	ours := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
 	if ours && !r.Changed && h.Record != "" && h.OldRecord == n.Record {
 		n.Record = h.Record

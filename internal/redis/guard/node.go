@@ -136,8 +136,8 @@ type view struct {
 	text string
 	// known is true if the guard is one of this protocol.
 	known bool
-	// same is true if the process still has the data that the guard was written for.
-	same bool
+	// dataIntact is true if the process still has the data that the guard was written for.
+	dataIntact bool
 	// evicted is true if only evicted keys speak against that.
 	evicted bool
 }
@@ -145,13 +145,13 @@ type view struct {
 // view reads the guard. A life that was only renamed appears under its present name.
 func (n *Node) view() view {
 	if g, ok := protocol.ParseGuard(n.Guard); ok {
-		continues := n.Process.continues(g.Life, parseNote(n.Note))
-		if continues {
+		sameData := n.Process.hasDataOf(g.Life, parseNote(n.Note))
+		if sameData {
 			g.Life = n.Process.ReplID
 		}
-		continues = continues && !n.cameBack()
-		evicted := continues && n.evicted()
-		return view{Guard: g, text: g.String(), known: true, same: continues && !evicted, evicted: evicted}
+		sameData = sameData && !n.wasReelected()
+		evicted := sameData && n.evicted()
+		return view{Guard: g, text: g.String(), known: true, dataIntact: sameData && !evicted, evicted: evicted}
 	}
 	v1, ok := protocol.ParseGuardV1(n.Guard)
 	v1WithoutConf := ok && v1.Conf == protocol.NoConf
@@ -161,10 +161,10 @@ func (n *Node) view() view {
 	return view{Guard: protocol.Guard{Conf: protocol.NoConf}, text: n.Guard}
 }
 
-// cameBack reports whether sentinels have had another master since the guard was last checked.
+// wasReelected reports whether sentinels have had another master since the guard was last checked.
 // The server itself does not show that, if it was named again before it ever became a replica.
 // Without a stored term, only the first will do.
-func (n *Node) cameBack() bool {
+func (n *Node) wasReelected() bool {
 	return n.Process.Term != "" && cmp.Or(n.Term, "0") != n.Process.Term
 }
 
@@ -174,13 +174,13 @@ func (v view) foreign() bool { return !v.known && v.text != "" }
 // blank reports whether the node has no configuration, in quarantine or not.
 func (v view) blank() bool { return v.Conf == protocol.NoConf && !v.foreign() }
 
-// show stores a guard that names the present life, and notes the process beside it.
-func (n *Node) show(g protocol.Guard, log logState) {
+// setGuard stores a guard that names the present life, and notes the process beside it.
+func (n *Node) setGuard(g protocol.Guard, log logState) {
 	g.Floor = min(g.Floor, protocol.MaxExact-1) // nobody could read a larger one
 	if g.Conf != protocol.NoConf && n.view().blank() {
 		n.adopt()
 	}
-	n.noteEvictions(g.Nonce)
+	n.recordEvictions(g.Nonce)
 	n.Term = cmp.Or(n.Process.Term, n.Term)
 	if n.stamp(g.Nonce) == "" {
 		n.Stamp = ""
@@ -190,9 +190,9 @@ func (n *Node) show(g protocol.Guard, log logState) {
 	n.CountersV1 = CountersV1{}
 }
 
-// whole reports whether the counters have forgotten nothing.
-func (n *Node) whole(v view) bool {
-	if !v.same {
+// countersIntact reports whether the counters have forgotten nothing.
+func (n *Node) countersIntact(v view) bool {
+	if !v.dataIntact {
 		return false
 	}
 	return v.Nonce == "" || n.Quarantine.Kept != ""
@@ -201,16 +201,16 @@ func (n *Node) whole(v view) bool {
 // highest is the largest number that the node may have given out.
 func (n *Node) highest(v view) uint64 { return max(n.Counter, v.Floor) }
 
-// mark is how a boolean is stored.
-func mark(set bool) string {
+// formatFlag is how a boolean is stored.
+func formatFlag(set bool) string {
 	if set {
 		return "1"
 	}
 	return ""
 }
 
-// millis reads a stored duration. Anything else counts as 0.
-func millis(text string) int64 {
+// parseMillis reads a stored duration. Anything else counts as 0.
+func parseMillis(text string) int64 {
 	if number, ok := protocol.ParseNumber(text); ok {
 		return int64(number)
 	}

@@ -41,26 +41,26 @@ func (p *Process) life() string {
 
 func (p *Process) promoted() bool { return p.Untold || strings.Trim(p.ReplID2, "0") != "" }
 
-// continues reports whether the process has the data that it had in the given life.
+// hasDataOf reports whether the process has the data that it had in the given life.
 //
 // A new ReplID alone does not speak against that. But the sign of a promotion goes with the
 // backlog. After that, only Received shows that the process was given another's data.
-func (p *Process) continues(life string, seen note) bool {
+func (p *Process) hasDataOf(life string, seen note) bool {
 	switch {
 	case p.life() == "":
 		return false
 	case seen.replID != life:
 		return life == p.ReplID
 	}
-	onlyRenamed := !p.promoted() && seen.received == p.Received
-	sameData := life == p.ReplID || onlyRenamed
+	onlyIDChanged := !p.promoted() && seen.received == p.Received
+	sameData := life == p.ReplID || onlyIDChanged
 	return seen.runID == p.RunID && sameData
 }
 
-// cameFromLog reports whether the process replaced the noted one, and has its data from the
+// restoredFromLog reports whether the process replaced the noted one, and has its data from the
 // log. A log that was switched on later shows as a rewrite. A process that was a replica may
 // be behind itself, whatever its disk has.
-func (p *Process) cameFromLog(seen note) bool {
+func (p *Process) restoredFromLog(seen note) bool {
 	return seen.runID != "" && seen.runID != p.RunID &&
 		p.Logs && !p.Rewrites && !p.Rewrote && !p.promoted() && p.Received == "0"
 }
@@ -74,9 +74,9 @@ const (
 	unlogged logState = "-" // marked, but the log does not have all of the data
 )
 
-// logs reports whether the log has all of the data. A log that is switched on has them once
+// logComplete reports whether the log has all of the data. A log that is switched on has them once
 // a rewrite has ended.
-func (n *Node) logs() bool {
+func (n *Node) logComplete() bool {
 	return n.Process.Logs && !(n.Process.Rewrites && parseNote(n.Note).log == unlogged)
 }
 
@@ -88,9 +88,9 @@ func (n *Node) logs() bool {
 func (n *Node) logState() logState {
 	seen := parseNote(n.Note)
 	switch {
-	case n.Durable != "" && n.logs():
+	case n.Durable != "" && n.logComplete():
 		return logged
-	case n.Durable != "", !n.logs() && seen.runID == n.Process.RunID && seen.log != unmarked:
+	case n.Durable != "", !n.logComplete() && seen.runID == n.Process.RunID && seen.log != unmarked:
 		return unlogged
 	}
 	return unmarked

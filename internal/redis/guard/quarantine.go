@@ -10,14 +10,14 @@ import (
 // beginQuarantine resets the state that belonged to the guard v, and begins the quarantine nonce
 // unless that is empty. The record of the clock goes, because the clock may be another one. The
 // demands of a change of configuration hold for the next quarantine, too.
-func (n *Node) beginQuarantine(v view, nonce string, whole bool) {
+func (n *Node) beginQuarantine(v view, nonce string, countersIntact bool) {
 	old := n.Quarantine
 	n.Record = ""
 	n.Quarantine = Quarantine{}
 	if nonce == "" {
 		return
 	}
-	n.Quarantine = Quarantine{Nonce: nonce, Credit: "0", Kept: mark(whole)}
+	n.Quarantine = Quarantine{Nonce: nonce, Credit: "0", Kept: formatFlag(countersIntact)}
 	if v.Nonce != "" {
 		n.Quarantine.Need = old.Need
 		n.Quarantine.Was = old.Was
@@ -29,12 +29,12 @@ func (n *Node) credit(nonce string) int64 {
 	if n.Quarantine.Nonce != nonce {
 		return 0
 	}
-	return millis(n.Quarantine.Credit)
+	return parseMillis(n.Quarantine.Credit)
 }
 
 // stamp is that of the quarantine nonce. Clients of earlier versions leave that of another behind.
 func (n *Node) stamp(nonce string) string {
-	if of, stamp, _ := strings.Cut(n.Stamp, " "); of == nonce {
+	if storedNonce, stamp, _ := strings.Cut(n.Stamp, " "); storedNonce == nonce {
 		return stamp
 	}
 	return ""
@@ -53,7 +53,7 @@ func Watch(s Store, w protocol.Watch) (protocol.WatchReply, error) {
 func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
 	r := protocol.WatchReply{Time: n.Time}
 	v := n.view()
-	if !v.same || v.Nonce == "" || v.text != w.Guard {
+	if !v.dataIntact || v.Nonce == "" || v.text != w.Guard {
 		return r
 	}
 	r.Known = true
@@ -77,15 +77,15 @@ func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
 // the whole quarantine finds another guard. After a flush an earlier guard may come back.
 func (n *Node) lift(v view, w protocol.Watch) {
 	next := protocol.Guard{Life: v.Life, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
-	if !n.whole(v) {
+	if !n.countersIntact(v) {
 		next.Floor = max(next.Floor, w.Floor)
-		n.ByClock = mark(w.ByClock)
+		n.ByClock = formatFlag(w.ByClock)
 	}
 	if next.Conf == protocol.NoConf {
 		next.Conf = w.Conf
 	}
 	n.Quarantine = Quarantine{}
-	n.show(next, parseNote(n.Note).log)
+	n.setGuard(next, parseNote(n.Note).log)
 }
 
 // Tokens returns the largest number given out under any name.
@@ -96,7 +96,7 @@ func Tokens(s Store, t protocol.Tokens) (protocol.TokensReply, error) {
 	}
 	v := n.view()
 	return protocol.TokensReply{
-		Time: n.Time, Voting: v.same && v.Nonce == "" && v.text == t.Guard && !n.Spoiled,
+		Time: n.Time, Voting: v.dataIntact && v.Nonce == "" && v.text == t.Guard && !n.Spoiled,
 		Highest: n.highest(v), ByClock: n.ByClock != "",
 	}, nil
 }

@@ -27,15 +27,15 @@ func (n *Node) finishUpgrade(nonce string) {
 	if !ok || n.Process.life() == "" || err != nil || conf.Protocol != protocol.Version {
 		return
 	}
-	v := view{Guard: g, same: n.Process.continuesV1(g.Life, parseNote(n.Note)) && !n.evicted()}
+	v := view{Guard: g, dataIntact: n.Process.hasDataOfV1(g.Life, parseNote(n.Note)) && !n.evicted()}
 	next := protocol.Guard{Life: n.Process.life(), Floor: n.CountersV1.Highest, Conf: g.Conf}
-	if !v.same || v.Nonce != "" {
+	if !v.dataIntact || v.Nonce != "" {
 		next.Nonce = nonce
-		n.beginQuarantine(v, nonce, n.whole(v))
+		n.beginQuarantine(v, nonce, n.countersIntact(v))
 		n.Quarantine.Was = upgraded(n.Quarantine.Was)
 	}
-	n.ByClock = mark(n.CountersV1.ByClock)
-	n.show(next, n.logState())
+	n.ByClock = formatFlag(n.CountersV1.ByClock)
+	n.setGuard(next, n.logState())
 }
 
 // upgraded returns a configuration of protocol 1 as one of this protocol, and other text as it is.
@@ -48,15 +48,15 @@ func upgraded(stored string) string {
 	return conf.String()
 }
 
-// continuesV1 is continues for a life of protocol 1: the run_id, and after a promotion the
+// hasDataOfV1 is continues for a life of protocol 1: the run_id, and after a promotion the
 // first digits of ReplID2. A note of protocol 1 begins with that life. Not every client of
 // protocol 1 writes one.
-func (p *Process) continuesV1(life string, seen note) bool {
-	present := p.RunID
+func (p *Process) hasDataOfV1(life string, seen note) bool {
+	current := p.RunID
 	if p.promoted() {
-		present += "." + p.ReplID2[:min(len(p.ReplID2), 12)]
+		current += "." + p.ReplID2[:min(len(p.ReplID2), 12)]
 	}
-	if life != present {
+	if life != current {
 		return false
 	}
 	if seen.runID != life {
