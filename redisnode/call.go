@@ -84,7 +84,7 @@ func (x *exchange) answered(p *pipe) {
 	case x.Refusal != nil:
 		x.fail(x.Refusal)
 	case len(x.Skipped) > 0:
-		// The same connection is the same process, so the later trailer speaks for both parts.
+		// The retry uses the same connection, and so the same server process. Its trailer therefore covers both parts.
 		x.keepAnswers()
 		p.sendAfterPending(x.retryRequest)
 	default:
@@ -112,7 +112,7 @@ func (x *exchange) fail(err error) {
 }
 
 // retryRequest returns a request for the operations that were skipped. The requests in flight have
-// overtaken them, so a release of what they store is sent once more behind them.
+// overtaken them, so any release of what they store is repeated after them.
 func (x *exchange) retryRequest(inFlight []pendingRequest) request {
 	again := *x.call
 	again.Ops = nil

@@ -35,7 +35,7 @@ const (
 	trailerReply = "*2\r\n$1\r\n2\r\n$1\r\n5\r\n$5\r\nguard\r\n$36\r\n" + masterInfo + "\r\n"
 )
 
-// replied returns what a caller hears if the server replies so.
+// replied returns the caller's result if the server sends these replies.
 func replied(c *protocol.Call, replies string) (reply *protocol.Reply, err error) {
 	x := &exchange{node: new(Node), call: c, format: codec.Format{Mode: codec.EvalBySource}, done: func(r *protocol.Reply, e error) { reply, err = r, e }}
 	d := codec.NewDecoder(bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(replies)), 36))

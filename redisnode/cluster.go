@@ -18,17 +18,17 @@ const (
 	nextMemberAfter = 250 * time.Millisecond
 	// maxRedirects bounds the chain of MOVED from one member.
 	maxRedirects = 3
-	// enoughMembers is after how many answers that led nowhere a search ends. The others would say
-	// the same, and a cluster in trouble is to be spared the connections.
+	// enoughMembers is how many members may answer without leading to the master before a search gives up.
+	// The others would answer the same, and a struggling cluster does not need more connections.
 	enoughMembers = 2
-	// searchPause is for how long after a search that has failed there is no other.
+	// searchPause is the minimum time between a failed search and the next one.
 	searchPause = 400 * time.Millisecond
 )
 
 // cluster is the state that the slots of one URL share.
 type cluster struct {
 	target target
-	// tags has the hash tag of each of target.slots.
+	// tags has the hash tag of each of target.Slots.
 	tags     []string
 	identity clusterIdentity
 	// surveying is a semaphore that a survey holds. It guards lastSurvey.
@@ -36,7 +36,7 @@ type cluster struct {
 	lastSurvey finishedSearch
 
 	mu sync.Mutex // guards what follows
-	// namespace is one in which the user may ask for a key. Only a key makes a member say MOVED.
+	// namespace is a namespace whose keys the user may read. A member replies MOVED only to a command with a key.
 	namespace string
 }
 
@@ -45,7 +45,7 @@ type slot struct {
 	*cluster
 	number int
 	tag    string
-	// lastFailure is the last search that led nowhere.
+	// lastFailure is the last search that did not find the master.
 	lastFailure atomic.Pointer[finishedSearch]
 }
 
@@ -65,7 +65,7 @@ func slotsOf(t target) []*slot {
 	return slots
 }
 
-// use returns k as it lies in the slot, and keeps its namespace for the next search.
+// use adds the slot's hash tag to k, and remembers its namespace for the next search.
 func (s *slot) use(k protocol.Keyspace) protocol.Keyspace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -82,7 +82,7 @@ type searchResult struct {
 	err  error
 	// answered is true if the member itself answered.
 	answered bool
-	// foundMember is true if a server was found to be of this cluster. stranger, unless nil, names one that was not.
+	// foundMember is true if a server belonged to this cluster. foreignErr, unless nil, names one that did not.
 	foundMember bool
 	foreignErr  error
 }
@@ -185,19 +185,19 @@ func (s *slot) ask(ctx context.Context, address string) (r searchResult) {
 		}
 		r.answered = true
 		r.foundMember = true
-		place := view.locations[s.number]
-		if place.here() {
+		location := view.locations[s.number]
+		if location.here() {
 			r.conn = conn
 			r.view = view
 			r.err = nil
 			return r
 		}
 		conn.Close()
-		r.err = place.refusal
-		if place.movedTo == "" {
+		r.err = location.refusal
+		if location.movedTo == "" {
 			break
 		}
-		address = place.movedTo
+		address = location.movedTo
 		referrer = view
 	}
 	return r

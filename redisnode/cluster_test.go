@@ -45,7 +45,7 @@ func TestFormsOfMoved(t *testing.T) {
 	}
 }
 
-// What a member of a made-up cluster says of a key.
+// The replies of a fake cluster member to a command with a key.
 const (
 	saysNothing = ""
 	saysAbsent  = ":0"
@@ -54,7 +54,7 @@ const (
 	saysAsk     = "-ASK 1000 b:6379"
 )
 
-// fakeSlot returns a slot of a cluster of the hosts a, b and c, that a has had last.
+// fakeSlot returns a slot of a cluster with the hosts a, b and c. Its last known master is a.
 func fakeSlot(t *testing.T, a, b, c string) *slot {
 	u, err := redisurl.Parse("redis+cluster://a,b,c", nil)
 	if err != nil {

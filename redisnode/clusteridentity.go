@@ -9,18 +9,18 @@ import (
 
 var errOtherCluster = errors.New("is not a member of the cluster that this client uses (if the cluster was rebuilt, restart the client)")
 
-// clusterIdentity tells the members of one cluster from strangers. An address proves nothing, because
-// a server of another cluster may have inherited it.
+// clusterIdentity distinguishes the members of one cluster from other servers. An address proves
+// nothing, because a server of another cluster may have inherited it.
 type clusterIdentity struct {
 	listed     []string // the hosts of the URL
 	bestEffort bool
-	// connections are those of each slot.
+	// connections has the connections of each slot.
 	connections []*connSet
 
 	mu sync.Mutex // guards what follows
 	// latest is the view of the member that was seen last, or nil before the first.
 	latest *clusterView
-	// masters has the view of each slot's master, when that was found last.
+	// masters has the view of each slot's master from the last successful search.
 	masters map[int]*clusterView
 }
 
@@ -48,12 +48,12 @@ func (id *clusterIdentity) recognises(view *clusterView) bool {
 	return id.latest.sameCluster(view)
 }
 
-// isLikelyMember reports whether a server passes for a member where there are no node ids to compare. id.mu is held.
+// isLikelyMember decides whether a server is a member when there are no node ids to compare. id.mu is held.
 func (id *clusterIdentity) isLikelyMember(slot int, view, referrer *clusterView) bool {
 	switch {
 	case view.nodeIDs != nil && id.latest.nodeIDs != nil:
 		return false
-	case id.bestEffort: // it does not even know a run id
+	case id.bestEffort: // there is not even a run_id to compare
 		return true
 	case referrer != nil:
 		return referrer.sameCluster(view) || referrer.describes(view)
@@ -77,7 +77,7 @@ func (id *clusterIdentity) recordMaster(slot int, view *clusterView) bool {
 	return true
 }
 
-// adopt makes the cluster of a view ours. No slot stays connected to an earlier one.
+// adopt switches to the cluster that view describes, and closes all connections to a previous cluster.
 func (id *clusterIdentity) adopt(view *clusterView) {
 	id.mu.Lock()
 	defer id.mu.Unlock()
@@ -97,7 +97,7 @@ func (id *clusterIdentity) latestView() *clusterView {
 	return id.latest
 }
 
-// hasNodeIDs reports whether the master of a slot has told them.
+// hasNodeIDs reports whether the master of a slot has reported the cluster's node ids.
 func (id *clusterIdentity) hasNodeIDs(slot int) bool {
 	id.mu.Lock()
 	defer id.mu.Unlock()

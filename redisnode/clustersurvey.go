@@ -14,7 +14,7 @@ import (
 
 // A survey asks all hosts of the URL at once, to decide which cluster the URL means.
 
-// identify chooses the cluster before the first search. Hosts that are down have no say.
+// identify chooses the cluster before the first search. It ignores hosts that are down.
 func (c *cluster) identify(ctx context.Context) error {
 	if len(c.target.Hosts) == 1 || c.identity.latestView() != nil {
 		return nil
@@ -22,9 +22,9 @@ func (c *cluster) identify(ctx context.Context) error {
 	return c.survey(ctx, 1)
 }
 
-// startOver is for a search that has met only strangers. The cluster may have been built anew, and
-// then new clients use that one. This client follows them if most hosts of the URL agree. It reports
-// whether to search again.
+// startOver follows a search that found only servers of another cluster. The cluster may have been
+// rebuilt, in which case new clients use the new cluster. This client switches too if most hosts of the
+// URL agree. It reports whether to search again.
 func (s *slot) startOver(ctx context.Context) bool {
 	hosts := s.target.Hosts
 	// One IP address is too easily reused to outweigh members that may only be cut off.
@@ -32,14 +32,14 @@ func (s *slot) startOver(ctx context.Context) bool {
 		return false
 	}
 	need := client.Majority(len(hosts))
-	if s.identity.latestView().nodeIDs == nil { // even a promoted replica may look like a stranger
+	if s.identity.latestView().nodeIDs == nil { // even a promoted replica may seem to belong to another cluster
 		need = 1
 	}
 	return s.survey(ctx, need) == nil
 }
 
-// survey adopts the cluster of most hosts that answer, if these are at least need. Slots that ask
-// at the same time share one survey.
+// survey adopts the cluster that most responding hosts belong to, if at least need hosts do. Slots that
+// ask at the same time share one survey.
 func (c *cluster) survey(ctx context.Context, need int) error {
 	select {
 	case c.surveying <- struct{}{}:
@@ -118,7 +118,7 @@ func (c *cluster) askHost(ctx context.Context, host string) searchResult {
 	return searchResult{view: view}
 }
 
-// mostCommonCluster returns a view of the cluster that most views are of, and how many are.
+// mostCommonCluster returns a view of the cluster that most views describe, and the number of those views.
 func mostCommonCluster(views []*clusterView) (view *clusterView, count int) {
 	for _, v := range views {
 		same := 0

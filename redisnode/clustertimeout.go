@@ -16,7 +16,7 @@ import (
 // clusterTimeoutSetting bounds how long a master grants after it was cut off from its cluster.
 const clusterTimeoutSetting = "cluster-node-timeout"
 
-// clusterTimeout returns that setting in milliseconds, or 0 if the server will not tell it. Any other
+// clusterTimeout returns that setting in milliseconds, or 0 if the server refuses CONFIG. Any other
 // failure is an error, because the default might be too short.
 func (n *Node) clusterTimeout(ctx context.Context) (int64, error) {
 	reply, err := n.conn.Do(ctx, "CONFIG", "GET", clusterTimeoutSetting)

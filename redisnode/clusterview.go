@@ -14,18 +14,18 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// clusterView is what one server has said of its cluster. It does not change.
+// clusterView is what one server has reported about its cluster. It is immutable.
 type clusterView struct {
 	address string
 	runID   string // empty with best effort
-	// nodeIDs has the ids of the masters and their replicas. It is nil if the server does not tell
-	// them, and empty if the server has joined no cluster yet.
+	// nodeIDs has the ids of the masters and their replicas. It is nil if the server does not report them,
+	// and empty if the server has not joined a cluster yet.
 	nodeIDs map[string]bool
-	// locations has the slots of the URL.
+	// locations says where each of the URL's slots is served.
 	locations map[int]slotLocation
 }
 
-// slotLocation is a server's answer to a question for a key of one slot.
+// slotLocation is a server's reply to a command with a key in one slot.
 type slotLocation struct {
 	refusal resp.Error // empty if there was none
 	movedTo string     // empty unless the refusal names the master
@@ -51,9 +51,9 @@ func (c *cluster) visit(ctx context.Context, address string) (*connection, *clus
 	return conn, view, nil
 }
 
-// readView also asks for keys of two slots at once. Only a cluster refuses that. Independent servers
-// would each pass for the master, and each would grant. A proxy in front of shards may take such keys
-// in EXISTS, but not in a script.
+// readView also sends commands with keys in two slots, which only a cluster refuses. Without this check,
+// independent servers would each be mistaken for the master, and each would grant locks. A proxy in
+// front of shards may accept such keys in EXISTS, but not in a script.
 func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView, error) {
 	keys := c.unusedKeys()
 	var commands [][]string
@@ -71,16 +71,16 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 	for i, number := range c.target.Slots {
 		refusal, refused := replies[i].(resp.Error)
 		master, _ := movedTo(refusal, conn.address)
-		place := slotLocation{refusal, master}
+		location := slotLocation{refusal, master}
 		switch {
 		case refused && rediserr.IsUnknownCommand(refusal):
 			return nil, wrongModeError("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+redisurl.Scheme(redisurl.Sentinel, c.target.TLS != nil))
-		case !place.here() && !refusal.WrongServer():
+		case !location.here() && !refusal.WrongServer():
 			return nil, refusal
 		case !refused && !sharded:
 			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(redisurl.Server, c.target.Redacted(redisurl.Server, conn.address)))
 		}
-		view.locations[number] = place
+		view.locations[number] = location
 	}
 	return view, nil
 }
@@ -136,8 +136,8 @@ func (v *clusterView) withAllMembers(ctx context.Context, conn *connection) *clu
 	return &whole
 }
 
-// movedTo reads "MOVED <slot> <host>:<port>". Without a host it is that of the member that said it.
-// The host "?" is one that the member cannot name.
+// movedTo parses "MOVED <slot> <host>:<port>". An empty host means the host of the member that replied,
+// and "?" means that the member does not know the host.
 func movedTo(refusal resp.Error, from string) (address string, ok bool) {
 	words := strings.Fields(string(refusal))
 	if len(words) != 3 || words[0] != "MOVED" {
@@ -151,8 +151,9 @@ func movedTo(refusal resp.Error, from string) (address string, ok bool) {
 	return net.JoinHostPort(cmp.Or(strings.Trim(words[2][:colon], "[]"), sameHost), words[2][colon+1:]), true
 }
 
-// sameCluster reports whether both views are of one cluster. Node ids prove that: they are random, and
-// outlast restarts and new addresses. Without them it takes the same process, or the same redirect.
+// sameCluster reports whether both views describe the same cluster. Node ids prove that, because they
+// are random and survive restarts and address changes. Without ids, the views must come from the same
+// process or share a redirect.
 func (v *clusterView) sameCluster(other *clusterView) bool {
 	if v.nodeIDs != nil && other.nodeIDs != nil {
 		for id := range v.nodeIDs {
@@ -162,21 +163,22 @@ func (v *clusterView) sameCluster(other *clusterView) bool {
 		}
 		return false
 	}
-	for number, place := range v.locations {
-		if place.movedTo != "" && place.movedTo == other.locations[number].movedTo {
+	for number, location := range v.locations {
+		if location.movedTo != "" && location.movedTo == other.locations[number].movedTo {
 			return true
 		}
 	}
 	return v.runID != "" && v.runID == other.runID
 }
 
-// describes reports whether other has exactly the slots that v sends there, and v has the rest.
-// The masters of a cluster of one or two shards share no redirect, so without node ids that has to do.
+// describes reports whether other serves exactly the slots that v redirects to it, and v serves the
+// rest. The masters of a cluster with one or two shards share no redirect, so without node ids this is
+// the best evidence available.
 func (v *clusterView) describes(other *clusterView) bool {
-	for number, place := range v.locations {
+	for number, location := range v.locations {
 		theirs := other.locations[number]
-		sentThere := place.movedTo == other.address && theirs.here()
-		sentBack := place.here() && theirs.movedTo != ""
+		sentThere := location.movedTo == other.address && theirs.here()
+		sentBack := location.here() && theirs.movedTo != ""
 		if !sentThere && !sentBack {
 			return false
 		}

@@ -61,7 +61,7 @@ func remove[R comparable](queue *[]R, r R) bool {
 	return i >= 0
 }
 
-// commandBatch is a request of any commands.
+// commandBatch is a request that consists of arbitrary commands.
 type commandBatch struct {
 	commands [][]string
 	replies  []any

@@ -11,17 +11,17 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// reconn is a Conn that connects on first use and again after each end of a connection.
+// reconn is a Conn that connects on first use, and reconnects on the next use after a connection ends.
 type reconn struct {
 	target target
-	// route finds the server. It is nil for one at the target's address.
+	// route finds the server. It is nil if the server is at the target's address.
 	route    *route
 	lifetime context.Context
 	cancel   context.CancelCauseFunc
 
 	mu           sync.Mutex    // guards what follows, up to awaitingDial
 	pipe         *pipe         // the newest, nil before the first use
-	ended        chan struct{} // is closed when nothing is left of it
+	ended        chan struct{} // is closed once that pipe has finished all its requests
 	dialing      bool          // the next connection is being made
 	awaitingDial []request     // the requests that wait for it
 	goroutines   sync.WaitGroup
@@ -101,7 +101,7 @@ func (c *reconn) hangUp() {
 	}
 }
 
-// address is that of the server that commands went to last, or empty.
+// address returns the address of the server that commands were last sent to, or "".
 func (c *reconn) address() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,7 +147,7 @@ func (c *reconn) open() {
 		c.useForCommands(conn)
 	}
 	c.dialed(p)
-	// Only a pipe gets the large buffer, and only while it reads. Most connections are for one question.
+	// Only a pipe gets the large buffer, and only while it reads. Most other connections send one request.
 	err = p.read(bufio.NewReaderSize(conn.r, resp.BufferSize))
 	if err == errDropped && c.route != nil && c.route.dropped != nil {
 		c.route.dropped()
@@ -184,7 +184,7 @@ func (c *reconn) Close() error {
 }
 
 // track registers a task that makes connections of its own. Close waits until the task calls end.
-// life ends with ctx, and when c is closed.
+// taskCtx is cancelled when ctx is done or c is closed.
 func (c *reconn) track(ctx context.Context) (taskCtx context.Context, end func(), err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,7 +35,7 @@ func TestConnectionEndedWhileIdle(t *testing.T) {
 	}
 }
 
-// A server that is busy with a script does not tell its run_id: that makes it no other one.
+// A server that is busy with a script does not report its run_id.
 func TestAMissingRunIDIsNotADifferentServer(t *testing.T) {
 	var connections atomic.Int64
 	c := serve(t, func(conn net.Conn) {
@@ -80,8 +80,8 @@ func TestASurveyNeedsAllItsConnections(t *testing.T) {
 	}
 }
 
-// Commands that wait for a connection leave in the order in which they were begun, without
-// those that nobody waits for any more.
+// Commands that wait for a connection are sent in the order in which they were started. Cancelled
+// commands are left out.
 func TestCommandsKeepTheirOrderDuringADial(t *testing.T) {
 	const commands = 20
 	begun := make(chan struct{})
@@ -127,8 +127,8 @@ func TestCommandsKeepTheirOrderDuringADial(t *testing.T) {
 	}
 }
 
-// A connection is ended at once also where the network takes nothing any more: TLS would wait
-// for seconds to say goodbye, and all callers with it.
+// A connection closes immediately even if writes block. TLS would spend seconds on its close_notify
+// alert, and all callers would wait for it.
 func TestEndOfAFullConnection(t *testing.T) {
 	server := httptest.NewTLSServer(nil) // has a certificate
 	defer server.Close()
@@ -152,7 +152,7 @@ func TestEndOfAFullConnection(t *testing.T) {
 	}
 }
 
-// stuckConn is a connection that takes nothing once it is full.
+// stuckConn is a connection whose writes block once it is full.
 type stuckConn struct {
 	net.Conn
 	full  bool
@@ -172,8 +172,7 @@ func (c *stuckConn) Close() error {
 	return c.Conn.Close()
 }
 
-// A message has time to arrive whole, also if it begins just before the server would have
-// been asked whether it is there.
+// A message gets time to arrive completely, even if it begins just before the next ping is due.
 func TestMessageInPieces(t *testing.T) {
 	wantMessage(t, func(conn net.Conn) {
 		_, _ = resp.Read(bufio.NewReader(conn))
@@ -184,7 +183,7 @@ func TestMessageInPieces(t *testing.T) {
 	})
 }
 
-// A server that refuses PING, for want of a right or of a disk, is there.
+// A server that refuses PING, because of permissions or a full disk, is still alive.
 func TestListeningWithoutPing(t *testing.T) {
 	wantMessage(t, func(conn net.Conn) {
 		r := bufio.NewReader(conn)
@@ -197,7 +196,7 @@ func TestListeningWithoutPing(t *testing.T) {
 
 const aMessage = "*3\r\n$7\r\nmessage\r\n$1\r\nx\r\n$5\r\nhello\r\n"
 
-// wantMessage checks that aMessage is heard of a server.
+// wantMessage checks that a subscriber receives aMessage from server.
 func wantMessage(t *testing.T, server func(net.Conn)) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
@@ -221,7 +220,7 @@ func wantMessage(t *testing.T, server func(net.Conn)) {
 	})
 }
 
-// A closed node connects for nothing.
+// A closed node makes no connections.
 func TestNoSurveyAfterClose(t *testing.T) {
 	var connections atomic.Int64
 	c := serve(t, func(net.Conn) { connections.Add(1) })
@@ -237,7 +236,7 @@ func TestNoSurveyAfterClose(t *testing.T) {
 	}
 }
 
-// serve has each connection of the Conn served by a call of server.
+// serve returns a Conn whose connections are each handled by a call of server.
 func serve(t *testing.T, server func(net.Conn)) *reconn {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -22,17 +22,17 @@ const (
 type connection struct {
 	net.Conn
 	r       *bufio.Reader // reads from the server
-	address string        // that was dialled
-	runID   string        // its run_id, empty if the server does not report it
+	address string        // the address that was dialled
+	runID   string        // empty if the server does not report a run_id
 	// target makes another connection like this one.
 	target    target
 	loginTook time.Duration
 	lifetime  context.Context
-	cancel    context.CancelCauseFunc // says why
+	cancel    context.CancelCauseFunc // ends lifetime, with the reason
 }
 
-// Close ends the connection at once. TLS would say goodbye first, and wait for seconds where
-// the network takes nothing any more.
+// Close closes the socket immediately. Closing the TLS connection would first send an alert, which
+// blocks for seconds if the network has stopped accepting data.
 func (c *connection) Close() error {
 	if secure, ok := c.Conn.(*tls.Conn); ok {
 		return secure.NetConn().Close()
@@ -60,8 +60,8 @@ func connect(ctx context.Context, t target) (*connection, error) {
 	return c, nil
 }
 
-// roundTrip sends commands on a connection that nobody else uses yet. With an error it returns the
-// replies that came before it.
+// roundTrip sends commands on a connection that is not shared yet. After an error it returns the replies
+// that it has read so far.
 func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (replies []any, err error) {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	defer stop()
@@ -72,8 +72,8 @@ func (c *connection) roundTrip(ctx context.Context, commands ...[]string) (repli
 	if err := c.SetDeadline(time.Now().Add(loginTimeout)); err != nil {
 		return nil, err
 	}
-	// If it fails, the reason may have arrived: in TLS 1.3 a server judges the client's
-	// certificate after the client has begun to write.
+	// If the write fails, reading may show the reason: in TLS 1.3 a server checks the client's certificate
+	// after the client has begun to write.
 	_, _ = c.Write(out)
 	for _, args := range commands {
 		reply, err := resp.Read(c.r)

@@ -9,28 +9,29 @@ import (
 	"sync"
 )
 
-// errSeveralServers: a service in front of several pods, a name with several addresses, or a
-// pooler. Each server behind it would vote for itself, so two clients could get its vote.
+// errSeveralServers reports, for example, a service in front of several pods, a name with several
+// addresses, or a pooler. Each of the servers would vote separately, so two clients could get the node's
+// vote.
 var errSeveralServers = errors.New("redisnode: the address leads to several servers")
 
-// errServerChanged ends the connections from before a restart or a move, which are found out by a
-// new one. Whether there are several servers is known only after checkOneServer.
+// errServerChanged ends the old connections when a new connection reaches a different server, as it does
+// after a restart or a move. Only checkOneServer can tell whether there are several servers.
 var errServerChanged = errors.New("redisnode: the address leads to another server now")
 
-// checkConnections is how many connections are made to find that out. Where each reaches one of two
-// servers at random, one check in 128 misses it.
+// checkConnections is how many connections checkOneServer makes. If each reaches one of two servers at
+// random, one check in 128 misses the second server.
 const checkConnections = 8
 
-// connSet are those that the connections of a node reach.
+// connSet tracks the open connections of a node, which must all lead to the same server.
 type connSet struct {
 	mu   sync.Mutex // guards what follows
 	live map[*connection]bool
-	// several is true if they were different ones. It holds until checkOneServer finds one only.
+	// several is true if connections have reached different servers, until checkOneServer finds only one.
 	several bool
 }
 
-// addIfSameServer records c, until it leaves. It reports whether all others reach the same server. If not,
-// all end: an old one would else speak against every new one for as long as it lasts.
+// addIfSameServer adds c and reports true if the other connections reach the same server. Otherwise it
+// ends them all, because an old connection would cause every new one to be rejected.
 func (s *connSet) addIfSameServer(c *connection) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,7 +52,7 @@ func (s *connSet) addIfSameServer(c *connection) bool {
 	return false
 }
 
-// add records c, until it leaves.
+// add adds c without checking its server.
 func (s *connSet) add(c *connection) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,8 +103,8 @@ func (s *connSet) setSeveralServers(several bool) {
 	s.several = several
 }
 
-// connectToNode makes a connection that leads to the same server as the others. Where it does not,
-// checkOneServer finds out at once whether there are several servers, or another one than before.
+// connectToNode makes a connection to the same server as the node's other connections. If it reaches a
+// different server, checkOneServer decides whether there are several or the server was replaced.
 func (c *reconn) connectToNode(ctx context.Context) (*connection, error) {
 	if c.route != nil {
 		return c.connectByRoute(ctx)
@@ -163,7 +164,7 @@ func (c *reconn) checkOneServer(ctx context.Context) error {
 	}
 	found := make(map[string]bool)
 	for i := range checkConnections {
-		if errs[i] != nil { // a server that is nearly full takes one at a time
+		if errs[i] != nil { // a server near its client limit accepts only one at a time
 			servers[i], errs[i] = c.identify(ctx)
 		}
 		found[servers[i]] = true
@@ -180,7 +181,7 @@ func (c *reconn) checkOneServer(ctx context.Context) error {
 	return nil
 }
 
-// identify returns the server that a new connection reaches.
+// identify returns the run_id of the server that a new connection reaches.
 func (c *reconn) identify(ctx context.Context) (string, error) {
 	conn, err := connect(ctx, c.target)
 	if err != nil {

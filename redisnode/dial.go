@@ -93,7 +93,7 @@ func (d *dialer) limit(address string) time.Duration {
 	return min(max(2*took, minDialLimit), maxDialLimit)
 }
 
-// abandon disposes of a dial that has passed its limit. It lets it continue unless another one does.
+// abandon disposes of a dial that has passed its limit. One such dial per address may continue.
 func (d *dialer) abandon(address string, cancel context.CancelFunc, ended <-chan dialResult) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -23,4 +23,14 @@
 // longer passing that request between goroutines than the server spent on it. Here a caller writes
 // directly if the connection is idle, and concurrent commands are combined into one write. A server
 // that stops reading does not block callers.
+//
+// The layers that need no connection are in the internal directory: redisurl parses URLs, resp is
+// the wire format, rediserr classifies error replies, and codec turns lock operations into commands
+// and Lua scripts. This package adds the rest:
+//
+//   - requests: call.go for lock operations, hello.go, state.go and probe.go for checking a server,
+//     listen.go for wake-up messages, and exam.go for Doctor
+//   - connections: dial.go and login.go open one, pipe.go pipelines it, silence.go detects that it was
+//     dropped, and conn.go reconnects
+//   - finding the master: route.go, sentinel*.go and cluster*.go
 package redisnode

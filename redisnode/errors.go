@@ -23,8 +23,8 @@ func notSent(err error) error {
 	return fmt.Errorf("%w: %w", ErrNotSent, err)
 }
 
-// refusedConnection is a server's refusal of a new connection. It is an ErrNotSent, as
-// the command has to wait for one, but its text is the answer.
+// refusedConnection is a server's refusal of a new connection. It matches ErrNotSent, because the
+// command was waiting for that connection, but its text is only the server's reply.
 type refusedConnection struct{ error }
 
 func (e refusedConnection) Unwrap() error { return e.error }
@@ -61,5 +61,6 @@ func shortenError(err error) error {
 	return err
 }
 
-// outageError keeps the error of a user's function from being read as a server's refusal, whatever it says.
+// outageError marks err as an outage, so that its text is not mistaken for a server's refusal. For
+// example, a user's hook may return any text.
 func outageError(err error) error { return &protocol.CallError{Err: err} }

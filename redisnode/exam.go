@@ -40,11 +40,11 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	}
 	first := "INFO"
 	if e.BestEffort {
-		first = "TIME" // it shows as well whether the server lets us in
+		first = "TIME" // this also shows whether the server accepts the login
 	}
 	info, err := n.conn.Do(ctx, first)
 	switch denial, denied := denialOf(first, err); {
-	case denied && e.BestEffort: // a probe says that
+	case denied && e.BestEffort: // the probe of TIME reports it
 	case denied:
 		r.Denied = append(r.Denied, denial)
 	case err != nil:
@@ -69,7 +69,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	return r, contextError(ctx)
 }
 
-// settings returns those that checks look at, or nil if the server does not tell them.
+// settings returns the server settings that the checks need, or nil if the server refuses CONFIG.
 func (n *Node) settings(ctx context.Context) map[string]string {
 	names := []string{"appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting}
 	reply, err := n.conn.Do(ctx, append([]string{"CONFIG", "GET"}, names...)...)
@@ -128,8 +128,8 @@ func contextError(ctx context.Context) error {
 	return nil
 }
 
-// denialOf reads whether err means that a command may not be run. A login that
-// is refused is none, and neither is a refusal by the sentinels: each has its own remedy.
+// denialOf reports whether err means that a command is forbidden. A refused login and a refusal by the
+// sentinels do not count, because each has its own remedy.
 func denialOf(command string, err error) (protocol.Denial, bool) {
 	_, hasRemedy := errors.AsType[*remedyError](err)
 	if err == nil || hasRemedy || !rediserr.IsForbidden(err) {

@@ -20,7 +20,7 @@ import (
 type answeringConn struct {
 	mu      sync.Mutex
 	sent    [][]string
-	replies map[string]any // an error is one
+	replies map[string]any // an error value is returned as an error
 }
 
 func (c *answeringConn) Do(_ context.Context, args ...string) (any, error) {
@@ -73,8 +73,8 @@ func TestExamine(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("plain %v:\ngot  %+v\nwant %+v", plain, got, want)
 		}
-		// What could write names the key where nothing is, even if it went wrong; what
-		// publishes, the channel on which nobody listens.
+		// Probes must be harmless even if they go wrong, so they write only to the unused key and publish only
+		// to the unused channel.
 		for _, args := range c.sent {
 			if strings.Contains("SET DEL PEXPIRE HSET HDEL ZADD ZREM", args[0]) && args[1] != "n:nothing" ||
 				strings.Contains("PUBLISH SUBSCRIBE", args[0]) && args[1] != "n:wake:" {
@@ -84,8 +84,7 @@ func TestExamine(t *testing.T) {
 	}
 }
 
-// TestEveryCommandIsProbed: a hello is refused for want of any command that the scripts
-// run, or that hears of a turn, and an exam names each.
+// A hello and an exam must both try SUBSCRIBE and every command that the scripts run.
 func TestEveryCommandIsProbed(t *testing.T) {
 	runs := map[string]bool{"SUBSCRIBE": true}
 	files, _ := filepath.Glob("internal/codec/scripts/*.lua")
@@ -96,7 +95,7 @@ func TestEveryCommandIsProbed(t *testing.T) {
 		}
 	}
 	delete(runs, "HGETALL") // for nodes of protocol 1 only
-	delete(runs, "MGET")    // only where the user may
+	delete(runs, "MGET")    // used only if permitted
 	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{}).command()}
 	for _, probe := range lockProbes(protocol.Keyspace{}) {
 		asked = append(asked, probe.command())

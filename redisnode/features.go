@@ -20,20 +20,21 @@ type features struct {
 	evalOnly atomic.Bool
 	// subscribeWasRefused is true if the server has ever refused a subscription.
 	subscribeWasRefused atomic.Bool
-	// mayMerge is true if the last hello has found the rights to MGET and ZMSCORE.
+	// mayMerge is true if the last hello found that the user may run MGET and ZMSCORE.
 	mayMerge atomic.Bool
-	// stoppedMerging is true if one of them was ever refused all the same, as a proxy may do, or MGET
-	// has met a huge value. No hello would show either.
+	// stoppedMerging is true if one of those commands was refused anyway, for example by a proxy, or if MGET
+	// has returned a huge value. A hello would detect neither.
 	stoppedMerging atomic.Bool
 	// oneInfoSection is true if INFO takes only one section, as in Redis 6.2.
 	oneInfoSection atomic.Bool
-	// ignoresNX is true if a SET whose expiry has passed deletes the key whatever its options say, as in
-	// Dragonfly 1.40. A late frame would then end a rival's lease, so the script takes the place of frames.
+	// ignoresNX is true if a SET whose expiry has passed deletes the key despite its options, as in
+	// Dragonfly 1.40. A late SET would then end another client's lease, so the script acquires locks
+	// instead.
 	ignoresNX atomic.Bool
 }
 
-// merges reports whether frames and releases in k may share commands. Plain keys may not: they are
-// the application's, so the user may lack the right to one, and MGET would send a value of any size.
+// merges reports whether acquires and releases in k may share commands. Plain keys may not, because they
+// belong to the application: the user may lack access to one, and MGET could return a huge value.
 func (n *Node) merges(k protocol.Keyspace) bool {
 	return !k.Plain && n.mayMerge.Load() && !n.stoppedMerging.Load()
 }

@@ -14,8 +14,8 @@ func tagOf(slot int) string {
 	}
 }
 
-// hashSlot is CRC-16/XMODEM modulo 16384, as the specification of Redis Cluster has it. The standard
-// library has no CRC-16, and this module is to have no dependency.
+// hashSlot is CRC-16/XMODEM modulo 16384, as the Redis Cluster specification defines it. The standard
+// library has no CRC-16, and this module must not have dependencies.
 func hashSlot(key []byte) int {
 	var crc uint16
 	for _, b := range key {

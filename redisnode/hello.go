@@ -27,8 +27,8 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 		idle = c.openPipe()
 	}
 	r, err := n.hello(ctx, h)
-	// An idle connection may have been reset, or lead to a master that has become a replica. Callers
-	// hear of neither before a new connection has been tried.
+	// An idle connection may have been reset, or may lead to a master that has become a replica. Try a new
+	// connection before reporting either to the caller.
 	wasReset := err != nil && ctx.Err() == nil && idle != nil && idle.wasReset()
 	if wasReset || ours && err == nil && r.Role != "master" {
 		r, err = n.hello(ctx, h)
@@ -73,7 +73,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	return r, err
 }
 
-// prepare refuses a client that the node does not fit, and takes the steps that come before its hello.
+// prepare rejects a checked client on a best-effort node, and takes the steps that come before a hello.
 func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 	c, ours := n.conn.(*reconn)
 	switch {

@@ -18,7 +18,7 @@ import (
 // unresponsive server would then go unnoticed.
 func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	err := n.conn.Listen(ctx, n.keyspace(keys).Channel(client), ready, func(message string) {
-		// Any user with the right to publish can say anything on the channel.
+		// Any user who may publish can send arbitrary text to the channel.
 		if wake, ok := codec.DecodeWake(client, message); ok {
 			got(wake)
 		}
@@ -33,12 +33,12 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 	return failed
 }
 
-// noteSubscribeError reports whether err is a refusal of SUBSCRIBE. Then the next hello tries that again.
+// noteSubscribeError reports whether err is a refusal of SUBSCRIBE. If so, the next hello probes it again.
 func (n *Node) noteSubscribeError(err error) bool {
 	refused := err != nil && (rediserr.IsForbidden(err) || rediserr.IsPermanent(err))
 	if refused {
 		n.subscribeWasRefused.Store(true)
-		if !n.notSharded.Load() { // otherwise best effort has accepted the lack already
+		if !n.notSharded.Load() { // otherwise best effort already works without SUBSCRIBE
 			n.probed.Store(false)
 		}
 	}
@@ -71,7 +71,7 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 	return err
 }
 
-// receive subscribes, and returns when that ends.
+// receive subscribes, and returns when the subscription ends.
 func (c *connection) receive(channel string, ready func(), got func(message string)) error {
 	if _, err := c.Write(resp.AppendCommand(nil, []string{"SUBSCRIBE", channel})); err != nil {
 		return err
@@ -84,11 +84,11 @@ func (c *connection) receive(channel string, ready func(), got func(message stri
 		if err != nil {
 			return err
 		}
-		if refusal, ok := reply.(resp.Error); ok && !subscribed { // later it is one of PING: the server is there
+		if refusal, ok := reply.(resp.Error); ok && !subscribed { // a later error answers PING, so the server is alive
 			return refusal
 		}
-		// It is kind, channel and message, or for a subscription how many there are. The
-		// answer to PING is of the same form.
+		// The elements are the kind, the channel, and the message or the number of subscriptions. The reply to
+		// PING matches neither case below.
 		message, _ := reply.([]any)
 		if len(message) != 3 {
 			continue
@@ -105,15 +105,14 @@ func (c *connection) receive(channel string, ready func(), got func(message stri
 	}
 }
 
-// awaitMessage waits until a message begins. A server that says nothing for long is asked
-// whether it is still there.
+// awaitMessage waits until a message begins to arrive. It pings a server that has been silent for too long.
 func (c *connection) awaitMessage() error {
 	for asked := false; ; asked = true {
 		if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return err
 		}
 		_, err := c.r.Peek(1)
-		if err == nil { // the rest of it has as long again
+		if err == nil { // allow the same time for the rest of the message
 			return c.SetReadDeadline(time.Now().Add(silenceTimeout))
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || asked {

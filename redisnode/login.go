@@ -13,19 +13,19 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// connectionRefusals are the errors with which a server ends a connection: in protected mode, and
-// with as many clients as it takes. Without a login it ends it at the first long command.
+// connectionRefusals are the errors after which a server closes the connection: in protected mode, at
+// its client limit and, without a login, at the first long command.
 var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
 
-// logIn authenticates, chooses the database and asks who the server is. Only with an answer is
-// it known that the server reads what it is sent.
+// logIn authenticates, selects the database and asks for the server's run_id. It always waits for a
+// reply, because only a reply proves that the server is reading.
 func (c *connection) logIn(ctx context.Context, t target) error {
 	if t.Password == "" {
 		return c.logInWith(ctx, t)
 	}
 	user := cmp.Or(t.User, "default")
 	if !t.withoutACL || user != "default" {
-		// Unlike AUTH without a user, this works also where the default one needs no password.
+		// Unlike AUTH without a user, this also works if the default user needs no password.
 		err := c.logInWith(ctx, t, []string{"AUTH", user, t.Password})
 		if !errors.Is(err, errLoginRefused) || user != "default" {
 			return err
@@ -46,7 +46,7 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 	for i, reply := range replies {
 		switch reply := reply.(type) {
 		case resp.Error:
-			// The last command is there for any answer. A server that lets nobody in says so and hangs up.
+			// Any reply to the last command will do, unless the server is rejecting the connection itself.
 			if rediserr.ContainsAny(string(reply), connectionRefusals) {
 				return reply
 			}
@@ -81,7 +81,8 @@ func (t target) explainRefusal(command string, refusal resp.Error) error {
 	return &protocol.CallError{Misplaced: text, Err: &remedyError{text: text, remedy: "use a database that the server has: many services have only 0", err: refusal}}
 }
 
-// withoutArguments cuts off what a server quotes of a command that it does not know: that may be a password.
+// withoutArguments removes the arguments that a server quotes of an unknown command, because they may
+// include a password.
 func withoutArguments(refusal resp.Error) resp.Error {
 	text, _, _ := strings.Cut(string(refusal), ", with args beginning with")
 	return resp.Error(text)

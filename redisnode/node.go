@@ -39,9 +39,9 @@ type Node struct {
 	relay relay // carries the calls if conn is not our own
 	features
 	replIDs replIDCheck
-	// wrongMode is why the server does not fit the URL, if the last hello has found that.
+	// wrongMode is set if the last hello found that the server's mode does not match the URL.
 	wrongMode atomic.Pointer[protocol.CallError]
-	// slot or sentinels finds the server, unless that is at an address.
+	// Either slot or sentinels finds the server. Both are nil for a server at a fixed address.
 	slot      *slot
 	sentinels *sentinels
 }
@@ -73,7 +73,7 @@ func (n *Node) HashTag() string {
 	return n.slot.tag
 }
 
-// keyspace returns k as it lies on the server.
+// keyspace returns k as it is stored on the server, which in a cluster includes the hash tag.
 func (n *Node) keyspace(k protocol.Keyspace) protocol.Keyspace {
 	if n.slot == nil {
 		return k

@@ -15,7 +15,7 @@ import (
 
 var _ quorum.Node = (*Node)(nil)
 
-// fakeConn answers commands by a script of its own and notes them.
+// fakeConn logs commands and answers them with a function.
 type fakeConn struct {
 	answer func(command string, args []string) (any, error)
 	log    []string
@@ -126,7 +126,7 @@ func TestAnErrorIfNoScriptIsAllowed(t *testing.T) {
 		_, err := n.Call(t.Context(), oneRelease)
 		wantCallError(t, err, false, true)
 	}
-	// Once the rights are there, the cheaper way is taken again.
+	// Once it is permitted, EVALSHA is used again.
 	f.answer = server(nil).answer
 	call(t, n)
 	f.log = nil

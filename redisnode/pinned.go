@@ -10,8 +10,8 @@ import (
 )
 
 // pingOverdueAfter is how long a server may be silent after a ping before new connections are tried, one
-// after the other. A holder must not wait for giveUpAfter, because its rivals may find the server back
-// sooner. Nor may it give the connection up, because the server may only be slow.
+// after another. A holder must not wait for giveUpAfter, because other clients may reach the recovered
+// server sooner. It must not close the connection either, because the server may only be slow.
 const pingOverdueAfter = time.Second
 
 var errConnectionEnded = errors.New("redisnode: the connection has ended")
@@ -71,8 +71,8 @@ func (c pinnedConn) Ping() {
 	}
 }
 
-// checkUrgently tries a new connection without delay. If that works, and the pinned one still has only
-// this number of answers, it ends the pinned one.
+// checkUrgently tries a new connection immediately. If that works while the pinned connection still has
+// only the given number of answers, it closes the pinned connection.
 func (c pinnedConn) checkUrgently(answers int64) {
 	urgent := c.pipe.conn.target.urgent
 	urgent.Add(1)

@@ -15,8 +15,8 @@ import (
 const (
 	// maxUnanswered bounds the requests in flight on one connection.
 	maxUnanswered = 1 << 14
-	// maxInlineBytes is how many unanswered bytes a connection takes without making its writer
-	// wait: the kernels at both ends have room for more, also if the server reads nothing.
+	// maxInlineBytes is how many unanswered bytes can be written without blocking. The socket buffers at
+	// both ends hold more than this, even if the server reads nothing.
 	maxInlineBytes = 16 << 10
 )
 
@@ -25,8 +25,8 @@ var (
 	errBusy   = errors.New("redisnode: too many commands are waiting for an answer")
 )
 
-// request is one or more commands that leave together. It ends with one call of answered or
-// fail. No lock is held then, so both may send, but they must not block.
+// request is one or more commands that are sent together. It ends with one call of answered or fail. No
+// lock is held during these calls, so they may send, but they must not block.
 type request interface {
 	encode(*codec.Encoder)
 	decode(*codec.Decoder)
@@ -41,15 +41,14 @@ func readReplies(d *codec.Decoder, r request) error {
 	return d.Err()
 }
 
-// pipe is one connection over which commands go out without waiting for the replies to
-// those before them. Replies come back in the same order. Commands that come together
-// leave in one write.
+// pipe is a pipelined connection: it sends commands without waiting for earlier replies, and the replies
+// arrive in the same order. Concurrent commands are combined into one write.
 type pipe struct {
 	conn *connection
 	// in and its decoder belong to the goroutine that runs read, except while loan.taken is set.
 	in      *bufio.Reader
 	decoder *codec.Decoder
-	// overdue, unless nil, is told once in each silence that an answer is overdue, and how many came before.
+	// overdue, unless nil, is called once per silence when an answer is overdue, with the number of answers so far.
 	overdue func(answers int64)
 
 	mu      sync.Mutex    // guards what follows
@@ -80,7 +79,7 @@ type pendingRequest struct {
 func (r *pendingQueue) len() int { return len(r.queue) - r.first }
 
 func (r *pendingQueue) push(o pendingRequest) {
-	if r.first > len(r.queue)/2 { // as much room as it has use for
+	if r.first > len(r.queue)/2 { // reuse the space of answered requests
 		r.queue = slices.Delete(r.queue, 0, r.first)
 		r.first = 0
 	}
@@ -111,8 +110,8 @@ func (p *pipe) start(requests []request) {
 	p.write(true)
 }
 
-// send writes r at once. It does not wait for a server that reads nothing. It reports false, and
-// does nothing, if r is to take another connection.
+// send writes r immediately, and does not block if the server stops reading. If the pipe is retired, it
+// does nothing and reports false, and r must use another connection.
 func (p *pipe) send(r request) bool {
 	p.mu.Lock()
 	if p.retired {
@@ -123,7 +122,7 @@ func (p *pipe) send(r request) bool {
 	return true
 }
 
-// sendAfterPending sends a request that depends on those in flight. No other one comes between.
+// sendAfterPending builds a request from the requests in flight, and sends it directly after them.
 func (p *pipe) sendAfterPending(build func(inFlight []pendingRequest) request) {
 	p.mu.Lock()
 	p.sendAndUnlock(build(p.pending.all()))
@@ -143,7 +142,7 @@ func (p *pipe) sendAndUnlock(r request) {
 	}
 }
 
-// retire ends the connection once all has been answered.
+// retire ends the connection once all pending requests have been answered.
 func (p *pipe) retire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -203,7 +202,7 @@ func (p *pipe) write(inline bool) {
 	p.writing = false
 }
 
-// read hands out replies until the connection ends, and returns why it has.
+// read delivers replies until the connection ends, and returns the reason.
 func (p *pipe) read(r *bufio.Reader) error {
 	p.in, p.decoder = r, codec.NewDecoder(r)
 	var err error
@@ -261,8 +260,8 @@ func (p *pipe) end(err error) {
 	p.mu.Unlock()
 }
 
-// fail records why the connection is of no more use, and closes it: read sees that, and
-// fails the pending requests. p.mu is held.
+// fail records why the connection is unusable, and closes it, which makes read fail the pending
+// requests. p.mu is held.
 func (p *pipe) fail(err error) {
 	if p.err == nil {
 		p.err = err

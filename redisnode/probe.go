@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/redisnode/internal/rediserr"
 )
 
-// probeClientID is a client that does not exist.
+// probeClientID names the channel that probes use. No real client has this ID.
 const probeClientID = ""
 
 // probe is a command that locks need, with arguments that change nothing.
@@ -66,7 +66,8 @@ func lockProbes(k protocol.Keyspace) []probe {
 	return append(probes, probeOf("PUBLISH", k.Channel(probeClientID), ""))
 }
 
-// hsetProbe fails, because HSET has no harmless form. The server looks at the rights first.
+// hsetProbe has a wrong number of arguments, because HSET has no harmless form. The server checks
+// permissions before it rejects the arguments.
 func hsetProbe(k protocol.Keyspace) probe {
 	return probeOf("HSET", k.Nothing(), "a field", "a value", "a field without")
 }
@@ -79,16 +80,17 @@ func wordsOf(probes []probe) [][]string {
 	return commands
 }
 
-// tryListening subscribes for a moment. It is no probe, because a connection that has
-// subscribed takes no other commands.
+// tryListening subscribes for a moment. It cannot be an ordinary probe, because a connection that has
+// subscribed accepts no other commands.
 func (n *Node) tryListening(ctx context.Context, k protocol.Keyspace) error {
-	ctx, heard := context.WithCancel(ctx)
-	defer heard()
-	return n.conn.Listen(ctx, k.Channel(probeClientID), heard, func(string) {})
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	return n.conn.Listen(ctx, k.Channel(probeClientID), cancel, func(string) {})
 }
 
 // commandCheck finds out whether the server has all commands that locks need, and whether the user may
-// run them. Half of them do harm: a lock might be granted, but never renewed. The zero value tries nothing.
+// run them. With only some of them, a lock might be granted but never renewed. The zero value checks
+// nothing.
 type commandCheck struct {
 	node *Node
 	keys protocol.Keyspace
@@ -96,19 +98,19 @@ type commandCheck struct {
 	bestEffort bool
 	// inScript are run by state.lua.
 	inScript []probe
-	// plain are sent beside that script, and plainFailures has their errors then.
+	// plain are sent along with that script, and plainFailures receives their errors.
 	plain         []probe
 	plainFailures []string
 	// listened delivers the outcome of SUBSCRIBE. It is nil if that is not tried.
 	listened chan error
 }
 
-// subscribeTimeout is how long a hello waits for SUBSCRIBE after its other answers. Only a
-// refusal costs the vote. A later one is noticed when a waiter subscribes.
+// subscribeTimeout is how long a hello waits for SUBSCRIBE after its other replies. The node loses its
+// vote only if it refuses within this time. A later refusal is noticed when a waiter subscribes.
 const subscribeTimeout = 100 * time.Millisecond
 
-// beginCommandCheck makes some probes only until a check has passed. SUBSCRIBE costs a connection,
-// HSET shows in the server's statistics of errors, and some services bill each command.
+// beginCommandCheck leaves out the expensive probes once a check has passed. SUBSCRIBE costs a
+// connection, HSET shows up in the server's error statistics, and some services bill each command.
 func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestEffort bool) *commandCheck {
 	c := &commandCheck{node: n, keys: k, bestEffort: bestEffort, inScript: lockProbes(k)}
 	if n.probed.Load() {
@@ -192,8 +194,8 @@ func (c *commandCheck) result(ctx context.Context, failures []string) error {
 	return err
 }
 
-// errorFor turns the failed probes into an error. A server that has run them before does not lose a
-// command, so there an unknown error is an outage, and waiters outlast it.
+// errorFor turns the failed probes into an error. A server that has passed them before does not lose a
+// command, so an unknown error then counts as an outage, and waiters keep waiting.
 func (c *commandCheck) errorFor(found failedProbes) error {
 	if len(found.missing) > 0 && len(found.denied) == 0 && !found.lacksOnlySubscribe() && c.node.hasPassed.Load() {
 		return outageError(fmt.Errorf("redisnode: %s: %s", found.missing[0], found.firstError))
@@ -201,8 +203,8 @@ func (c *commandCheck) errorFor(found failedProbes) error {
 	return found.err()
 }
 
-// awaitListening waits for the outcome of SUBSCRIBE. A server that has refused it before gets
-// all the time of the hello, or a slow refusal would pass for a right that was given back.
+// awaitListening waits for the outcome of SUBSCRIBE. If the server has refused it before, the wait lasts
+// as long as the hello may, so that a slow refusal is not mistaken for a restored permission.
 func (c *commandCheck) awaitListening() (subscribed bool, refusal error) {
 	var timeout <-chan time.Time
 	if !c.node.subscribeWasRefused.Load() {
@@ -219,14 +221,14 @@ func (c *commandCheck) awaitListening() (subscribed bool, refusal error) {
 	}
 }
 
-// failedProbes collects the probes that have failed for a lasting reason.
+// failedProbes collects the probes that have failed for a permanent reason.
 type failedProbes struct {
 	denied, missing []string
-	// firstError is the error of the first in lacking.
+	// firstError is the server's error for missing[0].
 	firstError string
 }
 
-// add judges the error text of a probe. An error that it does not know counts as a failure.
+// add classifies the error text of a probe. An unknown error counts as a missing command.
 func (s *failedProbes) add(p probe, where, text string) {
 	switch {
 	case text == "":

@@ -20,7 +20,7 @@ func redialForASecond(t *testing.T, url string, hooks *Hooks) {
 		t.Fatal(err)
 	}
 	defer n.Close()
-	n.probed.Store(true) // a holder has had its rights checked
+	n.probed.Store(true) // a holder's permissions have already been checked
 	for began := time.Now(); time.Since(began) < time.Second; time.Sleep(client.RedialInterval) {
 		if _, err := n.Hello(t.Context(), protocol.Hello{BestEffort: true, Urgent: true}); err == nil {
 			t.Fatal("the server has answered")

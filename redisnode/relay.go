@@ -19,11 +19,12 @@ const (
 )
 
 // relay carries calls over a user's Conn, and exists only for the deprecated New. Do does not report
-// when a command has left, so only one at a time keeps the order. Calls that come meanwhile share
-// the next one.
+// when a command has been written, so the relay sends one command at a time to keep them in order. Calls
+// that arrive meanwhile share the next command.
 //
-// Such a Conn may reconnect between any two commands. So the operations, the clock and the guard
-// are one script. INFO follows: another process would show a life that the guard does not name.
+// Such a Conn may reconnect between any two commands, so one script runs the operations and reads the
+// clock and the guard. INFO follows separately. If a different server process answers it, the
+// replication ID does not match the guard.
 type relay struct {
 	node   *Node
 	worker sync.WaitGroup

@@ -12,9 +12,9 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// remedyError is an error with a known remedy. Others find it by the method Remedy.
+// remedyError is an error with a known remedy. Other packages recognise it by its Remedy method.
 type remedyError struct {
-	text   string // what err means; empty if err says it
+	text   string // replaces the text of err, unless it is empty
 	remedy string
 	err    error
 }
@@ -46,7 +46,7 @@ const (
 		"write % as %25; if the server has only requirepass, leave out the user: redis://:password@host:6379"
 )
 
-// adviseLogin adds to the refusal of a login what to do about the password.
+// adviseLogin adds advice about the password to a refused login.
 func adviseLogin(err error) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "NOAUTH "):
@@ -65,8 +65,8 @@ type handshake struct {
 	done   bool // both sides have finished
 }
 
-// watch returns a copy of config that records the server's request in h. The choice of
-// the certificate stays that of config.
+// watch returns a copy of config that records in h whether the server asks for a client certificate.
+// config still chooses the certificate.
 func (h *handshake) watch(config *tls.Config) *tls.Config {
 	choose := config.GetClientCertificate
 	if choose == nil {
@@ -89,8 +89,7 @@ func (h *handshake) watch(config *tls.Config) *tls.Config {
 	return watched
 }
 
-// advise adds to err, which ended a connection before it could be used, what it means and
-// what to do, as far as that can be told.
+// advise adds an explanation and a remedy, if it knows one, to the error of a failed connection attempt.
 func (h handshake) advise(t target, err error) error {
 	var (
 		record  tls.RecordHeaderError

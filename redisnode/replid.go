@@ -15,7 +15,7 @@ type replIDCheck struct{ last atomic.Pointer[processID] }
 
 type processID struct{ runID, replID string }
 
-// isReused reports whether another process has shown this life.
+// isReused reports whether another server process has shown this replication ID.
 func (c *replIDCheck) isReused(runID, replID string) bool {
 	last := c.last.Load()
 	return last != nil && last.replID == replID && last.runID != runID && runID != ""

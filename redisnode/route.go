@@ -12,7 +12,7 @@ import (
 type route struct {
 	// find connects to the server that has the node now.
 	find func(context.Context) (*connection, error)
-	// replaced, unless nil, reports whether another server than that at address has been found since.
+	// replaced, unless nil, reports whether the node has since moved away from address.
 	replaced func(address string) bool
 	// monitor, unless nil, runs for as long as each connection for commands lasts.
 	monitor func(context.Context)
@@ -23,7 +23,7 @@ type route struct {
 // errWrongServer ends a connection to a server that does not have the node any more.
 var errWrongServer = errors.New("redisnode: another server has replaced this server")
 
-// connectByRoute is reach for a node with a route.
+// connectByRoute is connectToNode for a node with a route.
 func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {
 	conn, err := c.route.find(ctx)
 	if err != nil {
@@ -39,9 +39,10 @@ func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {
 	return conn, nil
 }
 
-// useForCommands records that commands go over conn now. A subscription has to be where their wakes are
-// published, so one at another address starts over. That may only be another name of the same
-// server, which is why a subscription never ends the connection for commands.
+// useForCommands records that commands now go over conn. A subscription must be on the server that
+// publishes the wakes, so subscriptions at other addresses are restarted. The reverse never happens: a
+// subscription does not end the connection for commands, because its address may be just another name
+// for the same server.
 func (c *reconn) useForCommands(conn *connection) {
 	c.conns.keepOnly(conn.address)
 	c.conns.keepOnlyProcess(conn.runID)
@@ -50,9 +51,9 @@ func (c *reconn) useForCommands(conn *connection) {
 	}
 }
 
-// connectNamed connects to a server that sentinels or a cluster have named. These often know each
-// other by IP address, while their certificates have the name that the URL has. Either will do.
-// Where the dial function speaks TLS, the name is its affair.
+// connectNamed connects to a server whose address came from sentinels or a cluster. They often report IP
+// addresses while the certificates have the URL's host name, so a certificate for either is accepted. A
+// dial hook that sets up TLS checks the name itself.
 func connectNamed(ctx context.Context, t target, address string) (*connection, error) {
 	conn, err := connect(ctx, t.at(address))
 	_, otherName := errors.AsType[x509.HostnameError](err)

@@ -29,7 +29,7 @@ const (
 	discoveryGrace = 250 * time.Millisecond
 )
 
-// sentinels is the route of a node that is the master which a majority of the sentinels names.
+// sentinels is the route to a master behind Sentinel. It follows the majority of the sentinels.
 type sentinels struct {
 	target     target
 	listed     []*sentinel
@@ -39,12 +39,12 @@ type sentinels struct {
 	clock *hostclock.Clock
 
 	mu sync.Mutex // guards what follows
-	// master was named last, in answer to a question that left at asked. That is zero if
-	// less than a majority has answered.
+	// master is the last master that the sentinels reported, and asked is when they were asked. asked is
+	// zero if no majority has confirmed the master.
 	master          masterTerm
 	asked, answered monotime.Instant
 	pollInterval    time.Duration // the pause between two polls
-	// warning, unless empty, says that those who have named master are no majority of all sentinels.
+	// warning, unless empty, says that the sentinels that confirmed master are not a majority of all sentinels.
 	warning string
 	// mostAlive is the largest number of sentinels that were seen running at one time.
 	mostAlive int
@@ -52,7 +52,7 @@ type sentinels struct {
 	promotion promotion
 }
 
-// masterTerm is a master, and the term in which it is that. With best effort the term is left out.
+// masterTerm is a master's address and its term, which is Sentinel's config-epoch. Best effort omits the term.
 type masterTerm struct{ address, term string }
 
 func newSentinels(t target, s *connSet) *sentinels {
@@ -70,8 +70,8 @@ func (s *sentinels) close() {
 	s.discovered.close()
 }
 
-// reconnect gives up the connections to the sentinels. Whatever has dropped the master's has probably
-// dropped these too, and finding that out would take as long again.
+// reconnect closes the connections to the sentinels. Whatever dropped the connection to the master has
+// probably dropped these too, and detecting that would double the delay.
 func (s *sentinels) reconnect() {
 	for _, one := range slices.Concat(s.listed, s.discovered.all()) {
 		one.conn.conns.endAll(errDropped)
@@ -89,7 +89,8 @@ func (s *sentinels) now() monotime.Instant {
 	return s.clock.Now()
 }
 
-// masterAddress needs a majority. With best effort any sentinel will do, or else the last master.
+// masterAddress returns the master that a majority reports. Best effort falls back to the answer of any
+// sentinel, and then to the last known master.
 func (s *sentinels) masterAddress(ctx context.Context) (string, error) {
 	if address := s.recentlyConfirmed(); address != "" {
 		return address, nil
@@ -139,7 +140,7 @@ func (s *sentinels) replaced(address string) bool {
 	return s.master.address != address
 }
 
-// annotateTrailer adds to a trailer what the sentinels have said of the server at address, and when.
+// annotateTrailer adds the term to a trailer, and how long ago the sentinels confirmed the server at address.
 func (s *sentinels) annotateTrailer(address string, t *protocol.Trailer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -150,14 +151,14 @@ func (s *sentinels) annotateTrailer(address string, t *protocol.Trailer) {
 	}
 }
 
-// adjustPollInterval makes poll ask so often that two questions may fail before the last answer is too old.
+// adjustPollInterval polls often enough that two polls may fail before the last confirmation is too old.
 func (s *sentinels) adjustPollInterval(maxTTL time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pollInterval = min(sentinelPollInterval, max(client.MasterValidity(maxTTL)/4, 100*time.Millisecond))
 }
 
-// poll asks again and again, until ctx ends. A master does not report that it has been replaced.
+// poll keeps asking the sentinels until ctx is done, because a master does not report that it was replaced.
 func (s *sentinels) poll(ctx context.Context) {
 	for {
 		s.mu.Lock()
@@ -173,10 +174,10 @@ func (s *sentinels) poll(ctx context.Context) {
 	}
 }
 
-// confirm needs two majorities for one master. That of the listed sentinels says which set-up is
-// meant, so that a stranger at one address cannot bring in its peers. That of all sentinels shows that
-// there was no failover elsewhere. After that no connection to another server is left. With an error,
-// guess is what some sentinel has named, if any has.
+// confirm needs two majorities for the same master. A majority of the listed sentinels identifies the
+// deployment, so that a foreign sentinel at one address cannot bring in its peers. A majority of all
+// sentinels shows that there was no failover elsewhere. On success, the connections to other servers are
+// closed. On failure, guess is the master that some sentinel reported, if any did.
 func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
 	asked := s.now()
 	round := newSentinelRound()

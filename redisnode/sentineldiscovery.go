@@ -16,9 +16,9 @@ const (
 	lookupInterval = 5 * time.Second
 )
 
-// askUnlisted adds the sentinels to a round that can be found from the listed ones which name master.
-// Those are the other addresses of their names, and their peers. Either may be all that works: the
-// user may lack the right to ask for peers, and a name may be that of a load balancer.
+// askUnlisted extends a round with the sentinels that can be found through the listed sentinels that
+// agree on master: the other addresses of their host names, and their peers. Both ways are needed,
+// because the user may not be allowed to list peers, and a host name may belong to a load balancer.
 func (s *sentinels) askUnlisted(ctx context.Context, round *sentinelRound, master masterTerm) {
 	ask := func(through vote, address string, q question) {
 		if round.mayAsk(address) {
@@ -40,8 +40,8 @@ func (s *sentinels) askUnlisted(ctx context.Context, round *sentinelRound, maste
 	}
 }
 
-// discoveredSentinels keeps the connections to sentinels that the URL does not list. Each round
-// finds out anew which of them count.
+// discoveredSentinels keeps the connections to sentinels that the URL does not list. Each round decides
+// again which of them count.
 type discoveredSentinels struct {
 	mu        sync.Mutex // guards what follows
 	byAddress map[string]discoveredSentinel
@@ -95,7 +95,7 @@ func (d *discoveredSentinels) closeIdle() {
 	d.prune()
 }
 
-// prune closes those that are no longer needed. d.mu is held.
+// prune closes the sentinels that are no longer needed. d.mu is held.
 func (d *discoveredSentinels) prune() {
 	for address, s := range d.byAddress {
 		if d.closed || time.Since(s.lastAsked) > forgetSentinelAfter {
@@ -105,8 +105,7 @@ func (d *discoveredSentinels) prune() {
 	}
 }
 
-// aliasCache has the IP addresses of a listed name. They outlast a failure of DNS, which a partition
-// may well cause.
+// aliasCache has the IP addresses of a listed host name. It keeps them if DNS fails, as it may in a partition.
 type aliasCache struct {
 	mu         sync.Mutex // guards what follows
 	ips        []netip.Addr
@@ -115,8 +114,9 @@ type aliasCache struct {
 	firstDone chan struct{}
 }
 
-// get returns the addresses of c's host other than the one that c is connected to. Those of the other
-// IP version are the same sentinels again. A name for a user's dial function is not ours to resolve.
+// get returns the addresses of c's host, except the address that c is connected to. It skips the other
+// IP version, which leads to the same sentinels. With a dial hook it returns nothing, because the hook
+// resolves names itself.
 func (a *aliasCache) get(ctx context.Context, c *reconn) (addresses []string) {
 	if c.target.dial != nil || hasIP(c.target.Address) {
 		return nil

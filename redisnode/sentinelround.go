@@ -15,9 +15,9 @@ type sentinelRound struct {
 	began    time.Time
 	votes    chan vote
 	received []vote
-	// asked has addresses.
+	// asked has the addresses that this round has asked.
 	asked map[string]bool
-	// pending has those that have yet to answer.
+	// pending has the sentinels that have not answered yet.
 	pending map[*sentinel]question
 	// aliases counts the further addresses of listed names that were asked.
 	aliases int
@@ -79,7 +79,7 @@ func (r *sentinelRound) expectsMore() bool {
 	return false
 }
 
-// giveUp spares later rounds the wait for those that have not answered.
+// giveUp marks the pending sentinels as silent, so that later rounds do not wait for them.
 func (r *sentinelRound) giveUp() {
 	for s := range r.pending {
 		s.silent.Store(true)

@@ -15,8 +15,8 @@ import (
 	"example.com/redlock/redisnode/internal/rediserr"
 )
 
-// markDuplicates returns what the votes say, with an error for each further address of a sentinel. Their
-// order makes no difference: a client logs each new text.
+// markDuplicates returns the answers in the votes, with an error for each additional address of the same
+// sentinel. It sorts them to keep the error text stable, because a client logs each new text.
 func markDuplicates(votes []vote) []protocol.Naming {
 	votes = slices.SortedFunc(slices.Values(votes), func(a, b vote) int { return cmp.Compare(a.Sentinel, b.Sentinel) })
 	voted := make(map[string]bool)
@@ -50,10 +50,10 @@ func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
 }
 
 // noMajority says why there is no master. It is an outage, unless waiting cannot help.
-func (s *sentinels) noMajority(heard []protocol.Naming) error {
+func (s *sentinels) noMajority(namings []protocol.Naming) error {
 	var denied, wrong int
 	var remedy string
-	for _, n := range heard {
+	for _, n := range namings {
 		known, hasRemedy := errors.AsType[*remedyError](n.Err)
 		switch {
 		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice:
@@ -64,8 +64,8 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 			remedy = known.remedy
 		}
 	}
-	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(heard), s.target.Master, summarize(heard))
-	spare := len(heard) - client.Majority(len(heard))
+	text := fmt.Sprintf("no majority of the %d sentinels names a master %s (%s)", len(namings), s.target.Master, summarize(namings))
+	spare := len(namings) - client.Majority(len(namings))
 	switch {
 	case wrong > spare:
 		failure := wrongModeError("sentinel", text)
@@ -80,9 +80,9 @@ func (s *sentinels) noMajority(heard []protocol.Naming) error {
 }
 
 // summarize gives each answer once, with the sentinels that gave it.
-func summarize(heard []protocol.Naming) string {
+func summarize(namings []protocol.Naming) string {
 	var answers nodetext.Groups
-	for _, n := range heard {
+	for _, n := range namings {
 		if n.Err == nil {
 			answers.Add(n.Sentinel, "names "+n.Master)
 			continue
@@ -92,24 +92,24 @@ func summarize(heard []protocol.Naming) string {
 	}
 	said := make([]string, len(answers))
 	for i, a := range answers {
-		said[i] = a.Names(len(heard)) + ": " + a.Text
+		said[i] = a.Names(len(namings)) + ": " + a.Text
 	}
 	return strings.Join(said, "; ")
 }
 
-// minSentinels is the least number of sentinels of which a partition can leave a majority on the other side.
+// minSentinels is the smallest deployment in which a partition can cut a sentinel off from a majority.
 const minSentinels = 3
 
 // sentinelTally counts all sentinels, for the master that a majority of the listed ones names.
 type sentinelTally struct {
 	// known is how many sentinels there are by the listed ones' count, and agreeing how many name the master.
 	known, agreeing int
-	// reachable is how many a listed sentinel hears from, itself included. It is 0 if none tells.
+	// reachable is how many sentinels a listed sentinel hears from, including itself. It is 0 if none reports peers.
 	reachable int
 	// lostTogether is the most peers that a listed sentinel has lost at one moment. A partition takes
 	// many at once, and a rolling update one at a time.
 	lostTogether int
-	// addresses is how many the hosts of the URL have, and agreeingAddresses at how many the master was named.
+	// addresses counts the addresses of the URL's hosts, and agreeingAddresses those that reported the master.
 	addresses, agreeingAddresses int
 	// mostAlive is the largest number of sentinels that the client has seen running at one time.
 	mostAlive int
@@ -188,9 +188,9 @@ func (t sentinelTally) alive() int {
 	return t.reachable
 }
 
-// looksCutOff decides for a tally that is no majority. The others may be behind a firewall, or gone
-// for good, and locks must go on then. It is a partition if more are missing of those that should run
-// than are left.
+// looksCutOff decides whether a tally without a majority indicates a partition. The other sentinels may
+// just be behind a firewall or permanently gone, and locks must keep working then. It counts as a
+// partition if more than half of the sentinels that should be running are missing.
 func (t sentinelTally) looksCutOff() bool {
 	left := max(t.agreeing, t.reachable)
 	shouldRun := max(t.mostAlive, left+t.lostTogether, minSentinels)
@@ -217,7 +217,7 @@ func (t sentinelTally) refusal(master string) string {
 		t.total(), master, t.agreeing, remedy)
 }
 
-// warning is for any other tally that is no majority.
+// warning is the message for a tally that has no majority, but does not look cut off.
 func (t sentinelTally) warning() string {
 	remedy := forgetSentinels
 	switch {

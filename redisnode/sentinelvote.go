@@ -28,7 +28,7 @@ type sentinel struct {
 	bestEffort bool
 	// discovered is true if the URL does not list it.
 	discovered bool
-	// silent is true if it was waited for in vain, and has not answered since.
+	// silent is true if it failed to answer in time, and has not answered since.
 	silent atomic.Bool
 	// hidesPeers is true if it has refused SENTINEL SENTINELS. It is not asked again, because it logs each refusal.
 	hidesPeers atomic.Bool
@@ -55,9 +55,9 @@ func (s *sentinel) close() {
 type vote struct {
 	protocol.Naming
 	from *sentinel
-	// id tells who has answered, since a sentinel may have several addresses. It is empty if the user may not ask.
+	// id identifies the sentinel, which may have several addresses. It is empty if SENTINEL MYID is denied.
 	id string
-	// peers are the other sentinels that a listed one knows. It is nil if that does not tell them.
+	// peers are the other sentinels that a listed sentinel knows. It is nil if they were not reported.
 	peers []sentinelPeer
 	// isAlias is true if it was asked at a further address of a listed name.
 	isAlias bool
@@ -125,11 +125,11 @@ type sentinelPeer struct {
 	down bool
 	// reachable is true if the sentinel would hear from this peer of a failover.
 	reachable bool
-	// lostFor is how long ago a peer that is out of touch has last answered. It is 0 if it never has.
+	// lostFor is how long ago an unreachable peer last answered. It is 0 if it never has.
 	lostFor time.Duration
 }
 
-// Sentinels ping each other every second, and send their news every two. One of each may be missed.
+// Sentinels ping each other every second, and publish a hello every two. One of each may be missed.
 const (
 	maxPongAgeMillis  = 2500
 	maxHelloAgeMillis = 5000
@@ -147,7 +147,7 @@ func decodePeers(reply any) []sentinelPeer {
 		pingAge, _ := strconv.Atoi(fields["last-ping-sent"]) // 0 once it is answered
 		pongAge, _ := strconv.Atoi(fields["last-ok-ping-reply"])
 		helloAge, _ := strconv.Atoi(fields["last-hello-message"])
-		// A sentinel that starts counts all three from then, as if each peer had just answered.
+		// A sentinel that has just started counts all three ages from its start, as if each peer had just answered.
 		neverAnswered := pingAge > 0 && pongAge <= pingAge+1
 		down := strings.Contains(fields["flags"], "s_down")
 		connected := !down && !neverAnswered && !strings.Contains(fields["flags"], "disconnected")

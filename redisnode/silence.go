@@ -11,14 +11,14 @@ import (
 const (
 	// silenceTimeout is how long a subscription may be quiet before a ping, and again after it.
 	silenceTimeout = time.Second
-	// giveUpAfter is how long a server that owes an answer may say nothing. The kernel would wait for
-	// minutes where packets vanish.
+	// giveUpAfter is how long a server may stay silent while a reply is pending. The kernel would wait for
+	// minutes if packets are being dropped.
 	giveUpAfter = 2 * time.Second
 	// overdueAfter, plus a round trip, is the silence after which a new connection is tried. Together
 	// with replaceGrace it outlasts the 200 ms after which TCP sends a lost packet again.
 	overdueAfter = 190 * time.Millisecond
-	// slownessWindow is how long a late answer makes the next ones overdue later, so that an overloaded
-	// server does not get a new connection for each.
+	// slownessWindow is how long a slow answer raises the threshold for overdue answers, so that an
+	// overloaded server does not get a new connection for each request.
 	slownessWindow = 5 * time.Second
 	// replaceGrace, plus one round trip, is how long the old connection has after the new one has answered.
 	// A server that wakes up answers its connections in any order.
@@ -35,7 +35,7 @@ var (
 	errDropped  = errors.New("redisnode: the network has dropped the connection")
 )
 
-// silence measures for how long a server has owed an answer, and said nothing. pipe.mu guards it.
+// silence measures how long a server has been silent while a reply was pending. pipe.mu guards it.
 type silence struct {
 	timer    *time.Timer // calls checkSilence
 	armed    bool

@@ -27,7 +27,7 @@ type guardStore struct {
 	writeRefusal string
 }
 
-// readTries bounds the reads of a server whose life changes during each.
+// readTries bounds the reads of a server whose replication ID changes during every read.
 const readTries = 3
 
 var (
@@ -76,10 +76,10 @@ func isReadOnly(err error) bool {
 	return strings.HasPrefix(string(refusal), "READONLY ")
 }
 
-// fetch returns the fields of INFO and the reply of state.lua. The server may restart or be
-// promoted between any two commands. So INFO comes first and last: if both name the
-// same life, all between them belongs to it. The script is sent whole, because a client that
-// lives for one lock must not wait for SCRIPT LOAD.
+// fetch returns the fields of INFO and the reply of state.lua. The server may restart or be promoted
+// between any two commands, so INFO is sent before and after the script. If both replies show the same
+// replication ID, the script ran on that incarnation too. The script is sent with EVAL, so that a
+// short-lived client does not wait for SCRIPT LOAD.
 func (s *guardStore) fetch(q codec.Query[codec.State]) (info map[string]string, reply any, err error) {
 	const first, script, last = 0, 1, 2
 	args := q.Command(codec.EvalBySource)

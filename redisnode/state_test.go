@@ -25,7 +25,7 @@ func (c *replIDConn) Do(ctx context.Context, args ...string) (any, error) {
 	return processInfo + "role:master\r\nmaster_replid:" + replID + "\r\n", nil
 }
 
-// processInfo is what a fit server says beside its replication.
+// processInfo is the part of INFO that a usable server shows besides its replication section.
 const processInfo = "run_id:r\r\nmaxmemory:0\r\n"
 
 const guardOfA = "a:0|c"
@@ -39,7 +39,7 @@ func askTokens(t *testing.T, replIDs string, state any) (protocol.TokensReply, e
 	return New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: guardOfA})
 }
 
-// A Conn may connect again between two commands. Data count only for the life that had them.
+// A Conn may reconnect between two commands. Data count only for the incarnation that they were read from.
 func TestRestartDuringARead(t *testing.T) {
 	for replIDs, votes := range map[string]bool{"aa": true, "abbb": false} {
 		if r, err := askTokens(t, replIDs, stateOfA()); err != nil || r.Voting != votes || r.Highest != 70 {

@@ -13,13 +13,14 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// wrongModeError is the error about a server that runs in another mode than its URL says.
+// wrongModeError is the error for a server whose mode does not match its URL.
 func wrongModeError(mode, text string) *protocol.CallError {
 	return &protocol.CallError{Mode: mode, Misplaced: text, Err: errors.New(text)}
 }
 
-// advice says what to use in place of t. With hooks the URL lacks TLS or the login, so none is to be
-// pasted. A word follows the URL, because a colon may follow the text.
+// advice says what to use instead of t. It suggests no URL if there are hooks, because the URL would
+// lack their TLS or credentials. A word follows the URL, so that a colon after the text does not look
+// like part of it.
 func (t target) advice(kind redisurl.Kind, url string) string {
 	if t.dial == nil && t.credentials == nil {
 		return "so write " + url + " instead"
@@ -28,9 +29,9 @@ func (t target) advice(kind redisurl.Kind, url string) string {
 		": by the scheme of its URL, or by the kind of go-redis client"
 }
 
-// explainMode adds to a failure the URL to write, if the address is that of a sentinel or of a member
-// of a cluster. A sentinel knows no scripts, which alone would look like a lack of rights. It also
-// recognises a proxy that hangs up on commands.
+// explainMode adds the correct URL to a failure if the address belongs to a sentinel or a cluster
+// member. A sentinel cannot run scripts, which would otherwise look like a missing permission. It also
+// recognises a proxy that closes the connection on unsupported commands.
 func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *protocol.CallError {
 	c, ours := n.conn.(*reconn)
 	if !ours || c.route != nil || c.target.Network != "tcp" {
@@ -61,7 +62,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	return failed
 }
 
-// sentinelURLAt returns a URL for each master of the sentinel at c, or nothing if that is no sentinel.
+// sentinelURLAt returns a URL for each master of the sentinel at c, or "" if the server is not a sentinel.
 func sentinelURLAt(ctx context.Context, c *reconn) string {
 	const mostShown = 3
 	taskCtx, end, err := c.track(ctx)
@@ -70,7 +71,7 @@ func sentinelURLAt(ctx context.Context, c *reconn) string {
 	}
 	defer end()
 	t := c.target
-	t.DB = 0 // a sentinel knows no SELECT
+	t.DB = 0 // a sentinel does not support SELECT
 	conn, err := connect(taskCtx, t)
 	if err != nil {
 		return ""

@@ -10,7 +10,7 @@ import (
 //go:embed scripts/*.lua
 var scripts embed.FS
 
-// assembler joins Lua files to the text of one script.
+// assembler joins Lua files into the text of one script.
 //
 // A server runs the whole text of a script at each call, so every local that names a constant would
 // cost time in every lock operation. Comments would cost bandwidth. The assembler therefore
@@ -20,9 +20,9 @@ var scripts embed.FS
 //     name is used, and
 //   - joins string literals that are concatenated: 'a' .. 'b' becomes 'ab'.
 //
-// The files are valid Lua, and mean the same without these steps. The assembler does not parse them,
-// so no string literal may contain "--" or the name of a constant. Each line stays a line, so the
-// line number in a server's error is that of the joined files.
+// The files are valid Lua, and mean the same without these steps. The assembler does not parse them, so
+// no string literal may contain "--" or the name of a constant. It keeps all line breaks, so the line
+// number in a server's error refers to the joined files.
 type assembler struct {
 	text      strings.Builder
 	constants map[string]string // the literals, by name

@@ -14,7 +14,7 @@ import (
 // Decoder reads the replies to the calls of one connection, without allocating.
 type Decoder struct {
 	*resp.Reader
-	// These are of the last trailer. The next one mostly has the same.
+	// These are the last trailer's values. They rarely change, so reusing them saves allocations.
 	guard, replID, evicted string
 	// lent is the memory of the last call's answers.
 	lent []protocol.Answer
@@ -87,8 +87,8 @@ func (d *Decoder) run(r *Result, mode EvalMode, ops []protocol.Op, answers []pro
 	return skipped
 }
 
-// lendAnswers returns n empty answers, which are valid until the next call. So renewals leave no
-// garbage, which would double the memory of a process that holds many leases.
+// lendAnswers returns n empty answers, which are valid until the next call. Reusing them keeps renewals
+// from creating garbage, which would double the memory of a process that holds many leases.
 func (d *Decoder) lendAnswers(n int) []protocol.Answer {
 	clear(d.lent)
 	d.lent = slices.Grow(d.lent[:0], n)[:n]

@@ -17,7 +17,7 @@ type Encoder struct {
 	words   int    // how many arguments were written since it was last reset
 	scratch []byte // an argument whose length is not yet known
 	keys    layout
-	loaded  bool // the connection has carried the script
+	loaded  bool // the script has been sent on this connection
 }
 
 // Call appends the commands of c to e.Out. The first script on a connection is always loaded, because
@@ -69,7 +69,7 @@ func (l *layout) use(k protocol.Keyspace) {
 	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Queue), around(k.Kept), around(spaced.Lease)}
 }
 
-// command begins a command that has so many arguments.
+// command begins a command with the given number of arguments.
 func (e *Encoder) command(name string, arguments int) {
 	e.Out = resp.AppendArray(e.Out, 1+arguments)
 	e.word(name)
@@ -104,7 +104,7 @@ func (e *Encoder) lease(id string, op *protocol.Op) {
 	e.scratchWord(value)
 }
 
-// scriptRun is how the script is to carry out some operations of a call.
+// scriptRun holds the options for one run of the script.
 type scriptRun struct {
 	mode EvalMode
 	// merged lets it read several leases with one command.

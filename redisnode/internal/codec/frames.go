@@ -13,12 +13,12 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// A frame is the five plain commands of an exclusive Acquire. SET goes first and the key is read
-// last: a number counts only if it was taken while the key stood.
+// A frame is the five plain commands of an exclusive Acquire. SET goes first and the key is read last,
+// because a token counts only if the counter was raised while the lease's key existed.
 //
-// Several frames are merged to save the server commands: all SETs, one ZMSCORE, one ZADD, all
-// EXISTSs, one MGET. Each frame keeps the order of its own commands. Merged frames are of different
-// shards, so they touch nothing in common, and the answers are those of one frame after the other.
+// Several frames are merged to save the server commands: all SETs, one ZMSCORE, one ZADD, all EXISTSs,
+// one MGET. Each frame keeps the order of its own commands. Merged frames belong to different shards, so
+// they share no data, and the answers are the same as if the frames ran one after another.
 
 // isFrame reports whether op travels as plain commands on our own connection.
 func isFrame(op *protocol.Op) bool {
@@ -39,7 +39,7 @@ func mergeable(ops []protocol.Op) int {
 	return len(ops)
 }
 
-// frames writes one frame, or several merged. A single one needs no right to ZMSCORE and MGET.
+// frames writes one frame, or several merged frames. A single frame does not need ZMSCORE and MGET.
 func (e *Encoder) frames(ops []protocol.Op) {
 	for i := range ops {
 		e.command("SET", 5)
@@ -148,8 +148,8 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 		f.failAll(err)
 		return
 	}
-	// The rights have changed since the hello, but may still do for single frames. So these frames
-	// are no votes, and the caller makes another round.
+	// The permissions have changed since the hello, but may still allow single frames. These frames
+	// therefore do not count as votes, and the caller tries another round.
 	f.stopsMerging = true
 	for i := range f.answers {
 		if f.isIntact(i) {
@@ -167,7 +167,7 @@ func (f *frameReader) readCounter(frame int) {
 }
 
 func (f *frameReader) readHolder(frame int) {
-	// No lease is that long. MGET would send such a value again with each attempt, and hold up all behind it.
+	// No lease is this long. MGET would return such a value with each attempt, and delay all later replies.
 	value, skipped, err := f.TextUpTo(resp.BufferSize)
 	f.stopsMerging = f.stopsMerging || skipped
 	a, id := &f.answers[frame], f.ops[frame].ID

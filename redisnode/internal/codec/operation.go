@@ -51,7 +51,7 @@ var kindLetters = [...]byte{
 // letter names op for the script.
 func letter(op *protocol.Op) byte {
 	shared := op.Mode == protocol.Shared
-	// The fast path of opRelease knows neither readers nor places.
+	// The fast path of opRelease handles neither readers nor places in the queue.
 	needsFullRelease := shared || op.Place != ""
 	switch {
 	case op.Kind == protocol.Acquire && shared:

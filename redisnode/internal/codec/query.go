@@ -27,7 +27,7 @@ func ReadQueue(l protocol.Line) Query[protocol.LineReply] {
 	return Query[protocol.LineReply]{eval, decodeQueue}
 }
 
-// decodeQueue reads the reply of waiters.lua. It leaves out members that are no place of ours.
+// decodeQueue reads the reply of waiters.lua. It skips members that are not valid queue entries.
 func decodeQueue(reply any) (protocol.LineReply, error) {
 	texts, err := resp.Strings(reply)
 	if err != nil || len(texts)%2 != 1 {

@@ -8,10 +8,10 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// Relay runs all of c in one script, for a user's connection that takes one command at a time. A
-// script cannot run INFO, so in checked mode a call with a trailer also needs [CompleteTrailer].
+// Relay runs all of c in one script, for a user's connection that takes one command at a time. The
+// script does not run INFO, so in checked mode a call with a trailer also needs [CompleteTrailer].
 func Relay(c *protocol.Call, merged bool) (Query[protocol.Reply], error) {
-	// Reading back what an Encoder writes saves a second encoding of each operation.
+	// Parsing an Encoder's output avoids a second implementation of the encoding.
 	var e Encoder
 	e.keys.use(c.Keys)
 	e.run(scriptRun{mode: EvalBySHA, merged: merged, withTrailer: c.Trailed()}, c, c.Ops)

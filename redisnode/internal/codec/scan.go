@@ -17,7 +17,7 @@ const firstCursor = "0"
 func EncodeScan(s protocol.Scan) []string {
 	args := []string{"SCAN", cmp.Or(s.Cursor, firstCursor), "MATCH", s.Keys.Glob(s.Pattern), "COUNT", strconv.Itoa(s.Count)}
 	if s.Keys.Plain {
-		args = append(args, "TYPE", "string") // another type is the application's
+		args = append(args, "TYPE", "string") // keys of other types belong to the application
 	}
 	return args
 }

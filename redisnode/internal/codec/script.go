@@ -29,7 +29,7 @@ var (
 // read it as a comment. It shares the first line, which is empty, so that line numbers stay right.
 const dragonflyFlags = "--!df flags=allow-undeclared-keys"
 
-// newScript joins the named files to one script: see assembler.
+// newScript joins the named files into one script: see assembler.
 func newScript(names ...string) *script {
 	s := &script{source: dragonflyFlags + assemble(names...).text.String()}
 	// The digest is a name and protects nothing, so FIPS 140 does not apply to it.
@@ -42,7 +42,7 @@ type EvalMode int
 
 const (
 	EvalBySHA        EvalMode = iota // EVALSHA
-	EvalAfterLoad                    // SCRIPT LOAD, and EVALSHA behind it
+	EvalAfterLoad                    // SCRIPT LOAD, followed by EVALSHA
 	EvalBySource                     // EVAL, this time
 	EvalOnlyBySource                 // EVAL, because the other commands are refused
 )

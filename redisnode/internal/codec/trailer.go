@@ -79,7 +79,7 @@ var (
 )
 
 // infoIdentity returns the commands that show whether the node has restarted, been promoted or evicted
-// keys. The first shows the evictions, and the last the life.
+// keys. The first command shows the evictions, and the last shows the replication ID.
 func infoIdentity(c *protocol.Call, split bool) [][]string {
 	switch {
 	case c.BestEffort:
@@ -101,7 +101,8 @@ func infoField(info []byte, head string) []byte {
 	return value
 }
 
-// masterReplID finds master_replid in the reply to infoReplication. A replica has no life of its own.
+// masterReplID finds master_replid in the reply to infoReplication. It returns nil for a replica, which
+// shows its master's ID.
 func masterReplID(info []byte) []byte {
 	if !bytes.Contains(info, []byte("\nrole:master\r")) {
 		return nil

@@ -10,29 +10,28 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// The codes with which a server refuses a command, or a script before its
-// first write. They are looked for anywhere in the text, because clients wrap
-// errors; the blank behind them is part of what servers send.
+// The codes with which a server refuses a command, or a script before its first write. They may appear
+// anywhere in the text, because clients wrap errors. Servers send the trailing space too.
 var (
 	deniedCodes = []string{"NOPERM ", "NOAUTH ", "WRONGPASS ", "DENIED "}
 	busyCodes   = []string{
 		"NOSCRIPT ", "LOADING ", "READONLY ", "MASTERDOWN ", "MISCONF ", "BUSY ", "NOREPLICAS ", "OOM ",
 		"CLUSTERDOWN ", "MOVED ", "ASK ", "TRYAGAIN ", "CROSSSLOT ",
 	}
-	// A member of a cluster says these to a plain URL, and never to a node that is a slot.
+	// A cluster member returns these if its URL lacks +cluster, but never to a node that is a hash slot.
 	clusterTexts = []string{"CROSSSLOT ", "SELECT is not allowed in cluster mode"}
 	// These deny a command of a script, in Redis up to 7.0 and from 7.2 on.
 	deniedTexts  = []string{"can't run this command", "can't access at least one of the keys", "ACL failure in script"}
 	unknownTexts = []string{"unknown command", "unsupported command"}
-	// These pass by themselves, like busyCodes: a script in a cluster whose slot is moving or down, a
-	// server that is full, and Envoy without its server.
+	// These errors are temporary, like busyCodes. They come from a script whose slot is moving or down, from
+	// a server that is full, and from Envoy when its server is down.
 	temporaryTexts = []string{
 		"non local key", "cluster is down", "slot is not served", "slot not served", "being migrated", "being trimmed",
 		"max number of clients", "ERR Out of memory", "upstream failure", "no upstream host",
 	}
 )
 
-// IsDenied reports whether a server's text means that the user lacks a right.
+// IsDenied reports whether the user is not logged in or lacks a permission.
 func IsDenied(text string) bool {
 	return ContainsAny(text, deniedCodes) || ContainsAny(text, deniedTexts)
 }
@@ -40,8 +39,7 @@ func IsDenied(text string) bool {
 // IsUnknownCommand reports whether the server does not have the command.
 func IsUnknownCommand(err error) bool { return ContainsAny(err.Error(), unknownTexts) }
 
-// IsForbidden reports whether the server does not let this user, or anybody,
-// use a command.
+// IsForbidden reports whether a command is denied to this user, or is not available at all.
 func IsForbidden(err error) bool {
 	return strings.Contains(err.Error(), "NOPERM ") || IsUnknownCommand(err)
 }
@@ -54,7 +52,7 @@ func IsTemporary(text string) bool {
 	return IsBusy(text) || ContainsAny(text, temporaryTexts)
 }
 
-// IsPermanent reports whether the server has answered a command with an error that is not known to pass.
+// IsPermanent reports whether err is an error reply that is not known to be temporary.
 func IsPermanent(err error) bool {
 	refusal, refused := err.(resp.Error)
 	return refused && !IsTemporary(string(refusal))
@@ -76,8 +74,8 @@ func MayHaveRun(err error) bool {
 	return !IsDenied(err.Error()) && !IsUnknownCommand(err) && !IsBusy(err.Error())
 }
 
-// ConcernsServer reports whether the refusal of a plain command fails its whole call. A lack of
-// memory or of one right does not: the operations beside it may have worked.
+// ConcernsServer reports whether the refusal of a plain command fails its whole call. A lack of memory
+// or of one permission does not, because the call's other operations may have worked.
 func ConcernsServer(refusal error) bool {
 	if refusal == nil {
 		return false
@@ -89,8 +87,8 @@ func ConcernsServer(refusal error) bool {
 	return code == "NOAUTH" || slices.Contains(busyCodes, code+" ")
 }
 
-// Shorten shortens the refusals in which a server goes on for hundreds of characters: in protected
-// mode with ways to open it to everybody, and after a failed snapshot with what that means.
+// Shorten cuts two very long errors down to their first sentence: the one about protected mode, which
+// goes on to explain how to turn the protection off, and the one about a failed snapshot.
 func Shorten(text string) string {
 	for _, rest := range []string{" In this mode connections are only accepted", " Commands that may modify the data set are disabled"} {
 		text, _, _ = strings.Cut(text, rest)

@@ -12,7 +12,7 @@ const defaultSlots = "1000,8500,15500"
 
 var errSlots = errors.New("the parameter slots needs three different numbers from 0 to 16383, such as slots=" + defaultSlots)
 
-// cluster is the URL of a Redis Cluster.
+// cluster interprets u as the URL of a Redis Cluster.
 func (u urlParts) cluster() (URL, error) {
 	hosts, err := u.hosts()
 	if err != nil {
@@ -42,7 +42,7 @@ func (u urlParts) cluster() (URL, error) {
 	return parsed, nil
 }
 
-// parseSlots sorts the slots: their order in the URL must not make other nodes of them.
+// parseSlots sorts the slots, so that their order in the URL does not matter.
 func parseSlots(list string) ([]int, error) {
 	var slots []int
 	for text := range strings.SplitSeq(list, ",") {

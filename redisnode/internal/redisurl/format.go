@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// Scheme is how a URL of a kind begins, for messages.
+// Scheme returns how a URL of the given kind begins, such as "rediss+cluster://".
 func Scheme(kind Kind, secure bool) string {
 	scheme := "redis"
 	if secure {
@@ -21,7 +21,8 @@ func Scheme(kind Kind, secure bool) string {
 	return scheme + "://"
 }
 
-// Redacted returns a URL like that of parsed, for people. It has a word in the place of a password.
+// Redacted returns a URL to suggest in a message. It has u's user and use of TLS, a placeholder for the
+// password, and rest as its address.
 func (u URL) Redacted(kind Kind, rest string) string {
 	if u.Password != "" {
 		rest = u.User + ":PASSWORD@" + rest
@@ -29,7 +30,8 @@ func (u URL) Redacted(kind Kind, rest string) string {
 	return Scheme(kind, u.TLS != nil) + rest
 }
 
-// RedactedSentinel is paste for a master behind the sentinels at hosts. t has the login of one of them.
+// RedactedSentinel is like Redacted, for a master behind the sentinels at hosts. u must have the
+// credentials of a sentinel.
 func (u URL) RedactedSentinel(hosts []string, master string) string {
 	rest := strings.Join(hosts, ",") + "/" + master
 	if u.DB != 0 {

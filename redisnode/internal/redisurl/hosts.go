@@ -19,7 +19,7 @@ const (
 
 // hosts returns the addresses before the path, and then those of the parameter addr.
 func (u urlParts) hosts() ([]string, error) {
-	port := defaultPort // go-redis has it for sentinels too
+	port := defaultPort // go-redis uses this default for sentinels too
 	if u.kind == Sentinel {
 		port = defaultSentinelPort
 	}
@@ -37,7 +37,7 @@ func (u urlParts) hosts() ([]string, error) {
 	return hosts, nil
 }
 
-// hostPort returns the one way to write an address. It has the given port if s names none.
+// hostPort returns the canonical form of an address, with the given port if s has none.
 func hostPort(s, port string) (string, error) {
 	if strings.Contains(s, ",") {
 		return "", errors.New("several hosts need redis+sentinel:// or redis+cluster://; independent servers need a URL each")

@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// These match a piece of a list of URLs that was written in another way than with commas.
+// These match a list of URLs that uses semicolons, quotes or brackets instead of plain commas.
 var (
 	secondURL  = regexp.MustCompile(`(?i);(` + schemePattern() + `)://`)
 	secondHost = regexp.MustCompile(`^[^?]*;[^@]*$|;[\w.-]+:\d+$`)
 	enclosed   = regexp.MustCompile(`^\[?["'“‘]|^\[[\w+-]+://`)
 )
 
-// schemePattern is a regular expression that matches any of urlSchemes. It also takes Lettuce's
-// "-sentinel" for every "+sentinel": an unknown scheme of that form is no part of a password either.
+// schemePattern returns a regular expression that matches any of urlSchemes. It also accepts Lettuce's
+// "-sentinel" for every "+sentinel", because such a scheme is unlikely to be part of a password.
 func schemePattern() string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(urlSchemes)) {
@@ -28,7 +28,7 @@ func schemePattern() string {
 
 var errSemicolon = errors.New("it contains a semicolon: separate URLs with commas")
 
-// explainList returns why raw is no URL: a mistake in the list that it was cut from, or else err.
+// explainList returns a better error than err if raw seems to come from a badly written list of URLs.
 func explainList(raw string, err error) error {
 	switch {
 	case enclosed.MatchString(raw):
@@ -50,6 +50,6 @@ func mayBeCutAtComma(raw string) bool {
 	rest, _, _ = strings.Cut(rest, "?")
 	authority, _, _ := strings.Cut(rest, "/")
 	_, err := hostPort(authority, defaultPort)
-	// The colon is not that of a port. With a comma, it was not cut at one.
+	// A colon without a valid port may start a password. Text that still has a comma was not cut at one.
 	return err != nil && strings.Contains(authority, ":") && !strings.Contains(authority, ",")
 }

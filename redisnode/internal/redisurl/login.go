@@ -50,14 +50,15 @@ func parseLogin(s string) (login, error) {
 
 const hostPattern = `(?:[\w.-]+|\[[[:xdigit:]:.]+\])(?::\d+)?`
 
-// secondLogin matches a host between two logins. It would pass for a part of the password.
+// secondLogin matches a host between two logins, which would be mistaken for part of the password.
 var secondLogin = regexp.MustCompile(`@` + hostPattern + `,.*@`)
 
 // addressAndQuery matches hosts or a path that a query follows. Its group is that query.
 var addressAndQuery = regexp.MustCompile(`(?:^|@)(?:` + hostPattern + `(?:,` + hostPattern + `)*(?:/[^?]*)?|/[^?]*)\?(.*)`)
 
-// endsInQuery reports whether what stands before the last @ reads as a URL with parameters. The
-// password of host:6379?password=a@b would else be sent to b. A db does not count: it has no @.
+// endsInQuery reports whether the text before the last @ looks like a URL with parameters. Without this
+// check, the password in host:6379?password=a@b would be sent to b. The parameter db does not count,
+// because its value cannot contain an @.
 func endsInQuery(credentials string) bool {
 	match := addressAndQuery.FindStringSubmatch(credentials)
 	return match != nil && slices.ContainsFunc(splitQuery(match[1]), func(p urlParameter) bool {
@@ -65,7 +66,7 @@ func endsInQuery(credentials string) bool {
 	})
 }
 
-// with adds to l what two parameters say.
+// with completes l from the two named query parameters.
 func (l login) with(q urlQuery, userName, passwordName string) (login, error) {
 	user, err := q.merge(userName, l.user)
 	if err != nil {
@@ -83,8 +84,7 @@ func (l login) with(q urlQuery, userName, passwordName string) (login, error) {
 	return login{user: user, password: password}, nil
 }
 
-// unescape decodes s if it is validly encoded; else its percent signs are
-// meant as they stand.
+// unescape decodes s if it is validly encoded, and otherwise takes its percent signs literally.
 func unescape(s string, decode func(string) (string, error)) string {
 	decoded, err := decode(s)
 	if err != nil {

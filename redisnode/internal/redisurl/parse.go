@@ -15,7 +15,7 @@ import (
 type urlScheme struct {
 	kind   Kind
 	secure bool
-	// fragment is true if a # is followed by the master's name, as Lettuce has it.
+	// fragment is true if the master's name follows a #, as in Lettuce's URLs.
 	fragment bool
 }
 
@@ -37,10 +37,10 @@ var urlSchemes = map[string]urlScheme{
 	"valkeys+cluster":  {kind: Cluster, secure: true},
 }
 
-// urlParts is a URL that is cut up, but not yet understood.
+// urlParts is a URL that has been split, but not yet validated.
 type urlParts struct {
 	urlScheme
-	login    login  // what stands before the @
+	login    login  // the part before the @
 	location string // the hosts, or the path of a socket
 	path     string // what follows the hosts and their slash
 	query    urlQuery
@@ -60,15 +60,16 @@ func cutScheme(raw string) (scheme, rest string) {
 	return strings.ToLower(scheme), rest
 }
 
-// Parse takes apart what Open documents. net/url would refuse the raw
-// passwords that people have, and quote them in its errors.
+// Parse parses a URL in one of the forms that redisnode.Open documents. config is the user's TLS
+// configuration, or nil. Parse avoids net/url, which would reject common unescaped passwords and quote
+// them in its errors.
 func Parse(raw string, config *tls.Config) (URL, error) {
 	if raw == "" {
 		return URL{}, errors.New("redisnode: bad node URL: it is empty")
 	}
 	if strings.ContainsAny(raw, " \t\r\n") {
-		// Two URLs that were meant as a list would otherwise pass for one with
-		// an odd password, and the password be sent to the wrong server.
+		// A list of two URLs would otherwise be parsed as one URL with an odd password, which would then be sent
+		// to the wrong server.
 		return URL{}, errors.New("redisnode: bad node URL: it contains white space (separate URLs with commas; " +
 			"in a password, write a space as %20)")
 	}
@@ -91,7 +92,7 @@ func parse(raw string, config *tls.Config) (URL, error) {
 	if err != nil {
 		return URL{}, err
 	}
-	// The parameters come last: in half of a URL they may be part of a password.
+	// Check the parameters last, because in a URL that was cut at a comma they may be part of a password.
 	err = u.checkParameters(config)
 	switch {
 	case err != nil:
@@ -156,8 +157,8 @@ func (u urlParts) interpret() (URL, error) {
 	return u.server()
 }
 
-// effectiveKind is the kind of the scheme, unless parameters say another. go-redis has no schemes
-// for Sentinel and Cluster: only their URLs have master_name or addr.
+// effectiveKind returns the kind of the scheme, unless a parameter overrides it. go-redis has no schemes
+// for Sentinel and Cluster, and marks their URLs with master_name or addr instead.
 func (u urlParts) effectiveKind() Kind {
 	switch {
 	case u.kind != Server:
@@ -186,7 +187,7 @@ func (u urlParts) socket() (URL, error) {
 	return u.at("unix", path)
 }
 
-// at is the URL of a server at one address.
+// at interprets u as the URL of a server at one address.
 func (u urlParts) at(network, address string) (URL, error) {
 	parsed, err := u.session(u.login, u.path)
 	if err != nil {
@@ -198,7 +199,7 @@ func (u urlParts) at(network, address string) (URL, error) {
 	return parsed, nil
 }
 
-// session is a URL with the credentials and the database, which the query may give too.
+// session returns a URL with only the credentials and the database, which may also come from the query.
 func (u urlParts) session(l login, db string) (URL, error) {
 	l, err := l.with(u.query, "username", "password")
 	if err != nil {

@@ -20,8 +20,8 @@ type urlParameter struct {
 
 type urlQuery []urlParameter
 
-// ownParameters are those that say where and as whom to connect, each with the kinds of URL
-// that it is for. Nil means all.
+// ownParameters give the addresses and credentials. Each lists the kinds of URL that accept it, where
+// nil means all kinds.
 var ownParameters = map[string][]Kind{
 	"db":                nil,
 	"username":          nil,
@@ -111,7 +111,7 @@ func (p urlParameter) secret() bool { return strings.HasSuffix(p.name, "password
 
 var parameterNameForm = regexp.MustCompile(`^[A-Za-z][\w.-]{0,39}$`)
 
-// checkParameters refuses what would otherwise be ignored, and should not be.
+// checkParameters rejects the parameters that are unknown or cannot safely be ignored.
 func (u urlParts) checkParameters(config *tls.Config) error {
 	afterPassword := false
 	for _, p := range u.query {
@@ -119,7 +119,7 @@ func (u urlParts) checkParameters(config *tls.Config) error {
 		switch {
 		case p.known():
 			err = u.checkKnown(p, config)
-		case afterPassword: // so it may be a piece of that
+		case afterPassword: // do not quote it, because it may be part of the password
 			err = errors.New("an unknown parameter follows a password (in a password, write & as %26)")
 		case parameterNameForm.MatchString(p.written):
 			err = fmt.Errorf("the parameter %s is unknown: leave it out of the URL for locks", p.written)

@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// securityRule says what becomes of a parameter that concerns security. It asks for what is done
-// anyway, or it turns verification off, or it is refused.
+// securityRule says how to handle a parameter that concerns security. A value either matches the default
+// behaviour, turns verification off, or is rejected.
 type securityRule struct {
-	// withTLS and withoutTLS are the values, in lower case, that ask for what is done.
+	// withTLS and withoutTLS are the values, in lower case, that match the default behaviour.
 	withTLS, withoutTLS []string
 	// verifies is true if these values ask for the server's certificate to be checked.
 	verifies bool
@@ -109,6 +109,7 @@ func (u urlParts) tlsConfig(config *tls.Config) *tls.Config {
 	return config
 }
 
+// VerifiesNothing reports whether config accepts any certificate.
 func VerifiesNothing(config *tls.Config) bool {
 	return config != nil && config.InsecureSkipVerify && !hasOwnVerification(config)
 }

@@ -14,7 +14,7 @@ var (
 	databaseForm   = regexp.MustCompile(`^\d+$`)
 )
 
-// sentinel is the URL of a master that sentinels name.
+// sentinel interprets u as the URL of a master behind Sentinel.
 func (u urlParts) sentinel() (URL, error) {
 	hosts, err := u.sentinelHosts()
 	if err != nil {
@@ -26,7 +26,7 @@ func (u urlParts) sentinel() (URL, error) {
 	}
 	var ofMaster, ofSentinels login
 	if u.kind == Server {
-		// In the form of go-redis, what stands before the @ is for the sentinels.
+		// In go-redis's form, the credentials before the @ are for the sentinels.
 		ofSentinels = u.login
 	} else {
 		ofMaster = u.login

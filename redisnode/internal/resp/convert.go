@@ -2,7 +2,7 @@ package resp
 
 import "fmt"
 
-// Strings reads strings, however many.
+// Strings converts an array of any number of strings.
 func Strings(reply any) ([]string, error) {
 	list, _ := reply.([]any)
 	return StringsN(reply, len(list))
@@ -24,8 +24,8 @@ func StringsN(reply any, n int) ([]string, error) {
 	return texts, nil
 }
 
-// Pairs reads a reply of names and values, which clients hand on in one of two
-// ways. It is nil for any other reply.
+// Pairs converts a reply of names and values, which a client may return as a map or as a flat array. It
+// returns nil for any other reply.
 func Pairs(reply any) map[string]string {
 	fields := make(map[string]string)
 	switch reply := reply.(type) {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Error is an error that the server replied with, as it stands.
+// Error is an error reply from the server, verbatim.
 type Error string
 
 func (e Error) Error() string { return string(e) }
@@ -23,7 +23,7 @@ func (e Error) WrongServer() bool {
 // ErrNotRedis means that the peer has sent something other than RESP.
 var ErrNotRedis = errors.New("redisnode: no Redis server answers there")
 
-// notRedisError is the error for an answer that is none of a Redis server.
+// notRedisError returns an [ErrNotRedis] that quotes the start of the line.
 func notRedisError(kind byte, text []byte) error {
 	const shown = 40
 	said := append([]byte{kind}, text...)

@@ -13,20 +13,20 @@ const (
 	// maxReply bounds what one reply may take in memory. The largest are pages of
 	// names and INFO, some hundred kilobytes.
 	maxReply = 64 << 20
-	// maxDepth bounds arrays within arrays. The deepest reply, that of SCAN, has two levels.
+	// maxDepth bounds the nesting of arrays. Real replies have only a few levels.
 	maxDepth = 8
-	// elementCost is what an element of an array takes, however short it is.
+	// elementCost is the memory that each element of an array needs, apart from its contents.
 	elementCost = 16
 )
 
-// Read reads one reply of RESP2: nil, an int64, a string, a Error, or an
-// []any of these. An error means that the connection is of no more use.
+// Read reads one reply: nil, an int64, a string, an [Error], or a []any of these. If it returns an
+// error, the connection is unusable.
 func Read(r *bufio.Reader) (any, error) {
 	left := maxReply
 	return readValue(r, &left, 0)
 }
 
-// readValue reads one value, and takes its size in memory off left.
+// readValue reads one value, and subtracts its size in memory from left.
 func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	kind, text, err := readLine(r)
 	if err != nil {
@@ -66,8 +66,7 @@ func readValue(r *bufio.Reader, left *int, depth int) (any, error) {
 	return readArray(r, n, left, depth+1)
 }
 
-// reserve takes n bytes off left. Whatever the server announces, no more memory is used
-// than a reply may take.
+// reserve subtracts n bytes from left, so that no length that a server announces can exceed maxReply.
 func reserve(left *int, n int) error {
 	if n > *left {
 		return fmt.Errorf("redisnode: the reply is larger than %d MiB", maxReply>>20)
@@ -76,7 +75,7 @@ func reserve(left *int, n int) error {
 	return nil
 }
 
-// readBulk reads a string of n bytes. The result is good until the next read.
+// readBulk reads a string of n bytes. The result is valid until the next read.
 func readBulk(r *bufio.Reader, n int, left *int) (text []byte, err error) {
 	if err := reserve(left, n); err != nil {
 		return nil, err
@@ -115,7 +114,7 @@ func readArray(r *bufio.Reader, n int, left *int, depth int) (any, error) {
 	return values, nil
 }
 
-// readLine reads the first line of a value. The text is good until the next read.
+// readLine reads the first line of a value. The text is valid until the next read.
 func readLine(r *bufio.Reader) (kind byte, text []byte, err error) {
 	line, err := r.ReadSlice('\n')
 	switch {

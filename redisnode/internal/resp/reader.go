@@ -79,14 +79,13 @@ func (r *Reader) line() (kind byte, text []byte, err error) {
 	return kind, text, err
 }
 
-// Text reads a reply that is no array. The result is good until the next read, and is nil for
-// the reply that means nothing.
+// Text reads any reply except an array. The result is valid until the next read, and is nil for a null reply.
 func (r *Reader) Text() ([]byte, error) {
 	text, _, err := r.TextUpTo(math.MaxInt)
 	return text, err
 }
 
-// TextUpTo is text, but skips a string of more than limit bytes without taking memory for it.
+// TextUpTo is like Text, but skips a string of more than limit bytes without allocating memory for it.
 func (r *Reader) TextUpTo(limit int) (text []byte, skipped bool, err error) {
 	kind, text, err := r.line()
 	switch {

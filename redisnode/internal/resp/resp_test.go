@@ -31,7 +31,7 @@ func TestReadReply(t *testing.T) {
 	}
 }
 
-// What is no reply, or too large a one, is refused before it takes memory.
+// An invalid or oversized reply is rejected before memory is allocated for it.
 func TestReadBadReplies(t *testing.T) {
 	for text, says := range map[string]string{
 		"HTTP/1.1 400 Bad Request\r\n\r\n": "no Redis server",
@@ -74,7 +74,7 @@ func FuzzReadReply(f *testing.F) {
 	f.Add([]byte("*2\r\n$3\r\nabc\r\n:1\r\n"))
 	f.Add([]byte("*2\r\n*-1\r\n-ERR x\r\n"))
 	f.Fuzz(func(t *testing.T, text []byte) {
-		_, _ = Read(bufio.NewReader(bytes.NewReader(text))) // returns, whatever came
+		_, _ = Read(bufio.NewReader(bytes.NewReader(text))) // must not hang or panic
 	})
 }
 

@@ -2,7 +2,7 @@ package resp
 
 import "strconv"
 
-// AppendCommand appends a command in the form that servers read (RESP).
+// AppendCommand appends a command and its arguments.
 func AppendCommand(b []byte, args []string) []byte {
 	b = AppendArray(b, len(args))
 	for _, arg := range args {

@@ -15,7 +15,7 @@
 -- paths come first, and return before the functions are made.
 --
 -- KEYS   the guard, then "<namespace>:{<name>}" for each operation. The script derives all other
---        keys from these, because sending them would double each call. A server checks rights at
+--        keys from these, because sending them would double each call. A server checks permissions at
 --        each command. In a cluster the namespace ends with a hash tag, so all keys are in one slot.
 -- ARGV   see the ARG_ constants below
 -- REPLY  a string for each operation, then for a trailer TIME in microseconds and the guard:
@@ -75,7 +75,7 @@ local function extendKey(key, ttl)
   return extended ~= 1 and extended
 end
 
--- The fast path answers the extensions that lead the call, and the releases right behind them.
+-- The fast path answers the extensions that lead the call, and the releases directly after them.
 -- It stops at the first one that does not find its exclusive lease.
 
 local FAST_ARGS = 2 -- how many arguments each of these operations has
@@ -107,7 +107,7 @@ if lastExtend > 0 then
   end
 end
 
--- Releases are fast only if nobody waits for any of their names.
+-- Releases are fast only if no client waits for any of their names.
 if lastFast > lastExtend then
   local queueKeys = {}
   for i = lastExtend + 1, lastFast do

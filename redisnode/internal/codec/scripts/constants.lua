@@ -56,20 +56,20 @@ local FLAG_ADDED = 8
 
 -- The two usual forms of " <flags> <counter> <ahead>" in an answer.
 local NUMBERS_NONE = ' 0 0 0'
-local NUMBERS_WOKE = ' 1 0 0' -- FLAG_QUEUED: a release has woken somebody
+local NUMBERS_WOKE = ' 1 0 0' -- FLAG_QUEUED: a release has woken a waiter
 
 -- The modes in a place, which is "<waiter> <client> <mode>[ <owner>]".
 local MODE_EXCLUSIVE = 'x'
 local MODE_SHARED = 's'
 
--- The holders that are no single lease.
+-- The holders that are not a single lease.
 local HOLDER_READERS = '~readers'
 local HOLDER_READERS_V1 = '~shared' -- the same in protocol 1
 local HOLDER_KEPT = '~kept'
 
 local BROKEN_PREFIX = '~broken ' -- goes before the value of a broken lease
 local ID_LENGTH = 32
-local ANY_LIFE = '*' -- the life that a client with best effort expects
+local ANY_LIFE = '*' -- the incarnation that a best-effort client expects
 
 local MAX_EXACT = 9007199254740992 -- 2^53: no number of the protocol reaches it
 local MAX_DIGITS = 16              -- the length of MAX_EXACT
@@ -80,6 +80,6 @@ local QUEUE_TTL = 3000             -- ms
 -- The key of the guard is "<namespace>:node". string.sub up to here leaves "<namespace>:".
 local END_OF_NAMESPACE = -5
 
--- The replies of PTTL that are no time.
+-- The replies of PTTL that are not durations.
 local PTTL_NO_KEY = -2
 local PTTL_NO_EXPIRY = -1

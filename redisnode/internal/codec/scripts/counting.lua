@@ -14,7 +14,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
   -- a whole answer and no flags.
 
   -- Does the same as the plain commands of a frame. It needs no readLease. It does not rely on NX:
-  -- see features.ignoresNX.
+  -- see ignoresNX in redisnode/features.go.
   local function acquire(expires, value)
     local stored = call('EXISTS', leaseKey) == 0 and call('SET', leaseKey, value, 'NX', 'PXAT', expires)
     local flags = call('EXISTS', keyPrefix .. 'queue') * FLAG_QUEUED

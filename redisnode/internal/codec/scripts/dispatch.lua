@@ -3,13 +3,13 @@
 
 -- These operations need the guard that the caller expects.
 local GUARDED_OPS = OP_EXTEND .. OP_ENTER .. OP_RAISE .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_KEEP .. OP_RECLAIM .. OP_RECLAIM_SHARED
--- These would let a broken lease go on.
+-- These would let a broken lease continue.
 local BARRABLE_OPS = OP_EXTEND .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_RECLAIM .. OP_RECLAIM_SHARED
 -- All operations that these two do not list have five arguments.
 local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED
 local OPS_WITH_THREE_ARGS = OP_RELEASE_AND_LEAVE .. OP_ENTER .. OP_RAISE
 
--- Returns the life and the configuration that a guard names, in quarantine or not. Returns nil if
+-- Returns the incarnation and the configuration that a guard names, in quarantine or not. Returns nil if
 -- it has no configuration.
 local function lifeAndConf(guard)
   local life, conf = match(guard, '^quarantine:([^:|]+):[^:|]+:%d+(|.*)')
@@ -24,7 +24,7 @@ end
 
 -- These are nil until the first guarded operation has read the guard.
 local nodeVotes   -- the node shows the expected guard, and that has no quarantine
-local nodeExtends -- the node shows the expected life and configuration
+local nodeExtends -- the node shows the expected incarnation and configuration
 
 -- Reports whether the node's guard allows op: see protocol.Guard.Serves.
 local function guardServes(op)

@@ -1,7 +1,7 @@
 -- The fast path for a lone release that wakes one writer, because the whole queue waits for it.
--- It changes nothing unless that writer has heard. KEYS, ARGV and reply are those of call.lua.
+-- It changes nothing unless that writer gets the wake. KEYS, ARGV and reply are those of call.lua.
 
--- The files behind this one use these, too.
+-- The files after this one use these, too.
 local match = string.match
 local format = string.format
 local namespace = sub(KEYS[KEY_GUARD], 1, END_OF_NAMESPACE) -- with its colon

@@ -26,7 +26,7 @@ local function digits(n)
   return format('%.0f', n)
 end
 
--- Runs a command. The result is nil if the key has another type, and false for the reply "nothing".
+-- Runs a command. The result is nil if the key has another type, and false for a null reply.
 local function typedCall(...)
   local result = tryCall(...)
   if type(result) ~= 'table' or not result.err then
@@ -239,7 +239,7 @@ local function describeHolder(orKept, withoutCut)
   return leaseState, ''
 end
 
--- Returns the counter of the shard in digits, or nil if it is no number of ours.
+-- Returns the counter of the shard in digits, or nil if it is not a valid counter.
 local function readCounter()
   local score = typedCall('ZSCORE', namespace .. 'counters', shard)
   if score == nil then

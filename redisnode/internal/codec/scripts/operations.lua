@@ -21,7 +21,7 @@ local function extendUntil(id, expires)
 end
 
 -- The part of a release that concerns the queue. place may be empty. clearedFrom is as for wake,
--- or nil if the release has not freed the name. Reports whether somebody was woken.
+-- or nil if the release has not freed the name. Reports whether a waiter was woken.
 local function leaveAndWake(place, clearedFrom)
   local ticket
   if place ~= '' and clearedFrom == CLEARED_FOR_ALL then

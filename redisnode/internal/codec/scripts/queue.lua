@@ -9,7 +9,7 @@ local lastPinged      -- the client that firstListening has last found
 local droppedPlace    -- whether the current operation has dropped the place of a dead client
 
 -- Returns the client of a place, whether the place is a writer's, and whether the client lives.
--- Returns nil for a member that is no place.
+-- Returns nil for a member that is not a valid place.
 local function readPlace(place)
   local client, mode = match(place, '^[^ ]+ ([^ ]+) ([^ ]+)')
   if mode ~= MODE_EXCLUSIVE and mode ~= MODE_SHARED then
@@ -76,7 +76,7 @@ local function firstListening(set)
   end
 end
 
--- Reports whether a writer stands before a place, or anywhere if the place is not in the queue.
+-- Reports whether a writer is queued before a place, or anywhere if the place is not in the queue.
 local function hasWriterAhead(place)
   local writer = firstListening('writers')
   if not writer then
@@ -176,7 +176,7 @@ local function enter(place, ticket)
   end
   call('PEXPIRE', keyPrefix .. 'writers', QUEUE_TTL)
 
-  -- Drop the dead that are in the way, and wake the first.
+  -- Drop dead clients from the front of the queue, and wake the first waiter.
   local first, _, writerLeads = firstLiving('queue', '0')
   if not isWriter or not writerLeads then
     firstListening('writers') -- a dead writer holds up the readers behind it

@@ -3,10 +3,10 @@
 -- KEYS   the strings of guard.State, then see the KEY_ constants below
 -- ARGV   see the ARG_ constants below
 -- REPLY  strings: the strings of guard.State, the fields of the quarantine, TIME in µs, the highest
---        counter (empty: the key has another type), that of protocol 1 (empty: no key), 1 if that
+--        counter (empty: the key has another type), the same for protocol 1 (empty: no key), 1 if that
 --        rests on a clock, 1 if the user may run MGET and ZMSCORE, and the error of each command that
---        was tried. If a read fails, the reply has only the errors of the commands, and behind them
---        that of the read.
+--        was tried. If a read fails, the reply has only the errors of the commands, followed by
+--        the error of the read.
 
 local KEY_GUARD = 1
 local KEY_DURABLE = 2

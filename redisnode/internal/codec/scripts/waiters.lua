@@ -6,8 +6,8 @@
 
 local KEY_QUEUE = 1
 local KEY_CLIENTS = 2
-local ARG_COUNT = 1    -- how many of the first to look at
-local ARG_MAX_LIFE = 2 -- how many ms the entry of a living client may lie ahead
+local ARG_COUNT = 1     -- how many of the first to look at
+local ARG_MAX_AHEAD = 2 -- how many ms the entry of a living client may lie ahead
 
 local waiting = redis.call('ZCARD', KEYS[KEY_QUEUE])
 local time = redis.call('TIME')
@@ -24,7 +24,7 @@ for i = 1, #queue, 2 do
   local client = string.match(place .. ' ', '^[^ ]+ ([^ ]+) [' .. MODE_EXCLUSIVE .. MODE_SHARED .. '] ')
   local livesUntil = client and redis.call('ZSCORE', KEYS[KEY_CLIENTS], client)
   local lifeLeft = (livesUntil or -1) - now
-  if lifeLeft >= 0 and lifeLeft <= tonumber(ARGV[ARG_MAX_LIFE]) then
+  if lifeLeft >= 0 and lifeLeft <= tonumber(ARGV[ARG_MAX_AHEAD]) then
     reply[#reply + 1] = place
     reply[#reply + 1] = string.format('%.0f', ticket + 0)
   else
