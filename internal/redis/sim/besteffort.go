@@ -9,8 +9,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// BestEffortConfig makes the configuration of a run in which some clients, or all, lock with best
-// effort. Only in the wild ones do nodes forget.
+// BestEffortConfig generates the configuration of a run in which some or all clients lock with best
+// effort. Nodes lose data only in the runs that are BeyondAssumptions.
 func BestEffortConfig(seed uint64) Config {
 	c := GenerateConfig(seed)
 	rnd := stream(seed, streamVariant)
@@ -24,7 +24,7 @@ func (c Config) bestEffort(client int) bool {
 	return c.BestEffort > 0 && client >= c.Clients-c.BestEffort
 }
 
-// maxTTL is the one that a client is configured with. With best effort it need not match the nodes'.
+// maxTTL returns the MaxTTL that a client is configured with. With best effort it may differ from the nodes' MaxTTL.
 func (c Config) maxTTL(client int) time.Duration {
 	if c.bestEffort(client) {
 		return c.MinTTL
@@ -32,7 +32,7 @@ func (c Config) maxTTL(client int) time.Duration {
 	return c.MaxTTL
 }
 
-// longestTTL is the longest that any client asks for.
+// longestTTL returns the longest TTL that any client requests.
 func (c Config) longestTTL() time.Duration {
 	if c.BestEffort > 0 && !c.Reclaims {
 		return 2 * c.MaxTTL
@@ -40,14 +40,15 @@ func (c Config) longestTTL() time.Duration {
 	return c.MaxTTL
 }
 
-// setFloor gives the node the floor that an earlier quarantine has left.
+// setFloor stores Config.Floor in the node's guard, as if an earlier quarantine had left it there.
 func (s *server) setFloor(guardText string) {
 	g, _ := protocol.ParseGuard(guardText)
 	g.Floor = s.cfg.Floor
 	s.model.Set(keyspace.Guard(), nodemodel.Value{Text: g.String()})
 }
 
-// checkDeclaredLimits demands that a winner has heeded what the nodes were declared with, if they still know it.
+// checkDeclaredLimits checks that a new lease respects the MaxTTL and the token floor stored on the nodes.
+// It does not apply to runs with data loss, where the nodes may no longer know them.
 func (k *caller) checkDeclaredLimits() {
 	switch ttl := k.attempt.Request().TTL; {
 	case k.script.losesData():
@@ -58,7 +59,7 @@ func (k *caller) checkDeclaredLimits() {
 	}
 }
 
-// protectedState is what a client with best effort has to leave alone on a node.
+// protectedState is the part of a node's data that a best-effort client must leave alone.
 type protectedState struct {
 	records guard.State
 	leases  []nodemodel.Value // by name
@@ -74,11 +75,11 @@ func (s *server) protectedState() protectedState {
 	return p
 }
 
-// checkPreserved demands that a step with best effort has changed no record, and cut no lease. The
-// key of readers ends sooner when one of them leaves.
+// checkPreserved checks that a step of a best-effort client has neither changed the node's records nor
+// shortened a lease. Shared leases are exempt, because their key expires sooner when a reader leaves.
 func (s *server) checkPreserved(before protectedState) {
 	if s.needsQuarantine {
-		s.counts.add("best effort: served by a node that forgot")
+		s.counts.add("best effort: served by a node that lost data")
 	}
 	after := s.protectedState()
 	if after.records != before.records {
@@ -87,7 +88,7 @@ func (s *server) checkPreserved(before protectedState) {
 	for i, was := range before.leases {
 		is, shared := after.leases[i], strings.HasSuffix(was.Text, protocol.SharedHolder)
 		if is.Text == was.Text && !shared && is.Expires < was.Expires {
-			s.violation("best effort: n%d has cut %s by %d ms", s.index, lockNames[i], was.Expires-is.Expires)
+			s.violation("best effort: n%d has shortened %s by %d ms", s.index, lockNames[i], was.Expires-is.Expires)
 		}
 	}
 }

@@ -8,14 +8,14 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// caller is one client.Attempt of a worker, and what the checks know of it.
+// caller is one client.Attempt of a worker, together with the state that the checks keep about it.
 type caller struct {
 	*worker
 	attempt *client.Attempt
-	lock    int // which of lockNames
+	lock    int // an index into lockNames
 	// hold is nil until the lease is won.
 	hold *Hold
-	// finished tells that the worker has moved to its next step.
+	// finished is set once the worker has moved on from this attempt.
 	finished bool
 	ledger
 	waitState
@@ -30,13 +30,13 @@ func (w *worker) startCaller(lock int, r client.Request, limit monotime.Instant)
 	k.turns = map[int]bool{}
 	k.beginWait()
 	w.callers = append(w.callers, k)
-	w.tracef("%s wants %+v", shortID(r.ID), r)
+	w.tracef("%s requests %+v", shortID(r.ID), r)
 	k.begin()
 	k.after(limit.Sub(k.now), pick(k.rnd, k.cancel, k.endWait))
 	return k
 }
 
-// callerOf returns the caller that an id or a place belongs to, or nil.
+// callerOf returns the caller that owns a lease id or a place in the queue, or nil.
 func (sim *simulation) callerOf(id string) *caller {
 	return sim.byWaiter[id[:min(len(id), protocol.WaiterDigits)]]
 }
@@ -47,7 +47,8 @@ func (k *caller) shared() bool { return k.attempt.Request().Mode == protocol.Sha
 
 func (k *caller) resumes() bool { return k.attempt.Request().HandleID != "" }
 
-// endWait is what the bound on a wait does. Unlike a context, it has to give a reason.
+// endWait simulates the end of the caller's wait limit. Unlike with a cancelled context, the caller must
+// be told why it did not get the lock.
 func (k *caller) endWait() {
 	switch overtime := k.attempt.Overtime(k.now.Sub(k.began)); {
 	case k.hold != nil, k.finished, k.resumes():
@@ -70,7 +71,8 @@ func (k *caller) cancel() {
 	}
 }
 
-// finish lets the worker continue. tidy tells that the caller is to leave nothing on the nodes.
+// finish ends the attempt and lets the worker continue. With expectCleanup, it checks a little later that
+// the caller has released everything that it wrote to the nodes.
 func (k *caller) finish(expectCleanup bool) {
 	k.finished = true
 	k.callers = slices.DeleteFunc(k.callers, func(other *caller) bool { return other == k })
@@ -82,7 +84,8 @@ func (k *caller) finish(expectCleanup bool) {
 	k.after(0, k.next)
 }
 
-// handleEffect takes in an effect. It runs within the machine, so it puts off what it has to ask.
+// handleEffect reacts to an effect. It is called from inside the machine, so it must schedule any event
+// for the machine instead of sending it directly.
 func (k *caller) handleEffect(e client.EffectKind) {
 	what := effectNames[e]
 	if e == client.EffectLost || e == client.EffectReleased {
@@ -106,7 +109,7 @@ func (k *caller) handleEffect(e client.EffectKind) {
 	case client.EffectLost:
 		k.checkLoss()
 		k.endHold()
-		if k.chance(0.5) { // for the others' sake
+		if k.chance(0.5) { // release anyway, so that other clients need not wait
 			k.after(0, func() { k.sendEvent(client.EventRelease) })
 		}
 		k.finish(false)
@@ -141,7 +144,8 @@ func (k *caller) handleWin() {
 	}
 }
 
-// holds reports whether the caller counts itself as the holder, or would but for the time.
+// holds reports whether the caller has won a lease and has neither given it up nor been told of its loss.
+// It ignores the lease's deadline.
 func (k *caller) holds() bool { return k.hold != nil && k.hold.End == 0 }
 
 func (k *caller) endHold() {

@@ -8,21 +8,21 @@ import (
 	"example.com/redlock/internal/monotime"
 )
 
-// Hold is what a client believes of one lease: that it held Name from Start,
-// when Acquire returned, to the first of End, when it gave the lease up or was
-// told that it is lost, and Deadline, the end of its validity.
+// Hold is the interval during which a client believed that it held the lock Name. It begins at Start, when
+// Acquire returned, and lasts until End or Deadline, whichever comes first. End is when the client gave
+// the lease up or was told of its loss, and Deadline is when the lease's validity ended.
 type Hold struct {
 	Name, Client int
 	Shared       bool
 	Token        uint64
-	ByClock      bool             // the order of the token rests on a node's clock
+	ByClock      bool             // the token's order depends on a node's clock
 	Called       monotime.Instant // when the attempt began
 	Start        monotime.Instant
-	End          monotime.Instant // zero: never
+	End          monotime.Instant // zero if the client never ended the hold
 	Deadline     monotime.Instant
 }
 
-// Until is the end of the interval, which does not belong to it.
+// Until returns the exclusive end of the interval.
 func (h *Hold) Until() monotime.Instant {
 	if h.End == 0 {
 		return h.Deadline
@@ -38,14 +38,14 @@ func (h *Hold) String() string {
 	return fmt.Sprintf("c%d %s %d in [%d, %d) ns", h.Client, kind, h.Token, h.Start, h.Until())
 }
 
-// CheckIntervals reports holds of one name that overlap, unless both are shared.
+// CheckIntervals reports holds of one lock that overlap, unless both are shared.
 func CheckIntervals(history []*Hold) error {
 	byStart := slices.Clone(history)
 	slices.SortStableFunc(byStart, func(a, b *Hold) int { return cmp.Compare(a.Start, b.Start) })
-	last := map[int]*[2]*Hold{} // by name: the one that ends last, exclusive and shared
+	last := map[int]*[2]*Hold{} // by name: the exclusive hold and the shared hold that end last
 	for _, h := range byStart {
 		if h.Until() <= h.Start {
-			continue // over before its holder could act on it
+			continue // it ended before its holder could act on it
 		}
 		if last[h.Name] == nil {
 			last[h.Name] = &[2]*Hold{}
@@ -63,13 +63,12 @@ func CheckIntervals(history []*Hold) error {
 	return nil
 }
 
-// CheckTokens reports tokens of one name that are not unique, or not larger than
-// one that had been granted before their attempt began. Readers that asked at the same
-// time may have the same: a node's counter witnesses the token of each while it has
-// the leases of both.
+// CheckTokens reports a token that is not unique for its lock, or not larger than a token that was granted
+// before its attempt began. Concurrent readers may get the same token, because a node's counter confirms
+// the token of each reader while the node stores both leases.
 //
-// Clocks do not matter to tokens, except to those that are marked: with excuse these need
-// not come after what went before. What comes after them must.
+// Only tokens that are marked ByClock depend on clocks. With exemptByClock such a token need not exceed
+// the earlier ones, but later tokens must still exceed it.
 func CheckTokens(history []*Hold, exemptByClock bool) error {
 	byCall, byStart := slices.Clone(history), slices.Clone(history)
 	slices.SortStableFunc(byCall, func(a, b *Hold) int { return cmp.Compare(a.Called, b.Called) })
@@ -80,7 +79,7 @@ func CheckTokens(history []*Hold, exemptByClock bool) error {
 			owner[h.Name] = map[uint64]*Hold{}
 		}
 		if other := owner[h.Name][h.Token]; other != nil && !(other.Shared && h.Shared) && !(exemptByClock && h.ByClock) {
-			return fmt.Errorf("tokens: %s has one token twice: %v and %v", lockNames[h.Name], other, h)
+			return fmt.Errorf("tokens: %s has a duplicate token: %v and %v", lockNames[h.Name], other, h)
 		}
 		owner[h.Name][h.Token] = h
 	}
@@ -99,7 +98,7 @@ func CheckTokens(history []*Hold, exemptByClock bool) error {
 	return nil
 }
 
-// readersShareToken reports whether two readers have one token.
+// readersShareToken reports whether two readers of a lock got the same token.
 func readersShareToken(history []*Hold) bool {
 	type reader struct {
 		name  int
@@ -116,17 +115,17 @@ func readersShareToken(history []*Hold) bool {
 	return false
 }
 
-// historyReport is what a history comes to.
+// historyReport is the result of checkHistory.
 type historyReport struct {
 	failures []string
-	// excusedOverlap and disorder tell what was found and is excused: the faults went
-	// beyond what leases bear, or the clocks were wrong that tokens rest on.
+	// excusedOverlap and excusedTokenOrder record violations that are not failures, because the run had
+	// unsafe faults or because tokens depended on clocks that were wrong.
 	excusedOverlap, excusedTokenOrder bool
-	// expectLinearizable tells that nothing was to be excused.
+	// expectLinearizable means that nothing had to be excused, so the history must also pass porcupine.
 	expectLinearizable bool
 }
 
-// checkHistory looks for what must not be in the history of a run. misled is as in simulation.
+// checkHistory checks the intervals and tokens of a run. For misledByStamp, see the field of simulation.
 func checkHistory(c Config, s Script, history []*Hold, misledByStamp bool) historyReport {
 	tolerated := UnsafeFault(c, s) == "" && !misledByStamp
 	var report historyReport
@@ -136,10 +135,10 @@ func checkHistory(c Config, s Script, history []*Hold, misledByStamp bool) histo
 			report.failures = append(report.failures, err.Error())
 		}
 	}
-	// With best effort all tokens are marked, but they rest on the counters until a node forgets.
+	// With best effort all tokens are marked ByClock, but the counters keep them in order until a node loses data.
 	err := CheckTokens(history, !ClocksAgree(c, s) && c.BestEffort == 0)
 	if s.has(Rewind) || c.BestEffort > 0 && s.losesData() {
-		err = nil // a process that never saw the counters cannot know that they went back
+		err = nil // a process that never saw the counters cannot know that they were rolled back
 	}
 	if err != nil {
 		report.failures = append(report.failures, err.Error())
@@ -149,7 +148,7 @@ func checkHistory(c Config, s Script, history []*Hold, misledByStamp bool) histo
 	return report
 }
 
-// checkRegister reports a lost update behind the gate.
+// checkRegister reports a lost update or an inconsistent read behind the gate.
 func checkRegister(r *register) error {
 	if r.value != r.accepted {
 		return fmt.Errorf("register: %d writes were accepted and only %d remain", r.accepted, r.value)

@@ -14,28 +14,28 @@ func TestChecksFindPlantedFaults(t *testing.T) {
 		return &Hold{Token: token, Called: called, Start: start, End: end, Deadline: 100}
 	}
 	shared := func(h *Hold) *Hold { h.Shared = true; return h }
-	elsewhere := hold(1, 2, 3, 9)
-	elsewhere.Name = 1
+	otherLock := hold(1, 2, 3, 9)
+	otherLock.Name = 1
 	for what, c := range map[string]struct {
 		history           []*Hold
-		intervals, tokens bool // hold
+		intervals, tokens bool // whether each check should pass
 	}{
-		"touching":          {[]*Hold{hold(1, 1, 2, 5), hold(2, 4, 5, 9)}, true, true},
-		"other name":        {[]*Hold{hold(1, 1, 2, 5), elsewhere}, true, true},
-		"overlap":           {[]*Hold{hold(1, 1, 2, 5), hold(2, 3, 4, 9)}, false, true},
-		"inside":            {[]*Hold{hold(2, 3, 4, 5), hold(1, 1, 2, 9)}, false, true},
-		"over at once":      {[]*Hold{hold(1, 1, 2, 5), hold(2, 3, 4, 4)}, true, true},
-		"until deadline":    {[]*Hold{hold(1, 1, 2, 0), hold(2, 3, 100, 200)}, true, true},
-		"before deadline":   {[]*Hold{hold(1, 1, 2, 0), hold(2, 3, 99, 0)}, false, true},
-		"readers":           {[]*Hold{shared(hold(1, 1, 2, 5)), shared(hold(1, 1, 3, 9))}, true, true},
-		"readers in order":  {[]*Hold{shared(hold(1, 1, 2, 5)), shared(hold(1, 3, 4, 9))}, true, false},
-		"reader, writer":    {[]*Hold{shared(hold(1, 1, 2, 9)), shared(hold(2, 3, 4, 5)), hold(3, 6, 7, 8)}, false, true},
-		"writer, reader":    {[]*Hold{hold(1, 1, 2, 9), shared(hold(2, 3, 4, 5))}, false, true},
-		"one token of both": {[]*Hold{shared(hold(1, 1, 2, 5)), hold(1, 1, 5, 9)}, true, false},
-		"same token":        {[]*Hold{hold(1, 1, 2, 5), hold(1, 4, 5, 9)}, true, false},
-		"disorder":          {[]*Hold{hold(2, 1, 2, 5), hold(1, 4, 5, 9)}, true, false},
-		"order undefined":   {[]*Hold{hold(2, 1, 2, 3), hold(1, 1, 4, 9)}, true, true},
-		"disorder, smaller": {[]*Hold{hold(1, 1, 2, 3), hold(7, 4, 5, 6), hold(3, 8, 9, 10)}, true, false},
+		"touching":              {[]*Hold{hold(1, 1, 2, 5), hold(2, 4, 5, 9)}, true, true},
+		"other name":            {[]*Hold{hold(1, 1, 2, 5), otherLock}, true, true},
+		"overlap":               {[]*Hold{hold(1, 1, 2, 5), hold(2, 3, 4, 9)}, false, true},
+		"inside":                {[]*Hold{hold(2, 3, 4, 5), hold(1, 1, 2, 9)}, false, true},
+		"empty hold":            {[]*Hold{hold(1, 1, 2, 5), hold(2, 3, 4, 4)}, true, true},
+		"until deadline":        {[]*Hold{hold(1, 1, 2, 0), hold(2, 3, 100, 200)}, true, true},
+		"before deadline":       {[]*Hold{hold(1, 1, 2, 0), hold(2, 3, 99, 0)}, false, true},
+		"readers":               {[]*Hold{shared(hold(1, 1, 2, 5)), shared(hold(1, 1, 3, 9))}, true, true},
+		"readers in order":      {[]*Hold{shared(hold(1, 1, 2, 5)), shared(hold(1, 3, 4, 9))}, true, false},
+		"reader, writer":        {[]*Hold{shared(hold(1, 1, 2, 9)), shared(hold(2, 3, 4, 5)), hold(3, 6, 7, 8)}, false, true},
+		"writer, reader":        {[]*Hold{hold(1, 1, 2, 9), shared(hold(2, 3, 4, 5))}, false, true},
+		"reader's token reused": {[]*Hold{shared(hold(1, 1, 2, 5)), hold(1, 1, 5, 9)}, true, false},
+		"same token":            {[]*Hold{hold(1, 1, 2, 5), hold(1, 4, 5, 9)}, true, false},
+		"out of order":          {[]*Hold{hold(2, 1, 2, 5), hold(1, 4, 5, 9)}, true, false},
+		"order undefined":       {[]*Hold{hold(2, 1, 2, 3), hold(1, 1, 4, 9)}, true, true},
+		"third out of order":    {[]*Hold{hold(1, 1, 2, 3), hold(7, 4, 5, 6), hold(3, 8, 9, 10)}, true, false},
 	} {
 		if err := CheckIntervals(c.history); (err == nil) != c.intervals {
 			t.Errorf("%s: intervals: %v", what, err)
@@ -49,21 +49,21 @@ func TestChecksFindPlantedFaults(t *testing.T) {
 func TestClockBasedTokensAreExempt(t *testing.T) {
 	before := &Hold{Token: 7, Called: 1, Start: 2, End: 3}
 	for what, c := range map[string]struct {
-		token, next uint64 // the second may be excused
+		token, next uint64 // of the second hold, which is marked ByClock, and of the third
 		holds       bool
 	}{
-		"smaller":           {5, 8, true},
-		"same":              {7, 8, true},
-		"next not above it": {9, 8, false},
-		"next like it":      {9, 9, false},
+		"smaller":         {5, 8, true},
+		"same":            {7, 8, true},
+		"next is smaller": {9, 8, false},
+		"next is equal":   {9, 9, false},
 	} {
 		history := []*Hold{before,
 			{Token: c.token, ByClock: true, Called: 4, Start: 5, End: 6}, {Token: c.next, Called: 7, Start: 8, End: 9}}
 		if err := CheckTokens(history, true); (err == nil) != c.holds {
-			t.Errorf("%s: excused: %v", what, err)
+			t.Errorf("%s: with the exemption: %v", what, err)
 		}
 		if CheckTokens(history, false) == nil {
-			t.Errorf("%s: is not found without an excuse", what)
+			t.Errorf("%s: not detected without the exemption", what)
 		}
 	}
 }
@@ -79,9 +79,9 @@ func TestRegister(t *testing.T) {
 	if _, ok := r.open(claims[1]); ok {
 		t.Error("the gate was opened with a smaller token")
 	}
-	r.gate = fence.Gate{Exclusive: 1} // a gate that forgets loses updates
+	r.gate = fence.Gate{Exclusive: 1} // a gate that has forgotten the larger token loses updates
 	if !r.write(claims[1], one+1) || checkRegister(r) == nil {
-		t.Errorf("a lost update is not found: %+v", r)
+		t.Errorf("a lost update was not detected: %+v", r)
 	}
 }
 

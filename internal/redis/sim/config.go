@@ -10,64 +10,64 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Config is what one run is about. Draw makes it from a seed.
+// Config describes the nodes, clients and workload of one run. GenerateConfig derives it from a seed.
 type Config struct {
 	Seed            uint64
 	Nodes, Quorum   int
 	Clients, Names  int
-	Workers         int // of each client
+	Workers         int // per client
 	MinTTL, MaxTTL  time.Duration
-	NodeTimeout     time.Duration // 0: by the TTL and the round trips
+	NodeTimeout     time.Duration // if 0, derived from the TTL and the round-trip times
 	Drift           monotime.Drift
 	Latency, Jitter time.Duration // of a link, one way
-	MaxHold         time.Duration // the longest time a worker wants a name
-	FaultPeriod     time.Duration // how long faults strike
-	// ShortLived is how many of the clients live for one lease only.
+	MaxHold         time.Duration // the longest time for which a worker wants to hold a lock
+	FaultPeriod     time.Duration // how long faults are injected
+	// ShortLived is the number of clients whose processes exit after a single attempt to acquire a lock.
 	ShortLived int
-	// CounterOnly keeps nodes out that would begin to count at their clock.
+	// CounterOnly keeps a node in quarantine if its token floor would have to be taken from its clock.
 	CounterOnly bool
-	// Queued is the share of the acquires that wait in the queue, and Readers the share of readers.
+	// Queued is the fraction of acquires that wait in the queue, and Readers the fraction that are shared.
 	Queued, Readers float64
-	// BeyondAssumptions runs go beyond what leases can bear.
+	// BeyondAssumptions allows faults that leases cannot tolerate. See UnsafeFault.
 	BeyondAssumptions bool
-	// Minority runs have no faults but those of N − q nodes at a time.
+	// Minority limits the faults to failures of at most N − q nodes at a time.
 	Minority bool
-	// Evictions are among the faults that are drawn.
+	// Evictions adds key evictions to the generated faults.
 	Evictions bool
-	// Placement applies to all nodes. Unless they are AtAddress, failovers are drawn.
+	// Placement applies to all nodes. Any value other than AtAddress adds failovers to the generated faults.
 	Placement protocol.Placement
-	// ClusterTimeout (InCluster) is cluster-node-timeout.
+	// ClusterTimeout is Redis's cluster-node-timeout. It matters only with InCluster.
 	ClusterTimeout time.Duration
-	// BestEffort is how many of the clients lock with best effort: the last ones.
+	// BestEffort is the number of clients that lock with best effort. They have the highest indexes.
 	BestEffort int
-	// Reclaims runs have no faults but the losses after which holders must get their leases back.
+	// Reclaims limits the faults to data losses after which holders must get their leases back.
 	Reclaims bool
-	// PlainKeys stores leases where other libraries do.
+	// PlainKeys uses a lock's name as its key, as other libraries do.
 	PlainKeys bool
 	// FailFast is set for all clients. Only drills use it.
 	FailFast bool
-	// Floor is the one that the nodes begin with.
+	// Floor is the nodes' initial token floor.
 	Floor uint64
-	// NodeOffset and ClientOffset are how wrong the wall clocks are.
+	// NodeOffset and ClientOffset are the initial errors of the wall clocks.
 	NodeOffset, ClientOffset []time.Duration
 }
 
-// The streams of random numbers of a run: one each, so that an edited script
-// changes as little as possible of the rest.
+// Each part of a run has its own stream of random numbers, so that editing a script changes as little as
+// possible of the rest.
 const (
 	streamConfig = iota
 	streamScript
 	streamNetwork
 	streamHeal
-	streamClient // and those behind it: one per client
+	streamClient // client i uses streamClient + i
 )
 
-// streamVariant is for what a variant adds to a configuration. No client has it.
+// streamVariant is for the settings that a variant adds to a configuration. It lies far above the clients' streams.
 const streamVariant = 1 << 32
 
 func stream(seed, which uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, which)) }
 
-// GenerateConfig makes a configuration from a seed.
+// GenerateConfig derives a configuration from a seed.
 func GenerateConfig(seed uint64) Config {
 	rnd := stream(seed, streamConfig)
 	c := Config{
@@ -85,13 +85,13 @@ func GenerateConfig(seed uint64) Config {
 		c.Quorum += rnd.IntN(c.Nodes - c.Quorum + 1)
 	}
 	if rnd.IntN(12) == 0 {
-		// As long as a node without a configuration stays away: it comes back while
-		// the faults still strike. There is much time to try, so fewer do.
+		// With this MaxTTL, even the long quarantine of a node that has lost its configuration ends while
+		// faults are still being injected. Such a run is long, so it gets fewer clients.
 		c.MaxTTL, c.Clients, c.Names, c.Workers = 30*time.Second, 2, 1, 1
 	}
 	c.MinTTL = pick(rnd, c.MaxTTL/10, c.MaxTTL/3, c.MaxTTL).Truncate(time.Millisecond)
 	c.Drift = monotime.Drift{Rate: pick(rnd, 0.01, 0.01, 0.05, 0.1, 0.2), Floor: 2 * time.Millisecond}
-	// Without faults every answer is in time.
+	// Limit the jitter so that, without faults, no request times out.
 	c.Jitter = min(time.Duration(rnd.Int64N(int64(2*c.Latency))), minTimeout/2-c.Latency-time.Millisecond)
 	if rnd.IntN(3) == 0 {
 		c.NodeTimeout = c.MinTTL / 4
@@ -113,20 +113,19 @@ func GenerateConfig(seed uint64) Config {
 	}
 	switch rnd.IntN(8) {
 	case 0, 1:
-		// No client knows the time of day.
+		// All clients' wall clocks are decades behind.
 		for i := range c.ClientOffset {
 			c.ClientOffset[i] = -60 * 365 * 24 * time.Hour
 		}
 	case 2:
-		// A wall clock beyond the largest token: what it proposes must not use
-		// up the numbers.
+		// One wall clock is beyond the largest token. That client's proposals must not exhaust the range of tokens.
 		c.ClientOffset[0] = 260 * 365 * 24 * time.Hour
 	}
 	c.Queued, c.Readers = pick(rnd, 0, 0.5, 1, 1), pick(rnd, 0, 0, 0.3, 0.7)
 	return c
 }
 
-// randomClockOffset draws how far a wall clock is off.
+// randomClockOffset returns a random error for a wall clock.
 func randomClockOffset(rnd *rand.Rand) time.Duration {
 	limit := pick(rnd, time.Millisecond, time.Millisecond, time.Second, time.Hour)
 	return time.Duration(rnd.Int64N(2*int64(limit))) - limit
@@ -134,18 +133,19 @@ func randomClockOffset(rnd *rand.Rand) time.Duration {
 
 func pick[T any](rnd *rand.Rand, from ...T) T { return from[rnd.IntN(len(from))] }
 
-// String is the configuration on one line.
+// String formats the configuration on one line.
 func (c Config) String() string {
-	return fmt.Sprintf("seed %d: N=%d q=%d clients=%d×%d brief=%d names=%d ttl=%v..%v timeout=%v drift=%v latency=%v+%v hold=%v queued=%v readers=%v counteronly=%v wild=%v",
+	return fmt.Sprintf("seed %d: N=%d q=%d clients=%d×%d shortlived=%d names=%d ttl=%v..%v timeout=%v drift=%v latency=%v+%v hold=%v queued=%v readers=%v counteronly=%v beyondassumptions=%v",
 		c.Seed, c.Nodes, c.Quorum, c.Clients, c.Workers, c.ShortLived, c.Names, c.MinTTL, c.MaxTTL, c.NodeTimeout,
 		c.Drift.Rate, c.Latency, c.Jitter, c.MaxHold, c.Queued, c.Readers, c.CounterOnly, c.BeyondAssumptions)
 }
 
-// ProgressTimeout is how long after the heal every client must have had every name:
-// until what the dead have left behind is over, which a refusal may cut to a
-// MaxTTL once more; then every client's turn, with the longest pauses between. And
-// before all that, where a node was made to forget, its quarantine: short-lived
-// processes do not see all of it, and the end may be put off.
+// ProgressTimeout returns how soon after the heal every client must have acquired every lock.
+//
+// It allows for the leases of dead processes to expire, which can take another MaxTTL if a refused acquire
+// has to shorten them first. Then each client needs its turn, with the longest backoff in between. If a
+// node has lost data, its quarantine comes before all that. The quarantine gets extra time, because
+// short-lived processes observe only part of it and because lifting it may be postponed.
 func (c Config) ProgressTimeout(s Script) time.Duration {
 	turns := time.Duration(c.Clients * c.Names * (c.Workers + 1))
 	timeout := 4*c.MaxTTL + c.MaxHold + 2*turns*time.Second + c.leftoverTTL()
@@ -161,8 +161,8 @@ func (c Config) ProgressTimeout(s Script) time.Duration {
 	return timeout
 }
 
-// leftoverTTL is for how long nodes may keep what no client uses any more: the lease of a process
-// that has ended, and places in the queue.
+// leftoverTTL returns how long nodes may keep state that no client uses any more: the lease of a process
+// that has exited, and places in the queue.
 func (c Config) leftoverTTL() time.Duration { return c.longestTTL() + queueTTL }
 
 // keyspace is where the locks live on the nodes.
@@ -175,7 +175,7 @@ func (c Config) keys() protocol.Keyspace {
 	return keys
 }
 
-// conf is what all clients tell the nodes.
+// conf returns the configuration that all clients send to the nodes.
 func (c Config) conf() protocol.Conf {
 	return protocol.Conf{
 		Epoch: 1, Protocol: protocol.Version, N: c.Nodes, Q: c.Quorum,
@@ -186,12 +186,12 @@ func (c Config) conf() protocol.Conf {
 // minTimeout is the shortest timeout of a node if NodeTimeout is not set.
 const minTimeout = 20 * time.Millisecond
 
-// timeout is how long a client waits for one node at least.
+// timeout returns the minimum time for which a client waits for a node's reply.
 func (c Config) timeout(ttl time.Duration) time.Duration {
 	return client.NodeTimeout(c.NodeTimeout, ttl, 0)
 }
 
-// machine is the configuration of a client's process with that name.
+// machine returns the state machine's configuration for the named process of client index.
 func (c Config) machine(index int, name string) client.Config {
 	return client.Config{
 		Client: name, Keys: c.keys(), Nodes: c.Nodes, Quorum: c.Quorum, Drift: c.Drift, MaxTTL: c.maxTTL(index),
@@ -200,8 +200,8 @@ func (c Config) machine(index int, name string) client.Config {
 	}
 }
 
-// lockNames are the names of locks. They count tokens in one shard, so that
-// each finds the counters moved by the others.
+// lockNames are the names of the locks. They are in the same shard and so share a token counter, which
+// means that each lock finds the counter advanced by the others.
 var lockNames = sameShard(2)
 
 func sameShard(n int) []string {

@@ -9,8 +9,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// pipe is one direction of a connection. It delivers in order, and only while the link is whole
-// and the reader runs.
+// pipe is one direction of a connection. It delivers messages in order, and holds them back while the link
+// is partitioned or the reader is paused.
 type pipe struct {
 	*simulation
 	link     *link
@@ -18,7 +18,7 @@ type pipe struct {
 	messages []event
 }
 
-// write has deliver happen at the other end, later than usual by lag.
+// write schedules deliver to run at the other end, after the link's delay plus lag.
 func (p *pipe) write(lag time.Duration, deliver func()) {
 	p.messages = append(p.messages, event{at: p.now.Add(p.net.delay(p.link) + lag), run: deliver})
 	if len(p.messages) == 1 {
@@ -28,7 +28,7 @@ func (p *pipe) write(lag time.Duration, deliver func()) {
 
 func (p *pipe) deliver() {
 	if p.link.partition.blocks(p.deliver) {
-		p.counts.add("network: cut off")
+		p.counts.add("network: partitioned")
 		return
 	}
 	if p.reader.blocks(p.deliver) {
@@ -41,23 +41,23 @@ func (p *pipe) deliver() {
 	}
 }
 
-// conn is a connection of a process to a node. Each end closes by itself: the node may continue
-// reading what a process wrote that has long dialled again.
+// conn is a connection from a process to a node. Its ends close independently, so the node may still be
+// reading from it long after the process has reconnected.
 type conn struct {
 	*process
 	server           *server
 	toNode, toClient pipe
-	// hungUp tells that the process has closed its end, and reset that the node has.
+	// hungUp means that the process has closed its end, and reset that the node has.
 	hungUp, reset bool
-	// refused tells that the node was down when the process dialled.
+	// refused means that the node was down when the process dialled.
 	refused bool
-	// orphaned tells that the node has died without closing its end.
+	// orphaned means that the node has died without closing its end.
 	orphaned bool
-	// onClose is nil until a hello has named the connection to the machine.
+	// onClose is nil until pin has handed the connection to the machine.
 	onClose func()
-	// pending are the requests without a reply, in order. Each is told if the connection ends.
+	// pending holds the failure callbacks of the unanswered requests, in order. They run if the connection closes.
 	pending []func()
-	// woken, unless nil, makes the connection a subscription.
+	// onWake is set if the connection is a subscription.
 	onWake func(protocol.Wake)
 }
 
@@ -78,7 +78,8 @@ func (p *process) dial(node int) *conn {
 
 func (c *conn) subscribedAs(client string) bool { return c.onWake != nil && c.name == client }
 
-// request has the node take the steps, and the process then run replied, or else failed.
+// request runs the steps on the node, and then calls replied in the process. If the connection closes
+// first, it calls failed instead.
 func (c *conn) request(steps []func(), replied, failed func()) {
 	c.pending = append(c.pending, failed)
 	var lag time.Duration
@@ -104,7 +105,7 @@ func (c *conn) request(steps []func(), replied, failed func()) {
 
 func (c *conn) reply(replied func()) {
 	if c.hungUp {
-		c.counts.add("network: read after the break")
+		c.counts.add("network: read after the client hung up")
 	}
 	if c.survives() {
 		c.sendToClient(0, func() {
@@ -114,7 +115,8 @@ func (c *conn) reply(replied func()) {
 	}
 }
 
-// survives reports whether the node's end is open. A lost message takes the connection with it.
+// survives decides whether the current message is lost, which breaks the connection. It reports whether
+// the node's end is still open.
 func (c *conn) survives() bool {
 	if c.orphaned && !c.server.down { // the next server at that address does not know the connection
 		c.sendToClient(0, c.hangUp)
@@ -126,7 +128,7 @@ func (c *conn) survives() bool {
 	return !c.reset
 }
 
-// sendToClient has f happen in the process, unless that has hung up by then.
+// sendToClient schedules f to run in the process, unless the process has hung up by then.
 func (c *conn) sendToClient(lag time.Duration, f func()) {
 	c.toClient.write(lag, func() {
 		if !c.hungUp {
@@ -135,7 +137,7 @@ func (c *conn) sendToClient(lag time.Duration, f func()) {
 	})
 }
 
-// closeAtNode closes the node's end. The process learns of it, later than usual by lag.
+// closeAtNode closes the node's end. The process notices after the link's delay plus lag.
 func (c *conn) closeAtNode(lag time.Duration) {
 	if !c.reset {
 		c.reset = true
@@ -144,8 +146,8 @@ func (c *conn) closeAtNode(lag time.Duration) {
 	}
 }
 
-// orphan ends the node's end in silence. The process learns of it only by writing, which a
-// subscription does by itself.
+// orphan drops the node's end without telling the process. The process notices only when it writes, which
+// a subscription does periodically.
 func (c *conn) orphan() {
 	c.reset, c.orphaned = true, true
 	c.server.removeConn(c)
@@ -154,7 +156,7 @@ func (c *conn) orphan() {
 	}
 }
 
-// hangUp closes the end of the process. The node learns of it behind all that was written.
+// hangUp closes the process's end. The node notices after it has read everything that was sent before.
 func (c *conn) hangUp() {
 	if c.hungUp {
 		return
@@ -172,7 +174,7 @@ func (c *conn) hangUp() {
 // queryTimeout is how long a process waits for the reply to a query before it hangs up.
 const queryTimeout = time.Second
 
-// query has work happen at the node. The process gets its reply, or nil.
+// query runs work on the node and passes the result to then, or nil if the connection closes first.
 func query[T any](c *conn, work func(*server) T, then func(*T)) {
 	var reply T
 	replied := false
@@ -187,7 +189,7 @@ func query[T any](c *conn, work func(*server) T, then func(*T)) {
 	}, func() { then(nil) })
 }
 
-// sendBatch takes a batch to the node, and its outcome to the machine.
+// sendBatch sends a batch to the node, and reports the reply or the failure to the machine.
 func (c *conn) sendBatch(f *client.Batch) {
 	s, t := c.server, c.noteWritten(c.server.index, &f.Call)
 	steps := []func(){func() { s.finish(t.execution) }}
@@ -208,7 +210,8 @@ func (c *conn) sendBatch(f *client.Batch) {
 	})
 }
 
-// repeatable reports whether a call may reach a node twice. A frame must not.
+// repeatable reports whether a call may be delivered twice. A call with an acquire may not, because
+// clients never resend one.
 func repeatable(c *protocol.Call) bool {
 	return !slices.ContainsFunc(c.Ops, func(op protocol.Op) bool { return op.Kind == protocol.Acquire })
 }

@@ -10,8 +10,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Counts is how often everything occurred: faults, what the nodes answered to
-// each kind of operation, and the branches that decisions took.
+// Counts records how often each event occurred: the faults, the nodes' answers to each kind of operation,
+// and the branches that decisions took.
 type Counts struct {
 	events  map[string]int
 	answers [protocol.Reclaim + 1][256]int
@@ -21,9 +21,9 @@ func newCounts() *Counts { return &Counts{events: make(map[string]int)} }
 
 func (c *Counts) add(what string) { c.events[what]++ }
 
-// addEither counts yes or no.
-func (c *Counts) addEither(is bool, yes, no string) {
-	if is {
+// addEither counts the event yes if cond is true, and the event no otherwise.
+func (c *Counts) addEither(cond bool, yes, no string) {
+	if cond {
 		c.add(yes)
 	} else {
 		c.add(no)
@@ -43,26 +43,26 @@ func (c *Counts) Add(d *Counts) {
 }
 
 var effectNames = map[client.EffectKind]string{
-	client.EffectWon: "told: won", client.EffectRoundLost: "told: round lost", client.EffectWaiting: "told: waits", client.EffectGaveUp: "told: gave up",
-	client.EffectLeftQueue: "told: left", client.EffectExtended: "told: extended", client.EffectNotExtended: "told: not extended",
-	client.EffectVanished: "told: vanished", client.EffectLost: "told: lost", client.EffectReleased: "told: released", client.EffectMoved: "told: moved",
-	client.EffectReclaimed: "told: reclaimed",
+	client.EffectWon: "effect: won", client.EffectRoundLost: "effect: round lost", client.EffectWaiting: "effect: waiting", client.EffectGaveUp: "effect: gave up",
+	client.EffectLeftQueue: "effect: left the queue", client.EffectExtended: "effect: extended", client.EffectNotExtended: "effect: not extended",
+	client.EffectVanished: "effect: vanished", client.EffectLost: "effect: lost", client.EffectReleased: "effect: released", client.EffectMoved: "effect: moved",
+	client.EffectReclaimed: "effect: reclaimed",
 }
 
 var endingNames = map[client.Ending]string{
-	client.EndingForgotten: ", forgotten", client.EndingExpired: ", passed", client.EndingBroken: ", broken", client.EndingUnconfirmed: ", unconfirmed",
+	client.EndingForgotten: ", forgotten", client.EndingExpired: ", expired", client.EndingBroken: ", broken", client.EndingUnconfirmed: ", unconfirmed",
 }
 
 var faultNames = map[client.FaultKind]string{
-	client.FaultTimeout: "no vote: silent", client.FaultStalled: "no vote: stalled", client.FaultDown: "no vote: down", client.FaultChanged: "no vote: changed",
-	client.FaultStale: "no vote: stale", client.FaultExpired: "no vote: expired", client.FaultRolledBack: "no vote: went back",
-	client.FaultClockMoved: "no vote: unsteady", client.FaultQuarantined: "no vote: quarantined", client.FaultMismatch: "no vote: mismatch",
+	client.FaultTimeout: "no vote: timeout", client.FaultStalled: "no vote: stalled", client.FaultDown: "no vote: down", client.FaultChanged: "no vote: changed",
+	client.FaultStale: "no vote: stale", client.FaultExpired: "no vote: expired", client.FaultRolledBack: "no vote: rolled back",
+	client.FaultClockMoved: "no vote: clock moved", client.FaultQuarantined: "no vote: quarantined", client.FaultMismatch: "no vote: mismatch",
 	client.FaultPaused: "no vote: paused",
 }
 
 var reasonNames = map[client.Reason]string{
 	client.ReasonUndecided: "undecided", client.ReasonGone: "gone", client.ReasonHeld: "held", client.ReasonLate: "late", client.ReasonOutage: "outage",
-	client.ReasonQuarantine: "quarantined", client.ReasonContended: "split", client.ReasonFatal: "fatal",
+	client.ReasonQuarantine: "quarantined", client.ReasonContended: "contended", client.ReasonFatal: "fatal",
 }
 
 // addRound counts why a round was lost.
@@ -75,7 +75,7 @@ func (c *Counts) addRound(v client.Verdict) {
 	c.add("round: " + reasonNames[v.Reason])
 }
 
-// All returns the counts by what was counted.
+// All returns all counts by event name.
 func (c *Counts) All() map[string]int {
 	all := maps.Clone(c.events)
 	for kind := range c.answers {
@@ -88,7 +88,7 @@ func (c *Counts) All() map[string]int {
 	return all
 }
 
-// String lists the counts, one a line.
+// String lists the counts, one per line.
 func (c *Counts) String() string {
 	all := c.All()
 	var b strings.Builder

@@ -6,9 +6,8 @@ import (
 	"testing"
 )
 
-// expectedEvents is what the fixed seeds must have met, or a green run means little.
-// Missing on purpose: what foreign clients and full servers answer, which no run
-// has.
+// expectedEvents must all occur in the fixed seeds, because a passing run proves little otherwise. Answers
+// that are caused by other libraries' clients or by full servers are left out, since neither is simulated.
 const expectedEvents = `
 acquire: lost
 acquire: won
@@ -53,15 +52,30 @@ answer: replace no guard
 answer: replace stale
 batch: failed
 batch: given up
-beyond what clocks bear: tokens out of order
-beyond what counters bear: no progress
-beyond what leases bear: two holders
-beyond what leases bear: update lost without the gate
-beyond what stamps bear: too much credit
 cancelled: in the queue
 cancelled: outside the queue
 client: quit while a node was in quarantine
 client: stalled after a send
+effect: extended
+effect: gave up
+effect: left the queue
+effect: lost, broken
+effect: lost, expired
+effect: lost, forgotten
+effect: moved
+effect: not extended
+effect: released
+effect: released, forgotten
+effect: released, unconfirmed
+effect: round lost
+effect: vanished
+effect: waiting
+effect: won
+excused: no progress with CounterOnly
+excused: tokens out of order
+excused: too much credit from a stamp
+excused: two holders
+excused: update lost without the gate
 gate: accepted a write
 gate: admitted a reader
 gate: refused a reader
@@ -76,72 +90,57 @@ hello: ok
 hello: quarantined
 late grant: kept
 late grant: undone
-queue: others stood before
-queue: withdrew
-network: cut off
 network: doubled
 network: lost
 network: overtaken
-network: read after the break
+network: partitioned
+network: read after the client hung up
 network: refused
 network: split
+no vote: clock moved
 no vote: down
 no vote: expired
 no vote: quarantined
-no vote: silent
+no vote: rolled back
 no vote: stale
 no vote: stalled
-no vote: unsteady
-no vote: went back
+no vote: timeout
 node: clock fell behind
 node: clock jumped ahead
-node: data went back
+node: data rolled back
 quarantine: begun after flush
 quarantine: begun after promote
 quarantine: begun after restart
 quarantine: begun after restart without data
 quarantine: begun after restore
 quarantine: begun after rewind
-quarantine: end left to others
-quarantine: end put off
-quarantine: kept up for want of counters
+quarantine: lift left to other clients
+quarantine: lift postponed
+quarantine: lift refused, too few counters
 quarantine: over, floor by a clock
 quarantine: over, floor by counters
+queue: others were ahead
+queue: withdrew
 resume: lost
 resume: won
+round: contended
 round: gone
 round: held
 round: late
 round: outage
 round: quarantined
-round: split
-stamp: made
-stamp: made again
+stamp: created
 stamp: nothing gained
+stamp: replaced
 stamp: time gained
 stamp: too few clocks
 subscription: begun
 subscription: broken
 tokens: by clocks that agree
-tokens: by clocks that do not
+tokens: by clocks that disagree
 tokens: not voting
-tokens: one for two readers
+tokens: shared by two readers
 tokens: voting
-told: extended
-told: gave up
-told: left
-told: lost, broken
-told: lost, forgotten
-told: lost, passed
-told: moved
-told: not extended
-told: released
-told: released, forgotten
-told: released, unconfirmed
-told: round lost
-told: vanished
-told: waits
-told: won
 wait: overtime
 wake: lost
 wake: sent
@@ -167,7 +166,7 @@ func expectAllEvents(t *testing.T, c *Counts) {
 	expectEvents(t, c, lines)
 }
 
-// variantVerbs are the faults that TestSim does not draw.
+// variantVerbs are the faults that only the variants generate, not TestSim.
 var variantVerbs = []Verb{Evict, Squeeze, Failover, Failback, Vanish}
 
 func expectEvents(t *testing.T, c *Counts, lines []string) {

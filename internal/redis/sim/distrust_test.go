@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestDistrust has a near node jump, or go back, while rounds wait for the far ones. Drawn scripts
-// seldom strike in that moment.
+// TestDistrust makes the clock of a fast node jump, or rolls its data back, while rounds are waiting for
+// the slow nodes. Generated scripts rarely hit that moment.
 func TestDistrust(t *testing.T) {
 	script, err := Parse(`slow(n0->c*,10ms)@0s slow(n1->c*,100ms)@0s slow(n2->c*,100ms)@0s
 		step(n0,+1m)@1s step(n0,+1m)@4s step(n0,+1m)@7s rewind(n0,1s)@10s`)

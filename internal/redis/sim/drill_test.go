@@ -12,12 +12,13 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// drill is a run in which a test directs the callers and the faults, so that it knows which leases
-// must last and which must end. The seed draws the rest. All checks of a run apply, too.
+// drill is a run in which the test controls the callers and the faults, so that it knows which leases must
+// survive and which must end. The seed determines the rest. The checks made during a normal run also
+// apply.
 type drill struct {
 	*simulation
 	rnd *rand.Rand
-	// mode is that of the holder.
+	// mode is the mode in which the holder acquires its lease.
 	mode protocol.Mode
 }
 
@@ -28,7 +29,7 @@ const (
 	bystander
 )
 
-// The names of a drill. They share a counter.
+// The locks of a drill. They share a token counter.
 const (
 	contestedName = iota
 	otherName
@@ -39,7 +40,7 @@ const (
 	drillTTL   = 10 * time.Second
 	// moment is enough for a few round trips.
 	moment = 30 * time.Millisecond
-	// nextRenewal is by when a holder has heard from the nodes again.
+	// nextRenewal is long enough for a holder to renew its lease and get the replies.
 	nextRenewal = drillTTL/3 + 10*moment
 )
 
@@ -59,7 +60,8 @@ func runDrill(t *testing.T, name string, play func(*drill), changes ...func(*Con
 	})
 }
 
-// newDrill has one node and several, with a writer and with a reader, in any four seeds in a row.
+// newDrill sets up a drill. Any four consecutive seeds cover a single node and several nodes, each with a
+// writer and with a reader as the holder.
 func newDrill(seed uint64, trace io.Writer, changes []func(*Config)) *drill {
 	c := ReclaimsConfig(seed)
 	c.Clients, c.BestEffort, c.Workers, c.Names = 3, 3, 0, 2
@@ -85,15 +87,15 @@ func (d *drill) advance(length time.Duration) {
 	d.runUntil(d.now.Add(length), func() bool { return false })
 }
 
-// within lets time pass until done, which must not take longer than limit.
+// within advances time until done returns true, and reports a violation if that takes longer than limit.
 func (d *drill) within(limit time.Duration, what string, done func() bool) {
 	d.runUntil(d.now.Add(limit), done)
 	if !done() {
-		d.violation("drill: not within %v: %s", limit, what)
+		d.violation("drill: expected within %v: %s", limit, what)
 	}
 }
 
-// prepare takes the snapshot that a fault needs, and returns the function that makes it strike.
+// prepare takes the snapshot that a fault needs, and returns a function that injects the fault.
 func (d *drill) prepare(fault string) (inject func()) {
 	f, err := parseFault(fault + "@0s")
 	if err != nil {
@@ -120,7 +122,7 @@ func (d *drill) delayHolder(by time.Duration) {
 	d.injectFaults(fmt.Sprintf("pause(c%d,%v)", holder, by))
 }
 
-// begin has a client ask for a name.
+// begin makes a client start to acquire a lock.
 func (d *drill) begin(who, name int, r client.Request) (k *caller) {
 	r.TTL, r.MinValidity = drillTTL, drillTTL/2
 	w := &worker{process: d.clients[who].running, directed: true}
@@ -128,15 +130,15 @@ func (d *drill) begin(who, name int, r client.Request) (k *caller) {
 	return k
 }
 
-// acquire demands that a client gets a name without a pause.
+// acquire acquires a lock for a client, and checks that this succeeds without a pause.
 func (d *drill) acquire(who, name int, r client.Request) *caller {
 	k := d.begin(who, name, r)
-	d.within(moment, "a free name is acquired", k.holds)
+	d.within(moment, "a free lock is acquired", k.holds)
 	d.advance(moment)
 	return k
 }
 
-// hold gives the holder the contested name.
+// hold acquires the contested lock for the holder.
 func (d *drill) hold() *caller { return d.acquire(holder, contestedName, client.Request{Mode: d.mode}) }
 
 func (d *drill) sendEvent(k *caller, what client.EventKind) { k.do(func() { k.sendEvent(what) }) }
@@ -147,10 +149,10 @@ func (d *drill) release(k *caller) {
 	d.advance(moment)
 }
 
-// warmUp has a client take the other name and release it, so that it knows the nodes and their counters.
+// warmUp makes a client acquire and release the other lock, so that it knows the nodes and their counters.
 func (d *drill) warmUp(who int) { d.release(d.acquire(who, otherName, client.Request{})) }
 
-// poll has a client try for a name again and again, until it has won. It reports whether that is so.
+// poll makes a client try to acquire a lock until it succeeds. The returned function reports whether it has.
 func (d *drill) poll(who, name int) (won func() bool) {
 	var k *caller
 	var try func()
@@ -184,7 +186,7 @@ func (s *server) has(key string) bool {
 
 var contestedKey = keyspace.Lease(lockNames[contestedName])
 
-// wantKept demands that leases outlast their next renewal, and that no name has had two holders.
+// wantKept checks that leases outlast their next renewal, and that no lock has had two holders.
 func (d *drill) wantKept(leases ...*caller) {
 	d.advance(nextRenewal)
 	d.wantExclusion()
@@ -201,7 +203,7 @@ func (d *drill) wantExclusion() {
 	}
 }
 
-// wantLost demands that a holder is told of its loss by its next renewal.
+// wantLost checks that a holder learns of its lease's loss no later than at its next renewal.
 func (d *drill) wantLost(k *caller) {
 	d.within(nextRenewal, "the holder is told of its loss", func() bool { return k.attempt.Ending() != 0 })
 }

@@ -6,12 +6,12 @@ import (
 	"example.com/redlock/internal/monotime"
 )
 
-// eventQueue is virtual time: what is going to happen, in order. It is true time;
-// the clocks of nodes and the wall clocks of clients deviate from it.
+// eventQueue implements virtual time as an ordered queue of future events. Its time is the true time, from
+// which the clocks of nodes and the wall clocks of clients deviate.
 type eventQueue struct {
 	now    monotime.Instant
 	events []event // a heap
-	count  uint64  // events ever queued: those of one instant keep their order
+	count  uint64  // the number of events ever queued, used to keep simultaneous events in order
 }
 
 type event struct {
@@ -22,7 +22,7 @@ type event struct {
 
 func (e event) before(f event) bool { return e.at < f.at || e.at == f.at && e.seq < f.seq }
 
-// at has run happen at t.
+// at schedules run for time t.
 func (q *eventQueue) at(t monotime.Instant, run func()) {
 	q.count++
 	q.events = append(q.events, event{max(t, q.now), q.count, run})
@@ -36,10 +36,10 @@ func (q *eventQueue) at(t monotime.Instant, run func()) {
 	}
 }
 
-// after has run happen once d has passed.
+// after schedules run for d from now.
 func (q *eventQueue) after(d time.Duration, run func()) { q.at(q.now.Add(max(d, 0)), run) }
 
-// step makes the next event happen, unless it is later than limit.
+// step runs the next event unless it is later than limit, and reports whether it ran one.
 func (q *eventQueue) step(limit monotime.Instant) bool {
 	if len(q.events) == 0 || q.events[0].at > limit {
 		return false

@@ -2,7 +2,7 @@ package sim
 
 import "slices"
 
-// EvictionConfig makes the configuration of a run in which nodes evict keys.
+// EvictionConfig generates the configuration of a run in which nodes evict keys.
 func EvictionConfig(seed uint64) Config {
 	c := GenerateConfig(seed)
 	c.Evictions = true
@@ -12,12 +12,12 @@ func EvictionConfig(seed uint64) Config {
 func (g *generator) evict()   { g.addDataLoss(Fault{Verb: Evict}) }
 func (g *generator) squeeze() { g.addDataLoss(Fault{Verb: Squeeze, Fraction: g.fraction(1)}) }
 
-// evicts reports whether a node ever evicts keys. Only such a one has a policy that allows it.
+// evicts reports whether the script ever makes a node evict keys. Only such nodes get an eviction policy.
 func (s Script) evicts(node int) bool {
 	return slices.ContainsFunc(s, func(f Fault) bool { return (f.Verb == Evict || f.Verb == Squeeze) && f.To.matches(node) })
 }
 
-// squeeze evicts a key of an application, and each of ours with probability p.
+// squeeze evicts an unrelated application key, and each Redlock key with probability p.
 func (s *server) squeeze(p float64) {
 	s.model.Evict("of an application")
 	for _, key := range s.model.Keys(s.clock()) {

@@ -2,7 +2,7 @@ package sim
 
 import "testing"
 
-// TestEviction has nodes evict keys, among the other faults. It takes the flags of TestSim.
+// TestEviction adds key evictions to the usual faults. It takes the flags of TestSim.
 func TestEviction(t *testing.T) {
 	runVariant(t, EvictionConfig,
 		"fault: evict", "fault: squeeze", "evicted: the guard", "evicted: the stored count",

@@ -6,18 +6,18 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// execution is a call that a node carries out step by step. Anything may happen between two steps.
+// execution is a call that a node executes step by step. Other calls and faults may come between two steps.
 type execution struct {
 	call  *protocol.Call
 	reply protocol.Reply
-	// set is the answer to the SET of the frame under way, or zero.
+	// set is the answer to the SET of a half-executed frame, or zero.
 	set  protocol.Answer
 	done bool
-	// promises has, for each answer of a server, until when that is sure to keep the lease.
+	// promises holds, for each answer, the time until which the server is certain to keep the lease.
 	promises []monotime.Instant
 }
 
-// steps is how many the call takes.
+// steps returns the number of steps in the call: two per frame, one per other operation, and the trailer.
 func (r *execution) steps() int {
 	n := len(r.call.Ops) + 1
 	for _, op := range r.call.Ops {
@@ -28,8 +28,8 @@ func (r *execution) steps() int {
 	return n
 }
 
-// step takes the next step at the node's time. It returns the operation that it has answered,
-// if any, and the answer.
+// step executes the next step while the node's clock shows micros. If that completes an operation, it
+// returns the operation and its answer.
 func (r *execution) step(n *nodemodel.Node, micros int64) (op *protocol.Op, a protocol.Answer) {
 	i := len(r.reply.Answers)
 	r.done = i == len(r.call.Ops)

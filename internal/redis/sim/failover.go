@@ -9,8 +9,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// FailoverConfig makes the configuration of a run in which replicas replace masters that keep running:
-// one node behind Sentinel, or three slots of a cluster.
+// FailoverConfig generates the configuration of a run in which replicas replace masters that keep running.
+// It has either one node behind Sentinel or three slots of a cluster.
 func FailoverConfig(seed uint64) Config {
 	c := GenerateConfig(seed)
 	c.Placement, c.Nodes = protocol.BehindSentinel, 1
@@ -22,7 +22,7 @@ func FailoverConfig(seed uint64) Config {
 	return c
 }
 
-// oldMasterGrantWindow is for how long after a failover a grant of the old master may still count.
+// oldMasterGrantWindow returns how long after a failover a grant by the old master may still count as a vote.
 func (c Config) oldMasterGrantWindow() time.Duration {
 	if c.Placement == protocol.InCluster {
 		return 3 * c.ClusterTimeout / 2
@@ -30,7 +30,7 @@ func (c Config) oldMasterGrantWindow() time.Duration {
 	return c.MaxTTL / 2
 }
 
-// oldMasterLifetime is for how long after a failover clients may still use the old master.
+// oldMasterLifetime returns how long after a failover clients may still use the old master.
 func (c Config) oldMasterLifetime() time.Duration {
 	sentinel := c.Placement == protocol.BehindSentinel
 	switch {
@@ -50,8 +50,8 @@ func (g *generator) failover() {
 
 func (g *generator) failback() { g.addDataLoss(Fault{Verb: Failback, For: g.snapshotAge()}) }
 
-// failOver returns the replica that takes the place of s. The clients that stay keep using s until
-// that stops: in a cluster by itself, and behind Sentinel when it is told to.
+// failOver promotes a replica in place of s and returns it. The clients that match stay keep using s until
+// it steps down, which it does by itself in a cluster, and on command behind Sentinel.
 func (s *server) failOver(stay Target) *server {
 	s.frozen.open(s.net.rnd)
 	next := *s
@@ -73,7 +73,7 @@ func (s *server) failOver(stay Target) *server {
 	return &next
 }
 
-// stepDown ends an old master.
+// stepDown disconnects the remaining clients of an old master, so that they reconnect to the new one.
 func (s *server) stepDown() {
 	s.notef("steps down as the old master")
 	s.disconnect(Target{'c', -1})
@@ -84,8 +84,8 @@ func (s *server) stepDown() {
 	}
 }
 
-// namedAgo is the Trailer.NamedAgo of the server. The sentinels have named an old master last
-// at the worst moment: as they replaced it.
+// namedAgo returns the server's Trailer.NamedAgo. For an old master it assumes the worst case: the
+// sentinels last named it as the master at the very moment at which they replaced it.
 func (s *server) namedAgo() time.Duration {
 	if s.replacedAt == 0 || s.cfg.Placement != protocol.BehindSentinel {
 		return 0
@@ -93,7 +93,7 @@ func (s *server) namedAgo() time.Duration {
 	return s.now.Sub(s.replacedAt)
 }
 
-// capPromise cuts a promise of an old master to the time for which its successor keeps rivals out.
+// capPromise limits an old master's promise to the time for which the new master keeps other clients out.
 func (s *server) capPromise(until monotime.Instant) monotime.Instant {
 	if s.replacedAt == 0 {
 		return until
@@ -102,13 +102,14 @@ func (s *server) capPromise(until monotime.Instant) monotime.Instant {
 	return min(until, s.replacedAt.Add(s.cfg.MaxTTL+s.cfg.oldMasterGrantWindow()))
 }
 
-// oldMasterMayGrant reports whether a master that the server has replaced may still grant its names. A
-// stamp that misleads may have ended the quarantine by then.
+// oldMasterMayGrant reports whether the master that s has replaced may still grant leases. It returns
+// false after a misleading stamp, which may have ended the quarantine within that window.
 func (s *server) oldMasterMayGrant() bool {
 	return s.lastLoss == string(Failover) && s.now.Sub(s.lastLossAt) < s.cfg.oldMasterGrantWindow() && !s.misledByStamp
 }
 
-// unknownLeaseWindow is for how long after its last loss there may be leases that the server does not know.
+// unknownLeaseWindow returns how long after the server's last data loss there may be leases that it does
+// not know of.
 func (s *server) unknownLeaseWindow() time.Duration {
 	if s.lastLoss == string(Failover) && s.cfg.Placement == protocol.InCluster {
 		return s.cfg.oldMasterGrantWindow() + s.cfg.MaxTTL

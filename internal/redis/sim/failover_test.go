@@ -2,7 +2,8 @@ package sim
 
 import "testing"
 
-// TestFailover has two masters serve one node, among the other faults. It takes the flags of TestSim.
+// TestFailover adds failovers to the usual faults, so that two masters serve one node for a while. It
+// takes the flags of TestSim.
 func TestFailover(t *testing.T) {
 	runVariant(t, FailoverConfig,
 		"fault: failover", "quarantine: begun after failover", "quarantine: begun after failback",

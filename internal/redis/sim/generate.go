@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// GenerateScript makes the faults of a run from its configuration. Each script
-// leaves out some kinds of fault altogether: the others then get further.
+// GenerateScript derives the faults of a run from its configuration. Each script omits some kinds of fault
+// entirely, so that the remaining kinds can drive the system into rarer states.
 func GenerateScript(c Config) Script {
 	g := generator{Config: c, rnd: stream(c.Seed, streamScript)}
 	if c.Reclaims {
@@ -41,7 +41,7 @@ func GenerateScript(c Config) Script {
 		pick(g.rnd, kinds...)()
 		g.now += g.upTo(2 * every)
 	}
-	// The later faults of a pair were drawn with the earlier.
+	// Parsing sorts the script by time. That is needed because pairs, such as down and up, were added together.
 	s, err := Parse(g.script.String())
 	if err != nil {
 		panic(err)
@@ -54,19 +54,19 @@ func GenerateScript(c Config) Script {
 	return s
 }
 
-// subset draws at least least of kinds.
+// subset returns a random subset of kinds with no fewer than least elements.
 func (g *generator) subset(least int, kinds ...func()) []func() {
 	g.rnd.Shuffle(len(kinds), func(i, j int) { kinds[i], kinds[j] = kinds[j], kinds[i] })
 	return kinds[:least+g.rnd.IntN(len(kinds)-least)]
 }
 
+// generator builds a random script. Most of its methods add one kind of fault at the time now.
 type generator struct {
 	Config
 	rnd    *rand.Rand
 	now    time.Duration
 	script Script
-	// noLossUntil is until when no node loses anything more: there must be something to
-	// lose.
+	// noLossUntil delays the next data loss, so that the nodes have something to lose again by then.
 	noLossUntil time.Duration
 }
 
@@ -75,7 +75,7 @@ func (g *generator) add(after time.Duration, f Fault) {
 	g.script = append(g.script, f)
 }
 
-// upTo draws a length of whole milliseconds.
+// upTo returns a random duration of at most limit, in whole milliseconds.
 func (g *generator) upTo(limit time.Duration) time.Duration {
 	return time.Duration(1+g.rnd.Int64N(max(limit.Milliseconds(), 1))) * time.Millisecond
 }
@@ -83,12 +83,12 @@ func (g *generator) upTo(limit time.Duration) time.Duration {
 func (g *generator) node() Target   { return Target{'n', g.rnd.IntN(g.Nodes)} }
 func (g *generator) client() Target { return Target{'c', g.rnd.IntN(g.Clients)} }
 
-// fraction draws a part of 1 in steps that are printed exactly.
+// fraction returns a random multiple of 0.001 up to limit. Such values survive printing and parsing unchanged.
 func (g *generator) fraction(limit float64) float64 {
 	return float64(g.rnd.IntN(int(limit*1000)+1)) / 1000
 }
 
-// initialRates lets some nodes' clocks run at the bounds from the start.
+// initialRates makes some nodes' clocks drift from the start, mostly at the largest rate allowed.
 func (g *generator) initialRates() {
 	for i := range g.Nodes {
 		if g.rnd.IntN(2) == 0 {
@@ -135,7 +135,7 @@ func (g *generator) pause() {
 	g.add(0, Fault{Verb: Pause, To: g.client(), For: g.upTo(pick(g.rnd, g.MinTTL, g.MaxTTL, 2*g.MaxTTL))})
 }
 
-// hangUp breaks the connections of a process, or of all, to a node.
+// hangUp breaks a node's connections to one client or to all clients.
 func (g *generator) hangUp() {
 	from := g.client()
 	if g.rnd.IntN(3) == 0 {
@@ -163,7 +163,7 @@ func (g *generator) down() {
 	g.add(g.upTo(g.MaxTTL), Fault{Verb: Up, To: n})
 }
 
-// addDataLoss has f strike a node, or several one after the other.
+// addDataLoss adds f for one node, or for several nodes in quick succession.
 func (g *generator) addDataLoss(f Fault) {
 	if g.now < g.noLossUntil {
 		return
@@ -178,7 +178,7 @@ func (g *generator) addDataLoss(f Fault) {
 		after += g.upTo(g.MaxTTL / 4)
 	}
 	if g.rnd.IntN(2) == 0 {
-		// A client that watches the quarantine then has its wall clock corrected.
+		// Also make a client's wall clock jump while it may be timing the quarantine.
 		g.add(g.upTo(g.MaxTTL), Fault{Verb: Wall, To: g.client(), For: time.Hour})
 	}
 }
@@ -190,13 +190,13 @@ func (g *generator) restore() { g.addDataLoss(Fault{Verb: Restore, For: g.snapsh
 func (g *generator) rewind()  { g.addDataLoss(Fault{Verb: Rewind, For: g.snapshotAge()}) }
 func (g *generator) promote() { g.addDataLoss(Fault{Verb: Promote, For: g.snapshotAge()}) }
 
-// snapshotAge draws how old the data is that a node comes back with.
+// snapshotAge returns a random age for the data that a node comes back with.
 func (g *generator) snapshotAge() time.Duration {
 	return g.upTo(pick(g.rnd, g.MinTTL/2, g.MaxTTL, 3*g.MaxTTL))
 }
 
-// bootWithWrongClock has a machine start with a wrong clock, which is put right later: while the
-// node is blank, nothing on it can expire.
+// bootWithWrongClock restarts a node without data and with a wrong clock, which is corrected later. That
+// is safe, because a blank node has no leases that could expire early.
 func (g *generator) bootWithWrongClock() {
 	n, amount := g.node(), pick(g.rnd, time.Minute, time.Hour)
 	g.add(0, Fault{Verb: Restart, To: n, Forget: true})
@@ -204,7 +204,7 @@ func (g *generator) bootWithWrongClock() {
 	g.add(g.MaxTTL+g.upTo(g.MaxTTL), Fault{Verb: Step, To: n, For: -amount})
 }
 
-// wall has a client's time of day jump. No lease depends on it.
+// wall makes a client's wall clock jump. No lease depends on that clock.
 func (g *generator) wall() {
 	amount := pick(g.rnd, time.Second, time.Minute, time.Hour)
 	g.add(0, Fault{Verb: Wall, To: g.client(), For: g.upTo(2*amount) - amount})
@@ -218,8 +218,8 @@ func (g *generator) operator() {
 	g.add(0, Fault{Verb: verb, To: Target{'x', g.rnd.IntN(g.Names)}})
 }
 
-// step lets a clock jump: by what is allowed for; or, where the quorum is wide
-// enough or the run is wild, as far as it likes.
+// step makes a node's clock jump. The jump may exceed maxSafeStep only if any two quorums share more than
+// one node, or if the run is BeyondAssumptions.
 func (g *generator) step() {
 	n, limit := g.node(), maxSafeStep(g.Config)
 	if wide := 2*g.Quorum-g.Nodes > 1; g.BeyondAssumptions || wide && g.rnd.IntN(2) == 0 {

@@ -16,15 +16,15 @@ func inEitherMode(c *Config) {
 	}
 }
 
-// wantCounted demands that something has occurred, because the drill proves nothing otherwise.
+// wantCounted checks that something has occurred, because the drill proves nothing otherwise.
 func (d *drill) wantCounted(what string) {
 	if d.counts.events[what] == 0 {
 		d.violation("drill: %q never occurred", what)
 	}
 }
 
-// loop has a caller of a client take the contested name again and again, for a few round trips each
-// time. Some of its waits are cancelled.
+// loop makes a client acquire the contested lock repeatedly, and hold it for a few round trips each time.
+// Some of its waits are cancelled.
 func (d *drill) loop(who int, readers float64) {
 	var r client.Request
 	if d.rnd.Float64() < readers {
@@ -48,8 +48,8 @@ func (d *drill) loop(who int, readers float64) {
 	proceed()
 }
 
-// TestBusyLock has callers come back as soon as they have released, which the workers of drawn runs
-// rarely do. There are no faults, so checkTurn judges every winner.
+// TestBusyLock makes callers acquire again as soon as they have released, which the workers of generated
+// runs rarely do. There are no faults, so checkTurn applies to every winner.
 func TestBusyLock(t *testing.T) {
 	for _, test := range []struct {
 		name    string
@@ -72,7 +72,7 @@ func TestBusyLock(t *testing.T) {
 			}
 			d.within(time.Minute, "300 leases are won", func() bool { return len(d.history) >= 300 })
 			d.wantExclusion()
-			d.wantCounted("queue: others stood before")
+			d.wantCounted("queue: others were ahead")
 			for _, what := range test.want {
 				d.wantCounted(what)
 			}
@@ -80,15 +80,16 @@ func TestBusyLock(t *testing.T) {
 	}
 }
 
-// enqueue has a writer of a client wait for the contested name.
+// enqueue makes a client wait for an exclusive lease on the contested lock.
 func (d *drill) enqueue(who int) *caller {
 	k := d.begin(who, contestedName, client.Request{})
 	d.advance(moment)
 	return k
 }
 
-// enqueueWithLateRival makes a rival draw the older ticket, but reach the nodes only after they have told
-// a waiter of the holder's process that it is first. The rival is cut off from so many nodes.
+// enqueueWithLateRival gives the rival the older ticket, but delays its requests until the nodes have told
+// a waiter in the holder's process that it is first. cutOff is the number of nodes that the rival cannot
+// reach.
 func (d *drill) enqueueWithLateRival(cutOff int) (first, second *caller) {
 	const delay = 3 * moment
 	subscriber := d.enqueue(rival) // otherwise the rival's Enters would wait for their subscriptions

@@ -8,15 +8,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// handOverState is what the checks know of a caller's use of the two shortcuts of a hand-over.
+// handOverState is the state needed to check the two shortcuts of a hand-over. In an early round, a
+// release immediately starts the round of a waiter in the same process. In a rejoin, a caller enters the
+// queue without a first round, because its process has just released the lock.
 type handOverState struct {
 	// earlyRound is when a release in the caller's process last started a round of the caller, or zero.
 	earlyRound monotime.Instant
-	// turns has the nodes that have given the caller its turn, or have granted while they had no queue.
+	// turns is the set of nodes that have given the caller its turn, or granted its acquire while they had no queue.
 	turns map[int]bool
 }
 
-// localWaiters returns the other callers of the process that wait in the queue for the same name.
+// localWaiters returns the other callers of the process that wait in the queue for the same lock.
 func (k *caller) localWaiters() []*caller {
 	return slices.DeleteFunc(slices.Clone(k.callers), func(other *caller) bool {
 		return other == k || other.lock != k.lock || !other.attempt.InQueue()
@@ -44,7 +46,7 @@ func (k *caller) release() {
 	}
 }
 
-// noteAnswer takes in an answer with which the node may let a caller go next.
+// noteAnswer records an answer if it shows that the caller is next on this node.
 func (s *server) noteAnswer(op *protocol.Op, a protocol.Answer) {
 	switch {
 	case op.Kind == protocol.Enter && a.Code == protocol.Turn:
@@ -54,14 +56,14 @@ func (s *server) noteAnswer(op *protocol.Op, a protocol.Answer) {
 	}
 }
 
-// noteTurn records the node for the caller that an id or a place belongs to.
+// noteTurn records that the owner of a lease id or a place in the queue is next on this node.
 func (s *server) noteTurn(id string) {
 	if k := s.callerOf(id); k != nil {
 		k.turns[s.index] = true
 	}
 }
 
-// checkEarlyWin demands that the winner of an early round has been next on a quorum of nodes at some time
+// checkEarlyWin checks that the winner of an early round has been next on a quorum of nodes at some time
 // during its wait. Unlike checkTurn, it holds during faults too.
 func (k *caller) checkEarlyWin() {
 	if k.earlyRound == 0 {

@@ -19,8 +19,8 @@ import (
 
 const undoDelay = 500 * time.Millisecond
 
-// lateUndo breaks the connection under each call until breaks is false: an acquire has
-// been carried out then, and a release will be, after undoDelay.
+// lateUndo returns a hook that fails every call with a connection reset while breaks is true. The node
+// still executes the call: an acquire immediately, and a release after undoDelay.
 func lateUndo(breaks *atomic.Bool) memnode.Hook {
 	return func(r memnode.Request) {
 		if !breaks.Load() {
@@ -37,8 +37,8 @@ func lateUndo(breaks *atomic.Bool) memnode.Hook {
 	}
 }
 
-// TestLateUndoKeepsNewerLease, when a later try of the same caller has won: that keeps what
-// it has. TestShell comes upon this too seldom.
+// TestLateUndoKeepsNewerLease delays the release of a failed round until the same caller has won a later
+// round, and checks that the new lease survives. TestWholeLibrary hits this case too rarely.
 func TestLateUndoKeepsNewerLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, service := locktest.New(t, 3, nil)
@@ -56,7 +56,7 @@ func TestLateUndoKeepsNewerLease(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer lk.Close(t.Context())
-		if err := lk.Do(t.Context(), "x", nil, func(context.Context, *redlock.Lease) error { return nil }); err != nil { // all know each other
+		if err := lk.Do(t.Context(), "x", nil, func(context.Context, *redlock.Lease) error { return nil }); err != nil { // completes the hellos
 			t.Fatal(err)
 		}
 		breaks.Store(true)
@@ -67,7 +67,7 @@ func TestLateUndoKeepsNewerLease(t *testing.T) {
 		}
 		time.Sleep(2 * undoDelay)
 		if _, err := service.Open(t, nil).TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("two holders: while %s is held, another is told %v", l.Name(), err)
+			t.Errorf("two holders: while %s is held, another TryAcquire returned %v", l.Name(), err)
 		}
 		if err := l.Release(t.Context()); err != nil {
 			t.Error(err)

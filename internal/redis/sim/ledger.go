@@ -9,43 +9,45 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// ledger is what went over the wire for one caller. Two holders need a rival at the right
-// moment. The ledger shows the mistake that would let one in, whether it comes or not.
+// ledger records one caller's traffic with the nodes. A bug leads to two holders only if another client
+// arrives at the right moment, but the ledger reveals the bug even if none does.
 type ledger struct {
-	// promises has, by node, the best one that has reached the process.
+	// promises holds, for each node, the longest promise that has reached the process.
 	promises []promise
-	// undos are the keys and places that were written, and no release behind them.
+	// undos lists the leases and queue places that were sent to a node and not yet followed by a release.
 	undos []pendingUndo
 }
 
-// promise is until when a node is sure to keep a lease, if its clock is as good as assumed.
+// promise is the time until which a node is certain to keep a lease, provided that its clock stays within
+// the assumed drift.
 type promise struct {
 	id    string
 	until monotime.Instant
 }
 
-// pendingUndo is an id or a place that a node may have until some time.
+// pendingUndo is a lease or a queue place that a node may keep until the given time unless it is released.
 type pendingUndo struct {
 	node  int
 	id    string
 	until monotime.Instant
 }
 
-// inFlightCall is a call under way.
+// inFlightCall is a call that has been sent, and has neither been answered nor failed.
 type inFlightCall struct {
 	*execution
 	node int
 	sent monotime.Instant
-	// void tells that the process has learned since that the node may have dropped leases.
+	// void is set if the process has learned, after sending the call, that the node may have dropped leases.
 	void bool
 }
 
 func newLedger(nodes int) ledger { return ledger{promises: make([]promise, nodes)} }
 
-// leaseOf is the id that op is to give the name to.
+// leaseOf returns the id that the lease will have if op succeeds.
 func leaseOf(op *protocol.Op) string { return cmp.Or(op.NewID, op.ID) }
 
-// promise returns until when the node keeps what it has just stored or extended, or zero.
+// promise returns the time until which the node will keep the lease that op has just stored or extended.
+// It returns zero if the client must not rely on the answer.
 func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) monotime.Instant {
 	left := op.TTL * 1000
 	switch {
@@ -57,14 +59,14 @@ func (s *server) promise(op *protocol.Op, code protocol.Code, bestEffort bool) m
 	case op.Kind == protocol.Extend:
 	case s.needsQuarantine && !bestEffort:
 		return 0
-	case bestEffort && s.script.setsClockBack(s.index): // a step before the trailer makes the key last longer
+	case bestEffort && s.script.setsClockBack(s.index): // a jump back before the trailer makes the key last longer
 	default:
 		left = op.Expires*1000 - s.clock()
 	}
 	return s.capPromise(s.now.Add(time.Duration(float64(left)/(1+s.cfg.Drift.Rate)) * time.Microsecond))
 }
 
-// noteWritten takes in a call that leaves.
+// noteWritten records a call that is being sent.
 func (p *process) noteWritten(node int, c *protocol.Call) *inFlightCall {
 	for i := range c.Ops {
 		switch op := &c.Ops[i]; {
@@ -99,7 +101,7 @@ func (p *process) endCall(t *inFlightCall) {
 	p.inFlight = slices.DeleteFunc(p.inFlight, func(other *inFlightCall) bool { return other == t })
 }
 
-// noteFailed takes in a call without a reply.
+// noteFailed records that a call has failed without a reply.
 func (p *process) noteFailed(t *inFlightCall, sent bool) {
 	p.endCall(t)
 	for _, op := range t.call.Ops {
@@ -109,7 +111,7 @@ func (p *process) noteFailed(t *inFlightCall, sent bool) {
 	}
 }
 
-// noteReply takes in a reply, before the machine does.
+// noteReply records a reply. It must run before the machine sees the reply.
 func (p *process) noteReply(t *inFlightCall) {
 	p.endCall(t)
 	for i, until := range t.promises {
@@ -130,8 +132,8 @@ func (p *process) noteReply(t *inFlightCall) {
 	}
 }
 
-// voidPromises strikes out what a node has promised to rounds, or is about to. With leases
-// it strikes out what holders have, too.
+// voidPromises discards a node's promises to callers that have not won yet, and those of all calls in
+// flight. If leases is true, it also discards the node's promises to current holders.
 func (p *process) voidPromises(node int, leases bool) {
 	for _, t := range p.inFlight {
 		t.void = t.void || t.node == node
@@ -143,35 +145,35 @@ func (p *process) voidPromises(node int, leases bool) {
 	}
 }
 
-// checkValidity demands that a quorum has promised what a holder counts on, and that a validity
-// that has passed never comes back.
+// checkValidity checks that a quorum has promised the whole validity that a holder relies on, and that an
+// expired lease never becomes valid again.
 func (k *caller) checkValidity() {
 	if !k.holds() {
 		return
 	}
 	until, promised := k.attempt.ValidUntil(), 0
 	if k.hold.Deadline <= k.now && until > k.hold.Deadline {
-		k.violation("revival: %v came back at %d", k.hold, k.now)
+		k.violation("validity: %v had expired and became valid again at %d", k.hold, k.now)
 	}
-	k.hold.Deadline = max(until, min(k.hold.Deadline, k.now)) // the past cannot be taken back
+	k.hold.Deadline = max(until, min(k.hold.Deadline, k.now)) // the time already held stays in the history
 	for _, p := range k.promises {
 		if p.until >= until && p.id == k.attempt.ID() {
 			promised++
 		}
 	}
 	if promised < k.cfg.Quorum && until > k.now {
-		k.violation("validity: %v rests on %d nodes", k.hold, promised)
+		k.violation("validity: %v is backed by only %d nodes", k.hold, promised)
 	}
 }
 
-// checkReleased demands that a node deletes no lease that its holder still counts on.
+// checkReleased checks that a node deletes no lease that its holder still counts on.
 func (s *server) checkReleased(id string) {
 	if k := s.callerOf(id); k != nil && k.holds() && k.attempt.ID() == id {
 		s.violation("release: n%d has deleted the key of %v", s.index, k.hold)
 	}
 }
 
-// checkUndone demands a release behind all that a caller wrote, at the nodes that can be reached.
+// checkUndone checks that the caller has sent a release for everything that it wrote to reachable nodes.
 func (k *caller) checkUndone() {
 	for _, t := range k.undos {
 		if l := k.machine.Link(t.node); k.now < t.until && l.Ready() && !l.HasBatch() {
@@ -180,20 +182,20 @@ func (k *caller) checkUndone() {
 	}
 }
 
-// checkMoved demands that a lease is not moved out while an extension may still be answered in time.
+// checkMoved checks that a lease is not moved out while an extension may still be answered in time.
 func (k *caller) checkMoved() {
 	extends := func(op protocol.Op) bool { return op.Kind == protocol.Extend && op.ID == k.attempt.ID() }
 	for _, t := range k.inFlight {
 		if k.now.Sub(t.sent) < k.cfg.timeout(k.attempt.Request().TTL) && slices.ContainsFunc(t.call.Ops, extends) {
-			k.violation("move: %v is handed on while n%d extends it", k.hold, t.node)
+			k.violation("move: %v is moved to a handle while n%d extends it", k.hold, t.node)
 		}
 	}
 }
 
-// checkNotHung demands that something is going to wake a caller that is not in the queue: a timer, or the
-// outcome of a request. Most callers are cancelled at some time, which would hide one that hangs.
+// checkNotHung checks that a caller outside the queue has a timer or a pending request that will wake it.
+// Most callers are cancelled eventually, which would otherwise hide a hang.
 func (k *caller) checkNotHung() {
 	if a := k.attempt; !a.InQueue() && a.Due() == 0 && !k.machine.Busy() {
-		k.violation("hang: %s waits for nothing", shortID(a.ID()))
+		k.violation("hang: %s has neither a timer nor a pending request", shortID(a.ID()))
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/testutil/mutant"
 )
 
-// TestMutants demands of each mutant that one of the fixed seeds catches it.
+// TestMutants checks that each mutant is caught by one of the fixed seeds.
 func TestMutants(t *testing.T) {
 	mutant.Suite{Root: "../../..", Caught: regexp.MustCompile(`(seed \d+ failed|two holders): .*`)}.Run(t)
 }

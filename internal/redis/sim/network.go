@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// network is the links between clients and nodes, with their faults and their dice.
+// network holds the links between clients and nodes, their current faults, and their random number generator.
 type network struct {
 	rnd                       *rand.Rand
 	latency, jitter           time.Duration
@@ -21,13 +21,13 @@ type link struct {
 	extraDelay time.Duration
 }
 
-// barrier holds things up while it is shut.
+// barrier suspends work while it is closed.
 type barrier struct {
 	closed  bool
 	waiting []func()
 }
 
-// blocks reports whether the barrier is shut. If so, retry runs once it opens.
+// blocks reports whether the barrier is closed. If so, retry runs once it opens.
 func (b *barrier) blocks(retry func()) bool {
 	if b.closed {
 		b.waiting = append(b.waiting, retry)
@@ -35,7 +35,7 @@ func (b *barrier) blocks(retry func()) bool {
 	return b.closed
 }
 
-// open lets all continue, in any order.
+// open opens the barrier and runs the suspended work in random order.
 func (b *barrier) open(rnd *rand.Rand) {
 	waiting := b.waiting
 	*b = barrier{}
@@ -44,7 +44,7 @@ func (b *barrier) open(rnd *rand.Rand) {
 	}
 }
 
-// maxLag is how late a node may read what a broken connection still carries.
+// maxLag is the longest random delay of a message, such as a call that a node reads after its connection broke.
 const maxLag = time.Second
 
 func newNetwork(c Config) *network {
@@ -61,14 +61,14 @@ func (n *network) upTo(d time.Duration) time.Duration {
 	return time.Duration(n.rnd.Int64N(int64(d) + 1))
 }
 
-// lag draws how long something is held up: about a round trip, or much longer.
+// lag returns a random extra delay, which is either about a round trip or much longer.
 func (n *network) lag() time.Duration { return n.upTo(pick(n.rnd, 4*n.latency, maxLag/20, maxLag)) }
 
-// chance draws only for what can happen, so that faults that were struck out
-// of a script change no other draw.
+// chance returns true with probability p. It consumes no random number if p is zero, so that a fault that
+// was removed from a script does not affect other random choices.
 func (n *network) chance(p float64) bool { return p > 0 && n.rnd.Float64() < p }
 
-// inject makes a fault happen, and reports whether it is one of the network.
+// inject applies f if it is a network fault, and reports whether it was one.
 func (n *network) inject(f Fault) bool {
 	switch f.Verb {
 	case Partition:
@@ -91,7 +91,7 @@ func (n *network) inject(f Fault) bool {
 	return true
 }
 
-// heal ends the faults that strike by chance, and those of the links of a node.
+// heal ends the random message faults on all links, and the partitions and delays on the links of one node.
 func (n *network) heal(node int) {
 	n.drop, n.dup, n.reorder, n.split = 0, 0, 0, 0
 	for _, routes := range n.routes {
@@ -102,7 +102,7 @@ func (n *network) heal(node int) {
 	}
 }
 
-// each calls f for the links that a fault is about.
+// each calls f for every link that matches from and to.
 func (n *network) each(from, to Target, f func(*link)) {
 	for client, routes := range n.routes {
 		for node := range routes {

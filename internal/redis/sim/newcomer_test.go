@@ -20,13 +20,13 @@ import (
 // goroutines, and thirty seeds miss the test's mutant in one run of eight.
 const newcomerSeeds = 150
 
-// TestNewcomers lets the clocks of nodes jump, one at a time, while Lockers that live
-// for one lease only, and a long-lived one, want the same name: only the nodes
-// remember what the clocks showed. Other nodes hang at times, so that leases are on no
-// more than a quorum. The clocks are steadily apart.
+// TestNewcomers makes the nodes' clocks jump, one at a time, while a long-lived Locker and a series of new
+// Lockers compete for a lock. Each new Locker acquires only once, so only the nodes' records can tell it
+// what the clocks showed before. Other nodes hang at times, so that leases are stored on no more than a
+// quorum. The clocks also have constant offsets from each other.
 func TestNewcomers(t *testing.T) {
 	runUntilSeen(t, newcomerSeeds, runNewcomers,
-		"granted", "not granted", "clock: ahead", "clock: back", "clock: named", "node: hung")
+		"granted", "not granted", "clock: ahead", "clock: back", "clock: jump reported", "node: hung")
 }
 
 // newcomers is one run of TestNewcomers.
@@ -39,7 +39,7 @@ type newcomers struct {
 	mu     sync.Mutex
 	rnd    *rand.Rand
 	counts *Counts
-	holder *redlock.Lease // who believes to hold the name, unless its context has ended
+	holder *redlock.Lease // the current holder, unless its context has ended
 }
 
 func runNewcomers(t *testing.T, seed uint64) *Counts {
@@ -55,7 +55,7 @@ func runNewcomers(t *testing.T, seed uint64) *Counts {
 		t.Errorf("seed %d failed: declaring the nodes: %v", seed, err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	n.hold(ctx, longLived) // and has met the nodes
+	n.hold(ctx, longLived) // so that it knows the nodes before the first jump
 	synctest.Wait()
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -90,7 +90,7 @@ func (n *newcomers) open() *redlock.Locker {
 		Cluster: "sim", MaxTTL: n.maxTTL, ConnectWait: time.Second, Logger: slog.New(slog.DiscardHandler),
 		Observer: func(e redlock.Event) {
 			if e.Kind == redlock.EventClockMoved {
-				n.count("clock: named")
+				n.count("clock: jump reported")
 			}
 		},
 	})
@@ -110,8 +110,7 @@ func (n *newcomers) close(lk *redlock.Locker) {
 	}
 }
 
-// hold takes the name, unless it is held for too long, and believes to hold it for a
-// while.
+// hold acquires the lock unless the wait times out, checks that it has no other holder, and keeps it for a while.
 func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
 	l, err := lk.Acquire(ctx, "x", &redlock.AcquireOptions{Wait: n.upTo(n.maxTTL), NoRenew: n.oneIn(2)})
 	if err != nil {
@@ -139,8 +138,8 @@ func (n *newcomers) hold(ctx context.Context, lk *redlock.Locker) {
 	_ = l.Release(context.Background())
 }
 
-// jumpClocks lets one clock after the other jump, and other nodes hang: all that leases can
-// bear. A node has left its quarantine before the next goes into one.
+// jumpClocks makes one clock after another jump while a second node hangs, which is the most that leases
+// tolerate. Each node leaves its quarantine before the next clock jumps.
 func (n *newcomers) jumpClocks() {
 	recovery := client.QuarantineTime(n.maxTTL, 0.01, true) + 2*n.maxTTL + 2*time.Second
 	for range 6 {
@@ -171,7 +170,7 @@ func (n *newcomers) intN(k int) int {
 	return n.rnd.IntN(k)
 }
 
-// oneIn reports whether the dice say so, one time out of k.
+// oneIn returns true with probability 1/k.
 func (n *newcomers) oneIn(k int) bool { return n.intN(k) == 0 }
 
 func (n *newcomers) upTo(d time.Duration) time.Duration {

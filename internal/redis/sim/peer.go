@@ -11,31 +11,33 @@ import (
 const (
 	// redialAfter is the pause after a hello or a subscription that has failed.
 	redialAfter = 100 * time.Millisecond
-	// checkEvery is how often a process looks whether nodes are what they were.
+	// checkEvery is how often a process checks whether nodes have restarted or lost data.
 	checkEvery = 10 * time.Second
 )
 
-// peer is what a host does about one node: it writes batches, sends hellos and listens for wakes.
+// peer handles one node for a process: it writes batches, sends hellos and listens for wakes.
 type peer struct {
 	*process
 	node  int
 	calls *conn
-	// runID is the one that the last hello found, and suspect a guard that the next hello distrusts.
+	// runID is the node's run id at the last hello. suspect is the guard under which the node was seen to
+	// lose data, which the next hello reports to the node.
 	runID, suspect string
-	// downUntil is until when the node counts as down, after a hello that has failed.
+	// downUntil is the time until which the node counts as down after a failed hello.
 	downUntil monotime.Instant
 	// quarantine is set while the node does not vote.
 	quarantine *quarantine
 	// lastEnterReply is when the node last answered an Enter.
 	lastEnterReply monotime.Instant
 
-	// helloWanted tells that the machine has asked for a hello since the last one ended.
+	// helloWanted means that the machine has asked for a hello since the last one ended.
 	helloWanted bool
 
 	helloPending, listening, watching bool
 }
 
-// conn returns the connection for calls. A new one may reach another server process, unseen.
+// conn returns the connection for calls, and reconnects if necessary. A new connection may reach a
+// different server process without the client noticing.
 func (p *peer) conn() *conn {
 	if p.calls == nil || p.calls.hungUp {
 		p.calls = p.dial(p.node)
@@ -43,7 +45,8 @@ func (p *peer) conn() *conn {
 	return p.calls
 }
 
-// serve does what the machine wants of the node, and reports whether that may want more now.
+// serve performs the I/O that the machine has requested for the node, and reports whether the machine may
+// now have more to do.
 func (p *peer) serve() bool {
 	link := p.machine.Link(p.node)
 	p.helloWanted = !link.Ready() && (p.helloWanted || link.NeedsHello())
@@ -64,8 +67,9 @@ func (p *peer) serve() bool {
 	return hadBatch
 }
 
-// checkNodes sends a hello to all nodes. A process that waits for the quarantine of some would not notice
-// otherwise that others forget meanwhile, and would wait for those afterwards.
+// checkNodes periodically sends a hello to every node. Otherwise a process that waits for some nodes'
+// quarantine would not notice that other nodes have lost data meanwhile, and would have to wait for those
+// afterwards.
 func (p *process) checkNodes() {
 	for _, peer := range p.peers {
 		peer.sendHello()
@@ -96,18 +100,18 @@ func (p *peer) sendHello() {
 		if h.BestEffort {
 			r.Connection = c.pin()
 		}
-		if p.suspect == h.Suspect { // else the next hello has news for the node
+		if p.suspect == h.Suspect { // otherwise another hello must first report the new suspicion
 			p.suspect = ""
 			p.handleHello(sent, r)
 		}
 	})
 }
 
-// handleHello takes in who the node is.
+// handleHello records the node's identity, standing and clock from its reply to a hello.
 func (p *peer) handleHello(sent monotime.Instant, r *protocol.HelloReply) {
 	link := p.machine.Link(p.node)
 	if r.Standing == protocol.StandingMismatch {
-		p.violation("hello: n%d does not take the configuration of c%d", p.node, p.index)
+		p.violation("hello: n%d rejects the configuration of c%d", p.node, p.index)
 	}
 	if r.RunID != p.runID {
 		p.runID = r.RunID
@@ -138,7 +142,7 @@ func (p *peer) listen() {
 			p.machine.SetSubscribed(p.now, p.node, true)
 		}
 	})
-	c.pending = append(c.pending, func() { // no reply ever settles this
+	c.pending = append(c.pending, func() { // no reply removes this entry, so it runs when the connection closes
 		p.counts.add("subscription: broken")
 		if c.onWake == nil {
 			p.machine.SubscribeFailed(p.now, p.node)

@@ -8,7 +8,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// pin returns the connection as a hello with best effort names it to the machine.
+// pin returns the connection for the reply to a best-effort hello, so that the machine can bind calls to
+// it. The machine is notified when the connection closes.
 func (c *conn) pin() protocol.Connection {
 	c.OnClose(func() { c.machine.HandleClosed(c.now, c.server.index, c) })
 	return c

@@ -11,41 +11,40 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// checkLinearizable asks porcupine whether the history is one of a lock with
-// fencing tokens. It looks at the holds as the first two checks do and may find
-// what they have overlooked.
+// checkLinearizable asks porcupine whether the history is valid for a lock with fencing tokens. It
+// examines the same holds as CheckIntervals and CheckTokens, and may find violations that they miss.
 func checkLinearizable(history []*Hold) []string {
 	switch porcupine.CheckOperationsTimeout(lockModel, operations(history), time.Minute) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
-		return []string{"porcupine: does not know"}
+		return []string{"porcupine: timed out"}
 	}
-	return []string{"porcupine: not the history of a lock"}
+	return []string{"porcupine: the history is not linearizable"}
 }
 
-// lockOp takes a name with a token, or gives it up.
+// lockOp is the acquire or the release of a lock.
 type lockOp struct {
 	name    int
 	token   uint64
 	shared  bool
 	acquire bool
-	rank    int // how many do the same with the name before
+	rank    int // the operation's position among the lock's acquires, or among its releases
 }
 
-// operations turns holds into what porcupine wants. A client that stops holding
-// does so at the end of the interval or at any time later: no other client notices
-// when. So they may as well do so in the order in which their intervals end. And
-// names are taken in the order of tokens; readers with the same token may as well
-// take theirs in the order in which they hold. With readers among them all other
-// orders would be more than can be looked at.
+// operations converts holds to porcupine operations. It fixes their order with ranks, because with readers
+// there would be too many orders to search.
+//
+// This rules out no valid history. A release may take effect at any time after its interval ends, because
+// no other client observes when, so releases can be ordered by the ends of their intervals. Acquires must
+// be in token order, and readers with the same token can be ordered by the starts of their holds.
 func operations(history []*Hold) []porcupine.Operation {
 	var ops []porcupine.Operation
 	add := func(op lockOp, client int, from, to int64) {
 		ops = append(ops, porcupine.Operation{ClientId: client, Input: op, Call: from, Return: to})
 	}
 	held := slices.DeleteFunc(slices.Clone(history), func(h *Hold) bool {
-		return h.Until() <= h.Start // its token is the business of other checks
+		return h.Until() <= h.Start // CheckTokens still covers the token of an empty hold
 	})
 	slices.SortFunc(held, func(a, b *Hold) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Token, b.Token), cmp.Compare(a.Start, b.Start))
@@ -64,9 +63,9 @@ func operations(history []*Hold) []porcupine.Operation {
 	return ops
 }
 
-// lockState is who holds alone, and how many share the name; and the largest tokens so
-// far, exclusive and of both kinds. Zero means none. taken counts those who have taken it,
-// and ended those who have given it up.
+// lockState is the model of one lock. holder is the token of the exclusive holder, maxExclusive the
+// largest exclusive token so far, and maxToken the largest token of either mode. Zero means none. readers
+// counts the current readers, and acquired and released count the operations so far.
 type lockState struct {
 	holder                 uint64
 	readers                int
@@ -74,7 +73,7 @@ type lockState struct {
 	acquired, released     int
 }
 
-// step returns whether op can happen, and what follows.
+// step reports whether op is allowed, and returns the next state.
 func (s lockState) step(op lockOp) (bool, lockState) {
 	switch {
 	case op.acquire && op.rank != s.acquired, !op.acquire && op.rank != s.released:
@@ -132,11 +131,11 @@ func TestPorcupineFindsPlantedFaults(t *testing.T) {
 		"beside a writer": {{Token: 1, Called: 1, Start: 2, Deadline: 5}, {Token: 2, Shared: true, Called: 1, Start: 4, Deadline: 9}},
 		"a reader before": {{Token: 2, Shared: true, Called: 1, Start: 2, Deadline: 5}, {Token: 1, Called: 6, Start: 7, Deadline: 9}},
 		"overlap":         {{Token: 1, Called: 1, Start: 2, Deadline: 5}, {Token: 2, Called: 3, Start: 4, Deadline: 9}},
-		"disorder":        {{Token: 2, Called: 1, Start: 2, Deadline: 5}, {Token: 1, Called: 6, Start: 7, Deadline: 9}},
+		"out of order":    {{Token: 2, Called: 1, Start: 2, Deadline: 5}, {Token: 1, Called: 6, Start: 7, Deadline: 9}},
 		"same":            {{Token: 1, Called: 1, Start: 2, Deadline: 5}, {Token: 1, Called: 6, Start: 7, Deadline: 9}},
 	} {
 		if checkLinearizable(history) == nil {
-			t.Errorf("%s is not found", what)
+			t.Errorf("%s: not detected", what)
 		}
 	}
 }

@@ -11,27 +11,28 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// computer is a client that runs one process after the other.
+// computer is a client machine. It runs one process at a time, and starts another after an exit or a crash.
 type computer struct {
 	*simulation
 	index      int
 	rnd        *rand.Rand
-	wallOffset time.Duration // how wrong its time of day is
+	wallOffset time.Duration // the error of its wall clock
 	ids        int
 	running    *process
-	// oldMasters has, by node, the old master that the client still reaches, or nil.
+	// oldMasters holds, for each node, the old master that the client still reaches, or nil.
 	oldMasters []*server
-	// closeLag is how much later than usual its machine learns that a connection has ended.
+	// closeLag is an extra delay before the state machine learns that a connection has closed.
 	closeLag time.Duration
 }
 
-// newID returns an id that nothing else has. Its end seeds the pauses of an attempt.
+// newID returns a unique id. Its last digits are random, because they seed an attempt's backoff.
 func (c *computer) newID() string {
 	c.ids++
 	return fmt.Sprintf("c%x%022x%08x", c.index, c.ids, c.rnd.Uint32())
 }
 
-// shortID is an id or a place for people: the client, the caller, and the end of the round's part.
+// shortID abbreviates a lease id or a queue place for traces. It keeps the digits that identify the
+// client, the caller and the round.
 func shortID(id string) string {
 	if len(id) < 32 {
 		return id
@@ -39,17 +40,17 @@ func shortID(id string) string {
 	return id[:2] + "." + id[21:24] + "." + id[30:32]
 }
 
-// upTo draws a length of time up to limit.
+// upTo returns a random positive duration of at most limit.
 func (c *computer) upTo(limit time.Duration) time.Duration {
 	return time.Duration(c.rnd.Int64N(max(int64(limit), 1)) + 1)
 }
 
 func (c *computer) chance(p float64) bool { return c.rnd.Float64() < p }
 
-// shortLived reports whether a process lives for one lease only.
+// shortLived reports whether the client's processes exit after a single attempt.
 func (c *computer) shortLived() bool { return c.index < c.cfg.ShortLived }
 
-// inject makes a fault happen at the client.
+// inject applies a fault to the client.
 func (c *computer) inject(f Fault) {
 	switch f.Verb {
 	case Pause:
@@ -62,16 +63,16 @@ func (c *computer) inject(f Fault) {
 	}
 }
 
-// process is the client.Host around one client.Machine. Everything in it happens by way of do, so
-// that it can be paused and killed.
+// process is the client.Host of one client.Machine. All its work goes through the do method, so that it
+// can be paused and killed.
 type process struct {
 	*computer
 	name    string
 	machine *client.Machine
 	peers   []*peer
-	// callers are those that wait or hold.
+	// callers lists the callers that are waiting for a lock or holding one.
 	callers []*caller
-	// inFlight are the calls under way.
+	// inFlight lists the calls that are waiting for a reply.
 	inFlight []*inFlightCall
 	// nextTick is when the machine is ticked next, or zero.
 	nextTick monotime.Instant
@@ -81,7 +82,7 @@ type process struct {
 	dead        bool
 }
 
-// boot starts a process that knows nothing of the one before.
+// boot starts a new process, which inherits no state from the previous one.
 func (c *computer) boot() *process {
 	p := &process{computer: c, name: c.newID()}
 	p.machine = client.NewMachine(c.cfg.machine(c.index, p.name), p)
@@ -109,7 +110,7 @@ func (p *process) replace() *process {
 	return p.boot()
 }
 
-// do has f happen in the process: later, if it stands still.
+// do runs f in the process. If the process is paused, f runs when it resumes, and if it is dead, f is dropped.
 func (p *process) do(f func()) {
 	if p.dead || p.paused.closed && p.paused.blocks(func() { p.do(f) }) {
 		return
@@ -120,10 +121,11 @@ func (p *process) do(f func()) {
 	}
 }
 
-// after has f happen in the process once d has passed.
+// after schedules f to run in the process once d has passed.
 func (p *process) after(d time.Duration, f func()) { p.eventQueue.after(d, func() { p.do(f) }) }
 
-// serve does what a host owes the machine after each call.
+// serve does the host's work after each call into the machine: it performs the requested I/O and schedules
+// the next tick. It also runs the checks on every caller.
 func (p *process) serve() {
 	for again := true; again; {
 		again = false
@@ -147,7 +149,7 @@ func (p *process) serve() {
 	}
 }
 
-// pause lets the process stand still.
+// pause suspends the process for d.
 func (p *process) pause(d time.Duration) {
 	p.paused.closed, p.pausedUntil = true, max(p.pausedUntil, p.now.Add(d))
 	p.at(p.pausedUntil, func() {
@@ -162,8 +164,8 @@ func (p *process) resume() {
 	p.paused.open(p.rnd)
 }
 
-// maybeStall lets the process stand still now and then with a call under way. The calls of
-// holders are rare, so they are struck more often.
+// maybeStall randomly pauses the process right after it has sent a call. Calls from holders are rare, so
+// they get a higher probability.
 func (p *process) maybeStall(call *protocol.Call) {
 	odds := p.stallProbability
 	if slices.ContainsFunc(call.Ops, func(op protocol.Op) bool { return op.Kind != protocol.Acquire && op.Kind.Trailed() }) {
@@ -184,7 +186,7 @@ func (p *process) Blocked(now monotime.Instant, node int, k protocol.Kind) *clie
 	switch {
 	case now < peer.downUntil:
 		return &client.Fault{Kind: client.FaultDown}
-	case peer.quarantine != nil && !k.InQuarantine(!peer.quarantine.blank): // the machine has to mind the placement
+	case peer.quarantine != nil && !k.InQuarantine(!peer.quarantine.blank): // ignores the placement, to test that the machine handles it
 		return &client.Fault{Kind: client.FaultQuarantined, Left: peer.quarantine.Left(now)}
 	}
 	return nil
@@ -195,7 +197,8 @@ func (p *process) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect)
 	a.Caller.(*caller).handleEffect(e.Kind)
 }
 
-// ClockMoved implements client.Host. It takes a host a round trip to rule out its own clock.
+// ClockMoved implements client.Host. It distrusts the node only after a round trip, which a real host
+// needs to rule out a jump of its own clock.
 func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 	p.counts.addEither(by > 0, "node: clock jumped ahead", "node: clock fell behind")
 	p.tracef("c%d sees the clock of n%d move by %v", p.index, node, by)
@@ -211,10 +214,10 @@ func (p *process) ClockMoved(_ monotime.Instant, node int, by time.Duration) {
 
 // RolledBack implements client.Host.
 func (p *process) RolledBack(_ monotime.Instant, node int, guard string) {
-	p.counts.add("node: data went back")
-	p.tracef("c%d sees that n%d went back", p.index, node)
+	p.counts.add("node: data rolled back")
+	p.tracef("c%d sees that n%d was rolled back", p.index, node)
 	if p.servers[node].lastLoss == "" {
-		p.violation("suspicion: c%d says that n%d went back, which has lost nothing", p.index, node)
+		p.violation("suspicion: c%d reports a rollback of n%d, which has lost no data", p.index, node)
 	}
 	p.voidPromises(node, false)
 	p.peers[node].suspect = guard

@@ -7,17 +7,18 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// quarantine is what a peer knows of a node that does not vote.
+// quarantine is a peer's view of its node's quarantine.
 type quarantine struct {
 	*client.Quarantine
-	guard string // what the node shows: the quarantine by name
-	blank bool   // it has no configuration, and so no leases
-	// stamp is the one that the node had. reckoned tells that nothing more is to be done about it.
+	guard string // the node's guard, which identifies this quarantine
+	blank bool   // the node has no configuration, and therefore no leases
+	// stamp is the stamp that the hello found on the node. stampHandled is set once applyStamp has nothing
+	// left to do.
 	stamp        string
 	stampHandled bool
 }
 
-// watchEvery is how often the time that has passed is reported.
+// watchEvery is how often a process reports the elapsed time to a quarantined node.
 const watchEvery = time.Second
 
 // quarantineTime is how long clients keep a node out that may have forgotten leases.
@@ -28,14 +29,14 @@ func (c Config) quarantineTime(maxTTLKnown bool) time.Duration {
 	return client.QuarantineTime(c.MaxTTL, c.Drift.Rate, maxTTLKnown)
 }
 
-// enterQuarantine takes in that the node does not vote.
+// enterQuarantine records that a hello found the node in quarantine, and starts to watch it.
 func (p *peer) enterQuarantine(r *protocol.HelloReply) {
 	if p.quarantine == nil || p.quarantine.guard != r.Guard {
 		parsed, _ := protocol.ParseGuard(r.Guard)
 		blank := parsed.Conf == protocol.NoConf
 		need := p.cfg.quarantineTime(!blank)
 		p.quarantine = &quarantine{Quarantine: client.NewQuarantine(need), guard: r.Guard, blank: blank, stamp: r.Stamp, stampHandled: p.cfg.CounterOnly}
-		if !p.quarantine.stampHandled { // it may be over already
+		if !p.quarantine.stampHandled { // the stamp may show that the quarantine is already over
 			p.after(0, p.watch)
 		}
 	}
@@ -43,7 +44,7 @@ func (p *peer) enterQuarantine(r *protocol.HelloReply) {
 	p.armWatcher()
 }
 
-// armWatcher makes watch run in a while.
+// armWatcher schedules the next watch, unless one is already scheduled.
 func (p *peer) armWatcher() {
 	if p.watching {
 		return
@@ -55,7 +56,7 @@ func (p *peer) armWatcher() {
 	})
 }
 
-// watch reports the time that the quarantine has lasted, and ends it if that is enough.
+// watch tells the node how long its quarantine has lasted, and tries to lift it once that is long enough.
 func (p *peer) watch() {
 	q := p.quarantine
 	if q == nil {
@@ -74,7 +75,8 @@ func (p *peer) watch() {
 	})
 }
 
-// sendWatch takes part in a quarantine. If that is over, it sends a hello and does not call then.
+// sendWatch sends w to the node and passes the reply to then. If the quarantine has ended, it sends a
+// hello instead of calling then.
 func (p *peer) sendWatch(q *quarantine, w protocol.Watch, then func(*protocol.WatchReply)) {
 	w.Keys, w.Guard = keyspace, q.guard
 	query(p.conn(), func(s *server) protocol.WatchReply { return s.watch(w) }, func(r *protocol.WatchReply) {
@@ -88,7 +90,7 @@ func (p *peer) sendWatch(q *quarantine, w protocol.Watch, then func(*protocol.Wa
 	})
 }
 
-// lift ends a quarantine that has lasted long enough, if the reports of the others allow that.
+// lift ends a quarantine that has lasted long enough, if the other nodes' reports yield an acceptable token floor.
 func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 	floor, sure, byClock := client.Floor(p.cfg.Nodes, p.cfg.Quorum, reports, micros)
 	voters := 0
@@ -99,12 +101,12 @@ func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 	}
 	switch q.Lift(sure, p.cfg.CounterOnly, p.cfg.Quorum, reports, voters) {
 	case client.LiftLeftToOthers:
-		p.counts.add("quarantine: end left to others")
+		p.counts.add("quarantine: lift left to other clients")
 	case client.LiftRefused:
-		p.counts.add("quarantine: kept up for want of counters")
+		p.counts.add("quarantine: lift refused, too few counters")
 		p.stuck = p.stuck || p.healed
 	case client.LiftLater:
-		p.counts.add("quarantine: end put off")
+		p.counts.add("quarantine: lift postponed")
 	case client.LiftNow:
 		p.sendWatch(q, protocol.Watch{
 			Lift: true, Need: q.Need().Milliseconds(), Conf: p.cfg.conf().String(), Floor: floor, ByClock: byClock,
@@ -112,7 +114,7 @@ func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 	}
 }
 
-// tokenReports asks all other nodes for the largest number that they have given out.
+// tokenReports asks all other nodes for the largest token that they have issued.
 func (p *peer) tokenReports(then func([]client.TokenReport)) {
 	var reports []client.TokenReport
 	collect := func(r *client.TokenReport) {

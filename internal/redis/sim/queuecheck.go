@@ -10,30 +10,31 @@ import (
 
 const (
 	queueTTL = protocol.QueueTTL * time.Millisecond
-	// withdrawWithin is how long a waiter may take to leave a queue that is out of reach, timeouts aside.
+	// withdrawWithin is how long a waiter may take to leave an unreachable queue, not counting node timeouts.
 	withdrawWithin = 4 * time.Second
-	// handOverWithin is how long a name may be free while a caller waits in the queue and all is well.
-	// It is too short for the timer that makes up for a lost wake.
+	// handOverWithin is how long a lock may stay free while a caller is queued and there are no faults. It
+	// is shorter than the fallback timer for lost wakes, so that this timer cannot hide a missing wake.
 	handOverWithin = 300 * time.Millisecond
 )
 
-// waitState is what the checks know of a caller's wait.
+// waitState is the state that the queue checks keep about a caller.
 type waitState struct {
 	began monotime.Instant
-	// queuedAt is since when the caller waits in the queue, or zero.
+	// queuedAt is when the caller entered the queue, or zero.
 	queuedAt monotime.Instant
 	place    string
 	ticket   uint64
-	// ahead are the callers that waited in the queue on all nodes when this one began.
+	// ahead lists the callers that were already queued on all nodes when this caller began.
 	ahead []*caller
 }
 
-// postponeSettling takes in that a node has only just begun to vote, or ceased to.
+// postponeSettling moves settledAt later, because a node has just started or stopped voting.
 func (sim *simulation) postponeSettling() {
 	sim.settledAt = max(sim.settledAt, sim.now.Add(sim.cfg.leftoverTTL()))
 }
 
-// undisturbed reports whether nothing has been left of the faults of the healed nodes since the caller began.
+// undisturbed reports whether the caller began after the run had settled, and no node is in quarantine or
+// needs one. Nodes that were not healed may still be unavailable.
 func (k *caller) undisturbed() bool {
 	return k.healed && k.began >= k.settledAt && !slices.ContainsFunc(k.servers, func(s *server) bool { return s.needsQuarantine }) &&
 		!slices.ContainsFunc(k.clients, func(c *computer) bool {
@@ -61,7 +62,7 @@ func (k *caller) queuedOnAllNodes() bool {
 		!slices.ContainsFunc(k.servers, func(s *server) bool { return s.model.Score(queue, k.place) == 0 })
 }
 
-// checkWait demands that a caller stays in a queue that a quorum answers for, and in no other.
+// checkWait checks that a caller stays in the queue while a quorum answers, and leaves the queue otherwise.
 func (k *caller) checkWait() {
 	switch inQueue := k.attempt.InQueue(); {
 	case inQueue && k.queuedAt == 0:
@@ -77,7 +78,8 @@ func (k *caller) checkWait() {
 	}
 }
 
-// checkQueueReachable allows for each caller of the process to find out in turn.
+// checkQueueReachable checks that a quorum has recently answered a queued caller's process. The limit
+// grows with the number of workers, because they may notice an outage one after another.
 func (k *caller) checkQueueReachable() {
 	limit := time.Duration(max(k.cfg.Workers, 1)) * (withdrawWithin + k.cfg.MaxTTL/4)
 	since, answered := k.now.Add(-limit), 0
@@ -91,19 +93,20 @@ func (k *caller) checkQueueReachable() {
 	}
 }
 
-// checkTurn demands, once all is well, that a winner has passed no waiter and was woken in time.
+// checkTurn checks that a winner has overtaken no waiter and was woken promptly. It applies only once all
+// nodes are healed and the run has settled.
 func (k *caller) checkTurn() {
 	if !k.allNodesHealed || !k.undisturbed() {
 		return
 	}
 	for _, other := range k.ahead {
-		k.counts.add("queue: others stood before")
+		k.counts.add("queue: others were ahead")
 		switch {
 		case !other.queuedOnAllNodes(), k.shared() && other.shared():
 		case k.ticket != 0 && k.ticket <= other.ticket && k.began.Sub(other.began) < k.ticketError():
-			k.counts.add("queue: passed by an earlier ticket")
+			k.counts.add("queue: overtaken by an earlier ticket")
 		default:
-			k.violation("order: %s has passed %s", shortID(k.attempt.ID()), shortID(other.attempt.ID()))
+			k.violation("order: %s has overtaken %s", shortID(k.attempt.ID()), shortID(other.attempt.ID()))
 		}
 	}
 	free := k.queuedAt
@@ -113,12 +116,12 @@ func (k *caller) checkTurn() {
 		}
 	}
 	if k.queuedAt != 0 && !k.anyClockSetBack() && k.now.Sub(free) > handOverWithin {
-		k.violation("wake: %s has waited for a free name for %v", shortID(k.attempt.ID()), k.now.Sub(free))
+		k.violation("wake: %s has waited for a free lock for %v", shortID(k.attempt.ID()), k.now.Sub(free))
 	}
 }
 
-// ticketError is by how much two processes may disagree on the nodes' time. A reading is as old
-// as the last hello at most.
+// ticketError returns how far two processes may disagree about the nodes' time, on which tickets are
+// based. Each hello reads the clock again, so a reading drifts for at most checkEvery.
 func (sim *simulation) ticketError() time.Duration {
 	var rate float64
 	for _, s := range sim.servers {

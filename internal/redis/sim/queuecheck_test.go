@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestLongQueue has many wait for seconds, with wrong clocks, some in fresh processes. One node
-// stays frozen in a part of the runs. The queues of drawn runs are mostly short.
+// TestLongQueue covers long queues, which generated runs rarely have. Many clients with wrong clocks wait
+// for seconds, some of them in new processes. In some runs one node stays frozen.
 func TestLongQueue(t *testing.T) {
 	first, count, _ := seedRange(60)
 	counts := runSeeds(t, first, count, func(seed uint64) (Config, Script) {
@@ -22,7 +22,7 @@ func TestLongQueue(t *testing.T) {
 		}
 		return c, Script{{Verb: Freeze, To: Target{'n', 0}}}
 	})
-	if count > 1 && !t.Failed() && counts.All()["queue: others stood before"] == 0 {
+	if count > 1 && !t.Failed() && counts.All()["queue: others were ahead"] == 0 {
 		t.Error("the order of the queue was never checked")
 	}
 }

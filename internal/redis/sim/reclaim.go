@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// holderLag is how much later than its rivals a holder may reconnect after a loss that they
-	// notice. The rest of their pause is for its round trips.
+	// holderLag is how much later than its competitors a holder may reconnect after a data loss that they
+	// have noticed. The holder needs the rest of their pause for its round trips.
 	holderLag = 700 * time.Millisecond
-	// longestOutage leaves a lease that was about to be renewed the time to be reclaimed.
+	// longestOutage is short enough that a lease can still be reclaimed if the outage began just before its renewal.
 	longestOutage = 3 * time.Second
 )
 
-// ReclaimsConfig makes the configuration of a run within what best effort promises: all clients
-// keep running, all clocks are right, and leases outlast an outage.
+// ReclaimsConfig generates the configuration of a run that meets the assumptions of best effort: all
+// clients keep running, all clocks are correct, and leases outlast an outage.
 func ReclaimsConfig(seed uint64) Config {
 	c := GenerateConfig(seed)
 	rnd := stream(seed, streamVariant)
@@ -33,7 +33,7 @@ func ReclaimsConfig(seed uint64) Config {
 	return c
 }
 
-// reclaimableLosses draws losses of one node or all, each after the clients have recovered from the last.
+// reclaimableLosses generates data losses on one node or on all nodes, far enough apart for the clients to recover.
 func (g *generator) reclaimableLosses() Script {
 	const apart = 4 * time.Second
 	for g.now = apart; g.now < g.FaultPeriod-apart; g.now += apart + g.upTo(apart) {
@@ -53,7 +53,7 @@ func (g *generator) reclaimableLosses() Script {
 	return g.script
 }
 
-// checkLoss demands, in a Reclaims run, that a lease ends only at its expiry, and only if it is not renewed.
+// checkLoss checks, in a Reclaims run, that a lease ends only at its expiry, and only if it is not renewed.
 func (k *caller) checkLoss() {
 	a := k.attempt
 	expired := a.Request().NoRenew && k.now >= k.hold.Deadline
@@ -62,12 +62,12 @@ func (k *caller) checkLoss() {
 	}
 }
 
-// checkReclaim demands that a lease is reclaimed only with best effort, and only where it was stored before.
+// checkReclaim checks that a lease is reclaimed only with best effort, and only where it was stored before.
 func (k *caller) checkReclaim(node int) {
 	switch id := k.attempt.ID(); {
 	case !k.cfg.bestEffort(k.index):
 		k.violation("reclaim: %s is reclaimed in the checked mode", shortID(id))
 	case k.promises[node].id != id:
-		k.violation("reclaim: n%d has never had %s", node, shortID(id))
+		k.violation("reclaim: n%d has never stored %s", node, shortID(id))
 	}
 }

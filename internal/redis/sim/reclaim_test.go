@@ -2,10 +2,10 @@ package sim
 
 import "testing"
 
-// TestReclaims demands that no name has two holders, and that no lease is lost, while nodes lose
-// their data under clients with best effort. It takes the flags of TestSim.
+// TestReclaims makes nodes lose their data while all clients use best effort. It checks that no lock has
+// two holders and that no lease is lost. It takes the flags of TestSim.
 func TestReclaims(t *testing.T) {
 	const seeds = 40
 	runVariantSeeds(t, seeds, ReclaimsConfig,
-		"told: reclaimed", "no vote: paused", "ping: failed", "won: shared", "fault: vanish", "fault: restore", "fault: failover")
+		"effect: reclaimed", "no vote: paused", "ping: failed", "won: shared", "fault: vanish", "fault: restore", "fault: failover")
 }

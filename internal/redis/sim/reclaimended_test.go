@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// TestLeaseEnds has the leases that no reclaim may prolong.
+// TestLeaseEnds covers the cases in which a reclaim must not keep a lease alive.
 func TestLeaseEnds(t *testing.T) {
 	runDrill(t, "no-renew", endsWithoutRenewal)
 	runDrill(t, "stopped-renewal", endsAfterStoppedRenewal)
@@ -39,7 +39,7 @@ func endsAfterStoppedRenewal(d *drill) {
 	d.wantSameExpiry(k)
 }
 
-// wantSameExpiry demands that restarts neither shorten nor prolong a lease, for the holder or its rival.
+// wantSameExpiry checks that restarts neither shorten nor prolong a lease, for the holder or its rival.
 func (d *drill) wantSameExpiry(k *caller) {
 	end := k.attempt.ValidUntil()
 	for range 2 {
@@ -54,7 +54,7 @@ func (d *drill) wantSameExpiry(k *caller) {
 	d.wantExclusion()
 }
 
-// endsByBreak has a quorum forget the break. The node that remembers it answers last.
+// endsByBreak makes a quorum forget the break. The node that remembers it answers last.
 func endsByBreak(d *drill) {
 	k := d.hold()
 	d.injectFaults("break(x0)", "slow(n2->c0,20ms)", "restart(n0,forget)", "restart(n1,forget)")
@@ -65,14 +65,15 @@ func endsByBreak(d *drill) {
 	}
 }
 
-// endsByBreakHeardLate has that node answer after its timeout, when the others have the lease again.
+// endsByBreakHeardLate makes the only node that remembers the break answer after its timeout, when the
+// other nodes have already stored the lease again.
 func endsByBreakHeardLate(d *drill) {
 	k := d.hold()
 	d.injectFaults(pick(d.rnd, "break(x0)", "free(x0)"), "slow(n2->c0,400ms)", "restart(n0,forget)", "restart(n1,forget)")
 	d.wantLost(k)
 }
 
-// endsByForgottenBreak has the holder hear of a break from one node, before all nodes restart.
+// endsByForgottenBreak lets the holder learn of a break from one node, and then restarts all nodes.
 func endsByForgottenBreak(d *drill) {
 	k := d.hold()
 	d.injectFaults("freeze(n0)", "freeze(n1)", "break(x0)", "thaw(n*)")
@@ -81,7 +82,7 @@ func endsByForgottenBreak(d *drill) {
 	d.wantLost(k)
 }
 
-// endsByBreakBeforeReclaim has a break arrive between the extension and the reclaim.
+// endsByBreakBeforeReclaim delivers a break between the extension and the reclaim.
 func endsByBreakBeforeReclaim(d *drill) {
 	k := d.hold()
 	op := protocol.Op{Kind: protocol.Break, Name: lockNames[contestedName], ID: k.attempt.ID()}
@@ -104,7 +105,7 @@ func (d *drill) deleteKey() {
 
 func endsByDeletion(d *drill) {
 	k := d.hold()
-	d.injectFaults("hangup(c0->n*)") // a reconnect before the last extension excuses nothing
+	d.injectFaults("hangup(c0->n*)") // a reconnect before the last extension does not justify a reclaim
 	d.wantKept(k)
 	d.deleteKey()
 	d.wantLost(k)
@@ -118,7 +119,8 @@ func endsByDeletionAfterReclaim(d *drill) {
 	d.wantLost(k)
 }
 
-// acquireAsRival has a new process, which does not pause, take the name in a mode that excludes the holder.
+// acquireAsRival acquires the contested lock in a mode that conflicts with the holder's. The rival is
+// connecting for the first time, so it does not pause.
 func (d *drill) acquireAsRival() *caller {
 	var r client.Request
 	if d.mode == protocol.Exclusive {
@@ -147,8 +149,8 @@ func endsByRivalThatReleased(d *drill) {
 	d.wantLost(k)
 }
 
-// endsByRivalOnNewMaster has the old master extend the lease after the rival's grant, so that the
-// counter seems to show no grant since.
+// endsByRivalOnNewMaster lets the old master extend the lease after the rival's grant, so that the counter
+// seems to show no grant since the last extension.
 func endsByRivalOnNewMaster(d *drill) {
 	failOver := d.prepare("failover(c0->n0,0s)")
 	k := d.hold()
@@ -158,7 +160,7 @@ func endsByRivalOnNewMaster(d *drill) {
 	d.wantLost(k)
 }
 
-// endsByRivalOnClockAhead has the quorums of holder and rival meet only on a node whose clock is
+// endsByRivalOnClockAhead makes the holder's and the rival's quorums overlap only on a node whose clock is
 // far ahead of the tokens.
 func endsByRivalOnClockAhead(d *drill) {
 	d.injectFaults("step(n0,+1h)", "partition(c1->n2)")
@@ -180,7 +182,7 @@ func endsByFailedReclaim(d *drill) {
 	d.wantLost(k)
 }
 
-// endsByLastingRefusal demands that a holder whose lease is not stored gives up when the pause of its rivals ends.
+// endsByLastingRefusal checks that a holder whose lease is not stored gives up when the pause of its rivals ends.
 func endsByLastingRefusal(d *drill) {
 	k := d.hold()
 	d.refuseReclaims()

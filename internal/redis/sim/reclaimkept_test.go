@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// TestLeaseSurvives has the losses after which a holder must keep its lease.
+// TestLeaseSurvives covers the data losses after which a holder must keep its lease.
 func TestLeaseSurvives(t *testing.T) {
 	runDrill(t, "empty-restart", survivesOutage("down(n*)"))
 	runDrill(t, "silent-death", survivesOutage("vanish(n*)"))
@@ -27,7 +27,8 @@ func TestLeaseSurvives(t *testing.T) {
 	runDrill(t, "min-hold", survivesWithMinHold)
 }
 
-// holdUnderContention gives the holder both names, and has a waiter and a poller want one of them.
+// holdUnderContention acquires both locks for the holder, and starts a queued caller and a polling caller
+// on the contested lock. It returns the leases that must survive.
 func (d *drill) holdUnderContention() []*caller {
 	leases := []*caller{d.hold(), d.acquire(holder, otherName, client.Request{})}
 	if d.mode == protocol.Shared {
@@ -49,7 +50,7 @@ func survivesOutage(death string) func(*drill) {
 	}
 }
 
-// survivesOldData has the nodes come back with the lease of an earlier holder.
+// survivesOldData brings the nodes back with the lease of an earlier holder.
 func survivesOldData(loss string) func(*drill) {
 	return func(d *drill) {
 		earlier := d.acquire(rival, contestedName, client.Request{Mode: pick(d.rnd, protocol.Exclusive, protocol.Shared)})
@@ -61,7 +62,8 @@ func survivesOldData(loss string) func(*drill) {
 	}
 }
 
-// survivesExpiryInSnapshot has a counter that covers the token, although no rival has come.
+// survivesExpiryInSnapshot restores a snapshot in which the lease has expired. Its counter has already
+// reached the holder's token, although no rival has acquired the lock.
 func survivesExpiryInSnapshot(d *drill) {
 	k := d.hold()
 	restore := d.prepare("restore(n*,0s)")
@@ -70,8 +72,8 @@ func survivesExpiryInSnapshot(d *drill) {
 	d.wantKept(k)
 }
 
-// survivesEarlierBreak has one node come back with the break of earlier readers, long after a
-// reclaim on another node. A quorum has the lease all the time.
+// survivesEarlierBreak restores one node to a snapshot in which earlier readers were broken, long after a
+// reclaim on another node. A quorum stores the lease throughout.
 func survivesEarlierBreak(d *drill) {
 	d.mode = protocol.Shared
 	earlier := d.hold()
@@ -91,7 +93,7 @@ func survivesFlush(d *drill) {
 	d.wantKept(k)
 }
 
-// survivesLossDuringRenewal has a node forget an extension while the other nodes have yet to answer.
+// survivesLossDuringRenewal makes a node lose an extension before the other nodes have answered.
 func survivesLossDuringRenewal(d *drill) {
 	k := d.hold()
 	d.injectFaults("freeze(n1)", "freeze(n2)")
@@ -114,7 +116,8 @@ func survivesSlowReclaim(d *drill) {
 	d.wantKept(k)
 }
 
-// survivesBusyNode has the first try fail for a lease that no renewal would restore later.
+// survivesBusyNode fails the first attempt to restore a lease that is not being renewed, so only a retry
+// can save it.
 func survivesBusyNode(d *drill) {
 	k := d.acquire(holder, contestedName, client.Request{Mode: d.mode, NoRenew: d.rnd.IntN(2) == 0})
 	d.setBusy(true)
@@ -132,7 +135,7 @@ func (d *drill) setBusy(busy bool) {
 	}
 }
 
-// refuseReclaims restarts the nodes, and has them answer with errors once the holder knows of its loss.
+// refuseReclaims restarts the nodes, and makes them return errors once they have reported the lease as missing.
 func (d *drill) refuseReclaims() {
 	d.injectFaults("restart(n*,forget)")
 	for range d.servers {
@@ -151,7 +154,8 @@ func survivesRefusedReclaim(d *drill) {
 	d.wantKept(k)
 }
 
-// survivesSilentThirdNode has a node that might report a break, and whose timeout outlasts the rival's pause.
+// survivesSilentThirdNode freezes the only node that could report a break. Its timeout is longer than the
+// rival's pause, so the holder cannot afford to wait for it.
 func survivesSilentThirdNode(d *drill) {
 	k := d.hold()
 	d.warmUp(rival)
@@ -166,7 +170,8 @@ func survivesBesideFrozenNode(d *drill) {
 	d.wantKept(k)
 }
 
-// survivesWithMinHold also has a snapshot with the lease, but without its minimum hold.
+// survivesWithMinHold checks that a minimum hold is restored too, even after a snapshot that contains the
+// lease but not the hold.
 func survivesWithMinHold(d *drill) {
 	k := d.acquire(holder, contestedName, client.Request{})
 	losses := []string{"restart(n*,forget)", "restore(n*,0s)", "flush(n*)"}

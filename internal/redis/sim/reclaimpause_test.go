@@ -7,7 +7,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
-// TestHoldersGoFirst gives a rival that is quicker than the holder only one reason to wait.
+// TestHoldersGoFirst checks that a rival that reconnects before the holder waits for the holder's reclaim.
+// Each drill gives the rival exactly one reason to wait.
 func TestHoldersGoFirst(t *testing.T) {
 	runDrill(t, "lower-counter", waitsAfterLowerCounter)
 	runDrill(t, "counter-of-a-hello", waitsAfterLowerCounterThanHello)
@@ -26,8 +27,8 @@ func TestHoldersGoFirst(t *testing.T) {
 	runDrill(t, "open-round", dropsVoteOfRestartedNode, onThreeNodes, withLongTimeout)
 }
 
-// TestPauseEnds demands that acquires wait no longer than they must. That a first connection normally has no
-// pause is part of every drill.
+// TestPauseEnds checks that acquires pause no longer than necessary. Every drill already checks that a
+// first connection normally has no pause.
 func TestPauseEnds(t *testing.T) {
 	runDrill(t, "restart", resumesWithin(1200*time.Millisecond, "restart(n*,forget)"))
 	runDrill(t, "sentinel", resumesWithin(2200*time.Millisecond, "restart(n*,forget)"), behindSentinel)
@@ -37,7 +38,7 @@ func TestPauseEnds(t *testing.T) {
 	runDrill(t, "unused-connections", resumesAtOnceAfterUnusedConnections)
 }
 
-// TestFailFastInAPause demands that only the pause after an outage that the client has seen ends a call.
+// TestFailFastInAPause checks that FailFast ends a call during a pause only if the client has seen the outage.
 func TestFailFastInAPause(t *testing.T) {
 	failFast := func(c *Config) { c.FailFast = true }
 	runDrill(t, "unseen-restart", waitsOutThePause, failFast)
@@ -63,13 +64,14 @@ func failsInThePause(d *drill) {
 	d.within(client.LossPause/2, "the call fails", func() bool { return k.finished })
 }
 
-// wantKeptAgainstRival demands that the holder keeps its lease against a rival that starts to poll now.
+// wantKeptAgainstRival checks that the holder keeps its lease against a rival that starts to poll now.
 func (d *drill) wantKeptAgainstRival(k *caller) {
 	d.poll(rival, contestedName)
 	d.wantKept(k)
 }
 
-// holdUnseen prepares a loss that takes the holder's lease, but nothing that the rival has seen.
+// holdUnseen acquires the holder's lease after the rival's last contact with the nodes. It also prepares a
+// data loss, whose snapshot, if it has one, contains everything that the rival has seen but not the lease.
 func (d *drill) holdUnseen(loss string) (k *caller, lose func()) {
 	d.warmUp(rival)
 	lose = d.prepare(loss)
@@ -83,7 +85,8 @@ func waitsAfterLowerCounter(d *drill) {
 	d.wantKeptAgainstRival(k)
 }
 
-// waitsAfterLowerCounterThanHello has a rival that has not asked for any name yet.
+// waitsAfterLowerCounterThanHello uses a rival that has not requested any lock, and so knows the counters
+// only from a hello.
 func waitsAfterLowerCounterThanHello(d *drill) {
 	k := d.hold()
 	d.advance(checkEvery)
@@ -92,7 +95,7 @@ func waitsAfterLowerCounterThanHello(d *drill) {
 	d.wantKeptAgainstRival(k)
 }
 
-// waitsAfterSecondLoss has the nodes restart again before anything has raised their counters.
+// waitsAfterSecondLoss restarts the nodes again before anything has raised their counters.
 func waitsAfterSecondLoss(d *drill) {
 	k, restart := d.holdUnseen("restart(n*,forget)")
 	restart()
@@ -103,7 +106,7 @@ func waitsAfterSecondLoss(d *drill) {
 	d.wantKept(k)
 }
 
-// failDials has the rival find the nodes down, and the holder come late when they are back.
+// failDials lets the rival find the nodes down, and delays the holder when they come back.
 func (d *drill) failDials(loss func()) {
 	d.injectFaults("down(n*)")
 	d.poll(rival, contestedName)
@@ -125,7 +128,7 @@ func waitsAfterFailedFirstDial(d *drill) {
 	d.wantKept(k)
 }
 
-// waitsThroughSecondReconnect demands that a short pause does not replace a long one.
+// waitsThroughSecondReconnect checks that a short pause does not replace a long one.
 func waitsThroughSecondReconnect(d *drill) {
 	k, restore := d.holdUnseen("restore(n*,0s)")
 	d.failDials(restore)
@@ -134,8 +137,8 @@ func waitsThroughSecondReconnect(d *drill) {
 	d.wantKept(k)
 }
 
-// waitsAfterLateRefusal has the nodes refuse writes from just after the rival's reconnect until long
-// after its pause. The holder comes in between, and is not accepted either.
+// waitsAfterLateRefusal makes the nodes refuse writes from just after the rival's reconnect until long
+// after its pause would have ended. The holder cannot reclaim during that time either.
 func waitsAfterLateRefusal(d *drill) {
 	const refusal = 2 * time.Second
 	k, restart := d.holdUnseen("restart(n*,forget)")
@@ -164,7 +167,7 @@ func waitsAfterFailover(d *drill) {
 	d.wantKeptAgainstRival(k)
 }
 
-// waitsAfterRecentPromotion has a rival whose first connection is to the new master.
+// waitsAfterRecentPromotion uses a rival whose first connection is to the new master.
 func waitsAfterRecentPromotion(d *drill) {
 	failOver := d.prepare("failover(c0->n0,0s)")
 	k := d.hold()
@@ -179,7 +182,7 @@ func waitsAfterQuickReconnect(d *drill) {
 	d.wantKeptAgainstRival(k)
 }
 
-// waitsAfterUnnoticedClose has the rival write before its machine knows that the connection has ended.
+// waitsAfterUnnoticedClose lets the rival write before its machine knows that the connection has closed.
 func waitsAfterUnnoticedClose(d *drill) {
 	d.clients[rival].closeLag = holderLag
 	k, restart := d.holdUnseen("restart(n*,forget)")
@@ -189,8 +192,8 @@ func waitsAfterUnnoticedClose(d *drill) {
 	d.wantKeptAgainstRival(k)
 }
 
-// waitsForOwnRestores has the holder learn of its loss only after the pause. An acquire of another
-// name would raise the counters meanwhile.
+// waitsForOwnRestores lets the holder learn of its loss only after the pause. Its process must not acquire
+// another lock meanwhile, because that would raise the counters and block the reclaim.
 func waitsForOwnRestores(d *drill) {
 	k := d.hold()
 	d.injectFaults("restart(n0,forget)")
@@ -199,11 +202,12 @@ func waitsForOwnRestores(d *drill) {
 	d.injectFaults("slow(n0->c0,1200ms)")
 	d.advance(moment)
 	d.injectFaults("slow(n0->c0,0s)")
-	d.within(nextRenewal, "the other name is acquired", d.poll(holder, otherName))
+	d.within(nextRenewal, "the other lock is acquired", d.poll(holder, otherName))
 	d.wantKept(k)
 }
 
-// waitsWithJoin has a newer lease that could join the restarted node, which the holder needs for its quorum.
+// waitsWithJoin adds a newer lease that could join the restarted node before the holder has reclaimed
+// there. The holder needs that node for its quorum.
 func waitsWithJoin(d *drill) {
 	d.injectFaults("partition(c0->n2)")
 	k := d.hold()
@@ -214,7 +218,7 @@ func waitsWithJoin(d *drill) {
 	d.wantKept(k, newer)
 }
 
-// dropsVoteOfRestartedNode has a round get its second vote after the first voter has restarted.
+// dropsVoteOfRestartedNode delays a round's second vote until the first voter has restarted.
 func dropsVoteOfRestartedNode(d *drill) {
 	d.acquire(holder, otherName, client.Request{}) // so that the process reconnects at once
 	d.injectFaults("partition(c0->n2)", "freeze(n1)")
@@ -227,7 +231,7 @@ func dropsVoteOfRestartedNode(d *drill) {
 	d.wantKept()
 }
 
-// resumesWithin releases a name during the pause, when its waiter cannot use the wake.
+// resumesWithin releases a lock during the pause, when its waiter cannot use the wake.
 func resumesWithin(limit time.Duration, fault string) func(*drill) {
 	return func(d *drill) {
 		k := d.hold()
@@ -241,15 +245,15 @@ func resumesWithin(limit time.Duration, fault string) func(*drill) {
 	}
 }
 
-// resumesWithRunningClients demands that a new client's pause counts from the promotion.
+// resumesWithRunningClients checks that a new client's pause counts from the promotion.
 func resumesWithRunningClients(d *drill) {
 	d.injectFaults("failover(c0->n0,0s)")
 	d.advance(1500 * time.Millisecond)
-	d.within(700*time.Millisecond, "a free name is acquired", d.poll(rival, contestedName))
+	d.within(700*time.Millisecond, "a free lock is acquired", d.poll(rival, contestedName))
 	d.warmUp(bystander)
 }
 
-// resumesAtOnceWhenIdle has the nodes close an idle connection, long after a loss.
+// resumesAtOnceWhenIdle makes the nodes close an idle connection long after a data loss.
 func resumesAtOnceWhenIdle(d *drill) {
 	d.warmUp(rival)
 	d.injectFaults("restart(n*,forget)")
@@ -259,8 +263,8 @@ func resumesAtOnceWhenIdle(d *drill) {
 	d.warmUp(rival)
 }
 
-// resumesAtOnceAfterUnusedConnections has a host that reconnects at once whenever the nodes close its
-// idle connection, as that of package quorum does.
+// resumesAtOnceAfterUnusedConnections reconnects immediately whenever the nodes close an idle connection,
+// as package quorum does.
 func resumesAtOnceAfterUnusedConnections(d *drill) {
 	d.warmUp(rival)
 	for _, fault := range []string{"restart(n*,forget)", "hangup(c*->n*)", "hangup(c*->n*)"} {

@@ -2,19 +2,18 @@ package sim
 
 import "example.com/redlock/fence"
 
-// register is what a name guards: a number that every holder adds to by reading
-// it and writing one more. It is kept twice, behind a gate and without one.
+// register is the resource that a lock protects: a number that each writer increments with a separate read
+// and write. There are two copies, one behind a fencing gate and one without a gate.
 type register struct {
 	gate          fence.Gate
 	value         int
-	accepted      int // writes
-	tornReads     int // readers that were admitted twice and saw two values
-	ungatedValue  int // without the gate
-	ungatedWrites int // writes to loose
+	accepted      int // writes that the gate accepted
+	tornReads     int // readers that were admitted twice and saw different values
+	ungatedValue  int // the copy without a gate
+	ungatedWrites int // writes to ungatedValue
 }
 
-// open makes the gate refuse what goes before the claim, before the first read, and
-// reads.
+// open opens the gate with c, so that it rejects older claims from now on, and then reads the value.
 func (r *register) open(c fence.Claim) (value int, ok bool) {
 	gate, err := r.gate.Open(c)
 	if err != nil {
@@ -34,7 +33,8 @@ func (r *register) write(c fence.Claim, value int) bool {
 	return true
 }
 
-// readAgain reads what was seen before, unless a writer has opened the gate meanwhile.
+// readAgain repeats a read, and counts it as torn if the value differs from seen. It returns false if a
+// writer has opened the gate meanwhile.
 func (r *register) readAgain(c fence.Claim, seen int) bool {
 	if r.gate.Check(c) != nil {
 		return false

@@ -11,7 +11,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// simulation is everything in one run.
+// simulation is the state of one run. Faults are injected in the first phase. The second phase begins with
+// heal, and in it every client must acquire every lock.
 type simulation struct {
 	cfg    Config
 	script Script
@@ -25,45 +26,44 @@ type simulation struct {
 	history          []*Hold
 	failures         []string
 	trace            io.Writer
-	stallProbability float64 // how often a process stands still after a send
-	// healed is the second phase, which ends at the latest at end. missing counts
-	// the clients that have not had all names.
+	stallProbability float64 // the probability that a process pauses after a send
+	// healed is set in the second phase, which must finish by progressDeadline. unfinished counts the
+	// clients that have not yet acquired every lock.
 	healed           bool
 	progressDeadline monotime.Instant
 	unfinished       int
-	// settledAt is when, in that phase, nothing is left of the faults, nor of the last
-	// quarantine. whole tells that all nodes were healed.
+	// settledAt is the time in the second phase by which everything that the faults and the last
+	// quarantine left behind has expired. allNodesHealed is false if heal skipped some nodes.
 	settledAt      monotime.Instant
 	allNodesHealed bool
-	// stuck tells that in the second phase a node was kept out by CounterOnly.
+	// stuck is set if CounterOnly kept a node in quarantine during the second phase.
 	stuck bool
-	// misledByStamp tells that so many clocks were wrong that a stamp has shortened a quarantine.
+	// misledByStamp is set if so many clocks were wrong that a stamp has shortened a quarantine.
 	misledByStamp bool
-	// abandonedUntil is, by name, until when nodes may have a key that no client is going to release.
+	// abandonedUntil holds, for each lock, the time until which nodes may have a key that no client will release.
 	abandonedUntil []monotime.Instant
 }
 
-// Result is what came of a run.
+// Result is the outcome of a run.
 type Result struct {
 	Config Config
 	Script Script
-	// Failures are violations, the most trusted check first.
+	// Failures lists the violations, starting with those from the most reliable check.
 	Failures []string
 	Counts   *Counts
 	History  []*Hold
-	// ExpectLinearizable tells that the history is to be one of a lock: the faults were no more
-	// than what leases and tokens bear.
+	// ExpectLinearizable means that the faults stayed within what leases and tokens tolerate, so History
+	// must be valid for a lock.
 	ExpectLinearizable bool
-	// Events is how many things happened, Progress how long the second phase
-	// took.
+	// Events is the number of events scheduled, and Progress is the duration of the second phase.
 	Events   uint64
 	Progress time.Duration
 }
 
-// maxEvents is more than any run needs.
+// maxEvents is more than any correct run needs. Reaching it is reported as a livelock.
 const maxEvents = 1_000_000
 
-// Run runs a script. What happens is written to trace, which may be nil.
+// Run simulates a configuration under a fault script. It logs the events to trace, which may be nil.
 func Run(c Config, s Script, trace io.Writer) *Result {
 	sim := newSimulation(c, s, trace)
 	healAt := sim.now.Add(c.FaultPeriod)
@@ -72,12 +72,12 @@ func Run(c Config, s Script, trace io.Writer) *Result {
 	sim.runUntil(sim.progressDeadline, func() bool { return sim.unfinished == 0 })
 	progress := sim.now.Sub(healAt)
 	if sim.unfinished > 0 {
-		progress = 0 // there was none
+		progress = 0 // the second phase never finished
 	}
 	if sim.unfinished == 0 {
 		sim.checkNothingLeft()
 	}
-	failures, expectLinearizable := sim.check() // counts, too
+	failures, expectLinearizable := sim.check() // also updates sim.counts
 	return &Result{
 		Config: c, Script: sim.script, Failures: failures, Counts: sim.counts, History: sim.history, ExpectLinearizable: expectLinearizable,
 		Events: sim.eventQueue.count, Progress: progress,
@@ -115,7 +115,7 @@ func newSimulation(c Config, s Script, trace io.Writer) *simulation {
 	return sim
 }
 
-// runUntil lets time go by up to t, or until done.
+// runUntil runs events up to time t, or until done returns true.
 func (sim *simulation) runUntil(t monotime.Instant, done func() bool) {
 	for !done() && sim.eventQueue.count < maxEvents && sim.step(t) {
 	}
@@ -127,12 +127,12 @@ func (sim *simulation) runUntil(t monotime.Instant, done func() bool) {
 	}
 }
 
-// backUp has the nodes that f will strike keep the data that it will bring back.
+// backUp takes the snapshots that f will later restore on its target nodes.
 func (sim *simulation) backUp(f Fault) {
 	each(f.To, sim.servers, func(s *server) { s.backups[f] = s.model.Clone() })
 }
 
-// inject makes a fault happen.
+// inject applies a fault to its target.
 func (sim *simulation) inject(f Fault) {
 	sim.counts.add("fault: " + string(f.Verb))
 	sim.tracef("%v", f)
@@ -151,7 +151,7 @@ func (sim *simulation) inject(f Fault) {
 	}
 }
 
-// each calls f for those of all that e stands for.
+// each calls f for every element of all whose index matches target.
 func each[T any](target Target, all []T, f func(T)) {
 	for i, one := range all {
 		if target.matches(i) {
@@ -160,7 +160,7 @@ func each[T any](target Target, all []T, f func(T)) {
 	}
 }
 
-// breakLease is an operator who breaks a lease on the nodes that can be reached.
+// breakLease simulates an operator who breaks a lease on all reachable nodes.
 func (sim *simulation) breakLease(name string, now bool) {
 	for _, s := range sim.servers {
 		call := &protocol.Call{Keys: keyspace, MaxTTL: sim.cfg.MaxTTL.Milliseconds(), Ops: []protocol.Op{{Kind: protocol.Inspect, Name: name}}}
@@ -171,9 +171,9 @@ func (sim *simulation) breakLease(name string, now bool) {
 	}
 }
 
-// heal ends the faults of at least a quorum of nodes, of everything between
-// them and the clients, and of the clients, and has every client acquire every
-// name. What is left of the nodes stays as it is.
+// heal starts the second phase. It ends the faults of the clients, of at least a quorum of nodes, and of
+// the links between them. The remaining nodes keep their faults. Then every client starts to acquire every
+// lock.
 func (sim *simulation) heal() {
 	rnd := stream(sim.cfg.Seed, streamHeal)
 	sim.stallProbability = 0
@@ -201,8 +201,8 @@ func (sim *simulation) heal() {
 	}
 }
 
-// checkNothingLeft demands that nodes and machines come to rest once no client wants a name. Keys
-// last longer where a clock went back.
+// checkNothingLeft checks that, once no client wants a lock, all lock keys expire and all machines become
+// idle. It skips nodes whose clock was set back, because their keys last longer.
 func (sim *simulation) checkNothingLeft() {
 	sim.runUntil(sim.now.Add(3*sim.cfg.leftoverTTL()+sim.cfg.MaxHold), func() bool { return false })
 	for _, s := range sim.servers {
@@ -219,30 +219,30 @@ func (sim *simulation) checkNothingLeft() {
 	}
 }
 
-// anyClockSetBack reports whether a clock went back, so that the key of a dead holder may still block a name.
+// anyClockSetBack reports whether any node's clock jumps back, in which case a dead holder's key may still
+// block a lock.
 func (sim *simulation) anyClockSetBack() bool {
 	return slices.ContainsFunc(sim.servers, func(s *server) bool { return sim.script.setsClockBack(s.index) })
 }
 
-// check returns everything that must hold and does not, and whether the history
-// has to be that of a lock.
+// check runs the final checks. It returns all violations of the run, and whether the history must be linearizable.
 func (sim *simulation) check() (found []string, expectLinearizable bool) {
 	report := checkHistory(sim.cfg, sim.script, sim.history, sim.misledByStamp)
 	found = report.failures
 	for _, h := range sim.history {
 		if h.ByClock {
-			sim.counts.addEither(ClocksAgree(sim.cfg, sim.script), "tokens: by clocks that agree", "tokens: by clocks that do not")
+			sim.counts.addEither(ClocksAgree(sim.cfg, sim.script), "tokens: by clocks that agree", "tokens: by clocks that disagree")
 			break
 		}
 	}
 	if readersShareToken(sim.history) {
-		sim.counts.add("tokens: one for two readers")
+		sim.counts.add("tokens: shared by two readers")
 	}
 	if report.excusedOverlap {
-		sim.counts.add("beyond what leases bear: two holders")
+		sim.counts.add("excused: two holders")
 	}
 	if report.excusedTokenOrder {
-		sim.counts.add("beyond what clocks bear: tokens out of order")
+		sim.counts.add("excused: tokens out of order")
 	}
 	fail := func(err error) {
 		if err != nil {
@@ -254,23 +254,23 @@ func (sim *simulation) check() (found []string, expectLinearizable bool) {
 			fail(checkRegister(r))
 		}
 		if r.ungatedValue != r.ungatedWrites {
-			sim.counts.add("beyond what leases bear: update lost without the gate")
+			sim.counts.add("excused: update lost without the gate")
 		}
 	}
 	found = append(found, sim.failures...)
 	switch {
 	case sim.unfinished > 0 && sim.stuck:
-		sim.counts.add("beyond what counters bear: no progress")
+		sim.counts.add("excused: no progress with CounterOnly")
 	case sim.unfinished > 0 && sim.cfg.BestEffort > 0 && sim.anyClockSetBack():
-		sim.counts.add("beyond what best effort bears: no progress")
+		sim.counts.add("excused: no progress with best effort")
 	case sim.unfinished > 0:
-		found = append(found, fmt.Sprintf("progress: %d of %d clients have not had every name %v after the heal",
+		found = append(found, fmt.Sprintf("progress: %d of %d clients have not acquired every lock %v after the heal",
 			sim.unfinished, len(sim.clients), sim.cfg.ProgressTimeout(sim.script)))
 	}
 	return found, report.expectLinearizable
 }
 
-// violation notes what must not happen, where it happens.
+// violation records a failed check, and marks the point of failure in the trace.
 func (sim *simulation) violation(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(sim.failures, text) {
 		sim.failures = append(sim.failures, text)

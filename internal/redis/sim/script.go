@@ -14,36 +14,36 @@ type Verb string
 
 // The verbs, each with its arguments.
 const (
-	Partition Verb = "partition" // (c1->n2) or (n2->c1): nothing arrives
-	Heal      Verb = "heal"      // (c1->n2): it arrives again, at once
-	Slow      Verb = "slow"      // (c1->n2,30ms): it takes longer
-	Drop      Verb = "drop"      // (0.1): each message is lost with this probability, and but for a wake its connection breaks
-	Dup       Verb = "dup"       // (0.05): each call without a frame is delivered twice
-	Reorder   Verb = "reorder"   // (0.05): the connection breaks under a call, which the node reads late
-	Split     Verb = "split"     // (0.1): time passes between the commands of a call
-	Pause     Verb = "pause"     // (c0,3s): the process stands still
-	Stall     Verb = "stall"     // (0.01): a process stands still with this probability each time it has sent a call
+	Partition Verb = "partition" // (c1->n2) or (n2->c1): messages in that direction are held back
+	Heal      Verb = "heal"      // (c1->n2): the partition ends, and the held messages arrive immediately
+	Slow      Verb = "slow"      // (c1->n2,30ms): messages take this much longer
+	Drop      Verb = "drop"      // (0.1): probability that a message is lost, which breaks its connection unless it is a wake
+	Dup       Verb = "dup"       // (0.05): probability that a call without an acquire is delivered twice
+	Reorder   Verb = "reorder"   // (0.05): probability that the connection breaks during a call, which the node then reads late
+	Split     Verb = "split"     // (0.1): probability that time passes between the commands of a call
+	Pause     Verb = "pause"     // (c0,3s): the process is suspended
+	Stall     Verb = "stall"     // (0.01): probability that a process is suspended right after sending a call
 	Crash     Verb = "crash"     // (c0): the process dies and is restarted
 	Freeze    Verb = "freeze"    // (n1): calls wait at the node
-	Thaw      Verb = "thaw"      // (n1): it carries them out
+	Thaw      Verb = "thaw"      // (n1): the node resumes and executes the waiting calls
 	Down      Verb = "down"      // (n1): calls are refused
-	Vanish    Verb = "vanish"    // (n1): down, but its connections fall silent instead of closing
-	Up        Verb = "up"        // (n1)
-	Restart   Verb = "restart"   // (n1,keep): a new process; with forget, without data
-	Restore   Verb = "restore"   // (n1,3s): a new process, with the data of 3 s ago
-	Promote   Verb = "promote"   // (n1,3s): a master again in the same process, with the data of 3 s ago
+	Vanish    Verb = "vanish"    // (n1): like down, but the connections go silent instead of closing
+	Up        Verb = "up"        // (n1): the node accepts calls again
+	Restart   Verb = "restart"   // (n1,keep) or (n1,forget): the server restarts with or without its data
+	Restore   Verb = "restore"   // (n1,3s): the server restarts with the data of 3 s ago
+	Promote   Verb = "promote"   // (n1,3s): the server becomes a master again without restarting, with the data of 3 s ago
 	Failover  Verb = "failover"  // (c0->n1,3s): a replica with the data of 3 s ago is promoted; the client stays with the old master
-	Failback  Verb = "failback"  // (n1,3s): sentinels name a master again that has stood aside for 3 s, and was no replica
-	Rewind    Verb = "rewind"    // (n1,3s): the data of 3 s ago, in the same life
+	Failback  Verb = "failback"  // (n1,3s): the sentinels return to a master that they replaced 3 s ago and that never became a replica
+	Rewind    Verb = "rewind"    // (n1,3s): the data is rolled back by 3 s, without a restart or a promotion to reveal it
 	Flush     Verb = "flush"     // (n1): all data is deleted
-	Evict     Verb = "evict"     // (n1): all keys that have an end are evicted
-	Squeeze   Verb = "squeeze"   // (n1,0.5): each key is evicted with this probability, also the guard
+	Evict     Verb = "evict"     // (n1): all keys with a TTL are evicted
+	Squeeze   Verb = "squeeze"   // (n1,0.5): each key, including the guard, is evicted with this probability
 	Rate      Verb = "rate"      // (n1,+0.8%): the node's clock runs faster
 	Step      Verb = "step"      // (n1,+200ms): the node's clock jumps
 	HangUp    Verb = "hangup"    // (c0->n1): the node closes the connections of the client
-	Wall      Verb = "wall"      // (c0,-1h): the client's time of day jumps
-	Break     Verb = "break"     // (x0): an operator has extensions refused
-	Free      Verb = "free"      // (x0): an operator takes the name from its holder
+	Wall      Verb = "wall"      // (c0,-1h): the client's wall clock jumps
+	Break     Verb = "break"     // (x0): an operator breaks the lease, so that it cannot be extended
+	Free      Verb = "free"      // (x0): an operator frees the lock immediately, although it has a holder
 )
 
 // verbArgs says which arguments a verb has.
@@ -58,22 +58,21 @@ var verbArgs = map[Verb][]argument{
 	Break: {nameArg}, Free: {nameArg},
 }
 
-// Fault is one thing that strikes at one time. Its verb says which fields
-// count.
+// Fault is one entry of a script. Its verb determines which fields are used.
 type Fault struct {
 	At   time.Duration
 	Verb Verb
-	// From and To are the ends of a link; To alone is what is struck.
+	// From and To are the ends of a link. A fault with a single target uses only To.
 	From, To Target
-	// Fraction is a probability, or a part of a whole.
+	// Fraction is a probability or a clock's drift rate.
 	Fraction float64
 	For      time.Duration
-	// Forget tells that a restart loses the data.
+	// Forget means that a restart loses the data.
 	Forget bool
 }
 
-// losesData reports whether f has a node lose what it may have granted, and whether
-// its configuration may go with that: it is blank then.
+// losesData reports whether f may make a node lose leases that it has granted. blank means that the node
+// may also lose its configuration.
 func (f Fault) losesData() (loses, blank bool) {
 	switch f.Verb {
 	case Restart:
@@ -86,8 +85,8 @@ func (f Fault) losesData() (loses, blank bool) {
 	return false, false
 }
 
-// Target is a client, a node or a name: "c0", "n1", "x0". Index -1, "c*", is all
-// of them.
+// Target identifies a client ("c0"), a node ("n1") or a lock ("x0"). An Index of -1, written as in "c*",
+// means all targets of that kind.
 type Target struct {
 	Kind  byte
 	Index int
@@ -100,10 +99,10 @@ func (t Target) String() string {
 	return string(t.Kind) + strconv.Itoa(t.Index)
 }
 
-// matches reports whether e stands for number i of its kind.
+// matches reports whether t includes the client, node or lock with index i.
 func (t Target) matches(i int) bool { return t.Index < 0 || t.Index == i }
 
-// Script is what strikes in a run.
+// Script lists the faults of a run.
 type Script []Fault
 
 func (s Script) String() string {
@@ -140,7 +139,7 @@ func (f Fault) String() string {
 	return fmt.Sprintf("%s(%s)@%v", f.Verb, strings.Join(args, ","), f.At)
 }
 
-// Parse reads what String wrote, or an edited form of it.
+// Parse parses a script in the format of Script.String, and sorts its faults by time.
 func Parse(text string) (Script, error) {
 	var s Script
 	for _, word := range strings.Fields(text) {
@@ -175,12 +174,12 @@ func parseFault(word string) (Fault, error) {
 	var err error
 	f.At, err = time.ParseDuration(at)
 	if f.At < 0 {
-		err = fmt.Errorf("a time before the beginning")
+		err = fmt.Errorf("the time is negative")
 	}
 	return f, err
 }
 
-// argument is how one argument of a fault is written.
+// argument prints and parses one argument of a fault.
 type argument struct {
 	print func(Fault) string
 	parse func(string, *Fault) error
@@ -210,7 +209,7 @@ var (
 		parse: func(s string, f *Fault) (err error) {
 			f.Fraction, err = strconv.ParseFloat(s, 64)
 			if err == nil && !(f.Fraction >= 0 && f.Fraction <= 1) {
-				err = fmt.Errorf("%v is no probability", f.Fraction)
+				err = fmt.Errorf("%v is not a probability", f.Fraction)
 			}
 			return err
 		},
@@ -272,7 +271,7 @@ func targetArg(kind byte) argument {
 
 func parseTarget(s string) (Target, error) {
 	if len(s) < 2 || !strings.ContainsRune("cnx", rune(s[0])) {
-		return Target{}, fmt.Errorf("%q is neither client, node nor name", s)
+		return Target{}, fmt.Errorf("%q is not a client, a node or a lock", s)
 	}
 	if s[1:] == "*" {
 		return Target{s[0], -1}, nil

@@ -11,22 +11,22 @@ func TestScriptRoundTrip(t *testing.T) {
 	variants := []func(uint64) Config{GenerateConfig, GenerateConfig, ReclaimsConfig, EvictionConfig, FailoverConfig, BestEffortConfig, GenerateConfig}
 	for seed := range uint64(500) {
 		c := variants[seed%uint64(len(variants))](seed)
-		drawn := GenerateScript(c)
-		again, err := Parse(drawn.String())
+		script := GenerateScript(c)
+		again, err := Parse(script.String())
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		if len(again) != len(drawn) || again.String() != drawn.String() {
-			t.Fatalf("seed %d: printed and parsed\n%v\nis\n%v", seed, drawn, again)
+		if len(again) != len(script) || again.String() != script.String() {
+			t.Fatalf("seed %d: printed and parsed\n%v\nis\n%v", seed, script, again)
 		}
-		for i, f := range drawn {
+		for i, f := range script {
 			verbs[f.Verb] = true
 			if again[i] != f {
 				t.Fatalf("seed %d: %v became %+v, was %+v", seed, f, again[i], f)
 			}
 		}
-		if why := UnsafeFault(c, drawn); why != "" && !c.BeyondAssumptions {
-			t.Errorf("seed %d: leases cannot bear %s", seed, why)
+		if why := UnsafeFault(c, script); why != "" && !c.BeyondAssumptions {
+			t.Errorf("seed %d: the script has the unsafe fault %s", seed, why)
 		}
 	}
 	for verb := range verbArgs {
@@ -105,7 +105,7 @@ func TestClocksAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		if ClocksAgree(c, s) != want {
-			t.Errorf("%s: agree: %v", script, !want)
+			t.Errorf("%s: ClocksAgree returned %v", script, !want)
 		}
 	}
 }

@@ -9,9 +9,9 @@ import (
 
 var (
 	simSeed   = flag.Uint64("sim.seed", 0, "run from this seed on, instead of the fixed ones")
-	simSeeds  = flag.Uint64("sim.seeds", 0, "how many seeds to run; 1 if only -sim.seed is given, and then TestSim writes down what happens")
+	simSeeds  = flag.Uint64("sim.seeds", 0, "how many seeds to run; 1 if only -sim.seed is given, and then TestSim prints a trace")
 	simAll    = flag.Bool("sim.all", false, "TestSim continues after a seed that fails")
-	simScript = flag.String("sim.script", "", "run this script instead of the one drawn from -sim.seed")
+	simScript = flag.String("sim.script", "", "run this script instead of the one generated from -sim.seed")
 )
 
 // seedRange returns the seeds that the flags ask for. Without flags it returns the test's fixed

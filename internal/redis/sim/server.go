@@ -13,7 +13,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// server is a node: the model, and the machine under it.
+// server simulates a node. It adds a clock, connections and faults to a nodemodel.Node.
 type server struct {
 	*simulation
 	index  int
@@ -21,30 +21,31 @@ type server struct {
 	starts int
 	// failovers is how many masters the node has had before this one. Each has its own address.
 	failovers int
-	// The clock read micros at set and has run at 1 + rate since.
+	// The clock showed micros at clockSetAt, and has run at a speed of 1 + rate since.
 	clockSetAt monotime.Instant
 	micros     int64
 	rate       float64
-	// jumpedAheadAt is when it last jumped ahead, or zero.
+	// jumpedAheadAt is when the clock last jumped ahead, or zero.
 	jumpedAheadAt monotime.Instant
 
 	frozen barrier
 	down   bool
-	// busy makes it answer every operation with an error, as during a long script.
+	// busy makes the server answer every operation with an error, as Redis does during a long script.
 	busy bool
-	// refusesWrites makes hellos with best effort find that out, too.
+	// refusesWrites makes best-effort hellos report that the server refuses writes.
 	refusesWrites bool
 	conns         []*conn
-	// backups is the data that faults bring back, by fault; loss, what the node last
-	// suffered, for the counts.
+	// backups holds the snapshot that each fault will restore. lastLoss names the kind of the latest data loss.
 	backups  map[Fault]*nodemodel.Node
 	lastLoss string
-	// lastLossAt is when that was. forgetful tells that the node has completed no quarantine since.
+	// lastLossAt is the time of that loss. needsQuarantine is set until the node has completed a
+	// quarantine after it.
 	lastLossAt      monotime.Instant
 	needsQuarantine bool
-	// quarantineStarts has, by guard, when each quarantine began.
+	// quarantineStarts maps the guard of each quarantine to its start time.
 	quarantineStarts map[string]monotime.Instant
-	// promotedAt is when it took a master's place, and replaced when a replica took its own. Either may be zero.
+	// promotedAt is when the server replaced a master, and replacedAt is when a replica replaced it.
+	// Either may be zero.
 	promotedAt, replacedAt monotime.Instant
 }
 
@@ -66,7 +67,8 @@ func newServer(sim *simulation, index int) *server {
 	return s
 }
 
-// endSparing stands for membership.Member.EndSparing, which finds no lease above MaxTTL here.
+// endSparing lets the node shorten leases above MaxTTL again. It stands in for
+// membership.Member.EndSparing, which would never find such a lease to spare here.
 func (s *server) endSparing() { s.model.Delete(keyspace.Adopted()) }
 
 func (s *server) nextRunID() string {
@@ -87,12 +89,12 @@ func (s *server) adjustClock(d time.Duration, rate float64) {
 	if d > 0 {
 		s.jumpedAheadAt = s.now
 	}
-	// As a server does within a tenth of a second: if the clock then goes back,
-	// what had expired stays away.
+	// Delete expired keys now, as Redis does within a tenth of a second, so that they do not reappear if
+	// the clock is set back later.
 	s.model.Sweep(s.clock())
 }
 
-// inject makes a fault happen at the node.
+// inject applies a fault to the node.
 func (s *server) inject(f Fault) {
 	if loses, blank := f.losesData(); loses {
 		s.lastLoss = string(f.Verb)
@@ -125,12 +127,12 @@ func (s *server) inject(f Fault) {
 		s.disconnect(Target{'c', -1})
 		s.model.Restart(s.nextRunID(), !f.Forget)
 		s.frozen.open(s.net.rnd)
-	case Promote: // the connections stay
+	case Promote: // the connections stay open
 		s.model.Promote(s.nextRunID())
 	case Failback:
 		s.disconnect(Target{'c', -1})
 		s.model.NextTerm()
-	case Rewind: // nothing on the node tells of it
+	case Rewind: // leaves no evidence on the node, so no quarantine can be required
 		s.needsQuarantine = false
 	case Flush:
 		s.model.Flush()
@@ -160,7 +162,7 @@ func (s *server) removeConn(c *conn) {
 	s.model.Listen(c.name, slices.ContainsFunc(s.conns, func(other *conn) bool { return other.subscribedAs(c.name) }))
 }
 
-// hello introduces a client.
+// hello answers a client's hello, which may start a quarantine.
 func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	if h.BestEffort {
 		defer s.checkPreserved(s.protectedState())
@@ -177,12 +179,12 @@ func (s *server) hello(h protocol.Hello) protocol.HelloReply {
 	if r.Changed && r.Standing == protocol.StandingQuarantined {
 		s.quarantineStarts[r.Guard] = s.now
 		s.counts.add("quarantine: begun after " + s.lastLoss)
-		s.notef("is in quarantine after %s, and shows %s", s.lastLoss, r.Guard)
+		s.notef("is in quarantine after %s, with guard %s", s.lastLoss, r.Guard)
 	}
 	return r
 }
 
-// watch takes in a client's part in a quarantine.
+// watch handles a client's report of elapsed quarantine time, or its request to lift the quarantine.
 func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 	r := s.model.Watch(w, s.clock())
 	s.counts.addEither(r.Known, "watch: known", "watch: unknown")
@@ -191,7 +193,7 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 	}
 	if r.Lifted {
 		if away := s.now.Sub(s.lastLossAt); s.needsQuarantine && away < s.unknownLeaseWindow() && !s.misledByStamp {
-			s.violation("quarantine: n%d votes again %v after it forgot", s.index, away)
+			s.violation("quarantine: n%d votes again %v after it lost data", s.index, away)
 		}
 		s.needsQuarantine = false
 		s.endSparing()
@@ -202,7 +204,7 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 	return r
 }
 
-// tokens says what the node has given out.
+// tokens reports the largest token that the node has issued.
 func (s *server) tokens() client.TokenReport {
 	stored, _ := s.model.Get(keyspace.Guard(), s.clock())
 	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: stored.Text}, s.clock())
@@ -210,22 +212,21 @@ func (s *server) tokens() client.TokenReport {
 	return client.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 }
 
-// call carries out a call that comes over no connection of the run. A node that is down or
-// frozen gives no answers.
+// call executes a call directly, bypassing the simulated network. A node that is down or frozen returns no answers.
 func (s *server) call(c *protocol.Call) []protocol.Answer {
 	r := &execution{call: c, done: s.down || s.frozen.closed}
 	s.finish(r)
 	return r.reply.Answers
 }
 
-// finish takes all steps of a call at once.
+// finish executes all remaining steps of a call.
 func (s *server) finish(r *execution) {
 	for !r.done {
 		s.advance(r)
 	}
 }
 
-// advance takes one step of a call.
+// advance executes one step of a call.
 func (s *server) advance(r *execution) {
 	if r.call.BestEffort {
 		defer s.checkPreserved(s.protectedState())
@@ -242,7 +243,7 @@ func (s *server) advance(r *execution) {
 	}
 	r.promises = append(r.promises, s.promise(op, a.Code, r.call.BestEffort))
 	s.counts.answers[op.Kind][a.Code]++
-	if s.trace != nil { // calls are many, so they are only formatted for a trace
+	if s.trace != nil { // this is a hot path, so build the arguments only when tracing
 		s.notef("%s %s by %s, place %q, number %d: %v, counter %d, queued %v, holder %q", op.Kind.String(), op.Name,
 			shortID(leaseOf(op)), shortID(op.Place), op.Token+op.Ticket, a.Code, a.Counter, a.Queued, shortID(a.Holder))
 	}
@@ -256,7 +257,7 @@ func (s *server) advance(r *execution) {
 	}
 }
 
-// publish sends a wake. Unlike a reply, it may get lost while its connection lasts.
+// publish sends a wake. Unlike a reply, a wake can be lost without breaking its connection.
 func (s *server) publish(w protocol.Wake) {
 	lost := s.net.chance(s.net.drop)
 	s.counts.addEither(lost, "wake: lost", "wake: sent")

@@ -26,7 +26,7 @@ func TestSim(t *testing.T) {
 		return
 	}
 	if *simScript != "" {
-		t.Fatal("a script needs exactly one seed, which draws its nodes and clients")
+		t.Fatal("a script needs exactly one seed, which determines its nodes and clients")
 	}
 	counts := runSeeds(t, first, count, generateRun)
 	if fixed && count == fixedSeeds && !t.Failed() {
@@ -34,7 +34,7 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// TestMinority demands that callers notice nothing while at most N − q nodes are out. It takes the
+// TestMinority checks that callers are unaffected while at most N − q nodes are unavailable. It takes the
 // flags of TestSim.
 func TestMinority(t *testing.T) {
 	generate := func(seed uint64) (Config, Script) { return MinorityConfig(seed), nil }
@@ -49,7 +49,7 @@ func TestMinority(t *testing.T) {
 // variantSeeds is how many seeds each variant of the simulation runs.
 const variantSeeds = 150
 
-// runVariant is TestSim for another kind of configuration. The fixed seeds must meet what is expected.
+// runVariant is like TestSim for another kind of configuration. The expected events must occur in the fixed seeds.
 func runVariant(t *testing.T, variant func(seed uint64) Config, expected ...string) {
 	runVariantSeeds(t, variantSeeds, variant, expected...)
 }
@@ -71,7 +71,7 @@ func runVariantSeeds(t *testing.T, seeds uint64, variant func(seed uint64) Confi
 	}
 }
 
-// TestSoakSim runs many more seeds, and says how fast.
+// TestSoakSim runs many more seeds, and logs the throughput.
 func TestSoakSim(t *testing.T) {
 	soak.Only(t)
 	const seeds = 14_000
@@ -79,7 +79,7 @@ func TestSoakSim(t *testing.T) {
 	counts := runSeeds(t, 1_000_000, seeds, generateRun)
 	t.Logf("%.0f seeds a minute", seeds/time.Since(began).Minutes())
 	expectAllEvents(t, counts)
-	expectEvents(t, counts, []string{"queue: passed by an earlier ticket"}) // too rare for the fixed seeds
+	expectEvents(t, counts, []string{"queue: overtaken by an earlier ticket"}) // too rare for the fixed seeds
 }
 
 func TestSoakWalk(t *testing.T) {
@@ -92,7 +92,7 @@ func generateRun(seed uint64) (Config, Script) {
 	return c, GenerateScript(c)
 }
 
-// runOne runs one seed and writes down what happens.
+// runOne runs one seed and prints its trace.
 func runOne(t *testing.T, seed uint64, generate func(seed uint64) (Config, Script)) {
 	c, script := generate(seed)
 	if *simScript != "" {
@@ -133,7 +133,7 @@ func runSeeds(t *testing.T, first, count uint64, generate func(seed uint64) (Con
 		})
 	}
 	wg.Wait()
-	t.Logf("progress took at most %.2f of the time it may take\n%v", longest, total)
+	t.Logf("progress took at most %.2f of ProgressTimeout\n%v", longest, total)
 	return total
 }
 

@@ -10,11 +10,11 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// slowNodeTimeout is how long the other nodes are waited for once a quorum of clocks has been read.
+// slowNodeTimeout is how long readClocks waits for the remaining nodes once a quorum has answered.
 const slowNodeTimeout = 50 * time.Millisecond
 
-// applyStamp takes in the time that has passed since the quarantine was stamped. then gets a stamp to
-// store or nothing, and whether that is all there is to do.
+// applyStamp credits the quarantine with the time that has passed since its stamp was stored. It calls
+// then with a new stamp to store, or "" if there is none. done is false if too few clocks could be read.
 func (p *peer) applyStamp(q *quarantine, then func(stamp string, done bool)) {
 	if q.stampHandled {
 		then("", true)
@@ -28,11 +28,11 @@ func (p *peer) applyStamp(q *quarantine, then func(stamp string, done bool)) {
 		case !done:
 			p.counts.add("stamp: too few clocks")
 		case stamp != "":
-			p.counts.addEither(q.stamp == "", "stamp: made", "stamp: made again")
+			p.counts.addEither(q.stamp == "", "stamp: created", "stamp: replaced")
 		default:
 			p.counts.addEither(credit > q.Credit(p.now), "stamp: time gained", "stamp: nothing gained")
 		}
-		p.tracef("c%d reckons %v for n%d from %q and %q", p.index, credit, p.node, q.stamp, clocks)
+		p.tracef("c%d computes a credit of %v for n%d from stamp %q and clocks %q", p.index, credit, p.node, q.stamp, clocks)
 		q.RecordCredit(p.now, credit)
 		then(stamp, done)
 	})
@@ -68,21 +68,22 @@ func (s *server) readOnlyHello() protocol.HelloReply {
 	return s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.IntentReadOnly}, s.clock())
 }
 
-// checkCredit demands that no client reports more time than the quarantine has lasted.
+// checkCredit checks that no client reports more time than the quarantine has lasted.
 func (s *server) checkCredit(w protocol.Watch) {
 	began, credit := s.quarantineStarts[w.Guard], time.Duration(w.Credit)*time.Millisecond
 	switch {
 	case credit <= s.now.Sub(began), s.misledByStamp:
 	case s.clocksMislead(began):
-		s.counts.add("beyond what stamps bear: too much credit")
+		s.counts.add("excused: too much credit from a stamp")
 		s.misledByStamp = true
 	default:
 		s.violation("credit: %v is reported to n%d after %v", credit, s.index, s.now.Sub(began))
 	}
 }
 
-// clocksMislead reports whether all clocks that a stamp rests on may show too much time since then.
-// The client's clock need not jump for it: it may be ahead of the one that stamped.
+// clocksMislead reports whether all the clocks that a stamp relies on may overstate the time that has
+// passed since the given instant. The client's clock need not have jumped for that, because it may simply
+// be ahead of the clock of the client that stored the stamp.
 func (sim *simulation) clocksMislead(since monotime.Instant) bool {
 	ahead := 0
 	for _, s := range sim.servers {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// threeNodes returns a configuration in which the clocks are right, and the script for it.
+// threeNodes returns a configuration with three nodes and correct clocks, and the script parsed from faults.
 func threeNodes(t *testing.T, seed uint64, clients int, faults string) (Config, Script) {
 	script, err := Parse(faults)
 	if err != nil {
@@ -19,8 +19,8 @@ func threeNodes(t *testing.T, seed uint64, clients int, faults string) (Config, 
 	}, script
 }
 
-// TestStamps lets clocks jump between a stamp and the next process. Drawn scripts seldom have all
-// that in one quarantine.
+// TestStamps makes clocks jump after one process has stored a stamp and before the next process reads it.
+// Generated scripts rarely combine these events in one quarantine.
 func TestStamps(t *testing.T) {
 	const stamped = "restart(n0,keep)@0s crash(c0)@4s "
 	scripts := []string{
@@ -37,7 +37,8 @@ func TestStamps(t *testing.T) {
 	})
 }
 
-// TestQuarantineElapsesUnwatched has one process stamp, and the next come when the time is over.
+// TestQuarantineElapsesUnwatched lets one process store a stamp and crash. The next process starts after
+// the quarantine time has passed, and must not have to wait again.
 func TestQuarantineElapsesUnwatched(t *testing.T) {
 	first, _, _ := seedRange(1)
 	c, script := threeNodes(t, first, 1, "flush(n*)@0s crash(c0)@2s pause(c0,70s)@2s")
@@ -45,7 +46,7 @@ func TestQuarantineElapsesUnwatched(t *testing.T) {
 	expectHold(t, Run(c, script, nil), 72*time.Second, 76*time.Second)
 }
 
-// expectHold demands a run without failures, in which a client has won between two times.
+// expectHold checks that a run has no failures, and that some client acquired a lock between from and to.
 func expectHold(t *testing.T, r *Result, from, to time.Duration) {
 	t.Helper()
 	reportRun(t, r)

@@ -6,15 +6,14 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
-// maxSafeStep is the longest jump of a clock that leases allow for.
+// maxSafeStep returns the largest clock jump that leases allow for.
 func maxSafeStep(c Config) time.Duration { return min(250*time.Millisecond, c.MinTTL/20) }
 
-// minStepInterval is how far apart the jumps of one clock must be so that no lease
-// suffers two.
+// minStepInterval returns how far apart the jumps of one clock must be so that no lease is affected by two.
 func minStepInterval(c Config) time.Duration { return 2 * c.MaxTTL }
 
-// UnsafeFault returns what in a script leases cannot bear, or "": with such a fault
-// two clients may believe to hold one name.
+// UnsafeFault returns the first fault in a script that leases cannot tolerate, or "" if there is none.
+// After such a fault, two clients may both believe that they hold a lock.
 func UnsafeFault(c Config, s Script) string {
 	if i := firstUnsafeFault(c, s); i >= 0 {
 		return s[i].String()
@@ -22,9 +21,9 @@ func UnsafeFault(c Config, s Script) string {
 	return ""
 }
 
-// firstUnsafeFault returns the first fault in a script that leases cannot bear, -1 if
-// there is none. What a node forgets is none: that is what quarantine is for,
-// unless a client locks with best effort. Then only the losses of a Reclaims run are borne.
+// firstUnsafeFault returns the index of the first fault that leases cannot tolerate, or -1. Data loss is
+// normally safe, because the quarantine covers it. If any client uses best effort, only the losses of a
+// Reclaims run are safe.
 func firstUnsafeFault(c Config, s Script) int {
 	t := tolerance{
 		Config: c, nodes: make([]nodeFaults, c.Nodes),
@@ -40,16 +39,16 @@ func firstUnsafeFault(c Config, s Script) int {
 	return -1
 }
 
-// tolerance is what has struck so far.
+// tolerance tracks a script's earlier faults, which determine whether the next one is safe.
 type tolerance struct {
 	Config
 	nodes []nodeFaults
-	jumps []Fault // beyond what is allowed for, one node each
+	jumps []Fault // clock jumps that were too large or too frequent, one entry per node affected
 }
 
-// nodeFaults is what has struck one node.
+// nodeFaults summarises the earlier faults of one node.
 type nodeFaults struct {
-	blankUntil time.Duration // until when it certainly has no lease on it
+	blankUntil time.Duration // the node certainly stores no lease before this time
 	lastStep   time.Duration // when its clock last jumped
 }
 
@@ -72,7 +71,7 @@ func (t *tolerance) tolerates(f Fault) bool {
 		case blank && f.Verb != Squeeze:
 			t.nodes[i].blankUntil = f.At + client.QuarantineTime(t.MaxTTL, t.Drift.Rate, false)
 		case loses && f.Verb != Restart:
-			t.nodes[i].blankUntil = 0 // it may have leases, old ones too
+			t.nodes[i].blankUntil = 0 // the node may have leases again, including old ones
 		case f.Verb == Step && f.At >= t.nodes[i].blankUntil && !t.toleratesStep(i, f):
 			return false
 		}
@@ -80,9 +79,9 @@ func (t *tolerance) tolerates(f Fault) bool {
 	return true
 }
 
-// toleratesStep reports whether node i's clock may jump. It may not have leases expire
-// early on so many nodes at a time that what is left of their quorum does not
-// intersect every other.
+// toleratesStep reports whether node i's clock can safely jump. A large jump may expire leases early. That
+// is safe only while it affects fewer than 2q − N nodes at a time, so that the rest of a lease's quorum
+// still overlaps every other quorum.
 func (t *tolerance) toleratesStep(i int, f Fault) bool {
 	small := max(f.For, -f.For) <= maxSafeStep(t.Config) && f.At-t.nodes[i].lastStep >= minStepInterval(t.Config)
 	t.nodes[i].lastStep = f.At
@@ -99,9 +98,9 @@ func (t *tolerance) toleratesStep(i int, f Fault) bool {
 	return len(recent) < 2*t.Quorum-t.Nodes
 }
 
-// ClocksAgree reports whether the clocks of all nodes are so nearly right
-// throughout that tokens which rest on them come in order: a node that began to
-// count at its clock had been away for longer than they differ.
+// ClocksAgree reports whether the nodes' clocks stay close enough throughout the run to keep clock-based
+// tokens in order. That is the case if they differ by less than MaxTTL, because a node spends at least
+// that long in quarantine before it takes its token floor from its clock.
 func ClocksAgree(c Config, s Script) bool {
 	var maxError time.Duration
 	for i, offset := range c.NodeOffset {

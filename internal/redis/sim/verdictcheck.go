@@ -6,8 +6,8 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
-// checkRound is checkVerdict for a round that was lost. The round of a takeover may end undecided: a
-// frame that waited for a hello is dropped with the round.
+// checkRound calls checkVerdict for a lost round. The round of a takeover may end undecided, because a
+// frame that is still waiting for a hello is dropped when the round ends.
 func (k *caller) checkRound() {
 	v := k.attempt.Verdict()
 	open := slices.ContainsFunc(v.Outcomes, func(b client.Outcome) bool { return b.Response == client.ResponsePending })
@@ -16,8 +16,8 @@ func (k *caller) checkRound() {
 	}
 }
 
-// checkVerdict demands that a caller is told a reason that the nodes' answers support, and of no outage
-// while a quorum votes.
+// checkVerdict checks that the nodes' answers support the reason that a caller is given, and that no
+// outage is reported while a quorum votes.
 func (k *caller) checkVerdict() {
 	v := k.attempt.Verdict()
 	granted, refused, failed, excluded := 0, 0, 0, 0
@@ -41,7 +41,7 @@ func (k *caller) checkVerdict() {
 		supported = failed > 0 && granted < k.cfg.Quorum && !k.cfg.Minority
 	case client.ReasonOutage:
 		supported = failed > spare && !k.cfg.Minority
-		if k.resumes() { // a node without the lease has no vote for its takeover
+		if k.resumes() { // a node without the lease cannot vote for its takeover
 			supported = failed > 0 && failed+refused > spare
 		}
 	case client.ReasonQuarantine:
@@ -53,7 +53,7 @@ func (k *caller) checkVerdict() {
 		k.violation("verdict: %s is paused in the checked mode", shortID(k.attempt.ID()))
 	}
 	if !supported {
-		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d out",
+		k.violation("verdict: %s is told %q: %d granted, %d refused, %d failed, %d excluded",
 			shortID(k.attempt.ID()), reasonNames[v.Reason], granted, refused, failed, excluded)
 	}
 }

@@ -13,34 +13,33 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A walk looks at nothing but tokens, for which time does not matter: any
-// lease may be gone from any node at any moment, any message may arrive at any
-// later moment, or after its sender has given up; any node may forget, and
-// then count again (walkloss.go). Each step is one of the things that could happen
-// next. It finds in milliseconds what takes whole runs minutes to meet.
+// A walk is a short random run that checks only tokens. Their order must not depend on timing, so a walk
+// has no clock. Any lease may expire on any node at any moment, and a message may arrive arbitrarily late,
+// even after its sender has given up. Any node may lose its data and vote again later (walkloss.go). Each
+// step picks one of the possible next events. Walks find bugs in milliseconds that take full runs minutes.
 type walk struct {
 	rnd   *rand.Rand
 	now   monotime.Instant // counts steps
 	cfg   Config
 	nodes []walkNode
-	// withDataLoss walks have nodes lose what they know.
+	// withDataLoss allows nodes to lose their data.
 	withDataLoss bool
 	walkers      []*walker // by client
 	messages     []*message
 	history      []*Hold
 	log          []logEntry
-	err          error // of a floor
+	err          error // set by checkFloor
 }
 
 // walkNode is a node in a walk.
 type walkNode struct {
 	*nodemodel.Node
-	backup     *nodemodel.Node // what it may come back with
-	guard      string          // that it has shown last, to all clients
+	backup     *nodemodel.Node // the snapshot that a data loss may restore
+	guard      string          // the node's latest guard, which all clients know
 	quarantine walkQuarantine
 }
 
-// logEntry is a line of a walk's story. Most are never printed.
+// logEntry is a line of a walk's trace. It is formatted only if the walk fails.
 type logEntry struct {
 	at     monotime.Instant
 	format string
@@ -52,12 +51,12 @@ type walker struct {
 	*walk
 	client  int
 	machine *client.Machine
-	attempt *client.Attempt // the last one
-	// unreachable is a node that it never reaches, so that quorums share few nodes; -1 for none.
+	attempt *client.Attempt // the latest attempt
+	// unreachable is a node that this process never reaches, or -1. It makes quorums overlap in fewer nodes.
 	unreachable int
 }
 
-// message is a batch on its way.
+// message is a batch in flight.
 type message struct {
 	execution
 	from  *walker
@@ -65,15 +64,15 @@ type message struct {
 	batch *client.Batch
 }
 
-// walkClock is what all clocks show, always. So proposals are one more than what was seen, and
-// those of different clients often are the same number.
+// walkClock is the constant time on all clocks. Each client therefore proposes the largest token that it
+// has seen plus one, so that different clients often propose the same token.
 const walkClock = 1
 
-// walkSteps is how long a walk is.
+// walkSteps is the number of steps in a walk.
 const walkSteps = 60
 
-// Walk makes one walk. It returns how many tokens were granted, and what must not
-// happen with the steps to it.
+// Walk runs one walk and returns the number of tokens granted. If a check fails, it also returns the steps
+// that led to the error.
 func Walk(seed uint64) (granted int, steps []string, err error) {
 	rnd := stream(seed, streamConfig)
 	n, withDataLoss := pick(rnd, 2, 3, 3, 4, 5, 5), rnd.IntN(2) == 0
@@ -109,8 +108,8 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 	return len(w.history), steps, err
 }
 
-// step lets one thing happen. Most of the messages that follow from it arrive at once: a walk
-// needs many leases, and few messages that are late.
+// step runs one random event. Most of the resulting messages are delivered immediately, because a useful
+// walk has many leases and only a few late messages.
 func (w *walk) step() {
 	node, client := w.rnd.IntN(len(w.nodes)), w.rnd.IntN(len(w.walkers))
 	old := len(w.messages)
@@ -138,15 +137,15 @@ func (w *walk) step() {
 
 // expire ends the lease on a node.
 func (w *walk) expire(i int) {
-	w.notef("n%d forgets the lease", i)
+	w.notef("the lease expires on n%d", i)
 	w.nodes[i].Delete(keyspace.Lease(lockNames[0]))
 }
 
-// begin gives a client a new attempt. One that is under way is given up.
+// begin starts a new attempt for a client, and abandons its previous attempt.
 func (w *walk) begin(index int) {
 	w.walkers[index].giveUp()
 	if w.rnd.IntN(2) == 0 {
-		w.walkers[index] = w.newWalker(index, w.walkers[index].unreachable) // it has seen nothing
+		w.walkers[index] = w.newWalker(index, w.walkers[index].unreachable) // a new process, which has seen no tokens
 	}
 	k := w.walkers[index]
 	r := client.Request{
@@ -160,7 +159,7 @@ func (w *walk) begin(index int) {
 	k.serve()
 }
 
-// deliverOrFail has a node read a message or a part of it, or has its sender wait no longer.
+// deliverOrFail lets the node execute all or part of a message, or tells the sender that the call has failed.
 func (w *walk) deliverOrFail(m *message) {
 	defer m.from.serve()
 	m.done = m.node == m.from.unreachable
@@ -204,7 +203,7 @@ func (k *walker) giveUp() {
 	}
 }
 
-// serve sends hellos and batches, node by node: a number is drawn before all floors are known.
+// serve sends hellos and batches one node at a time, so that a token is proposed before all floors are known.
 func (k *walker) serve() {
 	first := k.rnd.IntN(len(k.nodes))
 	for i := range k.nodes {
@@ -229,7 +228,8 @@ func (k *walker) Notify(now monotime.Instant, a *client.Attempt, e client.Effect
 	}
 }
 
-// Blocked implements client.Host. It bars nothing: the trailer alone must keep a quarantine from voting.
+// Blocked implements client.Host. It blocks nothing, because the trailer alone must keep a quarantined
+// node's vote from counting.
 func (*walker) Blocked(monotime.Instant, int, protocol.Kind) *client.Fault { return nil }
 
 // The rest of client.Host has nothing to do in a walk.

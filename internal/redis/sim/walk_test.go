@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestWalk looks at tokens alone, over many short walks. It takes so many because only one walk in
-// 15,000 catches the mutant key-not-read-behind-the-number.
+// TestWalk checks tokens in many short walks. It needs so many because only one walk in 15,000 catches the
+// mutant key-not-read-behind-the-number.
 func TestWalk(t *testing.T) {
 	first, count, _ := seedRange(50_000)
 	runWalks(t, first, count)

@@ -8,17 +8,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// walkQuarantine is the quarantine of a node in a walk. Without time it lasts until what
-// was under way when it began is given up.
+// walkQuarantine is the quarantine of a node in a walk. A walk has no clock, so the quarantine lasts until
+// all attempts that were in progress at its start have been abandoned.
 type walkQuarantine struct {
-	guard   string // the quarantine by name; empty while the node votes
+	guard   string // identifies the quarantine; empty while the node votes
 	since   monotime.Instant
 	elapsed bool
 	reports []client.TokenReport
-	asked   int // how many of the others have been asked for a report
+	asked   int // the number of nodes that collectReport has tried
 }
 
-// backUpOrLoseData has a node keep its data for later, or lose what it has.
+// backUpOrLoseData either takes a snapshot of node i or makes it lose data.
 func (w *walk) backUpOrLoseData(i int) {
 	if w.rnd.IntN(2) == 0 {
 		w.nodes[i].backup = w.nodes[i].Clone()
@@ -42,7 +42,7 @@ func (w *walk) backUpOrLoseData(i int) {
 	w.announce(i)
 }
 
-// announce has all clients know what the node shows.
+// announce sends a hello to node i, and makes the resulting guard known to all clients.
 func (w *walk) announce(i int) {
 	r := w.nodes[i].Hello(protocol.Hello{Keys: keyspace, Conf: w.cfg.conf(), Nonce: fmt.Sprint(w.now)}, walkClock)
 	w.nodes[i].guard = r.Guard
@@ -52,9 +52,9 @@ func (w *walk) announce(i int) {
 	}
 }
 
-// advanceQuarantine takes a node in quarantine, if there is one, a step further: its time
-// passes, some of the others are asked for their counters, it votes again. Anything
-// may happen in between.
+// advanceQuarantine moves a quarantined node to its next stage, and reports whether there was such a node.
+// First the quarantine time elapses, then other nodes are asked for their counters, and finally the node
+// votes again. Any other event may come between these stages.
 func (w *walk) advanceQuarantine() bool {
 	var quarantined []int
 	for i, n := range w.nodes {
@@ -69,7 +69,7 @@ func (w *walk) advanceQuarantine() bool {
 	q := &w.nodes[i].quarantine
 	switch {
 	case !q.elapsed:
-		w.notef("n%d has been away for long enough", i)
+		w.notef("n%d has been in quarantine for long enough", i)
 		q.elapsed = true
 		w.endAttemptsUpTo(q.since)
 	case q.asked < len(w.nodes):
@@ -82,7 +82,7 @@ func (w *walk) advanceQuarantine() bool {
 	return true
 }
 
-// endAttemptsUpTo has the attempts that began before an instant be over.
+// endAttemptsUpTo abandons the attempts that began at or before the given instant.
 func (w *walk) endAttemptsUpTo(since monotime.Instant) {
 	for _, k := range w.walkers {
 		if k.attempt != nil && k.attempt.StartedAt() <= since {
@@ -91,7 +91,7 @@ func (w *walk) endAttemptsUpTo(since monotime.Instant) {
 	}
 }
 
-// collectReport asks the next node for its counters, unless that is in vain.
+// collectReport asks the next node for its counters on behalf of node i. Some requests are lost.
 func (w *walk) collectReport(i int, q *walkQuarantine) {
 	from := q.asked
 	q.asked++
@@ -103,8 +103,8 @@ func (w *walk) collectReport(i int, q *walkQuarantine) {
 	w.notef("n%d tells n%d: %d, voting: %v", from, i, r.Highest, r.Voting)
 }
 
-// lift readmits a node if enough others have reported, or asks them again. In the end
-// it rests on a clock: one that is right, and ahead of all tokens.
+// lift readmits node i if enough other nodes have reported, and otherwise usually asks them again.
+// Eventually it falls back to a floor that covers all tokens so far, as a correct clock would.
 func (w *walk) lift(i int, q *walkQuarantine) {
 	floor, sure, _ := client.Floor(len(w.nodes), w.cfg.Quorum, q.reports, 0)
 	if !sure && w.rnd.IntN(3) != 0 {
@@ -123,12 +123,12 @@ func (w *walk) lift(i int, q *walkQuarantine) {
 	w.announce(i)
 }
 
-// checkFloor demands that a node that votes again is above the tokens from before it forgot.
+// checkFloor checks that a readmitted node issues only tokens above those from before its data loss.
 func (w *walk) checkFloor(i int, lostAt monotime.Instant) {
 	highest := w.nodes[i].Tokens(protocol.Tokens{Keys: keyspace}, walkClock).Highest
 	for _, h := range w.history {
 		if h.Called <= lostAt && h.Token > highest {
-			w.err = fmt.Errorf("floor: n%d counts on from %d, below %v", i, highest, h)
+			w.err = fmt.Errorf("floor: n%d continues counting from %d, below %v", i, highest, h)
 		}
 	}
 }

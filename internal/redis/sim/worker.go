@@ -8,26 +8,27 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// worker is one task of a process: it takes a name, works on what the name
-// guards, and gives the name back, in one of several ways.
+// worker is one task of a process. It repeatedly acquires a lock, accesses the lock's register, and ends
+// the lease in one of several ways.
 type worker struct {
 	*process
-	// resumeOnly marks a worker that ends with the lease that was passed on to it.
+	// resumeOnly marks a worker that resumes one lease from a handle and then stops.
 	resumeOnly bool
 	// directed marks a worker that does only what a test tells it to.
 	directed bool
-	// secondPhase marks a worker of the second phase. goals are the names that it has yet to get.
+	// secondPhase marks a worker that runs after the heal. goals lists the locks that it still has to acquire.
 	secondPhase bool
 	goals       []goal
 }
 
-// goal is a name that a client is to have once all is well; or once it is settled, too.
+// goal is a lock that a client must acquire in the second phase. With afterSettling, the client waits
+// until simulation.settledAt first.
 type goal struct {
 	name          int
 	afterSettling bool
 }
 
-// startWorkers gives the process its workers.
+// startWorkers starts the process's workers. A short-lived process has only one.
 func (p *process) startWorkers() {
 	for i := range p.cfg.Workers {
 		if i == 0 || !p.shortLived() {
@@ -36,7 +37,7 @@ func (p *process) startWorkers() {
 	}
 }
 
-// next is what follows a lease, or the failure to get one.
+// next decides what the worker does after a lease has ended or an acquire has failed.
 func (w *worker) next() {
 	switch {
 	case w.resumeOnly, w.directed:
@@ -47,12 +48,12 @@ func (w *worker) next() {
 	}
 }
 
-// scheduleAcquire lets some time go by before the worker wants a name.
+// scheduleAcquire schedules the worker's next acquire after a random delay.
 func (w *worker) scheduleAcquire() {
 	switch {
 	case w.secondPhase:
 		w.after(w.upTo(minTimeout), w.acquireNextGoal)
-	case !w.healed && w.cfg.Reclaims: // rivals must be quick to meet the moment after a loss
+	case !w.healed && w.cfg.Reclaims: // competitors must try often to hit the moment after a data loss
 		w.after(w.upTo(time.Second), w.acquireRandom)
 	case !w.healed:
 		w.after(w.upTo(w.cfg.MinTTL/2), w.acquireRandom)
@@ -60,14 +61,14 @@ func (w *worker) scheduleAcquire() {
 }
 
 const (
-	// shortLivedWait is how long a process that lives for one lease only tries to get it, and
-	// quitTimeout how long its last words may take.
+	// shortLivedWait is how long a short-lived process tries to acquire a lock, and quitTimeout is how
+	// long its final reports may take.
 	shortLivedWait = 2500 * time.Millisecond
 	quitTimeout    = 250 * time.Millisecond
 )
 
-// quit ends the process in good order: it reports the time that it has seen of
-// quarantines. Another, with the same wishes, takes its place.
+// quit shuts the process down cleanly, which includes reporting the quarantine time that it has observed.
+// A new process with the same goals replaces it.
 func (w *worker) quit() {
 	for _, p := range w.peers {
 		if p.quarantine != nil {
@@ -82,7 +83,7 @@ func (w *worker) quit() {
 	})
 }
 
-// acquireNextGoal makes a worker of the second phase want the next of its names, until it has had all.
+// acquireNextGoal starts to acquire the worker's next goal, or marks the client as finished if none is left.
 func (w *worker) acquireNextGoal() {
 	switch {
 	case len(w.goals) == 0:
@@ -107,13 +108,13 @@ func (w *worker) acquireRandom() {
 	r := w.request(ttl)
 	r.MinValidity, r.NoRenew, r.NoWait = pick(w.rnd, ttl/2, ttl/2, ttl/8, 1), w.chance(0.3), w.chance(0.1)
 	maxWait := 2 * w.cfg.MaxTTL
-	if w.chance(0.1) { // the first round is cancelled
+	if w.chance(0.1) { // cancel during the first round
 		maxWait = 6 * w.cfg.Latency
 	}
 	w.startCaller(w.rnd.IntN(w.cfg.Names), r, w.now.Add(w.upTo(maxWait)))
 }
 
-// request draws how to wait for a name, and how to hold it.
+// request returns a request with a random mode and a random way of waiting.
 func (w *worker) request(ttl time.Duration) client.Request {
 	r := client.Request{TTL: ttl, MinValidity: ttl / 2, Watched: w.chance(0.2)}
 	if w.chance(w.cfg.Readers) {
@@ -125,18 +126,18 @@ func (w *worker) request(ttl time.Duration) client.Request {
 	return r
 }
 
-// useLease works under the lease for a while.
+// useLease accesses the register, and ends the lease after a random time.
 func (k *caller) useLease() {
 	k.accessRegister()
 	holdTime := k.upTo(k.cfg.MaxHold)
 	switch {
 	case k.secondPhase:
 		holdTime = k.upTo(k.cfg.MinTTL / 10)
-		if k.goals[0].afterSettling { // for longer, so that others come meanwhile
+		if k.goals[0].afterSettling { // hold it longer, so that other clients queue up
 			holdTime = k.upTo(time.Second / 2)
 		}
 		k.goals = k.goals[1:]
-	case k.healed, k.chance(0.1): // some nodes have not answered yet
+	case k.healed, k.chance(0.1): // end the lease before all nodes have answered
 		holdTime = 0
 	}
 	k.after(holdTime, func() {
@@ -147,7 +148,7 @@ func (k *caller) useLease() {
 	})
 }
 
-// endLease gives the lease up in one of the ways there are.
+// endLease randomly releases the lease, moves it to a handle, or stops renewing it.
 func (k *caller) endLease() {
 	switch way := k.rnd.IntN(10); {
 	case k.finished:
@@ -156,11 +157,11 @@ func (k *caller) endLease() {
 	case way < 9 && !k.cfg.Reclaims: // no process restores a lease that is between two owners
 		k.sendEvent(client.EventMove)
 	default:
-		k.sendEvent(client.EventStopRenewal) // and the TTL does the rest
+		k.sendEvent(client.EventStopRenewal) // the lease then expires
 	}
 }
 
-// resumeElsewhere has some process resume a lease that was moved out. Now and then two try.
+// resumeElsewhere makes a random process resume a lease that was moved to a handle. Sometimes two try.
 func (k *caller) resumeElsewhere() {
 	for range pick(k.rnd, 1, 1, 1, 2) {
 		next := &worker{process: pick(k.rnd, k.clients...).running, resumeOnly: true}
@@ -168,14 +169,14 @@ func (k *caller) resumeElsewhere() {
 		next.after(k.upTo(4*k.cfg.Latency), func() {
 			next.startCaller(k.lock, client.Request{
 				HandleID: k.attempt.ID(), Mode: k.attempt.Request().Mode, TTL: ttl, MinValidity: ttl / 2,
-			}, k.now.Add(pick(k.rnd, k.upTo(ttl), time.Hour, time.Hour))) // it has to end by itself
+			}, k.now.Add(pick(k.rnd, k.upTo(ttl), time.Hour, time.Hour))) // with an hour's limit, the attempt must end by itself
 		})
 	}
 }
 
-// accessRegister opens the gate, reads, and writes, or reads once more what no other client may have
-// changed meanwhile. Half of the workers do not look
-// whether they still hold the name by then: that is what the gate is for.
+// accessRegister opens the gate and reads the register. Later a writer increments the value, and a reader
+// checks that it is unchanged. Half of the callers do not check first whether they still hold the lock,
+// because that is the case that the gate exists for.
 func (k *caller) accessRegister() {
 	r := k.registers[k.lock]
 	claim := fence.Claim{Token: fence.Token(k.hold.Token), Shared: k.shared()}
