@@ -64,7 +64,7 @@ func CheckIntervals(history []*Hold) error {
 }
 
 // CheckTokens reports a token that is not unique for its lock, or not larger than a token that was granted
-// before its attempt began. Concurrent readers may get the same token, because a node's counter confirms
+// before its attempt began. Concurrent readers may get the same token, because a node's counter witnesses
 // the token of each reader while the node stores both leases.
 //
 // Only tokens that are marked ByClock depend on clocks. With exemptByClock such a token need not exceed

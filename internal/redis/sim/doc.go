@@ -1,110 +1,135 @@
-// Package sim runs the lock in a simulation that is generated from one number. One goroutine, one seed, one
-// run: a run that fails once fails again.
+// Package sim tests the Redis lock in a deterministic simulation. A run is generated from a seed and uses
+// a single goroutine, so the same seed always reproduces a failure.
 //
 //	make sim                                 runs every test with all its fixed seeds
-//	make sim SEED=17                         writes down all that happens
-//	make sim SEED=17 SCRIPT='freeze(n0)@1s'  the same nodes and clients, with other faults
+//	make sim SEED=17                         runs one seed and prints a trace
+//	make sim SEED=17 SCRIPT='freeze(n0)@1s'  runs the same nodes and clients with other faults
 //
-// A simulated process is a client.Host around the client.Machine that ships. A node is
-// internal/redis/nodemodel. Only hellos, subscriptions and the care of quarantines are the simulator's own.
+// A simulated process is a client.Host around the production client.Machine, and a node is an
+// internal/redis/nodemodel. The simulator has its own code only for hellos, subscriptions and quarantines.
+// docs/protocol.md defines the protocol's terms, such as round, frame, hello, guard, floor, credit and stamp.
 //
-//	config.go   what a seed draws: nodes, quorum, clients, TTLs, clocks
-//	script.go   the fault language; generate.go draws a script, tolerance.go says what leases can bear
-//	run.go      the phases of a run; eventqueue.go is its time
-//	network.go  links and their faults; conn.go has the connections over them
-//	pinned.go   with best effort: pings, and calls that are bound to one connection
-//	server.go   a node, its clock and its losses; execution.go takes a call apart
-//	process.go  the host, with pauses and crashes; peer.go and quarantine.go look after a node
-//	stamp.go    the time that no client watched: the host's part, and its check
-//	worker.go   what a process wants; caller.go is one attempt, register.go what a name guards
-//	checks.go   checks of the history; ledger.go has those of the wire, queuecheck.go of the queue,
-//	            handovercheck.go of its shortcuts
-//	minority.go runs in which a quorum always votes; verdictcheck.go checks what callers are told
-//	eviction.go, failover.go, besteffort.go and reclaim.go are variants of the simulation
-//	counts.go   how often everything occurred
-//	walk.go     tokens alone, without time: short and many; walkloss.go has nodes forget
+// These files set up and drive a run:
+//
+//	config.go         the nodes, quorum, clients, TTLs and clocks that a seed generates
+//	script.go         the syntax of fault scripts
+//	generate.go       the script that a seed generates
+//	tolerance.go      which faults leases can tolerate
+//	run.go            the phases of a run
+//	eventqueue.go     virtual time
+//
+// These simulate the system:
+//
+//	network.go        links and their faults
+//	conn.go           connections over those links
+//	pinned.go         pings, and calls that are bound to one connection (best effort only)
+//	server.go         a node, with its clock and its data losses
+//	execution.go      executing a call step by step
+//	process.go        a client process, with pauses and crashes
+//	peer.go           a process's hellos, batches and subscription for one node
+//	quarantine.go     timing and lifting a quarantine
+//	stamp.go          crediting quarantine time that no client watched, and checking the credit
+//	worker.go         the workload
+//	caller.go         one attempt to acquire a lock
+//	register.go       the resource that a lock protects
+//
+// These check it:
+//
+//	checks.go         the history of leases
+//	ledger.go         the traffic between a caller and the nodes
+//	queuecheck.go     the queue
+//	handovercheck.go  the shortcuts of a hand-over
+//	verdictcheck.go   the reasons that callers are given
+//	counts.go         how often each event occurred
+//
+// minority.go, eviction.go, failover.go, besteffort.go and reclaim.go configure other kinds of run. walk.go
+// and walkloss.go are a separate, much faster simulation that has no clocks and checks only tokens.
 //
 // # Faults
 //
-// A script says what strikes when:
+// A script lists faults and their times. c1 is a client, n2 a node and x0 a lock:
 //
 //	partition(c1->n2)@0.3s pause(c0,3s)@1s rate(n2,+0.8%)@0s restart(n3,keep)@4s restore(n1,3s)@5s
 //
-// The network is what the protocol assumes. A connection keeps its order, and breaks. A node may
-// read what a broken one carried late, behind what a new one carries. Commands of others, and
-// faults, come between the commands of a call. Wakes get lost. Any number of nodes may lose
-// their data at any time.
+// The network guarantees only what the protocol assumes. A connection delivers in order, but it can break,
+// and a node may read a call from a broken connection after calls from a newer one. Faults and other
+// clients' commands can come between the commands of a call. Wakes can be lost. Any number of nodes may
+// lose their data at any time.
 //
-// After Config.FaultPeriod at least a quorum of nodes is healed. Every client must then get every name
-// within Config.Patience, and once more when nothing can be left of the faults.
+// After Config.FaultPeriod, at least a quorum of nodes is healed. Within Config.ProgressTimeout every client
+// must then acquire every lock twice: once right away, and again after the run has settled, which means that
+// everything that the faults left behind has expired.
 //
 // # Checks
 //
-//   - Intervals: only readers hold a name together. Porcupine checks the same history.
-//   - Tokens grow. Only readers that asked at the same time may have the same one.
-//   - No update is lost behind the gate.
-//   - A quorum of trusted nodes has promised every validity. One that has passed never comes back.
-//   - No release hits a lease that is held, and no lease is moved out under an extension.
-//   - A node that forgot stays away for MaxTTL. One that forgot nothing is not accused of it.
-//   - No client reports more time than a quarantine has lasted, whether watched or from a stamp.
-//   - A release follows every key and every place. In the end nodes and clients are at rest.
-//   - Every verdict agrees with the answers of its nodes.
-//   - While only N − q nodes are out, no lease is lost and no verdict is an outage (TestMinority).
-//   - No caller hangs without a timer or a request under way.
-//   - A waiter leaves a queue that no quorum answers for, and no other.
-//   - Once all is well, waiters are woken at once, and win in the order in which they came.
-//     Clocks that drift may swap callers that came close together.
+//   - The intervals in which clients hold a lock overlap only for readers. Porcupine checks the same history.
+//   - Tokens increase. Only concurrent readers may get the same token.
+//   - No update is lost behind the fencing gate.
+//   - A quorum of trusted nodes backs every lease's validity, and an expired lease never becomes valid again.
+//   - No release deletes a lease that is still held, and no lease is moved to a handle during an extension.
+//   - A node that lost data does not vote for MaxTTL, and no other node is reported as rolled back.
+//   - No client reports more time than a quarantine has lasted, whether it watched or used a stamp.
+//   - Every key and queue place that a caller writes is followed by a release. At the end, the nodes have no
+//     lock keys and the clients are idle.
+//   - Every verdict agrees with the nodes' answers.
+//   - While at most N − q nodes are unavailable, no lease is lost and no outage is reported (TestMinority).
+//   - No caller hangs without a timer or a pending request.
+//   - A waiter leaves the queue if, and only if, no quorum answers.
+//   - Once the run has settled, waiters are woken promptly and win in their order of arrival. Drifting
+//     clocks may swap callers that arrived close together.
 //   - Even during faults, a waiter wins an early round only if it was next on a quorum of nodes.
 //
-// Some runs go beyond what the lock promises:
+// Some runs break the lock's assumptions, so some violations are excused:
 //
-//   - Intervals and porcupine are not checked if the script is Broken. Then an operator frees a
-//     name, a clock runs too fast, a node is rewound, or clocks jump on 2q − N nodes at a time.
-//   - A token that rests on a clock (Hold.ByClock) may be out of order unless ClocksAgree.
-//     After a rewind any token may be. The gate is not checked in a run where one is.
-//   - Progress is not demanded where Config.CounterOnly keeps a node out.
-//   - Credit and intervals are not checked once a stamp has misled: a quorum of clocks jumped
-//     ahead during one quarantine, and the clients' clocks disagree.
+//   - Intervals and porcupine are not checked if the script has an UnsafeFault: an operator frees a lock, a
+//     clock drifts too fast, a node is rewound, or clocks jump on 2q − N nodes at a time.
+//   - A token that depends on a clock (Hold.ByClock) may be out of order unless ClocksAgree. After a rewind,
+//     any token may be out of order. The gate is not checked in a run where that happens.
+//   - Progress is not required if Config.CounterOnly keeps a node in quarantine.
+//   - Credit and intervals are not checked after a misleading stamp. That takes a quorum of clocks that jump
+//     ahead during one quarantine, and client clocks that disagree.
 //
-// The counts show that each fault, each answer and each of these exceptions occurs.
+// The tests use the counts to verify that each fault, each answer and each of these exceptions occurs.
 //
 // # Variants
 //
-// Each has the faults and checks above, a test of its own, and the flags of TestSim.
+// Each variant is a separate test with the faults and checks above, and takes the flags of TestSim.
 //
-//   - TestEviction: nodes evict the keys that have an end, or any, the guard too.
-//   - TestFailover: a replica is promoted, and some clients stay with the old master. Behind Sentinel
-//     that lasts for a long time; in a cluster it stops within 3/2 ClusterTimeout. The host bars neither the old
-//     master nor extensions of the new one, so it is the machine that has to refuse them. Sentinels
-//     also name an old master again that has never been a replica.
-//   - TestBestEffort: some clients, or all, lock with best effort. They change no record, cut no
-//     lease, and heed the floor and MaxTTL. Intervals and tokens are checked while no node forgets.
-//     Progress is not demanded where a clock went back: they do not cut what that leaves behind.
-//   - TestReclaims: all clients lock with best effort, and the only faults are empty restarts, old
-//     snapshots, failovers and silent deaths. No name may have two holders, and no lease may be lost.
+//   - TestEviction: nodes evict either the keys that have a TTL, or arbitrary keys including the guard.
+//   - TestFailover: a replica is promoted while some clients stay with the old master. That can last long
+//     behind Sentinel, but at most 3/2 ClusterTimeout in a cluster. The simulated host blocks neither the old
+//     master nor extensions on the new one, so the machine itself has to reject them. Sentinels may also
+//     return to an old master that never became a replica.
+//   - TestBestEffort: some or all clients lock with best effort. They must not change a node's records or
+//     shorten a lease, and must respect the floor and MaxTTL. Intervals and tokens are checked unless a node
+//     loses data. Progress is not required if a clock was set back, because these clients do not shorten the
+//     leases that then last too long.
+//   - TestReclaims: all clients lock with best effort, and the only faults are empty restarts, old snapshots,
+//     failovers and servers that die silently. No lock may have two holders, and no lease may be lost.
 //
-// Not simulated: the sentinels themselves, redirections, slots that share a master, a server that
-// is unfit because it keeps evicting, and clients of earlier versions.
+// The simulator does not cover the sentinels themselves, redirections, slots that share a master, a server
+// that is unfit because it keeps evicting, or clients of earlier versions.
 //
 // # Drills
 //
-// Random faults rarely make one condition of a reclaim decide alone. In a drill the test directs
-// the callers and the faults, and the seed draws the nodes, the modes and the timing.
-// TestLeaseSurvives, TestLeaseEnds, TestHoldersGoFirst, TestPauseEnds and TestFailFastInAPause are drills.
-// So are TestBusyLock and TestWrongSuccessor, which check the order around the shortcuts of a hand-over.
+// Random faults rarely produce a case in which just one of a reclaim's conditions decides the outcome. A
+// drill is a directed test for such a case: it controls the callers and the faults, and the seed determines
+// the nodes, the modes and the timing. TestLeaseSurvives, TestLeaseEnds, TestHoldersGoFirst, TestPauseEnds and
+// TestFailFastInAPause are drills. So are TestBusyLock and TestWrongSuccessor, which check that the shortcuts
+// of a hand-over keep the queue's order.
 //
 //	go test ./internal/redis/sim -v -run TestLeaseEnds/deleted$ -sim.seed=3
 //
 // # The whole library
 //
-// TestShell runs the same scripts on Lockers over memnode, in bubbles of testing/synctest. There
+// TestWholeLibrary runs the same scripts on Lockers over memnode, in bubbles of testing/synctest. There
 // a seed does not fix which goroutine comes first, no process is stopped or killed, and no call
 // is split. TestNewcomers adds the records of clocks, which the simulated host does not keep.
 // Neither runs the variants.
 //
 // # Mutants
 //
-// testdata/mutants has planted mistakes, and TestMutants demands that the fixed seeds catch each.
-// One is missing because it does no harm: a quarantine without the time for rounds under way. Their
-// votes were sent before the node forgot, so they end with the leases.
+// testdata/mutants contains deliberate bugs, and TestMutants checks that the fixed seeds catch each of them.
+// There is no mutant for a quarantine that omits the extra time for rounds in flight, because that bug is
+// harmless. The node sent its votes for those rounds before it lost its data, so they expire with the leases.
 package sim

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// computer is a client machine. It runs one process at a time, and starts another after an exit or a crash.
+// computer is a simulated client. It runs one process at a time, and starts another after an exit or a crash.
 type computer struct {
 	*simulation
 	index      int
