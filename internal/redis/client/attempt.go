@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Attempt is one caller on all nodes: its rounds, its place in the queue between them, its lease, and
-// the release. It is not safe for concurrent use.
+// Attempt tracks one caller across all nodes: its rounds, its place in the queue, its lease and the
+// release. It is not safe for concurrent use.
 type Attempt struct {
 	// Caller is the host's own record of the caller. This package never reads it.
 	Caller any
@@ -53,7 +53,7 @@ type Attempt struct {
 	ending Ending
 	// renewing is true from the start of a renewal until it is decided.
 	renewing bool
-	// byClock is true if the floor of a node that voted rests on its clock.
+	// byClock is true if the floor of any voter was derived from a clock.
 	byClock bool
 	// tampered is true if a node has shown the lease broken or deleted since a quorum last extended it.
 	tampered bool
@@ -67,7 +67,7 @@ func NewAttempt(cfg *Config, r Request) *Attempt {
 // Step handles an event that happened at now. It appends the resulting effects to effects.
 func (a *Attempt) Step(now Instant, ev *Event, effects []Effect) []Effect {
 	a.effects = effects
-	a.checkValidity(now) // no answer counts after the end: a rival may have held the name since
+	a.checkValidity(now) // a later answer must not revive an expired lease, because a rival may have held the lock
 	wasInQueue := a.inQueue
 	switch ev.Kind {
 	case EventBegin:
@@ -209,7 +209,7 @@ func (a *Attempt) ID() string { return a.id }
 // Token is the fencing token of a lease that was won.
 func (a *Attempt) Token() uint64 { return a.token }
 
-// ByClock reports whether the order of the token rests on the clock of a node.
+// ByClock reports whether the order of the token depends on the clock of a node.
 func (a *Attempt) ByClock() bool { return a.byClock }
 
 // StartedAt is when the last round, renewal or release started.

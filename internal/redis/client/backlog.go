@@ -16,8 +16,8 @@ func (m *Machine) backlogged() bool {
 	return full > m.cfg.spare()
 }
 
-// postponeRenewal moves a renewal that is due to Machine.overdue, if the nodes are backlogged. The
-// lease keeps the timer of its expiry.
+// postponeRenewal moves a renewal that is due to Machine.overdue, if the nodes are backlogged. The lease
+// still expires on time.
 func (m *Machine) postponeRenewal(now Instant, a *Attempt) {
 	if a.Held() && !a.req.NoRenew && a.timerAt.Reached(now) && m.backlogged() {
 		a.timerAt = 0

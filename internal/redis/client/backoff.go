@@ -3,10 +3,10 @@ package client
 import "time"
 
 const (
-	// minPause is the shortest base of a pause between rounds.
+	// minPause is the smallest value from which the backoff starts doubling.
 	minPause = time.Millisecond
-	// maxPauseSplit caps the pause after a round that nobody won, or that found no quorum: the
-	// name may be free.
+	// maxPauseSplit caps the pause after a round with split votes or without a quorum. It is short
+	// because the lock may be free.
 	maxPauseSplit = 128 * time.Millisecond
 	// maxPauseHeld caps the pause while one holder has a quorum. That makes four rounds a second
 	// on average, with two operations each: below ten operations a second for each node.
@@ -17,8 +17,8 @@ const (
 // full jitter: uniform in rnd, up to a limit that doubles from the time that the last round took.
 //
 // longWait is true if one holder has a quorum, or too many nodes are in quarantine. remaining is how
-// long that lasts if nobody renews, or zero if that is unknown. The pause ends at most one round's
-// time after that.
+// long that will last unless the holder renews, or zero if that is unknown. The pause exceeds remaining
+// by at most the duration of one round.
 func backoff(try int, lastRound time.Duration, longWait bool, remaining time.Duration, rnd uint64) time.Duration {
 	limit := maxPauseSplit
 	if longWait {

@@ -8,13 +8,13 @@ import (
 )
 
 const (
-	// maxBatch limits the operations of a batch, so that no script holds a node up for long.
+	// maxBatch limits the operations in a batch, so that no script blocks a node for long.
 	maxBatch = 256
-	// maxOthers is how many of them may be other than extensions, which cost a node least.
+	// maxOthers limits the operations other than extensions, which are the cheapest for a node.
 	maxOthers = 64
-	// A near node has at most minInFlight full batches in flight. The rest waits in the queues,
-	// where extensions can pass it. A far node gets one batch for each millisecond of its round
-	// trip, up to maxInFlight.
+	// A nearby node has at most minInFlight full batches in flight. Further tasks wait in the queues,
+	// where extensions can overtake them. A distant node gets one batch for each millisecond of its
+	// round trip, up to maxInFlight.
 	minInFlight = 4
 	maxInFlight = 16
 )
@@ -27,7 +27,7 @@ type Batch struct {
 	// tasks[i] is the task of Call.Ops[i].
 	tasks []task
 	sent  Instant
-	// guard, info, generation and reconnects are those of the link when the batch was sent.
+	// guard, info, generation and reconnects are copied from the link when the batch is sent.
 	guard      protocol.Guard
 	info       NodeInfo
 	generation int
@@ -36,8 +36,8 @@ type Batch struct {
 	overtaken bool
 }
 
-// Recycle lets a later batch use the memory of b. The host may call it after HandleReply, if nothing
-// refers to b or its Call any more. Otherwise batches are half of all that a lock allocates.
+// Recycle lets a later batch use the memory of b. The host may call it after HandleReply, if nothing refers to
+// b or its Call any more. Without recycling, batches account for half of what a lock allocates.
 func (m *Machine) Recycle(b *Batch) {
 	if len(m.spareBatches) >= maxInFlight*len(m.links) {
 		return
@@ -59,7 +59,8 @@ func (m *Machine) emptyBatch() *Batch {
 	return b
 }
 
-// weight is the batch's share of Link.inFlightWeight. A full batch weighs maxBatch, whatever it is full of.
+// weight is the batch's share of Link.inFlightWeight. A full batch weighs maxBatch, whichever operations
+// it contains.
 func (b *Batch) weight() int { return min(len(b.tasks)*(maxBatch/maxOthers), maxBatch) }
 
 // HasBatch reports whether NextBatch has something to do.
@@ -94,10 +95,11 @@ func (m *Machine) NextBatch(now Instant, node int) *Batch {
 // dequeueBatch moves the tasks of one batch from the three queues to tasks, which is empty.
 func (m *Machine) dequeueBatch(now Instant, l *Link, tasks []task) []task {
 	tasks = slices.Grow(tasks, min(l.queued(), maxBatch))
-	// Extensions come first. They leave some room, or a process with too many leases could release none.
+	// Extensions come first, but leave some room so that a process with too many leases can still release them.
 	reserved := min(l.others.len()+l.enters.len(), maxOthers)
 	tasks = m.dequeue(now, l, &l.extensions, tasks, maxBatch-reserved)
-	// The queue is only advice. So Enters get a quarter of the rest, and what frames and releases leave.
+	// The waiters' queue is only advisory, so Enters get a quarter of the rest, plus any room that
+	// frames and releases do not need.
 	limit := min(len(tasks)+maxOthers, maxBatch)
 	reserved = min(l.others.len(), maxOthers*3/4)
 	tasks = m.dequeue(now, l, &l.enters, tasks, limit-reserved)
@@ -108,7 +110,7 @@ func (m *Machine) dequeueBatch(now Instant, l *Link, tasks []task) []task {
 	return tasks
 }
 
-// dequeue moves writable tasks from q to tasks, until those are limit. It fails the tasks that
+// dequeue moves writable tasks from q to tasks until len(tasks) reaches limit. It fails the tasks that
 // will never be written, and leaves in q those that must wait for the node.
 func (m *Machine) dequeue(now Instant, l *Link, q *fifo[task], tasks []task, limit int) []task {
 	q.filterWhile(func() bool { return len(tasks) < limit }, func(t *task) (keep bool) {
@@ -129,8 +131,9 @@ func (m *Machine) dequeue(now Instant, l *Link, q *fifo[task], tasks []task, lim
 	return tasks
 }
 
-// rank is where an operation stands in its batch. The operations of one script stand together.
-// Releases come before frames, but never pass the frame that they undo: that one is no longer wanted.
+// rank orders the operations in a batch, so that operations that share a script are adjacent. Releases
+// come before frames. A release still cannot overtake the frame that it undoes, because that frame is no
+// longer wanted and has been dropped.
 type rank int
 
 const (
@@ -196,7 +199,7 @@ func (m *Machine) startBatch(now Instant, l *Link, b *Batch) {
 	l.inFlightWeight += b.weight()
 }
 
-// isInFlight reports whether the batch still awaits its reply. It does not once it was given up.
+// isInFlight reports whether the batch still awaits its reply. It is false for an abandoned batch.
 func (b *Batch) isInFlight() bool { return slices.Contains(b.link.inFlight, b) }
 
 // finish removes a batch that is in flight from its link.

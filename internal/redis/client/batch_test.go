@@ -6,7 +6,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A spare batch may lie unused for long. It must not keep leases that have ended in memory.
+// A spare batch may stay unused for a long time, so it must not keep ended leases from being garbage collected.
 func TestARecycledBatchRefersToNoLease(t *testing.T) {
 	m := &Machine{links: make([]Link, 1)}
 	tasks := []task{{attempt: new(Attempt)}}

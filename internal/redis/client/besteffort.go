@@ -6,8 +6,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// readTrailerBestEffort is readTrailer for a client with best effort. It checks neither the life
-// nor the clock, and heeds only the configuration in the guard.
+// readTrailerBestEffort is readTrailer for a best-effort client. It checks neither the incarnation nor
+// the clock, and uses only the configuration and the floor from the guard.
 func (m *Machine) readTrailerBestEffort(now Instant, b *Batch, r *protocol.Reply) protocol.Guard {
 	if r.Time == 0 {
 		b.requireHello(now)
@@ -22,7 +22,8 @@ func (m *Machine) readTrailerBestEffort(now Instant, b *Batch, r *protocol.Reply
 	return shown
 }
 
-// TooLongError is why a lease with best effort gets no vote from a node that checked clients use.
+// TooLongError means that a best-effort lease is longer than the MaxTTL that checked clients have stored
+// on the node.
 type TooLongError struct{ MaxTTL time.Duration }
 
 func (e *TooLongError) Error() string {

@@ -10,12 +10,12 @@ import (
 // ClockRecord is what a node stores about its own clock: by how much it was ahead of the reference,
 // and when. A client that has just started has no baseline of its own, and compares with this.
 //
-// The reference is a time line that exists only in these records. As long as no clock moves, each
-// node's time less its record gives the same reference time, whichever nodes answer. The median of
-// the nodes' times would not do: if their clocks are steadily apart, it depends on which ones answer.
+// The reference is a virtual clock that exists only in these records. As long as no clock jumps, each node's time
+// minus its recorded offset gives the same reference time, whichever nodes answer. The median of the nodes' times
+// would not work, because with constant offsets between the clocks it depends on which nodes answer.
 type ClockRecord struct {
 	Lo, Hi time.Duration // the offset from the reference lies between these
-	At     time.Duration // by the reference, since 1970; zero if there is no record
+	At     time.Duration // reference time since 1970; zero if there is no record
 }
 
 // String returns the form that nodes store, in microseconds.
@@ -23,7 +23,7 @@ func (r ClockRecord) String() string {
 	return fmt.Sprintf("%d %d %d", r.Lo.Microseconds(), r.Hi.Microseconds(), r.At.Microseconds())
 }
 
-// ParseClockRecord reads what String wrote. Anything else is no record.
+// ParseClockRecord parses the output of String. It returns the zero record for any other text.
 func ParseClockRecord(text string) ClockRecord {
 	var lo, hi, at int64
 	if _, err := fmt.Sscanf(text, "%d %d %d", &lo, &hi, &at); err != nil || lo > hi {
@@ -37,7 +37,7 @@ func ParseClockRecord(text string) ClockRecord {
 	return r
 }
 
-// ClockReading is by how much a node's clock is ahead of the client's own.
+// ClockReading is a measurement of how far a node's clock is ahead of the client's.
 type ClockReading struct {
 	At     Instant       // when it was read; zero if the node did not answer, or serves no leases
 	Lo, Hi time.Duration // the offset lies between these
@@ -47,14 +47,14 @@ type ClockReading struct {
 // Wide reports whether the answer took so long that the clock should be read again.
 func (r ClockReading) Wide() bool { return r.Hi-r.Lo > clockStep }
 
-// minDetectedJump is the smallest jump of a clock that a new client notices however wide its readings are.
+// minDetectedJump is the smallest clock jump that a new client detects however imprecise its readings are.
 const minDetectedJump = 1200 * time.Millisecond
 
 // ClockVerdict is the result of CompareClocks for one node.
 type ClockVerdict struct {
 	// Suspect is true if the clock has moved since its record was made, or may have.
 	Suspect bool
-	// Moved is by how much at least, against most other clocks. It is positive for a jump ahead.
+	// Moved is a lower bound on the jump, relative to most other clocks. It is positive for a jump ahead.
 	Moved time.Duration
 	// Unsure is true if the readings were too wide to rule out a jump.
 	Unsure bool
@@ -68,13 +68,12 @@ func (v ClockVerdict) InDoubt() bool { return v.Suspect || v.Unsure }
 // CompareClocks finds the clocks that have moved since their records were made. The readings were
 // taken at about the same time.
 //
-// Each reading and its record give an estimate of the reference. The median estimate is right if
-// more than half agree with it, and then those that disagree have moved. If fewer agree, nobody can
-// tell which are right, and all are suspect. Without any record, the reference starts at the median
-// of the clocks.
+// Each reading and its record give an estimate of the reference. If more than half of the estimates
+// agree with their median, the clocks that disagree have moved. Otherwise it is impossible to tell which
+// are right, and all are suspect. Without any record, the reference starts at the median of the clocks.
 //
 // rate is how much a clock may run fast or slow, and window is how long a record lasts. With fewer
-// readings than a quorum nothing is decided: nobody can acquire a lease with those either.
+// readings than a quorum nothing is decided, because so few nodes cannot grant a lease anyway.
 func CompareClocks(now Instant, readings []ClockReading, quorum int, window time.Duration, rate float64) []ClockVerdict {
 	verdicts := make([]ClockVerdict, len(readings))
 	recent, recorded := estimates(now, readings, window)
@@ -114,7 +113,7 @@ func CompareClocks(now Instant, readings []ClockReading, quorum int, window time
 	return verdicts
 }
 
-// estimate is by how much the reference is ahead of our own clock, going by one node's clock and record.
+// estimate is how far the reference is ahead of our own clock, according to one node's clock and record.
 type estimate struct {
 	node    int
 	reading ClockReading
@@ -137,8 +136,8 @@ func estimates(now Instant, readings []ClockReading, window time.Duration) (rece
 	return recent, recorded
 }
 
-// medianOf returns the median, the lower one of two. It leaves out vague estimates if there are
-// others, because they agree with too much.
+// medianOf returns the lower median. It ignores imprecise estimates if there are precise ones, because a
+// wide interval also overlaps the estimates of clocks that have moved.
 func medianOf(all []estimate) estimate {
 	best := slices.DeleteFunc(slices.Clone(all), estimate.imprecise)
 	if len(best) == 0 {
@@ -152,24 +151,24 @@ func (e estimate) imprecise() bool { return e.hi-e.lo > 2*clockStep }
 
 func (e estimate) middle() time.Duration { return e.lo + (e.hi-e.lo)/2 }
 
-// mayHideJump reports whether a wide reading leaves open that e and other are more than limit apart.
+// mayHideJump reports whether a reading is so wide that e and other could be more than limit apart.
 func (e estimate) mayHideJump(other estimate, limit time.Duration) bool {
 	wide := e.reading.Wide() || other.reading.Wide()
 	return e.node != other.node && wide && max(e.hi-other.lo, other.hi-e.lo) > limit
 }
 
-// aheadOf is by how much at least e is ahead of other. It is negative if e is behind.
+// aheadOf is the smallest distance by which e can be ahead of other. It is negative if e is behind.
 func (e estimate) aheadOf(other estimate) time.Duration { return gap(e.lo, e.hi, other.lo, other.hi) }
 
-// recordAge is the age of e's record, with the reference that ref gives. It is negative if most
-// clocks have gone back together since, and the reference with them.
+// recordAge is the age of e's record according to the reference time of ref. It is negative if most
+// clocks, and therefore the reference, have been set back to before the record was made.
 func (e estimate) recordAge(ref estimate) time.Duration {
 	return ref.middle() + e.reading.At.Sub(0) - e.reading.Record.At
 }
 
-// replacesRecord reports whether the node should get a new record, if its present one has this age.
-// As with the baseline of a ClockWatch, a young record is replaced only if it was a bad one.
-// Otherwise the records would follow a clock that runs fast.
+// replacesRecord reports whether this reading should replace a record of the given age. As with the
+// baseline of a ClockWatch, a recent record is replaced only if it is imprecise. Otherwise the records
+// would follow a clock that runs fast.
 func (r ClockReading) replacesRecord(age, window time.Duration) bool {
 	had, uncertainty := r.Record.Hi-r.Record.Lo, r.Hi-r.Lo
 	switch {
@@ -177,7 +176,7 @@ func (r ClockReading) replacesRecord(age, window time.Duration) bool {
 		return false
 	case r.Record.At == 0:
 		return true
-	case age < -window: // the clocks went back, and the record would count as young for that long
+	case age < -window: // the clocks went back, and the record would look recent until they catch up
 		return true
 	case age <= window:
 		return 2*uncertainty < had && had > goodUncertainty

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// testClocks are nodes whose clocks differ: each keeps a record, read by one client or more.
+// testClocks simulates the clocks of several nodes, and the clock record that each node stores.
 type testClocks struct {
-	off         []time.Duration // of each clock, against the true time
+	off         []time.Duration // each clock's offset from the true time
 	records     []ClockRecord
 	uncertainty time.Duration // of each reading
 }
@@ -21,9 +21,9 @@ const (
 	testDriftRate   = 0.01
 )
 
-// compare reads the clocks of all but those that are down, with a client of which the
-// own clock is lag behind, and keeps the records that come of it. It returns what is
-// said of each, one letter: s suspect, r recorded, a dot for neither, d down.
+// compare runs CompareClocks on the nodes that are not down, for a client whose own clock is behind by
+// lag, and stores the new records. It returns one character for each node: s for suspect, r for a new
+// record, d for down, and a dot otherwise.
 func (h *testClocks) compare(at, lag time.Duration, down ...int) string {
 	now := Instant(1).Add(at - lag)
 	readings := make([]ClockReading, len(h.off))
@@ -86,8 +86,8 @@ func TestCompareClocks(t *testing.T) {
 			{want: "rrr"}, {at: time.Second, do: jump(-m, 0), want: "s.."}, {at: 40 * time.Second, want: "srr"},
 			{at: 41 * time.Second, do: jump(m, 0), want: "r.."},
 		}},
-		// Whichever minority is down, the median of the times is another one.
-		"steadily apart": {[]time.Duration{-5 * m, -m, 0, 3 * m, 10 * m}, []step{
+		// The median of the times depends on which minority is down.
+		"constant offsets": {[]time.Duration{-5 * m, -m, 0, 3 * m, 10 * m}, []step{
 			{want: "rrrrr"},
 			{at: 1 * time.Second, down: []int{0, 1}, want: "dd..."}, {at: 2 * time.Second, down: []int{3, 4}, want: "...dd"},
 			{at: 31 * time.Second, down: []int{0, 1}, want: "ddrrr"}, {at: 62 * time.Second, down: []int{3, 4}, want: "rrrdd"},
@@ -100,12 +100,12 @@ func TestCompareClocks(t *testing.T) {
 			{want: "rrrr"}, {at: time.Second, do: jump(m, 1, 3), want: "ssss"},
 		}},
 		"a majority outvotes": {[]time.Duration{0, 0, 0}, []step{
-			{want: "rrr"}, {at: time.Second, do: jump(m, 0, 1), want: "rrs"}, // a minute older, as far as anybody can tell
+			{want: "rrr"}, {at: time.Second, do: jump(m, 0, 1), want: "rrs"}, // the records now appear to be a minute older
 		}},
-		"all alike": {[]time.Duration{0, 0, 0}, []step{
+		"all jump together": {[]time.Duration{0, 0, 0}, []step{
 			{want: "rrr"}, {at: time.Second, do: jump(m, 0, 1, 2), want: "rrr"}, // likewise
 		}},
-		// The records are of a time to come: they do not wait for it to grow old.
+		// Records that are dated in the future are replaced immediately.
 		"all go back": {[]time.Duration{0, 0, 0}, []step{
 			{want: "rrr"}, {at: time.Second, do: jump(-60*m, 0, 1, 2), want: "rrr"}, {at: 2 * time.Second, want: "..."},
 			{at: 33 * time.Second, want: "rrr"},
@@ -117,19 +117,19 @@ func TestCompareClocks(t *testing.T) {
 		"one record": {[]time.Duration{0, 0, 0}, []step{
 			{want: "rrr"}, {at: time.Second, do: forget(0, 1), want: "rr."},
 			{at: 2 * time.Second, do: forget(0, 1), down: []int{1}, want: "rd."},
-			{at: 3 * time.Second, do: jump(m, 1), want: ".r."}, // recorded as it is
+			{at: 3 * time.Second, do: jump(m, 1), want: ".r."}, // without a record, the jump goes unnoticed
 		}},
-		"one alone": {[]time.Duration{0}, []step{
-			{want: "r"}, {at: time.Second, do: jump(m, 0), want: "r"}, // old, as far as it can tell
+		"a single node": {[]time.Duration{0}, []step{
+			{want: "r"}, {at: time.Second, do: jump(m, 0), want: "r"}, // the record merely appears to be old
 			{at: 2 * time.Second, do: jump(-m, 0), want: "r"}, {at: 3 * time.Second, want: "."},
 		}},
-		// A small step is let pass, and is in the next record.
+		// A small jump is tolerated, and becomes part of the next record.
 		"small steps": {[]time.Duration{0, 0, 0}, []step{
 			{want: "rrr"}, {at: time.Second, do: jump(240*time.Millisecond, 0), want: "..."},
 			{at: 31 * time.Second, want: "rrr"}, {at: 32 * time.Second, do: jump(240*time.Millisecond, 0), want: "..."},
 			{at: 33 * time.Second, do: jump(80*time.Millisecond, 0), want: "s.."},
 		}},
-		// What drift may make is as much as ClockWatch lets pass.
+		// The allowance for drift is the same as in ClockWatch.
 		"long unused": {[]time.Duration{0, 0, 0}, []step{
 			{want: "rrr"}, {at: 24 * time.Hour, do: jump(40*time.Second, 0), want: "rrr"},
 			{at: 48 * time.Hour, do: jump(m, 0), want: "srr"},
@@ -149,7 +149,7 @@ func TestCompareClocks(t *testing.T) {
 	}
 }
 
-// A clock at a wrong rate is found: its record is never replaced while it is young.
+// A clock that runs at the wrong rate is detected, because a recent record is not replaced.
 func TestCompareClocksAtAnotherRate(t *testing.T) {
 	for _, rate := range []float64{0.08, -1, 0.03} {
 		h := newTestClocks(0, 0, 0)
@@ -166,13 +166,12 @@ func TestCompareClocksAtAnotherRate(t *testing.T) {
 	}
 }
 
-// A reading in much doubt says little, and its record is replaced by a better one soon;
-// a good one is kept.
+// A record from an imprecise reading is soon replaced by a better one, whereas a precise record is kept.
 func TestCompareClocksWithImpreciseReadings(t *testing.T) {
 	h := newTestClocks(0, 0, 0)
 	for uncertainty, want := range map[time.Duration]string{260 * time.Millisecond: "...", time.Hour: "..."} {
 		if h.uncertainty = uncertainty; h.compare(0, 0) != want {
-			t.Errorf("in doubt by %v, and recorded", uncertainty)
+			t.Errorf("a reading with an uncertainty of %v was recorded", uncertainty)
 		}
 	}
 	h.uncertainty = 240 * time.Millisecond
@@ -181,7 +180,7 @@ func TestCompareClocksWithImpreciseReadings(t *testing.T) {
 	}
 	h.off[0] = 600 * time.Millisecond
 	if got := h.compare(time.Second, 0); got != "..." {
-		t.Errorf("within the doubt: %s", got)
+		t.Errorf("within the uncertainty: %s", got)
 	}
 	h.off[0] = 0
 	h.uncertainty = time.Millisecond

@@ -12,8 +12,8 @@ const (
 	clockStep = monotime.StepAllowance
 	// hostDrift is how far the clocks of two hosts drift apart over a long time, as a fraction.
 	hostDrift = 0.0005
-	// maxReadingGap is the longest time between two readings of the clock of a node in use. The
-	// hellos see to that, even if no operation reads the clock.
+	// maxReadingGap is the longest time between two readings of the clock of a node in use. The periodic
+	// hellos ensure this even if no operation reads the clock.
 	maxReadingGap = 15 * time.Second
 	// goodUncertainty is the largest uncertainty of a reading that is good enough to keep as the baseline.
 	goodUncertainty = 50 * time.Millisecond
@@ -21,8 +21,8 @@ const (
 	refineWithin = time.Second
 )
 
-// ClockWatch notices when the clock of a node jumps, stands still, or runs at another rate than
-// ours. The time that the clock shows does not matter, only that keys expire when they should.
+// ClockWatch detects when a node's clock jumps, stops, or runs at a different rate from ours. The
+// absolute time does not matter, as long as keys expire when they should.
 //
 // The node read its clock somewhere between our send and the arrival of the answer. So each reading
 // gives the offset from our clock as an interval. It is compared with a baseline: an earlier
@@ -36,8 +36,8 @@ type ClockWatch struct {
 	steadyAt Instant       // when the clock will have been steady for a whole window
 
 	shown   int64   // the time that the clock showed last
-	shownAt Instant // when it was first known to show that
-	frozen  bool    // it still showed that in a later reading
+	shownAt Instant // when that time was first received
+	frozen  bool    // a later reading showed the same time
 }
 
 // NewClockWatch returns a watch that trusts a clock again once it has been steady for window, which
@@ -46,10 +46,9 @@ func NewClockWatch(window time.Duration, rate float64) *ClockWatch {
 	return &ClockWatch{window: window, rate: rate}
 }
 
-// Observe records that the node's clock showed micros, in microseconds since 1970, at some time
-// between sent and received. It returns by how much at least the clock has moved against the
-// baseline, or zero if that is within the allowed drift. A positive result means that the clock
-// jumped ahead, and that keys have expired early.
+// Observe records that the node's clock showed micros, in microseconds since 1970, at some time between sent and
+// received. It returns a lower bound on how far the clock has moved from the baseline, or zero if that is within the
+// allowed drift. A positive result means that the clock jumped ahead, and that keys have expired early.
 func (w *ClockWatch) Observe(sent, received Instant, micros int64) time.Duration {
 	w.updateFrozen(sent, received, micros)
 	r := ReadClock(sent, received, micros)
@@ -87,8 +86,8 @@ func (w *ClockWatch) setBaseline(r ClockReading) {
 	w.hi = r.Hi
 }
 
-// isBetterBaseline reports whether a reading with this uncertainty replaces a baseline of this age.
-// A young baseline is rarely replaced, or it would follow a clock that runs fast.
+// isBetterBaseline reports whether a reading with this uncertainty replaces a baseline of this age. A
+// recent baseline is rarely replaced, because it would otherwise follow a clock that runs fast.
 func (w *ClockWatch) isBetterBaseline(uncertainty, age time.Duration) bool {
 	had := w.hi - w.lo
 	if age < w.window {
@@ -100,8 +99,8 @@ func (w *ClockWatch) isBetterBaseline(uncertainty, age time.Duration) bool {
 	return uncertainty <= max(had, goodUncertainty) || age >= 2*w.window
 }
 
-// gap is by how much at least the interval [lo, hi] lies above the interval [otherLo, otherHi]. It
-// is negative if it lies below, and zero if they overlap.
+// gap is the distance from the interval [otherLo, otherHi] to the interval [lo, hi]. It is negative if
+// [lo, hi] is the lower one, and zero if they overlap.
 func gap(lo, hi, otherLo, otherHi time.Duration) time.Duration {
 	switch {
 	case lo > otherHi:
@@ -119,8 +118,8 @@ func ReadClock(sent, received Instant, micros int64) ClockReading {
 	return ClockReading{At: received, Lo: shown - received.Sub(0), Hi: shown - sent.Sub(0)}
 }
 
-// allowedMovement is how far two sound clocks may move apart within age. The generous rate holds
-// only for as long as a baseline lasts in a client that watches. After that, hostDrift does.
+// allowedMovement is how far two healthy clocks may drift apart within age. The generous rate applies
+// only for as long as an active client keeps a baseline. For the remaining time, hostDrift applies.
 func allowedMovement(age, window time.Duration, rate float64) time.Duration {
 	watched := min(age, window+maxReadingGap)
 	return clockStep + time.Duration(rate*float64(watched)) + time.Duration(hostDrift*float64(age-watched))
@@ -130,13 +129,14 @@ func allowedMovement(age, window time.Duration, rate float64) time.Duration {
 // is zero if the node is trusted.
 func (w *ClockWatch) Suspect(now Instant) time.Duration { return max(w.steadyAt.Sub(now), 0) }
 
-// Frozen reports whether the clock stands still, by the last reading.
+// Frozen reports whether the last reading showed that the clock has stopped.
 func (w *ClockWatch) Frozen() bool { return w.frozen }
 
 // Since is when the baseline was read, or zero if there is none.
 func (w *ClockWatch) Since() Instant { return w.at }
 
-// Forget drops the baseline and any suspicion: the clock is another one, or it was ours that moved.
+// Forget drops the baseline and any suspicion. Call it when the node has a different clock, or when it
+// was our own clock that moved.
 func (w *ClockWatch) Forget() {
 	w.at = 0
 	w.steadyAt = 0

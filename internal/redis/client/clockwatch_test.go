@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// clockAt is what a node's clock shows that is ahead of ours by off.
+// clockAt returns the time on a node whose clock is ahead of ours by off.
 func clockAt(now Instant, off time.Duration) int64 {
 	return 1_785_000_000_000_000 + now.Add(off).Sub(0).Microseconds()
 }
@@ -13,9 +13,9 @@ func clockAt(now Instant, off time.Duration) int64 {
 func TestClockWatch(t *testing.T) {
 	const window = 30 * time.Second
 	for name, test := range map[string]struct {
-		// off is by how much the node's clock is ahead after a time on ours.
+		// off returns how far the node's clock is ahead at a given time on our clock.
 		off func(at time.Duration) time.Duration
-		// noticed is when the first movement is; zero for never.
+		// noticed is when a movement is first detected; zero for never.
 		noticed time.Duration
 		ahead   bool
 		// trusted is when the clock is trusted again; zero for not within the test.
@@ -56,8 +56,7 @@ func TestClockWatch(t *testing.T) {
 			},
 			noticed: 10 * time.Second, ahead: true, trusted: 45 * time.Second,
 		},
-		// 8 % less the 1 % that is allowed make 250 ms and the doubt of the
-		// readings in 3.6 seconds.
+		// After 3.6 seconds, 8 % minus the allowed 1 % exceeds 250 ms plus the uncertainty of the readings.
 		"8 % fast":       {off: func(at time.Duration) time.Duration { return at * 8 / 100 }, noticed: 3600 * time.Millisecond, ahead: true},
 		"standing still": {off: func(at time.Duration) time.Duration { return -at }, noticed: 250 * time.Millisecond},
 	} {
@@ -90,8 +89,8 @@ func TestClockWatch(t *testing.T) {
 	}
 }
 
-// A surer reading takes the place of the one compared with when that was a bad one, or
-// is new; of a good one later it does not, or a clock that runs fast would be followed.
+// A more precise reading replaces a baseline that is imprecise or very recent. It must not replace other
+// baselines early, because the baseline would then follow a clock that runs fast.
 func TestClockWatchRefinesItsBaseline(t *testing.T) {
 	const ms = time.Millisecond
 	type reading struct{ at, took, off time.Duration }
@@ -101,9 +100,9 @@ func TestClockWatchRefinesItsBaseline(t *testing.T) {
 		fast = append(fast, reading{at, took, at * 8 / 100})
 	}
 	for name, readings := range map[string][]reading{
-		"8 % fast":            fast,
-		"the first was bad":   {{0, 400 * ms, 0}, {2 * time.Second, 2 * ms, 0}, {3 * time.Second, 2 * ms, 300 * ms}},
-		"the first was so-so": {{0, 40 * ms, 0}, {500 * ms, 2 * ms, 0}, {2 * time.Second, 2 * ms, 285 * ms}},
+		"8 % fast":             fast,
+		"the first was bad":    {{0, 400 * ms, 0}, {2 * time.Second, 2 * ms, 0}, {3 * time.Second, 2 * ms, 300 * ms}},
+		"the first was recent": {{0, 40 * ms, 0}, {500 * ms, 2 * ms, 0}, {2 * time.Second, 2 * ms, 285 * ms}},
 	} {
 		w := NewClockWatch(30*time.Second, 0.01)
 		moved := false
@@ -117,8 +116,7 @@ func TestClockWatchRefinesItsBaseline(t *testing.T) {
 	}
 }
 
-// What stood in a queue, here or there, is no movement; nor is the drift of a day
-// without a reading.
+// Neither a delay in either direction nor the drift of a day without readings counts as a jump.
 func TestClockWatchToleratesDelaysAndDrift(t *testing.T) {
 	w := NewClockWatch(30*time.Second, 0.01)
 	now := Instant(1)
@@ -141,6 +139,6 @@ func TestClockWatchToleratesDelaysAndDrift(t *testing.T) {
 	}
 	w.Forget()
 	if moved := w.Observe(now, now, clockAt(now, time.Hour)); moved != 0 || w.Suspect(now) != 0 {
-		t.Errorf("forgotten, and moved by %v", moved)
+		t.Errorf("after Forget: moved by %v", moved)
 	}
 }

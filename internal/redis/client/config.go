@@ -15,7 +15,7 @@ func Majority(n int) int { return n/2 + 1 }
 
 // Config is what all attempts of a client have in common.
 type Config struct {
-	// Client names the process to the nodes: 32 random hexadecimal digits.
+	// Client identifies the process to the nodes: 32 random hexadecimal digits.
 	Client        string
 	Keys          protocol.Keyspace
 	Nodes, Quorum int
@@ -24,11 +24,11 @@ type Config struct {
 	// NodeTimeout is how long a node may take to answer. If it is zero, the timeout follows the
 	// TTL and the measured round trips.
 	NodeTimeout time.Duration
-	// ConnectWait is how long a caller goes on while no quorum answers.
+	// ConnectWait is how long a caller keeps trying while no quorum answers.
 	ConnectWait time.Duration
 	// FailFast makes a caller give up once it is known that no quorum can vote: see failfast.go.
 	FailFast bool
-	// BestEffort counts the vote of a node whatever it may have forgotten, and watches no clocks.
+	// BestEffort counts a node's vote even if the node may have lost leases, and disables the clock checks.
 	BestEffort bool
 	// InCluster is true if the nodes are slots of a Redis Cluster, where a failover takes all of
 	// them down for a moment.
@@ -53,10 +53,10 @@ type Request struct {
 	TTL      time.Duration
 	// MinValidity is how much of the TTL must be left when a round is won. It is positive.
 	MinValidity time.Duration
-	// MaxAttempts limits the rounds. Zero is no limit.
+	// MaxAttempts limits the rounds. Zero means no limit.
 	MaxAttempts int
 	Mode        protocol.Mode
-	// NoWait gives up if somebody holds the name.
+	// NoWait gives up if the lock is held.
 	NoWait bool
 	// NoRenew extends the lease only when the caller asks for it.
 	NoRenew bool

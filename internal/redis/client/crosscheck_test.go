@@ -18,8 +18,8 @@ type vote struct {
 	lasts           time.Duration
 }
 
-// referenceModel decides a round of a TTL of 1 s from all that has happened, with the rules written down
-// one by one. It also returns the validity.
+// referenceModel decides a round with a TTL of 1 s by applying the rules directly to all votes so far.
+// It also returns the validity.
 func referenceModel(votes []vote, quorum int, token uint64, needed time.Duration) (string, time.Duration) {
 	var ends []time.Duration
 	failed, witnesses := 0, 0
@@ -46,7 +46,8 @@ func referenceModel(votes []vote, quorum int, token uint64, needed time.Duration
 	return "open", 0
 }
 
-// TestRoundMatchesReferenceModel compares the two on random histories, of 1 to 7 nodes and every quorum.
+// TestRoundMatchesReferenceModel compares Attempt with referenceModel on random histories, with 1 to 7
+// nodes and every quorum size.
 func TestRoundMatchesReferenceModel(t *testing.T) {
 	const seed = 1
 	rnd := rand.New(rand.NewPCG(seed, 0))
@@ -56,7 +57,7 @@ func TestRoundMatchesReferenceModel(t *testing.T) {
 	}
 	t.Logf("seed %d: %v", seed, count)
 	if len(count) != 2 {
-		t.Error("some verdict never came")
+		t.Error("the histories did not include both a won and a lost round")
 	}
 }
 
@@ -77,7 +78,7 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 		verdict, until := referenceModel(votes, quorum, s.Token(), at+s.req.MinValidity)
 		undone := slices.ContainsFunc(s.open, func(ev Event) bool { return ev.Msg.Kind == protocol.Release })
 		if s.Held() != (verdict == "won") || s.Held() && s.ValidUntil() != origin.Add(until) || undone != (verdict == "lost") {
-			t.Fatalf("dumb says %s %v, the attempt %q, after\n%s", verdict, until, s.output, strings.Join(history, "\n"))
+			t.Fatalf("the model says %s %v, the attempt %q, after\n%s", verdict, until, s.output, strings.Join(history, "\n"))
 		}
 		if verdict != "open" {
 			return verdict
@@ -85,7 +86,7 @@ func randomRound(t *testing.T, rnd *rand.Rand) string {
 	}
 }
 
-// answer draws the outcome of an ask, in the words of a story.
+// answer picks a random outcome for msg, and returns it in the syntax of a scenario.
 func (v *vote) answer(rnd *rand.Rand, msg Message) string {
 	fails := rnd.IntN(6) == 0
 	switch v.failed = v.failed || fails; {

@@ -15,9 +15,8 @@ type deadline struct {
 	extended int
 }
 
-// extendIfLate moves a deadline that is checked late. The process then stood still, and the answer
-// may lie unread in the socket. So the wait goes on for as long as the timer was late, up to
-// DefaultTimeout.
+// extendIfLate postpones a deadline whose timer fired late. In that case the process was stalled, and the
+// answer may be waiting unread in the socket. The wait is extended by the timer's delay, up to DefaultTimeout.
 func (d *deadline) extendIfLate(now Instant) {
 	late := now.Sub(d.at)
 	if d.at == 0 || late <= timerTolerance || d.extended == maxExtensions {

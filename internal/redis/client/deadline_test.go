@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// A timer that fires on time ends the wait; one that is late extends it by as much, within
-// bounds.
+// A timer that fires on time ends the wait. A late timer extends the wait by its delay, within limits.
 func TestDeadline(t *testing.T) {
 	const ms = time.Millisecond
 	d := deadline{at: Instant(time.Second)}

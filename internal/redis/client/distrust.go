@@ -30,7 +30,7 @@ func (m *Machine) DiscardVotes(now Instant, node int) {
 func (m *Machine) discardVotes(now Instant, l *Link, why FaultKind) {
 	l.generation++
 	l.discardReason = &Fault{Kind: why, Left: m.cfg.MaxTTL}
-	for _, t := range m.timers { // that is every attempt that has not ended
+	for _, t := range m.timers { // the heap contains every attempt that has not ended
 		if t.attempt.phase == phaseVoting {
 			m.post(t.attempt, Event{Kind: EventDistrusted, Node: l.node})
 		}
@@ -38,8 +38,8 @@ func (m *Machine) discardVotes(now Instant, l *Link, why FaultKind) {
 	m.drain(now)
 }
 
-// Distrust handles a node whose clock has surely jumped ahead. Beyond DiscardVotes, the leases that
-// are held stop relying on it.
+// Distrust handles a node whose clock has definitely jumped ahead. In addition to what DiscardVotes
+// does, held leases stop relying on the node.
 func (m *Machine) Distrust(now Instant, node int) {
 	m.postAll(Event{Kind: EventDistrusted, Node: node})
 	m.DiscardVotes(now, node)
@@ -52,8 +52,9 @@ func (m *Machine) handleRollback(now Instant, l *Link, guard string) {
 	m.discardVotes(now, l, FaultRolledBack)
 }
 
-// showsRollback reports whether a counter in the reply is lower than it was seen to be. A machine
-// that was restored from a snapshot has the same life, and usually the same guard.
+// showsRollback reports whether a counter in the reply is lower than an earlier reply showed. The
+// trailer cannot reveal this, because a machine that was restored from a snapshot has the same
+// incarnation, and usually the same guard.
 func (b *Batch) showsRollback(r *protocol.Reply) bool {
 	for i := range b.tasks {
 		if hasCounter(&b.Call.Ops[i], &r.Answers[i]) && r.Answers[i].Counter < b.tasks[i].seen {
@@ -63,7 +64,7 @@ func (b *Batch) showsRollback(r *protocol.Reply) bool {
 	return false
 }
 
-// recordCounters raises Link.seen by the reply, unless the node has had a new guard since the send.
+// recordCounters updates Link.seen from the reply, unless the node's guard has changed since the batch was sent.
 func (b *Batch) recordCounters(r *protocol.Reply) {
 	l := b.link
 	if b.guard != l.guard {
@@ -79,7 +80,7 @@ func (b *Batch) recordCounters(r *protocol.Reply) {
 	}
 }
 
-// hasCounter reports whether the node has counted the token of op, and ans has its counter.
+// hasCounter reports whether the node has advanced its counter to at least op.Token, and ans.Counter is valid.
 func hasCounter(op *protocol.Op, ans *protocol.Answer) bool {
 	executed := ans.Code == protocol.Granted || ans.Code == protocol.Refused || ans.Code == protocol.Done
 	return op.Kind.Counts() && executed

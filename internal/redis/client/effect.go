@@ -9,7 +9,7 @@ const (
 	EffectSend EffectKind = 1 + iota
 	// EffectReady asks for an EventStartRound.
 	EffectReady
-	// EffectWithdrew means that the caller has left a queue that is unreachable or leads nowhere.
+	// EffectWithdrew means that the caller has left the queue because it is unreachable or waiting cannot succeed.
 	EffectWithdrew
 )
 
@@ -19,7 +19,7 @@ const (
 	EffectWon EffectKind = EffectWithdrew + 1 + iota
 	// EffectRoundLost means that a round outside the queue was lost. The Verdict says why.
 	EffectRoundLost
-	// EffectWaiting means that the caller goes on waiting, and that there is news of its wait.
+	// EffectWaiting means that the caller is still waiting, and has progress to report.
 	EffectWaiting
 	// EffectGaveUp means that no further round will be made. The Verdict says why.
 	EffectGaveUp

@@ -57,17 +57,17 @@ const (
 // Event is what happened to an attempt. The comments name the kinds that use each field.
 type Event struct {
 	Kind EventKind
-	// LocalWaiters (Begin, StartRound) is true if other callers of the process wait in the queue for the name.
+	// LocalWaiters (Begin, StartRound) is true if other callers of the process wait in the queue for the lock.
 	LocalWaiters bool
-	// HandedOver (Begin) is true if a release of the name by the process has just woken a waiter.
+	// HandedOver (Begin) is true if a release of the lock by the process has just woken a waiter.
 	HandedOver bool
-	// Contested (StartRound) is true if a caller of the process has recently found the name taken.
+	// Contested (StartRound) is true if a caller of the process has recently found the lock taken.
 	Contested bool
 	// CannotSubscribe (StartRound) is true if too few nodes could wake the process.
 	CannotSubscribe bool
 	// AfterFailure (Answered, Failed) is true if Msg has already had an EventFailed.
 	AfterFailure bool
-	// ByClock (Answered) is true if the node's floor rests on its clock.
+	// ByClock (Answered) is true if the node's floor was derived from a clock.
 	ByClock bool
 	// Restart (Answered, with a trailer) names the quarantine of a node that has restarted or lost
 	// all its data, and has not voted since. Otherwise it is empty.
@@ -78,7 +78,7 @@ type Event struct {
 	Node int
 	// LocalAhead (Answered, to an Enter) is how many waiters of the process came before the caller.
 	LocalAhead int
-	// At (FirstInProcess, QueueUnreachable) is explained at those kinds.
+	// At (FirstInProcess, QueueUnreachable) is described with those event kinds.
 	At Instant
 	// Blocked (StartRound) has, for each node, the reason why it gets no frame, or nil.
 	Blocked []*Fault

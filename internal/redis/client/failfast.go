@@ -3,7 +3,7 @@ package client
 // With Config.FailFast a caller gives up as soon as it is known that too few nodes can vote. One lost
 // round does not show that: a connection may still be opening, or one answer may have been late.
 
-// failFastTimeout is how long such a caller continues while it is not known whether a quorum can vote.
+// failFastTimeout is how long a FailFast caller keeps trying while it is unknown whether a quorum can vote.
 const failFastTimeout = maxRoundTrip
 
 // countsAsOutage reports whether a round that was lost for this reason begins or continues an outage.
@@ -30,7 +30,7 @@ func (a *Attempt) quorumUnavailable() bool {
 	return a.count(func(n *nodeState) bool { return n.Fault != nil && !n.Fault.isTransient() }) > a.cfg.spare()
 }
 
-// isTransient reports whether the node may well vote in the next round.
+// isTransient reports whether the fault may already be gone in the next round.
 func (f *Fault) isTransient() bool {
 	switch f.Kind {
 	case FaultTimeout, FaultStalled, FaultStale, FaultExpired, FaultUnwanted, FaultNotSubscribed:
@@ -38,7 +38,7 @@ func (f *Fault) isTransient() bool {
 	case FaultChanged, FaultRolledBack, FaultClockMoved:
 		return true // a hello or a check of the clocks is about to decide
 	case FaultQuarantined:
-		return f.Left == 0 // only the lift is left to do
+		return f.Left == 0 // the quarantine is over, and only has to be lifted
 	case FaultPaused:
 		// Without an outage just before, the node may have been healthy for hours, and only this call has
 		// found out that the connection had ended.

@@ -9,10 +9,10 @@ import (
 const (
 	// firstRetryDelay is the pause before the first retry of a release.
 	firstRetryDelay = 50 * time.Millisecond
-	// awaitedRetries is how often that pause doubles. Only so many retries count for Busy.
+	// awaitedRetries is how many times that pause doubles. Later retries do not keep the Machine Busy.
 	awaitedRetries = 5
-	// secondReleaseDelay is how long after a release the node may still read a frame that was written
-	// before it, to a connection that has broken.
+	// secondReleaseDelay is how long after a release the node may still read an earlier frame from a
+	// broken connection.
 	secondReleaseDelay = 500 * time.Millisecond
 )
 

@@ -9,7 +9,7 @@ type FaultKind uint8
 const (
 	// FaultTimeout means that the node did not answer in time.
 	FaultTimeout FaultKind = 1 + iota
-	// FaultStalled means that the node was not asked, because it owes earlier answers or a hello.
+	// FaultStalled means that the node was not asked, because earlier replies or a hello are overdue.
 	FaultStalled
 	// FaultDown means that the connection failed, or that the node answered with an error.
 	FaultDown
@@ -17,13 +17,13 @@ const (
 	FaultUnwanted
 	// FaultNotSubscribed means that the process would not receive the node's wakes.
 	FaultNotSubscribed
-	// FaultChanged means that the node shows another guard or another life than at its hello.
+	// FaultChanged means that the node's guard or incarnation has changed since its hello.
 	FaultChanged
 	// FaultStale means that the node read the request after the lease would have ended.
 	FaultStale
 	// FaultExpired means that the node granted, but too little time was left when the round was decided.
 	FaultExpired
-	// FaultRolledBack means that the node's counter is lower than it was seen to be.
+	// FaultRolledBack means that the node's counter is lower than an earlier reply showed.
 	FaultRolledBack
 	// FaultClockMoved means that the node's clock has jumped, or may have. It votes again after Left.
 	FaultClockMoved
@@ -31,7 +31,7 @@ const (
 	FaultQuarantined
 	// FaultStuck means that the node is in a quarantine that time alone does not end.
 	FaultStuck
-	// FaultUnfit means that the node cannot vote as it is set up.
+	// FaultUnfit means that the server's setup does not allow it to vote.
 	FaultUnfit
 	// FaultDenied means that the node refused the request because the user lacks a permission.
 	FaultDenied
@@ -43,13 +43,13 @@ const (
 	FaultPaused
 )
 
-// Fault is why a node gave no answer that counts. It is not changed once it is made.
+// Fault says why a node gave no usable answer. It is immutable.
 type Fault struct {
 	Kind FaultKind
 	Left time.Duration
 	// AfterOutage (FaultPaused) is true if the pause follows an outage that the process has just seen.
 	AfterOutage bool
-	// Err says more, for people. It may be nil.
+	// Err has details for error messages. It may be nil.
 	Err error
 }
 

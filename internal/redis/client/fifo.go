@@ -2,7 +2,7 @@ package client
 
 import "slices"
 
-// maxIdleCapacity is the largest buffer that an empty fifo keeps. That of a burst is freed.
+// maxIdleCapacity is the largest buffer that an empty fifo keeps, so that memory is freed after a burst.
 const maxIdleCapacity = 1 << 12
 
 // fifo is a first-in, first-out list. It reuses its buffer, so that a steady load allocates nothing.
@@ -49,8 +49,8 @@ func (q *fifo[T]) filter(keep func(*T) bool) {
 	q.filterWhile(func() bool { return true }, keep)
 }
 
-// filterWhile is filter for the first entries, as long as more returns true. It takes time only
-// for those.
+// filterWhile is like filter, but stops when more returns false. Its cost depends only on the number of
+// entries visited.
 func (q *fifo[T]) filterWhile(more func() bool, keep func(*T) bool) {
 	all := q.all()
 	kept, seen := 0, 0

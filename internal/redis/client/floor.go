@@ -5,33 +5,33 @@ import (
 	"time"
 )
 
-// clockFloor is how far above its own clock a node starts to count if too few others can tell it
-// where. Proposals may be ahead of the nodes' clocks by that much.
+// clockFloor is added to a node's clock to get its floor when too few other nodes report their counters.
+// Proposed tokens may be ahead of the nodes' clocks by that much.
 const clockFloor = 250 * time.Millisecond
 
-// TokenReport is what a node says about the numbers that it has counted. The zero value stands for
-// a node that did not answer, or is unfit.
+// TokenReport is what a node reports about its token counters. The zero value stands for a node that did
+// not answer, or is unfit.
 type TokenReport struct {
 	// Ours is true if the node has our configuration, or none.
 	Ours bool
 	// Foreign is true if it has another configuration, or is fenced.
 	Foreign bool
-	// Voting is true if it votes, so its counters have forgotten nothing.
+	// Voting is true if the node votes, which implies that its counters are intact.
 	Voting bool
-	// Highest is its largest number, under any name.
+	// Highest is its highest counter or floor, across all locks.
 	Highest uint64
 	// ByClock is true if its counters started at its clock after a loss.
 	ByClock bool
 }
 
-// Floor returns the number above which one of n nodes must count after it has lost its counters.
-// others are the reports of the other nodes, taken after the quarantine has lasted long enough.
-// clock is the node's own time in microseconds.
+// Floor returns the number that tokens must exceed on one of n nodes after it has lost its counters.
+// others are the reports of the other nodes, taken after the quarantine has lasted long enough. clock is
+// the node's own time in microseconds.
 //
-// Every token was witnessed by a quorum, so by at least quorum - 1 of the n - 1 other nodes. Any
-// n - quorum + 1 reports therefore include a witness, and the floor is sure. With fewer reports it
-// rests on the node's clock, and so does the order of tokens: byClock. byClock also spreads from a
-// reporting node that once started at its own clock.
+// Every token was witnessed by a quorum, so by at least quorum - 1 of the n - 1 other nodes. Any n -
+// quorum + 1 reports from voters therefore include a witness, and sure is true. With fewer reports the
+// floor, and thus the order of tokens, depends on the node's clock, and byClock is true. byClock is also
+// inherited from any voter whose own floor was derived from a clock.
 func Floor(n, quorum int, others []TokenReport, clock int64) (floor uint64, sure, byClock bool) {
 	for _, r := range others {
 		floor = max(floor, r.Highest)
@@ -45,31 +45,31 @@ func Floor(n, quorum int, others []TokenReport, clock int64) (floor uint64, sure
 	return floor, true, byClock
 }
 
-// MaxLiftTries is how often a client tries for a sure floor, while a node that should be able to
-// report its counters does not answer.
+// MaxLiftTries is how many times a client tries to get enough reports for Floor while a node that should
+// be voting does not answer.
 const MaxLiftTries = 3
 
-// Lift says what becomes of a quarantine that has lasted long enough.
+// Lift is the decision about ending a quarantine that has lasted long enough.
 type Lift uint8
 
 // The decisions about the end of a quarantine.
 const (
 	// LiftNow means that the node may vote.
 	LiftNow Lift = 1 + iota
-	// LiftLater means that another try may get a sure floor.
+	// LiftLater means that another try may get enough reports to avoid relying on a clock.
 	LiftLater
 	// LiftLeftToOthers means that a client that reaches more nodes can do better.
 	LiftLeftToOthers
-	// LiftRefused means that too few nodes can tell the floor, and that it must not rest on a clock.
+	// LiftRefused means that too few nodes have reported their counters, and relying on a clock is forbidden.
 	LiftRefused
 )
 
-// Lift decides whether the quarantine ends now, with the result sure of Floor. counterOnly forbids a
-// floor that rests on a clock. expectedVoters is how many of the others should be voting, as far as
-// is known. While fewer report, the end is put off, up to MaxLiftTries.
+// Lift decides whether the quarantine ends now. sure comes from Floor, and counterOnly forbids a floor
+// that is derived from a clock. expectedVoters is how many of the other nodes should be voting, as far
+// as is known. If fewer have reported, the decision is postponed, for up to MaxLiftTries tries.
 //
-// Only a client that reaches a quorum, this node included, gains anything by an unsure floor. For
-// any other client the missing nodes may just be out of its own reach.
+// Only a client that reaches a quorum, including this node, gains anything from falling back to the
+// clock. Any other client may simply be cut off from nodes that others can reach.
 func (q *Quarantine) Lift(sure, counterOnly bool, quorum int, others []TokenReport, expectedVoters int) Lift {
 	switch {
 	case sure:
@@ -93,8 +93,8 @@ func CountVoters(reports []TokenReport) int {
 	return countReports(reports, func(r TokenReport) bool { return r.Voting })
 }
 
-// HasForeignConf reports whether a node has another configuration than ours, or is fenced. An empty
-// node must then be given none: nobody can tell which one it has lost, or whether it was fenced.
+// HasForeignConf reports whether any node has a different configuration or is fenced. An empty node must
+// not be configured in that case, because it may have lost that configuration or a fence.
 func HasForeignConf(others []TokenReport) bool {
 	return slices.ContainsFunc(others, func(r TokenReport) bool { return r.Foreign })
 }

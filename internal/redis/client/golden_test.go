@@ -11,8 +11,8 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files with what the code does now")
 
-// TestGolden runs the command files in testdata. A file is a story: blocks of
-// one command, a line of dashes, and what the attempt made of it.
+// TestGolden runs the scenarios in testdata. Each block of a file has one command, a line of dashes, and
+// the expected output.
 func TestGolden(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -37,8 +37,7 @@ func TestGolden(t *testing.T) {
 	}
 }
 
-// replay carries out the commands of a file and returns the file with the
-// results that came out.
+// replay runs the commands in a file, and returns the file with the actual output.
 func replay(t *testing.T, file string) string {
 	var out strings.Builder
 	s := scenario{t: t}

@@ -2,7 +2,7 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
-// Two shortcuts each save a round trip when a name passes from its holder to a waiter. Both begin with
+// Two shortcuts each save a round trip when a lock passes from its holder to a waiter. Both begin with
 // a guess, and a wrong guess costs only time, because the nodes' queues still decide who is next.
 //
 // Rejoin: a process whose release has just woken a waiter would take the key from that waiter with a
@@ -13,7 +13,7 @@ import "example.com/redlock/internal/redis/protocol"
 // can enter with an older ticket at any time. So an Enter travels between the release and the frame,
 // and a grant is a vote only at a node which has said that it is the caller's turn.
 
-// handOverState is an attempt's part in the two shortcuts.
+// handOverState is an attempt's state for the two shortcuts.
 type handOverState struct {
 	// wokeWaiter is true if the release of the lease has woken a waiter at some node.
 	wokeWaiter bool
@@ -24,7 +24,7 @@ type handOverState struct {
 	early bool
 }
 
-// justHandedOver reports whether a recent release of the name has woken a waiter, and the queue would
+// justHandedOver reports whether a recent release of the lock has woken a waiter, and the queue would
 // work for the process at once.
 func (m *Machine) justHandedOver(now Instant, name string) bool {
 	if !m.handedOver.has(now, name) {
@@ -39,8 +39,8 @@ func (m *Machine) justHandedOver(now Instant, name string) bool {
 	return subscribed >= m.cfg.Quorum
 }
 
-// makesEarlyRounds is false with plain keys. Clients of other libraries poll, and would never find the key
-// free between a release and a frame that share a write.
+// makesEarlyRounds is false with plain keys. Clients of other libraries poll, and would never find the
+// key free if a release and the next frame were sent in one write.
 func (m *Machine) makesEarlyRounds() bool { return !m.cfg.Keys.Plain }
 
 // announceRound tells the second waiter of the process that the first, a writer, has started a round.
@@ -52,7 +52,7 @@ func (m *Machine) announceRound(a *Attempt) {
 }
 
 // announceRelease tells the first waiter of the process that the release of holder is on its way. A
-// reader's release may not free the name, and neither does a release during a minimum hold.
+// reader's release may not free the lock, and neither does a release during a minimum hold.
 func (m *Machine) announceRelease(now Instant, holder *Attempt) {
 	queue := m.waiters.byName[holder.req.Name]
 	if m.makesEarlyRounds() && len(queue) > 0 && holder.req.Mode == protocol.Exclusive && now >= holder.minHoldUntil {

@@ -10,7 +10,7 @@ import (
 
 func wokeWaiter(r *protocol.Reply) { r.Answers[0].Queued = true }
 
-// handOver has the process release a name for which another process waits, on a single node.
+// handOver makes the process release a lock for which another process waits, on a single node.
 func (h *testHost) handOver(name string) {
 	h.Do(h.now, h.hold(name, 0), EventRelease)
 	h.answer(h.wantBatch(0, "release"), wokeWaiter)
@@ -68,7 +68,7 @@ func TestHandOversAreForgotten(t *testing.T) {
 	}
 }
 
-// enqueue has a caller wait for a name that is held on a single node, behind so many waiters.
+// enqueue makes a caller wait for a lock that is held on a single node, with the given number of waiters ahead.
 func (h *testHost) enqueue(name string, ahead int) *Attempt {
 	first := !h.waiters.has(name)
 	a := h.begin(name)

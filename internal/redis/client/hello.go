@@ -10,28 +10,28 @@ import (
 // cutting a connection.
 const HelloInterval = 10 * time.Second
 
-// NodeInfo is what a hello has found out about a node that has our configuration, or none.
+// NodeInfo is what a hello has found out about a node that has our configuration or is unconfigured.
 type NodeInfo struct {
-	// Guard is the guard that it shows. It may be that of a quarantine.
+	// Guard is the node's guard, which may show a quarantine.
 	Guard string
 	// Durable is true if it is marked as durable.
 	Durable bool
-	// ByClock is true if its floor rests on its clock.
+	// ByClock is true if its floor was derived from a clock.
 	ByClock bool
 	// Memory says how many keys it has evicted, and whether it may evict more.
 	Memory protocol.Memory
 	// Replaceable is true if it may have taken the place of a master that still runs.
 	Replaceable bool
-	// Term is the term in which sentinels have named it master.
+	// Term is the config-epoch that the sentinels report for this master.
 	Term string
-	// BehindSentinel is true if sentinels have named it.
+	// BehindSentinel is true if the server was found through Sentinel.
 	BehindSentinel bool
-	// PromotedAgo, Counter and Connection (best effort) are those of the reply, and Server is the connection's.
+	// PromotedAgo, Counter and Connection (best effort) are copied from the reply. Server is Connection.Server().
 	PromotedAgo time.Duration
 	Counter     uint64
 	Connection  protocol.Connection
 	Server      string
-	// AfterDrop is true if the connection of the hello before was dropped: see protocol.Droppable.
+	// AfterDrop is true if the previous hello's connection was silently dropped: see protocol.Droppable.
 	AfterDrop bool
 }
 
@@ -55,7 +55,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	l := &m.links[node]
 	guard, _ := protocol.ParseGuard(info.Guard)
 	inQuarantine := guard.Nonce != ""
-	// Within one life the floor never falls. A lower one shows data from before it was last raised.
+	// The floor never decreases within one incarnation, so a lower floor means that the data was rolled back.
 	floorWentBack := guard.Life == l.guard.Life && !inQuarantine && guard.Floor < l.guard.Floor
 	if floorWentBack && !m.cfg.BestEffort {
 		m.handleRollback(now, l, info.Guard)
@@ -63,7 +63,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	}
 	keptCounters := info.Durable && !inQuarantine && guard.Floor == l.guard.Floor
 	if guard != l.guard && !keptCounters {
-		clear(l.seen) // lower counters are no rollback then: its quarantine and floor make up for them
+		clear(l.seen) // the counters may legitimately be lower now, because the quarantine and the floor cover the loss
 	}
 	if !l.ready || guard != l.guard {
 		m.reenterAll(l, nil)
@@ -82,7 +82,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	if conf, err := protocol.ParseConf(guard.Conf); err == nil && m.cfg.BestEffort {
 		l.declaredMaxTTL = time.Duration(conf.MaxTTL) * time.Millisecond
 	}
-	if l.Disconnected() { // the reply was the last thing that its connection carried
+	if l.Disconnected() { // the connection closed right after the reply
 		l.RequireHello(now)
 	}
 	m.finishHello(now, l)
@@ -92,7 +92,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 // every client notices that. A jump of the clock or a rollback may be seen by this client alone.
 func (l *Link) restartOf(g protocol.Guard) string {
 	switch {
-	case g == protocol.Guard{}: // no guard counts (see shownGuard), usually after a restart without a hello since
+	case g == protocol.Guard{}: // no valid guard (see shownGuard), usually because no hello has followed a restart yet
 		return "not begun"
 	case l.restarted, g.Life != l.guard.Life, g.Conf == protocol.NoConf:
 		return g.Nonce
@@ -110,19 +110,19 @@ func (m *Machine) Refuse(now Instant, node int, answered bool) {
 	m.finishHello(now, l)
 }
 
-// finishHello ends the wait for a hello, and fails the tasks that have waited in vain.
+// finishHello ends the wait for a hello, and fails the queued tasks that are now blocked.
 func (m *Machine) finishHello(now Instant, l *Link) {
 	l.silent = false
 	l.stalledSince = 0
 	m.DropBlocked(now, l.node)
 }
 
-// DropBlocked fails the queued tasks that their node may no longer get.
+// DropBlocked fails the queued tasks that may no longer be sent to the node.
 func (m *Machine) DropBlocked(now Instant, node int) {
 	l := &m.links[node]
 	l.filter(func(t *task) (keep bool) {
 		kind := t.msg.Kind
-		if kind == protocol.Probe && !l.ready { // a probe stands for a frame, so it fails as that would
+		if kind == protocol.Probe && !l.ready { // a probe replaces a frame, so it fails for the same reasons
 			kind = protocol.Acquire
 		}
 		f := m.whyBlocked(now, l, kind, t.timeout)

@@ -2,31 +2,31 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
-// A refused frame does not say who holds the name. So after a lost round the attempt collects that
-// from the answers to its undo, and asks the nodes that got no frame. This is the inquiry. During
-// it, statusPending means that a node has more to say.
+// The answer to a refused frame does not say who holds the lock. After a lost round, the attempt
+// therefore learns the holder from the answers to its undo, and probes the nodes that got no frame. This
+// step is the inquiry. During it, statusPending means that another answer is expected from the node.
 
 // awaitsHolder reports whether the node refused the frame, and its undo has yet to name the holder.
 func (n *nodeState) awaitsHolder() bool {
 	return n.status == statusPending && n.key == keyRefused && n.Response == ResponseNo && n.Holder == nil
 }
 
-// awaitsMinHoldRecord reports whether the node keeps the name, and has yet to say for whom and how long.
+// awaitsMinHoldRecord reports whether the node has a minimum hold whose owner and expiry are still unknown.
 func (n *nodeState) awaitsMinHoldRecord() bool { return n.Holder != nil && *n.Holder == unknownMinHold }
 
-// reachable reports whether the node has answered, or will vote again in time. Such a node is no
-// part of an outage.
+// reachable reports whether the node has answered, or will vote again after a while. Such a node does
+// not count toward an outage.
 func (n *nodeState) reachable() bool {
 	votesLater := n.Fault.TemporarilyExcluded() && n.Fault.Kind != FaultStuck
 	return n.Response != ResponseNone || votesLater
 }
 
-// inquire marks a node as pending if it has more to say about a lost round, and asks it if no
-// other answer will tell.
+// inquire marks a node as pending if more can be learned from it about a lost round. It sends a request
+// unless an outstanding answer will provide that information.
 func (a *Attempt) inquire(node int) {
 	n := &a.nodes[node]
 	takeover := a.req.isTakeover()
-	// A node in quarantine still has its leases. A caller that does not wait wants to know of them.
+	// A node in quarantine still has its leases, and a NoWait caller needs to know whether the lock is held.
 	mayKnowHolder := n.Fault.TemporarilyExcluded() && a.req.NoWait && !takeover
 	gotNoFrame := n.Fault == nil && n.Response == ResponseNone && !n.frameWritten()
 	switch {
@@ -42,7 +42,7 @@ func (a *Attempt) inquire(node int) {
 	}
 }
 
-// inquireOnce asks a node who holds the name, unless it was asked about this round before.
+// inquireOnce asks a node who holds the lock, unless it was asked about this round before.
 func (a *Attempt) inquireOnce(node int, k protocol.Kind) {
 	n := &a.nodes[node]
 	n.status = statusPending
@@ -82,7 +82,7 @@ func (a *Attempt) recordHolder(now Instant, n *nodeState, ev *Event) {
 		}
 		return
 	}
-	// A takeover expects the name to be taken: by the lease that it continues.
+	// A takeover expects the lock to be held by the lease that it continues.
 	noObstacle := !ans.Code.Taken() || a.req.isTakeover()
 	switch {
 	case ans.Code == protocol.Waiting && !a.req.isTakeover():
@@ -115,7 +115,7 @@ func (a *Attempt) inquiryComplete() bool {
 		return true
 	case t.permanent > 0: // more keys without an expiry would make the verdict final
 		return false
-	case unknownHolds > 0 && t.against-unknownHolds < quorum: // the caller must learn how long the name is kept
+	case unknownHolds > 0 && t.against-unknownHolds < quorum: // the caller must learn when the minimum hold ends
 		return false
 	case t.against < quorum && a.count((*nodeState).awaitsHolder) > 0: // an undo may still name the holder
 		return false
@@ -129,8 +129,8 @@ func (a *Attempt) inquiryComplete() bool {
 	return surelyHeld || surelyOutage || surelyNeither
 }
 
-// looksFree reports whether a round could be won by the probes' answers, if so many pending nodes
-// turn out to be free as well. A node that keeps the name still votes, but too many must not.
+// looksFree reports whether the probes suggest that a round could be won, assuming that pending more
+// nodes turn out to be free. A node with a minimum hold still votes, but enough voters must have none.
 func (a *Attempt) looksFree(pending int) bool {
 	free := pending + a.count(func(n *nodeState) bool { return n.Response == ResponseFree })
 	kept := a.count(func(n *nodeState) bool { return n.Response == ResponseNo && n.Holder.Holder == protocol.KeptHolder })

@@ -7,8 +7,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Link is what the Machine has for one node: the tasks that wait for it, the batches in flight, and
-// what is known of the node.
+// Link is the Machine's state for one node: the queued tasks, the batches in flight, and what is known
+// about the node.
 //
 // A guarded operation (protocol.Kind.Guarded) is only for a node that has our configuration. It is
 // written only while the link is ready and not silent. The others, such as releases and
@@ -44,7 +44,7 @@ type Link struct {
 	admittedAt Instant
 	// declaredMaxTTL is the MaxTTL that the node shows to a client with best effort, or zero.
 	declaredMaxTTL time.Duration
-	// restarted is true if the node has shown a new life or no data, and has not voted since.
+	// restarted is true if the node has shown a new incarnation or no data, and has not voted since.
 	restarted bool
 
 	reconnectState
@@ -54,26 +54,26 @@ type Link struct {
 	// subscribeFailed is true if subscribing has failed, and has not succeeded since.
 	subscribeFailed bool
 
-	// seen has, by shard, the number that the node's counter is known to have reached.
+	// seen maps each shard to the value that the node's counter is known to have reached.
 	seen map[int]uint64
-	// offset is by how much the node's clock is ahead of ours, rather too little. Zero is unknown.
+	// offset is a low estimate of how far the node's clock is ahead of ours. Zero means unknown.
 	offset time.Duration
 	// generation grows each time that the answers in flight are discarded. An answer to a batch of
 	// an earlier generation fails with discardReason.
 	generation    int
 	discardReason *Fault
 
-	// silent is true if a batch is overdue, and no reply has come for as long.
+	// silent is true if a batch has timed out, and no other reply has arrived within that timeout.
 	silent bool
-	// stalledSince is since when the node has been silent, or tasks have waited for its hello, or zero.
+	// stalledSince is when the node became silent or tasks began to wait for its hello, or zero.
 	stalledSince Instant
 	// lastReply is when the last reply came.
 	lastReply Instant
 	// lastFailure is when the last batch failed as a whole.
 	lastFailure Instant
 	trips       RoundTrips
-	// shortestTrip is the shortest round trip since the last failure. It measures distance: a busy
-	// node is late at times, a far one always.
+	// shortestTrip is the shortest round trip since the last failure. It measures distance and not load,
+	// because a busy node is only sometimes slow.
 	shortestTrip time.Duration
 	// nextCheck is when checkTimeouts has something to do.
 	nextCheck deadline
@@ -88,7 +88,7 @@ func (l *Link) helloFailed() bool { return l.helloFailedAt != 0 }
 // NeedsHello reports whether tasks wait for a hello to the node, or leases may have to be restored there.
 func (l *Link) NeedsHello() bool { return !l.ready && (l.queued() > 0 || l.guardsLeases) }
 
-// Idle reports whether the node owes no reply.
+// Idle reports whether no batch is in flight.
 func (l *Link) Idle() bool { return len(l.inFlight) == 0 }
 
 // Votes reports whether the node would vote, as far as is known.
@@ -129,7 +129,7 @@ func (l *Link) enqueue(now Instant, t task) {
 }
 
 // promoteFrame moves the frame of a lease to the queue of extensions if it is still unwritten, and
-// reports whether it did. Otherwise an extension would pass the frame, and find nothing to extend.
+// reports whether it did. Otherwise an extension would overtake the frame, and find nothing to extend.
 func (l *Link) promoteFrame(a *Attempt) (found bool) {
 	n := &a.nodes[l.node]
 	if n.frameWritten() || n.Response != ResponseNone || n.Fault != nil {

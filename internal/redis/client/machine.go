@@ -19,7 +19,7 @@ type Host interface {
 	Blocked(now Instant, node int, k protocol.Kind) *Fault
 	// Notify passes on an effect that is for the caller.
 	Notify(now Instant, a *Attempt, e Effect)
-	// ClockMoved reports that a node's clock has moved against ours. If by is positive, and it was
+	// ClockMoved reports that a node's clock has moved relative to ours. If by is positive, and it was
 	// not our own clock that moved, the host must call Distrust.
 	ClockMoved(now Instant, node int, by time.Duration)
 	// RolledBack reports that a node has older data than it had under that guard. The host must
@@ -44,9 +44,9 @@ type Machine struct {
 	links   []Link
 	timers  timerHeap
 	waiters waiters
-	// contested has the names that callers have recently found taken.
+	// contested has the locks that callers have recently found taken.
 	contested recentNames
-	// handedOver has the names whose last release has recently woken a waiter.
+	// handedOver has the locks whose last release has recently woken a waiter.
 	handedOver recentNames
 
 	// rounds is the number of attempts in phaseVoting.
@@ -59,7 +59,7 @@ type Machine struct {
 	overdue fifo[*Attempt]
 	// pending has the events that came up during a step. drain delivers them, so steps never nest.
 	pending fifo[pendingEvent]
-	// awaited is the number of tasks that are still waited for.
+	// awaited is the number of tasks that keep the Machine Busy.
 	awaited int
 	// lastProposal and lastTicket are the last times that Propose and NextTicket returned.
 	lastProposal uint64
@@ -79,7 +79,8 @@ type pendingEvent struct {
 	Event
 }
 
-// schedulerState records where the Machine has filed an attempt, so that it sees what a step has changed.
+// schedulerState records which of the Machine's counters and indexes include an attempt, so that they
+// can be updated after a step.
 type schedulerState struct {
 	arrival   uint64 // orders the attempts in waiters.byName
 	heapIndex int32  // its index in Machine.timers plus 1, or 0 if it is not there
@@ -158,10 +159,10 @@ func (m *Machine) Tick(now Instant) {
 	}
 }
 
-// Busy reports whether a node owes an answer that is still waited for.
+// Busy reports whether the Machine is still waiting for an answer from any node.
 func (m *Machine) Busy() bool { return m.awaited > 0 }
 
-// Close ends all waits and renewals. Releases go on, and leases expire in their time.
+// Close ends all waits and renewals. Releases continue, and held leases expire normally.
 func (m *Machine) Close(now Instant) {
 	m.closing = true
 	m.postAll(Event{Kind: EventCancel})
@@ -189,7 +190,7 @@ func (m *Machine) Shutdown(now Instant) {
 	m.drain(now)
 }
 
-// step gives an attempt one event, files the attempt by its new state, and carries out its effects.
+// step gives an attempt one event, updates the Machine's counters and indexes, and carries out the effects.
 func (m *Machine) step(now Instant, a *Attempt, ev *Event) {
 	heartbeatAt := a.heartbeatAt
 	m.effects = a.Step(now, ev, m.effects[:0])
@@ -238,8 +239,8 @@ func (m *Machine) postAll(ev Event) {
 	}
 }
 
-// drain delivers the pending events, and starts the renewals and rounds that there is room for. Each
-// of these can cause more of the other, so it goes on until there is nothing left to do.
+// drain delivers the pending events, and starts the renewals and rounds that there is room for. Each of
+// these can cause further work, so it loops until nothing is left.
 func (m *Machine) drain(now Instant) {
 	for {
 		m.advancePauses(now)
@@ -259,7 +260,7 @@ func (m *Machine) drain(now Instant) {
 	}
 }
 
-// offerRound gives an attempt its EventStartRound, with what the process knows of the nodes and the name.
+// offerRound gives an attempt its EventStartRound, with what the process knows of the nodes and the lock.
 func (m *Machine) offerRound(now Instant, a *Attempt) {
 	timeout := m.Timeout(now, a.req.TTL)
 	for i := range m.links {

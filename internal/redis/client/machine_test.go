@@ -25,7 +25,7 @@ func TestCallersShareABatch(t *testing.T) {
 func TestRoundsAreBounded(t *testing.T) {
 	h := newTestHost(t, 0)
 	h.begin("first")
-	f := h.wantBatch(0, "acquire")
+	batch := h.wantBatch(0, "acquire")
 	for i := range maxRounds - 1 {
 		h.begin(strconv.Itoa(i))
 	}
@@ -33,7 +33,7 @@ func TestRoundsAreBounded(t *testing.T) {
 	if !next.Queued() {
 		t.Error("a round too many has begun")
 	}
-	if h.answer(f); next.Queued() || !last.Queued() {
+	if h.answer(batch); next.Queued() || !last.Queued() {
 		t.Errorf("after one round has ended: next is queued %t, last %t", next.Queued(), last.Queued())
 	}
 }
@@ -76,9 +76,9 @@ func TestNodeThatStillAnswersIsNotSilent(t *testing.T) {
 	h.begin("a")
 	first := h.wantBatch(0, "acquire")
 	b := h.begin("b")
-	for _, f := range []*Batch{first, h.wantBatch(0, "acquire")} {
+	for _, batch := range []*Batch{first, h.wantBatch(0, "acquire")} {
 		h.advance(testNodeTimeout - 1)
-		h.answer(f)
+		h.answer(batch)
 	}
 	if !b.Held() {
 		t.Errorf("the second caller has %+v", b.Outcome(0).Fault)
@@ -151,9 +151,9 @@ func TestGrantCountsOnlyIfTheReplyPassesAllChecks(t *testing.T) {
 func TestAnswerInFlightDoesNotCountAfterDistrust(t *testing.T) {
 	h := newTestHost(t, 0)
 	a := h.begin("a")
-	f := h.wantBatch(0, "acquire")
+	batch := h.wantBatch(0, "acquire")
 	h.Distrust(h.now, 0)
-	if h.answer(f); a.Held() {
+	if h.answer(batch); a.Held() {
 		t.Error("the lease is held")
 	}
 }
@@ -162,19 +162,19 @@ func TestLeaseEndsByTheClockOfEachNode(t *testing.T) {
 	const late = 80 * time.Millisecond
 	h := newTestHost(t, time.Hour)
 	a := h.begin("a")
-	f, ttl := h.wantBatch(0, "acquire"), a.Request().TTL
-	if got, want := f.Call.Ops[0].Expires, clockAt(h.now, time.Hour+ttl)/1000; got != want {
+	batch, ttl := h.wantBatch(0, "acquire"), a.Request().TTL
+	if got, want := batch.Call.Ops[0].Expires, clockAt(h.now, time.Hour+ttl)/1000; got != want {
 		t.Errorf("the key expires at %d, want %d", got, want)
 	}
 	h.advance(late)
-	if h.answer(f); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
+	if h.answer(batch); a.ValidUntil() != origin.Add(ttl-late-drift.Margin(ttl)) {
 		t.Errorf("a frame that was read %v late is valid until %v", late, a.ValidUntil().Sub(origin))
 	}
 }
 
 func TestProposalsFollowTheMajorityOfClocks(t *testing.T) {
 	h := newTestHost(t, 24*time.Hour, time.Hour, -time.Hour)
-	for i := range int64(3) { // callers of one microsecond get different numbers
+	for i := range int64(3) { // callers in the same microsecond get different numbers
 		if got, _ := h.Propose(h.now, "a"); int64(got) != clockAt(h.now, time.Hour)+i {
 			t.Errorf("proposal %d is %d µs ahead", i, int64(got)-h.Wall())
 		}
@@ -194,7 +194,7 @@ func TestAnEarlyProposalDoesNotDelayATicket(t *testing.T) {
 	h.Propose(h.now, "a")
 	h.admit(1)
 	h.admit(2)
-	for i := range int64(3) { // callers of one microsecond keep their order
+	for i := range int64(3) { // callers in the same microsecond keep their order
 		if ahead := int64(h.NextTicket(h.now)) - clockAt(h.now, -time.Second); ahead != i {
 			t.Errorf("ticket %d is %d µs ahead of the majority's time", i, ahead)
 		}
@@ -228,7 +228,7 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 	h.begin("a")
 	h.answer(h.wantBatch(0, "3*enter"))
 	h.advance(heartbeatInterval)
-	// The others enter only if the node has taken the process for dead.
+	// The others enter again only if the node considered the process dead.
 	h.answer(h.wantBatch(0, "enter"), func(r *protocol.Reply) { r.Answers[0].Lapsed = true })
 	h.answer(h.wantBatch(0, "2*enter"))
 	h.Do(h.now, first, EventCancel)
@@ -248,9 +248,9 @@ func TestAnAbandonedQueueEntryIsRemoved(t *testing.T) {
 func TestClosedClientOnlyReleases(t *testing.T) {
 	h := newTestHost(t, 0)
 	a, b := h.hold("a", 0), h.begin("b")
-	f := h.wantBatch(0, "acquire")
+	batch := h.wantBatch(0, "acquire")
 	h.Close(h.now)
-	h.answer(f)
+	h.answer(batch)
 	h.Do(h.now, a, EventExtend)
 	h.Do(h.now, a, EventRelease)
 	h.wantBatch(0, "2*release")

@@ -33,7 +33,7 @@ func (a *Attempt) send(msg Message) {
 	a.effects = append(a.effects, Effect{EffectSend, msg})
 }
 
-// Wants reports whether msg, which is still queued, serves a purpose. If not, it is never written.
+// Wants reports whether the queued msg is still needed. If not, it is never written.
 func (a *Attempt) Wants(now Instant, msg *Message) bool {
 	current := msg.Seq == a.seq
 	switch msg.Kind {

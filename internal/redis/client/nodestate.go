@@ -6,22 +6,22 @@ type nodeState struct {
 	// Outcome is the node's last answer, for the verdict and for error messages.
 	Outcome
 
-	// highestBefore is the node's highest number before it stored our key.
+	// highestBefore is the larger of the node's counter and floor before it stored our key.
 	highestBefore uint64
 	// counted is the number that its counter has reached while it had our key.
 	counted uint64
-	// sentToken is the last token that it was sent. It is zero until the frame is written.
+	// sentToken is the last token sent to the node. It is zero until the frame is written.
 	sentToken uint64
 
-	// validUntil is until when the holder may rely on this node, or zero. It is earliestExpiry
-	// less the margin for drift.
+	// validUntil is when the holder must stop relying on this node, or zero. It is earliestExpiry minus
+	// the margin for drift.
 	validUntil Instant
 	// earliestExpiry is the earliest time at which the key can expire there.
 	earliestExpiry Instant
-	// latestExpiry is when our key and place are surely gone, even if no release gets through.
+	// latestExpiry is when our key and place are certain to have expired, even if no release arrives.
 	latestExpiry Instant
-	// newestSent is when the newest extension or join was sent that the node has answered. The
-	// answer to an older request is out of date.
+	// newestSent is the send time of the newest extension or join that the node has answered. Answers to
+	// older requests are out of date.
 	newestSent Instant
 	// unackedSince is when a request that may store the key was sent and not yet answered, or zero.
 	unackedSince Instant
@@ -37,15 +37,15 @@ type nodeState struct {
 	held bool
 	// broken is true if the node will never extend the lease again.
 	broken bool
-	// kept is true if the node granted the name, but keeps it for an earlier holder.
+	// kept is true if the node granted the lease, but has the minimum hold of an earlier holder.
 	kept bool
 	// woke is true if the node has woken the caller since its last round or Enter.
 	woke bool
-	// inquired is true if the node was asked, during the current seq, who holds the name.
+	// inquired is true if the node was asked, during the current seq, who holds the lock.
 	inquired bool
 }
 
-// nodeStatus is a node's part in the current round, renewal or release.
+// nodeStatus is a node's result in the current round, renewal or release.
 type nodeStatus uint8
 
 const (
@@ -60,7 +60,7 @@ type keyState uint8
 
 const (
 	keyAbsent   keyState = iota // nothing was sent, or the key was released
-	keyRefused                  // the frame was refused; it is undone all the same, to learn the holder
+	keyRefused                  // the frame was refused, but is still undone to learn the holder
 	keyPossible                 // the node has the key, or may have it
 )
 

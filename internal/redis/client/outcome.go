@@ -21,16 +21,16 @@ const (
 	ResponseYes
 	// ResponseNo means that it refused.
 	ResponseNo
-	// ResponseBehind means that others wait for the name there, and come first.
+	// ResponseBehind means that others wait for the lock there, and come first.
 	ResponseBehind
-	// ResponseYielded means that it granted, but has a queue, so the caller gives the name back.
+	// ResponseYielded means that it granted, but has waiters, so the caller does not use the grant.
 	ResponseYielded
 )
 
-// Outcome is what one node answered last, or why it did not. It sums up a protocol.Answer for
-// verdicts and people. Whether the answer counts in a round is a separate matter: see nodeStatus.
+// Outcome is a node's last answer, or the reason why it gave none. It summarises a protocol.Answer for
+// verdicts and error messages. Whether the answer counts in a round is a separate matter: see nodeStatus.
 type Outcome struct {
-	// Holder says who has the name there, if that is known.
+	// Holder says who holds the lock on this node, if that is known.
 	Holder   *protocol.Answer
 	Fault    *Fault
 	Took     time.Duration
@@ -40,10 +40,10 @@ type Outcome struct {
 // failing reports whether the node has no vote. A node without a subscription still has one.
 func (o *Outcome) failing() bool { return o.Fault != nil && o.Fault.Kind != FaultNotSubscribed }
 
-// unknownMinHold is the Holder of a kept name until a Recall has fetched its record.
+// unknownMinHold is the Holder of a lock under a minimum hold until a Recall has fetched the record.
 var unknownMinHold = protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder}
 
-// record replaces the outcome by that of ev. A message that was never needed changes nothing.
+// record sets the outcome from ev, unless the message was dropped as unwanted.
 func (o *Outcome) record(now Instant, ev *Event) {
 	if ev.Kind == EventFailed && ev.Fault.Kind == FaultUnwanted {
 		return
@@ -65,7 +65,7 @@ func (o *Outcome) record(now Instant, ev *Event) {
 		o.Response = ResponseBehind
 	case code.Taken():
 		o.Response = ResponseNo
-		o.Holder = new(*ev.Answer) // a copy, because the node uses the memory of its reply again
+		o.Holder = new(*ev.Answer) // copied, because the reply's memory is reused
 	default:
 		o.Response = ResponseNo
 	}
@@ -82,8 +82,8 @@ func (a *Attempt) Outcome(node int) Outcome {
 		// The node is slow. It must not look as if it had never been asked.
 		o.Response = ResponsePending
 	case a.phase != phaseHolding && n.awaitsHolder():
-		// The node has refused, and the undo will say for whom. A holder undoes nothing: its
-		// nodes are pending because of a renewal.
+		// The node has refused, and the answer to the undo will name the holder. This does not apply in
+		// phaseHolding, where there is no undo and nodes are pending because of a renewal.
 		o.Response = ResponsePending
 	case a.phase == phaseHolding && n.status == statusPending && o.Response == ResponseYes:
 		// That yes answered an earlier request, not the current renewal.
@@ -101,8 +101,8 @@ func (a *Attempt) Outcomes() []Outcome {
 	return outcomes
 }
 
-// Readers returns how many readers share a name, by one node's answer. It is at least one if the
-// name is shared.
+// Readers returns how many readers share the lock according to one node's answer. It is at least one if
+// the lock is shared.
 func Readers(ans *protocol.Answer) int {
 	if ans.Holder != protocol.SharedHolder {
 		return 0
@@ -110,8 +110,8 @@ func Readers(ans *protocol.Answer) int {
 	return max(ans.Readers, 1)
 }
 
-// Remaining returns how long a holder's lease lasts, or -1 for ever. The result is capped, because
-// a foreign key may last longer than a Duration can hold.
+// Remaining returns how long a holder's lease lasts, or -1 if it never expires. The result is capped,
+// because a foreign key may last longer than a Duration can hold.
 func Remaining(ans *protocol.Answer) time.Duration {
 	const longest = 100 * 365 * 24 * time.Hour
 	if ans.Remaining < 0 {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// phase is where an attempt is in its life. The usual ways are these:
+// phase is the state of an attempt. These are the usual transitions:
 //
 //	ready ──► voting ──► holding ──► releasing, moving or lost ──► done
 //	  ▲         │
@@ -21,7 +21,7 @@ const (
 	phaseReady phase = iota
 	// phaseVoting has sent its frames, and collects votes.
 	phaseVoting
-	// phaseJudging has lost a round outside the queue, or only probes. It finds out who holds the name.
+	// phaseJudging has lost a round outside the queue, or only probes. It finds out who holds the lock.
 	phaseJudging
 	// phaseBackoff pauses before the next round.
 	phaseBackoff
@@ -54,8 +54,8 @@ var transitions = []transition{
 	{phaseVoting, phaseWaiting}, // the round is lost in the queue, to a rival: loseInQueue
 	{phaseVoting, phaseBackoff}, // the round is lost in the queue, to errors: loseInQueue
 
-	{phaseJudging, phaseReady},   // the name turns out to be free: judge
-	{phaseJudging, phaseWaiting}, // the name is held, and the caller can wait in the queue: judge
+	{phaseJudging, phaseReady},   // the lock turns out to be free: judge
+	{phaseJudging, phaseWaiting}, // the lock is held, and the caller can wait in the queue: judge
 	{phaseJudging, phaseBackoff}, // the caller has to poll: judge
 
 	{phaseBackoff, phaseReady},   // the pause is over, outside the queue: endBackoff
@@ -95,7 +95,7 @@ func (a *Attempt) setPhase(to phase) {
 	a.phase = to
 }
 
-// seeksLease reports whether the caller still waits for the name.
+// seeksLease reports whether the caller still waits for the lock.
 func (a *Attempt) seeksLease() bool { return a.phase < phaseLeaving }
 
 // hasLease reports whether the lease was won, and has not been lost, released or handed over.

@@ -2,8 +2,8 @@ package client
 
 import "testing"
 
-// The golden stories, the simulator and the explorer hold the code to the table of transitions.
-// That rests on this panic. A client in production must never panic there.
+// The golden tests, the simulator and the explorer rely on this panic to enforce the table of
+// transitions. A client in production must never panic there.
 func TestOnlyACheckedAttemptPanicsAtAnUnlistedTransition(t *testing.T) {
 	for _, check := range []bool{true, false} {
 		a := NewAttempt(&Config{CheckTransitions: check}, Request{})

@@ -53,8 +53,7 @@ func TestEachExtensionCountsFromItsOwnSend(t *testing.T) {
 	s := runScenario(t, "begin nodes=1", "A acquire granted")
 	sent := s.now
 	for i := range 100 {
-		// Some are late and some early, so that a count on from the last end,
-		// by whatever interval, strays.
+		// The intervals vary, so that adding any fixed interval to the previous expiry would fail the test.
 		sent = sent.Add(2900 * time.Millisecond)
 		if i < 50 {
 			sent = sent.Add(300 * time.Millisecond)
@@ -76,7 +75,7 @@ func TestQuorumSizeIncludesUnreachableNodes(t *testing.T) {
 			t.Errorf("majority of %d is %d, want %d", n, got, want)
 		}
 	}
-	// Three of five cannot be reached: the two others are no quorum of those left.
+	// Three of five nodes are unreachable, and the remaining two must not count as a quorum.
 	if s := runScenario(t, "begin nodes=5", "DE acquire granted", "ABC acquire down"); s.Held() || s.Tries() != 1 {
 		t.Errorf("two of five: held %t, %d rounds lost", s.Held(), s.Tries())
 	}
@@ -138,7 +137,7 @@ func TestBackoffHasNoState(t *testing.T) {
 
 // Faults: B73.
 func TestBackoffGrowsToItsCap(t *testing.T) {
-	const most = 1<<64 - 1 // jitter at its longest is not at this rnd, but grows alike
+	const most = 1<<64 - 1 // the samples are spread over the whole range of rnd
 	for _, c := range []struct {
 		try       int
 		held      bool

@@ -18,8 +18,8 @@ func (l *Link) updateOffset(r ClockReading) {
 // Time is what the node's clock shows at now, or a little less, in microseconds since 1970.
 func (l *Link) Time(now Instant) int64 { return (now.Sub(0) + l.offset).Microseconds() }
 
-// OwnClockMoved records that our own clock moved, and not those of the nodes. The host has put it
-// forward by skipped.
+// OwnClockMoved records that it was our own clock that moved, not the nodes' clocks. The host has
+// advanced our clock by skipped.
 func (m *Machine) OwnClockMoved(now Instant, skipped time.Duration) {
 	for i := range m.links {
 		l := &m.links[i]
@@ -42,11 +42,11 @@ func (m *Machine) Propose(now Instant, name string) (micros, highest uint64) {
 	return m.lastProposal, highest
 }
 
-// NextTicket implements Proposer. Tickets do not follow proposals, because the first proposal of a
-// process may rest on one clock that is ahead. Others would then pass its waiters.
+// NextTicket implements Proposer. Tickets are independent of proposed tokens, because the first proposal of a
+// process may be based on a single clock that is ahead. Other processes would then overtake its waiters.
 //
-// A ticket that is drawn while no majority is ready can be ahead in the same way. The next tickets
-// still follow it, because the callers of one process must keep their order.
+// A ticket that is assigned while no majority is ready can be ahead in the same way. Later tickets still
+// follow it, because the callers of one process must keep their order.
 func (m *Machine) NextTicket(now Instant) uint64 {
 	m.lastTicket = nextNumber(m.lastTicket, m.NodesTime(now))
 	return m.lastTicket
@@ -81,8 +81,8 @@ func (m *Machine) earliestClock(now Instant) int64 {
 	return earliest
 }
 
-// nextNumber returns the number that follows last at a time. Callers keep their order, unless the clocks
-// have gone back by more than a reading can err.
+// nextNumber returns micros, or last + 1 if the time has not passed last, so that callers keep their
+// order. If the clocks have gone back by more than the error of a reading, it starts again from micros.
 func nextNumber(last, micros uint64) uint64 {
 	if micros <= last && last-micros < uint64(maxRoundTrip.Microseconds()) {
 		return last + 1

@@ -2,7 +2,7 @@ package client
 
 import "time"
 
-// minUnknownMaxTTL is the least MaxTTL that is assumed of a node that has lost its configuration.
+// minUnknownMaxTTL is the smallest MaxTTL that is assumed for a node that has lost its configuration.
 const minUnknownMaxTTL = 30 * time.Second
 
 // QuarantineTime is how long a node that may have forgotten leases must not vote. It is the
@@ -10,8 +10,8 @@ const minUnknownMaxTTL = 30 * time.Second
 // longest lease, on a clock that is slow by the drift rate. It adds half a lease, the longest that a
 // round can take, for the rounds that still count a vote from before the restart.
 //
-// known is true if maxTTL is what limited the leases. If the configuration was lost as well, maxTTL
-// is only an assumption.
+// known is true if maxTTL is known to be the limit under which the lost leases were granted. If the
+// configuration was lost as well, maxTTL is only an assumption.
 func QuarantineTime(maxTTL time.Duration, rate float64, known bool) time.Duration {
 	if !known {
 		maxTTL = max(maxTTL, minUnknownMaxTTL)
@@ -19,7 +19,7 @@ func QuarantineTime(maxTTL time.Duration, rate float64, known bool) time.Duratio
 	return maxTTL + time.Duration(float64(maxTTL)*rate) + maxTTL/2
 }
 
-// DefaultClusterTimeout is the cluster-node-timeout that is assumed of a server that does not tell its own.
+// DefaultClusterTimeout is assumed for a server that does not report its cluster-node-timeout.
 const DefaultClusterTimeout = 15 * time.Second
 
 // SlotQuarantineTime is QuarantineTime for a slot of a Redis Cluster. It also outlasts the last lease
@@ -33,17 +33,17 @@ func SlotQuarantineTime(maxTTL time.Duration, rate float64, known bool, clusterT
 	return max(QuarantineTime(maxTTL, rate, true), lastLeaseEnds+time.Duration(float64(lastLeaseEnds)*rate))
 }
 
-// Quarantine is one client's knowledge of how long a node has been in quarantine, at least.
+// Quarantine tracks one client's lower bound on how long a node has been in quarantine.
 //
 // That time is called credit. Clients report it to the node, and read it back from there. A client that
-// received c, and has watched for d since, knows that c + d have passed, whatever others report. The
-// node keeps the largest credit. So the credit never exceeds the true time, no wall clock is trusted,
-// and the short looks of many clients add up.
+// read the credit c, and has since watched the node for a time d, knows that c + d has passed, whatever
+// others report. The node keeps the largest report. The credit therefore never exceeds the true time, no
+// wall clock is trusted, and short-lived clients all contribute.
 type Quarantine struct {
 	need   time.Duration
 	credit time.Duration
-	since  Instant // when the client learned of credit
-	tries  int     // how often Lift has missed the report of a node that should vote
+	since  Instant // when credit was recorded
+	tries  int     // how many calls of Lift lacked the report of a node that should vote
 }
 
 // NewQuarantine returns a quarantine that has to last for need.
@@ -52,8 +52,9 @@ func NewQuarantine(need time.Duration) *Quarantine { return &Quarantine{need: ne
 // Require sets how long the quarantine has to last.
 func (q *Quarantine) Require(need time.Duration) { q.need = need }
 
-// RecordCredit records the credit that the node has at now. The instants must come from a clock that stands
-// still while the machine is suspended. Otherwise the client would report time that it has not seen pass.
+// RecordCredit records that the quarantine had lasted for credit at now, unless more is already known.
+// now must come from a clock that stops while the machine is suspended, because the client must not
+// report time that it has not observed.
 func (q *Quarantine) RecordCredit(now Instant, credit time.Duration) {
 	if q.since == 0 || credit > q.Credit(now) {
 		q.credit = credit
@@ -67,5 +68,5 @@ func (q *Quarantine) Credit(now Instant) time.Duration { return q.credit + now.S
 // Left is how much longer the quarantine has to last.
 func (q *Quarantine) Left(now Instant) time.Duration { return max(q.need-q.Credit(now), 0) }
 
-// Need is how long the quarantine has to last in all.
+// Need is the total time that the quarantine has to last.
 func (q *Quarantine) Need() time.Duration { return q.need }

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// heartbeatInterval is how often the first waiter of a name in a process repeats its Enter. That
-	// shows the process to be alive, finds a name whose holder has died, and makes up for a lost wake.
+	// heartbeatInterval is how often a process's first waiter for a lock repeats its Enter. This marks
+	// the process as alive, detects a holder that has died, and recovers from a lost wake.
 	heartbeatInterval = time.Second
-	// heartbeatGrid rounds the times of heartbeats, so that those of many names share a write.
+	// heartbeatGrid rounds the times of heartbeats, so that heartbeats for many locks share a write.
 	heartbeatGrid = 50 * time.Millisecond
-	// foreignPollInterval, or up to twice as long, is how often the first in the queue asks for a name
-	// that a client of another library holds. Such a client wakes nobody.
+	// foreignPollInterval, plus up to as much jitter, is how often the first waiter polls a lock that a
+	// client of another library holds. Such a client does not wake waiters when it releases.
 	foreignPollInterval = 50 * time.Millisecond
-	// queueTimeout is how long a waiter stays in a queue that no quorum answers for.
+	// queueTimeout is how long a waiter stays in the queue while no quorum answers.
 	queueTimeout = 2 * time.Second
-	// leaveAfter is when a writer that has won removes its place. Where many wait, most have
-	// released before that, and the release removes the place at no cost.
+	// leaveAfter is how long after winning a writer removes its place. On a busy lock most writers
+	// release sooner, and the release removes the place at no extra cost.
 	leaveAfter = 20 * time.Millisecond
 )
 
-// queueState is an attempt's part in the queue of waiters. The queue only says when to make a round.
-// Safety never depends on it.
+// queueState is an attempt's state in the queue of waiters. The queue only says when to start a round,
+// so safety never depends on it.
 //
 // A waiter leaves the queue and polls if no quorum has answered for queueTimeout. It also does so while
 // its process cannot subscribe on a quorum of voting nodes, which means that two tries have failed or
@@ -38,15 +38,15 @@ type queueState struct {
 	// heartbeatAt is when a waiter repeats its Enter, and when a holder removes its place. It is zero
 	// once the place is removed.
 	heartbeatAt Instant
-	// noQuorumSince is since when too many nodes have failed the Enter, or zero.
+	// noQuorumSince is when Enters began to fail on too many nodes for a quorum, or zero.
 	noQuorumSince Instant
-	// avoidUntil is until when the caller stays out of a queue that was unreachable.
+	// avoidUntil is when the caller may use the queue again after it was unreachable.
 	avoidUntil Instant
 	// cannotSubscribe is true if the caller stays out of the queue because no quorum could wake it.
 	cannotSubscribe bool
 	// inQueue is true if the caller waits in the queue, or has asked to. It stays true during its rounds.
 	inQueue bool
-	// firstInProcess is true if the caller sends the heartbeats for all waiters of its process and name.
+	// firstInProcess is true if the caller sends the heartbeats for all waiters of its process for this lock.
 	firstInProcess bool
 }
 
@@ -54,7 +54,8 @@ type queueState struct {
 type nodeQueueState struct {
 	// ahead is the number of waiters before the caller there.
 	ahead int32
-	// onlyLocalAhead is true if the process had at least as many earlier waiters itself when the node said so.
+	// onlyLocalAhead is true if this process's own earlier waiters could account for all of those when
+	// the node answered.
 	onlyLocalAhead bool
 	// mayHavePlace is true from the write of an Enter until the node has confirmed the removal.
 	mayHavePlace bool
@@ -66,7 +67,7 @@ type nodeQueueState struct {
 	enterFailed bool
 }
 
-// waiterID names the caller in the queue. All its ids begin with it.
+// waiterID identifies the caller in the queue. All its ids begin with it.
 func (a *Attempt) waiterID() string { return a.req.ID[:protocol.WaiterDigits] }
 
 // InQueue reports whether the caller waits in the queue, or has asked to.
@@ -88,8 +89,8 @@ func (a *Attempt) countWakes() int { return a.count(func(n *nodeState) bool { re
 // placedAtQuorum reports whether a quorum has the caller in the queue.
 func (a *Attempt) placedAtQuorum() bool { return a.countPlaces() >= a.cfg.Quorum }
 
-// Position is the number of waiters before the caller: a quorum of nodes has no more than that. It
-// is -1 until a quorum has answered.
+// Position is the number of waiters ahead of the caller. Nodes may disagree, so it is the smallest
+// number that a quorum of them does not exceed. It is -1 until a quorum has answered.
 func (a *Attempt) Position() int {
 	known := make([]int32, 0, 16)
 	for i := range a.nodes {
@@ -131,8 +132,8 @@ func (a *Attempt) enterQueue(now Instant) {
 	a.enterAll(now)
 }
 
-// assignTicket chooses the ticket when the first Enter is written. Before that moment no node's clock
-// may be known.
+// assignTicket chooses the ticket when the first Enter is written, because the nodes' clocks may be
+// unknown until then.
 func (a *Attempt) assignTicket(now Instant, p Proposer) {
 	if a.ticket == 0 {
 		a.ticket = p.NextTicket(now)
@@ -153,7 +154,7 @@ func (a *Attempt) enter(node int) {
 	n := &a.nodes[node]
 	n.woke = false
 	if n.enterUnwritten {
-		return // heartbeats must not pile up before a slow node
+		return // heartbeats must not pile up for a slow node
 	}
 	n.enterUnwritten = true
 	a.send(Message{Kind: protocol.Enter, Node: node})
@@ -193,7 +194,7 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 	switch {
 	case a.reason().final():
 		a.giveUpInQueue()
-	case a.rejoining && a.noQuorumSince != 0: // the round that it skipped finds out what is wrong
+	case a.rejoining && a.noQuorumSince != 0: // run the skipped round to find out what is wrong
 		a.leaveQueue()
 		a.requestRound()
 	case a.cfg.FailFast && a.noQuorumSince != 0 && a.quorumUnavailable():
@@ -204,7 +205,7 @@ func (a *Attempt) handleEnter(now Instant, n *nodeState, ev *Event) {
 	}
 }
 
-// recordPlace records the answer to an Enter. It brings the next heartbeat forward if the name will
+// recordPlace records the answer to an Enter. It brings the next heartbeat forward if the lock will
 // become free without a wake.
 func (a *Attempt) recordPlace(now Instant, n *nodeState, ev *Event) {
 	ans := ev.Answer
@@ -287,13 +288,13 @@ func (a *Attempt) queueDue() Instant {
 	return 0
 }
 
-// needsHeartbeat reports whether a waiter repeats its Enter. Most waiters do not: the first of the
-// process keeps the places of all alive.
+// needsHeartbeat reports whether a waiter repeats its Enter. Most waiters do not, because the first
+// waiter of a process keeps the others' places alive.
 func (a *Attempt) needsHeartbeat() bool {
 	return a.firstInProcess || a.req.Watched || a.noQuorumSince != 0 || a.countWakes() > 0
 }
 
-// tickQueue does what is due about the place.
+// tickQueue removes the place, leaves an unreachable queue or sends a heartbeat, whichever is due.
 func (a *Attempt) tickQueue(now Instant) {
 	if !a.queueDue().Reached(now) {
 		return
@@ -311,8 +312,9 @@ func (a *Attempt) tickQueue(now Instant) {
 
 // heartbeat repeats the Enter at every node.
 //
-// The nodes may not agree on who is first. So a caller that only some have woken makes a round
-// now, unless too many others name a holder or fail: its frames would keep that holder from joining.
+// The nodes may disagree on who is first, so a caller that only some nodes have woken starts a round
+// now. It does not if too many of the others fail or report a holder, because its frames would prevent
+// that holder from joining more nodes.
 func (a *Attempt) heartbeat(now Instant) {
 	unavailable := a.count(func(n *nodeState) bool {
 		wouldNotGrant := n.Holder != nil || n.failing()
@@ -328,7 +330,7 @@ func (a *Attempt) heartbeat(now Instant) {
 	}
 }
 
-// withdraw leaves a queue that has been unreachable since some time, and polls for a while. Only a
+// withdraw leaves a queue that has been unreachable since the given time, and polls for a while. Only a
 // round shows whether there is an outage.
 func (a *Attempt) withdraw(now, since Instant) {
 	a.leaveQueue()
@@ -338,9 +340,9 @@ func (a *Attempt) withdraw(now, since Instant) {
 	a.requestRound()
 }
 
-// loseInQueue continues to wait after a lost round. The undo makes the nodes wake the first in the queue
-// again. If errors lost the round, the next one would fail alike, as fast as the network allows,
-// so the caller backs off first.
+// loseInQueue continues to wait after a lost round. The undo makes the nodes wake the first waiter
+// again. If the round was lost because of errors, the caller backs off first, because it would otherwise
+// repeat failing rounds as fast as the network allows.
 func (a *Attempt) loseInQueue(now Instant) {
 	reason := a.reason()
 	if a.countsAsOutage(reason) {
@@ -363,9 +365,9 @@ func (a *Attempt) loseInQueue(now Instant) {
 	}
 }
 
-// lostToRival reports whether rivals are why the round was lost: so many nodes refused that no
-// quorum was left, or some refused and none gave an error. A timeout is no error here, because it
-// already slows the rounds down.
+// lostToRival reports whether the round was lost because of rivals: so many nodes refused that no quorum
+// was left, or some refused and none returned an error. Timeouts do not count as errors here, because
+// they already slow the rounds down.
 func (a *Attempt) lostToRival() bool {
 	refusals := a.count(func(n *nodeState) bool {
 		return n.Response == ResponseNo || n.Response == ResponseBehind || n.Response == ResponseYielded

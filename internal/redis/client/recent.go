@@ -3,15 +3,15 @@ package client
 import "time"
 
 const (
-	// contestedFor is how long a name counts as contested at least, unless the process wins it.
+	// contestedFor is the minimum time for which a lock counts as contested, unless the process acquires it.
 	contestedFor = time.Second
-	// handedOverFor is how long a hand-over is remembered at least. It is short, because a caller that
-	// goes straight to the queue of a free name loses a round trip.
+	// handedOverFor is the minimum time for which a hand-over is remembered. It is short, because a
+	// caller that goes straight to the queue of a free lock loses a round trip.
 	handedOverFor = 100 * time.Millisecond
 )
 
 // recentNames is a set that forgets a name after one to three spans. It keeps two generations, so that
-// old names go without a search or a timer.
+// old names expire without a scan or a timer.
 type recentNames struct {
 	span         time.Duration
 	newer, older map[string]bool
@@ -48,7 +48,7 @@ func (r *recentNames) rotate(now Instant) {
 	}
 }
 
-// updateRecent updates the contested and the handed-over names by an effect of an attempt.
+// updateRecent updates m.contested and m.handedOver after an effect of an attempt.
 func (m *Machine) updateRecent(now Instant, a *Attempt, effect EffectKind) {
 	switch name := a.req.Name; {
 	case effect == EffectWon:

@@ -14,18 +14,18 @@ import (
 // break from a break of earlier readers that a node still remembers. Readers' tokens are not stored,
 // so readers are replaced only if the counter is below the holder's token.
 
-// reclaimTimeout is the least time that a node gets to answer a reclaim. A timeout costs the lease,
-// and a server that has just started is busy with the reclaims of all its clients.
+// reclaimTimeout is the minimum timeout of a reclaim. It is generous because a timeout can end the
+// lease, and a server that has just started is busy with the reclaims of all its clients.
 const reclaimTimeout = LossPause
 
-// breakWait is how long a reclaim waits for the other nodes to report a break. Their timeout may be
-// longer than the pause of the rivals.
+// breakWait is how long a reclaim waits for the other nodes to report a break. Waiting for their timeout
+// instead could take longer than rivals pause.
 const breakWait = LossPause / 5
 
 // restoreRetryDelay gives a renewal that follows a reconnect several tries within the pause of its rivals.
 const restoreRetryDelay = LossPause / 4
 
-// reclaimState is an attempt's part in restoring its lease.
+// reclaimState is an attempt's state for restoring its lease.
 type reclaimState struct {
 	// minHoldUntil is the end of the minimum hold, or zero.
 	minHoldUntil Instant
@@ -37,16 +37,16 @@ type reclaimState struct {
 	keepsExpiry bool
 }
 
-// nodeReclaimState is the same for one node.
+// nodeReclaimState is the state of restoring the lease on one node.
 type nodeReclaimState struct {
 	// reclaimedAt is when the last reclaim began, or zero. After one, the counter may be below the token.
 	reclaimedAt Instant
 	// missingSince is when the node was found to lack the lease. It is valid unless reclaim is reclaimNone.
 	missingSince Instant
-	// reclaimAt is when a reclaim that is due is sent at the latest, or one that has failed is sent again.
+	// reclaimAt is the latest time to send a reclaim that is due, or the time to retry a failed one.
 	reclaimAt Instant
-	// ackSent is when the last request was sent that the node has granted or extended, and
-	// ackReconnects is its Event.Reconnects.
+	// ackSent is the send time of the last request with which the node granted or extended the lease,
+	// and ackReconnects is that request's Event.Reconnects.
 	ackSent       Instant
 	ackReconnects uint32
 	reclaim       reclaimStep
@@ -63,10 +63,10 @@ const (
 	reclaimNone reclaimStep = iota
 	reclaimDue              // the node lacks the lease, and the other nodes have yet to answer
 	reclaimSent
-	reclaimFailed // the node has answered with an error that may pass, and is asked again
+	reclaimFailed // the error may be temporary, so the reclaim will be retried
 )
 
-// SetMinHold records until when the nodes keep the name for this lease. Zero means that they do not.
+// SetMinHold records when the minimum hold of this lease ends. Zero means that there is none.
 func (a *Attempt) SetMinHold(until Instant) { a.minHoldUntil = until }
 
 // isRestoring reports whether acquires at the node still have to wait for this lease.
@@ -101,7 +101,7 @@ func (a *Attempt) mayReclaim(now Instant, n *nodeState, ev *Event) bool {
 	switch {
 	case !a.cfg.BestEffort:
 		return false
-	case a.cfg.Keys.Plain: // other libraries do not count, so their locks leave no trace
+	case a.cfg.Keys.Plain: // other libraries do not advance the counters, so their locks leave no trace
 		return false
 	case ev.Msg.Kind != protocol.Extend, now >= n.validUntil:
 		return false
@@ -138,9 +138,9 @@ func (a *Attempt) nextReclaim() (due Instant) {
 	return due
 }
 
-// retryReclaim schedules another reclaim after one has failed with f, and reports whether it has. A
-// node that has just started may refuse writes for a moment. But the holder knows that its lease is not
-// there, so it goes on only for as long as rivals pause.
+// retryReclaim schedules a retry of a reclaim that has failed with f, and reports whether it did. A node
+// that has just started may refuse writes for a moment. However, the holder knows that its lease is
+// missing there, so it retries only for as long as rivals pause.
 func (n *nodeState) retryReclaim(now Instant, f *Fault) bool {
 	retryAt := now.Add(RedialInterval)
 	if f.Kind != FaultDown || retryAt.Sub(n.missingSince) >= LossPause {
@@ -155,7 +155,7 @@ func (n *nodeState) retryReclaim(now Instant, f *Fault) bool {
 // breakWait is over.
 func (a *Attempt) sendReclaims(now Instant) {
 	awaited := a.count(func(n *nodeState) bool { return n.status == statusPending && n.reclaim == reclaimNone })
-	// A break takes effect on so many nodes that no quorum extends.
+	// A successful break reaches so many nodes that no quorum can extend the lease.
 	breakRuledOut := awaited == 0 || a.countStatus(statusOK) >= a.cfg.Quorum
 	for i := range a.nodes {
 		switch n := &a.nodes[i]; {
@@ -183,14 +183,14 @@ func (a *Attempt) abandonReclaim(now Instant, node int) {
 	}
 }
 
-// reclaimBound is the number that the node's counter must be below. Tokens are times, so a rival
-// that came after the node last had the lease has counted more than the clocks showed then.
+// reclaimBound is the value that the node's counter must be below for a reclaim to succeed. Tokens are timestamps,
+// so any rival since the node last acknowledged the lease has advanced the counter past the time of that request.
 func (m *Machine) reclaimBound(now Instant, l *Link, a *Attempt) uint64 {
 	n := &a.nodes[l.node]
 	clock := min(l.Time(now), int64(m.NodesTime(now))) // a rival's token does not follow one clock that is ahead
 	bound := uint64(max(clock-now.Sub(n.ackSent).Microseconds(), 0))
 	if l.reconnects == n.ackReconnects {
-		// A counter that still covers the token shows that only the key is gone: it was deleted or evicted.
+		// If the counter is still at or above our token, only the key is gone, so it was deleted or evicted.
 		return min(bound, a.token)
 	}
 	return bound

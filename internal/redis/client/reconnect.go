@@ -20,14 +20,15 @@ const (
 	// pingInterval is how long such a client lets a connection be quiet. A server may die without closing it.
 	pingInterval = 500 * time.Millisecond
 
-	// LossPause follows a sign that the node may have lost leases. It outlasts a holder's ping and redial.
+	// LossPause is how long acquires pause after a sign that the node may have lost leases. It gives a
+	// holder time to ping and redial.
 	LossPause = time.Second
 	// sentinelLossPause adds the second that passes until a holder asks the sentinels again.
 	sentinelLossPause = 2 * time.Second
-	// reconnectPause follows a quick reconnect without such a sign. It outlasts a holder's redial.
+	// reconnectPause is the pause after a quick reconnect without a sign of loss. It gives a holder time to redial.
 	reconnectPause = 100 * time.Millisecond
-	// dropPause takes its place if the connection was dropped silently. The address may have moved to
-	// another server, and a holder finds that out only with its next ping.
+	// dropPause replaces reconnectPause if the connection was dropped silently. The address may have
+	// moved to another server, and a holder finds that out only with its next ping.
 	dropPause = pingInterval + reconnectPause
 )
 
@@ -35,7 +36,7 @@ const (
 type reconnectState struct {
 	// reconnects is how often the connection was replaced.
 	reconnects uint32
-	// closedAt is when the connection of the last accepted hello ended. It is zero while that lasts.
+	// closedAt is when the connection of the last accepted hello closed. It is zero while that connection is open.
 	closedAt Instant
 	// connectedAt is when the connection was first accepted.
 	connectedAt Instant
@@ -47,7 +48,8 @@ type reconnectState struct {
 	lastPing     Instant
 	pingWanted   bool
 
-	// paused is true while the node gets no acquire or join: until pausedUntil, and until both queues are empty.
+	// paused is true while no acquire or join is sent to the node. The pause ends once pausedUntil has
+	// passed and toRestore and restoring are empty.
 	paused      bool
 	pausedUntil Instant
 	// lossSinceGrant is true from a sign of loss until the node next grants a lease to this process.
@@ -71,7 +73,7 @@ func (l *Link) PausedUntil() Instant { return l.pausedUntil }
 // PausedAfterLoss reports whether the node is in a pause that follows a sign of loss, not a routine reconnect.
 func (l *Link) PausedAfterLoss() bool { return l.pausedUntil != 0 && l.lossSinceGrant }
 
-// HandleClosed handles the end of a connection that a hello has named.
+// HandleClosed handles the closing of a connection that a hello has returned.
 func (m *Machine) HandleClosed(now Instant, node int, c protocol.Connection) {
 	if l := &m.links[node]; c == l.info.Connection {
 		l.closedAt = now
@@ -79,7 +81,7 @@ func (m *Machine) HandleClosed(now Instant, node int, c protocol.Connection) {
 	}
 }
 
-// admitConnection is the part of Admit that notices a reconnect. l.info is still from the hello before.
+// admitConnection is the part of Admit that detects a reconnect. l.info is still from the previous hello.
 func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 	if l.isReconnect(info) {
 		l.reconnects++
@@ -87,8 +89,8 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 			l.pausedUntil = max(l.pausedUntil, now.Add(pause))
 			l.lossSinceGrant = l.lossSinceGrant || pause >= LossPause
 		}
-		// Reclaims do not raise the counters, so an active client remembers the old number to recognise
-		// a second loss. An idle one must not, or it would pause whenever the server has closed its connection.
+		// Reclaims do not raise the counters, so an active client remembers the old value to recognise a second
+		// loss. An idle client must forget it, or it would pause whenever the server has closed its connection.
 		if (l.wasIdle(now) || l.wasUnused(now)) && !l.helloFailed() {
 			l.highestCounter = 0
 		}
@@ -103,7 +105,7 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 		l.pauseAfterPromotion(now, info.PromotedAgo)
 		l.connectedAt = now
 	} else if l.helloFailed() && l.lossSinceGrant {
-		// The node has refused requests since the loss, so holders may not have had their turn.
+		// The node has refused requests since the loss, so holders may not have been able to reclaim yet.
 		l.paused = true
 		l.pausedAfterOutage = true
 		l.pausedUntil = max(l.pausedUntil, now.Add(LossPause))
@@ -111,8 +113,8 @@ func (m *Machine) admitConnection(now Instant, l *Link, info NodeInfo) {
 	l.highestCounter = max(l.highestCounter, info.Counter)
 }
 
-// isReconnect reports whether a hello may have reached another server process than the one before.
-// A first connection counts only if the client had to wait for the server, as holders did.
+// isReconnect reports whether a hello may have reached a different server process from the previous hello. A
+// first connection counts only after a failed hello, because holders were then waiting for the server too.
 func (l *Link) isReconnect(info NodeInfo) bool {
 	if l.info.Connection == nil {
 		return l.helloFailed()
@@ -120,8 +122,8 @@ func (l *Link) isReconnect(info NodeInfo) bool {
 	return info.Connection != l.info.Connection
 }
 
-// wasUnused reports whether the connection has outlasted a pause, and yet has carried no operation.
-// The host has then only made it to notice the next restart.
+// wasUnused reports whether the connection was made at least LossPause ago, but has carried no
+// operation. In that case the host opened it only to detect the next restart.
 func (l *Link) wasUnused(now Instant) bool {
 	return l.lastReply < l.connectedAt && now.Sub(l.connectedAt) >= LossPause
 }
@@ -129,7 +131,7 @@ func (l *Link) wasUnused(now Instant) bool {
 // wasIdle reports whether the connection ended so long ago that holders have had time to reconnect.
 func (l *Link) wasIdle(now Instant) bool { return l.closedAt != 0 && now.Sub(l.closedAt) >= LossPause }
 
-// pauseAfterReconnect is how long the node gets no acquire after the hello that has found info.
+// pauseAfterReconnect is how long acquires pause after the hello that returned info.
 func (l *Link) pauseAfterReconnect(now Instant, info NodeInfo) time.Duration {
 	signOfLoss := l.helloFailed() || info.Server != l.info.Server || info.Counter < l.highestCounter
 	switch {
@@ -202,7 +204,7 @@ func (l *Link) pauseFault(now Instant) *Fault {
 	return &Fault{Kind: FaultPaused, Left: max(l.pausedUntil.Sub(now), minTimeout), AfterOutage: l.pausedAfterOutage}
 }
 
-// countHolder updates the number of leases that the links guard after a step.
+// countHolder updates Machine.guarded and each link's guardsLeases after a step.
 func (m *Machine) countHolder(a *Attempt) {
 	guarded := m.cfg.BestEffort && a.Held() && !m.closing
 	if guarded == a.sched.guarded {

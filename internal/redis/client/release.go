@@ -19,8 +19,8 @@ type staleKey struct {
 
 func (k staleKey) releasedBy(msg *Message) bool { return k.node == msg.Node && k.id == msg.ID }
 
-// mayStoreFor records that the node may keep for ttl what is sent now. It allows for a node that
-// reads the request late.
+// mayStoreFor records that a request sent now may leave data on the node for ttl. It allows for a node
+// that reads the request late.
 func (n *nodeState) mayStoreFor(now Instant, ttl time.Duration) {
 	n.latestExpiry = max(n.latestExpiry, now.Add(maxRoundTrip+ttl))
 }
@@ -47,8 +47,8 @@ func (a *Attempt) needsRelease(now Instant, msg *Message) bool {
 	return slices.ContainsFunc(a.staleKeys, func(k staleKey) bool { return k.releasedBy(msg) && now < k.latestExpiry })
 }
 
-// retireID makes room for the id of a new round. It remembers the nodes that have not confirmed
-// the undo of the current id, so that those releases are still sent.
+// retireID prepares for a round with a new id. It remembers the nodes that have not confirmed the undo
+// of the current id, so that those releases are still sent.
 func (a *Attempt) retireID(now Instant) {
 	a.staleKeys = slices.DeleteFunc(a.staleKeys, func(k staleKey) bool { return now >= k.latestExpiry })
 	for i := range a.nodes {
@@ -61,15 +61,15 @@ func (a *Attempt) retireID(now Instant) {
 	}
 }
 
-// releaseHandleID releases the id of the handle at a node that has not handed the lease over. That
-// key would keep the lease from being stored there, and the name from being free in the end.
+// releaseHandleID releases the handle's id on a node that has not handed the lease over. The old key
+// would prevent that node from joining the new lease, and would remain after the release.
 func (a *Attempt) releaseHandleID(now Instant, node int) {
 	a.staleKeys = append(a.staleKeys, staleKey{node, a.req.HandleID, now.Add(a.cfg.MaxTTL)})
 	a.send(Message{Kind: protocol.Release, Node: node, ID: a.req.HandleID})
 }
 
-// sendReleases releases the current id at every node that was sent it, whatever the node answered.
-// If the caller does not go on waiting, the same message removes its place.
+// sendReleases releases the current id on every node that was sent it, whatever the node answered. If
+// the caller is no longer in the queue, the same message removes its place.
 func (a *Attempt) sendReleases() {
 	for i := range a.nodes {
 		n := &a.nodes[i]
@@ -157,8 +157,8 @@ func (a *Attempt) decideRelease(now Instant) {
 	}
 }
 
-// releaseWaitEnd is when a release gives up on a quorum. In a cluster it waits out a failover, unless
-// the lease expires before that.
+// releaseWaitEnd is when a release stops waiting for a quorum. In a cluster it allows time for a
+// failover, unless the lease expires first.
 func (a *Attempt) releaseWaitEnd(now Instant) Instant {
 	if !a.cfg.InCluster {
 		return now.Add(releaseGracePeriod)

@@ -6,9 +6,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// renew starts a renewal, unless one that does as much is in progress. With keepExpiry it only makes
-// sure that the nodes have the lease. Every node is asked, because one that never answered its frame
-// may have the lease, too.
+// renew starts a renewal, unless the one in progress already covers it. With keepExpiry it only makes sure that the
+// nodes have the lease. Every node is asked, because a node that never answered its frame may have the lease, too.
 func (a *Attempt) renew(now Instant, keepExpiry bool) {
 	inProgress := a.renewing && (keepExpiry || !a.keepsExpiry)
 	if a.phase != phaseHolding || inProgress {
@@ -29,8 +28,8 @@ func (a *Attempt) stopRenewal() {
 	}
 }
 
-// handleExtension handles the outcome of an Extend, a Join or a Reclaim. The answer to an earlier
-// renewal still says something true about its node, unless a newer answer has overtaken it.
+// handleExtension handles the outcome of an Extend, a Join or a Reclaim. A late answer to an earlier
+// renewal is still used, unless the node has already answered a newer request.
 func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 	current := ev.Msg.Seq == a.seq
 	if ev.answeredWith(protocol.Done) { // a minimum hold outlasts a lease that was released meanwhile
@@ -66,8 +65,8 @@ func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 	}
 }
 
-// applyExtension updates the lease by the answer to an Extend, a Join or a Reclaim. It returns the
-// node's status in the renewal: statusMissing if the node could be asked to join.
+// applyExtension updates the lease from the answer to an Extend, a Join or a Reclaim. It returns the
+// node's status in the renewal, which is statusMissing if the node could be asked to join.
 func (a *Attempt) applyExtension(now Instant, n *nodeState, ev *Event) nodeStatus {
 	ans := ev.Answer
 	switch {
@@ -104,7 +103,7 @@ func (a *Attempt) handleMissingLease(now Instant, n *nodeState, ev *Event) nodeS
 		return statusFailed
 	}
 	if now < n.validUntil {
-		a.tampered = true // the key cannot have expired, so somebody deleted it
+		a.tampered = true // the key cannot have expired, so it was deleted
 	}
 	a.stopRelyingOn(now, n)
 	if ev.Answer.Code == protocol.Barred {
@@ -116,16 +115,15 @@ func (a *Attempt) handleMissingLease(now Instant, n *nodeState, ev *Event) nodeS
 	return statusFailed
 }
 
-// isOurs reports whether the key that an answer describes is this lease, or that of the readers
-// with whom it shares the name.
+// isOurs reports whether an answer describes this lease or, for a reader, the lock's shared leases.
 func (a *Attempt) isOurs(ans *protocol.Answer) bool {
 	sharedWithUs := a.req.Mode == protocol.Shared && ans.Holder == protocol.SharedHolder
 	return ans.Holder == a.id || sharedWithUs
 }
 
-// markBroken records that a node will never extend the lease again. The lease ends if the other
-// nodes are no quorum. Those that have lost the lease since this node last extended it do not count,
-// even after a reclaim, because they may have lost the break with it.
+// markBroken records that a node will never extend the lease again. The lease ends if the remaining
+// nodes cannot form a quorum. Nodes that have lost the lease since this node last extended it do not
+// count, even after a reclaim, because they may have lost the break as well.
 func (a *Attempt) markBroken(n *nodeState) {
 	n.broken = true
 	n.reclaim = reclaimNone
@@ -139,9 +137,9 @@ func (a *Attempt) markBroken(n *nodeState) {
 	}
 }
 
-// keepsRivalsOut reports whether a node that lacks the lease still counts for it, because the node
-// has restarted and its quarantine lets nobody else in. A quarantine outlasts all that was granted
-// before the restart, but not what was extended during that same quarantine.
+// keepsRivalsOut reports whether a node that lacks the lease still counts for it, because the node has
+// restarted and cannot vote for a rival during its quarantine. A quarantine outlasts every lease from
+// before the restart, but not an extension made during that same quarantine.
 func (n *nodeState) keepsRivalsOut(ev *Event) bool {
 	restartedSinceAck := ev.Restart != "" && ev.Restart != n.restart
 	return restartedSinceAck && explainedByLoss(ev.Answer.Code)
@@ -205,8 +203,8 @@ func (a *Attempt) joinMissing() {
 }
 
 // scheduleRenewal starts the next renewal a third of the TTL after the last, which leaves time for
-// retries. Up to a tenth is taken off, so that leases acquired together do not stay in step.
-// Renewals start on a grid, so that those of many leases share a write.
+// retries. Jitter shortens that interval by up to a tenth, so that leases acquired together spread out.
+// The time is rounded to a grid, so that the renewals of many leases share a write.
 func (a *Attempt) scheduleRenewal() {
 	if a.req.NoRenew {
 		return

@@ -33,8 +33,8 @@ func (m *Machine) HandleReply(now Instant, b *Batch, r *protocol.Reply) {
 	m.drain(now)
 }
 
-// readTrailer checks the node's guard, clock and counters by a reply. If the node has changed, the
-// link needs a new hello. It returns shownGuard, or the batch's own guard if there is no trailer.
+// readTrailer checks the guard, clock and counters in a reply. If the node has changed, the link needs a
+// new hello. It returns the result of shownGuard, or the batch's own guard if there is no trailer.
 func (m *Machine) readTrailer(now Instant, b *Batch, r *protocol.Reply) protocol.Guard {
 	if !b.Call.Trailed() || b.Call.Guard == "" {
 		return b.guard
@@ -44,7 +44,7 @@ func (m *Machine) readTrailer(now Instant, b *Batch, r *protocol.Reply) protocol
 	}
 	l := b.link
 	shown := m.shownGuard(b, r)
-	if r.Life == l.guard.Life && r.Time != 0 { // another life may be another machine, with another clock
+	if r.Life == l.guard.Life && r.Time != 0 { // a new incarnation may run on a machine with a different clock
 		m.ReadClock(now, l.node, b.sent, r.Time)
 	}
 	if shown != b.guard || b.showsEvictions(r) {
@@ -58,8 +58,8 @@ func (m *Machine) readTrailer(now Instant, b *Batch, r *protocol.Reply) protocol
 	return shown
 }
 
-// shownGuard returns the guard in the trailer, or the zero Guard if it proves nothing. That is so
-// if it belongs to an earlier life of the server, or the server may no longer be the master.
+// shownGuard returns the guard in the trailer. It returns the zero Guard if that guard cannot be
+// trusted, because it belongs to an earlier incarnation or the server may no longer be the master.
 func (m *Machine) shownGuard(b *Batch, r *protocol.Reply) protocol.Guard {
 	shown, ok := b.guard, true
 	if r.Guard != b.Call.Guard {
@@ -72,22 +72,22 @@ func (m *Machine) shownGuard(b *Batch, r *protocol.Reply) protocol.Guard {
 	return shown
 }
 
-// MasterValidity is how long a server counts as master after the sentinels have named it. A master that
-// is cut off from them still grants for so long after a failover. Its last lease then ends within
-// the quarantine of its successor.
+// MasterValidity is how long a client trusts the sentinels' answer that a server is the master. After a
+// failover, an old master that is cut off from the sentinels can still grant leases for this long. That
+// is short enough for its last lease to expire during the new master's quarantine.
 func MasterValidity(maxTTL time.Duration) time.Duration { return maxTTL / 3 }
 
-// watchesEvictions reports whether the trailer must ask for the count of evicted keys. After a long
-// pause it always must: the policy may have changed, and the next hello is still in flight.
+// watchesEvictions reports whether the trailer must ask for the count of evicted keys. It must whenever the
+// last hello is old, because the eviction policy may have changed and the next hello is still in flight.
 func (l *Link) watchesEvictions(now Instant) bool {
 	memory := l.info.Memory
-	if memory.Evicted == "" { // the node does not tell
+	if memory.Evicted == "" { // the server does not report evictions
 		return false
 	}
 	return memory.Watched() || now.Sub(l.admittedAt) >= HelloInterval
 }
 
-// showsEvictions reports whether the node has evicted keys since its hello, or no longer says.
+// showsEvictions reports whether the node has evicted keys since its hello, or no longer reports the count.
 func (b *Batch) showsEvictions(r *protocol.Reply) bool {
 	return b.Call.Evictions && b.Call.Trailed() && r.Evicted != b.info.Memory.Evicted
 }
@@ -122,7 +122,7 @@ func (b *Batch) checkGuardedAnswer(now Instant, i int, r *protocol.Reply, shown 
 		return &Fault{Kind: FaultStale}
 	case !extends && b.showsEvictions(r): // a rival's key may have been evicted to make room for ours
 		return &Fault{Kind: FaultChanged}
-	case extends && b.info.Replaceable && shown.Nonce != "": // in quarantine, the old master may still grant the name
+	case extends && b.info.Replaceable && shown.Nonce != "": // in quarantine, the old master may still grant the lock
 		return &Fault{Kind: FaultChanged}
 	case op.Kind.Stores() && keyLifetime(op, r.Time) <= 0:
 		return &Fault{Kind: FaultStale}
@@ -140,7 +140,7 @@ func keyLifetime(op *protocol.Op, micros int64) time.Duration {
 	return time.Duration(max(left, 0)) * time.Microsecond
 }
 
-// deliver passes answer i of a reply, which counts, to the owner of its task.
+// deliver passes answer i of a reply to the owner of its task. The answer has passed checkAnswer.
 func (m *Machine) deliver(now Instant, b *Batch, i int, r *protocol.Reply, restart string) {
 	t, op, ans := &b.tasks[i], &b.Call.Ops[i], &r.Answers[i]
 	m.setAwaited(t, false)
@@ -171,8 +171,8 @@ func (m *Machine) deliver(now Instant, b *Batch, i int, r *protocol.Reply, resta
 	m.step(now, t.attempt, &ev)
 }
 
-// reject fails a task whose answer does not count. If the node has changed, the task first waits
-// for the hello, once: after that it goes on, or fails with a more exact reason.
+// reject fails a task whose answer does not count. If the node has changed, the task is first queued
+// once more, so that after the hello it either continues or fails with a more precise reason.
 func (m *Machine) reject(now Instant, b *Batch, t *task, fault *Fault) {
 	l := b.link
 	if fault.Kind == FaultChanged {

@@ -6,32 +6,33 @@ import (
 	"example.com/redlock/internal/monotime"
 )
 
-// A caller that does not wait for holders spends at least minSplit and minSplitRounds on split
-// votes. Time alone would not do: on a busy machine all rivals could give up after one round.
+// A NoWait caller retries split votes for at least minSplit and minSplitRounds. A time limit alone is
+// not enough, because on a busy machine all rivals could give up after one round.
 const (
 	minSplit       = 100 * time.Millisecond
 	minSplitRounds = 5
 )
 
-// maxBlocked is how long such a caller tries while one and the same lease keeps it from a quorum. A rival
-// has a new id in each round, so that lease is most likely a holder's whose other nodes are out. If it
-// is a slow rival's after all, that rival stays and wins.
+// maxBlocked is how long a NoWait caller retries while the same lease id prevents a quorum. A competing
+// caller has a new id in each round, so that lease most likely belongs to a holder whose other nodes are
+// unavailable. If it belongs to a slow competitor after all, that competitor continues and wins.
 const maxBlocked = 500 * time.Millisecond
 
 // retryState is what an attempt remembers of its lost rounds.
 type retryState struct {
 	// tries is the number of rounds that were lost outside the queue.
 	tries int
-	// outageSince is since when no quorum has answered, or zero.
+	// outageSince is when the current outage began, or zero.
 	outageSince Instant
-	// splitSince is since when the votes have been split, outages aside, or zero.
+	// splitSince is when the current series of split votes began, or zero. An outage does not reset it.
 	splitSince Instant
 	// blocker is the lease that has left too few nodes for a quorum in each round since blockedSince, or empty.
 	blocker      string
 	blockedSince Instant
-	// lastVerdict is the verdict of the last of those rounds, or a later one that names a holder. It is nil once it is out of date.
+	// lastVerdict is the verdict of the last round lost outside the queue, or a later one that names a
+	// holder. It is nil once it is out of date.
 	lastVerdict *Verdict
-	// retriedEmptyQueue is true once a round was repeated because of a queue in which nobody waited.
+	// retriedEmptyQueue is true once a round was repeated because the queue had no live waiters.
 	retriedEmptyQueue bool
 	// probing is true if the last round only probed, and has not been judged as lost.
 	probing bool
@@ -40,7 +41,7 @@ type retryState struct {
 // Tries is the number of rounds that were lost outside the queue.
 func (a *Attempt) Tries() int { return a.tries }
 
-// polls reports whether the caller makes round after round for a new lease, outside the queue.
+// polls reports whether the caller repeats rounds for a new lease instead of waiting in the queue.
 func (a *Attempt) polls(now Instant) bool {
 	return !a.req.isTakeover() && !a.inQueue && !a.canUseQueue(now)
 }
@@ -62,7 +63,7 @@ func (a *Attempt) judge(now Instant) {
 		a.requestRound()
 		return
 	}
-	took := min(now.Sub(a.startedAt), a.cfg.ConnectWait/4) // a suspension of the machine is no outage
+	took := min(now.Sub(a.startedAt), a.cfg.ConnectWait/4) // time spent suspended must not count as an outage
 	a.recordLostRound(now.Add(-took), &v)
 	a.recordBlocker(now)
 	a.emit(EffectRoundLost)
@@ -78,8 +79,8 @@ func (a *Attempt) judge(now Instant) {
 	}
 }
 
-// yieldedToEmptyQueue reports whether a caller that cannot wait in the queue gave way to waiters that do
-// not exist. A quorum granted, and the undo woke nobody, so the queue had only the places of dead
+// yieldedToEmptyQueue reports whether a caller that cannot use the queue gave way to waiters that do not
+// exist. A quorum granted, and the undo woke no waiter, so the queue had only the places of dead
 // processes. The undo has removed those, so another round may win.
 func (a *Attempt) yieldedToEmptyQueue(now Instant) bool {
 	granted := a.count(func(n *nodeState) bool { return n.Response == ResponseYes || n.Response == ResponseYielded })
@@ -155,12 +156,12 @@ func (a *Attempt) releaseIfGone() {
 	}
 }
 
-// minContendedWait is the shortest wait of callers that compete for a name that may be free.
+// minContendedWait is the minimum time for which callers compete for a lock that may be free.
 const minContendedWait = time.Second
 
-// Overtime returns how much longer a caller should stay although its wait is over. The host then
-// asks again, until the result is zero. Without overtime a very short wait would look like an
-// outage, or all rivals would leave a free name to each other.
+// Overtime returns how much longer a caller should keep trying although its wait has run out. The host
+// then asks again, until the result is zero. Without overtime a very short wait would look like an
+// outage, or all competing callers would give up on a free lock.
 func (a *Attempt) Overtime(waited time.Duration) time.Duration {
 	if a.Queued() {
 		return 0
@@ -188,7 +189,7 @@ func (a *Attempt) endBackoff() {
 	}
 }
 
-// cancel ends the wait at the caller's wish. It removes the place, and undoes an open round.
+// cancel ends the wait at the caller's request. It removes the place, and undoes an open round.
 func (a *Attempt) cancel() {
 	if !a.seeksLease() {
 		return

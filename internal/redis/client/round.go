@@ -2,8 +2,9 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
-// begin makes a first round, unless others are known to wait: the round would only be lost. A reader
-// does not rejoin, because its frame takes nothing from a waiter, and it may share the name at once.
+// begin requests the first round. If others are known to wait, that round would be lost, so the caller
+// enters the queue instead. A reader skips the rejoin shortcut (see handover.go), because its frame
+// takes nothing from a waiter, and it may be able to share the lock immediately.
 func (a *Attempt) begin(now Instant, ev *Event) {
 	switch {
 	case ev.LocalWaiters && a.canUseQueue(now):
@@ -35,9 +36,9 @@ func (a *Attempt) handleStartRound(now Instant, ev *Event) {
 
 // startRound sends a frame to every node that may vote, if those can make a quorum.
 //
-// A frame takes the key for a round trip even if the round cannot be won. Callers that poll would
-// thus keep the first in the queue from its turn, and a holder from joining. So they probe a contested
-// name first: that round sends no frames, and goes straight to the inquiry.
+// A frame occupies the key for a round trip even if the round cannot be won. Callers that poll would
+// therefore block the first waiter, and prevent a holder from joining more nodes. To avoid that, they
+// probe a contested lock first, in a round that sends no frames and goes straight to the inquiry.
 func (a *Attempt) startRound(now Instant, blocked []*Fault, contested bool) {
 	if a.phase != phaseReady {
 		return
@@ -157,7 +158,7 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 // quorum, so the slower nodes answer here, perhaps even after the lease has ended.
 func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
 	granted := ev.answeredWith(protocol.Granted)
-	// A grant is one more node for the lease, unless the node has already answered a newer request.
+	// The node now counts for the lease, unless it has already answered a newer request.
 	if granted && a.hasLease() && ev.Sent >= n.newestSent {
 		a.ack(n, ev)
 		a.advanceValidity()
@@ -167,7 +168,7 @@ func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
 	if !granted && !ev.AfterFailure && a.req.isTakeover() {
 		a.releaseHandleID(now, ev.Msg.Node)
 	}
-	// move could not yet know that this node refuses.
+	// When move ran, it was not yet known whether this node would refuse.
 	if a.phase == phaseMoving {
 		a.joinIfRefused(ev.Msg.Node)
 	}
@@ -191,22 +192,22 @@ func (a *Attempt) decideRound(now Instant) {
 	a.win(now)
 }
 
-// cannotWin reports whether the round is lost whatever the pending nodes answer. A node with
-// another configuration also loses it: that configuration's quorums need not overlap with ours.
+// cannotWin reports whether the round is lost whatever the pending nodes answer. A single node with a
+// different configuration is enough, because that configuration's quorums need not overlap with ours.
 func (a *Attempt) cannotWin() bool {
 	possibleWithoutHold := a.count(func(n *nodeState) bool { return n.status != statusFailed && !n.kept })
 	mismatched := a.count(func(n *nodeState) bool { return n.Fault.is(FaultMismatch) })
 	return a.countStatus(statusFailed) > a.cfg.spare() || possibleWithoutHold <= a.cfg.spare() || mismatched > 0
 }
 
-// minHoldRuledOut reports whether so many voters lack a record of a kept name that no quorum can have one.
+// minHoldRuledOut reports whether so many voters have no minimum hold that no quorum can have one.
 func (a *Attempt) minHoldRuledOut() bool {
 	withoutHold := a.count(func(n *nodeState) bool { return n.status == statusOK && !n.kept })
 	return withoutHold > a.cfg.spare()
 }
 
-// dropShortVotes discards the votes that have less than MinValidity left. The validity, the token
-// and minHoldRuledOut then rest on the same nodes, and no rival has had one of them since it voted.
+// dropShortVotes discards the votes that have less than MinValidity left. The validity, the token and
+// minHoldRuledOut are then based on the same nodes, none of which can have voted for a rival since.
 func (a *Attempt) dropShortVotes(now Instant) {
 	for i := range a.nodes {
 		n := &a.nodes[i]
@@ -258,8 +259,8 @@ func (a *Attempt) loseRound(now Instant) {
 	a.judge(now)
 }
 
-// undoRound releases what the round has acquired. A takeover releases nothing: the owner of the
-// handle was promised the name until a certain time.
+// undoRound releases what the round has acquired. A takeover releases nothing, because the owner of the
+// handle relies on the lock until the handle's validity ends.
 func (a *Attempt) undoRound() {
 	if !a.req.isTakeover() {
 		a.sendReleases()

@@ -2,7 +2,7 @@ package client
 
 import "time"
 
-// RoundTrips estimates when a reply is late from how long others took. As in TCP, that is their
+// RoundTrips estimates from earlier round trips when a reply is late. As in TCP, the limit is their
 // smoothed mean plus four times the mean deviation (RFC 6298, section 2).
 type RoundTrips struct {
 	mean, deviation time.Duration

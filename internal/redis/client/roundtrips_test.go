@@ -22,10 +22,10 @@ func TestRoundTrips(t *testing.T) {
 		took        time.Duration
 		least, most time.Duration
 	}{
-		{1, 80 * ms, 240 * ms, 240 * ms}, // the mean, and twice that
+		{1, 80 * ms, 240 * ms, 240 * ms}, // the mean, plus twice the mean for the initial deviation
 		{99, 80 * ms, 120 * ms, 121 * ms},
-		{1, 300 * ms, 300 * ms, 400 * ms}, // one that was frozen for a moment
-		{50, 80 * ms, 120 * ms, 121 * ms}, // is forgotten
+		{1, 300 * ms, 300 * ms, 400 * ms}, // one slow reply raises the limit
+		{50, 80 * ms, 120 * ms, 121 * ms}, // the limit recovers
 		{3, 200 * ms, 200 * ms, 400 * ms}, // busy from now on
 		{100, 1 * ms, 1500 * time.Microsecond, 1600 * time.Microsecond},
 	} {

@@ -9,16 +9,15 @@ import (
 	"time"
 )
 
-// stampSlack is taken off the time since a stamp. It pays for steps of the clocks that are too
-// small to be noticed.
+// stampSlack is subtracted from the time since a stamp, to allow for clock jumps that are too small to detect.
 const stampSlack = 250 * time.Millisecond
 
-// Stamp is what several clocks showed during a quarantine. With a later one it shows how much time
-// has passed while no client watched.
+// Stamp records the readings of several clocks during a quarantine. Comparing it with a later Stamp
+// shows how much time has passed while no client was watching.
 type Stamp struct {
 	// Credit is how long the quarantine had lasted before any of the clocks was read.
 	Credit time.Duration
-	// Wall is the clock of the client, and Clocks those of the nodes by HelloReply.Voter. All are in
+	// Wall is the client's time, and Clocks maps each node's HelloReply.Voter to its time. All are in
 	// microseconds since 1970.
 	Wall   int64
 	Clocks map[string]int64
@@ -33,7 +32,7 @@ func (s Stamp) String() string {
 	return text
 }
 
-// ParseStamp reads what String wrote. Any other text is the zero Stamp, which proves nothing.
+// ParseStamp parses the output of String. For any other text it returns the zero Stamp, which gives no credit.
 func ParseStamp(text string) Stamp {
 	words := strings.Split(text, " ")
 	if len(words) < 3 {
@@ -45,7 +44,7 @@ func ParseStamp(text string) Stamp {
 		valid = valid && err == nil
 		return int64(n)
 	}
-	// So few bits keep every sum and difference within a Duration.
+	// The bit sizes ensure that no sum or difference overflows a Duration.
 	s := Stamp{Credit: time.Duration(number(words[0], 36)) * time.Millisecond, Wall: number(words[1], 52), Clocks: map[string]int64{}}
 	for _, word := range words[2:] {
 		voter, micros, _ := strings.Cut(word, "=")
@@ -57,12 +56,12 @@ func ParseStamp(text string) Stamp {
 	return s
 }
 
-// Lasted returns how long the quarantine has lasted at least, by the clock that has advanced least
-// between s and now. To make that too long, a quorum of the nodes' clocks must step ahead together,
-// and that of the client, too.
+// Lasted returns a lower bound on how long the quarantine has lasted, using the clock that has advanced
+// least between s and now. The result can be too large only if the client's clock and a quorum of the
+// nodes' clocks all jump ahead.
 //
-// It reports false if s is of no use: fewer than a quorum of its nodes were read again, or a clock
-// is behind what it showed.
+// It reports false if s is unusable, because fewer than a quorum of its nodes were read again or a clock
+// has gone backwards.
 func (s Stamp) Lasted(now Stamp, quorum int, driftRate float64) (time.Duration, bool) {
 	least, read := now.Wall-s.Wall, 0
 	for voter, then := range s.Clocks {

@@ -26,7 +26,7 @@ func TestStampUsesTheSlowestClock(t *testing.T) {
 	}
 }
 
-// Whatever is stored, the result reads back as itself, and yields no negative time.
+// Any stored text parses to a stamp that survives formatting and parsing again, and never yields a negative time.
 func TestDamagedStamps(t *testing.T) {
 	now := Stamp{Credit: time.Second, Wall: 1_800_000_000_000_000, Clocks: map[string]int64{"a{7}": 1_800_000_000_000_000}}
 	if got := ParseStamp(now.String()); !reflect.DeepEqual(got, now) {

@@ -13,17 +13,17 @@ type task struct {
 	standalone *StandaloneOp
 	msg        Message
 	timeout    time.Duration
-	// queuedAt is when it was queued. In Link.retries it is when it will be.
+	// queuedAt is when the task was queued or, in Link.retries, when it will be queued again.
 	queuedAt Instant
 	// sent is when it was last written, or zero.
 	sent Instant
-	// seen is what Link.seen had for its counter then.
+	// seen is the value of Link.seen for the lock's shard when the task was written.
 	seen uint64
 	// reported is true once its owner was told of a failure. An answer may still follow.
 	reported bool
 	// awaited is true while it counts in Machine.awaited.
 	awaited bool
-	// afterFrame is true for an extension that must not pass the frame of its lease.
+	// afterFrame is true for an extension that must not overtake the frame of its lease.
 	afterFrame bool
 	// retries is how often it was queued again.
 	retries uint8
@@ -77,7 +77,7 @@ func (m *Machine) submit(now Instant, t task) {
 	if t.msg.Kind == protocol.Reclaim {
 		t.timeout = max(t.timeout, reclaimTimeout)
 	}
-	if t.msg.Kind != protocol.Acquire { // offerRound has just checked for that
+	if t.msg.Kind != protocol.Acquire { // offerRound has already checked this for frames
 		if f := m.whyBlocked(now, l, t.msg.Kind, t.timeout); f != nil {
 			m.fail(now, &t, f)
 			return
@@ -86,8 +86,8 @@ func (m *Machine) submit(now Instant, t task) {
 	l.enqueue(now, t)
 }
 
-// whyBlocked returns why a node gets no operation of this kind now, or nil. Releases may be sent
-// even to a silent or refused node: they cannot grant anything.
+// whyBlocked returns why an operation of this kind cannot be sent to the node now, or nil. Releases may
+// be sent even to a silent or refused node, because they cannot grant anything.
 func (m *Machine) whyBlocked(now Instant, l *Link, k protocol.Kind, timeout time.Duration) *Fault {
 	switch {
 	case m.shutDown, m.closing && k.Guarded():
@@ -103,9 +103,9 @@ func (m *Machine) whyBlocked(now Instant, l *Link, k protocol.Kind, timeout time
 		return &Fault{Kind: FaultClockMoved, Left: l.Clock.Suspect(now)}
 	case l.stalledSince != 0 && now.Sub(l.stalledSince) > timeout:
 		return &Fault{Kind: FaultStalled}
-	case l.paused && (k == protocol.Acquire || k == protocol.Join): // a join counts too, which would block reclaims
+	case l.paused && (k == protocol.Acquire || k == protocol.Join): // a join also advances the counter, which would block reclaims
 		return l.pauseFault(now)
-	case k == protocol.Enter && !l.subscribed && !l.helloFailed(): // otherwise its next hello gives the better reason
+	case k == protocol.Enter && !l.subscribed && !l.helloFailed(): // after a failed hello, the next one gives a more useful error
 		return &Fault{Kind: FaultNotSubscribed}
 	}
 	return nil

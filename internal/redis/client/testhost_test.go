@@ -8,12 +8,12 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// testHost is the Host of a client whose nodes do all that they are asked, when the test says so.
+// testHost is a Host whose nodes answer only when the test tells them to, by default with success.
 type testHost struct {
 	*Machine
 	t   *testing.T
 	now Instant
-	// ahead is by how much each node's clock is.
+	// ahead is how far each node's clock is ahead of ours.
 	ahead      []time.Duration
 	attempts   int
 	rolledBack bool
@@ -21,7 +21,7 @@ type testHost struct {
 
 var testGuard = protocol.Guard{Life: "life", Conf: "conf"}
 
-// testNodeTimeout is after how long a node of a testHost is silent.
+// testNodeTimeout is the NodeTimeout of a testHost.
 const testNodeTimeout = 100 * time.Millisecond
 
 // newTestHost returns a host with one admitted node for each clock.
@@ -50,7 +50,7 @@ func (h *testHost) admit(node int) {
 	h.Admit(h.now, node, NodeInfo{Guard: testGuard.String()})
 }
 
-// begin has a caller ask for a name, for 10 s.
+// begin starts an attempt to acquire a lock with a TTL of 10 s.
 func (h *testHost) begin(name string) *Attempt {
 	h.attempts++
 	a := h.NewAttempt(Request{
@@ -73,12 +73,13 @@ func (h *testHost) hold(name string, nodes ...int) *Attempt {
 	return a
 }
 
-// wantBatch demands the next batch to a node: its operations, as "extend 3*acquire", or "" for none.
+// wantBatch returns the next batch for a node, and checks its operations. want has the form "extend
+// 3*acquire", or is empty if there should be no batch.
 func (h *testHost) wantBatch(node int, want string) *Batch {
 	h.t.Helper()
-	f, got := h.NextBatch(h.now, node), ""
-	for i, run := 0, 1; f != nil && i < len(f.Call.Ops); i++ {
-		switch ops := f.Call.Ops[i:]; {
+	batch, got := h.NextBatch(h.now, node), ""
+	for i, run := 0, 1; batch != nil && i < len(batch.Call.Ops); i++ {
+		switch ops := batch.Call.Ops[i:]; {
 		case len(ops) > 1 && ops[1].Kind == ops[0].Kind:
 			run++
 		case run > 1:
@@ -90,14 +91,14 @@ func (h *testHost) wantBatch(node int, want string) *Batch {
 	if got = got[min(1, len(got)):]; got != want {
 		h.t.Fatalf("at %v node %d gets %q, want %q", h.now.Sub(origin), node, got, want)
 	}
-	return f
+	return batch
 }
 
-// answer answers a batch with success, unless that is changed.
-func (h *testHost) answer(f *Batch, changes ...func(*protocol.Reply)) {
+// answer delivers a successful reply to a batch, after applying changes to the reply.
+func (h *testHost) answer(batch *Batch, changes ...func(*protocol.Reply)) {
 	var reply protocol.Reply
-	reply.Time, reply.Guard, reply.Life = clockAt(h.now, h.ahead[f.link.node]), testGuard.String(), testGuard.Life
-	for _, op := range f.Call.Ops {
+	reply.Time, reply.Guard, reply.Life = clockAt(h.now, h.ahead[batch.link.node]), testGuard.String(), testGuard.Life
+	for _, op := range batch.Call.Ops {
 		code := protocol.Done
 		if op.Kind == protocol.Acquire {
 			code = protocol.Granted
@@ -107,10 +108,10 @@ func (h *testHost) answer(f *Batch, changes ...func(*protocol.Reply)) {
 	for _, change := range changes {
 		change(&reply)
 	}
-	h.HandleReply(h.now, f, &reply)
+	h.HandleReply(h.now, batch, &reply)
 }
 
-// advance lets time go by, with every timer on time.
+// advance moves the clock forward by d, and fires every timer on time.
 func (h *testHost) advance(d time.Duration) {
 	end := h.now.Add(d)
 	for h.Due().Reached(end) {

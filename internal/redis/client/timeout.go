@@ -14,8 +14,8 @@ const (
 	// DefaultTimeout is the wait for nodes whose round trips are not known yet. It also caps the
 	// part of the node timeout that follows the TTL.
 	DefaultTimeout = 250 * time.Millisecond
-	// maxRoundTrip is the longest round trip that the timeout adapts to. On an overloaded machine
-	// answers come late. That is no outage, and a shorter timeout would never get a quorum.
+	// maxRoundTrip is the longest round trip that the timeout adapts to. An overloaded machine answers
+	// late without being down, and a shorter timeout would never get a quorum.
 	maxRoundTrip = 2 * time.Second
 	// giveUpAfter is how long after its timeout a batch is given up. The node then needs a new hello.
 	giveUpAfter = time.Second
@@ -31,11 +31,11 @@ func NodeTimeout(set, ttl, needed time.Duration) time.Duration {
 	return max(min(set, ttl/4), time.Millisecond)
 }
 
-// Timeout is the NodeTimeout for the round trips that the nodes have now.
+// Timeout is the NodeTimeout for the currently measured round trips.
 func (m *Machine) Timeout(now Instant, ttl time.Duration) time.Duration {
 	const noVote = math.MaxInt64
 	needed := m.kthSmallest(m.cfg.Quorum-1, func(l *Link) time.Duration {
-		if !l.Votes(now) { // a near node without a vote must not shorten the wait for far voters
+		if !l.Votes(now) { // a nearby node without a vote must not shorten the wait for distant voters
 			return noVote
 		}
 		return l.trips.LateAfter()
@@ -66,13 +66,13 @@ func (m *Machine) checkTimeouts(now Instant, l *Link) {
 		m.checkBatch(now, b)
 	}
 	l.enqueueRetries(now)
-	if !l.ready || l.silent { // a queue that moves has no timeout
+	if !l.ready || l.silent { // queued tasks do not time out while the node makes progress
 		m.checkQueues(now, l)
 	}
 }
 
-// checkQueues fails the tasks that have waited too long for a node that takes nothing. A release
-// is reported as failed, too, but stays queued until the node reads again or the key has expired.
+// checkQueues fails the tasks that have waited too long for a stalled node. A release is reported as
+// failed, too, but stays queued until the node recovers or the key has expired.
 func (m *Machine) checkQueues(now Instant, l *Link) {
 	l.filter(func(t *task) (keep bool) {
 		due := max(l.lastReply, t.queuedAt).Add(t.timeout)

@@ -4,15 +4,14 @@ import "example.com/redlock/internal/redis/protocol"
 
 // Proposer supplies the numbers from which an attempt makes its token and its ticket.
 type Proposer interface {
-	// Propose returns the nodes' time in microseconds, and the highest number that is known of
-	// the name's shard.
+	// Propose returns the nodes' time in microseconds, and the highest known counter or floor for the lock's shard.
 	Propose(now Instant, name string) (micros, highest uint64)
-	// NextTicket returns the nodes' time in microseconds, as a place in a queue.
+	// NextTicket returns the nodes' time in microseconds, which orders the waiters in a queue.
 	NextTicket(now Instant) uint64
 }
 
-// proposeToken chooses the token of a round when its first frame is written. Before that moment
-// no node's clock may be known. The time is usually above every counter, so no raise is needed.
+// proposeToken chooses the token of a round when its first frame is written, because the nodes' clocks
+// may be unknown until then. The time is usually above every counter, so no raise is needed.
 func (a *Attempt) proposeToken(now Instant, p Proposer) {
 	if a.token != 0 {
 		return
@@ -21,8 +20,8 @@ func (a *Attempt) proposeToken(now Instant, p Proposer) {
 	a.token = min(max(micros, highest+1, a.highest+1), protocol.MaxExact-1)
 }
 
-// isWitness reports whether a node vouches for the token: the token is above all its numbers from
-// before it stored our key, and its counter reached the token while it had our key. The quorums of
+// isWitness reports whether a node witnesses the token: the token exceeds the node's counter and floor
+// from before it stored our key, and its counter reached the token while it had our key. The quorums of
 // two holders share such a node, so the later holder has the larger token.
 func (a *Attempt) isWitness(n *nodeState) bool { return a.canWitness(n) && n.counted >= a.token }
 
@@ -31,7 +30,7 @@ func (a *Attempt) canWitness(n *nodeState) bool {
 	return n.status == statusOK && n.highestBefore < a.token
 }
 
-// raise chooses a token that a quorum can witness, and asks the voters to count up to it.
+// raise chooses a token that a quorum can witness, and asks the voters to advance their counters to it.
 func (a *Attempt) raise() {
 	if a.count(a.canWitness) < a.cfg.Quorum {
 		a.token = a.highest + 1

@@ -5,7 +5,7 @@ import "slices"
 // Ending says why a lease was lost, or why its release went wrong.
 type Ending uint8
 
-// The endings. Zero is none.
+// The endings. Zero means that nothing went wrong.
 const (
 	// EndingForgotten means that fewer nodes than a quorum still had the lease.
 	EndingForgotten Ending = 1 + iota
@@ -37,7 +37,7 @@ func (a *Attempt) ack(n *nodeState, ev *Event) {
 	n.validUntil = max(n.validUntil, expires.Add(-a.cfg.Drift.Margin(a.req.TTL)))
 }
 
-// quorumValidity is until when a quorum of nodes has the lease, or zero.
+// quorumValidity is the time until which a quorum of nodes has the lease, or zero.
 func (a *Attempt) quorumValidity() Instant {
 	ends := make([]Instant, 0, 16)
 	for i := range a.nodes {
@@ -62,8 +62,7 @@ func (n *nodeState) forgetLease() {
 // mustHaveLease reports whether the node has acknowledged the lease, and its key cannot have expired yet.
 func (n *nodeState) mustHaveLease(now Instant) bool { return n.held && now < n.earliestExpiry }
 
-// stopRelyingOn shortens the validity to what the other nodes give, because n may now vote for a
-// rival. That can end the lease.
+// stopRelyingOn recomputes the validity without n, because n may now vote for a rival. This can end the lease.
 func (a *Attempt) stopRelyingOn(now Instant, n *nodeState) {
 	n.forgetLease()
 	a.validUntil = max(a.quorumValidity(), 1) // zero would mean that no round was won
@@ -95,7 +94,7 @@ func (a *Attempt) checkValidity(now Instant) {
 	}
 }
 
-// loseLease ends the lease for good. It releases no key, because the holder may still be acting.
+// loseLease ends the lease permanently. It releases no key, because the holder may still be using the resource.
 func (a *Attempt) loseLease(why Ending) {
 	a.setPhase(phaseLost)
 	a.ending = why

@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Reason says why a caller does not have a name. tally.reason decides which one holds.
+// Reason says why a caller has not acquired the lock. tally.reason chooses it.
 type Reason uint8
 
 // The reasons.
@@ -20,7 +20,7 @@ const (
 	ReasonForeignKey
 	// ReasonGone means that too many nodes lack the lease that was to be taken over.
 	ReasonGone
-	// ReasonHeld means that somebody holds or keeps the name, or waits for it and comes first.
+	// ReasonHeld means that the lock is held, is under a minimum hold, or has earlier waiters.
 	ReasonHeld
 	// ReasonLate means that enough nodes may have granted, but too little of the TTL was left.
 	ReasonLate
@@ -32,23 +32,23 @@ const (
 	ReasonContended
 )
 
-// final reports whether no further round can do better.
+// final reports whether further rounds cannot succeed.
 func (r Reason) final() bool { return r == ReasonFatal || r == ReasonForeignKey || r == ReasonGone }
 
 // noQuorum reports whether too few nodes voted in time.
 func (r Reason) noQuorum() bool { return r == ReasonOutage || r == ReasonLate }
 
-// isContention reports whether other callers are the reason.
+// isContention reports whether other callers hold the lock or compete for it.
 func (r Reason) isContention() bool { return r == ReasonHeld || r == ReasonContended }
 
-// tally counts the nodes by their last outcomes. A node that has answered is counted in exactly one
-// of failed, out and voted.
+// tally counts the nodes by their last outcomes. A node that has answered is counted in exactly one of
+// failed, excluded and voted.
 type tally struct {
 	failed     int // they gave no answer that counts
 	mismatched int // of failed: they have another configuration
 	unfit      int // of failed: they cannot vote as they are set up
 
-	excluded int // they are temporarily excluded
+	excluded int // they temporarily may not vote
 
 	voted     int // they gave an answer that counts
 	expired   int // of voted: they granted, but too little time was left
@@ -61,7 +61,7 @@ type tally struct {
 	takeover bool   // the attempt is a takeover
 }
 
-// reason decides why the round was lost. The first case that fits holds.
+// reason decides why the round was lost. The order of the cases matters.
 func (t *tally) reason(cfg *Config) Reason {
 	quorum, spare := cfg.Quorum, cfg.spare()
 	unavailable := t.failed + t.excluded + t.refused
@@ -76,7 +76,7 @@ func (t *tally) reason(cfg *Config) Reason {
 		return ReasonHeld
 
 	// No quorum votes in time.
-	case t.failed+t.permanent > spare: // a key that never expires takes its node out for this name
+	case t.failed+t.permanent > spare: // a key that never expires makes its node unusable for this lock
 		return ReasonOutage
 	case t.failed+t.excluded > spare:
 		return ReasonQuarantine
@@ -135,7 +135,7 @@ func (t *tally) addVote(o *Outcome) {
 	}
 }
 
-// neverExpires reports whether an answer shows a foreign key that no wait will get rid of.
+// neverExpires reports whether an answer shows a foreign key that waiting will not remove.
 func neverExpires(ans *protocol.Answer) bool {
 	if ans.Code == protocol.Foreign {
 		return ans.Remaining < 0
@@ -160,24 +160,24 @@ func (a *Attempt) leadingHolder() (holder string, against int) {
 	return holder, against + a.count(func(n *nodeState) bool { return n.Response == ResponseBehind })
 }
 
-// reason is the Reason by the nodes' last outcomes.
+// reason derives the Reason from the nodes' last outcomes.
 func (a *Attempt) reason() Reason {
 	t := a.tally()
 	return t.reason(a.cfg)
 }
 
-// Verdict is why a name was not won, with the outcomes that this rests on.
+// Verdict says why a lock was not acquired, and includes the outcomes that show it.
 type Verdict struct {
 	Reason   Reason
 	Outcomes []Outcome
 	// Owner (ReasonHeld) is the holder's label.
 	Owner string
-	// Readers (ReasonHeld) is how many share the name, as far as any node knows.
+	// Readers (ReasonHeld) is how many share the lock, as far as any node knows.
 	Readers int
-	// Kept (ReasonHeld) is true if the holder has ended, and the name is kept.
+	// Kept (ReasonHeld) is true if the lease has ended, but its minimum hold has not.
 	Kept bool
-	// Remaining is how long it takes until the holder's last key is gone if nobody renews
-	// (ReasonHeld), or until enough nodes vote again (ReasonQuarantine).
+	// Remaining is the time until the holder's last key expires unless it is renewed (ReasonHeld), or
+	// until enough nodes vote again (ReasonQuarantine).
 	Remaining time.Duration
 	// Paused (ReasonQuarantine) is true if only the pause after a reconnect or failover keeps a quorum from voting.
 	Paused bool
@@ -185,10 +185,9 @@ type Verdict struct {
 	Fault *Fault
 }
 
-// Verdict says why the caller does not have the name. Half a round proves nothing, so in the middle
-// of one the verdict of the round before is returned. A caller that has rejoined the queue without a round
-// stays undecided until it is known to wait. A round of a waiter in the queue shows no holder at first, so the
-// last one that was known is returned.
+// Verdict says why the caller has not acquired the lock. An unfinished round is inconclusive, so during a round it
+// returns the previous verdict. A caller that has rejoined the queue without a round stays undecided until it is
+// known to wait. A queued waiter's round shows no holder at first, so the last known holder is returned.
 func (a *Attempt) Verdict() Verdict {
 	v := a.currentVerdict()
 	midRound := a.phase == phaseVoting || a.phase == phaseJudging
@@ -218,7 +217,7 @@ func (a *Attempt) rememberHolder() {
 	}
 }
 
-// currentVerdict is the verdict by the nodes' last outcomes.
+// currentVerdict derives the verdict from the nodes' last outcomes.
 func (a *Attempt) currentVerdict() Verdict {
 	t := a.tally()
 	v := Verdict{Reason: t.reason(a.cfg), Outcomes: a.Outcomes()}
@@ -237,8 +236,8 @@ func (a *Attempt) currentVerdict() Verdict {
 	return v
 }
 
-// describeHolder adds to v what the nodes know of the holder. Of a kept name only the newest
-// record counts: a node that has missed a break has an older one.
+// describeHolder adds to v what the nodes know about the holder. For a minimum hold it uses only the
+// newest record, because a node that has missed a break still has an older one.
 func (a *Attempt) describeHolder(v *Verdict, holder string) {
 	var newest uint64
 	for i := range a.nodes {
@@ -277,7 +276,7 @@ func (a *Attempt) quarantineLeft(t *tally) time.Duration {
 	}
 	slices.Sort(left)
 	lacking := t.failed + t.excluded - a.cfg.spare()
-	if lacking <= 0 { // some have refused, and nobody knows for how long they will
+	if lacking <= 0 { // the nodes that refused may do so indefinitely, so they must be replaced too
 		lacking += t.refused
 	}
 	return left[min(max(lacking, 0), t.excluded)]

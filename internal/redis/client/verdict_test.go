@@ -2,7 +2,7 @@ package client
 
 import "testing"
 
-// TestVerdictTable has a case for each row, with three nodes.
+// TestVerdictTable covers each case of tally.reason, with three nodes.
 func TestVerdictTable(t *testing.T) {
 	for _, test := range []struct {
 		tally

@@ -8,10 +8,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// waiters are the callers of a process that wait in the queue. Usually only the first of each name
-// sends heartbeats, so a name costs a node the same however many callers wait for it.
+// waiters indexes the callers of a process that wait in a queue. Usually only the first waiter for each
+// lock sends heartbeats, so the load on a node does not grow with the number of waiters.
 type waiters struct {
-	byName  map[string][]*Attempt // in the order in which they came
+	byName  map[string][]*Attempt // in order of arrival
 	byPlace map[string]*Attempt
 	// polling is the number of callers that would wait in the queue if the process could subscribe.
 	polling int
@@ -25,7 +25,7 @@ func newWaiters() waiters {
 
 func (w *waiters) has(name string) bool { return len(w.byName[name]) > 0 }
 
-// countAhead returns how many of the waiters for a's name came before a.
+// countAhead returns how many of the waiters for a's lock came before a.
 func (w *waiters) countAhead(a *Attempt) int {
 	index, _ := slices.BinarySearchFunc(w.byName[a.req.Name], a.sched.arrival, func(other *Attempt, arrival uint64) int {
 		return cmp.Compare(other.sched.arrival, arrival)
@@ -36,8 +36,8 @@ func (w *waiters) countAhead(a *Attempt) int {
 // HasWaiters reports whether some caller waits in the queue or wants to. The host must then subscribe to wakes.
 func (m *Machine) HasWaiters() bool { return len(m.waiters.byName) > 0 || m.waiters.polling > 0 }
 
-// updateWaiters files an attempt by its state after a step. If a name has a new first waiter, that
-// one sends the heartbeats. heartbeatAt is when a's next one was due before the step.
+// updateWaiters updates m.waiters after a step of a. If a lock has a new first waiter, that waiter takes
+// over the heartbeats. heartbeatAt is when a's next heartbeat was due before the step.
 func (m *Machine) updateWaiters(a *Attempt, heartbeatAt Instant) {
 	m.waiters.updatePolling(a)
 	m.waiters.updatePlace(a)
@@ -86,8 +86,8 @@ func (w *waiters) updatePlace(a *Attempt) {
 	a.sched.hasPlace = hasPlace
 }
 
-// withdrawFollowers makes the other waiters of a name withdraw when the first of the process has.
-// Most of them send no heartbeats, so they would not notice the outage themselves.
+// withdrawFollowers makes the process's other waiters for a lock leave the queue when the first waiter
+// has withdrawn. Most of them send no heartbeats, so they would not notice the outage themselves.
 func (m *Machine) withdrawFollowers(a *Attempt) {
 	if !a.firstInProcess {
 		return
@@ -97,8 +97,8 @@ func (m *Machine) withdrawFollowers(a *Attempt) {
 	}
 }
 
-// SetSubscribed records whether the process receives a node's wakes. Without a subscription nobody
-// enters a queue there, because the node would take the process for dead.
+// SetSubscribed records whether the process receives a node's wakes. Without a subscription no caller
+// enters a queue there, because the node would consider the process dead.
 func (m *Machine) SetSubscribed(now Instant, node int, subscribed bool) {
 	l := &m.links[node]
 	l.subscribed = subscribed
@@ -136,7 +136,7 @@ func (m *Machine) cannotSubscribe(now Instant) bool {
 	return voters >= m.cfg.Quorum && subscribed < m.cfg.Quorum
 }
 
-// reenterAll makes the waiters of all names enter again at a node that may have lost their places.
+// reenterAll makes the waiters for all locks enter again at a node that may have lost their places.
 // It skips the attempt except, which may be nil.
 func (m *Machine) reenterAll(l *Link, except *Attempt) {
 	for _, name := range slices.Sorted(maps.Keys(m.waiters.byName)) {
@@ -144,7 +144,7 @@ func (m *Machine) reenterAll(l *Link, except *Attempt) {
 	}
 }
 
-// reenter is reenterAll for one name.
+// reenter is reenterAll for one lock.
 func (m *Machine) reenter(l *Link, name string, except *Attempt) {
 	for _, a := range m.waiters.byName[name] {
 		if a != except {
@@ -159,9 +159,9 @@ func (m *Machine) reenterIfLost(l *Link, a *Attempt, ans *protocol.Answer) {
 	n := &a.nodes[l.node]
 	enteredBefore := n.placeConfirmed || n.enterFailed
 	switch {
-	case ans.Lapsed: // the node took the whole process for dead
+	case ans.Lapsed: // the node considered the whole process dead
 		m.reenterAll(l, a)
-	case ans.Added && a.firstInProcess && enteredBefore: // this queue expired, while another name kept the process alive
+	case ans.Added && a.firstInProcess && enteredBefore: // this queue expired, while another lock kept the process alive
 		m.reenter(l, a.req.Name, a)
 	}
 }

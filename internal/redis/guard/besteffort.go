@@ -6,9 +6,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// bestEffortHello is the hello of a client with best effort. It heeds the configuration and the floor
-// that checked clients have stored, and never changes the guard. Of quarantines it heeds only that of a change
-// of configuration: no node has forgotten anything, but leases of the old one may still be held.
+// bestEffortHello is the hello of a best-effort client. It respects the configuration and the floor that
+// checked clients have stored, and never changes the guard. It ignores quarantines except after a
+// reconfiguration, where no data was lost but leases of the old configuration may still be held.
 func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	return update(s, func(n *Node) protocol.HelloReply {
 		v := n.view()
@@ -25,7 +25,7 @@ func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 		Role: n.Process.Role, Master: n.Process.Master, Counter: n.Counter, BestEffortUse: n.bestEffortUse(v, false),
 	}
 	if stored, err := protocol.ParseConf(v.Conf); err == nil {
-		conf.MaxTTL = stored.MaxTTL // it bounds each lease instead
+		conf.MaxTTL = stored.MaxTTL // a different MaxTTL is accepted, because each lease is checked against the stored one
 	}
 	reconfigured := n.Quarantine.Was != "" || n.Quarantine.Need != ""
 	switch {
@@ -41,8 +41,9 @@ func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 	return r
 }
 
-// bestEffortUse returns what is known of the node's clients with best effort. Those of earlier versions
-// leave only counters, on a node that no checked client has visited. sawConf is as in protocol.Hello.
+// bestEffortUse returns what is known about the node's best-effort clients. Earlier versions do not
+// announce themselves, so their only trace is counters on a node that no checked client has visited.
+// sawConf is protocol.Hello.SawConf.
 func (n *Node) bestEffortUse(v view, sawConf bool) protocol.BestEffortUse {
 	if !v.blank() {
 		return ""
@@ -55,12 +56,12 @@ func (n *Node) bestEffortUse(v view, sawConf bool) protocol.BestEffortUse {
 	return use
 }
 
-// maxSwapDelay is how many microseconds may pass between the read of a node and the write that follows from it.
+// maxSwapDelay is how many microseconds may pass between reading a node and writing its new state.
 const maxSwapDelay = 2_000_000
 
-// adopt prepares a blank node for a configuration. Leases that it has granted until now may rightly
-// exceed MaxTTL, so it records how to recognise them, and scripts do not shorten them. A node without
-// counters may have such leases too, because a reclaim does not count.
+// adopt prepares a blank node for a configuration. Its existing leases may legitimately exceed MaxTTL,
+// so adopt records an upper bound on their tokens, and scripts do not shorten them. A node without
+// counters may have such leases too, because a reclaim does not advance a counter.
 func (n *Node) adopt() {
 	n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+maxSwapDelay, 10)
 	n.BestEffort = ""

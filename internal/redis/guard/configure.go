@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Configure gives the node another configuration, under which it is in quarantine.
+// Configure gives the node a new configuration, and begins a quarantine.
 func Configure(s Store, c protocol.Configure) (protocol.ConfigureReply, error) {
 	r, err := update(s, func(n *Node) protocol.ConfigureReply { return n.configure(c) })
 	if err != nil {
@@ -16,8 +16,8 @@ func Configure(s Store, c protocol.Configure) (protocol.ConfigureReply, error) {
 	if !r.Done {
 		return r, nil
 	}
-	// The node gave out numbers until its guard changed. It knows them unless it has lost its
-	// data since.
+	// The node could issue tokens until its guard changed, so read the counters again. They include
+	// those tokens unless the node has lost its data since.
 	n, err := s.Read()
 	if err != nil {
 		return protocol.ConfigureReply{}, err
@@ -56,7 +56,7 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	return r
 }
 
-// mayReplaceConf reports whether a node that has the configuration stored may be given conf.
+// mayReplaceConf reports whether conf may replace the stored configuration.
 func mayReplaceConf(conf protocol.Conf, stored string) bool {
 	if stored == protocol.NoConf || stored == conf.String() {
 		return true

@@ -7,20 +7,20 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A server is Evicting if that was noticed evictingMinCount times without a vote in between, over evictingMinSpan,
-// and within evictingMaxAge. The last two are in milliseconds of its own clock. All this only decides
-// whether callers wait, never whether it votes.
+// A server is reported as Evicting if evictions were detected evictingMinCount times without a vote in
+// between, over at least evictingMinSpan, and most recently within evictingMaxAge. Times are in milliseconds
+// on the server's clock. This only decides whether callers wait, never whether the node votes.
 const (
 	evictingMinCount = 3
 	evictingMinSpan  = 1000
 	evictingMaxAge   = 2000
-	// evictionStreakGap is the pause after which evictions are counted from zero: about a default quarantine.
-	// Nobody may have been there to end that.
+	// evictionStreakGap is the time without evictions after which the count starts again. It is about as long
+	// as a default quarantine, which would have ended by then if a client had been there to lift it.
 	evictionStreakGap = 45_000
 )
 
-// evictions is the stored record of the keys that a process has evicted. It names the process,
-// because clients of earlier versions bring a node through a restart without touching the record.
+// evictions is the stored record of the keys that a server process has evicted. It includes the run id,
+// because clients of earlier versions handle a restart without updating the record.
 type evictions struct {
 	runID string
 	count string // evicted_keys
@@ -47,9 +47,9 @@ func parseEvictions(text string) evictions {
 	return evictions{}
 }
 
-// evicted reports whether the process may have evicted keys since the guard was last checked.
-// A lower count is no better than a higher one: the statistics were reset. A missing count may
-// have been evicted itself.
+// evicted reports whether the process may have evicted keys since the guard was last checked. Any change
+// of the count is suspect, because a lower count means that the statistics were reset. If the record is
+// missing, it may itself have been evicted.
 func (n *Node) evicted() bool {
 	memory, seen := n.Process.Memory, parseEvictions(n.Evictions)
 	switch {
@@ -61,7 +61,7 @@ func (n *Node) evicted() bool {
 	return memory.MayEvict() && memory.Evicted != "0"
 }
 
-// recordEvictions stores the present count, before the guard is replaced by one with this nonce.
+// recordEvictions stores the current count, before the guard is replaced by one with this nonce.
 func (n *Node) recordEvictions(nonce string) {
 	if n.Process.Memory.Evicted == "" {
 		return
@@ -83,7 +83,7 @@ func (n *Node) recordEvictions(nonce string) {
 	n.Evictions = next.String()
 }
 
-// eviction says what evicted keys have to do with the quarantine nonce.
+// eviction reports whether evictions caused the quarantine with this nonce, and whether they continue.
 func (n *Node) eviction(nonce string) protocol.Eviction {
 	seen := parseEvictions(n.Evictions)
 	since := n.Time/1000 - seen.last

@@ -23,7 +23,7 @@ func hello(intent protocol.Intent) protocol.Hello {
 	return protocol.Hello{Keys: keys, Conf: conf, Intent: intent, Nonce: "5f"}
 }
 
-// newVotingNode returns a node that votes, and writes a log.
+// newVotingNode returns an initialised node that writes an append-only log.
 func newVotingNode() *nodemodel.Node {
 	n := nodemodel.New("r0")
 	n.SetLog(true)
@@ -32,7 +32,7 @@ func newVotingNode() *nodemodel.Node {
 	return n
 }
 
-// racingStore is a store on which something happens between a read and the swap that rests on it.
+// racingStore runs a hook between each read and the swap that depends on it.
 type racingStore struct {
 	guard.Store
 	before []func() error // one for each swap
@@ -131,7 +131,7 @@ func TestDurabilityChangesTheGuard(t *testing.T) {
 	}
 }
 
-// The mark would come back with the log, which does not have its end.
+// The log has not recorded the deletion of the durable mark, so a restart would bring the mark back.
 func TestUnmarkingNoticesThatTheLogWasDisabled(t *testing.T) {
 	n := newVotingNode()
 	n.Hello(hello(protocol.IntentMarkDurable), now)
@@ -200,7 +200,7 @@ func TestUpgradeKeepsAFence(t *testing.T) {
 	}
 }
 
-// A client of protocol 1 gets a last number, and then the upgrade is interrupted.
+// A client of protocol 1 gets one last token, and then the upgrade is interrupted.
 func TestAnInterruptedUpgradeContinues(t *testing.T) {
 	n := nodeV1("r1|" + confV1)
 	s := race(n, func() { n.SetField(keys.CountersV1(), "1", "71") })
@@ -226,7 +226,7 @@ func TestBlankQuarantineOfProtocol1(t *testing.T) {
 	}
 }
 
-// guardOf returns what a node shows that was declared under c.
+// guardOf returns the guard of a node that was initialised with c.
 func guardOf(c protocol.Conf, life string) string {
 	return protocol.Guard{Life: life, Conf: c.String()}.String()
 }

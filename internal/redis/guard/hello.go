@@ -6,19 +6,19 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Hello introduces a client. It compares the client's configuration with the node's, and
-// begins a quarantine where the node may have forgotten something.
+// Hello checks a node for a client. It compares the client's configuration with the node's, and begins a
+// quarantine if the node may have lost data.
 func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	if h.BestEffort {
 		return bestEffortHello(s, h)
 	}
-	h.Nonce = cmp.Or(h.Nonce, "0") // a look needs none, but has to report a quarantine
+	h.Nonce = cmp.Or(h.Nonce, "0") // a read-only hello needs no nonce, but must be able to report a quarantine
 	if err := prepare(s, h); err != nil {
 		return protocol.HelloReply{}, err
 	}
 	type outcome struct {
 		reply protocol.HelloReply
-		// writeOptional is true if nothing but the record of the clock changes.
+		// writeOptional is true if only the clock record changes, so that a failed write is harmless.
 		writeOptional bool
 	}
 	o, err := update(s, func(n *Node) outcome {
@@ -41,9 +41,9 @@ func Hello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	return o.reply, nil
 }
 
-// prepare takes the first step of the intents that need two. The second step needs a read that
-// comes after the first: of the last numbers of protocol 1, or to see that the log has recorded the
-// deletion of the mark.
+// prepare makes the first write for the intents that need two steps. The second step needs a fresh read
+// after that write: an upgrade must see the final counters of protocol 1, and unmarking a durable node
+// must see that the log was still enabled when the mark was deleted.
 func prepare(s Store, h protocol.Hello) (err error) {
 	switch h.Intent {
 	case protocol.IntentUpgrade:
@@ -54,8 +54,8 @@ func prepare(s Store, h protocol.Hello) (err error) {
 	return err
 }
 
-// setDurable sets or deletes the mark of a durable node. It reports whether it could: the node has
-// to vote, and to write a log that records the change.
+// setDurable sets or deletes the mark of a durable node, and reports whether that was allowed. The node
+// must be voting, and must have a log that records the change.
 func (n *Node) setDurable(conf protocol.Conf, durable bool) bool {
 	v := n.view()
 	allowed := v.dataIntact && n.standing(conf, v.Guard) == protocol.StandingOK && n.logComplete()
@@ -87,11 +87,11 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	r.Changed = next != v.Guard
 	if r.Changed {
 		r.Previous = v.text
-		n.BestEffort = string(r.BestEffortUse) // once there is a guard, the counters no longer show it
+		n.BestEffort = string(r.BestEffortUse) // once there is a guard, this can no longer be inferred from the counters
 		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.countersIntact(v))
 	}
 	if h.Intent != protocol.IntentReadOnly && log != parseNote(n.Note).log {
-		next.Floor++ // every client needs a new hello, to learn whether its trailers must ask for the log
+		next.Floor++ // a changed guard forces a new hello, so that clients learn whether their trailers must check the log
 	}
 	n.setGuard(next, log)
 	r.Guard = n.Guard
@@ -114,7 +114,8 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	return r
 }
 
-// nextGuard returns the guard that the node is to show, or the standing of a node that is left alone.
+// nextGuard returns the guard to store. If the node must not be changed, it returns the standing to
+// report in unchanged, which is otherwise empty.
 func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, unchanged protocol.Standing) {
 	next = v.Guard
 	next.Life = n.Process.life()
@@ -135,7 +136,7 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 	restartedFromLog := v.known && !v.dataIntact && v.Nonce == "" && log == logged && n.Process.restoredFromLog(parseNote(n.Note))
 	if restartedFromLog && h.Intent != protocol.IntentDataLost {
 		if h.Intent == protocol.IntentConfirmDurable && named {
-			return next, "" // it votes in its new life, without a quarantine
+			return next, "" // the new incarnation votes without a quarantine
 		}
 		if !h.Conf.Accepts(v.Conf) {
 			return next, protocol.StandingMismatch
@@ -154,12 +155,12 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 	return next, ""
 }
 
-// standing is that of a node whose guard names its present life.
+// standing returns the standing of a node whose guard g belongs to its current incarnation.
 func (n *Node) standing(conf protocol.Conf, g protocol.Guard) protocol.Standing {
 	switch {
 	case g.Conf != protocol.NoConf && !conf.Accepts(g.Conf):
 		return protocol.StandingMismatch
-	case g.Nonce != "" && n.Quarantine.Was != "" && !conf.Matches(g.Conf): // the address tells a node that was left behind
+	case g.Nonce != "" && n.Quarantine.Was != "" && !conf.Matches(g.Conf): // only the address reveals a node that a reconfiguration removed
 		return protocol.StandingMismatch
 	case g.Nonce != "":
 		return protocol.StandingQuarantined
@@ -167,7 +168,7 @@ func (n *Node) standing(conf protocol.Conf, g protocol.Guard) protocol.Standing 
 	return protocol.StandingOK
 }
 
-// describe returns the reply for a node that is left alone.
+// describe returns a reply that describes the node as it is, before any change of its guard.
 func (n *Node) describe(v view, log logState) protocol.HelloReply {
 	p := &n.Process
 	return protocol.HelloReply{
@@ -178,7 +179,7 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 	}
 }
 
-// storeClockRecord stores the client's record of the clock, if the client knew the one before.
+// storeClockRecord stores the client's clock record, unless the stored one has changed since the client read it.
 func (n *Node) storeClockRecord(h protocol.Hello, r *protocol.HelloReply) {
 	ours := r.Standing == protocol.StandingOK || r.Standing == protocol.StandingQuarantined
 	if ours && !r.Changed && h.Record != "" && h.OldRecord == n.Record {

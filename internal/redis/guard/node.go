@@ -1,12 +1,13 @@
 // Package guard has the rules by which a node's guard changes: when a quarantine begins and
 // ends, and how a node gets another configuration or protocol.
 //
-// A script must not ask who the server is, so the client decides. It reads the node, works out
-// the next state, and stores that unless somebody else was faster. The server may restart
-// between the read and the write. That is safe, because the new guard names the life that was
-// read: the next reader sees that it is over.
+// Scripts cannot call INFO to identify the server, so the client makes these decisions. It reads the
+// node, computes the next state, and stores it by compare-and-set. The server may restart between the
+// read and the write. That is safe, because the new guard names the incarnation that was read, so the
+// next reader sees that the guard is out of date.
 //
-// The package has no clock, randomness or I/O of its own.
+// The package has no clock, randomness or I/O of its own. docs/protocol.md defines its terms. In the
+// code, an incarnation is called a "life", and the "log" is Redis's append-only file.
 package guard
 
 import (
@@ -15,15 +16,15 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Store is the keys of one namespace on one node.
+// Store gives access to the keys of one namespace on one node.
 type Store interface {
-	// Read returns the data of one instant, and the process that had them.
+	// Read returns a consistent snapshot of the data, and describes the server process that it came from.
 	Read() (Node, error)
-	// Swap stores next in one step if the node still has old, and reports whether it did.
+	// Swap atomically stores next if the node still has old, and reports whether it did.
 	//
-	// Quarantine is not compared, so that clients who report credit hold up nobody. If its nonce
-	// stays the same, the larger credit is kept. CountersV1 is not compared either.
-	// If it becomes zero, the keys of protocol 1 are deleted.
+	// Quarantine is not compared, so that reports of credit do not make other clients retry. If its
+	// nonce stays the same, the larger credit is kept. CountersV1 is not compared either. If it becomes
+	// zero, the keys of protocol 1 are deleted.
 	Swap(old, next State) (bool, error)
 }
 
@@ -35,19 +36,19 @@ type Node struct {
 	Time int64
 	// Counter is the largest counter up to MaxCounter.
 	Counter uint64
-	// Spoiled is true if the key of the counters holds another type.
+	// Spoiled is true if the counters' key has the wrong Redis type.
 	Spoiled bool
 }
 
-// MaxCounter is the largest counter that operations accept. A larger one is no token.
+// MaxCounter is the largest counter that operations accept. A larger value cannot be a token.
 const MaxCounter = protocol.MaxExact - 2
 
 // State is the data that a node stores about itself. An empty string stands for a missing key or field.
 type State struct {
 	Guard string
-	// Durable marks a node that forgets nothing when it restarts.
+	// Durable marks a node that loses no data when it restarts.
 	Durable string
-	// ByClock marks a floor that rests on a clock.
+	// ByClock marks a floor that was derived from a clock.
 	ByClock string
 	// Record is the clients' record of the node's clock.
 	Record string
@@ -55,7 +56,7 @@ type State struct {
 	Note string
 	// Evictions is the record of the keys that the process had evicted by then.
 	Evictions string
-	// Term is the last one in which sentinels have named the server, if they have.
+	// Term is the last config-epoch that sentinels reported for this master, if any.
 	Term string
 	// History is the record of changes of configuration.
 	History string
@@ -63,7 +64,7 @@ type State struct {
 	BestEffort string
 	// Adopted is a time in microseconds. No lease from before the node had a configuration has a larger token.
 	Adopted string
-	// Stamp is the nonce of a quarantine, a space, and what clocks showed during it.
+	// Stamp is the nonce of a quarantine, a space, and the clock readings taken during that quarantine.
 	Stamp      string
 	Quarantine Quarantine
 	CountersV1 CountersV1
@@ -72,17 +73,17 @@ type State struct {
 // Quarantine is the hash that describes a quarantine.
 type Quarantine struct {
 	Nonce string
-	// Credit is how many milliseconds clients have watched.
+	// Credit is how many milliseconds the quarantine is known to have lasted.
 	Credit string
-	// Need is how many milliseconds a change of configuration asks for.
+	// Need is the duration in milliseconds that a reconfiguration requires.
 	Need string
-	// Kept marks counters that have forgotten nothing.
+	// Kept is set if the counters are intact.
 	Kept string
 	// Was is the configuration before the node was fenced.
 	Was string
 }
 
-// CountersV1 sums up the counters of protocol 1.
+// CountersV1 summarises the counters of protocol 1.
 type CountersV1 struct {
 	Exists  bool
 	Highest uint64
@@ -95,7 +96,7 @@ type Slot struct {
 	Text *string
 }
 
-// Strings returns the parts that are keys of their own, the guard first.
+// Strings returns the parts that are stored as separate string keys, starting with the guard.
 func (s *State) Strings(k protocol.Keyspace) []Slot {
 	return []Slot{
 		{k.Guard(), &s.Guard}, {k.Durable(), &s.Durable}, {k.ByClock(), &s.ByClock},
@@ -109,8 +110,8 @@ func (q *Quarantine) Fields() []Slot {
 	return []Slot{{"nonce", &q.Nonce}, {"credit", &q.Credit}, {"need", &q.Need}, {"kept", &q.Kept}, {"was", &q.Was}}
 }
 
-// update applies a rule to the node, and again for as long as others change it in between.
-// After an error the reply is the one for the change that failed.
+// update applies a rule to the node, and retries if another client has changed the node in between. If
+// the write fails, it returns the rule's reply together with the error.
 func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
 	for {
 		n, err := s.Read()
@@ -129,20 +130,20 @@ func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
 	}
 }
 
-// view is a node's guard as it is to be understood.
+// view is a node's guard, parsed and checked against the running server process.
 type view struct {
 	protocol.Guard
 	// text is the whole guard. It is empty for a blank node.
 	text string
-	// known is true if the guard is one of this protocol.
+	// known is true if the guard has the format of the current protocol.
 	known bool
 	// dataIntact is true if the process still has the data that the guard was written for.
 	dataIntact bool
-	// evicted is true if only evicted keys speak against that.
+	// evicted is true if evictions are the only reason why dataIntact is false.
 	evicted bool
 }
 
-// view reads the guard. A life that was only renamed appears under its present name.
+// view parses and checks the guard. After a harmless change of ReplID, Life is the new ReplID.
 func (n *Node) view() view {
 	if g, ok := protocol.ParseGuard(n.Guard); ok {
 		sameData := n.Process.hasDataOf(g.Life, parseNote(n.Note))
@@ -161,22 +162,22 @@ func (n *Node) view() view {
 	return view{Guard: protocol.Guard{Conf: protocol.NoConf}, text: n.Guard}
 }
 
-// wasReelected reports whether sentinels have had another master since the guard was last checked.
-// The server itself does not show that, if it was named again before it ever became a replica.
-// Without a stored term, only the first will do.
+// wasReelected reports whether the sentinels have had a different master since the guard was last
+// checked. The server itself shows no sign of this if it was elected again before it became a replica. A
+// missing stored term counts as 0, the term before any failover.
 func (n *Node) wasReelected() bool {
 	return n.Process.Term != "" && cmp.Or(n.Term, "0") != n.Process.Term
 }
 
-// foreign reports whether the guard was written by somebody else, or in another protocol.
+// foreign reports whether the guard was written by another program or protocol version.
 func (v view) foreign() bool { return !v.known && v.text != "" }
 
 // blank reports whether the node has no configuration, in quarantine or not.
 func (v view) blank() bool { return v.Conf == protocol.NoConf && !v.foreign() }
 
-// setGuard stores a guard that names the present life, and notes the process beside it.
+// setGuard stores g, which names the current incarnation, and updates the records of the server process.
 func (n *Node) setGuard(g protocol.Guard, log logState) {
-	g.Floor = min(g.Floor, protocol.MaxExact-1) // nobody could read a larger one
+	g.Floor = min(g.Floor, protocol.MaxExact-1) // clients could not parse a larger floor
 	if g.Conf != protocol.NoConf && n.view().blank() {
 		n.adopt()
 	}
@@ -190,7 +191,7 @@ func (n *Node) setGuard(g protocol.Guard, log logState) {
 	n.CountersV1 = CountersV1{}
 }
 
-// countersIntact reports whether the counters have forgotten nothing.
+// countersIntact reports whether the counters and the floor still cover every token that the node has witnessed.
 func (n *Node) countersIntact(v view) bool {
 	if !v.dataIntact {
 		return false
@@ -198,10 +199,10 @@ func (n *Node) countersIntact(v view) bool {
 	return v.Nonce == "" || n.Quarantine.Kept != ""
 }
 
-// highest is the largest number that the node may have given out.
+// highest is the largest token that the node may have issued.
 func (n *Node) highest(v view) uint64 { return max(n.Counter, v.Floor) }
 
-// formatFlag is how a boolean is stored.
+// formatFlag returns the stored form of a boolean.
 func formatFlag(set bool) string {
 	if set {
 		return "1"
@@ -209,7 +210,7 @@ func formatFlag(set bool) string {
 	return ""
 }
 
-// parseMillis reads a stored duration. Anything else counts as 0.
+// parseMillis parses a stored number of milliseconds. It returns 0 if text is invalid.
 func parseMillis(text string) int64 {
 	if number, ok := protocol.ParseNumber(text); ok {
 		return int64(number)

@@ -6,7 +6,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Process is what a server says of itself, whatever data it has.
+// Process describes the running server, as opposed to the data that it stores.
 type Process struct {
 	RunID string
 	// ReplID changes at each start and each promotion. It also changes when the
@@ -14,13 +14,13 @@ type Process struct {
 	ReplID string
 	// ReplID2 names the master that a promotion replaced. Any other new ReplID clears it.
 	ReplID2 string
-	// Received is how many bytes the process was sent as a replica, in digits.
+	// Received is how many bytes the process has received as a replica, in decimal.
 	Received string
-	// Untold is true if the server does not say ReplID2 or Received. It may have been promoted, then.
+	// Untold is true if the server does not report ReplID2 or Received, so that a promotion cannot be ruled out.
 	Untold bool
-	// Logs is true if the process writes a log, from which it comes back.
+	// Logs is true if the process writes an append-only log, from which it reloads its data after a restart.
 	Logs bool
-	// Rewrites is true if the process rewrites the log, or is about to.
+	// Rewrites is true if a rewrite of the log is running or scheduled.
 	Rewrites bool
 	// Rewrote is true if the process has rewritten the log since it started.
 	Rewrote bool
@@ -31,7 +31,7 @@ type Process struct {
 	Memory                      protocol.Memory
 }
 
-// life is empty for a replica.
+// life identifies the current incarnation. It is empty for a replica.
 func (p *Process) life() string {
 	if p.Role != "master" {
 		return ""
@@ -41,10 +41,10 @@ func (p *Process) life() string {
 
 func (p *Process) promoted() bool { return p.Untold || strings.Trim(p.ReplID2, "0") != "" }
 
-// hasDataOf reports whether the process has the data that it had in the given life.
+// hasDataOf reports whether the process still has the data that it had in the given incarnation.
 //
-// A new ReplID alone does not speak against that. But the sign of a promotion goes with the
-// backlog. After that, only Received shows that the process was given another's data.
+// A new ReplID alone is harmless, but a promotion is not. ReplID2 reveals a promotion only until the replication
+// backlog is freed. After that, only Received shows that the process has loaded another server's data.
 func (p *Process) hasDataOf(life string, seen note) bool {
 	switch {
 	case p.life() == "":
@@ -57,15 +57,15 @@ func (p *Process) hasDataOf(life string, seen note) bool {
 	return seen.runID == p.RunID && sameData
 }
 
-// restoredFromLog reports whether the process replaced the noted one, and has its data from the
-// log. A log that was switched on later shows as a rewrite. A process that was a replica may
-// be behind itself, whatever its disk has.
+// restoredFromLog reports whether the server has restarted since seen was noted, and loaded its data
+// from the log. A rewrite rules this out, because enabling the log after the start causes one. So does
+// having been a replica, because replication may have replaced the data from disk with older data.
 func (p *Process) restoredFromLog(seen note) bool {
 	return seen.runID != "" && seen.runID != p.RunID &&
 		p.Logs && !p.Rewrites && !p.Rewrote && !p.promoted() && p.Received == "0"
 }
 
-// logState says whether a node is marked as durable, and whether its log bears that out.
+// logState says whether a node is marked as durable, and if so, whether its log is complete.
 type logState string
 
 const (
@@ -74,17 +74,17 @@ const (
 	unlogged logState = "-" // marked, but the log does not have all of the data
 )
 
-// logComplete reports whether the log has all of the data. A log that is switched on has them once
-// a rewrite has ended.
+// logComplete reports whether the log has all of the data. A newly enabled log is complete only after
+// its first rewrite has finished.
 func (n *Node) logComplete() bool {
 	return n.Process.Logs && !(n.Process.Rewrites && parseNote(n.Note).log == unlogged)
 }
 
 // logState returns the present state of the log.
 //
-// A marked node comes back with what its log has. If the log was switched off, the mark comes
-// back too, and nothing shows what was granted meanwhile. So a mark that was deleted counts
-// until the log is seen to have recorded the deletion.
+// A node restarts with the contents of its log. If the log was disabled before the durable mark was
+// deleted, a restart brings the mark back but loses the leases granted in between. A deleted mark
+// therefore still counts until the log is known to have recorded the deletion.
 func (n *Node) logState() logState {
 	seen := parseNote(n.Note)
 	switch {
@@ -96,7 +96,7 @@ func (n *Node) logState() logState {
 	return unmarked
 }
 
-// note describes a process as a hello has seen it.
+// note records the server process that the last hello saw.
 type note struct {
 	runID, replID, received string
 	log                     logState

@@ -7,9 +7,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// beginQuarantine resets the state that belonged to the guard v, and begins the quarantine nonce
-// unless that is empty. The record of the clock goes, because the clock may be another one. The
-// demands of a change of configuration hold for the next quarantine, too.
+// beginQuarantine resets the state that belonged to the guard v, and begins a quarantine unless nonce is
+// empty. It deletes the clock record, because the node may now have a different clock. The requirements
+// of a reconfiguration carry over from an unfinished quarantine.
 func (n *Node) beginQuarantine(v view, nonce string, countersIntact bool) {
 	old := n.Quarantine
 	n.Record = ""
@@ -24,7 +24,7 @@ func (n *Node) beginQuarantine(v view, nonce string, countersIntact bool) {
 	}
 }
 
-// credit is how many milliseconds the quarantine nonce was watched.
+// credit returns the credit, in milliseconds, of the quarantine with this nonce.
 func (n *Node) credit(nonce string) int64 {
 	if n.Quarantine.Nonce != nonce {
 		return 0
@@ -32,7 +32,8 @@ func (n *Node) credit(nonce string) int64 {
 	return parseMillis(n.Quarantine.Credit)
 }
 
-// stamp is that of the quarantine nonce. Clients of earlier versions leave that of another behind.
+// stamp returns the stamp of the quarantine with this nonce. The stored stamp may belong to a previous
+// quarantine, because clients of earlier versions do not delete it.
 func (n *Node) stamp(nonce string) string {
 	if storedNonce, stamp, _ := strings.Cut(n.Stamp, " "); storedNonce == nonce {
 		return stamp
@@ -73,8 +74,8 @@ func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
 	return r
 }
 
-// lift ends a quarantine. The floor rises above the stored one, so that a client that missed
-// the whole quarantine finds another guard. After a flush an earlier guard may come back.
+// lift ends a quarantine. It always raises the floor, so that even a client that missed the whole
+// quarantine sees a changed guard. After a flush, however, an earlier guard may be repeated.
 func (n *Node) lift(v view, w protocol.Watch) {
 	next := protocol.Guard{Life: v.Life, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
 	if !n.countersIntact(v) {
@@ -88,7 +89,7 @@ func (n *Node) lift(v view, w protocol.Watch) {
 	n.setGuard(next, parseNote(n.Note).log)
 }
 
-// Tokens returns the largest number given out under any name.
+// Tokens returns the largest token that the node may have issued for any lock.
 func Tokens(s Store, t protocol.Tokens) (protocol.TokensReply, error) {
 	n, err := s.Read()
 	if err != nil {

@@ -6,9 +6,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// beginUpgrade is the first step of an upgrade. The guard keeps the form of protocol 1, but
-// its configuration names this protocol. No client of either protocol gets a vote then, so the
-// counters stand still. It reports whether the guard changed.
+// beginUpgrade is the first step of an upgrade. The guard keeps the format of protocol 1, but its
+// configuration names the current protocol. Clients of neither protocol get a vote then, so the counters
+// stop changing. It reports whether the guard changed.
 func (n *Node) beginUpgrade() bool {
 	g, ok := protocol.ParseGuardV1(n.Guard)
 	conf := upgraded(g.Conf)
@@ -19,8 +19,8 @@ func (n *Node) beginUpgrade() bool {
 	return true
 }
 
-// finishUpgrade is the second step. The highest number of protocol 1 becomes the floor. A node that
-// voted continues to vote, because leases keep their keys. Any other begins a quarantine.
+// finishUpgrade is the second step. The highest counter of protocol 1 becomes the floor. A node that
+// voted continues to vote, because leases keep their keys. Any other node begins a quarantine.
 func (n *Node) finishUpgrade(nonce string) {
 	g, ok := protocol.ParseGuardV1(n.Guard)
 	conf, err := protocol.ParseConf(g.Conf)
@@ -38,7 +38,7 @@ func (n *Node) finishUpgrade(nonce string) {
 	n.setGuard(next, n.logState())
 }
 
-// upgraded returns a configuration of protocol 1 as one of this protocol, and other text as it is.
+// upgraded converts a configuration from protocol 1 to the current protocol. It returns any other text unchanged.
 func upgraded(stored string) string {
 	conf, err := protocol.ParseConf(stored)
 	if err != nil || conf.Protocol != protocol.Version1 {
@@ -48,9 +48,9 @@ func upgraded(stored string) string {
 	return conf.String()
 }
 
-// hasDataOfV1 is continues for a life of protocol 1: the run_id, and after a promotion the
-// first digits of ReplID2. A note of protocol 1 begins with that life. Not every client of
-// protocol 1 writes one.
+// hasDataOfV1 is hasDataOf for protocol 1, where an incarnation is identified by the run_id and, after a
+// promotion, the first digits of ReplID2. A note of protocol 1 begins with that identifier, but not
+// every client of protocol 1 writes a note.
 func (p *Process) hasDataOfV1(life string, seen note) bool {
 	current := p.RunID
 	if p.promoted() {

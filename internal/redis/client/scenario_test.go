@@ -13,15 +13,17 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// scenario plays the nodes, the client and the caller of one Attempt. The nodes are A, B, C and so
-// on. Each command may begin with "at 5ms".
+// scenario drives one Attempt with text commands, acting as its nodes, its Machine and its caller. The
+// nodes are A, B, C and so on. Each command may begin with "at 5ms".
 //
 //	begin nodes=5 nowait C=quarantined   a new attempt; C gets no frames
-//	AB acquire granted highest=7         the outcome of the oldest open ask of that kind
+//	AB acquire granted highest=7         the outcome of the oldest unanswered message of that kind
 //	A extend done newest                 of the newest; with "late", of one that has failed
-//	A wakes, A stirs, A jumps            other news of a node
+//	A wakes, A jumps                     the node wakes the caller, or its clock jumps
 //	A reconnects                         its connection was replaced; needs "begin besteffort"
-//	succeeds                             the holder, of the same process, has sent its release
+//	A reenter                            the node may have lost the caller's place
+//	first                                the caller becomes the first waiter of its process
+//	localrelease                         the holder, of the same process, has sent its release
 //	due                                  the time moves to Due
 //	cancel, extend, release, move, ...   see events
 //
@@ -32,18 +34,18 @@ type scenario struct {
 	t       *testing.T
 	now     Instant
 	blocked []*Fault
-	// open are the asks that have had no answer. Each has its Sent and Again.
+	// open has the unanswered messages, each with its Sent and AfterFailure.
 	open   []Event
 	output []string
 }
 
-// origin is when a story begins.
+// origin is when a scenario begins.
 const origin = Instant(time.Hour)
 
 var (
 	events = map[string]EventKind{
-		"wakes": EventWoken, "stirs": EventReenter, "jumps": EventDistrusted, "reconnects": EventReconnected,
-		"leads": EventFirstInProcess, "succeeds": EventLocalRelease, "due": EventTimer, "cancel": EventCancel,
+		"wakes": EventWoken, "reenter": EventReenter, "jumps": EventDistrusted, "reconnects": EventReconnected,
+		"first": EventFirstInProcess, "localrelease": EventLocalRelease, "due": EventTimer, "cancel": EventCancel,
 		"extend": EventExtend, "stop": EventStopRenewal, "release": EventRelease, "move": EventMove,
 	}
 	faults = map[string]FaultKind{
@@ -94,7 +96,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// do carries out a command, and returns what came of it.
+// do runs a command, and returns its output.
 func (s *scenario) do(command string) string {
 	words, nodes := strings.Fields(command), "A"
 	if words[0] == "at" {
@@ -156,7 +158,7 @@ func (s *scenario) begin(o options) {
 			s.blocked[i] = &Fault{Kind: faults[why], Left: time.Duration(i) * time.Minute}
 		}
 	}
-	s.step(Event{Kind: EventBegin, LocalWaiters: o.has("crowded"), HandedOver: o.has("handedover")})
+	s.step(Event{Kind: EventBegin, LocalWaiters: o.has("localwaiters"), HandedOver: o.has("handedover")})
 }
 
 func (s *scenario) outcome(node int, kind string, o options) Event {
@@ -225,7 +227,7 @@ func (s *scenario) step(ev Event) {
 	}
 }
 
-// write sends an ask that is still wanted. The same operation for several nodes is told in one line.
+// write sends a message if it is still wanted. The same operation for several nodes is printed on one line.
 func (s *scenario) write(msg Message) {
 	if !s.Wants(s.now, &msg) {
 		s.step(Event{Kind: EventFailed, Msg: msg, Fault: &Fault{Kind: FaultUnwanted}})
