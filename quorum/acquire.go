@@ -49,8 +49,8 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, han
 	})
 }
 
-// awaitLease runs attempts for w until the call ends. One attempt is enough, unless its lease runs
-// down before this goroutine sees it.
+// awaitLease runs attempts for w until the call ends. One attempt is enough, unless its lease has too little
+// validity left when this goroutine sees it.
 func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (backend.Lease, error) {
 	if r.Wait > 0 {
 		var cancel context.CancelFunc

@@ -31,8 +31,9 @@ func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 	return states
 }
 
-// recheckAfterDataLoss makes the next use of a node begin with a hello, if its state shows a loss that we did not know
-// of. The replies to a client that only inspects locks have no trailers, which would show that. It sends nothing.
+// recheckAfterDataLoss makes the next use of a node begin with a hello, if its state shows a loss that we did
+// not know of. The replies to a client that only inspects locks have no trailers, which would otherwise reveal
+// the loss. The method itself sends nothing.
 func (b *Backend) recheckAfterDataLoss(states []backend.NodeState) {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
@@ -88,7 +89,7 @@ func (b adminClient) Execute(ctx context.Context, plan admin.Plan) []admin.View 
 	return b.runPlan(ctx, plan, len(b.peers))
 }
 
-// ClockQuarantine returns why we take no vote of a node whose clock we have seen move, or nil.
+// ClockQuarantine returns why we ignore the votes of a node whose clock we have seen move, or nil.
 func (b adminClient) ClockQuarantine(node int) *membership.QuarantinedError {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()

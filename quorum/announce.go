@@ -6,9 +6,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// With best effort, a backend tells each node that has no configuration which settings and TTLs it uses,
-// so that no checked client stores one that would shut it out. No lock waits for this announcement, and
-// it is sent only if the node does not know it already.
+// With best effort, a backend tells each node that has no configuration which settings and TTLs it uses, so
+// that no checked client stores a configuration that would exclude this backend. No lock waits for this
+// announcement, and it is sent only if the node does not know it already.
 
 // announcement is what a node knows of its clients with best effort. Backend.mu guards it.
 type announcement struct {
@@ -20,8 +20,9 @@ type announcement struct {
 	inFlight bool
 }
 
-// recordTTL announces the TTL of a lease if it is the longest so far. Only grants count, so that a client
-// that a configuration has refused does not keep it from returning after a restart. b.mu is not held.
+// recordTTL announces the TTL of a lease if it is the longest so far. Only grants count, so that a client that
+// a configuration has refused does not prevent that configuration from being restored after a restart. b.mu is
+// not held.
 func (b *Backend) recordTTL(ttl time.Duration) {
 	millis := ttl.Milliseconds()
 	if !b.cfg.BestEffort || millis <= b.longestGranted.Load() {
@@ -51,7 +52,7 @@ func (p *peer) checkAnnouncement(r protocol.HelloReply) {
 	p.announceIfDue()
 }
 
-// announceIfDue starts an announcement unless the node has what it would add. b.mu is held.
+// announceIfDue starts an announcement unless the node already has the same information. b.mu is held.
 func (p *peer) announceIfDue() {
 	b, a := p.backend, &p.announcement
 	needs := b.needs()
@@ -75,7 +76,7 @@ func (p *peer) announce(needs protocol.Conf) {
 	}
 }
 
-// awaitsAnnouncements reports whether Close has to wait, as many clients live for a moment only. It does
+// awaitsAnnouncements reports whether Close has to wait, so that short-lived clients are announced too. It does
 // not wait for a minority of the nodes, which may be frozen. b.mu is held.
 func (b *Backend) awaitsAnnouncements() bool {
 	return b.lacksQuorumWithout(func(p *peer) bool { return p.announcement.inFlight })

@@ -24,13 +24,13 @@ type Backend struct {
 	cfg Config
 	// longestTTL is the longest TTL that a caller may ask for.
 	longestTTL time.Duration
-	// reporter keeps a slow Logger or Observer from holding anything up.
+	// reporter keeps a slow Logger or Observer from blocking the backend.
 	reporter *report.Reporter
 	keys     protocol.Keyspace
 	peers    []*peer
 	roster   *membership.Roster
 	clock    *hostclock.Clock
-	// id names this backend in the queue. Nodes address their wakes to it.
+	// id names this backend in the queue. Nodes address their wake-up messages to it.
 	id string
 	// redialFactor shortens the pauses of redialWhenIdle at random, because the clients of a server all
 	// lose it at the same moment.

@@ -22,7 +22,7 @@ import (
 //
 // Both lead to a clock check (clockcheck.go), which asks all nodes and decides.
 
-// recordBackoff is the least time between two clock records for one node.
+// recordBackoff is the minimum interval between two clock records for one node.
 const recordBackoff = time.Second
 
 // clockReading is what a hello has shown of a node's clock. At is zero if there is no reading.
@@ -58,7 +58,7 @@ func (p *peer) verifyClock(sent monotime.Instant, r protocol.HelloReply) {
 	b.lockAndReadClock()
 	sameProcess := r.RunID == p.runID
 	b.flushAndUnlock()
-	// A known process is not read twice: extensions may be waiting for this hello, and the next
+	// The clock of a known server process is not read twice: extensions may be waiting for this hello, and the next
 	// one comes soon enough.
 	if !sameProcess {
 		sent, r = p.rereadClockIfSlow(sent, r)
@@ -76,7 +76,7 @@ func (p *peer) verifyClock(sent monotime.Instant, r protocol.HelloReply) {
 	case check == nil:
 		p.setClockUnsure(false)
 	case sameProcess && b.compareClocks()[p.Index].Unsure:
-		// The reply was only too slow to tell. Extensions must not wait for the check as well.
+		// The reply was merely too slow to verify the clock. Extensions must not wait for the check as well.
 		p.setClockUnsure(true)
 	default:
 		b.flushAndUnlock()
@@ -152,8 +152,8 @@ func (b *Backend) storeClockRecords(verdicts []client.ClockVerdict) {
 	}
 }
 
-// storeClockRecord starts a hello that stores record on the node. Close waits for it, because many
-// clients live for a moment only. b.mu is held.
+// storeClockRecord starts a hello that stores record on the node. Close waits for it, because many clients are
+// short-lived. b.mu is held.
 func (p *peer) storeClockRecord(record client.ClockRecord) {
 	b := p.backend
 	p.reading.Record = record // so that the next comparison does not ask for it again

@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// If the clocks of a quorum seem to move alike, it was ours that moved.
+// If the clocks of a quorum seem to move by the same amount, it was our own clock that moved.
 const (
 	// sameMoveTolerance is how much such movements may differ.
 	sameMoveTolerance = 500 * time.Millisecond
@@ -35,8 +35,8 @@ func (m clockMove) recent(now monotime.Instant) bool {
 	return m.at != 0 && now.Sub(m.at) < sameMoveWindow
 }
 
-// clockCheck reads the clocks of all nodes at once, and decides which have moved. The answer may
-// be ours, for instance in a virtual machine that was paused from outside.
+// clockCheck reads the clocks of all nodes at once, and decides which have moved. The one that moved may be
+// our own, for instance in a virtual machine that was paused from outside.
 type clockCheck struct {
 	// done is closed when the check has ended. The other fields are set then.
 	done chan struct{}
@@ -59,9 +59,9 @@ func (s clockSample) usable() bool { return s.reading.At != 0 }
 
 // startClockCheck starts a clock check unless one is in progress, and returns it. b.mu is held.
 //
-// Until it ends, held leases still count on a node that seems to have jumped. That is sound. We
-// take no new vote of that node meanwhile. And a holder that sends the node nothing would learn of
-// the jump only at its next renewal, which is later than the end of the check.
+// Until it ends, held leases still count on a node that seems to have jumped. This is safe, because we accept
+// no new vote from that node meanwhile, and a holder that sends the node nothing would learn of the jump only
+// at its next renewal, which is later than the end of the check.
 func (b *Backend) startClockCheck() *clockCheck {
 	if b.clockCheck == nil {
 		b.clockCheck = &clockCheck{done: make(chan struct{})}
@@ -84,7 +84,7 @@ func (b *Backend) runClockCheck(check *clockCheck, timeout time.Duration) {
 	before := b.compareClocks()
 	check.decided = b.applySamples(samples)
 	for i, after := range b.compareClocks() {
-		// A node does not clear itself by missing the check.
+		// A clock that was in doubt stays in doubt if its node misses the check.
 		missedCheck := before[i].InDoubt() && !samples[i].usable()
 		unsure := after.Unsure || missedCheck
 		check.unsure = append(check.unsure, unsure)
@@ -157,9 +157,9 @@ func countUsable(samples []clockSample) int {
 	return n
 }
 
-// ownClockMove reports whether it was our clock that moved, and the least that the nodes seem to
-// have gained on it. It was ours if the clocks of a quorum of servers have moved alike, and no node
-// has stayed in step with us. b.mu is held.
+// ownClockMove reports whether it was our clock that moved, and returns the smallest amount by which the
+// nodes' clocks seem to have moved ahead. It was ours if the clocks of a quorum of servers have moved alike,
+// and no node has stayed in step with us. b.mu is held.
 func (b *Backend) ownClockMove(samples []clockSample) (by time.Duration, ok bool) {
 	movedServers := make(map[string]bool) // by run id: the slots of a cluster may share one clock
 	firstMove := b.now
@@ -189,8 +189,8 @@ func (b *Backend) ownClockMove(samples []clockSample) (by time.Duration, ok bool
 	return least, byQuorum && most-least < sameMoveTolerance
 }
 
-// handleOwnClockMove clears the nodes of the movements that were our own. lost is the time that
-// our clock has missed. Leases are older by that much, as after a suspension. b.mu is held.
+// handleOwnClockMove discards the nodes' recorded movements, because it was our own clock that moved. lost is
+// the time that our clock has missed. Leases are older by that much, as after a suspension. b.mu is held.
 func (b *Backend) handleOwnClockMove(lost time.Duration) {
 	for _, p := range b.peers {
 		p.clockMove = clockMove{}
@@ -203,9 +203,9 @@ func (b *Backend) handleOwnClockMove(lost time.Duration) {
 	}
 }
 
-// handleClockMove blames p.clockMove on the node, once, and reports it. After a jump ahead held
-// leases stop counting on the node. A clock that went back only makes them end later there, so no
-// rival can get that vote. b.mu is held.
+// handleClockMove blames p.clockMove on the node, once, and reports it. After a jump ahead held leases stop
+// counting on the node. A clock that went back only makes them end later there, so no other client can get
+// that vote. b.mu is held.
 func (p *peer) handleClockMove() {
 	b, m := p.backend, &p.clockMove
 	if m.at == 0 || m.handled {
@@ -220,8 +220,8 @@ func (p *peer) handleClockMove() {
 	p.emitClockMoved(m.by)
 }
 
-// quarantineForClock asks for the quarantine of a node whose clock disagrees with its record. by
-// is the least that it has moved, and guard is what the node showed then. b.mu is held.
+// quarantineForClock asks for the quarantine of a node whose clock disagrees with its record. by is a lower
+// bound on the movement, and guard is what the node showed then. b.mu is held.
 func (p *peer) quarantineForClock(guard string, by time.Duration) {
 	b := p.backend
 	b.machine.DiscardVotes(b.now, p.Index)

@@ -60,7 +60,7 @@ func (b *Backend) releaseUndelivered() {
 	}
 }
 
-// signalIfDrained lets a waiting Close go on once nothing is in flight. b.mu is held.
+// signalIfDrained lets a waiting Close continue once nothing is in flight. b.mu is held.
 func (b *Backend) signalIfDrained() {
 	if b.drained != nil && b.tracked == 0 && !b.awaitsAnnouncements() && !b.machine.Busy() {
 		close(b.drained)

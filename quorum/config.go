@@ -38,7 +38,7 @@ type Config struct {
 const (
 	// MinTTL is the shortest TTL that a lease may have.
 	MinTTL = 20 * time.Millisecond
-	// minMaxTTL keeps a quarantine well above the steps of a clock that go unnoticed.
+	// minMaxTTL keeps a quarantine much longer than any clock jump that could go unnoticed.
 	minMaxTTL = 2 * time.Second
 
 	maxNamespaceBytes = 64
@@ -111,7 +111,7 @@ func (c *Config) nodeTimeout(ttl, roundTrip time.Duration) time.Duration {
 	return client.NodeTimeout(c.NodeTimeout, ttl, roundTrip)
 }
 
-// drift returns how far clocks are allowed to run apart.
+// drift returns how far clocks are allowed to drift apart.
 func (c *Config) drift() monotime.Drift {
 	return monotime.Drift{Rate: c.DriftRate, Floor: c.DriftFloor}
 }

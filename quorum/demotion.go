@@ -34,7 +34,7 @@ func (p *peer) faultOf(err error) *client.Fault {
 	return asFault(err)
 }
 
-// demotionError returns the error for a call that has waited in vain for nodes that have become
+// demotionError returns the error for a call that has given up waiting for nodes that have become
 // replicas, or nil if the other nodes would be a quorum. b.mu is held.
 func (b *Backend) demotionError() error {
 	var refusals []error

@@ -19,34 +19,34 @@
 //
 // The backend:
 //
-//	backend.go     its state; config.go and node.go define its options and nodes
-//	run.go         the mutex, the writer and the timer: read this first
-//	host.go        the machine's callbacks
-//	suspend.go     what happens after the computer was suspended
-//	close.go       Close
+//	backend.go         its state; config.go and node.go define its options and nodes
+//	run.go             the mutex, the writer and the timer: read this first
+//	host.go            the machine's callbacks
+//	suspend.go         what happens after the computer was suspended
+//	close.go           Close
 //
 // A caller:
 //
-//	acquire.go     Acquire and Resume
-//	waiter.go      the wait for the result; longwait.go logs long waits
-//	failfast.go    spares callers with FailFast the wait for a node that is still silent
-//	lease.go       the states of a lease; Extend, Release and Handle
-//	keep.go        Keep and Unkeep, for a minimum hold
-//	handle.go      ReleaseHandle
-//	admin.go       Inspect, Init and the like, which internal/redis/admin carries out
-//	standalone.go  operations that belong to no attempt
-//	votes.go       the machine's outcomes as public votes and errors
+//	acquire.go         Acquire and Resume
+//	waiter.go          the wait for the result; longwait.go logs long waits
+//	failfast.go        with FailFast: failing at once on a node that is still unresponsive
+//	lease.go           the states of a lease; Extend, Release and Handle
+//	minhold.go         Keep and Unkeep, for a minimum hold
+//	handle.go          ReleaseHandle
+//	admin.go           Inspect, Init and the like, which internal/redis/admin carries out
+//	standalone.go      operations that belong to no attempt
+//	votes.go           the machine's outcomes as public votes and errors
 //
 // A node, by the rules of internal/redis/membership:
 //
-//	peer.go        its states and their transitions
-//	hello.go       when it is sent a hello, and what follows from the reply
-//	look.go        the hello that changes nothing, for a backend that only inspects locks
-//	announce.go    with best effort: telling it what this client needs
-//	reconnect.go   with best effort: the pause after reconnecting
-//	idle.go        losing its connection, and reconnecting while no call needs it
-//	outage.go      when it is known to be down; demotion.go, when it has become a replica
-//	clock.go       the readings of its clock; clockcheck.go decides whose clock has moved
-//	quarantine.go  timing and lifting its quarantine
-//	listen.go      the subscription to its wake-up messages
+//	peer.go            its states and their transitions
+//	hello.go           when it is sent a hello, and what follows from the reply
+//	hello_readonly.go  the hello that changes nothing, for a backend that only inspects locks
+//	announce.go        with best effort: telling it what this client needs
+//	reconnect.go       with best effort: the pause after reconnecting
+//	idle.go            losing its connection, and reconnecting while no call needs it
+//	outage.go          when it is known to be down; demotion.go, when it has become a replica
+//	clock.go           the readings of its clock; clockcheck.go decides whose clock has moved
+//	quarantine.go      timing and lifting its quarantine
+//	listen.go          the subscription to its wake-up messages
 package quorum

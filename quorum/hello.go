@@ -18,7 +18,7 @@ const (
 	refusedBackoff = time.Second
 	// maxFastRedials is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
 	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
-	// which is still well within the pause of the rivals.
+	// which is still much shorter than the pause that other clients observe after a reconnect.
 	maxFastRedials = 100
 )
 
@@ -33,13 +33,13 @@ func (p *peer) outageBackoff(err error) time.Duration {
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
 		return maxDownBackoff
-	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // it must reclaim before the pause of its rivals ends
+	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // the holder must reclaim before other clients end their pause
 		return min(backoff, client.RedialInterval)
 	}
 	return backoff
 }
 
-// helloState is when a node gets its next hello, and what that carries. Backend.mu guards it.
+// helloState holds the schedule and the contents of a node's next hello. Backend.mu guards it.
 type helloState struct {
 	// inFlight is set while runHello runs. A node has one hello at a time.
 	inFlight bool
@@ -69,8 +69,8 @@ type helloState struct {
 	recordNotBefore monotime.Instant
 }
 
-// startHello sends a hello in the background, unless one is in flight. It ignores the backoff. A
-// node that votes goes on voting meanwhile. b.mu is held.
+// startHello sends a hello in the background, unless one is in flight. It ignores the backoff. A voting node
+// continues to vote meanwhile. b.mu is held.
 func (p *peer) startHello() {
 	state := &p.hello
 	if state.inFlight || p.backend.isShutDown() {
@@ -99,7 +99,7 @@ func (p *peer) startHelloIfDue() {
 		return
 	}
 	interval := client.HelloInterval
-	if p.clockUnsure { // only another reading of the clock can settle that
+	if p.clockUnsure { // only another reading can verify the clock
 		interval = refusedBackoff
 	}
 	if !p.link.Ready() || now.Sub(p.hello.lastSent) >= interval {
@@ -201,7 +201,7 @@ func (p *peer) resolveQuarantineRequest(h protocol.Hello, reply protocol.HelloRe
 	p.requestQuarantine(suspect, p.hello.suspectIntent)
 }
 
-// awaitFirstHellos holds the backend's first attempts back until every node has answered a hello,
+// awaitFirstHellos delays the backend's first attempts until every node has answered a hello,
 // or the node timeout for ttl has passed. A node with another configuration must get the chance to
 // object before the others grant. It reports false if ctx has ended or the backend is closed.
 func (b *Backend) awaitFirstHellos(ctx context.Context, ttl time.Duration) bool {
@@ -224,7 +224,7 @@ func (b *Backend) awaitFirstHellos(ctx context.Context, ttl time.Duration) bool 
 		}
 	}
 	if ctx.Err() != nil {
-		return false // the nodes have not had their time, so the next caller has to wait, too
+		return false // the wait was cut short, so the next caller has to wait too
 	}
 	b.firstHellosAwaited.Store(true)
 	return true

@@ -4,17 +4,18 @@ import "example.com/redlock/internal/redis/protocol"
 
 // A hello may begin a quarantine, and the client that ends the quarantine of a blank node stores its own
 // configuration there. An operator who only inspects a lock may well have the wrong settings. So a backend
-// that has never been asked for a lock sends a look instead, unless the nodes have shown that its settings are
-// right. A look is a hello that changes nothing. It gives the node no vote, but inspections, breaks and releases
-// need none.
+// that has never been asked for a lock sends a read-only hello instead, unless the nodes have shown that its
+// settings are right. A read-only hello gives the node no vote, but inspections,
+// breaks and releases need none.
 
-// onlyInspects reports whether the backend sends looks. One with best effort need not, because its hellos store nothing.
+// onlyInspects reports whether the backend sends only read-only hellos. A backend with best effort need not,
+// because its hellos store nothing.
 func (b *Backend) onlyInspects() bool {
 	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.ConfIsCurrent()
 }
 
-// look sends h as a look. It returns false if a real hello must follow, because the reply has shown our
-// configuration, or a caller has asked for a lock meanwhile. b.mu is not held.
+// runReadOnlyHello sends h as a read-only hello. It returns false if a regular hello must follow, because the
+// reply has shown our configuration, or a caller has asked for a lock meanwhile. b.mu is not held.
 func (p *peer) runReadOnlyHello(h protocol.Hello) bool {
 	b := p.backend
 	h.Intent = protocol.IntentReadOnly
@@ -41,7 +42,8 @@ func (p *peer) runReadOnlyHello(h protocol.Hello) bool {
 	return true
 }
 
-// recentlyInspected reports whether the node needs no look for now, although its link is not ready. b.mu is held.
+// recentlyInspected reports whether the node needs no read-only hello for now, although its link is not ready.
+// b.mu is held.
 func (p *peer) recentlyInspected() bool {
 	b := p.backend
 	return p.inspected && p.lastErr == nil && b.onlyInspects() && b.now.Sub(p.hello.lastSent) < refusedBackoff

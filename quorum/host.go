@@ -21,7 +21,7 @@ func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fau
 	return p.faultOf(cmp.Or(p.whyBlocked(k), p.whyUnresponsive(k)))
 }
 
-// Notify passes news of an attempt to its lease.
+// Notify passes an effect of an attempt to its lease.
 func (h host) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
 	a.Caller.(*lease).handleEffect(e)
 }

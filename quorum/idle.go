@@ -7,21 +7,21 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A restart is followed by a pause or a quarantine, which begins only when a client notices it. If
-// that were left to the next call, the call would have to wait, or fail, hours after the restart. So a
-// backend that has been asked for a lock says hello by itself when a connection ends, and until the
-// node answers. One that has only inspected locks does not.
+// A restart is followed by a pause or a quarantine, which begins only when a client notices it. If that were
+// left to the next call, the call would have to wait, or fail, hours after the restart. So a backend that has
+// been asked for a lock sends a hello in the background when a connection ends, and retries until the node
+// answers. A backend that has only inspected locks does not.
 
 const (
 	// maxIdleRedial is the longest pause between two such hellos to a node that is down.
 	maxIdleRedial = 5 * time.Second
-	// A server may close idle connections. The least time between two hellos for closed connections
+	// A server may close idle connections. The minimum interval between two hellos for closed connections
 	// therefore doubles from minIdleSpacing to maxIdleSpacing, until a connection lasts or a hello fails.
 	minIdleSpacing = time.Second
 	maxIdleSpacing = time.Minute
 )
 
-// idleState is when a node gets a hello that no call needs. Backend.mu guards it.
+// idleState schedules a node's background hellos, which no call is waiting for. Backend.mu guards it.
 type idleState struct {
 	// watched is the connection of the last accepted hello. It is nil once that has ended, or if the
 	// node cannot see its connections.
@@ -30,7 +30,7 @@ type idleState struct {
 	timer *time.Timer
 	// inFlight is set while the hello in flight is one that timer has started.
 	inFlight bool
-	// lastDue is when the last hello for a closed connection was due, and spacing is the least time until the next.
+	// lastDue is when the last hello for a closed connection was due, and spacing is the minimum time until the next.
 	lastDue monotime.Instant
 	spacing time.Duration
 }
@@ -88,7 +88,7 @@ func (p *peer) startIdleHello() {
 	}
 }
 
-// endIdleHello is called after every hello. One that no call has needed leaves no backoff behind, so
+// endIdleHello is called after every hello. A background hello leaves no backoff behind, so
 // that the next call tries the node itself instead of failing with an old error. b.mu is held.
 func (p *peer) endIdleHello() {
 	if p.idle.inFlight && p.refusal == nil && !p.link.NeedsHello() {

@@ -155,7 +155,7 @@ func (l *lease) startExtend(result chan error) {
 func (l *lease) StopRenewal() { l.submit(client.EventStopRenewal) }
 
 // Release implements backend.Lease. It ignores ctx: a caller that is being cancelled still wants
-// its lock released. It returns half a second after the nodes have fallen silent, at the latest.
+// its lock released. It returns at most half a second after the nodes have stopped answering.
 // In a cluster it waits for a failover, for up to ConnectWait.
 func (l *lease) Release(context.Context) error {
 	b := l.backend
@@ -228,7 +228,7 @@ func (l *lease) beginReleaseOrMove(event client.EventKind) {
 	l.backend.machine.Do(l.backend.now, l.attempt, event)
 }
 
-// handleEffect passes the machine's news of the attempt to the calls that wait for it, and to the
+// handleEffect passes an effect of the attempt to the calls that wait for it, and to the
 // Observer. b.mu is held.
 func (l *lease) handleEffect(e client.Effect) {
 	b := l.backend
@@ -272,8 +272,8 @@ func (l *lease) finishRenewal(kind backend.EventKind, err error) {
 
 // handleLost records and reports the loss of the lease. b.mu is held.
 //
-// onLost comes first. It cancels the lease's context, which nobody who learns of the loss in
-// another way may find alive. Each loss gets a goroutine, so a slow callback delays no other lease.
+// onLost comes first. It cancels the lease's context, which must be done before any code can learn of the loss
+// in another way. Each loss gets a goroutine, so a slow callback delays no other lease.
 func (l *lease) handleLost() {
 	l.err = l.endError("hold")
 	if !l.delivered() {
@@ -309,7 +309,7 @@ func notifyAll(extenders []chan error, err error) {
 	}
 }
 
-// emit queues an event about the lease for the Observer, unless the caller has not got the lease.
+// emit queues an event about the lease for the Observer, if the lease has been delivered.
 func (l *lease) emit(e backend.Event) {
 	if !l.delivered() {
 		return
@@ -337,8 +337,8 @@ func (l *lease) endError(op string) error {
 	return l.failure(op, l.backend.votes(l.attempt.Outcomes()), why)
 }
 
-// failure returns the error of op on this lease. It also says whether a key or a place of the
-// attempt may remain on a node. b.mu is held.
+// failure returns the error of op on this lease. It also says whether the attempt's key or its place in the
+// queue may remain on a node. b.mu is held.
 func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *backend.QuorumError {
 	return &backend.QuorumError{
 		Op:        op,

@@ -14,11 +14,12 @@ const (
 	// subscribeTimeout is how long waiters stay in the queue for a subscription that neither begins nor
 	// fails.
 	subscribeTimeout = 500 * time.Millisecond
-	// refusedSubscribeBackoff spares a server without SUBSCRIBE, which best effort may use for good.
+	// refusedSubscribeBackoff limits the load on a server that refuses SUBSCRIBE, because best effort may use such
+	// a server permanently.
 	refusedSubscribeBackoff = 10 * time.Second
 )
 
-// listener is the state of the backend's subscriptions to wakes, one at each node. Backend.mu
+// listener is the state of the backend's subscriptions to wake-up messages, one at each node. Backend.mu
 // guards it.
 type listener struct {
 	// wanted is set while the machine has waiters.
@@ -89,7 +90,7 @@ func (p *peer) keepListening(ctx context.Context) {
 	}
 }
 
-// handleSubscribed tells the machine that the node's wakes arrive from now on. Like the two
+// handleSubscribed tells the machine that the node's wake-up messages arrive from now on. Like the two
 // functions below, it ignores a subscription whose ctx has ended: a newer one may be running.
 func (p *peer) handleSubscribed(ctx context.Context) {
 	b := p.backend
@@ -125,8 +126,8 @@ func (p *peer) handleUnsubscribed(ctx context.Context, err error, retries int) {
 	b.machine.SubscribeFailed(b.now, p.Index)
 }
 
-// handleSubscribeTimeout tells the machine that a subscription should have begun by now. The
-// machine does not count that against one that has.
+// handleSubscribeTimeout tells the machine that a subscription should have begun by now. The machine ignores
+// this if the subscription has begun.
 func (p *peer) handleSubscribeTimeout(ctx context.Context) {
 	b := p.backend
 	b.lockAndReadClock()
@@ -136,7 +137,7 @@ func (p *peer) handleSubscribeTimeout(ctx context.Context) {
 	}
 }
 
-// handleWake gives the machine a wake that the node has pushed.
+// handleWake gives the machine a wake-up message that the node has pushed.
 func (p *peer) handleWake(w protocol.Wake) {
 	b := p.backend
 	b.lockAndReadClock()

@@ -20,14 +20,14 @@ import (
 //	state        the hello found                set by           shown by
 //	voting       a fit node of ours             accept           link.Ready()
 //	quarantined  the same, in quarantine        enterQuarantine  link.Ready(), quarantine != nil
-//	looked at    a fit node, by a look only     markInspected     inspected
+//	inspected    a fit node (read-only hello)   markInspected    inspected
 //	refused      a node that may not vote       reject           refusal != nil
 //	down         no answer                      reject           lastErr != nil
 //
 // Between two hellos:
 //
 //   - A batch that fails marks the node as down (markDown).
-//   - A trailer that shows a change, or a suspicion (requestQuarantine), makes the link unready.
+//   - A trailer that shows a change, or a call of requestQuarantine, makes the link unready.
 //     Requests then wait for the next hello.
 //   - With best effort, so does the end of the connection (handleClosed). In either mode a hello follows.
 //   - A clock that cannot be verified limits the node to extensions (setClockUnsure).
@@ -56,7 +56,7 @@ type peer struct {
 	// votesAgainBy is when the node should vote again after a reconnect without a sign of loss.
 	votesAgainBy monotime.Instant
 
-	// inspected is set if the last hello was a look. The node may have forgotten leases then.
+	// inspected is set if the last hello was read-only, so the node may have lost leases without being quarantined.
 	inspected bool
 	// refusal is why the node, which has answered, gets no vote.
 	refusal error
@@ -143,7 +143,8 @@ func (p *peer) accept(r protocol.HelloReply) {
 	p.checkAnnouncement(r)
 }
 
-// markInspected handles a look that has found a fit node without another configuration. b.mu is held.
+// markInspected handles a read-only hello that has found a fit node with no conflicting configuration. b.mu is
+// held.
 func (p *peer) markInspected() {
 	p.quarantine = nil
 	p.clearFailures()
@@ -222,9 +223,9 @@ func (p *peer) markUp() {
 	p.emit(backend.Event{Kind: backend.EventNodeUp})
 }
 
-// requestQuarantine stops using the node, and makes the next hello begin a quarantine there. The
-// node ignores that if it no longer shows guard. intent is protocol.IntentDataLost for data that went
-// back, and protocol.IntentClockJumped for a clock that moved. b.mu is held.
+// requestQuarantine stops using the node, and makes the next hello begin a quarantine there. The node ignores
+// that if it no longer shows guard. intent is protocol.IntentDataLost for data that was rolled back, and
+// protocol.IntentClockJumped for a clock that moved. b.mu is held.
 func (p *peer) requestQuarantine(guard string, intent protocol.Intent) {
 	p.hello.suspectGuard = guard
 	p.hello.suspectIntent = intent
@@ -232,8 +233,8 @@ func (p *peer) requestQuarantine(guard string, intent protocol.Intent) {
 	p.scheduleHello() // even if we do not need the node: it may be voting for other clients
 }
 
-// enterQuarantine records the quarantine that a hello has found, and schedules its polls. Another
-// guard than before means another quarantine, whose time is counted from the start. b.mu is held.
+// enterQuarantine records the quarantine that a hello has found, and schedules its polls. A different guard
+// means a new quarantine, whose time is counted from the start. b.mu is held.
 func (p *peer) enterQuarantine(r protocol.HelloReply) {
 	b := p.backend
 	awake := b.clock.Awake()
@@ -265,7 +266,7 @@ func (p *peer) leaveQuarantine(r protocol.HelloReply) {
 }
 
 // setClockUnsure records whether the node's clock may have moved unnoticed. Such a node grants
-// nothing, because a rival's lease may have ended early there. It still extends: an extension
+// nothing, because another client's lease may have ended early there. It still extends: an extension
 // succeeds only if it finds its own key. b.mu is held.
 func (p *peer) setClockUnsure(unsure bool) {
 	b := p.backend
@@ -292,7 +293,7 @@ func (b *Backend) reportVoters() {
 	for _, p := range b.peers {
 		contacted := p.hello.lastSent != 0
 		votes := p.link.Votes(b.now) && !p.clockUnsure && !closed
-		// Close cuts a first hello off, and must not report its node after the last event.
+		// Close can interrupt a first hello, whose node must not be reported after the last event.
 		mayReport := !closed || p.voter.Votes()
 		undecided := !votes && !closed && p.isReconnecting()
 		if contacted && mayReport && !undecided {
@@ -301,8 +302,8 @@ func (b *Backend) reportVoters() {
 	}
 }
 
-// reportQuarantined tells the Logger and the Observer of a new quarantine. It is no warning if
-// the stamp suggests that the time is over, so that only the lift is left to do. b.mu is held.
+// reportQuarantined tells the Logger and the Observer of a new quarantine. It logs at the info level if the
+// stamp suggests that the time is over, so that only the lift is left to do. b.mu is held.
 func (p *peer) reportQuarantined(left time.Duration) {
 	b := p.backend
 	level := slog.LevelWarn

@@ -68,7 +68,7 @@ func (p *peer) pollQuarantine(ctx context.Context) {
 	} else if !changed && !b.isClosed() {
 		p.SampleLeases(ctx, q)
 	}
-	if changed && !b.isClosed() { // a hello would hold Close up
+	if changed && !b.isClosed() { // a hello would delay Close
 		p.startHelloAfterChange()
 	}
 }
@@ -89,7 +89,7 @@ func (p *peer) beginPoll() *membership.Quarantine {
 }
 
 // reportCredit tells the node how long q has lasted. The reply has the largest credit of any client,
-// and we count on from there. b.mu is not held.
+// and this client continues counting from that value. b.mu is not held.
 func (p *peer) reportCredit(ctx context.Context, q *membership.Quarantine) (protocol.WatchReply, error) {
 	b := p.backend
 	newStamp, stampDone := b.applyStamp(ctx, q)
@@ -113,7 +113,7 @@ func (p *peer) reportCredit(ctx context.Context, q *membership.Quarantine) (prot
 // either. Once is enough, because from then on this client counts the time. b.mu is not held.
 func (b *Backend) applyStamp(ctx context.Context, q *membership.Quarantine) (newStamp string, done bool) {
 	b.lockAndReadClock()
-	creditBefore := q.Credit(b.clock.Awake()) // a stamp's credit must be from before its clocks
+	creditBefore := q.Credit(b.clock.Awake()) // a stamp's credit must be read before its clocks are
 	done = q.StampDone
 	b.flushAndUnlock()
 	if done {
@@ -129,8 +129,8 @@ func (b *Backend) applyStamp(ctx context.Context, q *membership.Quarantine) (new
 	return newStamp, done
 }
 
-// quarantineOver returns how long q has to last, and reports whether it has. That of a fenced
-// node does not end with time. b.mu is not held.
+// quarantineOver returns how long q has to last, and reports whether it has. The quarantine of a fenced node
+// never expires. b.mu is not held.
 func (b *Backend) quarantineOver(q *membership.Quarantine) (length time.Duration, over bool) {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
@@ -176,8 +176,8 @@ func (b *Backend) countOtherVoters(p *peer) int {
 	return count
 }
 
-// pollQuarantinesOnClose polls every node in quarantine a last time. So the time of a short-lived
-// client counts, too. b.mu is not held.
+// pollQuarantinesOnClose polls every node in quarantine one last time, so that even a short-lived client adds
+// credit. b.mu is not held.
 func (b *Backend) pollQuarantinesOnClose(ctx context.Context) {
 	wait.Each(b.peers, func(p *peer) {
 		timeout, ok := p.lastPollTimeout()

@@ -63,8 +63,9 @@ func (p *peer) isReconnecting() bool {
 	return p.lastErr == nil && p.refusal == nil && (p.link.Disconnected() || p.backend.now < p.votesAgainBy)
 }
 
-// refusesWrites returns an error if a hello has found that the node takes no writes for now. It is not
-// accepted until it does, because a pause that began earlier could be over before any holder can reclaim.
+// refusesWrites returns an error if a hello has found that the node takes no writes for now. The node is
+// accepted only once it takes writes again, because a pause that began earlier could be over before any holder
+// can reclaim.
 func refusesWrites(r protocol.HelloReply) error {
 	if r.WriteRefusal == "" {
 		return nil

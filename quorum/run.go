@@ -42,7 +42,7 @@ func (b *Backend) flushAndUnlock() {
 	}
 	more := b.writeAndUnlock()
 	if more {
-		go b.keepWriting() // the caller must not be kept writing for all others
+		go b.keepWriting() // the caller must return, instead of writing for other callers
 	}
 }
 
@@ -161,7 +161,7 @@ func (b *Backend) armTimer() {
 	if b.timerDue != 0 && b.timerDue <= due {
 		return
 	}
-	b.timerDue = min(due, b.now.Add(report.WatchEvery)) // only a look at the clock reveals a suspension
+	b.timerDue = min(due, b.now.Add(report.WatchEvery)) // only reading the clock reveals a suspension
 	b.clock.StartTimer(b.timerDue, func(d time.Duration) { b.timer.Reset(d) })
 }
 

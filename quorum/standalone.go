@@ -33,7 +33,7 @@ func (b *Backend) runPlan(ctx context.Context, plan admin.Plan, enough int) []ad
 		b.flushAndUnlock()
 		select {
 		case <-finished:
-		case <-ctx.Done(): // no turn of the loop waits any more, so pending runs down at once
+		case <-ctx.Done(): // the remaining iterations do not block either, so the loop ends at once
 		}
 		b.lockAndReadClock()
 	}
@@ -58,8 +58,8 @@ func (p *peer) startStandalone(op protocol.Op, view *admin.View, finished chan<-
 	return standalone
 }
 
-// outlivesCaller reports whether an operation of kind k is still sent when nobody waits for its
-// answer any more. A release is, and so are Copy and Free of a kept name: every node should get them.
+// outlivesCaller reports whether an operation of kind k is still sent after its caller has stopped waiting. A
+// release is, and so are Copy and Free of a kept name: every node should get them.
 func outlivesCaller(k protocol.Kind) bool {
 	return k == protocol.Release || k == protocol.Copy || k == protocol.Free
 }

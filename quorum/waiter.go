@@ -51,8 +51,8 @@ type waiter struct {
 	obstacle error
 }
 
-// waitStep is what the caller's goroutine does after a look at its attempt. The zero value means
-// to wait on.
+// waitStep is what the caller's goroutine does after checking its attempt. The zero value means to continue
+// waiting.
 type waitStep struct {
 	// done ends runAttempt, which returns won and err.
 	done bool
@@ -65,7 +65,7 @@ type waitStep struct {
 }
 
 // runAttempt begins the attempt of l, and blocks until it is won or has failed. It returns false
-// and no error if the lease was won, but ran down before this goroutine saw it.
+// and no error if the lease was won, but had too little validity left when this goroutine saw it.
 func (w *waiter) runAttempt(l *lease) (won bool, err error) {
 	b := l.backend
 	readReply := b.expectReply()
@@ -155,7 +155,7 @@ func (w *waiter) deliver(l *lease) (won bool, err error) {
 	return true, nil
 }
 
-// overtime returns how much longer the caller stays after Request.Wait has run out, for instance
+// overtime returns how much longer the caller waits after Request.Wait has run out, for instance
 // to finish its first round. There is none after a cancel or Close. b.mu is held.
 func (w *waiter) overtime(l *lease) time.Duration {
 	b := l.backend
@@ -188,7 +188,7 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	case ctxEnded && b.knowsOutage(verdict.Outcomes): // the verdict may date from before the outage
 		obstacle = backend.ErrNoQuorum
 		b.replaceVotesOfDownNodes(votes)
-	case ctxEnded && errors.Is(obstacle, backend.ErrNoQuorum) && !verdict.Paused: // the nodes have not had their time
+	case ctxEnded && errors.Is(obstacle, backend.ErrNoQuorum) && !verdict.Paused: // ctx ended before the nodes timed out
 		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
@@ -235,7 +235,7 @@ func (b *Backend) stopReasons(ctx context.Context, obstacle error) []error {
 }
 
 // abandon ends an attempt whose lease the caller did not get. It runs deferred on every exit, also
-// if OnWait or the Observer panics or ends the goroutine: the lease would be renewed for ever.
+// if OnWait or the Observer panics or ends the goroutine, because the lease would otherwise be renewed forever.
 // EventCancel ends a wait, and EventRelease a lease that was won. Each does nothing otherwise.
 func (w *waiter) abandon() {
 	l := w.unreturned
@@ -250,7 +250,7 @@ func (w *waiter) abandon() {
 	b.machine.Do(b.now, l.attempt, client.EventRelease)
 }
 
-// handleEffect records news of an attempt that has not been won, and signals the caller's
+// handleEffect records an effect of an attempt that has not been won, and signals the caller's
 // goroutine if that has something to do. b.mu is held.
 func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 	b, a := l.backend, l.attempt
@@ -265,7 +265,7 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 		if w.logName != "" {
 			w.watchLongWait(l)
 		}
-		if w.onWait != nil && (a.Tries() > 0 || a.Position() >= 0) { // before that there is nothing to tell
+		if w.onWait != nil && (a.Tries() > 0 || a.Position() >= 0) { // until then there is nothing to report
 			w.waits = appendBounded(w.waits, w.describeWait(l))
 			w.signal()
 		}

@@ -118,7 +118,8 @@ func (m *Member) Announce(ctx context.Context, needs protocol.Conf) (protocol.He
 type shownUse struct {
 	// ownConf is set if the node has our configuration.
 	ownConf bool
-	// otherConf is another one that the node has, or had until it became blank.
+	// otherConf is a different configuration that the node has, or had until it became blank. Unlike
+	// Member.otherConf, it survives a data loss and includes the configuration of a fenced node.
 	otherConf *protocol.Conf
 	blank     bool
 	// hasGranted is set if the node is blank, but has counters.

@@ -14,11 +14,11 @@ func (m *Member) EndSparing(ctx context.Context) {
 	ro := m.roster
 	ctx, cancel := context.WithTimeout(ctx, briefSearch)
 	defer cancel()
-	look, err := m.Node.Hello(ctx, ro.NewHello(protocol.IntentReadOnly))
-	if err != nil || !look.Spares || look.Standing == protocol.StandingMismatch || m.searchLeases(ctx, false) != nil {
+	current, err := m.Node.Hello(ctx, ro.NewHello(protocol.IntentReadOnly))
+	if err != nil || !current.Spares || current.Standing == protocol.StandingMismatch || m.searchLeases(ctx, false) != nil {
 		return
 	}
 	h := ro.NewHello(protocol.IntentEndSparing)
-	h.Suspect = look.Guard
+	h.Suspect = current.Guard
 	_, _ = m.Node.Hello(ctx, h)
 }

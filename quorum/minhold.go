@@ -33,8 +33,8 @@ func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
 	return l.keep(ctx, func() time.Duration { return max(time.Until(end), time.Millisecond) })
 }
 
-// keep stores a record on a quorum of nodes that keeps the name for the time that left returns at
-// each try. It ends within the validity that the lease had at the start. So a quorum has the record
+// keep stores a record on a quorum of nodes for a minimum hold, and calls left before each try for the hold's
+// length. It returns within the validity that the lease had at the start, so that a quorum has the record
 // within one TTL, as the rule of internal/redis/minhold requires.
 func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 	b := l.backend
@@ -71,15 +71,15 @@ func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 	b.lockAndReadClock()
 	l.attempt.SetMinHold(b.now.Add(left()))
 	b.flushAndUnlock()
-	// The other nodes get a copy, which nobody waits for. The name then survives more losses than
+	// The other nodes get a copy in the background. The hold then survives more losses than
 	// the rule promises.
 	op.Kind = protocol.Copy
 	b.runPlan(ctx, func(node int) (protocol.Op, bool) { return op, views[node].Code != protocol.Done }, 0)
 	return nil
 }
 
-// Unkeep implements backend.Keeper. It replaces the record by a mark that lasts as long, so that a
-// late copy cannot keep the name again.
+// Unkeep implements backend.Keeper. It replaces the record with a tombstone that lasts as long, so that a late
+// copy cannot restore the hold.
 func (l *lease) Unkeep(ctx context.Context) error {
 	b := l.backend
 	b.lockAndReadClock()
