@@ -6,7 +6,6 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/redisnode"
 )
 
 // NodeState is the state that one node reports.
@@ -104,47 +103,4 @@ func (lk *Locker) Init(ctx context.Context, o *InitOptions) ([]NodeState, error)
 		}
 	}
 	return states, oneline.Join(errs...)
-}
-
-// Reconfigure changes the configuration stored on Redis nodes: the list of nodes, the quorum,
-// MaxTTL or PlainKeys. Afterwards the nodes accept a Locker opened with urls and o. Reconfigure
-// returns the states of the nodes at urls, followed by the states of the removed nodes.
-//
-// List the nodes that you are removing in oldURLs. You may omit unreachable nodes if they are too
-// few to form a quorum of the old configuration. If you list an unreachable node and Reconfigure
-// cannot prove this condition, it returns [ErrNoQuorum]. [Options.TLS] also applies to old nodes
-// with a rediss:// URL. If [Options.Cluster] is set, you must choose a new cluster name to replace
-// a node.
-//
-// You can reconfigure while leases are held, but their holders can no longer renew them and get
-// [ErrLost] at their deadline. Clients with the old configuration get [ErrMismatch]. Clients with
-// the new configuration wait until all old leases have expired, which takes at least 1.5 times the
-// larger MaxTTL.
-//
-// If Reconfigure fails, call it again, and it continues where it stopped. Until it succeeds, the
-// new configuration grants no lock that the old configuration could grant. To reverse the change
-// instead, pass the previous urls and options, with the added nodes as oldURLs.
-func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []string) ([]NodeState, error) {
-	if o == nil {
-		o = &Options{}
-	}
-	old, err := openEach(oldURLs, func(url string) *redisnode.Options {
-		if redisnode.UsesTLS(url) {
-			return &redisnode.Options{TLS: o.TLS}
-		}
-		return nil // the change may be the one to TLS
-	})
-	if err != nil {
-		return nil, err
-	}
-	nodes, err := openList(urls, o)
-	if err != nil {
-		return nil, oneline.Join(err, closeNodes(old))
-	}
-	b, err := newBackend(nodes, o)
-	if err != nil {
-		return nil, oneline.Join(err, closeNodes(old))
-	}
-	states, err := b.Reconfigure(ctx, asQuorum(old))
-	return states, oneline.Join(err, b.Close(ctx), closeNodes(old))
 }
