@@ -43,14 +43,14 @@ func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 			named := alter(func(r *protocol.HelloReply) { r.Placement = protocol.BehindSentinel })
 			return []Node{c.at[name].Client().Named("mymaster/0").On(memnode.Hello, named)}
 		}
-		old := c.over(master("a"), Config{})
+		old := c.openNodes(master("a"), Config{})
 		old.Init(t.Context(), backend.InitOptions{})
 		before := mustAcquire(t, old, "x", "")
-		_, err := c.over(master("b"), Config{}).Reconfigure(t.Context(), master("a"))
+		_, err := c.openNodes(master("b"), Config{}).Reconfigure(t.Context(), master("a"))
 		if !errors.Is(err, backend.ErrBadOption) || !strings.Contains(err.Error(), "--cluster") {
 			t.Fatalf("under the same name: %v", err)
 		}
-		next := c.over(master("b"), Config{Cluster: "new"})
+		next := c.openNodes(master("b"), Config{Cluster: "new"})
 		if _, err := next.Reconfigure(t.Context(), master("a")); err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 func TestOneNodeThatWasLeftBehindIsAMismatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		old := c.declared("a", Config{})
+		old := c.openAndInit("a", Config{})
 		if _, err := c.open("b", Config{}).Reconfigure(t.Context(), c.nodes("a")); err != nil {
 			t.Fatal(err)
 		}

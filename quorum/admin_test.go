@@ -12,7 +12,7 @@ import (
 )
 
 // A Break that reports success must not leave the holder renewing for ever.
-func TestBreakThatDoesNotBreak(t *testing.T) {
+func TestASuccessfulBreakStopsRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ms []*memnode.Node
 		var own, op []Node
@@ -57,9 +57,8 @@ func TestBreakThatDoesNotBreak(t *testing.T) {
 	})
 }
 
-// TestABrokenLeaseLeavesTime: who learns that an operator has broken his lease has the rest of
-// it to stop in, also if he shares the name.
-func TestABrokenLeaseLeavesTime(t *testing.T) {
+// A holder that learns of a break has the rest of its lease in which to stop, even if the lease is shared.
+func TestABrokenLeaseLeavesTimeToStop(t *testing.T) {
 	for _, r := range []backend.Request{request10s, shared("x")} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)

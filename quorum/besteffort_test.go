@@ -69,7 +69,7 @@ func TestBestEffortStoresNoGuard(t *testing.T) {
 	})
 }
 
-func TestBothLevelsShareOneQueue(t *testing.T) {
+func TestBothModesShareOneQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		levels := []*Backend{c.openBestEffort(), c.open(nil)}
@@ -81,7 +81,7 @@ func TestBothLevelsShareOneQueue(t *testing.T) {
 	})
 }
 
-func TestBestEffortHeedsTheConfiguration(t *testing.T) {
+func TestBestEffortRespectsTheConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankCluster(t)
 		c.openWith(&Config{MaxTTL: time.Hour}, nil).Init(t.Context(), backend.InitOptions{})

@@ -13,9 +13,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// watch has a client try to take x for longer than any quarantine lasts, which makes
+// tryThroughQuarantine has a client try to take x for longer than any quarantine lasts, which makes
 // it watch over the nodes in one. It returns what the client was told last.
-func (c *letteredCluster) watch(b *Backend) (err error) {
+func (c *letteredCluster) tryThroughQuarantine(b *Backend) (err error) {
 	for range 120 {
 		var l backend.Lease
 		if l, err = b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); err == nil {
@@ -35,9 +35,8 @@ func (c *letteredCluster) standings(b *Backend) string {
 	return strings.Join(all, " ")
 }
 
-// Two of three nodes lose their data, and only a client of another configuration than
-// theirs watches over them: one that a change has passed by, or that was never right.
-// It must not take them for its own, or who is right would have no quorum any more.
+// Two of three nodes lose their data, and the only client that polls them has an outdated or wrong
+// configuration. It must not store that on them, or the correct clients would lose their quorum.
 func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 	right, other := Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: 30 * time.Second}
 	passedBy := func(t *testing.T, c *letteredCluster) *Backend {
@@ -73,7 +72,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 				if test.gone != nil {
 					test.gone(c.at["a"])
 				}
-				if err := c.watch(wrong); !errors.Is(err, backend.ErrMismatch) {
+				if err := c.tryThroughQuarantine(wrong); !errors.Is(err, backend.ErrMismatch) {
 					t.Errorf("it is told %v", err)
 				}
 				if test.back != nil {
@@ -94,7 +93,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 	}
 }
 
-// Nor is it taken by an operator who has the wrong configuration, and insists.
+// An operator with the wrong configuration cannot force it onto a blank node either.
 func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
@@ -117,11 +116,11 @@ func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
 	})
 }
 
-// A node that a change has passed by has no say in that: it is nobody's any more.
-func TestAnOutdatedNodeKeepsNoBlankNodeOut(t *testing.T) {
+// A node that has missed a change of configuration no longer belongs to any client, so it cannot object.
+func TestAnOutdatedNodeDoesNotBlockABlankNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		after := stale(t, c)
+		after := leaveNodeOutdated(t, c)
 		c.acquire(after, "x").Release(t.Context())
 		c.at["a"].Wipe()
 		c.settle(after)
@@ -131,9 +130,9 @@ func TestAnOutdatedNodeKeepsNoBlankNodeOut(t *testing.T) {
 	})
 }
 
-// While a quorum votes under the client's configuration, one node that shows another,
-// even a newer one, keeps nobody from taking back in a node that lost its data.
-func TestAQuorumTakesABlankNodeBackIn(t *testing.T) {
+// While a quorum votes under the client's configuration, a node that lost its data is readmitted, even if one
+// node shows a different or newer configuration.
+func TestAQuorumReadmitsABlankNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		b := c.open("abcde", Config{})
@@ -143,22 +142,22 @@ func TestAQuorumTakesABlankNodeBackIn(t *testing.T) {
 		stray.Init(t.Context(), backend.InitOptions{})
 		c.reconfigure(c.open("e", Config{MaxTTL: 10 * time.Second}), "")
 		c.at["d"].Wipe()
-		if err := c.watch(b); !errors.Is(err, backend.ErrMismatch) {
+		if err := c.tryThroughQuarantine(b); !errors.Is(err, backend.ErrMismatch) {
 			t.Errorf("it is told %v", err)
 		}
 		if s := c.standings(b); s != "ok ok ok ok mismatch" {
 			t.Errorf("nodes: %s", s)
 		}
 		c.at["e"].Wipe()
-		c.watch(b)
+		c.tryThroughQuarantine(b)
 		if s := c.standings(b); s != "ok ok ok ok ok" {
 			t.Errorf("nodes: %s", s)
 		}
 	})
 }
 
-// declared is a client of three nodes that it has declared.
-func (c *letteredCluster) declared(names string, cfg Config) *Backend {
+// openAndInit returns a client of three nodes that it has initialised.
+func (c *letteredCluster) openAndInit(names string, cfg Config) *Backend {
 	c.t.Helper()
 	b := c.open(names, cfg)
 	for _, s := range b.Init(c.t.Context(), backend.InitOptions{}) {
@@ -169,8 +168,8 @@ func (c *letteredCluster) declared(names string, cfg Config) *Backend {
 	return b
 }
 
-// free takes a name and gives it back.
-func (c *letteredCluster) free(b *Backend, name string) {
+// acquireAndRelease acquires a lock and releases it.
+func (c *letteredCluster) acquireAndRelease(b *Backend, name string) {
 	c.t.Helper()
 	l, err := b.Acquire(c.t.Context(), backend.Request{Name: name, TTL: time.Second, Wait: 10 * time.Second})
 	if err != nil {
@@ -179,8 +178,8 @@ func (c *letteredCluster) free(b *Backend, name string) {
 	_ = l.Release(context.Background())
 }
 
-// insist has a client that gets nothing try again and again.
-func (c *letteredCluster) insist(b *Backend, times int) {
+// retryAcquire makes a client that is refused try repeatedly.
+func (c *letteredCluster) retryAcquire(b *Backend, times int) {
 	c.t.Helper()
 	for range times {
 		_, err := b.Acquire(c.t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
@@ -191,70 +190,68 @@ func (c *letteredCluster) insist(b *Backend, times int) {
 	}
 }
 
-// Somebody runs a client with another MaxTTL, and gets nothing. One node loses its
-// data: the quarantine that he would wait for is the shorter one. If he gave the node
-// his configuration, nobody else would get a lease any more.
+// A client with a different MaxTTL is refused. Then one node loses its data, and that client would be the
+// first to end the quarantine. If it stored its configuration there, no other client could get a lease.
 func TestAClientWithAnotherConfigurationTakesNoBlankNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		b := c.declared("abc", Config{MaxTTL: time.Minute})
+		b := c.openAndInit("abc", Config{MaxTTL: time.Minute})
 		other := c.open("abc", Config{MaxTTL: 2 * time.Second})
-		c.insist(other, 1)
+		c.retryAcquire(other, 1)
 		c.at["c"].Wipe()
-		c.insist(other, 60)
+		c.retryAcquire(other, 60)
 		other.Init(t.Context(), backend.InitOptions{Force: true})
-		c.free(b, "x")
+		c.acquireAndRelease(b, "x")
 		time.Sleep(2 * time.Minute)
 		if s := b.Nodes(t.Context())[2]; s.Err != nil {
 			t.Errorf("node c is lost: %v", s.Err)
 		}
-		c.free(b, "x")
+		c.acquireAndRelease(b, "x")
 	})
 }
 
-// One who is cut off from all nodes but that which restarted does not make it count on
-// from its clock: for those who see the others its counters would be worth less from
-// then on.
-func TestWhoSeesOneNodeLeavesItToOthers(t *testing.T) {
+// A client that reaches only the restarted node must not make it derive tokens from its clock. That would
+// weaken the node's counters for the clients that reach the other nodes.
+func TestAnIsolatedClientLeavesTheLiftToOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		b := c.declared("abc", Config{MaxTTL: 2 * time.Second})
-		c.free(b, "x")
+		b := c.openAndInit("abc", Config{MaxTTL: 2 * time.Second})
+		c.acquireAndRelease(b, "x")
 		cut := newLetteredCluster(t)
 		cut.at["c"] = c.at["c"]
 		for _, m := range []*memnode.Node{cut.at["a"], cut.at["b"]} {
 			m.Down(true)
 		}
 		c.at["c"].Restart(true)
-		c.insist(cut.open("abc", Config{MaxTTL: 2 * time.Second}), 10)
-		c.free(b, "x")
+		c.retryAcquire(cut.open("abc", Config{MaxTTL: 2 * time.Second}), 10)
+		c.acquireAndRelease(b, "x")
 		time.Sleep(10 * time.Second)
 		if s := b.Nodes(t.Context())[2]; s.Err != nil || s.ByClock {
 			t.Errorf("node c: %v, by its clock: %v", s.Err, s.ByClock)
 		}
-		c.free(b, "x")
+		c.acquireAndRelease(b, "x")
 	})
 }
 
-// A change is interrupted when all nodes are fenced, and some of them lose their data,
-// the fence included. How long leases of the old configuration last only the others
-// know, and nobody votes before the change is carried out with one of them.
+// A change is interrupted when all nodes are fenced, and some then lose their data, including the fence. Only
+// the others know how long the old leases last, so no node votes until the change is completed with one of
+// them.
 func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 	for _, wiped := range []string{"c", "bc"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newLetteredCluster(t)
-			before := c.declared("abc", Config{MaxTTL: 5 * time.Minute})
+			before := c.openAndInit("abc", Config{MaxTTL: 5 * time.Minute})
 			h := c.hold(before, "x", 5*time.Minute)
 			f := &failing{left: 3}
-			if _, err := c.over(f.wrap(c.nodes("abc")), Config{}).Reconfigure(t.Context(), nil); err == nil {
+			if _, err := c.openNodes(f.wrap(c.nodes("abc")), Config{}).Reconfigure(t.Context(), nil); err == nil {
 				t.Fatal("not interrupted")
 			}
 			for _, name := range strings.Split(wiped, "") {
 				c.at[name].Wipe()
 			}
 			after := c.open("abc", Config{})
-			c.insist(after, 60) // before the holder's renewal
-			if wiped == "c" {   // else nobody can tell the tokens that were given out
+			c.retryAcquire(after, 60) // before the holder's renewal
+			if wiped == "c" {         // else nobody can tell the tokens that were given out
 				c.reconfigure(after, "")
 				c.acquire(after, "x")
 				if len(h.lost) == 0 {
@@ -265,9 +262,9 @@ func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 	}
 }
 
-// A change to a shorter MaxTTL, and then two nodes restart without data: how long their
-// quarantine has to last for the sake of old leases only the third still knows.
-func TestBlankNodesSitOutAChangeOfConfiguration(t *testing.T) {
+// After a change to a shorter MaxTTL, two nodes restart without data. Only the third still knows how long
+// their quarantine must last to cover the old leases.
+func TestBlankNodesWaitForLeasesOfTheOldConfiguration(t *testing.T) {
 	for _, restart := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newLetteredCluster(t)
@@ -307,7 +304,7 @@ func TestTwoChangesInARow(t *testing.T) {
 			c.reconfigure(c.open("abc", short), "")
 			if interrupted {
 				f := &failing{left: 6}
-				if _, err := c.over(f.wrap(c.nodes("efg")), short).Reconfigure(t.Context(), f.wrap(c.nodes("abc"))); err == nil {
+				if _, err := c.openNodes(f.wrap(c.nodes("efg")), short).Reconfigure(t.Context(), f.wrap(c.nodes("abc"))); err == nil {
 					t.Fatal("not interrupted")
 				}
 			}

@@ -20,7 +20,7 @@ func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 		for _, now := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
 				c := newMemCluster(t, 3)
-				l := c.onTwo(c.open(nil), r)
+				l := c.acquireOnTwoNodes(c.open(nil), r)
 				if err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
 					t.Fatal(err)
 				}
@@ -69,8 +69,8 @@ func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
 	})
 }
 
-// lateAtFirst has the first call with an operation of kind k reach a node late.
-func lateAtFirst(k protocol.Kind, by time.Duration) func(int, *memnode.Client) Node {
+// delayFirstOp has the first call with an operation of kind k reach a node late.
+func delayFirstOp(k protocol.Kind, by time.Duration) func(int, *memnode.Client) Node {
 	return func(_ int, n *memnode.Client) Node {
 		return n.On(memnode.Send, atFirst(k, func(r memnode.Request) { time.AfterFunc(by, r.Pass) }))
 	}
@@ -81,7 +81,7 @@ func TestALateGrantUndoesNoBreak(t *testing.T) {
 	for _, now := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
-			l := c.acquire(c.open(only(2, lateAtFirst(protocol.Acquire, time.Second))), request10s)
+			l := c.acquire(c.open(only(2, delayFirstOp(protocol.Acquire, time.Second))), request10s)
 			if err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", now); err != nil {
 				t.Fatal(err)
 			}
@@ -99,7 +99,7 @@ func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 		b := c.open(nil)
 		handle, _ := c.acquire(b, request10s).Handle()
 		time.AfterFunc(5*time.Millisecond, func() { _, _ = b.Resume(t.Context(), handle, request10s) })
-		err := c.open(lateAtFirst(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
+		err := c.open(delayFirstOp(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
 		if !errors.Is(err, backend.ErrHeld) {
 			t.Errorf("the lease goes on, and Break says %v", err)
 		}
@@ -111,13 +111,13 @@ func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		l := c.onTwo(c.open(nil), request10s)
+		l := c.acquireOnTwoNodes(c.open(nil), request10s)
 		next := c.open(only(1, unreachable().wrap))
 		operator := c.open(func(i int, n *memnode.Client) Node {
 			if i == 0 {
 				return unreachable().wrap(i, n)
 			}
-			return lateAtFirst(protocol.Break, 10*time.Millisecond)(i, n)
+			return delayFirstOp(protocol.Break, 10*time.Millisecond)(i, n)
 		})
 		time.AfterFunc(5*time.Millisecond, func() {
 			handle, _ := l.Handle()
@@ -133,7 +133,7 @@ func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		c.onTwo(c.open(nil), request10s)
+		c.acquireOnTwoNodes(c.open(nil), request10s)
 		c.nodes[1].Restart(false)
 		c.nodes[2].Set(keyOfX, strings.Repeat("a", 32)+":5", time.Second)
 		err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", true)

@@ -13,7 +13,7 @@ import (
 
 // Two leases vanish from a node each, which is logged. The answers to a third one come in the
 // same calls, behind them.
-func TestAStuckLogCostsNoOtherLease(t *testing.T) {
+func TestABlockedLoggerDoesNotEndOtherLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})
 		lk, s := locktest.New(t, 3, &redlock.Options{Logger: quorum.StuckLog(free), NodeTimeout: time.Second})
@@ -40,7 +40,8 @@ func TestAStuckLogCostsNoOtherLease(t *testing.T) {
 	})
 }
 
-// OnWait panics while the caller waits in the queue, and the caller recovers: the attempt must not go on and win.
+// OnWait panics while the caller waits in the queue, and the caller recovers: the attempt must not continue
+// and win.
 func TestAnOnWaitThatPanicsLeavesNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, s := locktest.New(t, 3, nil)
@@ -59,8 +60,8 @@ func TestAnOnWaitThatPanicsLeavesNoLease(t *testing.T) {
 	})
 }
 
-// An Observer panics when it is told of the lease, and the caller recovers: nobody has the
-// lease, so nobody may keep the name.
+// An Observer panics when it is told of the lease, and the caller recovers. The caller never got the lease, so
+// the lock must be released.
 func TestAnObserverThatPanicsLeavesNoLease(t *testing.T) {
 	for how, take := range map[string]func(t *testing.T, lk, other *redlock.Locker){
 		"acquired": func(t *testing.T, lk, _ *redlock.Locker) { acquire(t, lk, "x", nil) },

@@ -16,8 +16,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// faultOfClock is what err says of a node's clock, empty if nothing.
-func faultOfClock(err error) backend.ClockReason {
+// clockReason is what err says of a node's clock, empty if nothing.
+func clockReason(err error) backend.ClockReason {
 	var c *backend.ClockError
 	if !errors.As(err, &c) {
 		return ""
@@ -25,9 +25,9 @@ func faultOfClock(err error) backend.ClockReason {
 	return c.Reason
 }
 
-// A node that does not vote for its clock says so in a word: to who has watched the clock,
-// what it did, and to all, once the node is in quarantine, that it was the clock.
-func TestReasonsOfClocks(t *testing.T) {
+// A client that has watched a node's clock is told how it moved. Once the node is in quarantine, all clients
+// are told that its clock was the cause.
+func TestClockErrorsGiveTheReason(t *testing.T) {
 	for jump, reason := range map[time.Duration]backend.ClockReason{time.Minute: backend.ClockAhead, -time.Minute: backend.ClockBehind} {
 		synctest.Test(t, func(t *testing.T) {
 			events := &eventLog{}
@@ -44,17 +44,17 @@ func TestReasonsOfClocks(t *testing.T) {
 				if !errors.As(err, &q) || !errors.Is(err, backend.ErrQuarantined) {
 					t.Fatalf("%v: %v", jump, err)
 				}
-				if v := q.Votes[1]; faultOfClock(v.Err) != want || !errors.Is(v.Err, backend.ErrQuarantined) {
+				if v := q.Votes[1]; clockReason(v.Err) != want || !errors.Is(v.Err, backend.ErrQuarantined) {
 					t.Errorf("%v: vote %v, want one that is %s", jump, v, want)
 				}
 				synctest.Wait() // until the node has been put in quarantine
 			}
-			if s := b.Nodes(t.Context())[1]; faultOfClock(s.Err) != backend.ClockMoved {
+			if s := b.Nodes(t.Context())[1]; clockReason(s.Err) != backend.ClockMoved {
 				t.Errorf("%v: %+v", jump, s)
 			}
 			told := 0
 			for _, e := range events.take() {
-				if e.Kind == backend.EventClockMoved && e.Node == "b" && faultOfClock(e.Err) == reason {
+				if e.Kind == backend.EventClockMoved && e.Node == "b" && clockReason(e.Err) == reason {
 					told++
 				}
 			}
@@ -66,8 +66,8 @@ func TestReasonsOfClocks(t *testing.T) {
 	}
 }
 
-// A movement too small for what the nodes have recorded of their clocks, but not for who has
-// watched this one: the node votes for others, and not for us, which Nodes says.
+// The movement is too small for the clock records to reveal, but a client that watches the clock sees it. The
+// node votes for other clients but not for this one, and Nodes reports that.
 func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -75,7 +75,7 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 		time.Sleep(9 * time.Second) // 1 % more is allowed to one clock, and 2 % to two
 		ms[1].ShiftClock(390 * time.Millisecond)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context())
-		if s := b.Nodes(t.Context())[1]; s.Standing != standingQuarantined || s.Left <= 0 || faultOfClock(s.Err) != backend.ClockAhead {
+		if s := b.Nodes(t.Context())[1]; s.Standing != standingQuarantined || s.Left <= 0 || clockReason(s.Err) != backend.ClockAhead {
 			t.Errorf("%+v", s)
 		}
 		late, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, nil)
@@ -90,8 +90,8 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 	})
 }
 
-// The clock returns before the survey has ended. The lease has ended on its node all the same.
-func TestAJumpThatIsTakenBack(t *testing.T) {
+// The clock returns before the clock check has ended, but the lease has already expired on that node.
+func TestAClockJumpThatIsReversedStillCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -131,10 +131,10 @@ func TestAShortGrantIsRenewedInTime(t *testing.T) {
 	})
 }
 
-// Our own clock stood still for a moment. The first round meets a majority of the
-// nodes, whose clocks seem to have jumped, and is lost before the others are asked. That
-// theirs jumped alike comes out all the same, and at once.
-func TestOwnClockIsToldFromThoseOfTheFirstNodes(t *testing.T) {
+// Our own clock stops for a moment. The first round reaches a majority of the nodes, whose clocks seem to have
+// jumped, and is lost before the others are asked. The client still finds out at once that all seem to have
+// jumped alike.
+func TestOwnClockPauseIsDetectedAfterTheFirstRound(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
 			b, ms := newBackendOf(t, n, &Config{Logger: slog.New(slog.DiscardHandler)})
@@ -172,7 +172,7 @@ func newBackendOf(t *testing.T, n int, c *Config) (*Backend, []*memnode.Node) {
 
 // Our own clock stood still while a minority of the nodes is down, or hangs: the others
 // are enough to tell.
-func TestOwnClockIsToldWithoutAMinority(t *testing.T) {
+func TestOwnClockPauseIsDetectedWithAMinorityDown(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &eventLog{}
@@ -213,8 +213,8 @@ func TestOwnClockIsToldWithoutAMinority(t *testing.T) {
 	}
 }
 
-// The clock of one node jumps alone. Whatever else is up, a lease does not count on it
-// any more; and while all others hang, it is not taken for ours.
+// Only one node's clock jumps. A lease stops counting on that node, whatever the state of the others. Even if
+// they all hang, the jump is not blamed on our own clock.
 func TestALeaseDropsANodeThatJumped(t *testing.T) {
 	for _, hang := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -251,9 +251,9 @@ func TestALeaseDropsANodeThatJumped(t *testing.T) {
 	}
 }
 
-// Clients that learned of a quarantine together look after it in step. None begins it again over
-// what another has just recorded of the clocks. Such a fault shows in one run of three.
-func TestClientsInStepOverClocksAtScale(t *testing.T) {
+// Clients that found a quarantine together poll it at the same times. None may restart it because of a clock
+// record that another has just stored. Such a bug shows in one run of three.
+func TestSynchronizedClientsDoNotRestartAQuarantineAtScale(t *testing.T) {
 	testaid.Long(t, "twenty clients poll several quarantines")
 	const clients = 20
 	for range scaled(3, 30) {
@@ -284,7 +284,7 @@ func TestClientsInStepOverClocksAtScale(t *testing.T) {
 	}
 }
 
-// TestNoWallClockDecidesHowLongALeaseLasts: the client's wall clock is off by
+// The client's wall clock is off by
 // a minute or by years, and is set while a lease is held. Neither what the nodes
 // store nor the validity notices, and tokens still grow.
 // Faults: F49, B27.

@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-func TestCloseOutOfTimeEndsWhatIsQueued(t *testing.T) {
+func TestATimedOutCloseFailsQueuedRequests(t *testing.T) {
 	for what, ask := range map[string]func(*Backend, backend.Lease){
 		"Inspect": func(b *Backend, _ backend.Lease) { _, _ = b.Inspect(context.Background(), "x") },
 		"Release": func(_ *Backend, l backend.Lease) { _ = l.Release(context.Background()) },
@@ -61,10 +61,9 @@ func TestCloseDoesNotWaitForANodeInQuarantine(t *testing.T) {
 	})
 }
 
-// TestClosedWhileTheyWaitAtScale, at any moment: each wait ends, with an error that says why,
-// and leaves nothing.
+// Whenever Close is called, each wait ends with an error that says why, and leaves nothing behind.
 // Faults: B98.
-func TestClosedWhileTheyWaitAtScale(t *testing.T) {
+func TestCloseEndsEveryWaitAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.delay(time.Millisecond)

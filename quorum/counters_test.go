@@ -10,10 +10,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// A client is idle while a node is flushed and passes its quarantine: the process
-// stays the same, and so does the guard that it shows before and after. The number
-// that the client remembers only this node has given out, so the node begins below it.
-// That is no reason for another quarantine; old data put back later still is.
+// A client is idle while a node is flushed and completes its quarantine, so the process and the guard look
+// unchanged. Only this node issued the token that the client remembers, so its counter restarts below that.
+// This must not cause another quarantine, but a later rollback of the data must.
 func TestCountersRestartedUnderTheSameGuard(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		events := &eventLog{}
@@ -24,7 +23,7 @@ func TestCountersRestartedUnderTheSameGuard(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
-		countAt(t, idle, ms, 0)
+		issueTokenAt(t, idle, ms, 0)
 		putBack := ms[0].Snapshot()
 		time.Sleep(time.Minute)
 		ms[0].Wipe()
@@ -55,15 +54,14 @@ func TestCountersRestartedUnderTheSameGuard(t *testing.T) {
 	})
 }
 
-// A client is idle while a node restarts and passes its quarantine. The number that
-// it remembers only this node has given out, so the node begins below it. That is no
-// reason for another quarantine.
-func TestCountersOfAnotherLife(t *testing.T) {
+// A client is idle while a node restarts and completes its quarantine. Only this node issued the token that
+// the client remembers, so its counter restarts below that. This must not cause another quarantine.
+func TestCountersFromBeforeARestartAreIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		idle := (&memCluster{t, ms}).open(nil)
 		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
-		countAt(t, idle, ms, 0)
+		issueTokenAt(t, idle, ms, 0)
 		time.Sleep(time.Minute)
 		ms[0].Restart(false)
 		b.peers[0].lockAndStartHello() // begins to watch
@@ -81,8 +79,8 @@ func TestCountersOfAnotherLife(t *testing.T) {
 	})
 }
 
-// countAt has node i alone give out a number, of x, which b learns.
-func countAt(t *testing.T, b *Backend, ms []*memnode.Node, i int) {
+// issueTokenAt makes only node i issue a token for x, which b sees.
+func issueTokenAt(t *testing.T, b *Backend, ms []*memnode.Node, i int) {
 	t.Helper()
 	others := func(do func(*memnode.Node)) {
 		for j, m := range ms {

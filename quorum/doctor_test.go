@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Checks that were not made had no finding, as if all were well.
+// A check that could not be made needs a finding, or it would seem to have passed.
 func TestDoctorNamesWhatItCouldNotExamine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, err := New([]Node{memnode.New("a").Client().On(memnode.Examine, refuse(context.DeadlineExceeded))}, nil)

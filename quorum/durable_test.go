@@ -14,9 +14,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// A holds on 1 and 2 of 3. Node 2, which is durable, restarts, and comes back with a
-// clock that is a minute ahead: A's lease has ended there. Who has seen the clock
-// before does not take the vote.
+// A holds on 1 and 2 of 3. Node 2, which is durable, restarts, and comes back with a clock that is a minute
+// ahead: A's lease has ended there. A client that has read the clock before rejects the vote.
 func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ms := newThreeNodeBackend(t, nil)
@@ -39,7 +38,7 @@ func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 
 // CONFIG SET appendfsync everysec, and a restart that takes it back: the file may lack what
 // was written last.
-func TestADurableNodeThatSyncsNoMore(t *testing.T) {
+func TestADurableNodeThatStopsSyncing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var off atomic.Bool
 		syncsNoMore := alter(func(r *protocol.ExamReply) { r.Config["appendfsync"] = "everysec" })
@@ -65,10 +64,10 @@ func TestADurableNodeThatSyncsNoMore(t *testing.T) {
 	})
 }
 
-// A durable node restarts, and the first client that meets it may not look whether it
-// is durable. That is this client's trouble: the node does not vote for it, and says
-// why; the next client, who may look, does not have to wait, and then nobody has.
-func TestADurableNodeMetByAClientThatMayNotLook(t *testing.T) {
+// A durable node restarts, and the first client lacks the permission to check its durability. Only that client
+// is refused, and is told why. The next client has the permission and need not wait, and after that no client
+// does.
+func TestADurableNodeAndAClientWithoutConfigPermission(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memnode.New("a")
 		m.Durable(true)
@@ -91,7 +90,7 @@ func TestADurableNodeMetByAClientThatMayNotLook(t *testing.T) {
 			t.Errorf("who may not look is told %v", err)
 		}
 		findings, _ := blind.Doctor(t.Context())
-		if f := findingOf(findings, "quarantine"); f.Severity != backend.SeverityFailure || f.Remedy != lookAtDurable {
+		if f := findingOf(findings, "quarantine"); f.Severity != backend.SeverityFailure || f.Remedy != durablePermissionAdvice {
 			t.Errorf("doctor: %+v", f)
 		}
 		begun := time.Now()

@@ -14,15 +14,15 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// stale leaves node c with the configuration of before a change, and returns a
-// client of after, which has yet to check the nodes.
-func stale(t *testing.T, c *letteredCluster) (after *Backend) {
+// leaveNodeOutdated leaves node c with the old configuration after a change, and returns a client of the new
+// one, which has yet to check the nodes.
+func leaveNodeOutdated(t *testing.T, c *letteredCluster) (after *Backend) {
 	t.Helper()
 	from, to := Config{MaxTTL: 10 * time.Second}, Config{MaxTTL: 20 * time.Second}
 	first := c.open("abc", from)
 	first.Init(t.Context(), backend.InitOptions{})
 	f := &failing{left: 5} // the sixth is the last to be configured
-	change := c.over(f.wrap(c.nodes("abc")), to)
+	change := c.openNodes(f.wrap(c.nodes("abc")), to)
 	if _, err := change.Reconfigure(t.Context(), nil); err == nil {
 		t.Fatal("not interrupted")
 	}
@@ -46,11 +46,11 @@ func stale(t *testing.T, c *letteredCluster) (after *Backend) {
 	return c.open("abc", to)
 }
 
-// An outdated node is in nobody's way, also if it was the first to be checked.
+// An outdated node blocks no client, even if it was the first to be checked.
 func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		after := stale(t, c)
+		after := leaveNodeOutdated(t, c)
 		c.acquire(after, "warm").Release(t.Context())
 		for _, first := range []bool{false, true} {
 			after := c.open("abc", Config{MaxTTL: 20 * time.Second})
@@ -96,8 +96,8 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 	})
 }
 
-// What cannot be changed, and what must not, is said, and no node is touched: one that
-// is fenced would not get its vote back before the change can be made.
+// An impossible or unsafe change is refused before any node is modified, because a fenced node would not vote
+// again until the change could be made.
 func TestReconfigureRefused(t *testing.T) {
 	to := Config{MaxTTL: 20 * time.Second}
 	for _, test := range []struct {
@@ -158,18 +158,18 @@ func (c *letteredCluster) guards() map[string]string {
 	return guards
 }
 
-// An operator may change his mind while a change is half-way.
-func TestReconfigureToSomethingElse(t *testing.T) {
+// An operator may choose a different configuration while a change is half done.
+func TestAnInterruptedChangeCanBeRedirected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		before := c.open("abc", Config{})
 		before.Init(t.Context(), backend.InitOptions{})
 		token := c.acquire(before, "x").Token()
 		f := &failing{left: 1}
-		if _, err := c.over(f.wrap(c.nodes("abc")), Config{MaxTTL: 40 * time.Second}).Reconfigure(t.Context(), nil); err == nil {
+		if _, err := c.openNodes(f.wrap(c.nodes("abc")), Config{MaxTTL: 40 * time.Second}).Reconfigure(t.Context(), nil); err == nil {
 			t.Fatal("not interrupted")
 		}
-		after := c.slow("abcde", Config{MaxTTL: 20 * time.Second})
+		after := c.openWithClockBehind("abcde", Config{MaxTTL: 20 * time.Second})
 		c.reconfigure(after, "")
 		l := c.acquire(after, "x")
 		if l.Token() <= token || l.TokenByClock() {

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// fullQuarantine is that of the default MaxTTL.
+// fullQuarantine is the length of a quarantine with the default MaxTTL.
 const fullQuarantine = 45300 * time.Millisecond
 
 // newEvictingCluster returns a memCluster whose nodes may evict.
@@ -118,7 +118,7 @@ func TestAnEvictionBeginsTheQuarantineAgain(t *testing.T) {
 	})
 }
 
-func TestNobodyWaitsForACacheThatKeepsEvicting(t *testing.T) {
+func TestCallersDoNotWaitForACacheThatKeepsEvicting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newEvictingCluster(t, 1)
 		for i := range 50 {
@@ -136,7 +136,7 @@ func TestNobodyWaitsForACacheThatKeepsEvicting(t *testing.T) {
 }
 
 // Each job finds an eviction, and none stays long enough to end the quarantine.
-func TestRareEvictionsAreNoRow(t *testing.T) {
+func TestRareEvictionsDoNotCountAsConsecutive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newEvictingCluster(t, 1)
 		for range 4 {

@@ -17,4 +17,4 @@ func Suspendable(b *Backend) (suspend func(d time.Duration)) {
 }
 
 // StuckLog is a log that does not return before the channel is closed.
-func StuckLog(free <-chan struct{}) *slog.Logger { return logThat(func() { <-free }) }
+func StuckLog(free <-chan struct{}) *slog.Logger { return callbackLogger(func() { <-free }) }

@@ -16,14 +16,14 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// liar has a node say something else of itself than it is.
-type liar struct {
+// helloRewriter rewrites a node's replies to hellos.
+type helloRewriter struct {
 	mu     sync.Mutex                       // guards all below
 	lie    func(*protocol.HelloReply) error // nil for the truth
 	hellos int
 }
 
-func (l *liar) hello(r memnode.Request) {
+func (l *helloRewriter) hello(r memnode.Request) {
 	r.Ask(func(reply any, err error) {
 		l.mu.Lock()
 		l.hellos++
@@ -37,13 +37,13 @@ func (l *liar) hello(r memnode.Request) {
 	})
 }
 
-func (l *liar) say(lie func(*protocol.HelloReply) error) {
+func (l *helloRewriter) setRewrite(lie func(*protocol.HelloReply) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lie = lie
 }
 
-func (l *liar) asked() int {
+func (l *helloRewriter) asked() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.hellos
@@ -72,11 +72,11 @@ func (l *eventLog) take() []backend.Event {
 	return events
 }
 
-// threeWithALiar returns a backend whose third node is a liar.
-func threeWithALiar(t *testing.T) (*Backend, *liar, *memnode.Node, *eventLog) {
+// newBackendWithRewriter returns a backend whose third node is a helloRewriter.
+func newBackendWithRewriter(t *testing.T) (*Backend, *helloRewriter, *memnode.Node, *eventLog) {
 	t.Helper()
 	a, b, c := memnode.New("a:1/0"), memnode.New("[::1]:2/0"), memnode.New("c:3/0")
-	l, events := &liar{}, &eventLog{}
+	l, events := &helloRewriter{}, &eventLog{}
 	q, err := New([]Node{a.Client(), b.Client(), c.Client().On(memnode.Hello, l.hello)}, &Config{Logger: slog.New(slog.DiscardHandler), Observer: events.observe})
 	if err != nil {
 		t.Fatal(err)
@@ -119,8 +119,8 @@ func TestUnfitReasons(t *testing.T) {
 			backend.UnfitPermission, "", "not permitted: NOPERM eval"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			b, l, _, _ := threeWithALiar(t)
-			l.say(test.lie)
+			b, l, _, _ := newBackendWithRewriter(t)
+			l.setRewrite(test.lie)
 			s := b.Nodes(t.Context())[2]
 			var u *backend.UnfitError
 			if s.Standing != standingUnfit || !errors.As(s.Err, &u) || u.Reason != test.reason || u.Other != test.other ||
@@ -135,11 +135,11 @@ func TestUnfitReasons(t *testing.T) {
 	}
 }
 
-// A change of configuration needs the node all the same: that is said, too.
+// A change of configuration needs the unfit node too, and the error says so.
 func TestReconfigureOfAnUnfitNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, l, _, _ := threeWithALiar(t)
-		l.say(func(*protocol.HelloReply) error {
+		b, l, _, _ := newBackendWithRewriter(t)
+		l.setRewrite(func(*protocol.HelloReply) error {
 			return &protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")}
 		})
 		_, err := b.Reconfigure(t.Context(), nil)
@@ -151,7 +151,7 @@ func TestReconfigureOfAnUnfitNode(t *testing.T) {
 }
 
 // A durable node needs a policy that evicts nothing, or no limit.
-func TestFitMemory(t *testing.T) {
+func TestMemorySettingsOfADurableNode(t *testing.T) {
 	for memory, fit := range map[protocol.Memory]bool{
 		{Limit: 0, Policy: "allkeys-lru"}: true, {Limit: 1, Policy: "noeviction"}: true,
 		{Limit: 1, Policy: "volatile-lru"}: false, {Limit: -1, Policy: "volatile-lru"}: false,
@@ -164,9 +164,9 @@ func TestFitMemory(t *testing.T) {
 
 func TestSameServerIsNamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, l, _, _ := threeWithALiar(t)
+		b, l, _, _ := newBackendWithRewriter(t)
 		first := b.Nodes(t.Context())[0]
-		l.say(func(r *protocol.HelloReply) error { r.RunID = first.RunID; return nil })
+		l.setRewrite(func(r *protocol.HelloReply) error { r.RunID = first.RunID; return nil })
 		// Which of the two is the other depends on who answers first.
 		named := make(map[string]string)
 		for _, s := range b.Nodes(t.Context()) {
@@ -182,12 +182,11 @@ func TestSameServerIsNamed(t *testing.T) {
 	})
 }
 
-// TestUnfitLater: a node that is used is asked every ten seconds. It goes on
-// voting until it says that it is unfit, and votes again when it is not any more;
-// a lease lives on with the others.
-func TestUnfitLater(t *testing.T) {
+// A node in use is checked every ten seconds. It votes until it reports that it is unfit, and again once it is
+// fit. Meanwhile a lease survives on the other nodes.
+func TestANodeBecomesUnfitAndRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, l, m, events := threeWithALiar(t)
+		b, l, m, events := newBackendWithRewriter(t)
 		lost := make(chan error, 1)
 		held, err := b.Acquire(t.Context(), backend.Request{Name: "held", TTL: 6 * time.Second, Lost: func(err error) { lost <- err }})
 		if err != nil {
@@ -199,7 +198,7 @@ func TestUnfitLater(t *testing.T) {
 		if got := l.asked(); got != asked {
 			t.Errorf("asked %d times within %v", got-asked, client.HelloInterval)
 		}
-		l.say(evicting)
+		l.setRewrite(evicting)
 		time.Sleep(3 * time.Second) // past the next check, and less than a TTL of what it still has
 		got := events.take()
 		if len(got) != 1 || got[0].Kind != backend.EventNodeRefused || got[0].Node != "c:3/0" || whyUnfit(got[0].Err) != backend.UnfitEviction {
@@ -213,7 +212,7 @@ func TestUnfitLater(t *testing.T) {
 		if _, _, ok := m.Get("redlock:{held}"); ok || len(lost) != 0 {
 			t.Errorf("still on the unfit node: %v, lost: %d", ok, len(lost))
 		}
-		l.say(nil)
+		l.setRewrite(nil)
 		time.Sleep(5 * time.Second) // a renewal, which comes every two seconds, finds it fit
 		if got := events.take(); len(got) == 0 || got[0].Kind != backend.EventNodeAccepted || got[0].Node != "c:3/0" {
 			t.Errorf("events %+v", got)
@@ -242,7 +241,7 @@ func whyUnfit(err error) backend.UnfitReason {
 // A backend that nobody uses asks nothing.
 func TestIdleNodesAreNotAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, l, _, _ := threeWithALiar(t)
+		b, l, _, _ := newBackendWithRewriter(t)
 		use := func(name string) int {
 			if err := mustAcquire(t, b, name, "").Release(t.Context()); err != nil {
 				t.Error(err)
@@ -262,15 +261,15 @@ func TestIdleNodesAreNotAsked(t *testing.T) {
 	})
 }
 
-// While a node is asked again, and does not answer, it is used as before: for as
-// long as the check takes, only the silence of its own answers counts.
-func TestVotesWhileAskedAgain(t *testing.T) {
+// A node is used as before while a regular hello is unanswered. Until that check ends, only unanswered
+// requests count against it.
+func TestANodeVotesDuringARecheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, l, m, _ := threeWithALiar(t)
+		b, l, m, _ := newBackendWithRewriter(t)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		time.Sleep(client.HelloInterval)
 		begun, free := make(chan struct{}), make(chan struct{})
-		l.say(func(*protocol.HelloReply) error { close(begun); <-free; return nil })
+		l.setRewrite(func(*protocol.HelloReply) error { close(begun); <-free; return nil })
 		_ = mustAcquire(t, b, "y", "").Release(t.Context())
 		<-begun
 		z := mustAcquire(t, b, "z", "")
@@ -283,19 +282,18 @@ func TestVotesWhileAskedAgain(t *testing.T) {
 	})
 }
 
-// A node has no vote for longer than a lease lasts. That it no longer has the lease
-// then is nothing to report.
-func TestALeaseEndsInItsTimeOnAnUnfitNode(t *testing.T) {
+// A node has no vote for longer than a lease lasts, so the lease is expected to be missing there afterwards.
+func TestNormalExpiryOnAnUnfitNodeIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, liar, c, events := threeWithALiar(t)
+		q, helloRewriter, c, events := newBackendWithRewriter(t)
 		l := mustAcquire(t, q, "x", "")
-		liar.say(evicting)
+		helloRewriter.setRewrite(evicting)
 		const renewed = 10 * time.Second // a third of the TTL, at most
 		time.Sleep(client.HelloInterval + renewed + 31*time.Second)
 		if _, _, ok := c.Get("redlock:{x}"); ok {
 			t.Fatal("the node still has the lease")
 		}
-		liar.say(nil)
+		helloRewriter.setRewrite(nil)
 		time.Sleep(3 * renewed) // it is checked, found to have nothing, and joined
 		if _, _, ok := c.Get("redlock:{x}"); !ok {
 			t.Fatal("the node has not been joined")

@@ -15,8 +15,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// newcomer returns a client of ms whose hellos go through the hook.
-func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.Hook) *Backend {
+// openWithHelloHook returns a client of ms whose hellos go through the hook.
+func openWithHelloHook(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.Hook) *Backend {
 	t.Helper()
 	var nodes []Node
 	for _, m := range ms {
@@ -29,13 +29,13 @@ func newcomer(t *testing.T, ms []*memnode.Node, log *slog.Logger, hello memnode.
 	return b
 }
 
-// Nodes that cannot keep a record, for want of memory for instance, are asked to now and
-// then, and not at once again by each hello.
-func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
+// A node may fail to store a record, for example when it is out of memory. It is then asked again from time to
+// time, and not by every hello.
+func TestAFailedClockRecordIsRetriedWithBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		var asked atomic.Int64
-		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
+		late := openWithHelloHook(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
 			h := r.Body.(protocol.Hello)
 			time.Sleep(time.Millisecond)
 			if h.Record != "" {
@@ -57,7 +57,7 @@ func TestARecordThatIsNotKeptIsNoReasonToHurry(t *testing.T) {
 
 // A holds on nodes 0 and 1, and the clock of node 1 jumps ahead. A newcomer sees that, but
 // is not answered when it asks all nodes once more: until it is, it takes nothing.
-func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
+func TestANewClientAcquiresNothingUntilClocksAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		_ = mustAcquire(t, b, "y", "").Release(t.Context()) // clocks are recorded
@@ -67,7 +67,7 @@ func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 		ms[1].ShiftClock(time.Minute)
 		var lost atomic.Bool
 		lost.Store(true)
-		late := newcomer(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
+		late := openWithHelloHook(t, ms, slog.New(slog.DiscardHandler), func(r memnode.Request) {
 			h := r.Body.(protocol.Hello)
 			if h.Intent != protocol.IntentReadOnly || !lost.Load() {
 				r.Pass()
@@ -90,10 +90,9 @@ func TestANewcomerThatCannotTellTakesNothing(t *testing.T) {
 	})
 }
 
-// A machine is put back to a snapshot while nobody uses the node. The first call
-// meets it, and goes together with the hello that was due: what the call found
-// out must not be lost with the answer to the hello.
-func TestSuspicionOutlivesAHelloUnderWay(t *testing.T) {
+// An idle node is restored from a snapshot. The first call detects that while a regular hello is in flight,
+// and the reply to the hello must not erase what the call found.
+func TestAQuarantineRequestSurvivesAHelloInFlight(t *testing.T) {
 	for _, by := range []time.Duration{0, time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b, c := memnode.New("a:1/0"), memnode.New("b:2/0"), memnode.New("c:3/0")
@@ -124,7 +123,7 @@ func TestSuspicionOutlivesAHelloUnderWay(t *testing.T) {
 func TestMismatchIsForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-		foreign, b := mixed(t, ms)
+		foreign, b := openMismatched(t, ms)
 		ms[0].Delay(time.Millisecond)
 		ms[1].Delay(time.Millisecond)
 		ms[2].Delay(3 * time.Millisecond)
@@ -168,9 +167,9 @@ var nodeFaults = map[string]func(*memnode.Node){
 	"behind":    func(m *memnode.Node) { m.ShiftClock(-time.Hour) },
 }
 
-// Whatever ails however many nodes, nothing that is asked of them hangs, with a context
-// that never ends, nor does Close. (A bubble ends with no goroutine left.)
-func TestIllNodesHoldNothingUp(t *testing.T) {
+// No call hangs, including Close, however many nodes fail and even if the context never ends. The bubble also
+// checks that no goroutine is left.
+func TestFaultyNodesBlockNoCall(t *testing.T) {
 	ctx := context.Background()
 	asks := map[string]func(*Backend, backend.Lease){
 		"doctor":  func(b *Backend, _ backend.Lease) { b.Doctor(ctx) },
@@ -209,9 +208,9 @@ func TestIllNodesHoldNothingUp(t *testing.T) {
 	}
 }
 
-// mixed declares three nodes, the third of them for a backend of its own, and
-// returns that and the one of all three, which has met none yet.
-func mixed(t *testing.T, ms []*memnode.Node) (foreign, b *Backend) {
+// openMismatched declares three nodes, the third of them for a backend of its own, and
+// returns that backend and a backend of all three nodes, which has not contacted them yet.
+func openMismatched(t *testing.T, ms []*memnode.Node) (foreign, b *Backend) {
 	t.Helper()
 	open := func(ms ...*memnode.Node) *Backend {
 		var nodes []Node
@@ -231,11 +230,11 @@ func mixed(t *testing.T, ms []*memnode.Node) (foreign, b *Backend) {
 	return foreign, b
 }
 
-func TestAnImpatientCallerMarksNoNodeAsMet(t *testing.T) {
+func TestACancelledCallerMarksNoNodeAsContacted(t *testing.T) {
 	for _, impatient := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-			foreign, b := mixed(t, ms)
+			foreign, b := openMismatched(t, ms)
 			ms[0].Delay(2 * time.Millisecond)
 			ms[1].Delay(2 * time.Millisecond)
 			ms[2].Delay(10 * time.Millisecond)

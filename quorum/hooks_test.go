@@ -89,8 +89,8 @@ func atFirst(k protocol.Kind, hook memnode.Hook) memnode.Hook {
 	return when(func(r memnode.Request) bool { return carries(r, k) && !met.Swap(true) }, hook)
 }
 
-// watched shows each operation to meet before n gets it. An error loses the call.
-func watched(n *memnode.Client, meet func(protocol.Op) error) *memnode.Client {
+// interceptOps shows each operation to meet before n gets it. An error loses the call.
+func interceptOps(n *memnode.Client, meet func(protocol.Op) error) *memnode.Client {
 	return n.On(memnode.Send, func(r memnode.Request) {
 		for _, op := range opsOf(r) {
 			if err := meet(op); err != nil {
@@ -102,7 +102,7 @@ func watched(n *memnode.Client, meet func(protocol.Op) error) *memnode.Client {
 	})
 }
 
-// slowed is n for a process that is so far away, and with so much time for each operation.
+// slowed returns n with a network delay of away, and a processing time of each per operation.
 // Calls keep their order.
 func slowed(n *memnode.Client, away, each time.Duration) *memnode.Client {
 	var mu sync.Mutex // guards coming and free

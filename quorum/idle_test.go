@@ -63,7 +63,7 @@ func inBothModes(t *testing.T, test func(t *testing.T, c *memCluster, cfg Config
 	}
 }
 
-func TestIdleBackendSeesARestartThrough(t *testing.T) {
+func TestIdleBackendRecoversFromARestart(t *testing.T) {
 	inBothModes(t, func(t *testing.T, c *memCluster, cfg Config) {
 		p := c.openIdle(cfg)
 		for _, outage := range []time.Duration{0, time.Second, time.Hour} {
@@ -77,7 +77,7 @@ func TestIdleBackendSeesARestartThrough(t *testing.T) {
 	})
 }
 
-func TestIdleBackendCostsNextToNothing(t *testing.T) {
+func TestIdleBackendSendsFewHellos(t *testing.T) {
 	inBothModes(t, func(t *testing.T, c *memCluster, cfg Config) {
 		p := c.openIdle(cfg)
 		wantHellos := func(what string, most int64) {
@@ -109,7 +109,7 @@ func TestIdleBackendCostsNextToNothing(t *testing.T) {
 	})
 }
 
-func TestABackendThatOnlyLooksDoesNotReconnect(t *testing.T) {
+func TestABackendThatOnlyInspectsDoesNotReconnect(t *testing.T) {
 	inBothModes(t, func(t *testing.T, c *memCluster, cfg Config) {
 		p := c.openCounted(cfg)
 		if _, err := p.Inspect(t.Context(), "x"); err != nil {

@@ -43,9 +43,9 @@ func TestTwoInitsAtOnce(t *testing.T) {
 		first := open(t, nodes[0].Client(), nodes[1].Client(), slow)
 		second := open(t, nodes[0].Client(), nodes[1].Client(), nodes[2].Client())
 		var inits sync.WaitGroup
-		inits.Go(func() { declared(t, first) })
+		inits.Go(func() { mustInit(t, first) })
 		time.Sleep(500 * time.Millisecond) // it has looked, and declared the other two
-		declared(t, second)
+		mustInit(t, second)
 		inits.Wait()
 	})
 }
@@ -79,7 +79,7 @@ func open(t *testing.T, nodes ...Node) *Backend {
 	return b
 }
 
-func declared(t *testing.T, b *Backend) {
+func mustInit(t *testing.T, b *Backend) {
 	t.Helper()
 	for _, s := range b.Init(t.Context(), backend.InitOptions{}) {
 		if s.Err != nil {

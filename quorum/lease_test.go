@@ -26,16 +26,16 @@ func acquire(t *testing.T, lk *redlock.Locker, name string, o *redlock.AcquireOp
 	return l
 }
 
-// isEnded demands that the lease's context has ended because of cause.
-func isEnded(t *testing.T, l *redlock.Lease, cause error) {
+// wantEnded checks that the lease's context has ended because of cause.
+func wantEnded(t *testing.T, l *redlock.Lease, cause error) {
 	t.Helper()
 	if got := context.Cause(l.Context()); !errors.Is(got, cause) {
 		t.Errorf("the context of %s ended with %v, want %v", l.Name(), got, cause)
 	}
 }
 
-// held returns when the first of the nodes lets go of name, and how many store it.
-func held(s *locktest.Service, name string) (until time.Time, nodes int) {
+// earliestExpiry returns when name first expires on a node, and how many store it.
+func earliestExpiry(s *locktest.Service, name string) (until time.Time, nodes int) {
 	for _, n := range s.Nodes {
 		if _, left, ok := n.Get("redlock:{" + name + "}"); ok {
 			if end := time.Now().Add(left); nodes == 0 || end.Before(until) {
@@ -47,22 +47,22 @@ func held(s *locktest.Service, name string) (until time.Time, nodes int) {
 	return until, nodes
 }
 
-// The answers travel for a while, and the nodes count from before that.
-func TestALeaseEndsBeforeTheNodesLetGoOfIt(t *testing.T) {
+// The nodes start counting the TTL before their replies reach the client.
+func TestALeaseEndsBeforeItExpiresOnTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 2 * time.Second})
 		for _, n := range s.Nodes {
 			n.DelayReplies(time.Second)
 		}
 		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
-		if until, nodes := held(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
+		if until, nodes := earliestExpiry(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
 			t.Errorf("acquired until %v, and %d nodes have it until %v", l.Deadline(), nodes, until)
 		}
 		time.Sleep(5 * time.Second)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if until, nodes := held(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
+		if until, nodes := earliestExpiry(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
 			t.Errorf("extended until %v, and %d nodes have it until %v", l.Deadline(), nodes, until)
 		}
 	})
@@ -89,7 +89,7 @@ func TestAnExtensionAtTheEndIsTooLate(t *testing.T) {
 			s.Nodes[0].Thaw()
 			synctest.Wait()
 			for _, l := range leases {
-				isEnded(t, l, redlock.ErrLost)
+				wantEnded(t, l, redlock.ErrLost)
 			}
 		}
 	})
@@ -168,7 +168,7 @@ func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 	})
 }
 
-// An extension is under way to nodes that hang while the lease is to be moved out. Handle
+// An extension is in flight to nodes that hang while the lease is to be moved out. Handle
 // waits for it, and the lease ends meanwhile.
 func TestALeaseEndsWhileHandleWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -189,7 +189,7 @@ func TestALeaseEndsWhileHandleWaits(t *testing.T) {
 		}()
 		time.Sleep(time.Until(until))
 		synctest.Wait()
-		isEnded(t, l, redlock.ErrLost)
+		wantEnded(t, l, redlock.ErrLost)
 		if err := <-moved; !errors.Is(err, redlock.ErrLost) {
 			t.Errorf("moved out after its end: %v", err)
 		}
@@ -216,9 +216,8 @@ func TestHandleOfALeaseThatIsBeingExtended(t *testing.T) {
 	})
 }
 
-// An extension is on its way to the nodes. Once the handle is there, the lease is somebody
-// else's to prolong.
-func TestNothingFollowsAHandle(t *testing.T) {
+// An extension is in flight. Once Handle has returned, only the next holder may extend the lease.
+func TestNoExtensionFollowsAHandle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: time.Second})
 		l := acquire(t, lk, "x", nil)
@@ -231,9 +230,9 @@ func TestNothingFollowsAHandle(t *testing.T) {
 		if _, err := l.Handle(); err != nil {
 			t.Fatal(err)
 		}
-		until, _ := held(s, "x")
+		until, _ := earliestExpiry(s, "x")
 		time.Sleep(5 * time.Second)
-		if later, nodes := held(s, "x"); nodes != 3 || !later.Equal(until) {
+		if later, nodes := earliestExpiry(s, "x"); nodes != 3 || !later.Equal(until) {
 			t.Errorf("%d nodes have it, for %v longer than when it was moved out", nodes, later.Sub(until))
 		}
 	})

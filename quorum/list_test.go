@@ -49,7 +49,7 @@ func wantNames(t *testing.T, list []backend.Status, names ...string) {
 	}
 }
 
-func TestListSaysWhatInspectSays(t *testing.T) {
+func TestListAgreesWithInspect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		// Bubbles begin in 2000, which no token of ours can mean.
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
@@ -120,8 +120,7 @@ func TestListOfPlainKeys(t *testing.T) {
 	})
 }
 
-// TestListInPages: a node is never asked much at once, and to look at it does not
-// declare it.
+// Each request to a node is small, and listing does not initialise the node.
 func TestListInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memnode.New("a")
@@ -153,7 +152,7 @@ func TestListInPages(t *testing.T) {
 		if err != nil || len(list) != leases {
 			t.Fatalf("%d names, %v", len(list), err)
 		}
-		if pages < others/scanCount || calls < leases/lookBatch || most > scanCount || hellos != 0 {
+		if pages < others/scanCount || calls < leases/inspectBatch || most > scanCount || hellos != 0 {
 			t.Errorf("%d pages, %d calls, at most %d at once, %d hellos", pages, calls, most, hellos)
 		}
 		if guard, _, ok := m.Get("redlock:node"); ok {
@@ -163,12 +162,12 @@ func TestListInPages(t *testing.T) {
 	})
 }
 
-// TestListWithoutSomeNodes: a minority that does not answer is in the votes, and
+// A minority that does not answer is in the votes, and
 // costs its timeout once. Without a quorum what is known comes with the error.
 func TestListWithoutSomeNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
-		for i := range 3 * lookBatch {
+		for i := range 3 * inspectBatch {
 			for _, m := range ms {
 				m.Set(fmt.Sprintf("redlock:{%03d}", i), strings.Repeat("a", 32)+":1", time.Minute)
 			}
@@ -176,7 +175,7 @@ func TestListWithoutSomeNodes(t *testing.T) {
 		ms[1].Freeze()
 		begin := time.Now()
 		list, err := b.List(t.Context(), "*")
-		if took := time.Since(begin); err != nil || len(list) != 3*lookBatch || took != requestTimeout {
+		if took := time.Since(begin); err != nil || len(list) != 3*inspectBatch || took != requestTimeout {
 			t.Fatalf("%d names, %v, after %v", len(list), err, took)
 		}
 		if s := list[0]; !s.Held || s.Votes[1].Outcome != backend.OutcomeSilent {
@@ -197,7 +196,7 @@ func TestListWithoutSomeNodes(t *testing.T) {
 	})
 }
 
-// TestListOnNodesThatDoNotVote: reading needs no guard.
+// Reading needs no guard.
 func TestListOnNodesThatDoNotVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -218,8 +217,8 @@ func TestListOnNodesThatDoNotVote(t *testing.T) {
 	})
 }
 
-// blind is a node whose user may not read, and perhaps not scan either.
-func blind(c *memnode.Client, scans bool) Node {
+// denyReads is a node whose user may not read, and perhaps not scan either.
+func denyReads(c *memnode.Client, scans bool) Node {
 	if !scans {
 		c = c.On(memnode.Scan, refuse(&protocol.CallError{Denied: true, Err: errors.New("NOPERM scan")}))
 	}
@@ -234,7 +233,7 @@ func TestListNotPermitted(t *testing.T) {
 		for _, read := range []bool{false, true} {
 			m := memnode.New("a")
 			m.Set("redlock:{x}", strings.Repeat("a", 32)+":1", time.Minute)
-			b, err := New([]Node{blind(m.Client(), read)}, &Config{Logger: slog.New(slog.DiscardHandler)})
+			b, err := New([]Node{denyReads(m.Client(), read)}, &Config{Logger: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -247,8 +246,8 @@ func TestListNotPermitted(t *testing.T) {
 	})
 }
 
-// TestListEnds: with the caller's context, and with the backend.
-func TestListEnds(t *testing.T) {
+// List ends when the caller's context does, and when the backend is closed.
+func TestListEndsOnCancelAndClose(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		for _, m := range ms {

@@ -23,7 +23,7 @@ func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 			t.Fatal(err)
 		}
 		until := l.Deadline()
-		ms[2].Down(true) // one of three; somebody else notices first
+		ms[2].Down(true) // one of three; another client notices first
 		go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second})
 		time.Sleep(50 * time.Millisecond)
 		ms[0].Freeze()
@@ -46,12 +46,12 @@ func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 	})
 }
 
-// A node leaves its quarantine, and whoever watched it cannot say so.
+// A node leaves its quarantine, and the Logger blocks on that message.
 func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stuck atomic.Bool
 		free := make(chan struct{})
-		log := logThat(func() {
+		log := callbackLogger(func() {
 			if stuck.Load() {
 				<-free
 			}
@@ -93,16 +93,16 @@ func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
 	}
 }
 
-// A newcomer's log is stuck when it is to say that a clock moved: the hellos that wait
-// for what the others say of it go on.
-func TestAStuckLogHoldsUpNoHello(t *testing.T) {
+// A new client's Logger blocks on the message that a clock has moved. The hellos that wait for the clock check
+// still complete.
+func TestABlockedLoggerDelaysNoHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context()) // clocks are recorded
 		ms[1].ShiftClock(time.Minute)
 		ms[2].Delay(2 * time.Millisecond) // it is checked when node 1 has been
 		free := make(chan struct{})
-		late := newcomer(t, ms, StuckLog(free), memnode.Request.Pass)
+		late := openWithHelloHook(t, ms, StuckLog(free), memnode.Request.Pass)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		l, err := late.Acquire(ctx, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
@@ -117,8 +117,8 @@ func TestAStuckLogHoldsUpNoHello(t *testing.T) {
 	})
 }
 
-// logThat is a log that calls do for each record, of any level.
-func logThat(do func()) *slog.Logger { return slog.New(callingLog{slog.DiscardHandler, do}) }
+// callbackLogger is a log that calls do for each record, of any level.
+func callbackLogger(do func()) *slog.Logger { return slog.New(callingLog{slog.DiscardHandler, do}) }
 
 type callingLog struct {
 	slog.Handler

@@ -61,7 +61,7 @@ func TestALeaseIsReleasedOnEveryNode(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		for i, n := range s.Nodes {
 			_ = acquire(t, lk, "first", nil).Release(t.Context())
-			time.Sleep(time.Second) // every node is known, and has nothing under way
+			time.Sleep(time.Second) // every node is known, and has nothing in flight
 			n.DropReplies(true)
 			l := acquire(t, lk, fmt.Sprint(i), nil)
 			time.Sleep(time.Second)
@@ -70,7 +70,7 @@ func TestALeaseIsReleasedOnEveryNode(t *testing.T) {
 				t.Error(err)
 			}
 			synctest.Wait()
-			if _, nodes := held(s, l.Name()); nodes > 0 {
+			if _, nodes := earliestExpiry(s, l.Name()); nodes > 0 {
 				t.Errorf("%d nodes still have a lease that %s granted without an answer", nodes, n.Name())
 			}
 		}

@@ -110,8 +110,8 @@ func (c *memCluster) acquire(b *Backend, r backend.Request) backend.Lease {
 	return l
 }
 
-// betweenBeats is a time after which only a wake can serve a caller that began to wait now.
-const betweenBeats = 1500 * time.Millisecond
+// betweenHeartbeats is a time after which only a wake can serve a caller that began to wait now.
+const betweenHeartbeats = 1500 * time.Millisecond
 
 // holdFor has b hold the name for d.
 func (c *memCluster) holdFor(b *Backend, d time.Duration) {
@@ -119,9 +119,9 @@ func (c *memCluster) holdFor(b *Backend, d time.Duration) {
 	time.AfterFunc(d, func() { _ = held.Release(context.Background()) })
 }
 
-// waitedFor returns a lease that was waited for.
-func (c *memCluster) waitedFor(b *Backend) backend.Lease {
-	c.holdFor(b, betweenBeats)
+// acquireAfterWait returns a lease that was waited for.
+func (c *memCluster) acquireAfterWait(b *Backend) backend.Lease {
+	c.holdFor(b, betweenHeartbeats)
 	return c.acquire(b, request10s)
 }
 
@@ -168,7 +168,7 @@ func (q *waiters) served() int {
 	return len(q.order)
 }
 
-// want demands that n waiters were served in the order in which they came.
+// want checks that n waiters were served in the order in which they came.
 func (q *waiters) want(n int) {
 	q.cluster.t.Helper()
 	q.wg.Wait()
@@ -203,8 +203,8 @@ const (
 	queueTTL = protocol.QueueTTL * time.Millisecond
 )
 
-// left reports whether a process has waiters, and operations under way.
-func left(b *Backend) (waits, busy bool) {
+// pendingWork reports whether a process has waiters, and operations in flight.
+func pendingWork(b *Backend) (waits, busy bool) {
 	b.lockAndReadClock()
 	defer b.flushAndUnlock()
 	return b.machine.HasWaiters(), b.machine.Busy()

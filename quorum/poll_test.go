@@ -61,7 +61,7 @@ func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
 	for _, rival := range []backend.Request{request10s, shared("x")} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
-			l := c.onTwo(c.open(nil), request10s)
+			l := c.acquireOnTwoNodes(c.open(nil), request10s)
 			c.delay(20 * time.Millisecond)
 			defer c.poll(c.open(nil), rival)()
 			c.nodes[1].Down(true)

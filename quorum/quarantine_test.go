@@ -21,7 +21,7 @@ func votes(t *testing.T, b *Backend, i int) bool {
 
 // The vote of the restarted node decides. A caller has it when the quarantine is over and it has
 // tried again, and never sooner.
-func TestAQuarantineLastsItsTime(t *testing.T) {
+func TestAQuarantineLastsItsFullLength(t *testing.T) {
 	const (
 		q       = 3020 * time.Millisecond
 		nextTry = 520 * time.Millisecond // the longest pause, and the lift
@@ -46,9 +46,8 @@ func TestAQuarantineLastsItsTime(t *testing.T) {
 	}
 }
 
-// A node that answers nothing must not keep another in quarantine: it cannot say
-// what it has given out, and must not use up the time for the others.
-func TestASilentNodeKeepsNobodyInQuarantine(t *testing.T) {
+// A silent node cannot report its tokens, and must not use up the time in which the other nodes are asked.
+func TestASilentNodeKeepsNoOtherInQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var ms []*memnode.Node
 		var nodes []Node
@@ -112,8 +111,8 @@ func TestQuarantinesOverlap(t *testing.T) {
 	})
 }
 
-// Counters that once began at a clock are counters since: CounterOnly takes a floor
-// from nodes that have them.
+// A counter that once started from a clock is an ordinary counter from then on, so CounterOnly accepts a floor
+// from it.
 func TestCounterOnlyAfterClocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, &Config{CounterOnly: true, MaxTTL: 2 * time.Second})
@@ -156,7 +155,7 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				first, other := memnode.New("a"), memnode.New("b")
 				b := open(t, first.Client(), other.Client())
-				declared(t, b)
+				mustInit(t, b)
 				first.Wipe()
 				strike(other)
 				l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
@@ -190,10 +189,9 @@ func TestQuarantineEndsFarAway(t *testing.T) {
 	})
 }
 
-// Two nodes stay in quarantine for want of others that can tell the tokens, as
-// CounterOnly asks. No time ends that, so it is an outage: nobody waits for longer than
-// ConnectWait, least of all a caller that does not wait for holders.
-func TestNobodyWaitsForAQuarantineThatDoesNotEnd(t *testing.T) {
+// With CounterOnly, two nodes stay in quarantine because too few others know the tokens. Waiting cannot help,
+// so this is an outage. No caller waits for longer than ConnectWait, whether or not it waits for holders.
+func TestCallersDoNotWaitForAStuckQuarantine(t *testing.T) {
 	for _, noWait := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			b, ms := newThreeNodeBackend(t, &Config{CounterOnly: true})
@@ -211,7 +209,7 @@ func TestNobodyWaitsForAQuarantineThatDoesNotEnd(t *testing.T) {
 	}
 }
 
-// The quarantine is begun by another client: ours are told all the same.
+// Another client starts the quarantine, but this client still reports it.
 func TestRestartSeenByAnotherFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := 0
@@ -246,11 +244,10 @@ func TestRestartSeenByAnotherFirst(t *testing.T) {
 	})
 }
 
-// TestDataThatWentBackCostsTheVote: a machine is put back to a snapshot, or DEBUG RELOAD
-// brings old data back, under the same process. Who has seen a larger number from
-// it puts it in quarantine instead of taking its vote.
+// A snapshot of the machine or DEBUG RELOAD restores old data in the same server process. A client that has
+// seen a larger token from the node quarantines it instead of counting its vote.
 // Faults: F15.
-func TestDataThatWentBackCostsTheVote(t *testing.T) {
+func TestARolledBackNodeLosesItsVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		quarantined := make(chan string, 9)
 		b, ms := newThreeNodeBackend(t, &Config{Observer: func(e backend.Event) {

@@ -41,7 +41,7 @@ func TestHandOverWithoutPolling(t *testing.T) {
 	})
 }
 
-// TestWaitersLeaveNothingAtScale: a process subscribes once at each node, for
+// A process subscribes once at each node, for
 // all its waiters, and that ends when nobody waits.
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
@@ -77,7 +77,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 		}
 		c.wantNoKeys(time.Second)
 		time.Sleep(lingerTime + 100*time.Millisecond)
-		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
+		if waits, busy := pendingWork(b); waits || busy || ts.listening.Load() > 0 {
 			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
 		}
 	})
@@ -194,7 +194,7 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		began := time.Now()
-		l, err := b.Acquire(t.Context(), forLong(backend.Exclusive))
+		l, err := b.Acquire(t.Context(), longRequest(backend.Exclusive))
 		if err == nil {
 			err = l.Release(t.Context())
 		}
@@ -204,10 +204,9 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 	})
 }
 
-// TestOneIsWoken: hundreds wait, and the release asks nothing of those that are not
-// next.
+// Hundreds of callers wait, and a release causes no work for those that are not next.
 // Faults: F60.
-func TestOneIsWoken(t *testing.T) {
+func TestAReleaseWakesOnlyTheNextWaiter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b, ts := c.openTapped()

@@ -10,11 +10,10 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestAProcessAtTheHead dies or stands still, with 50 waiters. One that died is
-// passed over at once. One that stands still is heard no more, though its connections
-// stand: all its waiters lose their places at once, when its entry ends.
+// The process has 50 waiters. If it dies, it is skipped at once. If it is stopped, its connections stay open,
+// and all its waiters lose their places together when its entry expires.
 // Faults: B99, F61.
-func TestAProcessAtTheHead(t *testing.T) {
+func TestTheProcessAtTheHeadOfTheQueueDiesOrStops(t *testing.T) {
 	for _, tt := range []struct {
 		what     string
 		ends     func(ts *taps, clients []*memnode.Client)

@@ -30,7 +30,7 @@ func onOneThreeAndFiveNodes(t *testing.T, test func(*testing.T, *memCluster)) {
 // handOver has b, which is subscribed, release the name to a waiter of another process. It returns that
 // waiter's lease.
 func (c *memCluster) handOver(b *Backend) backend.Lease {
-	held := c.waitedFor(b)
+	held := c.acquireAfterWait(b)
 	time.AfterFunc(100*time.Millisecond, func() { _ = held.Release(context.Background()) })
 	next := c.acquire(c.open(nil), request10s)
 	time.Sleep(5 * time.Millisecond) // all nodes have answered
@@ -92,7 +92,7 @@ func TestARejoiningCallerAwaitsTheNodeThatDecides(t *testing.T) {
 			}
 			return n.On(memnode.Send|memnode.Hello, while(&cutOff, refuse(errCutOff)))
 		})
-		held := c.waitedFor(b)
+		held := c.acquireAfterWait(b)
 		time.AfterFunc(100*time.Millisecond, func() {
 			cutOff.Store(true)
 			_ = held.Release(context.Background())

@@ -41,7 +41,7 @@ func TestAHandleOfALeaseThatWasWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
-		handle, err := c.waitedFor(b).Handle()
+		handle, err := c.acquireAfterWait(b).Handle()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +55,7 @@ func TestAHandleOfALeaseThatWasWaitedFor(t *testing.T) {
 }
 
 // The former holder's release does not reach one node. That node joins the next lease once the
-// old key has ended, although somebody waits.
+// old key has ended, although another client waits.
 func TestALateNodeIsJoined(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -80,13 +80,13 @@ func TestALateNodeIsJoined(t *testing.T) {
 	})
 }
 
-// ledger is the events of leases: when they begin, and end.
-type ledger struct {
+// leaseEvents records the events with which leases begin and end.
+type leaseEvents struct {
 	mu    sync.Mutex
 	kinds []backend.EventKind
 }
 
-func (l *ledger) observe(e backend.Event) {
+func (l *leaseEvents) observe(e backend.Event) {
 	switch e.Kind {
 	case backend.EventAcquired, backend.EventLost, backend.EventReleased:
 		l.mu.Lock()
@@ -95,7 +95,7 @@ func (l *ledger) observe(e backend.Event) {
 	}
 }
 
-func (l *ledger) want(t *testing.T, kinds ...backend.EventKind) {
+func (l *leaseEvents) want(t *testing.T, kinds ...backend.EventKind) {
 	t.Helper()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -104,14 +104,14 @@ func (l *ledger) want(t *testing.T, kinds ...backend.EventKind) {
 	}
 }
 
-// A lease is won and lost while its caller is busy in OnWait. The caller goes on waiting, and
+// A lease is won and lost while its caller is busy in OnWait. The caller continues waiting, and
 // hears of no loss: that would end the context of the lease that it gets next.
-func TestALeaseThatEndsBeforeItIsTheCallers(t *testing.T) {
+func TestALeaseThatEndsBeforeItIsDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		var events ledger
+		var events leaseEvents
 		b := c.openWith(&Config{Observer: events.observe}, nil)
-		c.holdFor(c.open(nil), betweenBeats)
+		c.holdFor(c.open(nil), betweenHeartbeats)
 		lose := func() {
 			time.Sleep(2 * beat)
 			for _, m := range c.nodes {
@@ -140,21 +140,21 @@ func TestALeaseThatEndsBeforeItIsTheCallers(t *testing.T) {
 
 // The nodes hang with the frames of a waiter whose turn has come. Its ctx bounds the wait, and
 // what they grant later is given back.
-func TestALeaseThatIsGivenBackUnseen(t *testing.T) {
-	const wait = betweenBeats + 100*time.Millisecond
+func TestAnUndeliveredLeaseIsReleased(t *testing.T) {
+	const wait = betweenHeartbeats + 100*time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		var events ledger
+		var events leaseEvents
 		began := time.Now()
 		b := c.openWith(&Config{Observer: events.observe}, func(i int, n *memnode.Client) Node {
-			return watched(n, func(op protocol.Op) error {
-				if op.Kind == protocol.Acquire && time.Since(began) == betweenBeats {
+			return interceptOps(n, func(op protocol.Op) error {
+				if op.Kind == protocol.Acquire && time.Since(began) == betweenHeartbeats {
 					c.nodes[i].Freeze()
 				}
 				return nil
 			})
 		})
-		c.holdFor(c.open(nil), betweenBeats)
+		c.holdFor(c.open(nil), betweenHeartbeats)
 		ctx, cancel := context.WithTimeout(t.Context(), wait)
 		defer cancel()
 		if _, err := b.Acquire(ctx, request10s); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {

@@ -107,7 +107,7 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 	}
 }
 
-// TestTryAcquireDoesNotBarge: who does not wait is refused while somebody does.
+// A caller that does not wait is refused while others are in the queue.
 func TestTryAcquireDoesNotBarge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -131,7 +131,7 @@ func TestTryAcquireDoesNotBarge(t *testing.T) {
 	})
 }
 
-// TestSplitVotesAreSettled: whoever comes first at which node, each is served in its
+// Whoever comes first at which node, each is served in its
 // turn.
 // Faults: B71, F65.
 func TestSplitVotesAreSettled(t *testing.T) {
@@ -161,7 +161,7 @@ func TestSplitVotesAreSettled(t *testing.T) {
 	})
 }
 
-// Between two holds lie two round trips: the release with its wake, and the frame. If somebody
+// Between two holds lie two round trips: the release with its wake, and the frame. If another client
 // deletes the lease by hand, a heartbeat finds the name free.
 // Faults: B67.
 func TestShortHoldsFollowEachOther(t *testing.T) {
@@ -182,7 +182,7 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 			t.Errorf("eight holds of %v took %v", hold, took)
 		}
 
-		c.waitedFor(processes[0])
+		c.acquireAfterWait(processes[0])
 		q = &waiters{cluster: c}
 		q.wait(0, processes[0], 0)
 		q.wait(1, processes[1], 0)
@@ -204,13 +204,13 @@ func TestTryAcquireOfAFreeNameWithAQueue(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b, rival := c.open(nil), c.open(nil)
-			c.acquire(rival, backend.Request{Name: "x", TTL: betweenBeats, NoRenew: true})
+			c.acquire(rival, backend.Request{Name: "x", TTL: betweenHeartbeats, NoRenew: true})
 			var served atomic.Bool
 			go func() {
 				_, err := b.Acquire(t.Context(), request10s)
 				served.Store(err == nil)
 			}()
-			time.Sleep(betweenBeats + 10*time.Millisecond)
+			time.Sleep(betweenHeartbeats + 10*time.Millisecond)
 			if dead {
 				kill(b)
 			}
@@ -311,10 +311,10 @@ func TestASharedLeaseIsResumedAsOne(t *testing.T) {
 	})
 }
 
-// TestAClockThatIsBehindIsNotFirst, nor last one that is ahead: whoever comes later
-// stands behind those that are there. Each is new, and has seen no number of the others.
+// A later caller joins the end of the queue, whether its clock is ahead or behind. Each client is new, and has
+// seen none of the others' tickets.
 // Faults: F63.
-func TestAClockThatIsBehindIsNotFirst(t *testing.T) {
+func TestClientClocksDoNotAffectTheQueueOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		held := c.acquire(c.open(nil), request10s)

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestAWaiterOnAMinorityWithdraws, and keeps nobody from the name.
+// A waiter that reaches only a minority of the nodes does not block other clients.
 // Faults: F62.
 func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -44,15 +44,15 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 			t.Errorf("served after %v", took)
 		}
 		time.Sleep(3 * time.Second)
-		if waits, _ := left(b); waits {
+		if waits, _ := pendingWork(b); waits {
 			t.Error("still in the queue")
 		}
 		c.wantNoKeys(10 * time.Second)
 	})
 }
 
-// TestAWaiterOnAMinorityWhileOthersAreDownAtScale, so that those behind it need every node
-// that is left, costs what a stopped process does, however many callers wait in its process.
+// The waiters behind it need every remaining node. They are delayed no longer than by a stopped process,
+// however many callers wait in its process.
 // Faults: F62.
 func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 	for phase := time.Duration(0); phase < beat; phase += scaled(beat/5, beat/20) {
@@ -111,7 +111,7 @@ func TestAnOutageThatAQueueOutlasted(t *testing.T) {
 		at(1500 * time.Millisecond)
 		ts.cutOff.Store(true)
 		// The first withdraws at 4 s, and tries until 6 s. Those that come meanwhile wait
-		// for two seconds, so that it finds somebody in the queue then.
+		// for two seconds, so that it finds another client in the queue then.
 		at(3900 * time.Millisecond)
 		q.wait(0, b, 0)
 		at(5000 * time.Millisecond)
@@ -137,7 +137,7 @@ func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 		q := &waiters{cluster: c}
 		q.wait(0, b, 20*time.Second)
 		c.nodes[0].ShiftClock(2 * time.Second)
-		time.Sleep(client.HelloInterval + betweenBeats) // a hello shows it
+		time.Sleep(client.HelloInterval + betweenHeartbeats) // a hello shows it
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
 		if _, _, has := c.nodes[0].Get("redlock:{x}"); has || q.served() != 1 {
@@ -149,7 +149,7 @@ func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 
 // The data of a node goes back during a wait. The next frame shows it.
 // Faults: F15.
-func TestANodeGoesBackWhileCallersWait(t *testing.T) {
+func TestANodeIsRolledBackWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -174,25 +174,25 @@ func TestFramesFailWhileCallersWait(t *testing.T) {
 		c := newMemCluster(t, 3)
 		began := time.Now()
 		b := c.open(func(_ int, n *memnode.Client) Node {
-			return watched(n, func(op protocol.Op) error {
-				if op.Kind == protocol.Acquire && time.Since(began) >= betweenBeats {
+			return interceptOps(n, func(op protocol.Op) error {
+				if op.Kind == protocol.Acquire && time.Since(began) >= betweenHeartbeats {
 					return errReset
 				}
 				return nil
 			})
 		})
-		c.holdFor(c.open(nil), betweenBeats)
+		c.holdFor(c.open(nil), betweenHeartbeats)
 		r := request10s
 		r.Wait = time.Minute
 		_, err := b.Acquire(t.Context(), r)
-		if took := time.Since(began); !errors.Is(err, backend.ErrNoQuorum) || took > betweenBeats+b.cfg.ConnectWait+2*beat {
+		if took := time.Since(began); !errors.Is(err, backend.ErrNoQuorum) || took > betweenHeartbeats+b.cfg.ConnectWait+2*beat {
 			t.Errorf("after %v: %v", took, err)
 		}
 		c.wantNoKeys(time.Second)
 	})
 }
 
-// TestFlushedUnderWaitersAtScale: all nodes lose their data while many wait. Nobody
+// All nodes lose their data while many wait. Nobody
 // spins, and everybody is served once the nodes vote again.
 // Faults: B98.
 func TestFlushedUnderWaitersAtScale(t *testing.T) {

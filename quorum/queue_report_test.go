@@ -15,8 +15,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 )
 
-// TestOnWaitCountsReaders as the node does that knows most of them: each reader has the
-// votes of a quorum only.
+// OnWait reports the largest count of any node, because each reader may be on only a quorum.
 func TestOnWaitCountsReaders(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -40,8 +39,8 @@ func TestOnWaitCountsReaders(t *testing.T) {
 	})
 }
 
-// TestOnWaitTellsThePosition and who is in the way.
-func TestOnWaitTellsThePosition(t *testing.T) {
+// OnWait also reports who holds the lock.
+func TestOnWaitReportsThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -70,7 +69,7 @@ func TestOnWaitTellsThePosition(t *testing.T) {
 	})
 }
 
-// TestOnWaitNamesNodesInQuarantine, also while somebody holds the name.
+// TestOnWaitNamesNodesInQuarantine, also while another client holds the name.
 func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -118,8 +117,8 @@ func TestInspectBesideAFrozenNode(t *testing.T) {
 	})
 }
 
-// TestAnOnWaitThatDoesNotReturn, but panics, as a server recovers from, or ends its goroutine,
-// as t.FailNow does, leaves no place behind. It would win the name, and renew that for ever.
+// OnWait panics and the caller recovers, or it ends its goroutine as t.FailNow does. No place may stay in the
+// queue, because it would win the lock and renew it forever.
 func TestAnOnWaitThatDoesNotReturn(t *testing.T) {
 	for what, leave := range map[string]func(){"panics": func() { panic("callback") }, "exits": runtime.Goexit} {
 		t.Run(what, func(t *testing.T) {

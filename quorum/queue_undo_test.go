@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestCancelledAtAnyMomentAtScale: whenever a wait ends, no lease is without an owner and no
+// Whenever a wait ends, no lease is without an owner and no
 // place without a waiter.
 // Faults: B63.
 func TestCancelledAtAnyMomentAtScale(t *testing.T) {
@@ -59,24 +59,23 @@ func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 	})
 }
 
-// modes are those in which a name is waited for: of one that is shared no node says which
-// readers have it.
+// modes lists both modes of waiting, because a node does not name the holders of a shared lock.
 var modes = map[string]backend.Mode{"alone": backend.Exclusive, "shared": backend.Shared}
 
-// forLong asks for a lease that outlasts what these tests wait for.
-func forLong(mode backend.Mode) backend.Request {
+// longRequest asks for a lease that outlasts what these tests wait for.
+func longRequest(mode backend.Mode) backend.Request {
 	return backend.Request{Name: "x", TTL: 30 * time.Second, Mode: mode}
 }
 
 // acquireOnAll takes the name on all nodes, for long.
 func (c *memCluster) acquireOnAll(b *Backend) backend.Lease {
-	l := c.acquire(b, forLong(backend.Exclusive))
+	l := c.acquire(b, longRequest(backend.Exclusive))
 	time.Sleep(100 * time.Millisecond)
 	return l
 }
 
 // One node grants a round that is lost, and the connection breaks: with the grant unheard, or with
-// the undo unread. The node keeps no key that nobody knows of, whether the wait goes on or not.
+// the undo unread. The node keeps no key that nobody knows of, whether the wait continues or not.
 func TestAnUndoOverAConnectionThatBreaks(t *testing.T) {
 	for what, mode := range modes {
 		for lost, kind := range map[string]protocol.Kind{"grant": protocol.Acquire, "undo": protocol.Release} {
@@ -104,21 +103,21 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 	}))
 	held := c.acquireOnAll(c.open(nil))
 	c.nodes[0].Delete("redlock:{x}")
-	r := forLong(mode)
+	r := longRequest(mode)
 	r.Wait = wait
 	got := make(chan backend.Lease, 1)
 	go func() {
 		l, _ := b.Acquire(t.Context(), r)
 		got <- l
 	}()
-	time.Sleep(betweenBeats)
+	time.Sleep(betweenHeartbeats)
 	if value, _, has := c.nodes[0].Get("redlock:{x}"); has || !broken.Load() {
 		t.Errorf("the connection broke: %v, and the node has %q", broken.Load(), value)
 	}
 	_ = held.Release(t.Context())
 	if l := <-got; l != nil {
 		_ = l.Release(t.Context())
-	} else if wait > betweenBeats {
+	} else if wait > betweenHeartbeats {
 		t.Error("the waiter was not served")
 	}
 	c.wantNoKeys(time.Second)
@@ -134,10 +133,10 @@ func TestALongWaiterRemovesItsPlace(t *testing.T) {
 		var first sync.WaitGroup
 		defer first.Wait()
 		defer cancel()
-		first.Go(func() { _, _ = b.Acquire(ctx, forLong(backend.Exclusive)) })
+		first.Go(func() { _, _ = b.Acquire(ctx, longRequest(backend.Exclusive)) })
 		time.Sleep(time.Second)
 
-		second := forLong(backend.Exclusive)
+		second := longRequest(backend.Exclusive)
 		second.Wait = time.Minute
 		if _, err := b.Acquire(t.Context(), second); !errors.Is(err, backend.ErrHeld) {
 			t.Fatalf("got %v, want ErrHeld", err)

@@ -18,9 +18,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestPushesThatGetLost cost no more than the timer behind them.
+// A lost wake-up message delays a waiter only until its timer fires.
 // Faults: B97, F59.
-func TestPushesThatGetLost(t *testing.T) {
+func TestLostWakeUpsFallBackToTheTimer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b, ts := c.openTapped()
@@ -39,9 +39,9 @@ func TestPushesThatGetLost(t *testing.T) {
 	})
 }
 
-// TestListenersCutAnyTime: whose turn it is does not wait for longer than the timer.
+// The next waiter is delayed only until its timer fires.
 // Faults: B97.
-func TestListenersCutAnyTime(t *testing.T) {
+func TestSubscriptionsCutAtAnyMoment(t *testing.T) {
 	const callers, hold, rtt = 60, 10 * time.Millisecond, time.Millisecond
 	for seed := range scaled[uint64](2, 20) {
 		synctest.Test(t, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestListenersCutAnyTime(t *testing.T) {
 	}
 }
 
-// TestSubscribedWhileTheHolderReleases: what the release publishes before the nodes
+// What the release publishes before the nodes
 // listen for a waiter does not reach it. So it asks when they do, and misses no turn.
 // Faults: B97.
 func TestSubscribedWhileTheHolderReleases(t *testing.T) {
@@ -99,7 +99,7 @@ func slowToListen(n *memnode.Client, away time.Duration) Node {
 	})
 }
 
-// TestForeignHoldersArePolled: they delete without waking anybody.
+// They delete without waking anybody.
 func TestForeignHoldersArePolled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &memCluster{t: t}
@@ -126,7 +126,7 @@ func TestForeignHoldersArePolled(t *testing.T) {
 	})
 }
 
-// wake has the nodes' wakes for a place reach b, as if they had been under way for long.
+// wake has the nodes' wakes for a place reach b, as if they had been in flight for long.
 func wake(b *Backend, waiter string) {
 	for _, p := range b.peers {
 		p.handleWake(protocol.Wake{Client: b.id, Name: "x", Place: protocol.Place{Waiter: waiter, Client: b.id}.String()})
@@ -139,7 +139,7 @@ func TestALateWakeCostsNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
-		l := c.waitedFor(b)
+		l := c.acquireAfterWait(b)
 		waiter := idOf(l)[:protocol.WaiterDigits]
 		wake(b, waiter)
 		time.Sleep(beat) // it has left the queue
@@ -158,7 +158,7 @@ func TestALateWakeCostsNoLease(t *testing.T) {
 
 // The first place belongs to a living process, and to none of its callers. The process leaves
 // it when it is woken for it: by the release or, if that wake is lost, by the next heartbeat.
-func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
+func TestAnOrphanedPlaceIsRemoved(t *testing.T) {
 	for lost, bound := range map[bool]time.Duration{false: time.Millisecond, true: beat} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -174,13 +174,13 @@ func TestAPlaceThatNobodyNeedsIsLeft(t *testing.T) {
 					t.Fatal(r, err)
 				}
 			}
-			time.AfterFunc(betweenBeats, func() {
+			time.AfterFunc(betweenHeartbeats, func() {
 				ts.dropWakes.Store(lost)
 				_ = held.Release(t.Context())
 				time.AfterFunc(time.Millisecond, func() { ts.dropWakes.Store(false) })
 			})
 			r := request10s
-			r.Wait = betweenBeats + bound
+			r.Wait = betweenHeartbeats + bound
 			c.acquire(b, r)
 		})
 	}
@@ -214,7 +214,7 @@ func TestPlacesComeBackWithTheSubscription(t *testing.T) {
 }
 
 // A process that cannot subscribe at all still gets the name.
-func TestAWaiterThatHearsNoWakes(t *testing.T) {
+func TestAWaiterWithoutWakeUpsIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.holdFor(c.open(nil), time.Minute)
@@ -224,8 +224,9 @@ func TestAWaiterThatHearsNoWakes(t *testing.T) {
 	})
 }
 
-// A queue expires while its process lives on by another name. The first finds that out for all.
-func TestAQueueThatIsGoneComesBackWhole(t *testing.T) {
+// A queue expires while its process stays registered for another lock. The first waiter detects that for all
+// the others.
+func TestAnExpiredQueueIsRestoredInFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -270,8 +271,8 @@ func refusesListeners(_ int, n *memnode.Client) Node {
 	return n.On(memnode.Listen, refuse(&protocol.CallError{Err: errors.New("max number of clients reached")}))
 }
 
-// TestANodeThatCannotBeListenedTo is told of once, with the reason.
-func TestANodeThatCannotBeListenedTo(t *testing.T) {
+// The message includes the reason.
+func TestAFailedSubscriptionIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
 		var said bytes.Buffer
@@ -291,7 +292,7 @@ func TestANodeThatCannotBeListenedTo(t *testing.T) {
 	})
 }
 
-// TestTheLastWaiterGivesUpAtScale: the subscription ends some time after, or serves the one
+// The subscription ends some time after, or serves the one
 // that comes just then.
 // Faults: B98.
 func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
@@ -319,7 +320,7 @@ func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 			}
 		}
 		time.Sleep(lingerTime + 100*time.Millisecond)
-		if waits, busy := left(b); waits || busy || ts.listening.Load() > 0 {
+		if waits, busy := pendingWork(b); waits || busy || ts.listening.Load() > 0 {
 			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
 		}
 	})

@@ -44,7 +44,7 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
 		lost := make(chan error, 100)
-		b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client().On(memnode.Hello, (&liar{lie: evicting}).hello)}, &Config{
+		b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client().On(memnode.Hello, (&helloRewriter{lie: evicting}).hello)}, &Config{
 			Logger: slog.New(slog.DiscardHandler),
 			Observer: func(e backend.Event) {
 				if e.Kind == backend.EventAttemptLost {
@@ -145,8 +145,8 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 	}
 }
 
-// passedOn has processes pass the name on to each other, a millisecond each, until stop.
-func (c *memCluster) passedOn(processes int) (stop func()) {
+// keepLockBusy has processes pass the name on to each other, a millisecond each, until stop.
+func (c *memCluster) keepLockBusy(processes int) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	q := &waiters{cluster: c}
 	for range processes {
@@ -165,9 +165,9 @@ func (c *memCluster) passedOn(processes int) (stop func()) {
 	}
 }
 
-// TestWhoWaitedInVainForABusyName has waited for others, though no two nodes name the same:
-// at any moment some have the next holder already. That is no outage.
-func TestWhoWaitedInVainForABusyName(t *testing.T) {
+// No two nodes name the same holder, because some always have the next one already. The caller is still told
+// that the lock is held.
+func TestATimeoutOnABusyLockIsNotAnOutage(t *testing.T) {
 	for _, tt := range []struct {
 		what        string
 		nodes, down int
@@ -181,7 +181,7 @@ func TestWhoWaitedInVainForABusyName(t *testing.T) {
 				for _, m := range c.nodes[:tt.down] {
 					m.Down(true)
 				}
-				stop := c.passedOn(60)
+				stop := c.keepLockBusy(60)
 				time.Sleep(time.Second)
 				b := c.open(nil)
 				var wg sync.WaitGroup
@@ -207,15 +207,14 @@ func TestWhoWaitedInVainForABusyName(t *testing.T) {
 	}
 }
 
-// TestWhoWaitedInTheQueueForAnOutage has not waited for others any more, whoever had the name
-// before.
-func TestWhoWaitedInTheQueueForAnOutage(t *testing.T) {
+// The error names the outage, and not the client that held the lock before it.
+func TestAQueuedCallerReportsAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		held := c.acquire(c.open(nil), request10s)
 		r := request10s
 		r.Wait = 3 * time.Second
-		time.AfterFunc(betweenBeats, func() {
+		time.AfterFunc(betweenHeartbeats, func() {
 			c.nodes[0].Freeze()
 			c.nodes[1].Freeze()
 		})
@@ -240,8 +239,8 @@ func TestAWaitThatEndsDuringARoundNamesTheLastHolder(t *testing.T) {
 				held := c.acquire(c.open(nil), r)
 				b := c.open(nil)
 				c.delay(10 * time.Millisecond)
-				time.AfterFunc(betweenBeats, func() { _ = held.Release(t.Context()) })
-				ctx, cancel := context.WithTimeout(t.Context(), betweenBeats+late)
+				time.AfterFunc(betweenHeartbeats, func() { _ = held.Release(t.Context()) })
+				ctx, cancel := context.WithTimeout(t.Context(), betweenHeartbeats+late)
 				defer cancel()
 				var wg sync.WaitGroup
 				for range 2 { // the second enters the queue without a round

@@ -49,7 +49,7 @@ func (c *memCluster) restartEmpty(down time.Duration) {
 	})
 }
 
-// wantStored demands that every node has the key, or that none has.
+// wantStored checks that every node has the key, or that none has.
 func (c *memCluster) wantStored(key string, want bool) {
 	c.t.Helper()
 	for i, m := range c.nodes {

@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// letteredCluster is nodes that configurations are tried on.
+// letteredCluster is a set of nodes named by letters, for tests that change the configuration.
 type letteredCluster struct {
 	t  *testing.T
 	at map[string]*memnode.Node
@@ -43,10 +43,10 @@ func (c *letteredCluster) nodes(names string) []Node {
 // open returns a client of the nodes named.
 func (c *letteredCluster) open(names string, cfg Config) *Backend {
 	c.t.Helper()
-	return c.over(c.nodes(names), cfg)
+	return c.openNodes(c.nodes(names), cfg)
 }
 
-func (c *letteredCluster) over(nodes []Node, cfg Config) *Backend {
+func (c *letteredCluster) openNodes(nodes []Node, cfg Config) *Backend {
 	c.t.Helper()
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	b, err := New(nodes, &cfg)
@@ -57,9 +57,9 @@ func (c *letteredCluster) over(nodes []Node, cfg Config) *Backend {
 	return b
 }
 
-// slow returns a client whose wall clock is behind: its tokens grow only because
-// the nodes know where to go on.
-func (c *letteredCluster) slow(names string, cfg Config) *Backend {
+// openWithClockBehind returns a client whose wall clock is behind: its tokens grow only because
+// the nodes continue from their counters.
+func (c *letteredCluster) openWithClockBehind(names string, cfg Config) *Backend {
 	c.t.Helper()
 	b := c.open(names, cfg)
 	b.wall = func() time.Time { return time.Now().Add(-time.Hour) }
@@ -78,7 +78,7 @@ func (c *letteredCluster) reconfigure(b *Backend, old string) {
 	}
 }
 
-// holder is a lease that is renewed as long as that goes.
+// holder is a lease that is renewed for as long as possible.
 type holder struct {
 	backend.Lease
 	lost chan error
@@ -116,8 +116,8 @@ func (c *letteredCluster) acquire(b *Backend, name string) backend.Lease {
 	}
 }
 
-// briefTTL is the longest MaxTTL of the changes. A longer quarantine only repeats its reports.
-const briefTTL = 5 * time.Second
+// shortMaxTTL is the longest MaxTTL of the changes. A longer quarantine only repeats its reports.
+const shortMaxTTL = 5 * time.Second
 
 // changes are those that an operator may make.
 var changes = []struct {
@@ -127,21 +127,21 @@ var changes = []struct {
 	from, to Config
 	differs  string // fields
 }{
-	{"longer max TTL", "abc", "abc", "", Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: briefTTL},
+	{"longer max TTL", "abc", "abc", "", Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: shortMaxTTL},
 		"epoch: 1 here, 2 on the node, max TTL in ms: 2000 here, 5000 on the node"},
-	{"shorter max TTL", "abc", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: 2 * time.Second},
+	{"shorter max TTL", "abc", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: 2 * time.Second},
 		"epoch: 1 here, 2 on the node, max TTL in ms: 5000 here, 2000 on the node"},
-	{"quorum", "abcde", "abcde", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL, Quorum: 4},
+	{"quorum", "abcde", "abcde", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL, Quorum: 4},
 		"epoch: 1 here, 2 on the node, quorum: 3 here, 4 on the node"},
-	{"narrower quorum", "abcde", "abcde", "", Config{MaxTTL: briefTTL, Quorum: 4}, Config{MaxTTL: briefTTL},
+	{"narrower quorum", "abcde", "abcde", "", Config{MaxTTL: shortMaxTTL, Quorum: 4}, Config{MaxTTL: shortMaxTTL},
 		"epoch: 1 here, 2 on the node, quorum: 4 here, 3 on the node"},
-	{"plain keys", "abc", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL, PlainKeys: true},
+	{"plain keys", "abc", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL, PlainKeys: true},
 		"epoch: 1 here, 2 on the node, plain keys: false here, true on the node"},
-	{"three to five", "abc", "abcde", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "number of nodes: 3 here, 5 on the node"},
-	{"one to three", "a", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "number of nodes: 1 here, 3 on the node"},
-	{"five to three", "abcde", "abc", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "number of nodes: 5 here, 3 on the node"},
-	{"one replaced", "abc", "abd", "c", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "list of nodes: "},
-	{"all replaced", "abc", "efg", "", Config{MaxTTL: briefTTL}, Config{MaxTTL: briefTTL}, "list of nodes: "},
+	{"three to five", "abc", "abcde", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 3 here, 5 on the node"},
+	{"one to three", "a", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 1 here, 3 on the node"},
+	{"five to three", "abcde", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 5 here, 3 on the node"},
+	{"one replaced", "abc", "abd", "c", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "list of nodes: "},
+	{"all replaced", "abc", "efg", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "list of nodes: "},
 }
 
 // eachChange runs a test for every change: of the nodes of the old configuration
@@ -172,16 +172,15 @@ func runChange(t *testing.T, i int, test changeTest) {
 	})
 }
 
-// A holder keeps its lease until its validity ends, and is told; nobody of the new
-// configuration has the name before; tokens grow; and the old clients are told
-// what has changed.
+// A holder keeps its lease until its validity ends, and is then told of the loss. No client of the new
+// configuration gets the lock earlier, tokens increase, and the old clients are told what has changed.
 func TestReconfigureUnderALiveHolder(t *testing.T) {
 	eachChange(t, func(t *testing.T, c *letteredCluster, i int, before *Backend) {
 		ch := changes[i]
 		h := c.hold(before, "x", 2*time.Second)
 		time.Sleep(5 * time.Second)
 		until := h.Deadline()
-		after := c.slow(ch.new, ch.to)
+		after := c.openWithClockBehind(ch.new, ch.to)
 		c.reconfigure(after, ch.old)
 		began := time.Now()
 		l := c.acquire(after, "x")
@@ -211,8 +210,8 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 	})
 }
 
-// failing are nodes of which, all together, the first so many configures go
-// through. lost lets one more through, and its answer not.
+// failing wraps nodes so that only a limited number of Configure requests succeed in total. With lost, one
+// more is carried out, but its reply is dropped.
 type failing struct {
 	mu   sync.Mutex // guards left
 	left int
@@ -246,14 +245,14 @@ func (f *failing) wrap(nodes []Node) []Node {
 	return nodes
 }
 
-// blankWatch outlasts the quarantine of blank nodes, which a short MaxTTL does not shorten.
-const blankWatch = time.Minute
+// blankQuarantineWait outlasts the quarantine of blank nodes, which a short MaxTTL does not shorten.
+const blankQuarantineWait = time.Minute
 
 func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		b := c.open("abc", Config{MaxTTL: briefTTL})
-		c.useFor(b, blankWatch)
+		b := c.open("abc", Config{MaxTTL: shortMaxTTL})
+		c.useFor(b, blankQuarantineWait)
 		if s := c.standings(b); s != "ok ok ok" {
 			t.Errorf("nodes: %s", s)
 		}
@@ -293,23 +292,23 @@ const maxChangeSteps = 10
 func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *failing) {
 	ch, left := changes[i], f.left
 	h := c.hold(before, "x", 2*time.Second)
-	first := c.over(f.wrap(c.nodes(ch.new)), ch.to)
-	after := c.slow(ch.new, ch.to)
+	first := c.openNodes(f.wrap(c.nodes(ch.new)), ch.to)
+	after := c.openWithClockBehind(ch.new, ch.to)
 	// Blank nodes vote when they have been watched for long, unless a node tells the
 	// clients that it has another configuration.
-	long := 4 * briefTTL
+	long := 4 * shortMaxTTL
 	if !strings.Contains(ch.old, ch.new) {
-		long = blankWatch
+		long = blankQuarantineWait
 	}
 	warned := strings.ContainsAny(ch.old, ch.new)
 	if warned {
 		c.useFor(after, long)
 	}
 	_, err := first.Reconfigure(t.Context(), f.wrap(c.nodes(ch.old)))
-	last := c.oneQuorum(before, c.slow(ch.new, ch.to), h)
+	last := c.wantAtMostOneQuorum(before, c.openWithClockBehind(ch.new, ch.to), h)
 	if warned || left >= len(ch.new) {
 		c.useFor(after, long)
-		last = c.oneQuorum(before, after, h)
+		last = c.wantAtMostOneQuorum(before, after, h)
 	}
 	if err != nil {
 		_, err = after.Reconfigure(t.Context(), c.nodes(ch.old))
@@ -322,9 +321,9 @@ func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *fail
 	}
 }
 
-// oneQuorum checks that at most the clients of one configuration can take x, and
+// wantAtMostOneQuorum checks that at most the clients of one configuration can take x, and
 // none while h has it. It returns the last token.
-func (c *letteredCluster) oneQuorum(before, after *Backend, h *holder) fence.Token {
+func (c *letteredCluster) wantAtMostOneQuorum(before, after *Backend, h *holder) fence.Token {
 	c.t.Helper()
 	last := h.Token()
 	request := backend.Request{Name: "x", TTL: 2 * time.Second, MaxAttempts: 1}
@@ -367,7 +366,7 @@ func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
 		c := newLetteredCluster(t)
 		before := c.open("abc", Config{})
 		before.Init(t.Context(), backend.InitOptions{})
-		_, err := c.over(append(c.nodes("abc"), c.at["a"].Client().Named("second")), Config{}).Reconfigure(t.Context(), nil)
+		_, err := c.openNodes(append(c.nodes("abc"), c.at["a"].Client().Named("second")), Config{}).Reconfigure(t.Context(), nil)
 		if u, ok := errors.AsType[*backend.UnfitError](err); !ok || u.Reason != backend.UnfitSameServer {
 			t.Errorf("got %v", err)
 		}
@@ -379,9 +378,9 @@ func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
 	})
 }
 
-// Servers that were declared under other addresses are had with the name that their cluster
-// has, and the error says it. It does not where a server is not one of them, or may not be,
-// nor where something else differs: two clients could then hold one name.
+// Servers that were initialised under other addresses can be used by giving their cluster name, which the
+// error suggests. It does not if a server may not belong to them or another setting differs, because two
+// clients could then hold one lock.
 func TestServersUnderOtherAddresses(t *testing.T) {
 	for name, test := range map[string]struct {
 		nodes   string
@@ -416,7 +415,7 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 					nodes[i] = n.(*memnode.Client).Named("other-" + n.Name())
 				}
 				request := backend.Request{Name: "x", TTL: time.Second, NoWait: true}
-				b := c.over(nodes, test.use)
+				b := c.openNodes(nodes, test.use)
 				_, err := b.Acquire(t.Context(), request)
 				m := new(backend.MismatchError)
 				if !errors.Is(err, backend.ErrMismatch) || !errors.As(err, &m) || m.Cluster != test.want || !strings.Contains(err.Error(), test.text) {
@@ -433,7 +432,7 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 				if !strings.Contains(err.Error(), "set Cluster to \""+test.want+"\"") {
 					t.Errorf("%v", err)
 				}
-				l, err := c.over(nodes, Config{Cluster: test.want}).Acquire(t.Context(), request)
+				l, err := c.openNodes(nodes, Config{Cluster: test.want}).Acquire(t.Context(), request)
 				if err != nil {
 					t.Fatal(err)
 				}

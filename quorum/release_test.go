@@ -83,7 +83,7 @@ func TestDeniedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		deny := func(protocol.Op) error { return &protocol.CallError{Denied: true, Err: errors.New("NOPERM nope")} }
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
-		b, err := New([]Node{watched(ms[0].Client(), deny), watched(ms[1].Client(), deny), watched(ms[2].Client(), deny)}, nil)
+		b, err := New([]Node{interceptOps(ms[0].Client(), deny), interceptOps(ms[1].Client(), deny), interceptOps(ms[2].Client(), deny)}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -121,7 +121,7 @@ func TestCanceledAndClosed(t *testing.T) {
 // A connection breaks, and the node reads a frame that was left on it after the undo. If that
 // is soon, a second undo removes the key. Otherwise it ends a TTL after the frame was sent.
 // Faults: F33, F35.
-func TestAStragglerBehindItsRelease(t *testing.T) {
+func TestAnAcquireThatArrivesAfterItsUndo(t *testing.T) {
 	const ttl = 10 * time.Second
 	for late, gone := range map[time.Duration]time.Duration{300 * time.Millisecond: time.Second, 3 * time.Second: ttl, 2 * ttl: 2 * ttl} {
 		synctest.Test(t, func(t *testing.T) {

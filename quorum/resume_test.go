@@ -13,9 +13,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// A command that has only just begun, on a busy machine: all nodes are met too late
-// for the first try to take a lease over. None was asked, so there is another.
-func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
+// A new process on a busy machine connects to all nodes too late for its first try at the takeover. No node
+// was asked, so it tries again.
+func TestResumeWhenAllFirstHellosAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		l, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
@@ -27,8 +27,8 @@ func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
 			t.Fatal(err)
 		}
 		o := (&memCluster{t, ms}).open(nil)
-		slow(ms, 300*time.Millisecond)
-		time.AfterFunc(100*time.Millisecond, func() { slow(ms, 0) })
+		delayNodes(ms, 300*time.Millisecond)
+		time.AfterFunc(100*time.Millisecond, func() { delayNodes(ms, 0) })
 		next, err := o.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
 		if err != nil {
 			t.Error(err)
@@ -40,9 +40,9 @@ func TestResumeWhenAllNodesAreSlowToMeet(t *testing.T) {
 	})
 }
 
-// A process that has only just begun takes a lease over though the nodes are far away. Where
-// they are too far, the name stays with whoever has the handle: he was told until when.
-func TestResumeOfFarNodes(t *testing.T) {
+// A new process takes over a lease although the nodes are far away. If they are too far, the lock stays with
+// the owner of the handle, who was told how long it lasts.
+func TestResumeOnDistantNodes(t *testing.T) {
 	const ttl = 10 * time.Second
 	for _, tt := range []struct{ away, timeout time.Duration }{
 		{70 * time.Millisecond, 0}, {600 * time.Millisecond, 0}, {600 * time.Millisecond, 100 * time.Millisecond},
@@ -80,7 +80,7 @@ func TestResumeOfFarNodes(t *testing.T) {
 	}
 }
 
-// resume takes the lease over, and demands that this succeeds.
+// resume takes the lease over, and checks that this succeeds.
 func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) backend.Lease {
 	c.t.Helper()
 	l, err := b.Resume(c.t.Context(), handle, backend.Request{TTL: ttl})
@@ -90,8 +90,8 @@ func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) backen
 	return l
 }
 
-// moveOut takes x for the TTL, on all nodes, and moves it out.
-func (c *memCluster) moveOut(ttl time.Duration) (handle string) {
+// acquireHandle takes x for the TTL, on all nodes, and moves it out.
+func (c *memCluster) acquireHandle(ttl time.Duration) (handle string) {
 	c.t.Helper()
 	l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: ttl})
 	time.Sleep(100 * time.Millisecond) // until all votes have arrived
@@ -107,9 +107,9 @@ func (c *memCluster) moveOut(ttl time.Duration) (handle string) {
 func TestResumedAtTheSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(10 * time.Second)
+		handle := c.acquireHandle(10 * time.Second)
 		b := c.open(func(i int, n *memnode.Client) Node {
-			return []Node{n, unlucky(n, 0), unlucky(n, 900*time.Millisecond)}[i]
+			return []Node{n, delayFirstTakeover(n, 0), delayFirstTakeover(n, 900*time.Millisecond)}[i]
 		})
 		if err := c.resume(b, handle, 30*time.Second).Release(t.Context()); err != nil {
 			t.Error(err)
@@ -122,12 +122,12 @@ func TestResumedAtTheSecondTry(t *testing.T) {
 func TestResumeOfALostLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(10 * time.Second)
+		handle := c.acquireHandle(10 * time.Second)
 		c.nodes[1].Delete("redlock:{x}")
 		c.nodes[2].Delete("redlock:{x}")
 		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 2 {
-				return unlucky(n, 200*time.Millisecond)
+				return delayFirstTakeover(n, 200*time.Millisecond)
 			}
 			return n
 		})
@@ -140,16 +140,16 @@ func TestResumeOfALostLease(t *testing.T) {
 	})
 }
 
-// What a node keeps of a lease that it did not hand over is released with it, and does not keep
-// it from being stored there.
+// A node that missed the takeover still has the old lease. That copy is released with the new lease, and does
+// not prevent the new lease from being stored there.
 func TestResumedOnAQuorumOnly(t *testing.T) {
 	for _, extended := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
-			handle := c.moveOut(10 * time.Second)
+			handle := c.acquireHandle(10 * time.Second)
 			l := c.resume(c.open(func(i int, n *memnode.Client) Node {
 				if i == 2 {
-					return unlucky(n, 0)
+					return delayFirstTakeover(n, 0)
 				}
 				return n
 			}), handle, 10*time.Second)
@@ -176,12 +176,12 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 func TestLostAtTheSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(10 * time.Second)
+		handle := c.acquireHandle(10 * time.Second)
 		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 0 {
-				return unlucky(n, 900*time.Millisecond)
+				return delayFirstTakeover(n, 900*time.Millisecond)
 			}
-			return unlucky(n, 0)
+			return delayFirstTakeover(n, 0)
 		})
 		c.nodes[1].Delete("redlock:{x}")
 		c.nodes[2].Delete("redlock:{x}")
@@ -192,13 +192,13 @@ func TestLostAtTheSecondTry(t *testing.T) {
 	})
 }
 
-// A resumed lease is extended on all nodes, also where the takeover waits behind a crowd.
-func TestResumedBehindACrowd(t *testing.T) {
+// A resumed lease is extended on all nodes, even where the takeover waits behind a backlog.
+func TestResumedBehindABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(20 * time.Second)
+		handle := c.acquireHandle(20 * time.Second)
 		b := c.open(slowFrom(2, 300*time.Microsecond))
-		behindACrowd(c, b)
+		startBacklog(c, b)
 		l := c.resume(b, handle, 10*time.Second)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
@@ -213,7 +213,7 @@ func TestResumedBehindACrowd(t *testing.T) {
 	})
 }
 
-func slow(ms []*memnode.Node, by time.Duration) {
+func delayNodes(ms []*memnode.Node, by time.Duration) {
 	for _, m := range ms {
 		m.Delay(by)
 	}
@@ -224,11 +224,11 @@ func slow(ms []*memnode.Node, by time.Duration) {
 func TestResumeBesideAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(10 * time.Second)
+		handle := c.acquireHandle(10 * time.Second)
 		c.nodes[0].Restart(false)
 		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 1 {
-				return unlucky(n, 0)
+				return delayFirstTakeover(n, 0)
 			}
 			return n
 		})
@@ -240,7 +240,7 @@ func TestResumeBesideAQuarantine(t *testing.T) {
 func TestResumeNamesTheQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(10 * time.Second)
+		handle := c.acquireHandle(10 * time.Second)
 		c.nodes[0].Restart(false)
 		c.nodes[1].Down(true)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -258,7 +258,7 @@ func TestResumeNamesTheQuarantine(t *testing.T) {
 func TestResumeEndsWithItsBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle := c.moveOut(10 * time.Second)
+		handle := c.acquireHandle(10 * time.Second)
 		b := c.open(nil)
 		for _, m := range c.nodes {
 			m.Down(true)
@@ -281,7 +281,7 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 	for _, extended := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
-			handle := c.moveOut(ttl)
+			handle := c.acquireHandle(ttl)
 			c.nodes[2].Down(true)
 			l := c.resume(c.open(nil), handle, ttl)
 			time.Sleep(ttl / 4)
@@ -303,8 +303,9 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 	}
 }
 
-// unlucky is a node whose first answer to a takeover comes so late. With zero it never gets that takeover.
-func unlucky(n *memnode.Client, late time.Duration) Node {
+// delayFirstTakeover delays the node's first answer to a takeover. If late is zero, the node never gets that
+// takeover.
+func delayFirstTakeover(n *memnode.Client, late time.Duration) Node {
 	luck := delayReply(late)
 	if late == 0 {
 		luck = refuse(errCutOff)

@@ -61,7 +61,7 @@ func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 	})
 }
 
-func TestALeaseDoesNotWaitForOldNews(t *testing.T) {
+func TestALeaseDoesNotWaitForQueuedOnWaitCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.holdFor(c.open(nil), time.Second)
@@ -117,11 +117,10 @@ func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
 	})
 }
 
-// TestEachIsNearestToAnotherNode: of three clients each gets the vote of its
-// own node first, and none a second one, whenever they try at the same instant.
-// Time in a bubble is exact: nothing but their pauses can part them.
+// Whenever three clients try at the same instant, each gets only the vote of its nearest node. Time in a
+// bubble is exact, so only their backoffs can separate them.
 // Faults: B71.
-func TestEachIsNearestToAnotherNode(t *testing.T) {
+func TestBackoffResolvesAThreeWaySplit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
 		var clients []*Backend
@@ -183,7 +182,7 @@ func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 }
 
 // Each rival is nearer to one node, and all wait for a frozen one.
-func TestOneOfRivalsWithShortWaitsWins(t *testing.T) {
+func TestOneOfSeveralCallersWithShortWaitsWins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.nodes[2].Freeze()

@@ -12,23 +12,23 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// slowHellos has each hello of a process take so long, by node.
+// slowHellos delays each hello by the duration given for its node.
 func slowHellos(by ...time.Duration) func(int, *memnode.Client) Node {
 	return func(i int, c *memnode.Client) Node { return c.On(memnode.Hello, delayReply(by[i])) }
 }
 
-// slowDial has the first hello at each node take so long.
+// slowDial delays the first hello to each node.
 func slowDial(by time.Duration) func(int, *memnode.Client) Node {
 	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, once(delayRequest(by))) }
 }
 
-// slowReadOnlyHellos has the hellos of a survey take so long, and no others.
+// slowReadOnlyHellos delays only read-only hellos, such as those of a clock check.
 func slowReadOnlyHellos(by time.Duration) func(int, *memnode.Client) Node {
 	looks := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.IntentReadOnly }
 	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, when(looks, delayReply(by))) }
 }
 
-func TestTheFirstQuestionWaitsForASlowConnection(t *testing.T) {
+func TestTheFirstRequestWaitsForASlowConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.acquire(c.open(nil), request10s)

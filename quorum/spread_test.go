@@ -11,8 +11,8 @@ import (
 
 const keyOfX = "redlock:{x}"
 
-// onTwo takes a lease that the third node has refused, as it does when a rival tries at the same time.
-func (c *memCluster) onTwo(b *Backend, r backend.Request) backend.Lease {
+// acquireOnTwoNodes takes a lease that the third node has refused, as it does when a rival tries at the same time.
+func (c *memCluster) acquireOnTwoNodes(b *Backend, r backend.Request) backend.Lease {
 	c.nodes[2].Set(keyOfX, "a rival", time.Second)
 	defer c.nodes[2].Delete(keyOfX)
 	defer synctest.Wait()
@@ -35,7 +35,7 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 			for _, hold := range []time.Duration{0, time.Minute} {
 				synctest.Test(t, func(t *testing.T) {
 					c := newMemCluster(t, 3)
-					l := c.onTwo(c.open(nil), r)
+					l := c.acquireOnTwoNodes(c.open(nil), r)
 					c.nodes[0].Delay(time.Millisecond) // the struck node answers first
 					fault(c.nodes[1])
 					defer c.nodes[1].Thaw()
@@ -52,7 +52,7 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 func TestAHandleSpreads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		handle, err := c.onTwo(c.open(nil), request10s).Handle()
+		handle, err := c.acquireOnTwoNodes(c.open(nil), request10s).Handle()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// job is a client that lives for one try. Its wall clock is off by so much.
+// job runs a client that exits after one try. off is the error of its wall clock.
 func (c *memCluster) job(cfg Config, off time.Duration, wrap func(int, *memnode.Client) Node) (won bool) {
 	b := c.openWith(&cfg, wrap)
 	b.wall = func() time.Time { return time.Now().Add(off) }
@@ -23,11 +23,11 @@ func (c *memCluster) job(cfg Config, off time.Duration, wrap func(int, *memnode.
 	return err == nil
 }
 
-// left is for how long a new client is told that node 0 does not vote.
-func (c *memCluster) left() time.Duration { return c.open(nil).Nodes(c.t.Context())[0].Left }
+// quarantineLeft is for how long a new client is told that node 0 does not vote.
+func (c *memCluster) quarantineLeft() time.Duration { return c.open(nil).Nodes(c.t.Context())[0].Left }
 
 // Faults: F93.
-func TestAQuarantinePassesWhileNobodyWatches(t *testing.T) {
+func TestAQuarantinePassesWithoutAClient(t *testing.T) {
 	for _, n := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, n)
@@ -35,7 +35,7 @@ func TestAQuarantinePassesWhileNobodyWatches(t *testing.T) {
 			c.job(Config{}, 0, nil)
 			time.Sleep(30 * time.Second)
 			// That is 45.3 s less 30 s, and 1 % and 250 ms on top.
-			if left := c.left(); left < 15700*time.Millisecond || left > 15900*time.Millisecond {
+			if left := c.quarantineLeft(); left < 15700*time.Millisecond || left > 15900*time.Millisecond {
 				t.Errorf("%d nodes: %v are left after 30 s", n, left)
 			}
 			c.job(Config{}, 0, nil)
@@ -108,7 +108,7 @@ func TestClocksDoNotEndAQuarantineEarly(t *testing.T) {
 				m.ShiftClock(time.Hour)
 			}
 			c.job(Config{}, tt.client, nil)
-			if left := c.left(); left < 44*time.Second {
+			if left := c.quarantineLeft(); left < 44*time.Second {
 				t.Errorf("%s jumped: %v are left", name, left)
 			}
 		})
@@ -125,7 +125,7 @@ func TestAStampOfOtherProcessesIsReplaced(t *testing.T) {
 		c.nodes[1].Down(true)
 		time.Sleep(time.Minute)
 		c.job(Config{}, 0, nil) // it reads only one of the stamped nodes
-		if left := c.left(); left < 44*time.Second {
+		if left := c.quarantineLeft(); left < 44*time.Second {
 			t.Errorf("%v are left by the clock of one node", left)
 		}
 		time.Sleep(time.Minute)

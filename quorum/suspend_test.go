@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// TestASuspendedMachineLosesItsLeases: the process and its timers stand still
+// The process and its timers stand still
 // for an hour, the nodes do not. Afterwards no call says that the lease is held,
 // and its end is told within a second.
 // Faults: F50.

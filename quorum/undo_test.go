@@ -13,7 +13,7 @@ import (
 )
 
 // Two nodes refuse, which decides it, and the third grants later.
-func TestALateGrantIsGivenBack(t *testing.T) {
+func TestALateGrantIsUndone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: time.Second})
 		late := s.Nodes[2]
@@ -25,7 +25,7 @@ func TestALateGrantIsGivenBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		if _, nodes := held(s, "x"); nodes != 2 {
+		if _, nodes := earliestExpiry(s, "x"); nodes != 2 {
 			t.Errorf("%d nodes have the lease of the two that granted it", nodes)
 		}
 		_ = holder.Release(t.Context())
@@ -52,7 +52,7 @@ func TestNoReleaseOfAnEarlierTryHitsTheLease(t *testing.T) {
 			})
 			l := acquire(t, lk, "x", &redlock.AcquireOptions{MaxAttempts: 1000})
 			time.Sleep(time.Second)
-			if _, nodes := held(s, "x"); nodes < 2 {
+			if _, nodes := earliestExpiry(s, "x"); nodes < 2 {
 				t.Errorf("they hung for %v: %d nodes have the lease", hang, nodes)
 			}
 			_ = l.Release(t.Context())
@@ -89,9 +89,9 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 	})
 }
 
-// A wait in the queue ends when a node cannot be reached any more: the place stays there, and holds
-// others up. A place that could be left keeps nobody out.
-func TestMayBeHeldTellsOfAPlaceThatWasNotLeft(t *testing.T) {
+// A wait ends while a node is unreachable, so its place stays there and delays other clients. A place that was
+// removed blocks no client.
+func TestMayBeHeldReportsARemainingPlaceInTheQueue(t *testing.T) {
 	for how, c := range map[string]struct {
 		cut  func(*memnode.Node)
 		want bool

@@ -25,7 +25,7 @@ func outcomesOf(t *testing.T, err error) [3]backend.Outcome {
 // handleBesideAQuarantine returns the handle of a lease that only the second node still has.
 func handleBesideAQuarantine(c *memCluster) string {
 	c.t.Helper()
-	l := c.onTwo(c.open(nil), request10s)
+	l := c.acquireOnTwoNodes(c.open(nil), request10s)
 	c.nodes[2].Down(true)
 	handle, err := l.Handle()
 	if err != nil {
@@ -76,15 +76,15 @@ func TestAFailedBreakSaysWhichNodeCarriedItOut(t *testing.T) {
 	})
 }
 
-// lateThird has the third node's answers to operations come last.
-func lateThird() func(int, *memnode.Client) Node {
+// delayThirdNode has the third node's answers to operations come last.
+func delayThirdNode() func(int, *memnode.Client) Node {
 	return only(2, func(_ int, c *memnode.Client) Node { return c.On(memnode.Send, delayReply(5*time.Millisecond)) })
 }
 
-func TestExtendOfABrokenLeaseWaitsForTheAnswerThatTells(t *testing.T) {
+func TestExtendOfABrokenLeaseWaitsForTheDecidingAnswer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		l := c.acquire(c.open(lateThird()), request10s)
+		l := c.acquire(c.open(delayThirdNode()), request10s)
 		time.Sleep(time.Second)
 		c.nodes[0].Down(true)
 		if err := c.open(nil).Break(t.Context(), "x", false); err != nil {
@@ -99,7 +99,7 @@ func TestExtendOfABrokenLeaseWaitsForTheAnswerThatTells(t *testing.T) {
 func TestAFailedExtendShowsNoEarlierGrant(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
-		l := c.acquire(c.open(lateThird()), request10s)
+		l := c.acquire(c.open(delayThirdNode()), request10s)
 		time.Sleep(time.Second)
 		c.nodes[0].Down(true)
 		c.nodes[1].Down(true)

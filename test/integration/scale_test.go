@@ -56,7 +56,7 @@ func TestSoakCycles(t *testing.T) {
 	}
 	// How many are lost is up to the machine: where the nodes need as long as a lease
 	// lasts, it ends. That none is lost otherwise is for tests on virtual time to say:
-	// TestACrowdCostsNobodyALease, for one.
+	// TestLeasesSurviveABurstOfCallers, for one.
 	if lost.Load() > int64(cycles/2) {
 		t.Errorf("%d of %d leases were lost: releases were hardly tested", lost.Load(), cycles)
 	}

@@ -15,8 +15,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// briefly returns a configuration with a short quarantine and this cluster name, which may be empty.
-func briefly(cluster string) Config { return Config{MaxTTL: 2 * time.Second, Cluster: cluster} }
+// shortConfig returns a configuration with a short quarantine and this cluster name, which may be empty.
+func shortConfig(cluster string) Config { return Config{MaxTTL: 2 * time.Second, Cluster: cluster} }
 
 // inUse is what a change has to respect: a held lease on "x", and the kept name "nightly".
 type inUse struct {
@@ -27,7 +27,7 @@ type inUse struct {
 // use declares nodes and puts them to use. Their tokens are ahead of every clock, so that later ones
 // are larger only if the floor is carried over.
 func (c *letteredCluster) use(names string, cfg Config) inUse {
-	c.declared(names, cfg).Close(c.t.Context())
+	c.openAndInit(names, cfg).Close(c.t.Context())
 	for _, name := range strings.Split(names, "") {
 		guard, _ := protocol.ParseGuard(c.guards()[name])
 		guard.Floor = uint64(time.Now().Add(time.Hour).UnixMicro())
@@ -65,11 +65,11 @@ func (c *letteredCluster) wantRefusal(b *Backend, old []Node, want error, says s
 
 // tryOut declares nodes with the first configuration, and changes it to each of the others.
 func (c *letteredCluster) tryOut(names string, configs ...Config) {
-	c.declared(names, configs[0])
+	c.openAndInit(names, configs[0])
 	for _, cfg := range configs[1:] {
 		c.reconfigure(c.open(names, cfg), "")
 	}
-	c.free(c.open(names, configs[len(configs)-1]), "trial")
+	c.acquireAndRelease(c.open(names, configs[len(configs)-1]), "trial")
 }
 
 func (c *letteredCluster) setDown(names string, down bool) {
@@ -78,8 +78,8 @@ func (c *letteredCluster) setDown(names string, down bool) {
 	}
 }
 
-// onLetters runs a subtest in a bubble, on blank nodes.
-func onLetters(t *testing.T, name string, test func(c *letteredCluster)) {
+// runOnLetteredCluster runs a subtest in a bubble, on blank nodes.
+func runOnLetteredCluster(t *testing.T, name string, test func(c *letteredCluster)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) { test(newLetteredCluster(t)) })
 	})
@@ -89,14 +89,14 @@ const leaveItOut = "leave it out of --old"
 
 func TestAMoveToNodesThatWereTriedOut(t *testing.T) {
 	for name, trial := range map[string][]Config{
-		"same epoch":                   {briefly("one")},
-		"same epoch, final settings":   {briefly("")},
-		"higher epoch":                 {briefly("one"), briefly("two")},
-		"higher epoch, final settings": {briefly("one"), briefly("")},
+		"same epoch":                   {shortConfig("one")},
+		"same epoch, final settings":   {shortConfig("")},
+		"higher epoch":                 {shortConfig("one"), shortConfig("two")},
+		"higher epoch, final settings": {shortConfig("one"), shortConfig("")},
 	} {
-		onLetters(t, name, func(c *letteredCluster) {
+		runOnLetteredCluster(t, name, func(c *letteredCluster) {
 			c.tryOut("def", trial...)
-			u, after := c.use("abc", briefly("")), c.open("def", briefly(""))
+			u, after := c.use("abc", shortConfig("")), c.open("def", shortConfig(""))
 			c.wantRefusal(after, c.nodes("a"), backend.ErrNoQuorum, "1 of 3 nodes")
 			c.setDown("bc", true)
 			c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "1 of 3 nodes")
@@ -107,9 +107,9 @@ func TestAMoveToNodesThatWereTriedOut(t *testing.T) {
 			c.wantRefusal(after, c.nodes("abc"), backend.ErrBadOption, "nothing to change")
 		})
 	}
-	onLetters(t, "one old node stays", func(c *letteredCluster) {
-		c.tryOut("de", briefly("one"), briefly("two"))
-		u, after := c.use("abc", briefly("")), c.open("ade", briefly(""))
+	runOnLetteredCluster(t, "one old node stays", func(c *letteredCluster) {
+		c.tryOut("de", shortConfig("one"), shortConfig("two"))
+		u, after := c.use("abc", shortConfig("")), c.open("ade", shortConfig(""))
 		c.wantRefusal(after, nil, backend.ErrNoQuorum, "found on a)")
 		c.reconfigure(after, "bc")
 		c.wantCarriedOver(after, u)
@@ -117,8 +117,8 @@ func TestAMoveToNodesThatWereTriedOut(t *testing.T) {
 }
 
 func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
-	onLetters(t, "is outvoted, and fenced when it returns", func(c *letteredCluster) {
-		u, after := c.use("abc", briefly("")), c.open("abd", briefly(""))
+	runOnLetteredCluster(t, "is outvoted, and fenced when it returns", func(c *letteredCluster) {
+		u, after := c.use("abc", shortConfig("")), c.open("abd", shortConfig(""))
 		var log testaid.Buffer
 		after.roster.Logger = slog.New(slog.NewTextHandler(&log, nil))
 		c.setDown("cg", true)
@@ -134,14 +134,14 @@ func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
 			c.t.Errorf("%v: %+v", err, states)
 		}
 	})
-	onLetters(t, "cannot be tied to a cluster name", func(c *letteredCluster) {
-		u, after := c.use("abc", briefly("one")), c.open("abd", briefly("two"))
+	runOnLetteredCluster(t, "cannot be tied to a cluster name", func(c *letteredCluster) {
+		u, after := c.use("abc", shortConfig("one")), c.open("abd", shortConfig("two"))
 		c.setDown("c", true)
 		c.wantRefusal(after, c.nodes("c"), backend.ErrNoQuorum, leaveItOut)
 		c.reconfigure(after, "")
 		c.wantCarriedOver(after, u)
 	})
-	onLetters(t, "is not mistaken for the slot of another Cluster", func(c *letteredCluster) {
+	runOnLetteredCluster(t, "is not mistaken for the slot of another Cluster", func(c *letteredCluster) {
 		slots := func(names string) []Node {
 			nodes := c.nodes(names)
 			for i, n := range nodes {
@@ -151,9 +151,9 @@ func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
 			return nodes
 		}
 		for _, names := range []string{"abc", "def"} {
-			c.over(slots(names), briefly("")).Init(c.t.Context(), backend.InitOptions{})
+			c.openNodes(slots(names), shortConfig("")).Init(c.t.Context(), backend.InitOptions{})
 		}
-		after := c.over(slots("def"), briefly("new"))
+		after := c.openNodes(slots("def"), shortConfig("new"))
 		c.setDown("abc", true)
 		c.wantRefusal(after, slots("abc"), backend.ErrNoQuorum, leaveItOut)
 		c.setDown("a", false)
@@ -170,12 +170,12 @@ func TestReplacingANodeNeedsANewClusterName(t *testing.T) {
 		"alive":                func(*letteredCluster) {},
 		"dead":                 func(c *letteredCluster) { c.setDown("c", true) },
 		"empty":                func(c *letteredCluster) { c.at["c"].Wipe() },
-		"successor has joined": func(c *letteredCluster) { c.useFor(c.open("abd", briefly("one")), 10*time.Second) },
+		"successor has joined": func(c *letteredCluster) { c.useFor(c.open("abd", shortConfig("one")), 10*time.Second) },
 	} {
-		onLetters(t, name, func(c *letteredCluster) {
-			u, after := c.use("abc", briefly("one")), c.open("abd", briefly("two"))
+		runOnLetteredCluster(t, name, func(c *letteredCluster) {
+			u, after := c.use("abc", shortConfig("one")), c.open("abd", shortConfig("two"))
 			prepare(c)
-			c.wantRefusal(c.open("abd", briefly("one")), c.nodes("c"), backend.ErrBadOption, "a new name with --cluster")
+			c.wantRefusal(c.open("abd", shortConfig("one")), c.nodes("c"), backend.ErrBadOption, "a new name with --cluster")
 			c.setDown("c", false)
 			c.reconfigure(after, "c")
 			c.wantCarriedOver(after, u)
@@ -187,8 +187,8 @@ func TestReplacingANodeNeedsANewClusterName(t *testing.T) {
 func TestFencedNodesExtendNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		u, after := c.use("abc", briefly("one")), c.open("def", briefly("one"))
-		c.reconfigure(c.open("abc", briefly("two")), "")
+		u, after := c.use("abc", shortConfig("one")), c.open("def", shortConfig("one"))
+		c.reconfigure(c.open("abc", shortConfig("two")), "")
 		c.reconfigure(after, "abc")
 		c.wantCarriedOver(after, u)
 	})
@@ -198,8 +198,8 @@ func TestFencedNodesExtendNoLease(t *testing.T) {
 func TestTheAdviceOfARefusedMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		c.declared("abc", briefly(""))
-		after := c.open("def", briefly(""))
+		c.openAndInit("abc", shortConfig(""))
+		after := c.open("def", shortConfig(""))
 		c.wantRefusal(after, nil, backend.ErrBadOption, "name the old servers with --old")
 		c.setDown("abc", true)
 		c.wantRefusal(after, c.nodes("abc"), backend.ErrNoQuorum, "wait for the old max-ttl")
@@ -214,12 +214,12 @@ func TestTheAdviceOfARefusedMove(t *testing.T) {
 // The new servers were replicas of the old ones, or were started from their files.
 func TestAMoveToCopiesOfTheOldNodes(t *testing.T) {
 	for from, to := range map[string]string{"a": "d", "abc": "def"} {
-		onLetters(t, from, func(c *letteredCluster) {
-			u := c.use(from, briefly(""))
+		runOnLetteredCluster(t, from, func(c *letteredCluster) {
+			u := c.use(from, shortConfig(""))
 			for i := range from {
 				c.at[to[i:i+1]].Set("redlock:node", c.guards()[from[i:i+1]], 0)
 			}
-			after := c.open(to, briefly(""))
+			after := c.open(to, shortConfig(""))
 			c.wantRefusal(after, nil, backend.ErrNoQuorum, "know the latest tokens")
 			c.reconfigure(after, from)
 			c.wantCarriedOver(after, u)

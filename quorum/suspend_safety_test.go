@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// sleep suspends the machine of a process for d, while the clocks of the nodes go on.
+// sleep suspends the machine of a process for d, while the clocks of the nodes continue.
 func (c *memCluster) sleep(suspend func(time.Duration), d time.Duration) {
 	suspend(d)
 	for _, m := range c.nodes {
@@ -23,7 +23,7 @@ func (c *memCluster) sleep(suspend func(time.Duration), d time.Duration) {
 // A caller has the vote of node 0, and sleeps while it still checks the others. Meanwhile the name
 // is kept on nodes 0 and 1.
 // Faults: F87.
-func TestAnExpiredVoteGivesNoKeptNameAway(t *testing.T) {
+func TestAnExpiredVoteCannotBypassAMinimumHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.openWith(&Config{NodeTimeout: 200 * time.Millisecond}, func(i int, n *memnode.Client) Node {
@@ -59,7 +59,7 @@ func TestKeepCountsNoQuorumAfterItsLimit(t *testing.T) {
 }
 
 // The time that a machine has slept is known only by a clock that may be wrong.
-func TestTimeAsleepIsNoCredit(t *testing.T) {
+func TestSuspendedTimeEarnsNoQuarantineCredit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		var mu sync.Mutex // guards most

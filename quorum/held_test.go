@@ -11,9 +11,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Somebody holds a name on nodes that have restarted with their data, and keeps it up
-// there: they do not vote, but who has it can be told. One who does not wait for
-// holders does not wait for their quarantine either.
+// A client holds and renews a lock on nodes that have restarted with their data. They do not vote, but can
+// still name the holder. A caller that does not wait for holders does not wait for the quarantine either.
 func TestTryAcquireOfANameHeldInQuarantine(t *testing.T) {
 	for name, forget := range map[string][]int{"one of two": {1}, "both": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
@@ -63,7 +62,7 @@ func TestAKeptNameIsObeyed(t *testing.T) {
 				for _, m := range c.nodes[:keepers] {
 					m.Set(b.keys.Kept("x"), "kept", keptFor)
 				}
-				try := forLong(mode)
+				try := longRequest(mode)
 				try.NoWait = true
 				if keepers == 1 {
 					c.acquire(b, try)
@@ -72,7 +71,7 @@ func TestAKeptNameIsObeyed(t *testing.T) {
 				if _, err := b.Acquire(t.Context(), try); !errors.Is(err, backend.ErrHeld) {
 					t.Fatalf("%s, kept on %d: %v", what, keepers, err)
 				}
-				c.acquire(b, forLong(mode))
+				c.acquire(b, longRequest(mode))
 				if took, frames := time.Since(began), ts.count(protocol.Acquire); took < keptFor || took > keptFor+beat+10*time.Millisecond || frames > 3*3 {
 					t.Errorf("%s, kept on %d: taken after %v and %d frames", what, keepers, took, frames)
 				}

@@ -38,9 +38,9 @@ func TestNodesFarAway(t *testing.T) {
 	})
 }
 
-// A near node that is down, frozen or in quarantine makes up no quorum: there is time for
-// those that have to.
-func TestTheNearNodeIsOut(t *testing.T) {
+// A near node that is down, frozen or in quarantine cannot be part of the quorum, so the timeout allows for
+// the distant nodes.
+func TestTheNearNodeIsUnavailable(t *testing.T) {
 	const far = 120 * time.Millisecond
 	for name, out := range map[string]func(*memnode.Node){
 		"down":        func(m *memnode.Node) { m.Down(true) },
@@ -96,9 +96,8 @@ func TestAFarNodeAndOneUnknown(t *testing.T) {
 	}
 }
 
-// Nodes that become slow while somebody waits in the queue are given time as well. With the
-// patience that it came with, each would give back what the fast nodes gave it before the
-// slow ones do.
+// The timeout also grows if nodes become slow while callers are in the queue. With its original timeout, each
+// caller would undo the grants of the fast nodes before the slow ones answered.
 func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 	const slow, waiting = 230 * time.Millisecond, 10
 	synctest.Test(t, func(t *testing.T) {

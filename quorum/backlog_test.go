@@ -14,9 +14,9 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// behindACrowd has b begin thousands of calls, and keep what they get. It returns while slow
+// startBacklog has b begin thousands of calls, and keep what they get. It returns while slow
 // nodes have seconds of work before them.
-func behindACrowd(c *memCluster, b *Backend) {
+func startBacklog(c *memCluster, b *Backend) {
 	for i := range 5000 {
 		go func() {
 			_, _ = b.Acquire(c.t.Context(), backend.Request{Name: fmt.Sprint("crowd", i), TTL: 30 * time.Second, NoRenew: true})
@@ -35,8 +35,8 @@ func slowFrom(first int, each time.Duration) func(int, *memnode.Client) Node {
 	}
 }
 
-// A waiter is woken behind a crowd of its own process. It keeps its lease, and releases it in time.
-func TestWokenBehindACrowd(t *testing.T) {
+// A waiter is woken while its process has a backlog of calls. It keeps its lease, and releases it in time.
+func TestWokenBehindABacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(0, time.Millisecond))
@@ -47,7 +47,7 @@ func TestWokenBehindACrowd(t *testing.T) {
 		got := make(chan backend.Lease)
 		go func() { got <- c.acquire(b, r) }()
 		time.Sleep(900 * time.Millisecond) // just before a heartbeat
-		behindACrowd(c, b)
+		startBacklog(c, b)
 		time.Sleep(200 * time.Millisecond)
 		_ = held.Release(t.Context())
 		l := <-got
@@ -66,13 +66,13 @@ func TestWokenBehindACrowd(t *testing.T) {
 	})
 }
 
-// A lease whose vote was never asked for at one node, because of a crowd before it, has it in
-// time for the extension that needs it.
-func TestAVoteThatNeverLeft(t *testing.T) {
+// A backlog has kept a lease's request from being sent to one node. That node still gets the lease in time for
+// the extension that needs it.
+func TestAnUnsentAcquireArrivesInTimeForAnExtension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, 200*time.Microsecond))
-		behindACrowd(c, b)
+		startBacklog(c, b)
 		l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
 		c.nodes[1].Down(true)
 		if err := l.Extend(t.Context()); err != nil {
@@ -81,12 +81,12 @@ func TestAVoteThatNeverLeft(t *testing.T) {
 	})
 }
 
-// Nor does a lease that is moved out wait for an extension that has not left, behind such a vote.
-func TestHandleAfterAnExtensionThatNeverLeft(t *testing.T) {
+// The extension is queued behind an acquire request that has not been sent either.
+func TestHandleDoesNotWaitForAnUnsentExtension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, time.Millisecond))
-		behindACrowd(c, b)
+		startBacklog(c, b)
 		l := c.acquire(b, backend.Request{Name: "x", TTL: 10 * time.Second})
 		if err := l.Extend(t.Context()); err != nil {
 			t.Error(err)
@@ -98,13 +98,13 @@ func TestHandleAfterAnExtensionThatNeverLeft(t *testing.T) {
 	})
 }
 
-// So its renewal does not fail.
-func TestRenewedWithAVoteThatNeverLeft(t *testing.T) {
+// A renewal does not fail just because the acquire request to one node has not been sent.
+func TestRenewalSucceedsDespiteAnUnsentAcquire(t *testing.T) {
 	const ttl = 3 * time.Second
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, time.Millisecond))
-		behindACrowd(c, b)
+		startBacklog(c, b)
 		lost := make(chan error, 1)
 		_ = c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		time.Sleep(ttl / 4)
@@ -119,13 +119,13 @@ func TestRenewedWithAVoteThatNeverLeft(t *testing.T) {
 	})
 }
 
-// A lease that is moved out while one of its votes was never asked for does not wait for that.
-func TestHandleBehindACrowd(t *testing.T) {
+// Handle does not wait for an acquire request that has not been sent.
+func TestHandleBehindABacklog(t *testing.T) {
 	const ttl = 3 * time.Second
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(2, time.Millisecond))
-		behindACrowd(c, b)
+		startBacklog(c, b)
 		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl})
 		began := time.Now()
 		handle, err := l.Handle()
@@ -137,7 +137,7 @@ func TestHandleBehindACrowd(t *testing.T) {
 }
 
 // Thousands of waiters of a process, and their heartbeats, cost it no lease.
-func TestHeartbeatsCostNobodyALease(t *testing.T) {
+func TestLeasesSurviveManyHeartbeats(t *testing.T) {
 	const waiters, each = 1500, time.Millisecond // more than the nodes can do in a second
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -250,9 +250,9 @@ func TestAReleaseBehindThousands(t *testing.T) {
 	})
 }
 
-// crowd has many callers come at once, each to its own name or all to one, and tells how
+// timeBurst has many callers come at once, each to its own name or all to one, and tells how
 // long it takes until the last has an answer.
-func crowd(t *testing.T, b *Backend, callers int, r backend.Request, want error) time.Duration {
+func timeBurst(t *testing.T, b *Backend, callers int, r backend.Request, want error) time.Duration {
 	t.Helper()
 	began := time.Now()
 	var wg sync.WaitGroup
@@ -277,7 +277,7 @@ func crowd(t *testing.T, b *Backend, callers int, r backend.Request, want error)
 
 // After an outage the callers of a process have their turns a few at a time. While nodes
 // answer those before them, the others wait for no node, and ConnectWait does not run.
-func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
+func TestABacklogAfterAnOutageIsNotAnOutageAtScale(t *testing.T) {
 	const connectWait = 1500 * time.Millisecond
 	callers, delay := scaled(1_000, 10_000), scaled(300*time.Millisecond, 100*time.Millisecond)
 	own := backend.Request{TTL: 10 * time.Second}
@@ -293,7 +293,7 @@ func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 			}
 			c.delay(time.Second)
 			time.AfterFunc(300*time.Millisecond, func() { c.delay(delay) })
-			if took := crowd(t, b, callers, r, want); took < connectWait+time.Second/4 {
+			if took := timeBurst(t, b, callers, r, want); took < connectWait+time.Second/4 {
 				t.Errorf("all were answered in %v: nobody had to wait for long", took)
 			}
 			_ = holder.Release(t.Context())
@@ -303,7 +303,7 @@ func TestAQueueAfterAnOutageIsNoneAtScale(t *testing.T) {
 
 // Callers whom no node answers in time, because their TTL leaves it too little, give up
 // after ConnectWait, though nodes answer others and the callers try a few at a time.
-func TestAnOutageForSomeOnly(t *testing.T) {
+func TestAnOutageOnlyForCallersWithShortTTLs(t *testing.T) {
 	testaid.Long(t, "hundreds of callers retry for seconds")
 	const connectWait, delay = time.Second, 100 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
@@ -322,7 +322,7 @@ func TestAnOutageForSomeOnly(t *testing.T) {
 				}
 			}
 		})
-		took := crowd(t, b, 640, backend.Request{TTL: 160 * time.Millisecond, Wait: 10 * connectWait}, backend.ErrNoQuorum)
+		took := timeBurst(t, b, 640, backend.Request{TTL: 160 * time.Millisecond, Wait: 10 * connectWait}, backend.ErrNoQuorum)
 		stop()
 		others.Wait()
 		if took > 4*connectWait {
@@ -331,16 +331,16 @@ func TestAnOutageForSomeOnly(t *testing.T) {
 	})
 }
 
-// Those who come in a crowd, each to a name of its own, cost nobody a lease: what keeps
-// one does not wait behind thousands of calls that begin or end one.
-func TestACrowdCostsNobodyALease(t *testing.T) {
+// Many callers arrive at once, each for its own lock. No lease is lost, because renewals do not wait behind
+// thousands of acquires and releases.
+func TestLeasesSurviveABurstOfCallers(t *testing.T) {
 	const ttl, each = time.Second, 200 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(slowFrom(0, each))
 		lost := make(chan error, 1)
 		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
-		if took := crowd(t, b, 6_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
+		if took := timeBurst(t, b, 6_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
 			t.Errorf("the crowd was served in %v: its calls never piled up", took)
 		}
 		select {

@@ -45,15 +45,15 @@ var services = []service{
 func (s service) open(c *memCluster, version04 bool) *Backend {
 	return c.openWith(&Config{BestEffort: true, PlainKeys: s.plain}, func(_ int, n *memnode.Client) Node {
 		if version04 {
-			return silentAboutNeeds{n}
+			return nodeWithoutAnnouncements{n}
 		}
 		return n
 	})
 }
 
-type silentAboutNeeds struct{ Node }
+type nodeWithoutAnnouncements struct{ Node }
 
-func (n silentAboutNeeds) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
+func (n nodeWithoutAnnouncements) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	if h.Intent == protocol.IntentAnnounce {
 		return protocol.HelloReply{}, errors.ErrUnsupported
 	}
@@ -100,7 +100,7 @@ func (c *memCluster) contents() map[string]string {
 	return all
 }
 
-func TestLookingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
+func TestInspectingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
 	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
 		held := c.acquire(s.open(c, version04), s.request)
 		before := c.contents()
@@ -125,7 +125,7 @@ func TestLookingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
 	})
 }
 
-func TestInspectionsShareALook(t *testing.T) {
+func TestInspectionsShareAReadOnlyHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankCluster(t)
 		var looks atomic.Int64
@@ -152,7 +152,7 @@ func (n countingHellos) Hello(ctx context.Context, h protocol.Hello) (protocol.H
 	return n.Node.Hello(ctx, h)
 }
 
-func TestABackendThatHasLookedCanLock(t *testing.T) {
+func TestABackendThatHasInspectedCanLock(t *testing.T) {
 	for _, initialised := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newBlankNodes(t, 3)

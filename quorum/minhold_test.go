@@ -31,7 +31,7 @@ func keepFor(t *testing.T, b *Backend, name string, d time.Duration) {
 	synctest.Wait()
 }
 
-// tryOnce takes the name and gives it back.
+// tryOnce acquires the lock and releases it.
 func tryOnce(t *testing.T, b *Backend, name string) error {
 	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, NoWait: true})
 	if err != nil {
@@ -208,7 +208,7 @@ func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
 	})
 }
 
-func TestAnOutdatedRecordIsNotToldOf(t *testing.T) {
+func TestAnOutdatedRecordIsNotReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -219,7 +219,7 @@ func TestAnOutdatedRecordIsNotToldOf(t *testing.T) {
 	})
 }
 
-func TestBreakFreesWhatIsKeptWhileItLooks(t *testing.T) {
+func TestBreakEndsAMinimumHoldStoredDuringItsInspection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -269,7 +269,7 @@ func TestAChangeOfConfigurationWarnsOfAJump(t *testing.T) {
 	})
 }
 
-func TestBriefClientsEndAQuarantineFromFarAway(t *testing.T) {
+func TestDistantShortLivedClientsEndAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cfg := newLetteredCluster(t), Config{MaxTTL: 2 * time.Second}
 		observer := c.open("abc", cfg)

@@ -23,8 +23,8 @@ func requestOrder(from, to string) string {
 	return added + minus(to, added) + minus(from, to) + to
 }
 
-// cutShort runs a change in which each node gets only as many requests as its letter occurs in reached.
-func (c *letteredCluster) cutShort(to, old string, cfg Config, reached string) error {
+// reconfigurePartially runs a change in which each node gets only as many requests as its letter occurs in reached.
+func (c *letteredCluster) reconfigurePartially(to, old string, cfg Config, reached string) error {
 	limited := func(names string) []Node {
 		nodes := c.nodes(names)
 		for i, n := range nodes {
@@ -32,7 +32,7 @@ func (c *letteredCluster) cutShort(to, old string, cfg Config, reached string) e
 		}
 		return nodes
 	}
-	b := c.over(limited(to), cfg)
+	b := c.openNodes(limited(to), cfg)
 	defer b.Close(c.t.Context())
 	_, err := b.Reconfigure(c.t.Context(), limited(old))
 	return err
@@ -48,9 +48,9 @@ type interruption struct {
 
 func (in interruption) config(name string) Config {
 	if in.named {
-		return briefly(name)
+		return shortConfig(name)
 	}
-	return briefly("")
+	return shortConfig("")
 }
 
 func (in interruption) dropHistory(c *letteredCluster) {
@@ -63,7 +63,7 @@ func (in interruption) dropHistory(c *letteredCluster) {
 
 // Wherever a change stops and whichever node dies then, it can be finished, reversed, or redirected to
 // the survivors. Only a soak run plays all cases.
-func TestEveryInterruptionHasAWayOutAtScale(t *testing.T) {
+func TestEveryInterruptedChangeIsRecoverableAtScale(t *testing.T) {
 	stride, count := scaled(11, 1), 0
 	for _, to := range []string{"abcde", "abd", "def", "a"} {
 		for _, in := range []interruption{{}, {named: true}, {noHistory: true}} {
@@ -74,7 +74,7 @@ func TestEveryInterruptionHasAWayOutAtScale(t *testing.T) {
 				for _, in.dead = range append(strings.Split(in.from+minus(to, in.from), ""), "") {
 					for _, way := range []string{"finish", "reverse", "survivors"} {
 						if count++; count%stride == 0 {
-							onLetters(t, fmt.Sprint(way, in), func(c *letteredCluster) { in.play(c, way) })
+							runOnLetteredCluster(t, fmt.Sprint(way, in), func(c *letteredCluster) { in.play(c, way) })
 						}
 					}
 				}
@@ -86,7 +86,7 @@ func TestEveryInterruptionHasAWayOutAtScale(t *testing.T) {
 // play causes the interruption, and then does what the messages say.
 func (in interruption) play(c *letteredCluster, way string) {
 	u := c.use(in.from, in.config("reverse"))
-	err := c.cutShort(in.to, minus(in.from, in.to), in.config("finish"), in.reached)
+	err := c.reconfigurePartially(in.to, minus(in.from, in.to), in.config("finish"), in.reached)
 	if err == nil || !strings.Contains(err.Error(), "To reverse it") {
 		c.t.Fatalf("interrupted: %v", err)
 	}
@@ -130,16 +130,16 @@ func TestAnInterruptedReversalCanBeFinished(t *testing.T) {
 	const order = "abcdabc"
 	for _, in := range []interruption{{}, {named: true}, {noHistory: true}} {
 		for steps := range len(order) {
-			onLetters(t, fmt.Sprint(in, steps), func(c *letteredCluster) {
+			runOnLetteredCluster(t, fmt.Sprint(in, steps), func(c *letteredCluster) {
 				u, old := c.use("abc", in.config("one")), "de"
 				if in.named {
 					old = "d" // nothing ties the dead node to a name
 				}
-				first := c.cutShort("abcde", "", in.config("two"), "deabca")
+				first := c.reconfigurePartially("abcde", "", in.config("two"), "deabca")
 				in.dropHistory(c)
 				c.setDown("e", true)
 				time.Sleep(2 * time.Second)
-				if second := c.cutShort("abc", old, in.config("one"), order[:steps]); first == nil || second == nil {
+				if second := c.reconfigurePartially("abc", old, in.config("one"), order[:steps]); first == nil || second == nil {
 					c.t.Fatalf("not interrupted: %v, %v", first, second)
 				}
 				b := c.open("abc", in.config("one"))
@@ -153,9 +153,9 @@ func TestAnInterruptedReversalCanBeFinished(t *testing.T) {
 // The last step has reached a quorum, which grants locks although the command has failed.
 func TestAReversalStopsTheNewQuorum(t *testing.T) {
 	for _, in := range []interruption{{}, {named: true}} {
-		onLetters(t, fmt.Sprint(in), func(c *letteredCluster) {
+		runOnLetteredCluster(t, fmt.Sprint(in), func(c *letteredCluster) {
 			u, back := c.use("abc", in.config("one")), c.open("abc", in.config("one"))
-			if err := c.cutShort("def", "abc", in.config("two"), "defabcde"); !errors.Is(err, backend.ErrNoQuorum) {
+			if err := c.reconfigurePartially("def", "abc", in.config("two"), "defabcde"); !errors.Is(err, backend.ErrNoQuorum) {
 				c.t.Fatal(err)
 			}
 			u.holder = c.hold(c.open("def", in.config("two")), "x", 2*time.Second)
@@ -173,7 +173,7 @@ const nameAnEmptyServer = "name an empty server instead"
 
 func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
 	for _, in := range []interruption{{}, {named: true}, {noHistory: true}, {named: true, noHistory: true}} {
-		onLetters(t, fmt.Sprint(in), func(c *letteredCluster) {
+		runOnLetteredCluster(t, fmt.Sprint(in), func(c *letteredCluster) {
 			u, back := c.use("abc", in.config("one")), c.open("abc", in.config("one"))
 			c.reconfigure(c.open("d", in.config("two")), "abc")
 			in.dropHistory(c)
@@ -185,10 +185,10 @@ func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
 			c.wantCarriedOver(back, u)
 		})
 	}
-	onLetters(t, "under their cluster name", func(c *letteredCluster) {
-		c.declared("abc", briefly("one"))
-		c.reconfigure(c.open("def", briefly("two")), "abc")
-		c.wantRefusal(c.open("abc", briefly("two")), nil, backend.ErrNoQuorum, nameAnEmptyServer)
+	runOnLetteredCluster(t, "under their cluster name", func(c *letteredCluster) {
+		c.openAndInit("abc", shortConfig("one"))
+		c.reconfigure(c.open("def", shortConfig("two")), "abc")
+		c.wantRefusal(c.open("abc", shortConfig("two")), nil, backend.ErrNoQuorum, nameAnEmptyServer)
 	})
 }
 
@@ -196,10 +196,10 @@ func TestAReversalMustAccountForTheAddedNodes(t *testing.T) {
 func TestAnEarlyReversalNeedsNoAddedNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		c.declared("abc", briefly(""))
-		if c.cutShort("def", "abc", briefly(""), "defa") == nil {
+		c.openAndInit("abc", shortConfig(""))
+		if c.reconfigurePartially("def", "abc", shortConfig(""), "defa") == nil {
 			c.t.Fatal("not interrupted")
 		}
-		c.reconfigure(c.open("abc", briefly("")), "")
+		c.reconfigure(c.open("abc", shortConfig("")), "")
 	})
 }

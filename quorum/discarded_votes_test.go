@@ -40,9 +40,9 @@ func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 	})
 }
 
-// Two calls are under way to a node whose data went back in time. The answer to the first
-// says so, and the second grants a name that others hold.
-func TestAGrantBehindTheNewsThatDataWentBack(t *testing.T) {
+// Two calls are in flight to a node whose data was rolled back. The first reply reveals that, and the second
+// grants a lock that another client holds.
+func TestAGrantAfterADetectedRollbackIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 200 * time.Millisecond})
 		back, down := s.Nodes[1], s.Nodes[2]
@@ -94,7 +94,7 @@ func TestWokenByANodeWhoseClockJumped(t *testing.T) {
 		other.Down(true)
 		holder := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: 4 * time.Second, NoRenew: true})
 		other.Down(false)
-		// What somebody left behind is over at the moment of the jump.
+		// What another client left behind is over at the moment of the jump.
 		other.Set("redlock:{x}", "0123456789abcdef0123456789abcdef:9", 3100*time.Millisecond)
 		got := make(chan *redlock.Lease, 2)
 		wait := func(ctx context.Context) {
