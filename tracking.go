@@ -76,4 +76,3 @@ func (lk *Locker) forget(l *Lease) {
 	defer lk.mu.Unlock()
 	delete(lk.leases, l)
 }
-

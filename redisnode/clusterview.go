@@ -65,8 +65,7 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 	if err != nil {
 		return nil, err
 	}
-	// CLUSTERDOWN comes first if the slot of the first key has no master.
-	sharded := rediserr.ContainsAny(fmt.Sprint(replies[len(keys)+1:]), []string{"CROSSSLOT ", "CLUSTERDOWN "})
+	sharded := rediserr.IsSharded(fmt.Sprint(replies[len(keys)+1:]))
 	view := &clusterView{address: conn.address, runID: conn.runID, nodeIDs: decodeNodeIDs(replies[len(keys)]), locations: make(map[int]slotLocation)}
 	for i, number := range c.target.Slots {
 		refusal, refused := replies[i].(resp.Error)
@@ -78,7 +77,7 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 		case !location.here() && !refusal.WrongServer():
 			return nil, refusal
 		case !refused && !sharded:
-			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(redisurl.Server, c.target.Redacted(redisurl.Server, conn.address)))
+			return nil, wrongModeError("standalone", conn.address+" is not a member of a cluster, "+c.target.advice(redisurl.Server, c.target.Suggest(redisurl.Server, conn.address)))
 		}
 		view.locations[number] = location
 	}

@@ -24,13 +24,13 @@
 // directly if the connection is idle, and concurrent commands are combined into one write. A server
 // that stops reading does not block callers.
 //
-// The layers that need no connection are in the internal directory: redisurl parses URLs, resp is
+// The layers that open no connections are in the internal directory: redisurl parses URLs, resp is
 // the wire format, rediserr classifies error replies, and codec turns lock operations into commands
-// and Lua scripts. This package adds the rest:
+// and Lua scripts. This package's main files are:
 //
 //   - requests: call.go for lock operations, hello.go, state.go and probe.go for checking a server,
 //     listen.go for wake-up messages, and exam.go for Doctor
-//   - connections: dial.go and login.go open one, pipe.go pipelines it, silence.go detects that it was
+//   - connections: connect.go opens one, pipe.go pipelines it, silence.go detects that it was
 //     dropped, and conn.go reconnects
 //   - finding the master: route.go, sentinel*.go and cluster*.go
 package redisnode

@@ -73,7 +73,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 func (n *Node) settings(ctx context.Context) map[string]string {
 	names := []string{"appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting}
 	reply, err := n.conn.Do(ctx, append([]string{"CONFIG", "GET"}, names...)...)
-	if err == nil || rediserr.IsForbidden(err) {
+	if err == nil || rediserr.IsCommandUnavailable(err) {
 		return resp.Pairs(reply)
 	}
 	var commands [][]string // Redis 6.2 takes one name at a time
@@ -132,7 +132,7 @@ func contextError(ctx context.Context) error {
 // sentinels do not count, because each has its own remedy.
 func denialOf(command string, err error) (protocol.Denial, bool) {
 	_, hasRemedy := errors.AsType[*remedyError](err)
-	if err == nil || hasRemedy || !rediserr.IsForbidden(err) {
+	if err == nil || hasRemedy || !rediserr.IsCommandUnavailable(err) {
 		return protocol.Denial{}, false
 	}
 	return newDenial(command, err), true

@@ -35,7 +35,7 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 
 // noteSubscribeError reports whether err is a refusal of SUBSCRIBE. If so, the next hello probes it again.
 func (n *Node) noteSubscribeError(err error) bool {
-	refused := err != nil && (rediserr.IsForbidden(err) || rediserr.IsPermanent(err))
+	refused := err != nil && (rediserr.IsCommandUnavailable(err) || rediserr.IsPermanent(err))
 	if refused {
 		n.subscribeWasRefused.Store(true)
 		if !n.notSharded.Load() { // otherwise best effort already works without SUBSCRIBE

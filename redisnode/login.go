@@ -13,10 +13,6 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// connectionRefusals are the errors after which a server closes the connection: in protected mode, at
-// its client limit and, without a login, at the first long command.
-var connectionRefusals = []string{"DENIED ", "NOAUTH ", "ERR max number of clients "}
-
 // logIn authenticates, selects the database and asks for the server's run_id. It always waits for a
 // reply, because only a reply proves that the server is reading.
 func (c *connection) logIn(ctx context.Context, t target) error {
@@ -47,7 +43,7 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 		switch reply := reply.(type) {
 		case resp.Error:
 			// Any reply to the last command will do, unless the server is rejecting the connection itself.
-			if rediserr.ContainsAny(string(reply), connectionRefusals) {
+			if rediserr.EndsConnection(string(reply)) {
 				return reply
 			}
 			if i < len(commands) && !strings.Contains(string(reply), "no password is set") {
@@ -62,16 +58,10 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 
 var errLoginRefused = errors.New("the server refuses the login")
 
-// Servers word these refusals differently, but all name their subject. A proxy whose server is down does not.
-var subjects = map[string][]string{
-	"AUTH":   {"auth", "pass", "user", "argument", "syntax"},
-	"SELECT": {"select", "db", "database"},
-}
-
 // explainRefusal keeps a refusal of AUTH or SELECT that has no code of its own from looking like an outage.
 func (t target) explainRefusal(command string, refusal resp.Error) error {
 	switch {
-	case rediserr.IsDenied(string(refusal)), rediserr.IsFromCluster(string(refusal)), !rediserr.IsPermanent(refusal), !rediserr.ContainsAny(strings.ToLower(string(refusal)), subjects[command]):
+	case rediserr.IsDenied(string(refusal)), rediserr.IsFromCluster(string(refusal)), !rediserr.IsPermanent(refusal), !rediserr.RejectsLogin(command, string(refusal)):
 		return refusal
 	case command == "AUTH":
 		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)

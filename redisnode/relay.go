@@ -150,7 +150,7 @@ func (r *relay) carry(ctx context.Context, c *protocol.Call) (protocol.Reply, er
 // info asks for a part of the trailer. It is empty if the server refuses the command.
 func (r *relay) info(ctx context.Context, command []string) ([]byte, error) {
 	reply, err := r.node.conn.Do(ctx, slices.Clone(command)...)
-	if err != nil && !rediserr.IsForbidden(err) {
+	if err != nil && !rediserr.IsCommandUnavailable(err) {
 		failure := callError(err)
 		failure.Sent = true // the script has run
 		return nil, failure

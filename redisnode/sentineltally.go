@@ -190,7 +190,8 @@ func (t sentinelTally) alive() int {
 
 // looksCutOff decides whether a tally without a majority indicates a partition. The other sentinels may
 // just be behind a firewall or permanently gone, and locks must keep working then. It counts as a
-// partition if more than half of the sentinels that should be running are missing.
+// partition if more than half of the sentinels that should be running are missing, or if a peer
+// knows of a later failover.
 func (t sentinelTally) looksCutOff() bool {
 	left := max(t.agreeing, t.reachable)
 	shouldRun := max(t.mostAlive, left+t.lostTogether, minSentinels)

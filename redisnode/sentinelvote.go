@@ -90,7 +90,7 @@ func (s *sentinel) ask(ctx context.Context) vote {
 	v.id, _ = replies[1].(string)
 	if wantsPeers && v.Err == nil {
 		v.peers = decodePeers(replies[3])
-		s.hidesPeers.Store(errs[3] != nil && rediserr.IsForbidden(errs[3]))
+		s.hidesPeers.Store(errs[3] != nil && rediserr.IsCommandUnavailable(errs[3]))
 	}
 	address, malformed := resp.StringsN(replies[0], 2)
 	details := resp.Pairs(replies[2])

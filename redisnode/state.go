@@ -85,18 +85,15 @@ func (s *guardStore) fetch(q codec.Query[codec.State]) (info map[string]string, 
 	args := q.Command(codec.EvalBySource)
 	if s.bestEffort {
 		replies, errs := s.check.doWithProbes(s.ctx, s.node, args)
-		if errs[0] != nil && rediserr.IsForbidden(errs[0]) {
+		if errs[0] != nil && rediserr.IsCommandUnavailable(errs[0]) {
 			replies[0], errs[0] = s.node.runScript(s.ctx, q.Eval)
 		}
 		return nil, replies[0], s.explainScriptError(errs[0])
 	}
 	oneSection := s.node.oneInfoSection.Load()
-	opening := []string{"INFO", "replication"}
-	if !oneSection {
-		opening = append(opening, "stats") // this shows whether a trailer may ask for both sections at once
-	}
+	opening := codec.InfoReplication(!oneSection) // this shows whether a trailer may ask for both sections at once
 	replies, errs := s.check.doWithProbes(s.ctx, s.node, opening, args, []string{"INFO"})
-	if errs[script] != nil && rediserr.IsForbidden(errs[script]) { // EVALSHA may be allowed
+	if errs[script] != nil && rediserr.IsCommandUnavailable(errs[script]) { // EVALSHA may be allowed
 		replies[script], errs[script] = s.node.runScript(s.ctx, q.Eval)
 		replies[last], errs[last] = s.node.conn.Do(s.ctx, "INFO")
 	}
@@ -170,7 +167,7 @@ func (s *guardStore) decode(q codec.Query[codec.State], reply any, p guard.Proce
 	if err != nil {
 		return guard.Node{}, err
 	}
-	if state.ReadErr != nil { // a failed probe explains more than the read that has failed with it
+	if state.ReadErr != nil { // prefer a probe's error, which names the command
 		return guard.Node{}, cmp.Or(s.check.result(s.ctx, state.ProbeErrors), state.ReadErr)
 	}
 	s.node.mayMerge.Store(state.MayMerge)

@@ -43,7 +43,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	var right string
 	kind := redisurl.Cluster
 	if failed.Mode == "cluster" {
-		right = c.target.Redacted(kind, c.target.Address)
+		right = c.target.Suggest(kind, c.target.Address)
 	} else if rediserr.IsUnknownCommand(failed) {
 		kind = redisurl.Sentinel
 		right = sentinelURLAt(ctx, c)
@@ -85,7 +85,7 @@ func sentinelURLAt(ctx context.Context, c *reconn) string {
 			hosts = append(hosts, net.JoinHostPort(other["ip"], other["port"]))
 		}
 		slices.Sort(hosts[1:])
-		urls = append(urls, c.target.RedactedSentinel(hosts, master["name"]))
+		urls = append(urls, c.target.SuggestSentinel(hosts, master["name"]))
 	}
 	return strings.Join(urls, " or ")
 }

@@ -12,11 +12,11 @@ import (
 // The hook may speak TLS, and log in. A URL without both would send the password in plain text.
 func TestAdviceContainsNoURLWithHooks(t *testing.T) {
 	hooked := target{credentials: func(context.Context) (string, string, error) { return "", "", nil }}
-	if advice := hooked.advice(redisurl.Cluster, hooked.Redacted(redisurl.Cluster, "h:1")); strings.Contains(advice, "://") {
+	if advice := hooked.advice(redisurl.Cluster, hooked.Suggest(redisurl.Cluster, "h:1")); strings.Contains(advice, "://") {
 		t.Error(advice)
 	}
 	plain := target{URL: redisurl.URL{User: "u", Password: "secret", TLS: &tls.Config{}}}
-	if advice := plain.advice(redisurl.Cluster, plain.Redacted(redisurl.Cluster, "h:1")); advice != "so write rediss+cluster://u:PASSWORD@h:1 instead" {
+	if advice := plain.advice(redisurl.Cluster, plain.Suggest(redisurl.Cluster, "h:1")); advice != "so write rediss+cluster://u:PASSWORD@h:1 instead" {
 		t.Error(advice)
 	}
 }

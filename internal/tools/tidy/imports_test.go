@@ -52,7 +52,7 @@ var mayImport = map[string][]string{
 	"redisnode":                 append(redis("client", "guard"), "redisnode/internal/..."),
 	"memnode":                   redis("client", "nodemodel"),
 
-	// The layers below redisnode know nothing about connections.
+	// The layers below redisnode open no connections.
 	"redisnode/internal/redisurl": {"internal/shared/tlshost"},
 	"redisnode/internal/resp":     {},
 	"redisnode/internal/rediserr": {"redisnode/internal/resp"},

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// Decoder reads the replies to the calls of one connection, without allocating.
+// Decoder reads the replies to the calls of one connection. It avoids allocations for successful calls.
 type Decoder struct {
 	*resp.Reader
 	// These are the last trailer's values. They rarely change, so reusing them saves allocations.

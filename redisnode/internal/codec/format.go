@@ -11,7 +11,7 @@ type Format struct {
 	// Keys is the call's keyspace as it is stored on this server, including any hash tag.
 	Keys protocol.Keyspace
 	Mode EvalMode
-	// Merged lets several operations share MGET and ZMSCORE.
+	// Merged lets several operations share commands, which requires MGET and ZMSCORE.
 	Merged bool
 	// Scripted makes the script acquire exclusive locks, instead of plain commands.
 	Scripted bool

@@ -144,7 +144,7 @@ func (f *frameReader) readEach(readEntry func(frame int)) {
 		}
 		return
 	}
-	if !rediserr.IsForbidden(err) {
+	if !rediserr.IsCommandUnavailable(err) {
 		f.failAll(err)
 		return
 	}
@@ -167,7 +167,8 @@ func (f *frameReader) readCounter(frame int) {
 }
 
 func (f *frameReader) readHolder(frame int) {
-	// No lease is this long. MGET would return such a value with each attempt, and delay all later replies.
+	// No lease is longer than the buffer. MGET would return such a value with each attempt, and delay
+	// all later replies.
 	value, skipped, err := f.TextUpTo(resp.BufferSize)
 	f.stopsMerging = f.stopsMerging || skipped
 	a, id := &f.answers[frame], f.ops[frame].ID

@@ -15,12 +15,12 @@ type Query[T any] struct {
 	Decode func(reply any) (T, error)
 }
 
-// CountKeys counts how many of keys exist on the server that runs the scripts of k. The reply is an int64.
+// CountKeys returns a script whose reply is how many of keys exist on the server that runs the scripts of k.
 func CountKeys(k protocol.Keyspace, keys []string) Eval {
 	return existsScript.eval([]string{k.Guard()}, keys...)
 }
 
-// ReadQueue reads the queue of a lock.
+// ReadQueue returns a query for the queue of a lock.
 func ReadQueue(l protocol.Line) Query[protocol.LineReply] {
 	keys := []string{l.Keys.Queue(l.Name), l.Keys.Clients()}
 	eval := waitersScript.eval(keys, strconv.Itoa(l.Most), strconv.Itoa(protocol.QueueTTL+protocol.ClockSlack))

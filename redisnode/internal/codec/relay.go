@@ -8,7 +8,7 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// Relay runs all of c in one script, for a user's connection that takes one command at a time. The
+// Relay returns a query that runs all of c in one script, as a user's connection requires. The
 // script does not run INFO, so in checked mode a call with a trailer also needs [CompleteTrailer].
 func Relay(c *protocol.Call, merged bool) (Query[protocol.Reply], error) {
 	// Parsing an Encoder's output avoids a second implementation of the encoding.

@@ -39,12 +39,12 @@ func DecodeScan(reply any) (keys []string, next string, err error) {
 	return keys, next, err
 }
 
-// FilterLeases selects the keys that may hold a lease from among an application's keys.
+// FilterLeases returns a query that selects the keys that may hold a lease from among an application's keys.
 func FilterLeases(keys []string) Query[[]string] {
 	return Query[[]string]{leasesScript.eval(keys), resp.Strings}
 }
 
-// ReadMinHolds reads one page of the locks that are under a minimum hold.
+// ReadMinHolds returns a query for one page of the locks that are under a minimum hold.
 func ReadMinHolds(s protocol.Scan) Query[protocol.ScanReply] {
 	keys := []string{s.Keys.Guard(), s.Keys.KeptIndex()}
 	eval := recordsScript.eval(keys, cmp.Or(s.Cursor, firstCursor), strconv.Itoa(s.Count))

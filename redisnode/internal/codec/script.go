@@ -53,13 +53,13 @@ func (m EvalMode) Next(loadErr, runErr error) (EvalMode, bool) {
 	if runErr == nil || m >= EvalBySource {
 		return m, false
 	}
-	if rediserr.IsForbidden(runErr) {
+	if rediserr.IsCommandUnavailable(runErr) {
 		return EvalOnlyBySource, true
 	}
 	if !rediserr.IsNoScript(runErr) {
 		return m, false
 	}
-	if loadErr != nil && rediserr.IsForbidden(loadErr) {
+	if loadErr != nil && rediserr.IsCommandUnavailable(loadErr) {
 		return EvalOnlyBySource, true
 	}
 	return m + 1, true

@@ -22,8 +22,8 @@ type State struct {
 	ReadErr error
 }
 
-// ReadState reads what a node stores about itself. It also runs the probes, which are commands that
-// change nothing, to find out whether scripts may use them.
+// ReadState returns a query for what a node stores about itself. The query also runs the probes, which
+// are commands that change nothing, to find out whether scripts may use them.
 func ReadState(k protocol.Keyspace, probes [][]string) Query[State] {
 	args := []string{strconv.FormatUint(guard.MaxCounter, 10)}
 	for _, slot := range new(guard.Quarantine).Fields() {
@@ -67,7 +67,7 @@ func decodeState(reply any, k protocol.Keyspace, probes int) (State, error) {
 	return State{Node: n, MayMerge: mayMerge != "", ProbeErrors: texts[5:]}, cmp.Or(errs[:]...)
 }
 
-// SwapState stores next if the node's state is still old, and reports whether it was.
+// SwapState returns a query that stores next if the node's state is still old, and reports whether it was.
 func SwapState(k protocol.Keyspace, old, next guard.State) Query[bool] {
 	keys := stateKeys(k)
 	if next.CountersV1 != old.CountersV1 {

@@ -3,6 +3,7 @@ package codec
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode/internal/rediserr"
@@ -77,6 +78,15 @@ var (
 	replIDAndEvictions  = [][]string{infoWithStats}
 	evictionsThenReplID = [][]string{{"INFO", "stats"}, infoReplication}
 )
+
+// InfoReplication returns the INFO command with which a trailer reads the replication ID and, if
+// withStats is true, the number of evicted keys.
+func InfoReplication(withStats bool) []string {
+	if withStats {
+		return slices.Clone(infoWithStats)
+	}
+	return slices.Clone(infoReplication)
+}
 
 // infoIdentity returns the commands that show whether the node has restarted, been promoted or evicted
 // keys. The first command shows the evictions, and the last shows the replication ID.

@@ -33,23 +33,24 @@ var (
 
 // IsDenied reports whether the user is not logged in or lacks a permission.
 func IsDenied(text string) bool {
-	return ContainsAny(text, deniedCodes) || ContainsAny(text, deniedTexts)
+	return containsAny(text, deniedCodes) || containsAny(text, deniedTexts)
 }
 
 // IsUnknownCommand reports whether the server does not have the command.
-func IsUnknownCommand(err error) bool { return ContainsAny(err.Error(), unknownTexts) }
+func IsUnknownCommand(err error) bool { return containsAny(err.Error(), unknownTexts) }
 
-// IsForbidden reports whether a command is denied to this user, or is not available at all.
-func IsForbidden(err error) bool {
+// IsCommandUnavailable reports whether a command is denied to this user, or is not available at all.
+func IsCommandUnavailable(err error) bool {
 	return strings.Contains(err.Error(), "NOPERM ") || IsUnknownCommand(err)
 }
 
-// IsBusy reports whether a server has refused to run a command in its present state.
-func IsBusy(text string) bool { return ContainsAny(text, busyCodes) }
+// IsBusy reports whether a server has refused to run a command in its present state, for example
+// because it is loading, lacks the script, or does not serve the keys' slot.
+func IsBusy(text string) bool { return containsAny(text, busyCodes) }
 
 // IsTemporary reports whether a server's error is about its present state, and not about what it can do.
 func IsTemporary(text string) bool {
-	return IsBusy(text) || ContainsAny(text, temporaryTexts)
+	return IsBusy(text) || containsAny(text, temporaryTexts)
 }
 
 // IsPermanent reports whether err is an error reply that is not known to be temporary.
@@ -59,7 +60,28 @@ func IsPermanent(err error) bool {
 }
 
 // IsFromCluster reports whether a member of a cluster has refused a command that was meant for a standalone server.
-func IsFromCluster(text string) bool { return ContainsAny(text, clusterTexts) }
+func IsFromCluster(text string) bool { return containsAny(text, clusterTexts) }
+
+// IsSharded reports whether the reply to a command with keys in two slots comes from a cluster.
+// CLUSTERDOWN comes first if the slot of the first key has no master.
+func IsSharded(text string) bool { return containsAny(text, []string{"CROSSSLOT ", "CLUSTERDOWN "}) }
+
+// EndsConnection reports whether a server closes the connection after this error. It does so in
+// protected mode, at its client limit and, without a login, at the first long command.
+func EndsConnection(text string) bool {
+	return containsAny(text, []string{"DENIED ", "NOAUTH ", "ERR max number of clients "})
+}
+
+// RejectsLogin reports whether an error of AUTH or SELECT is about the credentials or the database.
+// Servers word these errors differently, but all name their subject. A proxy whose server is down does not.
+func RejectsLogin(command, text string) bool {
+	return containsAny(strings.ToLower(text), subjects[command])
+}
+
+var subjects = map[string][]string{
+	"AUTH":   {"auth", "pass", "user", "argument", "syntax"},
+	"SELECT": {"select", "db", "database"},
+}
 
 // IsWrongArity reports whether the server has the command, but expects another number of arguments.
 func IsWrongArity(text string) bool {
@@ -96,8 +118,7 @@ func Shorten(text string) string {
 	return text
 }
 
-// ContainsAny reports whether the text of an error contains one of parts.
-func ContainsAny(text string, parts []string) bool {
+func containsAny(text string, parts []string) bool {
 	for _, part := range parts {
 		if strings.Contains(text, part) {
 			return true

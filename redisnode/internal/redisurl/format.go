@@ -21,18 +21,18 @@ func Scheme(kind Kind, secure bool) string {
 	return scheme + "://"
 }
 
-// Redacted returns a URL to suggest in a message. It has u's user and use of TLS, a placeholder for the
+// Suggest returns a URL to suggest in a message. It has u's user and use of TLS, a placeholder for the
 // password, and rest as its address.
-func (u URL) Redacted(kind Kind, rest string) string {
+func (u URL) Suggest(kind Kind, rest string) string {
 	if u.Password != "" {
 		rest = u.User + ":PASSWORD@" + rest
 	}
 	return Scheme(kind, u.TLS != nil) + rest
 }
 
-// RedactedSentinel is like Redacted, for a master behind the sentinels at hosts. u must have the
+// SuggestSentinel is like Suggest, for a master behind the sentinels at hosts. u must have the
 // credentials of a sentinel.
-func (u URL) RedactedSentinel(hosts []string, master string) string {
+func (u URL) SuggestSentinel(hosts []string, master string) string {
 	rest := strings.Join(hosts, ",") + "/" + master
 	if u.DB != 0 {
 		rest += "/" + strconv.Itoa(u.DB)

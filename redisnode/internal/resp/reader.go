@@ -10,7 +10,7 @@ import (
 // BufferSize is the size of buffer that a busy connection needs for replies that arrive together.
 const BufferSize = 64 << 10
 
-// Reader reads replies in place, without copying them out of the buffer. Its reading methods return
+// Reader reads replies piece by piece, and avoids copying them where it can. Its reading methods return
 // only the server's error replies, each as an [Error]. Any other failure stops the Reader, so check
 // [Reader.Err] before using what was read.
 type Reader struct {

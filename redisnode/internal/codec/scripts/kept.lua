@@ -45,7 +45,7 @@ if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make t
       return CODE_DONE
     end
 
-    -- A keep still has its lease, so a larger token is from before tokens went back with a clock.
+    -- The caller still holds the lease, so a larger token predates a backward clock jump.
     if op == OP_KEEP and recordToken > token then
       call('DEL', recordKey)
       recordToken = NO_RECORD
