@@ -12,16 +12,16 @@ import (
 
 var errHolderChanged = fmt.Errorf("%w: the lease changed hands in the meantime, and the new lease was not broken", backend.ErrHeld)
 
-// Break ends the lease of a name, and frees the name if it is kept. It looks first, and then breaks
-// only what it saw. So a request that arrives late does not hit the next holder.
+// Break ends a lock's lease and its minimum hold. It inspects the lock first and breaks only what it saw, so that a
+// delayed request cannot affect the next holder.
 func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if err := o.CheckName(name); err != nil {
 		return err
 	}
-	look := func(k protocol.Kind) []View {
+	readAll := func(k protocol.Kind) []View {
 		return o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: k, Name: name}))
 	}
-	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, look)
+	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, readAll)
 	leases := seen[0]
 	records := seen[1]
 	latest := slices.Max(collect(slices.Concat(seen...), func(v View) uint64 { return v.Token }))
@@ -29,18 +29,18 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	if err := o.breakLease(ctx, name, now, leases); err != nil {
 		return err
 	}
-	if held { // the holder may have stored a record since the look
-		records = look(protocol.Recall)
+	if held { // the holder may have stored a minimum hold since the first read
+		records = readAll(protocol.Recall)
 	}
-	return o.freeKeptName(ctx, name, records, latest)
+	return o.breakMinHold(ctx, name, records, latest)
 }
 
-// breakLease breaks every lease that a node has shown in seen. It succeeds once more than N − q
-// nodes have answered for each. They neither extend it nor let it join, so it has no quorum left.
+// breakLease breaks every lease that a node has shown in seen. It succeeds once more than N − q nodes have answered
+// for each. Those nodes refuse to extend or restore the lease, so it can no longer reach a quorum.
 func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen []View) error {
 	holders := breakableHolders(seen)
-	// A node that shows a new holder does not count, whatever it showed at the look: it has barred
-	// only the old one.
+	// A node that now shows a new holder does not count, whatever it showed before, because it has blocked only the
+	// old holder.
 	newHolder := make(map[int]bool)
 	votes := Votes(seen)
 	for _, holder := range holders {
@@ -88,7 +88,7 @@ func (o *Operator) breakResult(ctx context.Context, name string, seen []View, vo
 	return o.Failure("break", name, votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)
 }
 
-// breakableHolders returns the leases that the nodes show, each once.
+// breakableHolders returns the distinct lease ids that the nodes show.
 func breakableHolders(seen []View) (holders []string) {
 	for _, v := range seen {
 		if v.breakable() && !slices.Contains(holders, v.Holder) {
@@ -98,7 +98,7 @@ func breakableHolders(seen []View) (holders []string) {
 	return holders
 }
 
-// answered reports whether the node has carried out a look or a break.
+// answered reports whether the node has executed the Inspect or Break operation.
 func (v View) answered() bool {
 	return v.Code == protocol.Done || v.Code == protocol.Absent || v.Code.Taken()
 }

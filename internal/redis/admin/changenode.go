@@ -18,7 +18,7 @@ import (
 // changeNode is one node in a change of configuration.
 type changeNode struct {
 	node   membership.Node
-	member *membership.Member // nil for a node that is to be left behind
+	member *membership.Member // nil for a node that is being removed
 	// sameName is an earlier node of the change with the same name, or nil.
 	sameName *changeNode
 	// aliases are the other names under which the server was listed as an old node.
@@ -26,21 +26,21 @@ type changeNode struct {
 	// err is why the last step has failed at this node.
 	err error
 
-	// hello is the node's reply to the look.
+	// hello is the node's reply to readState.
 	hello protocol.HelloReply
 	// guard is the guard that the node has now.
 	guard string
-	// shows is the configuration in the guard that the look found, or nil.
-	shows *protocol.Conf
-	// was is the configuration that the node votes under, or did before it was fenced, or nil.
-	was *protocol.Conf
-	// fenced is set if the look found the node fenced.
+	// storedConf is the configuration in the guard that readState found, or nil.
+	storedConf *protocol.Conf
+	// votingConf is the configuration that the node votes under, or did before it was fenced, or nil.
+	votingConf *protocol.Conf
+	// fenced is set if readState found the node fenced.
 	fenced bool
-	// history is what the look found of earlier changes.
+	// history is the node's record of earlier changes.
 	history history
-	// whole is set if its counters have forgotten nothing.
-	whole bool
-	// byClock is set if its floor rests on its clock.
+	// countersIntact is set if the node's token counters have lost no update.
+	countersIntact bool
+	// byClock is set if the node's token floor was derived from its clock.
 	byClock bool
 	// reply is its reply to the last configure.
 	reply protocol.ConfigureReply
@@ -51,8 +51,8 @@ type changeNode struct {
 // isNew reports whether the node belongs to the new configuration. It may belong to the old, too.
 func (s *changeNode) isNew() bool { return s.member != nil }
 
-// isLeft reports whether the node is to be left behind.
-func (s *changeNode) isLeft() bool { return !s.isNew() }
+// isRemoved reports whether the node is absent from the new configuration.
+func (s *changeNode) isRemoved() bool { return !s.isNew() }
 
 // database returns the number that ends a name such as "host:6379/2", or 0 if there is none.
 func (s *changeNode) database() uint64 {
@@ -66,48 +66,52 @@ func (s *changeNode) database() uint64 {
 // answers reports whether every step so far has succeeded at the node.
 func (s *changeNode) answers() bool { return s.err == nil }
 
-// failed is the opposite of answers.
+// failed reports whether a step has failed at the node.
 func (s *changeNode) failed() bool { return s.err != nil }
 
-// remembers reports whether the node answers, and has the whole counters of some configuration.
-func (s *changeNode) remembers() bool { return s.answers() && s.whole && s.was != nil }
+// hasCounters reports whether the node answers, and has intact token counters from some configuration.
+func (s *changeNode) hasCounters() bool {
+	return s.answers() && s.countersIntact && s.votingConf != nil
+}
 
 // fencedFor reports whether the node's latest fence was set by a change to conf.
 func (s *changeNode) fencedFor(conf protocol.Conf) bool {
-	return s.fenced && s.shows != nil && *s.shows == conf
+	return s.fenced && s.storedConf != nil && *s.storedConf == conf
 }
 
 // votedUnder reports whether the node votes under conf, or did before it was fenced.
-func (s *changeNode) votedUnder(conf protocol.Conf) bool { return s.was != nil && *s.was == conf }
+func (s *changeNode) votedUnder(conf protocol.Conf) bool {
+	return s.votingConf != nil && *s.votingConf == conf
+}
 
 // inForce reports whether the node shows conf and is not fenced.
 func (s *changeNode) inForce(conf protocol.Conf) bool {
-	return s.shows != nil && *s.shows == conf && !s.fenced
+	return s.storedConf != nil && *s.storedConf == conf && !s.fenced
 }
 
-// look reads the node's state with a hello that changes nothing. It sets s.err if the node does not
+// readState reads the node's state with a hello that changes nothing. It sets s.err if the node does not
 // answer, cannot be fenced, or belongs to the new configuration and is unfit.
-func (s *changeNode) look(ctx context.Context, o *Operator) {
+func (s *changeNode) readState(ctx context.Context, o *Operator) {
 	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.IntentReadOnly))
 	if s.err != nil {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
 		return
 	}
-	if s.isLeft() && s.hello.Life == "" {
+	if s.isRemoved() && s.hello.Life == "" {
 		s.err = fmt.Errorf("%w: it is a replica, so name its master instead", backend.ErrNoQuorum) // its data may be another node's
 		return
 	}
 	s.readHello()
-	if s.isLeft() {
-		if s.shows == nil && s.hello.Standing == protocol.StandingMismatch {
+	if s.isRemoved() {
+		if s.storedConf == nil && s.hello.Standing == protocol.StandingMismatch {
 			s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, s.guard)
 		}
 		return
 	}
-	// Another configuration is no fault here: that is what the change replaces.
+	// A different configuration is not an error here, because the change is about to replace it.
 	err := s.member.Judge(s.hello)
 	otherConf := errors.Is(err, backend.ErrMismatch) || membership.IsOutdated(err)
-	if s.shows == nil || !otherConf {
+	if s.storedConf == nil || !otherConf {
 		s.err = membership.AsRefusal(err)
 	}
 }
@@ -115,23 +119,23 @@ func (s *changeNode) look(ctx context.Context, o *Operator) {
 // readHello derives the node's guard, its configurations and the state of its counters from s.hello.
 func (s *changeNode) readHello() {
 	s.guard = s.hello.Guard
-	if s.hello.Changed { // the reply shows what a hello would store, but a look has stored nothing
+	if s.hello.Changed { // the reply shows what a normal hello would store, but ours was read-only
 		s.guard = s.hello.Previous
 	}
-	s.shows = membership.UpgradedConf(s.guard)
-	s.whole = false
+	s.storedConf = membership.UpgradedConf(s.guard)
+	s.countersIntact = false
 	if shown, ok := protocol.ParseGuard(s.guard); ok {
-		s.shows = membership.ConfOf(shown.Conf)
+		s.storedConf = membership.ConfOf(shown.Conf)
 		unchanged := shown.Life == s.hello.Life && !s.hello.Changed
-		remembers := shown.Nonce == "" || s.hello.Whole // no quarantine, or one that has kept the counters
-		s.whole = unchanged && remembers
+		hasCounters := shown.Nonce == "" || s.hello.Whole // no quarantine, or one that has kept the counters
+		s.countersIntact = unchanged && hasCounters
 		s.byClock = s.hello.ByClock
 	}
 	s.history = parseHistory(s.hello.History)
 	s.fenced = s.hello.Was != ""
-	s.was = s.shows
+	s.votingConf = s.storedConf
 	if s.fenced {
-		s.was = membership.ConfOf(s.hello.Was)
+		s.votingConf = membership.ConfOf(s.hello.Was)
 	}
 }
 
@@ -150,7 +154,7 @@ func (s *changeNode) fence(ctx context.Context, c *change) {
 	}
 	s.configure(ctx, c, protocol.Configure{Fence: true, History: next.String()})
 	if s.answers() {
-		s.whole = s.reply.Whole
+		s.countersIntact = s.reply.Whole
 		s.byClock = s.reply.ByClock
 	}
 }
@@ -175,11 +179,11 @@ func (s *changeNode) configure(ctx context.Context, c *change, how protocol.Conf
 	}
 }
 
-// state describes a node that is to be left behind.
+// state describes a node that is being removed.
 func (s *changeNode) state() backend.NodeState {
 	state := backend.NodeState{
 		Node: s.node.Name(), Standing: string(s.hello.Standing), RunID: s.hello.RunID, Version: s.hello.Version,
-		HasRecords: s.shows != nil,
+		HasRecords: s.storedConf != nil,
 	}
 	if s.fenced || s.reply.Done {
 		state.Standing = standingFenced
@@ -191,7 +195,7 @@ func (s *changeNode) state() backend.NodeState {
 	return state
 }
 
-// forEachNode calls do for all nodes concurrently, and gives them the time for one request.
+// forEachNode calls do for all nodes concurrently, each with the timeout of one request.
 func forEachNode(ctx context.Context, nodes []*changeNode, do func(context.Context, *changeNode)) {
 	wait.Each(nodes, func(s *changeNode) {
 		ctx, cancel := context.WithTimeout(ctx, membership.Timeout(s.node))

@@ -12,7 +12,7 @@ import (
 // docs/json.md.
 var nodeChecks = []struct {
 	name string
-	of   func(*facts, *nodeFacts) backend.Finding
+	run  func(*facts, *nodeFacts) backend.Finding
 }{
 	{"reachable", checkReachable},
 	{"tls", checkTLS},
@@ -50,7 +50,7 @@ func unlessBestEffort(check func(*facts, *nodeFacts) backend.Finding) func(*fact
 // commonChecks are about all nodes together.
 var commonChecks = []struct {
 	name string
-	of   func(*facts, []backend.Vote) backend.Finding
+	run  func(*facts, []backend.Vote) backend.Finding
 }{
 	{"nodes", checkNodes},
 	{"slots", checkSlots},
@@ -60,8 +60,8 @@ var commonChecks = []struct {
 	{"votes", checkVotes},
 }
 
-// unknown is the finding of a check that cannot tell. It is not reported: another check finds the
-// cause. A check leaves Node and Check of its finding empty, and Doctor fills them in.
+// unknown is the finding of an inconclusive check. It is not reported, because another check finds the cause. Checks
+// leave the Node and Check fields empty, and Doctor fills them in.
 var unknown backend.Finding
 
 // passed returns a finding without a problem.

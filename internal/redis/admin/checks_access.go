@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// denied reports whether the server has refused because the user lacks a right.
+// denied reports whether the server has refused because the user lacks a permission.
 func denied(err error) bool {
 	var c *protocol.CallError
 	return errors.As(err, &c) && c.Denied && !c.Unsupported
@@ -23,7 +23,7 @@ func denied(err error) bool {
 // checkReachable checks that the node answers, and soon enough for its vote to count.
 func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	const lost = "start the server, or check its address, its port, TLS (rediss://) and the network"
-	var late net.Error
+	var netErr net.Error
 	switch err := n.last.err; {
 	case err == nil:
 		took := n.took()
@@ -44,17 +44,17 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 		return failed(err, remedyOf(err, ""))
 	case strings.Contains(err.Error(), "CLUSTERDOWN "):
 		return failed(err, "wait for the failover; if there is none, redis-cli --cluster check shows which slots have no master")
-	case errors.As(err, &late) && late.Timeout():
+	case errors.As(err, &netErr) && netErr.Timeout():
 		return failed(membership.ErrSilent, lost)
 	case n.examErr != nil && !denied(n.examErr):
 		return failed(n.examErr, lost)
-	case n.isSeveral(), denied(err), len(n.exam.WrongType) > 0:
+	case n.hasSeveralServers(), denied(err), len(n.exam.WrongType) > 0:
 		return passed("answers") // another check reports what it refuses
 	}
 	return failed(n.last.err, "read the server's log")
 }
 
-// aclRule is where the rights that a user needs are written down.
+// aclRule points to the documentation of the required permissions.
 const aclRule = "the ACL rule in docs/operations.md"
 
 // checkLogin checks that the server accepts the credentials.
@@ -68,8 +68,8 @@ func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	return passed("the server accepts the login")
 }
 
-// optionalCommands are the commands without which a node still votes, if it answers hellos, and
-// what it means to lack each. All others are needed for every lock.
+// optionalCommands maps each optional command to the consequence of denying it. A node still votes without these
+// commands, provided that it answers hellos. Every lock needs all the other commands.
 var optionalCommands = map[string]string{
 	"EVAL":        "only EVALSHA is used",
 	"EVALSHA":     "each call sends the whole script",

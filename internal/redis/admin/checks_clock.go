@@ -14,13 +14,13 @@ const maxClockOffset = 250 * time.Millisecond
 // checkTime compares the node's time of day with the median of all nodes.
 func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	median, ok := f.medianOffset()
-	if !ok || n.nearest().err != nil {
+	if !ok || n.fastestProbe().err != nil {
 		return unknown
 	}
 	if len(f.nodes) == 1 {
 		return passed("see local time")
 	}
-	l := n.nearest()
+	l := n.fastestProbe()
 	off := l.offset() - median
 	v := passed("%v off the median of all nodes", off.Round(time.Millisecond))
 	if off.Abs()-l.took()/2 > maxClockOffset {
@@ -30,15 +30,15 @@ func checkTime(f *facts, n *nodeFacts) backend.Finding {
 }
 
 // offset is how far the node's clock, as time since 1970, is ahead of our own.
-func (l *look) offset() time.Duration {
+func (l *probe) offset() time.Duration {
 	return time.Duration(l.reply.Time)*time.Microsecond - time.Duration(l.sent+l.received)/2
 }
 
-// medianOffset is the middle of the nodes' offsets.
+// medianOffset returns the median of the nodes' clock offsets.
 func (f *facts) medianOffset() (time.Duration, bool) {
 	var all []time.Duration
 	for _, n := range f.nodes {
-		if l := n.nearest(); l.err == nil {
+		if l := n.fastestProbe(); l.err == nil {
 			all = append(all, l.offset())
 		}
 	}
@@ -53,7 +53,7 @@ func (f *facts) medianOffset() (time.Duration, bool) {
 // maxRateError is how much faster or slower than ours a node's clock may run.
 const maxRateError = 0.01
 
-// checkClock checks that the node's clock has run as fast as ours between the two looks.
+// checkClock checks that the node's clock has run as fast as ours between the two probes.
 func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	if n.first.err != nil || n.last.err != nil {
 		return unknown
@@ -82,7 +82,7 @@ func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
 	var all []time.Duration
 	for _, n := range f.nodes {
-		if l := n.nearest(); l.err == nil {
+		if l := n.fastestProbe(); l.err == nil {
 			all = append(all, time.UnixMicro(l.reply.Time).Sub(l.wall.Add(l.took()/2)))
 		}
 	}

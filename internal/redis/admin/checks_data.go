@@ -16,14 +16,14 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	if n.examErr != nil {
 		return unknown
 	}
-	keys, odd := n.keys(f), n.exam.WrongType
+	keys, foreignKeys := n.keys(f), n.exam.WrongType
 	if n.isMaster() && isForeignGuard(n.last.reply.Guard) {
-		odd = append(slices.Clone(odd), keys.Guard())
+		foreignKeys = append(slices.Clone(foreignKeys), keys.Guard())
 	}
-	if len(odd) > 0 {
-		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(odd, ", ")),
+	if len(foreignKeys) > 0 {
+		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(foreignKeys, ", ")),
 			"another program writes to these keys: stop all clients, and give the locks a namespace, database or server of their own")
-		if n.answered() && slices.Equal(odd, []string{keys.Quarantine()}) {
+		if n.answered() && slices.Equal(foreignKeys, []string{keys.Quarantine()}) {
 			// The node votes, until it needs that key for a quarantine.
 			v.Severity = backend.SeverityWarning
 			v.Err = nil
@@ -70,7 +70,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	return passed("the same as this client's")
 }
 
-// checkDeclared checks that the node is not blank.
+// checkDeclared checks that the node has been initialised.
 func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	switch n.standing() {
 	case "":
@@ -164,7 +164,7 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	case n.fenced:
 		remedy = "if the change was interrupted, run redlock init --reconfigure again with the same flags; " +
 			"if it was completed, this node was left behind: use the new list"
-	case n.left == 0 && f.Single() && !f.CounterOnly: // among several nodes the lift depends on the others
+	case n.left == 0 && f.Single() && !f.CounterOnly: // with several nodes, the end depends on the others
 		return withSeverity(passed("the waiting time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
 		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it vote anyway"
@@ -181,8 +181,7 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	return v
 }
 
-// checkReconfigured reports the only quarantine that best effort respects: that after a change of
-// configuration.
+// checkReconfigured reports the only quarantine that best effort respects, which follows a change of configuration.
 func checkReconfigured(n *nodeFacts) backend.Finding {
 	if n.standing() != protocol.StandingQuarantined {
 		return unknown
@@ -190,8 +189,8 @@ func checkReconfigured(n *nodeFacts) backend.Finding {
 	return failed(n.member.Judge(n.last.reply), "run doctor without best effort")
 }
 
-// checkCounters notes that the node's floor rests on its clock. That is normal after a restart of a
-// single server, so it is a warning only for a user who has ruled it out.
+// checkCounters reports a token floor that was derived from the node's clock. That is normal after a single server
+// restarts, so it is a warning only with CounterOnly.
 func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 	if n.standing() != protocol.StandingOK {
 		return unknown

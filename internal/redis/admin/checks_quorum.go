@@ -35,7 +35,7 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only prevent duplicate work; otherwise turn off best effort")
 }
 
-// checkLeases warns of names whose key never expires.
+// checkLeases warns of locks whose key never expires.
 func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 	const shown = 3
 	switch {

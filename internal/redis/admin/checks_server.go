@@ -41,7 +41,7 @@ func checkRole(f *facts, n *nodeFacts) backend.Finding {
 
 // checkDistinct checks that the node is one server, and not the same as an earlier node.
 func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
-	if n.isSeveral() {
+	if n.hasSeveralServers() {
 		return failed(membership.SeveralServers(), "give each server its own address, and list those addresses")
 	}
 	if !n.answered() {
@@ -117,28 +117,28 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if n.examErr != nil || info["aof_enabled"] == "" {
 		return unknown
 	}
-	kept := "AOF off"
+	persistence := "AOF off"
 	if info["aof_enabled"] == "1" {
-		kept = "AOF on"
+		persistence = "AOF on"
 		if fsync := n.exam.Config["appendfsync"]; fsync != "" {
-			kept = "AOF " + fsync
+			persistence = "AOF " + fsync
 		}
 	}
 	switch save, ok := n.exam.Config["save"]; {
 	case !ok:
-		kept += ", snapshots unknown (CONFIG GET is not permitted)"
+		persistence += ", snapshots unknown (CONFIG GET is not permitted)"
 	case save == "":
-		kept += ", no snapshots"
+		persistence += ", no snapshots"
 	default:
-		kept += ", snapshots at " + save
+		persistence += ", snapshots at " + save
 	}
-	v := passed("%s; a restart causes a quarantine of %v", kept, f.quarantineTime(n, true))
+	v := passed("%s; a restart causes a quarantine of %v", persistence, f.quarantineTime(n, true))
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
 			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", errorText(why))
 			return withSeverity(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
 		}
-		v.Text = kept + "; a restart causes no quarantine, because the node is durable"
+		v.Text = persistence + "; a restart causes no quarantine, because the node is durable"
 	}
 	for field, what := range map[string]string{
 		"rdb_last_bgsave_status": "snapshot", "aof_last_write_status": "write to the AOF", "aof_last_bgrewrite_status": "rewrite of the AOF",

@@ -12,32 +12,32 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// What real servers do not do to order; the rest is tested on them, in
+// These tests cover states that real servers cannot produce on demand. The rest is in
 // test/integration.
 
-// at is a look that took from sent to received, at which the node's clock read
+// probeAt returns a probe with the given send and receive times, for which the node's clock read
 // clock.
-func at(sent, received, clock time.Duration) look {
-	return look{
+func probeAt(sent, received, clock time.Duration) probe {
+	return probe{
 		sent: monotime.Instant(sent), received: monotime.Instant(received),
 		reply: protocol.HelloReply{Time: clock.Microseconds(), Role: "master"},
 	}
 }
 
-func TestClockIsJudgedByWhatIsSure(t *testing.T) {
+func TestClockCheckAllowsForRoundTrips(t *testing.T) {
 	const ms = time.Millisecond
 	for _, test := range []struct {
-		first, last look
+		first, last probe
 		says        string
 	}{
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6000*ms), ""},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5000*ms), "has stopped"},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 4999*ms), "went back"},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 6020*ms), "fast, by at least 1.9 %"},
-		{at(0, ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), "slow, by at least 1.9 %"},
-		// The answers were on their way so long that it may be their doing.
-		{at(0, 50*ms, 5000*ms), at(1000*ms, 1001*ms, 5980*ms), ""},
-		{at(0, ms, 5000*ms), at(1000*ms, 1050*ms, 6020*ms), ""},
+		{probeAt(0, ms, 5000*ms), probeAt(1000*ms, 1001*ms, 6000*ms), ""},
+		{probeAt(0, ms, 5000*ms), probeAt(1000*ms, 1001*ms, 5000*ms), "has stopped"},
+		{probeAt(0, ms, 5000*ms), probeAt(1000*ms, 1001*ms, 4999*ms), "went back"},
+		{probeAt(0, ms, 5000*ms), probeAt(1000*ms, 1001*ms, 6020*ms), "fast, by at least 1.9 %"},
+		{probeAt(0, ms, 5000*ms), probeAt(1000*ms, 1001*ms, 5980*ms), "slow, by at least 1.9 %"},
+		// The round trips are long enough to explain the difference.
+		{probeAt(0, 50*ms, 5000*ms), probeAt(1000*ms, 1001*ms, 5980*ms), ""},
+		{probeAt(0, ms, 5000*ms), probeAt(1000*ms, 1050*ms, 6020*ms), ""},
 	} {
 		v := checkClock(nil, &nodeFacts{first: test.first, last: test.last})
 		if (v.Severity == backend.SeverityOK) != (test.says == "") || !strings.Contains(v.Text, test.says) {
@@ -50,7 +50,7 @@ func TestTimeIsComparedWithTheMedian(t *testing.T) {
 	const ms = time.Millisecond
 	f := &facts{}
 	for _, clock := range []time.Duration{1000 * ms, 1100 * ms, 5000 * ms, 1300 * ms} {
-		l := at(0, 10*ms, clock)
+		l := probeAt(0, 10*ms, clock)
 		f.nodes = append(f.nodes, &nodeFacts{first: l, last: l})
 	}
 	if m, ok := f.medianOffset(); !ok || m != 1195*ms {
@@ -61,9 +61,9 @@ func TestTimeIsComparedWithTheMedian(t *testing.T) {
 			t.Errorf("node %d: %+v, want %s", i, v, want)
 		}
 	}
-	// The nearer of two looks is the surer one.
+	// The probe with the shorter round trip is more accurate.
 	n := f.nodes[0]
-	n.last = at(1000*ms, 2000*ms, 2900*ms)
+	n.last = probeAt(1000*ms, 2000*ms, 2900*ms)
 	if v := checkTime(f, n); v.Severity != backend.SeverityOK || n.took() != 10*ms {
 		t.Errorf("%+v", v)
 	}

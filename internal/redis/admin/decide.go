@@ -21,8 +21,8 @@ func nothingToChange(why string) error {
 	return fmt.Errorf("%w: %s: %w", backend.ErrBadOption, why, errNothingToChange)
 }
 
-// decide sets c.groups and c.target, or returns why no node is to be touched. It reports whether a
-// quorum votes under the target already, so that only the other new nodes have to catch up.
+// decide sets c.groups and c.target, or returns the reason to change nothing. It reports whether a quorum votes under
+// the target already, so that only the other new nodes have to catch up.
 func (c *change) decide() (catchUp bool, err error) {
 	c.groups = c.findGroups()
 	if len(c.groups) == 0 {
@@ -32,20 +32,20 @@ func (c *change) decide() (catchUp bool, err error) {
 		return false, err
 	}
 	c.target = c.groups[len(c.groups)-1].conf
-	if c.isOurs(c.target) && c.othersAreOver() {
+	if c.isOurs(c.target) && c.othersReplaced() {
 		if err := c.verifyMissing(); err != nil {
 			return false, err
 		}
 		switch {
 		case len(c.lagging()) == 0:
 			return false, nothingToChange("all nodes have this configuration")
-		case !slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.shows != nil && !s.inForce(c.target) }):
+		case !slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.storedConf != nil && !s.inForce(c.target) }):
 			return false, nothingToChange("no node has another configuration")
 		case len(c.voting()) >= c.target.Q:
 			return true, nil
 		}
 	}
-	// Each run that fences has its own epoch, so a configured node vouches for the fences of that run only.
+	// Each run that fences has its own epoch, so a configured node is evidence of the fences of that run only.
 	newest := c.target.Epoch
 	c.target = c.Conf
 	c.target.Epoch = newest + 1
@@ -54,7 +54,7 @@ func (c *change) decide() (catchUp bool, err error) {
 
 // nothingToReplace returns the error for nodes that are all blank.
 func (c *change) nothingToReplace() error {
-	if slices.ContainsFunc(c.nodes, (*changeNode).isLeft) {
+	if slices.ContainsFunc(c.nodes, (*changeNode).isRemoved) {
 		return fmt.Errorf("%w: no node has a configuration, so none was fenced: check --old and the namespace; %s", backend.ErrBadOption, onlyIfUnused)
 	}
 	return nothingToChange("no node has another configuration")
@@ -63,10 +63,10 @@ func (c *change) nothingToReplace() error {
 // isOurs reports whether conf has the settings that the operator asks for, in any epoch.
 func (c *change) isOurs(conf protocol.Conf) bool { return c.Conf.Matches(conf.String()) }
 
-// othersAreOver reports whether all configurations but the target have been replaced, and all old
+// othersReplaced reports whether all configurations but the target have been replaced, and all old
 // nodes that answer are fenced.
-func (c *change) othersAreOver() bool {
-	unfenced := slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.isLeft() && s.answers() && !s.fenced })
+func (c *change) othersReplaced() bool {
+	unfenced := slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.isRemoved() && s.answers() && !s.fenced })
 	return !unfenced && !slices.ContainsFunc(c.unreplaced(), func(g *group) bool { return g.conf != c.target })
 }
 
@@ -77,7 +77,7 @@ func (c *change) voting() []*changeNode {
 	})
 }
 
-// lagging returns the new nodes that have yet to get the target.
+// lagging returns the new nodes that do not have the target configuration yet.
 func (c *change) lagging() []*changeNode {
 	return filter(c.nodes, func(s *changeNode) bool { return s.isNew() && !s.inForce(c.target) })
 }
@@ -99,19 +99,19 @@ func (c *change) checkOneSet() error {
 // A cluster name hides the list of nodes. Two Clusters have the same names for their nodes, and so may
 // two masters behind Sentinel.
 func (c *change) checkDistinct() error {
-	// An old node that is dead or empty shows nothing, but its empty successor gives the plan away.
-	// Beside a fence this is rather the reversal of a change.
+	// An old node that is dead or empty shows no configuration, but an empty new node reveals that it is being
+	// replaced. If any node is fenced, the operator is more likely reversing a change.
 	replacing := c.Cluster != "" &&
 		!slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.fenced }) &&
-		slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.isNew() && s.shows == nil }) &&
-		slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.was != nil && c.isOurs(*s.was) })
-	for _, s := range filter(c.nodes, (*changeNode).isLeft) {
-		hasOurs := s.was != nil && c.isOurs(*s.was)
+		slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.isNew() && s.storedConf == nil }) &&
+		slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.votingConf != nil && c.isOurs(*s.votingConf) })
+	for _, s := range filter(c.nodes, (*changeNode).isRemoved) {
+		hasOurs := s.votingConf != nil && c.isOurs(*s.votingConf)
 		switch {
 		case hasOurs && s.sameName != nil && c.Cluster == "":
 			return fmt.Errorf("%w: an old and a new node are both called %s, so no client could tell them apart: "+
 				"give the new nodes a name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
-		case hasOurs, replacing && s.shows == nil:
+		case hasOurs, replacing && s.storedConf == nil:
 			return fmt.Errorf("%w: %s cannot be replaced under the same cluster name, because clients with the old list would still be accepted: "+
 				"choose a new name with --cluster (in Go: Options.Cluster)", backend.ErrBadOption, s.node.Name())
 		}

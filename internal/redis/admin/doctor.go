@@ -33,7 +33,7 @@ func (o *Operator) Doctor(ctx context.Context) ([]backend.Finding, error) {
 func (f *facts) examineNode(n *nodeFacts) []backend.Finding {
 	var found []backend.Finding
 	for _, c := range nodeChecks {
-		if v := c.of(f, n); v.Severity != "" {
+		if v := c.run(f, n); v.Severity != "" {
 			v.Node = n.name
 			v.Check = c.name
 			found = append(found, v)
@@ -46,7 +46,7 @@ func (f *facts) examineNode(n *nodeFacts) []backend.Finding {
 func (f *facts) examineAll(votes []backend.Vote) []backend.Finding {
 	var found []backend.Finding
 	for _, c := range commonChecks {
-		if v := c.of(f, votes); v.Severity != "" {
+		if v := c.run(f, votes); v.Severity != "" {
 			v.Check = c.name
 			found = append(found, v)
 		}

@@ -18,11 +18,11 @@ import (
 const (
 	// clockSpan is how long the nodes' clocks are watched.
 	clockSpan = time.Second
-	// examHellos is how many hellos take as many round trips as an exam.
-	examHellos = 3
+	// examTimeoutFactor scales a hello's timeout for Examine, which needs this many times the round trips.
+	examTimeoutFactor = 3
 )
 
-// facts is all that the checks know. gather asks the nodes, and the checks ask nothing.
+// facts is the input of the checks. Only gather contacts the nodes.
 type facts struct {
 	*Operator // only for its settings, and its rules for a hello
 	nodes     []*nodeFacts
@@ -37,7 +37,7 @@ type nodeFacts struct {
 	member *membership.Member
 	name   string
 	// first and last are hellos, at least clockSpan apart.
-	first, last look
+	first, last probe
 	exam        protocol.ExamReply
 	examErr     error
 	// quarantined is why the node does not vote, if it is in quarantine. The fields below describe
@@ -50,8 +50,8 @@ type nodeFacts struct {
 	fenced bool
 }
 
-// look is a hello that changes nothing, with the times at which it was sent and answered.
-type look struct {
+// probe is the result of a read-only hello, with the times at which it was sent and answered.
+type probe struct {
 	reply          protocol.HelloReply
 	err            error
 	sent, received monotime.Instant
@@ -59,16 +59,16 @@ type look struct {
 }
 
 // took returns the round trip.
-func (l *look) took() time.Duration { return l.received.Sub(l.sent) }
+func (l *probe) took() time.Duration { return l.received.Sub(l.sent) }
 
-// gather asks the nodes all that the checks need to know.
+// gather collects everything that the checks need from the nodes.
 func (o *Operator) gather(ctx context.Context) *facts {
 	f := &facts{Operator: o}
 	var wg sync.WaitGroup
 	for _, m := range o.Members {
 		n := &nodeFacts{member: m, name: m.Node.Name()}
 		f.nodes = append(f.nodes, n)
-		wg.Go(func() { o.firstLook(ctx, n) })
+		wg.Go(func() { o.firstProbe(ctx, n) })
 	}
 	wg.Go(func() { f.findWithoutTTL(ctx) })
 	wg.Wait()
@@ -76,23 +76,22 @@ func (o *Operator) gather(ctx context.Context) *facts {
 	case <-time.After(clockSpan):
 	case <-ctx.Done():
 	}
-	wait.Each(f.nodes, func(n *nodeFacts) { n.last = o.look(ctx, n.member) })
+	wait.Each(f.nodes, func(n *nodeFacts) { n.last = o.probe(ctx, n.member) })
 	for _, n := range f.nodes {
 		if n.answered() {
 			n.member.RecordConf(n.last.reply)
 		}
 	}
 	clocks := membership.StampOf(collect(f.nodes, func(n *nodeFacts) protocol.HelloReply { return n.last.reply }), o.Wall())
-	for _, n := range f.nodes { // only now it is known which configuration is in force
+	for _, n := range f.nodes { // a separate loop, because this needs the configurations of all nodes
 		n.predictQuarantine(o, clocks)
 	}
 	return f
 }
 
-// firstLook takes the first look at a node, and examines it meanwhile. A node that does not answer the
-// look gets no more time for the exam.
-func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
-	examCtx, cancel := context.WithTimeout(ctx, examHellos*membership.Timeout(n.member.Node))
+// firstProbe probes and examines a node concurrently. If the probe fails, Examine is limited to the probe's timeout.
+func (o *Operator) firstProbe(ctx context.Context, n *nodeFacts) {
+	examCtx, cancel := context.WithTimeout(ctx, examTimeoutFactor*membership.Timeout(n.member.Node))
 	defer cancel()
 	var exam sync.WaitGroup
 	defer exam.Wait()
@@ -100,20 +99,20 @@ func (o *Operator) firstLook(ctx context.Context, n *nodeFacts) {
 		n.exam, n.examErr = n.member.Node.Examine(examCtx, protocol.Exam{Keys: o.Keys, BestEffort: o.BestEffort})
 	})
 
-	n.first = o.look(ctx, n.member)
+	n.first = o.probe(ctx, n.member)
 	if n.first.err != nil {
 		time.AfterFunc(membership.Timeout(n.member.Node)-n.first.took(), cancel)
 		return
 	}
-	// A second look does not include the dial, so it reads the clock more precisely.
-	if again := o.look(ctx, n.member); again.err == nil {
+	// A second probe does not include the dial, so it reads the clock more precisely.
+	if again := o.probe(ctx, n.member); again.err == nil {
 		n.first = again
 	}
 }
 
-// look sends the node a hello that changes nothing, and times it.
-func (o *Operator) look(ctx context.Context, m *membership.Member) look {
-	l := look{wall: o.Wall(), sent: o.Clock.Now()}
+// probe sends the node a hello that changes nothing, and times it.
+func (o *Operator) probe(ctx context.Context, m *membership.Member) probe {
+	l := probe{wall: o.Wall(), sent: o.Clock.Now()}
 	l.reply, l.err = wait.Within(ctx, membership.Timeout(m.Node), m.Node.Hello, o.NewHello(protocol.IntentReadOnly))
 	l.received = o.Clock.Now()
 	return l
@@ -154,7 +153,7 @@ func (n *nodeFacts) refusedFor(reason backend.UnfitReason) *backend.UnfitError {
 	return nil
 }
 
-// isWrongKind reports whether the server answers, but cannot be this node whatever rights the user has.
+// isWrongKind reports whether the server answers, but is unsuitable regardless of the user's permissions.
 func (n *nodeFacts) isWrongKind() bool {
 	reasons := []backend.UnfitReason{backend.UnfitMode, backend.UnfitInfo, backend.UnfitVersion, backend.UnfitReplica}
 	return slices.ContainsFunc(reasons, func(reason backend.UnfitReason) bool { return n.refusedFor(reason) != nil })
@@ -178,8 +177,8 @@ func (n *nodeFacts) version() string {
 // isMaster reports whether the node has answered as a master. A replica shows its master's data.
 func (n *nodeFacts) isMaster() bool { return n.answered() && n.last.reply.Role == "master" }
 
-// nearest returns the look with the shorter round trip. It prefers one that was answered.
-func (n *nodeFacts) nearest() *look {
+// fastestProbe returns the probe with the shorter round trip. It prefers a probe that was answered.
+func (n *nodeFacts) fastestProbe() *probe {
 	if n.first.err != nil {
 		return &n.last
 	}
@@ -190,10 +189,10 @@ func (n *nodeFacts) nearest() *look {
 }
 
 // took is how long the node takes to answer.
-func (n *nodeFacts) took() time.Duration { return n.nearest().took() }
+func (n *nodeFacts) took() time.Duration { return n.fastestProbe().took() }
 
-// isSeveral reports whether the node's address leads to several servers.
-func (n *nodeFacts) isSeveral() bool {
+// hasSeveralServers reports whether the node's address leads to several servers.
+func (n *nodeFacts) hasSeveralServers() bool {
 	c, ok := errors.AsType[*protocol.CallError](n.last.err)
 	foundByHello := ok && c.Several
 	return foundByHello || n.exam.Several
@@ -208,7 +207,7 @@ func (n *nodeFacts) standing() protocol.Standing {
 	return n.last.reply.Standing
 }
 
-// quarantineTime returns how long a node sits out if it may have forgotten leases.
+// quarantineTime returns how long a node is quarantined if it may have forgotten leases.
 func (f *facts) quarantineTime(n *nodeFacts, maxTTLKnown bool) time.Duration {
 	return f.QuarantineTimeOf(n.last.reply.Placement, n.exam.ClusterTimeout, maxTTLKnown)
 }

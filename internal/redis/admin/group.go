@@ -20,7 +20,7 @@ type group struct {
 // findGroups returns a group for each configuration that the nodes mention, by rising epoch.
 func (c *change) findGroups() (groups []*group) {
 	for _, s := range c.nodes {
-		for _, conf := range slices.Concat([]*protocol.Conf{s.was, s.shows}, s.history.Joining.parse(), s.history.Replaced.parse()) {
+		for _, conf := range slices.Concat([]*protocol.Conf{s.votingConf, s.storedConf}, s.history.Joining.parse(), s.history.Replaced.parse()) {
 			if conf != nil && !slices.ContainsFunc(groups, func(g *group) bool { return g.conf == *conf }) {
 				groups = append(groups, c.newGroup(*conf))
 			}
@@ -37,7 +37,7 @@ func (c *change) newGroup(conf protocol.Conf) *group {
 	candidates := filter(c.nodes, func(s *changeNode) bool { return s.history.LeftOutOf != conf.String() })
 	var listed []*changeNode
 	switch {
-	case ourList && !slices.ContainsFunc(g.voters, (*changeNode).isLeft):
+	case ourList && !slices.ContainsFunc(g.voters, (*changeNode).isRemoved):
 		listed = filter(candidates, (*changeNode).isNew)
 	case protocol.IsMembersHash(conf.Members):
 		listed = g.listedAmong(candidates)
@@ -53,7 +53,7 @@ func (c *change) newGroup(conf protocol.Conf) *group {
 // it was given their data, for example as a replica.
 func isCopy(s *changeNode, listed []*changeNode) bool {
 	hasItsName := func(other *changeNode) bool { return other.node.Name() == s.node.Name() }
-	return s.isNew() && !s.whole && len(listed) > 0 && !slices.ContainsFunc(listed, hasItsName)
+	return s.isNew() && !s.countersIntact && len(listed) > 0 && !slices.ContainsFunc(listed, hasItsName)
 }
 
 // listedAmong returns the nodes whose names make up the hash in g.conf, or nil if not all are there.
@@ -61,7 +61,7 @@ func isCopy(s *changeNode, listed []*changeNode) bool {
 func (g *group) listedAmong(nodes []*changeNode) []*changeNode {
 	// Two Clusters have the same names for their slots. A name then means the new node, unless old
 	// nodes have this configuration.
-	preferLeft := slices.ContainsFunc(g.voters, (*changeNode).isLeft)
+	preferRemoved := slices.ContainsFunc(g.voters, (*changeNode).isRemoved)
 	byName := make(map[string]*changeNode)
 	var names []string
 	for _, s := range slices.Concat(g.voters, filter(nodes, (*changeNode).failed), nodes) { // the likely ones first
@@ -70,7 +70,7 @@ func (g *group) listedAmong(nodes []*changeNode) []*changeNode {
 			if other == nil {
 				names = append(names, name)
 			}
-			if other == nil || other.isLeft() != preferLeft {
+			if other == nil || other.isRemoved() != preferRemoved {
 				byName[name] = s
 			}
 		}
@@ -106,26 +106,28 @@ func namesWithHash(names []string, n int, hash string) []string {
 // size is the number of members. It is above N if more servers than that share a cluster name.
 func (g *group) size() int { return max(g.conf.N, len(g.members)) }
 
-// need is how many members it takes to include a node of every quorum.
+// need returns the smallest number of members that overlaps every quorum.
 func (g *group) need() int { return g.size() - g.conf.Q + 1 }
 
-// stoppable reports whether so many members answer that the others are no quorum.
+// stoppable reports whether enough members answer that the others cannot form a quorum.
 func (g *group) stoppable() bool { return len(filter(g.members, (*changeNode).answers)) >= g.need() }
 
-// hasQuorum reports whether the look found a quorum of voters that are not fenced.
+// hasQuorum reports whether a quorum of the voters was unfenced when the nodes were read.
 func (g *group) hasQuorum() bool {
 	return len(filter(g.voters, func(s *changeNode) bool { return !s.fenced })) >= g.conf.Q
 }
 
-// movedOn reports whether a member has taken its counters into a later configuration.
-func (g *group) movedOn(s *changeNode) bool { return s.remembers() && s.was.Epoch > g.conf.Epoch }
+// joinedLaterConf reports whether a member has taken its counters into a later configuration.
+func (g *group) joinedLaterConf(s *changeNode) bool {
+	return s.hasCounters() && s.votingConf.Epoch > g.conf.Epoch
+}
 
-// knowsTokens reports whether a member knows all tokens that it has witnessed under g.conf. One that
-// is still fenced from the change to g.conf has witnessed none.
+// knowsTokens reports whether a member knows all tokens that it has witnessed under g.conf. A member that is still
+// fenced from the change to g.conf qualifies, because it has witnessed no tokens.
 func (g *group) knowsTokens(s *changeNode) bool {
-	if s.was != nil && s.was.Epoch >= g.conf.Epoch {
-		return s.votedUnder(g.conf) && s.remembers() || g.movedOn(s)
+	if s.votingConf != nil && s.votingConf.Epoch >= g.conf.Epoch {
+		return s.votedUnder(g.conf) && s.hasCounters() || g.joinedLaterConf(s)
 	}
 	waits := s.fencedFor(g.conf) || s.fenced && s.history.Joining.has(g.conf)
-	return s.answers() && waits && (s.whole || s.was == nil)
+	return s.answers() && waits && (s.countersIntact || s.votingConf == nil)
 }

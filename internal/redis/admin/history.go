@@ -14,14 +14,14 @@ const historyLimit = 16
 // history is what changes of configuration record on a node for later runs. Earlier versions neither
 // write nor delete it. An entry that is missing from one of its lists can at worst cause a refusal.
 type history struct {
-	// Joining has the configurations for which the node was fenced as a member. The guard does not
-	// tell, because a node that is left behind shows the same, and the next fence overwrites it.
+	// Joining has the configurations for which the node was fenced as a member. The guard cannot tell us this,
+	// because a removed node has the same guard, and the next fence overwrites it.
 	Joining confList `json:"joining,omitempty"`
-	// LeftOutOf is the last configuration that left the node behind. Names do not tell if that has a
-	// cluster name, or if one of its nodes has the same name as this one.
+	// LeftOutOf is the last configuration that removed the node. Node names cannot tell us this if that configuration
+	// has a cluster name, or includes another node of the same name.
 	LeftOutOf string `json:"left_out_of,omitempty"`
-	// Replaced has the configurations that were stopped before the node got its own. It was given
-	// their floor and their kept names.
+	// Replaced has the configurations that were stopped before the node got its own. The node received their token
+	// floor and their minimum holds.
 	Replaced confList `json:"replaced,omitempty"`
 }
 

@@ -14,16 +14,16 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Init declares new nodes, so that they vote at once. That is safe only if no node has ever held a
-// lease. So it looks first, and declares nothing if a node has records, or cannot be asked and may
-// have some. A blank node then begins a quarantine, because it may have lost its own.
+// Init marks nodes as new, so that they vote immediately. That is safe only if no node has ever held a lease. Init
+// therefore reads all nodes first, and marks none if any node has records or cannot be asked. An empty node then
+// begins a quarantine, because it may have lost its data.
 //
 // Unless it is forced, Init changes nothing if that would shut out clients with best effort.
 func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if o.BestEffort {
 		return o.initBestEffort(ctx, opts)
 	}
-	before := o.lookBeforeInit(ctx, opts)
+	before := o.statesBeforeInit(ctx, opts)
 	if err := o.checkBestEffortUse(ctx, opts.Force); err != nil {
 		for i := range before {
 			if s := &before[i]; ShowsLoss(*s) {
@@ -46,7 +46,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		case before[i].Err != nil && before[i].Standing != standingQuarantined:
 			return protocol.IntentReadOnly
 		case records, len(silent) > 0:
-			return protocol.IntentCheck // begins the quarantine of one that is blank
+			return protocol.IntentCheck // starts the quarantine if the node is empty
 		}
 		return protocol.IntentDeclareNew
 	})
@@ -62,7 +62,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 			if opts.Force {
 				*s = o.forceVote(ctx, m)
 			} else if !records && len(silent) > 0 {
-				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", areAll(silent), s.Err)
+				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", namesWithVerb(silent), s.Err)
 			}
 		}
 		if setsMark && s.Err == nil {
@@ -74,28 +74,28 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	return states
 }
 
-// initSearch is the limit of the search for the leases of clients with best effort.
-const initSearch = 5 * time.Second
+// initSearchTimeout limits the search for the leases of best-effort clients.
+const initSearchTimeout = 5 * time.Second
 
-// shutOutError is why Init has changed nothing. It is an ErrMismatch.
-type shutOutError struct{ inUse *membership.InUseError }
+// bestEffortUseError means that Init changed nothing because best-effort clients use the nodes. It is an ErrMismatch.
+type bestEffortUseError struct{ inUse *membership.InUseError }
 
-func (e shutOutError) Error() string {
+func (e bestEffortUseError) Error() string {
 	return e.inUse.Cause() + "; use init --force only if they have stopped and no lock is held"
 }
 
-func (shutOutError) Unwrap() error { return backend.ErrMismatch }
+func (bestEffortUseError) Unwrap() error { return backend.ErrMismatch }
 
 // UsedWithBestEffort lets the command tell this error from other mismatches.
-func (shutOutError) UsedWithBestEffort() {}
+func (bestEffortUseError) UsedWithBestEffort() {}
 
-// checkBestEffortUse returns an error if our configuration would shut out clients with best effort, unless
-// force is set. It warns of all others, because some may not have said what they need.
+// checkBestEffortUse returns an error if our configuration would shut out clients with best effort, unless force is
+// set. It warns of any other best-effort use, because some clients may not have recorded their requirements.
 func (o *Operator) checkBestEffortUse(ctx context.Context, force bool) error {
 	if !force {
-		for _, inUse := range wait.Map(o.Members, func(m *membership.Member) *membership.InUseError { return m.SearchInUse(ctx, initSearch) }) {
+		for _, inUse := range wait.Map(o.Members, func(m *membership.Member) *membership.InUseError { return m.SearchInUse(ctx, initSearchTimeout) }) {
 			if inUse.Refuses() {
-				return shutOutError{inUse}
+				return bestEffortUseError{inUse}
 			}
 		}
 	}
@@ -114,7 +114,7 @@ func (o *Operator) warnOfBestEffort() {
 // initBestEffort is Init with best effort, which stores nothing about the nodes.
 func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if !opts.Durable && !opts.Forgetful {
-		return o.lookAtAll(ctx)
+		return o.readStates(ctx)
 	}
 	return collect(o.Members, func(m *membership.Member) backend.NodeState {
 		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("best effort cannot set or remove a node's durable mark")}
@@ -122,19 +122,18 @@ func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions)
 }
 
 const (
-	// initPause is the pause between two looks of lookBeforeInit.
+	// initPause is the polling interval of statesBeforeInit.
 	initPause = 100 * time.Millisecond
-	// initWait is how long it goes on looking. That is longer than another Init takes to declare.
+	// initWait is how long it polls, which is longer than a concurrent Init takes.
 	initWait = time.Second
 )
 
-// lookBeforeInit returns the states of the nodes. If only some are blank, another Init may be
-// declaring them at this moment. So it looks again for a while, before they count as nodes that
-// have lost their data.
-func (o *Operator) lookBeforeInit(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
-	until := o.Clock.Now().Add(initWait) // a time, not a count: a node that hangs makes each look slow
+// statesBeforeInit returns the states of the nodes. If only some are empty, another Init may be initialising them right
+// now, so it polls for a while before they are assumed to have lost their data.
+func (o *Operator) statesBeforeInit(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
+	until := o.Clock.Now().Add(initWait) // a deadline rather than a count, because a frozen node slows every poll
 	for {
-		states := o.lookAtAll(ctx)
+		states := o.readStates(ctx)
 		if opts.Force || o.Clock.Now() >= until || !someBlank(states) {
 			return states
 		}
@@ -146,7 +145,7 @@ func (o *Operator) lookBeforeInit(ctx context.Context, opts backend.InitOptions)
 	}
 }
 
-// someBlank reports whether some nodes are declared and others are not.
+// someBlank reports whether some nodes are initialised and others are not.
 func someBlank(states []backend.NodeState) bool {
 	blank, records := false, false
 	for _, s := range states {
@@ -159,16 +158,15 @@ func someBlank(states []backend.NodeState) bool {
 	return blank && records
 }
 
-// areAll returns the nodes as the subject of a sentence: "a is", or "a, b are".
-func areAll(nodes []string) string {
+// namesWithVerb returns the nodes as the subject of a sentence: "a is", or "a, b are".
+func namesWithVerb(nodes []string) string {
 	if len(nodes) == 1 {
 		return nodes[0] + " is"
 	}
 	return strings.Join(nodes, ", ") + " are"
 }
 
-// forceVote ends the quarantine of the node before its time, because an operator
-// says that nothing it has forgotten matters.
+// forceVote ends the node's quarantine early, because the operator has declared that any lost data does not matter.
 func (o *Operator) forceVote(ctx context.Context, m *membership.Member) backend.NodeState {
 	s, reply := o.helloAs(ctx, m, protocol.IntentCheck)
 	if reply.Standing != protocol.StandingQuarantined {
@@ -183,17 +181,17 @@ func (o *Operator) forceVote(ctx context.Context, m *membership.Member) backend.
 	return s
 }
 
-// mayBeDurable returns why the node must not be marked as durable, or nil. r is its reply to a
+// checkCanBeDurable returns why the node must not be marked as durable, or nil. r is its reply to a
 // hello.
-func mayBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloReply) error {
+func checkCanBeDurable(ctx context.Context, m *membership.Member, r protocol.HelloReply) error {
 	if e := membership.NeverDurable(r); e != nil {
 		return e
 	}
 	return m.CheckDurable(ctx)
 }
 
-// hasRemovableMark reports whether the node is refused because it cannot be durable, and would let its
-// mark be removed: it is in no quarantine, and has a log that records the removal.
+// hasRemovableMark reports whether the node is refused because it cannot be durable, and would let its mark be
+// removed: it is not quarantined, and its append-only file will record the removal.
 func hasRemovableMark(r protocol.HelloReply) bool {
 	return r.Durable && membership.NeverDurable(r) != nil && r.Standing == protocol.StandingOK && !r.Unlogged
 }
@@ -204,15 +202,15 @@ func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backe
 	intent := protocol.IntentUnmarkDurable
 	if durable {
 		intent = protocol.IntentMarkDurable
-		if err := mayBeDurable(ctx, m, r); err != nil {
+		if err := checkCanBeDurable(ctx, m, r); err != nil {
 			s.Err = fmt.Errorf("not marked as durable: %w", err)
 			return s
 		}
 	}
-	was := s.Standing
+	previous := s.Standing
 	s, _ = o.helloAs(ctx, m, intent)
 	if s.Err == nil {
-		s.Standing = was // "new" tells the operator more than "ok"
+		s.Standing = previous // "new" tells the operator more than "ok"
 	}
 	return s
 }

@@ -37,9 +37,9 @@ func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, err
 // maxWaitersShown is the largest number of waiters that Inspect lists.
 const maxWaitersShown = 100
 
-// queueOf returns the waiters for a name that a quorum of nodes knows, and their number. It asks
-// each node directly, and one that does not answer counts as having none. A node that has just
-// failed in votes is skipped: it would cost a whole RequestTimeout.
+// queueOf returns the waiters for a name that a quorum of nodes knows, and their number. It asks each node directly,
+// and assumes an empty queue if the node does not answer. It skips nodes that have just failed in votes, because each
+// would cost a whole RequestTimeout.
 func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []backend.Vote) (queue []backend.Waiter, waiting int) {
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()
@@ -54,7 +54,7 @@ func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []
 	// A quorum of nodes has at least this many waiters, presumably the same ones.
 	waiting = lengths[len(lengths)-o.Conf.Q]
 	for _, e := range o.commonQueue(replies) {
-		// A writer that has just won still has its place, but waits no more.
+		// A writer that has just acquired the lock is still in the queue, but is no longer waiting.
 		if slices.ContainsFunc(votes, func(v backend.Vote) bool { return held && strings.HasPrefix(v.Holder, e.Waiter) }) {
 			waiting--
 			continue

@@ -66,12 +66,12 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 
 	l := o.newListing()
 	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.portablePattern(pattern), matcher.Match) })
-	l.forEachNode(func(s *listedNode) error { return l.scanKept(ctx, s, matcher.Match) })
+	l.forEachNode(func(s *listedNode) error { return l.scanMinHolds(ctx, s, matcher.Match) })
 	return l.inspectAll(ctx), l.err(ctx, pattern)
 }
 
-// sampleLeases is a List whose cost does not grow with the database, and which leaves out kept names.
-// It reports whether there were more keys than it has read.
+// sampleLeases is a List whose cost does not grow with the database, and which leaves out minimum holds. It reports
+// whether there were more keys than it has read.
 func (o *Operator) sampleLeases(ctx context.Context) (found []backend.Status, truncated bool, err error) {
 	l := o.newListing()
 	l.sample = true
@@ -101,18 +101,18 @@ func (l *listing) forEachNode(do func(*listedNode) error) {
 	})
 }
 
-// portablePattern returns a pattern that matches at least as much, and that all servers read alike. Miniredis
-// matches characters in place of bytes, and panics at text that is no UTF-8. With plain keys the
-// pattern stays as it is, because it keeps the keys of the application out.
+// portablePattern returns a pattern that matches at least as much, and that all servers read alike. Miniredis matches
+// characters in place of bytes, and panics at text that is not valid UTF-8. With plain keys the pattern stays as it
+// is, because it keeps the keys of the application out.
 func (l *listing) portablePattern(pattern string) string {
-	odd := strings.IndexFunc(pattern, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune(`?[\`, r) })
-	if odd < 0 || l.Keys.Plain {
+	firstSpecial := strings.IndexFunc(pattern, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune(`?[\`, r) })
+	if firstSpecial < 0 || l.Keys.Plain {
 		return pattern
 	}
-	return pattern[:odd] + "*"
+	return pattern[:firstSpecial] + "*"
 }
 
-// scan adds the names on the node to s.names. The node filters them by pattern, and match decides.
+// scan adds the names on the node to s.names. The node filters them by pattern, and match makes the final decision.
 func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
 	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: membership.ScanCount}
 	for pages := 1; ; pages++ {
@@ -136,8 +136,7 @@ func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match
 	}
 }
 
-// inspectBatch asks all nodes for the holders of names. It appends those that some node has to
-// found.
+// inspectBatch asks all nodes for the holders of names, and appends each lock that exists on some node to found.
 func (l *listing) inspectBatch(ctx context.Context, names []string, found []backend.Status) []backend.Status {
 	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL}
 	for _, name := range names {
@@ -164,7 +163,7 @@ func (l *listing) inspectBatch(ctx context.Context, names []string, found []back
 	return found
 }
 
-// firstFailure returns the first error among answers, such as a right that the user lacks, or nil.
+// firstFailure returns the first error among answers, such as a missing permission, or nil.
 func firstFailure(answers []protocol.Answer) error {
 	for _, a := range answers {
 		if a.Code == protocol.Failed {

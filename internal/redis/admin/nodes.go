@@ -14,7 +14,7 @@ import (
 
 // Nodes describes every node.
 func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
-	states := o.lookAtAll(ctx)
+	states := o.readStates(ctx)
 	inUse := o.InUse()
 	for i := range states {
 		s := &states[i]
@@ -36,8 +36,8 @@ func ShowsLoss(s backend.NodeState) bool {
 	return standing == protocol.StandingNew || standing == protocol.StandingQuarantined || standing == protocol.StandingDurable
 }
 
-// lookAtAll returns the states of all nodes, and changes nothing on them.
-func (o *Operator) lookAtAll(ctx context.Context) []backend.NodeState {
+// readStates returns the states of all nodes, and changes nothing on them.
+func (o *Operator) readStates(ctx context.Context) []backend.NodeState {
 	states, _ := o.helloAll(ctx, func(int) protocol.Intent { return protocol.IntentReadOnly })
 	return states
 }
@@ -65,7 +65,7 @@ func (o *Operator) helloAll(ctx context.Context, intent func(i int) protocol.Int
 	return states, replies
 }
 
-// The standings of nodes, beside those that package protocol has.
+// Values of NodeState.Standing, in addition to those in package protocol.
 const (
 	standingQuarantined = string(protocol.StandingQuarantined)
 	standingUnfit       = "unfit"

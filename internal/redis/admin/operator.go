@@ -1,18 +1,18 @@
-// Package admin carries out what operators ask of the nodes: everything but taking locks.
-// quorum.Backend makes an Operator, and passes its own methods of the same names on to that.
+// Package admin implements the administrative operations on Redis nodes, such as init, doctor, list and break.
+// quorum.Backend creates an Operator and forwards its methods of the same names to it.
 //
-// Names:
+// Locks:
 //
-//	inspect.go      Inspect; status.go sums up the nodes' answers about a name
+//	inspect.go      Inspect; status.go sums up the nodes' answers about a lock
 //	list.go         List
 //	break.go        Break
-//	kept.go         kept names, for Break, List and Reconfigure
+//	minhold.go      minimum holds, for Break, List and Reconfigure
 //
 // Nodes:
 //
 //	nodes.go        Nodes
 //	init.go         Init
-//	reconfigure.go  Reconfigure, in the steps upgrade.go, decide.go, verify.go and carryout.go
+//	reconfigure.go  Reconfigure, in the steps upgrade.go, decide.go, verify.go and apply.go
 //	changenode.go   one node in those steps; history.go has what it stores about them
 //	group.go        one configuration in those steps, and its nodes
 //
@@ -50,8 +50,8 @@ type Client interface {
 	// each node has answered or timed out, or ctx ends. It returns a view for each node. The nodes
 	// need not vote.
 	Execute(ctx context.Context, plan Plan) []View
-	// ClockQuarantine returns why the client takes no vote of a node whose clock it has seen move. It
-	// returns nil for a steady clock.
+	// ClockQuarantine returns why the client ignores the votes of a node whose clock it has seen move. It returns nil
+	// for a steady clock.
 	ClockQuarantine(node int) *membership.QuarantinedError
 	// Track makes the client's Close wait until end is called. The context ends when Close begins.
 	Track(ctx context.Context) (_ context.Context, end func())
@@ -83,7 +83,7 @@ func Votes(views []View) []backend.Vote {
 // Granted returns how many nodes have carried out their operation.
 func Granted(views []View) int { return countOutcome(Votes(views), backend.OutcomeGranted) }
 
-// collect returns part of each item.
+// collect returns the result of part for each item.
 func collect[T, R any](items []T, part func(T) R) []R {
 	parts := make([]R, len(items))
 	for i, item := range items {

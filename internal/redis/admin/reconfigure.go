@@ -16,13 +16,13 @@ import (
 //
 // It is safe for these reasons, which verify.go checks for each old configuration that the nodes have:
 //
-//   - Clients of the old configuration need a quorum of nodes that show it. So many nodes are
-//     fenced that the rest are no quorum.
+//   - Clients of the old configuration need a quorum of nodes that show it. Enough nodes are
+//     fenced that the rest cannot form a quorum.
 //   - A fenced node extends no lease either, so the last old lease ends within MaxTTL.
 //   - The quarantine of the new nodes begins after the last fence, and lasts for the larger MaxTTL.
 //     None of them votes before it: those that could are fenced first.
 //   - Every old token was witnessed by a quorum, which includes a node that was fenced later with
-//     whole counters. The highest number of those nodes is the floor of all new nodes.
+//     intact counters. The highest token on those nodes is the floor of all new nodes.
 func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]backend.NodeState, error) {
 	if o.BestEffort {
 		return nil, backend.BadOption("with best effort the nodes store no configuration: turn off best effort to reconfigure them")
@@ -34,7 +34,7 @@ func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]ba
 		states = append(states, s.state())
 	}
 	if err != nil && c.incomplete() {
-		err = fmt.Errorf("%w. %s", err, waysOut)
+		err = fmt.Errorf("%w. %s", err, recoveryAdvice)
 	}
 	if err != nil {
 		err = fmt.Errorf("redlock: reconfigure: %w", err)
@@ -55,7 +55,7 @@ type change struct {
 	begun bool
 	// floor is the largest token of the old configurations.
 	floor uint64
-	// byClock is set if that floor rests on a node's clock.
+	// byClock is set if that floor was derived from a node's clock.
 	byClock bool
 }
 
@@ -87,7 +87,7 @@ func (c *change) run(ctx context.Context) error {
 	case catchUp:
 		err = c.catchUp(ctx)
 	case err == nil:
-		err = c.carryOut(ctx)
+		err = c.apply(ctx)
 	case upgraded && errors.Is(err, errNothingToChange):
 		err = nil
 	}
@@ -97,21 +97,21 @@ func (c *change) run(ctx context.Context) error {
 	return err
 }
 
-// waysOut ends the error of a change that has left nodes fenced.
-const waysOut = "A change may be incomplete. To finish it, repeat its command; if a new node is permanently gone, first " +
+// recoveryAdvice is appended to the error of a change that has left nodes fenced.
+const recoveryAdvice = "A change may be incomplete. To finish it, repeat its command; if a new node is permanently gone, first " +
 	"start an empty server at its address. To reverse it, reconfigure to the previous nodes and settings, and name the " +
 	"added nodes with --old. " +
 	`If both are refused, see "An interrupted change" in docs/operations.md`
 
 // incomplete reports whether this run or an earlier one may have stopped half-way.
 func (c *change) incomplete() bool {
-	noneConfigured := !slices.ContainsFunc(filter(c.nodes, (*changeNode).isNew), (*changeNode).remembers)
+	noneConfigured := !slices.ContainsFunc(filter(c.nodes, (*changeNode).isNew), (*changeNode).hasCounters)
 	return c.begun || slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.fenced && (s.isNew() || noneConfigured) })
 }
 
-// lookAtNodes reads the state of every node. It returns an error unless all new ones are fit.
-func (c *change) lookAtNodes(ctx context.Context) error {
-	forEachNode(ctx, c.nodes, func(ctx context.Context, s *changeNode) { s.look(ctx, c.Operator) })
+// readNodes reads the state of every node. It returns an error unless all new ones are fit.
+func (c *change) readNodes(ctx context.Context) error {
+	forEachNode(ctx, c.nodes, func(ctx context.Context, s *changeNode) { s.readState(ctx, c.Operator) })
 	c.dropDuplicates()
 	return cmp.Or(joinErrors(filter(c.nodes, (*changeNode).isNew)), c.checkDistinct())
 }

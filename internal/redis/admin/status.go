@@ -65,9 +65,9 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 	if !s.Foreign {
 		s.Since = TakenAt(number, now)
 	}
-	// The name is free for a rival once too few nodes have it to block a quorum.
+	// Another client can acquire the lock once too few nodes hold it to block a quorum.
 	slices.SortFunc(ends, func(x, y time.Duration) int {
-		return cmp.Compare(uint64(x), uint64(y)) // -1, for ever, is the longest
+		return cmp.Compare(uint64(x), uint64(y)) // -1 means no expiry, and sorts last
 	})
 	blockers := n - o.Conf.Q + 1
 	if len(ends) >= blockers {
@@ -76,9 +76,9 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 }
 
 const (
-	// firstToken is the start of 2020, in microseconds since 1970. That is before this library, so a
-	// smaller token was counted and is not a time.
-	firstToken = 1_577_836_800_000_000
+	// minTimestampToken is the start of 2020, in microseconds since 1970. That predates this library, so a smaller token
+	// comes from a counter and is not a timestamp.
+	minTimestampToken = 1_577_836_800_000_000
 	// tokenSlack is how far a token may be ahead of the node's clock and still count as a time.
 	tokenSlack = time.Minute
 )
@@ -86,7 +86,7 @@ const (
 // TakenAt returns when a lease was acquired, because its token is usually that time. It returns
 // zero if the number is not a plausible time. now is in microseconds.
 func TakenAt(number uint64, now int64) time.Time {
-	earliest := min(firstToken, now-now/10) // a node's clock may show an earlier year, as in testing/synctest
+	earliest := min(minTimestampToken, now-now/10) // a node's clock may show an earlier year, as in testing/synctest
 	if int64(number) < earliest || number == 0 || int64(number) > now+tokenSlack.Microseconds() {
 		return time.Time{}
 	}

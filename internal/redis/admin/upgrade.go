@@ -16,10 +16,10 @@ import (
 // share a node, on which leases have the same keys, and whose floor covers the earlier tokens.
 // Nodes that are down may follow later, if a quorum is there and nothing else changes.
 func (c *change) upgrade(ctx context.Context) (bool, error) {
-	missing := c.lookAtNodes(ctx)
+	missing := c.readNodes(ctx)
 	nodesV1 := filter(c.nodes, func(s *changeNode) bool { return s.err == nil && membership.UpgradedConf(s.guard) != nil })
 	ours := filter(c.nodes, func(s *changeNode) bool {
-		return s.isNew() && s.err == nil && s.shows != nil && c.Conf.Accepts(s.shows.String())
+		return s.isNew() && s.err == nil && s.storedConf != nil && c.Conf.Accepts(s.storedConf.String())
 	})
 	tooFew := missing != nil && len(ours) < c.Conf.Q
 	if len(nodesV1) == 0 || tooFew {
@@ -32,7 +32,7 @@ func (c *change) upgrade(ctx context.Context) (bool, error) {
 	if missing != nil {
 		return true, fmt.Errorf("%d of %d nodes are upgraded; run it again for the others: %w", len(ours), c.Conf.N, missing)
 	}
-	return true, c.lookAtNodes(ctx)
+	return true, c.readNodes(ctx)
 }
 
 // upgrade sends the node the hello that changes its protocol, and records a failure in s.err.

@@ -12,9 +12,9 @@ import (
 // verify returns an error unless fencing the nodes that answer stops every configuration in use, and
 // yields a floor above all of their tokens. It also sets c.byClock.
 //
-// By each configuration's own N and q, N-q+1 members must know the tokens that they witnessed. A member
-// that is still fenced from the change to that configuration counts, because it witnessed none. This
-// makes a half-finished change reversible. The exceptions are described at replaced and finishes.
+// By each configuration's own N and q, N-q+1 members must know the tokens that they witnessed. A member that is still
+// fenced from the change to that configuration counts, because it witnessed none. This makes a half-finished change
+// reversible. The exceptions are described at replaced and resumesEarlierRun.
 //
 // Membership is known from a node's guard and history, or because N of the given addresses produce the
 // hash in the configuration. Only the hash can identify a node that does not answer. Such a node is
@@ -24,32 +24,32 @@ import (
 func (c *change) verify() error {
 	c.byClock = false
 	for _, g := range c.unreplaced() {
-		if known := len(filter(g.members, g.knowsTokens)); known < g.need() && !c.finishes(g) {
-			return tooFewKnow(g, known)
+		if known := len(filter(g.members, g.knowsTokens)); known < g.need() && !c.resumesEarlierRun(g) {
+			return tokenQuorumError(g, known)
 		}
-		c.byClock = c.byClock || slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.remembers() && s.byClock })
+		c.byClock = c.byClock || slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.hasCounters() && s.byClock })
 	}
 	if err := cmp.Or(c.verifyMissing(), c.verifySuccessors()); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(c.nodes, (*changeNode).remembers) {
+	if !slices.ContainsFunc(c.nodes, (*changeNode).hasCounters) {
 		return fmt.Errorf("%w: no node knows the latest tokens: name the nodes of the old configuration with --old", backend.ErrNoQuorum)
 	}
 	return nil
 }
 
-// tooFewKnow returns the error for a group of which too few members know the tokens.
-func tooFewKnow(g *group, known int) error {
+// tokenQuorumError returns the error for a group of which too few members know the tokens.
+func tokenQuorumError(g *group, known int) error {
 	advice := "run it again when more of them vote, with --old if they are not among the new nodes"
-	if fresh := filter(g.voters, (*changeNode).isNew); len(fresh) > 0 {
+	if newNodes := filter(g.voters, (*changeNode).isNew); len(newNodes) > 0 {
 		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a "+
-			"completed change, use an empty server or database instead", nameList(fresh))
+			"completed change, use an empty server or database instead", nameList(newNodes))
 	}
 	return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): %s",
 		backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters), advice)
 }
 
-// unreplaced returns the groups whose leases, tokens and kept names this change must account for.
+// unreplaced returns the groups whose leases, tokens and minimum holds this change must account for.
 func (c *change) unreplaced() []*group {
 	return filter(c.groups, func(g *group) bool { return len(g.voters) > 0 && !c.replaced(g) })
 }
@@ -59,28 +59,28 @@ func (c *change) replaced(g *group) bool {
 	if g.hasQuorum() {
 		return false // whatever was replaced only had the same name and settings
 	}
-	for _, heir := range filter(c.nodes, (*changeNode).remembers) {
+	for _, successor := range filter(c.nodes, (*changeNode).hasCounters) {
 		// Earlier versions write no history, but they too configure a node only after enough fences.
-		fencedForHeir := func(s *changeNode) bool { return s.fencedFor(*heir.was) && *heir.was != g.conf }
-		if heir.history.Replaced.has(g.conf) || slices.ContainsFunc(g.voters, fencedForHeir) {
+		fencedForSuccessor := func(s *changeNode) bool { return s.fencedFor(*successor.votingConf) && *successor.votingConf != g.conf }
+		if successor.history.Replaced.has(g.conf) || slices.ContainsFunc(g.voters, fencedForSuccessor) {
 			return true
 		}
 	}
-	return len(filter(g.members, g.movedOn)) >= g.need()
+	return len(filter(g.members, g.joinedLaterConf)) >= g.need()
 }
 
-// finishes reports whether g comes from an earlier run of this change, which configured less than a
+// resumesEarlierRun reports whether g comes from an earlier run of this change, which configured less than a
 // quorum. One node with the floor is then enough, so that empty servers can stand in for dead ones.
-func (c *change) finishes(g *group) bool {
+func (c *change) resumesEarlierRun(g *group) bool {
 	overtaken := slices.ContainsFunc(c.groups, func(later *group) bool {
 		return later.conf.Epoch > g.conf.Epoch && !c.isOurs(later.conf)
 	})
-	return c.isOurs(g.conf) && !overtaken && len(g.voters) < g.conf.Q && slices.ContainsFunc(g.voters, (*changeNode).remembers)
+	return c.isOurs(g.conf) && !overtaken && len(g.voters) < g.conf.Q && slices.ContainsFunc(g.voters, (*changeNode).hasCounters)
 }
 
 // verifyMissing returns an error if an old node that cannot be fenced might be part of a quorum.
 func (c *change) verifyMissing() error {
-	err := joinErrors(filter(c.nodes, func(s *changeNode) bool { return s.failed() && !c.outvoted(s) }))
+	err := joinErrors(filter(c.nodes, func(s *changeNode) bool { return s.failed() && !c.safeToSkip(s) }))
 	if err == nil {
 		return nil
 	}
@@ -89,9 +89,9 @@ func (c *change) verifyMissing() error {
 		"holds that only such nodes know are then lost", backend.ErrNoQuorum, err)
 }
 
-// verifySuccessors returns an error if the old nodes were fenced by a change whose new nodes may be
-// granting locks, and are not at hand. Nothing can prove that those are dead, so the operator vouches
-// for each by naming an empty server.
+// verifySuccessors returns an error if the old nodes were fenced by a change whose new nodes may be granting locks,
+// and are unreachable or unlisted. Nothing can prove that those nodes are dead, so the operator confirms it by naming
+// an empty server in place of each.
 func (c *change) verifySuccessors() error {
 	standIns := filter(c.nodes, c.isStandIn)
 	for _, next := range c.unaccounted() {
@@ -111,13 +111,13 @@ func (c *change) verifySuccessors() error {
 
 // isStandIn reports whether s is an empty old node that belongs to no known configuration.
 func (c *change) isStandIn(s *changeNode) bool {
-	return s.isLeft() && s.answers() && s.was == nil &&
+	return s.isRemoved() && s.answers() && s.votingConf == nil &&
 		!slices.ContainsFunc(c.groups, func(g *group) bool { return slices.Contains(g.members, s) })
 }
 
-// outvoted reports whether s is known to belong to a configuration that has no quorum without the
-// nodes that answer, and cannot have gone on to one that has.
-func (c *change) outvoted(s *changeNode) bool {
+// safeToSkip reports whether s may stay unfenced. It must be known to belong to a configuration that has no quorum
+// without the nodes that answer, and it must be impossible that s has since joined a configuration that has one.
+func (c *change) safeToSkip(s *changeNode) bool {
 	for _, g := range c.unaccounted() {
 		if slices.Contains(g.members, s) || len(g.members) < g.conf.N {
 			return false
@@ -125,7 +125,7 @@ func (c *change) outvoted(s *changeNode) bool {
 	}
 	// The latest group counts. A fence alone proves nothing, because it may never have reached s.
 	for _, g := range slices.Backward(c.groups) {
-		if slices.Contains(g.members, s) && c.tookEffect(g) && (s.was == nil || s.votedUnder(g.conf)) {
+		if slices.Contains(g.members, s) && c.tookEffect(g) && (s.votingConf == nil || s.votedUnder(g.conf)) {
 			return g.stoppable()
 		}
 	}

@@ -20,36 +20,36 @@ func (c *change) catchUp(ctx context.Context) error {
 	return c.configure(ctx, c.lagging())
 }
 
-// carryOut fences all nodes, copies the kept names, and configures the new nodes.
-func (c *change) carryOut(ctx context.Context) error {
-	fresh := filter(c.nodes, (*changeNode).isNew)
+// apply fences all nodes, copies the minimum holds, and configures the new nodes.
+func (c *change) apply(ctx context.Context) error {
+	newNodes := filter(c.nodes, (*changeNode).isNew)
 	// Check before fencing. A fenced node cannot regain what it has forgotten, so the operator must
 	// learn now if too few nodes know the tokens, while waiting still helps.
 	if err := c.verify(); err != nil {
 		return err
 	}
 	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
-	c.warnOfJumps()
-	if slices.ContainsFunc(fresh, func(s *changeNode) bool { return s.hello.BestEffortUse != "" }) {
+	c.warnOfClockJumps()
+	if slices.ContainsFunc(newNodes, func(s *changeNode) bool { return s.hello.BestEffortUse != "" }) {
 		c.warnOfBestEffort()
 	}
 	if err := c.fence(ctx); err != nil {
 		return err
 	}
-	if err := c.copyKeptNames(ctx, fresh); err != nil {
+	if err := c.copyMinHolds(ctx, newNodes); err != nil {
 		return err
 	}
-	return c.configure(ctx, fresh)
+	return c.configure(ctx, newNodes)
 }
 
-// fence stops all nodes that answer from voting, and sets c.floor. Blank new nodes come first, because
-// they could become a quorum, and a failure there costs no lock. Those that are left behind come last.
+// fence stops all nodes that answer from voting, and sets c.floor. New nodes without data come first, because they
+// could become a quorum, and a failure there interrupts no lock. The nodes that are being removed come last.
 func (c *change) fence(ctx context.Context) error {
 	c.begun = true
 	for _, chosen := range [][]*changeNode{
-		filter(c.nodes, func(s *changeNode) bool { return s.isNew() && s.was == nil }),
-		filter(c.nodes, func(s *changeNode) bool { return s.isNew() && s.was != nil }),
-		filter(c.nodes, func(s *changeNode) bool { return s.isLeft() && s.answers() }),
+		filter(c.nodes, func(s *changeNode) bool { return s.isNew() && s.votingConf == nil }),
+		filter(c.nodes, func(s *changeNode) bool { return s.isNew() && s.votingConf != nil }),
+		filter(c.nodes, func(s *changeNode) bool { return s.isRemoved() && s.answers() }),
 	} {
 		forEachNode(ctx, chosen, func(ctx context.Context, s *changeNode) { s.fence(ctx, c) })
 		if err := joinErrors(filter(chosen, (*changeNode).isNew)); err != nil {
@@ -59,20 +59,20 @@ func (c *change) fence(ctx context.Context) error {
 	for _, s := range filter(c.nodes, (*changeNode).answers) {
 		c.floor = max(c.floor, s.reply.Highest)
 	}
-	return c.verify() // again, because nodes may have failed or restarted since the look
+	return c.verify() // again, because nodes may have failed or restarted since they were read
 }
 
 // readFloor sets c.floor from the nodes that vote under the new configuration.
 func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
 	forEachNode(ctx, voting, func(ctx context.Context, s *changeNode) { s.report = s.member.TokenReport(ctx) })
-	sure := 0
+	upToDate := 0
 	for _, s := range voting {
 		c.floor = max(c.floor, s.report.Highest)
 		c.byClock = c.byClock || s.report.ByClock
-		sure += oneIf(s.report.Voting)
+		upToDate += oneIf(s.report.Voting)
 	}
-	if need := c.target.N - c.target.Q + 1; sure < need {
-		return fmt.Errorf("%w: %d nodes with the new configuration know the latest tokens, need %d: run it again", backend.ErrNoQuorum, sure, need)
+	if need := c.target.N - c.target.Q + 1; upToDate < need {
+		return fmt.Errorf("%w: %d nodes with the new configuration know the latest tokens, need %d: run it again", backend.ErrNoQuorum, upToDate, need)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (c *change) configure(ctx context.Context, nodes []*changeNode) error {
 func (c *change) quarantineTime() time.Duration {
 	longest := c.target.MaxTTL
 	for _, s := range c.nodes {
-		for _, conf := range []*protocol.Conf{s.shows, s.was} {
+		for _, conf := range []*protocol.Conf{s.storedConf, s.votingConf} {
 			if conf != nil {
 				longest = max(longest, conf.MaxTTL)
 			}
@@ -107,7 +107,8 @@ func (c *change) quarantineTime() time.Duration {
 	need := client.QuarantineTime(maxTTL, c.DriftRate, true).Milliseconds()
 	for _, s := range c.nodes {
 		need = max(need, s.hello.Need) // leases from before an earlier change may still be held
-		// A slot's old master may be cut off, and gets no fence. A slot that votes for us has outlasted that.
+		// A slot's old master may be cut off, and cannot be fenced. A slot that already votes under our configuration
+		// has waited long enough for that master to stop.
 		if s.hello.Placement == protocol.InCluster && s.hello.Standing != protocol.StandingOK {
 			timeout := cmp.Or(time.Duration(s.hello.ClusterTimeout)*time.Millisecond, client.DefaultClusterTimeout)
 			need = max(need, client.SlotQuarantineTime(maxTTL, c.DriftRate, true, timeout).Milliseconds())

@@ -12,16 +12,16 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// freeKeptName frees a name if views, the answers to a Recall, show it as kept. latest is the
-// largest token that the break has seen. A record with a larger one is a successor's, and stays.
-func (o *Operator) freeKeptName(ctx context.Context, name string, views []View, latest uint64) error {
+// breakMinHold ends the lock's minimum hold if views, the answers to a Recall, show one. latest is the largest token
+// that Break has seen. A hold with a larger token belongs to a later holder, and is left alone.
+func (o *Operator) breakMinHold(ctx context.Context, name string, views []View, latest uint64) error {
 	mark := protocol.Record{Name: name, Freed: true}
-	var answered, mayHaveForgotten, keepers int
+	var answered, mayHaveForgotten, withHold int
 	for _, v := range views {
 		answered += oneIf(v.Code == protocol.Held || v.Code == protocol.Absent)
 		mayHaveForgotten += oneIf(v.Code == protocol.Absent && v.Quarantined)
 		if v.Code == protocol.Held && v.Token <= latest {
-			keepers++
+			withHold++
 			mark.Token = max(mark.Token, v.Token)
 			mark.Left = max(mark.Left, protocol.Record{Left: v.Remaining}.Op().TTL)
 		}
@@ -32,7 +32,7 @@ func (o *Operator) freeKeptName(ctx context.Context, name string, views []View, 
 	if !free && latest > 0 { // the nodes that remember the holder would remember its record
 		free = answered > spare
 	}
-	if free && keepers > 0 {
+	if free && withHold > 0 {
 		views = o.Client.Execute(ctx, Everywhere(mark.Op()))
 		free = Granted(views) >= o.Conf.Q
 	}
@@ -42,8 +42,8 @@ func (o *Operator) freeKeptName(ctx context.Context, name string, views []View, 
 	return nil
 }
 
-// scanKept adds the matching names that the node keeps to s.names.
-func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name string) bool) error {
+// scanMinHolds adds the matching locks that have a minimum hold on the node to s.names.
+func (l *listing) scanMinHolds(ctx context.Context, s *listedNode, match func(name string) bool) error {
 	records, _, err := minhold.Read(ctx, s.node, l.Keys)
 	for _, r := range records {
 		if !r.Freed && match(r.Name) {
@@ -53,31 +53,31 @@ func (l *listing) scanKept(ctx context.Context, s *listedNode, match func(name s
 	return membership.AsRefusal(err)
 }
 
-// warnOfJumps logs a warning if too few nodes know the kept names because clocks have jumped. Such a
-// node has whole counters, so verify accepts it, but its records may have expired early. As after a
-// quarantine, there is no warning for a single node.
-func (c *change) warnOfJumps() {
+// warnOfClockJumps logs a warning if too few nodes know the minimum holds because clocks have jumped. Such a node has
+// intact counters, so verify accepts it, but its records may have expired early. As after a quarantine, there is no
+// warning for a single node.
+func (c *change) warnOfClockJumps() {
 	for _, g := range c.unreplaced() {
-		whole := filter(g.members, g.knowsTokens)
-		jumped := filter(whole, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
-		if g.size() > 1 && len(jumped) > 0 && len(whole)-len(jumped) < g.need() {
+		intact := filter(g.members, g.knowsTokens)
+		jumped := filter(intact, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
+		if g.size() > 1 && len(jumped) > 0 && len(intact)-len(jumped) < g.need() {
 			c.Logger.Warn(membership.KeptNamesWarning, "node", jumped[0].node.Name())
 		}
 	}
 }
 
-// copyKeptNames gives the new nodes the kept names of all fenced nodes. A fenced node keeps no
-// further name, and every quorum of the old configuration includes one.
-func (c *change) copyKeptNames(ctx context.Context, fresh []*changeNode) error {
+// copyMinHolds copies the minimum holds of all fenced nodes to the new nodes. This misses none, because a fenced node
+// accepts no further holds, and every quorum of the old configuration includes a fenced node.
+func (c *change) copyMinHolds(ctx context.Context, newNodes []*changeNode) error {
 	fenced := filter(c.nodes, (*changeNode).answers)
 	records := slices.Concat(wait.Map(fenced, func(s *changeNode) (records []protocol.Record) {
-		records, s.err = c.readKept(ctx, s)
+		records, s.err = c.readMinHolds(ctx, s)
 		return records
 	})...)
 	err := joinErrors(fenced)
 	if err == nil {
-		wait.Each(fresh, func(s *changeNode) { s.err = minhold.Write(ctx, s.node, c.Keys, records) })
-		err = joinErrors(fresh)
+		wait.Each(newNodes, func(s *changeNode) { s.err = minhold.Write(ctx, s.node, c.Keys, records) })
+		err = joinErrors(newNodes)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: minimum holds were not copied: run it again: %w", backend.ErrNoQuorum, err)
@@ -85,8 +85,9 @@ func (c *change) copyKeptNames(ctx context.Context, fresh []*changeNode) error {
 	return nil
 }
 
-// readKept reads a fenced node, and makes sure that it has not restarted or lost its data since.
-func (c *change) readKept(ctx context.Context, s *changeNode) ([]protocol.Record, error) {
+// readMinHolds reads a fenced node's minimum holds, and checks that the node has not restarted or lost its data since
+// it was fenced.
+func (c *change) readMinHolds(ctx context.Context, s *changeNode) ([]protocol.Record, error) {
 	records, guard, err := minhold.Read(ctx, s.node, c.Keys)
 	if err != nil {
 		return nil, err
