@@ -118,8 +118,8 @@ func (s *store) scan(ctx context.Context, match func(string) bool) (map[string][
 	}
 }
 
-// Break goes on until the claims that held the name at its first read are broken or gone. They may be
-// resumed meanwhile, or keep the name. Claims that come after them are spared.
+// Break repeats until the claims that held the lock at its first read are broken or gone, because they may be resumed
+// or set a minimum hold in the meantime. Later claims are not affected.
 func (s *store) Break(ctx context.Context, name string, now bool) error {
 	q, err := s.queue(ctx, name)
 	if err != nil {

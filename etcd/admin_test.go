@@ -12,33 +12,33 @@ import (
 )
 
 func TestListReadsAllPages(t *testing.T) {
-	prefix := fresh(t) + "/"
+	prefix := parallelLockName(t) + "/"
 	lk := closing(t, must(Open(t.Context(), shared.URL()+"?prefix="+prefix, nil)))
 	for batch := range pageSize / 100 {
 		var puts []clientv3.Op
 		for i := range 100 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprint(prefix, "m", batch*100+i), ""))
 		}
-		must(shared.client.Txn(bounded(t)).Then(puts...).Commit())
+		must(shared.client.Txn(testContext(t)).Then(puts...).Commit())
 	}
-	take(t, lk, "a")
-	take(t, lk, "z")
-	if got := must(lk.List(bounded(t), "")); len(got) != 2 {
+	acquire(t, lk, "a")
+	acquire(t, lk, "z")
+	if got := must(lk.List(testContext(t), "")); len(got) != 2 {
 		t.Errorf("got %+v", got)
 	}
 }
 
-func TestOperatorsAskSideBySide(t *testing.T) {
+func TestAdminRequestsRunConcurrently(t *testing.T) {
 	const n = 8
-	name, holder := fresh(t), shared.locker(t)
+	name, holder := parallelLockName(t), shared.locker(t)
 	for i := range n {
-		must(holder.Acquire(bounded(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
-		take(t, holder, fmt.Sprint(name, "-", i))
+		must(holder.Acquire(testContext(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
+		acquire(t, holder, fmt.Sprint(name, "-", i))
 	}
 	// No request is sent before n of its kind are under way.
-	meeting := func() func() {
+	newBarrier := func() func() {
 		var arrived atomic.Int32
-		met, ctx := make(chan struct{}), bounded(t)
+		met, ctx := make(chan struct{}), testContext(t)
 		return func() {
 			if arrived.Add(1) == n {
 				close(met)
@@ -51,16 +51,16 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 		}
 	}
 	asking := func() *redlock.Locker {
-		meet := meeting()
+		meet := newBarrier()
 		return shared.locker(t, before(func(*pb.LeaseTimeToLiveRequest) { meet() }))
 	}
-	if s := must(asking().Inspect(bounded(t), name)); s.Readers != n || s.Remaining < lasting/2 {
+	if s := must(asking().Inspect(testContext(t), name)); s.Readers != n || s.Remaining < longTTL/2 {
 		t.Errorf("got %+v", s)
 	}
-	if got := must(asking().List(bounded(t), name+"-*")); len(got) != n || got[n-1].Remaining < lasting/2 {
+	if got := must(asking().List(testContext(t), name+"-*")); len(got) != n || got[n-1].Remaining < longTTL/2 {
 		t.Errorf("got %+v", got)
 	}
-	meet := meeting()
+	meet := newBarrier()
 	breaking := shared.locker(t, before(func(*pb.TxnRequest) { meet() }))
-	wantErr(t, breaking.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	wantErr(t, breaking.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), nil)
 }

@@ -17,7 +17,8 @@ const (
 	renewalBatches = 16
 	// streamSize is how many keep-alives share a stream.
 	streamSize = 5
-	// deleteBatches is the same for deletes. It is small, so that deletes share a transaction.
+	// deleteBatches is how many batches of deletes may be in flight. It is small, so that deletes share a
+	// transaction.
 	deleteBatches = 2
 )
 
@@ -28,8 +29,8 @@ type result struct {
 	err    error
 }
 
-// doAll sends operations in one transaction. If etcd refuses that for its size, or for the rights
-// to one key, the halves are sent, so that no operation fails for another.
+// doAll sends operations in one transaction. If etcd refuses it because of its size or the permissions of one key,
+// doAll retries each half, so that no operation fails because of another.
 func (c *cluster) doAll(ctx context.Context, ops []clientv3.Op) []result {
 	answer, err := send(ctx, c, func(ctx context.Context, l *link) (clientv3.OpResponse, error) {
 		return l.kv.Do(ctx, clientv3.OpTxn(nil, ops, nil))
@@ -51,8 +52,8 @@ func (c *cluster) doAll(ctx context.Context, ops []clientv3.Op) []result {
 	return results
 }
 
-// readAll is doAll for reads. They go one by one to a server that is full and takes no transaction,
-// as etcd 3.4.16 does.
+// readAll is doAll for reads. It sends them individually if a full server refuses all transactions, as etcd 3.4.16
+// does.
 func (c *cluster) readAll(ctx context.Context, gets []clientv3.Op) []result {
 	results := c.doAll(ctx, gets)
 	var all sync.WaitGroup

@@ -13,41 +13,41 @@ import (
 	"example.com/redlock/fence"
 )
 
-// claim is one key, under leases of its own. It is a driver.Claim and a driver.Keeper.
+// claim is one key in a lock's queue, together with its etcd leases. It implements driver.Claim and driver.Keeper.
 type claim struct {
 	store   *store
 	request backend.Request
 	dir     string
 	wake    func()
 
-	// lease has the request's TTL. The key is attached to it only by a write that is made when nothing
-	// is in its way.
+	// lease has the request's TTL. The key is attached to it only by a write that is made when nothing blocks the
+	// claim.
 	lease lease
 	// waiting is a short lease, which the key is attached to until then. The key of a takeover is
 	// attached to the lease of its handle instead.
 	waiting lease
 	// place is zero until the key is known to exist.
 	place place
-	// entered passes on the permit of contenders.admit. It is nil if the claim has needed none.
-	entered func()
-	// waited is the key as it was when the claim last had to wait.
-	waited entry
+	// releasePermit returns the permit from contenders.admit. It is nil if the claim needed no permit.
+	releasePermit func()
+	// waitingEntry is the key as it was when the claim last had to wait.
+	waitingEntry entry
 	// adopted is set if the place comes from a handle.
 	adopted bool
-	// mayWriteLate is set once a request has failed. A write may arrive late then, so the leases must serve no other
-	// claim.
+	// mayWriteLate is set once a request has failed. That write may still arrive, so the leases must not be reused
+	// for another claim.
 	mayWriteLate bool
 	token        int64
 	// since is when the claim won, as in record.Since.
 	since int64
-	// keeping is the lease of the key that keeps the name.
-	keeping lease
+	// holdLease is the lease of the minimum hold's key.
+	holdLease lease
 	// own watches the claim's key.
 	own watch
-	// blocker watches the nearest key that is in the way.
+	// blocker watches the nearest key that blocks the claim.
 	blocker watch
-	// blockerLeft is set by that watch if it ends without a failure. A failure wakes the whole queue, and is no
-	// reason for any waiter to think that it is first.
+	// blockerLeft is set by that watch if it ends without a failure. A failure wakes the whole queue, so it does not
+	// suggest that this waiter is first.
 	blockerLeft atomic.Bool
 }
 
@@ -65,7 +65,7 @@ func (c *claim) kind() string {
 }
 
 func (c *claim) record() record {
-	return record{Kind: c.kind(), Draws: true, Owner: c.request.Owner, Since: time.Now().UnixMilli()}
+	return record{Kind: c.kind(), WritesToken: true, Owner: c.request.Owner, Since: time.Now().UnixMilli()}
 }
 
 // Try reads the queue, and takes one step after another until the claim has to wait or has won. Each step that
@@ -79,7 +79,7 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 			v, err = c.removeHold(ctx, v.kept)
 			continue
 		}
-		if c.place.created == 0 { // a claim with NoWait has stayed out
+		if c.place.created == 0 { // a claim with NoWait has not joined the queue
 			return c.wait(ctx, v, len(v.claims))
 		}
 		i, lost := c.find(v.queue)
@@ -91,7 +91,7 @@ func (c *claim) Try(ctx context.Context) (turn driver.Turn, err error) {
 		case v.blocker(i, c.kind()) != nil:
 			return c.wait(ctx, v, i)
 		case c.place.lease != c.lease.id: // its turn has come, but it has no token yet
-			v, err = c.draw(ctx, v.claims[i])
+			v, err = c.writeToken(ctx, v.claims[i])
 		case len(outOfOrder(v.claims[i:])) > 0:
 			v, err = c.renumber(ctx, outOfOrder(v.claims[i:]))
 		default:
@@ -114,21 +114,21 @@ func (c *claim) readQueue(ctx context.Context) (view, error) {
 		return c.enter(ctx)
 	case c.adopted && c.lease.id == 0:
 		return c.store.read(ctx, c.dir, clientv3.OpGet(c.place.key))
-	case c.place == c.waited.place && c.waited.kind == kindExclusive && blockerLeft: // it is likely to be first, which saves a read
-		return c.draw(ctx, c.waited, firstInQueue(c.dir, c.place)...)
+	case c.place == c.waitingEntry.place && c.waitingEntry.kind == kindExclusive && blockerLeft: // it is likely to be first, which saves a read
+		return c.writeToken(ctx, c.waitingEntry, firstInQueue(c.dir, c.place)...)
 	default:
 		return c.store.queues.Read(ctx, c.dir)
 	}
 }
 
-// find returns the claim's index in l, or why it is lost. It records a move of the key to the claim's
-// lease, because the answer to that write may have been lost.
+// find returns the claim's index in q, or why it is lost. It records a move of the key to the claim's lease, because
+// the answer to that write may have been lost.
 func (c *claim) find(q queue) (int, error) {
 	i := q.index(c.place.key)
 	if i < 0 {
 		return q.find(c.place)
 	}
-	// Only the key of a handle can have been moved by somebody else.
+	// Only the key of a handle can have been moved by another process.
 	ours := !c.adopted || q.claims[i].lease == c.lease.id
 	if ours {
 		if c.adopted && c.place.lease != c.lease.id {
@@ -139,9 +139,8 @@ func (c *claim) find(q queue) (int, error) {
 	return q.find(c.place)
 }
 
-// mayStartOver reports whether err says that the key is gone, and the caller need not learn of it.
-// That is so if the claim had won without knowing, or if etcd was out of reach for longer than a
-// waiter's lease lasts.
+// mayStartOver reports whether err says that the key is gone, and the claim may silently rejoin the queue. That is
+// the case if the claim had won without knowing, or if etcd was out of reach for longer than a waiter's lease lasts.
 func (c *claim) mayStartOver(err error) bool {
 	if c.adopted || !isAny(err, errGone, errExpired) {
 		return false
@@ -151,33 +150,33 @@ func (c *claim) mayStartOver(err error) bool {
 
 // startOver enters the queue again.
 func (c *claim) startOver(ctx context.Context) (view, error) {
-	c.forget()
+	c.reset()
 	return c.enter(ctx)
 }
 
-// forget gives up a key that does not exist, and its leases.
-func (c *claim) forget() {
+// reset forgets a key that no longer exists, and discards its leases.
+func (c *claim) reset() {
 	c.Close()
 	c.store.idle.discard(&c.lease)
 	c.store.idle.discard(&c.waiting)
 	c.place = place{}
 }
 
-// wait describes the obstacle of a claim that stands at index i. If the claim may wait, it watches the key
-// that is in the way, and keeps its place alive.
+// wait reports what blocks the claim at index i. If the claim may wait, it also watches the blocking key and keeps
+// the claim's own key alive.
 func (c *claim) wait(ctx context.Context, v view, i int) (driver.Turn, error) {
 	s := v.status()
 	w := backend.Wait{Position: -1, Owner: s.Owner, Readers: s.Readers, Kept: s.Kept}
 	if !c.request.NoWait {
 		w.Position = i - len(v.holders())
-		c.waited = v.claims[i]
+		c.waitingEntry = v.claims[i]
 		c.store.contenders.add(c)
 		c.store.waiters.add(c.waiting, c.request.TTL)
 		c.watchOwn(v.revision)
 		c.watchBlocker(v.blocker(i, c.kind()).place, v.revision)
 	}
 	var err error
-	if c.request.NoWait || w.Kept { // others do without the request that it costs
+	if c.request.NoWait || w.Kept { // other waiters skip this extra request
 		w.Remaining, err = c.store.remaining(ctx, v.occupants()[0].lease)
 		w.Remaining = v.occupants()[0].timeLeft(w.Remaining)
 	}
@@ -224,7 +223,7 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 	deleted := false
 	if c.place.created != 0 {
 		conditions := c.place.exists()
-		if !c.adopted { // without a handle, nobody can have given the key another lease
+		if !c.adopted { // without a handle, no other process can have given the key another lease
 			conditions = conditions[:1]
 		}
 		deleted, err = c.store.deleteIf(ctx, c.place.key, conditions...)

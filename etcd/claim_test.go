@@ -54,37 +54,37 @@ func beforeStream(of string, hook func() error) grpc.DialOption {
 }
 
 func replay(t *testing.T, txn *pb.TxnRequest) error {
-	_, err := pb.NewKVClient(shared.client.ActiveConnection()).Txn(bounded(t), txn)
+	_, err := pb.NewKVClient(shared.client.ActiveConnection()).Txn(testContext(t), txn)
 	return translate(t.Context(), err)
 }
 
 // Faults: B12.
 func TestRepeatedDeleteSparesTheNextUseOfTheKey(t *testing.T) {
-	name, sent := fresh(t), make(chan *pb.TxnRequest, 100)
+	name, sent := parallelLockName(t), make(chan *pb.TxnRequest, 100)
 	lk := shared.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
 		sent <- txn
 		return nil
 	}))
-	first := take(t, lk, name)
+	first := acquire(t, lk, name)
 	kv := shared.keys(t, name).Kvs[0]
 	if string(kv.Key) != fmt.Sprintf("redlock/%s/%x", name, kv.Lease) || int64(first.Token()) != kv.CreateRevision {
 		t.Errorf("token %d has the key %v", first.Token(), kv)
 	}
 	release(t, first)
-	second := take(t, lk, name)
+	second := acquire(t, lk, name)
 	if again := shared.keys(t, name).Kvs[0]; again.Lease != kv.Lease || len(sent) != 3 {
 		t.Fatalf("a cycle and a half took %d writes, and the leases %x and %x", len(sent), kv.Lease, again.Lease)
 	}
 	<-sent
 	wantErr(t, replay(t, <-sent), nil)
-	wantErr(t, second.Extend(bounded(t)), nil)
+	wantErr(t, second.Extend(testContext(t)), nil)
 	release(t, second)
 }
 
 func TestLostAnswerLeavesNoKey(t *testing.T) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	var join atomic.Pointer[pb.TxnRequest]
-	release(t, take(t, shared.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
+	release(t, acquire(t, shared.locker(t, afterTxn(func(txn *pb.TxnRequest) error {
 		if join.CompareAndSwap(nil, txn) {
 			return errNoAnswer
 		}
@@ -95,27 +95,27 @@ func TestLostAnswerLeavesNoKey(t *testing.T) {
 }
 
 func TestIdleLeaseMayBeOldOrGone(t *testing.T) {
-	name, s := fresh(t), shared.store(t)
+	name, s := parallelLockName(t), shared.store(t)
 	lk := lockerOf(t, s)
-	release(t, take(t, lk, name))
+	release(t, acquire(t, lk, name))
 	for age, short := range map[time.Duration]time.Duration{2 * time.Minute: 2 * time.Minute, 20 * time.Minute: 0} {
 		s.idle.leases[0].renewed = time.Now().Add(-age)
-		l := take(t, lk, name)
-		if got := lasting - time.Until(l.Deadline()); got < short || got > short+90*time.Second {
+		l := acquire(t, lk, name)
+		if got := longTTL - time.Until(l.Deadline()); got < short || got > short+90*time.Second {
 			t.Errorf("a lease that was idle for %v falls short by %v", age, got)
 		}
 		release(t, l)
 	}
-	wantErr(t, s.revoke(bounded(t), s.idle.leases[0].id), nil)
-	release(t, take(t, lk, name))
+	wantErr(t, s.revoke(testContext(t), s.idle.leases[0].id), nil)
+	release(t, acquire(t, lk, name))
 }
 
 // Faults: F83, B113.
 func TestWaiterWhoseLeaseExpiresDoesNotWin(t *testing.T) {
-	name := fresh(t)
-	holder := take(t, shared.locker(t), name)
+	name := parallelLockName(t)
+	holder := acquire(t, shared.locker(t), name)
 	// The waiter stands still in OnWait until its lease is over and the name is free.
-	_, err := shared.locker(t).Acquire(bounded(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
+	_, err := shared.locker(t).Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: 2 * time.Second, OnWait: func(w redlock.Wait) {
 		if w.Position >= 0 && holder.Context().Err() == nil {
 			shared.awaitKeys(t, name, 1)
 			release(t, holder)
@@ -136,21 +136,21 @@ func TestCompactionHidesNoDelete(t *testing.T) {
 		<-compacted
 		return nil
 	}))
-	holder, w := take(t, lk, name), enqueue(t, lk, name)
-	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
-	must(shared.client.Compact(bounded(t), must(shared.client.Put(bounded(t), "other", "")).Header.Revision, clientv3.WithCompactPhysical()))
+	holder, w := acquire(t, lk, name), enqueue(t, lk, name)
+	wantErr(t, lk.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), nil)
+	must(shared.client.Compact(testContext(t), must(shared.client.Put(testContext(t), "other", "")).Header.Revision, clientv3.WithCompactPhysical()))
 	close(compacted)
 	release(t, w.wins(t))
 	await.True(t, testTimeout, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
 }
 
 func TestOnlyLeasedChildrenCount(t *testing.T) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	lk := shared.locker(t)
-	must(shared.client.Put(bounded(t), "redlock/"+name+"/data", "no lock"))
-	inner := take(t, lk, name+"/42")
-	take(t, lk, name)
-	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	must(shared.client.Put(testContext(t), "redlock/"+name+"/data", "no lock"))
+	inner := acquire(t, lk, name+"/42")
+	acquire(t, lk, name)
+	wantErr(t, lk.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), nil)
 	release(t, inner)
 	shared.awaitKeys(t, name, 1)
 }

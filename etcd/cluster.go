@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// cluster sends all requests to one member, until another serves and that one does not. The round
+// cluster sends all requests to one member, and switches only if that member fails while another works. The round
 // robin of clientv3 would send every third request to a frozen member.
 type cluster struct {
 	target
@@ -30,7 +30,7 @@ type cluster struct {
 // member is one server.
 type member struct {
 	addr string
-	// connection is the latest. Only a check by watchdog replaces it.
+	// connection is the current connection. Only a check by watchdog replaces it.
 	connection atomic.Pointer[connection]
 	watchdog   driver.Watchdog
 	// clusterID is the id that the server has reported last, or 0.
@@ -75,11 +75,11 @@ func (c *cluster) close() {
 	}
 }
 
-// choose returns a member that serves, and prefers one that favourite accepts. Once another member has
-// answered, it waits for such a favourite for lag at most.
-func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(context.Context, *member) bool) (best *member, err error) {
+// choose returns a working member, if possible one that prefer accepts. Once any other member has answered, it waits
+// at most lag for a preferred member.
+func (c *cluster) choose(ctx context.Context, lag time.Duration, prefer func(context.Context, *member) bool) (best *member, err error) {
 	members := slices.DeleteFunc(slices.Clone(c.members), c.membership.isSeparate)
-	if len(members) == 0 { // the comparisons of two links have crossed
+	if len(members) == 0 { // concurrent comparisons from two links have excluded each other's members
 		members = c.members
 	}
 	if len(members) == 1 {
@@ -89,19 +89,19 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, favourite func(
 	defer cancel()
 	type result struct {
 		*member
-		favoured bool
-		err      error
+		preferred bool
+		err       error
 	}
 	results := make(chan result, len(members))
 	for _, m := range members {
 		go func() {
 			err := m.probe(ctx, c.prefix)
-			results <- result{m, answered(err) && favourite(ctx, m), err}
+			results <- result{m, answered(err) && prefer(ctx, m), err}
 		}()
 	}
 	for range members {
 		switch r := <-results; {
-		case r.favoured:
+		case r.preferred:
 			return r.member, nil
 		case !answered(r.err):
 			err = cmp.Or(err, r.err)
@@ -134,8 +134,8 @@ func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
 	return pb.NewMaintenanceClient(m.connection.Load()).Status(ctx, &pb.StatusRequest{})
 }
 
-// leads favours the leader, to which every other member would forward.
-func leads(ctx context.Context, m *member) bool {
+// isLeader is the preference for new links, because every other member would forward requests to the leader.
+func isLeader(ctx context.Context, m *member) bool {
 	s, err := m.status(ctx)
 	return err == nil && s.Leader == s.Header.GetMemberId()
 }

@@ -45,14 +45,14 @@ func TestMembersFail(t *testing.T) {
 
 // roles returns the leader, and then the others.
 func (s servers) roles(t *testing.T) []*etcdserver.Member {
-	wantErr(t, s.Healthy(bounded(t)), nil)
-	leader := must(s.Leader(bounded(t)))
+	wantErr(t, s.Healthy(testContext(t)), nil)
+	leader := must(s.Leader(testContext(t)))
 	return slices.Concat(s.Members[leader:], s.Members[:leader])
 }
 
 // contend runs disturb beside contenders, a holder and a waiter. The waiter must keep its place.
 func (s servers) contend(t *testing.T, disturb func(progress func())) {
-	holder := take(t, s.locker(t), "lasting")
+	holder := acquire(t, s.locker(t), "lasting")
 	lk := s.locker(t)
 	waiting := make(chan error, 1)
 	go func() {
@@ -64,8 +64,8 @@ func (s servers) contend(t *testing.T, disturb func(progress func())) {
 	backendtest.Contend(t, s.harness(), func(progress func()) {
 		disturb(func() {
 			progress()
-			await.True(t, testTimeout, "the holder finds another member", func() bool { return holder.Extend(bounded(t)) == nil })
-			release(t, take(t, s.locker(t), "newcomer"))
+			await.True(t, testTimeout, "the holder finds another member", func() bool { return holder.Extend(testContext(t)) == nil })
+			release(t, acquire(t, s.locker(t), "newcomer"))
 		})
 		s.roles(t)
 	})
@@ -91,10 +91,10 @@ func (s servers) followerKilled(t *testing.T) {
 		follower := s.roles(t)[1]
 		wantErr(t, follower.Kill(), nil)
 		progress()
-		if i := slices.Index(s.Members, follower); s.locker(t).Nodes(bounded(t))[i].Standing != "unreachable" {
+		if i := slices.Index(s.Members, follower); s.locker(t).Nodes(testContext(t))[i].Standing != "unreachable" {
 			t.Error("Nodes does not miss the dead member")
 		}
-		wantErr(t, follower.Restart(bounded(t)), nil)
+		wantErr(t, follower.Restart(testContext(t)), nil)
 	})
 }
 
@@ -108,20 +108,20 @@ func (s servers) leaderFails(t *testing.T, harm func(*etcdserver.Member) error) 
 		progress()
 		// It is not thawed: before 3.4.31 it would revoke leases that its successor has renewed.
 		wantErr(t, leader.Kill(), nil)
-		wantErr(t, leader.Restart(bounded(t)), nil)
+		wantErr(t, leader.Restart(testContext(t)), nil)
 	})
 }
 
 // silentWatch has a waiter whose member stays frozen.
 func (s servers) silentWatch(t *testing.T) {
 	members, st := s.roles(t), s.store(t)
-	other := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), &redlock.Options{TTL: lasting})))
+	other := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), &redlock.Options{TTL: longTTL})))
 	// The store is to begin with a follower.
 	st.current.open = func() (*link, error) {
 		st.current.open = st.connect
-		return st.login(bounded(t), st.members[slices.Index(s.Members, members[1])])
+		return st.login(testContext(t), st.members[slices.Index(s.Members, members[1])])
 	}
-	holder, w := take(t, other, "silent"), enqueue(t, lockerOf(t, st), "silent")
+	holder, w := acquire(t, other, "silent"), enqueue(t, lockerOf(t, st), "silent")
 	wantErr(t, members[1].Freeze(), nil)
 	defer members[1].Thaw()
 	release(t, holder)
@@ -132,8 +132,8 @@ func (s servers) silentWatch(t *testing.T) {
 func (s servers) leaderAlone(t *testing.T) {
 	members := s.roles(t)
 	lk := closing(t, must(Open(t.Context(), "etcd://"+members[0].Addr(), nil)))
-	long := must(lk.Acquire(bounded(t), "long", &redlock.AcquireOptions{TTL: lasting}))
-	brief := must(lk.Acquire(bounded(t), "brief", &redlock.AcquireOptions{TTL: 2 * time.Second}))
+	long := must(lk.Acquire(testContext(t), "long", &redlock.AcquireOptions{TTL: longTTL}))
+	brief := must(lk.Acquire(testContext(t), "brief", &redlock.AcquireOptions{TTL: 2 * time.Second}))
 	for _, m := range members[1:] {
 		wantErr(t, m.Kill(), nil)
 	}
@@ -144,6 +144,6 @@ func (s servers) leaderAlone(t *testing.T) {
 	await.True(t, testTimeout, "the holder gives up by its own clock", func() bool { return brief.Context().Err() != nil })
 	wantErr(t, context.Cause(brief.Context()), backend.ErrLost)
 	wantErr(t, members[0].Kill(), nil)
-	_, err := lk.Doctor(bounded(t))
+	_, err := lk.Doctor(testContext(t))
 	wantErr(t, err, backend.ErrNoQuorum)
 }

@@ -28,7 +28,7 @@ type connection struct {
 	received atomic.Uint64
 }
 
-// newConnection sends nothing.
+// newConnection creates a connection to m without contacting it.
 func (c *cluster) newConnection(m *member) (conn *connection, err error) {
 	conn = &connection{cluster: c, member: m}
 	conn.ClientConn, err = c.dial(m.addr, func() { conn.received.Add(1) })
@@ -64,7 +64,8 @@ func (c *connection) expectAnswer() (stop func()) {
 	return c.member.watchdog.Watch(c.lifeCtx, c)
 }
 
-// cameFromServer reports whether the outcome of a request proves that its connection works. A refusal does.
+// cameFromServer reports whether the outcome of a request proves that its connection works. An error from the server
+// proves that too.
 func cameFromServer(err error) bool {
 	s, fromGRPC := status.FromError(err)
 	return fromGRPC && !slices.Contains([]codes.Code{codes.Unavailable, codes.Canceled, codes.DeadlineExceeded}, s.Code())
@@ -72,8 +73,8 @@ func cameFromServer(err error) bool {
 
 func (c *connection) Received() uint64 { return c.received.Load() }
 
-// Check pings both this connection and a new one. The overdue request is no measure, because it may be
-// waiting for the disk or an election.
+// Check pings both this connection and a new one. The overdue request proves nothing, because it may be waiting for
+// the disk or an election.
 func (c *connection) Check(ctx context.Context, staysSilent func() bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -12,13 +12,13 @@ import (
 
 // A caller's client has no keep-alive by default, so gRPC would never notice.
 func TestDeadConnectionWithTheCallersSettingsIsReplaced(t *testing.T) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	network := must(faultproxy.StartNetwork(shared.Addrs()[0]))
 	t.Cleanup(func() { _ = network.Close() })
 	client := must(clientv3.New(clientv3.Config{Endpoints: network.Addrs(), Logger: zap.NewNop()}))
 	t.Cleanup(func() { _ = client.Close() })
-	lk := closing(t, must(New(client, &redlock.Options{TTL: lasting, ConnectWait: testTimeout})))
-	release(t, take(t, lk, name))
+	lk := closing(t, must(New(client, &redlock.Options{TTL: longTTL, ConnectWait: testTimeout})))
+	release(t, acquire(t, lk, name))
 	network[0].Abandon(false)
-	take(t, lk, name)
+	acquire(t, lk, name)
 }

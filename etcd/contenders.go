@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// manyContenders is how many claims of one process show that their name is in use.
+	// manyContenders is the number of claims in this process from which a lock is assumed to be held.
 	manyContenders = 4
-	// One in enteringShare of a name's contenders may write its key at a time, within these bounds. The
-	// share also holds for all processes together, so a crowd waits here and does not time out in etcd.
+	// One in enteringShare of a lock's contenders may write its key at a time, within these bounds. The share also
+	// holds for all processes together, so a burst of callers waits here instead of timing out in etcd.
 	enteringShare = 8
 	minEntering   = 3
 	maxEntering   = 64
@@ -21,13 +21,13 @@ const (
 // It only decides how and when they enter the queue. Exclusion does not depend on it.
 type contenders struct {
 	mu    sync.Mutex // guards byDir and its values
-	byDir map[string]*crowd
+	byDir map[string]*contenderSet
 }
 
-// crowd is the contenders for one name.
-type crowd struct {
+// contenderSet holds the contenders for one lock.
+type contenderSet struct {
 	claims map[*claim]bool
-	// free has the unused permits to enter. permits counts all, and grows with the crowd.
+	// free holds the unused permits to join the queue. permits is their total, which grows with the number of claims.
 	free    chan struct{}
 	permits int
 }
@@ -38,7 +38,7 @@ func (s *contenders) add(c *claim) chan struct{} {
 	defer s.mu.Unlock()
 	all := s.byDir[c.dir]
 	if all == nil {
-		all = &crowd{claims: make(map[*claim]bool), free: make(chan struct{}, maxEntering)}
+		all = &contenderSet{claims: make(map[*claim]bool), free: make(chan struct{}, maxEntering)}
 		s.byDir[c.dir] = all
 	}
 	all.claims[c] = true
@@ -49,8 +49,8 @@ func (s *contenders) add(c *claim) chan struct{} {
 	return all.free
 }
 
-// admit adds c, and waits until it may enter. entered passes the permit on, and may be called repeatedly.
-func (s *contenders) admit(ctx context.Context, c *claim) (entered func(), err error) {
+// admit adds c, and waits for a permit to join the queue. releasePermit may be called more than once.
+func (s *contenders) admit(ctx context.Context, c *claim) (releasePermit func(), err error) {
 	free := s.add(c)
 	leave := driver.Queued(ctx)
 	defer leave()

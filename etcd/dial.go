@@ -20,7 +20,7 @@ import (
 // onRead whenever bytes arrive, so that a long answer is not mistaken for silence.
 type dialFunc func(addr string, onRead func()) (*grpc.ClientConn, error)
 
-// newDialFunc does without clientv3.New, which logs in at once.
+// newDialFunc dials with gRPC directly, because clientv3.New would log in immediately.
 func newDialFunc(c driver.Config) dialFunc {
 	var dialer driver.Dialer
 	return func(addr string, onRead func()) (*grpc.ClientConn, error) {
@@ -28,7 +28,7 @@ func newDialFunc(c driver.Config) dialFunc {
 		if c.TLS != nil {
 			transport = credentials.NewTLS(driver.TLSFor(addr, c.TLS))
 		}
-		const window = 1 << 20 // a fixed one saves a ping for each answer
+		const window = 1 << 20 // a fixed flow-control window saves a ping for each answer
 		options := []grpc.DialOption{
 			grpc.WithTransportCredentials(observedTransport{transport, onRead}),
 			grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),

@@ -102,7 +102,7 @@
 //	  queue.go       what a key stores, and who holds a name, given its keys
 //	  claim.go       the driver.Claim: Try, Renew and Drop
 //	  enter.go       the first write of a claim's key; contenders.go paces it if many claims want one name
-//	  draw.go        the write that gives a waiter its token
+//	  token.go       the write that gives a waiter its token
 //	  keep.go        the minimum hold; shorthold.go ends one that is shorter than etcd's leases
 //	  handle.go      the takeover by another process
 //	  watch.go       the watches that wake claims; stream.go carries them

@@ -79,7 +79,7 @@ func (s *store) checkMembers(ctx context.Context) ([]memberReport, error) {
 // answer, so checkWrite tries again while a handshake is in progress.
 func (s *store) checkWrite(ctx context.Context) error {
 	write := func() error {
-		// etcd checks rights and space for a write even if its condition never holds.
+		// etcd checks permissions and space for a write even if its condition never holds.
 		key := s.prefix + "probe"
 		_, err := s.doIf(ctx, clientv3.OpPut(key, ""), createdAt(key, -1))
 		return err

@@ -12,12 +12,12 @@ import (
 // name has turned out to be in use.
 func (c *claim) enter(ctx context.Context) (view, error) {
 	if !c.request.NoWait && c.kind() == kindExclusive {
-		entered, err := c.store.contenders.admit(ctx, c)
+		releasePermit, err := c.store.contenders.admit(ctx, c)
 		if err != nil {
 			return view{}, err
 		}
-		c.entered = entered
-		defer entered()
+		c.releasePermit = releasePermit
+		defer releasePermit()
 	}
 	placeTTL := min(c.request.TTL, waitingTTL)
 	if c.lease.id == 0 {
@@ -34,12 +34,12 @@ func (c *claim) enter(ctx context.Context) (view, error) {
 		if !errors.Is(err, errExpired) {
 			return v, err
 		}
-		c.forget() // a lease has ended in the pool, or during an outage: no place is lost
+		c.reset() // a lease has ended in the pool, or during an outage: no place is lost
 	}
 }
 
-// putKey writes the key as a holder's or a waiter's. To test whether the name is free, every member loads
-// all keys of the queue. So a claim that will almost certainly have to wait does without that test.
+// putKey writes the key as a holder's or a waiter's. To test whether the name is free, every member loads all keys of
+// the queue. So a claim that will almost certainly have to wait skips that test.
 func (c *claim) putKey(ctx context.Context, placeTTL time.Duration) (view, error) {
 	if c.request.NoWait || !c.store.contenders.many(c.dir) {
 		v, err := c.tryPutKey(ctx)
@@ -50,8 +50,8 @@ func (c *claim) putKey(ctx context.Context, placeTTL time.Duration) (view, error
 	return c.putWaitingKey(ctx, placeTTL)
 }
 
-// mustQueue reports whether the claim still has to write its key after tryPutKey has returned v. A claim
-// with NoWait does so only if nothing in v is in its way.
+// mustQueue reports whether the claim still has to write its key after tryPutKey has returned v. A claim with NoWait
+// does so only if nothing in v blocks it.
 func (c *claim) mustQueue(v view) bool {
 	if c.place.created != 0 {
 		return false
@@ -59,26 +59,26 @@ func (c *claim) mustQueue(v view) bool {
 	return !c.request.NoWait || v.blocker(len(v.claims), c.kind()) == nil
 }
 
-// tryPutKey writes the key under the claim's lease if there is no other, or only readers beside a reader.
-// Otherwise it writes it under the waiting lease, if the claim has one.
+// tryPutKey writes the key under the claim's lease if the queue is empty, or if a reader finds only readers.
+// Otherwise it writes the key under the waiting lease, if the claim has one.
 func (c *claim) tryPutKey(ctx context.Context) (view, error) {
 	key, r := keyFor(c.dir, c.lease.id), c.record()
 	hold := []clientv3.Op{r.put(key, c.lease.id)}
-	var crowded []clientv3.Op
+	var ifOccupied []clientv3.Op
 	if c.waiting.id != 0 {
-		crowded = []clientv3.Op{c.waitingPutOp(key)}
+		ifOccupied = []clientv3.Op{c.waitingPutOp(key)}
 	}
 	if r.Kind == kindShared {
-		crowded = []clientv3.Op{clientv3.OpTxn(onlyReaders(c.dir), hold, crowded)}
+		ifOccupied = []clientv3.Op{clientv3.OpTxn(onlyReaders(c.dir), hold, ifOccupied)}
 	}
-	if len(crowded) > 0 { // an earlier request may have written the key
-		crowded = []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{createdAt(key, 0)}, crowded, nil)}
+	if len(ifOccupied) > 0 { // an earlier request may have written the key
+		ifOccupied = []clientv3.Op{clientv3.OpTxn([]clientv3.Cmp{createdAt(key, 0)}, ifOccupied, nil)}
 	}
 	get := getIfShort(c.dir)
 	if c.waiting.id == 0 && !c.request.NoWait && r.Kind != kindShared { // the queue is read when the key is in it
 		get = clientv3.OpGet(key)
 	}
-	answer, err := c.store.do(ctx, clientv3.OpTxn([]clientv3.Cmp{createdAt(c.dir, 0).WithPrefix()}, hold, append(crowded, get)))
+	answer, err := c.store.do(ctx, clientv3.OpTxn([]clientv3.Cmp{createdAt(c.dir, 0).WithPrefix()}, hold, append(ifOccupied, get)))
 	if err != nil {
 		return view{}, err
 	}
@@ -117,7 +117,7 @@ func (c *claim) recordPlace(v view, key string) {
 	}
 }
 
-// putAndRead carries put and get out if all conditions hold, and returns the queue either way.
+// putAndRead executes put and get if all conditions hold, and returns the queue either way.
 func (c *claim) putAndRead(ctx context.Context, put, get clientv3.Op, conditions ...clientv3.Cmp) (view, error) {
 	answer, err := c.store.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{put, get}, []clientv3.Op{getIfShort(c.dir)}))
 	if err != nil {
@@ -126,22 +126,22 @@ func (c *claim) putAndRead(ctx context.Context, put, get clientv3.Op, conditions
 	return c.viewOf(ctx, answer.Txn())
 }
 
-// viewOf returns the keys that the last operation of a transaction has read, if it is a read.
-// If they are cut off it reads the whole queue, together with the other claims that need it.
+// viewOf returns the keys that the last operation of a transaction has read, if it is a read. If the result is
+// truncated, it reads the whole queue, together with the other claims that need it.
 func (c *claim) viewOf(ctx context.Context, txn *clientv3.TxnResponse) (view, error) {
 	found := txn.Responses[len(txn.Responses)-1].GetResponseRange()
 	if found.GetMore() {
-		if c.entered != nil {
-			c.entered() // the next claims may then share this read
+		if c.releasePermit != nil {
+			c.releasePermit() // the next claims may then share this read
 		}
 		return c.store.queues.Read(ctx, c.dir)
 	}
 	return view{newQueue(c.dir, found.GetKvs()), txn.Header.Revision}, nil
 }
 
-// onlyReaders holds if the values of all keys below dir begin as those of readers do.
+// onlyReaders returns conditions that are true if every key below dir belongs to a reader.
 func onlyReaders(dir string) []clientv3.Cmp {
-	start := valueStart(kindShared)
+	start := valuePrefix(kindShared)
 	return []clientv3.Cmp{
 		clientv3.Compare(clientv3.Value(dir), ">", start).WithPrefix(),
 		clientv3.Compare(clientv3.Value(dir), "<", clientv3.GetPrefixRangeEnd(start)).WithPrefix(),

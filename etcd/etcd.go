@@ -68,7 +68,7 @@ type store struct {
 	queues     *driver.QueueReader[view]
 	shortHolds shortHolds
 	contenders contenders
-	// recovery is the one wait of all failed watches for the store to answer again.
+	// recovery lets all failed watches share one wait for the store to answer again.
 	recovery lazy[recovered]
 }
 
@@ -82,20 +82,20 @@ func newStore(t target) (*store, error) {
 	s.deletes = driver.NewBatcher(batchSize, deleteBatches, c.deleteAll)
 	s.queues = driver.NewQueueReader(func(ctx context.Context, dir string) (view, error) { return c.read(ctx, dir, getAll(dir)) })
 	s.shortHolds = shortHolds{store: s, pending: make(map[string]*shortHold)}
-	s.contenders.byDir = make(map[string]*crowd)
+	s.contenders.byDir = make(map[string]*contenderSet)
 	s.recovery.open = c.awaitAnswer
 	return s, nil
 }
 
 func (s *store) Name() string { return s.name }
 
-// Limits has the shortest TTL that etcd grants with its default election timeout.
+// Limits reports as MinTTL the shortest lease that etcd grants with its default election timeout.
 func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: MinTTL, MaxTTL: 24 * time.Hour, MaxKeep: 7 * 24 * time.Hour}
 }
 
-// Close revokes the idle leases while etcd answers promptly. They hold no key, and end by themselves.
-// It also waits for the end of short holds.
+// Close revokes the idle leases while etcd answers promptly. The rest have no keys, and can be left to expire. Close
+// also waits for the end of short holds.
 func (s *store) Close(ctx context.Context) error {
 	s.idle.close(ctx)
 	s.shortHolds.close(ctx)

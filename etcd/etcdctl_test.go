@@ -18,28 +18,28 @@ import (
 
 func TestEtcdctlSharesOurQueue(t *testing.T) {
 	need.Installed(t, need.Etcdctl)
-	name := fresh(t)
+	name := parallelLockName(t)
 	lk := shared.locker(t)
-	first := take(t, lk, name)
+	first := acquire(t, lk, name)
 
 	// etcdctl prints its key when it has the lock, and holds it until it is interrupted.
 	out := must(os.Create(filepath.Join(t.TempDir(), "out")))
 	defer out.Close()
 	holds := func() bool { return must(out.Stat()).Size() > 0 }
-	cmd := exec.CommandContext(bounded(t), "etcdctl", "--endpoints", shared.Addrs()[0], "--dial-timeout=30s", "lock", "--ttl=60", "redlock/"+name)
+	cmd := exec.CommandContext(testContext(t), "etcdctl", "--endpoints", shared.Addrs()[0], "--dial-timeout=30s", "lock", "--ttl=60", "redlock/"+name)
 	cmd.Stdout, cmd.Env = out, []string{"ETCDCTL_API=3"}
 	wantErr(t, cmd.Start(), nil)
 	shared.awaitKeys(t, name, 2)
 	third := enqueue(t, lk, name)
-	first = must(lk.Resume(bounded(t), must(first.Handle()), nil))
-	if s := must(lk.Inspect(bounded(t), name)); holds() || s.Waiting != 2 {
+	first = must(lk.Resume(testContext(t), must(first.Handle()), nil))
+	if s := must(lk.Inspect(testContext(t), name)); holds() || s.Waiting != 2 {
 		t.Fatalf("etcdctl does not wait: %+v", s)
 	}
 
 	release(t, first)
 	await.True(t, testTimeout, "etcdctl has the lock", holds)
-	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), backend.ErrForeignKey)
-	if s := must(lk.Inspect(bounded(t), name)); !s.Foreign || len(third) > 0 {
+	wantErr(t, lk.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), backend.ErrForeignKey)
+	if s := must(lk.Inspect(testContext(t), name)); !s.Foreign || len(third) > 0 {
 		t.Fatalf("we do not wait: %+v", s)
 	}
 	wantErr(t, cmd.Process.Signal(os.Interrupt), nil)
@@ -55,18 +55,18 @@ func mutex(t testing.TB, name string) *concurrency.Mutex {
 	return concurrency.NewMutex(session, "redlock/"+name)
 }
 
-func TestMutexObeysReadersAndKeptNames(t *testing.T) {
-	name := fresh(t)
+func TestMutexObeysReadersAndMinHolds(t *testing.T) {
+	name := parallelLockName(t)
 	lk, m := shared.locker(t), mutex(t, name)
 	sharing := &redlock.AcquireOptions{Mode: redlock.Shared}
-	reader := must(lk.Acquire(bounded(t), name, sharing))
-	wantErr(t, m.TryLock(bounded(t)), concurrency.ErrLocked)
+	reader := must(lk.Acquire(testContext(t), name, sharing))
+	wantErr(t, m.TryLock(testContext(t)), concurrency.ErrLocked)
 	release(t, reader)
-	release(t, must(lk.Acquire(bounded(t), name, &redlock.AcquireOptions{MinHold: lasting})))
-	wantErr(t, m.TryLock(bounded(t)), concurrency.ErrLocked)
-	wantErr(t, lk.Break(bounded(t), name, nil), nil)
-	wantErr(t, m.TryLock(bounded(t)), nil)
-	_, err := lk.TryAcquire(bounded(t), name, sharing)
+	release(t, must(lk.Acquire(testContext(t), name, &redlock.AcquireOptions{MinHold: longTTL})))
+	wantErr(t, m.TryLock(testContext(t)), concurrency.ErrLocked)
+	wantErr(t, lk.Break(testContext(t), name, nil), nil)
+	wantErr(t, m.TryLock(testContext(t)), nil)
+	_, err := lk.TryAcquire(testContext(t), name, sharing)
 	wantErr(t, err, backend.ErrHeld)
 }
 

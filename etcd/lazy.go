@@ -20,8 +20,8 @@ type opening[T any] struct {
 	err   error
 }
 
-// get returns the value, and opens it if need be. If ctx ends, open goes on, so that one caller that gives up
-// fails no other.
+// get returns the value, and opens it if necessary. If ctx ends, open continues, so that a caller that gives up does
+// not make the others fail.
 func (r *lazy[T]) get(ctx context.Context) (none T, err error) {
 	o := r.latest()
 	select {

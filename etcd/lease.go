@@ -8,7 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// lease is a lease of etcd. It serves one claim at a time, so it ends with that claim's renewals.
+// lease is an etcd lease. Only one claim uses it at a time, so it expires when that claim stops renewing it.
 type lease struct {
 	id  int64
 	ttl time.Duration
@@ -18,7 +18,8 @@ type lease struct {
 	granted time.Duration
 }
 
-// age goes by the wall clock, too, because the monotonic one stands still while the machine is suspended.
+// age returns the time since the last renewal. It also checks the wall clock, because the monotonic clock stops while
+// the machine is suspended.
 func (l lease) age() time.Duration {
 	now := time.Now()
 	return max(now.Sub(l.renewed), now.Round(0).Sub(l.renewed))
@@ -27,8 +28,8 @@ func (l lease) age() time.Duration {
 // stale reports whether a twentieth of the TTL is over. A winner renews such a lease at once.
 func (l lease) stale() bool { return l.age() > l.ttl/20 }
 
-// halfSpent reports whether half of the lease's time is over.
-func (l lease) halfSpent() bool { return l.age() >= l.ttl/2 }
+// halfExpired reports whether half of the lease's time is over.
+func (l lease) halfExpired() bool { return l.age() >= l.ttl/2 }
 
 func wholeSeconds(d time.Duration) time.Duration { return (d + time.Second - 1).Truncate(time.Second) }
 
@@ -45,7 +46,7 @@ func (c *cluster) ensureLease(ctx context.Context, held *lease, ttl time.Duratio
 	return err
 }
 
-// revoke ends a lease, if there is one. Its key goes, and no late request can bring it back.
+// revoke ends a lease, if there is one. This deletes its key, and no delayed request can recreate the key.
 func (c *cluster) revoke(ctx context.Context, id int64) error {
 	if id == 0 {
 		return nil

@@ -20,19 +20,19 @@ const (
 	connectTimeout = 4 * time.Second
 	// leaderLag is how much later than another member the leader may answer, and still be chosen.
 	leaderLag = 50 * time.Millisecond
-	// slowRequest is how long a request may take before all members are probed. The present member is
-	// abandoned if it answers so much later than another, and answers nothing else meanwhile.
+	// slowRequest is how long a request may take before all members are probed. The present member is abandoned if it
+	// answers this much later than another, and answers nothing else meanwhile.
 	slowRequest = 400 * time.Millisecond
-	// busyPatience is how long a member may lag while it answers. It outlasts a burst of our own requests, unlike a
-	// slow disk or network.
-	busyPatience = 30 * time.Second
+	// maxBusyTime is how long a member may lag while it still answers. A burst of our own requests ends within this
+	// time, whereas a slow disk or network does not.
+	maxBusyTime = 30 * time.Second
 	// failoverWait is how long a failed request waits for the decision on whether to leave its member.
 	failoverWait = 2 * time.Second
 	// monitorInterval is how often the members are probed anyway, because a watch on a frozen member is just silent.
 	monitorInterval = 5 * time.Second
 )
 
-// link is the use of one member under one login. Its end cuts off its requests and streams.
+// link is a session with one member under one login. Ending it cancels its requests and streams.
 type link struct {
 	*member
 	// conn was the member's connection at the login. The link ends with it.
@@ -45,7 +45,7 @@ type link struct {
 	watches lazy[*watchStream]
 	// served counts the answers that needed a majority of the members.
 	served atomic.Uint64
-	// loggedOut keeps new requests away. Those in flight still get their answers.
+	// loggedOut stops new requests from using the link. Requests in flight still get their answers.
 	loggedOut atomic.Bool
 
 	mu sync.Mutex // guards checked
@@ -58,7 +58,7 @@ func (l *link) ended() bool { return l.loggedOut.Load() || l.lifeCtx.Err() != ni
 func (c *cluster) connect() (*link, error) {
 	ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)
 	defer cancel()
-	m, err := c.choose(ctx, leaderLag, leads)
+	m, err := c.choose(ctx, leaderLag, isLeader)
 	if err != nil {
 		return nil, err
 	}
@@ -73,7 +73,7 @@ func (c *cluster) connect() (*link, error) {
 	return l, nil
 }
 
-// authenticate returns the token of a new login, or nothing if none is needed.
+// authenticate returns the token of a new login, or "" if none is needed.
 func (c *cluster) authenticate(ctx context.Context, m *member) (string, error) {
 	password, has := c.user.Password()
 	if !has {
@@ -95,7 +95,7 @@ func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
 	}
 	conn := m.connection.Load()
 	l := &link{member: m, conn: conn, token: token, leases: pb.NewLeaseClient(conn)}
-	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimited{conn}), nil)
+	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimitedConn{conn}), nil)
 	l.lifeCtx, l.end = context.WithCancel(conn.lifeCtx)
 	l.watches.open = l.openWatches
 	go c.monitor(l)
@@ -115,10 +115,10 @@ func (c *cluster) monitor(l *link) {
 	}
 }
 
-// unlimited is a connection whose answers may be as long as a queue is.
-type unlimited struct{ *connection }
+// unlimitedConn lifts gRPC's limit on the size of answers, because a queue can be arbitrarily long.
+type unlimitedConn struct{ *connection }
 
-func (u unlimited) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {
+func (u unlimitedConn) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {
 	return u.connection.Invoke(ctx, method, request, reply, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 }
 
@@ -132,7 +132,7 @@ func withToken(ctx context.Context, token string) context.Context {
 
 func (l *link) withToken(ctx context.Context) context.Context { return withToken(ctx, l.token) }
 
-// sendIfOneCluster is send, unless the addresses are known to be of several clusters.
+// sendIfOneCluster is like send, but fails if the addresses are known to belong to different clusters.
 func sendIfOneCluster[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (T, error) {
 	return send(ctx, c, func(ctx context.Context, l *link) (none T, err error) {
 		if err := c.membership.conflict(); err != nil {
@@ -188,7 +188,7 @@ func sendOn[T any](ctx context.Context, c *cluster, l *link, request func(contex
 	return answer, translate(ctx, err)
 }
 
-// logOut makes the next request log in anew. The link ends after the requests in flight have had their time.
+// logOut makes the next request log in again. The link ends after a delay, so that requests in flight can finish.
 func (l *link) logOut() {
 	already := l.loggedOut.Swap(true)
 	if !already {
@@ -196,8 +196,8 @@ func (l *link) logOut() {
 	}
 }
 
-// awaitFailover delays the error of a request until it is known whether another member serves. Retries would
-// otherwise fail on the same member, and FailFast would mistake that for an outage of the cluster.
+// awaitFailover delays the error of a request until it is known whether another member works. Retries would otherwise
+// fail on the same member, and FailFast would mistake that for an outage of the cluster.
 func (c *cluster) awaitFailover(ctx context.Context, l *link) {
 	select {
 	case <-c.failOverIfNeeded(l):
@@ -206,8 +206,8 @@ func (c *cluster) awaitFailover(ctx context.Context, l *link) {
 	}
 }
 
-// failOverIfNeeded ends a link if another member serves, and its own does not. The next request then reconnects.
-// Callers share one check in the background. The channel is closed when the check ends.
+// failOverIfNeeded ends a link if another member works and the link's member does not. The next request then
+// reconnects. Callers share one check in the background. The channel is closed when the check ends.
 func (c *cluster) failOverIfNeeded(l *link) <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -219,7 +219,7 @@ func (c *cluster) failOverIfNeeded(l *link) <-chan struct{} {
 }
 
 func (c *cluster) checkMember(l *link) {
-	if c.mustLeave(l, busyPatience) {
+	if c.mustFailOver(l, maxBusyTime) {
 		l.end()
 	}
 	l.mu.Lock()
@@ -228,14 +228,15 @@ func (c *cluster) checkMember(l *link) {
 	l.checked = nil
 }
 
-// mustLeave reports whether the member of l lags behind another, and either answers nothing or lags for all of patience.
+// mustFailOver reports whether the member of l lags behind another, and either answers nothing or lags for longer than
+// maxBusy.
 //
 // A member that answers other requests meanwhile is only busy, probably with ours. Leaving it would fail
 // all requests and watches, and their repetition would overload the next member.
-func (c *cluster) mustLeave(l *link, patience time.Duration) bool {
+func (c *cluster) mustFailOver(l *link, maxBusy time.Duration) bool {
 	begun := time.Now()
 	for served := l.served.Load(); c.lagsBehindOthers(l); served = l.served.Load() {
-		if l.served.Load() == served || time.Since(begun) > patience {
+		if l.served.Load() == served || time.Since(begun) > maxBusy {
 			return true
 		}
 	}
@@ -255,7 +256,7 @@ func (c *cluster) do(ctx context.Context, op clientv3.Op) (clientv3.OpResponse, 
 	return sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) (clientv3.OpResponse, error) { return l.kv.Do(ctx, op) })
 }
 
-// doIf carries op out if all conditions hold, and reports whether they did.
+// doIf executes op if all conditions hold, and reports whether they did.
 func (c *cluster) doIf(ctx context.Context, op clientv3.Op, conditions ...clientv3.Cmp) (bool, error) {
 	answer, err := c.do(ctx, clientv3.OpTxn(conditions, []clientv3.Op{op}, nil))
 	return err == nil && answer.Txn().Succeeded, err

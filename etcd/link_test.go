@@ -14,7 +14,7 @@ import (
 // laggingLink returns a link whose member answers no probe, and the count of these probes. During the first
 // busyProbes of them the member answers another request.
 func laggingLink(t *testing.T, busyProbes int64) (*store, *link, *atomic.Int64) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	var s *store
 	var busy atomic.Pointer[grpc.ClientConn]
 	var probes atomic.Int64
@@ -31,7 +31,7 @@ func laggingLink(t *testing.T, busyProbes int64) (*store, *link, *atomic.Int64) 
 			<-ctx.Done()
 			return ctx.Err()
 		}))
-	l := must(s.current.get(bounded(t)))
+	l := must(s.current.get(testContext(t)))
 	busy.Store(l.conn.ClientConn)
 	return s, l, &probes
 }
@@ -39,7 +39,7 @@ func laggingLink(t *testing.T, busyProbes int64) (*store, *link, *atomic.Int64) 
 func TestAMemberThatStaysSlowIsGivenUp(t *testing.T) {
 	const busyProbes = 20
 	s, l, probes := laggingLink(t, busyProbes)
-	await.True(t, testTimeout, "the member is given up", func() bool { return s.mustLeave(l, slowRequest) || l.ended() })
+	await.True(t, testTimeout, "the member is given up", func() bool { return s.mustFailOver(l, slowRequest) || l.ended() })
 	if probes.Load() > busyProbes {
 		t.Error("the member was kept for as long as it answered anything")
 	}

@@ -32,8 +32,8 @@ import (
 const (
 	// testTimeout is how long a test waits for what must happen.
 	testTimeout = 30 * time.Second
-	// lasting is a TTL under which no timer of a claim fires during a test: only a watch wakes it.
-	lasting = time.Hour
+	// longTTL is a TTL under which no timer of a claim fires during a test: only a watch wakes it.
+	longTTL = time.Hour
 )
 
 // servers is a cluster, and a plain client of it.
@@ -48,7 +48,7 @@ var shared servers
 func TestMain(m *testing.M) {
 	slog.SetDefault(slog.New(slog.DiscardHandler))
 	log.SetOutput(os.Stderr)
-	// The tests mostly wait, so the number of cores is no measure.
+	// The tests mostly wait, so the number of cores need not limit their parallelism.
 	if err := flag.Set("test.parallel", "8"); err != nil {
 		log.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func wantErr(t testing.TB, got, want error) {
 	}
 }
 
-func bounded(t testing.TB) context.Context {
+func testContext(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
@@ -115,7 +115,7 @@ func (s servers) locker(t *testing.T, options ...grpc.DialOption) *redlock.Locke
 }
 
 func lockerOf(t *testing.T, s *store) *redlock.Locker {
-	return closing(t, must(driver.NewLocker(s, must(driver.Configure(&redlock.Options{TTL: lasting})))))
+	return closing(t, must(driver.NewLocker(s, must(driver.Configure(&redlock.Options{TTL: longTTL})))))
 }
 
 func closing(t testing.TB, lk *redlock.Locker) *redlock.Locker {
@@ -126,7 +126,7 @@ func closing(t testing.TB, lk *redlock.Locker) *redlock.Locker {
 // keys returns all that is stored below a name, the newest first.
 func (s servers) keys(t *testing.T, name string) *clientv3.GetResponse {
 	newest := clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortDescend)
-	return must(s.client.Get(bounded(t), "redlock/"+name+"/", clientv3.WithPrefix(), newest))
+	return must(s.client.Get(testContext(t), "redlock/"+name+"/", clientv3.WithPrefix(), newest))
 }
 
 func (s servers) awaitKeys(t *testing.T, name string, n int64) {
@@ -147,14 +147,14 @@ func (s servers) harness() backendtest.Harness {
 		Sessions: true,
 		EndSessions: func(t *testing.T, name string) {
 			for _, kv := range s.keys(t, name).Kvs {
-				must(s.client.Revoke(bounded(t), clientv3.LeaseID(kv.Lease)))
+				must(s.client.Revoke(testContext(t), clientv3.LeaseID(kv.Lease)))
 			}
 		},
 		Plant: func(t *testing.T, name string) func() {
 			key := "redlock/" + name + "/other"
-			must(s.client.Put(bounded(t), key, "no JSON", clientv3.WithLease(must(s.client.Grant(bounded(t), 600)).ID)))
+			must(s.client.Put(testContext(t), key, "no JSON", clientv3.WithLease(must(s.client.Grant(testContext(t), 600)).ID)))
 			return func() {
-				if must(s.client.Delete(bounded(t), key)).Deleted != 1 {
+				if must(s.client.Delete(testContext(t), key)).Deleted != 1 {
 					t.Error("the foreign key is gone")
 				}
 			}
@@ -162,8 +162,8 @@ func (s servers) harness() backendtest.Harness {
 	}
 }
 
-// fresh lets the test run beside others, and returns a name of its own.
-func fresh(t *testing.T) string {
+// parallelLockName lets the test run beside others, and returns a name of its own.
+func parallelLockName(t *testing.T) string {
 	inParallel(t)
 	return rand.Text()
 }
@@ -174,16 +174,16 @@ func inParallel(t *testing.T) {
 	t.Parallel()
 }
 
-func take(t *testing.T, lk *redlock.Locker, name string) *redlock.Lease {
+func acquire(t *testing.T, lk *redlock.Locker, name string) *redlock.Lease {
 	t.Helper()
-	l, err := lk.TryAcquire(bounded(t), name, nil)
+	l, err := lk.TryAcquire(testContext(t), name, nil)
 	wantErr(t, err, nil)
 	return l
 }
 
 func release(t *testing.T, l *redlock.Lease) {
 	t.Helper()
-	wantErr(t, l.Release(bounded(t)), nil)
+	wantErr(t, l.Release(testContext(t)), nil)
 }
 
 type outcome struct {
@@ -196,7 +196,7 @@ type waiter chan outcome
 // enqueue returns once a caller waits in the queue.
 func enqueue(t *testing.T, lk *redlock.Locker, name string) waiter {
 	t.Helper()
-	ctx, w := bounded(t), make(waiter, 1)
+	ctx, w := testContext(t), make(waiter, 1)
 	queued, markQueued := context.WithCancel(context.Background())
 	defer markQueued()
 	go func() {

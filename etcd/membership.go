@@ -23,13 +23,13 @@ const (
 	comparisonLeaseTTL = 10 * time.Second
 )
 
-// membership knows which addresses lead to the cluster in use. Independent servers would each grant
-// the same name, so nothing but releases is sent while one is known.
+// membership knows which addresses lead to the cluster in use. Independent servers would each grant the same lock, so
+// only releases are sent while an address is known to lead to another cluster.
 type membership struct {
 	mu sync.Mutex // guards the maps
 	// verified are known to be members of one cluster.
 	verified map[*member]bool
-	// separate are known not to be members of that cluster. They stay so while they are silent.
+	// separate are known not to be members of that cluster. An entry remains while its address does not answer.
 	separate map[*member]*separateError
 }
 
@@ -43,7 +43,7 @@ func (e *separateError) Error() string {
 
 func (e *separateError) Unwrap() []error { return []error{backend.ErrUnfit, backend.ErrMismatch} }
 
-// standaloneError is about a single server, and another address that cannot be compared with it.
+// standaloneError reports a cluster of one member, and a second address that could not be compared with it.
 type standaloneError struct {
 	home, other string
 	reason      error
@@ -78,14 +78,14 @@ func (c *membership) isSeparate(m *member) bool {
 	return c.separate[m] != nil
 }
 
-// reset empties verified, which was about the cluster of another member.
+// reset clears verified, whose entries were relative to another member's cluster.
 func (c *membership) reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.verified)
 }
 
-// record records the result of a comparison with m. An error that is no separateError changes nothing.
+// record stores the result of a comparison with m. It ignores errors other than a separateError.
 func (c *membership) record(m *member, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +101,7 @@ func (c *membership) record(m *member, err error) {
 // comparison checks whether an address is in the same cluster as the member of a link.
 type comparison struct {
 	*member
-	// serving is closed if the address serves.
+	// serving is closed once the address has answered a probe.
 	serving chan struct{}
 	// done is closed when the comparison has ended. err may be read then.
 	done chan struct{}
@@ -136,8 +136,8 @@ func (c *cluster) compareAll(home *link) []*comparison {
 	return comparisons
 }
 
-// compare returns nil if the address of q is a member of the cluster of home, and a separateError if it is
-// not. Any other error leaves that open.
+// compare returns nil if the address of q is a member of the cluster of home, and a separateError if it is not. Any
+// other error is inconclusive.
 func (c *cluster) compare(home *link, q *comparison) error {
 	ctx, cancel := context.WithTimeout(home.lifeCtx, comparisonTimeout)
 	defer cancel()
@@ -173,7 +173,7 @@ func (c *cluster) compareByLease(ctx context.Context, home *link, other *member)
 	if !errors.Is(err, errExpired) {
 		return err
 	}
-	// Only a lease that is still there shows that the other has never had it.
+	// The lease may simply have expired. The clusters are known to differ only if home still has it.
 	if _, err := home.leases.LeaseRevoke(home.withToken(ctx), revoke); err != nil {
 		return fmt.Errorf("cannot check that %s and %s belong to one cluster: %v", home.addr, other.addr, translate(ctx, err))
 	}
@@ -190,7 +190,7 @@ func (c *cluster) verifyAddresses(ctx context.Context, home *link) error {
 	c.membership.reset()
 	lag, cancel := context.WithTimeout(ctx, silentAddressTimeout)
 	defer cancel()
-	var open []*comparison
+	var unverified []*comparison
 	for _, q := range c.compareAll(home) {
 		select {
 		case <-q.done:
@@ -203,11 +203,11 @@ func (c *cluster) verifyAddresses(ctx context.Context, home *link) error {
 			}
 		}
 		if !c.membership.isVerified(q.member) {
-			open = append(open, q)
+			unverified = append(unverified, q)
 		}
 	}
-	if len(open) > 0 && c.membership.conflict() == nil {
-		if err := c.refuseStandalone(ctx, home, open); err != nil {
+	if len(unverified) > 0 && c.membership.conflict() == nil {
+		if err := c.refuseStandalone(ctx, home, unverified); err != nil {
 			return err
 		}
 	}
@@ -215,9 +215,9 @@ func (c *cluster) verifyAddresses(ctx context.Context, home *link) error {
 	return nil
 }
 
-// refuseStandalone fails if home is a cluster by itself, and a comparison ends without a result. No such
-// address can be a member that is down.
-func (c *cluster) refuseStandalone(ctx context.Context, home *link, open []*comparison) error {
+// refuseStandalone fails if home is the only member of its cluster and a comparison is inconclusive, because the
+// other address then cannot be a member that is down.
+func (c *cluster) refuseStandalone(ctx context.Context, home *link, unverified []*comparison) error {
 	list, err := pb.NewClusterClient(home.conn).MemberList(home.withToken(ctx), &pb.MemberListRequest{})
 	if err != nil {
 		return translate(ctx, err)
@@ -225,7 +225,7 @@ func (c *cluster) refuseStandalone(ctx context.Context, home *link, open []*comp
 	if len(list.Members) != 1 || list.Members[0].ID == 0 { // a grpc-proxy lists itself, without an id
 		return nil
 	}
-	for _, q := range open {
+	for _, q := range unverified {
 		<-q.done
 		if q.err != nil && c.membership.conflict() == nil {
 			return &standaloneError{home.addr, q.addr, q.err}

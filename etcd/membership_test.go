@@ -12,9 +12,9 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// single starts a cluster of one member.
-func single(t *testing.T, args ...string) *etcdserver.Cluster {
-	cluster := must(etcdserver.Start(bounded(t), 1, args...))
+// startSingleMember starts a cluster of one member.
+func startSingleMember(t *testing.T, args ...string) *etcdserver.Cluster {
+	cluster := must(etcdserver.Start(testContext(t), 1, args...))
 	t.Cleanup(func() { _ = cluster.Stop() })
 	return cluster
 }
@@ -30,17 +30,17 @@ func lockerAt(t *testing.T, addrs ...string) *redlock.Locker {
 	return lockerOf(t, storeAt(t, "etcd://"+strings.Join(addrs, ",")))
 }
 
-// wantRefused demands that nothing takes the addresses for one cluster.
+// wantRefused checks that no operation accepts the addresses as one cluster.
 func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
 	t.Helper()
-	_, err := lk.TryAcquire(bounded(t), "refused", nil)
+	_, err := lk.TryAcquire(testContext(t), "refused", nil)
 	wantErr(t, err, backend.ErrUnfit)
 	if !strings.Contains(err.Error(), words) {
 		t.Errorf("%q is not in: %v", words, err)
 	}
-	_, err = lk.Doctor(bounded(t))
+	_, err = lk.Doctor(testContext(t))
 	wantErr(t, err, backend.ErrUnfit)
-	for _, state := range lk.Nodes(bounded(t)) {
+	for _, state := range lk.Nodes(testContext(t)) {
 		if state.Err == nil {
 			t.Errorf("%s is said to be well", state.Node)
 		}
@@ -50,10 +50,10 @@ func wantRefused(t *testing.T, lk *redlock.Locker, words string) {
 // Faults: F102.
 func TestIndependentServersAreRefused(t *testing.T) {
 	inParallel(t)
-	// Equal peer URLs give equal ids. Nobody dials that of a single member.
+	// Equal peer URLs give equal ids. The peer URL of a single member is never dialled.
 	peer := "http://" + proxyOf(t, shared.Addrs()[0]).Addr()
 	twin := []string{"--name=twin", "--initial-advertise-peer-urls=" + peer, "--initial-cluster=twin=" + peer}
-	one, other := single(t, twin...).Addrs()[0], single(t, twin...).Addrs()[0]
+	one, other := startSingleMember(t, twin...).Addrs()[0], startSingleMember(t, twin...).Addrs()[0]
 
 	t.Run("EqualIDs", func(t *testing.T) {
 		s := storeAt(t, "etcd://"+one+","+other)
@@ -65,7 +65,7 @@ func TestIndependentServersAreRefused(t *testing.T) {
 	t.Run("OtherIDs", func(t *testing.T) {
 		lk := lockerAt(t, append(shared.Addrs(), one)...)
 		await.True(t, testTimeout, "the doctor has heard all", func() bool {
-			_, err := lk.Doctor(bounded(t))
+			_, err := lk.Doctor(testContext(t))
 			return errors.Is(err, backend.ErrMismatch)
 		})
 		wantRefused(t, lk, "not members of one")
@@ -77,11 +77,11 @@ func TestIndependentServersAreRefused(t *testing.T) {
 	})
 	t.Run("TwoAddressesOfOne", func(t *testing.T) {
 		a, b := proxyOf(t, one), proxyOf(t, one)
-		held := take(t, lockerAt(t, a.Addr(), b.Addr()), "alias")
+		held := acquire(t, lockerAt(t, a.Addr(), b.Addr()), "alias")
 		for _, p := range []*faultproxy.Proxy{a, b} {
 			wantErr(t, p.Refuse(true), nil)
 			p.Cut()
-			await.True(t, testTimeout, "the holder finds the other address", func() bool { return held.Extend(bounded(t)) == nil })
+			await.True(t, testTimeout, "the holder finds the other address", func() bool { return held.Extend(testContext(t)) == nil })
 			wantErr(t, p.Refuse(false), nil)
 		}
 	})
@@ -89,9 +89,9 @@ func TestIndependentServersAreRefused(t *testing.T) {
 		late := proxyOf(t, one)
 		late.SetMode(faultproxy.ToServer, faultproxy.Hold)
 		lk := lockerAt(t, append(shared.Addrs(), late.Addr())...)
-		held := take(t, lk, t.Name())
+		held := acquire(t, lk, t.Name())
 		late.SetMode(faultproxy.ToServer, faultproxy.Pass)
-		await.True(t, testTimeout, "the lease is not renewed", func() bool { return errors.Is(held.Extend(bounded(t)), backend.ErrUnfit) })
+		await.True(t, testTimeout, "the lease is not renewed", func() bool { return errors.Is(held.Extend(testContext(t)), backend.ErrUnfit) })
 		wantErr(t, late.Refuse(true), nil)
 		late.Cut()
 		wantRefused(t, lk, "not members of one")

@@ -10,16 +10,17 @@ import (
 const (
 	// maxIdle is how many leases the pool keeps.
 	maxIdle = 256
-	// maxRevokers is how many leases are revoked at once beside the work of callers.
+	// maxRevokers limits the concurrent revocations in the background.
 	maxRevokers = 8
-	// revokeTimeout bounds one such revocation, and all of close. After a failure the rest is left to end by itself.
+	// revokeTimeout bounds one such revocation, and all of close. After a failure the remaining leases are left to
+	// expire.
 	revokeTimeout = 5 * time.Second
 	// closeRevokeTimeout bounds each revocation of close.
 	closeRevokeTimeout = 500 * time.Millisecond
 )
 
-// pool has leases without a key, and without a request in flight. It saves a claim two writes.
-// Nobody renews them. Unwanted leases are revoked, because they may last for a day.
+// pool holds idle leases, which have no key and no request in flight, and are not renewed. Reusing a lease saves a
+// claim two writes. Unwanted leases are revoked, because they may last for a day.
 type pool struct {
 	cluster *cluster
 
@@ -31,7 +32,7 @@ type pool struct {
 	revoked chan struct{}
 }
 
-// put takes the lease from its holder, if there is one.
+// put moves *held into the pool and clears it. It ignores the zero lease.
 func (p *pool) put(held *lease) {
 	if held.id == 0 {
 		return
@@ -56,7 +57,7 @@ func (p *pool) take(ttl time.Duration) lease {
 			continue
 		}
 		p.leases = slices.Delete(p.leases, i, i+1)
-		if !l.halfSpent() {
+		if !l.halfExpired() {
 			return l
 		}
 		p.revokeLater(l)
@@ -64,7 +65,7 @@ func (p *pool) take(ttl time.Duration) lease {
 	return lease{}
 }
 
-// discard takes the lease from its holder, if there is one, and revokes it in the background.
+// discard clears *held and revokes the lease in the background. It ignores the zero lease.
 func (p *pool) discard(held *lease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,24 +24,26 @@ const (
 	kindKept      = "kept"
 )
 
-// record is the value of a key. Kind and Draws must stay the first fields.
+// record is the value of a key. Kind and WritesToken must stay the first fields, because values are matched by
+// prefix.
 type record struct {
 	Kind string `json:"redlock"`
-	// Draws is set if the claim writes its key when it wins, and so draws its token only then.
-	// Earlier releases take the key's revision as they find it.
-	Draws bool   `json:"draws,omitempty"`
-	Owner string `json:"owner,omitempty"`
-	// Since is when the key was written, in milliseconds by its writer's clock. A kept key has its holder's.
+	// WritesToken is set if the claim rewrites its key when it wins, and gets its token from that write. Older
+	// versions of Redlock use the key's existing revision.
+	WritesToken bool   `json:"draws,omitempty"`
+	Owner       string `json:"owner,omitempty"`
+	// Since is when the key was written, in milliseconds by its writer's clock. A minimum hold copies its holder's
+	// value.
 	Since int64 `json:"since"`
 	// Queued is set if the writer may have had to wait from then on.
 	Queued bool `json:"queued,omitempty"`
 	Broken bool `json:"broken,omitempty"`
-	// Token is set in a kept or broken key, whose revision is not the token.
+	// Token is set in a minimum hold or a broken key, whose revision is not the token.
 	Token int64 `json:"token,omitempty"`
-	// Keeper is the create revision of the claim that wrote a kept key.
+	// Keeper is the create revision of the claim that set this minimum hold.
 	Keeper int64 `json:"keeper,omitempty"`
-	// Until is when any claim may delete a kept key, in milliseconds since 1970, or 0. Earlier releases
-	// wait for its lease.
+	// Until is when any claim may delete this minimum hold, in milliseconds since 1970, or 0. Older versions of
+	// Redlock wait for its lease to expire.
 	Until int64 `json:"until,omitempty"`
 }
 
@@ -74,13 +76,13 @@ type entry struct {
 	modified int64
 }
 
-// valueStart begins the values of a kind.
-func valueStart(kind string) string { return `{"redlock":"` + kind + `"` }
+// valuePrefix returns the prefix that all values of this kind share.
+func valuePrefix(kind string) string { return `{"redlock":"` + kind + `"` }
 
-// kindOf looks only at the first field, because a waiter needs no more of most keys in its queue.
+// kindOf reads only a value's first field, which is all that a waiter needs from most keys in its queue.
 func kindOf(value []byte) string {
 	for _, kind := range []string{kindExclusive, kindShared, kindKept} {
-		if bytes.HasPrefix(value, []byte(valueStart(kind))) {
+		if bytes.HasPrefix(value, []byte(valuePrefix(kind))) {
 			return kind
 		}
 	}
@@ -89,14 +91,14 @@ func kindOf(value []byte) string {
 
 func (e entry) record() (r record) {
 	if e.kind != kindForeign && e.value != nil {
-		_ = json.Unmarshal(e.value, &r) // a damaged value still has its place
+		_ = json.Unmarshal(e.value, &r) // a key with a damaged value stays in the queue
 	}
 	return r
 }
 
-// draws is record().Draws, without the cost.
-func (e entry) draws() bool {
-	return bytes.HasPrefix(e.value, []byte(valueStart(e.kind)+`,"draws":true`))
+// writesToken returns record().WritesToken without decoding the JSON.
+func (e entry) writesToken() bool {
+	return bytes.HasPrefix(e.value, []byte(valuePrefix(e.kind)+`,"draws":true`))
 }
 
 func (e entry) token() int64 { return cmp.Or(e.record().Token, e.modified) }
@@ -105,20 +107,21 @@ func (e entry) unchanged() clientv3.Cmp {
 	return clientv3.Compare(clientv3.ModRevision(e.key), "=", e.modified)
 }
 
-// dir begins the keys of a name.
+// dir returns the prefix of a lock's keys.
 func (t *target) dir(name string) string { return t.prefix + name + "/" }
 
 func keyFor(dir string, lease int64) string { return dir + strconv.FormatInt(lease, 16) }
 
-// queue has the keys of one name.
+// queue holds the keys of one lock.
 type queue struct {
 	// claims are the holders and then the waiters, in the order of their creation.
 	claims []entry
-	// kept keeps out all claims but the one that wrote it. It may be nil.
+	// kept is the key of the minimum hold, or nil. It blocks all claims except the claim that wrote it.
 	kept *entry
 }
 
-// newQueue leaves out the keys of names below dir, and those without a lease, which are no locks.
+// newQueue builds the queue of dir. It ignores the keys of nested lock names, and keys without a lease, which are not
+// locks.
 func newQueue(dir string, keys []*mvccpb.KeyValue) (q queue) {
 	for _, kv := range keys {
 		if kv.Lease == 0 || bytes.ContainsRune(kv.Key[len(dir):], '/') {
@@ -135,12 +138,12 @@ func newQueue(dir string, keys []*mvccpb.KeyValue) (q queue) {
 	return q
 }
 
-// index returns where a key stands, or -1.
+// index returns the position of key in the queue, or -1.
 func (q queue) index(key string) int {
 	return slices.IndexFunc(q.claims, func(e entry) bool { return e.key == key })
 }
 
-// find returns where a claim stands, or why it is lost.
+// find returns the position of a claim, or an error that says why the claim is lost.
 func (q queue) find(p place) (int, error) {
 	switch i := q.index(p.key); {
 	case i < 0 || q.claims[i].place != p:
@@ -152,7 +155,7 @@ func (q queue) find(p place) (int, error) {
 	}
 }
 
-// blocker returns the nearest key in the way of a claim that stands at i, or nil.
+// blocker returns the nearest key that blocks a claim at position i, or nil.
 func (q queue) blocker(i int, kind string) *entry {
 	for j, e := range slices.Backward(q.claims[:i]) {
 		if kind != kindShared || e.kind != kindShared {
@@ -165,12 +168,12 @@ func (q queue) blocker(i int, kind string) *entry {
 	return q.kept
 }
 
-// holders returns the claims that have nothing in their way: the first, and the readers that follow a reader.
+// holders returns the claims that are not blocked: the first, and the readers that follow a reader.
 func (q queue) holders() []entry {
 	if len(q.claims) == 0 {
 		return nil
 	}
-	// A foreign client does not know kept keys, and so waits only for one that is older than its own.
+	// Other libraries do not recognise minimum holds, so they wait only for a hold that is older than their own key.
 	blocked := q.claims[0].kind != kindForeign && q.blocker(0, kindExclusive) != nil
 	keptEarlier := q.kept != nil && q.kept.created < q.claims[0].created
 	if blocked || keptEarlier {
@@ -183,7 +186,7 @@ func (q queue) holders() []entry {
 	return q.claims[:n]
 }
 
-// occupants returns the holders, or else the key that keeps the name.
+// occupants returns the holders, or else the key of the minimum hold.
 func (q queue) occupants() []entry {
 	if holders := q.holders(); len(holders) > 0 || q.kept == nil {
 		return holders
@@ -191,7 +194,7 @@ func (q queue) occupants() []entry {
 	return []entry{*q.kept}
 }
 
-// status says who has the name, but not for how long.
+// status describes the lock's holder, without the remaining time.
 func (q queue) status() backend.Status {
 	occupants := q.occupants()
 	if len(occupants) == 0 {
@@ -209,7 +212,7 @@ func (q queue) status() backend.Status {
 		s.Owner = r.Owner
 		s.Token = fence.Token(first.token())
 		s.Since = time.UnixMilli(r.Since)
-	case r.Draws: // its turn has come, but it has no token yet
+	case r.WritesToken: // its turn has come, but it has no token yet
 		s.Owner = r.Owner
 	default:
 		s.Owner = r.Owner
@@ -230,7 +233,7 @@ func getAll(dir string) clientv3.Op { return clientv3.OpGet(dir, clientv3.WithPr
 // transactions one at a time, so long reads in them would hold up every write.
 const shortQueue = 64
 
-// getIfShort is getAll for a short queue. The answer for a longer one is cut off: see claim.viewOf.
+// getIfShort is getAll for a short queue. The answer for a longer one is truncated: see claim.viewOf.
 func getIfShort(dir string) clientv3.Op {
 	return clientv3.OpGet(dir, clientv3.WithPrefix(), clientv3.WithLimit(shortQueue))
 }

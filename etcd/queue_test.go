@@ -40,11 +40,11 @@ func TestArrivalsDoNotScanALongQueueInTheirTransactions(t *testing.T) {
 			}
 			return invoke(ctx, method, request, reply, conn, o...)
 		}))
-	take(t, shared.locker(t), name)
+	acquire(t, shared.locker(t), name)
 
 	var positions [waiters]atomic.Int64
-	wantErr(t, parallel(bounded(t), waiters, 16, func(ctx context.Context, _ int) error {
-		c := s.newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	wantErr(t, parallel(testContext(t), waiters, 16, func(ctx context.Context, _ int) error {
+		c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
 		t.Cleanup(c.Close)
 		turn, err := c.Try(ctx)
 		for err != nil && ctx.Err() == nil { // a loaded machine may cause a failover

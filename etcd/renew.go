@@ -14,7 +14,7 @@ import (
 // closeStreamTimeout is how long the server may take to end a stream of keep-alives.
 const closeStreamTimeout = 5 * time.Second
 
-// renewal asks for a lease to be renewed, if its key still stands in its place.
+// renewal asks for a lease to be renewed, if its key still matches place.
 type renewal struct {
 	dir   string
 	place place
@@ -30,8 +30,8 @@ type renewed struct {
 	err  error
 }
 
-// renewAll sends a batch of store.renewals: one linearizable read of all keys, and then the
-// keep-alives of those that are in order. The leases count from the sending of the read.
+// renewAll sends a batch of store.renewals: one linearizable read of all keys, and then the keep-alives of the keys
+// that are still valid. Each lease's time is measured from when the read was sent.
 //
 // A leader answers a keep-alive alone, even if it is deposed. The read proves who led after that
 // moment, and every later leader gives all leases their full time again.
@@ -66,14 +66,14 @@ func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, 
 		case answer.Header.GetRaftTerm() < o.read.GetRaftTerm():
 			o.err = errDeposed
 		default:
-			o.err = keptAlive(answer, r.ttl)
+			o.err = keepAliveError(answer, r.ttl)
 		}
 	}
 	return outcomes, nil
 }
 
-// keptAlive returns nil if an answer gives a lease its full time.
-func keptAlive(answer *pb.LeaseKeepAliveResponse, ttl time.Duration) error {
+// keepAliveError returns nil if the answer renews the lease for its full TTL.
+func keepAliveError(answer *pb.LeaseKeepAliveResponse, ttl time.Duration) error {
 	switch left := time.Duration(answer.TTL) * time.Second; {
 	case left <= 0:
 		return errExpired
@@ -92,9 +92,11 @@ func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.Lea
 	var failure error
 	answers := make(map[int64]*pb.LeaseKeepAliveResponse, len(ids))
 	var all sync.WaitGroup
-	for few := range slices.Chunk(ids, streamSize) {
+	for chunk := range slices.Chunk(ids, streamSize) {
 		all.Go(func() {
-			got, err := sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) ([]*pb.LeaseKeepAliveResponse, error) { return l.keepAlive(ctx, few) })
+			got, err := sendIfOneCluster(ctx, c, func(ctx context.Context, l *link) ([]*pb.LeaseKeepAliveResponse, error) {
+				return l.keepAlive(ctx, chunk)
+			})
 			mu.Lock()
 			defer mu.Unlock()
 			failure = cmp.Or(failure, err)
@@ -107,19 +109,18 @@ func (c *cluster) keepAlive(ctx context.Context, ids []int64) (map[int64]*pb.Lea
 	return answers, failure
 }
 
-// keepAlive sends keep-alives on a stream of their own. On a shared one a late answer would pass for
-// that to the next keep-alive, and a grpc-proxy would renew the leases by itself, and answer only at
-// its own pace.
+// keepAlive sends keep-alives on a stream of their own. On a shared stream, a late answer could be mistaken for the
+// answer to the next keep-alive. A grpc-proxy would also renew the leases by itself, and answer only at its own pace.
 func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseKeepAliveResponse, err error) {
-	lifeCtx, cut := context.WithCancel(l.withToken(l.lifeCtx))
-	defer context.AfterFunc(ctx, cut)()
+	lifeCtx, cancel := context.WithCancel(l.withToken(l.lifeCtx))
+	defer context.AfterFunc(ctx, cancel)()
 	defer l.conn.expectAnswer()()
 	stream, err := l.leases.LeaseKeepAlive(clientv3.WithRequireLeader(lifeCtx))
 	if err != nil {
-		cut()
+		cancel()
 		return nil, err
 	}
-	defer func() { go closeStream(stream, cut) }()
+	defer func() { go closeStream(stream, cancel) }()
 	for _, id := range ids {
 		_ = stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) // Recv has the reason
 	}
@@ -133,11 +134,11 @@ func (l *link) keepAlive(ctx context.Context, ids []int64) (answers []*pb.LeaseK
 	return answers, nil
 }
 
-// closeStream lets the server end a stream. One that is cut counts as a failed request in its metrics,
-// on etcd 3.4 even as Unavailable. This comes after the answers, or a grpc-proxy would give none.
-func closeStream(stream pb.Lease_LeaseKeepAliveClient, cut func()) {
-	defer cut()
-	defer time.AfterFunc(closeStreamTimeout, cut).Stop()
+// closeStream lets the server end a stream, because a cancelled stream counts as a failed request in its metrics (as
+// Unavailable on etcd 3.4). Call it only after receiving the answers, or a grpc-proxy will not send them.
+func closeStream(stream pb.Lease_LeaseKeepAliveClient, cancel func()) {
+	defer cancel()
+	defer time.AfterFunc(closeStreamTimeout, cancel).Stop()
 	_ = stream.CloseSend() // never fails
 	_, _ = stream.Recv()
 }

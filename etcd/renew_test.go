@@ -20,11 +20,11 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// claims returns n claims that have won. Nothing renews them, and wakes counts what they ask for.
+// claims returns n claims that have won. Nothing renews them, and wakes counts their wake-ups.
 func claims(t *testing.T, s *store, prefix string, n int, wakes *atomic.Int32) []*claim {
 	won := make([]*claim, n)
-	wantErr(t, parallel(bounded(t), n, fanOut, func(ctx context.Context, i int) error {
-		won[i] = s.newClaim(backend.Request{Name: fmt.Sprint(prefix, i), TTL: lasting, NoWait: true}, func() { wakes.Add(1) })
+	wantErr(t, parallel(testContext(t), n, fanOut, func(ctx context.Context, i int) error {
+		won[i] = s.newClaim(backend.Request{Name: fmt.Sprint(prefix, i), TTL: longTTL, NoWait: true}, func() { wakes.Add(1) })
 		t.Cleanup(won[i].Close)
 		_, err := won[i].Try(ctx)
 		return err
@@ -34,7 +34,7 @@ func claims(t *testing.T, s *store, prefix string, n int, wakes *atomic.Int32) [
 
 func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	const n = 300
-	name := fresh(t)
+	name := parallelLockName(t)
 	var started, sent atomic.Int32
 	started.Store(n)
 	s := shared.store(t, before(func(*pb.TxnRequest) {
@@ -42,7 +42,7 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 		await.True(t, testTimeout, "all calls have begun", func() bool { return started.Load() == n })
 	}))
 	won := claims(t, s, name, n, new(atomic.Int32))
-	wantErr(t, s.Break(bounded(t), won[n-1].request.Name, true), nil)
+	wantErr(t, s.Break(testContext(t), won[n-1].request.Name, true), nil)
 	all := func(what string, call func(*claim) error) {
 		started.Store(0)
 		sent.Store(0)
@@ -61,7 +61,7 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 			t.Errorf("%d %s took %d transactions", n, what, sent.Load())
 		}
 	}
-	ctx := bounded(t)
+	ctx := testContext(t)
 	all("renewals", func(c *claim) error {
 		_, err := c.Renew(ctx)
 		return err
@@ -72,18 +72,18 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	}
 	all("drops", func(c *claim) error { return c.Drop(ctx) })
 
-	await.True(t, testTimeout, "no more leases are idle than the pool keeps", func() bool { return shared.living(t, ids...) == maxIdle })
+	await.True(t, testTimeout, "no more leases are idle than the pool keeps", func() bool { return shared.countLeases(t, ids...) == maxIdle })
 	pooled := slices.Clone(s.idle.leases)
 	await.True(t, testTimeout, "close has revoked the rest", func() bool {
 		s.idle.leases = pooled // close gives up on a server that is slow
 		s.idle.close(ctx)
-		return shared.living(t, ids...) == 0
+		return shared.countLeases(t, ids...) == 0
 	})
 }
 
-// living returns how many of the leases etcd has.
-func (s servers) living(t *testing.T, ids ...int64) (n int) {
-	for _, l := range must(s.client.Leases(bounded(t))).Leases {
+// countLeases returns how many of the leases etcd has.
+func (s servers) countLeases(t *testing.T, ids ...int64) (n int) {
+	for _, l := range must(s.client.Leases(testContext(t))).Leases {
 		if slices.Contains(ids, int64(l.ID)) {
 			n++
 		}
@@ -100,10 +100,10 @@ func renewalsOf(won []*claim) (all []renewal) {
 
 func TestBatchFitsASmallTransaction(t *testing.T) {
 	inParallel(t)
-	s := storeAt(t, single(t, "--max-txn-ops=8").URL())
+	s := storeAt(t, startSingleMember(t, "--max-txn-ops=8").URL())
 	won := claims(t, s, "small", 20, new(atomic.Int32))
-	wantErr(t, s.Break(bounded(t), "small3", false), nil)
-	for i, r := range must(s.renewAll(bounded(t), renewalsOf(won))) {
+	wantErr(t, s.Break(testContext(t), "small3", false), nil)
+	for i, r := range must(s.renewAll(testContext(t), renewalsOf(won))) {
 		if errors.Is(r.err, errBroken) != (i == 3) || r.err != nil && i != 3 {
 			t.Errorf("renewal %d: got error %v", i, r.err)
 		}
@@ -125,7 +125,7 @@ func (s forgedStream) RecvMsg(m any) error {
 }
 
 func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	for i, c := range []struct {
 		forge func(*pb.LeaseKeepAliveResponse)
 		want  error
@@ -144,7 +144,7 @@ func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
 			}))
 		won := claims(t, s, fmt.Sprint(name, i), 1, new(atomic.Int32))[0]
 		granted := won.lease.renewed
-		_, err := won.Renew(bounded(t))
+		_, err := won.Renew(testContext(t))
 		wantErr(t, err, c.want)
 		if renewed := won.lease.renewed; renewed.After(granted) != (err == nil) || renewed.After(*read.Load()) {
 			t.Errorf("a renewal that read at %v, with the error %v, counts from %v", read.Load(), err, renewed)
@@ -154,38 +154,38 @@ func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
 
 func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
 	const streams = 4
-	name := fresh(t)
+	name := parallelLockName(t)
 	var opened atomic.Int32
 	s := shared.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
 		opened.Add(1)
 		await.True(t, testTimeout, "the streams are opened side by side", func() bool { return opened.Load() == streams })
 		return nil
 	}))
-	for _, r := range must(s.renewAll(bounded(t), renewalsOf(claims(t, s, name, 20, new(atomic.Int32))))) {
+	for _, r := range must(s.renewAll(testContext(t), renewalsOf(claims(t, s, name, 20, new(atomic.Int32))))) {
 		wantErr(t, r.err, nil)
 	}
 }
 
-func TestWinnerWhoseLeaseEndsUnawaresStartsOver(t *testing.T) {
-	name := fresh(t)
+func TestWinnerWhoseLeaseExpiresUnnoticedStartsOver(t *testing.T) {
+	name := parallelLockName(t)
 	var doomed atomic.Int64
 	s := shared.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
-		_, err := shared.client.Revoke(bounded(t), clientv3.LeaseID(doomed.Load()))
+		_, err := shared.client.Revoke(testContext(t), clientv3.LeaseID(doomed.Load()))
 		return err
 	}))
 	lk := lockerOf(t, s)
-	release(t, take(t, lk, name))
-	s.idle.leases[0].renewed = time.Now().Add(-lasting / 4) // it has to be renewed
+	release(t, acquire(t, lk, name))
+	s.idle.leases[0].renewed = time.Now().Add(-longTTL / 4) // it has to be renewed
 	doomed.Store(s.idle.leases[0].id)
-	release(t, take(t, lk, name))
-	if shared.living(t, doomed.Load()) > 0 {
+	release(t, acquire(t, lk, name))
+	if shared.countLeases(t, doomed.Load()) > 0 {
 		t.Error("the lease was not renewed")
 	}
 }
 
 // etcd 3.4.16 refuses every transaction when it is full, also one that only reads.
 func TestFullServerRenews(t *testing.T) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	var full atomic.Bool
 	s := shared.store(t, afterTxn(func(*pb.TxnRequest) error {
 		if full.Load() {
@@ -194,9 +194,9 @@ func TestFullServerRenews(t *testing.T) {
 		return nil
 	}))
 	won := claims(t, s, name, 3, new(atomic.Int32))
-	wantErr(t, s.Break(bounded(t), won[1].request.Name, false), nil)
+	wantErr(t, s.Break(testContext(t), won[1].request.Name, false), nil)
 	full.Store(true)
-	for i, r := range must(s.renewAll(bounded(t), renewalsOf(won))) {
+	for i, r := range must(s.renewAll(testContext(t), renewalsOf(won))) {
 		wantErr(t, r.err, []error{nil, errBroken, nil}[i])
 	}
 }
@@ -216,7 +216,7 @@ func (s endingStream) RecvMsg(m any) error {
 }
 
 func TestKeepAliveEndsAsASuccess(t *testing.T) {
-	name, end := fresh(t), make(chan error, 1)
+	name, end := parallelLockName(t), make(chan error, 1)
 	s := shared.store(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 		stream, err := open(ctx, d, conn, method, o...)
 		if method == pb.Lease_LeaseKeepAlive_FullMethodName {
@@ -224,11 +224,11 @@ func TestKeepAliveEndsAsASuccess(t *testing.T) {
 		}
 		return stream, err
 	}))
-	must(claims(t, s, name, 1, new(atomic.Int32))[0].Renew(bounded(t)))
+	must(claims(t, s, name, 1, new(atomic.Int32))[0].Renew(testContext(t)))
 	select {
 	case err := <-end:
 		wantErr(t, err, io.EOF)
-	case <-bounded(t).Done():
+	case <-testContext(t).Done():
 		t.Error("the server has not ended the stream")
 	}
 }

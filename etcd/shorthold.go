@@ -12,12 +12,12 @@ import (
 // default election timeout.
 const closeHoldsTimeout = 2 * time.Second
 
-// isShortHold reports whether a lease would keep a name much longer than the d that was asked for.
-// etcd grants no less than 2 s by default, so a job with a period of 2 s would miss every other tick.
+// isShortHold reports whether a lease would make a minimum hold last much longer than the d that was asked for. etcd
+// grants no less than 2 s by default, so a job with a period of 2 s would miss every other tick.
 func isShortHold(d time.Duration, l lease) bool { return l.granted >= d*3/2 }
 
-// shortHolds deletes the keys of short holds when their time is over. If that fails, or the process
-// dies, a name is kept until its lease expires. That is too long, but never too short.
+// shortHolds deletes the keys of short holds when their time is over. If that fails, or the process dies, the hold
+// lasts until its lease expires. That is too long, but never too short.
 type shortHolds struct {
 	store *store
 
@@ -32,7 +32,7 @@ type shortHold struct {
 	over <-chan struct{}
 }
 
-// endAfter deletes key after d. The key is named after its lease, so it is never that of a later hold.
+// endAfter deletes key after d. The key is named after its lease, so it cannot belong to a later hold.
 func (s *shortHolds) endAfter(key string, d time.Duration) {
 	ctx, cancel := context.WithTimeout(s.store.lifeCtx, d+revokeTimeout)
 	s.mu.Lock()

@@ -14,18 +14,18 @@ func TestAShortHoldEndsBeforeItsLease(t *testing.T) {
 	const hold = 500 * time.Millisecond
 	for _, closes := range []bool{false, true} {
 		t.Run(map[bool]string{false: "open", true: "closed at once"}[closes], func(t *testing.T) {
-			name, s := fresh(t), shared.store(t)
+			name, s := parallelLockName(t), shared.store(t)
 			lk := lockerOf(t, s)
-			c := s.newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
-			must(c.Try(bounded(t)))
-			wantErr(t, s.ensureLease(bounded(t), &c.keeping, hold), nil)
-			must(shared.client.KeepAlive(bounded(t), clientv3.LeaseID(c.keeping.id)))
+			c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
+			must(c.Try(testContext(t)))
+			wantErr(t, s.ensureLease(testContext(t), &c.holdLease, hold), nil)
+			must(shared.client.KeepAlive(testContext(t), clientv3.LeaseID(c.holdLease.id)))
 
 			start := time.Now()
-			wantErr(t, c.Keep(bounded(t), hold), nil)
-			wantErr(t, c.Drop(bounded(t)), nil)
+			wantErr(t, c.Keep(testContext(t), hold), nil)
+			wantErr(t, c.Drop(testContext(t)), nil)
 			if closes {
-				wantErr(t, lk.Close(bounded(t)), nil)
+				wantErr(t, lk.Close(testContext(t)), nil)
 			}
 			shared.awaitKeys(t, name, 0)
 			if took := time.Since(start); took < hold {

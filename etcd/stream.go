@@ -24,7 +24,7 @@ type watchStream struct {
 type subscription struct {
 	// create belongs to the stream once it is sent.
 	create *pb.WatchCreateRequest
-	// answers has room for the creation and the first event. Nobody reads more.
+	// answers has room for the creation and the first event. Later events are never read.
 	answers chan *pb.WatchResponse
 }
 
@@ -84,7 +84,7 @@ func (s *watchStream) read(wire pb.Watch_WatchClient) error {
 	}
 }
 
-// watch begins a watch, and ends it after the answer that is final: the first or the second.
+// watch starts a watch, and cancels it once final returns true, which must happen by the second answer.
 func (s *watchStream) watch(ctx context.Context, create *pb.WatchCreateRequest, final func(*pb.WatchResponse) bool) error {
 	sub := &subscription{create, make(chan *pb.WatchResponse, 2)}
 	select {

@@ -21,7 +21,7 @@ type target struct {
 	dial         dialFunc
 }
 
-// parseURL quotes no part of a bad URL: any may belong to a password.
+// parseURL never quotes an invalid URL in its errors, because any part of it may belong to a password.
 func parseURL(text string, c driver.Config) (t target, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	scheme = strings.ToLower(scheme)
@@ -33,7 +33,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	case c.TLS != nil:
 		return t, backend.BadOption("etcd: TLS is set, but the URL is not etcds://")
 	}
-	// Package url takes no list of hosts.
+	// Package url cannot parse a list of hosts.
 	end := strings.IndexAny(rest+"/", "/?#")
 	begin := strings.LastIndex(rest[:end], "@") + 1
 	u, err := url.Parse("//" + rest[:begin] + "hosts" + rest[end:])

@@ -45,9 +45,9 @@ func TestURLs(t *testing.T) {
 	wantErr(t, err, backend.ErrBadOption)
 }
 
-// secured starts a server that wants TLS and a login. The user app has the rights of README.md.
-func secured(t *testing.T) (addr string, trust *tls.Config, login func(user string) *clientv3.Client) {
-	ca, ctx := certs.New(t), bounded(t)
+// startSecureServer starts a server that wants TLS and a login. The user app has the rights of README.md.
+func startSecureServer(t *testing.T) (addr string, trust *tls.Config, login func(user string) *clientv3.Client) {
+	ca, ctx := certs.New(t), testContext(t)
 	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
 	cluster := must(etcdserver.Start(ctx, 1, "--cert-file", pair.Cert, "--key-file", pair.Key))
 	t.Cleanup(func() { _ = cluster.Stop() })
@@ -69,40 +69,40 @@ func secured(t *testing.T) (addr string, trust *tls.Config, login func(user stri
 }
 
 func TestTLSAndUsers(t *testing.T) {
-	name := fresh(t)
-	addr, trust, login := secured(t)
-	o := &redlock.Options{TLS: trust.Clone(), TTL: lasting}
+	name := parallelLockName(t)
+	addr, trust, login := startSecureServer(t)
+	o := &redlock.Options{TLS: trust.Clone(), TTL: longTTL}
 	o.TLS.VerifyConnection = func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(s.ServerName) }
 	use := func(lk *redlock.Locker) {
-		holder, w := take(t, lk, name), enqueue(t, lk, name)
-		wantErr(t, holder.Extend(bounded(t)), nil)
-		release(t, must(lk.Resume(bounded(t), must(holder.Handle()), nil)))
+		holder, w := acquire(t, lk, name), enqueue(t, lk, name)
+		wantErr(t, holder.Extend(testContext(t)), nil)
+		release(t, must(lk.Resume(testContext(t), must(holder.Handle()), nil)))
 		release(t, w.wins(t))
-		must(lk.List(bounded(t), ""))
-		must(lk.Doctor(bounded(t)))
+		must(lk.List(testContext(t), ""))
+		must(lk.Doctor(testContext(t)))
 	}
 	lk := closing(t, must(Open(t.Context(), "etcds://app:secret@"+addr, o)))
 	use(lk)
-	must(login("root").UserChangePassword(bounded(t), "app", "secret")) // ends every login of app
+	must(login("root").UserChangePassword(testContext(t), "app", "secret")) // ends every login of app
 	use(lk)
 
 	own := login("app")
-	lk = closing(t, must(New(own, &redlock.Options{TTL: lasting})))
+	lk = closing(t, must(New(own, &redlock.Options{TTL: longTTL})))
 	use(lk)
-	wantErr(t, lk.Close(bounded(t)), nil)
-	must(own.Get(bounded(t), "redlock/the client is still open"))
+	wantErr(t, lk.Close(testContext(t)), nil)
+	must(own.Get(testContext(t), "redlock/the client is still open"))
 
 	for _, url := range []string{addr, "app:secretly@" + addr, "app:secret@" + addr + "?prefix=other/"} {
 		lk := closing(t, must(Open(t.Context(), "etcds://"+url, o)))
-		_, err := lk.Acquire(bounded(t), name, nil)
+		_, err := lk.Acquire(testContext(t), name, nil)
 		if wantErr(t, err, backend.ErrNotPermitted); strings.Contains(err.Error(), "secret") {
 			t.Errorf("the password is in %v", err)
 		}
-		_, err = lk.Doctor(bounded(t))
+		_, err = lk.Doctor(testContext(t))
 		wantErr(t, err, backend.ErrNotPermitted)
 	}
 	o.TLS = &tls.Config{RootCAs: certs.New(t).Pool(t)}
-	_, err := closing(t, must(Open(t.Context(), "etcds://"+addr, o))).Acquire(bounded(t), name, &redlock.AcquireOptions{MaxAttempts: 1})
+	_, err := closing(t, must(Open(t.Context(), "etcds://"+addr, o))).Acquire(testContext(t), name, &redlock.AcquireOptions{MaxAttempts: 1})
 	if wantErr(t, err, backend.ErrNoQuorum); !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("the reason is not in %v", err)
 	}

@@ -18,10 +18,10 @@ const (
 )
 
 // waiterRenewer renews the short leases of all waiters, so that a waiter need not read its queue for that. Its
-// goroutine runs while anybody waits.
+// goroutine runs while there are waiters.
 //
-// A place gives no right, so these renewals go without the read that a holder's renewal needs. For that reason
-// their times are recorded only here: through the pool, the lease may later serve a holder.
+// A place in the queue grants no access, so these renewals skip the read that a holder's renewal needs. For that
+// reason their times are recorded only here: through the pool, the lease may later serve a holder.
 type waiterRenewer struct {
 	cluster *cluster
 
@@ -63,7 +63,7 @@ func (t *waiterRenewer) remove(id int64) {
 	delete(t.leases, id)
 }
 
-// lapsed reports whether a lease may have ended for want of renewals, though its waiter is not overdue.
+// lapsed reports whether a lease may have expired because its renewals failed, although its waiter is not overdue.
 func (t *waiterRenewer) lapsed(l lease) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -78,8 +78,8 @@ func (t *waiterRenewer) lapsed(l lease) bool {
 
 func (t *waiterRenewer) run() {
 	for sleep(t.cluster.lifeCtx, waiterRenewInterval) {
-		ids, goOn := t.due()
-		if !goOn {
+		ids, running := t.due()
+		if !running {
 			return
 		}
 		batches := slices.Collect(slices.Chunk(ids, batchSize))
@@ -89,8 +89,8 @@ func (t *waiterRenewer) run() {
 	}
 }
 
-// due returns the leases to renew now. If nobody waits, it marks the goroutine as ended, and goOn is false.
-func (t *waiterRenewer) due() (ids []int64, goOn bool) {
+// due returns the leases to renew now. If there are no waiters, it marks the goroutine as ended, and running is false.
+func (t *waiterRenewer) due() (ids []int64, running bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -113,7 +113,7 @@ func (t *waiterRenewer) renew(ctx context.Context, ids []int64) error {
 		if c == nil {
 			continue
 		}
-		outcome := keptAlive(answer, c.ttl)
+		outcome := keepAliveError(answer, c.ttl)
 		c.expired = errors.Is(outcome, errExpired)
 		if outcome == nil {
 			c.renewed = sent

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// ownWatchAfter spares brief claims the watch on their own key.
-	ownWatchAfter = 200 * time.Millisecond
+	// ownWatchDelay postpones the watch on a claim's own key, so that short-lived claims never need one.
+	ownWatchDelay = 200 * time.Millisecond
 	// failedWatchDelay keeps claims from spinning if no watch works, and spaces the probes of an outage.
 	failedWatchDelay = 200 * time.Millisecond
 )
 
-// watch wakes a claim when a key has changed, or when the watch has failed. It is over then. It
-// is never resumed: the claim reads again, and begins another.
+// watch wakes a claim when a key has changed, or when the watch has failed. It fires once and is never resumed: the
+// claim reads the queue again and starts a new watch.
 type watch struct {
 	key     string
 	lifeCtx context.Context
@@ -50,11 +50,11 @@ func (w *watch) follow(key string, delay time.Duration, await func(context.Conte
 	})}
 }
 
-// watchOwn wakes the claim when its key has changed since it was read. If the watch fails, that
-// is only when the store answers again: a holder can do nothing about an outage.
+// watchOwn wakes the claim when its key has changed since it was read. If the watch fails, the claim is woken only
+// when the store answers again, because a holder can do nothing about an outage.
 func (c *claim) watchOwn(read int64) {
 	s, key := c.store, c.place.key
-	c.own.follow(key, ownWatchAfter, func(ctx context.Context) {
+	c.own.follow(key, ownWatchDelay, func(ctx context.Context) {
 		err := s.watch(ctx, &pb.WatchCreateRequest{Key: []byte(key), StartRevision: read + 1}, endsWatch)
 		if err != nil && ctx.Err() == nil {
 			_, _ = s.recovery.get(ctx)
@@ -102,14 +102,15 @@ func (c *cluster) watch(ctx context.Context, create *pb.WatchCreateRequest, fina
 	return s.watch(ctx, create, final)
 }
 
-// keyExists reports whether a key is known to exist. The read is linearizable, because a grpc-proxy
-// answers others from its cache.
+// keyExists reports whether a key is known to exist. The read is linearizable, because a grpc-proxy answers other
+// reads from its cache.
 func (c *cluster) keyExists(ctx context.Context, p place) bool {
 	answer, err := c.do(ctx, clientv3.OpGet(p.key, clientv3.WithKeysOnly()))
 	return err == nil && len(answer.Get().Kvs) == 1 && answer.Get().Kvs[0].CreateRevision == p.created
 }
 
-// recovered is the end of one wait for the store. The next failure begins another.
+// recovered is the result of one wait for the store. It always counts as ended, so the next failure starts a new
+// wait.
 type recovered struct{}
 
 func (recovered) ended() bool { return true }

@@ -13,7 +13,7 @@ import (
 // Faults: F104.
 func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 	const n = 50
-	name, p := fresh(t), proxyOf(t, shared.Addrs()[0])
+	name, p := parallelLockName(t), proxyOf(t, shared.Addrs()[0])
 	var wakes, probes atomic.Int32
 	s := storeAt(t, "etcd://"+p.Addr(), before(func(*pb.RangeRequest) { probes.Add(1) }))
 	claims(t, s, name, n, &wakes)
@@ -29,23 +29,23 @@ func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 
 // Faults: F114.
 func TestBehindAGRPCProxy(t *testing.T) {
-	name := fresh(t)
-	p := must(shared.StartProxy(bounded(t)))
+	name := parallelLockName(t)
+	p := must(shared.StartProxy(testContext(t)))
 	t.Cleanup(func() { _ = p.Stop() })
 	// The second address is a proxy that is down. The first one names only itself as a member.
 	down := proxyOf(t, p.Addr())
 	wantErr(t, down.Refuse(true), nil)
 	lk := lockerAt(t, p.Addr(), down.Addr())
 
-	holder := must(lk.Acquire(bounded(t), name, nil))
+	holder := must(lk.Acquire(testContext(t), name, nil))
 	waiters := []waiter{enqueue(t, lk, name), enqueue(t, lk, name), enqueue(t, lk, name)}
 	for range 2 { // the proxy would answer the second keep-alive of a stream after a third of the TTL
-		wantErr(t, holder.Extend(bounded(t)), nil)
+		wantErr(t, holder.Extend(testContext(t)), nil)
 	}
 	for _, w := range waiters {
 		release(t, holder)
 		holder = w.wins(t)
 	}
-	wantErr(t, shared.locker(t).Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	wantErr(t, shared.locker(t).Break(testContext(t), name, &redlock.BreakOptions{Now: true}), nil)
 	await.True(t, testTimeout, "the holder learns of its loss", func() bool { return holder.Context().Err() != nil })
 }

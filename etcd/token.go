@@ -7,10 +7,10 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// draw puts the key of a waiter or of a handle under the claim's lease, if it is unchanged and the
-// conditions hold. It returns the queue. The key keeps its create revision, and so its place. The
-// revision of this write is the token: it is larger than that of every holder before.
-func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (view, error) {
+// writeToken attaches the key of a waiter or a handle to the claim's lease, if the key is unchanged and the
+// conditions hold. It returns the queue. The key keeps its create revision, and therefore its position. The revision
+// of this write is the fencing token, which is larger than every earlier holder's token.
+func (c *claim) writeToken(ctx context.Context, e entry, conditions ...clientv3.Cmp) (view, error) {
 	if err := c.prepareLease(ctx, e); err != nil {
 		return view{}, err
 	}
@@ -25,12 +25,13 @@ func (c *claim) draw(ctx context.Context, e entry, conditions ...clientv3.Cmp) (
 	return v, err
 }
 
-// firstInQueue holds only if no key below dir is older than p, and none keeps the name. The values of
-// exclusive claims sort before those of kept keys. With readers in the queue it never holds.
+// firstInQueue returns conditions that are true only if no key below dir is older than p, and there is no minimum
+// hold. They rely on the values of exclusive claims sorting before those of minimum holds, and are never true with
+// readers in the queue.
 func firstInQueue(dir string, p place) []clientv3.Cmp {
 	return []clientv3.Cmp{
 		clientv3.Compare(clientv3.CreateRevision(dir), ">", p.created-1).WithPrefix(),
-		clientv3.Compare(clientv3.Value(dir), "<", valueStart(kindKept)).WithPrefix(),
+		clientv3.Compare(clientv3.Value(dir), "<", valuePrefix(kindKept)).WithPrefix(),
 	}
 }
 
@@ -39,31 +40,31 @@ func (c *claim) prepareLease(ctx context.Context, e entry) error {
 	ttl := c.request.TTL
 	switch {
 	case c.adopted && c.lease.id == 0:
-		// The key's life is never shortened: if the answer is lost, the old deadline must hold.
+		// Never shorten the key's TTL, because the old deadline must remain valid if the answer is lost.
 		left, err := c.store.remaining(ctx, e.lease)
 		if err != nil {
 			return err
 		}
 		ttl = max(ttl, left)
-	case !c.adopted && !c.mayWriteLate && c.lease.halfSpent(): // nobody has renewed it during the wait
+	case !c.adopted && !c.mayWriteLate && c.lease.halfExpired(): // it was not renewed during the wait
 		c.store.idle.discard(&c.lease)
 	}
 	return c.store.ensureLease(ctx, &c.lease, ttl)
 }
 
-// outOfOrder returns the claims behind the first that would win with a smaller token. They are
-// those of earlier releases, which draw none.
+// outOfOrder returns the claims behind the first that would win with a smaller token. They belong to older versions
+// of Redlock, which do not rewrite their key when they win.
 func outOfOrder(claims []entry) (behind []entry) {
 	for _, e := range claims[1:] {
-		if e.kind != kindForeign && e.modified < claims[0].modified && !e.draws() {
+		if e.kind != kindForeign && e.modified < claims[0].modified && !e.writesToken() {
 			behind = append(behind, e)
 		}
 	}
 	return behind
 }
 
-// renumber writes keys again as they are, and returns the queue. Each needs a revision of its own,
-// and so a request. Their order does not matter: the first of them that wins restores it.
+// renumber rewrites keys unchanged to raise their tokens, and returns the queue. Each key needs its own revision, and
+// therefore its own request. The order does not matter, because the first of them to win renumbers the rest.
 func (c *claim) renumber(ctx context.Context, behind []entry) (view, error) {
 	err := parallel(ctx, len(behind), fanOut, func(ctx context.Context, i int) error {
 		e := behind[i]

@@ -20,18 +20,18 @@ type succession struct {
 	lk *redlock.Locker
 }
 
-// next demands a larger token of the next holder, and that Inspect tells it.
+// next checks that the next holder has a larger token, and that Inspect reports it.
 func (s *succession) next(t *testing.T, later *redlock.Lease) {
 	t.Helper()
-	if seen := must(s.lk.Inspect(bounded(t), later.Name())).Token; later.Token() <= s.Token() || seen != later.Token() {
+	if seen := must(s.lk.Inspect(testContext(t), later.Name())).Token; later.Token() <= s.Token() || seen != later.Token() {
 		t.Fatalf("token %d follows %d, and Inspect says %d", later.Token(), s.Token(), seen)
 	}
 	s.Lease = later
 }
 
 func TestTokensGrowBehindAResumedLease(t *testing.T) {
-	name, lk := fresh(t), shared.locker(t)
-	s := succession{take(t, lk, name), lk}
+	name, lk := parallelLockName(t), shared.locker(t)
+	s := succession{acquire(t, lk, name), lk}
 	first := shared.keys(t, name).Kvs[0].Lease
 	waiters := []waiter{enqueue(t, lk, name), enqueue(t, lk, name), enqueue(t, lk, name)}
 
@@ -43,22 +43,22 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 		}
 		return nil
 	}))
-	s.next(t, must(resuming.Resume(bounded(t), must(s.Handle()), nil)))
+	s.next(t, must(resuming.Resume(testContext(t), must(s.Handle()), nil)))
 	if writes.Load() != 1 {
 		t.Errorf("Resume took %d writes", writes.Load())
 	}
-	await.True(t, testTimeout, "the handle's lease is revoked", func() bool { return shared.living(t, first) == 0 })
+	await.True(t, testTimeout, "the handle's lease is revoked", func() bool { return shared.countLeases(t, first) == 0 })
 	release(t, s.Lease)
 	s.next(t, waiters[0].wins(t))
 
 	// This one dies when it has written its key.
 	dying := shared.locker(t, afterTxn(func(*pb.TxnRequest) error { return backend.ErrUnfit }))
-	_, err := dying.Resume(bounded(t), must(s.Handle()), &redlock.AcquireOptions{TTL: time.Minute})
+	_, err := dying.Resume(testContext(t), must(s.Handle()), &redlock.AcquireOptions{TTL: time.Minute})
 	wantErr(t, err, backend.ErrUnfit)
-	if left := must(lk.Inspect(bounded(t), name)).Remaining; left <= time.Minute {
+	if left := must(lk.Inspect(testContext(t), name)).Remaining; left <= time.Minute {
 		t.Errorf("a Resume that failed has cut the lease to %v", left)
 	}
-	wantErr(t, lk.Break(bounded(t), name, &redlock.BreakOptions{Now: true}), nil)
+	wantErr(t, lk.Break(testContext(t), name, &redlock.BreakOptions{Now: true}), nil)
 	for _, w := range waiters[1:] {
 		s.next(t, w.wins(t))
 		release(t, s.Lease)
@@ -67,13 +67,13 @@ func TestTokensGrowBehindAResumedLease(t *testing.T) {
 
 // Waiters of earlier releases take the revision of their key as their token, and any may be next.
 func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
-	name, lk := fresh(t), shared.locker(t)
-	s := succession{take(t, lk, name), lk}
+	name, lk := parallelLockName(t), shared.locker(t)
+	s := succession{acquire(t, lk, name), lk}
 	w := enqueue(t, lk, name)
 	const earlier = 3
 	for range earlier {
-		id := must(shared.client.Grant(bounded(t), 600)).ID
-		must(shared.client.Put(bounded(t), keyFor("redlock/"+name+"/", int64(id)), `{"redlock":"exclusive","since":1,"queued":true}`, clientv3.WithLease(id)))
+		id := must(shared.client.Grant(testContext(t), 600)).ID
+		must(shared.client.Put(testContext(t), keyFor("redlock/"+name+"/", int64(id)), `{"redlock":"exclusive","since":1,"queued":true}`, clientv3.WithLease(id)))
 	}
 	check := func() {
 		t.Helper()
@@ -85,7 +85,7 @@ func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
 			seen[kv.ModRevision] = true
 		}
 	}
-	s.next(t, must(lk.Resume(bounded(t), must(s.Handle()), nil)))
+	s.next(t, must(lk.Resume(testContext(t), must(s.Handle()), nil)))
 	check()
 	release(t, s.Lease)
 	s.next(t, w.wins(t))
@@ -93,11 +93,11 @@ func TestTokensOfEarlierReleasesStayLarger(t *testing.T) {
 }
 
 func TestReadersJoinReadersWithOneWrite(t *testing.T) {
-	name := fresh(t)
+	name := parallelLockName(t)
 	var writes atomic.Int32
 	lk := shared.locker(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
 	for range 3 {
-		must(lk.TryAcquire(bounded(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
+		must(lk.TryAcquire(testContext(t), name, &redlock.AcquireOptions{Mode: redlock.Shared}))
 	}
 	if writes.Load() != 3 {
 		t.Errorf("three readers took %d writes", writes.Load())
@@ -105,16 +105,16 @@ func TestReadersJoinReadersWithOneWrite(t *testing.T) {
 }
 
 func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
-	name, b := fresh(t), shared.harness().Open(t)
+	name, b := parallelLockName(t), shared.harness().Open(t)
 	t.Cleanup(func() { _ = b.Close(context.Background()) })
-	holder := must(b.Acquire(bounded(t), backend.Request{Name: name, TTL: lasting}))
-	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+	holder := must(b.Acquire(testContext(t), backend.Request{Name: name, TTL: longTTL}))
+	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
 	defer waiter.Close()
-	must(waiter.Try(bounded(t)))
-	wantErr(t, holder.(backend.Keeper).Keep(bounded(t), lasting), nil)
-	wantErr(t, holder.Release(bounded(t)), nil)
+	must(waiter.Try(testContext(t)))
+	wantErr(t, holder.(backend.Keeper).Keep(testContext(t), longTTL), nil)
+	wantErr(t, holder.Release(testContext(t)), nil)
 	await.True(t, testTimeout, "the waiter has seen the release", waiter.blocker.over)
-	if turn := must(waiter.Try(bounded(t))); !turn.Wait.Kept {
+	if turn := must(waiter.Try(testContext(t))); !turn.Wait.Kept {
 		t.Fatalf("got %+v", turn)
 	}
 	if kv := shared.keys(t, name).Kvs[1]; kv.Lease != waiter.waiting.id {
@@ -123,30 +123,30 @@ func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
 }
 
 func TestReaderWinsWithOneWrite(t *testing.T) {
-	name := fresh(t)
-	holder := take(t, shared.locker(t), name)
+	name := parallelLockName(t)
+	holder := acquire(t, shared.locker(t), name)
 	var writes atomic.Int32
 	s := shared.store(t, before(func(*pb.TxnRequest) { writes.Add(1) }))
-	reader := s.newClaim(backend.Request{Name: name, TTL: lasting, Mode: backend.Shared}, func() {})
+	reader := s.newClaim(backend.Request{Name: name, TTL: longTTL, Mode: backend.Shared}, func() {})
 	defer reader.Close()
-	must(reader.Try(bounded(t)))
+	must(reader.Try(testContext(t)))
 	release(t, holder)
 	await.True(t, testTimeout, "the reader has seen the release", reader.blocker.over)
 	writes.Store(0)
-	if turn := must(reader.Try(bounded(t))); turn.Token == 0 || writes.Load() != 1 {
+	if turn := must(reader.Try(testContext(t))); turn.Token == 0 || writes.Load() != 1 {
 		t.Errorf("got %+v after %d writes", turn, writes.Load())
 	}
 }
 
-func TestWaiterHasNoTokenBeforeItsDraw(t *testing.T) {
-	name, lk := fresh(t), shared.locker(t)
-	holder := take(t, lk, name)
-	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: lasting}, func() {})
+func TestWaiterHasNoTokenBeforeItsWinningWrite(t *testing.T) {
+	name, lk := parallelLockName(t), shared.locker(t)
+	holder := acquire(t, lk, name)
+	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
 	defer waiter.Close()
-	must(waiter.Try(bounded(t)))
-	holder = must(lk.Resume(bounded(t), must(holder.Handle()), nil))
+	must(waiter.Try(testContext(t)))
+	holder = must(lk.Resume(testContext(t), must(holder.Handle()), nil))
 	release(t, holder)
-	if s := must(lk.Inspect(bounded(t), name)); s.Token != 0 {
+	if s := must(lk.Inspect(testContext(t), name)); s.Token != 0 {
 		t.Errorf("Inspect has the token %d after %d", s.Token, holder.Token())
 	}
 }
