@@ -73,7 +73,7 @@ func (g Gate) Open(c Claim) (Gate, error) {
 	if !c.Token.Valid() {
 		return g, fmt.Errorf("%w: %v", ErrBadToken, c)
 	}
-	if seen, stale := g.before(c); stale {
+	if seen, stale := g.supersededBy(c); stale {
 		return g, &StaleError{Claim: c, Seen: seen}
 	}
 	if c.Shared {
@@ -87,7 +87,7 @@ func (g Gate) Open(c Claim) (Gate, error) {
 // Check returns nil if c may use the resource now: to read, and also to write if c is exclusive. It
 // returns a *StaleError if a newer claim has superseded c, and ErrNotOpen if c was never admitted.
 func (g Gate) Check(c Claim) error {
-	if seen, stale := g.before(c); stale {
+	if seen, stale := g.supersededBy(c); stale {
 		return &StaleError{Claim: c, Seen: seen}
 	}
 	opened := g.Exclusive
@@ -100,8 +100,8 @@ func (g Gate) Check(c Claim) error {
 	return nil
 }
 
-// before returns the claim, if any, that supersedes c.
-func (g Gate) before(c Claim) (seen Claim, stale bool) {
+// supersededBy returns the claim, if any, that supersedes c.
+func (g Gate) supersededBy(c Claim) (seen Claim, stale bool) {
 	switch {
 	case c.Shared:
 		return Claim{Token: g.Exclusive}, c.Token <= g.Exclusive

@@ -59,9 +59,8 @@ func TestGate(t *testing.T) {
 	}
 }
 
-// TestGateThatForgot: what remembered the tokens was lost. Whoever had opened
-// the gate before does not act without opening it again.
-func TestGateThatForgot(t *testing.T) {
+// After a gate has lost its tokens, earlier holders must open it again before they can use it.
+func TestGateThatLostItsTokens(t *testing.T) {
 	for _, c := range []fence.Claim{{Token: 5}, {Token: 5, Shared: true}, {}, {Shared: true}} {
 		if err := (fence.Gate{}).Check(c); !errors.Is(err, fence.ErrNotOpen) && !errors.Is(err, fence.ErrStale) {
 			t.Errorf("%v: %v", c, err)

@@ -49,108 +49,107 @@ func New(path string) *Gate { return &Gate{path: path, run: runAll} }
 // fence.ErrBadToken or ctx.Err(). After a file system error the gate may or may not be open, and it is
 // safe to call Open again.
 func (g *Gate) Open(ctx context.Context, token fence.Token) (*Writer, error) {
-	p := pass{g, fence.Claim{Token: token}}
-	if err := p.open(ctx); err != nil {
+	a := access{g, fence.Claim{Token: token}}
+	if err := a.open(ctx); err != nil {
 		return nil, err
 	}
-	return &Writer{p}, nil
+	return &Writer{a}, nil
 }
 
 // OpenShared is like Open for a shared lease, whose holder may read alongside other readers.
 func (g *Gate) OpenShared(ctx context.Context, token fence.Token) (*Reader, error) {
-	p := pass{g, fence.Claim{Token: token, Shared: true}}
-	if err := p.open(ctx); err != nil {
+	a := access{g, fence.Claim{Token: token, Shared: true}}
+	if err := a.open(ctx); err != nil {
 		return nil, err
 	}
-	return &Reader{p}, nil
+	return &Reader{a}, nil
 }
 
 // Writer reads and writes through an open gate. Use it for one lease only; it does not need to be
 // closed. Each operation is atomic, but goroutines that share a Writer or a token need their own mutex
 // to keep a read and a later write together.
-type Writer struct{ pass pass }
+type Writer struct{ access access }
 
 // ReadFile returns the contents of the file. It fails with a *fence.StaleError if the token has become
 // stale, fence.ErrNotOpen if FILE.gate was deleted, and fs.ErrNotExist if the file does not exist.
-func (w *Writer) ReadFile(ctx context.Context) ([]byte, error) { return w.pass.readFile(ctx) }
+func (w *Writer) ReadFile(ctx context.Context) ([]byte, error) { return w.access.readFile(ctx) }
 
 // WriteFile replaces the contents of the file, and returns once the change would survive a power cut.
 // It checks the token as ReadFile does, and writes nothing if the token is refused. After a file
 // system error, the file has either its old or its new contents.
 func (w *Writer) WriteFile(ctx context.Context, data []byte) error {
-	return w.pass.locked(ctx, func() error { return w.pass.gate.replace(w.pass.gate.path, data) })
+	return w.access.locked(ctx, func() error { return w.access.gate.replace(w.access.gate.path, data) })
 }
 
 // Reader reads through a gate that was opened for a shared lease. It does not need to be closed.
-type Reader struct{ pass pass }
+type Reader struct{ access access }
 
 // ReadFile is like Writer.ReadFile.
-func (r *Reader) ReadFile(ctx context.Context) ([]byte, error) { return r.pass.readFile(ctx) }
+func (r *Reader) ReadFile(ctx context.Context) ([]byte, error) { return r.access.readFile(ctx) }
 
-type pass struct {
+type access struct {
 	gate  *Gate
 	claim fence.Claim
 }
 
-func (p pass) open(ctx context.Context) error {
-	unlock, err := lock(ctx, p.gate.path+".lock")
+func (a access) open(ctx context.Context) error {
+	unlock, err := lock(ctx, a.gate.path+".lock")
 	if err != nil {
-		return p.gate.failed("open", err)
+		return a.gate.wrapError("open", err)
 	}
 	defer unlock()
-	before, err := p.gate.read()
+	before, err := a.gate.read()
 	if err != nil {
 		return err
 	}
-	after, err := before.Open(p.claim)
+	after, err := before.Open(a.claim)
 	if err != nil {
-		return p.named(err)
+		return a.withPath(err)
 	}
-	// Also if nothing changes: of what an earlier try wrote it is not certain
-	// that it would survive a power cut.
+	// Write even if nothing has changed, because an earlier attempt may have failed before it synced the tokens.
 	text := fmt.Sprintf(gateFormat, after.Exclusive, after.Shared)
-	return p.gate.failed("open", p.gate.replace(p.gate.path+gateSuffix, []byte(text)))
+	return a.gate.wrapError("open", a.gate.replace(a.gate.path+gateSuffix, []byte(text)))
 }
 
-func (p pass) readFile(ctx context.Context) (data []byte, err error) {
-	err = p.locked(ctx, func() error {
-		data, err = os.ReadFile(p.gate.path)
+func (a access) readFile(ctx context.Context) (data []byte, err error) {
+	err = a.locked(ctx, func() error {
+		data, err = os.ReadFile(a.gate.path)
 		return err
 	})
 	return data, err
 }
 
-// locked runs do while nobody else goes through the gate, if the claim may act.
-func (p pass) locked(ctx context.Context, do func() error) error {
-	unlock, err := lock(ctx, p.gate.path+".lock")
+// locked runs do while it holds the gate's lock, provided that the gate still accepts the claim.
+func (a access) locked(ctx context.Context, do func() error) error {
+	unlock, err := lock(ctx, a.gate.path+".lock")
 	if err != nil {
-		return p.gate.failed("lock", err)
+		return a.gate.wrapError("lock", err)
 	}
 	defer unlock()
-	has, err := p.gate.read()
+	stored, err := a.gate.read()
 	if err != nil {
 		return err
 	}
-	if err := has.Check(p.claim); err != nil {
-		return p.named(err)
+	if err := stored.Check(a.claim); err != nil {
+		return a.withPath(err)
 	}
-	return p.gate.failed("use", do())
+	return a.gate.wrapError("use", do())
 }
 
-// named adds to err which file it is about.
-func (p pass) named(err error) error {
+// withPath adds the file's path to err.
+func (a access) withPath(err error) error {
 	if stale, ok := errors.AsType[*fence.StaleError](err); ok {
-		stale.Resource = p.gate.path
+		stale.Resource = a.gate.path
 		return stale
 	}
-	return fmt.Errorf("filegate: %s: %w", p.gate.path, err)
+	return fmt.Errorf("filegate: %s: %w", a.gate.path, err)
 }
 
-func (g *Gate) failed(doing string, err error) error {
+func (g *Gate) wrapError(op string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("filegate: %s %s: %w", doing, g.path, err)
+	return fmt.Errorf("filegate: %s %s: %w", op, g.path, err)
 }
 
 const (
@@ -158,20 +157,20 @@ const (
 	gateFormat = "exclusive %d\nshared %d\n"
 )
 
-// read reads the tokens. No file is a gate that nobody has opened. A file that
-// cannot be read, or understood, lets nobody in.
+// read returns the stored tokens. A missing file means that the gate is unused. An unreadable or malformed file is an
+// error, so that every token is refused.
 func (g *Gate) read() (fence.Gate, error) {
-	var has fence.Gate
+	var stored fence.Gate
 	text, err := os.ReadFile(g.path + gateSuffix)
 	if errors.Is(err, fs.ErrNotExist) {
-		return has, nil
+		return stored, nil
 	}
 	if err != nil {
-		return has, g.failed("read the tokens of", err)
+		return stored, g.wrapError("read the tokens of", err)
 	}
-	_, err = fmt.Sscanf(string(text), gateFormat, &has.Exclusive, &has.Shared)
-	if err != nil || fmt.Sprintf(gateFormat, has.Exclusive, has.Shared) != string(text) {
-		return has, fmt.Errorf("filegate: %s%s has an invalid format: %q", g.path, gateSuffix, strings.TrimSpace(string(text)))
+	_, err = fmt.Sscanf(string(text), gateFormat, &stored.Exclusive, &stored.Shared)
+	if err != nil || fmt.Sprintf(gateFormat, stored.Exclusive, stored.Shared) != string(text) {
+		return stored, fmt.Errorf("filegate: %s%s has an invalid format: %q", g.path, gateSuffix, strings.TrimSpace(string(text)))
 	}
-	return has, nil
+	return stored, nil
 }

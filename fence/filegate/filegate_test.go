@@ -22,7 +22,7 @@ import (
 	"example.com/redlock/internal/testutil/gatemodel"
 )
 
-// The test binary is also the processes that die or count: roleEnv says which.
+// The test binary also serves as the helper processes, which crash or count depending on roleEnv.
 const (
 	roleEnv  = "REDLOCK_FILEGATE_ROLE"
 	pathEnv  = "REDLOCK_FILEGATE_PATH"
@@ -111,7 +111,7 @@ func TestAgainstModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	gatemodel.Run(t, 1, 1000, func(c fence.Claim) (*gatemodel.Opened, error) {
-		read := func(p pass) func() (string, error) {
+		read := func(p access) func() (string, error) {
 			return func() (string, error) {
 				data, err := p.readFile(ctx)
 				return string(data), err
@@ -122,13 +122,13 @@ func TestAgainstModel(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return &gatemodel.Opened{Read: read(r.pass)}, nil
+			return &gatemodel.Opened{Read: read(r.access)}, nil
 		}
 		w, err := New(path).Open(ctx, c.Token)
 		if err != nil {
 			return nil, err
 		}
-		return &gatemodel.Opened{Read: read(w.pass), Write: func(v string) error { return w.WriteFile(ctx, []byte(v)) }}, nil
+		return &gatemodel.Opened{Read: read(w.access), Write: func(v string) error { return w.WriteFile(ctx, []byte(v)) }}, nil
 	})
 }
 
@@ -168,9 +168,8 @@ func dieAt(path, number string) error {
 	return nil
 }
 
-// TestCrashAtEveryStep: a process is killed before each step of opening and
-// writing. The file is whole, its permissions stay, old tokens are refused if
-// new ones had any effect, and the next holder goes on.
+// TestCrashAtEveryStep: a process is killed before each step of opening and writing. The file stays complete and
+// keeps its permissions, old tokens are refused if new ones had any effect, and the next holder can continue.
 func TestCrashAtEveryStep(t *testing.T) {
 	ctx := t.Context()
 	lived := false
@@ -328,8 +327,8 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 	wantFile(t, path, "mine")
 }
 
-// TestLinkThatLeadsNowhere: the file takes its place.
-func TestLinkThatLeadsNowhere(t *testing.T) {
+// A dangling symbolic link is replaced by the file.
+func TestDanglingSymlinkIsReplaced(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	if err := os.Symlink("missing", path); err != nil {
 		t.Fatal(err)
@@ -340,7 +339,7 @@ func TestLinkThatLeadsNowhere(t *testing.T) {
 	wantFile(t, path, "new")
 }
 
-// TestLockOfAnotherProcess: the check and the operation are one step to others.
+// To other processes, the token check and the operation are one atomic step.
 func TestLockOfAnotherProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	w := mustOpen(t, New(path), 5)
@@ -366,7 +365,7 @@ func TestLockOfAnotherProcess(t *testing.T) {
 	}
 }
 
-// TestDamagedTokens: what cannot be understood lets nobody in.
+// A malformed gate file makes the gate refuse every token.
 func TestDamagedTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	w := mustOpen(t, New(path), 5)

@@ -12,16 +12,15 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 )
 
-// The kernel does not wake a waiter whose ctx ends, so it is asked again and
-// again: soon, as operations are short, then less often.
+// A blocking flock cannot be cancelled by a context, so we poll. The pause starts short, because most operations are
+// short, and then grows.
 const (
 	firstPause = 500 * time.Microsecond
-	longPause  = 20 * time.Millisecond
+	maxPause   = 20 * time.Millisecond
 )
 
-// lock waits until it has the file at path for itself. The file is never removed:
-// two processes could then each lock one of the same name. The kernel unlocks
-// when a process ends, however it ends.
+// lock waits for an exclusive lock on the file at path. The file is never removed, because two processes could then
+// lock different files of the same name. The kernel releases the lock when the process exits, even after a crash.
 func lock(ctx context.Context, path string) (unlock func(), err error) {
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o666)
 	if err != nil {
@@ -36,7 +35,7 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 func flock(ctx context.Context, fd int) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	for pause := firstPause; ; pause = min(2*pause, longPause) {
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

@@ -24,8 +24,8 @@ func wantOwner(t *testing.T, path string, user uint32, mode fs.FileMode) {
 	}
 }
 
-// owned returns a file of the owner, through which everybody may pass.
-func owned(t *testing.T) string {
+// newOwnedFile returns a file that belongs to owner, and whose gate every user can open.
+func newOwnedFile(t *testing.T) string {
 	t.Helper()
 	if os.Getuid() != 0 {
 		t.Skip("only root can make files of several users")
@@ -49,7 +49,7 @@ func owned(t *testing.T) string {
 
 // TestOwnerStays: root writes the file of a user, also through a link.
 func TestOwnerStays(t *testing.T) {
-	path := owned(t)
+	path := newOwnedFile(t)
 	if err := mustOpen(t, New(path), 5).WriteFile(t.Context(), []byte("new")); err != nil {
 		t.Fatal(err)
 	}
@@ -72,7 +72,7 @@ func TestOwnerStays(t *testing.T) {
 
 // TestGroupStays: a user who shares the file with its owner through a group writes it.
 func TestGroupStays(t *testing.T) {
-	path := owned(t)
+	path := newOwnedFile(t)
 	if err := os.Chmod(path, 0o660); err != nil {
 		t.Fatal(err)
 	}

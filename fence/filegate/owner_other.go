@@ -7,4 +7,4 @@ import (
 	"os"
 )
 
-func giveTo(*os.File, fs.FileInfo) error { return nil }
+func copyOwner(*os.File, fs.FileInfo) error { return nil }

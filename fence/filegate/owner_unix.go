@@ -9,15 +9,14 @@ import (
 	"syscall"
 )
 
-// giveTo makes f belong to the user and the group of the file that was, as far as this
-// process may. Only root may give a file away, but others who share it through a group
-// may keep the group.
-func giveTo(f *os.File, was fs.FileInfo) error {
-	is, err := f.Stat()
+// copyOwner gives f the owner and group of old, as far as this process is permitted to. Only root can change the
+// owner, but a member of the group can still preserve the group.
+func copyOwner(f *os.File, old fs.FileInfo) error {
+	current, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	want, got := was.Sys().(*syscall.Stat_t), is.Sys().(*syscall.Stat_t)
+	want, got := old.Sys().(*syscall.Stat_t), current.Sys().(*syscall.Stat_t)
 	if want.Uid == got.Uid && want.Gid == got.Gid {
 		return nil
 	}

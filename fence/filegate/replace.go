@@ -9,8 +9,7 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 )
 
-// step is one of the things that have to happen in order, with a crash possible
-// between any two.
+// step is one stage of replacing a file. Steps run in order, and the process may crash between any two.
 type step struct {
 	name string
 	do   func() error
@@ -28,22 +27,21 @@ func runAll(steps []step) error {
 // modeBits are what chmod sets.
 const modeBits = fs.ModePerm | fs.ModeSetuid | fs.ModeSetgid | fs.ModeSticky
 
-// replace puts data in the place of the file at path, which is whole, the old
-// one or the new one, at any time. The caller has the lock, which all that
-// write FILE.new have.
+// replace atomically replaces the contents of the file at path with data. The caller must hold the gate's lock, which
+// also protects FILE.new.
 func (g *Gate) replace(path string, data []byte) error {
 	path, old, err := resolve(path)
 	if err != nil {
 		return err
 	}
-	mode := fs.FileMode(0o666) // less what the umask takes away
+	mode := fs.FileMode(0o666) // before the umask
 	if old != nil {
 		mode = old.Mode() & modeBits
 	}
 	name := path + ".new"
 	var f *os.File
 	err = g.run([]step{
-		{"remove what a crash left", func() error { return removeIfAny(name) }},
+		{"remove what a crash left", func() error { return removeIfExists(name) }},
 		{"create", func() error {
 			f, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode.Perm())
 			return err
@@ -52,29 +50,29 @@ func (g *Gate) replace(path string, data []byte) error {
 			if old == nil {
 				return nil
 			}
-			if err := giveTo(f, old); err != nil {
+			if err := copyOwner(f, old); err != nil {
 				return err
 			}
-			return f.Chmod(mode) // after the owner, whose change takes bits away
+			return f.Chmod(mode) // after chown, which clears the setuid and setgid bits
 		}},
 		{"write", func() error {
 			_, err := f.Write(data)
 			return err
 		}},
-		// Before the rename, or a power cut may leave the new name with nothing in it.
+		// Sync before the rename, or a power cut could leave an empty file.
 		{"sync", func() error { return f.Sync() }},
 		{"close", func() error { return f.Close() }},
 		{"rename", func() error { return os.Rename(name, path) }},
-		{"sync the folder", func() error { return syncFolder(filepath.Dir(path)) }},
+		{"sync the folder", func() error { return syncDir(filepath.Dir(path)) }},
 	})
 	if err != nil && f != nil {
-		_ = f.Close() // of no account: what was written is not used
+		_ = f.Close() // the error does not matter, because the data is not used
 	}
 	return err
 }
 
-// resolve follows symbolic links to the file that is to be replaced, or they would be.
-// old is nil if there is none.
+// resolve follows symbolic links, so that the target is replaced rather than the link. old is nil if the file does
+// not exist.
 func resolve(path string) (file string, old fs.FileInfo, err error) {
 	old, err = os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -86,14 +84,14 @@ func resolve(path string) (file string, old fs.FileInfo, err error) {
 	return file, old, err
 }
 
-func removeIfAny(name string) error {
+func removeIfExists(name string) error {
 	if err := os.Remove(name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-func syncFolder(path string) error {
+func syncDir(path string) error {
 	d, err := os.Open(path)
 	if err != nil {
 		return err

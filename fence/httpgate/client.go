@@ -29,7 +29,7 @@ func withClaim(c *http.Client, name string, claim fence.Claim) *http.Client {
 	}
 	with, base := *c, c.Transport
 	if old, ok := base.(*transport); ok {
-		base = old.base // there is one at most
+		base = old.base // our transports are never nested directly
 	}
 	with.Transport = &transport{base: base, name: encodeName(name), claim: claim}
 	return &with
@@ -41,19 +41,18 @@ type transport struct {
 	claim fence.Claim
 }
 
-// claimedKey holds the transport that has set the headers of a request, for those
-// further in: if a client of Open was wrapped and opened again, the last Open
-// counts.
+// claimedKey is the context key for the transport that has set a request's headers. Inner transports check it, so
+// that the last Open wins if a client from Open was wrapped and opened again.
 type claimedKey struct{}
 
-// claimed tells whether a transport further out has set the headers of r. The
-// context alone does not tell: that of a request may go into others.
+// claimed reports whether an outer transport has set the headers of r. It also compares the headers, because a
+// request's context may be reused for other requests.
 func claimed(r *http.Request) bool {
 	outer, ok := r.Context().Value(claimedKey{}).(*transport)
 	if !ok {
 		return false
 	}
-	claim, ok := claimIn(r.Header)
+	claim, ok := parseClaim(r.Header)
 	return ok && claim == outer.claim && r.Header.Get(KeyHeader) == outer.name
 }
 
@@ -84,19 +83,19 @@ func Refused(resp *http.Response) error {
 	if resp.StatusCode != http.StatusPreconditionFailed {
 		return nil
 	}
-	seen, ok := claimIn(resp.Header)
+	seen, ok := parseClaim(resp.Header)
 	if !ok {
 		return nil
 	}
 	stale := &fence.StaleError{Seen: seen}
 	if r := resp.Request; r != nil {
-		stale.Claim, _ = claimIn(r.Header)
+		stale.Claim, _ = parseClaim(r.Header)
 		stale.Resource, _ = decodeName(r.Header.Get(KeyHeader))
 	}
 	return stale
 }
 
-func claimIn(h http.Header) (c fence.Claim, ok bool) {
+func parseClaim(h http.Header) (c fence.Claim, ok bool) {
 	token, err := fence.ParseToken(h.Get(FenceHeader))
 	return fence.Claim{Token: token, Shared: h.Get(ModeHeader) == modeShared}, err == nil
 }

@@ -21,9 +21,9 @@ const (
 	modeShared    = "shared"
 )
 
-// neverCached keeps caches from answering in the gate's place. Vary is for a handler
-// that drops Cache-Control, as http.ServeFile does with its errors.
-func neverCached(h http.Header) {
+// disableCaching stops caches from answering requests without the gate. Vary covers handlers that drop Cache-Control,
+// as http.ServeFile does for errors.
+func disableCaching(h http.Header) {
 	h.Set("Cache-Control", "no-store")
 	h.Add("Vary", KeyHeader+", "+FenceHeader+", "+ModeHeader)
 }
@@ -36,9 +36,8 @@ func setClaim(h http.Header, c fence.Claim) {
 	}
 }
 
-// single returns the value of a header that may come once: two values are two
-// claims.
-func single(h http.Header, name string) (string, error) {
+// singleHeader returns the value of a header. A repeated header is an error, because the claim would be ambiguous.
+func singleHeader(h http.Header, name string) (string, error) {
 	switch values := h.Values(name); len(values) {
 	case 0:
 		return "", nil
@@ -49,8 +48,8 @@ func single(h http.Header, name string) (string, error) {
 	}
 }
 
-// encodeName makes a header value of the name of a lock, which may have any
-// bytes. Names of visible ASCII stay as they are, so that they can be typed.
+// encodeName percent-encodes a lock name, which may contain any bytes, for use in a header. Visible ASCII other than
+// % is unchanged, so that ordinary names are easy to type.
 func encodeName(name string) string {
 	var b strings.Builder
 	for i := range len(name) {

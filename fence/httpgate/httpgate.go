@@ -104,8 +104,8 @@ func New(name func(*http.Request) string, o *Options) (*Gate, error) {
 // methods.
 func (g *Gate) Handler(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		neverCached(w.Header())
-		name := g.name(r) // once: what is checked is what is entered
+		disableCaching(w.Header())
+		name := g.name(r) // called once, so that the check and Enter use the same name
 		claim, status, err := g.claim(r, name)
 		if err != nil {
 			g.refuse(w, r, status, err)
@@ -129,12 +129,12 @@ func (g *Gate) Handler(next http.Handler) http.Handler {
 	})
 }
 
-// claim reads what r shows, or says with which status it is refused. want is the
-// lock that guards what r is about.
+// claim parses the claim in r's headers, or returns the status with which to refuse r. want is the name of the lock
+// that guards the requested resource.
 func (g *Gate) claim(r *http.Request, want string) (c fence.Claim, status int, err error) {
-	key, err1 := single(r.Header, KeyHeader)
-	token, err2 := single(r.Header, FenceHeader)
-	mode, err3 := single(r.Header, ModeHeader)
+	key, err1 := singleHeader(r.Header, KeyHeader)
+	token, err2 := singleHeader(r.Header, FenceHeader)
+	mode, err3 := singleHeader(r.Header, ModeHeader)
 	if err := oneline.Join(err1, err2, err3); err != nil {
 		return c, http.StatusBadRequest, err
 	}
@@ -172,7 +172,7 @@ func (g *Gate) refuse(w http.ResponseWriter, r *http.Request, status int, err er
 	}
 	text := err.Error()
 	if status >= http.StatusInternalServerError {
-		text = "httpgate: the tokens cannot be looked up" // the store's own words are no business of clients
+		text = "httpgate: the tokens cannot be looked up" // do not reveal the store's error to clients
 	}
 	http.Error(w, text, status)
 }

@@ -212,8 +212,8 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// through is a RoundTripper that somebody put around another.
-type through struct{ http.RoundTripper }
+// wrappedTransport is a RoundTripper that wraps another.
+type wrappedTransport struct{ http.RoundTripper }
 
 // TestOpenReplacesTheClaim: a client that is opened again sends the new token only,
 // and keeps nothing of the old one.
@@ -222,7 +222,7 @@ func TestOpenReplacesTheClaim(t *testing.T) {
 	base := &http.Client{Transport: local{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { sent = r.Header })}}
 	first := httpgate.OpenShared(base, "x", 5)
 	second := httpgate.Open(first, "y", 6)
-	wrapped := &http.Client{Transport: through{first.Transport}}
+	wrapped := &http.Client{Transport: wrappedTransport{first.Transport}}
 	for what, c := range map[string]*http.Client{"opened again": second, "opened again around a wrapper": httpgate.Open(wrapped, "y", 6)} {
 		if _, err := call(c, "GET", ""); err != nil {
 			t.Fatal(err)
@@ -301,7 +301,7 @@ func (n noRequest) RoundTrip(r *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// TestNameIsAskedOnce: what was checked is what is entered.
+// The name function is called once, so the check and Enter use the same name.
 func TestNameIsAskedOnce(t *testing.T) {
 	asked := 0
 	g, err := httpgate.New(func(*http.Request) string {
@@ -319,8 +319,8 @@ func TestNameIsAskedOnce(t *testing.T) {
 	}
 }
 
-// TestAHandlerSaysWhatCachesMayDo: its own words count, and Vary stays.
-func TestAHandlerSaysWhatCachesMayDo(t *testing.T) {
+// A handler's own Cache-Control header takes precedence, and Vary is preserved.
+func TestHandlerMayOverrideCacheControl(t *testing.T) {
 	h := newGate(t, "x", nil).Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Cache-Control", "no-cache")
 		w.Header().Add("Vary", "Accept")
@@ -346,7 +346,7 @@ func TestOptions(t *testing.T) {
 	if rec.Code != 400 {
 		t.Error(rec.Code)
 	}
-	// A request for which there is no name is not open to all.
+	// A request without a lock name is refused.
 	r := httptest.NewRequest("GET", "/", nil)
 	r.Header.Set(httpgate.KeyHeader, "")
 	r.Header.Set(httpgate.FenceHeader, "5")
@@ -361,8 +361,7 @@ type brokenStore struct{ err error }
 
 func (b brokenStore) Enter(context.Context, string, fence.Claim) (func(), error) { return nil, b.err }
 
-// TestStoreThatFails: a gate that cannot tell does not let through, and does
-// not tell clients why.
+// If the Store fails, the gate refuses the request and does not reveal the error.
 func TestStoreThatFails(t *testing.T) {
 	h := newGate(t, "x", &httpgate.Options{Store: brokenStore{errors.New("secret host is down")}}).Handler(&store{})
 	_, err := call(httpgate.Open(&http.Client{Transport: local{h}}, "x", 5), "GET", "")

@@ -6,10 +6,9 @@ import (
 	"strings"
 )
 
-// The commands that the gate lets through, by where their keys are. The first key
-// always comes right after the name. A command that is not here could touch keys
-// that the gate does not see, as SORT does with BY, GET and STORE, or another
-// database, as COPY and MOVE do.
+// The supported commands, grouped by the positions of their keys. The first key always comes right after the name. A
+// command that is not here could touch keys that the gate does not see, as SORT does with BY, GET and STORE, or
+// another database, as COPY and MOVE do.
 const (
 	firstIsKey = `
 		APPEND BITCOUNT BITFIELD BITFIELD_RO BITPOS DECR DECRBY DUMP EXPIRE EXPIREAT EXPIRETIME
@@ -25,10 +24,10 @@ const (
 		XACK XADD XAUTOCLAIM XCLAIM XDEL XLEN XPENDING XRANGE XREVRANGE XSETID XTRIM
 		ZADD ZCARD ZCOUNT ZINCRBY ZLEXCOUNT ZMSCORE ZPOPMAX ZPOPMIN ZRANDMEMBER ZRANGE ZRANGEBYLEX ZRANGEBYSCORE ZRANK
 		ZREM ZREMRANGEBYLEX ZREMRANGEBYRANK ZREMRANGEBYSCORE ZREVRANGE ZREVRANGEBYLEX ZREVRANGEBYSCORE ZREVRANK ZSCAN ZSCORE`
-	firstTwoAreKeys    = `GEOSEARCHSTORE LCS LMOVE RENAME RENAMENX RPOPLPUSH SMOVE ZRANGESTORE`
-	allAreKeys         = `DEL EXISTS MGET PFCOUNT PFMERGE SDIFF SDIFFSTORE SINTER SINTERSTORE SUNION SUNIONSTORE TOUCH UNLINK`
-	everyOtherIsKey    = `MSET MSETNX`
-	numberTellsHowMany = `ZDIFFSTORE ZINTERSTORE ZUNIONSTORE` // destination, number of keys, keys
+	firstTwoAreKeys   = `GEOSEARCHSTORE LCS LMOVE RENAME RENAMENX RPOPLPUSH SMOVE ZRANGESTORE`
+	allAreKeys        = `DEL EXISTS MGET PFCOUNT PFMERGE SDIFF SDIFFSTORE SINTER SINTERSTORE SUNION SUNIONSTORE TOUCH UNLINK`
+	everyOtherIsKey   = `MSET MSETNX`
+	countPrecedesKeys = `ZDIFFSTORE ZINTERSTORE ZUNIONSTORE` // destination, number of keys, keys
 )
 
 // moreKeys finds the keys among the arguments that come after the first key, for
@@ -38,11 +37,11 @@ type moreKeys func(args []string) ([]string, error)
 var commands = func() map[string]moreKeys {
 	m := make(map[string]moreKeys)
 	for names, more := range map[string]moreKeys{
-		firstIsKey:         func([]string) ([]string, error) { return nil, nil },
-		firstTwoAreKeys:    func(args []string) ([]string, error) { return args[:min(1, len(args))], nil },
-		allAreKeys:         func(args []string) ([]string, error) { return args, nil },
-		everyOtherIsKey:    everyOther,
-		numberTellsHowMany: counted,
+		firstIsKey:        func([]string) ([]string, error) { return nil, nil },
+		firstTwoAreKeys:   func(args []string) ([]string, error) { return args[:min(1, len(args))], nil },
+		allAreKeys:        func(args []string) ([]string, error) { return args, nil },
+		everyOtherIsKey:   alternatingKeys,
+		countPrecedesKeys: countedKeys,
 	} {
 		for _, name := range strings.Fields(names) {
 			m[name] = more
@@ -51,17 +50,17 @@ var commands = func() map[string]moreKeys {
 	return m
 }()
 
-// everyOther gets a value, a key, a value, and so on.
-func everyOther(args []string) (keys []string, err error) {
+// alternatingKeys returns the keys from arguments of the form value, key, value, and so on.
+func alternatingKeys(args []string) (keys []string, err error) {
 	for i := 1; i < len(args); i += 2 {
 		keys = append(keys, args[i])
 	}
 	return keys, nil
 }
 
-// counted gets a number, and that many keys. It takes no number that the server
-// might read otherwise.
-func counted(args []string) ([]string, error) {
+// countedKeys returns the keys that follow a count. The count must be in canonical form, so that the server cannot
+// interpret it differently.
+func countedKeys(args []string) ([]string, error) {
 	if len(args) == 0 {
 		return nil, fmt.Errorf("%w: the number of keys is missing", ErrBadKey)
 	}
@@ -74,7 +73,7 @@ func counted(args []string) ([]string, error) {
 
 // keys returns all keys of a command, if they are known and this gate guards
 // them.
-func (p pass) keys(command, key string, args []string) ([]string, error) {
+func (a access) keys(command, key string, args []string) ([]string, error) {
 	more, ok := commands[strings.ToUpper(command)]
 	if !ok {
 		return nil, fmt.Errorf("%w: %q is unsupported, because the position of its keys is not known", ErrBadKey, command)
@@ -85,11 +84,11 @@ func (p pass) keys(command, key string, args []string) ([]string, error) {
 	}
 	all := append([]string{key}, rest...)
 	for _, k := range all {
-		if tag, ok := hashTag(k); !ok || tag != p.gate.tag {
-			return nil, fmt.Errorf("%w: %q does not have the hash tag {%s}", ErrBadKey, k, p.gate.tag)
+		if tag, ok := hashTag(k); !ok || tag != a.gate.tag {
+			return nil, fmt.Errorf("%w: %q does not have the hash tag {%s}", ErrBadKey, k, a.gate.tag)
 		}
-		// Who writes to it, or deletes it, makes the gate believe an old token.
-		if k == p.key() {
+		// Writing or deleting the gate's own key could make the gate accept a stale token.
+		if k == a.key() {
 			return nil, fmt.Errorf("%w: %q is where the gate keeps its tokens", ErrBadKey, k)
 		}
 	}

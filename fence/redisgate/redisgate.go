@@ -66,26 +66,26 @@ func New(conn Conn, tag string) (*Gate, error) {
 // invalid token. After an error from Conn the gate may or may not be open, and it is safe to call Open
 // again.
 func (g *Gate) Open(ctx context.Context, token fence.Token) (*Writer, error) {
-	p := pass{g, fence.Claim{Token: token}}
-	if err := p.open(ctx); err != nil {
+	a := access{g, fence.Claim{Token: token}}
+	if err := a.open(ctx); err != nil {
 		return nil, err
 	}
-	return &Writer{p}, nil
+	return &Writer{a}, nil
 }
 
 // OpenShared is like Open for a shared lease, whose holder may read alongside other readers.
 func (g *Gate) OpenShared(ctx context.Context, token fence.Token) (*Reader, error) {
-	p := pass{g, fence.Claim{Token: token, Shared: true}}
-	if err := p.open(ctx); err != nil {
+	a := access{g, fence.Claim{Token: token, Shared: true}}
+	if err := a.open(ctx); err != nil {
 		return nil, err
 	}
-	return &Reader{p}, nil
+	return &Reader{a}, nil
 }
 
 // Writer reads and writes through an open gate. Use it for one lease only; it does not need to be
 // closed. Each operation is atomic, but goroutines that share a Writer or a token need their own mutex
 // to keep a read and a later write together.
-type Writer struct{ pass pass }
+type Writer struct{ access access }
 
 // Do runs one command and returns the reply from Conn, which may be a status reply. For example:
 //
@@ -102,88 +102,88 @@ type Writer struct{ pass pass }
 //
 // After any other error, the command may or may not have run.
 func (w *Writer) Do(ctx context.Context, command, key string, args ...string) (any, error) {
-	return w.pass.do(ctx, "EVAL", command, key, args)
+	return w.access.do(ctx, "EVAL", command, key, args)
 }
 
 // Reader reads through a gate that was opened for a shared lease. It does not need to be closed.
-type Reader struct{ pass pass }
+type Reader struct{ access access }
 
 // Do is like Writer.Do; the server refuses commands that write.
 func (r *Reader) Do(ctx context.Context, command, key string, args ...string) (any, error) {
-	return r.pass.do(ctx, "EVAL_RO", command, key, args)
+	return r.access.do(ctx, "EVAL_RO", command, key, args)
 }
 
-type pass struct {
+type access struct {
 	gate  *Gate
 	claim fence.Claim
 }
 
-func (p pass) key() string { return "redlock-gate:{" + p.gate.tag + "}" }
+func (a access) key() string { return "redlock-gate:{" + a.gate.tag + "}" }
 
-func (p pass) mode() string {
-	if p.claim.Shared {
+func (a access) mode() string {
+	if a.claim.Shared {
 		return "shared"
 	}
 	return "exclusive"
 }
 
-func (p pass) open(ctx context.Context) error {
-	if !p.claim.Token.Valid() {
-		return fmt.Errorf("%w: %v", fence.ErrBadToken, p.claim)
+func (a access) open(ctx context.Context) error {
+	if !a.claim.Token.Valid() {
+		return fmt.Errorf("%w: %v", fence.ErrBadToken, a.claim)
 	}
-	reply, err := p.gate.conn.Do(ctx, "EVAL", openScript, "1", p.key(), p.mode(), p.claim.Token.String())
+	reply, err := a.gate.conn.Do(ctx, "EVAL", openScript, "1", a.key(), a.mode(), a.claim.Token.String())
 	if err != nil {
-		return fmt.Errorf("redisgate: open %q: %w", p.gate.tag, err)
+		return fmt.Errorf("redisgate: open %q: %w", a.gate.tag, err)
 	}
-	_, err = p.verdict(reply)
+	_, err = a.parseReply(reply)
 	return err
 }
 
-func (p pass) do(ctx context.Context, eval, command, key string, args []string) (any, error) {
-	keys, err := p.keys(command, key, args)
+func (a access) do(ctx context.Context, eval, command, key string, args []string) (any, error) {
+	keys, err := a.keys(command, key, args)
 	if err != nil {
 		return nil, err
 	}
-	all := append([]string{eval, doScript, strconv.Itoa(1 + len(keys)), p.key()}, keys...)
-	all = append(append(all, p.mode(), p.claim.Token.String(), command), args...)
-	reply, err := p.gate.conn.Do(ctx, all...)
+	all := append([]string{eval, doScript, strconv.Itoa(1 + len(keys)), a.key()}, keys...)
+	all = append(append(all, a.mode(), a.claim.Token.String(), command), args...)
+	reply, err := a.gate.conn.Do(ctx, all...)
 	if err != nil {
 		return nil, fmt.Errorf("redisgate: %s %q: %w", command, key, err)
 	}
-	return p.verdict(reply)
+	return a.parseReply(reply)
 }
 
-// verdict reads the reply of either script.
-func (p pass) verdict(reply any) (any, error) {
+// parseReply reads the reply of either script.
+func (a access) parseReply(reply any) (any, error) {
 	parts, _ := reply.([]any)
 	if len(parts) == 2 && parts[0] == "ok" {
 		return parts[1], nil
 	}
 	if len(parts) != 3 {
-		return nil, p.odd(reply)
+		return nil, a.unexpectedReply(reply)
 	}
 	if parts[0] == "ok" {
 		return nil, nil
 	}
 	w, r := token(parts[1]), token(parts[2])
-	// The gate's own decision, for the error that says what it was opened with.
-	err := fence.Gate{Exclusive: w, Shared: r}.Check(p.claim)
+	// Repeat the check locally to get an error that names the newer token.
+	err := fence.Gate{Exclusive: w, Shared: r}.Check(a.claim)
 	stale, isStale := errors.AsType[*fence.StaleError](err)
 	switch {
 	case parts[0] == "stale" && isStale:
-		stale.Resource = p.gate.tag
+		stale.Resource = a.gate.tag
 		return nil, stale
 	case parts[0] == "closed" && errors.Is(err, fence.ErrNotOpen):
-		return nil, fmt.Errorf("redisgate: %q: %w", p.gate.tag, err)
+		return nil, fmt.Errorf("redisgate: %q: %w", a.gate.tag, err)
 	}
-	return nil, p.odd(reply)
+	return nil, a.unexpectedReply(reply)
 }
 
-func (p pass) odd(reply any) error {
-	return fmt.Errorf("redisgate: %q: unexpected reply from the script: %v", p.gate.tag, reply)
+func (a access) unexpectedReply(reply any) error {
+	return fmt.Errorf("redisgate: %q: unexpected reply from the script: %v", a.gate.tag, reply)
 }
 
-// token returns 0 for what is none: the gate was opened with no such token.
+// token returns 0 if v is missing or invalid, which means that the gate has no token of that kind.
 func token(v any) fence.Token {
 	s, _ := v.(string)
 	t, err := fence.ParseToken(s)
@@ -193,8 +193,8 @@ func token(v any) fence.Token {
 	return t
 }
 
-// hashTag finds what a Redis Cluster places key by: what is between the first
-// opening brace and the next closing one, unless that is nothing.
+// hashTag returns the key's Redis Cluster hash tag, which is the text between the first opening brace and the next
+// closing brace. An empty tag does not count.
 func hashTag(key string) (tag string, ok bool) {
 	_, rest, _ := strings.Cut(key, "{")
 	tag, _, ok = strings.Cut(rest, "}")

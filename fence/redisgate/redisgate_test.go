@@ -61,8 +61,8 @@ func TestKeysOfOtherTagsAreRefused(t *testing.T) {
 	}
 }
 
-// letThrough says of commands whether the gate {42} lets them through.
-var letThrough = map[string]bool{
+// accepted maps commands to whether the gate {42} accepts them.
+var accepted = map[string]bool{
 	"SET {42} 1":                                     true,
 	"set {42} {43}":                                  true, // a value
 	"SET {42} redlock-gate:{42}":                     true,
@@ -114,12 +114,11 @@ var letThrough = map[string]bool{
 	"BLPOP {42} b 1":                                 false,
 }
 
-// TestEveryKeyIsChecked: also those that do not come first, and nothing is sent
-// whose keys are not known.
+// All keys are checked, not only the first, and a command whose keys are unknown is never sent.
 func TestEveryKeyIsChecked(t *testing.T) {
 	c := &conn{}
 	w := open(t, c)
-	for command, good := range letThrough {
+	for command, good := range accepted {
 		c.sent = nil
 		c.reply = []any{"ok", "1"}
 		args := strings.Fields(command)

@@ -81,7 +81,7 @@ func openMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, 
 		err = checkEngine(ctx, tx)
 	}
 	if err != nil {
-		return failed("open", resource, err)
+		return wrapError("open", resource, err)
 	}
 	row.tokens, err = admit(row.tokens, resource, c)
 	if err != nil {
@@ -89,7 +89,7 @@ func openMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, 
 	}
 	if mayHaveRead {
 		if err := checkSnapshot(ctx, tx, resource, row.opened); err != nil {
-			return failed("open", resource, err)
+			return wrapError("open", resource, err)
 		}
 	}
 	if !c.Shared {
@@ -97,7 +97,7 @@ func openMySQL(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, 
 	}
 	_, err = tx.ExecContext(ctx, "UPDATE redlock_gate SET exclusive_token = ?, shared_token = ?, opened = ? WHERE resource = ?",
 		int64(row.tokens.Exclusive), int64(row.tokens.Shared), row.opened, resource)
-	return failed("open", resource, err)
+	return wrapError("open", resource, err)
 }
 
 // lockRow adds the row if it is missing, and locks it.

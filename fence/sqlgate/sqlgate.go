@@ -115,9 +115,9 @@ type Options struct {
 // Gate checks tokens against the table. It is stateless, so one Gate can serve all databases of the
 // same kind.
 type Gate struct {
-	openExclusive, openShared, look, insert string
-	readOnly                                string // for the rest of a transaction; may be empty
-	mayBeMySQL                              bool
+	openExclusive, openShared, selectTokens, insert string
+	readOnly                                        string // for the rest of a transaction; may be empty
+	mayBeMySQL                                      bool
 }
 
 // New returns a gate. It does not touch the database.
@@ -125,21 +125,21 @@ func New(o *Options) *Gate {
 	if o == nil {
 		o = new(Options)
 	}
-	// opened makes every admission a change: there are databases that do not
-	// count a row as affected, and may not lock it, if it stays as it was.
+	// Incrementing opened makes every admission change the row. Some databases do not count an unchanged row as
+	// affected, and may not lock it.
 	g := &Gate{
 		openExclusive: `UPDATE redlock_gate SET exclusive_token = ?, opened = opened + 1
 			WHERE resource = ? AND exclusive_token <= ? AND shared_token < ?`,
 		openShared: `UPDATE redlock_gate SET shared_token = CASE WHEN shared_token < ? THEN ? ELSE shared_token END, opened = opened + 1
 			WHERE resource = ? AND exclusive_token < ?`,
-		look: `SELECT exclusive_token, shared_token FROM redlock_gate WHERE resource = ?`,
+		selectTokens: `SELECT exclusive_token, shared_token FROM redlock_gate WHERE resource = ?`,
 		insert: `INSERT INTO redlock_gate (resource, exclusive_token, shared_token, opened) VALUES (?, 0, 0, 0)
 			ON CONFLICT (resource) DO NOTHING`,
 	}
 	g.mayBeMySQL = o.Placeholders != Dollar
 	if o.Placeholders == Dollar {
-		for _, s := range []*string{&g.openExclusive, &g.openShared, &g.look, &g.insert} {
-			*s = dollars(*s)
+		for _, s := range []*string{&g.openExclusive, &g.openShared, &g.selectTokens, &g.insert} {
+			*s = dollarPlaceholders(*s)
 		}
 		g.readOnly = "SET TRANSACTION READ ONLY"
 	}
@@ -149,7 +149,7 @@ func New(o *Options) *Gate {
 	return g
 }
 
-func dollars(query string) string {
+func dollarPlaceholders(query string) string {
 	parts := strings.Split(query, "?")
 	var b strings.Builder
 	for i, p := range parts[:len(parts)-1] {
@@ -210,42 +210,41 @@ func (g *Gate) do(ctx context.Context, db *sql.DB, resource string, c fence.Clai
 		return err
 	}
 	defer func() { _ = tx.Rollback() }() // does nothing after the commit
-	// An older holder must not get in between two transactions of this one only
-	// because the first ended in an error: it may have read.
+	// The savepoint keeps the gate open if work fails. This holder may already have read data, so an older holder
+	// must not be admitted before its next transaction.
 	if _, err := tx.ExecContext(ctx, "SAVEPOINT redlock_gate"); err != nil {
-		return failed("open", resource, err)
+		return wrapError("open", resource, err)
 	}
 	if c.Shared && g.readOnly != "" {
 		if _, err := tx.ExecContext(ctx, g.readOnly); err != nil {
-			return failed("open", resource, err)
+			return wrapError("open", resource, err)
 		}
 	}
 	if err := work(tx); err != nil {
-		if lost := undo(ctx, tx); lost != nil {
-			return fmt.Errorf("%w (sqlgate: keep open %q: %w)", err, resource, lost)
+		if undoErr := undo(ctx, tx); undoErr != nil {
+			return fmt.Errorf("%w (sqlgate: keep open %q: %w)", err, resource, undoErr)
 		}
 		return err
 	}
 	if mysql {
 		if err := checkStillOpen(ctx, tx); err != nil {
-			return failed("commit", resource, err)
+			return wrapError("commit", resource, err)
 		}
 	}
-	return failed("commit", resource, tx.Commit())
+	return wrapError("commit", resource, tx.Commit())
 }
 
 // begin returns a new transaction that has opened the gate, and whether the database is MySQL.
 func (g *Gate) begin(ctx context.Context, db *sql.DB, resource string, c fence.Claim) (tx *sql.Tx, mysql bool, err error) {
 	tx, err = db.BeginTx(ctx, nil)
 	if err != nil {
-		return nil, false, failed("begin", resource, err)
+		return nil, false, wrapError("begin", resource, err)
 	}
 	mysql, err = g.open(ctx, tx, resource, c, false)
 	return tx, mysql, err
 }
 
-// undo takes back what was done since the gate was opened, and commits the
-// opening.
+// undo rolls back the changes made since the gate was opened, and commits the opening.
 func undo(ctx context.Context, tx *sql.Tx) error {
 	if _, err := tx.ExecContext(ctx, "ROLLBACK TO SAVEPOINT redlock_gate"); err != nil {
 		return err
@@ -253,8 +252,8 @@ func undo(ctx context.Context, tx *sql.Tx) error {
 	return tx.Commit()
 }
 
-// open leaves no transaction behind that is usable and has not opened the gate:
-// a caller who forgets to look at the error would commit a stale write.
+// open opens the gate in tx, and rolls tx back if that fails. Otherwise a caller that ignores the error could commit
+// a stale write.
 func (g *Gate) open(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim, mayHaveRead bool) (mysql bool, err error) {
 	switch {
 	case !c.Token.Valid():
@@ -268,7 +267,7 @@ func (g *Gate) open(ctx context.Context, tx *sql.Tx, resource string, c fence.Cl
 		}
 	}
 	if err != nil {
-		// Also if this fails, tx is done: at worst the connection is closed.
+		// tx is unusable even if the rollback fails. At worst the connection is closed.
 		_ = tx.Rollback()
 	}
 	return mysql, err
@@ -276,12 +275,12 @@ func (g *Gate) open(ctx context.Context, tx *sql.Tx, resource string, c fence.Cl
 
 // openByUpdate needs only one statement if the row exists and the token is admitted.
 func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) error {
-	// A second try always tells, unless rows are deleted meanwhile.
+	// The second try is conclusive, unless the row is deleted in the meantime.
 	for range openTries {
-		if ok, err := g.raise(ctx, tx, resource, c); ok || err != nil {
+		if ok, err := g.raiseToken(ctx, tx, resource, c); ok || err != nil {
 			return err
 		}
-		has, err := g.tokens(ctx, tx, resource)
+		stored, err := g.tokens(ctx, tx, resource)
 		if errors.Is(err, sql.ErrNoRows) {
 			_, err = tx.ExecContext(ctx, g.insert, resource)
 			if err == nil {
@@ -289,14 +288,14 @@ func (g *Gate) openByUpdate(ctx context.Context, tx *sql.Tx, resource string, c 
 			}
 		}
 		if err != nil {
-			return failed("open", resource, err)
+			return wrapError("open", resource, err)
 		}
-		// No error: another transaction has added the row after raise had looked.
-		if _, err := admit(has, resource, c); err != nil {
+		// If the token is admitted, another transaction added the row after raiseToken ran, so try again.
+		if _, err := admit(stored, resource, c); err != nil {
 			return err
 		}
 	}
-	return failed("open", resource, errors.New("its row was deleted while it was being opened"))
+	return wrapError("open", resource, errors.New("its row was deleted while it was being opened"))
 }
 
 // admit is tokens.Open with the resource's name in a refusal.
@@ -308,8 +307,8 @@ func admit(tokens fence.Gate, resource string, c fence.Claim) (fence.Gate, error
 	return tokens, err
 }
 
-// raise opens the row if there is one and it may be opened.
-func (g *Gate) raise(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (ok bool, err error) {
+// raiseToken records c's token if the row exists and admits it, and reports whether it did.
+func (g *Gate) raiseToken(ctx context.Context, tx *sql.Tx, resource string, c fence.Claim) (ok bool, err error) {
 	t := int64(c.Token)
 	query, args := g.openExclusive, []any{t, resource, t, t}
 	if c.Shared {
@@ -317,21 +316,21 @@ func (g *Gate) raise(ctx context.Context, tx *sql.Tx, resource string, c fence.C
 	}
 	result, err := tx.ExecContext(ctx, query, args...)
 	if err != nil {
-		return false, failed("open", resource, err)
+		return false, wrapError("open", resource, err)
 	}
 	n, err := result.RowsAffected()
-	return n == 1, failed("open", resource, err)
+	return n == 1, wrapError("open", resource, err)
 }
 
 func (g *Gate) tokens(ctx context.Context, tx *sql.Tx, resource string) (fence.Gate, error) {
 	var w, r int64
-	err := tx.QueryRowContext(ctx, g.look, resource).Scan(&w, &r)
+	err := tx.QueryRowContext(ctx, g.selectTokens, resource).Scan(&w, &r)
 	return fence.Gate{Exclusive: fence.Token(w), Shared: fence.Token(r)}, err
 }
 
-func failed(doing, resource string, err error) error {
+func wrapError(op, resource string, err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("sqlgate: %s %q: %w", doing, resource, err)
+	return fmt.Errorf("sqlgate: %s %q: %w", op, resource, err)
 }

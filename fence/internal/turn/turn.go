@@ -1,5 +1,5 @@
-// Package turn is the gate in memory that other gates are made of: it decides
-// who may act, and lets one writer or any number of readers act at a time.
+// Package turn implements the in-memory gate behind memgate and httpgate. It checks tokens, and admits one writer or
+// any number of readers at a time.
 package turn
 
 import (
@@ -9,17 +9,16 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Turn guards one resource. The zero value is a gate that nobody has opened.
+// Turn guards one resource. The zero value is an unopened gate.
 type Turn struct {
 	mu      sync.Mutex // guards what follows
 	gate    fence.Gate
 	readers int
 	writing bool
-	left    chan struct{} // closed when somebody leaves; nil while nobody waits
+	left    chan struct{} // closed when a claim leaves; nil until a claim waits
 }
 
-// Open admits c without waiting for those who are inside: whoever c goes before
-// does not get in again.
+// Open records c's token without waiting for running operations. Claims that c supersedes cannot enter again.
 func (t *Turn) Open(c fence.Claim) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -28,14 +27,13 @@ func (t *Turn) Open(c fence.Claim) error {
 	return err
 }
 
-// Enter waits until c is alone inside, or among readers only if it is shared.
-// Until leave is called, nobody else enters who must not. The error is that of
-// fence.Gate.Check, or ctx.Err().
+// Enter waits until c has exclusive access or, if c is shared, until no writer is active. Conflicting claims wait
+// until leave is called. Enter returns the error from fence.Gate.Check, or ctx.Err().
 func (t *Turn) Enter(ctx context.Context, c fence.Claim) (leave func(), err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for {
-		// Again after each wait: others may have been admitted meanwhile.
+		// Check after every wait, because a newer token may have opened the gate in the meantime.
 		if err := t.gate.Check(c); err != nil {
 			return nil, err
 		}
@@ -70,7 +68,7 @@ func (t *Turn) enter(c fence.Claim) (leave func()) {
 	}
 }
 
-// wait gives up the mutex until somebody leaves or ctx ends.
+// wait releases the mutex until a claim leaves or ctx ends.
 func (t *Turn) wait(ctx context.Context) {
 	if t.left == nil {
 		t.left = make(chan struct{})
