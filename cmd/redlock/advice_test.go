@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// pasted returns the command that a message tells to run, and the condition before it.
-func pasted(t *testing.T, stderr string) (condition, command string) {
+// suggestedCommand returns the command that a message suggests, and the condition that precedes it.
+func suggestedCommand(t *testing.T, stderr string) (condition, command string) {
 	t.Helper()
 	const begin = "never held locks, run"
 	_, advice, _ := strings.Cut(stderr, begin)
@@ -35,9 +35,9 @@ func paste(t *testing.T, env []string, line string) {
 	}
 }
 
-// A user who starts three empty servers is told at once what to do about them, also with
-// -q, and the command that waits begins soon after that is done.
-func TestNewServersAreDeclaredByTheLineThatIsShown(t *testing.T) {
+// With three empty servers, the advice appears immediately, even with -q. The waiting command starts soon after the
+// user follows it.
+func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
 	t.Parallel()
 	const password = "it's:p@ss"
 	urls := ownServers(t, 3)
@@ -51,7 +51,7 @@ func TestNewServersAreDeclaredByTheLineThatIsShown(t *testing.T) {
 		"run", "-q", "n", "echo", "ran")
 	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.Stderr.String(), " --plain-keys\n") })
 	said := p.Stderr.String()
-	condition, line := pasted(t, said)
+	condition, line := suggestedCommand(t, said)
 	if strings.Contains(said, password) || !strings.Contains(condition, " with the password in place of PASSWORD") {
 		t.Errorf("said %q", said)
 	}
@@ -66,12 +66,12 @@ func TestNewServersAreDeclaredByTheLineThatIsShown(t *testing.T) {
 }
 
 // A pasted line finds the settings of the environment there as well.
-func TestTheLineToPasteLeavesOutTheEnvironment(t *testing.T) {
+func TestSuggestedCommandOmitsEnvironmentSettings(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
 	for _, args := range [][]string{{"status"}, {"doctor"}} {
 		r := runEnv(t, env, args...)
-		if condition, line := pasted(t, r.stderr); r.code != 69 || line != "redlock init" || strings.Contains(condition, "PASSWORD") {
+		if condition, line := suggestedCommand(t, r.stderr); r.code != 69 || line != "redlock init" || strings.Contains(condition, "PASSWORD") {
 			t.Errorf("%q: %+v", args, r)
 		}
 	}
@@ -82,7 +82,7 @@ func TestTheLineToPasteLeavesOutTheEnvironment(t *testing.T) {
 }
 
 // Where one server is not new, or does not answer, init would not help.
-func TestNoLineToPasteBesideOtherNodes(t *testing.T) {
+func TestInitIsSuggestedOnlyIfAllNodesAreNew(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
 	for _, i := range []int{1, 2} {
@@ -100,7 +100,7 @@ func TestNoLineToPasteBesideOtherNodes(t *testing.T) {
 	}
 }
 
-// The same servers under another name are had with the flag that the message names.
+// The flag that the message suggests gives access to the same servers under other addresses.
 func TestTheSameServersUnderAnotherName(t *testing.T) {
 	t.Parallel()
 	list := strings.Join(ownServers(t, 3), ",")
@@ -118,7 +118,7 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 	run(t, append(flag, "--nodes", other, "run", "-n", "n", "echo", "ran")...).want(t, 0, "ran\n")
 }
 
-func TestAdviceForALongTTLStopsNobody(t *testing.T) {
+func TestAdviceForALongTTLInterruptsNoLock(t *testing.T) {
 	t.Parallel()
 	said := run(t, "acquire", "--ttl", "15m", "n").stderr
 	if !regexp.MustCompile("(?s)renewed.*namespace").MatchString(said) || strings.Contains(said, "reconfigure") {

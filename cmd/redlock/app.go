@@ -23,7 +23,7 @@ type app struct {
 	out io.Writer
 	err io.Writer // only console writes to it
 	env []string
-	// configPaths are the files to look for without --config. The first that exists counts.
+	// configPaths are the files to look for without --config. The first that exists is used.
 	configPaths []string
 	// ownsProcess is true if the app has its process to itself, and so may wait for all its children.
 	ownsProcess bool

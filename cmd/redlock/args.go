@@ -19,11 +19,11 @@ import (
 // unknownCommand is the error for a command that root does not have.
 func unknownCommand(root *cobra.Command, name string) error {
 	root.SuggestionsMinimumDistance = min(2, len(name)/3) // every command is within 2 of a short name
-	like := slices.Compact(root.SuggestionsFor(name))
-	if len(like) == 0 || name == "" { // every command begins with ""
+	suggestions := slices.Compact(root.SuggestionsFor(name))
+	if len(suggestions) == 0 || name == "" { // every command begins with ""
 		return exit.Usagef("unknown command %q", name)
 	}
-	return exit.Usagef("unknown command %q: did you mean %s?", name, strings.Join(like, " or "))
+	return exit.Usagef("unknown command %q: did you mean %s?", name, strings.Join(suggestions, " or "))
 }
 
 // exactArgs is cobra.ExactArgs with our exit code.
@@ -54,7 +54,7 @@ func refuseURLs(args []string) error {
 	return nil
 }
 
-// badFlag rewords an error of parsing flags, without the terms of package strconv.
+// badFlag rewords a flag parsing error so that it does not mention package strconv.
 func badFlag(err error) error {
 	bad, ok := errors.AsType[*pflag.InvalidValueError](err)
 	if !ok {
@@ -114,7 +114,7 @@ func (a *app) warnOfForgottenName(cmd *cobra.Command, args []string) {
 	}
 }
 
-// commandArgs returns the command, without the -- that may stand before it.
+// commandArgs returns the command, without the -- that may precede it.
 func commandArgs(args []string) []string {
 	if len(args) > 1 && args[1] == "--" {
 		return args[2:]

@@ -12,8 +12,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// TestArguments: flags end at NAME, the -- is optional, nothing after it is
-// ours.
+// Flags end at NAME, the -- is optional, and everything after it belongs to the command.
 func TestArguments(t *testing.T) {
 	t.Parallel()
 	run(t, "init", "--namespace", "run")           // which one of them uses
@@ -94,7 +93,7 @@ func TestArguments(t *testing.T) {
 	}
 }
 
-// TestUsageErrorsSayWhatToDo: not only that something is wrong.
+// A usage error suggests a fix as well as naming the problem.
 func TestUsageErrorsSayWhatToDo(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -106,13 +106,13 @@ func TestNoSubcommandHarmsAServiceWithBestEffort(t *testing.T) {
 	for _, s := range bestEffortServices {
 		for _, m := range mistakes {
 			url := ownServers(t, 1)[0]
-			cases.Go(func() { t.Run(s.name+", "+m.args, func(t *testing.T) { s.outlasts(t, url, m) }) })
+			cases.Go(func() { t.Run(s.name+", "+m.args, func(t *testing.T) { s.survivesMistake(t, url, m) }) })
 		}
 	}
 }
 
-// outlasts makes a mistake before and after the time of a quarantine, and checks the service afterwards.
-func (s bestEffortService) outlasts(t *testing.T, url string, m mistake) {
+// survivesMistake makes a mistake before and after the time of a quarantine, and checks the service afterwards.
+func (s bestEffortService) survivesMistake(t *testing.T, url string, m mistake) {
 	const pastQuarantine = 47 * time.Second
 	service, lease := s.start(t, url)
 	spare, err := service.Acquire(t.Context(), "spare", nil)
@@ -190,7 +190,7 @@ func TestAScheduledJobSaysThatItLacksBestEffort(t *testing.T) {
 	startEnv(t, []string{"REDLOCK_NODES=" + url}, "run", "-q", "--schedule", farSchedule(), "nightly", "true").AwaitStderr("add --best-effort")
 }
 
-func TestTheWayBackToBestEffort(t *testing.T) {
+func TestSwitchingBackToBestEffort(t *testing.T) {
 	t.Parallel()
 	server := startRedis(t, 1)[0]
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}

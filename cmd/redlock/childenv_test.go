@@ -40,8 +40,8 @@ func TestChildEnvironment(t *testing.T) {
 	}
 }
 
-// TestTheJobInheritsNothing of ours but the three standard streams: no connection to a
-// node, and no file. It has what whoever started us let it have.
+// The job inherits the standard streams and the files that redlock itself inherited, but none of redlock's own
+// connections or files.
 // Faults: F56.
 func TestTheJobInheritsNothing(t *testing.T) {
 	t.Parallel()
@@ -56,19 +56,18 @@ func TestTheJobInheritsNothing(t *testing.T) {
 func TestNestedRuns(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	// Two deep: the variables are the inner lock's, the list has both.
+	// With two nested locks, the variables describe the inner lock, and the list has both.
 	r := run(t, "run", name+"/a", binary, "run", name+"/b,c", "sh", "-c", `echo "$REDLOCK_KEY $REDLOCK_KEYS"`)
 	r.want(t, 0, fmt.Sprintf("%[1]s/b,c %[1]s/a,%[1]s/b%%2Cc\n", name))
 
-	// A name in itself, with another between and a shell around, would wait for
-	// itself.
+	// A lock nested in itself would deadlock, even with another lock and a shell in between.
 	r = run(t, "run", name+"/a", binary, "run", name+"/b", "sh", "-c",
 		fmt.Sprintf(`%s run "%s/a" true; echo $?`, binary, name))
 	r.want(t, 0, "64\n")
 	r = run(t, "run", name+"/a", binary, "acquire", name+"/a")
 	r.want(t, 64, "")
 
-	// A comma in a name is no way around it.
+	// A comma in a name does not defeat the check.
 	r = run(t, "run", "x,y", binary, "run", "y", "echo", "in")
 	r.want(t, 0, "in\n")
 	r = run(t, "run", "x,y", binary, "run", "x,y", "echo", "in")

@@ -65,7 +65,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		return err
 	}
 	a.warnOfBestEffort(st)
-	if st.Held || hasRemains(st) {
+	if st.Held || hasLeftoverKeys(st) {
 		if err := lk.Break(ctx, name, &redlock.BreakOptions{Now: now}); err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		return a.emit(breakLineOf(st, sem))
 	}
 	text := breakText(st, now)
-	if !st.Held && !hasRemains(st) {
+	if !st.Held && !hasLeftoverKeys(st) {
 		switch {
 		case sem.InUse():
 			return a.printUnbrokenSlots("nothing was broken", sem)
@@ -114,13 +114,13 @@ func (a *app) printUnbrokenSlots(outcome string, sem inspect.Semaphore) error {
 	return err
 }
 
-// hasRemains reports whether any node has a holder. A key on too few nodes is no lock, but it may be
-// in the way.
-func hasRemains(st inspect.Lock) bool {
+// hasLeftoverKeys reports whether any node has a holder. Keys on too few nodes do not make a lock, but they can still
+// block other clients.
+func hasLeftoverKeys(st inspect.Lock) bool {
 	return slices.ContainsFunc(st.Votes, func(v redlock.Vote) bool { return v.Holder != "" })
 }
 
-// breakText says what break has done to a name that was in the state st.
+// breakText says what break has done to a lock that was in the state st.
 func breakText(st inspect.Lock, now bool) string {
 	switch {
 	case st.Held && st.Kept:
@@ -137,7 +137,7 @@ func breakText(st inspect.Lock, now bool) string {
 			return text + "; an open transaction keeps it, which --now ends"
 		}
 		return text + "; free at the latest when its TTL expires"
-	case hasRemains(st):
+	case hasLeftoverKeys(st):
 		return "free, leftover keys on some nodes were broken"
 	case st.Unknown():
 		return "nothing to break, but not known to be free: " + st.UnsureText()

@@ -73,17 +73,16 @@ func (a *app) delayStartCommand() *cobra.Command {
 	return cmd
 }
 
-// delay is how long a server is held back, and the TTL that this follows from.
+// delay is how long to postpone a server's start, and the max-ttl from which that was computed.
 type delay struct{ maxTTL, wait time.Duration }
 
 // startDelay returns the delay for a node of c. The defaults and limits are those
 // of redlock.Options.
 //
-// A lease was granted before the server went down, so it is over once MaxTTL has
-// passed on its holder's clock. By the meaning of DriftRate our clock shows at
-// most MaxTTL * (1 + DriftRate) then. A holder that takes the drift off its
-// validity itself, as it should, is done sooner; not every client does. The
-// floor is for the milliseconds in which Redis counts.
+// A lease was granted before the server went down, so it is over once MaxTTL has passed on its holder's clock. By the
+// definition of DriftRate, at most MaxTTL * (1 + DriftRate) has then passed on our clock. A holder that subtracts the
+// drift from its validity stops sooner, but not every client does that. DriftFloor covers Redis's millisecond
+// resolution.
 func startDelay(c config.Config) (delay, error) {
 	const shortest, longest = 2 * time.Second, 24 * time.Hour
 	maxTTL := cmp.Or(time.Duration(c.MaxTTL), 30*time.Second)
@@ -98,11 +97,11 @@ func startDelay(c config.Config) (delay, error) {
 	return delay{maxTTL, maxTTL + time.Duration(float64(maxTTL)*rate) + floor}, nil
 }
 
-// delayStart waits, and then replaces this process by the server. Our parent so has the server itself
-// under the process id that it knows. delayStart returns only if the server was not started.
+// delayStart waits, and then replaces this process with the server, which therefore keeps the process id that our
+// parent knows. delayStart returns only if the server was not started.
 func (a *app) delayStart(d delay, argv []string) error {
 	if !supervise.Available {
-		// Where a process cannot become the server, our parent would watch and stop the wrong one.
+		// Without exec, our parent would monitor and stop this process instead of the server.
 		return unavailable("delay-start")
 	}
 	path, err := supervise.FindCommand(argv[0])
@@ -120,13 +119,13 @@ func (a *app) delayStart(d delay, argv []string) error {
 		return exit.Signaled(sig.(syscall.Signal))
 	case <-timer.C:
 	}
-	signal.Stop(caught) // from here on a signal ends us as it ends others
+	signal.Stop(caught) // restore the default handling of signals
 	select {
-	case sig := <-caught: // one that came just before, and would be lost
+	case sig := <-caught: // a signal that arrived just before Stop would otherwise be lost
 		return exit.Signaled(sig.(syscall.Signal))
 	default:
 	}
 	a.log.Info("starting", "server", path)
-	a.console.FlushWithin(time.Second) // Exec ends the goroutine that writes
+	a.console.FlushWithin(time.Second) // Exec would discard queued output
 	return supervise.Exec(path, argv, a.env)
 }

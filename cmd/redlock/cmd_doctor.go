@@ -128,7 +128,7 @@ func (a *app) printNodeFindings(findings []redlock.Finding) error {
 	var text strings.Builder
 	for _, f := range findings {
 		switch {
-		case f.Check == "votes": // of all nodes
+		case f.Check == "votes": // the verdict on all nodes together
 			summary = f.Text
 		case f.Severity == redlock.SeverityFailure:
 			summary = failed

@@ -26,7 +26,7 @@ See docs/command.md for the settings that have no flag.
 Flags:
 `
 
-// helpCommand replaces cobra's. For an unknown command, that one prints the help of root and exits 0.
+// helpCommand replaces cobra's help command, which prints the general help and exits with 0 for an unknown command.
 func (a *app) helpCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [COMMAND | connection]",
@@ -52,13 +52,13 @@ func (a *app) helpCommand() *cobra.Command {
 				_, err := io.WriteString(a.out, connectionHelp+flagList(a.nodeFlags))
 				return err
 			}
-			about, _, err := cmd.Root().Find(args)
-			noMatch := len(args) > 0 && about == cmd.Root()
+			topic, _, err := cmd.Root().Find(args)
+			noMatch := len(args) > 0 && topic == cmd.Root()
 			if err != nil || noMatch {
 				return unknownCommand(cmd.Root(), args[0])
 			}
-			about.InitDefaultHelpFlag() // cobra does this only for the command that it runs
-			return about.Help()
+			topic.InitDefaultHelpFlag() // cobra does this only for the command that it runs
+			return topic.Help()
 		},
 	}
 }

@@ -105,7 +105,7 @@ func (a *app) initCommand() *cobra.Command {
 	return cmd
 }
 
-// forRedis reports whether a flag was given that only Redis has a use for.
+// forRedis reports whether a flag was given that applies only to Redis.
 func (f *initFlags) forRedis() bool { return f.reconfigure || f.InitOptions != redlock.InitOptions{} }
 
 // sqlLine is what init --print-sql prints with --json.
@@ -132,7 +132,7 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 	return err
 }
 
-// validate checks the flags, and returns the nodes to leave behind.
+// validate checks the flags, and returns the nodes to remove.
 func (f *initFlags) validate(hasOld bool) (old store.List, err error) {
 	setsDurable := f.Durable || f.Forgetful
 	switch {
@@ -152,7 +152,7 @@ func (f *initFlags) validate(hasOld bool) (old store.List, err error) {
 	return old, nil
 }
 
-// initNodes declares or reconfigures the nodes, and prints them. old are the nodes to leave behind.
+// initNodes initialises or reconfigures the nodes, and prints their states. old lists the nodes to remove.
 func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config, f *initFlags, old store.List) error {
 	if c.Store() != store.Redis && f.forRedis() {
 		return exit.Usagef("--force, --durable and --reconfigure are for Redis, not for %s", c.Store())
@@ -171,7 +171,7 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 	} else {
 		nodes, err = declareNodes(ctx, lk, f.InitOptions)
 	}
-	printErr := a.printNodes(nodes) // also after an error: they show how far it got
+	printErr := a.printNodes(nodes) // even after an error, to show how far init got
 	if err != nil {
 		return err
 	}
@@ -184,11 +184,11 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 	return nil
 }
 
-// declareNodes declares new nodes.
+// declareNodes initialises new nodes, and prepares their states and the error for printing.
 func declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) ([]redlock.NodeState, error) {
 	nodes, err := lk.Init(ctx, &o)
 	for i := range nodes {
-		// It was empty until now, and "new" would sound as if it still were.
+		// "new" would suggest that the node is still uninitialised.
 		if nodes[i].Standing == "new" {
 			nodes[i].Standing = "declared"
 		}

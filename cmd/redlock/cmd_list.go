@@ -121,7 +121,7 @@ func (a *app) printList(found []redlock.Status) error {
 			return err
 		}
 	}
-	return a.printEndlessKeys(found)
+	return a.printKeysWithoutTTL(found)
 }
 
 func (a *app) printVotesOfEach(found []redlock.Status) error {
@@ -160,8 +160,8 @@ func listRow(st redlock.Status, kind store.Kind) []string {
 	return columns
 }
 
-// printEndlessKeys says what to do about keys that never expire.
-func (a *app) printEndlessKeys(found []redlock.Status) error {
+// printKeysWithoutTTL says what to do about keys that never expire.
+func (a *app) printKeysWithoutTTL(found []redlock.Status) error {
 	var text strings.Builder
 	for _, st := range found {
 		if !st.NoTTL {
@@ -176,7 +176,7 @@ func (a *app) printEndlessKeys(found []redlock.Status) error {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", a.advisor().ForEndlessKey(st), ui.Escape(strings.Join(at, ", ")))
+		fmt.Fprintf(&text, "  %s (on %s)\n", a.advisor().ForKeyWithoutTTL(st), ui.Escape(strings.Join(at, ", ")))
 	}
 	_, err := io.WriteString(a.out, text.String())
 	return err

@@ -153,7 +153,7 @@ func (f *runFlags) check(given func(flag string) bool) error {
 	return nil
 }
 
-// checkSlots checks --slots, and the flags beside it.
+// checkSlots checks --slots, and the flags that conflict with it.
 func (f *runFlags) checkSlots(given func(flag string) bool) error {
 	switch {
 	case !given("slots"):

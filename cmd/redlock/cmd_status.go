@@ -91,10 +91,10 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 		return err
 	}
 	a.warnOfBestEffort(st)
-	return a.answer(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
+	return a.showAndCheckFree(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
 }
 
-// warnOfBestEffort says so if --best-effort is missing.
+// warnOfBestEffort warns if best-effort clients use the nodes, but --best-effort was not given.
 func (a *app) warnOfBestEffort(st inspect.Lock) {
 	if err := st.BestEffortUse(); err != nil && a.wantsAdvice() {
 		a.log.Warn(err.Error())
@@ -106,7 +106,7 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 	if err != nil {
 		return err
 	}
-	return a.answer(free, sem.CheckFree(), func() error {
+	return a.showAndCheckFree(free, sem.CheckFree(), func() error {
 		if a.console.JSON {
 			line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
 			return a.emit(withSlots(line, sem, everySlot))
@@ -115,8 +115,8 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 	})
 }
 
-// answer calls show, and returns notFree if --free is set. With -q as well it shows nothing.
-func (a *app) answer(free bool, notFree error, show func() error) error {
+// showAndCheckFree calls show, and returns notFree if --free is set. With -q as well it shows nothing.
+func (a *app) showAndCheckFree(free bool, notFree error, show func() error) error {
 	switch {
 	case !free:
 		return show()
@@ -126,7 +126,8 @@ func (a *app) answer(free bool, notFree error, show func() error) error {
 	return cmp.Or(show(), notFree)
 }
 
-// printLockOrSlots prints st. If nobody uses it, and a semaphore has its name, it prints the slots in use instead.
+// printLockOrSlots prints st. If the lock is unused and a semaphore has the same name, it prints the slots in use
+// instead.
 func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspect.Lock) error {
 	if !st.IsFree() || st.Partial || st.Waiting > 0 {
 		return a.printStatus(st)
@@ -189,7 +190,7 @@ func (a *app) printStatus(st inspect.Lock) error {
 	return a.printVotes("  ", st.Votes)
 }
 
-// printWaiters prints who waits, one a line.
+// printWaiters prints one line for each waiter.
 func (a *app) printWaiters(first []redlock.Waiter, waiting int) error {
 	for i, w := range first {
 		text := fmt.Sprintf("%q", w.Owner)
@@ -210,7 +211,7 @@ func (a *app) printWaiters(first []redlock.Waiter, waiting int) error {
 	return nil
 }
 
-// holderText says who has the name.
+// holderText describes the holder of a lock.
 func holderText(st inspect.Lock) string {
 	text := "free"
 	who := ui.HolderName(fmt.Sprintf("%q", st.Owner), st.Readers)
@@ -249,7 +250,7 @@ func holderText(st inspect.Lock) string {
 	return text
 }
 
-// printVotes prints, with -v, who has the name at each node.
+// printVotes prints the holder on each node, if -v was given.
 func (a *app) printVotes(indent string, votes []redlock.Vote) error {
 	if !a.console.Verbose {
 		return nil
@@ -262,8 +263,8 @@ func (a *app) printVotes(indent string, votes []redlock.Vote) error {
 	return nil
 }
 
-// voteText says who has the name at a node. The outcome of the vote does not show that: it is
-// "refused" for every node that has answered.
+// voteText describes the holder on one node. The outcome of the vote does not show that: it is "refused" for every
+// node that has answered.
 func voteText(v redlock.Vote) string {
 	switch {
 	case v.Outcome != backend.OutcomeRefused:
@@ -316,13 +317,13 @@ func (a *app) printNodes(nodes []redlock.NodeState) error {
 	return nil
 }
 
-// nodeText says in a line how n is, which is one of nodes.
+// nodeText describes the state of n, which is one of nodes, in a single line.
 func nodeText(n redlock.NodeState, nodes []redlock.NodeState) string {
 	text := n.Node + " "
 	if n.Durable && n.Standing != "durable" {
 		text += "(durable) "
 	}
-	text += n.Standing // for grep it ends the line, unless there is a reason to add
+	text += n.Standing // last on the line unless there is a fault, so that scripts can grep for it
 	if fault := inspect.Fault(n, nodes); fault != "" {
 		text += ": " + fault
 	}

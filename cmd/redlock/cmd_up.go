@@ -61,7 +61,7 @@ func (a *app) upCommand() *cobra.Command {
 }
 
 func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
-	// Clients that may read the file need nodes that fit it. The nodes themselves do not need it.
+	// Read the configuration file so that the nodes match the clients that use it. The nodes also work without it.
 	loader := a.loader()
 	loader.SkipUnreadable = true
 	c, err := loader.Load(func(flag string) bool { return flag != "nodes" && cmd.Flags().Changed(flag) })
@@ -79,9 +79,9 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 		return signals.Cause(ctx, localnodes.SuggestPort(err, port+len(nodes.URLs)))
 	}
 	watching, unwatch := context.WithCancel(ctx)
-	defer unwatch() // before they are stopped
+	defer unwatch() // runs before nodes.Stop, which would otherwise look like a crash
 	allEnded := nodes.Watch(watching, a.log)
-	lk, err := a.openAndDeclare(ctx, c.WithLocalNodes(nodes.URLs))
+	lk, err := a.openAndInit(ctx, c.WithLocalNodes(nodes.URLs))
 	if err != nil {
 		return signals.Cause(ctx, err)
 	}

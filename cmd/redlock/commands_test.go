@@ -46,7 +46,7 @@ func TestHandleGoesFromCommandToCommand(t *testing.T) {
 	if got.Name != name || got.Token == 0 || got.TTLMS != 26000 || got.Owner != "next" || got.RemainingMS < 13000 || got.RemainingMS > 26000 || got.Handle == first {
 		t.Errorf("%+v", got)
 	}
-	// The first is spent.
+	// The first handle is no longer valid.
 	if r := run(t, "extend", first); r.code != 79 || !strings.Contains(r.stderr, "the handle has been used") {
 		t.Error(r)
 	}
@@ -60,7 +60,7 @@ func TestHandleGoesFromCommandToCommand(t *testing.T) {
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 	run(t, "release", got.Handle).want(t, 79, "")
 
-	// No handle is in an error.
+	// Errors never contain the handle.
 	if r := run(t, "release", got.Handle); strings.Contains(r.stderr, got.Handle) {
 		t.Errorf("the secret is out: %s", r.stderr)
 	}
@@ -80,7 +80,7 @@ func TestAcquiredLockEndsWithItsTTL(t *testing.T) {
 	run(t, "extend", line.Handle).want(t, 79, "")
 }
 
-// A handle that nobody could read is given back.
+// The lock is released if its handle cannot be printed.
 func TestAcquireWithoutAReader(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -137,8 +137,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// init declares blank nodes, leaves its own alone, and says of others what they
-// are; status without a name changes nothing.
+// init initialises empty nodes, leaves matching nodes alone, and reports all others. status without a name changes
+// nothing.
 func TestInit(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 3)
@@ -199,8 +199,8 @@ func TestBreakSaysWhoWasBroken(t *testing.T) {
 	run(t, "status", name).want(t, 0, name+": free\n")
 }
 
-// A key on too few nodes is no lock, but keeps others waiting.
-func TestBreakFreesWhatTooFewNodesKeep(t *testing.T) {
+// A key on too few nodes is not a lock, but keeps others waiting.
+func TestBreakFreesLeftoverKeys(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	run(t, "acquire", name)
@@ -214,8 +214,7 @@ func TestBreakFreesWhatTooFewNodesKeep(t *testing.T) {
 	}
 }
 
-// A handle is good for giving back also a lock that was broken: it would keep
-// others out for the rest of its TTL.
+// A handle can release a broken lock, which would otherwise block others for the rest of its TTL.
 func TestReleaseOfABrokenLock(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -243,9 +242,8 @@ func TestReleaseOfABrokenLock(t *testing.T) {
 	}
 }
 
-// TestNoHandle: what is no handle is told from a lock that has ended, before any node is
-// asked.
-func TestNoHandle(t *testing.T) {
+// A malformed handle is distinguished from an expired lock, before any node is contacted.
+func TestMalformedHandle(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"extend", "release"} {
 		for handle, says := range map[string]string{"": "the HANDLE is empty", "deploy": "not a HANDLE"} {
@@ -257,8 +255,7 @@ func TestNoHandle(t *testing.T) {
 	}
 }
 
-// TestUnknownCommand: help for a command that there is not is an error, too, and one that
-// is nearly right, or called so elsewhere, is suggested.
+// Asking for help on an unknown command is also an error. Misspellings and synonyms get a suggestion.
 func TestUnknownCommand(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -283,9 +280,8 @@ func TestUnknownCommand(t *testing.T) {
 	}
 }
 
-// Nodes with another configuration keep locks elsewhere: what they do not have
-// may well be held.
-func TestMismatchIsNoAnswer(t *testing.T) {
+// Nodes with a different configuration may use other keys, so a lock that looks free may be held.
+func TestMismatchIsNotReportedAsFree(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	handle := strings.TrimSpace(run(t, "acquire", name).stdout)
@@ -329,7 +325,7 @@ func TestUp(t *testing.T) {
 			if !ok || strings.Count(list, ",") != 2 {
 				t.Fatal(line)
 			}
-			// As the shell takes it.
+			// Check that a shell can export the output.
 			out, err := exec.Command("sh", "-c", "export "+line+`; printf %s "$REDLOCK_NODES"`).Output()
 			if err != nil || string(out) != list {
 				t.Errorf("%q, %v", out, err)
@@ -348,8 +344,7 @@ func TestUp(t *testing.T) {
 	}
 }
 
-// A node that ends before it is told to is reported, and the others go on until they
-// are told to, or are gone, too.
+// A node that exits early is reported, and the other nodes keep running until they are stopped or exit too.
 func TestUpSaysThatANodeEnded(t *testing.T) {
 	need.Installed(t, need.Redis)
 	t.Parallel()

@@ -117,7 +117,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		if err != nil || !reflect.DeepEqual(c.Nodes, store.List{"b:2"}) || !strings.Contains(said, path) {
 			t.Errorf("%s: %v, %v, said %q", name, c.Nodes, err, said)
 		}
-		// One that was asked for is not passed over.
+		// A file named with --config is not silently skipped.
 		if _, _, err := configured(t, nil, nil, "--config", path); exit.Code(err) != 78 {
 			t.Errorf("%s by flag: %v", name, err)
 		}
@@ -176,13 +176,13 @@ func unreadable(t *testing.T) (dir string, start func(env []string, args ...stri
 		cmd := command(t, env, args...)
 		cmd.Path, cmd.Dir = path, dir
 		if os.Geteuid() == 0 { // who may read everything
-			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: strangers, Gid: strangers}}
+			cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: unusedID, Gid: unusedID}}
 		}
 		return startCommand(t, cmd)
 	}
 }
 
-// A file that may not be read is in the way only where it could say where to lock.
+// An unreadable file is an error only where it could select different locks.
 func TestUnreadableConfig(t *testing.T) {
 	t.Parallel()
 	dir, start := unreadable(t)
@@ -208,7 +208,7 @@ func TestUnreadableConfig(t *testing.T) {
 	start(nil, "run", "--config", file, lockName(t), "true").WantExit(0)
 }
 
-// A TTL that nobody uses, because a flag replaces it, is no error.
+// The file's TTL is not validated if a flag overrides it.
 func TestTTLOfTheFileIsReplaced(t *testing.T) {
 	t.Parallel()
 	file := writeConfig(t, "ttl: 40\n") // above max-ttl

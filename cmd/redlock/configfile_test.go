@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-func TestConfigAndClosedFolders(t *testing.T) {
+func TestConfigInInaccessibleDirs(t *testing.T) {
 	t.Parallel()
 	dir, start := unreadable(t)
 	home := filepath.Join(dir, "home")
@@ -17,7 +17,7 @@ func TestConfigAndClosedFolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	if os.Geteuid() == 0 {
-		if err := os.Chown(home, strangers, strangers); err != nil {
+		if err := os.Chown(home, unusedID, unusedID); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -22,8 +22,8 @@ import (
 // shortDelay is the wait for the shortest max TTL, 2 s.
 const shortDelay = 2022 * time.Millisecond
 
-// wantDelay checks that a server that is there now was held back for at least so long.
-// begin is the time before the start of redlock. TestStartDelay checks the exact wait.
+// wantDelay checks that a server that is now running was delayed for long enough. begin is the time before redlock
+// started. TestStartDelay checks the exact delay.
 func wantDelay(t *testing.T, begin time.Time, want time.Duration) {
 	t.Helper()
 	if took := time.Since(begin); took < want {
@@ -31,12 +31,11 @@ func wantDelay(t *testing.T, begin time.Time, want time.Duration) {
 	}
 }
 
-// The server comes after the delay, as the same process, with everything that
-// redlock was given, and its exit code is its own.
+// The server starts after the delay in the same process, inherits everything from redlock, and determines the exit
+// code.
 func TestDelayStartBecomesTheServer(t *testing.T) {
 	t.Parallel()
-	// So much more than the max TTL that the start of redlock cannot hide a wait
-	// without it.
+	// The drift is so large that redlock's start-up time cannot hide a delay that ignores it.
 	drift := writeConfig(t, "drift-rate: 0.3\n")
 	cmd := command(t, []string{"REDLOCK_NODES=", "OTHER=kept"}, "delay-start", "--config", drift, "--max-ttl", "2s", "--",
 		"sh", "-c", `echo "$$ $0 $1 $OTHER"; cat; exit 7`, "--json", "--")
@@ -214,7 +213,7 @@ func TestDelayStartIsConfigured(t *testing.T) {
 	}
 }
 
-func TestDelayStartIsCompleted(t *testing.T) {
+func TestDelayStartShellCompletion(t *testing.T) {
 	t.Parallel()
 	if r := run(t, "__complete", "delay"); !strings.Contains(r.stdout, "delay-start\t") {
 		t.Error(r)

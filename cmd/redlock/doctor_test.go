@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// startDeclared are three servers of a test's own, declared.
-func startDeclared(t *testing.T) (servers []*redisserver.Server, env []string) {
+// startInitialised starts and initialises three servers for one test.
+func startInitialised(t *testing.T) (servers []*redisserver.Server, env []string) {
 	t.Helper()
 	servers = startRedis(t, 3)
 	urls := urlsOf(servers)
@@ -21,10 +21,10 @@ func startDeclared(t *testing.T) (servers []*redisserver.Server, env []string) {
 	return servers, env
 }
 
-// One line for each node that is well, and the sum.
-func TestDoctorOfWellNodes(t *testing.T) {
+// doctor prints one line for each healthy node, and a summary.
+func TestDoctorOfHealthyNodes(t *testing.T) {
 	t.Parallel()
-	servers, env := startDeclared(t)
+	servers, env := startInitialised(t)
 	var want string
 	for _, s := range servers {
 		want += s.Addr() + "/0: votes\n"
@@ -49,10 +49,10 @@ func TestDoctorOfWellNodes(t *testing.T) {
 	}
 }
 
-// A hint is no reason to fail, and a warning is none to say that nothing works.
+// A hint does not fail doctor, and a warning is not reported as an outage.
 func TestDoctorExitCodes(t *testing.T) {
 	t.Parallel()
-	servers, env := startDeclared(t)
+	servers, env := startInitialised(t)
 	host, port, _ := strings.Cut(servers[0].Addr(), ":")
 	demote := []string{"REPLICAOF", host, port}
 	for _, step := range []struct {
@@ -105,7 +105,7 @@ func TestDoctorOfNewNodes(t *testing.T) {
 // docs/json.md lists.
 func TestDoctorJSON(t *testing.T) {
 	t.Parallel()
-	servers, env := startDeclared(t)
+	servers, env := startInitialised(t)
 	redisDo(t, servers[2].URL(), "FLUSHALL")
 	r := runEnv(t, env, "doctor", "--json")
 	if r.code != 1 || r.stderr != "" {
@@ -141,7 +141,7 @@ func TestDoctorJSON(t *testing.T) {
 	}
 }
 
-// The nodes that up starts are well, whatever they run on.
+// The nodes that up starts are healthy with any engine.
 func TestDoctorOfEmbeddedNodes(t *testing.T) {
 	t.Parallel()
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", "embedded")

@@ -20,7 +20,7 @@ import (
 // periods under a fake clock.
 func TestAPeriodRunsOnce(t *testing.T) {
 	t.Parallel()
-	servers, env := startDeclared(t)
+	servers, env := startInitialised(t)
 	must(t, servers[0].Stop())
 	var hosts []*process
 	for range 10 {
@@ -41,7 +41,7 @@ func TestTheNextPeriodRunsAgain(t *testing.T) {
 	}
 }
 
-// wantOneRun checks that one host has printed "ran", and that the others have left in silence.
+// wantOneRun checks that one host has printed "ran", and that the others have exited silently.
 func wantOneRun(t *testing.T, hosts []*process) {
 	t.Helper()
 	ran := 0
@@ -155,7 +155,7 @@ func (s testStore) retriesAKilledJob(t *testing.T) {
 	}
 }
 
-func TestAWaitWithoutAnOutcomeIsNoSuccess(t *testing.T) {
+func TestAWaitWithoutAnOutcomeFails(t *testing.T) {
 	t.Parallel()
 	for _, period := range []string{"--every=24h", "--schedule=" + farSchedule()} {
 		name := lockName(t)

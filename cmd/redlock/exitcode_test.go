@@ -95,7 +95,7 @@ func TestExitCodes(t *testing.T) {
 	holder.WantExit(143)
 }
 
-// Words that only a shell understands are not found without one, and that is said.
+// Shell syntax in place of a command is not found, and the message explains why.
 func TestCommandsForAShell(t *testing.T) {
 	t.Parallel()
 	for command, hint := range map[string]bool{"echo a b": true, "cd": true, "A=1": true, "no-such-command": false, "cdx": false} {

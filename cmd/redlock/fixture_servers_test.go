@@ -78,7 +78,7 @@ func startSharedRedis() (urls []string, err error) {
 	return urls, nil
 }
 
-// sharedNodes returns the URLs of five Redis servers that have been declared.
+// sharedNodes returns the URLs of five Redis servers that have been initialised.
 func sharedNodes(t *testing.T) []string {
 	t.Helper()
 	need.Installed(t, need.Redis)

@@ -118,20 +118,20 @@ func (s testStore) hold(t *testing.T, args ...string) (*process, int) {
 	return p, number(t, p.Line())
 }
 
-// outOfPlace are the words of Redis, and the password of the tests.
-var outOfPlace = regexp.MustCompile(`no quorum|quarantine\b|vote|redlock up|of 1 nodes|secret`)
+// forbiddenOutput matches Redis terminology and the tests' password, which must not appear in the output.
+var forbiddenOutput = regexp.MustCompile(`no quorum|quarantine\b|vote|redlock up|of 1 nodes|secret`)
 
 // want runs redlock, checks its exit code and what it says, and returns its output.
 func (s testStore) want(t *testing.T, code int, says string, args ...string) string {
 	t.Helper()
 	r := runEnv(t, s.env(), args...)
-	if said := r.stdout + r.stderr; r.code != code || !strings.Contains(said, says) || outOfPlace.MatchString(said) {
+	if said := r.stdout + r.stderr; r.code != code || !strings.Contains(said, says) || forbiddenOutput.MatchString(said) {
 		t.Fatalf("%q: %+v, want %d and %q", args, r, code, says)
 	}
 	return strings.TrimSpace(r.stdout)
 }
 
-// behindTLS is the same store behind a port that shows pair, and wants a certificate of ca.
+// behindTLS returns the same store behind a TLS port that presents pair, and requires a client certificate from ca.
 func (s testStore) behindTLS(t *testing.T, ca *certs.Authority, pair certs.Pair) testStore {
 	t.Helper()
 	url, addr := cliproc.BehindTLS(t, s.url, s.addr(), pair.Cert, pair.Key, ca.Pool(t))

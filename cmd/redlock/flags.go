@@ -35,7 +35,7 @@ func (f *acquireFlags) bind(flags *pflag.FlagSet) {
 	f.bindLease(flags)
 }
 
-// bindLease adds the flags that describe the lease, and say nothing of the wait for it.
+// bindLease adds the flags that describe the lease rather than the wait for it.
 func (f *acquireFlags) bindLease(flags *pflag.FlagSet) {
 	flags.Var(&f.ttl, "ttl",
 		"how long the lock lasts if redlock dies; from 100ms (etcd 2s, ZooKeeper 1s) to max-ttl (default 30s, or max-ttl if less)")
@@ -76,10 +76,10 @@ func (f *acquireFlags) withConflictCode(err error) error {
 	return err
 }
 
-// flockNames maps flock's other names of flags to ours.
+// flockNames maps flock's alternative flag names to ours.
 var flockNames = map[string]string{"nb": "nonblock", "nonblocking": "nonblock", "timeout": "wait"}
 
-// bindFlock adds the spellings of flock(1), so that "redlock run" can replace "flock" in a line.
+// bindFlock adds the spellings of flock(1), so that "redlock run" can replace "flock" in a script.
 func (f *acquireFlags) bindFlock(flags *pflag.FlagSet) {
 	flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(cmp.Or(flockNames[name], name))
@@ -108,7 +108,8 @@ type jobFlags struct {
 	signalMain bool
 }
 
-// The values of --kill-mode, named as in systemd.kill(5). Its other two would let processes outlive the lock.
+// The values of --kill-mode, named as in systemd.kill(5). The other two modes of systemd would let processes outlive
+// the lock.
 const (
 	killControlGroup = "control-group"
 	killMixed        = "mixed"
@@ -156,7 +157,7 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	case o.TTL < minJobTTL:
 		return job.Plan{}, exit.Usagef("--ttl %v is too short to renew the lease in time: use at least %v", o.TTL, minJobTTL)
 	case p.Grace > o.TTL/3:
-		// A later renewal would come too late to spare the command.
+		// The grace period would begin before a renewal had a chance to succeed.
 		return job.Plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.Grace, o.TTL)
 	}
 	return p, nil

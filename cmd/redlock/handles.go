@@ -84,8 +84,7 @@ func (a *app) handleFromInput() (string, error) {
 	return handle, nil
 }
 
-// printHandle prints the handle of a lease. If that fails it releases the lease, which nobody could
-// use.
+// printHandle prints the handle of a lease. If that fails it releases the lease, which is useless without its handle.
 func (a *app) printHandle(lk *redlock.Locker, lease *redlock.Lease, o *redlock.AcquireOptions) error {
 	line := handleLine{
 		Name:        lease.Name(),

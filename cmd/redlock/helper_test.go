@@ -25,30 +25,30 @@ func init() {
 func runHelper(kind string) {
 	switch kind {
 	case "beat":
-		beat(os.Getenv("CLI_TEST_FILE"))
+		writeHeartbeats(os.Getenv("CLI_TEST_FILE"))
 	case "until":
-		until(os.Getenv("CLI_TEST_FILE"))
+		runUntilExists(os.Getenv("CLI_TEST_FILE"))
 	case "hop":
-		hop()
+		forkAndExit()
 	case "vfork":
-		proctest.SitInKernel()
+		proctest.BlockInKernel()
 	case "headless": // as after pthread_exit(3) in main
-		go until(os.Getenv("CLI_TEST_FILE"))
+		go runUntilExists(os.Getenv("CLI_TEST_FILE"))
 		syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
 	case "root": // a program with the setuid bit, as sudo is
 		if err := syscall.Setuid(0); err != nil {
 			fmt.Println("not root")
 			return
 		}
-		until(os.Getenv("CLI_TEST_FILE"))
+		runUntilExists(os.Getenv("CLI_TEST_FILE"))
 	default:
 		fmt.Fprintln(os.Stderr, "no such helper:", kind)
 		os.Exit(2)
 	}
 }
 
-// until runs until the file path is there.
-func until(path string) {
+// runUntilExists runs until the file at path exists.
+func runUntilExists(path string) {
 	fmt.Println(os.Getpid())
 	for range time.Tick(10 * time.Millisecond) {
 		if _, err := os.Stat(path); err == nil {
@@ -57,9 +57,8 @@ func until(path string) {
 	}
 }
 
-// beat writes the time to a file every few milliseconds, and when TERM came,
-// which it does not heed.
-func beat(path string) {
+// writeHeartbeats writes the time to a file every few milliseconds, and records but otherwise ignores TERM.
+func writeHeartbeats(path string) {
 	f, err := os.Create(path)
 	if err != nil {
 		panic(err)
@@ -77,11 +76,11 @@ func beat(path string) {
 	}
 }
 
-// hop forks and ends, over and over, in one process group: no process of it lives for longer
+// forkAndExit forks and ends, over and over, in one process group: no process of it lives for longer
 // than a moment. It calls nothing but the kernel, as the child has no other threads.
 //
 //go:norace
-func hop() {
+func forkAndExit() {
 	signal.Ignore(syscall.SIGTERM)
 	fmt.Println("hops")
 	moment := syscall.Timespec{Nsec: 100_000}

@@ -13,14 +13,14 @@ import (
 // journal is a folder in which commands record that they have begun.
 type journal string
 
-// signIn begins the script of a command. It locks a file for its lock's name, as long as any process of
+// recordStart begins the script of a command. It locks a file for its lock's name, as long as any process of
 // the command lives, and records whether that worked. So the kernel finds two that overlap.
-const signIn = `cd "$JOURNAL" && exec 9>"${REDLOCK_KEY##*/}.lock" || exit
+const recordStart = `cd "$JOURNAL" && exec 9>"${REDLOCK_KEY##*/}.lock" || exit
 	if flock -n 9; then alone=alone; else alone=overlaps; fi
 	echo "$REDLOCK_OWNER $REDLOCK_FENCE $alone ${REDLOCK_SLOT-none}" >>entries
 `
 
-// entry is what signIn records.
+// entry is what recordStart records.
 type entry struct {
 	owner string
 	token int

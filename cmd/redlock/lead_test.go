@@ -38,12 +38,12 @@ type candidate struct {
 func (e *election) join(owner string) {
 	route, network := e.store.behindProxies(e.t)
 	p := startEnv(e.t, append(route.env(), e.journal.env()), "lead", "--json", "--ttl", "3", "--owner", owner,
-		"--connect-wait", electionConnectWait.String(), e.name, "-c", signIn+`trap "" TERM; setsid sleep 1000 & wait`)
+		"--connect-wait", electionConnectWait.String(), e.name, "-c", recordStart+`trap "" TERM; setsid sleep 1000 & wait`)
 	e.candidates[owner] = candidate{p, e.t, network}
 }
 
-// awaitLeaderAfter returns the latest leader, once there are more than so many terms and all others name it.
-// Those in absent need not.
+// awaitLeaderAfter returns the latest leader, once the number of terms exceeds terms and all other candidates, except
+// those in absent, name that leader.
 func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string) {
 	e.t.Helper()
 	await.True(e.t, 2*patience, "somebody leads, and the others say who", func() bool {
@@ -54,7 +54,7 @@ func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string)
 		leader = entries[len(entries)-1].owner
 		for owner, c := range e.candidates {
 			follows := owner != leader && !slices.Contains(absent, owner)
-			if follows && followed(c.process) != leader {
+			if follows && lastSeenLeader(c.process) != leader {
 				return false
 			}
 		}
@@ -65,8 +65,8 @@ func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string)
 
 func (e *election) terms() int { return len(e.journal.entries(e.t)) }
 
-// followed returns the owner that the process has last said it waits for.
-func followed(p *process) (owner string) {
+// lastSeenLeader returns the owner that the process has last said it waits for.
+func lastSeenLeader(p *process) (owner string) {
 	for _, e := range p.Events() {
 		if e.Event == "waiting" || e.Event == "leading" {
 			owner = e.Owner
@@ -161,7 +161,7 @@ func TestLeadBeginsInAnOutage(t *testing.T) {
 	p.WantExit(3)
 }
 
-func TestLeadLeavesWithItsCommand(t *testing.T) {
+func TestLeadExitsWithItsCommand(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	run(t, "lead", name, "--", "echo", "once").want(t, 0, "once\n")
@@ -247,7 +247,7 @@ func TestLeadWarnsOfAReleaseThatFails(t *testing.T) {
 	p.AwaitStderr(`redlock: release (name=n error="release n: no quorum`)
 }
 
-func TestLeadLeavesIfNoRetryHelps(t *testing.T) {
+func TestLeadExitsIfNoRetryHelps(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	script := t.TempDir() + "/job"
@@ -264,7 +264,7 @@ func TestLeadLeavesIfNoRetryHelps(t *testing.T) {
 	}
 }
 
-func TestBreakMovesTheLeadOn(t *testing.T) {
+func TestBreakChangesTheLeader(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	ann := start(t, "lead", "--ttl", "3", "--owner", "ann", name, "-c", "echo $$; exec sleep 1000")

@@ -128,7 +128,7 @@ func TestListOfPlainKeys(t *testing.T) {
 	redisDo(t, urls[0], "SET", "job/settings", "of the application")
 	redisDo(t, urls[0], "HSET", "job/hash", "f", "v")
 	wantRows(t, runEnv(t, env, "list", "--plain-keys", "job/*"), header, "job/1 .* 1/1 -")
-	// Under the other kind of keys there is nothing, which is no answer.
+	// With the wrong plain-keys setting the list is empty, which must not look like success.
 	r := runEnv(t, env, "list", "job/*")
 	wantRows(t, r, header)
 	if r.code != 78 || !strings.Contains(r.stderr, "plain keys") {
@@ -172,7 +172,7 @@ func TestListNotPermitted(t *testing.T) {
 	}
 }
 
-// A key that somebody wrote by hand is named wherever it is in the way.
+// A foreign key is named in the error of every command that it blocks.
 func TestAForeignKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)

@@ -47,14 +47,14 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	return nil
 }
 
-// reapZombies does the duty of process 1 in a container, where a standby or a monitor may run for months.
+// reapZombies reaps orphans, as process 1 must do in a container, where a standby or a monitor may run for months.
 func (a *app) reapZombies() {
 	if a.ownsProcess {
 		supervise.ReapChildren()
 	}
 }
 
-// planner is the flags of a subcommand that runs a job.
+// planner is implemented by the flags of each subcommand that runs a job.
 type planner interface {
 	plan(given func(flag string) bool, c config.Config) (job.Plan, error)
 	isDemo() bool
@@ -64,7 +64,7 @@ type planner interface {
 // handles the signals itself.
 func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.Context) error) error {
 	if f.isDemo() {
-		a.configPaths = nil // they are about other nodes
+		a.configPaths = nil // the files describe real nodes, not the demo's
 	}
 	c, err := a.configure(cmd.Flags().Changed)
 	if err != nil {
@@ -80,7 +80,7 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	}
 	j.Path, err = supervise.FindCommand(j.Args[0])
 	if err != nil {
-		return err // before anybody waits for it
+		return err // fail before acquiring the lock
 	}
 	j.Signals = make(chan os.Signal, job.SignalBuffer)
 	signals.Notify(j.Signals, signals.Ending...)
@@ -115,8 +115,8 @@ func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error
 	return lk, err
 }
 
-// openAndDeclare opens nodes that this process has just started, and declares them.
-func (a *app) openAndDeclare(ctx context.Context, c config.Config) (*redlock.Locker, error) {
+// openAndInit opens nodes that this process has just started, and initialises them.
+func (a *app) openAndInit(ctx context.Context, c config.Config) (*redlock.Locker, error) {
 	lk, err := a.open(ctx, c)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (a *app) openAndDeclare(ctx context.Context, c config.Config) (*redlock.Loc
 	return lk, nil
 }
 
-// closeTimeout bounds how long the program stays to clean up on the nodes.
+// closeTimeout limits how long cleaning up on the nodes may delay the exit.
 const closeTimeout = 5 * time.Second
 
 // close waits for the background work of lk, such as undoing an attempt, and closes it.
@@ -164,10 +164,10 @@ func (a *app) inspector(lk *redlock.Locker) inspect.Inspector {
 // acquirer returns an Acquirer for the Locker that open has returned.
 func (a *app) acquirer(lk *redlock.Locker) acquire.Acquirer {
 	return acquire.Acquirer{
-		Inspector:     a.inspector(lk),
-		Outer:         environ.OuterLeases(a.env),
-		Console:       a.console,
-		DeclareAdvice: a.advisor().Declare,
+		Inspector:  a.inspector(lk),
+		Outer:      environ.OuterLeases(a.env),
+		Console:    a.console,
+		InitAdvice: a.advisor().ForNewNodes,
 	}
 }
 
@@ -186,8 +186,7 @@ func (a *app) jobLocker(ctx context.Context, c config.Config, demo bool) (*redlo
 const (
 	// demoNodes is how many nodes a demo has.
 	demoNodes = 5
-	// demoNodeTimeout leaves time to nodes that share a process, and perhaps a processor, with
-	// everything else.
+	// demoNodeTimeout is generous, because the nodes share a process, and perhaps a CPU, with the client.
 	demoNodeTimeout = config.Seconds(time.Second)
 )
 
@@ -204,7 +203,7 @@ func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker,
 			c.NodeTimeout = min(c.NodeTimeout, c.MaxTTL/4)
 		}
 	}
-	lk, err := a.openAndDeclare(ctx, c)
+	lk, err := a.openAndInit(ctx, c)
 	if err != nil {
 		return nil, nil, errors.Join(err, nodes.Stop())
 	}

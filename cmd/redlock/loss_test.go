@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// partition is three servers, and a way to them that can be cut for one client.
+// partition is three servers, and a route to them that can be cut for one client.
 type partition struct {
 	t       *testing.T
 	direct  []string
@@ -35,7 +35,7 @@ func newPartition(t *testing.T) *partition {
 	return p
 }
 
-// The two ways lead to the same nodes, which is what --cluster is for.
+// The two routes lead to the same nodes, which is what --cluster is for.
 
 func (p *partition) victim(args ...string) []string {
 	var urls []string
@@ -49,7 +49,7 @@ func (p *partition) rival(args ...string) []string {
 	return append([]string{"--cluster", "c", "--nodes", strings.Join(p.direct, ",")}, args...)
 }
 
-// cut makes n of the nodes silent for the victim, or all audible again.
+// cut makes n nodes unreachable for the victim. cut(0) restores them all.
 func (p *partition) cut(n int) {
 	for i, proxy := range p.proxies {
 		mode := faultproxy.Pass
@@ -114,7 +114,7 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 	}
 }
 
-// What a lease rides out must not disturb the command.
+// An outage that the lease survives must not disturb the command.
 // Faults: B123.
 func TestBriefOutagesDoNotDisturb(t *testing.T) {
 	t.Parallel()
@@ -139,9 +139,8 @@ func TestBriefOutagesDoNotDisturb(t *testing.T) {
 	}
 }
 
-// What the command has started goes as well. A lease that is broken leaves
-// time for TERM, and a group that heeds it is spared KILL; one that is broken at
-// once leaves time for KILL only.
+// The command's subprocesses are stopped too. A normal break leaves time for TERM, and a group that exits on TERM
+// gets no KILL. break --now leaves time only for KILL.
 // Faults: B120.
 func TestGrandchildrenAreKilledOnLoss(t *testing.T) {
 	t.Parallel()
@@ -230,8 +229,8 @@ func TestWrapperStoppedPastItsLease(t *testing.T) {
 	}
 }
 
-// The lease ended while the command ended: what was released was not ours any
-// more, so somebody else may have held the name while the command ran.
+// The lease was lost just as the command exited, so only the release notices. Another client may have held the lock
+// while the command ran.
 func TestBrokenAtOnceAndUnnoticed(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)

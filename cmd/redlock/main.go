@@ -7,7 +7,7 @@
 //	args.go           the arguments, and errors of the command line
 //	usage.go          the layout of --help
 //	locker.go         opens the nodes for a subcommand
-//	flags.go          the flags of those that acquire a lock
+//	flags.go          the flags of the subcommands that acquire a lock
 //	periods.go        the flags of run for a periodic job, and what it says when it skips
 //	handles.go        the handles of acquire, extend and release
 //	status_json.go    the JSON of status and list
@@ -26,7 +26,7 @@
 //	environ     the variables that tell a command of its lease
 //	exit        exit codes
 //	hold        the end of a lease, and --min-hold
-//	inspect     judges what the nodes say
+//	inspect     interprets the state of locks and nodes
 //	localnodes  the servers of up and --demo
 //	monitor     the page and the metrics of monitor
 //	proctest    helpers for tests of processes

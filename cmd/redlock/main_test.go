@@ -85,9 +85,9 @@ func (w withServers) Run() int {
 // process is a redlock that was started by a test.
 type process = cliproc.Process
 
-// command returns a redlock that is about to be started, with the shared servers as its
-// nodes. Variables in env beat those. Its directory has nothing but a configuration in
-// which nodes have time to answer, where the tests leave them little of the processors.
+// command returns a redlock that is about to be started, with the shared servers as its nodes. Variables in env
+// override the defaults. Its directory contains only a configuration with a generous node timeout, because the tests
+// compete for the CPUs.
 func command(t *testing.T, env []string, args ...string) *exec.Cmd {
 	cmd := exec.Command(binary, args...)
 	cmd.Dir = t.TempDir()
@@ -126,7 +126,7 @@ func startCommand(t *testing.T, cmd *exec.Cmd) *process {
 	return cliproc.Start(t, cmd, nil)
 }
 
-// patience is for what should happen at once, on a machine that is busy.
+// patience is the timeout for events that should be immediate, with room for a busy machine.
 const patience = cliproc.Patience
 
 // shortTTL is for leases whose end a test waits for. It outlasts a stall of a second.
@@ -144,7 +144,7 @@ func awaitByCommand(t *testing.T, what string, cond func() bool) {
 	})
 }
 
-// result is what a redlock that has ended left.
+// result is the exit code and output of a finished redlock.
 type result struct {
 	code           int
 	stdout, stderr string
@@ -240,7 +240,7 @@ func parent(t *testing.T, pid int) int {
 	return number(t, ppid)
 }
 
-// procStat is what the kernel tells of a process: its state, its parent, and more.
+// procStat returns a process's /proc stat fields, beginning with its state and its parent.
 func procStat(pid int) string {
 	stat, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	// The state follows the name, which may hold anything, in parentheses.

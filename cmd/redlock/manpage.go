@@ -14,8 +14,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// With the tag manpage the program writes its manual pages to the current folder, and main never
-// runs. The release tool builds it so. The tag keeps a Markdown parser out of the users' binary.
+// With the tag manpage the program writes its manual pages to the current folder, and main never runs. The release
+// tool builds it that way. The tag keeps a Markdown parser out of the users' binary.
 func init() {
 	if err := writeManPages(new(app).rootCommand()); err != nil {
 		fmt.Fprintln(os.Stderr, "manpage:", err)
@@ -101,7 +101,7 @@ func flagToMarkdown(f *pflag.Flag) {
 	alone.AddFlag(f)
 	_, description, _ := strings.Cut(strings.TrimSpace(alone.FlagUsages()), "  ")
 
-	// cobra/doc prints DefValue after the name. "--wait=0s" would mislead: the default is for ever.
+	// cobra/doc prints DefValue after the name. "--wait=0s" would mislead: the default is no limit.
 	placeholder, _ := pflag.UnquoteUsage(f)
 	f.DefValue = cmp.Or(f.NoOptDefVal, placeholder)
 	f.Usage = "\n> " + escapeMarkdown(strings.TrimSpace(description))

@@ -19,12 +19,12 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// minHold are the arguments of a run whose command leaves with 7 at once. more ends with the name.
+// minHold returns the arguments of a run whose command immediately exits with 7. more ends with the lock's name.
 func minHold(d string, more ...string) []string {
 	return slices.Concat([]string{"run", "--json", "--owner", "me", "--ttl", shortTTL, "--min-hold", d}, more, []string{"sh", "-c", "exit 7"})
 }
 
-// startKept returns a run that waits for its hold, and a name of which no node has a lease.
+// startKept returns a run that has released its lease and is waiting for its minimum hold, and the lock's name.
 func startKept(t *testing.T, d string) (p *process, name string) {
 	t.Helper()
 	name = lockName(t)
@@ -64,8 +64,8 @@ func TestMinHold(t *testing.T) {
 	}
 }
 
-// The name is free when run leaves, also on nodes whose clocks are slow.
-func TestMinHoldIsOverWhenRunLeaves(t *testing.T) {
+// The lock is free when run exits, even on nodes whose clocks are slow.
+func TestMinHoldIsOverWhenRunExits(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"true", "sleep 3"} {
 		t.Run(command, func(t *testing.T) {
@@ -134,8 +134,8 @@ func TestMinHoldOutlastsProcessAndNodes(t *testing.T) {
 	}
 }
 
-// Everybody who asks is told that the command has ended, and until when the name is kept.
-func TestAKeptNameIsExplained(t *testing.T) {
+// Other clients are told that the command has ended, and when the minimum hold ends.
+func TestAMinHoldIsExplained(t *testing.T) {
 	t.Parallel()
 	end := time.Now().Add(time.Hour)
 	p, name := startKept(t, "1h")
@@ -172,7 +172,7 @@ func TestAKeptNameIsExplained(t *testing.T) {
 }
 
 // Whoever waits is told when the command ends.
-func TestAWaiterHearsThatTheNameIsKept(t *testing.T) {
+func TestAWaiterIsToldOfAMinHold(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	holder := startHolder(t, "--min-hold", "1h", name)
@@ -184,8 +184,8 @@ func TestAWaiterHearsThatTheNameIsKept(t *testing.T) {
 	waiter.WantExit(0)
 }
 
-// break frees the name at once. The run that waits notices, also if another keeps the name by then.
-func TestBreakFreesAKeptName(t *testing.T) {
+// break ends the hold immediately. The waiting run notices, even if another client has set a new hold by then.
+func TestBreakEndsAMinHold(t *testing.T) {
 	t.Parallel()
 	for _, again := range []bool{false, true} {
 		p, name := startKept(t, "1h")
@@ -229,7 +229,7 @@ func TestNoMinHoldForACommandThatNeverStarted(t *testing.T) {
 	run(t, "run", "--min-hold", "1h", name, path).want(t, 127, "")
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 
-	// A signal comes when the nodes keep the name, and their answers are on the way.
+	// The signal arrives after the nodes have stored the hold, but before their answers arrive.
 	net := newPartition(t)
 	for _, proxy := range net.proxies {
 		proxy.SetDelay(faultproxy.ToClient, 200*time.Millisecond)
@@ -277,8 +277,7 @@ func TestShortMinHolds(t *testing.T) {
 	}
 }
 
-// The lease ended while redlock was stopped, and the command, too: --min-hold
-// must not hide the first behind the second.
+// Both the lease and the command ended while redlock was suspended. With --min-hold, the loss must still be reported.
 func TestMinHoldDoesNotHideALoss(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)

@@ -104,7 +104,7 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			proxy := startProxy(t, s.addr())
 			m := startMonitor(t, s.via(proxy.Addr()).env())
 			page := m.await("", "Locks can be acquired. They depend on "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
-			if word := outOfPlace.FindString(page); word != "" {
+			if word := forbiddenOutput.FindString(page); word != "" {
 				t.Errorf("%q is in:\n%s", word, page)
 			}
 			m.await("metrics", "redlock_store_available 1\n", "redlock_store_waiters 1\n")
@@ -184,8 +184,8 @@ func TestMonitorBehindSentinel(t *testing.T) {
 	m.wantNoSecrets("secret")
 }
 
-// TestMonitorHeedsTheDoctor: a node that refuses writes answers a hello like any other.
-func TestMonitorHeedsTheDoctor(t *testing.T) {
+// TestMonitorUsesDoctorFindings: a node that refuses writes answers a hello like any other.
+func TestMonitorUsesDoctorFindings(t *testing.T) {
 	t.Parallel()
 	url := ownServers(t, 1)[0]
 	env := []string{"REDLOCK_NODES=" + url}

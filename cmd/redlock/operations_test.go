@@ -53,8 +53,7 @@ func shell(t *testing.T, dir, line string, env ...string) *process {
 	return startCommand(t, cmd)
 }
 
-// TestOperationsUser: the user that the documents create has all the rights that
-// everything needs.
+// The user from the manual has all the required permissions.
 func TestOperationsUser(t *testing.T) {
 	t.Parallel()
 	rule := block(t, "docs/operations.md", "", "ACL SETUSER")
@@ -80,15 +79,14 @@ func TestOperationsUser(t *testing.T) {
 			do("redlock run x sleep 1.5 && redlock run x redlock list | grep -q '^x '")
 			do("redlock run x sh -c 'redlock break x; sleep 10'; test $? = 79")
 			do("test $(redlock doctor | wc -l) = 4")
-			// A quarantine ends as well, and with counters that are sure.
+			// A quarantine also ends, with complete token counters.
 			redisDo(t, servers[2].URL(), "FLUSHALL")
 			do("redlock run x sh -c 'until redlock doctor; do sleep 0.5; done'")
 		})
 	}
 }
 
-// TestOperationsUserInTheFile: the user that the configuration file creates may do what the
-// other may, and nobody else gets in.
+// The user from the configuration file has the same permissions, and no other user can log in.
 func TestOperationsUserInTheFile(t *testing.T) {
 	t.Parallel()
 	text := block(t, "docs/operations.md", "conf", "user default")
@@ -109,7 +107,7 @@ func TestOperationsUserInTheFile(t *testing.T) {
 	shell(t, configDir(t, urls), "redlock init && redlock run x true && test $(redlock doctor | wc -l) = 4").WantExit(0)
 }
 
-// TestOperationsServers: servers that are set up as told are well.
+// Servers that are set up as the manual describes are healthy.
 func TestOperationsServers(t *testing.T) {
 	t.Parallel()
 	var urls []string

@@ -9,8 +9,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/signals"
 )
 
-// holdWith starts a redlock that holds name until the test ends, and returns what it tells
-// its command of itself.
+// holdWith starts a redlock that holds name until the test ends, and returns it with its command's REDLOCK_FENCES.
 func holdWith(t *testing.T, name string, flags ...string) (p *process, fences string) {
 	t.Helper()
 	args := append(append([]string{"run"}, flags...), name, "sh", "-c", "echo $REDLOCK_FENCES; exec sleep 60")
@@ -18,8 +17,8 @@ func holdWith(t *testing.T, name string, flags ...string) (p *process, fences st
 	return p, p.Line()
 }
 
-// TestOuterLease: a name of REDLOCK_KEYS is refused while the lease of that token holds it.
-// A worker that outlived its lock is treated as anybody else.
+// TestOuterLease: a name of REDLOCK_KEYS is refused while the lease of that token holds it. A worker that outlived
+// its lock is treated like any other client.
 func TestOuterLease(t *testing.T) {
 	t.Parallel()
 	alone, together := lockName(t), lockName(t)

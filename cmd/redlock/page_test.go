@@ -37,8 +37,8 @@ func TestPage(t *testing.T) {
 	}
 }
 
-// watched is three Redis nodes, a Locker on them, and the environment for the command.
-type watched struct {
+// monitoredNodes is three Redis nodes, a Locker on them, and the environment for the command.
+type monitoredNodes struct {
 	servers []*redisserver.Server
 	locker  *redlock.Locker
 	env     []string
@@ -47,7 +47,7 @@ type watched struct {
 // longTTL outlasts a test without renewal.
 const longTTL = 10 * time.Minute
 
-func startWatched(t *testing.T) watched {
+func startMonitoredNodes(t *testing.T) monitoredNodes {
 	t.Helper()
 	servers := startRedis(t, 3)
 	lk, err := redlock.Open(t.Context(), urlsOf(servers), &redlock.Options{MaxTTL: longTTL, TTL: longTTL})
@@ -58,10 +58,10 @@ func startWatched(t *testing.T) watched {
 	if _, err := lk.Init(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
-	return watched{servers, lk, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ","), "REDLOCK_MAX_TTL=" + longTTL.String()}}
+	return monitoredNodes{servers, lk, []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ","), "REDLOCK_MAX_TTL=" + longTTL.String()}}
 }
 
-func (w watched) acquire(t *testing.T, name, owner string) {
+func (w monitoredNodes) acquire(t *testing.T, name, owner string) {
 	if _, err := w.locker.Acquire(t.Context(), name, &redlock.AcquireOptions{Owner: owner, NoRenew: true}); err != nil {
 		t.Error(err)
 	}
@@ -69,7 +69,7 @@ func (w watched) acquire(t *testing.T, name, owner string) {
 
 func pageOfNamesAndNodes(t *testing.T) {
 	const markup = `<img/src=x/onerror=document.title='owned'><script>alert(1)</script>&amp;`
-	w := startWatched(t)
+	w := startMonitoredNodes(t)
 	w.acquire(t, markup, "<b>ann</b>")
 	w.acquire(t, "bell\a\u202egpj.exe\xff", "bob")
 	w.acquire(t, strings.Repeat("long", 128), "carl")
@@ -109,7 +109,7 @@ func pageOfNamesAndNodes(t *testing.T) {
 }
 
 func pageOfManyLocks(t *testing.T) {
-	w := startWatched(t)
+	w := startMonitoredNodes(t)
 	var taking sync.WaitGroup
 	for i := range 100 {
 		taking.Go(func() {
@@ -140,7 +140,7 @@ func pageOfManyLocks(t *testing.T) {
 }
 
 func pageAcrossRefreshes(t *testing.T) {
-	w := startWatched(t)
+	w := startMonitoredNodes(t)
 	for i := range 50 {
 		w.acquire(t, fmt.Sprintf("order/%02d", i), "ann")
 	}
@@ -175,7 +175,7 @@ func pageAcrossRefreshes(t *testing.T) {
 }
 
 func pageWithoutMonitor(t *testing.T) {
-	m := startMonitor(t, startWatched(t).env)
+	m := startMonitor(t, startMonitoredNodes(t).env)
 	b := startBrowser(t)
 	b.emulate(1200, "light")
 	// The viewer's clock is a day ahead, and that makes nothing stale.
@@ -200,7 +200,7 @@ func pageWithoutMonitor(t *testing.T) {
 
 func checkWithPromtool(t *testing.T) {
 	const rules = "../../docs/alerts.yml"
-	m := startMonitor(t, startWatched(t).env)
+	m := startMonitor(t, startMonitoredNodes(t).env)
 	m.await("metrics", "redlock_store_findings")
 	metrics := m.await("metrics", "redlock_store_locks")
 	for _, args := range [][]string{

@@ -62,7 +62,7 @@ func periodFlag(given func(flag string) bool) string {
 	return ""
 }
 
-// checkPeriod checks the flags beside --schedule or --every.
+// checkPeriod checks the flags that are combined with --schedule or --every.
 func (f *runFlags) checkPeriod(given func(flag string) bool) error {
 	flag, length := periodFlag(given), time.Duration(f.period.every.Seconds)
 	switch {
@@ -140,7 +140,7 @@ func (f *periodFlags) warnOfUnknownZone(a *app) {
 	}
 }
 
-// reportSkip speaks up if the user may not expect the skip.
+// reportSkip explains a skipped run if the user may not expect it.
 func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
 	a.console.Skipped(skip, a.advisor().Break(skip.Name))
 	if f.crontab == nil {
@@ -154,7 +154,7 @@ func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
 // reportTakenPeriod says why the job was not started, and returns the exit code for err, which is an ErrHeld.
 func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err error) error {
 	name, code := a.args[0], f.conflictCode
-	// Scripts rely on 0 from --every, unless they ask for more.
+	// Scripts rely on exit code 0 from --every, unless they pass -E or -w.
 	lenient := given("every") && !given("conflict-exit-code") && f.wait == 0
 	if lenient || f.ifHeld == "skip" || every.IsSkip(err) {
 		code = 0

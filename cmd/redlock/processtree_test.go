@@ -27,8 +27,7 @@ func startWorker(t *testing.T, script string, args ...string) (p *process, worke
 	return p, worker, end
 }
 
-// Work that has moved to a process group of its own ends with the lock, whatever ended
-// that, and before somebody else has the lock.
+// Work in its own process group is stopped before another client gets the lock, however the lock ended.
 func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 	t.Parallel()
 	const daemon = "(setsid WORKER &); sleep 1000"
@@ -121,7 +120,7 @@ func TestGuardianIsStopped(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// Nor does it keep the lock of a command that has ended.
+// A stopped guardian does not keep the lock held after the command has exited.
 func TestGuardianIsStoppedWhenTheCommandEnds(t *testing.T) {
 	t.Parallel()
 	p, worker, end := startWorker(t, "exec WORKER", "run", "--json", "--ttl", "4", lockName(t))
@@ -144,7 +143,7 @@ func TestKilledCommandLeavesNothingBehind(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// Nor did one that ended because redlock had told it to.
+// A command that exits because redlock forwarded TERM did not leave its children behind on purpose.
 func TestEndedByTERMLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	p := start(t, "run", "--grace", "0.5", lockName(t), "sh", "-c", `trap 'exit 3' TERM; set -m
@@ -170,7 +169,7 @@ func TestTERMIsPassedOnOnce(t *testing.T) {
 }
 
 // A command may take its time to end. TERM never leaves redlock waiting in silence.
-func TestSlowEndIsSaid(t *testing.T) {
+func TestSlowExitIsLogged(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
 	p := startEnv(t, []string{helperEnv + "=beat", "CLI_TEST_FILE=" + filepath.Join(t.TempDir(), "beats")},
@@ -206,8 +205,8 @@ func TestWaitAll(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// While redlock is stopped nobody renews the lock, so all of the command stops with it.
-// A process that had stopped before does not go on with the rest.
+// The lock is not renewed while redlock is suspended, so all of the command's processes are suspended too. A process
+// that was already stopped is not continued with the rest.
 func TestSuspendStopsEveryGroup(t *testing.T) {
 	t.Parallel()
 	p, sleeper, end := startWorker(t, "setsid sleep 1000 & echo $!; setsid WORKER & wait", "run", lockName(t))
@@ -340,18 +339,17 @@ func startRootWorker(t *testing.T, args ...string) (p *process, worker int, end 
 	end = filepath.Join(dir, "end")
 	cmd := command(t, []string{helperEnv + "=root", "CLI_TEST_FILE=" + end}, append(args, filepath.Join(dir, "becomes-root"))...)
 	cmd.Path, cmd.Dir = filepath.Join(dir, "redlock"), dir
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: strangers, Gid: strangers}}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: unusedID, Gid: unusedID}}
 	p = startCommand(t, cmd)
 	worker = number(t, p.Line())
 	t.Cleanup(func() { _ = syscall.Kill(worker, syscall.SIGKILL) }) // redlock may not
 	return p, worker, end
 }
 
-// strangers is a user and a group that nobody else has.
-const strangers = 1_987_654_321
+// unusedID is a user and group id that no real account has.
+const unusedID = 1_987_654_321
 
-// setuidTemp returns a temporary folder that heeds the setuid bit. `make test` prefers /dev/shm, which
-// seldom does.
+// setuidTemp returns a temporary folder that honours the setuid bit. `make test` prefers /dev/shm, which seldom does.
 func setuidTemp(t *testing.T) string {
 	t.Helper()
 	dirs := []string{os.TempDir(), "/tmp", "/var/tmp"}
@@ -375,7 +373,7 @@ func setuidDir(t *testing.T) string {
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	share := func(path string, mode os.FileMode) {
-		if err := os.Chown(path, 0, strangers); err != nil {
+		if err := os.Chown(path, 0, unusedID); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Chmod(path, mode); err != nil {

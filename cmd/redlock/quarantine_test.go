@@ -17,11 +17,10 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// shortQuarantine is that of the shortest max TTL, 2 s: 1 % more for clocks, and half of it
-// for attempts.
+// shortQuarantine is the quarantine for the shortest max TTL, 2 s, plus 1 % for clock drift and 50 % for attempts.
 const shortQuarantine = 3020 * time.Millisecond
 
-// longQuarantine is that of a max TTL of ten minutes. It outlasts any test.
+// longQuarantine is the quarantine for a max TTL of ten minutes. It outlasts any test.
 const longQuarantine = 906 * time.Second
 
 // forgetful is a cluster of three whose servers lose their data.
@@ -32,7 +31,7 @@ type forgetful struct {
 	maxTTL  string
 }
 
-// startForgetful leaves the servers undeclared. Their quarantines are short, unless maxTTL is changed.
+// startForgetful leaves the servers uninitialised. Their quarantines are short, unless maxTTL is changed.
 func startForgetful(t *testing.T) *forgetful {
 	t.Helper()
 	servers := startRedis(t, 3)
@@ -71,8 +70,8 @@ func (f *forgetful) run(args ...string) result {
 	return r
 }
 
-// forget kills one server for good and restarts another one empty, so that the vote of
-// that one decides. It returns the time from before.
+// forget permanently kills one server and restarts another without its data, so that the quorum depends on the empty
+// server. It returns the time just before that.
 func (f *forgetful) forget(dead, forgets int) time.Time {
 	f.t.Helper()
 	if err := f.servers[dead].Kill(); err != nil {
@@ -118,9 +117,9 @@ func (f *forgetful) wantLongQuarantine(report string, i int, began time.Time) {
 	}
 }
 
-// Commands say for which node they wait, why, and how long, while they still wait. With less time
-// than that they leave with 69.
-func TestCommandsTellOfAQuarantine(t *testing.T) {
+// Commands say for which node they wait, why, and how long, while they still wait. If their wait is shorter than the
+// quarantine, they exit with 69.
+func TestCommandsReportAQuarantine(t *testing.T) {
 	t.Parallel()
 	f := newLongForgetful(t)
 	began := f.forget(2, 0)
@@ -204,7 +203,7 @@ func TestStatusSaysWhichNodesAreDurable(t *testing.T) {
 	}
 }
 
-// A blank node among others with records is not told to be declared.
+// status does not suggest init for an empty node if other nodes have records.
 func TestStatusOfANodeThatLostItsData(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
@@ -231,8 +230,8 @@ func TestShortCommandsEndAQuarantine(t *testing.T) {
 	}
 }
 
-// A node that was flushed is blank, as a new one is, and nobody has met it since. The
-// others have records: so it is no new one, and init leaves it without a vote.
+// A flushed node that no client has contacted since looks new. The other nodes have records, so init knows that it
+// lost its data, and does not let it vote.
 func TestInitOfANodeThatWasFlushed(t *testing.T) {
 	t.Parallel()
 	f := newLongForgetful(t)
@@ -249,8 +248,7 @@ func TestInitOfANodeThatWasFlushed(t *testing.T) {
 	f.run("run", "-n", "x", "true").want(t, 0, "") // with the others
 }
 
-// With counter-only a node whose counters nobody can tell stays out, and init --force
-// brings it back.
+// With counter-only, a node whose counters cannot be restored stays in quarantine until init --force.
 func TestInitForce(t *testing.T) {
 	t.Parallel()
 	f := newForgetful(t)
@@ -315,7 +313,7 @@ func TestTheAdviceToRunInitIsGivenOnce(t *testing.T) {
 	}
 }
 
-func TestThePauseWithBestEffortHasItsOwnWords(t *testing.T) {
+func TestBestEffortPauseHasItsOwnMessage(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t, startRedis(t, 1)[0].Addr())
 	setDown := func(down bool) {

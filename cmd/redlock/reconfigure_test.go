@@ -8,9 +8,8 @@ import (
 	"time"
 )
 
-// A command under a lock of the old configuration is ended; the lock is had under
-// the new one once that is over, with a larger token; and a client that has not
-// heard of it is told.
+// Reconfiguring stops a command that runs under the old configuration. The lock can then be acquired under the new
+// configuration, with a larger token, and a client with the old settings gets an error.
 func TestReconfigure(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 4)

@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// A machine without any node: the demo works, and says what it is.
+// The demo works without any servers, and says that it is a demo.
 func TestDemo(t *testing.T) {
 	t.Parallel()
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "run", "--demo", "hello", "--", "sh", "-c", `echo "$REDLOCK_FENCE"`)
@@ -28,7 +28,7 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-// Of two, the second waits and then gets it, with a larger token.
+// The second client waits, and then acquires the lock with a larger token.
 func TestSecondWaitsForTheFirst(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -67,7 +67,7 @@ func TestWaitIsBounded(t *testing.T) {
 	if !strings.Contains(r.stderr, "held") {
 		t.Errorf("not said: %s", r.stderr)
 	}
-	// Quiet and skip have nothing to say: cron would send it by mail.
+	// With -q or a skip there is no output, because cron would mail it.
 	for _, args := range [][]string{{"run", "-nq", name, "true"}, {"run", "-n", "--if-held", "skip", name, "true"}} {
 		if r := run(t, args...); r.stderr != "" {
 			t.Errorf("%q: %s", args, r.stderr)
@@ -150,7 +150,7 @@ func TestReleasedBeforeClosed(t *testing.T) {
 	}
 }
 
-// TestEverydayErrorsAreOneLine: each thing once, what each node said with -v.
+// Common errors state each fact once. -v adds the answer of each node.
 func TestEverydayErrorsAreOneLine(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -181,7 +181,7 @@ func TestEverydayErrorsAreOneLine(t *testing.T) {
 	}
 }
 
-// Faults of some nodes are said although others made a quorum.
+// Failed nodes are reported even if the others form a quorum.
 func TestNodesThatAreDownAreReported(t *testing.T) {
 	t.Parallel()
 	urls := append(ownServers(t, 2), "redis://127.0.0.1:1")

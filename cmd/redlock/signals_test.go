@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Each signal reaches the command and what it has started; redlock waits
-// for it, gives the lock back and leaves with 128+n. Nobody survives.
+// Each signal reaches the command and its subprocesses. redlock waits for the command, releases the lock and exits
+// with 128+n. No process survives.
 // Faults: B119.
 func TestSignalsAreForwarded(t *testing.T) {
 	t.Parallel()
@@ -118,7 +118,7 @@ func touch(t *testing.T, path string) {
 // The commands of these tests fork nothing: a shell that is stopped while it
 // waits in vfork(2) is not seen to stop, by any parent.
 
-// TSTP stops the command and then redlock, which on CONT lets it go on.
+// TSTP stops the command and then redlock, which on CONT continues the command.
 func TestStopAndContinue(t *testing.T) {
 	t.Parallel()
 	for _, target := range []string{"redlock", "command"} {
@@ -165,7 +165,7 @@ func TestContinuedCommandHasItsLock(t *testing.T) {
 	p.WantExit(5)
 }
 
-// So does CONT to any other of its processes.
+// CONT to any other process of the command also continues redlock.
 func TestContinuedWorkerHasItsLock(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
@@ -178,8 +178,8 @@ func TestContinuedWorkerHasItsLock(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// A command that goes on, or ends, after others have had the lock does not leave redlock
-// stopped, nor goes on itself.
+// If a suspended command is continued or ends after other clients have held the lock, redlock wakes up, and the
+// command does not keep running.
 func TestStoppedCommandWithoutALock(t *testing.T) {
 	t.Parallel()
 	for _, sig := range []syscall.Signal{syscall.SIGCONT, syscall.SIGKILL} {
@@ -197,7 +197,7 @@ func TestStoppedCommandWithoutALock(t *testing.T) {
 	}
 }
 
-// A lease that did not outlast the stop: the command is not let go on.
+// If the lease expired during the suspension, the command is not continued.
 func TestContinueAfterTheLeaseHasEnded(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -205,7 +205,7 @@ func TestContinueAfterTheLeaseHasEnded(t *testing.T) {
 	child := number(t, p.Line())
 	p.Signal(syscall.SIGTSTP)
 	await.True(t, patience, "both have stopped", func() bool { return stopped(child) && stopped(p.Cmd.Process.Pid) })
-	// Somebody else gets the lock meanwhile, and that is how we know it is over.
+	// Another client acquires the lock, which proves that the lease has expired.
 	run(t, "run", name, "true").want(t, 0, "")
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
@@ -228,10 +228,10 @@ func TestContinueAfterABreak(t *testing.T) {
 	p.WantExit(79)
 }
 
-// redlock ends with its command, and a terminal or a reader that goes
-// away does not leave a lock behind that somebody renews for ever.
+// redlock ends with its command, and a terminal or a reader that goes away does not leave a lock that is renewed
+// forever.
 // Faults: B118.
-func TestNobodyRenewsForTheDead(t *testing.T) {
+func TestRenewalsEndWithTheCommand(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	cmd := command(t, nil, "run", name, "cat")
@@ -245,7 +245,7 @@ func TestNobodyRenewsForTheDead(t *testing.T) {
 	p.WantExit(0)
 	await.True(t, patience, "the lock is gone", func() bool { return heldOn(t, sharedNodes(t), name) == 0 })
 
-	// A reader of our stderr that is gone does not take redlock along.
+	// redlock survives if the reader of its stderr exits.
 	q := command(t, nil)
 	q.Path = "/bin/sh"
 	q.Args = []string{"sh", "-c", fmt.Sprintf(`{ { %s run -v "$0" sh -c 'sleep 0.2; exit 4'; echo $? >&3; } 2>&1 >/dev/null | true; } 3>&1`, binary), name}

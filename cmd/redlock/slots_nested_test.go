@@ -23,7 +23,7 @@ func TestRunsWithinSlotsDoNotDeadlock(t *testing.T) {
 	testaid.Long(t, "it takes ten seconds to detect a deadlock")
 	t.Parallel()
 	name := lockName(t)
-	input, proceed := gate(t)
+	input, proceed := newBarrier(t)
 	cmd := command(t, nil, "run", "--json", name+"#1", "sh", "-c", `cat; exec "$@"`, "sh", binary, "run", "--slots", "2", name, "true")
 	cmd.Stdin = input
 	second := startCommand(t, cmd)

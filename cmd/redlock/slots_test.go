@@ -49,8 +49,8 @@ func (s testStore) servesFiveAtATime(t *testing.T) {
 			ttl = sessionTTL
 		}
 		cmd := command(t, append(s.env(), book.env()),
-			"run", "--json", "--slots", strconv.Itoa(slots), "--ttl", ttl, "--owner", strconv.Itoa(i), name, "-c", signIn+"exec cat")
-		input, end := gate(t)
+			"run", "--json", "--slots", strconv.Itoa(slots), "--ttl", ttl, "--owner", strconv.Itoa(i), name, "-c", recordStart+"exec cat")
+		input, end := newBarrier(t)
 		cmd.Stdin = input
 		all, ends = append(all, startCommand(t, cmd)), append(ends, end)
 		all[i].AwaitStderr(`"event"`) // cheaper than to ask the store all the time

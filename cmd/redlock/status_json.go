@@ -12,7 +12,7 @@ import (
 // statusLine is what status NAME prints with --json, and list for each name.
 type statusLine struct {
 	Name string `json:"name"`
-	// NameBase64 is the name if it is not UTF-8, which JSON is.
+	// NameBase64 is set if the name is not valid UTF-8, because a JSON string cannot represent such a name.
 	NameBase64  []byte     `json:"name_base64,omitempty"`
 	Held        bool       `json:"held"`
 	Partial     bool       `json:"partial"`
@@ -27,10 +27,10 @@ type statusLine struct {
 	RemainingMS int64      `json:"remaining_ms"`
 	NoTTL       bool       `json:"no_ttl"`
 	Nodes       []voteLine `json:"nodes"`
-	// Waiting is how many wait, and Line the first of them; list leaves both out.
+	// Waiting is the number of waiters, and Line is the front of the queue. list omits both.
 	Waiting *int         `json:"waiting,omitempty"`
 	Line    []waiterLine `json:"line,omitempty"`
-	// Slots is there only for a semaphore. Waiting and Line are about its slots then.
+	// Slots is set only for a semaphore. Waiting and Line then describe the semaphore's queue.
 	Slots []slotLine `json:"slots,omitempty"`
 }
 
@@ -40,7 +40,7 @@ type slotLine struct {
 	statusLine
 }
 
-// waiterLine is somebody who waits.
+// waiterLine describes one waiter.
 type waiterLine struct {
 	Owner  string `json:"owner"`
 	Shared bool   `json:"shared"`
@@ -122,7 +122,7 @@ func withWaiters(line statusLine, first []redlock.Waiter, waiting int) statusLin
 	return line
 }
 
-// milliseconds returns d in milliseconds, or -1 for ever.
+// milliseconds returns d in milliseconds, or -1 if d is negative, which means no expiry.
 func milliseconds(d time.Duration) int64 {
 	if d < 0 {
 		return -1

@@ -13,9 +13,8 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// A command whose leader is stopped takes redlock along, and with it the
-// renewal: what else there is of its group must not work on while somebody else
-// holds the lock.
+// Stopping the group's leader suspends redlock, and therefore the renewals. The rest of the group must not keep
+// working while another client holds the lock.
 func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)
@@ -35,7 +34,7 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	wantDead(t, worker)
 }
 
-// Nobody reads redlock's standard error: the command is stopped in time all the same.
+// The command is stopped in time even if redlock's standard error is not being read.
 func TestAReaderThatHangsDelaysNothing(t *testing.T) {
 	t.Parallel()
 	lock := lockName(t)

@@ -28,7 +28,7 @@ func threadStates(t *testing.T, pid int) (states []byte) {
 }
 
 // The kernel leaves a STOP to the first thread, even if that cannot take it.
-func TestThreadsStopWhileTheFirstSitsInTheKernel(t *testing.T) {
+func TestThreadsStopWhileTheFirstIsBlocked(t *testing.T) {
 	t.Parallel()
 	// A signal of the runtime's would make the kernel choose another thread for STOP.
 	env := []string{helperEnv + "=vfork", "GODEBUG=asyncpreemptoff=1"}
@@ -62,8 +62,8 @@ func TestWorkerWithoutItsFirstThread(t *testing.T) {
 	}
 }
 
-// A worker may be continued before anybody has seen it stopped. It must not work on while
-// nobody renews the lease.
+// A worker may be continued before redlock has seen it stopped. It must not keep working while the lease is not
+// renewed.
 func TestWorkerContinuedAtOnceHasItsLock(t *testing.T) {
 	t.Parallel()
 	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", lockName(t))
@@ -94,9 +94,9 @@ func TestContinuedWorkerThatForksAndEnds(t *testing.T) {
 	await.True(t, patience, "redlock goes on", func() bool { return !stopped(p.Cmd.Process.Pid) })
 }
 
-// The command may stop again before redlock has continued the workers. These must not then pass for
-// processes that somebody else has stopped.
-func TestWorkersGoOnAfterASecondStop(t *testing.T) {
+// The command may stop again before redlock has continued the workers. These must not then be mistaken for processes
+// that another program has stopped.
+func TestWorkersContinueAfterASecondStop(t *testing.T) {
 	t.Parallel()
 	p, worker, _ := startWorker(t, "setsid WORKER & wait", "run", lockName(t))
 	command := parent(t, worker)

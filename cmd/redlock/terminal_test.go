@@ -99,8 +99,7 @@ func (c *console) expect(s string) {
 	})
 }
 
-// promptUntil makes the shell prompt until it says s: it tells what became of a
-// job only then.
+// promptUntil requests prompts until the shell prints s, because a shell reports job changes only at a prompt.
 func (c *console) promptUntil(s string) {
 	c.t.Helper()
 	await.True(c.t, patience, fmt.Sprintf("the shell says %q", s), func() bool {
@@ -188,7 +187,7 @@ func TestTerminalJobControl(t *testing.T) {
 	sh.send("again\n")
 	sh.expect("[again]")
 
-	// In the background it goes on until it wants to read.
+	// In the background it runs until it wants to read.
 	sh.send(ctrlZ)
 	sh.expect("Stopped")
 	sh.send("bg\n")
@@ -295,7 +294,7 @@ func TestHangupEndsTheCommand(t *testing.T) {
 	}
 }
 
-// ^C while waiting for the lock is ours.
+// ^C during the wait for the lock goes to redlock.
 func TestTerminalInterruptWhileWaiting(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -309,7 +308,7 @@ func TestTerminalInterruptWhileWaiting(t *testing.T) {
 	sh.expect("code=130\r\n")
 }
 
-// A command that is killed with the terminal in hand leaves it to the shell.
+// If the command is killed while it has the terminal, the shell gets the terminal back.
 func TestTerminalAfterALoss(t *testing.T) {
 	t.Parallel()
 	sh := newShell(t)

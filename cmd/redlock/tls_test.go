@@ -42,8 +42,8 @@ func startMutualTLS(t *testing.T, servers int) *mutualTLS {
 	return c
 }
 
-// TestTLSSettings: by flags, by the environment, which nested commands inherit, and by a
-// file, which can name others beside it.
+// TLS can be set by flags, by the environment, which nested commands inherit, and by a file, which may use relative
+// paths.
 func TestTLSSettings(t *testing.T) {
 	t.Parallel()
 	c := startMutualTLS(t, 3)
@@ -65,7 +65,7 @@ func TestTLSSettings(t *testing.T) {
 	runEnv(t, []string{"REDLOCK_NODES="}, "run", "--config", filepath.Join(dir, "redlock.yaml"), "n", "echo", "in").want(t, 0, "in\n")
 }
 
-// TestBadTLSSettings are found before a node is asked.
+// Invalid TLS settings are found before any node is contacted.
 func TestBadTLSSettings(t *testing.T) {
 	t.Parallel()
 	ca := certs.New(t)
@@ -94,8 +94,8 @@ func TestBadTLSSettings(t *testing.T) {
 	}
 }
 
-// TestWhatIsWrongWithTLS is said by doctor, and by every command that fails because of it.
-func TestWhatIsWrongWithTLS(t *testing.T) {
+// A TLS problem is explained by doctor, and by every command that fails because of it.
+func TestTLSErrorsAreExplained(t *testing.T) {
 	t.Parallel()
 	c := startMutualTLS(t, 1)
 	port := strings.TrimPrefix(c.urls, "rediss://127.0.0.1:")
@@ -161,8 +161,8 @@ func TestRenewedCertificates(t *testing.T) {
 	reconnects("the node is reached with all that is new")
 }
 
-// TestPasswordsHaveAPlace: a refused login says where the password goes, or that it is wrong.
-func TestPasswordsHaveAPlace(t *testing.T) {
+// TestRefusedLoginIsExplained: a refused login says where the password goes, or that it is wrong.
+func TestRefusedLoginIsExplained(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 1, "--requirepass", "right")[0]
 	for url, says := range map[string][2]string{

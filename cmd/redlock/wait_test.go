@@ -201,7 +201,7 @@ func TestStatusOfAWaitBesideAQuarantine(t *testing.T) {
 	c.expect("s, in quarantine: " + servers[0].Addr())
 }
 
-// With -q a wait is nobody's business: cron would send a mail.
+// With -q a wait prints nothing, because cron would mail the output.
 func TestQuietWait(t *testing.T) {
 	t.Parallel()
 	name, end := lockName(t), filepath.Join(t.TempDir(), "end")

@@ -1,4 +1,4 @@
-// Package acquire takes a lock for the command, and says meanwhile what it waits for.
+// Package acquire acquires the command's lock, and reports why it has to wait.
 //
 //	acquire.go  the Acquirer, and a plain lock
 //	slot.go     a slot of a semaphore, for --slots
@@ -23,8 +23,8 @@ type Acquirer struct {
 	// Outer are the leases that this process was started under. It must not wait for those.
 	Outer   []environ.OuterLease
 	Console *ui.Console
-	// DeclareAdvice returns the advice for nodes that were never declared.
-	DeclareAdvice func() string
+	// InitAdvice returns the advice for nodes that were never initialised.
+	InitAdvice func() string
 }
 
 // Lock acquires the lock name.
@@ -38,9 +38,9 @@ func (a Acquirer) Lock(ctx context.Context, name string, o redlock.AcquireOption
 	return lease, a.waitError(name, err)
 }
 
-// OnWait returns a function that says what is in the way of one wait for name.
+// OnWait returns a function that reports the progress of one wait for name.
 func (a Acquirer) OnWait(name string) func(redlock.Wait) {
-	return a.Console.OnWait(name, a.DeclareAdvice)
+	return a.Console.OnWait(name, a.InitAdvice)
 }
 
 // waitError returns the error of a wait for name. If the store has dropped the place in the queue, that

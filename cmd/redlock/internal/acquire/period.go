@@ -17,8 +17,8 @@ type Period struct {
 	RetryFailed bool
 }
 
-// Period acquires the lock name for this period, and fails with ErrHeld if the period is taken. Of o
-// it uses what every.Options has.
+// Period acquires the lock name for this period, and fails with ErrHeld if the period is taken. It uses only the
+// fields of o that every.Options also has.
 func (a Acquirer) Period(ctx context.Context, name string, p Period, o redlock.AcquireOptions) (run *every.Run, err error) {
 	if err := a.Inspector.CheckOuter(ctx, name, a.Outer); err != nil {
 		return nil, err
@@ -30,7 +30,7 @@ func (a Acquirer) Period(ctx context.Context, name string, p Period, o redlock.A
 		TTL:         o.TTL,
 		Owner:       o.Owner,
 		MaxHold:     o.MaxHold,
-		OnWait:      a.Console.OnSilentWait(name, a.DeclareAdvice),
+		OnWait:      a.Console.OnSilentWait(name, a.InitAdvice),
 	}
 	if p.Schedule != nil {
 		run, err = every.StartSchedule(ctx, a.Inspector.Locker, name, p.Schedule, options)

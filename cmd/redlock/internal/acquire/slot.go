@@ -10,7 +10,8 @@ import (
 	"example.com/redlock/semaphore"
 )
 
-// Slot acquires one of the n slots of the semaphore name. Of o it uses what semaphore.Options has.
+// Slot acquires one of the n slots of the semaphore name. It uses only the fields of o that semaphore.Options also
+// has.
 func (a Acquirer) Slot(ctx context.Context, name string, n int, o redlock.AcquireOptions) (*semaphore.Slot, error) {
 	sem, err := semaphore.New(a.Inspector.Locker, name, n)
 	if err != nil {

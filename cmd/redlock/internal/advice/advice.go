@@ -2,7 +2,7 @@
 //
 //	advice.go       chooses the advice for an error, and the one after init
 //	commandline.go  writes a command line with the user's flags, and without passwords
-//	keys.go         advice on keys that are in the way on a server
+//	keys.go         advice on keys that block a lock
 package advice
 
 import (
@@ -25,13 +25,13 @@ import (
 
 // Advisor gives advice about one set of nodes.
 type Advisor struct {
-	// Config is that of the nodes. It is zero if none were opened.
+	// Config is the configuration of the nodes. It is zero if none were opened.
 	Config config.Config
 	// Flags are the flags that config.Flags.Bind has added.
 	Flags []*pflag.Flag
 }
 
-// ForError returns what to do about the error of cmd. It returns "" if the error says it all.
+// ForError returns what to do about the error of cmd. It returns "" if the error needs no advice.
 func (a Advisor) ForError(cmd *cobra.Command, err error) string {
 	if errors.Is(err, exit.ErrUsage) {
 		if cmd.Name() == "help" {
@@ -53,7 +53,7 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	remedy := nodeRemedy(err)
 	switch {
 	case errors.Is(err, redlock.ErrUndeclared):
-		return a.Declare()
+		return a.ForNewNodes()
 	case usedWithBestEffort:
 		return "" // the error has the remedy
 	case upgradeDue && errors.Is(err, redlock.ErrMismatch):
@@ -94,7 +94,7 @@ func (a Advisor) forOtherStore(subcommand string, err error) string {
 // sharedSettings are the flags that must be the same for all clients of the nodes.
 var sharedSettings = []string{"nodes", "namespace", "cluster", "quorum", "max-ttl", "plain-keys"}
 
-// AfterInit returns which flags of a successful init other clients need as settings.
+// AfterInit lists the flags of a successful init that all other clients must also set.
 func (a Advisor) AfterInit() string {
 	if a.Config.BestEffort {
 		return "Nothing was changed, because best effort needs no initialisation. For the checked mode, run init without --best-effort and " +
@@ -144,13 +144,13 @@ func nodeError[T any](err error) (found T, ok bool) {
 	return found, false
 }
 
-// Declare returns the advice for nodes that were never declared. It ends with the command to run.
-func (a Advisor) Declare() string {
+// ForNewNodes returns the advice for nodes that were never initialised. It ends with the command to run.
+func (a Advisor) ForNewNodes() string {
 	condition := "these servers have never held locks"
 	if a.OneServer() {
 		condition = "this server has never held locks"
 	}
-	if a.Config.Namespace != "" { // a mistyped one looks new, and its locks would exclude nobody
+	if a.Config.Namespace != "" { // a mistyped namespace looks new, and shares no locks with other clients
 		condition = fmt.Sprintf("the namespace %q is spelled correctly and has never held locks", a.Config.Namespace)
 	}
 	return "If " + condition + ", " + a.runAdvice("redlock init")

@@ -72,7 +72,7 @@ func TestAfterInitNamesTheSettingsThatClientsShare(t *testing.T) {
 	}
 }
 
-func TestForEndlessKey(t *testing.T) {
+func TestForKeyWithoutTTL(t *testing.T) {
 	for _, c := range []struct {
 		flags string
 		st    redlock.Status
@@ -83,7 +83,7 @@ func TestForEndlessKey(t *testing.T) {
 		{"", redlock.Status{Name: "\x00"}, "use Locker.Break"},
 		{"--nodes etcd://a", redlock.Status{Name: "n", Foreign: true}, "another client of etcd"},
 	} {
-		if got := advisor(t, c.flags).ForEndlessKey(c.st); !strings.Contains(got, c.says) {
+		if got := advisor(t, c.flags).ForKeyWithoutTTL(c.st); !strings.Contains(got, c.says) {
 			t.Errorf("%q %q: %s", c.flags, c.st.Name, got)
 		}
 	}

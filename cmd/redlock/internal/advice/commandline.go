@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// runAdvice returns "run: " and line, to be pasted into a shell. It adds the flags that the user gave
-// about the nodes. Settings from the environment or a file are left out: the line finds them again.
+// runAdvice returns "run: " and line, to be pasted into a shell. It adds the flags that the user gave about the
+// nodes. Settings from the environment or a file are left out, because the pasted command reads them too.
 func (a Advisor) runAdvice(line string) string {
 	isInit := strings.HasPrefix(line, "redlock init")
 	how := ""
@@ -18,7 +18,7 @@ func (a Advisor) runAdvice(line string) string {
 			continue
 		}
 		if isInit && f.Name == "best-effort" {
-			continue // with it, init would declare nothing
+			continue // with this flag, init would do nothing
 		}
 		value := f.Value.String()
 		if f.Name == "nodes" {

@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/redisnode"
 )
 
-// ForEndlessKey returns what to do about a key that has no TTL.
-func (a Advisor) ForEndlessKey(st redlock.Status) string {
+// ForKeyWithoutTTL returns what to do about a key that has no TTL.
+func (a Advisor) ForKeyWithoutTTL(st redlock.Status) string {
 	name := ui.Printable(st.Name)
 	hasNUL := strings.Contains(st.Name, "\x00")
 	if !st.Foreign && !hasNUL {
@@ -49,8 +49,8 @@ func lockKey(c config.Config, name string) string {
 	return strings.Join(keys, " or ")
 }
 
-// hashTags returns the texts that may stand between the namespace and the name in a key. A Redis
-// Cluster counts as three nodes, each with its own.
+// hashTags returns the hash tags that may appear between the namespace and the name in a key. A Redis Cluster counts
+// as three nodes, each with its own.
 func hashTags(c config.Config) []string {
 	if len(c.Nodes) != 1 {
 		return []string{""}

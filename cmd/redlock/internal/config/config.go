@@ -1,10 +1,11 @@
-// Package config reads the command's settings. A flag beats a variable, which beats the file.
+// Package config reads the command's settings. Flags override environment variables, which override the configuration
+// file.
 //
 //	config.go   the settings, and the library's options that follow from them
 //	load.go     puts the three sources together
 //	flags.go    the flags that every subcommand has
 //	env.go      the REDLOCK_ variables
-//	file.go     which file counts; trust_unix.go and trust_other.go: who may have written it
+//	file.go     which file is read; trust_unix.go and trust_other.go: who may have written it
 //	yaml.go     what the file says; hints.go: what is wrong with it
 //	tls.go      certificates, which are read again for each connection
 //	seconds.go  durations as people write them
@@ -19,8 +20,8 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 )
 
-// Config has the nodes, and every field of redlock.Options that can be written down. The keys of the
-// file are the names of the flags. A zero field means the default.
+// Config has the nodes, and every field of redlock.Options that can be expressed as text. The keys of the file are
+// the names of the flags. A zero field means the default.
 type Config struct {
 	Nodes       store.List `yaml:"nodes"`
 	Namespace   string     `yaml:"namespace"`
@@ -41,7 +42,7 @@ type Config struct {
 	TLSInsecure bool       `yaml:"tls-insecure"`
 }
 
-// Options returns c for the library. It reads the files of TLS.
+// Options converts c to the library's options. It reads the TLS files.
 func (c Config) Options(log *slog.Logger) (*redlock.Options, error) {
 	tlsConfig, err := c.tlsConfig()
 	if err != nil {

@@ -54,7 +54,7 @@ func (c *Config) readEnv(env []string, given func(flag string) bool) error {
 // setValue parses text into the value of a key. The problem that it returns does not quote text,
 // which may be a password that was meant for another variable.
 func setValue(value any, text string) (problem string) {
-	trimmed := strings.TrimSpace(text) // a file of variables from Windows leaves a CR
+	trimmed := strings.TrimSpace(text) // an env file from Windows leaves a trailing CR
 	var err error
 	switch v := value.(type) {
 	case *string:

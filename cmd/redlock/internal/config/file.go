@@ -14,21 +14,21 @@ import (
 // readConfig reads the file of --config, or else the first of l.Paths that exists and can be trusted.
 func (l Loader) readConfig() (Config, error) {
 	if l.Flags.file != "" {
-		text, distrust, err := readFile(l.Flags.file)
+		text, untrusted, err := readFile(l.Flags.file)
 		switch {
 		case err != nil:
 			return Config{}, exit.Configf("%v", err)
-		case distrust != "":
-			// If we ignored a file that was asked for, we would lock elsewhere.
-			return Config{}, exit.Configf("%s is not used: it is %s", l.Flags.file, distrust)
+		case untrusted != "":
+			// Ignoring an explicitly named file could make us use different locks than intended.
+			return Config{}, exit.Configf("%s is not used: it is %s", l.Flags.file, untrusted)
 		}
 		return parseConfig(l.Flags.file, text)
 	}
 	for _, path := range l.Paths {
-		if inClosedFolder(path) {
+		if inInaccessibleDir(path) {
 			continue
 		}
-		text, distrust, err := readFile(path) // by its relative path: a folder above may be closed
+		text, untrusted, err := readFile(path) // use the relative path, because a parent directory may be inaccessible
 		if abs, err := filepath.Abs(path); err == nil {
 			path = abs // for messages: the user has not named the file
 		}
@@ -40,13 +40,13 @@ func (l Loader) readConfig() (Config, error) {
 			l.Log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
 			continue
 		case errors.Is(err, fs.ErrPermission):
-			// It may name other nodes, or a namespace. Without it we might lock elsewhere.
+			// The file may set the nodes or the namespace, so without it we might use different locks.
 			return Config{}, exit.Configf("you may not read %s, which may set the nodes or the namespace: "+
 				"ask for read permission, or pass your own file with --config", path)
 		case err != nil:
 			return Config{}, exit.Configf("%v", err)
-		case distrust != "":
-			l.Log.Warn("configuration file ignored", "file", path, "because", "it is "+distrust)
+		case untrusted != "":
+			l.Log.Warn("configuration file ignored", "file", path, "because", "it is "+untrusted)
 			continue
 		}
 		return parseConfig(path, text)
@@ -54,14 +54,14 @@ func (l Loader) readConfig() (Config, error) {
 	return Config{}, nil
 }
 
-// readFile reads a configuration file, unless somebody else could have written it. The file names
-// the nodes, so its author decides whom the lock excludes. distrust says why the file was not read.
-func readFile(path string) (text []byte, distrust string, err error) {
-	// Opening a pipe would wait for somebody to write to it.
+// readFile reads a configuration file, unless another user could have written it. The file names the nodes, so its
+// author decides whom the lock excludes. untrusted says why the file was not read.
+func readFile(path string) (text []byte, untrusted string, err error) {
+	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		if info, statErr := os.Stat(path); statErr == nil && distrustFile(info) != "" {
-			return nil, distrustFile(info), nil
+		if info, statErr := os.Stat(path); statErr == nil && whyUntrusted(info) != "" {
+			return nil, whyUntrusted(info), nil
 		}
 	}
 	if err != nil {
@@ -74,16 +74,16 @@ func readFile(path string) (text []byte, distrust string, err error) {
 		return nil, "", err
 	case !info.Mode().IsRegular():
 		return nil, "not a regular file", nil
-	case distrustFile(info) != "":
-		return nil, distrustFile(info), nil
+	case whyUntrusted(info) != "":
+		return nil, whyUntrusted(info), nil
 	}
 	text, err = readAtMost(f, path, maxConfigBytes)
 	return text, "", err
 }
 
-// inClosedFolder reports whether the user may not enter the folder of path, as after sudo -u in
+// inInaccessibleDir reports whether the user may not enter the folder of path, as after sudo -u in
 // another user's home. No file in there can be meant for this user.
-func inClosedFolder(path string) bool {
+func inInaccessibleDir(path string) bool {
 	_, err := os.Lstat(path)
 	return errors.Is(err, fs.ErrPermission)
 }

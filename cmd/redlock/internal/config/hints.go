@@ -9,10 +9,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// typos match lines that look right to people, and that package yaml refuses in its own terms.
+// typos match common mistakes for which package yaml gives an obscure error.
 var typos = []struct {
 	line *regexp.Regexp
-	says string
+	hint string
 }{
 	{regexp.MustCompile("^ *```"), "is a Markdown fence: remove it"},
 	{regexp.MustCompile(`^ *\t`), "is indented with a tab: use spaces"},
@@ -20,7 +20,7 @@ var typos = []struct {
 	{regexp.MustCompile(`^[\w-]+ *(:\S|=)`), "needs a colon and a space after its key"},
 }
 
-// valueError is about one value of a file that could be parsed. No typo elsewhere is its cause.
+// valueError reports an invalid value in a well-formed file, so explainYAML does not look for typos.
 type valueError string
 
 func (e valueError) Error() string { return string(e) }
@@ -31,21 +31,21 @@ func explainYAML(text string, err error) string {
 	if _, ok := errors.AsType[valueError](err); ok {
 		return err.Error()
 	}
-	said := strings.TrimPrefix(err.Error(), "yaml: ")
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
 	if all, ok := errors.AsType[*yaml.TypeError](err); ok {
-		said = all.Errors[0] // a repeated key has one for each pair
+		message = all.Errors[0] // a repeated key has one for each pair
 	}
 	for i, line := range strings.Split(strings.TrimPrefix(text, "\ufeff"), "\n") {
 		for _, typo := range typos {
 			if typo.line.MatchString(line) {
-				return fmt.Sprintf("line %d %s (%s)", i+1, typo.says, said)
+				return fmt.Sprintf("line %d %s (%s)", i+1, typo.hint, message)
 			}
 		}
 	}
-	return said
+	return message
 }
 
-// unknownKey is the error for a key that is no setting.
+// unknownKey is the error for a key that is not a setting.
 func unknownKey(key string) error {
 	letters := strings.NewReplacer("-", "", "_", "", " ", "")
 	for _, known := range configKeys() {

@@ -11,7 +11,8 @@ import (
 // The limits of input, as docs/reference.md states them.
 const (
 	maxConfigBytes = 64 << 10
-	// maxConfigEntries is needed beside the size: package yaml compares each key with every other.
+	// maxConfigEntries is needed in addition to the size limit, because package yaml compares each key with every
+	// other.
 	maxConfigEntries = 256
 	maxPEMBytes      = 4 << 20
 )

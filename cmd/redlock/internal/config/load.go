@@ -15,7 +15,7 @@ type Loader struct {
 	// Args are the arguments of the subcommand, without the flags.
 	Args []string
 	Env  []string
-	// Paths are the files to look for without --config. The first that can be trusted counts.
+	// Paths are the files to look for without --config. The first that can be trusted is used.
 	Paths []string
 	// SkipUnreadable ignores those of Paths that the user may not read.
 	SkipUnreadable bool
@@ -59,7 +59,7 @@ func (l Loader) warnOfVariables(given func(flag string) bool) {
 	if unknown := unknownVariables(l.Env); len(unknown) > 0 {
 		l.Log.Warn("unknown settings in the environment are ignored", "variables", strings.Join(unknown, ","))
 	}
-	// A file of variables may pass its quotes on. Such a namespace is valid, but has other locks.
+	// An env file may leave quotes in a value. Such a namespace is valid, but holds different locks.
 	if !given("namespace") && strings.ContainsAny(environ.Get(l.Env, Variable("namespace")), `"'`) {
 		l.Log.Warn("the quotes in " + Variable("namespace") + " have become part of the namespace: remove them, or this client will not share locks with the others")
 	}
@@ -69,7 +69,7 @@ func (l Loader) warnOfVariables(given func(flag string) bool) {
 func (l Loader) readNodesFlag(nodes *store.List) error {
 	text := l.Flags.nodes
 	if text == "" {
-		// Most likely a shell variable is not set. The file may name other nodes than it would.
+		// This is probably an unset shell variable. Falling back to the file could select different nodes.
 		return exit.Configf("--nodes is empty")
 	}
 	if err := store.RefuseStrayKeywords(text, l.Args); err != nil {

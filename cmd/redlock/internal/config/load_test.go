@@ -129,8 +129,7 @@ func TestConfigHasEveryOption(t *testing.T) {
 	}
 }
 
-// TestBadVariables: the error names the variable, and never has what is in it. A flag
-// makes it unimportant.
+// The error names the variable but never shows its value. A flag overrides the variable, which avoids the error.
 func TestBadVariables(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string]string{
@@ -150,7 +149,7 @@ func TestBadVariables(t *testing.T) {
 	}
 }
 
-// TestUnknownVariables are mistyped settings, and what Kubernetes tells of services.
+// Mistyped settings are reported, but the variables that Kubernetes sets for services are not.
 func TestUnknownVariables(t *testing.T) {
 	t.Parallel()
 	env := []string{
@@ -186,7 +185,7 @@ func TestQuotesInANamespaceAreNamed(t *testing.T) {
 	}
 }
 
-func TestConfigThatIsNoFile(t *testing.T) {
+func TestConfigThatIsNotARegularFile(t *testing.T) {
 	t.Parallel()
 	pipe := filepath.Join(t.TempDir(), "redlock.yaml")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
@@ -206,7 +205,7 @@ func TestConfigThatIsNoFile(t *testing.T) {
 	}
 }
 
-func TestConfigWithTheOtherEndingIsNamed(t *testing.T) {
+func TestYMLExtensionGetsAWarning(t *testing.T) {
 	t.Parallel()
 	path := writeConfig(t, "namespace: other\n")
 	if err := os.Rename(path, filepath.Join(filepath.Dir(path), "redlock.yml")); err != nil {

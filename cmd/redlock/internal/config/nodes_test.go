@@ -32,7 +32,7 @@ func TestKeywordsAreOneNode(t *testing.T) {
 	}
 }
 
-func TestACommaInTheURLOfAStoreIsNoNewNode(t *testing.T) {
+func TestStoreURLsKeepTheirCommas(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{"etcd://a:1,b:2,c:3", "zks://u:p,q@a:1,b:2/base", "postgresql://a,b/db"} {
 		for _, c := range []struct{ paths, env, flags []string }{

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Seconds is a duration as people write it: 30, 0.5, 30s, 1m30s. A number
-// alone is in seconds, as flock(1) and sleep(1) have it.
+// Seconds is a duration as people write it: 30, 0.5, 30s, 1m30s. A number alone is in seconds, as in flock(1) and
+// sleep(1).
 type Seconds time.Duration
 
 // maxSeconds keeps the sum of a time and a duration far from overflow.

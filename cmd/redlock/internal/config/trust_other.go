@@ -4,6 +4,6 @@ package config
 
 import "io/fs"
 
-// distrustFile says why a configuration file is not to be trusted, or "".
+// whyUntrusted says why a configuration file is not to be trusted, or "".
 // Ownership is not checked on this system.
-func distrustFile(fs.FileInfo) string { return "" }
+func whyUntrusted(fs.FileInfo) string { return "" }

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// distrustFile says why a configuration file is not to be trusted, or "".
-func distrustFile(info fs.FileInfo) string {
+// whyUntrusted says why a configuration file is not to be trusted, or "".
+func whyUntrusted(info fs.FileInfo) string {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	switch {
 	case !ok:

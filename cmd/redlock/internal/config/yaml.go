@@ -105,8 +105,8 @@ func setFromNode(value any, n *yaml.Node) (problem string) {
 // isNull reports whether a value is empty, or its key is missing.
 func isNull(n *yaml.Node) bool { return n.ShortTag() == "!!null" }
 
-// hasYAMLSpelling reports whether package yaml may read n into value, as it does yes or 0x2.
-// It would take a duration for nanoseconds, and drop the fraction of a number.
+// hasYAMLSpelling reports whether package yaml may decode n into value, which allows spellings such as yes or 0x2. It
+// must not decode durations, which it reads as nanoseconds, or fractions, which it truncates.
 func hasYAMLSpelling(value any, n *yaml.Node) bool {
 	switch value.(type) {
 	case *Seconds:
@@ -119,7 +119,7 @@ func hasYAMLSpelling(value any, n *yaml.Node) bool {
 	return true
 }
 
-// setNodeList never repeats the value: it may hold a password.
+// setNodeList parses n into list. The problem never quotes the value, which may contain a password.
 func setNodeList(list *store.List, n *yaml.Node) (problem string) {
 	if n.Kind == yaml.ScalarNode {
 		return setValue(list, n.Value)

@@ -8,10 +8,10 @@ import (
 
 // Schedule is an every.Schedule.
 //
-// When the clocks change, cron(8) starts a job with a fixed time exactly once: right after a skipped
-// hour, and only in the first pass of a repeated one. robfig/cron has no tick in the first case, so that
-// start would be taken for a late one of the day before, and be skipped without a word. It is therefore
-// only asked about times with a constant offset from UTC.
+// When the clocks change, cron(8) starts a job with a fixed time exactly once: right after a skipped hour, and only
+// in the first pass of a repeated one. robfig/cron has no tick in the first case, so that start would be mistaken for
+// a late start of the previous day, and silently skipped. robfig/cron is therefore only asked about times with a
+// constant offset from UTC.
 type Schedule struct {
 	// spec has the location time.Local, which makes it use the location of its argument.
 	spec *cron.SpecSchedule

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// zoneStep is the least by which two time zones differ.
+	// zoneStep is the smallest difference between two time zones.
 	zoneStep = 15 * time.Minute
 	// lastSkippedHour is the latest hour of the day that daylight saving skips anywhere.
 	lastSkippedHour = 3

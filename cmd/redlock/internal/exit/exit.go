@@ -16,7 +16,7 @@ import (
 	"example.com/redlock"
 )
 
-// The reasons that are the command's own. Like those of package redlock, they are found with errors.Is.
+// These errors originate in the command rather than the library. Test for them with errors.Is.
 var (
 	ErrUsage     = errors.New("wrong usage")
 	ErrConfig    = errors.New("configuration")
@@ -38,9 +38,9 @@ type row struct {
 	reasons []error
 }
 
-// table has the exit code of each reason. An error may have several reasons, and the first row that
-// matches counts. So faults that a person must fix come first, because a retry does not help. The
-// end of a lease comes before nodes that could not be asked about it.
+// table has the exit code of each reason. An error may have several reasons, and the first row that matches counts.
+// So faults that a person must fix come first, because a retry does not help. A lease that has ended takes precedence
+// over unavailable nodes.
 var table = []row{
 	{64, "wrong usage", []error{ErrUsage, redlock.ErrBadOption, redlock.ErrUnsupported}},
 	{77, "a node refused the login or denied permission", []error{redlock.ErrNotPermitted}},

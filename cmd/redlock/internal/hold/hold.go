@@ -1,6 +1,6 @@
 // Package hold ends the lease of "redlock run" once the command is over.
 //
-//	hold.go     keeps the name for the rest of --min-hold, in the store or by renewal
+//	hold.go     enforces the rest of --min-hold, in the store or by renewal
 //	release.go  releases the lease, and logs the result
 package hold
 
@@ -32,7 +32,7 @@ func InStore(minHold time.Duration, mode redlock.Mode, plainKeys bool, limits re
 	return min(minHold, limits.MaxKeep)
 }
 
-// Hold ends the lease of a command that has run, and keeps the name for the rest of --min-hold.
+// Hold ends the lease of a command that has run, and keeps the lock reserved for the rest of --min-hold.
 type Hold struct {
 	Lease *redlock.Lease
 	// TTL is the TTL of Lease.
@@ -43,7 +43,8 @@ type Hold struct {
 	InStore time.Duration
 	// Until is when MinHold is over.
 	Until time.Time
-	// ForPeriod is true with --schedule or --every. MinHold is 0 then, but the store keeps the name, and goes on doing so.
+	// ForPeriod is true with --schedule or --every. MinHold is 0 then, but the store reserves the lock for the
+	// period, even after the release.
 	ForPeriod bool
 
 	// Signals receives signals.Ending. Each ends the wait, unless IsReload is true of it.
@@ -56,7 +57,7 @@ type Hold struct {
 
 func (h *Hold) left() time.Duration { return time.Until(h.Until) }
 
-// leftInStore is how long the store keeps the name without this process.
+// leftInStore is how long the store enforces the hold without this process.
 func (h *Hold) leftInStore() time.Duration {
 	return h.left() - (h.MinHold - h.InStore)
 }
@@ -65,7 +66,7 @@ func (h *Hold) leftInStore() time.Duration {
 // may count a little longer than we do.
 func (h *Hold) Release() error {
 	if h.left() <= 0 && !h.ForPeriod {
-		free(h.Log, h.Lease)
+		endMinHold(h.Log, h.Lease)
 	}
 	return release(h.Log, h.Lease)
 }
@@ -82,7 +83,7 @@ func (h *Hold) Finish() error {
 	return nil
 }
 
-// finishUnderLease keeps the name by renewal. After a signal the lease ends with its TTL.
+// finishUnderLease enforces the hold by renewing the lease. After a signal the lease ends with its TTL.
 func (h *Hold) finishUnderLease() {
 	result := h.wait(h.Lease.Context())
 	if result != waitSignaled {
@@ -95,8 +96,7 @@ func (h *Hold) finishUnderLease() {
 	}
 }
 
-// finishInStore releases the lease first, which shows others that the command has ended. The store
-// keeps the name.
+// finishInStore releases the lease first, which shows others that the command has ended. The store enforces the hold.
 func (h *Hold) finishInStore() error {
 	if err := callAndWarn(h.Log, h.Lease.Name(), h.Lease.Release); errors.Is(err, redlock.ErrLost) {
 		return err
@@ -123,7 +123,7 @@ type waitResult int
 
 const (
 	waitOver     waitResult = iota // the time is over
-	waitLost                       // the name is no longer kept
+	waitLost                       // the hold was broken or lost
 	waitSignaled                   // a signal has asked this process to end
 )
 
@@ -145,14 +145,14 @@ func (h *Hold) wait(kept context.Context) waitResult {
 	}
 }
 
-// headStart is how much earlier than this process the nodes may have begun to count. A name that is
-// free so near the end of the hold is no loss.
+// headStart is how much earlier than this process the nodes may have begun to count. A lock that is free this close
+// to the end of the hold is not reported as lost.
 const headStart = 2 * time.Second
 
 var errNotKept = fmt.Errorf("%w: the minimum hold was broken, or the store has lost it", redlock.ErrLost)
 
-// watch returns when the nodes no longer keep the name, or when ctx ends. It asks as often as the
-// lease was renewed. Nodes that cannot tell do not end the hold.
+// watch returns when the nodes no longer have the hold, or when ctx ends. It asks as often as the lease was renewed.
+// Nodes that cannot tell do not end the hold.
 func (h *Hold) watch(ctx context.Context) error {
 	var before redlock.Status
 	for {

@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// A store that keeps no names is asked all the same, so that it refuses.
+// A store without minimum holds is still asked for one, so that it returns an error.
 func TestMinHoldIsNeverIgnored(t *testing.T) {
 	t.Parallel()
 	if got := InStore(time.Minute, redlock.Exclusive, false, redlock.Limits{}); got != time.Minute {

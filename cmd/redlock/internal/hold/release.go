@@ -18,14 +18,14 @@ func release(log *slog.Logger, lease *redlock.Lease) error {
 	return err
 }
 
-// Abandon frees the name of a command that never started. No run needs the minimum hold.
+// Abandon releases the lock of a command that never started. It also ends the minimum hold, because nothing ran.
 func Abandon(log *slog.Logger, lease *redlock.Lease) {
-	free(log, lease)
+	endMinHold(log, lease)
 	release(log, lease)
 }
 
-// free makes the store stop keeping the name of lease. It does not release the lease.
-func free(log *slog.Logger, lease *redlock.Lease) {
+// endMinHold ends the lease's minimum hold. It does not release the lease.
+func endMinHold(log *slog.Logger, lease *redlock.Lease) {
 	callAndWarn(log, lease.Name(), lease.EndMinHold)
 }
 

@@ -1,4 +1,4 @@
-// Package inspect judges what the nodes say of a lock, and of themselves. It changes nothing.
+// Package inspect interprets the state of locks and nodes. It changes nothing.
 //
 //	inspect.go  the Inspector
 //	lock.go     whether a lock is held, free or not known to be either

@@ -14,28 +14,28 @@ import (
 	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
-// Lock is the state of a name, with a judgement of how far it can be trusted.
+// Lock is the status of a lock, together with how reliable that status is.
 type Lock struct {
 	redlock.Status
-	// Unsure counts the nodes that cannot tell whether somebody has the name. They do not answer, or
-	// they may have forgotten it.
+	// Unsure counts the nodes that cannot tell whether the lock is held. They do not answer, or they may have
+	// forgotten it.
 	Unsure int
-	// Pinned is true if only a transaction on PostgreSQL keeps the name.
+	// Pinned is true if only a transaction on PostgreSQL still holds the lock.
 	Pinned bool
 
-	// quorum is that of the Inspector.
+	// quorum is a copy of Inspector.Quorum.
 	quorum int
-	// nodes are those that the judgement stands on.
+	// nodes are the node states from which Unsure was computed.
 	nodes []redlock.NodeState
 }
 
-// IsPinned reports whether a lease that is over keeps its name: see postgres.Transact.
+// IsPinned reports whether an open transaction holds the lock after its lease has ended: see postgres.Transact.
 func IsPinned(kind store.Kind, st redlock.Status) bool {
 	return kind == store.Postgres && st.Held && st.Broken && st.Remaining == 0
 }
 
-// Lock asks who holds a name. Nodes with another configuration are an error:
-// they keep locks under other keys, and would call a lock free that is held.
+// Lock asks who holds a lock. Nodes with another configuration are an error: they keep locks under other keys, and
+// would report a held lock as free.
 func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
 	nodes, err := in.checkedNodes(ctx)
 	if err != nil {
@@ -45,8 +45,8 @@ func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
 	return in.Judge(st, nodes), err
 }
 
-// checkedNodes returns the Redis nodes, if their answers can be believed. For another store it
-// returns none: that answers for all its members.
+// checkedNodes returns the Redis nodes, if their answers can be believed. For another store it returns nil, because
+// such a store answers for all its members.
 func (in Inspector) checkedNodes(ctx context.Context) ([]redlock.NodeState, error) {
 	if in.Store != store.Redis {
 		return nil, nil
@@ -69,8 +69,8 @@ func (in Inspector) Judge(st redlock.Status, nodes []redlock.NodeState) Lock {
 	return lock
 }
 
-// canTell reports whether a node's vote shows if the name is taken there. "Free" counts only from a
-// node that has forgotten nothing.
+// canTell reports whether a node's vote shows whether the lock is held there. "Free" counts only from a node that has
+// forgotten nothing.
 func canTell(v redlock.Vote, n redlock.NodeState) bool {
 	if v.Outcome != backend.OutcomeRefused { // the outcome of every answer to Inspect
 		return false
@@ -78,17 +78,17 @@ func canTell(v redlock.Vote, n redlock.NodeState) bool {
 	return IsTaken(v) || Votes(n)
 }
 
-// Unknown reports whether the name may be held although no quorum shows it. That is so if the nodes
-// of one holder and the nodes that cannot tell make a quorum together.
+// Unknown reports whether the lock may be held although no quorum shows it. That is so if the nodes of one holder and
+// the nodes that cannot tell make a quorum together.
 func (l Lock) Unknown() bool {
 	return !l.Held && l.Unsure > 0 && LargestShare(l.Votes)+l.Unsure >= needed(len(l.Votes), l.quorum)
 }
 
-// IsFree reports whether the name is known to be free.
+// IsFree reports whether the lock is known to be free.
 func (l Lock) IsFree() bool { return !l.Held && !l.Unknown() }
 
-// CheckFree returns nil if nobody holds the name. The error for a held name has no text: the caller
-// has printed the holder.
+// CheckFree returns nil if the lock is free. The error for a held lock has no text, because the caller has printed
+// the holder.
 func (l Lock) CheckFree() error {
 	switch {
 	case l.Held:
@@ -112,7 +112,7 @@ func LargestShare(votes []redlock.Vote) int {
 	return most
 }
 
-// IsTaken reports whether somebody has the name at the node of v.
+// IsTaken reports whether the lock is held on the node that gave v.
 func IsTaken(v redlock.Vote) bool {
 	return v.Holder != "" || errors.Is(v.Err, redlock.ErrForeignKey)
 }

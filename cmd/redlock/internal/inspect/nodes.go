@@ -63,7 +63,7 @@ func (in Inspector) Needed(n int) int { return needed(n, in.Quorum) }
 // needed returns how many of n nodes a lock needs. quorum is the configured one, or 0.
 func needed(n, quorum int) int { return cmp.Or(quorum, n/2+1) }
 
-// CheckMismatch returns an error if a node has another configuration than ours.
+// CheckMismatch returns an error if a node has a different configuration from ours.
 func CheckMismatch(nodes []redlock.NodeState) error {
 	_, err := joinErrors(nodes, func(err error) bool { return errors.Is(err, redlock.ErrMismatch) })
 	return err

@@ -62,7 +62,7 @@ func mayHold(o environ.OuterLease, st redlock.Status) bool {
 	case !st.Held && !st.Partial, st.Foreign, st.Kept:
 		return false
 	case !st.Held && AllAnswered(st.Votes):
-		return false // the remains of a lease, or an attempt
+		return false // leftover keys, or an attempt in progress
 	case o.Token == 0:
 		return true
 	case st.Readers > 0:

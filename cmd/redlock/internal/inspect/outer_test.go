@@ -10,8 +10,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/environ"
 )
 
-// TestOuterLeaseOnSomeNodes: what is left of a lease is none, unless silent nodes may have
-// the rest.
+// Leftover keys do not count as a lease, unless unresponsive nodes may have the remaining keys.
 func TestOuterLeaseOnSomeNodes(t *testing.T) {
 	t.Parallel()
 	has := redlock.Vote{Outcome: backend.OutcomeRefused, Holder: "h"}

@@ -14,7 +14,7 @@ import (
 // PinnedText describes a lock for which IsPinned is true.
 const PinnedText = "kept past its end by an open transaction"
 
-// Notes says what is unusual about a lock. keptText says how long it is kept, in case it is.
+// Notes says what is unusual about a lock. keptText says how long its minimum hold lasts, if it has one.
 func Notes(st redlock.Status, kind store.Kind, keptText string) string {
 	var notes []string
 	note := func(applies bool, text string) {

@@ -77,7 +77,7 @@ func (j *Job) grantOf(lease *redlock.Lease) environ.Grant {
 
 // start starts the command under lease, as supervise.Start does. The command gets the signals of caught.
 func (j *Job) start(lease *redlock.Lease, g environ.Grant, caught chan os.Signal) (*supervise.Supervisor, error) {
-	j.Acquirer.Console.FlushWithin(time.Second) // before the command says anything
+	j.Acquirer.Console.FlushWithin(time.Second) // so that our messages precede the command's output
 	supervised := supervise.Job{
 		Path:       j.Path,
 		Args:       j.Args,

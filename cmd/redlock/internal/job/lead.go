@@ -14,12 +14,12 @@ import (
 	"example.com/redlock/elect"
 )
 
-// leader is the state of Lead. Only the goroutine of Lead uses its fields, but for those that never change.
+// leader is the state of Lead. Only the goroutine of Lead uses its fields, except for those that never change.
 type leader struct {
 	job *Job
 	// leave ends the campaign.
 	leave context.CancelCauseFunc
-	// terms hands routeSignals the channel for the signals of a term that begins.
+	// terms passes the signal channel of each new term to routeSignals.
 	terms chan chan os.Signal
 
 	// showWait says what this candidate waits for. It never repeats itself, so it is replaced after
@@ -37,7 +37,7 @@ type leader struct {
 // by itself, when a signal asks for the end, or when no retry can help. The error has the exit code.
 func (j *Job) Lead(ctx context.Context) error {
 	if j.Background == supervise.LeaveBackground {
-		j.Background = supervise.StopBackground // it would run beside the next leader
+		j.Background = supervise.StopBackground // they would overlap with the next leader
 	}
 	ctx, leave := context.WithCancelCause(ctx)
 	defer leave(nil)
@@ -64,8 +64,8 @@ func (j *Job) Lead(ctx context.Context) error {
 	return l.result
 }
 
-// routeSignals passes the signals on to the latest term, until done is closed. A signal that is no
-// reload ends the campaign as well, so it counts even if the term is lost at the same moment.
+// routeSignals passes the signals on to the latest term, until done is closed. A signal that is not a reload ends the
+// campaign as well, so it counts even if the term is lost at the same moment.
 func (l *leader) routeSignals(done <-chan struct{}) {
 	var term chan os.Signal
 	for {
@@ -88,12 +88,12 @@ func (l *leader) routeSignals(done <-chan struct{}) {
 // serve runs the command for one term. It returns the loss of the lease. Any other end of the command
 // ends the campaign, whose context is ctx.
 func (l *leader) serve(ctx context.Context, lease *redlock.Lease) error {
-	// The channel is new, because a reload that a standby has got would end a command that just starts.
+	// Use a new channel, because a reload signal received during standby could kill a command that is just starting.
 	caught := make(chan os.Signal, SignalBuffer)
 	defer signal.Stop(caught) // the supervisor adds the signals of job control
 	l.terms <- caught
 	if ctx.Err() != nil {
-		return nil // the signal came before the channel
+		return nil // a signal arrived before the channel was registered
 	}
 	j := l.job
 	l.showWait = j.Acquirer.OnWait(j.Name)
@@ -141,10 +141,10 @@ func (l *leader) onWait(w redlock.Wait) {
 	l.showWait(w)
 }
 
-// onError logs why the campaign begins again. An outage fails one campaign after the other, and gets one line.
+// onError logs why the campaign begins again. An outage makes many campaigns fail, but is logged only once.
 func (l *leader) onError(err error) {
 	j := l.job
-	j.Acquirer.Console.ShowLibraryLog() // no error at the end will say the same
+	j.Acquirer.Console.ShowLibraryLog() // lead keeps running, so no final error will report these problems
 	switch code := exit.Code(err); {
 	case l.lost:
 		l.lost = false // serve has logged it

@@ -110,7 +110,7 @@ func (j *Job) runUnder(ctx context.Context, held acquired) error {
 		}
 	}
 	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
-		return err // others may have held the name while the command ran
+		return err // others may have held the lock while the command ran
 	}
 	if code != 0 {
 		return exit.Error{Code: code}

@@ -54,7 +54,7 @@ func (l listing) oldest() (oldest *lock) {
 	return oldest
 }
 
-// olderThan takes a lock of unknown age for the youngest.
+// olderThan reports whether l was acquired before other. A lock of unknown age counts as the newest.
 func (l *lock) olderThan(other *lock) bool {
 	return !l.since.IsZero() && (other.since.IsZero() || l.since.Before(other.since))
 }

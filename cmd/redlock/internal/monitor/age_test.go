@@ -21,7 +21,7 @@ func TestALockAgesAlthoughTheStoreStopsTellingItsAge(t *testing.T) {
 		time.Sleep(time.Minute)
 		f.start()
 		time.Sleep(5 * time.Second)
-		f.meter.ageless.Store(true)
+		f.backend.omitSince.Store(true)
 		time.Sleep(time.Minute)
 		f.want("/metrics", "oldest_lock_age_seconds 12")
 		f.want("/", "Held longest: <bdi>job</bdi>, for 2m")
@@ -34,7 +34,7 @@ func TestALockAgesAlthoughTheStoreStopsTellingItsAge(t *testing.T) {
 	})
 }
 
-func TestLeadersAndKeptNamesAreNotHeldTooLong(t *testing.T) {
+func TestOldestLockIgnoresLeadersAndMinHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		skipTo2026()
 		f := newFixture(t, 1, redlock.Options{})

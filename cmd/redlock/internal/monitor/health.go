@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 )
 
-// health is what the nodes say of themselves.
+// health is the result of polling the state of the nodes.
 type health struct {
 	run
 	nodes []redlock.NodeState
@@ -24,15 +24,16 @@ type health struct {
 }
 
 const (
-	// storePause is the pause between two polls of the nodes on other stores than Redis, and the shortest
-	// between two exams. There a poll tries a write, and on ZooKeeper it opens a session with each member.
+	// storePause is the minimum interval between doctor runs. It is also the interval between node polls on stores
+	// other than Redis, where a poll attempts a write, and on ZooKeeper opens a session with each member.
 	storePause = 5 * time.Second
 	// staleAfter is the age from which data is called stale. A poll of the nodes ends long before that,
 	// even if the store is silent.
 	staleAfter = 30 * time.Second
 )
 
-// healthDue does not wait for a rest. This poll is cheap, and only slow while it waits for a silent node.
+// healthDue reports whether to poll the nodes. It never backs off, because this poll is cheap, and is slow only when
+// it waits for an unresponsive node.
 func (m *Monitor) healthDue(s state) bool {
 	if m.inspector.Store == store.Redis {
 		return s.health.age() >= minPause
@@ -44,7 +45,7 @@ func (m *Monitor) pollHealth(ctx context.Context, before state) {
 	began := time.Now()
 	h := health{nodes: m.inspector.Locker.Nodes(ctx)}
 	for i, n := range h.nodes {
-		if m.hasSatOut(n) {
+		if m.quarantineExpired(n) {
 			h.nodes[i].Standing = standingReady
 			h.nodes[i].Err = nil
 		}
@@ -68,13 +69,13 @@ func (m *Monitor) watchQuarantines(ctx context.Context, h health) {
 	}
 }
 
-// standingReady is the standing that we give a node for which hasSatOut is true.
+// standingReady is the standing that we give a node for which quarantineExpired is true.
 const standingReady = "ready"
 
-// hasSatOut reports whether the quarantine of n is over, and only waits for a client to lift it. The
+// quarantineExpired reports whether the quarantine of n is over, and only waits for a client to lift it. The
 // next lock does that, and gets the node's vote. Without this an idle store would seem to be down to a
 // monitor that was started after the nodes had lost their data, and so may not lift the quarantine itself.
-func (m *Monitor) hasSatOut(n redlock.NodeState) bool {
+func (m *Monitor) quarantineExpired(n redlock.NodeState) bool {
 	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
 	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices && !inspect.UsedWithBestEffort(n)
 }
@@ -98,24 +99,24 @@ func (h *health) noteChanges(before health) {
 	}
 }
 
-// exam is what the doctor has found.
-type exam struct {
+// doctorReport is the result of one doctor run.
+type doctorReport struct {
 	run
 	findings []redlock.Finding
 	// err says why no lock could be taken. It is nil on Redis, where we count the nodes that work.
 	err error
 }
 
-// examPause is the pause between two exams while nothing changes.
-const examPause = 30 * time.Second
+// doctorPause is the pause between two doctor runs while nothing changes.
+const doctorPause = 30 * time.Second
 
-// examDue repeats an exam early if it is outdated, or if only the doctor has found a failure.
-// It needs no longer rest on a large store, because the cost of an exam is bounded.
-func (s state) examDue() bool {
+// doctorDue reports whether to run the doctor. It runs early if its report is outdated, or if only the doctor has
+// found a failure. It does not back off on a large store, because its cost is bounded.
+func (s state) doctorDue() bool {
 	overrules := slices.ContainsFunc(s.health.nodes, func(n redlock.NodeState) bool { return inspect.Votes(n) && !s.works(n) })
-	urgent := s.examOutdated("") || overrules || s.doctorError() != nil
-	wanted := urgent || s.exam.age() >= examPause
-	return wanted && s.exam.age() >= storePause
+	urgent := s.doctorOutdated("") || overrules || s.doctorError() != nil
+	wanted := urgent || s.doctor.age() >= doctorPause
+	return wanted && s.doctor.age() >= storePause
 }
 
 func (m *Monitor) pollDoctor(ctx context.Context, _ state) {
@@ -124,30 +125,30 @@ func (m *Monitor) pollDoctor(ctx context.Context, _ state) {
 	if m.inspector.Store == store.Redis {
 		err = nil
 	}
-	m.update(func(s *state) { s.exam = exam{runSince(began), findings, err} })
+	m.update(func(s *state) { s.doctor = doctorReport{runSince(began), findings, err} })
 }
 
-// examOutdated reports whether a node has changed since the exam began. The empty name stands for any.
-func (s state) examOutdated(node string) bool {
+// doctorOutdated reports whether a node has changed since the last doctor run began. An empty name means any node.
+func (s state) doctorOutdated(node string) bool {
 	if node == "" {
-		return s.health.changed.After(s.exam.began)
+		return s.health.changed.After(s.doctor.began)
 	}
-	return s.health.nodeChanged[node].After(s.exam.began)
+	return s.health.nodeChanged[node].After(s.doctor.began)
 }
 
-// doctorError returns why the doctor could take no lock although the nodes look well, or nil.
+// doctorError returns why the doctor could not acquire a lock although the nodes look healthy, or nil.
 func (s state) doctorError() error {
-	if s.health.err != nil || s.examOutdated("") {
+	if s.health.err != nil || s.doctorOutdated("") {
 		return nil
 	}
-	return s.exam.err
+	return s.doctor.err
 }
 
-// findings returns the doctor's findings about a node, or with the empty name those about the whole
-// store. If the exam is outdated, only hints and warnings are left: they are about settings.
+// findings returns the doctor's findings about a node, or with the empty name those about the whole store. If the
+// report is outdated, only hints and warnings are left: they are about settings.
 func (s state) findings(node string) []redlock.Finding {
 	var found []redlock.Finding
-	for _, f := range s.exam.findings {
+	for _, f := range s.doctor.findings {
 		about := f.Node
 		if _, isNode := s.health.nodeChanged[about]; !isNode {
 			about = "" // the test lock of etcd and ZooKeeper has the name of the store
@@ -156,7 +157,7 @@ func (s state) findings(node string) []redlock.Finding {
 			f.Severity = redlock.SeverityHint
 		}
 		lasting := f.Severity == redlock.SeverityHint || f.Severity == redlock.SeverityWarning
-		valid := lasting || !s.examOutdated(node)
+		valid := lasting || !s.doctorOutdated(node)
 		if about == node && valid && f.Check != "votes" { // the verdict has the votes, and is newer
 			found = append(found, f)
 		}
@@ -164,8 +165,8 @@ func (s state) findings(node string) []redlock.Finding {
 	return found
 }
 
-// works reports whether n would grant a lock. The doctor finds what a node does not say of itself,
-// such as that it refuses writes.
+// works reports whether n would grant a lock. The doctor finds faults that a node's state does not show, such as
+// refused writes.
 func (s state) works(n redlock.NodeState) bool {
 	return inspect.Votes(n) && !slices.ContainsFunc(s.nodeFindings(n), isFailure)
 }

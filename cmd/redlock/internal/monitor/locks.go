@@ -65,8 +65,8 @@ type lock struct {
 	since     time.Time
 	firstSeen bool
 	longLived bool
-	// words has all that the filter searches, in lower case.
-	words string
+	// searchText has all that the filter searches, in lower case.
+	searchText string
 
 	Name   string
 	Holder string
@@ -76,17 +76,17 @@ type lock struct {
 }
 
 // matches reports whether the lock passes filter, which is in lower case.
-func (l *lock) matches(filter string) bool { return strings.Contains(l.words, filter) }
+func (l *lock) matches(filter string) bool { return strings.Contains(l.searchText, filter) }
 
-// troubled reports whether the lock needs attention.
-func (l *lock) troubled() bool { return l.kind == kindNoTTL || l.kind == kindBroken }
+// needsAttention reports whether the lock needs attention.
+func (l *lock) needsAttention() bool { return l.kind == kindNoTTL || l.kind == kindBroken }
 
-// listingDue waits for a rest, because a list may cost the store seconds. A list that has failed is
-// repeated as soon as a node has changed, because the store may be back. So is one from before the user
-// was denied: only a new list can tell read-only access from a refused login.
+// listingDue reports whether to list the locks again. It normally waits for the cooldown, because a list may cost the
+// store seconds. If the last list failed, a change of any node triggers a retry, because the store may be back. The
+// same applies once the user is denied, because only a new list can tell read-only access from a refused login.
 func (s state) listingDue() bool {
 	retry := (s.listing.err != nil || s.readOnly()) && s.health.changed.After(s.listing.began)
-	return retry || s.listing.rested()
+	return retry || s.listing.cooledDown()
 }
 
 func (m *Monitor) pollLocks(ctx context.Context, before state) {
@@ -110,8 +110,8 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 	m.update(func(s *state) { s.listing = l })
 }
 
-// listGap says why a list that has succeeded may lack locks. It is empty if there is no reason.
-func (s state) listGap() string {
+// whyListIncomplete says why a list that has succeeded may lack locks. It is empty if there is no reason.
+func (s state) whyListIncomplete() string {
 	switch {
 	case inspect.CheckMismatch(s.health.nodes) != nil:
 		return "A node has a different configuration, so some of its locks may be missing from this list."
@@ -121,9 +121,9 @@ func (s state) listGap() string {
 	return ""
 }
 
-// listDoubt is listGap, or else says why the list is old. It is empty if neither applies.
-func (s state) listDoubt() string {
-	if gap := s.listGap(); gap != "" {
+// listWarning is whyListIncomplete, or else says why the list is old. It is empty if neither applies.
+func (s state) listWarning() string {
+	if gap := s.whyListIncomplete(); gap != "" {
 		return gap
 	}
 	if read := s.listing.read; read.done() && read.age() > staleAfter {
@@ -133,7 +133,7 @@ func (s state) listDoubt() string {
 	return ""
 }
 
-// describe puts a lock into words.
+// describe converts a lock's status for display.
 func (m *Monitor) describe(st inspect.Lock) *lock {
 	l := &lock{
 		name:    st.Name,
@@ -149,7 +149,7 @@ func (m *Monitor) describe(st inspect.Lock) *lock {
 	if st.Token != 0 {
 		l.Token = st.Token.String()
 	}
-	l.words = strings.ToLower(strings.Join([]string{l.name, l.Name, l.Holder, l.Token, l.State}, "\n"))
+	l.searchText = strings.ToLower(strings.Join([]string{l.name, l.Name, l.Holder, l.Token, l.State}, "\n"))
 	return l
 }
 
@@ -170,8 +170,8 @@ func kindOf(st redlock.Status) kind {
 	return kindHeld
 }
 
-// notes adds to the word for the state: the notes of redlock list, the nodes of a lock that is not on
-// all, and what is left of its TTL.
+// notes returns the details shown next to a lock's state: the notes of redlock list, the node count if some nodes
+// lack the lock, and the remaining TTL.
 func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	var notes []string
 	if text := inspect.Notes(st.Status, m.inspector.Store, "kept for another "+durationText(st.Remaining)); text != "" && text != state {
@@ -185,7 +185,7 @@ func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	}
 	switch left := inspect.Remaining(st.Status); {
 	case st.NoTTL:
-		notes = append(notes, "If its holder is no longer running: "+ui.Escape(m.advisor.ForEndlessKey(st.Status)))
+		notes = append(notes, "If its holder is no longer running: "+ui.Escape(m.advisor.ForKeyWithoutTTL(st.Status)))
 	case left > 0 && !st.Kept:
 		notes = append(notes, durationText(left)+" of TTL left")
 	}

@@ -68,13 +68,13 @@ func TestTheLastListStaysThroughAnOutage(t *testing.T) {
 		f.want("/", "No lock can be acquired.", "This list is stale", "deploy")
 		f.want("/metrics", "-redlock_store_locks")
 		f.Nodes[0].Thaw()
-		time.Sleep(soon) // less than the rest after a list that has timed out
+		time.Sleep(soon) // less than the cooldown after a list that has timed out
 		f.want("/", "Locks can be acquired.", "-stale:")
 	})
 }
 
-// TestAListIsDoubtedIfNodesMayLackLocks: such nodes answer, and their list is empty.
-func TestAListIsDoubtedIfNodesMayLackLocks(t *testing.T) {
+// TestListHasAWarningIfNodesMayLackLocks: such nodes answer, and their list is empty.
+func TestListHasAWarningIfNodesMayLackLocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
 		f.Nodes[0].Wipe()
@@ -97,12 +97,12 @@ func TestRequestsCostTheStoreNothing(t *testing.T) {
 		f.start()
 		time.Sleep(soon)
 		synctest.Wait()
-		before := f.meter.calls()
+		before := f.backend.calls()
 		for _, target := range []string{"/", "/?q=deploy", "/metrics"} {
 			f.get(target)
 		}
 		synctest.Wait()
-		if calls := f.meter.calls() - before; calls != 0 {
+		if calls := f.backend.calls() - before; calls != 0 {
 			t.Errorf("%d calls", calls)
 		}
 	})
@@ -113,7 +113,7 @@ func TestASlowListIsRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const scan = 10 * time.Second
 		f := newFixture(t, 3, redlock.Options{})
-		f.meter.scan.Store(int64(scan))
+		f.backend.scan.Store(int64(scan))
 		began := time.Now()
 		f.start()
 		for range 47 {
@@ -126,7 +126,7 @@ func TestASlowListIsRare(t *testing.T) {
 		}
 		f.want("/", "Reading it took 10s")
 		most := int64(time.Since(began)/(10*scan)) + 2 // the first slow list may have been a stall
-		if lists := f.meter.lists.Load(); lists > most || lists < 3 {
+		if lists := f.backend.lists.Load(); lists > most || lists < 3 {
 			t.Errorf("%d lists, want 3 to %d", lists, most)
 		}
 	})
@@ -145,7 +145,7 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.want("/", "1,000 locks · 1 waiting, but the waiters of 900 locks have not been read", "800 more", "-order/999")
 		f.want("/?q=999", "not read yet", "->none<")
 		f.want("/metrics", "redlock_store_uninspected_locks 900\n")
-		if n := f.meter.inspects.Load(); n != namesPerRun {
+		if n := f.backend.inspects.Load(); n != namesPerRun {
 			t.Errorf("%d names were asked about", n)
 		}
 		time.Sleep(15 * time.Second)

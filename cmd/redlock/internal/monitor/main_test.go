@@ -29,18 +29,18 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// meter counts the calls of a backend, and can slow them down.
-type meter struct {
+// countingBackend counts the calls of a backend, and can slow them down.
+type countingBackend struct {
 	backend.Backend
 	// scan delays List and Doctor, stall delays Nodes, and lookup delays Inspect. All are durations.
-	scan, stall, lookup           atomic.Int64
-	nodes, lists, exams, inspects atomic.Int64
+	scan, stall, lookup             atomic.Int64
+	nodes, lists, doctors, inspects atomic.Int64
 	// stuck makes Doctor fail, like a store that answers but commits no write.
 	stuck atomic.Bool
 	// listFails makes List fail while the nodes work.
 	listFails atomic.Bool
-	// ageless makes List leave out Since, as ZooKeeper does for a lock with waiters.
-	ageless atomic.Bool
+	// omitSince makes List leave out Since, as ZooKeeper does for a lock with waiters.
+	omitSince atomic.Bool
 }
 
 func pause(ctx context.Context, d *atomic.Int64) {
@@ -50,20 +50,20 @@ func pause(ctx context.Context, d *atomic.Int64) {
 	}
 }
 
-func (b *meter) Nodes(ctx context.Context) []backend.NodeState {
+func (b *countingBackend) Nodes(ctx context.Context) []backend.NodeState {
 	b.nodes.Add(1)
 	pause(ctx, &b.stall)
 	return b.Backend.Nodes(ctx)
 }
 
-func (b *meter) List(ctx context.Context, pattern string) ([]backend.Status, error) {
+func (b *countingBackend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	b.lists.Add(1)
 	pause(ctx, &b.scan)
 	if b.listFails.Load() {
 		return nil, context.DeadlineExceeded
 	}
 	found, err := b.Backend.List(ctx, pattern)
-	if b.ageless.Load() {
+	if b.omitSince.Load() {
 		for i := range found {
 			found[i].Since = time.Time{}
 		}
@@ -71,8 +71,8 @@ func (b *meter) List(ctx context.Context, pattern string) ([]backend.Status, err
 	return found, err
 }
 
-func (b *meter) Doctor(ctx context.Context) ([]backend.Finding, error) {
-	b.exams.Add(1)
+func (b *countingBackend) Doctor(ctx context.Context) ([]backend.Finding, error) {
+	b.doctors.Add(1)
 	pause(ctx, &b.scan)
 	if b.stuck.Load() {
 		return nil, context.DeadlineExceeded
@@ -80,22 +80,22 @@ func (b *meter) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	return b.Backend.Doctor(ctx)
 }
 
-func (b *meter) Inspect(ctx context.Context, name string) (backend.Status, error) {
+func (b *countingBackend) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	b.inspects.Add(1)
 	pause(ctx, &b.lookup)
 	return b.Backend.Inspect(ctx, name)
 }
 
-func (b *meter) calls() int64 {
-	return b.nodes.Load() + b.lists.Load() + b.exams.Load() + b.inspects.Load()
+func (b *countingBackend) calls() int64 {
+	return b.nodes.Load() + b.lists.Load() + b.doctors.Load() + b.inspects.Load()
 }
 
-// fixture is a Monitor of nodes in memory, and a client of the same nodes. It belongs in a bubble.
+// fixture is a Monitor of nodes in memory, and a client of the same nodes. Use it inside synctest.Test.
 type fixture struct {
 	*locktest.Service
 	t       *testing.T
 	client  *redlock.Locker
-	meter   *meter
+	backend *countingBackend
 	monitor *Monitor
 	routes  http.Handler
 }
@@ -110,8 +110,8 @@ func newFixture(t *testing.T, n int, o redlock.Options) *fixture {
 	}
 	b, err := quorum.New(nodes, &quorum.Config{Quorum: o.Quorum, MaxTTL: o.MaxTTL, Logger: slog.New(slog.DiscardHandler)})
 	f.must(err)
-	f.meter = &meter{Backend: b}
-	lk, err := redlock.New(f.meter, nil)
+	f.backend = &countingBackend{Backend: b}
+	lk, err := redlock.New(f.backend, nil)
 	f.must(err)
 	t.Cleanup(func() { f.must(lk.Close(context.Background())) })
 	f.monitor = New(inspect.Inspector{Locker: lk, Quorum: o.Quorum}, advice.Advisor{Config: config.Config{MaxTTL: config.Seconds(o.MaxTTL)}}, nil)

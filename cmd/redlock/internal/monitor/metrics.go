@@ -16,8 +16,8 @@ type gauge struct {
 	label string
 }
 
-// docs/monitor.md lists the metrics, and docs/alerts.yml uses them. Lock names are no label: their
-// number has no bound.
+// docs/monitor.md lists the metrics, and docs/alerts.yml uses them. Lock names are not used as labels, because their
+// number is unbounded.
 var (
 	availableGauge    = gauge{"available", "1 if locks can be acquired, 0 if not. Absent while that is not known.", ""}
 	spareGauge        = gauge{"spare_nodes", "Number of additional nodes that can fail while locks keep working. Absent if that is not known.", ""}
@@ -48,7 +48,7 @@ func (out scrape) set(g gauge, value float64, labelValue ...string) {
 func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 	s := m.snapshot()
 	out := scrape(metrics)
-	for name, r := range map[string]run{"nodes": s.health.run, "doctor": s.exam.run, "locks": s.listing.run, "waiters": s.queues.run} {
+	for name, r := range map[string]run{"nodes": s.health.run, "doctor": s.doctor.run, "locks": s.listing.run, "waiters": s.queues.run} {
 		if r.done() {
 			out.set(pollAgeGauge, r.age().Seconds(), name)
 			out.set(pollDurationGauge, r.took().Seconds(), name)
@@ -65,10 +65,10 @@ func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
 		out.set(spareGauge, float64(v.spare))
 	}
 	out.nodes(s)
-	if s.exam.done() {
+	if s.doctor.done() {
 		out.findings(s)
 	}
-	if s.listing.done() && s.listing.err == nil && s.listGap() == "" {
+	if s.listing.done() && s.listing.err == nil && s.whyListIncomplete() == "" {
 		out.locks(s)
 	}
 }

@@ -38,7 +38,7 @@ type Monitor struct {
 // the slices and maps in it afterwards. So a copy can be read without a lock.
 type state struct {
 	health  health
-	exam    exam
+	doctor  doctorReport
 	listing listing
 	queues  queues
 }
@@ -65,7 +65,7 @@ func (m *Monitor) poll(ctx context.Context) {
 	m.pollHealth(ctx, state{}) // the other polls need the nodes
 	var polls sync.WaitGroup
 	polls.Go(func() { m.repeat(ctx, m.healthDue, m.pollHealth) })
-	polls.Go(func() { m.repeat(ctx, state.examDue, m.pollDoctor) })
+	polls.Go(func() { m.repeat(ctx, state.doctorDue, m.pollDoctor) })
 	polls.Go(func() { m.repeat(ctx, state.listingDue, m.pollLocks) })
 	polls.Go(func() { m.repeat(ctx, state.queuesDue, m.pollWaiters) })
 	polls.Wait()
@@ -90,9 +90,9 @@ func (m *Monitor) repeat(ctx context.Context, due func(state) bool, poll func(co
 const (
 	// minPause is the shortest pause between two runs of a poll.
 	minPause = 2 * time.Second
-	// restFactor is how many times its own cost a poll pauses. So it keeps the store busy
-	// for a tenth of the time at most.
-	restFactor = 9
+	// cooldownFactor is the ratio of a poll's pause to its cost, so that the poll keeps the store busy for at most a
+	// tenth of the time.
+	cooldownFactor = 9
 )
 
 // run is when a poll has last run. It is zero until the first run has ended.
@@ -116,19 +116,19 @@ type pacedRun struct {
 	run
 	// cost estimates for how long the run has kept the store busy.
 	cost time.Duration
-	// rest is the pause that the store gets after it.
-	rest time.Duration
+	// cooldown is the pause before the next run.
+	cooldown time.Duration
 }
 
-// pacedRunSince returns the run that began then, and ends now. A store that has stalled needs no rest, but
-// makes a run slow too. So the time that even the cheap poll of the nodes takes is not counted, and the
-// rest is long only if the previous run was also costly.
+// pacedRunSince returns the run that began then, and ends now. A store that has stalled needs no cooldown, but makes
+// a run slow too. So the time that even the cheap poll of the nodes takes is not counted, and the cooldown is long
+// only if the previous run was also costly.
 func (m *Monitor) pacedRunSince(began time.Time, previous pacedRun) pacedRun {
 	r := pacedRun{run: runSince(began)}
 	r.cost = max(r.took()-m.snapshot().health.took(), 0)
-	r.rest = max(minPause, restFactor*min(r.cost, previous.cost))
+	r.cooldown = max(minPause, cooldownFactor*min(r.cost, previous.cost))
 	return r
 }
 
-// rested reports whether the store has had its pause after the run.
-func (r pacedRun) rested() bool { return r.age() >= r.rest }
+// cooledDown reports whether the cooldown after the run has passed.
+func (r pacedRun) cooledDown() bool { return r.age() >= r.cooldown }

@@ -24,11 +24,11 @@ func TestMetricsAreFreshSoonAfterAStall(t *testing.T) {
 			time.Sleep(d)
 		},
 		"one answer is late": func(f *fixture, d time.Duration) {
-			f.meter.scan.Store(int64(d))
-			f.meter.lookup.Store(int64(d))
+			f.backend.scan.Store(int64(d))
+			f.backend.lookup.Store(int64(d))
 			time.Sleep(soon)
-			f.meter.scan.Store(0)
-			f.meter.lookup.Store(0)
+			f.backend.scan.Store(0)
+			f.backend.lookup.Store(0)
 			time.Sleep(d)
 		},
 	} {
@@ -57,7 +57,7 @@ func TestAFailedListIsNotServedAsCurrent(t *testing.T) {
 		f.acquire("deploy", redlock.AcquireOptions{})
 		f.start()
 		time.Sleep(soon)
-		f.meter.listFails.Store(true)
+		f.backend.listFails.Store(true)
 		time.Sleep(soon)
 		f.want("/", "Locks can be acquired.", "This list is stale", "deploy")
 		f.want("/metrics", "redlock_store_available 1\n", "-redlock_store_locks", "-redlock_store_waiters", "-redlock_store_oldest")
@@ -68,11 +68,11 @@ func TestAFailedListIsNotServedAsCurrent(t *testing.T) {
 func TestASlowListThatFailsIsRare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
-		f.meter.scan.Store(int64(10 * time.Second))
-		f.meter.listFails.Store(true)
+		f.backend.scan.Store(int64(10 * time.Second))
+		f.backend.listFails.Store(true)
 		f.start()
 		time.Sleep(100 * time.Second)
-		if lists := f.meter.lists.Load(); lists != 2 {
+		if lists := f.backend.lists.Load(); lists != 2 {
 			t.Errorf("%d lists, want 2", lists)
 		}
 	})
@@ -96,7 +96,7 @@ func TestScopeSaysWhereTheLocksAre(t *testing.T) {
 
 // On a large store the next list may be minutes away when the login stops working.
 func TestARefusedLoginIsNotTakenForReadOnlyAccess(t *testing.T) {
-	listed := pacedRun{run: runSince(time.Now().Add(-time.Second)), rest: time.Hour}
+	listed := pacedRun{run: runSince(time.Now().Add(-time.Second)), cooldown: time.Hour}
 	s := state{listing: listing{pacedRun: listed}}
 	s.health.nodes = []redlock.NodeState{{Err: redlock.ErrNotPermitted}}
 	s.health.changed = time.Now()

@@ -40,11 +40,11 @@ type nodeCard struct {
 	Summary  string
 	Fault    string
 	Findings findingList
-	// Outdated is true if the node has changed since the doctor's exam.
+	// Outdated is true if the node has changed since the doctor ran.
 	Outdated bool
 }
 
-// findingList has the findings that say something apart from those that are ok.
+// findingList separates the findings that need attention from the checks that passed.
 type findingList struct {
 	Notable []finding
 	Passed  []finding
@@ -60,7 +60,7 @@ type finding struct {
 
 // lockTable is the locks on the page.
 type lockTable struct {
-	// Age is that of the list, or empty if there is none yet.
+	// Age is the age of the list, or empty if there is none yet.
 	Age string
 	// Error says why the last list has failed.
 	Error string
@@ -109,7 +109,7 @@ func (m *Monitor) page(filter string) page {
 		Verdict:  m.judge(s),
 		General:  listFindings(s.findings("")),
 		NodesAge: ageText(s.health.run),
-		ExamAge:  ageText(s.exam.run),
+		ExamAge:  ageText(s.doctor.run),
 		Filter:   filter,
 		Locks:    s.lockTable(strings.ToLower(strings.TrimSpace(filter))),
 	}
@@ -157,13 +157,13 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		Summary:  works,
 		Fault:    ui.Escape(inspect.Fault(n, s.health.nodes)),
 		Findings: listFindings(findings),
-		Outdated: s.exam.done() && s.examOutdated(n.Node),
+		Outdated: s.doctor.done() && s.doctorOutdated(n.Node),
 	}
 	switch {
 	case s.onlyReads(n):
 		card.Level = levelHint
 		card.Summary = "answers"
-		card.Fault = "" // it is the user's, and the verdict explains it
+		card.Fault = "" // the error concerns the monitor's user, and the verdict explains it
 	case !inspect.Votes(n):
 		card.Level = levelBad
 		card.Summary = fails + ": " + n.Standing
@@ -209,25 +209,25 @@ func severityLevel(s redlock.Severity) level {
 // lockTable returns the locks that match filter, which is in lower case. Those that need attention
 // come first, then those with waiters, then the rest. Each group is sorted by name.
 func (s state) lockTable(filter string) lockTable {
-	var troubled, contended, rest []entry
+	var needsAttention, contended, rest []entry
 	matches := func(l *lock) bool { return l.matches(filter) }
 	for _, e := range s.listing.entries {
 		q := s.queues.of(e)
 		switch {
 		case !slices.ContainsFunc(e.locks, matches) && !q.matches(filter) && filter != "":
-		case slices.ContainsFunc(e.locks, (*lock).troubled):
-			troubled = append(troubled, e)
+		case slices.ContainsFunc(e.locks, (*lock).needsAttention):
+			needsAttention = append(needsAttention, e)
 		case q.waiting > 0:
 			contended = append(contended, e)
 		default:
 			rest = append(rest, e)
 		}
 	}
-	matching := slices.Concat(troubled, contended, rest)
+	matching := slices.Concat(needsAttention, contended, rest)
 	waiting, unread := s.totals()
 	t := lockTable{
 		Age:      ageText(s.listing.read.run),
-		Doubt:    s.listDoubt(),
+		Doubt:    s.listWarning(),
 		Total:    count(len(s.listing.entries)),
 		Matching: count(len(matching)),
 		Hidden:   count(max(len(matching)-maxRows, 0)),
@@ -258,7 +258,7 @@ func newLockRow(e entry, q queue, filter string) (row lockRow) {
 		row.lock = e.locks[0]
 	}
 	switch {
-	case slices.ContainsFunc(e.locks, (*lock).troubled):
+	case slices.ContainsFunc(e.locks, (*lock).needsAttention):
 		row.Level = levelWarning
 	case row.kind == kindPartial:
 		row.Level = levelUnknown

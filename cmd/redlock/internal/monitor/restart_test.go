@@ -14,7 +14,7 @@ import (
 // pastQuarantine leaves the monitor a few seconds to notice a loss.
 const pastQuarantine = 50 * time.Second
 
-func TestTheMonitorSeesAQuarantineThrough(t *testing.T) {
+func TestTheMonitorStartsAndEndsAQuarantine(t *testing.T) {
 	for name, lose := range map[string]func(*memnode.Node){
 		"restart":           func(n *memnode.Node) { n.Restart(false) },
 		"restart with data": func(n *memnode.Node) { n.Restart(true) },

@@ -42,7 +42,7 @@ func (m *Monitor) Serve(ctx context.Context, l Listener, log *slog.Logger) error
 	case err = <-failed:
 	case <-ctx.Done():
 	}
-	// The server ends first. A poll that is cut short looks like an outage, and nobody must see that.
+	// Close the server first, so that viewers never see a cancelled poll, which looks like an outage.
 	_ = server.Close() // it only reads, so a request in progress loses nothing
 	stopPolling()
 	running.Wait()
@@ -74,7 +74,7 @@ func (m *Monitor) routes() http.Handler {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
-		var body bytes.Buffer // half a page would pass for a whole one
+		var body bytes.Buffer // buffered, so that an error cannot produce a truncated page
 		if err := layout.Execute(&body, m.page(r.URL.Query().Get("q"))); err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return

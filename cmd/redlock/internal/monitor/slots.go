@@ -119,7 +119,7 @@ func semaphoreRow(e entry, filter string) lockRow {
 	slots := slices.SortedStableFunc(slices.Values(e.locks), func(a, b *lock) int {
 		return cmp.Or(
 			cmp.Compare(oneIf(b.matches(filter)), oneIf(a.matches(filter))),
-			cmp.Compare(oneIf(b.troubled()), oneIf(a.troubled())),
+			cmp.Compare(oneIf(b.needsAttention()), oneIf(a.needsAttention())),
 			a.since.Compare(b.since))
 	})
 	row.Slots = slots[:min(len(slots), maxSlots)]

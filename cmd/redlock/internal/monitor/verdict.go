@@ -13,7 +13,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/ui"
 )
 
-// level is how well something is. The page has a colour and a sign for each.
+// level is the severity of a status. The page has a colour and an icon for each.
 type level string
 
 const (
@@ -119,7 +119,7 @@ func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
 		v.Details = append(v.Details, "The nodes are slots of a Cluster, and those on one master fail together. "+
 			"By default a Cluster also stops all locks until a failed master is replaced.")
 	}
-	if slices.ContainsFunc(s.exam.findings, func(f redlock.Finding) bool { return f.Check == "sentinels" }) {
+	if slices.ContainsFunc(s.doctor.findings, func(f redlock.Finding) bool { return f.Check == "sentinels" }) {
 		v.Details = append(v.Details, "A master behind Sentinel is one node. Its replicas and sentinels are not counted here.")
 	}
 	if m.advisor.Config.BestEffort {

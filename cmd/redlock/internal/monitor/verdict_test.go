@@ -40,14 +40,14 @@ func TestVerdictFollowsTheNodes(t *testing.T) {
 		f.want("/", "No lock can be acquired.", "2 of 5. A lock needs 3.", "To do:")
 		f.want("/metrics", "redlock_store_available 0\n", `redlock_store_findings{severity="failure"} 3`)
 
-		f.meter.scan.Store(int64(time.Hour))
+		f.backend.scan.Store(int64(time.Hour))
 		f.Nodes[0].Down(false)
-		time.Sleep(soon) // the doctor's failure is outdated, and there is no new exam
+		time.Sleep(soon) // the doctor's failure is outdated, and there is no new report
 		f.want("/", "Locks can be acquired.", "will be examined again")
 	})
 }
 
-func TestVerdictMindsARaisedQuorum(t *testing.T) {
+func TestVerdictReflectsARaisedQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 5, redlock.Options{Quorum: 4})
 		f.start()
@@ -93,8 +93,8 @@ func TestANodeOfTheEarlierProtocolOnlyLacksItsVote(t *testing.T) {
 	}
 }
 
-// TestVerdictMindsAQuarantine: its end counts, although no client is there to lift it.
-func TestVerdictMindsAQuarantine(t *testing.T) {
+// TestVerdictReflectsAQuarantine: its end counts, although no client is there to lift it.
+func TestVerdictReflectsAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
 		f.must(f.client.Close(t.Context()))
@@ -142,7 +142,7 @@ func TestVerdictGoesStale(t *testing.T) {
 		f := newFixture(t, 3, redlock.Options{})
 		f.start()
 		time.Sleep(soon)
-		f.meter.stall.Store(int64(time.Hour))
+		f.backend.stall.Store(int64(time.Hour))
 		time.Sleep(staleAfter + soon)
 		f.want("/", "It is not known whether locks can be acquired.", "stale", "-Locks can be acquired")
 		f.want("/metrics", "-redlock_store_available", `poll_age_seconds{poll="nodes"} 3`)
@@ -185,7 +185,7 @@ func TestAFailedTestLockIsAnOutage(t *testing.T) {
 	now := runSince(time.Now())
 	s := state{
 		health: health{run: now, nodes: []redlock.NodeState{{Node: "a"}}},
-		exam:   exam{run: now, err: errors.New("cannot take a lock")},
+		doctor: doctorReport{run: now, err: errors.New("cannot take a lock")},
 	}
 	if v := m.judge(s); v.Level != levelBad {
 		t.Errorf("%+v", v)
@@ -202,13 +202,13 @@ func TestATestLockThatTimedOutIsSoonRepeated(t *testing.T) {
 		const timeout = 10 * time.Second
 		f := newFixture(t, 1, redlock.Options{})
 		f.monitor.inspector.Store = store.Postgres
-		f.meter.scan.Store(int64(timeout))
-		f.meter.stuck.Store(true)
+		f.backend.scan.Store(int64(timeout))
+		f.backend.stuck.Store(true)
 		f.start()
 		time.Sleep(timeout + time.Second)
 		f.want("/", "No lock can be acquired.")
-		f.meter.scan.Store(0)
-		f.meter.stuck.Store(false)
+		f.backend.scan.Store(0)
+		f.backend.stuck.Store(false)
 		time.Sleep(storePause + soon)
 		f.want("/", "Locks can be acquired.")
 	})

@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/semaphore"
 )
 
-// queues is who waits for the listed locks. The store tells that for one name at a time, so each run
-// asks about some names, and they take turns.
+// queues holds the waiters of the listed locks. The store reports them for one lock at a time, so each run reads only
+// some of the locks, in rotation.
 type queues struct {
 	pacedRun
 	// runs counts the runs so far.
@@ -21,7 +21,7 @@ type queues struct {
 	bySubject map[subject]queue
 }
 
-// queue is who waits for one name.
+// queue holds the waiters of one lock.
 type queue struct {
 	// lastTurn is the number of runs that had ended when the name was first listed, or last had its turn.
 	// The lowest has the next turn.
@@ -38,15 +38,15 @@ type queue struct {
 const (
 	// namesPerRun is how many names one run asks about.
 	namesPerRun = 100
-	// namesAtOnce is how many of those questions are in flight together.
+	// namesAtOnce is how many of those requests are in flight together.
 	namesAtOnce = 10
-	// longRun ends a run early. Its answers would otherwise be late, and its rest would take minutes.
+	// longRun ends a run early. Its answers would otherwise be late, and its cooldown would take minutes.
 	longRun = time.Second
 )
 
 func (s state) queuesDue() bool {
 	listed := s.listing.done() && s.listing.err == nil
-	return listed && s.queues.rested()
+	return listed && s.queues.cooledDown()
 }
 
 func (m *Monitor) pollWaiters(ctx context.Context, before state) {
@@ -73,7 +73,7 @@ func (m *Monitor) pollWaiters(ctx context.Context, before state) {
 	}
 	next.pacedRun = m.pacedRunSince(began, before.queues.pacedRun)
 	if !answered {
-		next.cost, next.rest = 0, minPause // it has spent its time on waiting
+		next.cost, next.cooldown = 0, minPause // the time was spent waiting, not loading the store
 	}
 	m.update(func(s *state) { s.queues = next })
 }

@@ -13,11 +13,10 @@ import (
 	"unsafe"
 )
 
-// SitInKernel heeds no signal but KILL until its input ends: the caller of vfork(2) waits so
-// for its child.
+// BlockInKernel blocks in vfork(2) until standard input ends. Until then it reacts to no signal except KILL.
 //
 //go:norace
-func SitInKernel() {
+func BlockInKernel() {
 	signal.Ignore(syscall.SIGCHLD) // it would wake another thread
 	var input byte
 	child, _, _ := syscall.RawSyscall6(syscall.SYS_CLONE, syscall.CLONE_VFORK|uintptr(syscall.SIGCHLD), 0, 0, 0, 0, 0)
@@ -44,5 +43,5 @@ func Children(pid int) []int {
 	return children
 }
 
-// InVfork reports whether a process that calls SitInKernel has made its child.
+// InVfork reports whether a process that calls BlockInKernel has made its child.
 func InVfork(pid int) bool { return len(Children(pid)) > 0 }

@@ -53,8 +53,8 @@ func Notify(c chan<- os.Signal, signals ...os.Signal) {
 	}
 }
 
-// SurviveBrokenPipes makes a write to a closed pipe fail, where it would end the process. The process
-// has a lock to release.
+// SurviveBrokenPipes makes a write to a closed pipe return an error instead of killing the process, which still has a
+// lock to release.
 func SurviveBrokenPipes() {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
 }

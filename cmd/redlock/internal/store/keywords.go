@@ -10,7 +10,7 @@ import (
 // PostgreSQL may be named by keywords in place of a URL: host=db user=app dbname=shop.
 var (
 	keywords = regexp.MustCompile(`(?is)^\s*([\w.]+\s*=.*\s)?(host|hostaddr|port|user|dbname|database|service)\s*=`)
-	// secretKeyword matches a value as libpq reads it. That of listen may have a password of its own.
+	// secretKeyword matches a value as libpq reads it. The value of listen may have a password of its own.
 	secretKeyword = regexp.MustCompile(`(?is)(\b(?:\w*password|listen)\s*=\s*)(?:'(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)`)
 	// quotedPassword matches from a password to the end of a message that quotes it: nothing tells
 	// where the password of a malformed text ends.

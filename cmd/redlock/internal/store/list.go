@@ -42,7 +42,7 @@ func (l List) Check() error {
 	return exit.Configf("%s takes one URL, with all hosts before the path: %s://host1:port,host2:port", kind, kinds[kind].schemes[0])
 }
 
-// Rejoin puts the addresses together again that were split at commas of their own.
+// Rejoin reassembles addresses that contain commas, after a list was split at every comma.
 func Rejoin(pieces []string) (urls []string) {
 	for _, piece := range pieces {
 		last := len(urls) - 1
@@ -67,7 +67,7 @@ func continues(url, piece string) bool {
 		return !areKeywords(piece)
 	}
 	if Of(url) != Redis {
-		// A host that was taken for part of the path would lock elsewhere.
+		// Mistaking a host for part of the path would select different locks.
 		return !endsInPath(url)
 	}
 	// The rest of a password must not become a node, whose name is printed. Package redisnode

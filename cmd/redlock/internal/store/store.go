@@ -28,7 +28,7 @@ const (
 // kinds describes each Kind.
 var kinds = []struct {
 	name string
-	// schemes begin with the usual one. Redis needs none: it gets every address that is no other's.
+	// schemes lists the usual scheme first. Redis needs none, because it is the default for all other addresses.
 	schemes []string
 }{
 	Redis:     {"Redis", nil},

@@ -24,7 +24,7 @@ type child struct {
 	link     *os.File // to the guardian
 	// reports receives all reports that follow the start of the command.
 	reports chan report
-	// closed is closed when nobody reads reports any more.
+	// closed is closed when reports no longer has a reader.
 	closed chan struct{}
 	// listening counts the goroutine that writes to reports.
 	listening sync.WaitGroup
@@ -32,7 +32,7 @@ type child struct {
 
 // newGuardian starts a guardian. Its first report will be reportReady.
 func newGuardian() (*child, error) {
-	adoptOrphans() // they fall to us if the guardian is killed
+	adoptOrphans() // we become their parent if the guardian is killed
 	program, err := ownProgram()
 	if err != nil {
 		return nil, err
@@ -43,8 +43,8 @@ func newGuardian() (*child, error) {
 	}
 	unix.CloseOnExec(ends[0])
 	_ = unix.SetNonblock(ends[0], true) // a guardian that hangs must not stop us
-	// The guardian finds its end under the same number. Any other might be that of a
-	// file that the command is to inherit, as under make -j.
+	// The guardian inherits its end under the same descriptor number. Any other number might belong to a file that
+	// the command must inherit, as under make -j.
 	args := []string{guardianName, strconv.Itoa(ends[1])}
 	pid, err := fork(program, args, os.Environ(), &syscall.SysProcAttr{Setpgid: true})
 	unix.Close(ends[1])
@@ -108,12 +108,12 @@ func (c *child) start(request startRequest, deadline func() time.Time) error {
 	return nil
 }
 
-// wakeGuardian continues the guardian, in case somebody has stopped it. Only the guardian can report
-// that the command has ended.
+// wakeGuardian continues the guardian, in case another process has stopped it. Only the guardian can report that the
+// command has ended.
 func (c *child) wakeGuardian() { _ = unix.Kill(c.guardian, unix.SIGCONT) }
 
-// keepAwake wakes the guardian now and then until done is closed. Nobody watches the lease while the
-// command is started.
+// keepAwake wakes the guardian periodically until done is closed. The start must not hang, because the lease is not
+// watched in the meantime.
 func (c *child) keepAwake(done <-chan struct{}) {
 	for {
 		select {
@@ -158,8 +158,8 @@ func (c *child) deliver(r report) bool {
 	}
 }
 
-// watchOrphans reports in place of a guardian that was killed. The rest of the tree has fallen to
-// this process, which polls until it is gone.
+// watchOrphans reports in place of a guardian that was killed. The rest of the tree has been reparented to this
+// process, which polls until it is gone.
 func (c *child) watchOrphans() {
 	orphans := c.processTree
 	orphans.root = os.Getpid()
@@ -190,7 +190,7 @@ func (c *child) guardUntil(t time.Time) { c.send(guardTime(t)) }
 // guardTime returns when the guardian has to kill the command for it to be gone at t. The result is
 // above zero, so it is never taken for another control word.
 func guardTime(t time.Time) int64 {
-	now := monotonicNow() // first: if we are stopped here, the time is too early
+	now := monotonicNow() // read first, so that a pause here makes the result early rather than late
 	return max(now+int64(time.Until(t)-minKillMargin), 1)
 }
 

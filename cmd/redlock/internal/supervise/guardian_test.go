@@ -72,7 +72,7 @@ func (c *child) expect(t *testing.T, kind reportKind) report {
 
 func inAnHour() time.Time { return time.Now().Add(time.Hour) }
 
-// Until the guardian has told of the command, nobody would notice that the lock is lost.
+// Until the guardian has reported the command's start, a lost lock would go unnoticed.
 func TestAGuardianThatIsStoppedAtTheStartIsContinued(t *testing.T) {
 	t.Parallel()
 	c := startGuardian(t)
@@ -89,7 +89,7 @@ func TestAGuardianThatIsStoppedAtTheStartIsContinued(t *testing.T) {
 
 // A guardian may be killed after it has started the command, and before it has said so. The
 // supervisor then has to stop what is left, or the lock would be released beside it.
-func TestAGuardianThatEndsWithoutAWordIsReported(t *testing.T) {
+func TestAGuardianThatDiesSilentlyIsReported(t *testing.T) {
 	t.Parallel()
 	c, theirs := newLink(t)
 	defer c.link.Close()
@@ -108,7 +108,7 @@ func TestAGuardianThatEndsWithoutAWordIsReported(t *testing.T) {
 	}
 }
 
-// A redlock may be stopped between its lock and its command, until the lock is another's.
+// redlock may be suspended between acquiring the lock and starting the command, until another client has the lock.
 func TestNothingStartsAfterTheLease(t *testing.T) {
 	t.Parallel()
 	if r := startScript(t, "exec sleep 1000", 1).expect(t, reportStartFailed); !r.Late {
@@ -128,7 +128,7 @@ func TestTheRequestHasADeadline(t *testing.T) {
 
 // Under --wait-all the guardian may have to kill processes that the command has left behind.
 // That must not look as if they had ended by themselves.
-func TestTheRestIsKilledLate(t *testing.T) {
+func TestLeftoversKilledAtTheDeadlineAreReportedAsLate(t *testing.T) {
 	t.Parallel()
 	c := startScript(t, "sleep 1000 &", monotonicNow()+int64(time.Hour))
 	c.expect(t, reportStarted)
@@ -141,7 +141,7 @@ func TestTheRestIsKilledLate(t *testing.T) {
 	}
 }
 
-// A stopped command may end just before redlock stops with it. Nobody else would continue redlock.
+// A stopped command may end just before redlock stops with it. Only the guardian can then continue redlock.
 func TestARedlockThatStopsTooLateIsContinued(t *testing.T) {
 	t.Parallel()
 	continued := make(chan os.Signal, 1)

@@ -90,7 +90,7 @@ func (g *guardian) runCommand(request startRequest, running chan<- struct{}) {
 	g.report(report{Kind: reportStarted, PID: int32(pid)})
 	close(running)
 
-	// Orphans that we cannot adopt are no children of ours. Only their process group shows them.
+	// Orphans that we cannot adopt are not our children. Only their process group shows them.
 	hasUnadopted := func() bool { return !adopts && g.command.hasGroup() }
 	for {
 		var status unix.WaitStatus
@@ -169,9 +169,9 @@ func (g *guardian) report(r report) {
 	_ = binary.Write(g.link, binary.NativeEndian, r) // if redlock is dead, watch notices
 }
 
-// exit sends the last report, and does not return. If redlock is about to stop itself, it will not
-// read the report until somebody continues it. Then only this goroutine ends. watch continues
-// redlock, and ends the process when redlock has answered.
+// exit sends the last report, and does not return. If redlock is about to stop itself, it will not read the report
+// until it is continued. Then only this goroutine ends. watch continues redlock, and ends the process when redlock
+// has answered.
 func (g *guardian) exit(r report) {
 	g.report(r)
 	if !g.redlockMayStop {

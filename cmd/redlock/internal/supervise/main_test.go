@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 	RunGuardian(os.Args)
 	switch os.Getenv(helperEnv) {
 	case "vfork":
-		proctest.SitInKernel()
+		proctest.BlockInKernel()
 	case "supervisor":
 		os.Exit(superviseScript(os.Args[1]))
 	case "series":

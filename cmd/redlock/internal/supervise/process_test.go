@@ -13,9 +13,9 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// A process heeds STOP only when it leaves the kernel. If it passed for continued until then,
-// ^Z would undo itself.
-func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
+// A process handles STOP only when it leaves the kernel. If it were treated as continued until then, ^Z would undo
+// itself.
+func TestAPendingStopDoesNotCountAsContinued(t *testing.T) {
 	t.Parallel()
 	cmd := exec.Command(os.Args[0])
 	// A signal of the runtime's would make the kernel choose another thread for STOP.
@@ -47,7 +47,7 @@ func TestAStopOnItsWayIsNoContinuation(t *testing.T) {
 	await.True(t, patience, "the stop of another thread counts", func() bool { return !continued(self) })
 }
 
-// A process that is ending takes no STOP. If it passed for continued, ^Z would undo itself.
+// An exiting process ignores STOP. If it were treated as continued, ^Z would undo itself.
 func TestIsExiting(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

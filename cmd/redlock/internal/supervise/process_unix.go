@@ -40,8 +40,8 @@ func (p process) gone() bool {
 	return !ok || now.ended()
 }
 
-// continued reports whether somebody has continued a process that was sent STOP. It need not have
-// been seen stopped: CONT may follow at once.
+// continued reports whether a process that was sent STOP is running again. We may never have seen it stopped, because
+// CONT can follow immediately.
 func continued(was process) bool {
 	p, ok := was.reread()
 	return ok && !p.stopped() && p.canRun()

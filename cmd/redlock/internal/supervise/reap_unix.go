@@ -12,9 +12,8 @@ import (
 
 var reaping sync.Once
 
-// ReapChildren makes this process wait for each of its children from now on, so nothing else in it
-// can. Those are guardians, children that it has inherited, and the orphans that fall to it after a
-// guardian's end or because it is process 1 of a container.
+// ReapChildren reaps all children of this process from now on, so no other code can wait for a child. They include
+// guardians, inherited children, and orphans adopted after a guardian exits or as process 1 of a container.
 func ReapChildren() {
 	reaping.Do(func() {
 		// A blocking wait would not do: it fails while there is no child, and an orphan may come at any time.

@@ -40,7 +40,7 @@ var errLeftBehind = errors.New("the command has ended and left processes behind"
 // stopLeftovers stops the processes that outlive the command. It returns an error only if the lease
 // ended meanwhile.
 func (s *Supervisor) stopLeftovers() error {
-	// Most have got the same signal, or the end of their input, and need a moment.
+	// Most of them have received the same signal, or EOF on their input, and will exit shortly.
 	soon := earlier(time.Now().Add(maxKillMargin), s.stopTime())
 	if s.awaitGone(func() time.Time { return soon }) {
 		return nil
@@ -154,7 +154,7 @@ func (s *Supervisor) killUntilGone(cause error) error {
 		overdue := time.Now().After(timeout)
 		if overdue || len(survivors) > 0 {
 			interval = min(2*interval, time.Second)
-			// Log them once, and again for each signal that asks why redlock does not end.
+			// Log the survivors once, and again after each signal, to explain why redlock has not exited.
 			if !logged || s.endRequested {
 				if overdue {
 					survivors = s.child.members()
@@ -164,14 +164,14 @@ func (s *Supervisor) killUntilGone(cause error) error {
 				s.endRequested = false
 			}
 		}
-		if Lasts(lease) { // also one that was renewed after all
+		if Lasts(lease) { // including a lease whose renewal succeeded late
 			continue
 		}
 		if !errors.Is(cause, redlock.ErrLost) && lease.Context().Err() != nil {
 			cause = context.Cause(lease.Context())
 		}
 		if overdue && errors.Is(cause, redlock.ErrLost) {
-			return cause // the guardian goes on killing
+			return cause // the guardian keeps sending KILL
 		}
 	}
 }

@@ -64,7 +64,7 @@ type Job struct {
 	Args []string
 	Env  []string
 
-	// Lease bounds the life of the command. Somebody else renews it.
+	// Lease limits how long the command may run. The caller must keep it renewed.
 	Lease Lease
 	// Grace is the time from TERM to KILL.
 	Grace time.Duration

@@ -26,8 +26,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// terms says what the helper "supervisor" runs, and under which lease.
-type terms struct {
+// helperConfig says what the helper "supervisor" runs, and under which lease.
+type helperConfig struct {
 	Script     string
 	TTL        time.Duration // 0: an hour; the lease is never renewed
 	Grace      time.Duration
@@ -49,7 +49,7 @@ func (l fixedLease) Extend(context.Context) error { return nil }
 // superviseScript is the helper "supervisor". It returns the exit code that redlock would have. The
 // lease is lost when standard input ends.
 func superviseScript(encoded string) int {
-	var x terms
+	var x helperConfig
 	if err := json.Unmarshal([]byte(encoded), &x); err != nil {
 		panic(err)
 	}
@@ -96,7 +96,7 @@ type supervised struct {
 	done chan struct{}
 }
 
-func startSupervised(t *testing.T, x terms) *supervised {
+func startSupervised(t *testing.T, x helperConfig) *supervised {
 	t.Helper()
 	encoded, _ := json.Marshal(x)
 	s := &supervised{t: t, cmd: exec.Command(os.Args[0], string(encoded)), dir: t.TempDir(), done: make(chan struct{})}
@@ -181,13 +181,13 @@ const stubbornWorker = `setsid sh -c 'trap "" TERM; echo $$; exec sleep 1000' & 
 func TestWaitReturnsTheExitCode(t *testing.T) {
 	t.Parallel()
 	for script, code := range map[string]int{"": 0, "exit 7": 7, "kill -KILL $$": 128 + 9} {
-		startSupervised(t, terms{Script: script}).wantExit(code)
+		startSupervised(t, helperConfig{Script: script}).wantExit(code)
 	}
 }
 
 func TestALostLeaseEndsTheCommandByTERM(t *testing.T) {
 	t.Parallel()
-	s := startSupervised(t, terms{Script: "echo $$; exec sleep 1000", Grace: time.Minute})
+	s := startSupervised(t, helperConfig{Script: "echo $$; exec sleep 1000", Grace: time.Minute})
 	pid := s.pid()
 	s.lease.Close()
 	s.wantExit(79)
@@ -198,7 +198,7 @@ func TestALostLeaseEndsTheCommandByTERM(t *testing.T) {
 
 func TestAWorkerThatIgnoresTERMIsKilled(t *testing.T) {
 	t.Parallel()
-	s := startSupervised(t, terms{Script: stubbornWorker, Grace: 50 * time.Millisecond})
+	s := startSupervised(t, helperConfig{Script: stubbornWorker, Grace: 50 * time.Millisecond})
 	worker := s.pid()
 	s.lease.Close()
 	s.wantExit(79)
@@ -209,18 +209,18 @@ func TestAWorkerThatIgnoresTERMIsKilled(t *testing.T) {
 
 func TestTheCommandEndsWithALeaseThatIsNotRenewed(t *testing.T) {
 	t.Parallel()
-	startSupervised(t, terms{Script: "exec sleep 1000", TTL: 500 * time.Millisecond, Grace: 100 * time.Millisecond}).wantExit(79)
+	startSupervised(t, helperConfig{Script: "exec sleep 1000", TTL: 500 * time.Millisecond, Grace: 100 * time.Millisecond}).wantExit(79)
 }
 
 func TestStopAtEndsTheCommand(t *testing.T) {
 	t.Parallel()
-	startSupervised(t, terms{Script: "exec sleep 1000", MaxHold: time.Millisecond, Grace: time.Minute}).wantExit(124)
+	startSupervised(t, helperConfig{Script: "exec sleep 1000", MaxHold: time.Millisecond, Grace: time.Minute}).wantExit(124)
 }
 
 func TestSignalsArePassedOn(t *testing.T) {
 	t.Parallel()
 	const script = `trap "echo reloaded" USR1; trap "exit 3" TERM; sleep 1000 & echo $!; while :; do wait; done`
-	s := startSupervised(t, terms{Script: script, Grace: time.Second})
+	s := startSupervised(t, helperConfig{Script: script, Grace: time.Second})
 	worker := s.pid()
 	s.signal(unix.SIGUSR1)
 	s.await("out", "reloaded")
@@ -237,7 +237,7 @@ func TestSignalsArePassedOn(t *testing.T) {
 func TestTheBackgroundIsLeftOrAwaited(t *testing.T) {
 	t.Parallel()
 	for _, background := range []Background{LeaveBackground, AwaitBackground} {
-		s := startSupervised(t, terms{Script: "sleep 60 & echo $!; exit 5", Background: background})
+		s := startSupervised(t, helperConfig{Script: "sleep 60 & echo $!; exit 5", Background: background})
 		worker := s.pid()
 		if background == AwaitBackground {
 			s.await("log", "background")
@@ -255,7 +255,7 @@ func TestTheBackgroundIsLeftOrAwaited(t *testing.T) {
 func TestTheGuardianKillsTheTreeOfADeadSupervisor(t *testing.T) {
 	t.Parallel()
 	for _, mixed := range []bool{false, true} {
-		s := startSupervised(t, terms{Script: stubbornWorker, KillMixed: mixed})
+		s := startSupervised(t, helperConfig{Script: stubbornWorker, KillMixed: mixed})
 		worker := s.pid()
 		s.signal(unix.SIGKILL)
 		await.True(t, patience, "the worker has ended", func() bool { return !alive(worker) })
@@ -272,7 +272,7 @@ func TestKillMixedSparesTheWorkersUntilTheCommandEnds(t *testing.T) {
 		3:  func(s *supervised) { s.signal(unix.SIGTERM) },
 		79: func(s *supervised) { s.lease.Close() },
 	} {
-		s := startSupervised(t, terms{Script: script, Grace: time.Minute, KillMixed: true})
+		s := startSupervised(t, helperConfig{Script: script, Grace: time.Minute, KillMixed: true})
 		worker, _ := readProcess(s.pid())
 		command, _ := readProcess(worker.parent)
 		end(s)
@@ -289,7 +289,7 @@ func TestKillMixedSparesTheWorkersUntilTheCommandEnds(t *testing.T) {
 
 func TestTheSupervisorKillsTheTreeOfADeadGuardian(t *testing.T) {
 	t.Parallel()
-	s := startSupervised(t, terms{Script: stubbornWorker})
+	s := startSupervised(t, helperConfig{Script: stubbornWorker})
 	worker := s.pid()
 	for _, guardian := range proctest.Children(s.cmd.Process.Pid) {
 		_ = unix.Kill(guardian, unix.SIGKILL)
@@ -302,7 +302,7 @@ func TestTheSupervisorKillsTheTreeOfADeadGuardian(t *testing.T) {
 
 func TestTheTreeStopsAndContinuesWithTheSupervisor(t *testing.T) {
 	t.Parallel()
-	s := startSupervised(t, terms{Script: stubbornWorker})
+	s := startSupervised(t, helperConfig{Script: stubbornWorker})
 	worker := s.pid()
 	s.signal(unix.SIGTSTP)
 	await.True(t, patience, "both have stopped", func() bool { return isStopped(worker) && isStopped(s.cmd.Process.Pid) })

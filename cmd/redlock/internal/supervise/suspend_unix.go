@@ -24,16 +24,16 @@ func (s *Supervisor) handleStop(sig unix.Signal) {
 		}
 	}
 	if byTerminal && s.tty != nil && s.tty.noJobControl {
-		// The kernel does not let a terminal stop a job that nobody could continue. Without us in
-		// between, it would not have stopped the command.
+		// The kernel does not let a terminal stop a job that no shell could continue. Without us in between, it would
+		// not have stopped the command.
 		s.child.signal(unix.SIGCONT, scopeGroup)
 		return
 	}
 	s.suspend()
 }
 
-// suspend stops the whole tree, and then this process. Nobody renews the lease while we are stopped,
-// so if one process cannot be stopped, all are continued.
+// suspend stops the whole tree, and then this process. The lease is not renewed while we are stopped, so if one
+// process cannot be stopped, all are continued.
 func (s *Supervisor) suspend() {
 	if !s.suspended { // else the command has stopped again before we have continued the rest
 		s.recordStoppedByOthers()
@@ -73,8 +73,8 @@ func (s *Supervisor) recordStoppedByOthers() {
 	}
 }
 
-// commandStopped reports whether the command is still stopped. Somebody may have continued it. It may
-// also have ended, and we would not notice that while we are stopped.
+// commandStopped reports whether the command is still stopped. Another process may have continued it. It may also
+// have ended, and we would not notice that while we are stopped.
 func (s *Supervisor) commandStopped() bool {
 	if p, ok := readProcess(s.child.pid); ok {
 		return p.stopped()

@@ -11,8 +11,8 @@ import (
 // sysProcAttr sets nothing: this system cannot tie the command's life to its parent's.
 func sysProcAttr() *unix.SysProcAttr { return &unix.SysProcAttr{} }
 
-// adoptOrphans reports false. Orphans fall to process 1, so only the command's process group
-// can be watched and stopped.
+// adoptOrphans reports false. Orphans are reparented to process 1, so only the command's process group can be watched
+// and stopped.
 func adoptOrphans() bool { return false }
 
 func nameProcess(string) {}

@@ -15,12 +15,11 @@ type terminal struct {
 	fd   int
 	// job is our process group, which the shell above takes for the whole job.
 	job int
-	// exclusive is true if standard input and output are both the terminal. The job is then no
-	// pipeline, so the command may have the terminal from the start. In a pipeline another process
-	// may need it, such as a pager, and the command gets it only when it tries to use it.
+	// exclusive is true if standard input and output are both the terminal. The job is then not a pipeline, so the
+	// command may have the terminal from the start. In a pipeline another process may need it, such as a pager, and
+	// the command gets it only when it tries to use it.
 	exclusive bool
-	// noJobControl is true if no shell with job control is above us. Nobody could continue a job that
-	// has stopped.
+	// noJobControl is true if no shell with job control is above us, so a stopped job would never be continued.
 	noJobControl bool
 	// lent is true once the command has had the terminal.
 	lent bool

@@ -19,8 +19,8 @@ func isTerminal(w io.Writer) bool {
 	return err == nil
 }
 
-// foregroundColumns returns how many columns the terminal w has. It returns 0 if w is no terminal, or
-// if another job is in its foreground.
+// foregroundColumns returns how many columns the terminal w has. It returns 0 if w is not a terminal, or if another
+// job is in its foreground.
 func foregroundColumns(w io.Writer) int {
 	file, ok := w.(*os.File)
 	if !ok {
@@ -31,10 +31,10 @@ func foregroundColumns(w io.Writer) int {
 	if err != nil || group != unix.Getpgrp() {
 		return 0
 	}
-	const usual = 80 // for a terminal that does not know its size
+	const defaultColumns = 80 // for a terminal that does not know its size
 	size, err := unix.IoctlGetWinsize(fd, unix.TIOCGWINSZ)
 	if err != nil || size.Col == 0 {
-		return usual
+		return defaultColumns
 	}
 	return int(size.Col)
 }

@@ -1,4 +1,4 @@
-// Package ui writes the command's standard error, and words errors and locks for people.
+// Package ui writes the command's standard error, and formats errors and lock states for people.
 //
 //	console.go       the Console: how much is written, and the error at the end
 //	log.go           events as lines of text or as JSON
@@ -26,8 +26,8 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// Console is the command's standard error. All that is written there goes through it, so that it
-// stays in order and a reader that has stopped blocks nobody.
+// Console is the command's standard error. All output goes through it, so that messages stay in order and a stalled
+// reader cannot block the program.
 type Console struct {
 	// JSON, Quiet and Verbose are the flags --json, -q and -v. They do not change after Start.
 	JSON    bool
@@ -44,7 +44,7 @@ type Console struct {
 
 	// Start sets these.
 	log        *slog.Logger
-	libraryLog *heldBackHandler
+	libraryLog *bufferingHandler
 }
 
 // NewConsole returns a Console that writes to stderr. term is the value of TERM.
@@ -56,15 +56,15 @@ func NewConsole(stderr io.Writer, term string) *Console {
 // that, only Write, Flush, Fail and Advise work.
 func (c *Console) Start() *slog.Logger {
 	c.log = newLogger(c.writer, c.JSON, c.level())
-	c.libraryLog = &heldBackHandler{Handler: c.log.Handler(), released: c.JSON || c.Verbose}
+	c.libraryLog = &bufferingHandler{Handler: c.log.Handler(), released: c.JSON || c.Verbose}
 	return c.log
 }
 
-// LibraryLogger returns the logger for the library. Without --json or -v its records are held back
-// until ShowLibraryLog: if the command fails before that, its error says the same in fewer words.
+// LibraryLogger returns the logger for the library. Without --json or -v its records are buffered until
+// ShowLibraryLog: if the command fails before that, its error says the same in fewer words.
 func (c *Console) LibraryLogger() *slog.Logger { return slog.New(c.libraryLog) }
 
-// ShowLibraryLog writes the records that were held back, and later ones at once.
+// ShowLibraryLog writes the buffered records, and stops buffering.
 func (c *Console) ShowLibraryLog() { c.libraryLog.release() }
 
 // Write queues whole lines. It neither blocks nor fails.
@@ -79,8 +79,8 @@ func (c *Console) FlushWithin(timeout time.Duration) { c.writer.flushWithin(time
 // ClearStatus removes the status line that OnWait shows.
 func (c *Console) ClearStatus() { c.writer.setStatus("") }
 
-// level returns the lowest level that is written. By default those are obstacles and failures. With
-// --json it is every event, and with -v all. With -q it is only failures, and a held lock is none.
+// level returns the lowest level that is written. The default shows waits and failures, --json adds every event, and
+// -v adds debug records. -q shows only failures, and a held lock is not a failure.
 func (c *Console) level() slog.Level {
 	switch {
 	case c.Quiet:

@@ -47,7 +47,7 @@ func TestFail(t *testing.T) {
 	}
 }
 
-func TestTheLibraryLogIsHeldBackForPeople(t *testing.T) {
+func TestLibraryLogIsBufferedByDefault(t *testing.T) {
 	warn := func(c *Console) { c.LibraryLogger().Warn("node is slow") }
 	if got := written("", warn); got != "" {
 		t.Errorf("before ShowLibraryLog: %q", got)

@@ -64,14 +64,14 @@ type pauseError interface {
 	PausedForReclaims()
 }
 
-// IsBestEffortUse reports whether err, which is that of a node, says that clients with best effort use the node.
+// IsBestEffortUse reports whether a node's error says that clients with best effort use the node.
 func IsBestEffortUse(err error) bool {
 	var inUse interface{ UsedWithBestEffort() }
 	return errors.As(err, &inUse)
 }
 
-// withoutAdvice removes from text, which is the text of err, what the advice below it would repeat.
-// That makes room for the other way to use a new server.
+// withoutAdvice removes from text, which is the text of err, what the advice below it would repeat. For an
+// uninitialised server it mentions --best-effort instead.
 func withoutAdvice(err error, text string) string {
 	if undeclared, ok := errors.AsType[undeclaredError](err); ok {
 		return strings.Replace(text, undeclared.Error(), "--best-effort does not wait, but is less safe", 1)
@@ -84,14 +84,14 @@ func withoutAdvice(err error, text string) string {
 // names and owner labels that may look like one.
 func maskPasswords(err error, text string) string {
 	_, hasVotes := errors.AsType[*redlock.QuorumError](err)
-	if hasVotes || namesURL(err) {
+	if hasVotes || suggestsURL(err) {
 		return text
 	}
 	return store.MaskPasswords(text)
 }
 
-// namesURL reports whether err may have a URL to paste, with a placeholder for the password.
-func namesURL(err error) bool {
+// suggestsURL reports whether err may suggest a corrected URL, which has a placeholder for the password.
+func suggestsURL(err error) bool {
 	unfit, ok := errors.AsType[*redlock.UnfitError](err)
 	return ok && unfit.Reason == backend.UnfitMode
 }
@@ -118,7 +118,7 @@ func repeatsInput(err error) bool {
 	return errors.Is(err, exit.ErrUsage) || errors.Is(err, exit.ErrConfig) || errors.Is(err, exit.ErrNotFound) || errors.Is(err, exit.ErrCannotRun)
 }
 
-// elide cuts the middle out of a long message. Its ends say where the fault is, and which.
+// elide cuts the middle out of a long message. The beginning says where the problem is, and the end says what it is.
 func elide(text string) string {
 	const end = 400
 	runes := []rune(text)

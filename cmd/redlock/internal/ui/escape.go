@@ -33,8 +33,8 @@ func Escape(line string) string {
 	return b.String()
 }
 
-// jsonEscaper escapes the control characters that JSON lets pass: DEL, and U+0080 to U+009F.
-// Each write must be whole JSON text.
+// jsonEscaper escapes the control characters that JSON allows unescaped: DEL, and U+0080 to U+009F. Each write must
+// be whole JSON text.
 type jsonEscaper struct{ w io.Writer }
 
 var rawControl = regexp.MustCompile(`[\x{7f}-\x{9f}]`)

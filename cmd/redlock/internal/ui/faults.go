@@ -17,11 +17,13 @@ type faultSet struct {
 	nodes int
 	// texts has each text once, in the order of first appearance.
 	texts []string
-	// at has the nodes for each text.
-	at map[string][]string
+	// nodesByText has the nodes for each text.
+	nodesByText map[string][]string
 }
 
-func newFaultSet(nodes int) *faultSet { return &faultSet{nodes: nodes, at: make(map[string][]string)} }
+func newFaultSet(nodes int) *faultSet {
+	return &faultSet{nodes: nodes, nodesByText: make(map[string][]string)}
+}
 
 func voteFaults(votes []redlock.Vote) *faultSet {
 	f := newFaultSet(len(votes))
@@ -38,8 +40,8 @@ func voteFaults(votes []redlock.Vote) *faultSet {
 
 var errSilent = errors.New("no answer in time")
 
-// NodeFaults returns the errors of those nodes for which match is true. Each error stands once, with
-// the nodes that have it.
+// NodeFaults returns the errors of those nodes for which match is true. Each error appears once, with the nodes that
+// have it.
 func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
 	f := newFaultSet(len(nodes))
 	for _, n := range nodes {
@@ -52,17 +54,17 @@ func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
 
 func (f *faultSet) add(node string, err error) {
 	text := FaultText(err)
-	if len(f.at[text]) == 0 {
+	if len(f.nodesByText[text]) == 0 {
 		f.texts = append(f.texts, text)
 	}
-	f.at[text] = append(f.at[text], node)
+	f.nodesByText[text] = append(f.nodesByText[text], node)
 }
 
 // FaultText returns the text of a node's error without the node's address, so that the same fault
 // reads the same on all nodes.
 func FaultText(err error) string {
 	if m, ok := errors.AsType[*redlock.MismatchError](err); ok && m.Cluster != "" {
-		return m.Text // advice says the rest
+		return m.Text // the advice that follows has the details
 	}
 	text := strings.TrimPrefix(err.Error(), redlock.ErrNoQuorum.Error()+": ")
 	text = strings.TrimPrefix(text, redisnode.ErrNotSent.Error()+": ")
@@ -80,9 +82,9 @@ func FaultText(err error) string {
 	return text
 }
 
-// beyond returns the part of err's text that is not the fault of a node in f.
-func (f *faultSet) beyond(err error) string {
-	if len(f.at[FaultText(err)]) > 0 {
+// stripFrom returns the text of err without the node faults that f already lists.
+func (f *faultSet) stripFrom(err error) string {
+	if len(f.nodesByText[FaultText(err)]) > 0 {
 		return ""
 	}
 	text := err.Error()
@@ -96,9 +98,9 @@ func (f *faultSet) beyond(err error) string {
 func (f *faultSet) String() string {
 	var lines []string
 	for _, text := range f.texts {
-		at := f.at[text]
-		where := strings.Join(at, ", ")
-		if len(at) == f.nodes && f.nodes > 1 {
+		nodes := f.nodesByText[text]
+		where := strings.Join(nodes, ", ")
+		if len(nodes) == f.nodes && f.nodes > 1 {
 			where = fmt.Sprintf("all %d nodes", f.nodes)
 		}
 		lines = append(lines, where+": "+text)

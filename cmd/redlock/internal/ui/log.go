@@ -101,16 +101,16 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 	return &c
 }
 
-// heldBackHandler holds the library's records back until release. They are about nodes, and if the
-// command fails because of those nodes, its error says it all.
-type heldBackHandler struct {
+// bufferingHandler buffers the library's log records until release is called. They describe problems with nodes, so
+// they are redundant if the command then fails with an error about those nodes.
+type bufferingHandler struct {
 	slog.Handler
 	mu       sync.Mutex // guards held and released
 	held     []slog.Record
 	released bool
 }
 
-func (r *heldBackHandler) Handle(ctx context.Context, rec slog.Record) error {
+func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if isAboutUndeclared(rec) {
@@ -126,8 +126,8 @@ func (r *heldBackHandler) Handle(ctx context.Context, rec slog.Record) error {
 	return r.Handler.Handle(ctx, rec)
 }
 
-// quarantineEvent is the name by which scripts know the beginning of a quarantine. For servers that
-// were never declared the library logs advice instead, which varies.
+// quarantineEvent is the name by which scripts know the beginning of a quarantine. For servers that were never
+// initialised the library logs advice instead, which varies.
 const quarantineEvent = "node does not vote, because it may have forgotten leases"
 
 // isAboutUndeclared reports whether rec says that a node is in quarantine because init was never run.
@@ -141,8 +141,8 @@ func isAboutUndeclared(rec slog.Record) bool {
 	return hasNode && undeclared
 }
 
-// release writes the records that were held back, and lets later ones through.
-func (r *heldBackHandler) release() {
+// release writes the buffered records, and stops buffering.
+func (r *bufferingHandler) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.released = true
@@ -152,8 +152,8 @@ func (r *heldBackHandler) release() {
 	r.held = nil
 }
 
-// discard drops the records that were held back.
-func (r *heldBackHandler) discard() {
+// discard drops the buffered records.
+func (r *bufferingHandler) discard() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.held = nil

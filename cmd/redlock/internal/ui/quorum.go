@@ -29,7 +29,7 @@ func quorumText(e *redlock.QuorumError) string {
 	faults := voteFaults(votes)
 	text := strings.TrimSpace(e.Op + " " + Printable(e.Name))
 	for _, r := range e.Reasons {
-		if reason := withoutAdvice(r, faults.beyond(r)); reason != "" {
+		if reason := withoutAdvice(r, faults.stripFrom(r)); reason != "" {
 			text += ": " + reason
 		}
 	}
@@ -37,7 +37,7 @@ func quorumText(e *redlock.QuorumError) string {
 		return text // the votes would make it look like an outage
 	}
 	if errors.Is(e, redlock.ErrNoQuorum) && len(e.Votes) > 1 {
-		text += ": " + shortfallText(e)
+		text += ": " + voteCountText(e)
 	}
 	if len(faults.texts) > 0 {
 		text += ": " + faults.String()
@@ -48,8 +48,8 @@ func quorumText(e *redlock.QuorumError) string {
 // withEachVote returns the text of e with all its votes, which the library only sums up.
 func withEachVote(e *redlock.QuorumError) string {
 	granted := countOutcome(e.Votes, backend.OutcomeGranted)
-	votesAreNotWhy := granted >= e.Need && !errors.Is(e, redlock.ErrNoQuorum)
-	if len(e.Votes) <= 1 || votesAreNotWhy {
+	hadQuorum := granted >= e.Need && !errors.Is(e, redlock.ErrNoQuorum)
+	if len(e.Votes) <= 1 || hadQuorum {
 		return e.Error()
 	}
 	votes := make([]string, len(e.Votes))
@@ -60,7 +60,7 @@ func withEachVote(e *redlock.QuorumError) string {
 	return fmt.Sprintf("%v: %d of %d nodes granted, need %d (%s)", reasons, granted, len(votes), e.Need, strings.Join(votes, "; "))
 }
 
-// heldText says who holds a name, and for how long without renewal.
+// heldText says who holds a lock, and for how long without renewal.
 func heldText(votes []redlock.Vote) string {
 	var last redlock.Vote
 	for _, v := range votes {
@@ -78,7 +78,7 @@ func heldText(votes []redlock.Vote) string {
 		text += fmt.Sprintf(", expires in %.1f s", left.Seconds())
 	}
 	switch {
-	case last.Err != nil: // broken, or of another kind
+	case last.Err != nil: // broken, or held by another library
 		text += ": " + last.Err.Error()
 	case left > 0:
 		text += " unless renewed"
@@ -86,9 +86,9 @@ func heldText(votes []redlock.Vote) string {
 	return text
 }
 
-// shortfallText says how many nodes there were for a quorum. If enough have answered, some of them
-// lacked the lease, so it counts those that agreed.
-func shortfallText(e *redlock.QuorumError) string {
+// voteCountText says how many nodes answered and how many were needed. If enough answered, some of them lacked the
+// lease, so it counts the nodes that agreed instead.
+func voteCountText(e *redlock.QuorumError) string {
 	open := countUndecided(e.Votes)
 	n := open + countAnswered(e.Votes)
 	verb := "answered"

@@ -61,8 +61,8 @@ func (c *Console) warnEvenIfQuiet(text, event string, attrs ...any) {
 	}
 }
 
-// Overdue says that a run from an earlier period is in the way. It does so even with -q, because the
-// exit code may be 0.
+// Overdue says that a run from an earlier period still holds the lock. It does so even with -q, because the exit code
+// may be 0.
 func (c *Console) Overdue(e *every.OverdueError) {
 	if !c.JSON {
 		c.log.Error(FullText(e))

@@ -22,7 +22,7 @@ func SlotError(name string, n int, err error) error {
 		return noSlotError{name, n}
 	}
 	failed, ok := errors.AsType[*redlock.QuorumError](err)
-	if !ok || errors.Is(err, redlock.ErrForeignKey) { // a person must look at that very key
+	if !ok || errors.Is(err, redlock.ErrForeignKey) { // the user needs the exact key to fix this
 		return err
 	}
 	renamed := *failed

@@ -21,7 +21,7 @@ type statusWriter struct {
 	status string
 	// shown is the status that is on the terminal.
 	shown string
-	// idle is nil unless the goroutine runs. The goroutine closes it when all is written.
+	// idle is nil unless the writing goroutine is running. The goroutine closes it when everything is written.
 	idle chan struct{}
 }
 
@@ -29,7 +29,8 @@ type statusWriter struct {
 // that a terminal echoes.
 const eraseLine = "\r\x1b[K"
 
-// maxQueued bounds the queue, at days of output. Text beyond it is dropped: nobody reads it.
+// maxQueued limits the queue, and is enough for days of output. Further text is dropped, because the reader has
+// evidently stopped.
 const maxQueued = 1 << 20
 
 // Write queues whole lines.

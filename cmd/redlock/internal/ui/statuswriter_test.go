@@ -23,7 +23,7 @@ func TestAStatusWriterKeepsTheOrder(t *testing.T) {
 	}
 }
 
-// Nobody reads: Write returns all the same, and the queue is bounded.
+// Without a reader, Write still returns, and the queue is bounded.
 func TestAStatusWriterDoesNotWaitForItsReader(t *testing.T) {
 	r, w := io.Pipe()
 	s := &statusWriter{w: w}

@@ -13,25 +13,25 @@ import (
 	"example.com/redlock"
 )
 
-// quarantineEndDelay is how long it may take to lift a quarantine whose time is over, before that is
-// worth a line.
+// quarantineEndDelay is how long a wait goes unreported while an expired quarantine is being ended.
 const quarantineEndDelay = time.Second
 
-// entranceDelay is how long callers that come together may wait for each other although slots are free.
-const entranceDelay = time.Second
+// slotWaitDelay is how long a wait for a slot goes unreported, because callers that arrive together briefly wait for
+// each other even if slots are free.
+const slotWaitDelay = time.Second
 
-// OnWait returns a function for redlock.AcquireOptions.OnWait that says what is in the way. In the
-// foreground of a terminal it shows a status that changes. Elsewhere it logs a line for each new
-// obstacle. declareAdvice returns the advice for nodes that were never declared.
-func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.Wait) {
+// OnWait returns a function for redlock.AcquireOptions.OnWait that reports why the command is waiting. In the
+// foreground of a terminal it shows a status that changes. Elsewhere it logs a line for each new obstacle.
+// initAdvice returns the advice for nodes that were never initialised.
+func (c *Console) OnWait(name string, initAdvice func() string) func(redlock.Wait) {
 	var lastLogged *obstacle
 	began := time.Now()
 	return func(w redlock.Wait) {
 		now := obstacleOf(w)
 		if now.quarantined && w.Remaining == 0 && time.Since(began) < quarantineEndDelay {
-			return // its time has passed since the last job, and cron would mail the line
+			return // the quarantine has already expired, and cron would mail the message
 		}
-		if isNoSlot(w.Err) && !c.JSON && time.Since(began) < entranceDelay {
+		if isNoSlot(w.Err) && !c.JSON && time.Since(began) < slotWaitDelay {
 			return
 		}
 		switch {
@@ -50,15 +50,15 @@ func (c *Console) OnWait(name string, declareAdvice func() string) func(redlock.
 			c.logWait(name, w)
 		}
 		if now.undeclared && !c.JSON {
-			c.Advise(declareAdvice())
+			c.Advise(initAdvice())
 		}
 	}
 }
 
-// OnSilentWait is OnWait for a command that may yet skip, and must leave no output then. It shows only
-// the status on a terminal, unless --json or -v ask for more, or the nodes were never declared or serve best effort.
-func (c *Console) OnSilentWait(name string, declareAdvice func() string) func(redlock.Wait) {
-	onWait := c.OnWait(name, declareAdvice)
+// OnSilentWait is OnWait for a command that may yet skip, and must leave no output then. It shows only the status on
+// a terminal, unless --json or -v ask for more, or the nodes were never initialised or are used with best effort.
+func (c *Console) OnSilentWait(name string, initAdvice func() string) func(redlock.Wait) {
+	onWait := c.OnWait(name, initAdvice)
 	return func(w redlock.Wait) {
 		if c.JSON || c.Verbose || obstacleOf(w).undeclared || obstacleOf(w).bestEffort {
 			onWait(w)
@@ -79,8 +79,8 @@ func (c *Console) showStatus(name string, w redlock.Wait) bool {
 	return true
 }
 
-// logWait logs what is in the way. With -q a holder is not logged, but a quarantine is: something
-// went wrong, and the wait may be long.
+// logWait logs the reason for a wait. With -q a holder is not logged, but a quarantine is: something went wrong, and
+// the wait may be long.
 func (c *Console) logWait(name string, w redlock.Wait) {
 	level := slog.LevelWarn
 	if c.Quiet && obstacleOf(w).quarantined {

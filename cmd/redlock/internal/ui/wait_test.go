@@ -8,7 +8,7 @@ import (
 	"example.com/redlock"
 )
 
-func TestTheStatusOfAKeptNameSaysUntilWhen(t *testing.T) {
+func TestStatusShowsTheEndOfAMinHold(t *testing.T) {
 	text := waitText("n", redlock.Wait{Err: redlock.ErrHeld, Kept: true, Remaining: time.Hour})
 	m := regexp.MustCompile(`kept until (\S+): its command has ended$`).FindStringSubmatch(text)
 	if m == nil {

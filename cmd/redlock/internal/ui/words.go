@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// CommandEnded says why a name is refused although nobody works under it.
+// CommandEnded explains why a lock under a minimum hold is unavailable although no command is running.
 const CommandEnded = "its command has ended"
 
-// KeptText says for whom a name is kept, and until when.
+// KeptText describes the owner and the end of a minimum hold.
 func KeptText(owner string, until time.Time) string {
 	return fmt.Sprintf("%s for %q: %s", KeptUntil(until), owner, CommandEnded)
 }
 
-// KeptUntil says until when a name is kept. It rounds up, so that the name is free at that time.
+// KeptUntil describes the end of a minimum hold. It rounds up, so that the lock is free at the time shown.
 func KeptUntil(until time.Time) string {
 	return "kept until " + until.Add(time.Second-1).Format(time.RFC3339)
 }

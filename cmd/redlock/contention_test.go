@@ -15,8 +15,8 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// Fifty hosts start the same job at the same instant, on a machine that has too much to do. One
-// runs it, and all others are told that it is held: late answers are no outage.
+// Fifty hosts start the same job at the same instant, on an overloaded machine. One runs it, and all others are told
+// that it is held: late answers are not an outage.
 //
 // This test runs by itself, because its load would starve the others.
 func TestCrowdBesideLoad(t *testing.T) {
@@ -38,8 +38,8 @@ func TestCrowdBesideLoad(t *testing.T) {
 }
 
 func runCrowd(t *testing.T, size int, flags ...string) {
-	begin, letBegin := gate(t)
-	end, letEnd := gate(t)
+	begin, letBegin := newBarrier(t)
+	end, letEnd := newBarrier(t)
 	name, unconfigured := lockName(t), t.TempDir()
 	crowd := make([]*process, size)
 	for i := range crowd {
@@ -73,8 +73,8 @@ func runCrowd(t *testing.T, size int, flags ...string) {
 	}
 }
 
-// gate returns a file whose readers all wait until open is called.
-func gate(t *testing.T) (r *os.File, open func()) {
+// newBarrier returns a file whose readers all wait until open is called.
+func newBarrier(t *testing.T) (r *os.File, open func()) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -86,8 +86,8 @@ func gate(t *testing.T) (r *os.File, open func()) {
 	return r, func() { w.Close() }
 }
 
-// Of five that try at the same instant, the winner holding until the
-// other four have exited, one gets it, each time, and never none.
+// Five clients try at the same instant, and the winner holds the lock until the other four have exited. Exactly one
+// must win each time.
 func TestOneOfFiveWinsAtScale(t *testing.T) {
 	t.Parallel()
 	rounds := 10

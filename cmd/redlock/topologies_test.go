@@ -25,7 +25,7 @@ func TestBestEffortOnAnEmptyServer(t *testing.T) {
 	if r := runEnv(t, checked.Env, "init", "--best-effort", "--max-ttl", "5"); r.code != 0 || strings.Contains(r.stderr, "MAX_TTL") {
 		t.Errorf("init: %+v", r)
 	}
-	operate(t, checked.With("REDLOCK_BEST_EFFORT=true"), "hint, best effort: ")
+	checkAdminCommands(t, checked.With("REDLOCK_BEST_EFFORT=true"), "hint, best effort: ")
 }
 
 // The only server restarts, and jobs come now and then.
@@ -49,8 +49,8 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 	}
 }
 
-// operate uses the commands for operators on a lock that is held. The doctor is to say diagnosis.
-func operate(t *testing.T, c cliproc.Client, diagnosis string) {
+// checkAdminCommands runs the administrative commands on a held lock. The output of doctor must contain diagnosis.
+func checkAdminCommands(t *testing.T, c cliproc.Client, diagnosis string) {
 	holder, token := c.Hold(t, "--ttl", sessionTTL, "job")
 	c.Want(t, exit.CodeHeld, "run", "-n", "job", "true")
 	for _, command := range [][]string{{"status", "job"}, {"list"}} {
@@ -72,7 +72,7 @@ func TestCommandsOnACluster(t *testing.T) {
 	member := cluster.Servers()[0]
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + cluster.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
 	c.Want(t, 0, "init")
-	operate(t, c, "hint, slots: slots share a master")
+	checkAdminCommands(t, c, "hint, slots: slots share a master")
 
 	keys := []string{"redlock:{18679}:{odd}", "redlock:{543}:{odd}"}
 	for _, key := range keys {
@@ -89,14 +89,14 @@ func TestCommandsBehindSentinel(t *testing.T) {
 	sentinel, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "data", SentinelPassword: "own", DownAfter: time.Minute})
 	stopAtEnd(t, sentinel, err)
 	r := runEnv(t, []string{"REDLOCK_NODES=redis://:own@" + sentinel.Sentinels()[0].Addr()}, "init")
-	pasted := regexp.MustCompile(`redis\+sentinel://\S+`).FindString(r.stderr)
-	if r.code != 78 || pasted == "" {
+	suggestedURL := regexp.MustCompile(`redis\+sentinel://\S+`).FindString(r.stderr)
+	if r.code != 78 || suggestedURL == "" {
 		t.Fatalf("a plain URL: %+v", r)
 	}
-	url := strings.NewReplacer("=MASTER_PASSWORD", "=data", "=PASSWORD", "=own").Replace(pasted)
+	url := strings.NewReplacer("=MASTER_PASSWORD", "=data", "=PASSWORD", "=own").Replace(suggestedURL)
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
 	c.Want(t, 0, "init")
-	operate(t, c, "mymaster/0: votes")
+	checkAdminCommands(t, c, "mymaster/0: votes")
 
 	r = runEnv(t, []string{"REDLOCK_NODES=" + strings.Replace(url, "password=data&", "", 1)}, "run", "job", "true")
 	if r.code != 77 || !strings.Contains(r.stderr, "?password=") {

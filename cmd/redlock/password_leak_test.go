@@ -8,9 +8,8 @@ import (
 	"testing"
 )
 
-// TestNoPasswordIsRepeated: wherever the URL of a node stands by mistake, its
-// password is in nothing that is said about that.
-func TestNoPasswordIsRepeated(t *testing.T) {
+// If a node's URL is passed in the wrong place, no message reveals its password.
+func TestNoPasswordIsPrinted(t *testing.T) {
 	t.Parallel()
 	const secret = "hunter2"
 	modes := [][]string{nil, {"-v"}, {"--json"}}
@@ -64,7 +63,7 @@ func TestNoPasswordIsRepeated(t *testing.T) {
 			{78, file("ttl: !" + url + " x\n")},
 			{78, file("nodes: {" + quoted + ": 1}\n")},
 		} {
-			// Each command says it in each way, of one address or another.
+			// Every command is tried in every output mode, with varying addresses.
 			args := append(slices.Clone(modes[(i+j)%len(modes)]), c.args...)
 			r := runInProcess(t, "", args...)
 			if r.code != c.code {
