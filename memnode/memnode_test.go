@@ -180,7 +180,7 @@ func TestRestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if g, ok := protocol.ParseGuard(r.Guard); ok != keep || g.Life == r.Life {
+		if g, ok := protocol.ParseGuard(r.Guard); ok != keep || g.Incarnation == r.Incarnation {
 			t.Errorf("keep %v: %+v", keep, r.Trailer)
 		}
 		_, _, ok := n.Get(keys.Lease("x"))

@@ -41,7 +41,7 @@ func leaveNodeOutdated(t *testing.T, c *letteredCluster) (after *Backend) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last.Set(change.keys.Guard(), protocol.Guard{Life: h.Life, Conf: old.String()}.String(), 0)
+	last.Set(change.keys.Guard(), protocol.Guard{Incarnation: h.Incarnation, Conf: old.String()}.String(), 0)
 	c.at["c"], c.at[left[0]] = last, c.at["c"]
 	return c.open("abc", to)
 }

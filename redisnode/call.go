@@ -88,8 +88,8 @@ func (x *exchange) answered(p *pipe) {
 		x.keepAnswers()
 		p.sendAfterPending(x.retryRequest)
 	default:
-		if x.node.replIDs.isReused(p.conn.runID, x.Reply.Life) {
-			x.Reply.Life = ""
+		if x.node.replIDs.isReused(p.conn.runID, x.Reply.Incarnation) {
+			x.Reply.Incarnation = ""
 		}
 		if s := x.node.sentinels; s != nil {
 			s.annotateTrailer(p.conn.address, &x.Reply.Trailer)

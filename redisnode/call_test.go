@@ -51,7 +51,7 @@ func TestDecodeCall(t *testing.T) {
 	const whole = releaseReply + frameReply + trailerReply
 	want := &protocol.Reply{
 		Answers: []protocol.Answer{{Code: protocol.Done}, {Code: protocol.Granted, Counter: 1500, Queued: true, Kept: true}},
-		Trailer: protocol.Trailer{Time: 2_000_005, Guard: "guard", Life: "life"},
+		Trailer: protocol.Trailer{Time: 2_000_005, Guard: "guard", Incarnation: "life"},
 	}
 	if got, err := replied(releaseAndFrame, whole); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, %v", got, err)
@@ -60,7 +60,7 @@ func TestDecodeCall(t *testing.T) {
 		_, err := replied(releaseAndFrame, whole[:cut])
 		wantCallError(t, err, true, false)
 	}
-	if got, err := replied(releaseAndFrame, strings.Replace(whole, "\nrole:master", "\n\nrole:slave", 1)); err != nil || got.Life != "" {
+	if got, err := replied(releaseAndFrame, strings.Replace(whole, "\nrole:master", "\n\nrole:slave", 1)); err != nil || got.Incarnation != "" {
 		t.Errorf("a replica: %+v, %v", got, err)
 	}
 	for _, score := range []string{"+-1", "+1.5", "+inf", "+nan", "+9007199254740991", "-WRONGTYPE x"} {
@@ -111,12 +111,12 @@ func TestARepeatedScriptHasItsOwnTrailer(t *testing.T) {
 	x := &exchange{
 		call: &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Extend, Name: "x", ID: idA}}},
 		Result: codec.Result{
-			Reply:   protocol.Reply{Answers: make([]protocol.Answer, 1), Trailer: protocol.Trailer{Time: 1, Life: "before"}},
+			Reply:   protocol.Reply{Answers: make([]protocol.Answer, 1), Trailer: protocol.Trailer{Time: 1, Incarnation: "before"}},
 			Skipped: []int{0},
 		},
 		done: func(r *protocol.Reply, _ error) { got = r },
 	}
-	want := &protocol.Reply{Answers: []protocol.Answer{{Code: protocol.Done}}, Trailer: protocol.Trailer{Time: 2, Life: "after"}}
+	want := &protocol.Reply{Answers: []protocol.Answer{{Code: protocol.Done}}, Trailer: protocol.Trailer{Time: 2, Incarnation: "after"}}
 	x.retryRequest(nil).(*exchange).done(want, nil)
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)

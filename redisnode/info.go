@@ -55,12 +55,12 @@ func memoryOf(info map[string]string) protocol.Memory {
 func processOf(info map[string]string) guard.Process {
 	p := guard.Process{
 		RunID: info["run_id"], ReplID: info["master_replid"], ReplID2: info["master_replid2"],
-		Received: cmp.Or(info["total_net_repl_input_bytes"], "0"),
-		Untold:   info["master_replid2"] == "" || info["total_net_repl_input_bytes"] == "",
-		Logs:     info["aof_enabled"] == "1",
-		Rewrites: info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
-		Rewrote:  info["aof_last_rewrite_time_sec"] != "-1",
-		Version:  info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
+		Received:      cmp.Or(info["total_net_repl_input_bytes"], "0"),
+		LacksReplInfo: info["master_replid2"] == "" || info["total_net_repl_input_bytes"] == "",
+		Logs:          info["aof_enabled"] == "1",
+		Rewrites:      info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
+		Rewrote:       info["aof_last_rewrite_time_sec"] != "-1",
+		Version:       info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
 		Memory: memoryOf(info),
 	}
 	if p.Role == "slave" {

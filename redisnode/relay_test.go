@@ -41,7 +41,7 @@ func TestCallsOverAUsersConnShareACommand(t *testing.T) {
 		var heard []string
 		for _, call := range []protocol.Call{*oneRelease, *oneFrame, *oneRelease, {Keys: keyspace, Guard: "another", Ops: oneRelease.Ops}} {
 			call.MaxTTL = 1
-			n.Send(&call, func(r *protocol.Reply, _ error) { heard = append(heard, string(r.Answers[0].Code)+r.Life) })
+			n.Send(&call, func(r *protocol.Reply, _ error) { heard = append(heard, string(r.Answers[0].Code)+r.Incarnation) })
 			synctest.Wait()
 		}
 		for _, step := range []struct {

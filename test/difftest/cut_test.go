@@ -12,7 +12,7 @@ import (
 func TestWhichLongLeasesARivalShortens(t *testing.T) {
 	f := setUp(t)
 	configured := f.guard
-	blank := protocol.Guard{Life: "a", Nonce: "5f", Conf: protocol.NoConf}.String()
+	blank := protocol.Guard{Incarnation: "a", Nonce: "5f", Conf: protocol.NoConf}.String()
 	now := time.Now()
 	for _, c := range []struct {
 		name, guard, lease string

@@ -374,7 +374,7 @@ func (c *comparison) introduce(intent protocol.Intent) {
 		return
 	}
 	if guard, ok := protocol.ParseGuard(got.Guard); ok && guard.Conf != protocol.NoConf {
-		c.guard = protocol.Guard{Life: guard.Life, Floor: guard.Floor, Conf: guard.Conf}.String() // what it would show without quarantine
+		c.guard = protocol.Guard{Incarnation: guard.Incarnation, Floor: guard.Floor, Conf: guard.Conf}.String() // what it would show without quarantine
 	}
 }
 

@@ -102,15 +102,15 @@ func (c *comparison) spoilCounters() {
 }
 
 // anothersGuard is that of another process.
-var anothersGuard = protocol.Guard{Life: "another", Conf: usualConf.String()}.String()
+var anothersGuard = protocol.Guard{Incarnation: "another", Conf: usualConf.String()}.String()
 
 // spoilGuard stores a guard that is none, one of protocol 1, or one of another process: data
 // that came from elsewhere.
 func (c *comparison) spoilGuard() {
-	life, conf, former := c.model.Life(), usualConf.String(), usualConf
+	incarnation, conf, former := c.model.Incarnation(), usualConf.String(), usualConf
 	former.Protocol = protocol.Version1
 	c.shown = pick(c.rnd, "junk", "", anothersGuard, anothersGuard, "quarantine:x", "quarantine:x|-",
-		"quarantine:"+life+"::0|-", "quarantine:"+life+":5f:0|-", "quarantine:"+life+":5f:7|"+conf,
+		"quarantine:"+incarnation+"::0|-", "quarantine:"+incarnation+":5f:0|-", "quarantine:"+incarnation+":5f:7|"+conf,
 		"quarantine:other:5f:0|-", "quarantine:other:5f:0|"+conf, c.model.RunID()+"|"+former.String(), "other|"+former.String())
 	c.set(c.keys.Guard(), c.shown, 0)
 	switch c.rnd.IntN(4) {

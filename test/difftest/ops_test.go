@@ -19,7 +19,7 @@ func (c *comparison) batch() {
 		call = &protocol.Call{Keys: c.keys, Guard: protocol.Heeded(c.guard).String(), MaxTTL: maxTTL, BestEffort: true}
 	}
 	if c.rnd.IntN(12) == 0 {
-		call.Guard = pick(c.rnd, "", "x", c.shown, c.guard+"x", "0"+c.guard, protocol.Guard{Life: c.model.Life(), Floor: 3, Conf: usualConf.String()}.String())
+		call.Guard = pick(c.rnd, "", "x", c.shown, c.guard+"x", "0"+c.guard, protocol.Guard{Incarnation: c.model.Incarnation(), Floor: 3, Conf: usualConf.String()}.String())
 	}
 	for range 1 + c.rnd.IntN(20) {
 		call.Ops = append(call.Ops, c.op())

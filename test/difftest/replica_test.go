@@ -85,7 +85,7 @@ func (r replicated) votes() bool {
 		r.t.Fatal(err)
 	}
 	g, _ := protocol.ParseGuard(reply.Guard)
-	return reply.Guard == r.guard && g.Life == reply.Life && g.Nonce == ""
+	return reply.Guard == r.guard && g.Incarnation == reply.Incarnation && g.Nonce == ""
 }
 
 // passQuarantine ends the quarantine that the node has to be in.

@@ -537,7 +537,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 			wantCallError(t, try(f, n, patience, op(protocol.Extend, idA)), false, true)
 		}
 	}
-	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || r.Life != "" || r.Guard != f.guard {
+	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || r.Incarnation != "" || r.Guard != f.guard {
 		t.Errorf("%+v, %v", r, err)
 	}
 	if r, err := of("nokeys").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || !r.Answers[0].Denied || r.Guard != "" {

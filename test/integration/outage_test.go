@@ -420,7 +420,7 @@ func TestUnfitServers(t *testing.T) {
 }
 
 // TestOldDataUnderTheSameProcessIsNoticed: DEBUG RELOAD brings a snapshot back, with
-// the same life and the same guard. The token counter gives it away.
+// the same incarnation and the same guard. The token counter gives it away.
 // Faults: F15.
 func TestOldDataUnderTheSameProcessIsNoticed(t *testing.T) {
 	t.Parallel()

@@ -179,7 +179,7 @@ func TestALateAcquireOnDragonflyLeavesTheHolderAlone(t *testing.T) {
 	fixture.Must(t, held.Extend(t.Context()))
 }
 
-// The snapshot has the guard, and the trailer shows the same life as before.
+// The snapshot has the guard, and the trailer shows the same incarnation as before.
 func TestARestartWithTheSameReplicationIDIsNoticed(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)

@@ -79,7 +79,7 @@ func awaitVote(t *testing.T, rs *redisServers, i int) {
 	t.Helper()
 	await.True(t, patience, fmt.Sprintf("node %d votes again", i+1), func() bool {
 		guard, ok := protocol.ParseGuard(rs.Text(i, "GET", "redlock:node"))
-		return ok && guard.Nonce == "" && strings.Contains(rs.Text(i, "INFO", "replication"), "master_replid:"+guard.Life)
+		return ok && guard.Nonce == "" && strings.Contains(rs.Text(i, "INFO", "replication"), "master_replid:"+guard.Incarnation)
 	})
 }
 

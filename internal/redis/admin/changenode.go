@@ -97,7 +97,7 @@ func (s *changeNode) readState(ctx context.Context, o *Operator) {
 		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
 		return
 	}
-	if s.isRemoved() && s.hello.Life == "" {
+	if s.isRemoved() && s.hello.Incarnation == "" {
 		s.err = fmt.Errorf("%w: it is a replica, so name its master instead", backend.ErrNoQuorum) // its data may be another node's
 		return
 	}
@@ -126,7 +126,7 @@ func (s *changeNode) readHello() {
 	s.countersIntact = false
 	if shown, ok := protocol.ParseGuard(s.guard); ok {
 		s.storedConf = membership.ConfOf(shown.Conf)
-		unchanged := shown.Life == s.hello.Life && !s.hello.Changed
+		unchanged := shown.Incarnation == s.hello.Incarnation && !s.hello.Changed
 		hasCounters := shown.Nonce == "" || s.hello.Whole // no quarantine, or one that has kept the counters
 		s.countersIntact = unchanged && hasCounters
 		s.byClock = s.hello.ByClock

@@ -96,7 +96,7 @@ func (c *change) readMinHolds(ctx context.Context, s *changeNode) ([]protocol.Re
 	if err != nil {
 		return records, err
 	}
-	if guard != s.guard || hello.Life != s.hello.Life {
+	if guard != s.guard || hello.Incarnation != s.hello.Incarnation {
 		return records, minhold.ErrChanged
 	}
 	return records, nil

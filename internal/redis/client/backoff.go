@@ -18,7 +18,7 @@ const (
 //
 // longWait is true if one holder has a quorum, or too many nodes are in quarantine. remaining is how
 // long that will last unless the holder renews, or zero if that is unknown. The pause exceeds remaining
-// by at most the duration of one round.
+// by at most lastRound or minPause, whichever is longer.
 func backoff(try int, lastRound time.Duration, longWait bool, remaining time.Duration, rnd uint64) time.Duration {
 	limit := maxPauseSplit
 	if longWait {

@@ -39,7 +39,7 @@
 //	floor.go        whether it may end, and the node's token floor afterwards
 //
 // docs/protocol.md defines terms such as round, frame, trailer, guard and hello, and gives the reasons
-// for the rules. The code uses a few more. A "place" is a waiter's entry in the queue, a "kept" lock is
-// under a minimum hold, and a "life" is an incarnation of a server. A "takeover" continues the lease of
-// a handle, and to "lift" a quarantine is to end it.
+// for the rules. The code uses a few more. A "place" is a waiter's entry in the queue, and a "kept" lock is
+// under a minimum hold. A "takeover" continues the lease of a handle, and to "lift" a quarantine
+// is to end it.
 package client

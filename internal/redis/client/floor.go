@@ -28,8 +28,8 @@ type TokenReport struct {
 // others are the reports of the other nodes, taken after the quarantine has lasted long enough. clock is
 // the node's own time in microseconds.
 //
-// Every token was witnessed by a quorum, so by at least quorum - 1 of the n - 1 other nodes. Any n -
-// quorum + 1 reports from voters therefore include a witness, and sure is true. With fewer reports the
+// Every token was witnessed by a quorum, so by at least quorum - 1 of the n - 1 other nodes. Any
+// n - quorum + 1 reports from voters therefore include a witness, and sure is true. With fewer reports the
 // floor, and thus the order of tokens, depends on the node's clock, and byClock is true. byClock is also
 // inherited from any voter whose own floor was derived from a clock.
 func Floor(n, quorum int, others []TokenReport, clock int64) (floor uint64, sure, byClock bool) {

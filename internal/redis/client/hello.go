@@ -56,7 +56,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	guard, _ := protocol.ParseGuard(info.Guard)
 	inQuarantine := guard.Nonce != ""
 	// The floor never decreases within one incarnation, so a lower floor means that the data was rolled back.
-	floorWentBack := guard.Life == l.guard.Life && !inQuarantine && guard.Floor < l.guard.Floor
+	floorWentBack := guard.Incarnation == l.guard.Incarnation && !inQuarantine && guard.Floor < l.guard.Floor
 	if floorWentBack && !m.cfg.BestEffort {
 		m.handleRollback(now, l, info.Guard)
 		return
@@ -94,7 +94,7 @@ func (l *Link) restartOf(g protocol.Guard) string {
 	switch {
 	case g == protocol.Guard{}: // no valid guard (see shownGuard), usually because no hello has followed a restart yet
 		return "not begun"
-	case l.restarted, g.Life != l.guard.Life, g.Conf == protocol.NoConf:
+	case l.restarted, g.Incarnation != l.guard.Incarnation, g.Conf == protocol.NoConf:
 		return g.Nonce
 	}
 	return ""

@@ -127,8 +127,8 @@ func TestGrantCountsOnlyIfTheReplyPassesAllChecks(t *testing.T) {
 		"another floor":         {func(r *protocol.Reply) { r.Guard = "life:7|conf" }, FaultChanged},
 		"another configuration": {func(r *protocol.Reply) { r.Guard = "life:0|other" }, FaultChanged},
 		"a quarantine":          {func(r *protocol.Reply) { r.Guard = "quarantine:life:1:0|conf" }, FaultChanged},
-		"another life":          {func(r *protocol.Reply) { r.Life = "other" }, FaultChanged},
-		"a replica":             {func(r *protocol.Reply) { r.Life = "" }, FaultChanged},
+		"another incarnation":   {func(r *protocol.Reply) { r.Incarnation = "other" }, FaultChanged},
+		"a replica":             {func(r *protocol.Reply) { r.Incarnation = "" }, FaultChanged},
 		"no time":               {func(r *protocol.Reply) { r.Time = 0 }, FaultChanged},
 		"the clock jumped":      {func(r *protocol.Reply) { r.Time += 1e6 }, FaultClockMoved},
 		"the clock went back":   {func(r *protocol.Reply) { r.Time -= 1e6 }, FaultClockMoved},
@@ -211,7 +211,7 @@ func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
 		t.Errorf("after token %d the name has %d, and one of another shard %d", high+1, same, other)
 	}
 	for _, floor := range []uint64{high + 5, protocol.MaxExact - 1} {
-		h.Admit(h.now, 0, NodeInfo{Guard: protocol.Guard{Life: "life", Floor: floor, Conf: "conf"}.String()})
+		h.Admit(h.now, 0, NodeInfo{Guard: protocol.Guard{Incarnation: "life", Floor: floor, Conf: "conf"}.String()})
 		h.begin("c")
 		if got := h.wantBatch(0, "acquire").Call.Ops[0].Token; got != min(floor+1, protocol.MaxExact-1) {
 			t.Errorf("over a floor of %d the proposal is %d", floor, got)

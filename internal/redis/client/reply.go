@@ -44,7 +44,7 @@ func (m *Machine) readTrailer(now Instant, b *Batch, r *protocol.Reply) protocol
 	}
 	l := b.link
 	shown := m.shownGuard(b, r)
-	if r.Life == l.guard.Life && r.Time != 0 { // a new incarnation may run on a machine with a different clock
+	if r.Incarnation == l.guard.Incarnation && r.Time != 0 { // a new incarnation may run on a machine with a different clock
 		m.ReadClock(now, l.node, b.sent, r.Time)
 	}
 	if shown != b.guard || b.showsEvictions(r) {
@@ -66,7 +66,7 @@ func (m *Machine) shownGuard(b *Batch, r *protocol.Reply) protocol.Guard {
 		shown, ok = protocol.ParseGuard(r.Guard)
 	}
 	mayBeReplaced := r.NamedAgo > MasterValidity(m.cfg.MaxTTL) || r.Term != b.info.Term
-	if !ok || shown.Life != r.Life || r.Time == 0 || mayBeReplaced {
+	if !ok || shown.Incarnation != r.Incarnation || r.Time == 0 || mayBeReplaced {
 		return protocol.Guard{}
 	}
 	return shown

@@ -19,7 +19,7 @@ type testHost struct {
 	rolledBack bool
 }
 
-var testGuard = protocol.Guard{Life: "life", Conf: "conf"}
+var testGuard = protocol.Guard{Incarnation: "life", Conf: "conf"}
 
 // testNodeTimeout is the NodeTimeout of a testHost.
 const testNodeTimeout = 100 * time.Millisecond
@@ -97,7 +97,7 @@ func (h *testHost) wantBatch(node int, want string) *Batch {
 // answer delivers a successful reply to a batch, after applying changes to the reply.
 func (h *testHost) answer(batch *Batch, changes ...func(*protocol.Reply)) {
 	var reply protocol.Reply
-	reply.Time, reply.Guard, reply.Life = clockAt(h.now, h.ahead[batch.link.node]), testGuard.String(), testGuard.Life
+	reply.Time, reply.Guard, reply.Incarnation = clockAt(h.now, h.ahead[batch.link.node]), testGuard.String(), testGuard.Incarnation
 	for _, op := range batch.Call.Ops {
 		code := protocol.Done
 		if op.Kind == protocol.Acquire {

@@ -40,7 +40,7 @@ type wake struct {
 }
 
 func (cfg *Config) guard(node int) string {
-	g := protocol.Guard{Life: "life", Conf: "conf"}
+	g := protocol.Guard{Incarnation: "life", Conf: "conf"}
 	if cfg.Floors[node] > 0 {
 		g.Floor = uint64(micros(start)) + cfg.Floors[node]
 	}

@@ -24,7 +24,7 @@ func Configure(s Store, c protocol.Configure) (protocol.ConfigureReply, error) {
 	}
 	v := n.view()
 	r.Highest = max(r.Highest, n.Counter)
-	r.Whole = r.Whole && v.dataIntact && v.Nonce == c.Nonce && !n.Spoiled
+	r.Whole = r.Whole && v.dataIntact && v.Nonce == c.Nonce && !n.CountersWrongType
 	return r, nil
 }
 
@@ -36,8 +36,8 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	if v.Nonce != "" && n.Quarantine.Was != "" {
 		r.Was = n.Quarantine.Was
 	}
-	next := protocol.Guard{Life: n.Process.life(), Nonce: c.Nonce, Floor: v.Floor, Conf: c.Conf.String()}
-	if next.Life == "" || v.text != c.Shown || v.foreign() || !mayReplaceConf(c.Conf, v.Conf) {
+	next := protocol.Guard{Incarnation: n.Process.incarnation(), Nonce: c.Nonce, Floor: v.Floor, Conf: c.Conf.String()}
+	if next.Incarnation == "" || v.text != c.Shown || v.foreign() || !mayReplaceConf(c.Conf, v.Conf) {
 		return r
 	}
 	n.beginQuarantine(v, c.Nonce, r.Whole || !c.Fence)

@@ -227,13 +227,13 @@ func TestBlankQuarantineOfProtocol1(t *testing.T) {
 }
 
 // guardOf returns the guard of a node that was initialised with c.
-func guardOf(c protocol.Conf, life string) string {
-	return protocol.Guard{Life: life, Conf: c.String()}.String()
+func guardOf(c protocol.Conf, incarnation string) string {
+	return protocol.Guard{Incarnation: incarnation, Conf: c.String()}.String()
 }
 
 func TestTheLargestFloorStaysReadable(t *testing.T) {
 	n := nodemodel.New("r1")
-	shown := protocol.Guard{Life: "r1", Nonce: "77", Floor: protocol.MaxExact - 1, Conf: conf.String()}.String()
+	shown := protocol.Guard{Incarnation: "r1", Nonce: "77", Floor: protocol.MaxExact - 1, Conf: conf.String()}.String()
 	n.Set(keys.Guard(), nodemodel.Value{Text: shown})
 	n.Watch(protocol.Watch{Keys: keys, Guard: shown, Lift: true}, now)
 	if r := n.Hello(protocol.Hello{Keys: keys, Conf: conf}, now); r.Standing != protocol.StandingOK {

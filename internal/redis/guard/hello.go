@@ -118,8 +118,8 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 // report in unchanged, which is otherwise empty.
 func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.Guard, unchanged protocol.Standing) {
 	next = v.Guard
-	next.Life = n.Process.life()
-	if next.Life == "" {
+	next.Incarnation = n.Process.incarnation()
+	if next.Incarnation == "" {
 		return next, protocol.StandingNew // a replica stores nothing, and the client sees its role
 	}
 	if v.text == "" && h.Intent == protocol.IntentReadOnly {
@@ -174,7 +174,7 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 	return protocol.HelloReply{
 		Time: n.Time, Guard: v.text, ByClock: n.ByClock != "", Record: n.Record, History: n.History,
 		Durable: log != unmarked, Unlogged: log == unlogged,
-		Life: p.life(), RunID: p.RunID, Version: p.Version, Role: p.Role, Master: p.Master, Mode: p.Mode,
+		Incarnation: p.incarnation(), RunID: p.RunID, Version: p.Version, Role: p.Role, Master: p.Master, Mode: p.Mode,
 		Memory: p.Memory, Term: p.Term, Counter: n.Counter, Spares: n.Adopted != "",
 	}
 }

@@ -7,7 +7,7 @@
 // next reader sees that the guard is out of date.
 //
 // The package has no clock, randomness or I/O of its own. docs/protocol.md defines its terms. In the
-// code, an incarnation is called a "life", and the "log" is Redis's append-only file.
+// code, the "log" is Redis's append-only file.
 package guard
 
 import (
@@ -36,8 +36,8 @@ type Node struct {
 	Time int64
 	// Counter is the largest counter up to MaxCounter.
 	Counter uint64
-	// Spoiled is true if the counters' key has the wrong Redis type.
-	Spoiled bool
+	// CountersWrongType is true if the counters' key has the wrong Redis type.
+	CountersWrongType bool
 }
 
 // MaxCounter is the largest counter that operations accept. A larger value cannot be a token.
@@ -143,12 +143,12 @@ type view struct {
 	evicted bool
 }
 
-// view parses and checks the guard. After a harmless change of ReplID, Life is the new ReplID.
+// view parses and checks the guard. After a harmless change of ReplID, Incarnation is the new ReplID.
 func (n *Node) view() view {
 	if g, ok := protocol.ParseGuard(n.Guard); ok {
-		sameData := n.Process.hasDataOf(g.Life, parseNote(n.Note))
+		sameData := n.Process.hasDataOf(g.Incarnation, parseNote(n.Note))
 		if sameData {
-			g.Life = n.Process.ReplID
+			g.Incarnation = n.Process.ReplID
 		}
 		sameData = sameData && !n.wasReelected()
 		evicted := sameData && n.evicted()

@@ -16,8 +16,8 @@ type Process struct {
 	ReplID2 string
 	// Received is how many bytes the process has received as a replica, in decimal.
 	Received string
-	// Untold is true if the server does not report ReplID2 or Received, so that a promotion cannot be ruled out.
-	Untold bool
+	// LacksReplInfo is true if the server does not report ReplID2 or Received, so that a promotion cannot be ruled out.
+	LacksReplInfo bool
 	// Logs is true if the process writes an append-only log, from which it reloads its data after a restart.
 	Logs bool
 	// Rewrites is true if a rewrite of the log is running or scheduled.
@@ -31,29 +31,29 @@ type Process struct {
 	Memory                      protocol.Memory
 }
 
-// life identifies the current incarnation. It is empty for a replica.
-func (p *Process) life() string {
+// incarnation returns the replication ID of a master, or "" for a replica.
+func (p *Process) incarnation() string {
 	if p.Role != "master" {
 		return ""
 	}
 	return p.ReplID
 }
 
-func (p *Process) promoted() bool { return p.Untold || strings.Trim(p.ReplID2, "0") != "" }
+func (p *Process) promoted() bool { return p.LacksReplInfo || strings.Trim(p.ReplID2, "0") != "" }
 
 // hasDataOf reports whether the process still has the data that it had in the given incarnation.
 //
 // A new ReplID alone is harmless, but a promotion is not. ReplID2 reveals a promotion only until the replication
 // backlog is freed. After that, only Received shows that the process has loaded another server's data.
-func (p *Process) hasDataOf(life string, seen note) bool {
+func (p *Process) hasDataOf(incarnation string, seen note) bool {
 	switch {
-	case p.life() == "":
+	case p.incarnation() == "":
 		return false
-	case seen.replID != life:
-		return life == p.ReplID
+	case seen.replID != incarnation:
+		return incarnation == p.ReplID
 	}
 	onlyIDChanged := !p.promoted() && seen.received == p.Received
-	sameData := life == p.ReplID || onlyIDChanged
+	sameData := incarnation == p.ReplID || onlyIDChanged
 	return seen.runID == p.RunID && sameData
 }
 

@@ -77,7 +77,7 @@ func (n *Node) watch(w protocol.Watch) protocol.WatchReply {
 // lift ends a quarantine. It always raises the floor, so that even a client that missed the whole
 // quarantine sees a changed guard. After a flush, however, an earlier guard may be repeated.
 func (n *Node) lift(v view, w protocol.Watch) {
-	next := protocol.Guard{Life: v.Life, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
+	next := protocol.Guard{Incarnation: v.Incarnation, Floor: max(v.Floor+1, n.Counter), Conf: v.Conf}
 	if !n.countersIntact(v) {
 		next.Floor = max(next.Floor, w.Floor)
 		n.ByClock = formatFlag(w.ByClock)
@@ -97,7 +97,7 @@ func Tokens(s Store, t protocol.Tokens) (protocol.TokensReply, error) {
 	}
 	v := n.view()
 	return protocol.TokensReply{
-		Time: n.Time, Voting: v.dataIntact && v.Nonce == "" && v.text == t.Guard && !n.Spoiled,
+		Time: n.Time, Voting: v.dataIntact && v.Nonce == "" && v.text == t.Guard && !n.CountersWrongType,
 		Highest: n.highest(v), ByClock: n.ByClock != "",
 	}, nil
 }

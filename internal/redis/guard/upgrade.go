@@ -12,7 +12,7 @@ import (
 func (n *Node) beginUpgrade() bool {
 	g, ok := protocol.ParseGuardV1(n.Guard)
 	conf := upgraded(g.Conf)
-	if !ok || n.Process.life() == "" || conf == g.Conf {
+	if !ok || n.Process.incarnation() == "" || conf == g.Conf {
 		return false
 	}
 	n.Guard = strings.TrimSuffix(n.Guard, g.Conf) + conf
@@ -24,11 +24,11 @@ func (n *Node) beginUpgrade() bool {
 func (n *Node) finishUpgrade(nonce string) {
 	g, ok := protocol.ParseGuardV1(n.Guard)
 	conf, err := protocol.ParseConf(g.Conf)
-	if !ok || n.Process.life() == "" || err != nil || conf.Protocol != protocol.Version {
+	if !ok || n.Process.incarnation() == "" || err != nil || conf.Protocol != protocol.Version {
 		return
 	}
-	v := view{Guard: g, dataIntact: n.Process.hasDataOfV1(g.Life, parseNote(n.Note)) && !n.evicted()}
-	next := protocol.Guard{Life: n.Process.life(), Floor: n.CountersV1.Highest, Conf: g.Conf}
+	v := view{Guard: g, dataIntact: n.Process.hasDataOfV1(g.Incarnation, parseNote(n.Note)) && !n.evicted()}
+	next := protocol.Guard{Incarnation: n.Process.incarnation(), Floor: n.CountersV1.Highest, Conf: g.Conf}
 	if !v.dataIntact || v.Nonce != "" {
 		next.Nonce = nonce
 		n.beginQuarantine(v, nonce, n.countersIntact(v))
@@ -51,15 +51,15 @@ func upgraded(stored string) string {
 // hasDataOfV1 is hasDataOf for protocol 1, where an incarnation is identified by the run_id and, after a
 // promotion, the first digits of ReplID2. A note of protocol 1 begins with that identifier, but not
 // every client of protocol 1 writes a note.
-func (p *Process) hasDataOfV1(life string, seen note) bool {
+func (p *Process) hasDataOfV1(incarnation string, seen note) bool {
 	current := p.RunID
 	if p.promoted() {
 		current += "." + p.ReplID2[:min(len(p.ReplID2), 12)]
 	}
-	if life != current {
+	if incarnation != current {
 		return false
 	}
-	if seen.runID != life {
+	if seen.runID != incarnation {
 		return p.promoted() || p.Received == "0"
 	}
 	return seen.replID == p.ReplID || seen.received == p.Received

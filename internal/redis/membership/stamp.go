@@ -58,7 +58,7 @@ func (ro *Roster) collectClocks(ctx context.Context, replies <-chan protocol.Hel
 func StampOf(replies []protocol.HelloReply, wall time.Time) client.Stamp {
 	s := client.Stamp{Wall: wall.UnixMicro(), Clocks: make(map[string]int64)}
 	for _, r := range replies {
-		if r.RunID != "" && r.Life != "" {
+		if r.RunID != "" && r.Incarnation != "" {
 			s.Clocks[r.Voter()] = r.Time
 		}
 	}

@@ -72,7 +72,7 @@ func (n *Node) Trailer(c *protocol.Call, now int64) protocol.Trailer {
 	t := protocol.Trailer{Time: now, Guard: shown.Text, Term: n.process.term}
 	logMissing := c.Durable && !n.Logs()
 	if !c.BestEffort && !logMissing {
-		t.Life = n.Life()
+		t.Incarnation = n.Incarnation()
 	}
 	if c.Evictions {
 		t.Evicted = n.process.memory().Evicted
@@ -114,7 +114,7 @@ func (r *run) serves() bool {
 	if !named {
 		return false
 	}
-	if expected.Life == protocol.AnyLife {
+	if expected.Incarnation == protocol.AnyIncarnation {
 		return true
 	}
 	return known && shown.Serves(expected, r.op.Kind)

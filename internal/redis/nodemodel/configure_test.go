@@ -11,8 +11,8 @@ import (
 // changed is a newer configuration than conf.
 var changed = protocol.Conf{Epoch: 2, Protocol: protocol.Version, N: 5, Q: 3, MaxTTL: maxTTL, Members: "n"}
 
-func quarantined(life, nonce string, c protocol.Conf) string {
-	return protocol.Guard{Life: life, Nonce: nonce, Conf: c.String()}.String()
+func quarantined(incarnation, nonce string, c protocol.Conf) string {
+	return protocol.Guard{Incarnation: incarnation, Nonce: nonce, Conf: c.String()}.String()
 }
 
 // What a Configure finds, one line each.
@@ -65,7 +65,7 @@ func TestConfigure(t *testing.T) {
 		r := n.Configure(protocol.Configure{Keys: keys, Conf: changed, Shown: saw, Nonce: "88", Fence: test.fence, Need: 5000, Floor: 40, ByClock: true}, now)
 		want := protocol.ConfigureReply{Time: now, Done: test.done, Shown: test.shown, Was: test.before, Whole: test.whole, Highest: 70}
 		if test.done {
-			g := protocol.Guard{Life: "r1", Nonce: "88", Conf: changed.String()}
+			g := protocol.Guard{Incarnation: "r1", Nonce: "88", Conf: changed.String()}
 			if !test.fence {
 				g.Floor = 40
 			}

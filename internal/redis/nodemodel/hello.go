@@ -43,7 +43,7 @@ func (s guardStore) Read() (guard.Node, error) {
 	counters := s.node.zsets[s.keys.Counters()]
 	read := guard.Node{
 		Process: s.node.process.describe(), Time: s.now,
-		Spoiled: len(counters) == 0 && s.node.exists(s.keys.Counters(), s.now),
+		CountersWrongType: len(counters) == 0 && s.node.exists(s.keys.Counters(), s.now),
 	}
 	for _, slot := range read.Strings(s.keys) {
 		*slot.Text = s.text(slot.Name)

@@ -23,7 +23,7 @@ const (
 var (
 	keys     = protocol.Keyspace{Namespace: "redlock"}
 	conf     = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, MaxTTL: maxTTL, Members: "m"}
-	ourGuard = protocol.Guard{Life: New("r1").Life(), Conf: conf.String()}.String()
+	ourGuard = protocol.Guard{Incarnation: New("r1").Incarnation(), Conf: conf.String()}.String()
 	leaseKey = keys.Lease("x")
 	shard    = format(uint64(protocol.Shard("x")))
 )
@@ -163,7 +163,7 @@ func TestReplaceWithoutTheGuardLeavesAKeyWithoutAnEnd(t *testing.T) {
 	n := introduced(t)
 	n.Set(leaseKey, Value{Text: expand("A:7")})
 	c := call(protocol.Op{Kind: protocol.Replace, ID: idA, NewID: idC, Expires: nowMS + 300, Token: 50})
-	c.Guard = protocol.Guard{Life: protocol.AnyLife, Conf: conf.String()}.String()
+	c.Guard = protocol.Guard{Incarnation: protocol.AnyIncarnation, Conf: conf.String()}.String()
 	n.Apply(c, now)
 	if got, want := state(n), "C:50 -1 F50"; got != want {
 		t.Errorf("left %q, want %q", got, want)
@@ -216,10 +216,10 @@ func TestValuesThatAreOurs(t *testing.T) {
 func TestScriptsNeedTheGuard(t *testing.T) {
 	kinds := []protocol.Kind{protocol.Enter, protocol.Extend, protocol.Join, protocol.Raise, protocol.Replace, protocol.Release, protocol.Break, protocol.Inspect}
 	for name, spoil := range map[string]func(*Node, *protocol.Call){
-		"blank":          func(n *Node, _ *protocol.Call) { n.Flush() },
-		"another life":   func(n *Node, _ *protocol.Call) { n.Set(keys.Guard(), Value{Text: "x" + ourGuard}) },
-		"another conf":   func(_ *Node, c *protocol.Call) { c.Guard += "x" },
-		"nothing wanted": func(n *Node, c *protocol.Call) { n.Flush(); c.Guard = "" },
+		"blank":               func(n *Node, _ *protocol.Call) { n.Flush() },
+		"another incarnation": func(n *Node, _ *protocol.Call) { n.Set(keys.Guard(), Value{Text: "x" + ourGuard}) },
+		"another conf":        func(_ *Node, c *protocol.Call) { c.Guard += "x" },
+		"nothing wanted":      func(n *Node, c *protocol.Call) { n.Flush(); c.Guard = "" },
 		"no process": func(n *Node, c *protocol.Call) {
 			n.Restart("", true)
 			n.Set(keys.Guard(), Value{Text: "|x"})
@@ -257,13 +257,13 @@ func TestTrailer(t *testing.T) {
 	n := introduced(t)
 	n.Restart("r2", true)
 	c := call(exclusive(idA))
-	if got := n.Apply(c, now).Trailer; got != (protocol.Trailer{Time: now, Guard: ourGuard, Life: n.Life()}) {
+	if got := n.Apply(c, now).Trailer; got != (protocol.Trailer{Time: now, Guard: ourGuard, Incarnation: n.Incarnation()}) {
 		t.Errorf("%+v", got)
 	}
 	c.Durable = true
 	for _, logs := range []bool{false, true} {
 		n.SetLog(logs)
-		if got := n.Trailer(c, now); (got.Life != "") != logs {
+		if got := n.Trailer(c, now); (got.Incarnation != "") != logs {
 			t.Errorf("logs %v: %+v", logs, got)
 		}
 	}

@@ -32,7 +32,7 @@ type process struct {
 // describe returns the fields that INFO would have.
 func (p process) describe() guard.Process {
 	return guard.Process{
-		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(max(p.received, 0), 10), Untold: p.received < 0,
+		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(max(p.received, 0), 10), LacksReplInfo: p.received < 0,
 		Logs: p.logs, Rewrote: p.switched,
 		Version: "7.0.0", Role: "master", Mode: "standalone", Memory: p.memory(), Term: p.term,
 	}
@@ -73,8 +73,8 @@ func (n *Node) EvictExpiring(now int64) {
 // RunID is the random id of the process.
 func (n *Node) RunID() string { return n.process.runID }
 
-// Life is master_replid, which guards name.
-func (n *Node) Life() string { return n.process.replID }
+// Incarnation is master_replid, which guards name.
+func (n *Node) Incarnation() string { return n.process.replID }
 
 // Restart puts a new process in the place of the old one. With keep it finds
 // the data of the old one.

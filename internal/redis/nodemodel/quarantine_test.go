@@ -8,10 +8,10 @@ import (
 
 const nonce = "5f"
 
-var inQuarantine = protocol.Guard{Life: "r1", Nonce: nonce, Conf: conf.String()}.String()
+var inQuarantine = protocol.Guard{Incarnation: "r1", Nonce: nonce, Conf: conf.String()}.String()
 
-func blankQuarantine(life string) string {
-	return protocol.Guard{Life: life, Nonce: nonce, Conf: protocol.NoConf}.String()
+func blankQuarantine(incarnation string) string {
+	return protocol.Guard{Incarnation: incarnation, Nonce: nonce, Conf: protocol.NoConf}.String()
 }
 
 // What a hello finds and leaves, one line each.
@@ -45,16 +45,16 @@ func TestHello(t *testing.T) {
 		{"another process, a look", guardOf(conf, "r0"), protocol.IntentReadOnly, "", protocol.StandingQuarantined, "="},
 		{"another process is not declared", guardOf(conf, "r0"), protocol.IntentDeclareNew, "", protocol.StandingQuarantined, inQuarantine},
 		{"another process and configuration", guardOf(other, "r0"), protocol.IntentCheck, "", protocol.StandingMismatch,
-			protocol.Guard{Life: "r1", Nonce: nonce, Conf: other.String()}.String()},
-		{"the quarantine of another process", protocol.Guard{Life: "r0", Nonce: "77", Conf: conf.String()}.String(), protocol.IntentCheck, "",
+			protocol.Guard{Incarnation: "r1", Nonce: nonce, Conf: other.String()}.String()},
+		{"the quarantine of another process", protocol.Guard{Incarnation: "r0", Nonce: "77", Conf: conf.String()}.String(), protocol.IntentCheck, "",
 			protocol.StandingQuarantined, inQuarantine},
-		{"in quarantine: it keeps its name", protocol.Guard{Life: "r1", Nonce: "77", Conf: conf.String()}.String(), protocol.IntentCheck, "",
+		{"in quarantine: it keeps its name", protocol.Guard{Incarnation: "r1", Nonce: "77", Conf: conf.String()}.String(), protocol.IntentCheck, "",
 			protocol.StandingQuarantined, "="},
-		{"in quarantine, without configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.IntentCheck, "",
+		{"in quarantine, without configuration", protocol.Guard{Incarnation: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.IntentCheck, "",
 			protocol.StandingQuarantined, "="},
-		{"in quarantine, without configuration, declared", protocol.Guard{Life: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.IntentDeclareNew, "",
+		{"in quarantine, without configuration, declared", protocol.Guard{Incarnation: "r1", Nonce: "77", Conf: protocol.NoConf}.String(), protocol.IntentDeclareNew, "",
 			protocol.StandingNew, ourGuard},
-		{"in quarantine with another configuration", protocol.Guard{Life: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.IntentCheck, "",
+		{"in quarantine with another configuration", protocol.Guard{Incarnation: "r1", Nonce: "77", Conf: other.String()}.String(), protocol.IntentCheck, "",
 			protocol.StandingMismatch, "="},
 		{"suspected", ourGuard, protocol.IntentDataLost, ourGuard, protocol.StandingQuarantined, inQuarantine},
 		{"suspected too late", ourGuard, protocol.IntentDataLost, guardOf(conf, "r0"), protocol.StandingOK, "="},
@@ -84,14 +84,14 @@ const master = "abcdefabcdefabcdefabcdef"
 
 // A promoted replica may be behind itself. That is noticed once for each promotion,
 // however long nobody has looked, and not when a server frees its backlog.
-func TestPromotionIsANewLife(t *testing.T) {
+func TestPromotionIsANewIncarnation(t *testing.T) {
 	hello := func(n *Node) protocol.HelloReply {
 		return n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 	}
 	votes := func(n *Node) bool {
 		trailer := n.Apply(call(protocol.Op{Kind: protocol.Inspect}), now).Trailer
 		g, _ := protocol.ParseGuard(trailer.Guard)
-		return g.Life == trailer.Life && g.Nonce == ""
+		return g.Incarnation == trailer.Incarnation && g.Nonce == ""
 	}
 	passQuarantine := func(n *Node) {
 		if r := n.Watch(protocol.Watch{Keys: keys, Guard: hello(n).Guard, Lift: true}, now); !r.Lifted {
@@ -137,7 +137,7 @@ func TestPromotionIsANewLife(t *testing.T) {
 			t.Errorf("%s: votes before anybody has looked", name)
 		}
 		look := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce, Intent: protocol.IntentReadOnly}, now)
-		if h := hello(n); h.Standing != test.want || h.Life != n.Life() || h.Guard != look.Guard {
+		if h := hello(n); h.Standing != test.want || h.Incarnation != n.Incarnation() || h.Guard != look.Guard {
 			t.Errorf("%s: %+v, looked like %+v", name, h, look)
 		}
 		if votes := votes(n); votes != (test.want == protocol.StandingOK) {
@@ -153,7 +153,7 @@ func TestQuarantineOutlastsTheBacklog(t *testing.T) {
 	h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: nonce}, now)
 	n.Watch(protocol.Watch{Keys: keys, Guard: h.Guard, Credit: 500}, now)
 	n.FreeBacklog()
-	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != quarantined(n.Life(), nonce, conf) {
+	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != quarantined(n.Incarnation(), nonce, conf) {
 		t.Errorf("%+v", h)
 	}
 }
@@ -234,6 +234,6 @@ func TestCreditAndLift(t *testing.T) {
 }
 
 // guardOf returns what a node shows that was declared under c.
-func guardOf(c protocol.Conf, life string) string {
-	return protocol.Guard{Life: life, Conf: c.String()}.String()
+func guardOf(c protocol.Conf, incarnation string) string {
+	return protocol.Guard{Incarnation: incarnation, Conf: c.String()}.String()
 }

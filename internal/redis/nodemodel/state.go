@@ -67,7 +67,7 @@ func (n *Node) Clone() *Node {
 // Two nodes that append the same bytes behave alike from their nows on, as
 // far as their clocks' absolute values do not matter.
 func (n *Node) AppendState(b []byte, now int64) []byte {
-	b = appendText(b, n.Life())
+	b = appendText(b, n.Incarnation())
 	for _, key := range slices.Sorted(maps.Keys(n.strings)) {
 		v := n.strings[key]
 		if v.over(now) {

@@ -115,9 +115,9 @@ type Trailer struct {
 	Time int64
 	// Guard is what the node shows.
 	Guard string
-	// Life is master_replid. It is empty for a replica, and with Call.Durable for a node that
+	// Incarnation is master_replid. It is empty for a replica, and with Call.Durable for a node that
 	// writes no log.
-	Life string
+	Incarnation string
 	// Evicted (Call.Evictions) is as in Memory.
 	Evicted string
 	// NamedAgo (BehindSentinel) is how long ago a majority of the sentinels was asked that named

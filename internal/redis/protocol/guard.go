@@ -8,9 +8,9 @@ import (
 // Guard is what a node shows, taken apart: whose data it has, whether that is in quarantine,
 // the floor of its counters, and its configuration.
 type Guard struct {
-	// Life is the master_replid that the data belongs to. Each start and each promotion of a
+	// Incarnation is the master_replid that the data belongs to. Each start and each promotion of a
 	// server draws a new one.
-	Life string
+	Incarnation string
 	// Nonce names the quarantine. It is empty if there is none.
 	Nonce string
 	// Floor is the largest number that does not count on the node, whatever its counters say.
@@ -29,9 +29,9 @@ const quarantinePrefix = "quarantine:"
 func (g Guard) String() string {
 	tail := ":" + strconv.FormatUint(g.Floor, 10) + "|" + g.Conf
 	if g.Nonce != "" {
-		return quarantinePrefix + g.Life + ":" + g.Nonce + tail
+		return quarantinePrefix + g.Incarnation + ":" + g.Nonce + tail
 	}
-	return g.Life + tail
+	return g.Incarnation + tail
 }
 
 // ParseGuard reads what String wrote. Conf is also set for a guard of protocol 1.
@@ -39,27 +39,27 @@ func ParseGuard(s string) (Guard, bool) {
 	head, conf, ok := strings.Cut(s, "|")
 	head, quarantined := strings.CutPrefix(head, quarantinePrefix)
 	g := Guard{Conf: conf}
-	g.Life, head, _ = strings.Cut(head, ":")
+	g.Incarnation, head, _ = strings.Cut(head, ":")
 	if quarantined {
 		g.Nonce, head, _ = strings.Cut(head, ":")
 	}
 	var numbered bool
 	g.Floor, numbered = ParseNumber(head)
-	return g, ok && numbered && g.Life != "" && quarantined == (g.Nonce != "")
+	return g, ok && numbered && g.Incarnation != "" && quarantined == (g.Nonce != "")
 }
 
 // Version1 is the earlier protocol, whose nodes IntentUpgrade converts.
 const Version1 = 1
 
-// ParseGuardV1 reads a guard of protocol 1. That has no floor, and its life begins with
+// ParseGuardV1 reads a guard of protocol 1. That has no floor, and its incarnation begins with
 // the server's run_id.
 func ParseGuardV1(s string) (Guard, bool) {
 	return ParseGuard(strings.Replace(s, "|", ":0|", 1))
 }
 
-// AnyLife is the life in what a client with best effort expects of a node. Scripts then carry out
+// AnyIncarnation is the incarnation in what a client with best effort expects of a node. Scripts then carry out
 // every operation, whatever the node shows, and cut no lease.
-const AnyLife = "*"
+const AnyIncarnation = "*"
 
 // Heeded returns the part of a stored guard that a client with best effort heeds: the floor and the
 // configuration.
@@ -68,16 +68,16 @@ func Heeded(stored string) Guard {
 	if !ok {
 		g = Guard{Conf: NoConf}
 	}
-	return Guard{Life: AnyLife, Floor: g.Floor, Conf: g.Conf}
+	return Guard{Incarnation: AnyIncarnation, Floor: g.Floor, Conf: g.Conf}
 }
 
 // Serves reports whether a node that shows g carries out a guarded operation for a caller that
 // expects another guard. Both must be the same, and no quarantine. For an extension the same
-// life and configuration will do.
+// incarnation and configuration will do.
 func (g Guard) Serves(expected Guard, k Kind) bool {
 	if k == Extend {
-		configured := g.Conf != NoConf || g.Life == AnyLife
-		return g.Life == expected.Life && g.Conf == expected.Conf && configured
+		configured := g.Conf != NoConf || g.Incarnation == AnyIncarnation
+		return g.Incarnation == expected.Incarnation && g.Conf == expected.Conf && configured
 	}
 	return g == expected && g.Nonce == ""
 }

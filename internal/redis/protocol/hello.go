@@ -94,7 +94,7 @@ type HelloReply struct {
 	Guard string
 	// Changed is true if this hello declared or trusted the node, or began a quarantine, or
 	// would have (IntentReadOnly). Previous is what it showed before, empty for nothing. A guard
-	// also changes without that: when its life is renamed, and when Durable or Unlogged change.
+	// also changes without that: when its incarnation is renamed, and when Durable or Unlogged change.
 	Changed  bool
 	Previous string
 	// Credit (StandingQuarantined) is how many milliseconds clients have watched
@@ -123,8 +123,8 @@ type HelloReply struct {
 	// Durable is true if the node is marked as one that forgets nothing. Unlogged is true
 	// if it is so marked, but grants nothing, because its log does not have all of its data.
 	Durable, Unlogged bool
-	// Life is master_replid, which guards name. It is empty for a replica.
-	Life string
+	// Incarnation is master_replid, which guards name. It is empty for a replica.
+	Incarnation string
 	// RunID is the random id of the server process.
 	RunID string
 	// Version of the server, "7.0.15".

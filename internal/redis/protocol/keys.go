@@ -24,7 +24,7 @@ import (
 //
 // The node itself has these keys, which are strings unless noted:
 //
-//	node        the guard, "<life>:<floor>|<conf>" or "quarantine:<life>:<nonce>:<floor>|<conf or ->",
+//	node        the guard, "<incarnation>:<floor>|<conf>" or "quarantine:<incarnation>:<nonce>:<floor>|<conf or ->",
 //	            where conf is "<epoch>|<protocol>|<N>|<q>|<MaxTTL>|<plain>|<members>"
 //	counters    zset: the highest number of each shard, which is never lowered or deleted
 //	kept        zset: the names with a record or a mark, by expiry in ms

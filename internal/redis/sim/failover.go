@@ -59,7 +59,7 @@ func (s *server) failOver(stay Target) *server {
 	next.failovers++
 	next.promotedAt = s.now
 	next.model.Restart(next.nextRunID(), true)
-	next.model.Promote(s.model.Life())
+	next.model.Promote(s.model.Incarnation())
 	s.servers[s.index], s.replacedAt = &next, s.now
 	for _, c := range s.clients {
 		if !stay.matches(c.index) {

@@ -80,7 +80,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"MODE_EXCLUSIVE": mode(protocol.Exclusive), "MODE_SHARED": mode(protocol.Shared),
 
 		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_READERS_V1": protocol.SharedHolderV1, "HOLDER_KEPT": protocol.KeptHolder,
-		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_LIFE": protocol.AnyLife,
+		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_INCARNATION": protocol.AnyIncarnation,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(strconv.FormatInt(protocol.MaxExact, 10)),
 		"CLOCK_SLACK": protocol.ClockSlack, "LONGEST_TTL": protocol.LongestTTL, "QUEUE_TTL": protocol.QueueTTL,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,

@@ -69,7 +69,7 @@ func CompleteTrailer(t *protocol.Trailer, c *protocol.Call, splitInfo bool, run 
 		if i == 0 {
 			t.Evicted = string(evictedKeys(info))
 		}
-		t.Life = string(masterReplID(info))
+		t.Incarnation = string(masterReplID(info))
 	}
 	return nil
 }

@@ -57,7 +57,7 @@ func decodeState(reply any, k protocol.Keyspace, probes int) (State, error) {
 	counterV1 := texts[2]
 	byClockV1 := texts[3]
 	mayMerge := texts[4]
-	n.Spoiled = counter == ""
+	n.CountersWrongType = counter == ""
 	n.CountersV1.Exists = counterV1 != ""
 	n.CountersV1.ByClock = byClockV1 != ""
 	var errs [3]error

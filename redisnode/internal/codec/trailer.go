@@ -44,13 +44,13 @@ func (d *Decoder) trailer(t *protocol.Trailer, c *protocol.Call, splitInfo bool)
 			t.Evicted = reuse(&d.evicted, evictedKeys(text))
 		}
 		if replID := masterReplID(text); replID != nil {
-			t.Life = reuse(&d.replID, replID)
+			t.Incarnation = reuse(&d.replID, replID)
 		}
 	}
 	if c.Durable {
 		text, refusals[4] = d.Text()
 		if !aofEnabled(text) {
-			t.Life = ""
+			t.Incarnation = ""
 		}
 	}
 	for _, refusal := range refusals {

@@ -41,7 +41,7 @@ local find = string.find
 local sub = string.sub
 
 local ops = ARGV[ARG_OPS]
-local bestEffort = sub(ARGV[ARG_GUARD], 1, 2) == ANY_LIFE .. ':' -- then the guard is not checked
+local bestEffort = sub(ARGV[ARG_GUARD], 1, 2) == ANY_INCARNATION .. ':' -- then the guard is not checked
 local reply = {}
 
 -- From here on KEYS has the keys of the leases. Any other key of a name is
