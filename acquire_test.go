@@ -461,8 +461,8 @@ func TestForeignLocksAreWaitedFor(t *testing.T) {
 	})
 }
 
-// TestAllNodesRestart: nobody gets a name until one quarantine is over, and
-// who holds one keeps it.
+// After all nodes have restarted, no lock is granted for the length of one quarantine, but a holder keeps its
+// lease.
 func TestAllNodesRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex

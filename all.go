@@ -19,7 +19,7 @@ import (
 // concurrent use.
 type Leases struct {
 	locker *Locker
-	// ctx is the context of every member, too: whichever ends, ends all.
+	// ctx is shared by all members, so that the end of any lease ends the whole set.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 	// members are sorted by name, and do not change once AcquireAll has returned.
@@ -27,8 +27,8 @@ type Leases struct {
 	maxHold *time.Timer
 }
 
-// maxNames bounds a set: it is released at once, not in turns, and the first
-// name of a long list is kept from others while all the rest are taken.
+// maxNames limits the size of a set, because all its leases are released concurrently, and because its first
+// lock blocks other clients while the rest are acquired.
 const maxNames = 1024
 
 // AcquireAll acquires either all of the named locks or none of them, and waits while other clients
@@ -84,7 +84,7 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 	if failed == nil {
 		return s, nil
 	}
-	// The release of one that was lost says so.
+	// If a lease was lost, its release adds ErrLost to the failures.
 	failed = append(failed, each(s.members, func(l *Lease) error { return l.releaseOnTime(ctx) })...)
 	return nil, leasesError("acquire", failed)
 }
@@ -126,7 +126,7 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 	defer stop()
 	begun := time.Now()
 	for _, r := range requests {
-		// It has to last while the others are waited for, and MaxHold is the set's.
+		// Each lease must be renewed during the wait for the others. MaxHold applies to the whole set.
 		const maxHold = -1
 		r.NoRenew = false
 		if r.Wait > 0 {
@@ -137,7 +137,7 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 			}
 		}
 		member := &Lease{locker: s.locker, name: r.Name, ctx: s.ctx, cancel: s.cancel}
-		// The rule checks at the release whether the context has ended, and by then wait always has.
+		// The overload rule checks at the release whether the context has ended, and by then wait always has.
 		caller := member.followOverloadRule(ctx, r)
 		err := s.locker.waitForLease(wait, member, r, maxHold, caller)
 		if err == nil {
@@ -153,7 +153,7 @@ func (s *Leases) acquireEach(ctx context.Context, requests []backend.Request) []
 	return nil
 }
 
-// errGivenUp is why a name was not waited for any longer, or is released.
+// errGivenUp is the error of a lock that AcquireAll abandons because another lease of the set was lost.
 var errGivenUp = errors.New("abandoned because another of the locks was lost")
 
 // givenUp returns the failure of name if a loss has ended the set, and nil otherwise. We have cancelled the
@@ -168,8 +168,8 @@ func (s *Leases) givenUp(name string, err error) []NameError {
 	}}}
 }
 
-// extendShort extends the leases that have too little left: those that were taken first
-// are somewhere between two renewals. If the set is not renewed, nothing extends them later.
+// extendShort extends the leases that have too little time left. The leases that were acquired first may be
+// anywhere between two renewals, and with NoRenew nothing extends them later.
 func extendShort(ctx context.Context, leases []*Lease, r backend.Request) []NameError {
 	least := r.MinValidity
 	if r.NoRenew {

@@ -356,8 +356,8 @@ func (c *checker) leave(set *redlock.Leases) {
 	}
 }
 
-// TestRandomSetsThatOverlap: each name has one holder at a time, nobody waits
-// for ever, and who fails has taken nothing, and is told that others hold a name.
+// Each lock has one holder at a time, and no caller waits for ever. A caller that fails holds nothing, and is
+// told that another client holds one of the locks.
 func TestRandomSetsThatOverlap(t *testing.T) {
 	const workers, rounds = 8, 30
 	all := []string{"a", "b", "c", "d", "e"}
@@ -544,7 +544,7 @@ func TestASetWithoutRenewal(t *testing.T) {
 	})
 }
 
-// TestASetWithoutRenewalThatIsHandedOver: nobody prolongs the short time later.
+// With NoRenew, a set that was waited for must have half of its TTL left, because nothing extends it later.
 func TestASetWithoutRenewalThatIsHandedOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)

@@ -196,7 +196,7 @@ func TestANewcomerAfterAJump(t *testing.T) {
 					t.Error(err)
 				}
 			}
-			for range 60 { // somebody has to watch
+			for range 60 { // a client has to watch the quarantine
 				time.Sleep(time.Second)
 				free(t, acquire(t, s.Open(t, nil), "z", nil))
 			}
@@ -206,8 +206,8 @@ func TestANewcomerAfterAJump(t *testing.T) {
 	}
 }
 
-// TestClocksSteadilyApart: nobody loses a vote for a clock that is wrong, whichever
-// minority is down, for those who watch nor for those who have only just begun.
+// A constant clock offset costs no node its vote, whichever minority is down. That is true for long-running
+// clients as well as for new ones.
 func TestClocksSteadilyApart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log clockLog

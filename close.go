@@ -61,16 +61,16 @@ func (lk *Locker) awaitBodies(ctx context.Context) (running map[context.Context]
 	return running
 }
 
-// awaitCalls lets calls that have just won a lease release it. One that is stuck in the
-// caller's own OnWait, or has called Close from there, is not waited for any longer.
+// awaitCalls gives calls that have just won a lease time to release it. The wait is limited, because a call
+// may be blocked in the user's OnWait, or may have called Close from there.
 func (lk *Locker) awaitCalls() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
 	defer cancel()
 	wait.Group(ctx, &lk.calls)
 }
 
-// closeGrace is how long Close waits for the bodies of Do, and then for its releases, although its
-// ctx has ended: what ended it is often what ends the process.
+// closeGrace is how long Close waits for the bodies of Do, and then for its releases, even if its ctx is
+// done. During a shutdown, ctx has often been cancelled already.
 const closeGrace = time.Second
 
 // atLeast returns a context that ends with ctx, but not before d has passed.
@@ -83,11 +83,11 @@ func atLeast(ctx context.Context, d time.Duration) (context.Context, func()) {
 	}
 }
 
-// closeWorkers bounds how many releases Close waits for in parallel. It is
-// large: when no node answers, each takes until it is given up.
+// closeWorkers limits how many releases Close waits for in parallel. It is large because, when no node
+// answers, each release lasts until it times out.
 const closeWorkers = 1024
 
-// releaseAll releases the leases that no running body may rely on, up to ctx.
+// releaseAll releases the leases that no running body may rely on. It stops releasing when ctx is done.
 func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context.Context]bool) error {
 	work := make(chan *Lease, len(leases))
 	for l := range leases {

@@ -54,11 +54,11 @@ func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Conte
 	defer func() {
 		ended := context.Cause(l.ctx)
 		if errors.Is(ended, ErrReleased) || errors.Is(ended, ErrClosed) {
-			ended = nil // the body's own doing, or an orderly shutdown
+			ended = nil // the body has released the lease, or the Locker is closing
 		}
 		lost := lk.releaseAfterBody(ctx, l)
 		if errors.Is(ended, ErrLost) {
-			lost = nil // said already
+			lost = nil // ended already reports the loss
 		}
 		if errors.Is(err, ended) {
 			ended = nil // the body has returned the cause of its context

@@ -73,8 +73,8 @@ func ExampleLocker_TryAcquire() {
 	// later token is larger: true
 }
 
-// An amount goes from one account to another, and somebody may just be moving
-// one the other way. Each account has its own token.
+// This example locks two accounts for a transfer, while another client may be making a transfer in the
+// opposite direction. Each account has its own token.
 func ExampleLocker_AcquireAll() {
 	ctx := context.Background()
 	lk := locktest.InMemory()

@@ -46,7 +46,7 @@ func newLease(ctx context.Context, lk *Locker, name string) *Lease {
 	return l
 }
 
-// hold makes the lease held.
+// hold attaches the backend's lease to l, and starts the MaxHold timer.
 func (l *Lease) hold(held backend.Lease, maxHold time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -14,14 +14,14 @@ type holding struct {
 	names  []string
 	// ctx ends with the lease.
 	ctx context.Context
-	// outer is that of the context that the lease was acquired with.
+	// outer is the holding of the context that the lease was acquired with.
 	outer *holding
 }
 
 type holdingKey struct{}
 
-// newHolding returns a context with the values of parent, for a lease of names, and what
-// ends it.
+// newHolding returns the context for a lease of names, and its cancel function. The context has the values of
+// parent.
 func newHolding(parent context.Context, lk *Locker, names ...string) (context.Context, context.CancelCauseFunc) {
 	h := &holding{locker: lk, names: names, outer: holdingOf(parent)}
 	var cancel context.CancelCauseFunc

@@ -201,8 +201,8 @@ type Wait = backend.Wait
 
 const defaultMaxHold = 24 * time.Hour
 
-// request checks o and turns it into what a backend is asked. try is what the
-// call means by a Wait of zero.
+// request validates o, and returns the request for the backend and the effective MaxHold. If try is set, a
+// Wait of zero means NoWait.
 func (lk *Locker) request(name string, o *AcquireOptions, try bool) (backend.Request, time.Duration, error) {
 	if o == nil {
 		o = &AcquireOptions{}

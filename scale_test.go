@@ -259,7 +259,7 @@ func TestCallersCostNoGoroutinesAtScale(t *testing.T) {
 			})
 		}
 		time.Sleep(delay / 2)
-		added("while nobody has an answer")
+		added("while no caller has an answer")
 		if taken.Load() > 0 {
 			t.Error("the calls were not under way")
 		}
@@ -274,8 +274,8 @@ func TestCallersCostNoGoroutinesAtScale(t *testing.T) {
 	})
 }
 
-// TestWaitsLeaveNothingAtScale: for many names that a few want, and for one that hundreds do.
-// Nobody meets an error, and neither goroutines nor memory stay.
+// Many locks have a few waiters each, and one has hundreds. No caller gets an error, and neither goroutines
+// nor memory leak.
 // Faults: B94.
 func TestWaitsLeaveNothingAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

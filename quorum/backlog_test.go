@@ -14,8 +14,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// startBacklog has b begin thousands of calls, and keep what they get. It returns while slow
-// nodes have seconds of work before them.
+// startBacklog starts thousands of Acquire calls on b, and does not release their leases. When it returns,
+// slow nodes still have seconds of work queued.
 func startBacklog(c *memCluster, b *Backend) {
 	for i := range 5000 {
 		go func() {
@@ -25,7 +25,7 @@ func startBacklog(c *memCluster, b *Backend) {
 	time.Sleep(10 * time.Millisecond)
 }
 
-// slowFrom has nodes, from the given one on, need that long for each operation.
+// slowFrom gives the nodes from index first on a processing time of each per operation.
 func slowFrom(first int, each time.Duration) func(int, *memnode.Client) Node {
 	return func(i int, n *memnode.Client) Node {
 		if i < first {
@@ -205,7 +205,7 @@ func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 		for range waiters {
 			go func() { _, _ = b.Acquire(ctx, request10s) }()
 		}
-		time.Sleep(4 * waiters * each) // to arrive costs a frame, an undo, and two Enters at most
+		time.Sleep(4 * waiters * each) // each new waiter costs at most a frame, an undo and two Enters
 		began := time.Now()
 		var wg sync.WaitGroup
 		for _, l := range held {
@@ -224,8 +224,8 @@ func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 	})
 }
 
-// A release may wait behind so many others that the lease is over by itself when the nodes are
-// asked. It was not lost.
+// A release may be queued behind so many others that the lease expires before the release reaches the nodes.
+// That does not count as a lost lease.
 func TestAReleaseBehindThousands(t *testing.T) {
 	const leases, each = 6000, 250 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
@@ -250,8 +250,8 @@ func TestAReleaseBehindThousands(t *testing.T) {
 	})
 }
 
-// timeBurst has many callers come at once, each to its own name or all to one, and tells how
-// long it takes until the last has an answer.
+// timeBurst starts many concurrent Acquire calls, and returns how long it takes until all have finished. If r
+// has no name, each caller uses its own lock.
 func timeBurst(t *testing.T, b *Backend, callers int, r backend.Request, want error) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -275,8 +275,8 @@ func timeBurst(t *testing.T, b *Backend, callers int, r backend.Request, want er
 	return time.Since(began)
 }
 
-// After an outage the callers of a process have their turns a few at a time. While nodes
-// answer those before them, the others wait for no node, and ConnectWait does not run.
+// After an outage the callers of a process retry a few at a time. As long as the nodes answer the earlier
+// callers, the wait of the others does not count toward ConnectWait.
 func TestABacklogAfterAnOutageIsNotAnOutageAtScale(t *testing.T) {
 	const connectWait = 1500 * time.Millisecond
 	callers, delay := scaled(1_000, 10_000), scaled(300*time.Millisecond, 100*time.Millisecond)
@@ -294,15 +294,15 @@ func TestABacklogAfterAnOutageIsNotAnOutageAtScale(t *testing.T) {
 			c.delay(time.Second)
 			time.AfterFunc(300*time.Millisecond, func() { c.delay(delay) })
 			if took := timeBurst(t, b, callers, r, want); took < connectWait+time.Second/4 {
-				t.Errorf("all were answered in %v: nobody had to wait for long", took)
+				t.Errorf("all were answered in %v: no caller had to wait for long", took)
 			}
 			_ = holder.Release(t.Context())
 		})
 	}
 }
 
-// Callers whom no node answers in time, because their TTL leaves it too little, give up
-// after ConnectWait, though nodes answer others and the callers try a few at a time.
+// Callers whose TTL is too short for any node to answer in time give up after ConnectWait, even though the
+// nodes answer other callers and only a few callers try at a time.
 func TestAnOutageOnlyForCallersWithShortTTLs(t *testing.T) {
 	testaid.Long(t, "hundreds of callers retry for seconds")
 	const connectWait, delay = time.Second, 100 * time.Millisecond
@@ -310,7 +310,7 @@ func TestAnOutageOnlyForCallersWithShortTTLs(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.openWith(&Config{ConnectWait: connectWait}, nil)
 		c.delay(delay)
-		for range 2 { // from the second time on it is known how long the nodes need
+		for range 2 { // lets the client learn the latency of the nodes
 			_ = c.acquire(b, backend.Request{Name: "y", TTL: 10 * time.Second}).Release(t.Context())
 		}
 		ctx, stop := context.WithCancel(t.Context())

@@ -13,8 +13,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// tryThroughQuarantine has a client try to take x for longer than any quarantine lasts, which makes
-// it watch over the nodes in one. It returns what the client was told last.
+// tryThroughQuarantine has b try to acquire x for longer than any quarantine lasts, so that b watches the
+// quarantined nodes. It returns the result of the last attempt.
 func (c *letteredCluster) tryThroughQuarantine(b *Backend) (err error) {
 	for range 120 {
 		var l backend.Lease
@@ -26,7 +26,7 @@ func (c *letteredCluster) tryThroughQuarantine(b *Backend) (err error) {
 	return err
 }
 
-// standings are those of the nodes, as b sees them.
+// standings returns the standing of each node, as b sees it.
 func (c *letteredCluster) standings(b *Backend) string {
 	var all []string
 	for _, s := range b.Nodes(c.t.Context()) {
@@ -52,13 +52,13 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 	}
 	for name, test := range map[string]struct {
 		begin func(t *testing.T, c *letteredCluster) (wrong *Backend)
-		gone  func(a *memnode.Node) // the node that has its data, once the client has met it
+		gone  func(a *memnode.Node) // applied to the node that still has its data, after the client has seen it
 		back  func(a *memnode.Node)
 	}{
-		"passed by":       {begin: passedBy},
-		"never right":     {begin: neverRight},
-		"cannot ask":      {passedBy, func(a *memnode.Node) { a.Down(true) }, func(a *memnode.Node) { a.Down(false) }},
-		"nobody tells it": {passedBy, (*memnode.Node).Wipe, nil},
+		"passed by":           {begin: passedBy},
+		"never right":         {begin: neverRight},
+		"cannot ask":          {passedBy, func(a *memnode.Node) { a.Down(true) }, func(a *memnode.Node) { a.Down(false) }},
+		"all nodes are blank": {passedBy, (*memnode.Node).Wipe, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -82,7 +82,7 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 				began := time.Now()
 				c.acquire(after, "x").Release(t.Context())
 				if took := time.Since(began); took > 5*time.Second {
-					t.Errorf("it took %v, as if nobody had watched", took)
+					t.Errorf("it took %v, as if no client had watched", took)
 				}
 				c.settle(after)
 				if s := c.standings(after); s != "ok ok ok" {
@@ -251,7 +251,7 @@ func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 			}
 			after := c.open("abc", Config{})
 			c.retryAcquire(after, 60) // before the holder's renewal
-			if wiped == "c" {         // else nobody can tell the tokens that were given out
+			if wiped == "c" {         // otherwise too few nodes know which tokens were issued
 				c.reconfigure(after, "")
 				c.acquire(after, "x")
 				if len(h.lost) == 0 {

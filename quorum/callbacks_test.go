@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// Two leases vanish from a node each, which is logged. The answers to a third one come in the
-// same calls, behind them.
+// Two leases each vanish from one node, which is logged. The answers for a third lease follow theirs in the
+// same calls.
 func TestABlockedLoggerDoesNotEndOtherLeases(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		free := make(chan struct{})

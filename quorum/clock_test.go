@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// clockReason is what err says of a node's clock, empty if nothing.
+// clockReason returns the clock problem that err reports, or "" if there is none.
 func clockReason(err error) backend.ClockReason {
 	var c *backend.ClockError
 	if !errors.As(err, &c) {
@@ -83,7 +83,7 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !votes(t, late, 1) {
-			t.Error("the node votes for nobody")
+			t.Error("the node does not vote for a new client either")
 		}
 		_ = late.Close(t.Context())
 		_ = b.Close(t.Context())
@@ -153,7 +153,7 @@ func TestOwnClockPauseIsDetectedAfterTheFirstRound(t *testing.T) {
 	}
 }
 
-// newBackendOf returns n nodes in memory and a backend over them, declared.
+// newBackendOf returns a backend and its n initialised in-memory nodes.
 func newBackendOf(t *testing.T, n int, c *Config) (*Backend, []*memnode.Node) {
 	t.Helper()
 	var nodes []Node
@@ -170,8 +170,8 @@ func newBackendOf(t *testing.T, n int, c *Config) (*Backend, []*memnode.Node) {
 	return b, ms
 }
 
-// Our own clock stood still while a minority of the nodes is down, or hangs: the others
-// are enough to tell.
+// Our own clock stops while a minority of the nodes is down or hangs. The other nodes are enough to detect
+// that.
 func TestOwnClockPauseIsDetectedWithAMinorityDown(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -284,9 +284,8 @@ func TestSynchronizedClientsDoNotRestartAQuarantineAtScale(t *testing.T) {
 	}
 }
 
-// The client's wall clock is off by
-// a minute or by years, and is set while a lease is held. Neither what the nodes
-// store nor the validity notices, and tokens still grow.
+// The client's wall clock is off by a minute or by years, and is set while a lease is held. That affects
+// neither the expiry on the nodes nor the lease's validity, and tokens still increase.
 // Faults: F49, B27.
 func TestNoWallClockDecidesHowLongALeaseLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

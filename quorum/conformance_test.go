@@ -13,8 +13,8 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// TestConformance judges the backend by the public suite, over nodes in memory. Package
-// test/integration has servers.
+// TestConformance runs the public conformance suite on in-memory nodes. Package test/integration uses real
+// servers.
 func TestConformance(t *testing.T) {
 	for _, n := range []int{1, 4} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

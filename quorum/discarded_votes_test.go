@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// The clock of a node goes back, and it prolongs a lease only by its own clock, which soon
-// is put right. Its answer comes when the holder has given it up, and must not count.
+// A node extends a lease while its clock is behind, so the extension is lost once the clock is corrected. The
+// node's answer arrives after the holder has stopped waiting for it, and must not count.
 func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
@@ -85,8 +85,8 @@ func TestAClockThatJumpsDuringARound(t *testing.T) {
 	})
 }
 
-// The clock of a node jumps ahead, so that a lease ends there, and the node wakes a waiter. That
-// one has not heard anything else of the node since.
+// A node's clock jumps ahead, so that a lease expires there and the node wakes a waiter. The wake is the
+// first message that the waiter gets from the node after the jump.
 func TestWokenByANodeWhoseClockJumped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
@@ -94,7 +94,7 @@ func TestWokenByANodeWhoseClockJumped(t *testing.T) {
 		other.Down(true)
 		holder := acquire(t, lk, "x", &redlock.AcquireOptions{TTL: 4 * time.Second, NoRenew: true})
 		other.Down(false)
-		// What another client left behind is over at the moment of the jump.
+		// Another client's leftover key has expired by the time of the jump.
 		other.Set("redlock:{x}", "0123456789abcdef0123456789abcdef:9", 3100*time.Millisecond)
 		got := make(chan *redlock.Lease, 2)
 		wait := func(ctx context.Context) {
@@ -110,8 +110,8 @@ func TestWokenByANodeWhoseClockJumped(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		wait(ctx)
 		time.Sleep(2700 * time.Millisecond)
-		jumping.ShiftClock(time.Second) // so little that the waiter still counts as living
-		cancel()                        // and the nodes look who is next
+		jumping.ShiftClock(time.Second) // so little that the waiter still counts as alive
+		cancel()                        // makes the nodes wake the next waiter
 		time.Sleep(10 * time.Millisecond)
 		if len(got) > 0 && holder.Context().Err() == nil {
 			t.Error("two holders")

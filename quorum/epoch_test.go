@@ -33,7 +33,7 @@ func leaveNodeOutdated(t *testing.T, c *letteredCluster) (after *Backend) {
 	if len(left) != 1 {
 		t.Fatalf("fenced: %v", left)
 	}
-	// Its data is that of before the fence once more, and nobody saw it restart.
+	// Roll the node's data back to before the fence, without a restart that a client could notice.
 	last := c.at[left[0]]
 	last.Delete(change.keys.Quarantine())
 	old := first.roster.Conf
@@ -81,7 +81,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 		if len(outdated) != 1 {
 			t.Errorf("outdated: %v", outdated)
 		}
-		// A change that finds a quorum takes in the one that is left.
+		// If a quorum already has the new configuration, repeating the change adds the remaining node.
 		c.reconfigure(after, "")
 		voting := 0
 		for _, s := range after.Nodes(t.Context()) {
@@ -91,7 +91,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 		}
 		c.settle(after)
 		if voting != 2 || slices.ContainsFunc(after.Nodes(t.Context()), func(s backend.NodeState) bool { return s.Err != nil }) {
-			t.Errorf("%d went on voting; then %+v", voting, after.Nodes(t.Context()))
+			t.Errorf("%d continued to vote; then %+v", voting, after.Nodes(t.Context()))
 		}
 	})
 }
@@ -149,7 +149,7 @@ func TestReconfigureRefused(t *testing.T) {
 	}
 }
 
-// guards is what the nodes show.
+// guards returns the guard stored on each node.
 func (c *letteredCluster) guards() map[string]string {
 	guards := make(map[string]string)
 	for name, m := range c.at {

@@ -74,7 +74,7 @@ func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 	})
 }
 
-// The policy is back at noeviction before anybody looks.
+// The policy is back at noeviction before any client checks the node.
 func TestEvictionsInBetweenBeginAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -161,7 +161,7 @@ func TestAnExtensionNeedsNoCountOfEvictions(t *testing.T) {
 		l := c.acquire(b, request10s)
 		value, left, _ := c.nodes[0].Get("redlock:{x}")
 		c.nodes[0].Evict()
-		c.nodes[0].Set("redlock:{x}", value, left) // it was another key that went
+		c.nodes[0].Set("redlock:{x}", value, left) // the evicted key was a different one
 		time.Sleep(20 * time.Second)
 		if err := l.Extend(t.Context()); err != nil || votes(t, b, 0) {
 			t.Errorf("extend: %v; the node votes: %v", err, votes(t, b, 0))

@@ -167,7 +167,7 @@ func TestSameServerIsNamed(t *testing.T) {
 		b, l, _, _ := newBackendWithRewriter(t)
 		first := b.Nodes(t.Context())[0]
 		l.setRewrite(func(r *protocol.HelloReply) error { r.RunID = first.RunID; return nil })
-		// Which of the two is the other depends on who answers first.
+		// Which of the two is refused as the duplicate depends on which answers first.
 		named := make(map[string]string)
 		for _, s := range b.Nodes(t.Context()) {
 			var u *backend.UnfitError
@@ -238,7 +238,7 @@ func whyUnfit(err error) backend.UnfitReason {
 	return u.Reason
 }
 
-// A backend that nobody uses asks nothing.
+// An idle backend sends no hellos.
 func TestIdleNodesAreNotAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, l, _, _ := newBackendWithRewriter(t)
@@ -252,7 +252,7 @@ func TestIdleNodesAreNotAsked(t *testing.T) {
 		before := use("x")
 		time.Sleep(time.Hour)
 		if got := l.asked(); got != before {
-			t.Errorf("asked %d times by nobody", got-before)
+			t.Errorf("asked %d times while idle", got-before)
 		}
 		if got := use("y"); got != before+2 {
 			t.Errorf("asked %d times after an hour, want once, and once for the record of its clock", got-before)

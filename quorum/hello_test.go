@@ -55,8 +55,8 @@ func TestAFailedClockRecordIsRetriedWithBackoff(t *testing.T) {
 	})
 }
 
-// A holds on nodes 0 and 1, and the clock of node 1 jumps ahead. A newcomer sees that, but
-// is not answered when it asks all nodes once more: until it is, it takes nothing.
+// A client holds the lock on nodes 0 and 1, and the clock of node 1 jumps ahead. A new client notices the
+// jump, but its clock check gets no answers. It must not acquire a lock until that check completes.
 func TestANewClientAcquiresNothingUntilClocksAreVerified(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -138,7 +138,7 @@ func TestMismatchIsForgotten(t *testing.T) {
 			}
 			time.Sleep(1500 * time.Millisecond)
 		}
-		// The operator puts it right.
+		// The operator wipes the misconfigured node.
 		ms[2].Wipe()
 		time.Sleep(1500 * time.Millisecond)
 		for range 3 {

@@ -28,19 +28,19 @@ func refuse(err error) memnode.Hook {
 	return func(r memnode.Request) { r.Answer(nil, err) }
 }
 
-// loseReply has the node carry the request out, and the connection break then.
+// loseReply lets the node execute the request, and then breaks the connection.
 func loseReply(r memnode.Request) {
 	r.Ask(func(any, error) { r.Answer(nil, errReset) })
 }
 
-// delayReply has each answer come late.
+// delayReply delays each reply.
 func delayReply(by time.Duration) memnode.Hook {
 	return func(r memnode.Request) {
 		r.Ask(func(reply any, err error) { time.AfterFunc(by, func() { r.Answer(reply, err) }) })
 	}
 }
 
-// delayRequest has each request, which is no Send, reach the node late.
+// delayRequest delays each request on its way to the node. It is not meant for a Send.
 func delayRequest(by time.Duration) memnode.Hook {
 	return func(r memnode.Request) {
 		<-time.After(by)
@@ -54,7 +54,7 @@ func once(hook memnode.Hook) memnode.Hook {
 	return when(func(memnode.Request) bool { return !met.Swap(true) }, hook)
 }
 
-// alter has change rewrite each reply.
+// alter passes each reply to change, which may modify it.
 func alter[R any](change func(*R)) memnode.Hook {
 	return func(r memnode.Request) {
 		r.Ask(func(reply any, err error) {
@@ -89,7 +89,8 @@ func atFirst(k protocol.Kind, hook memnode.Hook) memnode.Hook {
 	return when(func(r memnode.Request) bool { return carries(r, k) && !met.Swap(true) }, hook)
 }
 
-// interceptOps shows each operation to meet before n gets it. An error loses the call.
+// interceptOps calls meet for each operation before n gets it. If meet returns an error, the call fails
+// without reaching the node.
 func interceptOps(n *memnode.Client, meet func(protocol.Op) error) *memnode.Client {
 	return n.On(memnode.Send, func(r memnode.Request) {
 		for _, op := range opsOf(r) {
@@ -132,7 +133,7 @@ func only(node int, wrap func(int, *memnode.Client) Node) func(int, *memnode.Cli
 	}
 }
 
-// taps count what a process asks of its nodes. They can lose its wakes, and cut it off.
+// taps count the requests of a process. They can also drop its wakes, or cut it off from the nodes.
 type taps struct {
 	mu        sync.Mutex // guards asked
 	asked     map[protocol.Kind]int
@@ -140,7 +141,7 @@ type taps struct {
 	cutOff    atomic.Bool
 	calls     atomic.Int64
 	opened    atomic.Int64 // subscriptions
-	listening atomic.Int64 // of those, how many last
+	listening atomic.Int64 // subscriptions that are still open
 }
 
 func (ts *taps) wrap(_ int, c *memnode.Client) Node {

@@ -16,8 +16,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Two nodes are blank, and the third does not permit this operator to see what it has.
-// That may be records, and then the two have lost theirs.
+// Two nodes are blank, and the operator lacks the permission to read the third. If the third is initialised,
+// the other two have lost their data, so they must not vote.
 func TestInitWhereANodeDoesNotPermitIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		denied := refuse(&protocol.CallError{Denied: true, Err: errors.New("NOPERM eval")})
@@ -34,8 +34,8 @@ func TestInitWhereANodeDoesNotPermitIt(t *testing.T) {
 	})
 }
 
-// Two operators declare the same nodes at once. The second finds some of them declared,
-// and one blank, which the first has not reached yet: nobody lost anything.
+// Two operators run Init on the same nodes at once. The second finds two nodes initialised and one blank,
+// because the first has not reached it yet. That must not be mistaken for a data loss.
 func TestTwoInitsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		nodes := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
@@ -44,13 +44,13 @@ func TestTwoInitsAtOnce(t *testing.T) {
 		second := open(t, nodes[0].Client(), nodes[1].Client(), nodes[2].Client())
 		var inits sync.WaitGroup
 		inits.Go(func() { mustInit(t, first) })
-		time.Sleep(500 * time.Millisecond) // it has looked, and declared the other two
+		time.Sleep(500 * time.Millisecond) // the first Init has read all nodes, and initialised the two fast ones
 		mustInit(t, second)
 		inits.Wait()
 	})
 }
 
-// One node lost its data, and another hangs: each look at the nodes waits for that one.
+// One node has lost its data and another hangs, so each pass over the nodes costs a timeout.
 func TestInitBesideANodeThatHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -152,7 +152,7 @@ func TestUpgradeWithNodesDown(t *testing.T) {
 			c.at[step[0]].Down(false)
 			c.wantStandings(b, step[1])
 		}
-		// The late node is in nobody's way, also if it answers first.
+		// The late node blocks no client, even if it answers first.
 		c.at["a"].Delay(5 * time.Millisecond)
 		if _, err := c.open("abc", Config{}).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
 			t.Error(err)

@@ -10,9 +10,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Nodes that need longer than the usual timeout, because they are far away or have become
-// busy, can be used with default options: the late answers to the first try tell for how
-// long to wait.
+// Distant or busy nodes that exceed the usual timeout work with the default options, because the client
+// adapts its timeout to the late answers to its first attempt.
 func TestNodesFarAway(t *testing.T) {
 	const far, near, busy = 120 * time.Millisecond, time.Millisecond, 700 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
@@ -55,7 +54,7 @@ func TestTheNearNodeIsUnavailable(t *testing.T) {
 				c.nodes[4].Delay(far)
 				r := backend.Request{Name: "x", TTL: 10 * time.Second}
 				_ = c.acquire(b, r).Release(t.Context())
-				time.Sleep(time.Second) // until what is late has arrived
+				time.Sleep(time.Second) // lets the late answers arrive
 				out(c.nodes[2])
 				defer c.nodes[2].Thaw()
 				for range 3 {
@@ -74,8 +73,8 @@ func TestTheNearNodeIsUnavailable(t *testing.T) {
 	}
 }
 
-// A new process does not take a node that it has never heard from for a near one: the far
-// node gets the time it needs.
+// A new process does not assume that a node which has never answered is near, so the timeout allows for the
+// distant node.
 func TestAFarNodeAndOneUnknown(t *testing.T) {
 	for _, far := range []time.Duration{60 * time.Millisecond, 200 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
@@ -121,7 +120,7 @@ func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 	})
 }
 
-// Distant nodes, NodeTimeout set accordingly: Inspect and Break.
+// Inspect and Break work on distant nodes if NodeTimeout allows for the distance.
 func TestInspectOfDistantNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, &Config{NodeTimeout: time.Second})

@@ -68,9 +68,9 @@ func TestALeaseEndsBeforeItExpiresOnTheNodes(t *testing.T) {
 	})
 }
 
-// The node answers extensions at the very moment at which the leases end. Others may have had
-// the names by then, for all that the holder knows. Which of the two is noticed first changes
-// with the number of leases.
+// The node answers extensions at the very moment at which the leases expire. The holder must assume that
+// other clients have had the locks by then. Whether it notices the answer or the expiry first depends on the
+// number of leases.
 func TestAnExtensionAtTheEndIsTooLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 1, &redlock.Options{NodeTimeout: 2 * time.Second})
@@ -163,7 +163,7 @@ func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 				t.Errorf("%v, %v before its end", err, time.Until(until))
 			}
 		case <-time.After(time.Minute):
-			t.Error("nobody was told that it ended")
+			t.Error("the holder was not told that the lease ended")
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// mustAcquire takes a name that is free on all nodes, for a minute's work.
+// mustAcquire acquires a free lock on all nodes, with a TTL of 30 s.
 func mustAcquire(t *testing.T, b *Backend, name, owner string) backend.Lease {
 	t.Helper()
 	l, err := b.Acquire(t.Context(), backend.Request{Name: name, Owner: owner, TTL: 30 * time.Second})
@@ -27,7 +27,7 @@ func mustAcquire(t *testing.T, b *Backend, name, owner string) backend.Lease {
 	return l
 }
 
-// mustList lists what has names, which are compared.
+// mustList calls List, and checks that it returns exactly these names.
 func mustList(t *testing.T, b *Backend, pattern string, names ...string) []backend.Status {
 	t.Helper()
 	list, err := b.List(t.Context(), pattern)
@@ -51,7 +51,7 @@ func wantNames(t *testing.T, list []backend.Status, names ...string) {
 
 func TestListAgreesWithInspect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		// Bubbles begin in 2000, which no token of ours can mean.
+		// A bubble's clock starts in 2000, which is too early for a token to be read as a time.
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
 		b, ms := newThreeNodeBackend(t, nil)
 		took := time.Now()
@@ -101,7 +101,7 @@ func TestListAgreesWithInspect(t *testing.T) {
 	})
 }
 
-// An application's own keys are no locks.
+// An application's own keys are not listed as locks.
 func TestListOfPlainKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, &Config{PlainKeys: true})
@@ -162,8 +162,8 @@ func TestListInPages(t *testing.T) {
 	})
 }
 
-// A minority that does not answer is in the votes, and
-// costs its timeout once. Without a quorum what is known comes with the error.
+// A silent minority is reported in the votes, and delays List by only one timeout. Without a quorum, List
+// returns what it has found together with the error.
 func TestListWithoutSomeNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)

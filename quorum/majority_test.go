@@ -55,7 +55,7 @@ func TestAServerUnderTwoAddressesHasOneVote(t *testing.T) {
 	})
 }
 
-// A node granted and could not say so.
+// The release also goes to a node that granted the lease, but whose reply was lost.
 func TestALeaseIsReleasedOnEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)

@@ -125,8 +125,8 @@ func (c *memCluster) acquireAfterWait(b *Backend) backend.Lease {
 	return c.acquire(b, request10s)
 }
 
-// waiters are callers that come one after the other, hold the name for a while each and
-// give it back.
+// waiters are callers that join the queue one after the other. Each holds the lock for a while, and then
+// releases it.
 type waiters struct {
 	cluster *memCluster
 	wg      sync.WaitGroup
@@ -180,8 +180,8 @@ func (q *waiters) want(n int) {
 	}
 }
 
-// longest is the longest that one of the waiters waited while first in the queue: from when all
-// who came before had given the name back, the holder at released.
+// longest returns the longest time that a waiter spent at the head of the queue, counted from when all
+// earlier callers had released the lock. released is when the original holder did so.
 func (q *waiters) longest(released time.Time, hold time.Duration) (longest time.Duration) {
 	served := make([]time.Time, len(q.order))
 	for n, i := range q.order {
@@ -210,7 +210,7 @@ func pendingWork(b *Backend) (waits, busy bool) {
 	return b.machine.HasWaiters(), b.machine.Busy()
 }
 
-// idOf is what the nodes know a lease by.
+// idOf returns the id under which the nodes store a lease.
 func idOf(l backend.Lease) string { return l.(*lease).attempt.ID() }
 
 // kill closes the connections of a process, as its death does.

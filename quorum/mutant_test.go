@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/testutil/mutant"
 )
 
-// TestMutants demands of each mutant that a test of the package catches it.
+// TestMutants checks that a test of the package catches each mutant.
 func TestMutants(t *testing.T) {
 	mutant.Suite{Root: "..", Caught: regexp.MustCompile(`\w+_test\.go:\d+: .*`)}.Run(t)
 }

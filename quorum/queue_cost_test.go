@@ -14,15 +14,14 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// While it waits a caller sends one heartbeat a second, and it holds as soon as the
-// name is given back.
+// A waiter sends one heartbeat a second, and gets the lock as soon as it is released.
 // Faults: B67.
 func TestHandOverWithoutPolling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b, ts := c.openTapped()
 		held := c.acquire(c.open(nil), request10s)
-		time.Sleep(200 * time.Millisecond) // it has all nodes
+		time.Sleep(200 * time.Millisecond) // the lease reaches all nodes
 		q := &waiters{cluster: c}
 		q.wait(0, b, 0)
 		time.Sleep(60 * time.Second)
@@ -41,8 +40,7 @@ func TestHandOverWithoutPolling(t *testing.T) {
 	})
 }
 
-// A process subscribes once at each node, for
-// all its waiters, and that ends when nobody waits.
+// A process has one subscription per node for all its waiters, and ends it when no waiter is left.
 // Faults: B96.
 func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	names := scaled(600, 5000)
@@ -56,7 +54,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 			wg.Go(func() { leases[i] = c.acquire(holder, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second}) })
 		}
 		wg.Wait()
-		time.Sleep(100 * time.Millisecond) // each has all nodes
+		time.Sleep(100 * time.Millisecond) // each lease reaches all nodes
 		ctx, cancel := context.WithCancel(t.Context())
 		for i := range names {
 			wg.Go(func() {
@@ -122,7 +120,7 @@ func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 		}
 		_ = held.Release(t.Context())
 		q.want(2)
-		// Nobody is in the queue any more.
+		// The queue is empty now.
 		tried = ts.count(protocol.Acquire)
 		_ = c.acquire(b, request10s).Release(t.Context())
 		synctest.Wait()
@@ -180,8 +178,8 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 	})
 }
 
-// A process waits for more names than the node can enter in a second. The heartbeats do not pile
-// up before those who take and release a free name.
+// A process waits for so many locks that the node cannot handle their heartbeats in a second. The heartbeats
+// must not pile up ahead of a caller that acquires and releases a free lock.
 func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 	const names, each = 1500, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
@@ -211,7 +209,7 @@ func TestAReleaseWakesOnlyTheNextWaiter(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b, ts := c.openTapped()
 		held := c.acquire(c.open(nil), request10s)
-		time.Sleep(100 * time.Millisecond) // it has all nodes
+		time.Sleep(100 * time.Millisecond) // the lease reaches all nodes
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		got := make(chan backend.Lease, 1)

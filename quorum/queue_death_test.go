@@ -60,8 +60,8 @@ func TestTheProcessAtTheHeadOfTheQueueDiesOrStops(t *testing.T) {
 	}
 }
 
-// TestAStoppedProcessOfReadersAndWriters costs what one of either costs, also if it shared
-// the name with others that came before: all its waiters lose their places at once.
+// A stopped process with many readers and writers delays the queue no longer than a single waiter would, even
+// if it is queued behind another client's reader. All its waiters lose their places at once.
 // Faults: B99.
 func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -95,7 +95,7 @@ func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 	})
 }
 
-// TestAHolderThatDiesBlocksForItsTTL, and the first in the queue holds within a second.
+// A dead holder blocks the lock for its TTL. The first waiter then gets the lock within a second.
 // Faults: F64.
 func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -141,8 +141,7 @@ func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 	}
 }
 
-// TestHalfOfTheWaitersDie, the first among them. Those that live are served at once, in
-// their order.
+// Every other waiter dies, including the first. The survivors are served immediately and in order.
 // Faults: B99.
 func TestHalfOfTheWaitersDie(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

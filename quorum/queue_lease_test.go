@@ -62,7 +62,7 @@ func TestALateNodeIsJoined(t *testing.T) {
 		ts := newTaps()
 		former := c.open(only(2, ts.wrap))
 		held := c.acquire(former, backend.Request{Name: "x", TTL: 2 * time.Second, NoRenew: true})
-		time.Sleep(100 * time.Millisecond) // it has all nodes
+		time.Sleep(100 * time.Millisecond) // the lease reaches all nodes
 		got := make(chan backend.Lease)
 		go func() { got <- c.acquire(c.open(nil), request10s) }()
 		time.Sleep(100 * time.Millisecond)
@@ -158,7 +158,7 @@ func TestAnUndeliveredLeaseIsReleased(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), wait)
 		defer cancel()
 		if _, err := b.Acquire(ctx, request10s); !backend.MayBeHeld(err) || errors.Is(err, backend.ErrHeld) {
-			t.Errorf("may remain, and nobody holds it: %v", err)
+			t.Errorf("got %v, want MayBeHeld and not ErrHeld", err)
 		}
 		if took := time.Since(began); took > wait+client.DefaultTimeout { // it tries to leave the queue
 			t.Errorf("failed after %v", took)

@@ -37,8 +37,8 @@ func TestFirstComeFirstServed(t *testing.T) {
 	}
 }
 
-// Hundreds of callers take turns for half a minute: the name is never free for long, and nobody
-// waits for longer than until all others have had their turn.
+// Hundreds of callers take turns for half a minute. The lock is never free for long, and no caller waits for
+// more than one turn of all the others.
 // Faults: B69.
 func TestHundredsTakeTurns(t *testing.T) {
 	const callers, hold, handOver = 500, 50 * time.Millisecond, 5 * time.Millisecond
@@ -71,7 +71,7 @@ func TestHundredsTakeTurns(t *testing.T) {
 		}
 		turns.Wait()
 		if most := callers * (hold + handOver); idle > 10*handOver || wait > most {
-			t.Errorf("the name was free for up to %v, and somebody waited for %v; want at most %v and %v", idle, wait, 10*handOver, most)
+			t.Errorf("the name was free for up to %v, and a caller waited for %v; want at most %v and %v", idle, wait, 10*handOver, most)
 		}
 	})
 }
@@ -131,8 +131,7 @@ func TestTryAcquireDoesNotBarge(t *testing.T) {
 	})
 }
 
-// Whoever comes first at which node, each is served in its
-// turn.
+// Every client gets its turn, even though their requests reach each node in a different order.
 // Faults: B71, F65.
 func TestSplitVotesAreSettled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -147,7 +146,7 @@ func TestSplitVotesAreSettled(t *testing.T) {
 			wg.Go(func() {
 				for range 10 {
 					l := c.acquire(b, request10s)
-					served = append(served, time.Now()) // one at a time: it is held
+					served = append(served, time.Now()) // guarded by the lock under test
 					_ = l.Release(t.Context())
 				}
 			})
@@ -197,8 +196,8 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 	})
 }
 
-// The name is free, and its waiter does not know yet. TryAcquire wakes it, and says held.
-// If that waiter has died, TryAcquire gets the name.
+// The lock is free, but its waiter does not know yet. TryAcquire wakes the waiter and returns ErrHeld. If the
+// waiter has died, TryAcquire gets the lock.
 func TestTryAcquireOfAFreeNameWithAQueue(t *testing.T) {
 	for dead, want := range map[bool]error{false: backend.ErrHeld, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
@@ -227,7 +226,7 @@ func shared(name string) backend.Request {
 	return backend.Request{Name: name, TTL: 10 * time.Second, Mode: backend.Shared}
 }
 
-// TestReadersTogetherWritersAlone, in the order in which they came.
+// Readers hold the lock together and writers alone, in order of arrival.
 // Faults: B101.
 func TestReadersTogetherWritersAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -278,18 +277,18 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 	})
 }
 
-// TestASharedLeaseIsResumedAsOne, and shares with those that come later.
+// A resumed shared lease is still shared, and admits later readers.
 func TestASharedLeaseIsResumedAsOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
 		held := c.acquire(b, shared("x"))
-		time.Sleep(200 * time.Millisecond) // it has all nodes
+		time.Sleep(200 * time.Millisecond) // the lease reaches all nodes
 		handle, err := held.Handle()
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.nodes[0].Freeze() // which has to be joined later
+		c.nodes[0].Freeze() // this node has to join the lease later
 		l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
 		if err != nil {
 			t.Fatal(err)
@@ -326,7 +325,7 @@ func TestClientClocksDoNotAffectTheQueueOrder(t *testing.T) {
 			b.wall = func() time.Time { return time.Now().Add(off) }
 			wg.Go(func() {
 				a := c.acquire(b, request10s)
-				order = append(order, i) // one at a time: it is held
+				order = append(order, i) // guarded by the lock under test
 				_ = a.Release(t.Context())
 			})
 			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes

@@ -28,7 +28,7 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 		})
 		other := c.open(nil)
 		held := c.acquire(other, request10s)
-		time.Sleep(100 * time.Millisecond) // it has all nodes
+		time.Sleep(100 * time.Millisecond) // the lease reaches all nodes
 		q := &waiters{cluster: c}
 		go func() { _, _ = b.Acquire(t.Context(), request10s) }()
 		time.Sleep(100 * time.Millisecond)
@@ -68,7 +68,7 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 			})
 			others := c.open(nil)
 			held := c.acquire(others, request10s)
-			time.Sleep(100 * time.Millisecond) // it has all nodes
+			time.Sleep(100 * time.Millisecond) // the lease reaches all nodes
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			for range 10 {
@@ -192,8 +192,8 @@ func TestFramesFailWhileCallersWait(t *testing.T) {
 	})
 }
 
-// All nodes lose their data while many wait. Nobody
-// spins, and everybody is served once the nodes vote again.
+// All nodes lose their data while many callers wait. No caller spins, and all are served once the nodes vote
+// again.
 // Faults: B98.
 func TestFlushedUnderWaitersAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -207,7 +207,7 @@ func TestFlushedUnderWaitersAtScale(t *testing.T) {
 		for range callers {
 			wg.Go(func() {
 				l := c.acquire(b, request10s)
-				served++ // one at a time: it is held
+				served++ // guarded by the lock under test
 				_ = l.Release(t.Context())
 			})
 		}

@@ -69,7 +69,7 @@ func TestOnWaitReportsThePosition(t *testing.T) {
 	})
 }
 
-// TestOnWaitNamesNodesInQuarantine, also while another client holds the name.
+// OnWait lists the nodes in quarantine even while another client holds the lock.
 func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -97,7 +97,7 @@ func TestOnWaitNamesNodesInQuarantine(t *testing.T) {
 	})
 }
 
-// TestInspectBesideAFrozenNode takes no longer than a node may be silent.
+// A frozen node delays Inspect by at most one node timeout.
 func TestInspectBesideAFrozenNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)

@@ -16,8 +16,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Whenever a wait ends, no lease is without an owner and no
-// place without a waiter.
+// No matter when a wait is cancelled, it leaves no orphaned lease or place in the queue.
 // Faults: B63.
 func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -74,8 +73,8 @@ func (c *memCluster) acquireOnAll(b *Backend) backend.Lease {
 	return l
 }
 
-// One node grants a round that is lost, and the connection breaks: with the grant unheard, or with
-// the undo unread. The node keeps no key that nobody knows of, whether the wait continues or not.
+// One node grants in a round that fails, and its connection breaks before the client reads the grant or
+// before the node reads the undo. No orphaned key stays on the node, whether the wait continues or not.
 func TestAnUndoOverAConnectionThatBreaks(t *testing.T) {
 	for what, mode := range modes {
 		for lost, kind := range map[string]protocol.Kind{"grant": protocol.Acquire, "undo": protocol.Release} {

@@ -67,8 +67,8 @@ func TestSubscriptionsCutAtAnyMoment(t *testing.T) {
 	}
 }
 
-// What the release publishes before the nodes
-// listen for a waiter does not reach it. So it asks when they do, and misses no turn.
+// A waiter misses a wake that is published before its subscription is active. It therefore asks the nodes
+// again once it has subscribed, so that it does not miss its turn.
 // Faults: B97.
 func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 	const away = 200 * time.Millisecond // one way, of a subscription
@@ -86,7 +86,7 @@ func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 	}
 }
 
-// slowToListen is c with subscriptions that take their time, each way.
+// slowToListen returns c with a network delay in each direction for subscriptions.
 func slowToListen(n *memnode.Client, away time.Duration) Node {
 	return n.On(memnode.Listen, func(r memnode.Request) {
 		s := r.Body.(memnode.Subscription)
@@ -99,7 +99,7 @@ func slowToListen(n *memnode.Client, away time.Duration) Node {
 	})
 }
 
-// They delete without waking anybody.
+// Clients of other libraries delete their keys without waking any waiter.
 func TestForeignHoldersArePolled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &memCluster{t: t}
@@ -156,8 +156,8 @@ func TestALateWakeCostsNoLease(t *testing.T) {
 	})
 }
 
-// The first place belongs to a living process, and to none of its callers. The process leaves
-// it when it is woken for it: by the release or, if that wake is lost, by the next heartbeat.
+// The first place belongs to a running process, but to none of its callers. The process removes the place
+// when it gets a wake for it, which the release causes or, if that wake is lost, the next heartbeat.
 func TestAnOrphanedPlaceIsRemoved(t *testing.T) {
 	for lost, bound := range map[bool]time.Duration{false: time.Millisecond, true: beat} {
 		synctest.Test(t, func(t *testing.T) {
@@ -265,8 +265,8 @@ func TestAReaderPassesADeadWriter(t *testing.T) {
 	}
 }
 
-// refusesListeners is a node where a client can ask, but not subscribe: one with as many
-// clients as it takes, for instance.
+// refusesListeners returns a node that answers requests but refuses subscriptions, like a server that has
+// reached its limit of clients.
 func refusesListeners(_ int, n *memnode.Client) Node {
 	return n.On(memnode.Listen, refuse(&protocol.CallError{Err: errors.New("max number of clients reached")}))
 }
@@ -292,8 +292,8 @@ func TestAFailedSubscriptionIsLoggedOnce(t *testing.T) {
 	})
 }
 
-// The subscription ends some time after, or serves the one
-// that comes just then.
+// The subscription ends some time after the last waiter has left. A waiter that arrives at that very moment
+// is still woken.
 // Faults: B98.
 func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -78,8 +78,8 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 	})
 }
 
-// The log and the errors say why a node does not vote. Only where all nodes are blank
-// it may help to declare them, and nobody knows how long their leases were.
+// The log and the errors say why a node does not vote. They suggest init only if all nodes are blank, which
+// is also the only case in which the length of earlier leases is unknown.
 func TestWhyANodeDoesNotVote(t *testing.T) {
 	declared := func(t *testing.T, b *Backend) { b.Init(t.Context(), backend.InitOptions{}) }
 	for name, test := range map[string]struct {

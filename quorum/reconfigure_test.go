@@ -144,8 +144,7 @@ var changes = []struct {
 	{"all replaced", "abc", "efg", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "list of nodes: "},
 }
 
-// eachChange runs a test for every change: of the nodes of the old configuration
-// that are alive, and with its clients.
+// eachChange runs test for every entry of changes, each in a subtest that runChange sets up.
 func eachChange(t *testing.T, test changeTest) {
 	for i, ch := range changes {
 		t.Run(ch.name, func(t *testing.T) {
@@ -259,8 +258,8 @@ func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
 	})
 }
 
-// A run that was interrupted after any step leaves no two holders, however long
-// that lasts and whoever comes, and is continued by another.
+// A change that is interrupted after any step never allows two holders, however long the interruption lasts
+// and whichever clients try. A second run completes the change.
 func TestReconfigureInterruptedAtScale(t *testing.T) {
 	stride := 1
 	if testing.Short() {

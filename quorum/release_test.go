@@ -78,7 +78,7 @@ func TestAReleaseSucceedsWhenRepeated(t *testing.T) {
 	})
 }
 
-// A denied call is not ErrNotPermitted.
+// If the nodes deny a call, Acquire returns ErrNotPermitted.
 func TestDeniedCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		deny := func(protocol.Op) error { return &protocol.CallError{Denied: true, Err: errors.New("NOPERM nope")} }
@@ -96,7 +96,7 @@ func TestDeniedCall(t *testing.T) {
 	})
 }
 
-// A caller's Canceled is lost when the backend is closed.
+// A cancelled caller gets context.Canceled, even if the backend is closed right afterwards.
 func TestCanceledAndClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, _ := newThreeNodeBackend(t, nil)
@@ -154,7 +154,7 @@ func TestMayBeHeldEndsWithTheTTL(t *testing.T) {
 		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second}); err != nil {
 			t.Fatal(err)
 		}
-		// one warm up so that b has met all
+		// Warm up, so that b has contacted all nodes.
 		b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
 		time.AfterFunc(500*time.Millisecond, func() { ms[2].DropReplies(true) })
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Minute + time.Second/3})

@@ -73,7 +73,7 @@ func TestResumeOnDistantNodes(t *testing.T) {
 			ctx, cancel := context.WithDeadline(t.Context(), until)
 			defer cancel()
 			if rival, err := c.open(nil).Acquire(ctx, backend.Request{Name: "x", TTL: ttl}); err == nil {
-				t.Errorf("%v away: somebody else has it %v before the time", away, time.Until(until))
+				t.Errorf("%v away: another client got the lock %v too early", away, time.Until(until))
 				_ = rival.Release(t.Context())
 			}
 		})
@@ -102,8 +102,7 @@ func (c *memCluster) acquireHandle(ttl time.Duration) (handle string) {
 	return handle
 }
 
-// A lease that was taken over at the second try is released also where only the first has
-// reached.
+// A lease that was taken over at the second try is also released on a node that only the first try reached.
 func TestResumedAtTheSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -171,8 +170,8 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 	}
 }
 
-// The second try of a takeover may find the lease lost before it is known what the first one
-// has reached.
+// The second try of a takeover may find the lease lost before the client knows which nodes the first try has
+// reached.
 func TestLostAtTheSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -236,7 +235,7 @@ func TestResumeBesideAQuarantine(t *testing.T) {
 	})
 }
 
-// Where the node that is missing does not come, the quarantine is named beside the context's end.
+// If the missing node stays down, the error reports the quarantine as well as the context's deadline.
 func TestResumeNamesTheQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -254,7 +253,7 @@ func TestResumeNamesTheQuarantine(t *testing.T) {
 	})
 }
 
-// A takeover that nobody answers ends when its process closes.
+// A takeover that no node answers ends when its backend is closed.
 func TestResumeEndsWithItsBackend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -274,8 +273,8 @@ func TestResumeEndsWithItsBackend(t *testing.T) {
 	})
 }
 
-// A node that was down while a lease was resumed, and still has it under the id of the handle,
-// takes part in it once it is back; or is free once it is released.
+// A node was down while a lease was resumed, and still stores it under the handle's id. Once the node is
+// back, an extension makes it join the resumed lease, and a release removes its key.
 func TestResumedWhileANodeWasDown(t *testing.T) {
 	const ttl = 20 * time.Second
 	for _, extended := range []bool{false, true} {

@@ -201,7 +201,7 @@ func TestOneOfSeveralCallersWithShortWaitsWins(t *testing.T) {
 	})
 }
 
-// Nobody has the name in these cases, so a job must not be skipped as if it ran elsewhere.
+// No client holds the lock in these cases, so a job must not be skipped as if it ran elsewhere.
 func TestOneStrayKeyHidesNoOutage(t *testing.T) {
 	for name, fault := range map[string]func(*memCluster){
 		"late grants": func(c *memCluster) { c.delay(30 * time.Millisecond) },

@@ -16,9 +16,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// The process and its timers stand still
-// for an hour, the nodes do not. Afterwards no call says that the lease is held,
-// and its end is told within a second.
+// The process and its timers are suspended for an hour, while the nodes keep running. Afterwards no call
+// claims that the lease is held, and the loss is reported within a second.
 // Faults: F50.
 func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 	for _, slept := range []time.Duration{5 * time.Second, time.Hour} {
@@ -44,7 +43,7 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 			if err := l.Extend(t.Context()); errors.Is(err, backend.ErrLost) != wantLost {
 				t.Errorf("asleep for %v: Extend says %v", slept, err)
 			}
-			// Another one is not asked anything.
+			// The loss of a second lease is reported without any call on it.
 			request.Name = "y"
 			other, err := b.Acquire(t.Context(), request)
 			if err != nil {
@@ -70,8 +69,8 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 	}
 }
 
-// The process is stopped between reading the time and setting the timer. The end of a lease is
-// told in time all the same.
+// The process is stopped between reading the time and setting the timer. The end of a lease is still reported
+// in time.
 func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
@@ -91,9 +90,8 @@ func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 	})
 }
 
-// The machine was suspended, and the first that is heard of a node is the answer to
-// a hello: its connection broke, or it was time to ask again. Its clock has not
-// moved.
+// After a suspend, a node's first message is the reply to a hello, which was due or followed a broken
+// connection. The client must not conclude that the node's clock has jumped.
 func TestSleepNoticedByAHello(t *testing.T) {
 	for _, broken := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

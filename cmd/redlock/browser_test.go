@@ -24,7 +24,7 @@ var screenshots = flag.String("screenshots", "", "the `folder` for the screensho
 // browser is a headless Chromium. ChromeDriver drives it, and speaks WebDriver: JSON over HTTP.
 type browser struct {
 	t *testing.T
-	// url is that of the driver, and later that of the session.
+	// url is the driver's URL at first, and later the session's.
 	url string
 }
 

@@ -46,7 +46,7 @@ func (e *election) join(owner string) {
 // those in absent, name that leader.
 func (e *election) awaitLeaderAfter(terms int, absent ...string) (leader string) {
 	e.t.Helper()
-	await.True(e.t, 2*patience, "somebody leads, and the others say who", func() bool {
+	await.True(e.t, 2*patience, "one candidate leads, and the others name it", func() bool {
 		entries := e.journal.entries(e.t)
 		if len(entries) <= terms {
 			return false

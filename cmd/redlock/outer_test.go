@@ -43,8 +43,8 @@ func TestOuterLease(t *testing.T) {
 		{"it shares the name, and would again", together, mark, "-ns", 64},
 		{"others share the name", together, "7", "-n", 75},
 		{"others share the name, and let readers in", together, "7", "-ns", 0},
-		{"nobody holds the name", free("a"), "7", "-n", 0},
-		{"nobody holds the name, and tokens were not told", free("b"), "", "-w1", 0},
+		{"the lock is free", free("a"), "7", "-n", 0},
+		{"the lock is free, and no tokens were passed", free("b"), "", "-w1", 0},
 	} {
 		keys := c.name
 		if strings.Contains(c.fences, ",7") {

@@ -56,7 +56,7 @@ func TestWorkInItsOwnGroupIsStopped(t *testing.T) {
 			}
 			run(t, "run", lock, "true").want(t, 0, "")
 			if alive(worker) {
-				t.Error("it works on while somebody else has the lock")
+				t.Error("the worker is still running while another client has the lock")
 			}
 			p.WantExit(c.code)
 		})
@@ -87,7 +87,7 @@ func TestHangingRedlockIsGuarded(t *testing.T) {
 	p.Signal(syscall.SIGSTOP)
 	run(t, "run", lock, "true").want(t, 0, "")
 	if alive(worker) {
-		t.Error("it works on while somebody else has the lock")
+		t.Error("the worker is still running while another client has the lock")
 	}
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)

@@ -70,7 +70,7 @@ func (s testStore) servesFiveAtATime(t *testing.T) {
 			p.WantExit(0)
 		}
 		want := min(i+1+slots, callers)
-		await.True(t, patience, fmt.Sprint("somebody follows caller ", i), func() bool { return len(book.entries(t)) >= want })
+		await.True(t, patience, fmt.Sprint("the next caller follows caller ", i), func() bool { return len(book.entries(t)) >= want })
 		if got := book.entries(t); len(got) != want {
 			t.Fatalf("%d have begun after %d have ended: %v", len(got), i+1, got)
 		}

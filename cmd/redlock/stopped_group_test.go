@@ -27,7 +27,7 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	await.True(t, patience, "the worker has stopped", func() bool { return stopped(worker) })
 	run(t, "run", lock, "true").want(t, 0, "")
 	if alive(worker) && !stopped(worker) { // the guardian may have ended it first
-		t.Error("the worker went on while somebody else held the lock")
+		t.Error("the worker continued while another client held the lock")
 	}
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)

@@ -315,7 +315,7 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 	}
 	for range counts {
 		if data, err := w.ReadFile(ctx); string(data) != "mine" || err != nil {
-			t.Fatalf("%q, %v: somebody wrote after the gate was opened", data, err)
+			t.Fatalf("%q, %v: another writer wrote after the gate was opened", data, err)
 		}
 	}
 	for i, c := range children {

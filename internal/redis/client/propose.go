@@ -70,7 +70,7 @@ func (m *Machine) NodesTime(now Instant) uint64 {
 	return uint64(min(max(at, 1), protocol.MaxExact-1))
 }
 
-// earliestClock returns the earliest time that our clock or that of a ready node shows.
+// earliestClock returns the earliest time that our clock or a ready node's clock shows.
 func (m *Machine) earliestClock(now Instant) int64 {
 	earliest := m.host.Wall()
 	for i := range m.links {

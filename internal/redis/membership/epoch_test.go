@@ -7,8 +7,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A client that a change has passed by is told which of its settings are out of date, and
-// with those of the nodes it is let in.
+// A client that has missed a change of configuration is told which settings it needs to match the nodes.
 func TestWhatAClientLacks(t *testing.T) {
 	hash := protocol.MembersHash([]string{"a"})
 	mine := protocol.Conf{N: 3, Q: 2, MaxTTL: 30_000, Members: "fedcba9876543210"}

@@ -28,10 +28,9 @@ func (m *Member) ReportCredit(ctx context.Context, q *Quarantine, credit time.Du
 
 // Lift ends the node's quarantine q, if the node has a credit of needMillis. 0 ends it by force.
 //
-// First the node gets back what it may have forgotten, from the other nodes: their highest number
-// becomes its floor, and it gets a copy of their kept names. They are asked only now, when every
-// round that counted on the node is over. If too few answer, the floor is not sure, and floorOK
-// decides whether it will do.
+// First the node recovers what it may have lost from the other nodes: their highest number becomes its floor,
+// and it gets a copy of their kept names. They are asked only now, when every round that relied on the node
+// is over. If too few answer, the floor is uncertain, and floorOK decides whether to accept it.
 //
 // Lift reports whether q is over: it was lifted, or the node no longer shows it.
 func (m *Member) Lift(
@@ -101,7 +100,7 @@ func (q *Quarantine) endLift() { <-q.lifting }
 // mayAdopt reports whether a blank node may be given our configuration, judging by the reports of
 // the others. It records in q why not, and logs that unless the previous try was refused, too.
 func (m *Member) mayAdopt(ctx context.Context, q *Quarantine, others []client.TokenReport, forced bool) bool {
-	err := m.roster.whyNotAdopt(others) // even by force: that does not say whose node it is either
+	err := m.roster.whyNotAdopt(others) // also when forced, because force does not show whose node it is
 	if err == nil && !forced && !m.roster.cameFirst() {
 		if !m.checkInUse(ctx, q) {
 			return false
@@ -118,7 +117,7 @@ func (m *Member) mayAdopt(ctx context.Context, q *Quarantine, others []client.To
 	return err == nil
 }
 
-// tokenReports asks all nodes except m for their reports, concurrently. That of m is the zero report.
+// tokenReports asks all nodes except m for their reports, concurrently. The entry for m is zero.
 func (ro *Roster) tokenReports(ctx context.Context, m *Member) []client.TokenReport {
 	return wait.Map(ro.Members, func(other *Member) client.TokenReport {
 		if other == m {

@@ -101,7 +101,7 @@ func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
 	return max(ro.QuarantineTimeOf(q.placement, q.clusterTimeout, maxTTLKnown), confNeed)
 }
 
-// QuarantineTimeOf returns how long a node sits out if it may have forgotten leases. clusterTimeout
+// QuarantineTimeOf returns how long a node is in quarantine if it may have forgotten leases. clusterTimeout
 // is as in protocol.HelloReply.
 func (ro *Roster) QuarantineTimeOf(placement protocol.Placement, clusterTimeout int64, maxTTLKnown bool) time.Duration {
 	if placement != protocol.InCluster {
@@ -111,8 +111,8 @@ func (ro *Roster) QuarantineTimeOf(placement protocol.Placement, clusterTimeout 
 	return client.SlotQuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown, timeout)
 }
 
-// WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts. The
-// first cause that fits holds. Those that no wait ends come first.
+// WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts. It reports the
+// first cause that applies, starting with the causes that waiting does not resolve.
 func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	if q.Fenced {
 		return ErrFenced

@@ -84,7 +84,7 @@ type quarantineSummary struct {
 	blank int
 	// stuck and upperBound are set if they are in any of the errors.
 	stuck, upperBound bool
-	// undeclared is that of the last error.
+	// undeclared is copied from the last error.
 	undeclared error
 }
 

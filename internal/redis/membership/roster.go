@@ -8,7 +8,7 @@
 //	roster.go            the nodes of one client; node.go has what they can be asked
 //	judge.go             accepts or refuses the reply to a hello
 //	fitness.go           the server's version, role and settings
-//	epoch.go             its configuration; upgrade.go recognises that of protocol 1
+//	epoch.go             its configuration; upgrade.go recognises the form that protocol 1 stored
 //	durable.go           the hello itself, which verifies a node that is marked as durable
 //
 // Its quarantine:

@@ -13,8 +13,8 @@ import (
 // DefaultMaxTTL is the MaxTTL of a client that sets none.
 const DefaultMaxTTL = 30 * time.Second
 
-// initCommand returns the command that declares the nodes with this client's settings. With any
-// others they would refuse this client.
+// initCommand returns the command that initialises the nodes with this client's settings. Nodes with
+// different settings would refuse this client.
 func (ro *Roster) initCommand() string {
 	command := "redlock init"
 	quoted := func(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
@@ -54,7 +54,7 @@ func (e undeclaredError) ExplainUndeclared(left time.Duration) string {
 	return fmt.Sprintf("%s no redlock data, so locks are paused for %.0f s in case %s just lost some.", subject, max(left.Seconds(), 1), pronoun)
 }
 
-// logMessage is the first thing that a user of the library reads who has not run init.
+// logMessage returns the first message that users of the library see if they have not run init.
 func (e undeclaredError) logMessage(left time.Duration) string {
 	_, pronoun := e.subject()
 	return fmt.Sprintf("redlock: %s If %s never been used for locks, run `%s` to skip the wait.", e.ExplainUndeclared(left), pronoun, e.roster.initCommand())

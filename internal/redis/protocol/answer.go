@@ -9,7 +9,8 @@ type Code byte
 const (
 	// Granted: Acquire or Replace succeeded.
 	Granted Code = 'G'
-	// Refused: Acquire did not. The undo that follows says who has the name. Or a record is outdated.
+	// Refused: Acquire did not get the lock, and the undo that follows names the holder. It is also the
+	// answer for an outdated record.
 	Refused Code = 'R'
 	// Done: another operation succeeded.
 	Done Code = 'Y'
@@ -25,7 +26,7 @@ const (
 	Barred Code = 'X'
 	// Foreign: the key holds a string that this library did not write.
 	Foreign Code = 'F'
-	// WrongType: the key holds something that is no string.
+	// WrongType: the key holds something that is not a string.
 	WrongType Code = 'W'
 	// Absent: no lease is stored.
 	Absent Code = 'A'
@@ -54,7 +55,7 @@ func (c Code) String() string {
 // Taken reports whether the answer names something else that has the key.
 func (c Code) Taken() bool { return c == Held || c == Broken || c == Foreign || c == WrongType }
 
-// Holders that are no single lease.
+// Special holders, which do not identify a single lease.
 const (
 	// SharedHolder is the value of a name that readers share, and their Answer.Holder.
 	SharedHolder = "~readers"
@@ -84,8 +85,8 @@ type Answer struct {
 	// does not include the floor. One that is no whole number below MaxExact − 1 fails the
 	// operations that count. Inspect reports it only with a lease.
 	Counter uint64
-	// Ahead (Enter) is how many stand before the place. The first in the queue is left out if it is
-	// the exclusive holder.
+	// Ahead (Enter) is the number of places ahead in the queue. The first place is not counted if it belongs
+	// to the exclusive holder.
 	Ahead int
 
 	// Holder (Held, Broken) is the id of the lease, or (Foreign) the SHA-1 of the value.
@@ -95,7 +96,7 @@ type Answer struct {
 	Token uint64
 	// Remaining (Held, Broken, Foreign) is in milliseconds, -1 if the key never expires.
 	Remaining int64
-	// Readers (Held, Broken) is how many share the name, 0 if one has it alone.
+	// Readers (Held, Broken) is the number of shared holders, or 0 for an exclusive lease.
 	Readers int
 	// Err (Failed) is the node's own text.
 	Err string
@@ -120,8 +121,8 @@ type Trailer struct {
 	Incarnation string
 	// Evicted (Call.Evictions) is as in Memory.
 	Evicted string
-	// NamedAgo (BehindSentinel) is how long ago a majority of the sentinels was asked that named
-	// this server as the master.
+	// NamedAgo (BehindSentinel) is the age of the query in which a majority of the sentinels named this
+	// server as the master.
 	NamedAgo time.Duration
 	// Term is what they said then: see HelloReply.Term.
 	Term string

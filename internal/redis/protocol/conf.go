@@ -89,7 +89,7 @@ func (c Conf) AsAddressedBy(other Conf) Conf {
 	return c
 }
 
-// Matches reports whether stored is c. The epoch is the node's to say.
+// Matches reports whether stored equals c. It ignores the epoch, which clients learn from the nodes.
 func (c Conf) Matches(stored string) bool {
 	epoch, theirs, _ := strings.Cut(stored, "|")
 	_, ours, _ := strings.Cut(c.String(), "|")

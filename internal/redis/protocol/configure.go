@@ -3,16 +3,14 @@ package protocol
 // Configure gives a node another configuration, under which it is in quarantine.
 // Leases that it had granted may not be extended from then on.
 //
-// A change of configuration has two steps. First nodes are fenced: none of them
-// votes, whatever time passes, before it has been configured once more. Then,
-// when so many are fenced that the others are no quorum of the old configuration,
-// every node of the new one is given a floor, and votes when its quarantine has
-// lasted long enough.
+// A change of configuration has two steps. First, nodes are fenced: a fenced node does not vote until it is
+// configured again, however much time passes. Once the unfenced nodes are too few for a quorum of the old
+// configuration, every node of the new configuration gets a floor, and votes after its quarantine.
 type Configure struct {
 	Keys Keyspace
 	Conf Conf
-	// Shown is the guard that the caller saw, empty for a blank node. One that
-	// shows another by now is left alone.
+	// Shown is the guard that the caller saw, or empty for a blank node. If the guard has changed since, the
+	// node is not modified.
 	Shown string
 	// Nonce names the quarantine: a fresh random text of hexadecimal digits.
 	Nonce string
@@ -23,9 +21,9 @@ type Configure struct {
 	Fence bool
 	// Need is how many milliseconds the quarantine has to last at least.
 	Need int64
-	// Floor is the number up to which the node gives out none: no token of the old
-	// configuration was larger. ByClock is true if it rests on a clock; if not, the
-	// node's own counters do not any more.
+	// Floor is at least as large as every token of the old configuration, and the node issues only larger
+	// numbers. ByClock is true if Floor depends on a clock. Otherwise the node's counters no longer count as
+	// depending on a clock either.
 	Floor   uint64
 	ByClock bool
 }
@@ -38,13 +36,13 @@ type ConfigureReply struct {
 	Done bool
 	// Shown is what the node showed before, and Guard (Done) what it shows now.
 	Shown, Guard string
-	// Was is the configuration that it had, NoConf for none. Fenced once more, it
-	// is still the one of before the first time.
+	// Was is the node's previous configuration, or NoConf. If the node is fenced repeatedly, Was remains the
+	// configuration from before the first fence.
 	Was string
-	// Whole is true if its counters have forgotten nothing: it voted, or was
-	// reconfigured when it did.
+	// Whole is true if the node's counters are intact: it was voting, or was reconfigured while it was
+	// voting.
 	Whole bool
-	// Highest is the largest number it has given out, or its floor. It is read behind the change.
+	// Highest is the largest number that the node has issued, or its floor. It is read after the change.
 	Highest uint64
 	// ByClock is true if its counters began, after a loss, at its clock.
 	ByClock bool

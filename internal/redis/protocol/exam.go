@@ -23,7 +23,7 @@ type ExamReply struct {
 	// Sentinels (BehindSentinel) is what each of those in the URL has said.
 	Sentinels []Naming
 	// ClusterTimeout (InCluster) is the master's cluster-node-timeout in milliseconds, and 0 if it cannot
-	// be read. ReplicaTimeouts has that of each of its replicas, by address.
+	// be read. ReplicaTimeouts has the setting of each of its replicas, by address.
 	ClusterTimeout  int64
 	ReplicaTimeouts map[string]int64
 	// KnowsNodeIDs (InCluster) is true if the server tells the ids of its cluster's members.
@@ -52,7 +52,7 @@ type Naming struct {
 	Others int
 }
 
-// String says it for people.
+// String returns a human-readable description.
 func (n Naming) String() string {
 	if n.Err != nil {
 		return n.Sentinel + ": " + n.Err.Error()

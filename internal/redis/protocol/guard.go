@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Guard is what a node shows, taken apart: whose data it has, whether that is in quarantine,
-// the floor of its counters, and its configuration.
+// Guard is the parsed form of a node's guard: the incarnation that its data belongs to, whether it is in
+// quarantine, the floor of its counters, and its configuration.
 type Guard struct {
 	// Incarnation is the master_replid that the data belongs to. Each start and each promotion of a
 	// server draws a new one.
@@ -25,7 +25,7 @@ const NoConf = "-"
 const quarantinePrefix = "quarantine:"
 
 // String returns the form that is stored on nodes and compared byte by byte. Scripts of
-// protocol 1 cannot take it apart, so they leave it alone.
+// protocol 1 cannot parse it, so they leave it alone.
 func (g Guard) String() string {
 	tail := ":" + strconv.FormatUint(g.Floor, 10) + "|" + g.Conf
 	if g.Nonce != "" {
@@ -71,9 +71,9 @@ func Heeded(stored string) Guard {
 	return Guard{Incarnation: AnyIncarnation, Floor: g.Floor, Conf: g.Conf}
 }
 
-// Serves reports whether a node that shows g carries out a guarded operation for a caller that
-// expects another guard. Both must be the same, and no quarantine. For an extension the same
-// incarnation and configuration will do.
+// Serves reports whether a node with the guard g executes a guarded operation for a caller that expects the
+// given guard. The guards must be equal, and show no quarantine. An extension needs only the same incarnation
+// and configuration.
 func (g Guard) Serves(expected Guard, k Kind) bool {
 	if k == Extend {
 		configured := g.Conf != NoConf || g.Incarnation == AnyIncarnation

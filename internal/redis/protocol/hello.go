@@ -173,6 +173,6 @@ const (
 	InCluster
 )
 
-// Voter names who has answered. Each has one vote, under however many addresses. Slots that share a
-// master are voters of their own, because each notices a loss for itself.
+// Voter identifies the server that has answered. A voter has one vote, however many addresses it has. Slots
+// that share a master are separate voters, because each detects a data loss independently.
 func (r HelloReply) Voter() string { return r.RunID + r.Tag }

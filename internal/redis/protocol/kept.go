@@ -24,7 +24,7 @@ type Record struct {
 	Left int64
 }
 
-// Value is the stored form: the token, and behind a space the owner label if there is one.
+// Value returns the stored form: the token, followed by a space and the owner label if there is one.
 func (r Record) Value() string {
 	token := strconv.FormatUint(r.Token, 10)
 	if r.Owner == "" {
@@ -43,8 +43,8 @@ func ParseRecord(value string) Record {
 	return Record{Token: token, Owner: owner}
 }
 
-// Op returns the operation that gives a node the record. A time that is longer than any can be,
-// or endless, is cut.
+// Op returns the operation that stores the record on a node. If the record never expires or outlasts
+// MaxKeepUntil, it is stored for MaxKeep.
 func (r Record) Op() Op {
 	op := Op{Kind: Copy, Name: r.Name, Token: r.Token, Owner: r.Owner, TTL: max(r.Left, 1)}
 	if r.Left < 0 || r.Left > MaxKeepUntil {

@@ -51,8 +51,7 @@ import (
 type Keyspace struct {
 	// Namespace is the prefix of all keys.
 	Namespace string
-	// Plain makes the lock's own name the lease key, as other Redlock clients
-	// have it.
+	// Plain uses the lock's name as the lease key, as other Redlock clients do.
 	Plain bool
 	// Tag is the hash tag, with its braces, that puts all keys into one slot of a cluster. The node
 	// sets it, so a client leaves it empty.

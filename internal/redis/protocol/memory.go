@@ -1,6 +1,6 @@
 package protocol
 
-// Memory is what a server says about making room by deleting keys.
+// Memory is what a server reports about its memory limit and evictions.
 type Memory struct {
 	// Limit is maxmemory in bytes: 0 for none, and -1 if the server does not report it.
 	Limit int64

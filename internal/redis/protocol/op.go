@@ -1,11 +1,11 @@
-// Package protocol is the language between a client and one node: the operations of a call,
+// Package protocol defines the messages between a client and one node: the operations of a call,
 // their answers, the configuration that both sides must share, and the keys of a lock. It
 // decides nothing.
 //
 // Package redisnode and the model in internal/redis/nodemodel are two implementations of it.
 package protocol
 
-// Version is the version of the language. It is part of Conf, so that clients of different
+// Version is the version of the protocol. It is part of Conf, so that clients of different
 // versions notice each other.
 const Version = 2
 
@@ -124,11 +124,12 @@ type Mode uint8
 const (
 	// Exclusive: one holder alone.
 	Exclusive Mode = iota
-	// Shared: others that hold it shared.
+	// Shared: any number of readers together.
 	Shared
 )
 
-// Op is one operation on one name. A kind ignores the fields that do not name it. Reclaim has those of Join.
+// Op is one operation on one name. A field that lists kinds applies only to those kinds. Reclaim uses the
+// same fields as Join.
 type Op struct {
 	Kind Kind
 	// Mode (Acquire, Join, Probe) is how the name is to be held. For Extend and Release it is a hint
@@ -148,7 +149,7 @@ type Op struct {
 	Ticket uint64
 	// Token (Acquire, Join, Raise, Replace, Keep, Copy, Free) is the number of the lease.
 	Token uint64
-	// TTL (Extend, Keep, Copy, Free) is in milliseconds. The client also makes Expires of it.
+	// TTL (Extend, Keep, Copy, Free) is in milliseconds. The client also derives Expires from it.
 	TTL int64
 	// Expires (Acquire, Join, Replace) is in milliseconds since 1970, by the node's clock.
 	Expires int64
@@ -157,7 +158,7 @@ type Op struct {
 }
 
 // Call is one write: operations, which a node carries out in order, and one trailer for all.
-// Commands of other clients may come between them. An operation that fails, fails alone.
+// Commands of other clients may come between them. A failed operation does not fail the others.
 type Call struct {
 	Keys Keyspace
 	// Guard is what the caller expects the node to show. It is empty if the node does not have

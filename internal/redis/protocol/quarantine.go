@@ -1,13 +1,13 @@
 package protocol
 
-// Watch is a client's part in ending a quarantine: it says how long it has
-// watched, and, once that is enough, lifts it.
+// Watch reports how long a client has watched a quarantine, and lifts the quarantine once that is long
+// enough.
 type Watch struct {
 	Keys Keyspace
-	// Guard is the quarantine as the client knows it, whole.
+	// Guard is the complete guard of the quarantine, as the client knows it.
 	Guard string
-	// Credit in milliseconds: for so long, the client knows, the quarantine has
-	// lasted at least. The node keeps the largest credit.
+	// Credit is how many milliseconds the client knows the quarantine to have lasted at least. The node keeps
+	// the largest credit.
 	Credit int64
 	// Stamp, unless empty, is kept for as long as the quarantine lasts, in place of any other.
 	// The node does not read it.

@@ -61,11 +61,10 @@ func ParsePlace(text string) (Place, bool) {
 // Wake is what a node publishes to a client when one of its places may take a name. It is
 // advice, and grants nothing.
 //
-// To wake, a node goes through the queue from its head. It drops what is no place, and the
-// places of dead clients. It wakes the first if that is a writer and the name is
-// free. It wakes all readers that lead if the name is free or shared. A client that does not
-// listen counts as dead from then on. In a crowd of more than eight readers, a server need not
-// repeat a wake that it has published within the last 250 ms.
+// To wake waiters, a node scans the queue from its head, and drops malformed entries and the places of dead
+// clients. It wakes a writer at the head if the lock is free, and all readers at the head if the lock is free
+// or shared. A client that is not subscribed counts as dead from then on. With more than eight readers, a
+// server need not repeat a wake that it has published within the last 250 ms.
 type Wake struct {
 	Client, Name, Place string
 	// Counter is the counter of the name's shard.
@@ -77,15 +76,15 @@ type Wake struct {
 type Line struct {
 	Keys Keyspace
 	Name string
-	// Most is how many of the first to look at.
+	// Most limits how many places are read from the head of the queue.
 	Most int
 }
 
 // LineReply is what a node knows of a queue. Places of dead clients among the first are left out.
 type LineReply struct {
-	// Waiting is how many stand in it.
+	// Waiting is the length of the queue.
 	Waiting int
-	// First are the first of them, in order.
+	// First lists the places at the head of the queue, in order.
 	First []Entry
 }
 

@@ -1,26 +1,23 @@
 package protocol
 
-// Scan asks a node for the names of its leases, a page at a time, and needs no
-// guard. A name whose key stays from the first page to the last is on one of
-// them, or on several.
+// Scan asks a node for the names of its leases, a page at a time, and needs no guard. A name whose key exists
+// throughout the scan is returned at least once.
 type Scan struct {
 	Keys Keyspace
 	// Kept asks for the records of all kept names instead.
 	Kept bool
 	// Pattern is a glob that glob.Parse accepts.
 	Pattern string
-	// Cursor is empty for the first page, and then what the last one said.
+	// Cursor is empty for the first page, and otherwise the Next of the previous reply.
 	Cursor string
-	// Count is about how many keys, of whatever kind, to look at: what bounds
-	// the time in which the node does nothing else.
+	// Count is roughly how many keys of any kind to examine. It limits how long a page blocks the node.
 	Count int
 }
 
 // ScanReply is one page.
 type ScanReply struct {
-	// Names of the leases. What a key holds is for Inspect to say. With plain
-	// keys only strings that begin as a lease of ours does are taken for one:
-	// the others are the application's.
+	// Names lists the names of the leases. Use Inspect to read what their keys hold. With plain keys, only
+	// strings that begin like our leases are listed, because other keys belong to the application.
 	Names []string
 	// Records and Guard answer Scan.Kept. Guard is what the node showed at that moment.
 	Records []Record

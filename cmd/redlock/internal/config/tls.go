@@ -102,7 +102,7 @@ func verify(s tls.ConnectionState, roots *x509.CertPool) error {
 }
 
 // reloading is a value that get reads from its files again. While the files are not valid, get returns
-// the last valid value. That happens between the renewal of a certificate and that of its key.
+// the last valid value. That happens between the renewals of a certificate and its key.
 type reloading[T any] struct {
 	read func() (T, error)
 

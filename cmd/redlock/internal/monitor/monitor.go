@@ -2,7 +2,7 @@
 // its own pace, and write one shared state. Requests only read that state.
 //
 //	monitor.go  the Monitor, its state, and the pace of the polls
-//	health.go   the poll of the nodes, and that of the doctor
+//	health.go   the polls of the nodes and of the doctor
 //	locks.go    the poll of the locks
 //	age.go      how long each has been held, and which is the oldest
 //	waiters.go  the poll of their waiters

@@ -119,7 +119,7 @@ func (m *Monitor) page(filter string) page {
 	return p
 }
 
-// scope names the namespace. The URL of etcd may replace it with a prefix, and that of ZooKeeper may add a base.
+// scope names the namespace. An etcd URL may replace it with a prefix, and a ZooKeeper URL may add a base.
 func (m *Monitor) scope() string {
 	c := m.advisor.Config
 	namespace := "namespace " + cmp.Or(c.Namespace, "redlock")

@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// soon is long enough for the poll of the nodes and that of the locks.
+// soon is long enough for both the nodes and the locks to be polled.
 const soon = 3 * time.Second
 
 func TestVerdictFollowsTheNodes(t *testing.T) {

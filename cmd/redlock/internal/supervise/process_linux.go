@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// readProcess reads a process from /proc. Its state is that of its first thread, or that of another
-// thread if the first has ended.
+// readProcess reads a process from /proc. The state comes from its first thread, or from another thread if
+// the first has ended.
 func readProcess(pid int) (p process, ok bool) {
 	p, ok = readStat("/proc/", pid)
 	if !p.ended() {
