@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 // bubbleRun runs one seed on the whole library, in a bubble of testing/synctest.
@@ -36,3 +37,8 @@ func runBubbles(t *testing.T, first, count uint64, run bubbleRun, missing []stri
 	}
 	t.Logf("%d seeds\n%v", done, total)
 }
+
+// advanceTime sleeps on the bubble's clock, which takes no real time.
+func advanceTime(d time.Duration) { time.Sleep(d) }
+
+func sleepUntil(t time.Time) { advanceTime(time.Until(t)) }

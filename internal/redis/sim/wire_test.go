@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/internal/monotime"
@@ -13,81 +13,57 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// wires are the links of a run of the whole library, with the faults of the
-// script. They stand between quorum and memnode.
-type wires struct {
-	mu          sync.Mutex // guards net, counts, pausedUntil and the rates of the nodes
-	began       time.Time
-	net         *network
-	counts      *Counts
-	nodes       []*driftingNode
-	pausedUntil []time.Time // by client
-}
-
-// driftingNode is a node whose clock runs too fast by rate.
-type driftingNode struct {
-	*memnode.Node
-	rate float64
-}
-
-func newWires(c Config, counts *Counts) *wires {
-	w := &wires{
-		began: time.Now(), net: newNetwork(c), counts: counts,
-		pausedUntil: make([]time.Time, c.Clients),
-	}
-	for i := range c.Nodes {
-		n := memnode.New(Target{'n', i}.String())
-		n.ShiftClock(c.NodeOffset[i])
-		w.nodes = append(w.nodes, &driftingNode{Node: n})
-	}
-	return w
-}
-
-// now is the time since the beginning, for histories.
-func (w *wires) now() monotime.Instant { return w.instant(time.Now()) }
-
-func (w *wires) instant(t time.Time) monotime.Instant { return monotime.Instant(t.Sub(w.began)) + 1 }
-
-// wire is a client's connection to a node.
+// wire is the quorum.Node through which one Locker reaches one node. It applies the network's faults.
 type wire struct {
 	*memnode.Client
-	*wires
+	*testbed
 	client, node int
-	// last is when the latest message arrives, by way. mu guards it.
+	// crashed is set once the Locker's process counts as dead. All further messages are lost.
+	crashed *atomic.Bool
+
+	// testbed.mu guards the fields below.
+
+	// last is when the latest message arrives, by direction.
 	last [toListener + 1]monotime.Instant
+	// conn has carried the latest hello. It is nil before the first.
+	conn *wireConn
 }
 
-// way is one direction of the connections that a client has to a node.
-type way uint8
+// direction is one of the streams of messages between a client and a node.
+type direction uint8
 
 const (
-	toNode     way = iota // calls
-	toClient              // replies
-	toListener            // wakes
+	toNode     direction = iota // calls
+	toClient                    // replies
+	toListener                  // wakes
 )
 
 var errReset = errors.New("sim: connection reset")
 
 // plan is what the network is going to do to one message.
 type plan struct {
-	lost, doubled, straggles bool
+	lost, doubled, overtaken bool
 	arrives                  time.Time
 }
 
-// plan rolls the dice for a message.
-func (w *wire) plan(way way) plan {
+// plan decides what happens to a message.
+func (w *wire) plan(dir direction) plan {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n, l := w.net, &w.net.routes[w.client][w.node].toClient
-	if way == toNode {
+	if dir == toNode {
 		l = &n.routes[w.client][w.node].toNode
 	}
-	p := plan{lost: l.partition.closed || n.chance(n.drop), doubled: way == toNode && n.chance(n.dup), straggles: way == toNode && n.chance(n.reorder)}
+	p := plan{
+		lost:      w.crashed.Load() || l.partition.closed || n.chance(n.drop),
+		doubled:   dir == toNode && n.chance(n.dup),
+		overtaken: dir == toNode && n.chance(n.reorder),
+	}
 	held := w.instant(w.pausedUntil[w.client])
 	// Two messages never arrive at one instant: their order would be lost.
-	w.last[way] = max(w.last[way]+1, w.now().Add(n.delay(l)), held)
-	p.arrives = w.began.Add(time.Duration(w.last[way]))
-	for what, happens := range map[string]bool{"lost": p.lost, "doubled": p.doubled, "overtaken": p.straggles} {
+	w.last[dir] = max(w.last[dir]+1, w.now().Add(n.delay(l)), held)
+	p.arrives = w.began.Add(time.Duration(w.last[dir]))
+	for what, happens := range map[string]bool{"lost": p.lost, "doubled": p.doubled, "overtaken": p.overtaken} {
 		if happens {
 			w.counts.add("network: " + what)
 		}
@@ -101,41 +77,65 @@ func (w *wire) upTo(d time.Duration) time.Duration {
 	return w.net.upTo(d)
 }
 
-// Hello carries the check of a node.
+// Hello carries a hello, and opens a new connection if the last one has ended.
 func (w *wire) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	return carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.Client.Hello(ctx, h) })
+	if h.Intent == protocol.IntentAnnounce && w.bestEffort(w.client) && w.dropAnnouncements.Load() {
+		return protocol.HelloReply{}, &protocol.CallError{Err: errReset}
+	}
+	reply, err := carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.serveHello(ctx, h) })
+	if err == nil {
+		reply.Connection = w.connect(reply.Connection)
+	}
+	return reply, err
 }
 
 // Watch carries a report of credit, or the end of a quarantine.
 func (w *wire) Watch(ctx context.Context, watch protocol.Watch) (protocol.WatchReply, error) {
-	return carry(ctx, w, func(ctx context.Context) (protocol.WatchReply, error) {
-		reply, err := w.Client.Watch(ctx, watch)
-		if err == nil && reply.Lifted {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			w.counts.addEither(watch.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
-		}
-		return reply, err
-	})
+	return carry(ctx, w, func(ctx context.Context) (protocol.WatchReply, error) { return w.serveWatch(ctx, watch) })
 }
 
-// Tokens carries the question for the largest number.
+// Scan carries a request for a page of lock names.
+func (w *wire) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
+	return carry(ctx, w, func(ctx context.Context) (protocol.ScanReply, error) { return w.Client.Scan(ctx, s) })
+}
+
+// Call bypasses the network's faults, because a late copy of a Break could end a lease after the heal.
+func (w *wire) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, error) {
+	if w.crashed.Load() {
+		return nil, &protocol.CallError{Err: errReset}
+	}
+	return w.Client.Call(ctx, c)
+}
+
+// Tokens carries a request for the highest token.
 func (w *wire) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return carry(ctx, w, func(ctx context.Context) (protocol.TokensReply, error) { return w.Client.Tokens(ctx, t) })
 }
 
-// Send carries a call. One that gets lost fails a while later, as its connection would.
+// Send carries a call. If the call or its reply is lost, the connection breaks a while later.
 func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
-	reset := func() { done(nil, &protocol.CallError{Sent: true, Err: errReset}) }
+	conn := w.connection()
+	if pinned, ok := c.Connection.(*wireConn); ok {
+		if !pinned.isOpen() {
+			done(nil, &protocol.CallError{Err: errReset})
+			return
+		}
+		conn, c = pinned, new(*c)
+		c.Connection = pinned.Connection // the node knows only its own session
+	}
+	reset := func() {
+		conn.close()
+		done(nil, &protocol.CallError{Sent: true, Err: errReset})
+	}
 	there := w.plan(toNode)
-	if there.straggles || there.doubled && repeatable(c) {
+	if there.overtaken || there.doubled && repeatable(c) {
 		late := *c // the client uses c again once it has a reply
 		late.Ops = slices.Clone(c.Ops)
 		time.AfterFunc(w.upTo(maxLag), func() { w.Client.Send(&late, func(*protocol.Reply, error) {}) })
 	}
 	replied := func(reply *protocol.Reply, err error) {
 		if err == nil {
-			w.tally(c.Ops, reply.Answers)
+			w.countAnswers(c.Ops, reply.Answers)
 		}
 		if back := w.plan(toClient); back.lost {
 			time.AfterFunc(w.upTo(maxLag), reset)
@@ -144,7 +144,7 @@ func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 		}
 	}
 	switch {
-	case there.straggles:
+	case there.overtaken:
 		reset()
 	case there.lost:
 		time.AfterFunc(w.upTo(maxLag), reset)
@@ -156,12 +156,12 @@ func (w *wire) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	}
 }
 
-// Listen carries a subscription, and what the node publishes. What gets lost of the first
-// ends it.
+// Listen carries a subscription, and what the node publishes. The subscription ends if its request
+// or its confirmation is lost.
 func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error {
 	there := w.plan(toNode)
 	sleepUntil(there.arrives)
-	if there.lost || there.straggles {
+	if there.lost || there.overtaken {
 		return errReset
 	}
 	ctx, cut := context.WithCancelCause(ctx)
@@ -185,13 +185,7 @@ func (w *wire) Listen(ctx context.Context, keys protocol.Keyspace, client string
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-func (w *wire) count(what string) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.counts.add(what)
-}
-
-func (w *wire) tally(ops []protocol.Op, answers []protocol.Answer) {
+func (w *wire) countAnswers(ops []protocol.Op, answers []protocol.Answer) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i, op := range ops {
@@ -199,10 +193,10 @@ func (w *wire) tally(ops []protocol.Op, answers []protocol.Answer) {
 	}
 }
 
-// carry has do happen at the node, as the network pleases.
+// carry runs do at the node. The request may be delayed, lost or doubled, and the reply delayed or lost.
 func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, error)) (T, error) {
 	there := w.plan(toNode)
-	if there.doubled || there.straggles {
+	if there.doubled || there.overtaken {
 		time.AfterFunc(w.upTo(maxLag), func() {
 			// No caller waits for this answer.
 			ctx, cancel := context.WithTimeout(context.Background(), maxLag)
@@ -216,7 +210,7 @@ func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, err
 		return none, &protocol.CallError{Sent: true, Err: ctx.Err()}
 	}
 	switch {
-	case there.straggles: // what a connection carried that is no more
+	case there.overtaken: // the connection broke, and the node reads the request late
 		return none, &protocol.CallError{Sent: true, Err: errReset}
 	case there.lost:
 		return lost()
@@ -232,107 +226,4 @@ func carry[T any](ctx context.Context, w *wire, do func(context.Context) (T, err
 	}
 	sleepUntil(back.arrives)
 	return reply, nil
-}
-
-// strike makes a fault happen. It reports false for those that only the
-// simulator can: no goroutine can be stopped from outside.
-func (w *wires) strike(f Fault) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.net.inject(f) {
-		return true
-	}
-	switch f.Verb {
-	case HangUp: // of all processes
-		for i, n := range w.nodes {
-			if f.To.matches(i) {
-				n.CutListeners()
-			}
-		}
-	case Pause: // nothing comes from or to the process
-		for i := range w.pausedUntil {
-			if f.To.matches(i) {
-				w.pausedUntil[i] = time.Now().Add(f.For)
-			}
-		}
-	case Crash, Stall, Wall, Break, Free:
-		return false
-	default:
-		for i, n := range w.nodes {
-			if f.To.matches(i) {
-				n.strike(f)
-			}
-		}
-	}
-	return true
-}
-
-func (n *driftingNode) strike(f Fault) {
-	switch f.Verb {
-	case Freeze:
-		n.Freeze()
-	case Thaw:
-		n.Thaw()
-	case Down:
-		n.Down(true)
-	case Up:
-		n.Down(false)
-	case Restart:
-		n.Restart(!f.Forget)
-	case Restore:
-		n.Restart(true)
-		n.keepOnlyGuard()
-	case Promote:
-		n.Promote()
-		n.keepOnlyGuard()
-	case Rewind:
-		n.keepOnlyGuard()
-	case Flush:
-		n.Wipe()
-	case Rate:
-		n.rate = f.Fraction
-	case Step:
-		n.ShiftClock(f.For)
-	}
-}
-
-// keepOnlyGuard leaves nothing to a node but its guard: the oldest data that it can
-// come back with.
-func (n *driftingNode) keepOnlyGuard() {
-	n.Delete(keyspace.Counters())
-	for _, name := range lockNames {
-		for _, key := range []string{
-			keyspace.Lease(name), keyspace.Queue(name), keyspace.Readers(name),
-		} {
-			n.Delete(key)
-		}
-	}
-}
-
-// heal ends all faults but the rates of the clocks.
-func (w *wires) heal() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for i, n := range w.nodes {
-		w.net.heal(i)
-		n.Thaw()
-		n.Down(false)
-	}
-}
-
-// tick is how often the nodes' clocks are moved by what they run too fast.
-const tick = 10 * time.Millisecond
-
-// runClocks moves the nodes' clocks until ctx ends.
-func (w *wires) runClocks(ctx context.Context) {
-	for ctx.Err() == nil {
-		sleepUntil(time.Now().Add(tick))
-		w.mu.Lock()
-		for _, n := range w.nodes {
-			if n.rate != 0 {
-				n.ShiftClock(time.Duration(float64(tick) * n.rate))
-			}
-		}
-		w.mu.Unlock()
-	}
 }
