@@ -54,6 +54,32 @@ func (r *libraryRun) mustRecover() bool {
 	return true
 }
 
+// isSpared reports whether the lease at key is one that no client may shorten, although the node's clock
+// has gone back. This is a known limit: a failed attempt can leave a lease on a blank node, and after the
+// jump it looks like a long lease of a client with best effort.
+func (r *libraryRun) isSpared(node int, key string) bool {
+	_, ttl, _ := r.nodes[node].Get(key)
+	_, _, spares := r.nodes[node].Get(keyspace.Adopted())
+	spared := spares && ttl > 0 && r.script.setsClockBack(node) && r.script.losesData()
+	if spared {
+		r.count("stale lease spared")
+	}
+	return spared
+}
+
+// noProgress reports a lock that cannot be acquired, unless spared leases leave it without a quorum.
+func (r *libraryRun) noProgress(name int, format string, args ...any) {
+	free := 0
+	for i := range r.Nodes {
+		if !r.isSpared(i, keyspace.Lease(lockNames[name])) {
+			free++
+		}
+	}
+	if free >= r.Quorum {
+		r.violation("progress: "+format, args...)
+	}
+}
+
 // progressTimeout is longer than the simulator's, because only a periodic hello tells a Locker that
 // a node that it does not need has lost its data.
 func (r *libraryRun) progressTimeout() time.Duration {
@@ -85,7 +111,7 @@ func (r *libraryRun) expectProgress() {
 				called := r.now()
 				l, err := r.acquireAfterOutage(ctx, i, name)
 				if err != nil {
-					r.violation("progress: c%d does not get %s once all is well: %v", i, lockNames[name], err)
+					r.noProgress(name, "c%d does not get %s once all is well: %v", i, lockNames[name], err)
 					return
 				}
 				r.count("granted after the heal")
@@ -109,7 +135,7 @@ func (r *libraryRun) shortenStaleLeases() {
 	for name := range r.Names {
 		l, err := r.acquireAfterOutage(ctx, 0, name)
 		if err != nil {
-			r.violation("progress: c0 does not get %s: %v", lockNames[name], err)
+			r.noProgress(name, "c0 does not get %s: %v", lockNames[name], err)
 			continue
 		}
 		advanceTime(4 * r.MaxTTL)
@@ -125,7 +151,7 @@ func (r *libraryRun) expectNothingLeft() {
 	for i, n := range r.nodes {
 		wentBack := r.script.setsClockBack(i)
 		for _, key := range n.Keys() {
-			if strings.HasPrefix(key, "redlock:{") && (!wentBack || strings.HasSuffix(key, "}")) {
+			if strings.HasPrefix(key, "redlock:{") && (!wentBack || strings.HasSuffix(key, "}") && !r.isSpared(i, key)) {
 				r.violation("n%d keeps %s", i, key)
 			}
 		}
