@@ -122,10 +122,16 @@
 //
 // # The whole library
 //
-// TestWholeLibrary runs the same scripts on Lockers over memnode, in bubbles of testing/synctest. There
-// a seed does not fix which goroutine comes first, no process is stopped or killed, and no call
-// is split. TestNewcomers adds the records of clocks, which the simulated host does not keep.
-// Neither runs the variants.
+// TestWholeLibrary runs the same scripts on real Lockers over memnode, in bubbles of testing/synctest, so it
+// covers the shipped code for hellos, quarantines and reconnects. Its subtests add evictions, best effort,
+// reclaims, undeclared nodes and idle Lockers. A crash disconnects and replaces a Locker.
+//
+// It does not replace the simulated host. A seed does not fix the order of goroutines, no call is split, a
+// client cannot be stopped or given its own wall clock, and a node never has two masters. Its best-effort
+// subtest has no preset floor and no TTL above the nodes' limit. It also accepts that a lease on a blank node
+// is not shortened after that node's clock has gone back.
+//
+// TestNewcomers adds the records of clocks, which the simulated host does not keep.
 //
 // # Mutants
 //

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"errors"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // checkHolds checks the intervals, the tokens and the linearizability of the history. r.mu is held.
@@ -54,21 +56,25 @@ func (r *libraryRun) mustRecover() bool {
 	return true
 }
 
+// leaseToken finds the token in the value of an exclusive lease.
+var leaseToken = regexp.MustCompile(`^[^:]+:(\d+)`)
+
 // isSpared reports whether the lease at key is one that no client may shorten, although the node's clock
 // has gone back. This is a known limit: a failed attempt can leave a lease on a blank node, and after the
 // jump it looks like a long lease of a client with best effort.
 func (r *libraryRun) isSpared(node int, key string) bool {
-	_, ttl, _ := r.nodes[node].Get(key)
-	_, _, spares := r.nodes[node].Get(keyspace.Adopted())
-	spared := spares && ttl > 0 && r.script.setsClockBack(node) && r.script.losesData()
-	if spared {
-		r.count("stale lease spared")
+	value, ttl, _ := r.nodes[node].Get(key)
+	adopted, _, _ := r.nodes[node].Get(keyspace.Adopted())
+	lastSpared, spares := protocol.ParseNumber(adopted)
+	var token uint64 // readers store none
+	if match := leaseToken.FindStringSubmatch(value); match != nil {
+		token, _ = protocol.ParseNumber(match[1])
 	}
-	return spared
+	return spares && token <= lastSpared && ttl > 0 && r.script.setsClockBack(node) && r.script.losesData()
 }
 
-// noProgress reports a lock that cannot be acquired, unless spared leases leave it without a quorum.
-func (r *libraryRun) noProgress(name int, format string, args ...any) {
+// reportNoProgress reports a lock that cannot be acquired, unless spared leases leave it without a quorum.
+func (r *libraryRun) reportNoProgress(name int, format string, args ...any) {
 	free := 0
 	for i := range r.Nodes {
 		if !r.isSpared(i, keyspace.Lease(lockNames[name])) {
@@ -111,7 +117,7 @@ func (r *libraryRun) expectProgress() {
 				called := r.now()
 				l, err := r.acquireAfterOutage(ctx, i, name)
 				if err != nil {
-					r.noProgress(name, "c%d does not get %s once all is well: %v", i, lockNames[name], err)
+					r.reportNoProgress(name, "c%d does not get %s once all is well: %v", i, lockNames[name], err)
 					return
 				}
 				r.count("granted after the heal")
@@ -135,7 +141,7 @@ func (r *libraryRun) shortenStaleLeases() {
 	for name := range r.Names {
 		l, err := r.acquireAfterOutage(ctx, 0, name)
 		if err != nil {
-			r.noProgress(name, "c0 does not get %s: %v", lockNames[name], err)
+			r.reportNoProgress(name, "c0 does not get %s: %v", lockNames[name], err)
 			continue
 		}
 		advanceTime(4 * r.MaxTTL)
@@ -151,7 +157,9 @@ func (r *libraryRun) expectNothingLeft() {
 	for i, n := range r.nodes {
 		wentBack := r.script.setsClockBack(i)
 		for _, key := range n.Keys() {
-			if strings.HasPrefix(key, "redlock:{") && (!wentBack || strings.HasSuffix(key, "}") && !r.isSpared(i, key)) {
+			isLease := strings.HasSuffix(key, "}")
+			mayRemain := wentBack && (!isLease || r.isSpared(i, key))
+			if strings.HasPrefix(key, "redlock:{") && !mayRemain {
 				r.violation("n%d keeps %s", i, key)
 			}
 		}

@@ -56,7 +56,9 @@ func (r *libraryRun) disturbIdleLockers() {
 			advanceTime(r.upTo(20 * time.Second))
 		}
 		f.At = time.Since(r.began)
-		r.script = append(r.script, f) // the check of the history depends on the faults
+		r.mu.Lock()
+		r.script = append(r.script, f) // the checks of lifts and of the history depend on the faults
+		r.mu.Unlock()
 		r.inject(f)
 	}
 }

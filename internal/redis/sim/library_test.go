@@ -52,7 +52,9 @@ var libraryVariants = []struct {
 // TestWholeLibrary runs real Lockers on in-memory nodes under the simulator's faults. It covers the
 // hellos, quarantines and reconnects of package quorum, which the simulator replaces with its own.
 // A seed fixes the configuration and the faults, but not the order of goroutines or the library's
-// random numbers, so it may take -count to repeat a failure.
+// random numbers, so it may take several runs to repeat a failure:
+//
+//	go test ./internal/redis/sim -run TestWholeLibrary/checked -sim.seed=17 -count=20
 func TestWholeLibrary(t *testing.T) {
 	for _, v := range libraryVariants {
 		t.Run(v.name, func(t *testing.T) { runUntilSeen(t, v.seeds, v.run, slices.Clone(v.events)...) })

@@ -47,6 +47,8 @@ func runUndeclared(t *testing.T, seed uint64) *Counts {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*client.QuarantineTime(c.MaxTTL, c.Drift.Rate, false))
 	defer cancel()
 	switch _, err := r.acquireAfterOutage(ctx, newcomer, 0); {
+	case err == nil && !compatible:
+		r.violation("undeclared: an incompatible newcomer gets a lock")
 	case err == nil:
 		r.count("newcomer: admitted")
 	case compatible:

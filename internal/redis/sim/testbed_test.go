@@ -16,7 +16,7 @@ import (
 type testbed struct {
 	Config
 	t      *testing.T
-	script Script
+	script Script // only the test's goroutine changes it, and holds mu to do so
 	began  time.Time
 	nodes  []*testbedNode
 	// dropAnnouncements makes clients with best effort look like those before version 0.5, which sent none.

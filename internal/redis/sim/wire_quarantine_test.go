@@ -8,7 +8,8 @@ import (
 )
 
 // A quarantine that ends early gives a lock two holders only if a rival asks at the right moment. So the
-// length of each quarantine is checked directly, where the requests reach the node.
+// length of each quarantine is checked directly, where the requests reach the node. It is compared with
+// MaxTTL only, because the tests of package quorum cover the longer wait for a lost configuration.
 
 // serveHello passes a hello to the node, and records what it has changed.
 func (w *wire) serveHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
