@@ -75,7 +75,7 @@ func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Conte
 func (lk *Locker) releaseAfterBody(ctx context.Context, l *Lease) error {
 	lk.endBody(l)
 	bodyKnows := errors.Is(context.Cause(l.ctx), ErrReleased) // it has called Release, and got the result
-	l.stop()
+	l.stop(ctx)
 	returned := time.Now()
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(returned) {
 		// The process may exit next, so even the release of a late body gets a moment.

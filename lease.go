@@ -125,23 +125,23 @@ func (l *Lease) endIfLost(err error) error {
 // If the lease had already been lost, Release returns [ErrLost]. If too few nodes confirmed, it
 // returns a [*QuorumError] that matches [ErrNoQuorum], and for which [MayBeHeld] is true.
 func (l *Lease) Release(ctx context.Context) error {
-	l.stop()
+	l.stop(ctx)
 	defer l.locker.forget(l)
 	return l.held.Release(ctx)
 }
 
 // releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.
 func (l *Lease) releaseOnTime(ctx context.Context) error {
-	l.stop()
+	l.stop(ctx)
 	return wait.WriteOnTime(ctx, "release", l.name, func() error { return l.Release(ctx) })
 }
 
 // stop is the part of Release that concerns only this process. It may be repeated.
-func (l *Lease) stop() {
+func (l *Lease) stop(ctx context.Context) {
 	l.mu.Lock()
 	before, caller := l.beforeRelease, l.caller
 	l.mu.Unlock()
-	caller.Released()
+	caller.Released(ctx)
 	if before != nil {
 		before()
 	}

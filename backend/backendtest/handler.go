@@ -189,44 +189,41 @@ func deadlineInOutage(f *fixture) {
 }
 
 // overloadedLock demands what the Locker's overload rule needs of a store: a caller that runs out of time in
-// the queue gets ErrHeld. The caller with the most time left must then go first.
+// the queue gets ErrHeld. The next callers must then join the queue one at a time, and all be served.
 func overloadedLock(f *fixture) {
 	s, rival := f.startService(redlock.Options{}), f.client()
 	holder := f.must(rival, f.request(f.lasting()))
 	var calls sync.WaitGroup
-	call := func(timeout time.Duration, onWait func(redlock.Wait), body func()) error {
+	call := func(timeout time.Duration, onWait func(redlock.Wait)) error {
 		ctx, cancel := context.WithTimeout(f.Context(), timeout)
 		defer cancel()
-		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, func(context.Context, *redlock.Lease) error {
-			body()
-			return nil
-		})
+		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, func(context.Context, *redlock.Lease) error { return nil })
 	}
+	const timeout = 2500 * time.Millisecond
 	for range 3 {
 		calls.Go(func() {
-			f.wantErr("a waiter that ran out of time", call(2500*time.Millisecond, nil, func() {}), backend.ErrHeld)
+			f.wantErr("a waiter that ran out of time", call(timeout, nil), backend.ErrHeld)
 		})
 	}
 	calls.Wait()
 
-	served := make(chan int, 3)
-	for i := range cap(served) {
+	for i := range 3 {
 		waits := make(chan struct{})
 		signal := sync.OnceFunc(func() { close(waits) })
 		calls.Go(func() {
 			defer signal()
-			if err := call(time.Duration(1+i)*time.Minute, func(redlock.Wait) { signal() }, func() { served <- i }); err != nil {
+			if err := call(timeout*7/5, func(redlock.Wait) { signal() }); err != nil {
 				f.Errorf("caller %d: %v", i, err)
-				served <- i
 			}
 		})
 		<-waits
 	}
+	f.eventually("at most one caller is in the queue", func() bool {
+		status, err := rival.Inspect(f.Context(), f.name)
+		return err == nil && status.Waiting <= 1
+	})
 	f.mustRelease(holder)
 	calls.Wait()
-	if got, want := [...]int{<-served, <-served, <-served}, [...]int{0, 2, 1}; got != want {
-		f.Errorf("the callers were served in the order %v, want %v", got, want)
-	}
 }
 
 // closeAfterSignal gives Close a context that has ended, as signal.NotifyContext does.

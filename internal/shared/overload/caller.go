@@ -22,24 +22,24 @@ type Caller struct {
 	began time.Time
 	// deadline is when ctx expires. waitEnd is the same, or earlier because of Request.Wait.
 	deadline, waitEnd time.Time
-	// lock is set by Join, if that returns true. unparked is also set if the caller has to wait for
-	// the turn, and is closed when it may ask the store.
-	lock     *lock
+	// window is set by Join, if that returns true. unparked is also set if the caller has to wait inside
+	// the process, and is closed when it may ask the store.
+	window   *window
 	unparked chan struct{}
 
 	// Rule.mu guards the fields below.
 
-	// index is the caller's place in lock.parked, or notParked.
+	// index is the caller's place in window.parked, or notParked.
 	index int
-	// arrival orders the parked callers of a lock.
+	// arrival orders the parked callers of a window.
 	arrival int
-	// heldSince is when the caller acquired the lock in its turn, or zero.
-	heldSince time.Time
-	// dismissed is set if the order was restored while the caller was parked or had the turn. The
-	// time that it lost before says nothing about that order.
-	dismissed bool
-	// waited is how long it took to acquire the lease.
-	waited time.Duration
+	// admitted is set while the caller counts toward the limit. exempt is set if it has gone to the store
+	// without being admitted: see window.longestPark.
+	admitted, exempt bool
+	// queued is when the caller went to the store, or zero if it has only been parked.
+	queued time.Time
+	// acquired is when the caller got its lease.
+	acquired time.Time
 	// ctxEndedWithWait is set if ctx limited only the wait, as an inner context in a call of Compose does.
 	ctxEndedWithWait bool
 	// released is set once the end of the lease has been recorded.
@@ -53,9 +53,10 @@ func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller 
 	if !ok || req.Mode == backend.Shared || req.NoWait || req.MaxAttempts > 0 || ctx.Err() != nil {
 		return nil
 	}
+	now := time.Now()
 	c := &Caller{
 		rule: r, key: key, name: req.Name, ctx: ctx,
-		began: time.Now(), deadline: deadline, waitEnd: deadline, index: notParked,
+		began: now, queued: now, deadline: deadline, waitEnd: deadline, index: notParked,
 	}
 	if req.Wait > 0 && req.Wait < deadline.Sub(c.began) {
 		c.waitEnd = c.began.Add(req.Wait)
@@ -72,14 +73,16 @@ func (c *Caller) WaitEnded(err error) {
 		return
 	}
 	now := time.Now()
-	ranOut := errors.Is(err, backend.ErrHeld) && c.waitEnd.Sub(now) <= c.slack(c.waitEnd)
+	// A handler sees the timeout of its client as a cancellation.
+	hungUp := errors.Is(err, context.Canceled) && c.ctx.Err() != nil
+	ranOut := errors.Is(err, backend.ErrHeld) && (hungUp || c.waitEnd.Sub(now) <= slack(c.timeout()))
 	// A store that grants no locks may still answer that other callers are ahead.
 	outage := isOutage(err) || ranOut && c.rule.inOutage()
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	switch {
 	case err == nil:
-		c.waited = now.Sub(c.began)
+		c.acquired = now
 		c.ctxEndedWithWait = c.ctx.Err() != nil
 	case outage:
 		c.rule.recordOutage(c.key)
@@ -88,33 +91,36 @@ func (c *Caller) WaitEnded(err error) {
 	}
 }
 
-// Released records that the caller has begun to release its lease. Only the first call counts.
-//
-// The context of Acquire need not limit the work, so a lease that outlasts the deadline is not yet a
-// miss. It must end at about that time, as cancelled work does. The wait must also have taken a quarter
-// of the time, because no order helps work that is too slow by itself.
-func (c *Caller) Released() {
+// Released records that the caller has begun to release its lease, with the context releaseCtx. Only the first
+// call counts.
+func (c *Caller) Released(releaseCtx context.Context) {
 	if c == nil {
 		return
 	}
-	left, slack, ctxEnded := time.Until(c.deadline), c.slack(c.deadline), c.ctx.Err() != nil
+	ctxEnded, releaseCancelled := c.ctx.Err() != nil, errors.Is(releaseCtx.Err(), context.Canceled)
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	if c.released {
 		return
 	}
 	c.released = true
+	// The context of Acquire need not limit the work, and may be cancelled as soon as the wait is over. So its
+	// end alone does not show that the work was cut short.
+	cutShort := ctxEnded && (releaseCancelled || c.isAtDeadline())
 	switch {
-	case !ctxEnded || left > slack, c.ctxEndedWithWait && left > 0:
-		c.rule.recordServed(c.key)
-	case -left <= slack && c.waited >= c.deadline.Sub(c.began)/4:
+	case !cutShort:
+		c.rule.recordServed(c, ctxEnded)
+	case c.acquired.Sub(c.began) >= time.Since(c.began)/4: // no order helps work that is too slow by itself
 		c.rule.recordMiss(c)
 	}
 }
 
-// slack is how far from end a call may stop, and still count as ended by it. Work takes a moment to stop,
-// and a remote client with the same deadline may cancel the context just before.
-func (c *Caller) slack(end time.Time) time.Duration { return end.Sub(c.began) / 10 }
+// isAtDeadline reports whether it is about the time of the caller's deadline. Work takes a moment to stop, and a
+// remote client with the same deadline may cancel the context just before. Rule.mu is held.
+func (c *Caller) isAtDeadline() bool {
+	left := time.Until(c.deadline)
+	return left.Abs() <= slack(c.deadline.Sub(c.began)) && (left <= 0 || !c.ctxEndedWithWait)
+}
 
 func isOutage(err error) bool {
 	return errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrQuarantined)

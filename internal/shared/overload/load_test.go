@@ -34,6 +34,28 @@ func withAcquire(ctx context.Context, lk *redlock.Locker) error {
 	return workFor(ctx, work)
 }
 
+// withHangUp is a handler that sees the timeout of its client only as a cancellation.
+func withHangUp(handle request) request {
+	return func(client context.Context, lk *redlock.Locker) error {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*timeout)
+		defer cancel()
+		defer context.AfterFunc(client, cancel)()
+		if err := handle(ctx, lk); !errors.Is(err, context.Canceled) {
+			return err
+		}
+		return client.Err()
+	}
+}
+
+func withDetachedRelease(ctx context.Context, lk *redlock.Locker) error {
+	l, err := lk.Acquire(ctx, hot, nil)
+	if err != nil {
+		return err
+	}
+	defer l.Release(context.WithoutCancel(ctx))
+	return workFor(ctx, work)
+}
+
 func withWait(ctx context.Context, lk *redlock.Locker) error {
 	o := &redlock.AcquireOptions{Wait: timeout * 3 / 4}
 	return lk.Do(ctx, hot, o, func(ctx context.Context, _ *redlock.Lease) error { return workFor(ctx, work) })
@@ -123,6 +145,9 @@ func TestAnOverloadedLockKeepsWorking(t *testing.T) {
 		"ten Lockers":         {arrivals{withDo, 2, 10, lasts}, 0.9},
 		"Acquire and Release": {arrivals{withAcquire, 2, 3, lasts}, 0.9},
 		"Wait":                {arrivals{withWait, 5, 3, lasts}, 0.9},
+		"hang-ups":            {arrivals{withHangUp(withDo), 3, 3, lasts}, 0.9},
+		"hang-ups, detached":  {arrivals{withHangUp(withDetachedRelease), 3, 3, 3 * lasts}, 0.85},
+		"hang-ups, slots":     {arrivals{withHangUp(withSemaphore(4)), 5, 3, lasts}, 0.8},
 		"AcquireAll":          {arrivals{withSet, 5, 3, lasts}, 0.9},
 		"one slot":            {arrivals{withSemaphore(1), 2, 3, lasts}, 0.8},
 		"four slots":          {arrivals{withSemaphore(4), 5, 3, lasts}, 0.8},
@@ -133,21 +158,21 @@ func TestAnOverloadedLockKeepsWorking(t *testing.T) {
 	}
 }
 
-// The driver's store in memory takes too long for these loads.
+// These loads take long to compute, so they run on one engine.
 func TestALockKeepsWorkingUnderAHeavyOverload(t *testing.T) {
 	for _, c := range []struct {
 		arrivals
 		want float64
-	}{{arrivals{withDo, 25, 3, 2 * time.Second}, 0.9}, {arrivals{withDo, 25, 10, 2 * time.Second}, 0.9}, {arrivals{withDo, 5, 30, 4 * time.Second}, 0.6}} {
+	}{{arrivals{withDo, 25, 3, 2 * time.Second}, 0.9}, {arrivals{withDo, 25, 10, 2 * time.Second}, 0.9}, {arrivals{withDo, 5, 30, 4 * time.Second}, 0.7}} {
 		onStore(t, newQuorum, func(f *fixture) { f.wantProgress(c.arrivals, c.want) })
 	}
 }
 
-// At this load the Locker retries the fair queue every 16 seconds.
 func TestAMildOverloadIsReportedOnce(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.wantProgress(arrivals{withDo, 1.6, 1, 40 * time.Second}, 0.9)
-		f.wantOverloads(1, 0)
+		pass(5 * timeout)
+		f.wantOverloads(1, 1)
 	})
 }
 
@@ -177,9 +202,9 @@ func TestACallerWithoutADeadlineIsServedDuringAnOverload(t *testing.T) {
 		var patient sync.WaitGroup
 		patient.Go(func() {
 			pass(2 * time.Second)
-			for range 10 {
+			for range 3 {
 				began := time.Now()
-				if err := withDo(f.Context(), f.lk); err != nil || time.Since(began) > 6*(work+2*roundTrip) {
+				if err := withDo(f.Context(), f.lk); err != nil || time.Since(began) > timeout+2*work {
 					f.Errorf("the call returned %v after %v", err, time.Since(began))
 				}
 			}
@@ -193,10 +218,10 @@ func TestACallerWithoutADeadlineIsServedDuringAnOverload(t *testing.T) {
 	})
 }
 
-// A fair queue serves these loads in time. While callers take turns, some always starve, and their misses
-// would keep the lock overloaded.
+// A fair queue serves these loads in time. Under a low limit some callers starve, and their misses
+// must not keep the lock overloaded.
 func TestAnOverloadDoesNotSustainItself(t *testing.T) {
-	const recovery, lasts = 27 * time.Second, 32 * time.Second
+	const recovery, lasts = 5 * time.Second, 20 * time.Second
 	for name, c := range map[string]struct {
 		lockers, workers int
 		// patient is the number of other workers, which have no deadline.
@@ -245,24 +270,37 @@ func TestAnOverloadDoesNotSustainItself(t *testing.T) {
 	}
 }
 
-func TestMissesWithLongTimeoutsDoNotPostponeTheRetryOfTheQueue(t *testing.T) {
-	onStore(t, newQuorum, func(f *fixture) {
-		unblock := f.block()
-		f.miss(3, time.Minute)
-		time.AfterFunc(3*timeout, unblock)
-		began := time.Now()
-		var workers sync.WaitGroup
-		for range 12 {
-			workers.Go(func() {
-				for time.Since(began) < 30*time.Second {
-					if err := withDo(f.within(timeout), f.lk); err != nil && time.Since(began) > 27*time.Second {
-						f.Errorf("a worker still fails: %v", err)
-					}
+// These requests need several places in the store's queue, and must get them back after a slow holder.
+func TestRequestsBesideWorkersRecover(t *testing.T) {
+	for name, worker := range map[string]func(*fixture) error{
+		"of the same Locker": func(f *fixture) error { return withDo(f.within(30*time.Second), f.lk) },
+		"of another Locker":  func(f *fixture) error { return withDo(f.Context(), f.rival) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			onBothEngines(t, func(f *fixture) {
+				const slowHolder, recovery, lasts = 2 * time.Second, 3 * time.Second, 10 * time.Second
+				time.AfterFunc(slowHolder, f.block())
+				began := time.Now()
+				var callers sync.WaitGroup
+				defer callers.Wait()
+				for range 12 {
+					callers.Go(func() {
+						for time.Since(began) < lasts {
+							_ = worker(f)
+						}
+					})
+				}
+				for at := time.Duration(0); at < lasts; at = time.Since(began) {
+					callers.Go(func() {
+						if err := withDo(f.within(timeout), f.lk); err != nil && at > slowHolder+recovery {
+							f.Errorf("a request after %v failed: %v", at, err)
+						}
+					})
+					pass(100 * time.Millisecond)
 				}
 			})
-		}
-		workers.Wait()
-	})
+		})
+	}
 }
 
 // The rule has no time scale of its own.
@@ -287,6 +325,7 @@ func TestALockForLongJobsKeepsWorking(t *testing.T) {
 		if got := finished.Load(); got < count/4*9/10 {
 			f.Errorf("%d of the last %d jobs have finished, want about half", got, count/2)
 		}
-		f.wantOverloads(1, 0)
+		pass(5 * scale * timeout)
+		f.wantOverloads(1, 1)
 	})
 }

@@ -56,7 +56,7 @@ func newRedis(t *testing.T, bestEffort bool) store {
 }
 
 func newDriver(t *testing.T) store {
-	service := &memstore.Service{}
+	service := &memstore.Service{WakeFront: true}
 	var down atomic.Bool
 	way := func(ctx context.Context, _ string, arrive func() error) error {
 		return memstore.RoundTrip(ctx, roundTrip, func() error {
@@ -185,11 +185,18 @@ func (f *fixture) miss(n int, d time.Duration) {
 	calls.Wait()
 }
 
-// overload makes the lock overloaded for the next twelve seconds. The rival holds it until unblock.
-func (f *fixture) overload() (unblock func()) {
+// overload begins a limit for callers with a timeout of about d. The rival holds the lock until unblock.
+func (f *fixture) overload(d time.Duration) (unblock func()) {
 	unblock = f.block()
-	f.miss(3, 3*time.Second)
+	f.miss(3, d)
 	return unblock
+}
+
+// hangingUp returns a context with a deadline in a minute, which is cancelled after d.
+func (f *fixture) hangingUp(d time.Duration) context.Context {
+	ctx, cancel := context.WithCancel(f.within(time.Minute))
+	time.AfterFunc(d, cancel)
+	return ctx
 }
 
 func (f *fixture) wantErr(err error, want ...error) {

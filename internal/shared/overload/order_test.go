@@ -2,6 +2,7 @@ package overload_test
 
 import (
 	"context"
+	"errors"
 	"math"
 	"strings"
 	"sync"
@@ -12,31 +13,94 @@ import (
 	"example.com/redlock/semaphore"
 )
 
+// wantNext lets the admitted caller leave, and checks which parked caller takes its place. A success would admit two.
+func (f *fixture) wantNext(leave, unblock func(), want string) {
+	f.Helper()
+	f.wantQueue(1)
+	leave()
+	pass(10 * roundTrip)
+	unblock()
+	pass(50 * roundTrip)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if len(f.order) == 0 || f.order[0] != want {
+		f.Errorf("the lock went to %v, want %q first", f.order, want)
+	}
+}
+
 func TestTheMostTimeLeftGoesFirst(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		unblock := f.overload()
-		f.join(f.within(time.Second), "has the turn", nil)
-		f.join(f.within(time.Minute), "minute", nil)
-		f.join(f.within(time.Hour), "hour", nil)
-		f.join(f.within(2*time.Hour), "short wait", &redlock.AcquireOptions{Wait: 5 * time.Second})
-		f.join(f.within(time.Minute), "newer minute", nil)
-		if st, err := f.rival.Inspect(f.Context(), hot); err != nil || st.Waiting != 1 {
-			f.Errorf("%d callers are in the store's queue (%v), want 1", st.Waiting, err)
-		}
-		unblock()
-		f.wantOrder("has the turn", "hour", "newer minute", "minute", "short wait")
+		unblock := f.overload(time.Minute)
+		ctx, leave := context.WithCancel(f.within(time.Minute))
+		f.join(ctx, "admitted", nil)
+		f.join(f.within(time.Minute), "older", nil)
+		f.join(f.within(time.Minute), "newer", nil)
+		f.join(f.within(time.Hour), "shorter wait", &redlock.AcquireOptions{Wait: 50 * time.Second})
+		f.wantNext(leave, unblock, "newer")
 	})
 }
 
 func TestCallersWithTheSameDeadlineKeepTheirOrder(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		unblock := f.overload()
-		job, workers := f.within(time.Minute), strings.Split("abcdefgh", "")
-		for _, w := range workers {
-			f.join(job, w, nil)
+		unblock := f.overload(time.Minute)
+		job := f.within(time.Minute)
+		ctx, leave := context.WithCancel(job)
+		f.join(ctx, "admitted", nil)
+		for worker := range strings.SplitSeq("abcdefgh", "") {
+			f.join(job, worker, nil)
 		}
-		unblock()
-		f.wantOrder(workers...)
+		f.wantNext(leave, unblock, "a")
+	})
+}
+
+func TestCallersWithOtherTimeoutsHaveTheirOwnLimit(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload(time.Minute)
+		f.miss(3, 5*time.Second)
+		for range 3 {
+			f.join(f.within(time.Minute), "", nil)
+			f.join(f.within(5*time.Second), "", nil)
+			f.join(f.within(20*time.Second), "", nil)
+		}
+		f.wantQueue(1 + 1 + 3)
+		pass(45 * time.Second) // the second limit is forgotten, but the lock is still overloaded
+		f.wantOverloads(1, 0)
+	})
+}
+
+func TestACallerThatOutlastsTheHangUpsJoinsTheQueue(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.block()
+		for range 3 {
+			f.wantErr(<-f.join(f.hangingUp(timeout), "", nil), redlock.ErrHeld, context.Canceled)
+		}
+		f.wantOverloads(1, 0)
+		for range 3 {
+			f.join(f.within(time.Minute), "", nil)
+		}
+		f.wantQueue(1)
+		pass(2 * timeout)
+		f.wantQueue(3)
+	})
+}
+
+func TestACancelledHolderIsAMissOnlyIfItsWorkWasCutShort(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		for range 5 { // the context limits only the wait
+			time.AfterFunc(timeout, f.block())
+			ctx, cancel := context.WithCancel(f.within(time.Minute))
+			l, err := f.lk.Acquire(ctx, hot, nil)
+			cancel()
+			must(f.T, err)
+			pass(work)
+			must(f.T, l.Release(f.Context()))
+		}
+		f.wantOverloads(0, 0)
+		for range 3 {
+			time.AfterFunc(timeout-work/2, f.block())
+			f.wantErr(withDo(f.hangingUp(timeout), f.lk), context.Canceled)
+		}
+		f.wantOverloads(1, 0)
 	})
 }
 
@@ -61,9 +125,6 @@ func TestOtherFailuresAreNoMisses(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		unblock := f.block()
 		for range 5 {
-			ctx, cancel := context.WithCancel(f.within(time.Minute))
-			time.AfterFunc(timeout, cancel)
-			f.wantErr(<-f.join(ctx, "cancelled", nil), context.Canceled)
 			f.wantErr(<-f.join(f.Context(), "no deadline", &redlock.AcquireOptions{Wait: timeout}), redlock.ErrHeld)
 			f.wantErr(<-f.join(f.within(timeout), "reader", &redlock.AcquireOptions{Mode: redlock.Shared}), redlock.ErrHeld)
 		}
@@ -202,7 +263,7 @@ func TestAnOverloadThatComesAndGoesIsLoggedOnce(t *testing.T) {
 func TestACallerWithAFarDeadlineIsServed(t *testing.T) {
 	for _, far := range []time.Duration{10 * 365 * 24 * time.Hour, math.MaxInt64} {
 		onBothEngines(t, func(f *fixture) {
-			unblock := f.overload()
+			unblock := f.overload(time.Minute)
 			f.join(f.within(far), "far", nil)
 			f.miss(1, timeout)
 			unblock()
@@ -213,9 +274,9 @@ func TestACallerWithAFarDeadlineIsServed(t *testing.T) {
 
 func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		unblock := f.overload()
-		f.join(f.within(time.Minute), "has the turn", nil)
-		f.join(f.within(time.Hour), "parked", nil)
+		unblock := f.overload(time.Minute)
+		f.join(f.within(time.Minute), "admitted", nil)
+		f.join(f.within(time.Minute), "parked", nil)
 		f.join(f.Context(), "no deadline", nil)
 		f.join(f.within(time.Minute), "reader", &redlock.AcquireOptions{Mode: redlock.Shared})
 		began := time.Now()
@@ -226,7 +287,7 @@ func TestCallersOutsideTheRuleAreNotParked(t *testing.T) {
 			f.Errorf("two tries took %v", took)
 		}
 		unblock()
-		f.wantOrder("has the turn", "no deadline", "reader", "parked")
+		f.wantOrder("admitted", "no deadline", "reader", "parked")
 	})
 }
 
@@ -274,55 +335,19 @@ func TestOrderReturnsSoonAfterALongHolderHasGone(t *testing.T) {
 	})
 }
 
-func TestParkedCallersJoinTheQueueWhenOrderReturns(t *testing.T) {
+func TestTimeLostWhileParkedDoesNotLowerTheLimit(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		unblock := f.overload()
-		f.join(f.within(time.Hour), "has the turn", nil)
-		f.join(f.within(time.Hour), "parked", nil)
-		pass(13 * time.Second)
-		f.join(f.within(time.Hour), "later", nil)
-		unblock()
-		f.wantOrder("has the turn", "parked", "later")
-	})
-}
-
-func TestTimeLostWhileParkedDoesNotCountAgainstTheQueue(t *testing.T) {
-	onBothEngines(t, func(f *fixture) {
-		f.overload()
-		f.miss(5, 15*time.Second) // order returns after twelve of these seconds
-		f.wantOverloads(1, 1)
-	})
-}
-
-func TestScatteredMissesDoNotProlongAnOverloadOnceOrderHasReturned(t *testing.T) {
-	onBothEngines(t, func(f *fixture) {
+		f.overload(timeout)()
+		must(f.T, withDo(f.within(timeout), f.lk)) // the limit is now two
 		unblock := f.block()
-		f.miss(3, timeout)
-		for range 32 { // until the fair queue is retried, 16 s after the start of the fake clock
-			f.miss(1, timeout)
-		}
-		for range 8 {
-			unblock()
-			must(f.T, withDo(f.within(timeout), f.lk))
-			unblock = f.block()
-			f.miss(1, timeout)
-		}
-		f.wantOverloads(1, 1)
-	})
-}
-
-func TestAnOverloadEndsSoonAfterARetryOfTheQueueHasWorked(t *testing.T) {
-	onBothEngines(t, func(f *fixture) {
-		unblock := f.block()
-		f.miss(3, 8*time.Minute)
-		for range 32 { // until the fair queue is retried, 16 s later
-			f.miss(1, timeout)
-		}
+		first, second := f.join(f.within(timeout*7/5), "", nil), f.join(f.within(timeout*7/5), "", nil)
+		f.miss(10, timeout)
 		unblock()
-		must(f.T, withDo(f.within(timeout), f.lk)) // a queue that fails also serves its first callers
-		pass(4 * timeout)
-		f.wantOverloads(1, 0)
-		must(f.T, withDo(f.within(timeout), f.lk))
-		f.wantOverloads(1, 1)
+		must(f.T, errors.Join(<-first, <-second))
+		f.block()
+		for range 5 {
+			f.join(f.within(timeout), "", nil)
+		}
+		f.wantQueue(2)
 	})
 }

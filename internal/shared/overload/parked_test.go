@@ -17,9 +17,9 @@ import (
 func TestAParkedCallerFailsAsInTheQueue(t *testing.T) {
 	const wait = 2500 * time.Millisecond
 	onBothEngines(t, func(f *fixture) {
-		f.overload()
-		f.join(f.within(time.Hour), "has the turn", nil)
+		f.overload(wait)
 		for _, limit := range []struct{ deadline, wait time.Duration }{{wait, 0}, {time.Hour, wait}} {
+			first := f.join(f.within(wait*5/4), "admitted", nil)
 			var waits []redlock.Wait
 			began := time.Now()
 			_, err := f.lk.Acquire(f.within(limit.deadline), hot, &redlock.AcquireOptions{
@@ -40,6 +40,7 @@ func TestAParkedCallerFailsAsInTheQueue(t *testing.T) {
 			if last := failed[len(failed)-1]; last.Err != err || last.Took != wait || last.Name != hot {
 				f.Errorf("the last failure is %+v", last)
 			}
+			<-first
 		}
 		must(f.T, f.lk.Close(f.Context()))
 	})
@@ -47,8 +48,8 @@ func TestAParkedCallerFailsAsInTheQueue(t *testing.T) {
 
 func TestAParkedCallerNamesAHolderOfItsOwnLocker(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.overload()()
-		_, err := f.lk.Acquire(f.within(time.Hour), hot, &redlock.AcquireOptions{Owner: "colleague"})
+		f.overload(8 * time.Second)()
+		_, err := f.lk.Acquire(f.within(8*time.Second), hot, &redlock.AcquireOptions{Owner: "colleague"})
 		must(f.T, err)
 		err = <-f.join(f.within(7*time.Second), "parked", nil)
 		f.wantErr(err, redlock.ErrHeld, context.DeadlineExceeded)
@@ -64,8 +65,8 @@ func TestAParkedCallerNamesAHolderOfItsOwnLocker(t *testing.T) {
 func TestAParkedCallerSeesAMinimumHold(t *testing.T) {
 	onStore(t, newQuorum, func(f *fixture) {
 		must(f.T, f.rival.Do(f.Context(), hot, &redlock.AcquireOptions{MinHold: time.Hour}, func(context.Context, *redlock.Lease) error { return nil }))
-		f.miss(3, time.Minute)
-		f.join(f.within(2*time.Second), "has the turn", nil)
+		f.miss(3, timeout)
+		f.join(f.within(timeout*5/4), "admitted", nil)
 		err := <-f.join(f.within(timeout), "parked", nil)
 		if kept, ok := errors.AsType[*redlock.KeptError](err); !ok || kept.Owner != "rival" {
 			f.Errorf("got %v, want the rival's minimum hold", err)
@@ -75,10 +76,10 @@ func TestAParkedCallerSeesAMinimumHold(t *testing.T) {
 
 func TestWaitCoversTheTimeInTheProcessAndInTheQueue(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.overload()
-		f.join(f.within(time.Second), "has the turn", nil)
+		f.overload(2 * time.Second)
+		f.join(f.within(1500*time.Millisecond), "admitted", nil)
 		began := time.Now()
-		f.wantErr(<-f.join(f.within(time.Hour), "parked", &redlock.AcquireOptions{Wait: 2 * time.Second}), redlock.ErrHeld)
+		f.wantErr(<-f.join(f.within(time.Minute), "parked", &redlock.AcquireOptions{Wait: 2 * time.Second}), redlock.ErrHeld)
 		if took := time.Since(began); took < 2*time.Second || took > 2*time.Second+2*roundTrip {
 			f.Errorf("a wait of 2s took %v", took)
 		}
@@ -87,15 +88,15 @@ func TestWaitCoversTheTimeInTheProcessAndInTheQueue(t *testing.T) {
 
 func TestAParkedCallerHasOneWaitAndOneLease(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		unblock := f.overload()
-		f.join(f.within(time.Hour), "has the turn", nil)
-		f.join(f.within(time.Hour), "parked", nil)
+		unblock := f.overload(time.Minute)
+		f.join(f.within(time.Minute), "admitted", nil)
+		f.join(f.within(time.Minute), "parked", nil)
 		if n := len(f.heard(redlock.EventAcquiring)); n != 5 {
 			f.Errorf("%d waits have begun, want 5", n)
 		}
 		pass(7 * time.Second)
 		unblock()
-		f.wantOrder("has the turn", "parked")
+		f.wantOrder("admitted", "parked")
 		acquiring, acquired, released := f.heard(redlock.EventAcquiring), f.heard(redlock.EventAcquired), f.heard(redlock.EventReleased)
 		if len(acquiring) != 5 || len(acquired) != 2 || len(released) != 2 || acquired[1].Took < 7*time.Second || released[1].Token != acquired[1].Token {
 			f.Errorf("the events are %+v, %+v and %+v", acquiring, acquired, released)
@@ -105,8 +106,8 @@ func TestAParkedCallerHasOneWaitAndOneLease(t *testing.T) {
 
 func TestCloseEndsTheWaitAndTheOverload(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.overload()
-		first, parked := f.join(f.within(time.Hour), "has the turn", nil), f.join(f.within(time.Hour), "parked", nil)
+		f.overload(time.Minute)
+		first, parked := f.join(f.within(time.Minute), "admitted", nil), f.join(f.within(time.Minute), "parked", nil)
 		began := time.Now()
 		must(f.T, f.lk.Close(f.Context()))
 		f.wantErr(<-first, redlock.ErrClosed)
@@ -169,10 +170,10 @@ func TestParkedCallersLearnOfAnOutage(t *testing.T) {
 	for _, failFast := range []bool{false, true} {
 		onBothEngines(t, func(f *fixture) {
 			f.lk = f.observed(redlock.Options{FailFast: failFast, ConnectWait: connectWait})
-			f.overload()
+			f.overload(time.Minute)
 			var results []<-chan error
 			for range 20 {
-				results = append(results, f.join(f.within(time.Hour), "", nil))
+				results = append(results, f.join(f.within(time.Minute), "", nil))
 			}
 			f.setDown(true)
 			defer f.setDown(false)
@@ -194,11 +195,11 @@ func TestNoCallerStaysParkedInAKnownOutage(t *testing.T) {
 	for _, parkedBefore := range []bool{false, true} {
 		onBothEngines(t, func(f *fixture) {
 			f.lk = f.observed(redlock.Options{FailFast: true})
-			f.overload()()
-			_, err := f.lk.Acquire(f.within(time.Hour), hot, nil)
+			f.overload(time.Second)()
+			_, err := f.lk.Acquire(f.within(time.Second), hot, nil)
 			must(f.T, err)
 			park := sync.OnceValue(func() <-chan error {
-				return f.join(f.within(time.Hour), "parked", &redlock.AcquireOptions{Wait: time.Second})
+				return f.join(f.within(time.Minute), "parked", &redlock.AcquireOptions{Wait: time.Second})
 			})
 			if parkedBefore {
 				park()
@@ -218,8 +219,8 @@ func TestNoCallerStaysParkedInAKnownOutage(t *testing.T) {
 
 func TestADeadlineDoesNotHideAnOutageFromAParkedCaller(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
-		f.overload()
-		f.join(f.within(3*time.Second), "has the turn", nil)
+		f.overload(time.Second)
+		f.join(f.within(1400*time.Millisecond), "admitted", nil)
 		parked := f.join(f.within(time.Second), "parked", nil)
 		f.setDown(true)
 		defer f.setDown(false)
@@ -232,7 +233,7 @@ func TestADeadlineDoesNotHideAnOutageFromAParkedCaller(t *testing.T) {
 func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 	const soon = 100 * time.Millisecond
 	acquire := func(f *fixture, o *redlock.AcquireOptions) *redlock.Lease {
-		l, err := f.lk.Acquire(f.within(time.Hour), hot, o)
+		l, err := f.lk.Acquire(f.within(time.Minute), hot, o)
 		if err != nil {
 			f.Error(err)
 			runtime.Goexit()
@@ -252,7 +253,7 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 		"Handle":  func(f *fixture) { _, _ = acquire(f, nil).Handle() },
 		"MaxHold": func(f *fixture) { acquire(f, &redlock.AcquireOptions{MaxHold: soon / 2}) },
 		"MaxHold of a set": func(f *fixture) {
-			_, _ = f.lk.AcquireAll(f.within(time.Hour), []string{"a", hot}, &redlock.AcquireOptions{MaxHold: soon / 2})
+			_, _ = f.lk.AcquireAll(f.within(time.Minute), []string{"a", hot}, &redlock.AcquireOptions{MaxHold: soon / 2})
 		},
 		"loss": func(f *fixture) {
 			l := acquire(f, nil)
@@ -261,7 +262,7 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 		},
 		"a panic in the body": func(f *fixture) {
 			panics(f, func() {
-				_ = f.lk.Do(f.within(time.Hour), hot, nil, func(context.Context, *redlock.Lease) error { panic("oops") })
+				_ = f.lk.Do(f.within(time.Minute), hot, nil, func(context.Context, *redlock.Lease) error { panic("oops") })
 			})
 		},
 		"a panic in OnWait": func(f *fixture) {
@@ -279,10 +280,10 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			onBothEngines(t, func(f *fixture) {
-				unblock := f.overload()
+				unblock := f.overload(time.Minute)
 				go first(f)
 				pass(soon)
-				next := f.join(f.within(time.Hour), "next", nil)
+				next := f.join(f.within(time.Minute), "next", nil)
 				unblock()
 				pass(soon)
 				if st, err := f.rival.Inspect(f.Context(), hot); err != nil || st.Waiting == 0 && len(next) == 0 {
@@ -295,17 +296,15 @@ func TestTheTurnPassesOnHoweverALeaseEnds(t *testing.T) {
 
 // On Redis, the holder learns of the break only at its next renewal, but a waiter in the queue is woken.
 func TestParkedCallersProceedWhenAStuckHolderIsBroken(t *testing.T) {
-	for _, c := range []struct{ holder, next time.Duration }{{timeout, time.Minute}, {time.Minute, timeout}} {
-		onBothEngines(t, func(f *fixture) {
-			f.overload()()
-			_, err := f.lk.Acquire(f.within(c.holder), hot, &redlock.AcquireOptions{TTL: 30 * time.Second})
-			must(f.T, err)
-			pass(2 * timeout)
-			f.join(f.within(c.next), "next", nil)
-			must(f.T, f.rival.Break(f.Context(), hot, &redlock.BreakOptions{Now: true}))
-			f.wantOrder("next")
-		})
-	}
+	onBothEngines(t, func(f *fixture) {
+		f.overload(timeout)()
+		_, err := f.lk.Acquire(f.within(timeout), hot, &redlock.AcquireOptions{TTL: 30 * time.Second})
+		must(f.T, err)
+		pass(2 * timeout)
+		f.join(f.within(timeout), "next", nil)
+		must(f.T, f.rival.Break(f.Context(), hot, &redlock.BreakOptions{Now: true}))
+		f.wantOrder("next")
+	})
 }
 
 func TestComposedCallsTakeTurnsOnlyForTheBusyLock(t *testing.T) {
@@ -337,7 +336,7 @@ func TestComposedCallsTakeTurnsOnlyForTheBusyLock(t *testing.T) {
 // Healthy servers close connections too, and the pause that follows is short.
 func TestAReconnectDoesNotEndAnOverload(t *testing.T) {
 	onStore(t, newBestEffort, func(f *fixture) {
-		f.overload()
+		f.overload(time.Minute)
 		f.join(f.within(time.Minute), "", nil)
 		f.setDown(true)
 		f.setDown(false)

@@ -2,30 +2,28 @@
 //
 // In a fair queue, such callers all get the lock just before their deadlines, start their work and are
 // cancelled, so the lock is always busy and nothing finishes. A caller that runs out of time like this,
-// or while it waits, is a miss. After three misses in a row, a Rule gives one caller at a time the turn
-// to ask the store. The others are parked in the process, and the one with the most time left goes next.
-// Servers treat their request queues in a similar way (adaptive LIFO).
+// or while it waits, is a miss. After three misses in a row, a Rule limits how many callers are in the store's
+// queue. The others are parked in the process, and the one with the most time left goes next. Servers treat
+// their request queues in a similar way (adaptive LIFO).
+//
+// The limit cannot keep itself in force, because every success raises it, and a caller that has lost time
+// inside the process never lowers it. It ends when it is far above what callers use.
 //
 // The store's queue remains first come, first served, and safety does not depend on this package.
 package overload
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"example.com/redlock/internal/shared/report"
 )
 
-const (
-	// missLimit is how many misses in a row make a lock overloaded.
-	missLimit = 3
-	// calmTimeouts is how long a miss counts, in multiples of its caller's timeout.
-	calmTimeouts = 4
-	// sweepDelay is how long after its time a lock is forgotten, so that one sweep finds many. With a timer
-	// for each lock, the end of a burst would start thousands of goroutines, whose memory is never returned.
-	sweepDelay = 100 * time.Millisecond
-)
+// sweepDelay is how long after its time a window is forgotten, so that one sweep finds many. With a timer
+// for each window, the end of a burst would start thousands of goroutines, whose memory is never returned.
+const sweepDelay = 100 * time.Millisecond
 
 // Key identifies what callers wait for.
 type Key struct {
@@ -34,14 +32,21 @@ type Key struct {
 	Composed bool
 }
 
+// lock is the state of one lock on which callers have run out of time.
+type lock struct {
+	windows []*window
+	// overloadedSince is zero unless one of the windows has a limit.
+	overloadedSince time.Time
+}
+
 // Rule applies the overload rule to the locks of one Locker. It is safe for concurrent use.
 type Rule struct {
 	reporter *report.Reporter
 	// inOutage must not be called while mu is held.
 	inOutage func() bool
 
-	mu sync.Mutex // guards the fields below, every lock, and a part of every Caller
-	// locks has only the locks with recent misses.
+	mu sync.Mutex // guards the fields below, every lock and window, and a part of every Caller
+	// locks has only the locks with a limit or recent misses.
 	locks map[Key]*lock
 	// peak is the largest size that the current map has had.
 	peak int
@@ -67,61 +72,86 @@ func (r *Rule) Close() {
 	if r.sweeper != nil {
 		r.sweeper.Stop()
 	}
-	for _, l := range r.locks {
-		r.forget(l)
+	for key := range r.locks {
+		r.forget(key, everyWindow)
 	}
 }
 
-// Served records that a call with a deadline has succeeded without waiting, and so without a Caller.
+// Served records that a call with a deadline has succeeded without waiting, and so without a Caller. It
+// counts as a success for callers with any timeout.
 func (r *Rule) Served(key Key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.recordServed(key)
+	r.forget(key, func(w *window) bool {
+		w.limit.interruptMisses()
+		w.raise(0, 0)
+		return !w.isNeeded()
+	})
 }
 
-// recordServed records that a caller has finished in time. r.mu is held.
-func (r *Rule) recordServed(key Key) {
-	l := r.locks[key]
-	if l == nil {
-		return
+// windowOf returns the window that c belongs to, or nil. r.mu is held.
+func (r *Rule) windowOf(c *Caller) *window {
+	if l := r.locks[c.key]; l != nil {
+		for _, w := range l.windows {
+			if w.covers(c) {
+				return w
+			}
+		}
 	}
-	l.misses = 0
-	l.served++
-	if l.overloadedSince.IsZero() || l.keepsUp() || l.retryWorked() {
-		r.forget(l)
-	}
+	return nil
 }
 
-// recordMiss records that c has run out of time. r.mu is held.
-func (r *Rule) recordMiss(c *Caller) {
-	if c.dismissed || c.began.Before(r.lastOutage) || r.closed {
-		return
-	}
-	now := time.Now()
+// addWindow returns a new window for callers like c. r.mu is held.
+func (r *Rule) addWindow(c *Caller) *window {
 	l := r.locks[c.key]
 	if l == nil {
-		l = &lock{key: c.key}
-		r.locks[l.key] = l
+		l = &lock{}
+		r.locks[c.key] = l
 		r.peak = max(r.peak, len(r.locks))
 	}
-	l.served = 0
-	l.misses++
-	// While the fair queue is retried, a few scattered misses must not prolong the overload.
-	queueCopes := !l.overloadedSince.IsZero() && !l.limited() && l.misses < missLimit
-	if calmAt := now.Add(calmTimeouts * c.timeout()); calmAt.After(l.calmAt) && !queueCopes {
-		l.calmAt = calmAt
+	w := &window{name: c.name, timeout: c.timeout()}
+	l.windows = append(l.windows, w)
+	return w
+}
+
+// recordServed records that c has finished in time, as far as we know. ctxEnded says whether its context had ended.
+// r.mu is held.
+func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
+	w := r.windowOf(c)
+	if w == nil {
+		return
 	}
-	r.planSweep(l.calmAt)
-	switch {
-	case l.limited():
-		l.retryOrderIfDue(now, c)
-	case l.misses >= missLimit:
-		l.limitedSince = now
-		l.limitedName = c.name
-		if l.overloadedSince.IsZero() {
-			l.overloadedSince = now
-			r.reporter.OverloadBegan(l.key.Name)
-		}
+	// A cancelled holder that stops just when waiters hang up has probably been cut short. That is too uncertain
+	// for a miss, but it must not hide the misses of those waiters.
+	if patience := w.limit.patience; !ctxEnded || (time.Since(c.began) - patience).Abs() > slack(patience) {
+		w.limit.interruptMisses()
+	}
+	if w.limit.active() && (c.window != w || c.exempt || c.queued.IsZero()) { // the limit has not admitted c
+		return
+	}
+	w.raise(c.acquired.Sub(c.queued), time.Since(c.acquired))
+	if !w.isNeeded() {
+		r.forget(c.key, func(other *window) bool { return other == w })
+	}
+}
+
+// recordMiss records that c has run out of time, if it has spent that time in the store's queue. r.mu is held.
+func (r *Rule) recordMiss(c *Caller) {
+	now := time.Now()
+	heldBack := c.queued.IsZero() || c.queued.Sub(c.began) > slack(now.Sub(c.began))
+	if heldBack || c.began.Before(r.lastOutage) || r.closed {
+		return
+	}
+	w := r.windowOf(c)
+	if w == nil {
+		w = r.addWindow(c)
+	}
+	w.limit.recordMiss(c.began, c.queued, now)
+	w.lastUsed = now
+	r.planSweep(w.expires())
+	if l := r.locks[c.key]; w.limit.active() && l.overloadedSince.IsZero() {
+		l.overloadedSince = now
+		r.reporter.OverloadBegan(c.key.Name)
 	}
 }
 
@@ -129,23 +159,37 @@ func (r *Rule) recordMiss(c *Caller) {
 // as they would in the store's queue, for example to fail fast. r.mu is held.
 func (r *Rule) recordOutage(key Key) {
 	r.lastOutage = time.Now()
-	if l := r.locks[key]; l != nil {
-		r.forget(l)
+	r.forget(key, everyWindow)
+}
+
+func everyWindow(*window) bool { return true }
+
+// forget ends the chosen windows of a lock, and also its overload if no limit remains. r.mu is held.
+func (r *Rule) forget(key Key, chosen func(*window) bool) {
+	l := r.locks[key]
+	if l == nil {
+		return
+	}
+	l.windows = slices.DeleteFunc(l.windows, func(w *window) bool {
+		if !chosen(w) {
+			return false
+		}
+		w.end()
+		return true
+	})
+	limited := slices.ContainsFunc(l.windows, func(w *window) bool { return w.limit.active() })
+	if !limited && !l.overloadedSince.IsZero() {
+		r.reporter.OverloadEnded(key.Name, time.Since(l.overloadedSince))
+		l.overloadedSince = time.Time{}
+	}
+	if len(l.windows) == 0 {
+		delete(r.locks, key)
 	}
 }
 
-// forget drops the state of l, and ends its overload. r.mu is held.
-func (r *Rule) forget(l *lock) {
-	l.restoreOrder()
-	if !l.overloadedSince.IsZero() {
-		r.reporter.OverloadEnded(l.key.Name, time.Since(l.overloadedSince))
-	}
-	delete(r.locks, l.key)
-}
-
-// planSweep makes sure that a sweep follows soon after calmAt. r.mu is held.
-func (r *Rule) planSweep(calmAt time.Time) {
-	at := calmAt.Add(sweepDelay)
+// planSweep makes sure that a sweep follows soon after expires. r.mu is held.
+func (r *Rule) planSweep(expires time.Time) {
+	at := expires.Add(sweepDelay)
 	if !r.sweepAt.IsZero() && !r.sweepAt.After(at) {
 		return
 	}
@@ -157,18 +201,20 @@ func (r *Rule) planSweep(calmAt time.Time) {
 	}
 }
 
-// sweep forgets the locks that have calmed down.
+// sweep forgets the windows that are no longer used.
 func (r *Rule) sweep() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.sweepAt = time.Time{}
 	now := time.Now()
-	for _, l := range r.locks {
-		if now.Before(l.calmAt) {
-			r.planSweep(l.calmAt)
-		} else {
-			r.forget(l)
-		}
+	for key := range r.locks {
+		r.forget(key, func(w *window) bool {
+			expired := !now.Before(w.expires())
+			if !expired {
+				r.planSweep(w.expires())
+			}
+			return expired
+		})
 	}
 	if len(r.locks) < r.peak/4 { // a map never shrinks by itself
 		r.locks = maps.Collect(maps.All(r.locks))

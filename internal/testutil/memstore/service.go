@@ -13,6 +13,9 @@ import (
 // Service is what the clients share. Its zero value is empty, and makes no mistake.
 type Service struct {
 	Mistake Mistake
+	// WakeFront leaves waiters behind a writer asleep when an entry is removed, so that a long queue costs no
+	// more requests than in a real store. They notice a dead waiter ahead only at their next try.
+	WakeFront bool
 
 	mu    sync.Mutex // guards what follows, and all entries
 	locks map[string]*lock
@@ -25,6 +28,8 @@ type lock struct {
 	queue   []*entry
 	kept    *entry
 	foreign bool
+	// wakeFront is Service.WakeFront.
+	wakeFront bool
 }
 
 // entry is a lease, or a place in the queue while it has no token.
@@ -51,7 +56,7 @@ func (s *Service) withLock(name string, do func(*lock)) {
 	}
 	l := s.locks[name]
 	if l == nil {
-		l = &lock{}
+		l = &lock{wakeFront: s.WakeFront}
 		s.locks[name] = l
 	}
 	l.remove(func(e *entry) bool { return e.remaining() <= 0 })
@@ -75,8 +80,15 @@ func (l *lock) remove(match func(*entry) bool) bool {
 	if !slices.ContainsFunc(l.queue, match) {
 		return false
 	}
-	l.wake()
-	l.queue = slices.DeleteFunc(l.queue, match)
+	behindWriter := false
+	l.queue = slices.DeleteFunc(l.queue, func(e *entry) bool {
+		removed := match(e)
+		if removed || !behindWriter || !l.wakeFront {
+			e.wake()
+		}
+		behindWriter = behindWriter || !removed && e.mode == backend.Exclusive
+		return removed
+	})
 	return true
 }
 

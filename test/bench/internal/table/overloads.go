@@ -29,7 +29,7 @@ func (s storeSetup) overloadSection(nodes []string, d time.Duration) section {
 	return section{title: s.title, rows: []row{
 		varied(d, "a semaphore of 4 slots", func(c *load.Config) { c.Slots = 4 }),
 		varied(d, "a semaphore of 4 slots, 80 ms of work", func(c *load.Config) { c.Slots, c.Hold = 4, 80*time.Millisecond }),
-		varied(16*d, "10 Lockers, counted for long enough to include retries of the fair queue", func(c *load.Config) { c.Procs = 10 }),
+		varied(16*d, "10 Lockers, a long run", func(c *load.Config) { c.Procs = 10 }),
 		varied(d, "5 ms of work", func(c *load.Config) { c.Hold = 5 * time.Millisecond }),
 		// So few of these requests finish that a shorter run would count them too coarsely.
 		varied(2*d, "100 ms of work", func(c *load.Config) { c.Hold = 100 * time.Millisecond }),

@@ -19,7 +19,7 @@ const (
 
 var errParked = errors.New("the lock is overloaded, so the call waited inside this process")
 
-// Join reports whether callers of the lock take turns. If so, the caller must acquire the lock with
+// Join reports whether a limit applies to the caller. If so, the caller must acquire the lock with
 // [Caller.Acquire], and call [Caller.Leave] when that has failed or its lease has ended.
 func (c *Caller) Join() bool {
 	if c == nil {
@@ -27,20 +27,20 @@ func (c *Caller) Join() bool {
 	}
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	if l := c.rule.locks[c.key]; l != nil && l.limited() && l.limitedName == c.name {
-		l.join(c)
+	if w := c.rule.windowOf(c); w != nil && w.limit.active() {
+		w.join(c)
 	}
-	return c.lock != nil
+	return c.window != nil
 }
 
-// Leave passes the turn on, or gives up the wait for it. It may be repeated.
+// Leave gives up the caller's place, or its wait for one. It may be repeated.
 func (c *Caller) Leave() {
-	if c == nil || c.lock == nil {
+	if c == nil || c.window == nil {
 		return
 	}
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	c.lock.leave(c)
+	c.window.leave(c)
 }
 
 // Acquire waits for the caller's turn, and then acquires the lease from b. To the caller, the first
@@ -76,8 +76,10 @@ func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Reque
 // park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.
 func (c *Caller) park(ctx context.Context, r backend.Request) (waitOver bool) {
 	for !c.endIfOutage() {
-		c.checkHolder()
-		pause := checkInterval
+		pause, parked := c.review()
+		if !parked {
+			break
+		}
 		if c.waitEnd.Before(c.deadline) {
 			pause = min(pause, time.Until(c.waitEnd))
 		}
@@ -109,33 +111,39 @@ func (c *Caller) endIfOutage() bool {
 	return true
 }
 
-// checkHolder passes the turn on if its holder has kept it for too long.
-func (c *Caller) checkHolder() {
+// review reports whether the caller has to stay parked, and how long it may sleep before the next review.
+func (c *Caller) review() (pause time.Duration, parked bool) {
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	c.lock.passTurnIfOverdue()
+	c.window.dropOverdueHolder()
+	left := c.window.longestPark() - time.Since(c.began)
+	if left <= 0 && c.index != notParked {
+		c.exempt = true
+		c.window.unpark(c)
+	}
+	return min(left, checkInterval), c.index != notParked
 }
 
-// shareObstacle tells the parked callers what the caller with the turn has learnt from the store.
+// shareObstacle tells the parked callers what an admitted caller has learnt from the store.
 func (c *Caller) shareObstacle(w backend.Wait) {
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	switch {
-	case c.lock.turn != c:
+	case !c.admitted:
 	case isOutage(w.Err):
 		c.rule.recordOutage(c.key)
 	case errors.Is(w.Err, backend.ErrHeld):
-		c.lock.obstacle = &w
+		c.window.obstacle = &w
 	}
 }
 
-// shareLease tells the parked callers that the caller with the turn holds the lock.
+// shareLease tells the parked callers that an admitted caller holds the lock.
 func (c *Caller) shareLease(owner string) {
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
-	if c.lock.turn == c {
-		c.heldSince = time.Now()
-		c.lock.obstacle = &backend.Wait{Position: -1, Owner: owner}
+	if c.admitted {
+		c.window.setHolder(c)
+		c.window.obstacle = &backend.Wait{Position: -1, Owner: owner}
 	}
 }
 
@@ -145,10 +153,10 @@ func (c *Caller) obstacle() backend.Wait {
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	w := backend.Wait{Position: -1}
-	if c.lock.obstacle != nil {
-		w = *c.lock.obstacle
+	if c.window.obstacle != nil {
+		w = *c.window.obstacle
 	}
-	w.Position += max(len(c.lock.parked), 1)
+	w.Position += max(len(c.window.parked), 1)
 	return w
 }
 
@@ -185,8 +193,8 @@ func (c *Caller) explain(ctx context.Context, name string, err error) error {
 	return refusal
 }
 
-// refusal returns an ErrHeld that also has these reasons. Its votes are the store's last answer to a caller
-// with the turn. If that caller holds the lock, or has no answer yet, the Locker itself is the voter.
+// refusal returns an ErrHeld that also has these reasons. Its votes are the store's last answer to an admitted
+// caller. If that caller holds the lock, or has no answer yet, the Locker itself is the voter.
 func (c *Caller) refusal(name string, reasons []error) *backend.QuorumError {
 	w := c.obstacle()
 	last, ok := w.Err.(*backend.QuorumError)

@@ -1,0 +1,96 @@
+package overload
+
+import "time"
+
+// The figures come from the mixes of test/recovery, so run a thousand of those after changing one.
+const (
+	// missLimit is how many misses in a row begin a limit.
+	missLimit = 3
+	// fastHeadroom is by how much of the callers' patience their wait may grow while the limit rises quickly.
+	fastHeadroom = 0.25
+	// gain scales the slower growth that follows.
+	gain = 0.3
+	// minGrowth makes the limit rise even if other processes keep the wait close to the callers' patience.
+	minGrowth = 0.02
+)
+
+// limit decides how many similar callers may be in the store's queue, as TCP's congestion control decides how
+// many packets may be in flight. Its zero value has not begun, and limits nothing.
+type limit struct {
+	size float64
+	// patience is how long callers wait before they give up. It is learnt from misses, because a client that
+	// hangs up does not announce when it will.
+	patience time.Duration
+	// misses counts the latest misses in a row, and longestMiss is the longest time that one of them took.
+	misses      int
+	longestMiss time.Duration
+	// cutAt is when the limit began or was last halved.
+	cutAt time.Time
+	phase phase
+	// leastWait is the shortest wait of a caller that was served. It is the part that other callers cause.
+	leastWait time.Duration
+}
+
+// phase says how quickly a limit rises.
+type phase int
+
+const (
+	// blocked lasts until the first success. Misses behind one slow holder must not slow down the recovery.
+	blocked phase = iota
+	// probing lasts until the next miss. The limit doubles with each generation of callers.
+	probing
+	settled
+)
+
+func (l *limit) active() bool { return l.size > 0 }
+
+// allows reports whether n callers may be in the store's queue.
+func (l *limit) allows(n int) bool { return !l.active() || float64(n) <= l.size }
+
+// interruptMisses records that some caller has finished in time.
+func (l *limit) interruptMisses() { l.misses, l.longestMiss = 0, 0 }
+
+// raise follows the success of a caller that the limit has admitted. The caller spent waited in the store's
+// queue, and then held the lock for held.
+func (l *limit) raise(waited, held time.Duration) {
+	if l.phase == blocked {
+		l.phase, l.leastWait = probing, waited
+	}
+	l.leastWait = min(l.leastWait, waited)
+	if l.phase == probing && l.shareOfPatience(waited-l.leastWait) < fastHeadroom {
+		l.size++
+		return
+	}
+	// The limit grows in proportion to its size and to the time that callers have to spare. TCP's one more
+	// place per generation would be too much, because every Locker would add it to the same queue.
+	l.size += max(gain*(1-l.shareOfPatience(waited+held)), minGrowth)
+}
+
+func (l *limit) shareOfPatience(d time.Duration) float64 {
+	return float64(d) / float64(max(l.patience, 1))
+}
+
+// recordMiss follows a caller that began at began, joined the store's queue at queued, and has given up now.
+func (l *limit) recordMiss(began, queued, now time.Time) {
+	took := now.Sub(began)
+	l.misses++
+	l.longestMiss = max(l.longestMiss, took)
+	if l.misses >= missLimit {
+		l.patience = l.longestMiss
+	}
+	l.patience = max(l.patience, took)
+
+	// Some clients leave early however short the queue is, so it takes several of those to lower the limit.
+	convincing := l.misses >= missLimit || l.active() && took >= l.patience-slack(l.patience)
+	if !convincing || queued.Before(l.cutAt) { // an earlier caller says nothing about the current size
+		return
+	}
+	l.size = max(l.size/2, 1)
+	l.cutAt = now
+	if l.phase == probing {
+		l.phase = settled
+	}
+}
+
+// slack is by how much a time may differ from d, and still count as the same.
+func slack(d time.Duration) time.Duration { return d / 10 }
