@@ -17,6 +17,9 @@ type host struct{ *Backend }
 // each guarded operation, so this is also where a node that is in use gets its regular hello.
 func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
+	if q := p.quarantine; q != nil && !k.InQuarantine(q.Extends) {
+		p.markNeeded()
+	}
 	p.startHelloIfDue()
 	return p.faultOf(cmp.Or(p.whyBlocked(k), p.whyUnresponsive(k)))
 }

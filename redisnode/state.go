@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"strings"
+	"time"
 
 	"example.com/redlock/internal/redis/guard"
 	"example.com/redlock/internal/redis/protocol"
@@ -181,4 +183,20 @@ func (s *guardStore) decode(q codec.Query[codec.State], reply any, p guard.Proce
 
 func (s *guardStore) Swap(old, next guard.State) (bool, error) {
 	return runQuery(s.ctx, s.node, codec.SwapState(s.keys, old, next))
+}
+
+// The longest pause after a lost swap doubles from firstSwapPause, up to maxSwapDoublings times.
+const (
+	firstSwapPause   = 20 * time.Millisecond
+	maxSwapDoublings = 4
+)
+
+// BackOff pauses for a random time, so that the clients that have lost together do not retry together. If the
+// request's context ends meanwhile, the next Read reports that.
+func (s *guardStore) BackOff(lost int) {
+	longest := firstSwapPause << min(lost-1, maxSwapDoublings)
+	select {
+	case <-time.After(longest - rand.N(longest/2)):
+	case <-s.ctx.Done():
+	}
 }

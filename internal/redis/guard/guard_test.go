@@ -2,6 +2,7 @@ package guard_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"example.com/redlock/internal/redis/guard"
@@ -253,3 +254,40 @@ func TestARestartedNodeDoesNotReportThatItVotes(t *testing.T) {
 		t.Error("it votes after the restart")
 	}
 }
+
+func TestOnlyTheFirstStampIsStored(t *testing.T) {
+	n := newVotingNode()
+	n.Restart("r2", true)
+	quarantine := n.Hello(hello(protocol.IntentCheck), now).Guard
+	for _, step := range []struct{ old, stamp, want string }{{"", "a", "a"}, {"", "b", "a"}, {"a", "c", "c"}, {"a", "d", "c"}} {
+		n.Watch(protocol.Watch{Keys: keys, Guard: quarantine, OldStamp: step.old, Stamp: step.stamp}, now)
+		if got := n.Hello(hello(protocol.IntentCheck), now).Stamp; got != step.want {
+			t.Errorf("%+v: the stamp is %q", step, got)
+		}
+	}
+}
+
+func TestEachLostSwapIsFollowedByAPause(t *testing.T) {
+	n := newVotingNode()
+	n.Restart("r2", true)
+	quarantine := n.Hello(hello(protocol.IntentCheck), now).Guard
+	restamp := func(old, stamp string) func() error {
+		return func() error {
+			n.Watch(protocol.Watch{Keys: keys, Guard: quarantine, OldStamp: old, Stamp: stamp}, now)
+			return nil
+		}
+	}
+	s := &pausingStore{Store: &racingStore{n.Store(keys, now), []func() error{restamp("", "a"), restamp("a", "b")}}}
+	r, err := guard.Watch(s, protocol.Watch{Keys: keys, Guard: quarantine, Credit: 7})
+	if err != nil || r.Credit != 7 || !slices.Equal(s.lost, []int{1, 2}) {
+		t.Errorf("got %+v and %v, with pauses after %v lost swaps", r, err, s.lost)
+	}
+}
+
+// pausingStore records the calls of BackOff.
+type pausingStore struct {
+	guard.Store
+	lost []int
+}
+
+func (s *pausingStore) BackOff(lost int) { s.lost = append(s.lost, lost) }

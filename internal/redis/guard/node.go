@@ -26,6 +26,8 @@ type Store interface {
 	// nonce stays the same, the larger credit is kept. CountersV1 is not compared either. If it becomes
 	// zero, the keys of protocol 1 are deleted.
 	Swap(old, next State) (bool, error)
+	// BackOff pauses after the given number of swaps in a row were lost to other clients.
+	BackOff(lost int)
 }
 
 // Node is the result of one read of a node.
@@ -110,10 +112,10 @@ func (q *Quarantine) Fields() []Slot {
 	return []Slot{{"nonce", &q.Nonce}, {"credit", &q.Credit}, {"need", &q.Need}, {"kept", &q.Kept}, {"was", &q.Was}}
 }
 
-// update applies a rule to the node, and retries if another client has changed the node in between. If
-// the write fails, it returns the rule's reply together with the error.
+// update applies a rule to the node, and retries after a pause if another client has changed the node in
+// between. If the write fails, it returns the rule's reply together with the error.
 func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
-	for {
+	for lost := 1; ; lost++ {
 		n, err := s.Read()
 		if err != nil {
 			var none R
@@ -127,6 +129,7 @@ func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
 		if done, err := s.Swap(old, n.State); done || err != nil {
 			return reply, err
 		}
+		s.BackOff(lost)
 	}
 }
 

@@ -73,6 +73,9 @@ func (s guardStore) text(key string) string {
 	return v.Text
 }
 
+// BackOff does not pause, because the model has no clock of its own.
+func (guardStore) BackOff(int) {}
+
 func (s guardStore) Swap(old, next guard.State) (bool, error) {
 	for _, slot := range old.Strings(s.keys) {
 		if s.text(slot.Name) != *slot.Text {

@@ -9,9 +9,9 @@ type Watch struct {
 	// Credit is how many milliseconds the client knows the quarantine to have lasted at least. The node keeps
 	// the largest credit.
 	Credit int64
-	// Stamp, unless empty, is kept for as long as the quarantine lasts, in place of any other.
-	// The node does not read it.
-	Stamp string
+	// Stamp, unless empty, is kept for as long as the quarantine lasts. It is stored only if the node
+	// still has OldStamp, because any client's stamp will do, and each write makes other clients' swaps fail.
+	Stamp, OldStamp string
 	// Lift ends the quarantine if the credit has reached Need. From then on the
 	// node shows its configuration, or Conf if it has none, and gives out no
 	// number up to Floor, which may rest on a clock. Its floor rises, at least to
@@ -30,8 +30,8 @@ type WatchReply struct {
 	// until it was lifted; if not, nothing was done.
 	Known  bool
 	Lifted bool
-	// Credit that the quarantine has now.
-	Credit int64
+	// Credit that the quarantine has now. Added is how much of it comes from this report.
+	Credit, Added int64
 }
 
 // Tokens asks for the largest number that a node has given out under any name.

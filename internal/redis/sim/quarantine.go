@@ -65,7 +65,7 @@ func (p *peer) watch() {
 	p.armWatcher()
 	p.applyStamp(q, func(stamp string, done bool) {
 		credit := q.Credit(p.now)
-		p.sendWatch(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp}, func(r *protocol.WatchReply) {
+		p.sendWatch(q, protocol.Watch{Credit: credit.Milliseconds(), Stamp: stamp, OldStamp: q.stamp}, func(r *protocol.WatchReply) {
 			q.stampHandled = q.stampHandled || done
 			q.RecordCredit(p.now, time.Duration(r.Credit)*time.Millisecond)
 			if credit >= q.Need() {
