@@ -107,7 +107,7 @@ func (x *exchange) fail(err error) {
 	if known := x.node.wrongMode.Load(); known != nil && mayBeWrongMode {
 		failure = callError(known)
 	}
-	failure.Sent = failure.Sent || x.Acted
+	failure.Sent = failure.Sent || x.Acted // a stall counts as sent, so this cannot race with decode
 	x.done(nil, failure)
 }
 

@@ -1,14 +1,11 @@
 package redisnode
 
 import (
-	"bufio"
 	"context"
 	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"example.com/redlock/redisnode/internal/resp"
 )
 
 // reconn is a Conn that connects on first use, and reconnects on the next use after a connection ends.
@@ -21,7 +18,7 @@ type reconn struct {
 
 	mu           sync.Mutex    // guards what follows, up to awaitingDial
 	pipe         *pipe         // the newest, nil before the first use
-	ended        chan struct{} // is closed once that pipe has finished all its requests
+	dialEnded    chan struct{} // is closed once the last dial has sent or failed its requests
 	dialing      bool          // the next connection is being made
 	awaitingDial []request     // the requests that wait for it
 	goroutines   sync.WaitGroup
@@ -48,44 +45,56 @@ func (c *reconn) send(r request) {
 		r.fail(notSent(errClosed))
 		return
 	}
-	if c.needsDial() {
-		before := c.ended
-		ended := make(chan struct{})
-		c.dialing = true
-		c.ended = ended
-		c.goroutines.Go(func() {
-			defer close(ended)
-			if before != nil { // it may still have requests, and these must not be overtaken
-				<-before
-			}
-			c.open()
-		})
-	}
-	if c.dialing {
+	p := c.pipe
+	session, open := c.session()
+	if !open {
+		if !c.dialing {
+			c.startDial(session)
+		}
 		c.awaitingDial = append(c.awaitingDial, r)
 		c.mu.Unlock()
 		return
 	}
-	p := c.pipe
 	c.mu.Unlock()
-	if !p.send(r) {
+	if !p.send(session, r) {
 		c.send(r)
 	}
 }
 
-// needsDial reports whether there is no usable connection, and no dial in progress. c.mu is held.
-func (c *reconn) needsDial() bool {
-	if c.dialing {
-		return false
+// session returns the session of c.pipe or nil, and whether the next request can use it. c.mu is held.
+func (c *reconn) session() (s *session, open bool) {
+	if c.dialing || c.pipe == nil {
+		return nil, false
 	}
-	return c.pipe == nil || c.pipe.isClosed()
+	return c.pipe.currentSession()
+}
+
+// startDial makes the next connection. It first waits for the requests of the previous dial and of the session
+// last, which may be nil, because these must not be overtaken. c.mu is held.
+func (c *reconn) startDial(last *session) {
+	old, previousDial, dialEnded := c.pipe, c.dialEnded, make(chan struct{})
+	c.dialing = true
+	c.dialEnded = dialEnded
+	c.goroutines.Go(func() {
+		if previousDial != nil {
+			<-previousDial
+		}
+		if last != nil {
+			<-last.Done()
+		}
+		p := c.dial(old.hasSocket())
+		close(dialEnded)
+		if p != nil {
+			c.serve(p)
+		}
+	})
 }
 
 // openPipe returns the connection that the next request takes, or nil if that has to be made first.
 func (c *reconn) openPipe() *pipe {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.dialing || c.needsDial() {
+	if _, open := c.session(); !open {
 		return nil
 	}
 	return c.pipe
@@ -129,26 +138,36 @@ func (c *reconn) withdraw(r request) bool {
 	return remove(&c.awaitingDial, r)
 }
 
-// open connects, and returns when that connection has ended.
-func (c *reconn) open() {
-	conn, err := c.connectToNode(c.lifetime)
+// dial connects, and sends the requests that wait for that. If it cannot, it fails them and returns nil.
+// replace is set if there is a stalled pipe.
+func (c *reconn) dial(replace bool) *pipe {
+	conn, err := c.connectToNode(c.lifetime, replace)
 	if err != nil {
 		for _, r := range c.dialed(nil) {
 			r.fail(notSent(err))
 		}
-		return
+		return nil
 	}
-	defer c.conns.remove(conn)
 	p := newPipe(conn)
-	p.overdue = func(answers int64) { c.replaceIfDropped(p, answers) }
-	forget := context.AfterFunc(conn.lifetime, func() { p.end(context.Cause(conn.lifetime)) })
-	defer forget()
+	p.overdue = func(received int64) { c.replaceIfDropped(p, received) }
+	context.AfterFunc(conn.lifetime, func() { p.end(context.Cause(conn.lifetime)) })
 	if c.route != nil {
 		c.useForCommands(conn)
 	}
 	c.dialed(p)
-	// Only a pipe gets the large buffer, and only while it reads. Most other connections send one request.
-	err = p.read(bufio.NewReaderSize(conn.r, resp.BufferSize))
+	return p
+}
+
+// serve reads the replies of p, and returns when its connection has ended.
+func (c *reconn) serve(p *pipe) {
+	conn := p.conn
+	err := p.read(conn.r)
+	session, _ := p.currentSession()
+	defer session.end()
+	defer c.conns.remove(conn)
+	if context.Cause(conn.lifetime) == errReplaced { // the connections that remain are newer
+		return
+	}
 	if err == errDropped && c.route != nil && c.route.dropped != nil {
 		c.route.dropped()
 	}
@@ -165,7 +184,9 @@ func (c *reconn) dialed(p *pipe) []request {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	waiting := c.awaitingDial
-	c.pipe = p
+	if p != nil || !c.pipe.hasSocket() {
+		c.pipe = p
+	}
 	c.dialing = false
 	c.awaitingDial = nil
 	if p != nil {

@@ -29,7 +29,7 @@ func TestConnectionEndedWhileIdle(t *testing.T) {
 		if reply, err := c.Do(t.Context(), "PING"); err != nil || reply != "PONG" {
 			t.Fatal(reply, err)
 		}
-		for !c.pipe.isClosed() { // the end has to be read first
+		for c.openPipe() != nil { // the end has to be read first
 			runtime.Gosched()
 		}
 	}
@@ -210,7 +210,7 @@ func wantMessage(t *testing.T, server func(net.Conn)) {
 		})
 		var heard string
 		c := &connection{Conn: ours, r: bufio.NewReader(ours)}
-		err := c.receive("x", func() {}, func(message string) {
+		err := new(reconn).receive(c, "x", func() {}, func(message string) {
 			heard = message
 			ours.Close()
 		})

@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,10 @@ type slowNetwork struct {
 	dialTakes, answerTakes atomic.Int64
 	// Connections are counted from 1. Those up to dropped get no more answers.
 	dials, dropped atomic.Int64
+	// full makes dials fail.
+	full atomic.Bool
+	// open counts the connections that the server has.
+	open atomic.Int64
 }
 
 func onSlowNetwork(t *testing.T, test func(*slowNetwork)) {
@@ -34,13 +39,16 @@ func onSlowNetwork(t *testing.T, test func(*slowNetwork)) {
 
 func (n *slowNetwork) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	number := n.dials.Add(1)
+	if n.full.Load() {
+		return nil, errors.New("too many clients")
+	}
 	select {
 	case <-time.After(time.Duration(n.dialTakes.Load())):
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
 	ours, theirs := net.Pipe()
-	go answer(theirs, func([]any) string {
+	reply := func([]any) string {
 		select {
 		case <-time.After(time.Duration(n.answerTakes.Load())):
 		case <-n.Context().Done():
@@ -49,7 +57,12 @@ func (n *slowNetwork) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 			return ""
 		}
 		return "+PONG\r\n"
-	})
+	}
+	n.open.Add(1)
+	go func() {
+		defer n.open.Add(-1)
+		answer(theirs, reply)
+	}()
 	return ours, nil
 }
 

@@ -52,14 +52,14 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 		return err
 	}
 	defer end()
-	conn, err := c.connectToNode(taskCtx)
+	conn, err := c.connectToNode(taskCtx, false)
 	if err != nil {
 		err = notSent(err) // a refused login says nothing about SUBSCRIBE
 	} else {
 		defer c.conns.remove(conn)
 		hungUp := context.AfterFunc(conn.lifetime, func() { conn.Close() })
 		defer hungUp()
-		err = conn.receive(channel, ready, got)
+		err = c.receive(conn, channel, ready, got)
 		conn.Close()
 		if conn.lifetime.Err() != nil {
 			err = context.Cause(conn.lifetime)
@@ -72,15 +72,15 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 }
 
 // receive subscribes, and returns when the subscription ends.
-func (c *connection) receive(channel string, ready func(), got func(message string)) error {
-	if _, err := c.Write(resp.AppendCommand(nil, []string{"SUBSCRIBE", channel})); err != nil {
+func (c *reconn) receive(conn *connection, channel string, ready func(), got func(message string)) error {
+	if _, err := conn.Write(resp.AppendCommand(nil, []string{"SUBSCRIBE", channel})); err != nil {
 		return err
 	}
 	for subscribed := false; ; {
-		if err := c.awaitMessage(); err != nil {
+		if err := c.awaitMessage(conn); err != nil {
 			return err
 		}
-		reply, err := resp.Read(c.r)
+		reply, err := resp.Read(conn.r)
 		if err != nil {
 			return err
 		}
@@ -105,21 +105,30 @@ func (c *connection) receive(channel string, ready func(), got func(message stri
 	}
 }
 
-// awaitMessage waits until a message begins to arrive. It pings a server that has been silent for too long.
-func (c *connection) awaitMessage() error {
-	for asked := false; ; asked = true {
-		if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
-			return err
-		}
-		_, err := c.r.Peek(1)
-		if err == nil { // allow the same time for the rest of the message
-			return c.SetReadDeadline(time.Now().Add(silenceTimeout))
-		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || asked {
-			return err
-		}
-		if _, err := c.Write(resp.AppendCommand(nil, []string{"PING"})); err != nil {
+// awaitMessage waits until a message begins to arrive. It pings a server that has been silent for too long, and
+// fails if there is no answer. While commands get no answer either, the subscription is kept like a stalled pipe.
+func (c *reconn) awaitMessage(conn *connection) error {
+	if err := conn.awaitBytes(); !errors.Is(err, os.ErrDeadlineExceeded) {
+		return err
+	}
+	commandsSilent := c.watchCommands()
+	if _, err := conn.Write(resp.AppendCommand(nil, []string{"PING"})); err != nil {
+		return err
+	}
+	for {
+		if err := conn.awaitBytes(); !errors.Is(err, os.ErrDeadlineExceeded) || !commandsSilent() {
 			return err
 		}
 	}
+}
+
+// awaitBytes waits up to silenceTimeout for a message to begin, and allows the same time for the rest of it.
+func (c *connection) awaitBytes() error {
+	if err := c.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
+		return err
+	}
+	if _, err := c.r.Peek(1); err != nil {
+		return err
+	}
+	return c.SetReadDeadline(time.Now().Add(silenceTimeout))
 }

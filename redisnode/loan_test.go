@@ -90,7 +90,7 @@ func (p *lentPipe) deliver(sealed []byte) {
 
 func (p *lentPipe) request() *commandBatch {
 	b := &commandBatch{commands: [][]string{{"ONE"}, {"TWO", "\r\n"}}, ended: make(chan error, 1)}
-	p.send(b)
+	p.send(p.session, b)
 	return b
 }
 
@@ -237,7 +237,6 @@ func TestLoanOfAConnectionThatEndsDuringACall(t *testing.T) {
 	}{
 		"Close":      {func(p *lentPipe) { p.end(errClosed) }, errClosed, 0},
 		"hang-up":    {func(p *lentPipe) { p.wire.Close() }, io.EOF, 0},
-		"silence":    {func(*lentPipe) {}, errNoAnswer, 3 * silenceTimeout},
 		"bad number": {func(p *lentPipe) { p.deliver(p.seal("+OK\r\n:x\r\n")) }, resp.ErrNotRedis, 0},
 		"bad length": {func(p *lentPipe) { p.deliver(p.seal("$x\r\n")) }, resp.ErrNotRedis, 0},
 	} {
@@ -252,6 +251,16 @@ func TestLoanOfAConnectionThatEndsDuringACall(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestLoanOfAConnectionThatStalls(t *testing.T) {
+	withLoan(t, func(t *testing.T, p *lentPipe) {
+		b, _ := p.call()
+		began := time.Now()
+		if err := <-b.ended; err != errNoAnswer || time.Since(began) > giveUpAfter+2*silenceTick {
+			t.Errorf("got %v after %v", err, time.Since(began))
+		}
+	})
 }
 
 func TestLoanWithAReplyTooMany(t *testing.T) {

@@ -16,9 +16,10 @@ const pingOverdueAfter = time.Second
 
 var errConnectionEnded = errors.New("redisnode: the connection has ended")
 
-// pinnedConn is a protocol.Connection: one pipe, which is not dialled again when it ends.
+// pinnedConn is a protocol.Connection: one session of a pipe, which is not dialled again when it ends.
 type pinnedConn struct {
-	pipe *pipe
+	pipe    *pipe
+	session *session
 	// unusedKey is a key of the namespace that never exists.
 	unusedKey string
 }
@@ -30,11 +31,12 @@ func (c *reconn) pin(keys protocol.Keyspace) (protocol.Connection, error) {
 	if c.pipe == nil {
 		return nil, outageError(errConnectionEnded)
 	}
-	return pinnedConn{pipe: c.pipe, unusedKey: keys.Nothing()}, nil
+	session, _ := c.pipe.currentSession()
+	return pinnedConn{pipe: c.pipe, session: session, unusedKey: keys.Nothing()}, nil
 }
 
 func (c pinnedConn) send(r request) {
-	if !c.pipe.send(r) {
+	if !c.pipe.send(c.session, r) {
 		r.fail(notSent(errConnectionEnded))
 	}
 }
@@ -50,12 +52,12 @@ func (c pinnedConn) WasDropped() bool {
 }
 
 // OnClose implements protocol.Connection.
-func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.pipe.conn.lifetime, f) }
+func (c pinnedConn) OnClose(f func()) { context.AfterFunc(c.session, f) }
 
 // Ping implements protocol.Connection. A master that was replaced still answers PING. So this is
 // a write that changes nothing, whose READONLY or MOVED ends the pipe.
 func (c pinnedConn) Ping() {
-	before := c.pipe.answers()
+	before := c.pipe.received.Load()
 	ping := &commandBatch{commands: [][]string{{"DEL", c.unusedKey}}, ended: make(chan error, 1)}
 	c.send(ping)
 	for pause := pingOverdueAfter; ; pause = client.RedialInterval {
@@ -64,18 +66,18 @@ func (c pinnedConn) Ping() {
 			return
 		case <-time.After(pause):
 		}
-		if c.pipe.answers() != before {
+		if c.pipe.received.Load() != before {
 			return
 		}
 		c.checkUrgently(before)
 	}
 }
 
-// checkUrgently tries a new connection immediately. If that works while the pinned connection still has
-// only the given number of answers, it closes the pinned connection.
-func (c pinnedConn) checkUrgently(answers int64) {
+// checkUrgently tries a new connection immediately. If that works while the pinned connection has still
+// received only the given number of bytes, it closes the pinned connection.
+func (c pinnedConn) checkUrgently(received int64) {
 	urgent := c.pipe.conn.target.urgent
 	urgent.Add(1)
 	defer urgent.Add(-1)
-	c.pipe.overdue(answers)
+	c.pipe.overdue(received)
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/resp"
@@ -26,7 +27,8 @@ var (
 )
 
 // request is one or more commands that are sent together. It ends with one call of answered or fail. No
-// lock is held during these calls, so they may send, but they must not block.
+// lock is held during these calls, so they may send, but they must not block. After a stall, decode
+// may run during or after fail.
 type request interface {
 	encode(*codec.Encoder)
 	decode(*codec.Decoder)
@@ -48,12 +50,16 @@ type pipe struct {
 	// in and its decoder belong to the goroutine that runs read, except while loan.taken is set.
 	in      *bufio.Reader
 	decoder *codec.Decoder
-	// overdue, unless nil, is called once per silence when an answer is overdue, with the number of answers so far.
-	overdue func(answers int64)
+	// overdue, unless nil, is called once per silence when an answer is overdue, with the value of received.
+	overdue func(received int64)
+	// received counts the bytes from the server.
+	received atomic.Int64
 
-	mu      sync.Mutex    // guards what follows
-	err     error         // why the pipe has ended
-	retired bool          // the pipe takes no new requests, and ends with the last answer
+	mu      sync.Mutex // guards what follows
+	err     error      // why the pipe has ended
+	retired bool       // the pipe takes no new requests, and ends with the last answer
+	stalled bool       // the pipe takes no new requests, and the pending ones have failed: see stall.go
+	session *session
 	encoder codec.Encoder // holds the bytes that are yet to be written
 	spare   []byte        // the buffer for requests that come during a write
 	writing bool          // a goroutine is writing, and will also write the bytes in encoder
@@ -97,7 +103,7 @@ func (r *pendingQueue) pop() {
 func (r *pendingQueue) all() []pendingRequest { return r.queue[r.first:] }
 
 func newPipe(conn *connection) *pipe {
-	return &pipe{conn: conn, loan: loan{possible: interruptible(conn.Conn), ended: make(chan struct{}, 1)}}
+	return &pipe{conn: conn, session: newSession(), loan: loan{possible: interruptible(conn.Conn), ended: make(chan struct{}, 1)}}
 }
 
 // start sends the first requests in one write. It comes before read, which ends them.
@@ -110,11 +116,11 @@ func (p *pipe) start(requests []request) {
 	p.write(true)
 }
 
-// send writes r immediately, and does not block if the server stops reading. If the pipe is retired, it
-// does nothing and reports false, and r must use another connection.
-func (p *pipe) send(r request) bool {
+// send writes r immediately, and does not block if the server stops reading. If the pipe is retired or has
+// stalled in session s, it does nothing and reports false, and r must use another connection.
+func (p *pipe) send(s *session, r request) bool {
 	p.mu.Lock()
-	if p.retired {
+	if p.retired || p.stalled || p.session != s {
 		p.mu.Unlock()
 		return false
 	}
@@ -147,7 +153,7 @@ func (p *pipe) retire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.retired = true
-	if p.pending.len() == 0 {
+	if p.pending.len() == 0 || p.stalled {
 		p.fail(errWrongServer)
 	}
 }
@@ -169,10 +175,15 @@ func (p *pipe) add(r request) {
 
 // refusal returns why the pipe takes no request now, or nil. p.mu is held.
 func (p *pipe) refusal() error {
-	if p.err == nil && p.pending.len() >= maxUnanswered {
+	switch {
+	case p.err != nil:
+		return p.err
+	case p.stalled:
+		return errNoAnswer
+	case p.pending.len() >= maxUnanswered:
 		return errBusy
 	}
-	return p.err
+	return nil
 }
 
 // write writes until nothing is left to write. inline means that it runs in the goroutine of a
@@ -203,8 +214,10 @@ func (p *pipe) write(inline bool) {
 }
 
 // read delivers replies until the connection ends, and returns the reason.
-func (p *pipe) read(r *bufio.Reader) error {
-	p.in, p.decoder = r, codec.NewDecoder(r)
+func (p *pipe) read(r io.Reader) error {
+	// Only a pipe gets the large buffer, and only while it reads. Most other connections send one request.
+	p.in = bufio.NewReaderSize(countingReader{r, &p.received}, resp.BufferSize)
+	p.decoder = codec.NewDecoder(p.in)
 	var err error
 	for err == nil {
 		err = p.readNext()
@@ -216,6 +229,9 @@ func (p *pipe) read(r *bufio.Reader) error {
 	p.mu.Lock()
 	p.fail(err)
 	left, err := p.pending.all(), p.err
+	if p.stalled {
+		left = nil
+	}
 	p.pending = pendingQueue{}
 	p.mu.Unlock()
 	for _, o := range left {
@@ -244,9 +260,12 @@ func (p *pipe) readNext() error {
 	p.mu.Lock()
 	p.pending.pop()
 	p.retired = p.retired || d.SawWrongServer()
-	retired := p.retired
+	retired, late := p.retired, p.stalled
+	p.resumeIfDrained()
 	p.mu.Unlock()
-	r.answered(p)
+	if !late {
+		r.answered(p)
+	}
 	if retired {
 		p.retire()
 	}
@@ -277,11 +296,4 @@ func (p *pipe) wasReset() bool {
 	defer p.mu.Unlock()
 	_, byNetwork := errors.AsType[*net.OpError](p.err)
 	return byNetwork || errors.Is(p.err, io.EOF) || errors.Is(p.err, io.ErrUnexpectedEOF)
-}
-
-// isClosed reports whether the connection takes no more requests.
-func (p *pipe) isClosed() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.err != nil || p.retired || p.conn.lifetime.Err() != nil
 }

@@ -2,6 +2,8 @@ package redisnode
 
 import (
 	"errors"
+	"io"
+	"sync/atomic"
 	"time"
 )
 
@@ -11,8 +13,8 @@ import (
 const (
 	// silenceTimeout is how long a subscription may be quiet before a ping, and again after it.
 	silenceTimeout = time.Second
-	// giveUpAfter is how long a server may stay silent while a reply is pending. The kernel would wait for
-	// minutes if packets are being dropped.
+	// giveUpAfter is how long a server may stay silent before the pending requests fail. The kernel would wait
+	// for minutes if packets are being dropped.
 	giveUpAfter = 2 * time.Second
 	// overdueAfter, plus a round trip, is the silence after which a new connection is tried. Together
 	// with replaceGrace it outlasts the 200 ms after which TCP sends a lost packet again.
@@ -40,7 +42,7 @@ type silence struct {
 	timer    *time.Timer // calls checkSilence
 	armed    bool
 	length   time.Duration
-	answered int64 // pending.answered when it began
+	received int64 // pipe.received when it began
 	reported bool  // pipe.overdue was told of it
 
 	// slowest is the longest of the recent silences that an answer has ended. It counts until slowUntil.
@@ -48,14 +50,14 @@ type silence struct {
 	slowUntil time.Time
 }
 
-// restart ends a silence, because there are more answers now.
-func (s *silence) restart(answered int64) {
+// restart ends a silence, because more bytes have arrived.
+func (s *silence) restart(received int64) {
 	if s.length >= overdueAfter {
 		s.slowest = max(s.recentSlowness(), s.length)
 		s.slowUntil = time.Now().Add(slownessWindow)
 	}
 	s.length = 0
-	s.answered = answered
+	s.received = received
 	s.reported = false
 }
 
@@ -83,39 +85,45 @@ func (p *pipe) watch() {
 func (p *pipe) checkSilence() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := &p.silence
+	s, received := &p.silence, p.received.Load()
 	if p.err != nil || p.pending.len() == 0 {
-		s.restart(p.pending.answered)
+		s.restart(received)
 		s.armed = false
 		return
 	}
 	s.length += silenceTick
 	overdue := overdueAfter + max(p.conn.loginTook, 2*s.recentSlowness())
 	switch {
-	case p.pending.answered != s.answered:
-		s.restart(p.pending.answered)
+	case received != s.received:
+		s.restart(received)
 	case s.length >= giveUpAfter:
-		p.fail(errNoAnswer)
+		p.stall()
+		s.armed = false
 		return
 	case p.overdue != nil && s.length >= overdue && !s.reported:
 		s.reported = true
-		go p.overdue(s.answered)
+		go p.overdue(s.received)
 	}
 	s.timer.Reset(silenceTick)
 }
 
-// answers is how many requests the server has answered.
-func (p *pipe) answers() int64 {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.pending.answered
+// countingReader counts bytes, because a large reply that is still arriving is a sign of life too.
+type countingReader struct {
+	io.Reader
+	count *atomic.Int64
 }
 
-// endIfSilentSince ends the connection unless there are more answers by now, and reports whether it did.
-func (p *pipe) endIfSilentSince(answers int64, why error) bool {
+func (r countingReader) Read(b []byte) (int, error) {
+	n, err := r.Reader.Read(b)
+	r.count.Add(int64(n))
+	return n, err
+}
+
+// endIfSilentSince ends the connection unless it has received more by now, and reports whether it did.
+func (p *pipe) endIfSilentSince(received int64, why error) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	silent := p.pending.answered == answers
+	silent := p.received.Load() == received
 	if silent {
 		p.fail(why)
 	}
@@ -124,13 +132,13 @@ func (p *pipe) endIfSilentSince(answers int64, why error) bool {
 
 // replaceIfDropped ends p if the server answers on a new connection while p stays silent. The next
 // request then dials as usual, with all the checks of its route.
-func (c *reconn) replaceIfDropped(p *pipe, answers int64) {
+func (c *reconn) replaceIfDropped(p *pipe, received int64) {
 	ctx, end, err := c.track(p.conn.lifetime)
 	if err != nil {
 		return
 	}
 	defer end()
-	if answers == 0 || !c.replacing.TryLock() { // without any answer, p is a new connection itself
+	if received == 0 || !c.replacing.TryLock() { // without any answer, p is a new connection itself
 		return
 	}
 	defer c.replacing.Unlock()
@@ -151,7 +159,7 @@ func (c *reconn) replaceIfDropped(p *pipe, answers int64) {
 	}
 	select {
 	case <-time.After(replaceGrace + p.conn.loginTook):
-		if p.endIfSilentSince(answers, errDropped) {
+		if p.endIfSilentSince(received, errDropped) {
 			c.lastReplaced = time.Now()
 		}
 	case <-ctx.Done():

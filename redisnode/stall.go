@@ -1,0 +1,77 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"slices"
+)
+
+// A pipe whose server stays silent for giveUpAfter is stalled. To its users it has ended: its requests fail, and
+// the next request dials. But its socket stays open until a dial succeeds, because a server at its limit of
+// clients would give our place to another application. If the late replies arrive first, the pipe is used again.
+
+// errReplaced ends a stalled pipe, and the subscriptions beside it, once there is a new connection.
+var errReplaced = errors.New("redisnode: a new connection has replaced a silent one")
+
+// session is a period in which a pipe takes requests. It is done when the pipe has stalled or ended, and all
+// those requests have ended.
+type session struct {
+	context.Context
+	end context.CancelFunc
+}
+
+func newSession() *session {
+	ctx, end := context.WithCancel(context.Background())
+	return &session{ctx, end}
+}
+
+// stall fails the pending requests. They stay in the queue, because only they can decode their replies. p.mu is held.
+func (p *pipe) stall() {
+	if p.retired {
+		p.fail(errNoAnswer)
+		return
+	}
+	p.stalled = true
+	abandoned, session := slices.Clone(p.pending.all()), p.session
+	go func() {
+		defer session.end()
+		for _, o := range abandoned {
+			o.request.fail(errNoAnswer)
+		}
+	}()
+}
+
+// resumeIfDrained ends a stall once all late replies have been read. p.mu is held.
+func (p *pipe) resumeIfDrained() {
+	if p.stalled && p.pending.len() == 0 {
+		p.stalled = false
+		p.session = newSession()
+	}
+}
+
+// currentSession returns the latest session, and whether it takes requests.
+func (p *pipe) currentSession() (s *session, open bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.session, p.err == nil && !p.retired && !p.stalled && p.conn.lifetime.Err() == nil
+}
+
+// hasSocket reports whether p, which may be nil, is still connected.
+func (p *pipe) hasSocket() bool { return p != nil && p.conn.lifetime.Err() == nil }
+
+// watchCommands returns a function that reports whether the connection for commands awaits a reply, and has
+// received nothing since this call.
+func (c *reconn) watchCommands() (silent func() bool) {
+	c.mu.Lock()
+	p := c.pipe
+	c.mu.Unlock()
+	if p == nil {
+		return func() bool { return false }
+	}
+	before := p.received.Load()
+	return func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return p.pending.len() > 0 && p.received.Load() == before
+	}
+}

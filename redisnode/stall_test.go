@@ -1,0 +1,74 @@
+package redisnode
+
+import (
+	"bufio"
+	"io"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/redisnode/internal/resp"
+)
+
+// warmUp makes a connection, and lets it become idle.
+func (n *slowNetwork) warmUp() {
+	n.Helper()
+	n.wantPing(true, 0)
+	time.Sleep(2 * silenceTick)
+}
+
+func TestAStalledConnectionIsUsedAgainIfThereIsNoOther(t *testing.T) {
+	onSlowNetwork(t, func(n *slowNetwork) {
+		n.warmUp()
+		n.full.Store(true)
+		for _, stall := range []time.Duration{3 * time.Second, time.Hour} {
+			over := time.After(stall + time.Millisecond)
+			n.answerTakes.Store(int64(stall))
+			n.wantPing(false, giveUpAfter)
+			n.wantPing(false, 0)
+			n.answerTakes.Store(0)
+			<-over
+			n.warmUp()
+		}
+	})
+}
+
+func TestAStalledConnectionIsClosedOnceThereIsAnother(t *testing.T) {
+	onSlowNetwork(t, func(n *slowNetwork) {
+		n.warmUp()
+		n.full.Store(true)
+		n.dropped.Store(1)
+		n.wantPing(false, giveUpAfter)
+		n.wantPing(false, 0)
+		n.full.Store(false)
+		n.wantPing(true, 0)
+		if open := n.open.Load(); open != 1 {
+			n.Errorf("%d connections are open, want 1", open)
+		}
+	})
+}
+
+func TestAReplyThatIsStillArrivingIsNoSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		go func() {
+			_, _ = resp.Read(bufio.NewReader(theirs))
+			io.WriteString(theirs, "$50\r\n")
+			for range 50 {
+				time.Sleep(overdueAfter / 2)
+				io.WriteString(theirs, "x")
+			}
+			io.WriteString(theirs, "\r\n")
+		}()
+		p := newPipe(&connection{Conn: ours})
+		p.overdue = func(int64) { t.Error("the reply counted as overdue") }
+		defer p.end(errClosed)
+		get := &commandBatch{commands: [][]string{{"GET", "large"}}, ended: make(chan error, 1)}
+		p.start([]request{get})
+		go p.read(ours)
+		if err := <-get.ended; err != nil {
+			t.Error(err)
+		}
+	})
+}
