@@ -28,6 +28,8 @@ type Backend struct {
 	readOnly    readOnlyWatch
 	clock       *hostclock.Clock
 	report      *report.Reporter
+	// uncount removes the backend from the count of open Lockers.
+	uncount func()
 
 	// closing ends, with ErrClosed, when Close starts. Attempts fail then, and no renewal starts.
 	closing      context.Context
@@ -55,6 +57,7 @@ func New(s Store, c Config) *Backend {
 		report: report.New(c.Logger, c.observer),
 	}
 	b.readOnly.connectWait = c.common.ConnectWait
+	b.uncount = b.report.CountLocker(s.Name())
 	b.health = newHealth(b.report, s.Name())
 	maxTries := max(c.MaxTries, 1)
 	b.limiter = newLimiter(maxTries, b.health)
@@ -117,6 +120,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	if alreadyClosing {
 		return nil
 	}
+	b.uncount()
 
 	waitCtx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
