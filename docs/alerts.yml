@@ -1,4 +1,4 @@
-# Alert rules for the metrics of `redlock monitor`. monitor.md beside this file says how to use them.
+# Alert rules for the metrics of `redlock monitor` and of contrib/prometheus. monitor.md beside this file says how to use them.
 groups:
   - name: redlock
     rules:
@@ -44,3 +44,14 @@ groups:
         annotations:
           summary: It is not known whether locks can be acquired.
           description: redlock monitor has exited, is stuck, is not being scraped, or has a read-only user. An outage may go unnoticed.
+
+      - alert: RedlockOverloaded
+        # This metric comes from your Go services, not from the monitor.
+        # The average also finds an overload that keeps coming back, or moves between replicas.
+        expr: avg_over_time(max without (instance, pod) (redlock_locks_overloaded > bool 0)[5m:15s]) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Callers in {{ $labels.job }} keep running out of time on a busy lock.
+          description: The service's log names the lock. Look for a stuck holder, shorten the work under the lock, or split the lock.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -213,8 +214,9 @@ func checkWithPromtool(t *testing.T) {
 		}
 	}
 	metricName := regexp.MustCompile(`redlock_\w+`)
+	ofServices := metricName.FindAllString(readFile(t, "../../contrib/prometheus/families.go"), -1)
 	for _, name := range metricName.FindAllString(readFile(t, rules), -1) {
-		if !strings.Contains(metrics, "# TYPE "+name+" ") {
+		if !strings.Contains(metrics, "# TYPE "+name+" ") && !slices.Contains(ofServices, name) {
 			t.Errorf("the rules use %s, which is no metric", name)
 		}
 	}

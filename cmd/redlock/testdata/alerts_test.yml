@@ -106,3 +106,21 @@ tests:
             exp_annotations:
               summary: It is not known whether locks can be acquired.
               description: redlock monitor has exited, is stuck, is not being scraped, or has a read-only user. An outage may go unnoticed.
+
+  - name: one overload lasts, one moves between replicas, and one ends
+    interval: 1m
+    input_series:
+      - series: redlock_locks_overloaded{job="lasts", instance="a"}
+        values: 1x15
+      - series: redlock_locks_overloaded{job="moves", instance="a"}
+        values: 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0 1
+      - series: redlock_locks_overloaded{job="moves", instance="b"}
+        values: 0 1 0 0 1 0 0 1 0 0 1 0 0 1 0 0
+      - series: redlock_locks_overloaded{job="ends", instance="a"}
+        values: 50x5 0x10
+    promql_expr_test:
+      - expr: count by (job) (max_over_time(ALERTS{alertname="RedlockOverloaded", alertstate="firing"}[15m]))
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{job="lasts"}', value: 1}
+          - {labels: '{job="moves"}', value: 1}
