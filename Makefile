@@ -94,7 +94,7 @@ sim: ## every simulator test with all its fixed seeds; or only TestSim with SEED
 	$(GO) test ./internal/redis/sim -count=1 -timeout 1h $(if $(SEED)$(SEEDS)$(SCRIPT),$(CHOSEN_SEEDS))
 
 mutants: debian-deps ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
-	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos -count=1 -timeout 15m -v -run '^TestMutants$$'
+	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos ./test/recovery -count=1 -timeout 15m -v -run '^TestMutants$$'
 
 CHAOS_FLAGS = $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 	$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')

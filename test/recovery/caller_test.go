@@ -1,0 +1,98 @@
+package recovery_test
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"example.com/redlock"
+)
+
+// hot is the name of the lock.
+const hot = "hot"
+
+// lockFunc runs work under the lock. wait is AcquireOptions.Wait.
+type lockFunc func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error
+
+func withDo(mode redlock.Mode) lockFunc {
+	return func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+		o := &redlock.AcquireOptions{Mode: mode, Wait: wait}
+		return lk.Do(ctx, hot, o, func(ctx context.Context, _ *redlock.Lease) error { return work(ctx) })
+	}
+}
+
+func withAcquire(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+	l, err := lk.Acquire(ctx, hot, &redlock.AcquireOptions{Wait: wait})
+	if err != nil {
+		return err
+	}
+	defer l.Release(ctx)
+	return work(ctx)
+}
+
+// class is a group of callers that behave alike.
+type class struct {
+	name string
+	lock lockFunc
+	// lockers has the indexes of the Lockers that the callers use.
+	lockers []int
+	// Callers either arrive at random, and together ask for the share load of the lock's capacity, or they are
+	// workers that call in a loop.
+	load    float64
+	workers int
+	work    time.Duration
+	// Each of these may be 0. After hangUp, the context is cancelled.
+	deadline, wait, hangUp time.Duration
+	// earlyHangUps is the share of arrivals that hang up at a random time instead.
+	earlyHangUps float64
+}
+
+func (c class) String() string {
+	return fmt.Sprintf("%s (Lockers %v, load %.2f, %d workers, work %v, deadline %v, Wait %v, hang-up %v, %v early)",
+		c.name, c.lockers, c.load, c.workers, c.work, c.deadline, c.wait, c.hangUp, c.earlyHangUps)
+}
+
+// cost is how long one call takes on a free lock.
+func (c class) cost() time.Duration { return c.work + overhead }
+
+// patience is the longest time that a caller waits.
+func (c class) patience() time.Duration {
+	shortest := time.Duration(math.MaxInt64)
+	for _, d := range []time.Duration{c.deadline, c.wait, c.hangUp} {
+		if d > 0 {
+			shortest = min(shortest, d)
+		}
+	}
+	return shortest
+}
+
+// call makes one call.
+func (c class) call(ctx context.Context, lk *redlock.Locker, order order, work func(context.Context) error) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if c.hangUp > 0 {
+		defer time.AfterFunc(c.hangUp, cancel).Stop()
+	}
+	if c.deadline > 0 {
+		ctx, cancel = context.WithTimeout(ctx, c.deadline)
+		defer cancel()
+	}
+	if order == plainQueue {
+		ctx = hiddenDeadline{ctx}
+	}
+	return c.lock(ctx, lk, c.wait, work)
+}
+
+// order says how callers wait for the lock.
+type order int
+
+const (
+	adaptiveLimit order = iota
+	plainQueue
+)
+
+// hiddenDeadline expires without announcing its deadline, so that its caller goes straight to the store's queue.
+type hiddenDeadline struct{ context.Context }
+
+func (hiddenDeadline) Deadline() (time.Time, bool) { return time.Time{}, false }

@@ -1,0 +1,134 @@
+package recovery_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"example.com/redlock"
+)
+
+const ms = time.Millisecond
+
+// mix is a load on one lock, and what disturbs it.
+type mix struct {
+	seed    uint64
+	lockers int
+	// classes begins with callers that arrive at random and have little patience.
+	classes     []class
+	disturbance disturbance
+}
+
+func (m mix) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%s, under:", m.disturbance.name)
+	for _, c := range m.classes {
+		fmt.Fprintf(&b, "\n%v", c)
+	}
+	return b.String()
+}
+
+// isTrueOverload reports whether callers ask for more than the lock can serve, while the work of one caller from
+// each Locker fits into half of the shortest deadline.
+func (m mix) isTrueOverload() bool {
+	load, work, patience := 0.0, time.Duration(0), m.classes[0].patience()
+	for _, c := range m.classes {
+		load += c.load
+		work = max(work, c.work)
+		patience = min(patience, c.patience())
+	}
+	return load > 1 && time.Duration(m.lockers)*work <= patience/2
+}
+
+// generator makes the random choices of one mix.
+type generator struct {
+	*rand.Rand
+	lockers int
+}
+
+func pick[T any](g generator, among ...T) T { return among[g.IntN(len(among))] }
+
+func (g generator) between(low, high float64) float64 { return low + (high-low)*g.Float64() }
+
+// newMix returns the mix of a seed. Any fifteen consecutive seeds combine each disturbance with each kind of load.
+func newMix(seed uint64) mix {
+	g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+	g.lockers = pick(g, 1, 2, 3, 5, 10)
+	loads := []func() []class{g.belowCapacity, g.besideWorkers, g.aboveCapacity}
+	return mix{
+		seed: seed, lockers: g.lockers,
+		classes:     loads[seed%uint64(len(loads))](),
+		disturbance: disturbances[seed%uint64(len(disturbances))],
+	}
+}
+
+func (g generator) belowCapacity() []class {
+	load := g.between(0.3, 0.95)
+	others := g.others(load * g.between(0.2, 0.7))
+	for _, c := range others {
+		load -= c.load
+	}
+	return append([]class{g.requests(load)}, others...)
+}
+
+// besideWorkers returns requests that spend much of their time in the queue behind workers, so that many of them
+// must be in the queue at once.
+func (g generator) besideWorkers() []class {
+	requests, workers := g.requests(g.between(0.05, 0.5)), g.workers()
+	ahead := float64(requests.patience()) * g.between(0.2, 0.9) * (1 - requests.load)
+	workers.workers = max(int(ahead/float64(workers.cost())), 1)
+	return []class{requests, workers}
+}
+
+func (g generator) aboveCapacity() []class {
+	return append([]class{g.requests(g.between(1.3, 4))}, g.others(g.between(0.1, 0.5))...)
+}
+
+// others returns up to two classes, whose arrivals ask for at most load.
+func (g generator) others(load float64) []class {
+	classes := make([]class, g.IntN(3))
+	for i := range classes {
+		classes[i] = pick(g, g.requests, g.jobs, g.readers, func(float64) class { return g.workers() })(load / float64(len(classes)))
+	}
+	return classes
+}
+
+func (g generator) class(name string, load float64) class {
+	return class{
+		name: name, load: load, lock: pick(g, withDo(redlock.Exclusive), withAcquire),
+		lockers: g.Perm(g.lockers)[:pick(g, g.lockers, 1+g.IntN(g.lockers))], work: pick(g, 10*ms, 20*ms, 50*ms),
+	}
+}
+
+// requests give up soon, because of their deadline, their Wait or a client that hangs up.
+func (g generator) requests(load float64) class {
+	c := g.class("requests", load)
+	c.deadline = 5 * time.Second
+	*pick(g, &c.deadline, &c.deadline, &c.wait, &c.hangUp) = pick(g, 300*ms, 500*ms, 1000*ms)
+	if c.hangUp > 0 { // a Locker cannot tell in advance which of two equal requests will hang up first
+		c.deadline = 10 * c.hangUp
+	}
+	c.earlyHangUps = pick(g, 0, 0, 0.05)
+	return c
+}
+
+func (g generator) jobs(load float64) class {
+	c := g.class("jobs", load)
+	c.deadline = pick(g, 0, 2*time.Second, 5*time.Second, 30*time.Second)
+	return c
+}
+
+func (g generator) readers(load float64) class {
+	c := g.class("readers", load)
+	c.lock = withDo(redlock.Shared)
+	c.deadline = pick(g, 500*ms, 5*time.Second)
+	return c
+}
+
+func (g generator) workers() class {
+	c := g.class("workers", 0)
+	c.workers = 1 + g.IntN(6)
+	c.deadline = pick(g, 0, time.Second, 30*time.Second)
+	return c
+}

@@ -1,0 +1,95 @@
+package recovery_test
+
+import (
+	"flag"
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/internal/testutil/testaid"
+)
+
+var mixes = flag.Uint64("mixes", 30, "the number of mixes that TestRecovery runs")
+
+const (
+	warmUp = 4 * time.Second
+	// recoveryTime is how long after a disturbance callers may still be served worse than in the plain queue.
+	recoveryTime = 6 * time.Second
+	// backlogPeriods is how many more periods the store may spend on patient callers that have piled up.
+	backlogPeriods = 3
+)
+
+// A seed fixes the mix and its arrivals, but not the order of goroutines or the library's random pauses.
+func TestRecovery(t *testing.T) {
+	n := *mixes
+	if testaid.RaceDetector { // which makes a mix ten times slower; make test runs them all
+		n = min(n, 2)
+	}
+	for seed := range n {
+		for _, engine := range engines {
+			t.Run(fmt.Sprintf("%d-%s", seed, engine.name), func(t *testing.T) {
+				t.Parallel()
+				checkRecovery(t, newMix(seed), engine.newStore)
+			})
+		}
+	}
+}
+
+func checkRecovery(t *testing.T, m mix, newStore func() store) {
+	t.Log(m)
+	var plain measurement
+	synctest.Test(t, func(t *testing.T) { _, plain = start(t, m, newStore(), plainQueue).disturb() })
+	synctest.Test(t, func(t *testing.T) {
+		r := start(t, m, newStore(), adaptiveLimit)
+		before, after := r.disturb()
+		r.wantClassesServed(after, plain)
+		r.wantCapacityUsed(after)
+		r.wantRequestRateBack(before, after)
+	})
+}
+
+// disturb injects the disturbance, and measures the time before it and after the recovery.
+func (r *run) disturb() (before, after measurement) {
+	pass(warmUp)
+	before = r.measure(period)
+	r.mix.disturbance.inject(r)
+	pass(recoveryTime)
+	return before, r.measure(2 * period)
+}
+
+// wantClassesServed compares each class of which the plain queue finishes at least nine calls in ten.
+func (r *run) wantClassesServed(got, plain measurement) {
+	for i, want := range plain.tallies {
+		if want.finished == 0 || want.finished < 9*want.failed {
+			continue
+		}
+		share := float64(got.tallies[i].finished) / float64(want.finished)
+		r.want(share >= 0.9, "class %d finishes %.2f of its calls in the plain queue: %+v and %+v", i, share, got.tallies[i], want)
+	}
+}
+
+func (r *run) wantCapacityUsed(got measurement) {
+	if r.mix.isTrueOverload() {
+		r.want(got.utilisation >= 0.85, "the overloaded lock finishes %.2f of its capacity", got.utilisation)
+	}
+}
+
+func (r *run) wantRequestRateBack(before, after measurement) {
+	const tolerance = 1.15
+	for i := 0; i < backlogPeriods && after.requestRate > tolerance*before.requestRate; i++ {
+		after = r.measure(period)
+	}
+	ratio := after.requestRate / before.requestRate
+	r.want(ratio <= tolerance, "the store gets %.2f of its earlier requests", ratio)
+}
+
+// want logs a figure, and fails the test unless it is ok.
+func (r *run) want(ok bool, format string, args ...any) {
+	r.t.Helper()
+	if ok {
+		r.t.Logf(format, args...)
+	} else {
+		r.t.Errorf("no recovery: "+format, args...)
+	}
+}
