@@ -77,6 +77,10 @@
 // request's timeout, a dead connection delays a lock by 3 s or more. With NewDB, that can also end a lease
 // with a short TTL.
 //
+// If a request is unanswered after a second and its caller has given up, the Locker also replaces its
+// connections, but only once it has a new one, because a full server would not give them back. It keeps them
+// if the answer comes first, and closes them if neither has happened after a minute.
+//
 // A waiter that has received no notification for 4 s sends a test notification, and listens on a new
 // connection if the test does not arrive. Waiters also poll every 1.5 s.
 //
@@ -124,6 +128,7 @@
 //	  hosts.go         the search for the one primary among several hosts
 //	  login.go         the choice among the addresses of one host
 //	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
+//	  suspicion.go     overdue connections, which stay until there is a new one
 //	  wire.go          the simple query protocol
 //	  tasks.go         the goroutines that Close waits for
 //	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's

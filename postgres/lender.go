@@ -27,6 +27,10 @@ type callerPool interface {
 	hasIdle() bool
 	// exhausted reports whether the next borrower would have to wait for a connection that is in use.
 	exhausted() bool
+	// canGrow reports whether the pool may open another connection.
+	canGrow() bool
+	// canReplace reports whether a borrower can expect another connection without closing the one that it has.
+	canReplace() bool
 	// canCompare reports whether compare could get a new connection.
 	canCompare() bool
 	// compare sends query on a connection that works. If that returns a row, and staysSilent returns true,
@@ -53,7 +57,10 @@ type loan struct {
 // borrowedSession is a session that embeds a loan.
 type borrowedSession interface {
 	watch(ctx context.Context, query string) (watched context.Context, stop func())
+	replaceable() bool
 }
+
+func (l *loan) replaceable() bool { return l.lender.canReplace() }
 
 // watch returns a context that ends with errDeadConnection if nothing is received, although query
 // returns a row on another connection.
@@ -89,7 +96,12 @@ func (w watchedLoan) Check(ctx context.Context, staysSilent func() bool) {
 // borrowConn calls acquire, which takes a connection from the caller's pool. pgx first pings a connection that
 // has been idle, so a dead one blocks acquire. In that case acquire is cancelled and called again.
 func borrowConn[C any](ctx context.Context, from *lender, acquire func(context.Context) (C, error)) (C, error) {
-	ctx, cancel := context.WithTimeout(ctx, borrowTimeout)
+	timeout := borrowTimeout
+	if from.hasIdle() && from.canGrow() {
+		// pgx closes a connection whose ping times out, and here the watchdog can tell a dead one from a slow one.
+		timeout = maxSilence
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
 		pending := loan{lender: from}
@@ -102,7 +114,7 @@ func borrowConn[C any](ctx context.Context, from *lender, acquire func(context.C
 		stop()
 		switch {
 		case err != nil && ctx.Err() != nil:
-			return conn, fmt.Errorf("the pool provided no connection within %v: %w", borrowTimeout, err)
+			return conn, fmt.Errorf("the pool provided no connection within %v: %w", timeout, err)
 		case err == nil || !errors.Is(context.Cause(watched), errDeadConnection):
 			return conn, err
 		}
@@ -118,6 +130,12 @@ type pgxPool struct {
 
 func (p pgxPool) hasIdle() bool    { return p.Stat().IdleConns() > 0 }
 func (p pgxPool) canCompare() bool { return true }
+func (p pgxPool) canReplace() bool { return p.Stat().MaxConns() > 1 }
+
+func (p pgxPool) canGrow() bool {
+	s := p.Stat()
+	return s.TotalConns() < s.MaxConns()
+}
 
 func (p pgxPool) exhausted() bool {
 	s := p.Stat()
@@ -141,10 +159,12 @@ func (p pgxPool) compare(ctx context.Context, query string, staysSilent func() b
 // sqlPool is the callerPool of NewDB.
 type sqlPool struct{ *sql.DB }
 
-func (p sqlPool) hasIdle() bool   { return p.Stats().Idle > 0 }
-func (p sqlPool) exhausted() bool { return !p.hasIdle() && !p.canCompare() }
+func (p sqlPool) hasIdle() bool    { return p.Stats().Idle > 0 }
+func (p sqlPool) exhausted() bool  { return !p.hasIdle() && !p.canGrow() }
+func (p sqlPool) canCompare() bool { return p.canGrow() }
+func (p sqlPool) canReplace() bool { return !p.exhausted() }
 
-func (p sqlPool) canCompare() bool {
+func (p sqlPool) canGrow() bool {
 	s := p.Stats()
 	return s.MaxOpenConnections == 0 || s.OpenConnections < s.MaxOpenConnections
 }

@@ -56,6 +56,8 @@ type subscription struct {
 	// lifeCtx ends with the session, or when the subscription has failed.
 	lifeCtx context.Context
 	end     context.CancelCauseFunc
+	// link is where it listens. It is set before the first notification.
+	link *link
 	// quietSince is the time of the last notification or test, or nil before the first notification.
 	quietSince atomic.Pointer[time.Time]
 }
@@ -106,7 +108,7 @@ func (l *listener) start(ctx context.Context) {
 	l.direct.pool.tasks.start(func() { l.subscribe(l.direct.pool.lifeCtx, s) })
 }
 
-// testIfQuiet sends a notification the way that locks go, and gives up the listening connection if none
+// testIfQuiet sends a notification the way that locks go, and suspects the listening connection if none
 // arrives. Nothing else would show that a connection which only listens is dead, or on a former primary.
 func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
 	since := s.quietSince.Load()
@@ -118,11 +120,8 @@ func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
 	if !ourTurn || l.notifyAll(ctx) != nil {
 		return
 	}
-	time.AfterFunc(echoTimeout, func() {
-		if s.quietSince.Load() == begun && s.lifeCtx.Err() == nil {
-			l.direct.pool.invalidate()
-		}
-	})
+	cleared := func() bool { return s.quietSince.Load() != begun || s.lifeCtx.Err() != nil }
+	time.AfterFunc(echoTimeout, func() { l.direct.pool.suspect(s.link, cleared, func() {}) })
 }
 
 // notifyAll sends a notification that is for no waiter, through the database's own pool.
@@ -220,6 +219,7 @@ func (l *listener) attach(link *link, s *subscription) (string, error) {
 		return "", errCrowded
 	}
 	l.direct.pool.update(func() { link.listens = true })
+	s.link = link
 	own.notified.Store(new(func(tag string) { l.notify(s, tag) }))
 	context.AfterFunc(own.lifeCtx, func() {
 		s.end(context.Cause(own.lifeCtx))

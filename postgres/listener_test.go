@@ -16,11 +16,11 @@ func TestListenerLeavesAConnectionThatGetsNoNotifications(t *testing.T) {
 	lease, waiter := s.take(s.open()), s.at(s.url+"?listen="+direct.url).caller()
 	waiter.try(false)
 	waiter.awaitWake(1) // it hears
-	logins := proxy.Stats().Accepted
+	old, _ := waiter.store.listener.subscription(false)
 	proxy.Abandon(false)
 	await.True(t, testTimeout, "it listens on a new connection", func() bool {
 		waiter.try(false)
-		return proxy.Stats().Accepted > logins && waiter.store.listener.isListening()
+		return old.lifeCtx.Err() != nil && waiter.store.listener.isListening()
 	})
 	s.must(lease.Release(t.Context()))
 	await.True(t, testTimeout, "it is notified", waiter.woken.Load)

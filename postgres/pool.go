@@ -43,7 +43,7 @@ type poolLimits struct {
 	keepsLast bool
 }
 
-// pool lends connections, to renewals first. It opens one at a time, and none without a request.
+// pool lends connections, to renewals first. It opens one at a time, and only for a request or a suspicion.
 type pool struct {
 	poolLimits
 	source source
@@ -68,6 +68,8 @@ type pool struct {
 	orphans int
 	// generation grows whenever all links are invalidated. A link of an earlier generation is closed.
 	generation int
+	// suspicions are about the present generation, the oldest first.
+	suspicions []suspicion
 	// opening is set while a link is being opened.
 	opening bool
 	// redial is the delay after the last failed login.
@@ -183,6 +185,7 @@ func (p *pool) update(do func()) {
 	defer p.mu.Unlock()
 	do()
 	now := time.Now()
+	p.settleSuspicions(now)
 	p.idle = slices.DeleteFunc(p.idle, func(l *link) bool {
 		bad := l.broken() || l.generation != p.generation
 		tooOld := p.lifetime > 0 && l.counted && now.Sub(l.created) > p.lifetime
@@ -235,6 +238,9 @@ func (p *pool) next() int {
 // lend hands idle links to queued requests. It picks the links that were used last, so that the others can
 // time out.
 func (p *pool) lend() {
+	if p.opening && len(p.suspicions) > 0 { // each dead link would cost a request its timeout
+		return
+	}
 	for len(p.idle) > 0 {
 		i := p.next()
 		if i < 0 {
@@ -259,11 +265,13 @@ func (p *pool) lend() {
 // grow opens a link if one is needed. It returns when to look again.
 func (p *pool) grow(now time.Time) time.Duration {
 	i := p.next()
-	if i < 0 || p.opening || p.links >= p.capacity() {
+	replaces := len(p.suspicions) > 0
+	needed := replaces || (i >= 0 && p.links < p.capacity())
+	if !needed || p.opening || p.lifeCtx.Err() != nil {
 		return never
 	}
 	wait := p.notBefore.Sub(now)
-	if p.links > 0 && p.demand.claims.Load() < manyClaims {
+	if !replaces && p.links > 0 && p.demand.claims.Load() < manyClaims {
 		wait = max(wait, shareWait-now.Sub(p.queue[i].since))
 	}
 	if wait > 0 {
@@ -273,6 +281,9 @@ func (p *pool) grow(now time.Time) time.Duration {
 	generation := p.generation
 	p.tasks.start(func() {
 		s, err := p.source(p.lifeCtx)
+		if err == nil {
+			p.awaitLastChance()
+		}
 		p.update(func() { p.opened(s, generation, err) })
 	})
 	return never
@@ -283,6 +294,11 @@ func (p *pool) opened(s session, generation int, err error) {
 	p.opening = false
 	if err == nil {
 		p.redial = 0
+		p.settleSuspicions(time.Now())
+		if len(p.suspicions) > 0 && generation == p.generation {
+			p.generation++
+			generation++
+		}
 		p.add(s, generation)
 		return
 	}
@@ -334,7 +350,7 @@ func (p *pool) shrink(now time.Time) time.Duration {
 // maxIdle returns how long l may stay unused.
 func (p *pool) maxIdle(l *link) time.Duration {
 	_, own := l.session.(*ownSession)
-	lastOne := p.links == 1 && p.demand.claims.Load() > 0
+	lastOne := p.links-len(p.suspicions) <= 1 && p.demand.claims.Load() > 0
 	listening := l.listens && p.demand.waiters.Load() > 0
 	needed := lastOne || listening
 	if !own {

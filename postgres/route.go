@@ -19,8 +19,8 @@ const (
 	kindRenewal
 )
 
-// answerWait is how long the answer to a request is still read after its caller has gone. So a
-// caller's short deadline costs no connection.
+// answerWait is how long a request whose caller has gone may take before its link is suspected. So a
+// caller's short deadline costs no login.
 const answerWait = time.Second
 
 // route sends requests through one pool.
@@ -43,9 +43,12 @@ func (r route) use(ctx context.Context, k requestKind, statement func(*link) (st
 	replies := make(chan reply, 1)
 	readCtx, giveUp := context.WithCancel(r.pool.lifeCtx)
 	begun := time.Now()
+	// This is asked first, because during a stall the logins that hang make the caller's pool look full.
+	borrowed, is := l.session.(borrowedSession)
+	blocksReplacement := is && !borrowed.replaceable()
 	r.pool.tasks.start(func() {
-		defer giveUp()
 		rows, err := r.run(ctx, readCtx, l, k, statement)
+		giveUp() // clears a suspicion before put looks at it
 		err = classifyOnce(err)
 		r.pool.put(l, l.broken() || errors.Is(err, errReadOnly)) // the next may reach a new primary
 		replies <- reply{rows: rows, err: err}
@@ -54,7 +57,13 @@ func (r route) use(ctx context.Context, k requestKind, statement func(*link) (st
 	case got := <-replies:
 		return got.rows, got.err
 	case <-ctx.Done():
-		time.AfterFunc(answerWait-time.Since(begun), giveUp)
+		time.AfterFunc(answerWait-time.Since(begun), func() {
+			if blocksReplacement {
+				giveUp()
+				return
+			}
+			r.pool.suspect(l, func() bool { return readCtx.Err() != nil }, giveUp)
+		})
 		return nil, classifyOnce(ctx.Err())
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// borrowTimeout bounds a wait for the caller's pool, and so its ping of a connection that is dead.
+// borrowTimeout bounds a wait for the caller's pool, and so its ping of a connection that cannot be checked.
 const borrowTimeout = 3 * time.Second
 
 // source makes or borrows a session. It gives up by itself, and at the latest when lifeCtx ends.

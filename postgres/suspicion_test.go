@@ -1,0 +1,148 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"maps"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+// noLimit keeps the sessions of other tests from making the server look crowded to a role.
+const noLimit = -1
+
+// fillServer refuses the role's further logins, as if another application took every connection that becomes free.
+func (s setup) fillServer(role string) { s.sql("ALTER USER " + role + " CONNECTION LIMIT 0") }
+
+// withEachKindOfStore runs all cases at once, whatever the limit on parallel tests, because they only wait.
+func withEachKindOfStore(t *testing.T, kinds map[string]func(setup) application, test func(s setup, open func(setup) application)) {
+	t.Parallel()
+	kinds = maps.Clone(kinds)
+	kinds["own connections"] = func(s setup) application {
+		st, _ := s.store()
+		return application{store: st}
+	}
+	var cases sync.WaitGroup
+	for name, open := range kinds {
+		cases.Go(func() { t.Run(name, func(t *testing.T) { test(newSetup(t), open) }) })
+	}
+	cases.Wait()
+}
+
+func TestStallOfAFullServerCostsNoConnection(t *testing.T) {
+	withEachKindOfStore(t, applications, func(s setup, open func(setup) application) {
+		user, role := s.limited(noLimit)
+		user, proxy := user.proxied()
+		lk, err := newLocker(open(user).store, s.config())
+		s.must(err)
+		defer lk.Close(s.Context())
+		lease, err := lk.TryAcquire(s.Context(), rand.Text(), nil)
+		s.must(err)
+		s.must(lease.Extend(s.Context()))
+		calls := func(limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(s.Context(), limit)
+			defer cancel()
+			extended := make(chan error)
+			go func() { extended <- lease.Extend(ctx) }()
+			_, err := lk.TryAcquire(ctx, rand.Text(), nil)
+			return errors.Join(err, <-extended)
+		}
+
+		s.fillServer(role)
+		proxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
+		for begun := time.Now(); time.Since(begun) < borrowTimeout+answerWait/2; {
+			s.want(calls(200*time.Millisecond), context.DeadlineExceeded)
+		}
+		proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
+		s.must(calls(testTimeout))
+	})
+}
+
+// The request has reached the server, so the watchdog finds nothing wrong.
+func TestConnectionThatLosesAnAnswerIsReplaced(t *testing.T) {
+	kinds := maps.Clone(applications)
+	kinds["pgxpool of one"] = func(s setup) application {
+		pool := s.at(s.url + "?pool_max_conns=1").pool()
+		st := poolStore(pool, pool, s.config())
+		s.Cleanup(func() { s.must(st.Close(context.Background())) })
+		return application{store: st}
+	}
+	kinds["sql.DB of one"] = func(s setup) application {
+		db := s.pgxDatabase(false)
+		db.SetMaxOpenConns(1)
+		return s.applicationOnDB(db)
+	}
+	withEachKindOfStore(t, kinds, func(s setup, open func(setup) application) {
+		user, role := s.limited(noLimit)
+		user, proxy := user.proxied()
+		defer proxy.Cut()
+		st := open(user).store
+		lock := "SELECT pg_advisory_xact_lock(hashtext('" + role + "'))"
+		tx := s.uncommitted(lock)
+		ctx, cancel := context.WithCancel(s.Context())
+		defer cancel()
+		go func() { _ = st.queryJSON(ctx, lock, nil) }()
+		s.await("SELECT FROM pg_stat_activity WHERE wait_event = 'advisory' AND usename = '" + role + "'")
+		proxy.Abandon(false)
+		s.must(tx.Commit(s.Context()))
+		cancel()
+		p := st.route.pool
+		await.True(s, maxSilence/2, "the connection is given up", func() (is bool) {
+			p.update(func() { is = p.ordinary == 0 })
+			return is
+		})
+		s.must(st.queryJSON(s.Context(), "SELECT 1", nil))
+	})
+}
+
+func TestListenerKeepsASlowConnectionToAFullServer(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	user, role := s.limited(noLimit)
+	direct, proxy := user.proxied()
+	lease, waiter := s.take(s.open()), s.at(s.url+"?listen="+direct.url).caller()
+	waiter.try(false)
+	waiter.awaitWake(1) // it hears
+	s.fillServer(role)
+	logins := proxy.Stats().Accepted
+	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
+	subscription, _ := waiter.store.listener.subscription(false)
+	subscription.quietSince.Store(new(time.Now().Add(-maxQuiet)))
+	await.True(t, testTimeout, "it tries to log in again", func() bool {
+		waiter.try(false)
+		return proxy.Stats().Accepted > logins
+	})
+	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
+	s.must(context.Cause(subscription.lifeCtx))
+	s.must(lease.Release(t.Context()))
+	await.True(t, testTimeout, "it is notified", waiter.woken.Load)
+}
+
+func TestSilentConnectionIsClosedInTheEnd(t *testing.T) {
+	t.Parallel()
+	s, proxy := blankSetup(t).proxied()
+	st, _ := s.store()
+	s.must(st.queryJSON(t.Context(), "SELECT 1", nil))
+	s.must(proxy.Refuse(true))
+	proxy.Abandon(false)
+	ctx, cancel := context.WithTimeout(t.Context(), answerWait)
+	defer cancel()
+	s.want(st.queryJSON(ctx, "SELECT 1", nil), context.DeadlineExceeded)
+	p := st.route.pool
+	await.True(t, maxSilence/2, "the pool is empty", func() (is bool) {
+		p.update(func() {
+			for i := range p.suspicions {
+				p.suspicions[i].since = time.Now().Add(-2 * maxSilence)
+			}
+			is = p.links == 0 && len(p.suspicions) == 0
+		})
+		return is
+	})
+}
