@@ -58,6 +58,9 @@
 // doubles, up to 4.8 s. A waiter notices a dead connection at its session's next heartbeat, which is sent
 // every eighth of the TTL.
 //
+// If a member is silent for 900 ms and a request times out, the session moves to another member, but only
+// after a second session has worked there. A stall therefore costs no connection at maxClientCnxns.
+//
 // # Requests
 //
 // Renewals and releases are sent in transactions of up to 128 operations and less than 512 KiB. A session
@@ -94,7 +97,7 @@
 //	  route.go      the choice of the next member
 //	  dial.go       the dials of members, which may overlap
 //	  link.go       one connection, with the features that the client library lacks
-//	  overdue.go    the check whether a silent link is dead
+//	  overdue.go    when a silent link is replaced
 //	  verify.go     the check that all servers of the URL are one ensemble
 //	  batch.go      many operations in one transaction
 //	  parallel.go   many requests at a time

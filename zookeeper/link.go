@@ -39,7 +39,9 @@ var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port ne
 //     own watches cannot be called off, and it restores them after a reconnect with a data race.
 type link struct {
 	dialed
-	watch watchFunc
+	supervisor supervisor
+	// replacing is set while the supervisor looks for a better link.
+	replacing atomic.Bool
 	// received counts bytes, so that a long reply is not mistaken for silence.
 	received atomic.Uint64
 	// handshake cuts a link whose member does not give it a session in time.
@@ -48,38 +50,42 @@ type link struct {
 	in             *bufio.Reader
 	packet, unread []byte
 
-	mu       sync.Mutex // guards what follows
-	timeout  time.Duration
-	lastRead time.Time // zero until the handshake is answered
-	readErr  error
-	closed   bool
-	creates  map[uint32]bool  // by xid, until the reply
-	czxids   map[string]int64 // by path, until czxid is called
-	touches  touches
+	mu          sync.Mutex // guards what follows
+	timeout     time.Duration
+	established bool      // set once the handshake is answered
+	lastRead    time.Time // of any bytes
+	readErr     error
+	closed      bool
+	creates     map[uint32]bool  // by xid, until the reply
+	czxids      map[string]int64 // by path, until czxid is called
+	touches     touches
 	// owed counts the requests without a reply. The link is watched while there are any.
 	owed         int
 	stopWatching func()
 }
 
-func newLink(conn dialed, handshakeTimeout time.Duration, watch watchFunc) *link {
+func newLink(conn dialed, handshakeTimeout time.Duration, supervisor supervisor) *link {
 	l := &link{
-		dialed: conn, watch: watch, creates: map[uint32]bool{}, czxids: map[string]int64{},
+		dialed: conn, supervisor: supervisor, creates: map[uint32]bool{}, czxids: map[string]int64{},
 		touches: touches{known: time.Now()},
 	}
-	l.in = bufio.NewReader(countingReader{conn, &l.received})
+	l.in = bufio.NewReader(recordingReader{l})
 	l.handshake = time.AfterFunc(handshakeTimeout, l.cut)
 	return l
 }
 
-// countingReader counts the bytes that it reads.
-type countingReader struct {
-	io.Reader
-	count *atomic.Uint64
-}
+// recordingReader reads the connection of a link, and records that bytes have arrived.
+type recordingReader struct{ link *link }
 
-func (r countingReader) Read(p []byte) (int, error) {
-	n, err := r.Reader.Read(p)
-	r.count.Add(uint64(n))
+func (r recordingReader) Read(p []byte) (int, error) {
+	l := r.link
+	n, err := l.Conn.Read(p)
+	if n > 0 {
+		l.received.Add(uint64(n))
+		l.mu.Lock()
+		l.lastRead = time.Now()
+		l.mu.Unlock()
+	}
 	return n, err
 }
 
@@ -90,7 +96,7 @@ func (l *link) setOwed(n int) {
 	}
 	switch {
 	case l.owed == 0 && n > 0:
-		l.stopWatching = l.watch(l)
+		l.stopWatching = l.supervisor.watch(l)
 	case l.owed > 0 && n == 0:
 		l.stopWatching()
 	}
@@ -109,20 +115,22 @@ func (l *link) Close() error {
 // cut makes the client go to the next member. The session lives on.
 func (l *link) cut() { _ = l.Close() }
 
-// cutIfSilent cuts a link from which nothing has come since a time.
-func (l *link) cutIfSilent(since time.Time) {
+func (l *link) isClosed() bool {
 	l.mu.Lock()
-	silent := l.lastRead.Before(since)
-	l.mu.Unlock()
-	if silent {
-		l.cut()
-	}
+	defer l.mu.Unlock()
+	return l.closed
+}
+
+func (l *link) silentSince(t time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.lastRead.Before(t)
 }
 
 // Write takes one whole packet: length, xid, operation and arguments.
 func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
-	if !l.lastRead.IsZero() { // the handshake has no operation
+	if l.established { // the handshake has no operation
 		p = l.rewrite(p)
 		l.setOwed(l.owed + 1)
 	}
@@ -190,7 +198,8 @@ func (l *link) recordReply(p []byte) {
 	if xid != eventXid {
 		l.setOwed(l.owed - 1)
 	}
-	if l.lastRead.IsZero() {
+	if !l.established {
+		l.established = true
 		l.handshake.Stop()
 		l.timeout = time.Duration(binary.BigEndian.Uint32(p[8:])) * time.Millisecond
 	} else if l.creates[xid] {
@@ -200,7 +209,6 @@ func (l *link) recordReply(p []byte) {
 			l.czxids[string(p[pathAt:statAt])] = int64(binary.BigEndian.Uint64(p[statAt:]))
 		}
 	}
-	l.lastRead = time.Now()
 }
 
 // czxid returns, once, the czxid of a node that was created over this link, and otherwise 0.

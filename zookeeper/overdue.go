@@ -2,22 +2,80 @@ package zookeeper
 
 import (
 	"context"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/driver"
 )
 
-// watchFunc watches a link that owes answers, until stop is called.
-type watchFunc func(*link) (stop func())
+const (
+	// probeTimeout allows for a slow dial, and for the handshake and the write after it.
+	probeTimeout = 2 * dialTimeout
+	// The pause after a failed probe doubles from minProbePause to maxProbePause.
+	minProbePause = 50 * time.Millisecond
+	maxProbePause = 400 * time.Millisecond
+)
 
-// unwatched is the watchFunc of a session that ends after a few requests.
-func unwatched(*link) (stop func()) { return func() {} }
+// supervisor decides when a session gives up its link.
+type supervisor interface {
+	// watch watches a link that owes answers, until stop is called.
+	watch(*link) (stop func())
+	// replace asks for a new link in place of l, for as long as needed returns true. candidates are the members
+	// that are likely to give one. It does not block.
+	replace(l *link, candidates []string, needed func() bool)
+}
 
-// newWatchFunc returns the watchFunc for one session of the pool.
-func (s *store) newWatchFunc() watchFunc {
-	var watchdog driver.Watchdog
-	return func(l *link) func() { return watchdog.Watch(s.lifeCtx, watchedLink{s, l}) }
+// briefSupervisor is the supervisor of a session that ends after a few requests, and so has little to lose.
+type briefSupervisor struct{}
+
+func (briefSupervisor) watch(*link) (stop func()) { return func() {} }
+
+func (briefSupervisor) replace(l *link, _ []string, needed func() bool) {
+	if needed() {
+		l.cut()
+	}
+}
+
+// poolSupervisor is the supervisor of one session of the pool. It cuts a link only after a second session has
+// worked, because a server at maxClientCnxns may never give the connection back.
+type poolSupervisor struct {
+	store    *store
+	watchdog driver.Watchdog
+}
+
+func (p *poolSupervisor) watch(l *link) (stop func()) {
+	return p.watchdog.Watch(p.store.lifeCtx, watchedLink{p.store, l})
+}
+
+// replace also stops when the link ends. The client closes a link that is silent for two thirds of the
+// session timeout.
+func (p *poolSupervisor) replace(l *link, candidates []string, needed func() bool) {
+	if !needed() || !l.replacing.CompareAndSwap(false, true) {
+		return
+	}
+	go func() {
+		defer l.replacing.Store(false)
+		for pause := minProbePause; needed() && !l.isClosed(); pause = min(2*pause, maxProbePause) {
+			if p.store.canWrite(p.store.lifeCtx, candidates) && needed() {
+				l.cut()
+				return
+			}
+			if !sleep(p.store.lifeCtx, pause) {
+				return
+			}
+		}
+	}()
+}
+
+// canWrite probes the members, and reports whether a new session at one of them can write.
+func (s *store) canWrite(ctx context.Context, members []string) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_, err := withOwnSession(ctx, s, members, adminTTL, func(z *session) (any, error) {
+		return nil, ignore(z.catchUp(z.base), zk.ErrNoAuth)
+	})
+	return err == nil
 }
 
 // watchedLink is a driver.Watched.
@@ -31,10 +89,20 @@ func (w watchedLink) Received() uint64 { return w.link.received.Load() }
 // Check writes through the same member, in a session of its own. A member answers writes in order, so
 // this one cannot overtake a request that is waiting for the disk or the leader, as a read would.
 func (w watchedLink) Check(ctx context.Context, staysSilent func() bool) {
-	_, err := withOwnSession(ctx, w.store, []string{w.link.member}, adminTTL, func(z *session) (any, error) {
-		return nil, ignore(z.catchUp(z.base), zk.ErrNoAuth)
-	})
-	if err == nil && staysSilent() {
+	if w.store.canWrite(ctx, []string{w.link.member}) && staysSilent() {
 		w.link.cut()
 	}
+}
+
+// leaveIfSilent moves the session to another member if nothing has come from its own since a time.
+func (s *session) leaveIfSilent(since time.Time) {
+	l := s.route.current()
+	if l == nil {
+		return
+	}
+	others := without(s.members, l.member)
+	if len(others) == 0 { // the one name may stand for several members
+		others = s.members
+	}
+	s.route.supervisor.replace(l, others, func() bool { return l.silentSince(since) })
 }

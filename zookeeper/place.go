@@ -221,6 +221,7 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 // renew watches the node, and proves that it lasts. Break raises the node's version.
 func (p *place) renew() (time.Duration, error) {
 	begun := time.Now()
+	l := p.route.current()
 	err := p.watch()
 	if err == nil {
 		err = p.check(p.path(), 0)
@@ -232,8 +233,7 @@ func (p *place) renew() (time.Duration, error) {
 	case errors.Is(err, zk.ErrBadVersion):
 		return 0, errBroken
 	case err == nil && lasts < (3*p.request.MinValidity+p.fullValidity())/4:
-		// Heartbeats were missed, as in a pause of the process. A handshake proves a whole timeout at once.
-		p.route.cut()
+		p.makeUpForHeartbeats(l)
 		return 0, errUnproven
 	}
 	return lasts, err

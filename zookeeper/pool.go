@@ -51,7 +51,7 @@ func (s *store) useSession(ttl time.Duration, size int, wake func()) (*sessionUs
 	if len(s.sessions) >= maxSessions {
 		return nil, errFull
 	}
-	user, err := s.startSession(s.members, ttl, s.newWatchFunc(), size, wake)
+	user, err := s.startSession(s.members, ttl, &poolSupervisor{store: s}, size, wake)
 	if err == nil {
 		s.sessions = append(s.sessions, user.session)
 	}
@@ -112,11 +112,11 @@ func (s *store) roundUpTTL(ttl time.Duration) time.Duration {
 }
 
 // startSession starts a session, and returns its first user. mu is held.
-func (s *store) startSession(members []string, ttl time.Duration, watch watchFunc, size int, wake func()) (*sessionUser, error) {
+func (s *store) startSession(members []string, ttl time.Duration, supervisor supervisor, size int, wake func()) (*sessionUser, error) {
 	if s.lifeCtx.Err() != nil {
 		return nil, backend.ErrClosed
 	}
-	z, err := newSession(s.lifeCtx, s.ensemble, members, ttl, watch)
+	z, err := newSession(s.lifeCtx, s.ensemble, members, ttl, supervisor)
 	if err != nil {
 		return nil, err
 	}
@@ -139,7 +139,7 @@ func withOwnSession[T any](ctx context.Context, s *store, members []string, ttl 
 func (s *store) startOwnSession(members []string, ttl time.Duration) (*sessionUser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.startSession(members, ttl, unwatched, 0, func() {})
+	return s.startSession(members, ttl, briefSupervisor{}, 0, func() {})
 }
 
 func (s *sessionUser) endOwnSession() {

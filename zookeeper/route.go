@@ -15,8 +15,8 @@ type route struct {
 	ensemble *ensemble
 	lifeCtx  context.Context // the session's
 	// park signals that the session has ended, and that the client has no connection any more.
-	park  func()
-	watch watchFunc
+	park       func()
+	supervisor supervisor
 	// race, members, next and failures belong to the client's goroutine.
 	race     *dialRace // for the next link
 	members  []string
@@ -85,7 +85,7 @@ func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 		return nil, err
 	}
 	r.race = nil
-	r.link = newLink(conn, timeout, r.watch)
+	r.link = newLink(conn, timeout, r.supervisor)
 	if r.lifeCtx.Err() != nil {
 		r.link.cut()
 	}

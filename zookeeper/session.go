@@ -53,7 +53,7 @@ type session struct {
 }
 
 // newSession begins to connect. The caller must call run.
-func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Duration, watch watchFunc) (s *session, err error) {
+func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Duration, supervisor supervisor) (s *session, err error) {
 	timeout := timeoutFor(ttl)
 	s = &session{
 		ensemble: e, ttl: ttl, parked: make(chan struct{}), users: map[*sessionUser]bool{}, watchers: map[string]map[*sessionUser]bool{},
@@ -66,7 +66,7 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 	s.queues = driver.NewQueueReader(func(_ context.Context, dir string) (queue, error) { return s.readQueue(dir) })
 	s.route = &route{
 		ensemble: e, lifeCtx: s.lifeCtx, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
-		refused: make(chan struct{}), lastUp: time.Now(), timeout: timeout, watch: watch,
+		refused: make(chan struct{}), lastUp: time.Now(), timeout: timeout, supervisor: supervisor,
 	}
 	s.conn, s.events, err = zk.Connect(members, timeout, zk.WithHostProvider(s.route), zk.WithDialer(s.route.dial),
 		zk.WithEventCallback(s.handleEvent), zk.WithLogger(log.New(io.Discard, "", 0)))

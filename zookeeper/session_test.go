@@ -147,18 +147,23 @@ func TestWaiterWatchesAgainAfterAReconnect(t *testing.T) {
 }
 
 // Faults: B64.
-func TestSilentMemberIsLeft(t *testing.T) {
+func TestSilentMemberIsLeftOnceAnotherAnswers(t *testing.T) {
 	s := parallelSetup(t)
-	c, proxy := s.proxied()
+	silent, other := s.proxy(cluster.Addrs()[0]), s.proxy(cluster.Addrs()[1])
+	s.want(other.Refuse(true), nil)
+	c := s.open("zk://"+silent.Addr()+","+other.Addr()+s.base, redlock.Options{})
 	holder := s.hold(c, job(lasting))
-	before := proxy.Stats().Accepted
-	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
-	await.True(t, testTimeout, "the client connects anew", func() bool {
-		ctx, cancel := context.WithTimeout(s.ctx, 2*frozenAfter)
-		defer cancel()
-		s.want(holder.Extend(ctx), context.DeadlineExceeded)
-		return proxy.Stats().Accepted > before
-	})
+	first := c.session(lasting).route.current()
+	silent.SetMode(faultproxy.ToClient, faultproxy.Hold)
+	ctx, cancel := context.WithTimeout(s.ctx, 2*frozenAfter)
+	defer cancel()
+	s.want(holder.Extend(ctx), context.DeadlineExceeded)
+	if first.isClosed() {
+		t.Error("the link was cut although no other member answers")
+	}
+	s.want(other.Refuse(false), nil)
+	await.True(t, testTimeout, "the lease is extended", func() bool { return holder.Extend(s.ctx) == nil })
+	other.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	s.want(c.Close(s.ctx), nil)
 	s.want(s.ctx.Err(), nil)
 }
@@ -235,6 +240,18 @@ func TestMissedBeatsAreMadeUpFor(t *testing.T) {
 		return aged
 	})
 	s.hold(c, job(lasting))
+}
+
+func TestMissedBeatsCostNoConnectionToAFullServer(t *testing.T) {
+	s := parallelSetup(t)
+	c, proxy := s.proxied()
+	holder := s.hold(c, job(lasting))
+	s.want(proxy.Refuse(true), nil)
+	s.want(c.session(lasting).route.timed(func() error { return nil }, func(l *link, now time.Time) {
+		l.touches = touches{known: now.Add(-lasting * 5 / 4)}
+	}), nil)
+	s.want(holder.Extend(s.ctx), backend.ErrNoQuorum)
+	s.want(holder.Release(s.ctx), nil)
 }
 
 // The servers give sessions of an hour at most.

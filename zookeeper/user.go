@@ -68,7 +68,7 @@ func (s *sessionUser) listen(paths ...string) {
 	}
 }
 
-// frozenAfter is how long a member must have been silent for a caller that gives up to leave it.
+// frozenAfter is how long a member must have been silent for a caller that gives up to look for another.
 const frozenAfter = 900 * time.Millisecond
 
 // call runs requests of the client, which knows no context, and waits for them until ctx ends.
@@ -97,8 +97,8 @@ func call[T any](ctx context.Context, s *sessionUser, requests func() (T, error)
 		case <-refused: // a request that has just missed the link waits in the client until there is another
 			return none, s.translate(cmp.Or(s.route.refusal(), zk.ErrConnectionClosed))
 		case <-ctx.Done():
-			if l := s.route.current(); l != nil && time.Since(begun) >= frozenAfter {
-				l.cutIfSilent(begun)
+			if time.Since(begun) >= frozenAfter {
+				s.leaveIfSilent(begun)
 			}
 			return none, cmp.Or(s.route.refusal(), ctx.Err())
 		}

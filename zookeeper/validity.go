@@ -77,6 +77,17 @@ func (s *session) sendHeartbeat() {
 	})
 }
 
+// makeUpForHeartbeats replaces a link that has missed heartbeats, as in a stall or a pause of the process, because
+// a handshake proves a whole timeout at once. If there is no new link, it stops once new heartbeats prove enough.
+// l may be nil.
+func (s *session) makeUpForHeartbeats(l *link) {
+	if l == nil {
+		return
+	}
+	proven := time.Now().Add(s.route.granted() / reportsPerTimeout)
+	s.route.supervisor.replace(l, s.members, func() bool { return time.Now().Before(proven) })
+}
+
 // write runs a request that passes the leader and a quorum, and records the validity that this proves.
 func (r *route) write(request func() error) error {
 	return r.timed(request, func(l *link, sent time.Time) { r.aliveUntil = l.touches.prove(sent, l.timeout) })
