@@ -40,6 +40,7 @@ var checks = map[string]func(site, context.Context) error{
 	"dead connections cost no lease":        site.holdThroughAbandon,
 	"dead connections strand no waiter":     site.waitThroughAbandon,
 	"slow connections are kept":             site.extendOverSlowNetwork,
+	"a stall costs no connection":           site.holdThroughStallWhenFull,
 	"slow TLS allows a lock":                overSlowTLS(cycle),
 	"slow TLS allows Doctor":                overSlowTLS(doctor),
 	"slow TLS allows Init":                  overSlowTLS(initialize),

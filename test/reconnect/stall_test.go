@@ -1,0 +1,50 @@
+//go:build linux
+
+package reconnect
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"sync"
+	"time"
+
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/stage"
+	"example.com/redlock/testkit/faultproxy"
+)
+
+const stall = 3 * time.Second
+
+// The proxies accept no more connections, so the Locker would never get back one that it closes.
+func (s site) holdThroughStallWhenFull(ctx context.Context) error {
+	lk, network := s.proxied(0)
+	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	if err != nil {
+		return err
+	}
+	for _, proxy := range network {
+		fixture.Must(s.t, proxy.Refuse(true))
+		proxy.SetMode(faultproxy.ToServer, faultproxy.Hold)
+	}
+	var callers sync.WaitGroup
+	for _, limit := range []time.Duration{200 * time.Millisecond, stall / 2} {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		callers.Go(func() { _ = cycle(ctx, lk) })
+		callers.Go(func() { _ = lease.Extend(ctx) })
+	}
+	stage.Sleep(ctx, stall)
+	callers.Wait()
+	for _, proxy := range network {
+		proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
+	}
+	// A ZooKeeper session feels the heartbeats that it has missed only a few seconds later.
+	for begun := time.Now(); time.Since(begun) < 4*time.Second; stage.Sleep(ctx, 250*time.Millisecond) {
+		if err := cmp.Or(lease.Extend(ctx), cycle(ctx, lk)); err != nil {
+			return fmt.Errorf("after the stall: %w", err)
+		}
+	}
+	return lease.Release(ctx)
+}
