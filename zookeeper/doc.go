@@ -59,7 +59,9 @@
 // every eighth of the TTL.
 //
 // If a member is silent for 900 ms and a request times out, the session moves to another member, but only
-// after a second session has worked there. A stall therefore costs no connection at maxClientCnxns.
+// after a second session has worked there. A stall therefore costs no connection at maxClientCnxns. The
+// exception is a session that has missed heartbeats and has less than 2 s of proven validity left, which
+// reconnects immediately to save its leases.
 //
 // # Requests
 //

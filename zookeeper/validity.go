@@ -77,11 +77,19 @@ func (s *session) sendHeartbeat() {
 	})
 }
 
+// minTimeToProbe is the validity below which waiting for a second session on a busy server is more likely to cost the
+// leases than giving up the connection is.
+const minTimeToProbe = 2 * time.Second
+
 // makeUpForHeartbeats replaces a link that has missed heartbeats, as in a stall or a pause of the process, because
 // a handshake proves a whole timeout at once. If there is no new link, it stops once new heartbeats prove enough.
 // l may be nil.
 func (s *session) makeUpForHeartbeats(l *link) {
 	if l == nil {
+		return
+	}
+	if s.route.lasts(time.Now()) < minTimeToProbe {
+		l.cut()
 		return
 	}
 	proven := time.Now().Add(s.route.granted() / reportsPerTimeout)
