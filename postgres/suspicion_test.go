@@ -36,6 +36,7 @@ func withEachKindOfStore(t *testing.T, kinds map[string]func(setup) application,
 	cases.Wait()
 }
 
+// Faults: F138.
 func TestStallOfAFullServerCostsNoConnection(t *testing.T) {
 	withEachKindOfStore(t, applications, func(s setup, open func(setup) application) {
 		user, role := s.limited(noLimit)

@@ -25,6 +25,7 @@ func (c *memCluster) isQuarantined(node int) bool {
 	return guard.Nonce != ""
 }
 
+// Faults: F139.
 func TestIdleClientsPollAFewTimesAndLiftOnTime(t *testing.T) {
 	const quarantine = 45300 * time.Millisecond
 	for clients, late := range map[int]time.Duration{1: 50 * time.Millisecond, 10: 50 * time.Millisecond, 1000: 300 * time.Millisecond} {

@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 )
 
 // A pipe whose server stays silent for giveUpAfter is stalled. To its users it has ended: its requests fail, and
 // the next request dials. But its socket stays open until a dial succeeds, because a server at its limit of
 // clients would give our place to another application. If the late replies arrive first, the pipe is used again.
+
+// maxStall is how long a stalled pipe is kept. It may be dead, and occupy the very place that a new connection
+// needs, for example in a proxy.
+const maxStall = time.Minute
 
 // errReplaced ends a stalled pipe, and the subscriptions beside it, once there is a new connection.
 var errReplaced = errors.New("redisnode: a new connection has replaced a silent one")
@@ -33,6 +38,13 @@ func (p *pipe) stall() {
 	}
 	p.stalled = true
 	abandoned, session := slices.Clone(p.pending.all()), p.session
+	time.AfterFunc(maxStall, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.session == session {
+			p.fail(errNoAnswer)
+		}
+	})
 	go func() {
 		defer session.end()
 		for _, o := range abandoned {

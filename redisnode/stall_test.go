@@ -22,7 +22,7 @@ func TestAStalledConnectionIsUsedAgainIfThereIsNoOther(t *testing.T) {
 	onSlowNetwork(t, func(n *slowNetwork) {
 		n.warmUp()
 		n.full.Store(true)
-		for _, stall := range []time.Duration{3 * time.Second, time.Hour} {
+		for _, stall := range []time.Duration{3 * time.Second, maxStall} {
 			over := time.After(stall + time.Millisecond)
 			n.answerTakes.Store(int64(stall))
 			n.wantPing(false, giveUpAfter)
@@ -45,6 +45,19 @@ func TestAStalledConnectionIsClosedOnceThereIsAnother(t *testing.T) {
 		n.wantPing(true, 0)
 		if open := n.open.Load(); open != 1 {
 			n.Errorf("%d connections are open, want 1", open)
+		}
+	})
+}
+
+func TestAStalledConnectionIsNotKeptForEver(t *testing.T) {
+	onSlowNetwork(t, func(n *slowNetwork) {
+		n.warmUp()
+		n.full.Store(true)
+		n.dropped.Store(1)
+		n.wantPing(false, giveUpAfter)
+		time.Sleep(maxStall + time.Second)
+		if n.open.Load() != 0 {
+			n.Error("the connection is still open")
 		}
 	})
 }

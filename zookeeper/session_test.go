@@ -242,6 +242,7 @@ func TestMissedBeatsAreMadeUpFor(t *testing.T) {
 	s.hold(c, job(lasting))
 }
 
+// Faults: F138.
 func TestMissedBeatsCostNoConnectionToAFullServer(t *testing.T) {
 	s := parallelSetup(t)
 	c, proxy := s.proxied()

@@ -17,6 +17,7 @@ import (
 // The tests in this file are about a server that has many other clients.
 
 // With maxclients below the number of clients, a connection that is closed can never be replaced.
+// Faults: F138.
 func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, "client", func(t *testing.T, bestEffort bool) {
@@ -45,6 +46,7 @@ func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 	})
 }
 
+// Faults: F139.
 func TestIdleLockersDoNotStormARestartedServer(t *testing.T) {
 	testaid.Long(t, "it opens many Lockers, and watches them for seconds")
 	const lockers = 100

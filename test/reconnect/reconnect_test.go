@@ -47,6 +47,7 @@ var checks = map[string]func(site, context.Context) error{
 	"slow TLS allows Inspect":               overSlowTLS(inspect),
 }
 
+// Faults: F138.
 func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 	testaid.Long(t, "it waits for slow handshakes and whole TTLs")
 	for name, start := range stores {
