@@ -68,7 +68,7 @@ test-race flaky: export GORACE = atexit_sleep_ms=0
 unexport REDLOCK_TEST_WITHOUT
 
 .PHONY: help quick test test-race suite sim mutants chaos scenarios soak flaky check bench release deps
-.PHONY: debian-deps compiled-race $(addprefix suite-,$(SUITES))
+.PHONY: debian-deps mariadb compiled-race $(addprefix suite-,$(SUITES))
 
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 11
@@ -146,16 +146,18 @@ bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README
 release: ## tag a version and build what users download: make release VERSION=v0.5.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
-deps: debian-deps ## install the servers of make test, other versions of Redis, MariaDB for test/gates, and Node.js for test/interop
+deps: debian-deps mariadb ## install the servers of make test, other versions of Redis, MariaDB for sqlgate, and Node.js for test/interop
 	sh scripts/install-servers.sh
-# This package has no service. It would replace an installed MySQL, so the tests use that instead.
-	@command -v mariadbd >/dev/null || command -v mysqld >/dev/null || [ -x /usr/sbin/mysqld ] || [ -x /usr/sbin/mariadbd ] || \
-		sh scripts/install-deps.sh mariadb-server-core
 	@command -v node >/dev/null || sh scripts/install-deps.sh nodejs
 	@command -v npm >/dev/null || sh scripts/install-deps.sh npm
 
 debian-deps:
 	sh scripts/install-deps.sh
+
+# This package has no service. It would replace an installed MySQL, so the tests use that instead.
+mariadb: debian-deps
+	@command -v mariadbd >/dev/null || command -v mysqld >/dev/null || [ -x /usr/sbin/mysqld ] || [ -x /usr/sbin/mariadbd ] || \
+		sh scripts/install-deps.sh mariadb-server-core
 
 # The tests begin when all is compiled, so that the compiler does not starve them.
 compiled-race:
@@ -163,7 +165,7 @@ compiled-race:
 	@$(GO) list -race -export -test $(PACKAGES) >/dev/null
 
 # Never from the cache: Go cannot see that these tests build the code of today.
-suite-compat: debian-deps
+suite-compat: debian-deps mariadb
 	$(GO) test -count=1 -vet=off -timeout 10m ./test/compat
 
 suite-crowd: debian-deps

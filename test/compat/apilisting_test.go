@@ -27,7 +27,7 @@ type apiListing struct {
 // It reads what the compiler has left in the build cache.
 func listAPI(t *testing.T, dir string) []string {
 	t.Helper()
-	l := apiListing{module: goList(t, dir, "-f", "{{.ImportPath}}", ".")[0]}
+	l := apiListing{module: modulePath(t, dir)}
 	var public []string
 	for _, path := range goList(t, dir, "-find", "-f", `{{if and .GoFiles (ne .Name "main")}}{{.ImportPath}}{{end}}`, "work") {
 		if !strings.Contains(path+"/", "/internal/") {
@@ -55,6 +55,11 @@ func listAPI(t *testing.T, dir string) []string {
 	}
 	slices.Sort(l.lines)
 	return l.lines
+}
+
+func modulePath(t *testing.T, dir string) string {
+	t.Helper()
+	return goList(t, dir, "-find", "-f", "{{.ImportPath}}", ".")[0]
 }
 
 func goList(t *testing.T, dir string, args ...string) []string {

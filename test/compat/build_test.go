@@ -3,8 +3,10 @@
 package compat
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 
@@ -34,6 +36,27 @@ func today(t *testing.T) cliproc.Client {
 func (r release) program(t *testing.T) cliproc.Client {
 	t.Helper()
 	return cliproc.Client{Path: built(t, r.name+"-program", func(path string) error { return cliproc.Build(r.path("program"), path) })}
+}
+
+// gate returns the recorded program that uses sqlgate, built with today's packages.
+func (r release) gate(t *testing.T) cliproc.Client {
+	t.Helper()
+	return cliproc.Client{Path: built(t, r.name+"-gate", func(path string) error { return cliproc.Build(r.path("gate"), path) })}
+}
+
+// releasedGate returns the same program, built with the released packages.
+func (r release) releasedGate(t *testing.T) cliproc.Client {
+	t.Helper()
+	source := r.source(t)
+	// internal/tools/rename changes the program's imports, but not the released source.
+	program := strings.ReplaceAll(readText(t, r.path("gate", "main.go")), modulePath(t, root), modulePath(t, source))
+	return cliproc.Client{Path: built(t, r.name+"-released-gate", func(path string) error {
+		dir := source + "/test/gate" // that module has the database driver
+		if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(dir+"/main.go", []byte(program), 0o644)); err != nil {
+			return err
+		}
+		return cliproc.Build(dir, path)
+	})}
 }
 
 // command returns the released command.

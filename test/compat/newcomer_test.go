@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// Released clients with best effort do not say what they need, so only their leases can protect them.
+// Best-effort clients before version 0.5 do not say what they need, so only their leases can protect them.
 func TestTodayGivesWayToReleasedClientsWithBestEffort(t *testing.T) {
 	t.Parallel()
 	s := startBestEffort(t)
 	for _, r := range releases {
-		if !slices.ContainsFunc(r.stores, func(s store) bool { return s.name == bestEffort.name }) {
+		if r.recordsNeeds || !slices.ContainsFunc(r.stores, func(s store) bool { return s.name == bestEffort.name }) {
 			continue
 		}
 		for _, setting := range []string{"REDLOCK_TTL=10m", "REDLOCK_PLAIN_KEYS=true"} {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
@@ -43,7 +45,7 @@ func TestRecord(t *testing.T) {
 	unlessRecorded(r.path("api.txt"), func(t *testing.T) {
 		writeText(t, r.path("api.txt"), strings.Join(listAPI(t, r.source(t)), "\n")+"\n")
 	})
-	for _, st := range r.stores {
+	recordStore := func(st store, script string) {
 		folder := r.path("stored", st.name)
 		unlessRecorded(folder, func(t *testing.T) {
 			old := r.command(t)
@@ -53,9 +55,20 @@ func TestRecord(t *testing.T) {
 				fixture.Must(t, os.MkdirAll(folder, 0o755))
 				writeText(t, settings, "{}\n")
 				defer os.Remove(settings)
-				runScript(t, r.path("stored", "record.sh"), s.client(old, "").Env, old, folder)
+				runScript(t, r.path("stored", script), s.client(old, "").Env, old, folder)
 			})
 		})
+	}
+	for _, st := range r.stores {
+		recordStore(st, "record.sh")
+	}
+	if r.recordsNeeds {
+		recordStore(store{name: "modes", record: recordDurable}, "modes.sh")
+	}
+	if r.mysqlGate {
+		for kind := range gateTables {
+			unlessRecorded(r.gateDump(kind), func(t *testing.T) { writeText(t, r.gateDump(kind), recordGate(t, r.releasedGate(t), kind)) })
+		}
 	}
 }
 
@@ -69,6 +82,14 @@ var year2100 = time.Date(2100, 1, 1, 0, 0, 0, 0, time.UTC)
 // inTheYear2100 sets the clock of the servers that the test starts from now on. Their data then do not
 // expire, and their counters stay ahead of the true clock, so that no larger token comes by chance.
 func inTheYear2100(t *testing.T) {
+	for _, setting := range clockAt(t, year2100).Env() {
+		name, value, _ := strings.Cut(setting, "=")
+		t.Setenv(name, value)
+	}
+}
+
+// clockAt returns a clock for servers, which runs from start.
+func clockAt(t *testing.T, start time.Time) *clockshim.Clock {
 	// PostgreSQL runs as another user if the test runs as root, so t.TempDir would be out of its reach.
 	dir, err := os.MkdirTemp("", "redlock-clock-")
 	fixture.Must(t, err)
@@ -77,17 +98,14 @@ func inTheYear2100(t *testing.T) {
 	fixture.Must(t, err)
 	_, err = output(dir, "chmod", "-R", "a+rwX", ".")
 	fixture.Must(t, err)
-	clock.Jump(time.Until(year2100))
-	for _, setting := range clock.Env() {
-		name, value, _ := strings.Cut(setting, "=")
-		t.Setenv(name, value)
-	}
+	clock.Jump(time.Until(start))
+	return clock
 }
 
 func recordDurable(t *testing.T, folder string, fill func(servers)) {
 	inTheYear2100(t)
 	dir := t.TempDir()
-	s := startDurable(t, dir)
+	s := startDurable(t, dir, nil)
 	fill(s)
 	for _, node := range s.masters {
 		do(t, node, "BGREWRITEAOF") // the log itself has all scripts, and is much larger
@@ -153,4 +171,23 @@ func recordZooKeeper(t *testing.T, folder string, fill func(servers)) {
 	}
 	fixture.Must(t, os.MkdirAll(folder+"/data/version-2", 0o755))
 	writeText(t, folder+"/data/version-2/"+filepath.Base(snapshots[0]), readText(t, snapshots[0]))
+}
+
+// recordGate has the released sqlgate fill a table, and returns the statements that restore it. The
+// server's package has no mysqldump.
+func recordGate(t *testing.T, gate cliproc.Client, kind string) string {
+	db, dsn := newDatabase(t, startMySQL(t))
+	gate = gate.With(dsn)
+	gate.Want(t, 0, "create", kind)
+	for _, row := range gateTables[kind] {
+		gate.Want(t, 0, "add", row.name, fmt.Sprint(row.exclusive))
+		if row.shared != 0 {
+			gate.Want(t, 0, "read", row.name, fmt.Sprint(row.shared))
+		}
+	}
+	var table, definition, rows string
+	fixture.Must(t, db.QueryRow("SHOW CREATE TABLE redlock_gate").Scan(&table, &definition))
+	fixture.Must(t, db.QueryRow(`SELECT GROUP_CONCAT('  (', CONCAT_WS(', ', QUOTE(resource), exclusive_token, shared_token, opened), ')'
+		ORDER BY resource SEPARATOR ',\n') FROM redlock_gate`).Scan(&rows))
+	return fmt.Sprintf("%s;\nINSERT INTO %s VALUES\n%s;\n", definition, table, rows)
 }

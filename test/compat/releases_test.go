@@ -26,6 +26,12 @@ type release struct {
 	reclaims bool
 	// findsDeadlocks is true if it detects that all holders of a semaphore wait for a second slot.
 	findsDeadlocks bool
+	// recordsNeeds is true if it writes the Redis keys besteffort and adopted. Its folder then has stored/modes.sh.
+	recordsNeeds bool
+	// monitorRecovers is true if its monitor ends the quarantine after a restart.
+	monitorRecovers bool
+	// mysqlGate is true if its sqlgate supports MySQL and MariaDB. Its folder then has the program gate.
+	mysqlGate bool
 	// revision is that of its PostgreSQL schema.
 	revision int
 }
@@ -54,6 +60,20 @@ var releases = []release{
 		reclaims:       true,
 		findsDeadlocks: true,
 		revision:       2,
+	},
+	{
+		name:            "cac064ac",
+		stores:          []store{redis, postgres, etcd, zooKeeper, cluster, sentinel, bestEffort},
+		scriptArgs:      urlArgs,
+		recipes:         true,
+		schedules:       true,
+		history:         true,
+		reclaims:        true,
+		findsDeadlocks:  true,
+		recordsNeeds:    true,
+		monitorRecovers: true,
+		mysqlGate:       true,
+		revision:        2,
 	},
 }
 

@@ -94,3 +94,34 @@ func reclaimBeside(t *testing.T, holds, waits cliproc.Client) {
 	holder.WantExit(128 + int(syscall.SIGTERM))
 	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
 }
+
+// TestMonitorsUnderBothVersions has one version's monitor end the quarantine after a restart, so that a
+// client of the other version does not have to wait.
+func TestMonitorsUnderBothVersions(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		if r.monitorRecovers {
+			t.Run(r.name, func(t *testing.T) { recoverByMonitors(t, r.command(t), today(t)) })
+		}
+	}
+}
+
+func recoverByMonitors(t *testing.T, old, current cliproc.Client) {
+	s := independent(fixture.StartRedis(t, 1))
+	s.env = []string{"REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=500ms"}
+	orders := []versions{newVersions(t, s, old, current), newVersions(t, s, current, old)}
+	var token uint64
+	for _, v := range orders {
+		token = v.first.TakesAfter(t, 0, "job")
+		awaitSeries(t, startMonitor(t, v.second), []string{`redlock_store_poll_age_seconds{poll="locks"}`})
+	}
+	s.nodes.Kill(0)
+	s.nodes.Restart(0)
+	for _, v := range orders {
+		await.True(t, patience, "the monitor has ended the quarantine", func() bool {
+			guard, _ := do(t, s.masters[0], "GET", v.namespace+":node").(string)
+			return guard != "" && !strings.HasPrefix(guard, "quarantine:")
+		})
+		v.first.TakesAfter(t, token, "job")
+	}
+}

@@ -25,7 +25,9 @@ func copyOf(t *testing.T, folder string) string {
 	return data
 }
 
-func restoreDurable(t *testing.T, folder string) servers { return startDurable(t, copyOf(t, folder)) }
+func restoreDurable(t *testing.T, folder string) servers {
+	return startDurable(t, copyOf(t, folder), nil)
+}
 
 // redisKey is a line of keys.jsonl. Unlike the files of a server, it fits any ports and addresses.
 type redisKey struct {

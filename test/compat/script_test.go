@@ -85,3 +85,6 @@ func optionalTLSArgs(t *testing.T, s servers) []string {
 	}
 	return append([]string{s.url}, tlsArgs(t, s)...)
 }
+
+// urlArgs are the arguments of the script of cac064ac.
+func urlArgs(_ *testing.T, s servers) []string { return []string{s.url} }

@@ -1,0 +1,96 @@
+//go:build linux
+
+package compat
+
+import (
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/cliproc"
+)
+
+// TestStoredModes opens the keys besteffort and adopted, in the namespaces that modes.sh has filled.
+func TestStoredModes(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		if !r.recordsNeeds {
+			continue
+		}
+		t.Run(r.name, func(t *testing.T) {
+			current := today(t)
+			// A need counts for only nine days, so the clocks continue shortly after the recording.
+			s := startDurable(t, copyOf(t, r.path("stored", "modes")), clockAt(t, year2100.Add(time.Minute)))
+			t.Run("besteffort", func(t *testing.T) { honoursNeeds(t, s, current) })
+			t.Run("adopted", func(t *testing.T) { sparesLongLeases(t, s.client(current, "switched")) })
+		})
+	}
+}
+
+// honoursNeeds checks that init accepts only the settings that suit all recorded clients.
+func honoursNeeds(t *testing.T, s servers, c cliproc.Client) {
+	for _, try := range []struct {
+		namespace, flag string
+		code            int
+	}{
+		{"long", "--max-ttl=9m59s", exitConfig},
+		{"long", "--max-ttl=10m", 0},
+		{"plain", "--plain-keys=false", exitConfig},
+		{"plain", "--plain-keys", 0},
+		{"quorum", "--quorum=2", exitConfig},
+		{"quorum", "--quorum=3", 0},
+		{"several", "--plain-keys=false", exitConfig},
+		{"several", "--plain-keys", exitConfig},
+	} {
+		s.client(c, try.namespace).Want(t, try.code, "init", try.flag)
+	}
+}
+
+// sparesLongLeases has a checked client meet two leases of an hour that are older than the configuration.
+// Their holders rely on that time, so the client must not shorten them to max-ttl.
+func sparesLongLeases(t *testing.T, checked cliproc.Client) {
+	for _, name := range []string{"exclusive", "shared"} {
+		checked.Want(t, exitHeld, "run", "-n", name, "true")
+		if left := time.Duration(status(t, checked, name).RemainingMS) * time.Millisecond; left < 45*time.Minute {
+			t.Errorf("the %s lease has only %v left", name, left)
+		}
+	}
+}
+
+// TestModesUnderBothVersions mixes checked and best-effort clients on a server that has no configuration yet.
+func TestModesUnderBothVersions(t *testing.T) {
+	t.Parallel()
+	s := startBestEffort(t)
+	for _, r := range releases {
+		if r.recordsNeeds {
+			t.Run(r.name+" came first", func(t *testing.T) { givesWay(t, s, r.command(t), today(t)) })
+			t.Run(r.name+" switches", func(t *testing.T) { switchToChecked(t, s, r.command(t), today(t)) })
+			t.Run(r.name+" follows a switch", func(t *testing.T) { switchToChecked(t, s, today(t), r.command(t)) })
+		}
+	}
+}
+
+const checkedMode = "REDLOCK_BEST_EFFORT=false"
+
+// givesWay has a checked newcomer arrive while a released service holds no lock. That service obeys any
+// configuration, so the newcomer must fail at once, instead of storing one after the quarantine.
+func givesWay(t *testing.T, s servers, service, newcomer cliproc.Client) {
+	namespace := newNamespace()
+	service = s.client(service, namespace).With("REDLOCK_TTL=10m")
+	newcomer = s.client(newcomer, namespace).With(checkedMode)
+	token := service.TakesAfter(t, 0, "job")
+	newcomer.Want(t, exitUnavailable, "run", "-w", "5m", "job", "true")
+	newcomer.Want(t, exitConfig, "init")
+	service.TakesAfter(t, token, "-n", "job")
+}
+
+// switchToChecked has the first version force a configuration while long leases are held. The second must
+// spare those leases, and cannot acquire any more of them.
+func switchToChecked(t *testing.T, s servers, first, second cliproc.Client) {
+	namespace := newNamespace()
+	first, second = s.client(first, namespace), s.client(second, namespace)
+	second.Want(t, 0, "acquire", "--ttl", "1h", "exclusive")
+	second.Want(t, 0, "acquire", "--ttl", "1h", "--shared", "shared")
+	first.With(checkedMode).Want(t, 0, "init", "--force")
+	sparesLongLeases(t, second.With(checkedMode))
+	second.Want(t, exitConfig, "run", "-n", "--ttl", "1h", "job", "true")
+}
