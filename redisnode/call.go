@@ -9,7 +9,8 @@ import (
 )
 
 // Send writes a call without waiting for the server. It calls done once, possibly before Send
-// returns. done must not block, but may call Send. The reply is valid until done returns.
+// returns. done must not block, but may call Send. The reply is valid until done returns. After an
+// error, c must not be changed, because a late reply may still be decoded with it.
 func (n *Node) Send(c *protocol.Call, done func(*protocol.Reply, error)) {
 	n.send(&exchange{node: n, call: c, done: done})
 }
@@ -58,7 +59,7 @@ func (n *Node) withdraw(x *exchange) bool {
 }
 
 // exchange is a call in flight. It belongs to the sender until it is encoded, and then to the
-// goroutine that reads the connection.
+// goroutine that reads the connection. A stall fails it from another goroutine.
 type exchange struct {
 	node   *Node
 	call   *protocol.Call
@@ -107,7 +108,9 @@ func (x *exchange) fail(err error) {
 	if known := x.node.wrongMode.Load(); known != nil && mayBeWrongMode {
 		failure = callError(known)
 	}
-	failure.Sent = failure.Sent || x.Acted // a stall counts as sent, so this cannot race with decode
+	if !failure.Sent { // a stall counts as sent, and decode may still be writing x.Result then
+		failure.Sent = x.Acted
+	}
 	x.done(nil, failure)
 }
 

@@ -82,7 +82,7 @@ func (c *reconn) startDial(last *session) {
 		if last != nil {
 			<-last.Done()
 		}
-		p := c.dial(old.hasSocket())
+		p := c.dial(old)
 		close(dialEnded)
 		if p != nil {
 			c.serve(p)
@@ -138,15 +138,25 @@ func (c *reconn) withdraw(r request) bool {
 	return remove(&c.awaitingDial, r)
 }
 
-// dial connects, and sends the requests that wait for that. If it cannot, it fails them and returns nil.
-// replace is set if there is a stalled pipe.
-func (c *reconn) dial(replace bool) *pipe {
-	conn, err := c.connectToNode(c.lifetime, replace)
+// dial connects, and sends the requests that wait for that. It returns nil if it has made no new pipe.
+// old is the previous pipe, or nil. It still has its socket only if it has stalled.
+func (c *reconn) dial(old *pipe) *pipe {
+	conn, err := c.connectToNode(c.lifetime)
+	if old.hasSocket() && (err != nil || conn.address == old.conn.address) && c.returnTo(old) {
+		if err == nil {
+			c.conns.remove(conn)
+			conn.Close()
+		}
+		return nil
+	}
 	if err != nil {
 		for _, r := range c.dialed(nil) {
 			r.fail(notSent(err))
 		}
 		return nil
+	}
+	if old.hasSocket() {
+		c.conns.endIf(errReplaced, func(other *connection) bool { return other != conn })
 	}
 	p := newPipe(conn)
 	p.overdue = func(received int64) { c.replaceIfDropped(p, received) }
@@ -165,7 +175,7 @@ func (c *reconn) serve(p *pipe) {
 	session, _ := p.currentSession()
 	defer session.end()
 	defer c.conns.remove(conn)
-	if context.Cause(conn.lifetime) == errReplaced { // the connections that remain are newer
+	if err == errReplaced || p.isStalled() { // the next dial has not waited for this, so it may have connected
 		return
 	}
 	if err == errDropped && c.route != nil && c.route.dropped != nil {

@@ -91,16 +91,6 @@ func (s *connSet) remove(c *connection) {
 	delete(s.live, c)
 }
 
-// removeAll ends all connections, so that a new one is no longer compared with them.
-func (s *connSet) removeAll(why error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for c := range s.live {
-		c.cancel(why)
-	}
-	clear(s.live)
-}
-
 func (s *connSet) hasSeveralServers() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,11 +104,10 @@ func (s *connSet) setSeveralServers(several bool) {
 }
 
 // connectToNode makes a connection to the same server as the node's other connections. If it reaches a
-// different server, checkOneServer decides whether there are several or the server was replaced. With replace,
-// the new connection ends all the others instead.
-func (c *reconn) connectToNode(ctx context.Context, replace bool) (*connection, error) {
+// different server, checkOneServer decides whether there are several or the server was replaced.
+func (c *reconn) connectToNode(ctx context.Context) (*connection, error) {
 	if c.route != nil {
-		return c.connectByRoute(ctx, replace)
+		return c.connectByRoute(ctx)
 	}
 	for {
 		if c.conns.hasSeveralServers() {
@@ -131,9 +120,6 @@ func (c *reconn) connectToNode(ctx context.Context, replace bool) (*connection, 
 			return nil, err
 		}
 		conn.lifetime, conn.cancel = context.WithCancelCause(ctx)
-		if replace {
-			c.conns.removeAll(errReplaced)
-		}
 		if c.conns.addIfSameServer(conn) {
 			return conn, nil
 		}

@@ -52,7 +52,7 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 		return err
 	}
 	defer end()
-	conn, err := c.connectToNode(taskCtx, false)
+	conn, err := c.connectToNode(taskCtx)
 	if err != nil {
 		err = notSent(err) // a refused login says nothing about SUBSCRIBE
 	} else {

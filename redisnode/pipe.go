@@ -110,10 +110,17 @@ func newPipe(conn *connection) *pipe {
 func (p *pipe) start(requests []request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.sendAll(requests)
+}
+
+// sendAll sends requests in one write. p.mu is held.
+func (p *pipe) sendAll(requests []request) {
 	for _, r := range requests {
 		p.add(r)
 	}
-	p.write(true)
+	if !p.writing {
+		p.write(true)
+	}
 }
 
 // send writes r immediately, and does not block if the server stops reading. If the pipe is retired or has

@@ -24,15 +24,12 @@ type route struct {
 var errWrongServer = errors.New("redisnode: another server has replaced this server")
 
 // connectByRoute is connectToNode for a node with a route.
-func (c *reconn) connectByRoute(ctx context.Context, replace bool) (*connection, error) {
+func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {
 	conn, err := c.route.find(ctx)
 	if err != nil {
 		return nil, err
 	}
 	conn.lifetime, conn.cancel = context.WithCancelCause(ctx)
-	if replace {
-		c.conns.removeAll(errReplaced)
-	}
 	c.conns.add(conn)
 	if c.route.replaced != nil && c.route.replaced(conn.address) { // the goroutine that found that out may have missed this connection
 		c.conns.remove(conn)

@@ -65,7 +65,31 @@ func (p *pipe) resumeIfDrained() {
 func (p *pipe) currentSession() (s *session, open bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.session, p.err == nil && !p.retired && !p.stalled && p.conn.lifetime.Err() == nil
+	return p.session, p.isOpen()
+}
+
+// isOpen reports whether the pipe takes requests. p.mu is held.
+func (p *pipe) isOpen() bool { return p.err == nil && !p.retired && !p.stalled && p.hasSocket() }
+
+func (p *pipe) isStalled() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.stalled
+}
+
+// returnTo reports whether the stall of p has ended during a dial. If so, it ends the dial like dialed, but with p.
+func (c *reconn) returnTo(p *pipe) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.isOpen() {
+		return false
+	}
+	p.sendAll(c.awaitingDial)
+	c.dialing = false
+	c.awaitingDial = nil
+	return true
 }
 
 // hasSocket reports whether p, which may be nil, is still connected.

@@ -34,6 +34,24 @@ func TestAStalledConnectionIsUsedAgainIfThereIsNoOther(t *testing.T) {
 	})
 }
 
+func TestAStallThatEndsDuringADialCostsNothing(t *testing.T) {
+	for _, dialTakes := range []time.Duration{minDialLimit / 2, time.Hour} {
+		onSlowNetwork(t, func(n *slowNetwork) {
+			n.warmUp()
+			first := n.conn.openPipe()
+			n.dialTakes.Store(int64(dialTakes))
+			n.answerTakes.Store(int64(giveUpAfter + minDialLimit/4))
+			n.wantPing(false, giveUpAfter)
+			n.answerTakes.Store(0)
+			n.wantPing(true, min(dialTakes, minDialLimit))
+			time.Sleep(giveUpAfter) // until the server has noticed that the others are closed
+			if n.conn.openPipe() != first || n.open.Load() != 1 {
+				n.Errorf("%d connections are open, want only the first", n.open.Load())
+			}
+		})
+	}
+}
+
 func TestAStalledConnectionIsClosedOnceThereIsAnother(t *testing.T) {
 	onSlowNetwork(t, func(n *slowNetwork) {
 		n.warmUp()
