@@ -19,6 +19,8 @@ const (
 	idlePolls = 3
 	// crowdedGap is the time between the polls of different clients below which they count as a crowd.
 	crowdedGap = 100 * time.Millisecond
+	// The last polls of a crowd are spread over the length of the quarantine divided by crowdSpread.
+	crowdSpread = 5
 )
 
 // pollState schedules the polls of a node in quarantine. Backend.mu guards it.
@@ -71,7 +73,7 @@ func (p *peer) choosePollInterval() time.Duration {
 func (p *peer) idleTime() time.Duration {
 	b, q := p.backend, p.quarantine
 	// Leases on the other nodes should be copied to this one as soon as it votes.
-	if b.machine.HasWaiters() || len(b.peers) > 1 && len(b.machine.Holders()) > 0 {
+	if b.machine.HasWaiters() || p.NeedsSamples(q) || len(b.peers) > 1 && len(b.machine.Holders()) > 0 {
 		return 0
 	}
 	idle := q.Need()
@@ -103,7 +105,13 @@ func (p *peer) markNeeded() {
 // one of them will lift the quarantine in time, and idle ones need not all poll at its last moment. b.mu is held.
 func (p *peer) leaveLiftToCrowd(q *membership.Quarantine, gap time.Duration) {
 	b := p.backend
-	if gap < crowdedGap && p.poll.idle && q == p.quarantine && b.quarantineLeft(q) > 0 && !b.isShutDown() {
-		p.pollIn(p.choosePollInterval())
+	left := b.quarantineLeft(q)
+	if gap >= crowdedGap || !p.poll.idle || q != p.quarantine || left == 0 || b.isShutDown() {
+		return
 	}
+	delay := p.choosePollInterval()
+	if delay > left {
+		delay = left + rand.N(q.Need()/crowdSpread)
+	}
+	p.pollIn(delay)
 }

@@ -44,6 +44,7 @@ func TestIdleClientsPollAFewTimesAndLiftOnTime(t *testing.T) {
 			for range clients {
 				c.openUsed(&Config{}, func(_ int, n *memnode.Client) Node { return n.On(memnode.Watch, count) })
 			}
+			synctest.Wait() // a hello that the restart cuts off would be repeated only after a backoff
 			c.nodes[0].Restart(false)
 			time.Sleep(quarantine - time.Millisecond)
 			early := !c.isQuarantined(0)
@@ -72,6 +73,21 @@ func TestAnIdleClientIsNotRefusedByAQuarantineThatHasEnded(t *testing.T) {
 		r := request10s
 		r.MaxAttempts = 1
 		c.acquire(idle, r)
+	})
+}
+
+func TestAnIdleClientCanBreakALockAfterAQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 3)
+		idle := c.openUsed(&Config{}, nil)
+		time.Sleep(time.Second)
+		c.nodes[0].Restart(false)
+		time.Sleep(3 * time.Second)
+		c.open(nil).Init(t.Context(), backend.InitOptions{Force: true})
+		c.nodes[2].Down(true)
+		if err := idle.Break(t.Context(), "x", false); err != nil {
+			t.Error(err)
+		}
 	})
 }
 

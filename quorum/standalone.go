@@ -54,6 +54,9 @@ func (p *peer) startStandalone(op protocol.Op, view *admin.View, finished chan<-
 		*view = admin.View{Answer: answer, Vote: p.vote(outcome), Time: p.link.Time(b.now), Quarantined: p.quarantine != nil || p.inspected}
 		signal()
 	}}
+	if p.quarantine != nil { // the view must not show a quarantine that has ended
+		p.markNeeded()
+	}
 	b.machine.Run(b.now, p.Index, standalone)
 	return standalone
 }

@@ -150,10 +150,13 @@ func (m *Member) searchAndRecord(ctx context.Context) *InUseError {
 	return found
 }
 
+// NeedsSamples reports whether SampleLeases has anything to do.
+func (m *Member) NeedsSamples(q *Quarantine) bool { return q.Blank && m.lastShown().needsUnknown() }
+
 // SampleLeases searches during the quarantine q, if clients of unknown needs use the node. One search at its
 // end would miss a service whose leases are short.
 func (m *Member) SampleLeases(ctx context.Context, q *Quarantine) {
-	if !q.Blank || !m.lastShown().needsUnknown() {
+	if !m.NeedsSamples(q) {
 		return
 	}
 	select {
