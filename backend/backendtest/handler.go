@@ -199,7 +199,7 @@ func overloadedLock(f *fixture) {
 		defer cancel()
 		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, func(context.Context, *redlock.Lease) error { return nil })
 	}
-	const timeout = 2500 * time.Millisecond
+	const timeout = 4 * time.Second
 	for range 3 {
 		calls.Go(func() {
 			f.wantErr("a waiter that ran out of time", call(timeout, nil), backend.ErrHeld)

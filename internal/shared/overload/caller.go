@@ -3,13 +3,20 @@ package overload
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
 )
 
-// notParked is the index of a Caller that is in no heap.
-const notParked = -1
+const (
+	// notParked is the index of a Caller that is in no heap.
+	notParked = -1
+	// shortestHangUp is how long a caller must have waited for its cancellation to be blamed on the wait.
+	shortestHangUp = 50 * time.Millisecond
+	// cancelledWithin is how soon after Acquire a context is cancelled if it limited only the wait.
+	cancelledWithin = time.Millisecond
+)
 
 // Caller is one call that waits for an exclusive lease and has a deadline, from its beginning until
 // the end of its lease. A nil Caller stands for any other call, which the rule ignores.
@@ -26,6 +33,9 @@ type Caller struct {
 	// the process, and is closed when it may ask the store.
 	window   *window
 	unparked chan struct{}
+
+	// mayHangUp is set if a cancellation during the work would be the fault of the wait.
+	mayHangUp atomic.Bool
 
 	// Rule.mu guards the fields below.
 
@@ -74,7 +84,8 @@ func (c *Caller) WaitEnded(err error) {
 	}
 	now := time.Now()
 	// A handler sees the timeout of its client as a cancellation.
-	hungUp := errors.Is(err, context.Canceled) && c.ctx.Err() != nil
+	waitedLong := now.Sub(c.began) >= shortestHangUp
+	hungUp := waitedLong && errors.Is(err, context.Canceled) && c.ctx.Err() != nil
 	ranOut := errors.Is(err, backend.ErrHeld) && (hungUp || c.waitEnd.Sub(now) <= slack(c.timeout()))
 	// A store that grants no locks may still answer that other callers are ahead.
 	outage := isOutage(err) || ranOut && c.rule.inOutage()
@@ -83,7 +94,11 @@ func (c *Caller) WaitEnded(err error) {
 	switch {
 	case err == nil:
 		c.acquired = now
-		c.ctxEndedWithWait = c.ctx.Err() != nil
+		innerCtx := c.ctx.Err() != nil
+		c.ctxEndedWithWait = innerCtx
+		if waitedLong {
+			time.AfterFunc(cancelledWithin, func() { c.mayHangUp.Store(innerCtx || c.ctx.Err() == nil) })
+		}
 	case outage:
 		c.rule.recordOutage(c.key)
 	case ranOut:
@@ -97,7 +112,7 @@ func (c *Caller) Released(releaseCtx context.Context) {
 	if c == nil {
 		return
 	}
-	ctxEnded, releaseCancelled := c.ctx.Err() != nil, errors.Is(releaseCtx.Err(), context.Canceled)
+	ctxEnded, hungUp := c.ctx.Err() != nil, c.mayHangUp.Load() && errors.Is(releaseCtx.Err(), context.Canceled)
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	if c.released {
@@ -106,12 +121,12 @@ func (c *Caller) Released(releaseCtx context.Context) {
 	c.released = true
 	// The context of Acquire need not limit the work, and may be cancelled as soon as the wait is over. So its
 	// end alone does not show that the work was cut short.
-	cutShort := ctxEnded && (releaseCancelled || c.isAtDeadline())
-	switch {
-	case !cutShort:
-		c.rule.recordServed(c, ctxEnded)
-	case c.acquired.Sub(c.began) >= time.Since(c.began)/4: // no order helps work that is too slow by itself
+	cutShort := ctxEnded && (hungUp || c.isAtDeadline())
+	// No order helps work that is too slow by itself.
+	if cutShort && c.acquired.Sub(c.began) >= time.Since(c.began)/4 {
 		c.rule.recordMiss(c)
+	} else {
+		c.rule.recordServed(c, ctxEnded)
 	}
 }
 

@@ -8,10 +8,14 @@ const (
 	missLimit = 3
 	// fastHeadroom is by how much of the callers' patience their wait may grow while the limit rises quickly.
 	fastHeadroom = 0.25
-	// gain scales the slower growth that follows.
-	gain = 0.3
+	// A success raises the limit by a gain times the share of its patience that the caller had to spare, but at
+	// most by one.
+	fastGain = 3
+	slowGain = 0.3
 	// minGrowth makes the limit rise even if other processes keep the wait close to the callers' patience.
 	minGrowth = 0.02
+	// maxPause bounds the pause that stands for a limit below one, because the lock may be idle meanwhile.
+	maxPause = time.Second
 )
 
 // limit decides how many similar callers may be in the store's queue, as TCP's congestion control decides how
@@ -27,7 +31,7 @@ type limit struct {
 	// cutAt is when the limit began or was last halved.
 	cutAt time.Time
 	phase phase
-	// leastWait is the shortest wait of a caller that was served. It is the part that other callers cause.
+	// leastWait is the shortest wait of a caller that was served. Callers outside this limit cause that much.
 	leastWait time.Duration
 }
 
@@ -37,7 +41,7 @@ type phase int
 const (
 	// blocked lasts until the first success. Misses behind one slow holder must not slow down the recovery.
 	blocked phase = iota
-	// probing lasts until the next miss. The limit doubles with each generation of callers.
+	// probing lasts until the next miss. The limit may double with each generation of callers.
 	probing
 	settled
 )
@@ -57,13 +61,13 @@ func (l *limit) raise(waited, held time.Duration) {
 		l.phase, l.leastWait = probing, waited
 	}
 	l.leastWait = min(l.leastWait, waited)
-	if l.phase == probing && l.shareOfPatience(waited-l.leastWait) < fastHeadroom {
-		l.size++
-		return
-	}
 	// The limit grows in proportion to its size and to the time that callers have to spare. TCP's one more
 	// place per generation would be too much, because every Locker would add it to the same queue.
-	l.size += max(gain*(1-l.shareOfPatience(waited+held)), minGrowth)
+	growth := slowGain * (1 - l.shareOfPatience(waited+held))
+	if l.phase == probing && l.shareOfPatience(waited-l.leastWait) < fastHeadroom {
+		growth = fastGain * (1 - l.shareOfPatience(waited))
+	}
+	l.size += min(max(growth, minGrowth), 1)
 }
 
 func (l *limit) shareOfPatience(d time.Duration) float64 {
@@ -71,26 +75,34 @@ func (l *limit) shareOfPatience(d time.Duration) float64 {
 }
 
 // recordMiss follows a caller that began at began, joined the store's queue at queued, and has given up now.
-func (l *limit) recordMiss(began, queued, now time.Time) {
+// With many Lockers even one caller from each is too many, so it may return a pause before the next caller.
+func (l *limit) recordMiss(began, queued, now time.Time, gotLock bool) (pause time.Duration) {
 	took := now.Sub(began)
 	l.misses++
 	l.longestMiss = max(l.longestMiss, took)
 	if l.misses >= missLimit {
 		l.patience = l.longestMiss
 	}
-	l.patience = max(l.patience, took)
+	l.learnPatience(took)
 
 	// Some clients leave early however short the queue is, so it takes several of those to lower the limit.
 	convincing := l.misses >= missLimit || l.active() && took >= l.patience-slack(l.patience)
 	if !convincing || queued.Before(l.cutAt) { // an earlier caller says nothing about the current size
-		return
+		return 0
+	}
+	if queueMoves := gotLock || l.phase != blocked; queueMoves && !l.allows(2) {
+		pause = min(2*l.patience, maxPause)
 	}
 	l.size = max(l.size/2, 1)
 	l.cutAt = now
 	if l.phase == probing {
 		l.phase = settled
 	}
+	return pause
 }
+
+// learnPatience records that a caller has waited for d before it gave up.
+func (l *limit) learnPatience(d time.Duration) { l.patience = max(l.patience, d) }
 
 // slack is by how much a time may differ from d, and still count as the same.
 func slack(d time.Duration) time.Duration { return d / 10 }

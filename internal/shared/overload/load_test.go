@@ -214,7 +214,7 @@ func TestACallerWithoutADeadlineIsServedDuringAnOverload(t *testing.T) {
 		patient.Wait()
 		pass(5 * timeout)
 		f.wantOverloads(3, 3)
-		f.wantFair(f.block())
+		f.wantFair(timeout, f.block())
 	})
 }
 

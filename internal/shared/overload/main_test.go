@@ -254,12 +254,13 @@ func (f *fixture) wantOrder(want ...string) {
 	f.order = nil
 }
 
-// wantFair checks that callers are served as they arrive, although each has more time left than the one before.
-func (f *fixture) wantFair(unblock func()) {
+// wantFair checks that callers with this timeout are served as they arrive, although each has more time left than
+// the one before.
+func (f *fixture) wantFair(timeout time.Duration, unblock func()) {
 	f.Helper()
 	labels := []string{"a", "b", "c", "d"}
 	for _, label := range labels {
-		f.join(f.within(time.Minute), label, nil)
+		f.join(f.within(timeout), label, nil)
 	}
 	unblock()
 	f.wantOrder(labels...)

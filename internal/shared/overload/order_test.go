@@ -93,7 +93,7 @@ func TestACancelledHolderIsAMissOnlyIfItsWorkWasCutShort(t *testing.T) {
 			cancel()
 			must(f.T, err)
 			pass(work)
-			must(f.T, l.Release(f.Context()))
+			must(f.T, l.Release(ctx))
 		}
 		f.wantOverloads(0, 0)
 		for range 3 {
@@ -109,14 +109,14 @@ func TestOnlyThreeMissesInARowChangeTheOrder(t *testing.T) {
 		for range 3 {
 			unblock := f.block()
 			f.miss(2, time.Minute)
-			f.wantFair(unblock)
+			f.wantFair(time.Minute, unblock)
 		}
 		unblock := f.block()
 		for range 5 {
 			f.miss(1, timeout)
 			pass(5 * timeout) // so it is forgotten
 		}
-		f.wantFair(unblock)
+		f.wantFair(timeout, unblock)
 		f.wantOverloads(0, 0)
 	})
 }
@@ -128,7 +128,7 @@ func TestOtherFailuresAreNoMisses(t *testing.T) {
 			f.wantErr(<-f.join(f.Context(), "no deadline", &redlock.AcquireOptions{Wait: timeout}), redlock.ErrHeld)
 			f.wantErr(<-f.join(f.within(timeout), "reader", &redlock.AcquireOptions{Mode: redlock.Shared}), redlock.ErrHeld)
 		}
-		f.wantFair(unblock)
+		f.wantFair(timeout, unblock)
 		f.wantOverloads(0, 0)
 	})
 }
@@ -305,7 +305,7 @@ func TestOrderReturns(t *testing.T) {
 			if e := f.heard(redlock.EventOverloadEnded)[0]; e.Name != hot || (e.Took-calm).Abs() > timeout/4 {
 				f.Errorf("the overload ended with %+v, want it to last %v", e, calm)
 			}
-			f.wantFair(unblock)
+			f.wantFair(deadline, unblock)
 			if log := f.log.String(); strings.Count(log, "running out of time") != 1 || !strings.Contains(log, "name="+hot) {
 				f.Errorf("the log has %q", log)
 			}
@@ -331,7 +331,7 @@ func TestOrderReturnsSoonAfterALongHolderHasGone(t *testing.T) {
 		}
 		workers.Wait()
 		f.wantOverloads(1, 1)
-		f.wantFair(f.block())
+		f.wantFair(10*time.Minute, f.block())
 	})
 }
 
@@ -349,5 +349,47 @@ func TestTimeLostWhileParkedDoesNotLowerTheLimit(t *testing.T) {
 			f.join(f.within(timeout), "", nil)
 		}
 		f.wantQueue(2)
+	})
+}
+
+func TestAnOverloadEndsOnAFreeLockHoweverLongTheWorkTakes(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.overload(timeout)()
+		must(f.T, withDo(f.within(timeout), f.lk))
+		unblock := f.block()
+		f.miss(1, timeout) // from now on the limit rises slowly
+		unblock()
+		for range 12 {
+			l, err := f.lk.Acquire(f.within(timeout), hot, nil)
+			must(f.T, err)
+			pass(timeout * 9 / 10)
+			must(f.T, l.Release(f.Context()))
+		}
+		f.wantOverloads(1, 1)
+	})
+}
+
+func TestEarlyHangUpsDoNotExemptCallersForGood(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		f.block()
+		for range 3 {
+			<-f.join(f.hangingUp(timeout), "", nil)
+		}
+		f.join(f.within(time.Minute), "admitted", nil)
+		<-f.join(f.hangingUp(3*timeout), "exempt", nil)
+		f.join(f.within(time.Minute), "parked", nil)
+		pass(2 * timeout)
+		f.wantQueue(1)
+	})
+}
+
+func TestAMissAtALimitOfOnePausesCallersBriefly(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		time.AfterFunc(time.Minute-work/2, f.overload(time.Minute))
+		f.wantErr(withDo(f.within(time.Minute), f.lk), context.DeadlineExceeded)
+		f.join(f.within(time.Minute), "next", nil)
+		f.wantOrder()
+		pass(time.Second)
+		f.wantOrder("next")
 	})
 }

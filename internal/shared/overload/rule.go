@@ -114,7 +114,7 @@ func (r *Rule) addWindow(c *Caller) *window {
 	return w
 }
 
-// recordServed records that c has finished in time, as far as we know. ctxEnded says whether its context had ended.
+// recordServed records that c has got the lock in time, as far as we know. ctxEnded says whether its context had ended.
 // r.mu is held.
 func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 	w := r.windowOf(c)
@@ -123,13 +123,17 @@ func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 	}
 	// A cancelled holder that stops just when waiters hang up has probably been cut short. That is too uncertain
 	// for a miss, but it must not hide the misses of those waiters.
-	if patience := w.limit.patience; !ctxEnded || (time.Since(c.began) - patience).Abs() > slack(patience) {
+	if patience := w.limit.patience; !ctxEnded || (time.Since(c.began)-patience).Abs() > slack(patience) {
 		w.limit.interruptMisses()
 	}
 	if w.limit.active() && (c.window != w || c.exempt || c.queued.IsZero()) { // the limit has not admitted c
 		return
 	}
-	w.raise(c.acquired.Sub(c.queued), time.Since(c.acquired))
+	var held time.Duration
+	if len(w.parked) > 0 && c.waitEnd.Equal(c.deadline) && !ctxEnded { // the next caller's work must fit in too
+		held = time.Since(c.acquired)
+	}
+	w.raise(c.acquired.Sub(c.queued), held)
 	if !w.isNeeded() {
 		r.forget(c.key, func(other *window) bool { return other == w })
 	}
@@ -139,20 +143,38 @@ func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 func (r *Rule) recordMiss(c *Caller) {
 	now := time.Now()
 	heldBack := c.queued.IsZero() || c.queued.Sub(c.began) > slack(now.Sub(c.began))
-	if heldBack || c.began.Before(r.lastOutage) || r.closed {
+	if c.began.Before(r.lastOutage) || r.closed {
+		return
+	}
+	if heldBack {
+		// A patience that is too short exempts every parked caller, and then only these can correct it.
+		c.window.limit.learnPatience(now.Sub(c.began))
 		return
 	}
 	w := r.windowOf(c)
 	if w == nil {
 		w = r.addWindow(c)
 	}
-	w.limit.recordMiss(c.began, c.queued, now)
+	if pause := w.limit.recordMiss(c.began, c.queued, now, !c.acquired.IsZero()); pause > 0 {
+		r.pause(w, pause)
+	}
 	w.lastUsed = now
 	r.planSweep(w.expires())
 	if l := r.locks[c.key]; w.limit.active() && l.overloadedSince.IsZero() {
 		l.overloadedSince = now
 		r.reporter.OverloadBegan(c.key.Name)
 	}
+}
+
+// pause keeps one place of w empty for d. r.mu is held.
+func (r *Rule) pause(w *window, d time.Duration) {
+	w.admitted++
+	time.AfterFunc(d, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		w.admitted--
+		w.fill()
+	})
 }
 
 // recordOutage records that the store cannot grant a lock at all. The parked callers must find that out

@@ -25,7 +25,7 @@ func (r *Reporter) CountLocker(store string) (uncount func()) {
 	openLockers.Unlock()
 	if warn {
 		r.Logger.Warn("redlock: this process has many open Lockers for one store, and each keeps its connections until Close; "+
-			"open one Locker and share it", "store", store, "lockers", manyLockers)
+			"share a Locker instead of opening one for each request", "store", store, "lockers", manyLockers)
 	}
 	return func() {
 		openLockers.Lock()
