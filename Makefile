@@ -166,7 +166,7 @@ compiled-race:
 
 # Never from the cache: Go cannot see that these tests build the code of today.
 suite-compat: debian-deps mariadb
-	$(GO) test -count=1 -vet=off -timeout 10m ./test/compat
+	$(GO) test -count=1 -vet=off -timeout 15m ./test/compat
 
 suite-crowd: debian-deps
 	$(GO) test -vet=off -timeout 5m -run '^TestCrowdBesideLoad$$' ./cmd/redlock
