@@ -281,7 +281,7 @@ func (p *pool) grow(now time.Time) time.Duration {
 	generation := p.generation
 	p.tasks.start(func() {
 		s, err := p.source(p.lifeCtx)
-		if err == nil {
+		if err == nil || sqlState(err) != "" { // the server has answered
 			p.awaitLastChance()
 		}
 		p.update(func() { p.opened(s, generation, err) })
@@ -292,9 +292,9 @@ func (p *pool) grow(now time.Time) time.Duration {
 // opened records the result of a login that began in the given generation.
 func (p *pool) opened(s session, generation int, err error) {
 	p.opening = false
+	p.settleSuspicions(time.Now())
 	if err == nil {
 		p.redial = 0
-		p.settleSuspicions(time.Now())
 		if len(p.suspicions) > 0 && generation == p.generation {
 			p.generation++
 			generation++
@@ -307,9 +307,15 @@ func (p *pool) opened(s session, generation int, err error) {
 		p.redial = fullRedial
 	}
 	p.notBefore = time.Now().Add(p.redial/2 + rand.N(p.redial))
-	if p.links == 0 { // otherwise the requests share what there is
+	if !p.canServeQueue() {
 		p.failQueue(err)
 	}
+}
+
+// canServeQueue reports whether a queued request may take an idle link, or can wait for a link that is not overdue.
+func (p *pool) canServeQueue() bool {
+	lent := p.links - len(p.idle)
+	return (len(p.idle) > 0 && p.next() >= 0) || lent > len(p.suspicions)
 }
 
 // add makes a new session an idle link.

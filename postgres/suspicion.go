@@ -9,8 +9,8 @@ const (
 	// maxSilence is how long a silent connection is kept if no other can be opened. It is closed in the end,
 	// because it may be dead and occupy the very place that a new one needs, for example in a proxy.
 	maxSilence = time.Minute
-	// lastChance is how long a silent link still has once its replacement is open. After a stall, the server
-	// answers both at about the same time.
+	// lastChance is how long a silent link still has once the server has accepted or refused its replacement.
+	// After a stall, the server answers both at about the same time.
 	lastChance = 100 * time.Millisecond
 )
 
@@ -51,12 +51,12 @@ func (p *pool) settleSuspicions(now time.Time) {
 	})
 }
 
-// awaitLastChance delays a new link if it would replace the others.
+// awaitLastChance delays the result of a login while a link is suspected.
 func (p *pool) awaitLastChance() {
 	p.mu.Lock()
-	replaces := len(p.suspicions) > 0
+	suspected := len(p.suspicions) > 0
 	p.mu.Unlock()
-	if replaces {
+	if suspected {
 		time.Sleep(lastChance)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"maps"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -146,4 +147,30 @@ func TestSilentConnectionIsClosedInTheEnd(t *testing.T) {
 		})
 		return is
 	})
+}
+
+// awaitError repeats a query until it fails with text, which must happen long before a silent connection is closed.
+func (s setup) awaitError(st *store, text string) {
+	s.Helper()
+	await.True(s, maxSilence/3, "a request fails with "+text, func() bool {
+		ctx, cancel := context.WithTimeout(s.Context(), answerWait)
+		defer cancel()
+		err := st.queryJSON(ctx, "SELECT 1", nil)
+		return err != nil && strings.Contains(err.Error(), text)
+	})
+}
+
+func TestLoginErrorReachesRequestsBehindASilentConnection(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	user, role := s.limited(noLimit)
+	user, proxy := user.proxied()
+	st, _ := user.store()
+	s.must(st.queryJSON(t.Context(), "SELECT 1", nil))
+	s.fillServer(role)
+	s.must(proxy.Refuse(true))
+	proxy.Abandon(false)
+	s.awaitError(st, "connection refused")
+	s.must(proxy.Refuse(false))
+	s.awaitError(st, "too many connections")
 }
