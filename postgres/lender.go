@@ -93,16 +93,54 @@ func (w watchedLoan) Check(ctx context.Context, staysSilent func() bool) {
 	}
 }
 
-// borrowConn calls acquire, which takes a connection from the caller's pool. pgx first pings a connection that
-// has been idle, so a dead one blocks acquire. In that case acquire is cancelled and called again.
-func borrowConn[C any](ctx context.Context, from *lender, acquire func(context.Context) (C, error)) (C, error) {
-	timeout := borrowTimeout
-	if from.hasIdle() && from.canGrow() {
-		// pgx closes a connection whose ping times out, and here the watchdog can tell a dead one from a slow one.
-		timeout = maxSilence
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+// borrowConn waits up to borrowTimeout for acquire, which takes a connection from the caller's pool.
+//
+// pgx first pings a connection that has been idle, and closes it if the ping is cancelled. If the pool has room for
+// another connection, a slow ping therefore continues in the background, and release returns its connection.
+func borrowConn[C any](lifeCtx context.Context, from *lender, acquire func(context.Context) (C, error), release func(C)) (C, error) {
+	ctx, cancel := context.WithTimeout(lifeCtx, borrowTimeout)
 	defer cancel()
+	conn, err := awaitConn(ctx, func() (C, error) {
+		if !from.hasIdle() || !from.canGrow() {
+			return acquireLive(ctx, from, acquire)
+		}
+		pingCtx, cancel := context.WithTimeout(lifeCtx, maxSilence)
+		defer cancel()
+		return acquireLive(pingCtx, from, acquire)
+	}, release)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("the pool provided no connection within %v: %w", borrowTimeout, err)
+	}
+	return conn, err
+}
+
+// awaitConn waits for acquire until ctx ends. It releases a connection that arrives later.
+func awaitConn[C any](ctx context.Context, acquire func() (C, error), release func(C)) (none C, _ error) {
+	type result struct {
+		conn C
+		err  error
+	}
+	results := make(chan result)
+	go func() {
+		conn, err := acquire()
+		select {
+		case results <- result{conn, err}:
+		case <-ctx.Done():
+			if err == nil {
+				release(conn)
+			}
+		}
+	}()
+	select {
+	case r := <-results:
+		return r.conn, r.err
+	case <-ctx.Done():
+		return none, ctx.Err()
+	}
+}
+
+// acquireLive calls acquire. If the ping of a dead connection blocks acquire, it is cancelled and called again.
+func acquireLive[C any](ctx context.Context, from *lender, acquire func(context.Context) (C, error)) (C, error) {
 	for {
 		pending := loan{lender: from}
 		watched, stop := ctx, func() {}
@@ -112,10 +150,7 @@ func borrowConn[C any](ctx context.Context, from *lender, acquire func(context.C
 		conn, err := acquire(watched)
 		pending.received.Add(1)
 		stop()
-		switch {
-		case err != nil && ctx.Err() != nil:
-			return conn, fmt.Errorf("the pool provided no connection within %v: %w", timeout, err)
-		case err == nil || !errors.Is(context.Cause(watched), errDeadConnection):
+		if err == nil || !errors.Is(context.Cause(watched), errDeadConnection) {
 			return conn, err
 		}
 	}

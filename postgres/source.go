@@ -85,7 +85,7 @@ func (d dialer) borrowFrom(lifeCtx context.Context, pool *pgxpool.Pool) source {
 				return nil, err
 			}
 		}
-		conn, err := borrowConn(lifeCtx, from, pool.Acquire)
+		conn, err := borrowConn(lifeCtx, from, pool.Acquire, (*pgxpool.Conn).Release)
 		if err != nil {
 			return nil, err
 		}

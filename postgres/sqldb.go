@@ -53,7 +53,7 @@ type pgxConn interface{ Conn() *pgx.Conn }
 func borrowFromDB(lifeCtx context.Context, db *sql.DB, h *hosts) source {
 	from := &lender{callerPool: sqlPool{db}, lifeCtx: lifeCtx}
 	return func(lifeCtx context.Context) (session, error) {
-		conn, err := borrowConn(lifeCtx, from, func(ctx context.Context) (*sql.Conn, error) { return dbConn(ctx, db) })
+		conn, err := borrowConn(lifeCtx, from, func(ctx context.Context) (*sql.Conn, error) { return dbConn(ctx, db) }, releaseDBConn)
 		if err != nil {
 			return nil, err
 		}
@@ -68,28 +68,10 @@ func borrowFromDB(lifeCtx context.Context, db *sql.DB, h *hosts) source {
 
 // dbConn is db.Conn that returns when ctx ends. lib/pq does not look at it during a login.
 func dbConn(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
-	type result struct {
-		conn *sql.Conn
-		err  error
-	}
-	results := make(chan result)
-	go func() {
-		conn, err := db.Conn(ctx)
-		select {
-		case results <- result{conn, err}:
-		case <-ctx.Done():
-			if err == nil {
-				_ = conn.Close()
-			}
-		}
-	}()
-	select {
-	case r := <-results:
-		return r.conn, r.err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return awaitConn(ctx, func() (*sql.Conn, error) { return db.Conn(ctx) }, releaseDBConn)
 }
+
+func releaseDBConn(conn *sql.Conn) { _ = conn.Close() }
 
 // dbSession is borrowed from a *sql.DB.
 type dbSession struct {

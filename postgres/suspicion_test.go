@@ -174,3 +174,19 @@ func TestLoginErrorReachesRequestsBehindASilentConnection(t *testing.T) {
 	s.must(proxy.Refuse(false))
 	s.awaitError(st, "too many connections")
 }
+
+func TestSilentPingDoesNotBlockTheNextLogin(t *testing.T) {
+	withEachKindOfStore(t, applications, func(s setup, open func(setup) application) {
+		s, proxy := s.proxied()
+		defer proxy.Cut()
+		st := open(s).store
+		conn, err := st.route.pool.source(s.Context())
+		s.must(err)
+		conn.end(false) // the caller's pool now has an idle connection
+		s.must(proxy.Refuse(true))
+		proxy.Abandon(false)
+		s.awaitError(st, "connection refused")
+		s.must(proxy.Refuse(false))
+		await.True(s, maxSilence/3, "a request succeeds", func() bool { return st.queryJSON(s.Context(), "SELECT 1", nil) == nil })
+	})
+}
