@@ -198,8 +198,7 @@ func (p *pool) update(do func()) {
 	if p.lifeCtx.Err() != nil {
 		p.failQueue(p.lifeCtx.Err())
 	}
-	p.lend()
-	p.setTimer(min(p.grow(now), p.shrink(now)))
+	p.setTimer(min(p.lend(now), p.grow(now), p.shrink(now)))
 }
 
 // never is a time that needs no timer.
@@ -236,15 +235,17 @@ func (p *pool) next() int {
 }
 
 // lend hands idle links to queued requests. It picks the links that were used last, so that the others can
-// time out.
-func (p *pool) lend() {
-	if p.opening && len(p.suspicions) > 0 { // each dead link would cost a request its timeout
-		return
+// time out. It returns when to look again.
+func (p *pool) lend(now time.Time) time.Duration {
+	if p.opening && len(p.suspicions) > 0 {
+		if wait := replacementWait - now.Sub(p.suspicions[0].since); wait > 0 {
+			return wait
+		}
 	}
 	for len(p.idle) > 0 {
 		i := p.next()
 		if i < 0 {
-			return
+			break
 		}
 		if i > 0 {
 			p.queue[0].overtaken++
@@ -260,6 +261,7 @@ func (p *pool) lend() {
 		}
 		close(t.ready)
 	}
+	return never
 }
 
 // grow opens a link if one is needed. It returns when to look again.

@@ -12,6 +12,9 @@ const (
 	// lastChance is how long a silent link still has once the server has accepted or refused its replacement.
 	// After a stall, the server answers both at about the same time.
 	lastChance = 100 * time.Millisecond
+	// replacementWait is how long after the first suspicion requests wait for a new link rather than take an idle
+	// link, which would cost them their timeout if it is dead too. It is half of the shortest default timeout.
+	replacementWait = 500 * time.Millisecond
 )
 
 // suspicion says that a link is overdue, so that all links of its generation may be dead or on a former primary.

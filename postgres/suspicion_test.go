@@ -190,3 +190,23 @@ func TestSilentPingDoesNotBlockTheNextLogin(t *testing.T) {
 		await.True(s, maxSilence/3, "a request succeeds", func() bool { return st.queryJSON(s.Context(), "SELECT 1", nil) == nil })
 	})
 }
+
+func TestIdleConnectionIsLentWhileItsReplacementHangs(t *testing.T) {
+	t.Parallel()
+	s := blankSetup(t)
+	st, _ := s.store()
+	p := st.route.pool
+	l, err := p.borrow(t.Context(), false)
+	s.must(err)
+	p.source = func(lifeCtx context.Context) (session, error) {
+		<-lifeCtx.Done()
+		return nil, lifeCtx.Err()
+	}
+	p.put(l, false)
+	p.suspect(l, func() bool { return false }, func() {})
+	ctx, cancel := context.WithTimeout(t.Context(), defaultIdleTimeout/2)
+	defer cancel()
+	l, err = p.borrow(ctx, true)
+	s.must(err)
+	p.put(l, false)
+}
