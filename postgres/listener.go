@@ -58,7 +58,8 @@ type subscription struct {
 	end     context.CancelCauseFunc
 	// link is where it listens. It is set before the first notification.
 	link *link
-	// quietSince is the time of the last notification or test, or nil before the first notification.
+	// quietSince is the time of the last notification or failed attempt to send a test. It is nil while a
+	// notification is expected, which is at the start and after a test.
 	quietSince atomic.Pointer[time.Time]
 }
 
@@ -115,12 +116,14 @@ func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
 	if since == nil || time.Since(*since) < maxQuiet || s.lifeCtx.Err() != nil {
 		return
 	}
-	begun := new(time.Now())
-	ourTurn := s.quietSince.CompareAndSwap(since, begun)
-	if !ourTurn || l.notifyAll(ctx) != nil {
+	if ourTurn := s.quietSince.CompareAndSwap(since, nil); !ourTurn {
 		return
 	}
-	cleared := func() bool { return s.quietSince.Load() != begun || s.lifeCtx.Err() != nil }
+	if l.notifyAll(ctx) != nil {
+		s.quietSince.Store(new(time.Now()))
+		return
+	}
+	cleared := func() bool { return s.quietSince.Load() != nil || s.lifeCtx.Err() != nil }
 	time.AfterFunc(echoTimeout, func() { l.direct.pool.suspect(s.link, cleared, func() {}) })
 }
 

@@ -210,3 +210,32 @@ func TestIdleConnectionIsLentWhileItsReplacementHangs(t *testing.T) {
 	s.must(err)
 	p.put(l, false)
 }
+
+func TestListenerSuspectsItsConnectionUntilANotificationArrives(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	direct, proxy := s.proxied()
+	st, _ := s.at(s.url + "?listen=" + direct.url).store()
+	s.must(st.listener.check(t.Context(), testTimeout))
+	s.must(proxy.Refuse(true))
+	proxy.Abandon(false)
+	subscription, _ := st.listener.subscription(false)
+	p := st.listener.direct.pool
+	suspicions := func() (n int) {
+		p.rebalance() // forgets those that are cleared
+		p.update(func() { n = len(p.suspicions) })
+		return n
+	}
+	testAfterMaxQuiet := func() {
+		if since := subscription.quietSince.Load(); since != nil {
+			*since = since.Add(-maxQuiet)
+		}
+		st.listener.testIfQuiet(t.Context(), subscription)
+	}
+	testAfterMaxQuiet()
+	await.True(t, testTimeout, "the connection is suspected", func() bool { return suspicions() > 0 })
+	testAfterMaxQuiet()
+	if n := suspicions(); n != 1 {
+		t.Errorf("%d suspicions after the next test was due, want 1", n)
+	}
+}
