@@ -38,7 +38,8 @@ func (briefSupervisor) replace(l *link, _ []string, needed func() bool) {
 }
 
 // poolSupervisor is the supervisor of one session of the pool. It cuts a link only after a second session has
-// worked, because a server at maxClientCnxns may never give the connection back.
+// worked, because a server at maxClientCnxns may never give the connection back. Below minTimeToProbe of validity,
+// makeUpForHeartbeats bypasses the supervisor and cuts the link immediately.
 type poolSupervisor struct {
 	store    *store
 	watchdog driver.Watchdog
