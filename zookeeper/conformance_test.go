@@ -62,7 +62,8 @@ func (s *setup) harness() backendtest.Harness {
 	}
 }
 
-func TestConformance(t *testing.T) { backendtest.Run(t, parallelSetup(t).harness()) }
+// It does not run in parallel, because tests that start a JVM or flood the ensemble can delay answers by seconds.
+func TestConformance(t *testing.T) { backendtest.Run(t, newSetup(t).harness()) }
 
 func TestSoakConformance(t *testing.T) {
 	soak.Only(t)
