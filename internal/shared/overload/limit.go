@@ -6,11 +6,13 @@ import "time"
 const (
 	// missLimit is how many misses in a row begin a limit.
 	missLimit = 3
+	// A miss counts only if the caller was parked for at most its time divided by negligibleDelay.
+	negligibleDelay = 6
 	// fastHeadroom is by how much of the callers' patience their wait may grow while the limit rises quickly.
 	fastHeadroom = 0.25
 	// A success raises the limit by a gain times the share of its patience that the caller had to spare, but at
 	// most by one.
-	fastGain = 3
+	fastGain = 2
 	slowGain = 0.3
 	// minGrowth makes the limit rise even if other processes keep the wait close to the callers' patience.
 	minGrowth = 0.02
@@ -54,18 +56,21 @@ func (l *limit) allows(n int) bool { return !l.active() || float64(n) <= l.size 
 // interruptMisses records that some caller has finished in time.
 func (l *limit) interruptMisses() { l.misses, l.longestMiss = 0, 0 }
 
-// raise follows the success of a caller that the limit has admitted. The caller spent waited in the store's
-// queue, and then held the lock for held.
-func (l *limit) raise(waited, held time.Duration) {
+// success is how long a caller that finished was parked, waited in the store's queue, and held the lock.
+type success struct{ parked, waited, held time.Duration }
+
+// raise follows the success of a caller that the limit has admitted.
+func (l *limit) raise(s success) {
 	if l.phase == blocked {
-		l.phase, l.leastWait = probing, waited
+		l.phase, l.leastWait = probing, s.waited
 	}
-	l.leastWait = min(l.leastWait, waited)
+	l.leastWait = min(l.leastWait, s.waited)
 	// The limit grows in proportion to its size and to the time that callers have to spare. TCP's one more
 	// place per generation would be too much, because every Locker would add it to the same queue.
-	growth := slowGain * (1 - l.shareOfPatience(waited+held))
-	if l.phase == probing && l.shareOfPatience(waited-l.leastWait) < fastHeadroom {
-		growth = fastGain * (1 - l.shareOfPatience(waited))
+	growth := slowGain * (1 - l.shareOfPatience(s.waited+s.held))
+	if l.phase == probing && l.shareOfPatience(s.waited-l.leastWait) < fastHeadroom {
+		// The larger the limit has become without lengthening the wait, the safer it is to double it.
+		growth = max(growth, fastGain*l.size*(1-l.shareOfPatience(s.parked+s.waited+s.held)))
 	}
 	l.size += min(max(growth, minGrowth), 1)
 }

@@ -84,7 +84,7 @@ func (r *Rule) Served(key Key) {
 	defer r.mu.Unlock()
 	r.forget(key, func(w *window) bool {
 		w.limit.interruptMisses()
-		w.raise(0, 0)
+		w.raise(success{})
 		return !w.isNeeded()
 	})
 }
@@ -129,11 +129,11 @@ func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 	if w.limit.active() && (c.window != w || c.exempt || c.queued.IsZero()) { // the limit has not admitted c
 		return
 	}
-	var held time.Duration
+	s := success{parked: c.queued.Sub(c.began), waited: c.acquired.Sub(c.queued)}
 	if len(w.parked) > 0 && c.waitEnd.Equal(c.deadline) && !ctxEnded { // the next caller's work must fit in too
-		held = time.Since(c.acquired)
+		s.held = time.Since(c.acquired)
 	}
-	w.raise(c.acquired.Sub(c.queued), held)
+	w.raise(s)
 	if !w.isNeeded() {
 		r.forget(c.key, func(other *window) bool { return other == w })
 	}
@@ -142,7 +142,7 @@ func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 // recordMiss records that c has run out of time, if it has spent that time in the store's queue. r.mu is held.
 func (r *Rule) recordMiss(c *Caller) {
 	now := time.Now()
-	heldBack := c.queued.IsZero() || c.queued.Sub(c.began) > slack(now.Sub(c.began))
+	heldBack := c.queued.IsZero() || c.queued.Sub(c.began) > now.Sub(c.began)/negligibleDelay
 	if c.began.Before(r.lastOutage) || r.closed {
 		return
 	}

@@ -54,9 +54,9 @@ func (w *window) isNeeded() bool {
 }
 
 // raise follows a success: see limit.raise.
-func (w *window) raise(waited, held time.Duration) {
+func (w *window) raise(s success) {
 	if w.limit.active() {
-		w.limit.raise(waited, held)
+		w.limit.raise(s)
 		w.fill()
 	}
 }
