@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -39,7 +40,7 @@ func (b *Backend) setListening(wanted bool) {
 	}
 	l.wanted = wanted
 	if !wanted {
-		b.startTimer(&l.linger, lingerTime, b.stopListening)
+		b.linger()
 		return
 	}
 	stopTimer(&l.linger)
@@ -51,6 +52,25 @@ func (b *Backend) setListening(wanted bool) {
 	for _, p := range b.peers {
 		b.background.Go(func() { p.keepListening(ctx) })
 	}
+}
+
+// linger ends the subscriptions after lingerTime without a stall. Callers leave the queue during a stall and return
+// after it, and a full server would not let them subscribe again. b.mu is held.
+func (b *Backend) linger() {
+	stalledBefore := b.subscriptionsStalled()
+	b.startTimer(&b.listener.linger, lingerTime, func() {
+		if stalledBefore || b.subscriptionsStalled() {
+			b.linger()
+		} else {
+			b.stopListening()
+		}
+	})
+}
+
+// subscriptionsStalled reports whether there is an outage in which a silent node has kept its subscription. That
+// ends at the latest when the node gives up its stalled connections. b.mu is held.
+func (b *Backend) subscriptionsStalled() bool {
+	return b.knowsOutage(nil) && slices.ContainsFunc(b.peers, func(p *peer) bool { return p.whyDown() != nil && p.subscribeErr == nil })
 }
 
 // stopListening ends the subscriptions. b.mu is held.

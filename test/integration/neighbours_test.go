@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -26,13 +27,20 @@ func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 		job := mustAcquire(t, lk, "job", nil)
 		served := make(chan error, 1)
 		go func() {
-			served <- lk.Do(t.Context(), "job", nil, func(context.Context, *redlock.Lease) error { return nil })
+			for { // as in a service, each waiter gives up soon, and the next one finds the outage
+				o := &redlock.AcquireOptions{Wait: time.Second}
+				err := lk.Do(t.Context(), "job", o, func(context.Context, *redlock.Lease) error { return nil })
+				if !errors.Is(err, redlock.ErrHeld) && !errors.Is(err, redlock.ErrNoQuorum) || t.Context().Err() != nil {
+					served <- err
+					return
+				}
+			}
 		}()
 		subscribed := func() bool { return rs.Text(0, "CLIENT", "LIST", "TYPE", "pubsub") != "" }
 		await.True(t, patience, "the waiter has subscribed", subscribed)
 		rs.Text(0, "CONFIG", "SET", "maxclients", "1")
 
-		const stall = 4 * time.Second
+		const stall = 8 * time.Second
 		rs.Text(0, "CLIENT", "PAUSE", fmt.Sprint(stall.Milliseconds()))
 		elapse(stall)
 
