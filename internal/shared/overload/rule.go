@@ -6,8 +6,8 @@
 // queue. The others are parked in the process, and the one with the most time left goes next. Servers treat
 // their request queues in a similar way (adaptive LIFO).
 //
-// The limit cannot keep itself in force, because every success raises it, and a caller that has lost time
-// inside the process never lowers it. It ends when it is far above what callers use.
+// The limit cannot keep itself in force, because every success raises it, and a caller that has lost much
+// time inside the process never lowers it. It ends when it is far above what callers use.
 //
 // The store's queue remains first come, first served, and safety does not depend on this package.
 package overload
