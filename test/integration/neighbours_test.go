@@ -2,10 +2,10 @@ package integration
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,30 +23,28 @@ func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 	t.Parallel()
 	inBothModes(t, "client", func(t *testing.T, bestEffort bool) {
 		rs := start(t, 1)
-		lk := rs.open(&redlock.Options{BestEffort: bestEffort, TTL: longTTL, ConnectWait: patience})
+		o := &redlock.Options{BestEffort: bestEffort, TTL: longTTL, ConnectWait: patience}
+		lk, rival := rs.open(o), rs.open(o)
 		job := mustAcquire(t, lk, "job", nil)
 		served := make(chan error, 1)
 		go func() {
-			for { // as in a service, each waiter gives up soon, and the next one finds the outage
-				o := &redlock.AcquireOptions{Wait: time.Second}
-				err := lk.Do(t.Context(), "job", o, func(context.Context, *redlock.Lease) error { return nil })
-				if !errors.Is(err, redlock.ErrHeld) && !errors.Is(err, redlock.ErrNoQuorum) || t.Context().Err() != nil {
-					served <- err
-					return
-				}
-			}
+			served <- rival.Do(t.Context(), "job", nil, func(context.Context, *redlock.Lease) error { return nil })
 		}()
-		subscribed := func() bool { return rs.Text(0, "CLIENT", "LIST", "TYPE", "pubsub") != "" }
-		await.True(t, patience, "the waiter has subscribed", subscribed)
+		await.True(t, patience, "the rival is in the queue", func() bool {
+			status, err := lk.Inspect(t.Context(), "job")
+			return err == nil && status.Waiting == 1
+		})
 		rs.Text(0, "CONFIG", "SET", "maxclients", "1")
 
-		const stall = 8 * time.Second
+		const stall = 8 * time.Second // the waiter leaves the queue meanwhile, because of the outage
 		rs.Text(0, "CLIENT", "PAUSE", fmt.Sprint(stall.Milliseconds()))
-		elapse(stall)
+		over := time.After(stall)
+		wantErrors(t, job.Extend(t.Context()), []error{redlock.ErrNoQuorum})
+		<-over
 
 		awaitRecovery(t, lk)
 		fixture.Must(t, job.Extend(t.Context()))
-		if !subscribed() {
+		if !strings.Contains(rs.Text(0, "CLIENT", "LIST"), " sub=1 ") {
 			t.Error("the waiter has lost its subscription")
 		}
 		release(t, job)
