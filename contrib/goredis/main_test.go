@@ -94,10 +94,11 @@ func lockerAt(t *testing.T, config *tls.Config, urls ...string) *redlock.Locker 
 }
 
 // declared tries again, because a busy machine may need longer for a connection than it may take.
+// A node that an earlier try has missed looks as if it had lost its data, so that takes force.
 func declared(t *testing.T, lk *redlock.Locker) *redlock.Locker {
 	t.Helper()
 	await.True(t, patience, "the nodes are declared", func() bool {
-		_, err := lk.Init(bounded(t), nil)
+		_, err := lk.Init(bounded(t), &redlock.InitOptions{Force: true})
 		return err == nil
 	})
 	return lk

@@ -135,7 +135,8 @@ func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
 		var err error
 		s.locker, err = redlock.Open(t.Context(), urls, o)
 		fixture.Must(t, err)
-		initialize(t, s.locker)
+		// A node that an earlier try has missed looks as if it had lost its data, so this takes force.
+		initialize(t, s.locker, &redlock.InitOptions{Force: true})
 		return s
 	})
 }
@@ -151,7 +152,7 @@ func TestTheGaugesReturnToZeroOnPostgreSQL(t *testing.T) {
 		var err error
 		s.locker, err = postgres.Open(t.Context(), url, o)
 		fixture.Must(t, err)
-		initialize(t, s.locker)
+		initialize(t, s.locker, nil)
 		return s
 	})
 }
@@ -167,9 +168,12 @@ func (s *store) behindProxy(t *testing.T, server setup.Server) string {
 }
 
 // initialize tries again, because a busy machine may need longer for a connection than it may take.
-func initialize(t *testing.T, lk *redlock.Locker) {
+func initialize(t *testing.T, lk *redlock.Locker, o *redlock.InitOptions) {
 	await.True(t, patience, "the store is initialized", func() bool {
-		_, err := lk.Init(t.Context(), nil)
+		_, err := lk.Init(t.Context(), o)
+		if err != nil {
+			t.Log(err)
+		}
 		return err == nil
 	})
 }

@@ -41,7 +41,8 @@ func Start(t *testing.T) []Instance {
 	}
 	operator := open(t, urls)
 	await.True(t, Patience, "the nodes are declared", func() bool {
-		_, err := operator.Init(t.Context(), nil)
+		// A node that an earlier try has missed looks as if it had lost its data, so this takes force.
+		_, err := operator.Init(t.Context(), &redlock.InitOptions{Force: true})
 		return err == nil
 	})
 	var instances []Instance
