@@ -171,11 +171,12 @@ suite-compat: debian-deps mariadb
 suite-crowd: debian-deps
 	$(GO) test -vet=off -timeout 5m -run '^TestCrowdBesideLoad$$' ./cmd/redlock
 
+# .ci/run gives these two suites only idle processor time, so their time limits must cover the steps beside them.
 suite-explore:
-	$(GO) test ./internal/redis/explore -count=1 -timeout 15m -v -run '^TestExplore(Medium)?$$'
+	$(GO) test ./internal/redis/explore -count=1 -timeout 30m -v -run '^TestExplore(Medium)?$$'
 
 suite-install:
-	$(GO) test -vet=off -run '^TestInstall$$' ./internal/tools/install
+	$(GO) test -vet=off -timeout 30m -run '^TestInstall$$' ./internal/tools/install
 
 # These modules require the oldest versions of their libraries that work.
 OLDEST = contrib/goredis contrib/gocron contrib/prometheus
