@@ -175,7 +175,7 @@ func (c *reconn) serve(p *pipe) {
 	session, _ := p.currentSession()
 	defer session.end()
 	defer c.conns.remove(conn)
-	if err == errReplaced || p.isStalled() { // the next dial has not waited for this, so it may have connected
+	if err == errReplaced { // dial has ended the other connections
 		return
 	}
 	if err == errDropped && c.route != nil && c.route.dropped != nil {
@@ -184,7 +184,8 @@ func (c *reconn) serve(p *pipe) {
 	// A subscription would notice a dropped connection late, and a demoted master never. Without a run_id
 	// the next connection cannot tell whether the address leads elsewhere by then.
 	if err == errWrongServer || err == errDropped || conn.runID == "" {
-		c.conns.endAll(errWrongServer)
+		stalled := p.isStalled() // then the next dial has not waited for this, so it may have connected
+		c.conns.endIf(errWrongServer, func(other *connection) bool { return !stalled || other.subscribes.Load() })
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/redisnode/internal/resp"
@@ -29,6 +30,8 @@ type connection struct {
 	loginTook time.Duration
 	lifetime  context.Context
 	cancel    context.CancelCauseFunc // ends lifetime, with the reason
+	// subscribes is set if the connection carries a subscription.
+	subscribes atomic.Bool
 }
 
 // Close closes the socket immediately. Closing the TLS connection would first send an alert, which

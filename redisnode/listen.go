@@ -57,6 +57,7 @@ func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got f
 		err = notSent(err) // a refused login says nothing about SUBSCRIBE
 	} else {
 		defer c.conns.remove(conn)
+		conn.subscribes.Store(true)
 		hungUp := context.AfterFunc(conn.lifetime, func() { conn.Close() })
 		defer hungUp()
 		err = c.receive(conn, channel, ready, got)

@@ -80,6 +80,23 @@ func TestAStalledConnectionIsNotKeptForEver(t *testing.T) {
 	})
 }
 
+// Without a run_id, the next connection cannot tell whether the subscription is still at the right server.
+func TestASubscriptionEndsWithAStalledConnection(t *testing.T) {
+	onSlowNetwork(t, func(n *slowNetwork) {
+		n.warmUp()
+		go n.conn.Listen(n.Context(), "channel", func() {}, func(string) {})
+		synctest.Wait()
+		n.full.Store(true)
+		n.dropped.Store(1)
+		n.wantPing(false, giveUpAfter)
+		during := n.open.Load()
+		time.Sleep(maxStall + time.Second)
+		if after := n.open.Load(); during != 2 || after != 0 {
+			n.Errorf("%d connections are open during the stall and %d after it, want 2 and 0", during, after)
+		}
+	})
+}
+
 func TestAReplyThatIsStillArrivingIsNoSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
