@@ -12,6 +12,8 @@ import (
 const (
 	// lingerTime is how long the subscriptions outlive the last waiter: another often follows.
 	lingerTime = 3 * time.Second
+	// maxLinger is the same during a stall.
+	maxLinger = time.Minute
 	// subscribeTimeout is how long waiters stay in the queue for a subscription that neither begins nor
 	// fails.
 	subscribeTimeout = 500 * time.Millisecond
@@ -40,7 +42,7 @@ func (b *Backend) setListening(wanted bool) {
 	}
 	l.wanted = wanted
 	if !wanted {
-		b.linger()
+		b.linger(maxLinger)
 		return
 	}
 	stopTimer(&l.linger)
@@ -54,21 +56,21 @@ func (b *Backend) setListening(wanted bool) {
 	}
 }
 
-// linger ends the subscriptions after lingerTime without a stall. Callers leave the queue during a stall and return
-// after it, and a full server would not let them subscribe again. b.mu is held.
-func (b *Backend) linger() {
+// linger ends the subscriptions after lingerTime without a stall, or after limit. Callers leave the queue during a stall
+// and return after it, and a full server would not let them subscribe again. b.mu is held.
+func (b *Backend) linger(limit time.Duration) {
 	stalledBefore := b.subscriptionsStalled()
 	b.startTimer(&b.listener.linger, lingerTime, func() {
-		if stalledBefore || b.subscriptionsStalled() {
-			b.linger()
+		if limit > lingerTime && (stalledBefore || b.subscriptionsStalled()) {
+			b.linger(limit - lingerTime)
 		} else {
 			b.stopListening()
 		}
 	})
 }
 
-// subscriptionsStalled reports whether there is an outage in which a silent node has kept its subscription. That
-// ends at the latest when the node gives up its stalled connections. b.mu is held.
+// subscriptionsStalled reports whether there is an outage in which a node that is down has kept its subscription.
+// b.mu is held.
 func (b *Backend) subscriptionsStalled() bool {
 	return b.knowsOutage(nil) && slices.ContainsFunc(b.peers, func(p *peer) bool { return p.whyDown() != nil && p.subscribeErr == nil })
 }

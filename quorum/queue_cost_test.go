@@ -81,6 +81,27 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 	})
 }
 
+func TestSubscriptionsDoNotLingerThroughALongOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 1)
+		b, ts := c.openTapped()
+		c.acquire(c.open(nil), request10s)
+		time.AfterFunc(time.Second, func() { c.nodes[0].DropReplies(true) })
+		defer c.nodes[0].DropReplies(false)
+		r := request10s
+		r.Wait = 8 * time.Second
+		if _, err := b.Acquire(t.Context(), r); err == nil {
+			t.Fatal("acquired a lock that is held")
+		}
+		time.Sleep(30 * time.Second)
+		during := ts.listening.Load()
+		time.Sleep(time.Minute)
+		if after := ts.listening.Load(); during != 1 || after != 0 {
+			t.Errorf("%d subscriptions early in the outage and %d later, want 1 and 0", during, after)
+		}
+	})
+}
+
 // A short hold costs no extension.
 func TestAShortHoldIsNotExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
