@@ -82,6 +82,9 @@ func (lk *Locker) AcquireAll(ctx context.Context, names []string, o *AcquireOpti
 		})
 	}
 	if failed == nil {
+		for _, l := range s.members {
+			l.turn.WorkBegins()
+		}
 		return s, nil
 	}
 	// If a lease was lost, its release adds ErrLost to the failures.

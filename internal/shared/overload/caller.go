@@ -84,8 +84,7 @@ func (c *Caller) WaitEnded(err error) {
 	}
 	now := time.Now()
 	// A handler sees the timeout of its client as a cancellation.
-	waitedLong := now.Sub(c.began) >= shortestHangUp
-	hungUp := waitedLong && errors.Is(err, context.Canceled) && c.ctx.Err() != nil
+	hungUp := now.Sub(c.began) >= shortestHangUp && errors.Is(err, context.Canceled) && c.ctx.Err() != nil
 	ranOut := errors.Is(err, backend.ErrHeld) && (hungUp || c.waitEnd.Sub(now) <= slack(c.timeout()))
 	// A store that grants no locks may still answer that other callers are ahead.
 	outage := isOutage(err) || ranOut && c.rule.inOutage()
@@ -94,15 +93,30 @@ func (c *Caller) WaitEnded(err error) {
 	switch {
 	case err == nil:
 		c.acquired = now
-		innerCtx := c.ctx.Err() != nil
-		c.ctxEndedWithWait = innerCtx
-		if waitedLong {
-			time.AfterFunc(cancelledWithin, func() { c.mayHangUp.Store(innerCtx || c.ctx.Err() == nil) })
-		}
+		c.ctxEndedWithWait = c.ctx.Err() != nil
+		c.watchForHangUp()
 	case outage:
 		c.rule.recordOutage(c.key)
 	case ranOut:
 		c.rule.recordMiss(c)
+	}
+}
+
+// WorkBegins records that the call returns only now, because it had more requests to make after WaitEnded.
+func (c *Caller) WorkBegins() {
+	if c == nil {
+		return
+	}
+	c.rule.mu.Lock()
+	defer c.rule.mu.Unlock()
+	c.watchForHangUp()
+}
+
+// watchForHangUp sets mayHangUp if the wait was long, and the context outlives the call. Rule.mu is held.
+func (c *Caller) watchForHangUp() {
+	c.mayHangUp.Store(false)
+	if c.acquired.Sub(c.began) >= shortestHangUp {
+		time.AfterFunc(cancelledWithin, func() { c.mayHangUp.Store(c.ctx.Err() == nil) })
 	}
 }
 

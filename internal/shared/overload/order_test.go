@@ -104,6 +104,41 @@ func TestACancelledHolderIsAMissOnlyIfItsWorkWasCutShort(t *testing.T) {
 	})
 }
 
+func TestAContextThatLimitsOnlyALongerCallIsNoHangUp(t *testing.T) {
+	type releaser interface{ Release(context.Context) error }
+	calls := map[string]func(context.Context, *fixture) (releaser, error){
+		"AcquireAll": func(ctx context.Context, f *fixture) (releaser, error) {
+			second, err := f.lk.Acquire(f.Context(), hot+"2", nil)
+			must(f.T, err)
+			time.AfterFunc(timeout+work, func() { _ = second.Release(ctx) })
+			return f.lk.AcquireAll(ctx, []string{hot, hot + "2"}, nil)
+		},
+		"Compose": func(ctx context.Context, f *fixture) (releaser, error) {
+			return f.lk.Compose(hot, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+				inner, cancel := context.WithCancel(ctx)
+				defer cancel()
+				return acquire(inner, hot, nil)
+			})
+		},
+	}
+	for name, call := range calls {
+		t.Run(name, func(t *testing.T) {
+			onBothEngines(t, func(f *fixture) {
+				for range 5 {
+					time.AfterFunc(timeout, f.block())
+					ctx, cancel := context.WithCancel(f.within(time.Minute))
+					held, err := call(ctx, f)
+					cancel()
+					must(f.T, err)
+					pass(work)
+					must(f.T, held.Release(ctx))
+				}
+				f.wantOverloads(0, 0)
+			})
+		})
+	}
+}
+
 func TestOnlyThreeMissesInARowChangeTheOrder(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		for range 3 {
