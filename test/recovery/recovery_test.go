@@ -66,7 +66,8 @@ func (r *run) wantClassesServed(got, plain measurement) {
 		}
 		share := float64(got.tallies[i].finished) / float64(want.finished)
 		// In a small class, a few calls that end just outside the measurement make all the difference.
-		r.want(share >= 0.9 || want.finished-got.tallies[i].finished <= 2, "class %d finishes %.2f of its calls in the plain queue: %+v and %+v", i, share, got.tallies[i], want)
+		onlyLate := want.finished-got.tallies[i].finished <= 2 && got.tallies[i].failed <= want.failed
+		r.want(share >= 0.9 || onlyLate, "class %d finishes %.2f of its calls in the plain queue: %+v and %+v", i, share, got.tallies[i], want)
 	}
 }
 
