@@ -40,7 +40,7 @@ ROUNDS = 5
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.
-STATICCHECK = $(GO) run -exec "env GOFLAGS=-race" honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATICCHECK = $(GO) run -exec "env 'GOFLAGS=$(GOFLAGS) -race'" honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # Without shellcheck and pyflakes, which a machine may have in any version.
 ACTIONLINT = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes=
@@ -173,20 +173,21 @@ suite-crowd: debian-deps
 
 # .ci/run gives these two suites only idle processor time, so their time limits must cover the steps beside them.
 suite-explore:
-	$(GO) test ./internal/redis/explore -count=1 -timeout 30m -v -run '^TestExplore(Medium)?$$'
+	$(GO) test ./internal/redis/explore -count=1 -timeout 1h -v -run '^TestExplore(Medium)?$$'
 
 suite-install:
-	$(GO) test -vet=off -timeout 30m -run '^TestInstall$$' ./internal/tools/install
+	$(GO) test -vet=off -timeout 1h -run '^TestInstall$$' ./internal/tools/install
 
 # These modules require the oldest versions of their libraries that work.
 OLDEST = contrib/goredis contrib/gocron contrib/prometheus
 
 # go.work selects current libraries, so these modules get a workspace of their own. Compiling takes
-# most of the time, so code outside the standard library is not optimised.
+# most of the time, so code outside the standard library is not optimised. The standard library comes
+# from the cache, so it needs the STD_GCFLAGS that .ci/run has compiled it with.
 suite-oldest: debian-deps
 	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && export GOWORK="$$dir/go.work" && \
 		$(GO) work init $(foreach module,$(OLDEST),"$$PWD/$(module)") && \
-		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std= $(call paths,$(OLDEST))
+		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std='$(STD_GCFLAGS)' $(call paths,$(OLDEST))
 
 suite-page: debian-deps
 	@command -v chromedriver >/dev/null || sh scripts/install-deps.sh chromium chromium-driver

@@ -92,7 +92,7 @@ func runGoScript(t *testing.T, dir, script string, env ...string) string {
 	sh := exec.CommandContext(t.Context(), "sh", "-ec", script)
 	sh.Dir, sh.Stderr = dir, t.Output()
 	// Linking is much faster without symbols, and git refuses to describe another user's clone.
-	sh.Env = append(append(sh.Environ(), "GOFLAGS=-ldflags=-s -buildvcs=false"), env...)
+	sh.Env = append(append(sh.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s -buildvcs=false"), env...)
 	out, err := sh.Output()
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, script)
