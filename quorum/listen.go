@@ -12,7 +12,7 @@ import (
 const (
 	// lingerTime is how long the subscriptions outlive the last waiter: another often follows.
 	lingerTime = 3 * time.Second
-	// maxLinger is the same during a stall.
+	// maxLinger is how long a stall can keep the subscriptions open without a waiter.
 	maxLinger = time.Minute
 	// subscribeTimeout is how long waiters stay in the queue for a subscription that neither begins nor
 	// fails.

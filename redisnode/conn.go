@@ -184,7 +184,7 @@ func (c *reconn) serve(p *pipe) {
 	// A subscription would notice a dropped connection late, and a demoted master never. Without a run_id
 	// the next connection cannot tell whether the address leads elsewhere by then.
 	if err == errWrongServer || err == errDropped || conn.runID == "" {
-		stalled := p.isStalled() // then the next dial has not waited for this, so it may have connected
+		stalled := p.isStalled() // after a stall, a new connection for commands may already exist, and must stay
 		c.conns.endIf(errWrongServer, func(other *connection) bool { return !stalled || other.subscribes.Load() })
 	}
 }

@@ -94,7 +94,7 @@ func lockerAt(t *testing.T, config *tls.Config, urls ...string) *redlock.Locker 
 }
 
 // declared tries again, because a busy machine may need longer for a connection than it may take.
-// A node that an earlier try has missed looks as if it had lost its data, so that takes force.
+// Without Force, a node that timed out in an earlier Init would stay in quarantine.
 func declared(t *testing.T, lk *redlock.Locker) *redlock.Locker {
 	t.Helper()
 	await.True(t, patience, "the nodes are declared", func() bool {

@@ -135,7 +135,7 @@ func TestTheGaugesReturnToZeroOnRedis(t *testing.T) {
 		var err error
 		s.locker, err = redlock.Open(t.Context(), urls, o)
 		fixture.Must(t, err)
-		// A node that an earlier try has missed looks as if it had lost its data, so this takes force.
+		// Without Force, a node that timed out in an earlier Init would stay in quarantine.
 		initialize(t, s.locker, &redlock.InitOptions{Force: true})
 		return s
 	})

@@ -41,7 +41,7 @@ func Start(t *testing.T) []Instance {
 	}
 	operator := open(t, urls)
 	await.True(t, Patience, "the nodes are declared", func() bool {
-		// A node that an earlier try has missed looks as if it had lost its data, so this takes force.
+		// Without Force, a node that timed out in an earlier Init would stay in quarantine.
 		_, err := operator.Init(t.Context(), &redlock.InitOptions{Force: true})
 		return err == nil
 	})

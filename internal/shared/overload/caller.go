@@ -102,7 +102,7 @@ func (c *Caller) WaitEnded(err error) {
 	}
 }
 
-// WorkBegins records that the call returns only now, because it had more requests to make after WaitEnded.
+// WorkBegins marks the return of a call that makes more requests after WaitEnded, as AcquireAll does.
 func (c *Caller) WorkBegins() {
 	if c == nil {
 		return
