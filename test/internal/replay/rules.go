@@ -79,21 +79,40 @@ func Envoy(command []string, next Handler) string {
 
 // TwoShards sends each command to one of two databases, by its first key.
 func TwoShards(command []string, next Handler) string {
-	if command[0] == "EXISTS" && len(command) > 2 { // the proxy splits it
-		sum := 0
-		for _, key := range command[1:] {
-			sum += strings.Count(TwoShards([]string{"EXISTS", key}, next), ":1")
-		}
-		return fmt.Sprintf(":%d\r\n", sum)
+	if command[0] == "EXISTS" {
+		return existsOnShards(command[1:], next)
 	}
 	firstKey := 1
 	if strings.HasPrefix(command[0], "EVAL") {
 		firstKey = 3
 	}
 	if firstKey < len(command) {
-		next([]string{"SELECT", fmt.Sprint(crc32.ChecksumIEEE([]byte(command[firstKey])) % 2)})
+		next([]string{"SELECT", shardOf(command[firstKey])})
 	}
 	return next(command)
+}
+
+func shardOf(key string) string { return fmt.Sprint(crc32.ChecksumIEEE([]byte(key)) % 2) }
+
+// existsOnShards splits an EXISTS, and asks each shard once. With round trips for each key, a busy machine would
+// answer so much later than on other connections that the client would take this one for dropped.
+func existsOnShards(keys []string, next Handler) string {
+	byShard := make(map[string][]string)
+	for _, key := range keys {
+		shard := shardOf(key)
+		byShard[shard] = append(byShard[shard], key)
+	}
+	sum := 0
+	for shard, keys := range byShard {
+		next([]string{"SELECT", shard})
+		reply := next(append([]string{"EXISTS"}, keys...))
+		found, err := strconv.Atoi(strings.Trim(reply, ":\r\n"))
+		if err != nil {
+			return reply
+		}
+		sum += found
+	}
+	return fmt.Sprintf(":%d\r\n", sum)
 }
 
 // Twemproxy closes the connection at a command that it does not forward.
