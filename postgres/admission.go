@@ -15,8 +15,6 @@ import (
 const (
 	// maxStuck is how many sessions of Redlock may wait for a standby before writes are refused.
 	maxStuck = 3
-	// crowdShare is the share of the allowed connections above which Redlock's sessions crowd the server.
-	crowdShare = 0.25
 	// countMaxAge is how long a count of the sessions is used.
 	countMaxAge = time.Minute
 	// shortCountMaxAge is the same while requests are stuck or orphaned.
@@ -126,7 +124,7 @@ func (a *admission) countSessions(ctx context.Context, l *link, orphans []string
 	l.counted = true
 	if s, own := l.session.(*ownSession); own {
 		l.pooled = s.pid != found.PID
-		a.pool.crowded.Store(!l.pooled && float64(found.Sessions) > crowdShare*float64(found.Allowed))
+		a.pool.usage.Store(&usage{sessions: found.Sessions, allowed: found.Allowed, pooled: l.pooled})
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -26,6 +26,10 @@ type caller struct {
 
 func (s setup) caller() *caller {
 	st, _ := s.store()
+	return s.callerOn(st)
+}
+
+func (s setup) callerOn(st *store) *caller {
 	c := &caller{setup: s}
 	c.claim = st.Claim(backend.Request{Name: "job", TTL: time.Hour}, func() { c.wakes.Add(1) }).(*claim)
 	return c

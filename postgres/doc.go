@@ -43,8 +43,9 @@
 //
 //   - Waiting redlock commands together keep at most a quarter of the connections allowed by
 //     max_connections, or by the limit of the role or database. Further waiters log in for each try, every
-//     25 ms to 3 s, and the first in the queue tries at least once a second. Holders always keep their
-//     connections.
+//     25 ms to 3 s, and the first in the queue tries at least once a second. That applies to any Locker
+//     whose only caller is waiting, but from its second wait on the limit is half of the connections.
+//     Holders always keep their connections.
 //   - An abandoned request counts as a connection for as long as the server is working on it. The Locker
 //     uses one extra connection to find that out.
 //   - Once three Redlock sessions have waited a second for a synchronous standby, clients that connect stop

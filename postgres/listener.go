@@ -200,7 +200,9 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	if err == nil {
 		return
 	}
-	if errors.Is(err, errPooler) || errors.Is(err, errBorrowed) || errors.Is(err, errCrowded) {
+	// The tries keep the count of their own pool current, but a separate pool has to log in to see if the crowd has gone.
+	costsLogin := errors.Is(err, errCrowded) && l.direct.pool != l.db.route.pool
+	if errors.Is(err, errPooler) || errors.Is(err, errBorrowed) || costsLogin {
 		l.mu.Lock()
 		l.notBefore = time.Now().Add(longRelisten)
 		l.mu.Unlock()

@@ -16,8 +16,6 @@ const (
 	// claims make do with one. From manyClaims on nobody waits.
 	shareWait  = 50 * time.Millisecond
 	manyClaims = 8
-	// crowdedIdleTimeout is how long a lone waiter keeps its connection on a server that is crowded.
-	crowdedIdleTimeout = 20 * time.Millisecond
 	// The delay after a failed login doubles from minRedial to maxRedial.
 	minRedial = 10 * time.Millisecond
 	maxRedial = 200 * time.Millisecond
@@ -28,8 +26,13 @@ const (
 	maxOvertakes = 8
 )
 
-// demand counts the claims of a store that are open, and those of them that wait for a lock.
-type demand struct{ claims, waiters atomic.Int64 }
+// demand counts the claims of a store.
+type demand struct {
+	// claims counts those that are open, and waiters those of them that wait for a lock.
+	claims, waiters atomic.Int64
+	// waits counts all that have ever waited.
+	waits atomic.Int64
+}
 
 // poolLimits say how many connections a pool has, and for how long.
 type poolLimits struct {
@@ -51,8 +54,8 @@ type pool struct {
 	// lifeCtx and tasks are those of the poolSet.
 	lifeCtx context.Context
 	tasks   *tasks
-	// crowded is set while Redlock has more than its share of the server's connections.
-	crowded atomic.Bool
+	// usage is the latest count of Redlock's connections. It is nil before the first count.
+	usage atomic.Pointer[usage]
 	// watchdog may open one more connection, to check a link that is silent.
 	watchdog driver.Watchdog
 
@@ -375,12 +378,6 @@ func (p *pool) maxIdle(l *link) time.Duration {
 		return never
 	}
 	return p.idleTimeout
-}
-
-// savesConnections reports whether the store is a lone waiter, as a command is, on a server that is crowded. It then
-// closes its connection between two tries.
-func (p *pool) savesConnections() bool {
-	return p.crowded.Load() && p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
 }
 
 func (p *pool) end(l *link, discard bool) {

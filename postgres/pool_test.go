@@ -67,29 +67,6 @@ func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
 	}
 }
 
-// Faults: F108.
-func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
-	s := newSetup(t)
-	lease := s.take(s.open())
-	user, role := s.limited(12)
-	var queue []*caller
-	for range 14 {
-		waiter := user.caller()
-		waiter.try(false)
-		queue = append(queue, waiter)
-		s.await("SELECT FROM pg_stat_activity WHERE usename = '" + role + "' HAVING count(*) <= 3")
-	}
-	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // nobody falls silent
-	if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
-		t.Errorf("the last in the queue logs in again after %v", again)
-	}
-	s.must(lease.Release(t.Context()))
-	for _, waiter := range queue {
-		waiter.try(true)
-		s.must(errors.Join(waiter.Drop(t.Context()), waiter.store.Close(t.Context())))
-	}
-}
-
 func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
 	s, proxy := newSetup(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conn_idle_time=10ms").store()

@@ -1,0 +1,86 @@
+//go:build linux
+
+package postgres
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"example.com/redlock/testkit/await"
+)
+
+// Faults: F108.
+func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
+	s := newSetup(t)
+	lease := s.take(s.open())
+	user, role := s.limited(12)
+	var queue []*caller
+	for range 14 {
+		waiter := user.caller()
+		waiter.try(false)
+		queue = append(queue, waiter)
+		s.awaitSessions(role, 3)
+	}
+	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // nobody falls silent
+	if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
+		t.Errorf("the last in the queue logs in again after %v", again)
+	}
+	s.must(lease.Release(t.Context()))
+	for _, waiter := range queue {
+		waiter.try(true)
+		s.must(errors.Join(waiter.Drop(t.Context()), waiter.store.Close(t.Context())))
+	}
+}
+
+// awaitSessions waits until role has at most n sessions.
+func (s setup) awaitSessions(role string, n int) {
+	s.Helper()
+	s.await(fmt.Sprintf("SELECT FROM pg_stat_activity WHERE usename = '%s' HAVING count(*) <= %d", role, n))
+}
+
+// secondWaiter returns a waiter whose store has had a waiter before.
+func (s setup) secondWaiter() *caller {
+	first := s.caller()
+	s.occupyWatchdog(first.store)
+	first.try(false)
+	s.must(first.Drop(s.Context()))
+	first.Close()
+	second := s.callerOn(first.store)
+	second.try(false)
+	return second
+}
+
+// awaitListening tries until the waiter's store listens.
+func (c *caller) awaitListening() {
+	c.setup.Helper()
+	await.True(c.setup, longRelisten/2, "the waiter listens", func() bool {
+		c.try(false)
+		return c.store.listener.isListening()
+	})
+}
+
+func TestServicesKeepUpToHalfOfTheConnections(t *testing.T) {
+	s := newSetup(t)
+	s.take(s.open())
+	user, role := s.limited(24)
+	for range 9 { // the sessions of the set-up count too
+		user.secondWaiter().awaitListening()
+	}
+	for range 6 {
+		user.secondWaiter()
+		s.awaitSessions(role, 12)
+	}
+}
+
+func TestAWaiterListensSoonAfterTheCrowdHasGone(t *testing.T) {
+	s := newSetup(t)
+	s.take(s.open())
+	user, role := s.limited(3)
+	waiter := user.caller()
+	waiter.try(false)
+	s.want(waiter.store.listener.check(t.Context(), testTimeout), errCrowded)
+	s.awaitSessions(role, 0)
+	s.sql("ALTER USER " + role + " CONNECTION LIMIT -1")
+	waiter.awaitListening()
+}
