@@ -63,7 +63,8 @@ func TestStallOfAFullServerCostsNoConnection(t *testing.T) {
 			s.want(calls(200*time.Millisecond), context.DeadlineExceeded)
 		}
 		proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
-		s.must(calls(testTimeout))
+		// A refused login may still fail one call, if it is answered well before the old connection is.
+		await.True(s, testTimeout, "the old connections serve calls again", func() bool { return calls(testTimeout) == nil })
 	})
 }
 

@@ -30,9 +30,10 @@ func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 		go func() {
 			served <- rival.Do(t.Context(), "job", nil, func(context.Context, *redlock.Lease) error { return nil })
 		}()
-		await.True(t, patience, "the rival is in the queue", func() bool {
+		subscribed := func() bool { return strings.Contains(rs.Text(0, "CLIENT", "LIST"), " sub=1 ") }
+		await.True(t, patience, "the rival is in the queue, and has subscribed", func() bool {
 			status, err := lk.Inspect(t.Context(), "job")
-			return err == nil && status.Waiting == 1
+			return err == nil && status.Waiting == 1 && subscribed()
 		})
 		rs.Text(0, "CONFIG", "SET", "maxclients", "1")
 
@@ -44,7 +45,7 @@ func TestAStallOfAFullServerCostsNoConnection(t *testing.T) {
 
 		awaitRecovery(t, lk)
 		fixture.Must(t, job.Extend(t.Context()))
-		if !strings.Contains(rs.Text(0, "CLIENT", "LIST"), " sub=1 ") {
+		if !subscribed() {
 			t.Error("the waiter has lost its subscription")
 		}
 		release(t, job)
