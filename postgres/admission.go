@@ -104,7 +104,7 @@ func (a *admission) countDue(l *link) ([]string, bool) {
 }
 
 // countSessions counts Redlock's sessions on the server, and forgets those of orphans that have ended. It also finds
-// out whether l leads through a pooler, and whether the server is crowded.
+// out whether l leads through a pooler, and how many connections the server allows.
 func (a *admission) countSessions(ctx context.Context, l *link, orphans []string) error {
 	var found struct {
 		PID                      uint32

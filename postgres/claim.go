@@ -192,7 +192,7 @@ func (c *claim) tryOperation() operation {
 func (c *claim) startWaiting() {
 	if !c.waiting {
 		c.waiting = true
-		c.store.demand.waits.Add(1)
+		c.store.demand.totalWaits.Add(1)
 		c.store.demand.waiters.Add(1)
 		c.store.rebalance()
 	}

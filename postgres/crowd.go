@@ -6,10 +6,10 @@ const (
 	// crowdShare is the share of the allowed connections above which Redlock's sessions crowd the server.
 	crowdShare = 0.25
 	// serviceShare replaces crowdShare for the waiters of a store that has waited before. Such a store most likely
-	// belongs to a service, whose lock loses half of its capacity if each hand-over needs a login. It still needs a
+	// belongs to a service, whose lock loses much of its capacity if each hand-over needs a login. It still needs a
 	// limit, or hundreds of workers that take one lock in a loop would fill the server.
 	serviceShare = 0.5
-	// crowdedIdleTimeout is how long a waiter that saves connections keeps its own after a try.
+	// crowdedIdleTimeout is how long a connection stays open after a try, if the pool saves connections.
 	crowdedIdleTimeout = 20 * time.Millisecond
 )
 
@@ -30,7 +30,7 @@ func (p *pool) usesMoreThan(share float64) bool {
 // it. The pool then closes its connection between two tries.
 func (p *pool) savesConnections() bool {
 	share := crowdShare
-	if p.demand.waits.Load() > 1 {
+	if p.demand.totalWaits.Load() > 1 {
 		share = serviceShare
 	}
 	return p.usesMoreThan(share) && p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1

@@ -22,7 +22,7 @@ func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
 		queue = append(queue, waiter)
 		s.awaitSessions(role, 3)
 	}
-	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // nobody falls silent
+	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // no waiter expires
 	if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
 		t.Errorf("the last in the queue logs in again after %v", again)
 	}
@@ -55,6 +55,9 @@ func (s setup) secondWaiter() *caller {
 func (c *caller) awaitListening() {
 	c.setup.Helper()
 	await.True(c.setup, longRelisten/2, "the waiter listens", func() bool {
+		if p := c.store.route.pool; p.savesConnections() {
+			p.invalidate() // as in the pause between two tries; the next login recounts the sessions
+		}
 		c.try(false)
 		return c.store.listener.isListening()
 	})
@@ -64,12 +67,20 @@ func TestServicesKeepUpToHalfOfTheConnections(t *testing.T) {
 	s := newSetup(t)
 	s.take(s.open())
 	user, role := s.limited(24)
-	for range 9 { // the sessions of the set-up count too
-		user.secondWaiter().awaitListening()
+	var early []*caller
+	for range 7 { // the sessions of the set-up count too
+		waiter := user.secondWaiter()
+		waiter.awaitListening()
+		early = append(early, waiter)
 	}
-	for range 6 {
+	for range 7 {
 		user.secondWaiter()
 		s.awaitSessions(role, 12)
+	}
+	for i, waiter := range early {
+		if !waiter.store.listener.isListening() {
+			t.Errorf("waiter %d has lost its connection", i)
+		}
 	}
 }
 

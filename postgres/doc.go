@@ -43,9 +43,10 @@
 //
 //   - Waiting redlock commands together keep at most a quarter of the connections allowed by
 //     max_connections, or by the limit of the role or database. Further waiters log in for each try, every
-//     25 ms to 3 s, and the first in the queue tries at least once a second. That applies to any Locker
-//     whose only caller is waiting, but from its second wait on the limit is half of the connections.
-//     Holders always keep their connections.
+//     25 ms to 3 s, and the first in the queue tries at least once a second. The same limit applies to any
+//     Locker whose only caller is waiting. If the Locker has waited before, the limit is half of the
+//     connections. Tries in progress, holders and idle Lockers are not limited, so more Lockers than the
+//     server has connections need a pooler.
 //   - An abandoned request counts as a connection for as long as the server is working on it. The Locker
 //     uses one extra connection to find that out.
 //   - Once three Redlock sessions have waited a second for a synchronous standby, clients that connect stop
@@ -125,6 +126,7 @@
 //	  pool.go          when connections are opened, lent and closed
 //	  route.go         one request on a borrowed connection
 //	  admission.go     the limit on requests that pile up on the server
+//	  crowd.go         when a waiter gives its connection back to a crowded server
 //	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
 //	  hosts.go         the search for the one primary among several hosts
 //	  login.go         the choice among the addresses of one host

@@ -15,7 +15,7 @@ const (
 	listenTimeout = 5 * time.Second
 	// relisten is the least time between two subscriptions.
 	relisten = time.Second
-	// longRelisten is the same after a subscription that was refused.
+	// longRelisten is the same if another attempt is unlikely to succeed, or would cost a login.
 	longRelisten = time.Minute
 	// maxQuiet is how long a subscription may get no notification before it is tested with one. That
 	// notification reaches all clients of the namespace, and spares them their own tests.
@@ -200,7 +200,7 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	if err == nil {
 		return
 	}
-	// The tries keep the count of their own pool current, but a separate pool has to log in to see if the crowd has gone.
+	// On a crowded server each try logs in and recounts the sessions, but a separate pool needs an extra login for that.
 	costsLogin := errors.Is(err, errCrowded) && l.direct.pool != l.db.route.pool
 	if errors.Is(err, errPooler) || errors.Is(err, errBorrowed) || costsLogin {
 		l.mu.Lock()

@@ -28,10 +28,9 @@ const (
 
 // demand counts the claims of a store.
 type demand struct {
-	// claims counts those that are open, and waiters those of them that wait for a lock.
-	claims, waiters atomic.Int64
-	// waits counts all that have ever waited.
-	waits atomic.Int64
+	claims     atomic.Int64 // the open claims
+	waiters    atomic.Int64 // the open claims that wait for a lock
+	totalWaits atomic.Int64 // the claims that have ever waited
 }
 
 // poolLimits say how many connections a pool has, and for how long.

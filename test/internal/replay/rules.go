@@ -95,7 +95,7 @@ func TwoShards(command []string, next Handler) string {
 func shardOf(key string) string { return fmt.Sprint(crc32.ChecksumIEEE([]byte(key)) % 2) }
 
 // existsOnShards splits an EXISTS, and asks each shard once. With round trips for each key, a busy machine would
-// answer so much later than on other connections that the client would take this one for dropped.
+// answer so much later than on other connections that the client would treat this connection as dead.
 func existsOnShards(keys []string, next Handler) string {
 	byShard := make(map[string][]string)
 	for _, key := range keys {
