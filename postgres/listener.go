@@ -75,6 +75,9 @@ func (l *listener) remove(id string) {
 	delete(l.wakes, id[:tagBytes])
 }
 
+// sharesPool reports whether the listener uses the same pool as the tries.
+func (l *listener) sharesPool() bool { return l.direct.pool == l.db.route.pool }
+
 // isListening reports whether a notification has arrived on a connection that is still open.
 func (l *listener) isListening() bool {
 	l.mu.Lock()
@@ -94,7 +97,7 @@ func (s *subscription) isConfirmed() bool {
 // start subscribes if that is due. If the listener shares the pool of the tries, the caller subscribes itself:
 // a request in parallel with the caller's next one would open a second connection.
 func (l *listener) start(ctx context.Context) {
-	if l.direct.pool.savesConnections() && l.direct.pool == l.db.route.pool {
+	if l.direct.pool.savesConnections() && l.sharesPool() {
 		return
 	}
 	s, fresh := l.subscription(false)
@@ -102,7 +105,7 @@ func (l *listener) start(ctx context.Context) {
 		l.testIfQuiet(ctx, s)
 		return
 	}
-	if l.direct.pool == l.db.route.pool {
+	if l.sharesPool() {
 		l.subscribe(ctx, s)
 		return
 	}
@@ -132,10 +135,10 @@ func (l *listener) notifyAll(ctx context.Context) error { return l.db.queryJSON(
 
 // connectEarly opens the connection for a later check in the background, unless the listener shares the pool of the tries.
 func (l *listener) connectEarly(ctx context.Context) {
-	p := l.direct.pool
-	if p == l.db.route.pool {
+	if l.sharesPool() {
 		return
 	}
+	p := l.direct.pool
 	p.tasks.start(func() {
 		if link, err := p.borrow(ctx, false); err == nil { // check reports a failure
 			p.put(link, false)
@@ -201,7 +204,7 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 		return
 	}
 	// On a crowded server each try logs in and recounts the sessions, but a separate pool needs an extra login for that.
-	costsLogin := errors.Is(err, errCrowded) && l.direct.pool != l.db.route.pool
+	costsLogin := errors.Is(err, errCrowded) && !l.sharesPool()
 	if errors.Is(err, errPooler) || errors.Is(err, errBorrowed) || costsLogin {
 		l.mu.Lock()
 		l.notBefore = time.Now().Add(longRelisten)
