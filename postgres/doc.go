@@ -45,8 +45,8 @@
 //     max_connections, or by the limit of the role or database. Further waiters log in for each try, every
 //     25 ms to 3 s, and the first in the queue tries at least once a second. The same limit applies to any
 //     Locker whose only caller is waiting. If the Locker has waited before, the limit is half of the
-//     connections. Tries in progress, holders and idle Lockers are not limited, so more Lockers than the
-//     server has connections need a pooler.
+//     connections. Tries in progress, holders and idle Lockers are not limited, so use a pooler if you
+//     have many Lockers.
 //   - An abandoned request counts as a connection for as long as the server is working on it. The Locker
 //     uses one extra connection to find that out.
 //   - Once three Redlock sessions have waited a second for a synchronous standby, clients that connect stop
