@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/peek"
 )
 
 const (
@@ -32,7 +33,7 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	}
 	timeout := min(adminTimeout, max(b.cfg.common.ConnectWait, time.Second))
 	inspect := func(ctx context.Context) (err error) {
-		s, err = b.store.Inspect(ctx, name)
+		s, err = b.inspectOrPeek(ctx, name)
 		return err
 	}
 	err = b.stillDown(ctx, name)
@@ -48,6 +49,20 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	s.Name = name
 	s.Votes = b.statusVotes(s)
 	return s, nil
+}
+
+// inspectOrPeek sends the request of Inspect.
+func (b *Backend) inspectOrPeek(ctx context.Context, name string) (backend.Status, error) {
+	call := peek.CallOf(ctx, name)
+	store, canPeek := b.store.(peek.Store)
+	if call == nil || !canPeek {
+		return b.store.Inspect(ctx, name)
+	}
+	view, err := store.Peek(ctx, call.Request)
+	if err == nil {
+		call.View = &view
+	}
+	return backend.Status{}, err
 }
 
 // statusVotes returns the Votes for a status that the store has reported.
