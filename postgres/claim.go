@@ -41,6 +41,8 @@ type claim struct {
 	movedAt time.Time
 	// pace is how long the queue took to advance by one place, when it last did.
 	pace time.Duration
+	// peeks is used only if the claim waits for the entrance of a semaphore.
+	peeks peekPacer
 	// woken is set by a notification for this claim, and cleared by the next try.
 	woken atomic.Bool
 	// unanswered is set once a request has got no answer. It may still reach the server.
@@ -162,6 +164,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		c.startWaiting()
 		c.store.listener.start(ctx)
 		turn.Again = c.nextPoll(turn.Wait)
+		c.peeks.pause.Store(int64(turn.Again))
 	}
 	return turn, nil
 }
@@ -203,6 +206,7 @@ func (c *claim) stopWaiting() {
 	if c.waiting {
 		c.waiting = false
 		c.store.demand.waiters.Add(-1)
+		c.peeks.stop()
 		c.store.rebalance()
 	}
 }
@@ -277,6 +281,7 @@ func (c *claim) Close() {
 		return
 	}
 	c.closed = true
+	c.store.openClaims.Delete(c.id[:tagBytes])
 	c.stopWaiting()
 	left := c.store.demand.claims.Add(-1)
 	if left <= 1 { // the pools act only on no claim, or on a lone waiter

@@ -1,6 +1,12 @@
 package postgres
 
-import "time"
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"example.com/redlock/driver"
+)
 
 const (
 	// crowdShare is the share of the allowed connections above which Redlock's sessions crowd the server.
@@ -34,4 +40,58 @@ func (p *pool) savesConnections() bool {
 		share = serviceShare
 	}
 	return p.usesMoreThan(share) && p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
+}
+
+// crowdedWaiter returns the store's only claim if that waits for name and logs in for each try, and otherwise nil.
+func (s *store) crowdedWaiter(name string) *claim {
+	if !s.route.pool.savesConnections() {
+		return nil
+	}
+	for _, value := range s.openClaims.Range {
+		if c := value.(*claim); c.request.Name == name {
+			return c
+		}
+	}
+	return nil
+}
+
+// peekPacer slows the peeks of a crowdedWaiter down to the pace of its tries. At a semaphore's usual pace, the
+// connection would never be idle for long enough to be closed.
+type peekPacer struct {
+	// pause is the time.Duration between the waiter's tries.
+	pause atomic.Int64
+	// last is when the latest peek ended. It is nil before the first.
+	last atomic.Pointer[time.Time]
+	// waitEnded has room for the one signal of stop.
+	waitEnded chan struct{}
+}
+
+// wait returns when the next peek is due, or ctx has ended. It leaves half of the time that ctx has for the request.
+func (p *peekPacer) wait(ctx context.Context) {
+	last := p.last.Load()
+	if last == nil {
+		return
+	}
+	pause := time.Duration(p.pause.Load()) - time.Since(*last)
+	if deadline, ok := ctx.Deadline(); ok {
+		pause = min(pause, time.Until(deadline)/2)
+	}
+	leaveQueue := driver.Queued(ctx)
+	defer leaveQueue()
+	select {
+	case <-time.After(pause):
+	case <-p.waitEnded:
+	case <-ctx.Done():
+	}
+}
+
+// done records the end of a peek.
+func (p *peekPacer) done() { p.last.Store(new(time.Now())) }
+
+// stop ends the current pause, so that a waiter whose turn has come finds its slot without delay.
+func (p *peekPacer) stop() {
+	select {
+	case p.waitEnded <- struct{}{}:
+	default:
+	}
 }

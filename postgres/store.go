@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -36,6 +37,8 @@ type store struct {
 	inspections *driver.Batcher[hexText, peeked[inspection]]
 	created     time.Time
 	listener    *listener
+	// openClaims has each *claim by its tag, so that Peek can recognise the store's own rows.
+	openClaims sync.Map
 	// tries counts the tries and keeps, to decide when a sweep is due.
 	tries atomic.Uint64
 }
@@ -75,7 +78,9 @@ func (s *store) Limits() backend.Limits {
 
 func (s *store) newClaim(r backend.Request) *claim {
 	s.demand.claims.Add(1)
-	return &claim{store: s, request: r, id: newID()}
+	c := &claim{store: s, request: r, id: newID(), peeks: peekPacer{waitEnded: make(chan struct{}, 1)}}
+	s.openClaims.Store(c.id[:tagBytes], c)
+	return c
 }
 
 func (s *store) Claim(r backend.Request, wake func()) driver.Claim {

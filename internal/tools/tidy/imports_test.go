@@ -18,7 +18,7 @@ var mayImport = map[string][]string{
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
 	"backend":             {"fence", "internal/shared/nodetext"},
-	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/testutil/testaid"},
+	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/peek", "internal/shared/report", "internal/testutil/testaid"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence"},
 
@@ -68,10 +68,10 @@ var mayImport = map[string][]string{
 
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
-	"etcd":            public,
+	"etcd":            store,
 	"cmd/redlock/...": append([]string{"cmd/redlock/...", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
-	"zookeeper":       public,
-	"postgres":        public,
+	"zookeeper":       store,
+	"postgres":        store,
 	"contrib/goredis": public,
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
@@ -98,6 +98,9 @@ var public = []string{
 	"backend", "backend/backendtest", "quorum", "redisnode", "memnode", "locktest", "driver",
 	"elect", "semaphore", "every",
 }
+
+// store is what the modules of the stores may import. Package peek is an optimisation that is not part of the API.
+var store = append([]string{"internal/shared/peek"}, public...)
 
 func TestImportDirections(t *testing.T) {
 	module := modulePath(t)

@@ -1,0 +1,82 @@
+//go:build linux
+
+package postgres
+
+import (
+	"context"
+	"reflect"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/shared/peek"
+)
+
+// jobPeek uses the name of the tests' callers both as the entrance and as a slot.
+var jobPeek = peek.Request{Entrance: "job", Slots: []string{"unused", "job"}}
+
+func (s setup) wantView(st *store, want peek.View) {
+	s.Helper()
+	got, err := st.Peek(s.Context(), jobPeek)
+	s.must(err)
+	if !reflect.DeepEqual(got, want) {
+		s.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func TestPeekSkipsExpiredRowsOnEachRevision(t *testing.T) {
+	t.Parallel()
+	onEachRevision(t, func(s setup) {
+		user := s.as(s.newUser())
+		user.caller().try(true)
+		waiter := user.caller()
+		waiter.try(false)
+		s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // the waiter is not skipped
+		s.wantView(waiter.store, peek.View{Slots: []peek.State{peek.Free, peek.Taken}, Queued: 2, Own: []int{1}})
+		s.sql("UPDATE @.leases SET expires = now()")
+		s.wantView(waiter.store, peek.View{Slots: []peek.State{peek.Free, peek.Free}})
+	})
+}
+
+func TestPeekOnADatabase(t *testing.T) {
+	withEachDriver(t, func(s setup, driverName string) {
+		s.initOn(s.database(driverName))
+		holder := s.callerOn(s.storeOn(s.database(driverName)))
+		holder.try(true)
+		s.wantView(holder.store, peek.View{Slots: []peek.State{peek.Free, peek.Taken}, Queued: 1, Own: []int{0}})
+	})
+}
+
+func TestPeekReportsAMissingSchema(t *testing.T) {
+	t.Parallel()
+	s := blankSetup(t)
+	st, _ := s.store()
+	_, err := st.Peek(t.Context(), jobPeek)
+	s.want(err, errNoSchema)
+}
+
+func TestPeeksKeepNoConnectionOnACrowdedServer(t *testing.T) {
+	s := newSetup(t)
+	lease := s.take(s.open())
+	user, role := s.limited(3)
+	waiter := user.caller()
+	waiter.try(false)
+	if waiter.peeks.pause.Swap(int64(time.Hour)) == 0 {
+		t.Error("the try has set no pause")
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	defer cancel()
+	polling.Go(func() {
+		for ctx.Err() == nil {
+			if view, err := waiter.store.Peek(ctx, jobPeek); err == nil && view.Queued == 1 {
+				return
+			}
+		}
+	})
+	s.awaitSessions(role, 0)
+	s.must(lease.Release(t.Context()))
+	waiter.try(true)
+	polling.Wait() // the win ends the pause
+}
