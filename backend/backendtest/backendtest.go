@@ -185,6 +185,7 @@ var cases = []struct {
 	{"UnkeepSparesSuccessor", unkeepSparesSuccessor},
 	{"KeepTooLate", keepTooLate},
 	{"Inspect", inspect},
+	{"Peek", peekAtSemaphore},
 	{"List", list},
 	{"Nodes", nodes},
 	{"Doctor", doctor},
