@@ -28,6 +28,8 @@ type claim struct {
 	waiting lease
 	// place is zero until the key is known to exist.
 	place place
+	// registeredKey is the claim's key in store.ownKeys.
+	registeredKey string
 	// releasePermit returns the permit from contenders.admit. It is nil if the claim needed no permit.
 	releasePermit func()
 	// waitingEntry is the key as it was when the claim last had to wait.
@@ -248,6 +250,7 @@ func (c *claim) Drop(ctx context.Context) (err error) {
 }
 
 func (c *claim) Close() {
+	c.unregisterKey()
 	c.own.stop()
 	c.blocker.stop()
 	c.store.contenders.remove(c)

@@ -30,6 +30,7 @@ func (c *claim) enter(ctx context.Context) (view, error) {
 		if err := c.store.ensureLease(ctx, &c.lease, c.request.TTL); err != nil {
 			return view{}, err
 		}
+		c.registerKey()
 		v, err := c.putKey(ctx, placeTTL)
 		if !errors.Is(err, errExpired) {
 			return v, err

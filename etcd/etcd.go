@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -68,6 +69,8 @@ type store struct {
 	queues     *driver.QueueReader[view]
 	shortHolds shortHolds
 	contenders contenders
+	// ownKeys has each *claim by the key that it writes, so that Peek can recognise the store's own places.
+	ownKeys sync.Map
 	// recovery lets all failed watches share one wait for the store to answer again.
 	recovery lazy[recovered]
 }
