@@ -17,7 +17,7 @@ const waitersShown = 16
 
 // query runs requests that belong to no claim.
 func query[T any](ctx context.Context, s *store, requests func(*session) (T, error)) (none T, _ error) {
-	user, err := s.useAnySession()
+	user, err := s.useAnySession(adminTTL)
 	if err != nil {
 		return none, err
 	}

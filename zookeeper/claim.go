@@ -39,6 +39,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 			return driver.Turn{}, err
 		}
 		c.place = &place{sessionUser: user, request: r, dir: dir, prefix: prefix}
+		c.store.ownPrefixes.Store(prefix, nil)
 	}
 	p := c.place
 	turn, err := call(ctx, p.sessionUser, func() (driver.Turn, error) {
@@ -89,12 +90,14 @@ func (c *claim) Close() {
 		c.watch.Stop()
 	}
 	if c.place != nil {
+		c.store.ownPrefixes.Delete(c.place.prefix)
 		c.store.janitor.addOrphan(c.place)
 	}
 }
 
 // forget gives up a place that has no node any more. The next Try makes a new one.
 func (c *claim) forget() {
+	c.store.ownPrefixes.Delete(c.place.prefix)
 	c.store.janitor.finish(c.place)
 	c.place = nil
 }

@@ -13,9 +13,11 @@ import (
 
 // These are operations of ZooKeeper's protocol.
 const (
-	opCreate  = 1
-	opGetData = 4
-	opCreate2 = 15
+	opCreate       = 1
+	opGetData      = 4
+	opSync         = 9
+	opGetChildren2 = 12
+	opCreate2      = 15
 )
 
 // eventXid marks the event of a watch, which answers no request. It is -1.
@@ -30,13 +32,14 @@ const (
 
 var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
 
-// link is one connection to one member. It stands under the client, and does three things that the
+// link is one connection to one member. It stands under the client, and does four things that the
 // client does not offer:
 //
 //   - It reads the session timeout that the server has chosen.
 //   - It sends a create as create2, whose reply has the czxid. That saves a request for each lock.
 //   - It makes each Get of an entry a watch, of which only the event callback hears. The client's
 //     own watches cannot be called off, and it restores them after a reconnect with a data race.
+//   - It tells when a request has been sent: see pipelined.
 type link struct {
 	dialed
 	supervisor supervisor
@@ -59,6 +62,7 @@ type link struct {
 	creates     map[uint32]bool  // by xid, until the reply
 	czxids      map[string]int64 // by path, until czxid is called
 	touches     touches
+	pipelined   []*pipelined
 	// owed counts the requests without a reply. The link is watched while there are any.
 	owed         int
 	stopWatching func()
@@ -132,6 +136,7 @@ func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	if l.established { // the handshake has no operation
 		p = l.rewrite(p)
+		l.recordSent(p)
 		l.setOwed(l.owed + 1)
 	}
 	l.mu.Unlock()

@@ -44,7 +44,7 @@ func parseNode(node string) (entry, bool) {
 	for _, d := range dialects {
 		for width := 10; width <= min(11, len(node)); width++ { // a minus may come before ten digits
 			prefix, number := node[:len(node)-width], node[len(node)-width:]
-			e := entry{node: node, dialect: d}
+			e := entry{node: node, prefix: prefix, dialect: d}
 			if strings.HasSuffix(prefix, d.shared) {
 				e.mode = backend.Shared
 			} else if !strings.HasSuffix(prefix, d.exclusive) {

@@ -59,11 +59,12 @@ func (s *store) useSession(ttl time.Duration, size int, wake func()) (*sessionUs
 }
 
 // useAnySession returns a user of any session, for requests that create nothing. They need no session of their own.
-func (s *store) useAnySession() (*sessionUser, error) {
+// If none is connected, it uses the session for ttl.
+func (s *store) useAnySession(ttl time.Duration) (*sessionUser, error) {
 	if user := s.borrowSession((*session).connected); user != nil {
 		return user, nil
 	}
-	user, err := s.useSession(adminTTL, 0, func() {})
+	user, err := s.useSession(ttl, 0, func() {})
 	if err != nil {
 		if user := s.borrowSession(func(*session) bool { return true }); user != nil {
 			return user, nil

@@ -14,6 +14,7 @@ import (
 // entry is a child of a lock's node that holds the lock or waits for it.
 type entry struct {
 	node    string
+	prefix  string // node without its sequence number
 	dialect *dialect
 	mode    backend.Mode
 	rank    int64 // the sequence number, or the czxid

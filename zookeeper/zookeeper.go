@@ -32,6 +32,8 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 type store struct {
 	*ensemble
 	janitor *janitor
+	// ownPrefixes has the prefix of each open claim's place as a key, so that Peek can recognise their nodes.
+	ownPrefixes sync.Map
 	// running counts the goroutines of the sessions and the janitor.
 	running sync.WaitGroup
 	// lifeCtx ends with Close, and all sessions with it.

@@ -1,0 +1,75 @@
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/internal/shared/peek"
+)
+
+var _ peek.Store = (*store)(nil)
+
+// Peek implements peek.Store.
+func (s *store) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
+	user, err := s.useAnySession(cmp.Or(r.TTL, adminTTL))
+	if err != nil {
+		return peek.View{}, err
+	}
+	defer user.leave()
+	return call(ctx, user, func() (peek.View, error) {
+		q, slots, err := user.readSemaphore(r)
+		view := peek.View{Slots: slots, Queued: len(q)}
+		for position, e := range q {
+			if _, own := s.ownPrefixes.Load(e.prefix); own {
+				view.Own = append(view.Own, position)
+			}
+		}
+		return view, err
+	})
+}
+
+// readSemaphore sends a sync, the read of the queue and the reads of the slots in that order, without waiting for
+// replies in between. Unlike catchUp, a sync adds nothing to the servers' logs. It proves no quorum, which a peek
+// does not need.
+func (s *session) readSemaphore(r peek.Request) (q queue, slots []peek.State, err error) {
+	l := s.route.current()
+	if l == nil {
+		return nil, nil, zk.ErrConnectionClosed
+	}
+	dir := pathOf(s.base, r.Entrance)
+	syncing := l.pipeline(opSync, dir, func() error {
+		_, err := s.conn.Sync(dir)
+		return err
+	})
+	reading := l.pipeline(opGetChildren2, dir, func() (err error) {
+		q, err = s.readQueue(dir)
+		return err
+	})
+	slots, err = s.readSlots(r.Slots)
+	if err := cmp.Or(syncing.wait(), reading.wait(), err); err != nil {
+		return nil, nil, err
+	}
+	// Another caller's sync is as good as ours, but the slots must come after our own read of the queue.
+	if reading.mayBeOvertaken() {
+		slots, err = s.readSlots(r.Slots)
+	}
+	if s.route.current() != l { // the next member has not had the sync
+		return nil, nil, zk.ErrConnectionClosed
+	}
+	return q, slots, err
+}
+
+// readSlots lists the children of each slot. Their number is not enough, because nested lock names are children too.
+func (s *session) readSlots(names []string) ([]peek.State, error) {
+	states := slices.Repeat([]peek.State{peek.Free}, len(names))
+	return states, s.parallel(len(names), func(i int) error {
+		l, err := s.list(pathOf(s.base, names[i]))
+		if slices.ContainsFunc(l.nodes, func(node string) bool { return isEntry([]byte(node)) }) {
+			states[i] = peek.Taken
+		}
+		return err
+	})
+}
