@@ -27,6 +27,9 @@ func (l *Lease) followOverloadRule(ctx context.Context, r backend.Request) *over
 		l.setCaller(l.turn)
 		return l.turn
 	}
+	if l.part.caller == nil {
+		return nil
+	}
 	c := l.locker.overload.Begin(ctx, overload.Key{Name: l.part.Of, Composed: true}, r)
 	if l.part.caller.CompareAndSwap(nil, c) {
 		l.turn = c

@@ -5,14 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/semaphore/internal/pool"
+)
+
+type chooseFunc = func(context.Context, redlock.AcquireFunc, func(redlock.Wait)) (*redlock.Lease, error)
+
+var (
+	composeInTurn = private.ComposeInTurn.(func(*redlock.Locker, context.Context, string, *redlock.AcquireOptions, chooseFunc) (*redlock.Lease, error))
+	afterEnd      = private.AfterEnd.(func(*redlock.Lease, func()))
 )
 
 // Acquire acquires a slot, waiting in the queue if none is free. A sole caller gets slot 0. The caller
@@ -25,16 +32,13 @@ import (
 // its slot. The deadlock is not detected if a holder waits with an n that is too small to include its
 // own slot.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
-	o = cmp.Or(o, &Options{})
-	lease, err := s.locker.Compose(s.name, o.forSlot(o.Wait, o.OnWait), func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-		c := &call{Semaphore: s, options: o, acquire: acquire, began: time.Now(), callerCtx: ctx, candidates: s.slotsToAsk(ctx)}
-		c.asked = make(chan struct{})
-		return c.run(ctx)
-	})
+	o = new(*cmp.Or(o, &Options{})) // the clean-up may outlast the call
+	c := &call{Semaphore: s, options: o, began: time.Now(), callerCtx: ctx}
+	lease, err := composeInTurn(s.locker, ctx, s.name, o.forSlot(o.Wait, o.anonymousOnWait()), c.run)
 	if err != nil {
 		return nil, err
 	}
-	return &Slot{Lease: lease, Index: slices.Index(s.slotNames(), lease.Name())}, nil
+	return &Slot{Lease: lease, Index: s.slotIndex(lease.Name())}, nil
 }
 
 // TryAcquire acquires a free slot that no other caller is waiting for, or returns ErrHeld if there is
@@ -48,59 +52,85 @@ func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
 	return s.Acquire(ctx, &try)
 }
 
-// maxAscending is the largest n for which the slots are asked for in ascending order.
-const maxAscending = 8
-
-// slotsToAsk returns the names of the slots that ctx does not hold, in the order in which one caller
-// asks for them. After slot 0 a large semaphore has a random order: n callers that arrive together
-// would otherwise compete for each slot in turn, at a cost of n²/2 tries.
-func (s *Semaphore) slotsToAsk(ctx context.Context) []string {
-	names := s.slotNames()
-	if rest := names[1:]; len(names) > maxAscending {
-		rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+// slotsToAsk returns the slots that ctx does not hold.
+func (s *Semaphore) slotsToAsk(ctx context.Context) []int {
+	slots := make([]int, 0, s.n)
+	for i := range s.n {
+		if !s.locker.Holds(ctx, s.slotName(i)) {
+			slots = append(slots, i)
+		}
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return s.locker.Holds(ctx, name) })
+	return slots
 }
 
-// call is one call of Acquire. Several goroutines work for it, and only the last three fields change.
+// call is one call of Acquire. Several goroutines work for it, and only mayRemain changes once they run.
 type call struct {
 	*Semaphore
 	options *Options
-	// acquire takes the inner locks, which the Observer does not see.
-	acquire redlock.AcquireFunc
 	began   time.Time
 	// callerCtx is the context of Acquire, whose deadline also limits the waits for releases.
 	callerCtx context.Context
+	// acquire takes the inner locks, which the Observer does not see.
+	acquire redlock.AcquireFunc
+	// onWait leads to Options.OnWait and to the overload rule. It may be nil.
+	onWait func(redlock.Wait)
+	pool   *pool.Pool
 	// candidates is the result of slotsToAsk.
-	candidates []string
+	candidates []int
 	// mayRemain is set once a failed attempt may have left a key behind.
 	mayRemain atomic.Bool
-	// asked is closed, through askedOnce, when the first request for a slot has returned.
-	asked     chan struct{}
-	askedOnce sync.Once
 }
 
 // run returns the lease of a slot.
-func (c *call) run(ctx context.Context) (*redlock.Lease, error) {
+func (c *call) run(ctx context.Context, acquire redlock.AcquireFunc, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	p, done := c.usePool()
+	defer done()
+	c.pool, c.acquire, c.onWait, c.candidates = p, acquire, onWait, c.slotsToAsk(ctx)
 	_, hasDeadline := ctx.Deadline()
+	isTry := c.options.Wait == redlock.NoWait
 	mayHoldSlot := len(c.candidates) < c.n || c.options.Inherited != nil
 	switch {
-	case c.options.Wait == redlock.NoWait:
-		return c.tryEach(ctx, c.candidates, c.options.report)
+	case len(c.candidates) == 0 && isTry:
+		return nil, c.fullError()
 	case len(c.candidates) == 0:
 		return nil, c.nestedError()
+	case ctx.Err() != nil:
+		return c.giveUp(ctx)
+	case isTry:
+		return c.try(ctx, c.report)
 	case mayHoldSlot && c.options.Wait == 0 && !hasDeadline:
 		return c.waitNested(ctx)
 	}
 	return c.wait(ctx)
 }
 
-// acquireSlot asks for one slot.
-func (c *call) acquireSlot(ctx context.Context, name string, wait time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
-	defer c.askedOnce.Do(func() { close(c.asked) })
-	lease, err := c.acquire(ctx, name, c.options.forSlot(wait, onWait))
+// giveUp ends a call whose context has ended. The backend sends nothing, and its error says whether it knows of
+// an outage.
+func (c *call) giveUp(ctx context.Context) (*redlock.Lease, error) {
+	lease, err := c.acquireSlot(ctx, c.candidates[0], redlock.NoWait, nil)
+	if failed, ok := err.(*redlock.QuorumError); ok {
+		renamed := *failed
+		renamed.Name, renamed.MayRemain = c.name, c.mayRemain.Load()
+		return nil, &renamed
+	}
+	return lease, err
+}
+
+// acquireSlot asks for one slot, and tells the pool what it learns.
+func (c *call) acquireSlot(ctx context.Context, slot int, wait time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	lease, err := c.acquire(ctx, c.slotName(slot), c.options.forSlot(wait, onWait))
 	if redlock.MayBeHeld(err) {
 		c.mayRemain.Store(true)
+	}
+	if isRefusal(ctx, err) {
+		c.pool.Refused(slot)
+	} else if err == nil {
+		p, done := c.usePool()
+		released := p.Won(slot)
+		afterEnd(lease, func() {
+			released()
+			done()
+		})
 	}
 	return lease, err
 }
@@ -110,13 +140,13 @@ func isRefusal(ctx context.Context, err error) bool {
 	return errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil
 }
 
-// fullError is the error of a caller that has found all slots taken.
-func (c *call) fullError() error {
-	return c.failure(fmt.Errorf("every slot (of %d) is %w", c.n, redlock.ErrHeld))
+// fullError is the error of a caller that has found all slots taken. It begins with the other reasons.
+func (c *call) fullError(other ...error) error {
+	return c.failure(append(slices.Clip(other), fmt.Errorf("every slot (of %d) is %w", c.n, redlock.ErrHeld))...)
 }
 
-func (c *call) failure(reason error) error {
-	return &redlock.QuorumError{Op: "acquire", Name: c.name, Reasons: []error{reason}, MayRemain: c.mayRemain.Load()}
+func (c *call) failure(reasons ...error) error {
+	return &redlock.QuorumError{Op: "acquire", Name: c.name, Reasons: reasons, MayRemain: c.mayRemain.Load()}
 }
 
 // releaseWait is how long a caller waits for the release of a lock that it does not need.
@@ -155,13 +185,21 @@ func (c *call) forWaiter(owner string) *redlock.AcquireOptions {
 	}
 }
 
-// report passes w to OnWait, without what it says of the holder of one lock.
-func (o *Options) report(w redlock.Wait) {
+func (c *call) report(w redlock.Wait) {
+	if c.onWait != nil {
+		c.onWait(w)
+	}
+}
+
+// anonymousOnWait returns a function that calls OnWait without what is known of the holder of one lock, or nil.
+func (o *Options) anonymousOnWait() func(redlock.Wait) {
 	if o.OnWait == nil {
-		return
+		return nil
 	}
-	if errors.Is(w.Err, redlock.ErrHeld) {
-		w = redlock.Wait{Attempts: w.Attempts, Position: w.Position, Quarantined: w.Quarantined, Err: w.Err}
+	return func(w redlock.Wait) {
+		if errors.Is(w.Err, redlock.ErrHeld) {
+			w = redlock.Wait{Attempts: w.Attempts, Position: w.Position, Quarantined: w.Quarantined, Err: w.Err}
+		}
+		o.OnWait(w)
 	}
-	o.OnWait(w)
 }

@@ -59,7 +59,7 @@ func TestAStandingQueueKeepsTheSlotsBusyAtScale(t *testing.T) {
 			wg   sync.WaitGroup
 			busy atomic.Int64
 		)
-		lk := cost.open(t, newRedis(t))
+		lk := cost.open(t, newRedis(t, roundTrip))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer wg.Wait()
 		defer cancel()

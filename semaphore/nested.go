@@ -77,25 +77,33 @@ func (w *deadlockWatch) run(ctx context.Context) (*redlock.Lease, error) {
 		if w.markers[0] != nil && w.isDeadlocked(ctx) {
 			return nil, w.nestedError()
 		}
-		names := w.outlivedSlots(ctx)
+		slots := w.outlivedSlots(ctx)
 		if holdsAny { // its turn never comes if the first waiter has a smaller n, and waits for the caller's slot
-			names = append(names, w.candidates[round%len(w.candidates)])
+			slots = append(slots, w.candidates[round%len(w.candidates)])
 		}
-		for _, name := range names {
-			if !w.isIdle(ctx, name) {
+		for _, i := range slots {
+			if !w.isIdle(ctx, w.slotName(i)) {
 				continue
 			}
-			if slot, err := w.acquireSlot(ctx, name, redlock.NoWait, nil); err == nil {
+			if slot, err := w.acquireSlot(ctx, i, redlock.NoWait, nil); err == nil {
 				return slot, nil
 			}
 		}
 	}
 }
 
+// isIdle reports whether it is known that no caller holds the lock name or waits for it.
+func (w *deadlockWatch) isIdle(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	st, err := w.locker.Inspect(ctx, name)
+	return err == nil && !st.Held && !st.Partial && st.Waiting == 0
+}
+
 // outlivedSlots returns the slots that the caller has stopped holding since it began to wait. Its wait
 // does not cover them, so at the front of the queue it would block the others beside a free slot.
-func (w *deadlockWatch) outlivedSlots(ctx context.Context) []string {
-	return slices.DeleteFunc(w.slotsToAsk(ctx), func(name string) bool { return slices.Contains(w.candidates, name) })
+func (w *deadlockWatch) outlivedSlots(ctx context.Context) []int {
+	return slices.DeleteFunc(w.slotsToAsk(ctx), func(i int) bool { return slices.Contains(w.candidates, i) })
 }
 
 // markOwnSlots brings the markers up to date, because a caller can outlive its slot, and a marker can be

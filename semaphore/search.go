@@ -15,13 +15,13 @@ import (
 // Only the caller's goroutine writes the fields.
 type search struct {
 	call  *call
-	names []string
+	slots []int
 	// wait returns the Wait for a slot that is asked for now.
 	wait func() time.Duration
 	// ctx ends when the search is over.
 	ctx context.Context
 
-	// asked counts the names that have been asked for, which are the first ones.
+	// asked counts the slots that have been asked for, which are the first ones.
 	asked int
 	// pending counts those whose result has not been received.
 	pending int
@@ -39,17 +39,17 @@ type result struct {
 	err   error
 }
 
-// firstOf returns the first of the named slots that it wins. It has left the queues of the others by
+// firstOf returns the first of these slots that it wins. It has left the queues of the others by
 // then, so that it is not in the next caller's way.
-func (c *call) firstOf(ctx context.Context, names []string, wait func() time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+func (c *call) firstOf(ctx context.Context, slots []int, wait func() time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &search{
 		call:    c,
-		names:   names,
+		slots:   slots,
 		wait:    wait,
 		ctx:     ctx,
-		taken:   make(chan struct{}, len(names)),
-		results: make(chan result, len(names)),
+		taken:   make(chan struct{}, len(slots)),
+		results: make(chan result, len(slots)),
 		waits:   make(chan redlock.Wait, 1),
 	}
 	defer s.releaseRest() // also if onWait panics
@@ -79,7 +79,7 @@ func (s *search) run(onWait func(redlock.Wait)) (*redlock.Lease, error) {
 
 // askMore begins to wait for the next count slots, or for as many as are left.
 func (s *search) askMore(count int) {
-	for range min(count, len(s.names)-s.asked) {
+	for range min(count, len(s.slots)-s.asked) {
 		i := s.asked
 		s.asked++
 		s.pending++
@@ -87,12 +87,12 @@ func (s *search) askMore(count int) {
 	}
 }
 
-// acquire waits for the slot names[i].
+// acquire waits for slots[i].
 func (s *search) acquire(i int) result {
 	foundTaken := sync.OnceFunc(func() { s.taken <- struct{}{} })
-	lease, err := s.call.acquireSlot(s.ctx, s.names[i], s.wait(), func(w redlock.Wait) {
+	lease, err := s.call.acquireSlot(s.ctx, s.slots[i], s.wait(), func(w redlock.Wait) {
 		foundTaken()
-		if i < len(s.names)-1 {
+		if i < len(s.slots)-1 {
 			return // the last slot speaks for all: it is asked for only if most are taken
 		}
 		select {

@@ -61,14 +61,22 @@ func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 func (s *Semaphore) slotNames() []string {
 	names := make([]string, s.n)
 	for i := range names {
-		names[i] = s.name + "#" + strconv.Itoa(i)
+		names[i] = s.slotName(i)
 	}
 	return names
 }
 
+func (s *Semaphore) slotName(i int) string { return s.name + "#" + strconv.Itoa(i) }
+
+// slotIndex is the inverse of slotName.
+func (s *Semaphore) slotIndex(name string) int {
+	i, _ := strconv.Atoi(name[len(s.name)+1:])
+	return i
+}
+
 func (s *Semaphore) entranceName() string { return s.name + "#entrance" }
 
-func (s *Semaphore) markerName(i int) string { return s.name + "#" + strconv.Itoa(i) + "#waiting" }
+func (s *Semaphore) markerName(i int) string { return s.slotName(i) + "#waiting" }
 
 // Options configures how a slot is acquired. The zero value or nil selects the defaults. Fields that
 // also exist in redlock.AcquireOptions have the same meaning here.

@@ -17,21 +17,25 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// connectFunc returns a new client of a store that is a roundTrip away. Once cut is set, the client's
+// connectFunc returns a new client of a store. Once cut is set, the client's
 // requests get no answer. Of o, only Logger and Observer apply.
 type connectFunc func(o redlock.Options, cut *atomic.Bool) backend.Backend
 
 // onBothEngines runs test in virtual time, with one Redis node and with a consistent store.
 func onBothEngines(t *testing.T, test func(*testing.T, connectFunc)) {
+	onBothEnginesAt(t, roundTrip, test)
+}
+
+func onBothEnginesAt(t *testing.T, roundTrip time.Duration, test func(*testing.T, connectFunc)) {
 	t.Parallel()
-	for name, newStore := range map[string]func(*testing.T) connectFunc{"redis": newRedis, "driver": newConsistent} {
+	for name, newStore := range map[string]func(*testing.T, time.Duration) connectFunc{"redis": newRedis, "driver": newConsistent} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(t, newStore(t)) })
+			synctest.Test(t, func(t *testing.T) { test(t, newStore(t, roundTrip)) })
 		})
 	}
 }
 
-func newRedis(t *testing.T) connectFunc {
+func newRedis(t *testing.T, roundTrip time.Duration) connectFunc {
 	node := memnode.New("node")
 	node.Delay(roundTrip / 2)
 	node.DelayReplies(roundTrip / 2)
@@ -48,8 +52,8 @@ func newRedis(t *testing.T) connectFunc {
 	}
 }
 
-func newConsistent(t *testing.T) connectFunc {
-	service := &memstore.Service{}
+func newConsistent(t *testing.T, roundTrip time.Duration) connectFunc {
+	service := &memstore.Service{WakeFront: true}
 	return func(o redlock.Options, cut *atomic.Bool) backend.Backend {
 		way := func(ctx context.Context, _ string, arrive func() error) error {
 			if cut.Load() {

@@ -1,85 +1,93 @@
 package semaphore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/peek"
 	"example.com/redlock/internal/shared/wait"
 )
 
-// blindTries is how many slots a caller tries before it inspects the others.
-const blindTries = 2
-
-// tryEach takes one of the named slots without waiting for a holder. It fails with ErrHeld only
-// if it has found each of them taken.
+// try takes a slot without waiting for a holder. It fails with ErrHeld only if each slot has been found taken
+// since the call began, or is being tried by another caller of the Locker.
 //
-// The tries are made one by one, because a caller that won two slots at once could make another caller
-// fail. To try 256 would take ten seconds if the store is 20 ms away, so most slots are inspected
-// first, in batches that grow.
-func (c *call) tryEach(ctx context.Context, names []string, onWait func(redlock.Wait)) (*redlock.Lease, error) {
-	var partial []string
-	for done := 0; done < len(names); {
-		batch := names[done:min(max(2*done, blindTries), len(names))]
-		found := make([]redlock.Status, len(batch))
-		if done > 0 {
-			found, _ = c.inspectAll(ctx, batch) // a slot that could not be read is tried
-		}
-		for i, name := range batch {
-			if found[i].Partial {
-				partial = append(partial, name)
-			} else if !found[i].Held {
-				if lease, err := c.acquireSlot(ctx, name, redlock.NoWait, onWait); !isRefusal(ctx, err) {
-					return lease, err
-				}
+// The tries are made one by one, because a caller that won two slots at once could make another caller fail.
+func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	taken := make([]bool, c.n)
+	var view peek.View
+	for looked := false; ; {
+		if slot, ok := c.pool.Pick(taken); ok {
+			if lease, err := c.tryPicked(ctx, slot, onWait); !isRefusal(ctx, err) {
+				return lease, err
 			}
+			taken[slot] = true
+		} else if looked {
+			break
 		}
-		done += len(batch)
+		if view, looked = c.pool.NextLook().Wait(ctx); !looked {
+			return c.tryBlindly(ctx, onWait)
+		}
+		for slot, state := range view.Slots {
+			taken[slot] = taken[slot] || state == peek.Taken
+		}
 	}
 	// These are rarely free, but while a Redis node is out, it takes a try half a second to find that out.
-	return c.firstOf(ctx, partial, noWait, onWait)
+	unsure := slices.DeleteFunc(slices.Clone(c.candidates), func(slot int) bool { return taken[slot] || view.Slots[slot] != peek.Unsure })
+	return c.firstOf(ctx, unsure, noWait, onWait)
 }
 
-// errInterrupted means that tries have stopped without a result.
-var errInterrupted = errors.New("the tries were interrupted")
-
-// tries is tryEach for a caller that also waits in the queue. It is interrupted as soon as the store is
-// unavailable, because a try would wait for the store regardless of Options.Wait.
-type tries struct {
-	call      *call
-	ctx       context.Context
-	interrupt func()
+func (c *call) tryPicked(ctx context.Context, slot int, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	defer c.pool.Tried(slot) // also if onWait panics
+	return c.acquireSlot(ctx, slot, redlock.NoWait, onWait)
 }
 
-// newTries returns tries that are also interrupted at end, if the caller's wait is bounded.
-func (c *call) newTries(ctx context.Context, end time.Time) tries {
-	t := tries{call: c}
-	if c.options.Wait > 0 {
-		t.ctx, t.interrupt = context.WithDeadline(ctx, end)
-	} else {
-		t.ctx, t.interrupt = context.WithCancel(ctx)
+// tryBlindly is try after a look has failed. The first slot is tried alone, because it will probably meet an outage.
+func (c *call) tryBlindly(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	if lease, err := c.acquireSlot(ctx, c.candidates[0], redlock.NoWait, onWait); !isRefusal(ctx, err) {
+		return lease, err
 	}
-	return t
+	return c.firstOf(ctx, c.candidates[1:], noWait, onWait)
 }
 
-// run returns the result of tryEach, or errInterrupted. ctx is the one that newTries was given.
-func (t tries) run(ctx context.Context, names []string) (*redlock.Lease, error) {
-	lease, err := t.call.tryEach(t.ctx, names, func(w redlock.Wait) {
+// noWait takes the place of waitLeft in a try.
+func noWait() time.Duration { return redlock.NoWait }
+
+// interruption is the error of tries that have stopped without a result. It says why the store is unavailable.
+type interruption struct{ error }
+
+// tryFunc takes a slot without waiting for a holder.
+type tryFunc func(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error)
+
+// tryBriefly calls try for a waiter. It interrupts try as soon as the store is unavailable, because a try would
+// wait for the store regardless of Options.Wait. If that is set, it also does so after limit.
+func (c *call) tryBriefly(ctx context.Context, limit time.Duration, try tryFunc) (*redlock.Lease, error) {
+	tryCtx, interrupt := context.WithCancel(ctx)
+	defer interrupt()
+	if c.options.Wait > 0 {
+		var cancel func()
+		tryCtx, cancel = context.WithTimeout(tryCtx, limit)
+		defer cancel()
+	}
+	var outage error
+	lease, err := try(tryCtx, func(w redlock.Wait) {
 		if !errors.Is(w.Err, redlock.ErrHeld) {
-			t.interrupt()
+			outage = w.Err
+			interrupt()
 		}
 	})
-	if err == nil || t.ctx.Err() == nil {
+	if err == nil || tryCtx.Err() == nil {
 		return lease, err
 	}
 	if ctx.Err() == nil {
-		return nil, errInterrupted
+		return nil, interruption{cmp.Or(outage, c.failure(redlock.ErrNoQuorum))}
 	}
 	// ctx may have ended while an interrupted try was being undone. The interruption is not the caller's.
-	if failed, ok := errors.AsType[*redlock.QuorumError](err); ok && !errors.Is(err, ctx.Err()) {
-		isInterruption := func(reason error) bool { return reason == t.ctx.Err() }
+	if failed, ok := errors.AsType[*redlock.QuorumError](err); ok && tryCtx.Err() != ctx.Err() {
+		isInterruption := func(reason error) bool { return reason == tryCtx.Err() }
 		reworded := *failed
 		reworded.Reasons = slices.DeleteFunc(slices.Concat(wait.Reasons(ctx), failed.Reasons), isInterruption)
 		return nil, &reworded

@@ -20,7 +20,7 @@ const (
 var errParked = errors.New("the lock is overloaded, so the call waited inside this process")
 
 // Join reports whether a limit applies to the caller. If so, the caller must acquire the lock with
-// [Caller.Acquire], and call [Caller.Leave] when that has failed or its lease has ended.
+// [Caller.Await], and call [Caller.Leave] when that has failed or its lease has ended.
 func (c *Caller) Join() bool {
 	if c == nil {
 		return false
@@ -43,15 +43,24 @@ func (c *Caller) Leave() {
 	c.window.leave(c)
 }
 
-// Acquire waits for the caller's turn, and then acquires the lease from b. To the caller, the first
-// wait looks like a wait in the store's queue.
-func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Request) (backend.Lease, error) {
+// Acquire is Await for a lease from b.
+func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Request) (lease backend.Lease, err error) {
+	err = c.Await(ctx, r, func(r backend.Request) error {
+		lease, err = b.Acquire(ctx, r)
+		return err
+	})
+	return lease, err
+}
+
+// Await waits for the caller's turn, and then calls acquire. To the caller, the first wait looks like a wait in
+// the store's queue.
+func (c *Caller) Await(ctx context.Context, r backend.Request, acquire func(backend.Request) error) error {
 	if c.unparked != nil {
 		if name := report.PartOf(ctx).LogName(r); name != "" {
 			defer c.rule.reporter.WatchWait(name, 0, c.describeHolder).Stop()
 		}
 		if waitOver := c.park(ctx, r); waitOver {
-			return nil, c.refusal(r.Name, nil)
+			return c.refusal(r.Name, nil)
 		}
 		if r.Wait > 0 {
 			r.Wait = max(r.Wait-time.Since(c.began), shortestWait)
@@ -64,13 +73,12 @@ func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Reque
 			onWait(w)
 		}
 	}
-	// If ctx has ended, b sends nothing, and its error says whether it knows of an outage.
-	lease, err := b.Acquire(ctx, r)
-	if err != nil {
-		return nil, c.explain(ctx, r.Name, err)
+	// If ctx has ended, acquire sends nothing, and its error says whether it knows of an outage.
+	if err := acquire(r); err != nil {
+		return c.explain(ctx, r.Name, err)
 	}
 	c.shareLease(r.Owner)
-	return lease, nil
+	return nil
 }
 
 // park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.

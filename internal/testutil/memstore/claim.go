@@ -28,7 +28,7 @@ func (c *Client) Claim(r backend.Request, wake func()) driver.Claim {
 // Adopt implements driver.Mover.
 func (c *Client) Adopt(h backend.Handle, r backend.Request, wake func()) driver.Claim {
 	c.Claims.Add(1)
-	e := &entry{id: rand.Text(), owner: r.Owner, mode: r.Mode, wake: wake}
+	e := &entry{id: rand.Text(), maker: c, owner: r.Owner, mode: r.Mode, wake: wake}
 	return &claim{entry: e, client: c, request: r, adopts: h.ID}
 }
 

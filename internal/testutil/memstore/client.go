@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/peek"
 )
 
 // Client is a driver.Store and a driver.Mover.
@@ -57,6 +58,25 @@ func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, erro
 			s.Line = nil
 		}
 		return s, nil
+	})
+}
+
+// Peek implements peek.Store.
+func (c *Client) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
+	return query(ctx, c, "Peek", r.Entrance, func(entrance *lock) (peek.View, error) {
+		view := peek.View{Slots: make([]peek.State, len(r.Slots)), Queued: len(entrance.queue)}
+		for i, e := range entrance.queue[:min(r.Depth(), view.Queued)] {
+			if e.maker == c {
+				view.Own = append(view.Own, i)
+			}
+		}
+		alive := func(e *entry) bool { return e.remaining() > 0 }
+		for i, name := range r.Slots {
+			if l := c.locks[name]; l == nil || !slices.ContainsFunc(l.queue, alive) {
+				view.Slots[i] = peek.Free
+			}
+		}
+		return view, nil
 	})
 }
 

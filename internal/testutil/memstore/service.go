@@ -35,6 +35,7 @@ type lock struct {
 // entry is a lease, or a place in the queue while it has no token.
 type entry struct {
 	id    string
+	maker *Client
 	owner string
 	mode  backend.Mode
 	// arrival is a token that is drawn when the entry joins the queue, and 0 before.

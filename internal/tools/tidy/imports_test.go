@@ -24,9 +24,12 @@ var mayImport = map[string][]string{
 
 	// Recipes stand on the public API, so they are the same on every store.
 	"elect":        {".", "backend", "fence", "internal/shared/oneline"},
-	"semaphore":    {".", "backend", "internal/shared/wait"},
 	"every":        {".", "backend", "internal/shared/oneline", "internal/shared/wait"},
 	"examples/...": public,
+
+	// A semaphore also waits inside the process, for which it needs more of the Locker.
+	"semaphore":               {".", "backend", "internal/shared/...", "semaphore/internal/pool"},
+	"semaphore/internal/pool": {"internal/shared/peek"},
 
 	// What both engines share knows neither of them.
 	"internal/monotime":           {},
@@ -60,7 +63,7 @@ var mayImport = map[string][]string{
 
 	"internal/testutil/failfast":  {".", "backend/backendtest"},
 	"internal/testutil/gatemodel": {"fence"},
-	"internal/testutil/memstore":  {"backend", "driver", "fence"},
+	"internal/testutil/memstore":  {"backend", "driver", "fence", "internal/shared/peek"},
 	"internal/testutil/cliproc":   {"internal/testutil/testaid"},
 	"internal/testutil/mutant":    {"internal/testutil/testaid"},
 	"internal/testutil/...":       {},

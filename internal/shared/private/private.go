@@ -1,0 +1,10 @@
+// Package private gives package semaphore the functions of package redlock that are not part of the API.
+// Package redlock sets the variables when it is initialized. Their types would need an import cycle.
+package private
+
+var (
+	// ComposeInTurn is (*redlock.Locker).composeInTurn.
+	ComposeInTurn any
+	// AfterEnd is (*redlock.Lease).afterEnd.
+	AfterEnd any
+)

@@ -1,0 +1,63 @@
+package redlock
+
+import (
+	"context"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/overload"
+	"example.com/redlock/internal/shared/private"
+)
+
+func init() {
+	private.ComposeInTurn = (*Locker).composeInTurn
+	private.AfterEnd = (*Lease).afterEnd
+}
+
+// composeInTurn is Compose for a call that also waits inside the process. The overload rule therefore applies
+// to the whole wait instead of a part, and Close cancels the context of choose. In place of o.OnWait, choose
+// must call onWait, unless that is nil.
+func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOptions,
+	choose func(ctx context.Context, acquire AcquireFunc, onWait func(Wait)) (*Lease, error)) (*Lease, error) {
+	whole, _, err := lk.request(name, o, false)
+	if err != nil {
+		return nil, err
+	}
+	return lk.compose(whole, nil, func(acquire AcquireFunc) (chosen *Lease, err error) {
+		caller := lk.overload.Begin(ctx, overload.Key{Name: name, Composed: true}, whole)
+		ctx, pending := lk.beginWait(ctx, new(Lease))
+		defer lk.endWait(pending)
+		if caller.Join() {
+			defer caller.Leave() // many callers hold leases at once, so only waiters count toward the limit
+			err = caller.Await(ctx, whole, func(r backend.Request) (err error) {
+				chosen, err = choose(ctx, acquire, r.OnWait)
+				return err
+			})
+		} else {
+			chosen, err = choose(ctx, acquire, whole.OnWait)
+		}
+		caller.WaitEnded(err)
+		if err == nil {
+			chosen.setCaller(caller)
+		}
+		return chosen, err
+	})
+}
+
+// afterEnd calls f once, when l is no longer held in the store as far as this process is concerned. The context
+// of l ends earlier, before the release is sent. l must be a part of a composed call, and f must not block.
+func (l *Lease) afterEnd(f func()) {
+	l.part.afterEnd.Store(&f)
+	if l.ctx.Err() != nil {
+		l.part.ended()
+	}
+}
+
+// ended calls the function of afterEnd, if there is one. p may be nil.
+func (p *part) ended() {
+	if p == nil {
+		return
+	}
+	if f := p.afterEnd.Swap(nil); f != nil {
+		(*f)()
+	}
+}

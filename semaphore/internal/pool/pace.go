@@ -1,0 +1,49 @@
+package pool
+
+import (
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	// The pause between two looks grows while they gain nothing. The longest is for a waiter that would get the
+	// next free slot. Those further back look less often, so that a long queue costs little more than a short one.
+	shortestPause, longestPause = 2 * time.Millisecond, 50 * time.Millisecond
+	// failurePause follows a request that has failed.
+	failurePause = 250 * time.Millisecond
+	// stillAfter is how long looks continue when nothing moves. By then every Locker with waiters is in the
+	// store's queue, whose first waiter is woken by the store.
+	stillAfter = 2 * QueueAfter
+)
+
+// pace says when the next look is due. Pool.mu guards it.
+type pace struct {
+	// The next look is due a pause after last, unless that is later than until.
+	last, until time.Time
+	pause       time.Duration
+	// shortfall is the argument of the last call of looked.
+	shortfall int
+}
+
+func (p *pace) untilNext() (pause time.Duration, due bool) {
+	pause = time.Until(p.last.Add(p.pause))
+	return pause, max(pause, 0) < time.Until(p.until)
+}
+
+// prolong records that something has moved.
+func (p *pace) prolong() { p.until = time.Now().Add(stillAfter) }
+
+func (p *pace) backOff() { p.last, p.pause = time.Now(), failurePause }
+
+// looked records a look after which the next waiter needs shortfall more slots to become free.
+func (p *pace) looked(shortfall int) {
+	if gained := p.shortfall - shortfall; gained > 0 {
+		// At this speed, the waiter will be halfway to its turn.
+		p.pause = time.Since(p.last) * time.Duration(shortfall) / time.Duration(2*gained)
+		p.prolong()
+	} else {
+		p.pause += rand.N(p.pause + 1) // at random, so that Lockers do not all find the same slot
+	}
+	p.pause = min(max(p.pause, shortestPause), longestPause*time.Duration(shortfall))
+	p.last, p.shortfall = time.Now(), shortfall
+}

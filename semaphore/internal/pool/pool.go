@@ -1,0 +1,181 @@
+// Package pool decides which slot of a semaphore each caller of one Locker tries, and when. Safety does not
+// depend on it, because every slot is a lock of its own.
+//
+// A Pool remembers which slots it has released or seen free, and offers them to its waiters, the oldest first.
+// It leaves one for each waiter of another Locker that is further ahead in the store's queue. All callers
+// share its looks at the store.
+//
+//	pool.go      the Pool and its offers
+//	slots.go     what it knows of the slots
+//	waiter.go    a waiter, and its place in the store's queue
+//	look.go      the looks; pace.go says when they are due
+//	registry.go  finding and forgetting pools
+package pool
+
+import (
+	"container/list"
+	"sync"
+	"time"
+
+	"example.com/redlock/internal/shared/peek"
+)
+
+// freshFor is how long a look speaks for the store's queue. A waiter that has joined it since then has not yet
+// waited for a second: see QueueAfter.
+const freshFor = 250 * time.Millisecond
+
+// Pool is what one Locker knows about one semaphore. It is safe for concurrent use.
+type Pool struct {
+	peek func() (peek.View, error)
+	// wake interrupts the pause between two looks. It has room for one signal.
+	wake chan struct{}
+
+	mu    sync.Mutex // guards the fields below, and a part of every Waiter
+	slots slots
+	// waiters has each Waiter that wants a slot, the next to be served first.
+	waiters list.List
+	// placed has the waiters that may have a place in the store's queue, in the order of their places. Some of
+	// them may be leaving.
+	placed []*Waiter
+	// bidder is the waiter that has been asked to bid, or nil.
+	bidder *Waiter
+	// others is how many waiters of other Lockers were in the store's queue at seenAt.
+	others int
+	seenAt time.Time
+	// fullAt is when a waiter last went without a slot because of other callers.
+	fullAt time.Time
+	// failed is set from a failed request until the next successful look.
+	failed bool
+	// looking is set while keepLooking runs. running is its look, and requested is the one that callers want
+	// to begin next. Both may be nil.
+	looking            bool
+	running, requested *Look
+	pace               pace
+}
+
+// New returns a Pool of n slots. It makes one call of peek at a time, which must take a bounded time.
+func New(n int, peek func() (peek.View, error)) *Pool {
+	return &Pool{peek: peek, wake: make(chan struct{}, 1), slots: newSlots(n)}
+}
+
+// Offer is a slot to try.
+type Offer struct {
+	Slot int
+	// Unless Check is nil, the waiter may keep the slot only if that look finds the store's queue empty.
+	Check *Look
+}
+
+// match offers free slots to the waiters that may have them, and keeps looking if waiters remain. p.mu is held.
+func (p *Pool) match() {
+	free, fresh := p.slots.countFree(), time.Since(p.seenAt) < freshFor
+	for w := range p.eachWaiter {
+		if w.slot != none {
+			// The slot may have gone to a rival, and a later waiter must not get the one that is left for w.
+			if w.placed && !p.slots.seemsFree(w.slot) {
+				free--
+			}
+			continue
+		}
+		ahead, known := p.aheadOf(w), fresh || w.ahead != none
+		if free <= ahead || !known && ahead > 0 {
+			if !p.failed && (fresh || ahead > 0 || w.placed) {
+				p.fullAt = time.Now()
+			}
+			p.startLooking()
+			return
+		}
+		offer := Offer{Slot: p.slots.choose(w.ahead, nil)}
+		if !known {
+			offer.Check = p.earliestLook()
+		}
+		free--
+		w.slot = offer.Slot
+		w.offers <- offer
+	}
+}
+
+// aheadOf returns how many waiters of other Lockers go before w. p.mu is held.
+func (p *Pool) aheadOf(w *Waiter) int {
+	if w.ahead == none {
+		return p.others
+	}
+	return w.ahead
+}
+
+// eachWaiter iterates over p.waiters. p.mu is held.
+func (p *Pool) eachWaiter(yield func(*Waiter) bool) {
+	for e := p.waiters.Front(); e != nil && yield(e.Value.(*Waiter)); e = e.Next() {
+	}
+}
+
+// firstIdle returns the first waiter that has no offer, or nil. p.mu is held.
+func (p *Pool) firstIdle() *Waiter {
+	for w := range p.eachWaiter {
+		if w.slot == none {
+			return w
+		}
+	}
+	return nil
+}
+
+// Pick returns a slot that seems free to a caller that does not wait, unless ruledOut is set for all of them.
+// The caller must call Tried afterwards.
+func (p *Pool) Pick(ruledOut []bool) (slot int, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	slot = p.slots.choose(none, ruledOut)
+	return slot, slot != none
+}
+
+// Tried ends the try of a slot from Pick.
+func (p *Pool) Tried(slot int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.slots.endTry(slot)
+	p.match()
+}
+
+// Refused records that another caller has the slot, or waits for it.
+func (p *Pool) Refused(slot int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.slots.refused(slot)
+	p.fullAt = time.Now()
+}
+
+// Won records that the Locker holds the slot, until released is called.
+func (p *Pool) Won(slot int) (released func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	tenure, found := p.slots.won(slot)
+	if found { // there may be more where it came from
+		p.hurry()
+	}
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.slots.released(slot, tenure)
+		p.pace.prolong()
+		p.match()
+	}
+}
+
+// Failed records that the store could not answer a try.
+func (p *Pool) Failed() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.fail()
+}
+
+// fail sends the waiters to the store's queue, where they meet the trouble as the callers of a lock do, for
+// example by failing fast. p.mu is held.
+func (p *Pool) fail() {
+	p.failed = true
+	p.seenAt, p.fullAt = time.Time{}, time.Time{}
+	p.slots.forgetFree()
+	p.pace.backOff()
+	for w := range p.eachWaiter {
+		w.due = true
+	}
+	p.fillPlaces()
+}

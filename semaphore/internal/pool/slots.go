@@ -1,0 +1,147 @@
+package pool
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"example.com/redlock/internal/shared/peek"
+)
+
+const (
+	// none stands for no slot, and for an unknown position.
+	none = -1
+	// maxAscending is how many slots a Locker without rivals uses in ascending order. It chooses further ones at
+	// random, or two Lockers that start together would compete for each of them.
+	maxAscending = 8
+	// rivalsFor is how long after a refusal a Locker assumes that it has rivals.
+	rivalsFor = time.Second
+)
+
+// slots is what a Locker knows of the slots. Pool.mu guards it.
+type slots struct {
+	all []slot
+	// changes counts what the Locker has learnt from its own tries and releases.
+	changes   uint64
+	refusedAt time.Time
+}
+
+type slot struct {
+	state state
+	// changed is the number of the change that has last set state.
+	changed uint64
+	// inTry is set while the slot is reserved for a caller.
+	inTry bool
+}
+
+type state uint8
+
+const (
+	takenByOther state = iota
+	heldByUs
+	seenFree
+	releasedByUs
+)
+
+func (s slot) available() bool { return s.state >= seenFree && !s.inTry }
+
+// newSlots guesses that slot 0 is free, so that the first caller need not wait for a look.
+func newSlots(n int) slots {
+	all := make([]slot, n)
+	all[0].state = seenFree
+	return slots{all: all}
+}
+
+func (s *slots) seemsFree(i int) bool { return s.all[i].state >= seenFree }
+
+func (s *slots) countFree() (free int) {
+	for _, slot := range s.all {
+		if slot.available() {
+			free++
+		}
+	}
+	return free
+}
+
+// choose reserves the free slot that other Lockers are least likely to try, or returns none. ahead is how many of
+// their waiters are before the caller in the store's queue, or none. ruledOut may be nil.
+func (s *slots) choose(ahead int, ruledOut []bool) int {
+	var free []int
+	latest, alone := none, time.Since(s.refusedAt) > rivalsFor && ahead == none
+	for i, slot := range s.all {
+		alone = alone && slot.state != takenByOther
+		if !slot.available() || ruledOut != nil && ruledOut[i] {
+			continue
+		}
+		free = append(free, i)
+		if slot.state == releasedByUs && (latest == none || slot.changed > s.all[latest].changed) {
+			latest = i
+		}
+	}
+	var chosen int
+	switch {
+	case len(free) == 0:
+		return none
+	case alone && free[0] < maxAscending:
+		chosen = free[0]
+	case latest != none:
+		chosen = latest
+	case ahead != none:
+		chosen = free[ahead]
+	default:
+		chosen = free[rand.N(len(free))]
+	}
+	s.all[chosen].inTry = true
+	return chosen
+}
+
+func (s *slots) endTry(i int) { s.all[i].inTry = false }
+
+func (s *slots) set(i int, to state) {
+	s.changes++
+	s.all[i].state, s.all[i].changed = to, s.changes
+}
+
+func (s *slots) refused(i int) {
+	if s.all[i].state != heldByUs {
+		s.set(i, takenByOther)
+		s.refusedAt = time.Now()
+	}
+}
+
+// won returns the number that identifies this tenure, and whether the slot comes from another Locker.
+func (s *slots) won(i int) (tenure uint64, found bool) {
+	found = s.all[i].state != releasedByUs
+	s.set(i, heldByUs)
+	return s.changes, found
+}
+
+// released ends a tenure, unless a look has noticed that first and the slot has been tried again.
+func (s *slots) released(i int, tenure uint64) {
+	if s.all[i].changed == tenure {
+		s.set(i, releasedByUs)
+	}
+}
+
+// update records the result of a look that began after the change with the number began. Later changes are
+// more recent than the look.
+func (s *slots) update(seen []peek.State, began uint64) {
+	for i := range s.all {
+		switch isFree := seen[i] == peek.Free; {
+		case s.all[i].changed > began || isFree == s.seemsFree(i):
+		case isFree:
+			s.all[i].state = seenFree
+		default:
+			s.all[i].state = takenByOther
+		}
+	}
+}
+
+func (s *slots) forgetFree() { s.update(make([]peek.State, len(s.all)), s.changes) }
+
+// draw returns a random slot if another Locker has it, and otherwise none.
+func (s *slots) draw() int {
+	if i := rand.N(len(s.all)); s.all[i].state == takenByOther {
+		return i
+	}
+	return none
+}

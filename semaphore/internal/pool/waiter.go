@@ -1,0 +1,206 @@
+package pool
+
+import (
+	"container/list"
+	"slices"
+	"time"
+)
+
+const (
+	// QueueAfter is how long a caller waits before it joins the store's queue. A place costs several requests,
+	// and keeping the order across processes leaves slots idle for a moment, so short waits do without.
+	QueueAfter = 700 * time.Millisecond
+	// maxPlaces bounds what a Locker's waiters cost the store. It is enough to fill the largest semaphore.
+	maxPlaces = 256
+	// bidAfter is how long the oldest waiter waits before its Locker bids for more slots.
+	bidAfter = 50 * time.Millisecond
+)
+
+// Waiter is a caller that waits for a slot. It must call Leave, and then Left.
+type Waiter struct {
+	pool    *Pool
+	arrived time.Time
+	// Each channel has room for the one value that can be outstanding.
+	offers chan Offer
+	bids   chan int
+	queue  chan bool
+
+	// Pool.mu guards the fields below.
+
+	element *list.Element
+	// slot is the slot that the waiter has been offered, or none.
+	slot int
+	// due is set once it has waited for QueueAfter or a request has failed, and placed once it has been sent
+	// to the store's queue.
+	due, placed bool
+	// ahead is how many waiters of other Lockers are before its place, or none if no look has shown that.
+	ahead int
+	// first is set once it is at the front of the store's queue.
+	first bool
+}
+
+// Join adds a waiter.
+func (p *Pool) Join() *Waiter {
+	w := &Waiter{
+		pool: p, arrived: time.Now(), slot: none, ahead: none,
+		offers: make(chan Offer, 1), bids: make(chan int, 1), queue: make(chan bool, 1),
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.failed && p.firstIdle() == nil {
+		p.hurry()
+	} else {
+		p.lookWithin(freshFor)
+	}
+	w.element = p.waiters.PushBack(w)
+	if p.failed {
+		w.due = true
+		p.fillPlaces()
+	}
+	p.match()
+	return w
+}
+
+// Offers has the slots to try. The next one comes only after Missed.
+func (w *Waiter) Offers() <-chan Offer { return w.offers }
+
+// Missed ends a try that has not ended the wait.
+func (w *Waiter) Missed() {
+	w.update(func(p *Pool) { p.withdrawOffer(w) })
+}
+
+// withdrawOffer lets other callers have the slot that w was offered, if any. p.mu is held.
+func (p *Pool) withdrawOffer(w *Waiter) {
+	if w.slot != none {
+		p.slots.endTry(w.slot)
+		w.slot = none
+	}
+}
+
+// Bids has slots in whose own queues the waiter should wait briefly, and then call BidEnded.
+func (w *Waiter) Bids() <-chan int { return w.bids }
+
+// BidEnded records that a bid has failed.
+func (w *Waiter) BidEnded() {
+	w.update(func(p *Pool) { p.endBid(w) })
+}
+
+// bid competes for a slot of another Locker. A Locker with waiters passes its slots on faster than a look can
+// find them free, so it would keep them all. The fewer slots a Locker has, the more often it draws another's,
+// which evens out their shares. p.mu is held.
+func (p *Pool) bid() {
+	if oldest := p.firstIdle(); p.bidder != nil || oldest == nil || time.Since(oldest.arrived) < bidAfter {
+		return
+	}
+	// An older waiter would often get an offer first.
+	newest := p.waiters.Back().Value.(*Waiter)
+	if slot := p.slots.draw(); slot != none && len(p.placed) == 0 {
+		p.bidder = newest
+		newest.bids <- slot
+	}
+}
+
+// endBid allows the next bid, if w is the bidder. p.mu is held.
+func (p *Pool) endBid(w *Waiter) {
+	if p.bidder == w {
+		p.bidder = nil
+	}
+}
+
+// Due records that the waiter has waited for QueueAfter.
+func (w *Waiter) Due() {
+	w.update(func(p *Pool) {
+		w.due = true
+		p.fillPlaces()
+	})
+}
+
+// Queue receives when the waiter must join the store's queue. If the value is true, the waiter should follow
+// its position and call Advanced. That costs requests, so one waiter does it for its Locker.
+func (w *Waiter) Queue() <-chan bool { return w.queue }
+
+// fillPlaces sends the waiters that are due to the store's queue, while there is room. p.mu is held.
+func (p *Pool) fillPlaces() {
+	for w := range p.eachWaiter {
+		if len(p.placed) >= maxPlaces || !w.due && w.slot == none {
+			return
+		}
+		if w.due {
+			p.place(w)
+		}
+	}
+}
+
+// place sends w to the store's queue, unless it is there. p.mu is held.
+func (p *Pool) place(w *Waiter) {
+	if w.placed {
+		return
+	}
+	w.placed = true
+	w.queue <- len(p.placed) == 0
+	p.placed = append(p.placed, w)
+	if p.running != nil {
+		p.running.placed = append(p.running.placed, w)
+	}
+	p.pace.prolong()
+}
+
+// Advanced records that the waiter's position has changed, and resumes the looks if its turn is near.
+func (w *Waiter) Advanced(from, to int) {
+	if to <= 2*(from-to) {
+		w.update((*Pool).hurry)
+	}
+}
+
+// IsFirst records that the waiter has reached the front of the store's queue. Waiters that join the queue
+// together can arrive there in any order, so it may not have been the first in the Pool.
+func (w *Waiter) IsFirst() {
+	w.update(func(p *Pool) {
+		w.first, w.ahead = true, 0
+		p.waiters.MoveToFront(w.element)
+		p.removePlace(w)
+		p.placed = slices.Insert(p.placed, 0, w)
+		p.hurry()
+	})
+}
+
+// FoundFull reports whether the waiter is known to have waited for other callers, rather than for the store.
+func (w *Waiter) FoundFull() bool {
+	w.pool.mu.Lock()
+	defer w.pool.mu.Unlock()
+	return !w.pool.fullAt.Before(w.arrived)
+}
+
+// Leave ends the wait, and reports whether other callers are still waiting.
+func (w *Waiter) Leave() (othersWait bool) {
+	w.update(func(p *Pool) {
+		p.waiters.Remove(w.element)
+		p.withdrawOffer(w)
+		p.endBid(w)
+		othersWait = p.waiters.Len() > 0
+	})
+	return othersWait
+}
+
+// Left records that the waiter has no place in the store's queue any more.
+func (w *Waiter) Left() {
+	w.update(func(p *Pool) {
+		p.removePlace(w)
+		p.fillPlaces()
+	})
+}
+
+// removePlace removes w from p.placed. p.mu is held.
+func (p *Pool) removePlace(w *Waiter) {
+	if i := slices.Index(p.placed, w); i >= 0 {
+		p.placed = slices.Delete(p.placed, i, i+1)
+	}
+}
+
+// update calls change with Pool.mu held, and then makes the offers that have become possible.
+func (w *Waiter) update(change func(*Pool)) {
+	w.pool.mu.Lock()
+	defer w.pool.mu.Unlock()
+	change(w.pool)
+	w.pool.match()
+}
