@@ -177,7 +177,9 @@ func (w *Waiter) Leave() (othersWait bool) {
 		p.waiters.Remove(w.element)
 		p.withdrawOffer(w)
 		p.endBid(w)
-		othersWait = p.waiters.Len() > 0
+		if othersWait = p.waiters.Len() > 0; !othersWait {
+			p.interruptPause() // so that keepLooking ends
+		}
 	})
 	return othersWait
 }
