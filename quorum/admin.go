@@ -7,10 +7,14 @@ import (
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/peek"
 )
 
 // Inspect implements backend.Backend.
 func (b *Backend) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	if call := peek.CallOf(ctx, name); call != nil {
+		return backend.Status{}, b.answerPeek(ctx, call)
+	}
 	return b.operator().Inspect(ctx, name)
 }
 

@@ -94,6 +94,9 @@ func (n *Node) placement() protocol.Placement {
 // Line returns the queue of a lock.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
+	if l.Peek != nil {
+		return runQuery(ctx, n, codec.ReadSemaphore(l, n.merges(l.Keys)))
+	}
 	return runQuery(ctx, n, codec.ReadQueue(l))
 }
 

@@ -174,4 +174,5 @@ func (c *comparison) compareQueue(name string) {
 		c.fail("told of the queue: server %+v, model %+v, %v", got, want, err)
 	}
 	c.note("several told of a queue", len(got.First) > 1)
+	c.comparePeek(ask)
 }

@@ -44,6 +44,8 @@ type Machine struct {
 	links   []Link
 	timers  timerHeap
 	waiters waiters
+	// active has the waiter ids of the attempts that have not ended.
+	active map[string]bool
 	// contested has the locks that callers have recently found taken.
 	contested recentNames
 	// handedOver has the locks whose last release has recently woken a waiter.
@@ -84,6 +86,7 @@ type pendingEvent struct {
 type schedulerState struct {
 	arrival   uint64 // orders the attempts in waiters.byName
 	heapIndex int32  // its index in Machine.timers plus 1, or 0 if it is not there
+	active    bool   // it is in Machine.active
 	inRound   bool   // it counts in Machine.rounds
 	guarded   bool   // it counts in Machine.guarded
 	inQueue   bool   // it is in waiters.byName
@@ -94,6 +97,7 @@ type schedulerState struct {
 // NewMachine returns a machine that has not said hello to any node yet.
 func NewMachine(cfg Config, host Host) *Machine {
 	m := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), blocked: make([]*Fault, cfg.Nodes), waiters: newWaiters()}
+	m.active = make(map[string]bool)
 	m.contested.span = contestedFor
 	m.handedOver.span = handedOverFor
 	for i := range m.links {
@@ -197,6 +201,7 @@ func (m *Machine) step(now Instant, a *Attempt, ev *Event) {
 	m.countRound(a)
 	m.countHolder(a)
 	m.timers.update(a)
+	m.updateActive(a)
 	m.updateWaiters(a, heartbeatAt)
 	var timeout time.Duration // computed once, and only if something is sent
 	for i := range m.effects {
@@ -228,6 +233,22 @@ func (m *Machine) countRound(a *Attempt) {
 	}
 	a.sched.inRound = inRound
 }
+
+// updateActive updates m.active after a step.
+func (m *Machine) updateActive(a *Attempt) {
+	active := !a.ended()
+	switch {
+	case active && !a.sched.active:
+		m.active[a.waiterID()] = true
+	case !active && a.sched.active:
+		delete(m.active, a.waiterID())
+	}
+	a.sched.active = active
+}
+
+// HasAttempt reports whether the process is acquiring, holding or releasing a lease whose id begins with
+// waiter, which has protocol.WaiterDigits digits.
+func (m *Machine) HasAttempt(waiter string) bool { return m.active[waiter] }
 
 // post queues an event for the next drain.
 func (m *Machine) post(a *Attempt, ev Event) { m.pending.push(pendingEvent{a, ev}) }

@@ -218,6 +218,9 @@ func (r *run) publish(member string, p protocol.Place) bool {
 
 // Line lists who waits for a name at now, in microseconds since 1970.
 func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
+	if l.Peek != nil {
+		return protocol.LineReply{Peek: n.peek(l, now)}
+	}
 	queue := l.Keys.Queue(l.Name)
 	tickets := n.members(queue, now)
 	reply := protocol.LineReply{Waiting: len(tickets)}

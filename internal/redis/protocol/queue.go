@@ -78,6 +78,8 @@ type Line struct {
 	Name string
 	// Most limits how many places are read from the head of the queue.
 	Most int
+	// Peek, unless nil, asks for LineReply.Peek instead of the list of places.
+	Peek *Peek
 }
 
 // LineReply is what a node knows of a queue. Places of dead clients among the first are left out.
@@ -86,6 +88,8 @@ type LineReply struct {
 	Waiting int
 	// First lists the places at the head of the queue, in order.
 	First []Entry
+	// Peek is the only field that is set if the Line had a Peek.
+	Peek *PeekReply
 }
 
 // Entry is a place with its ticket.

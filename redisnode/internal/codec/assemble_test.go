@@ -33,7 +33,7 @@ end
 // A misspelled constant would fail only when a server reaches its line.
 func TestScriptsUseOnlyDeclaredConstants(t *testing.T) {
 	constant := regexp.MustCompile(`\b[A-Z]+(_[A-Z]+)+\b`)
-	for _, s := range []*script{operations, stateScript, swapScript, waitersScript, leasesScript, recordsScript, existsScript} {
+	for _, s := range []*script{operations, stateScript, swapScript, waitersScript, peekScript, leasesScript, recordsScript, existsScript} {
 		if left := constant.FindAllString(s.source, -1); len(left) > 0 {
 			t.Errorf("not declared: %q", left)
 		}
@@ -80,7 +80,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"MODE_EXCLUSIVE": mode(protocol.Exclusive), "MODE_SHARED": mode(protocol.Shared),
 
 		"HOLDER_READERS": protocol.SharedHolder, "HOLDER_READERS_V1": protocol.SharedHolderV1, "HOLDER_KEPT": protocol.KeptHolder,
-		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "ANY_INCARNATION": protocol.AnyIncarnation,
+		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "WAITER_DIGITS": protocol.WaiterDigits, "ANY_INCARNATION": protocol.AnyIncarnation,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(strconv.FormatInt(protocol.MaxExact, 10)),
 		"CLOCK_SLACK": protocol.ClockSlack, "LONGEST_TTL": protocol.LongestTTL, "QUEUE_TTL": protocol.QueueTTL,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,

@@ -20,6 +20,7 @@ var (
 	stateScript   = newScript("state")
 	swapScript    = newScript("swap")
 	waitersScript = newScript("constants", "waiters")
+	peekScript    = newScript("constants", "peek")
 	leasesScript  = newScript("constants", "leases")
 	recordsScript = newScript("constants", "records")
 	existsScript  = newScript("exists")

@@ -69,6 +69,7 @@ local HOLDER_KEPT = '~kept'
 
 local BROKEN_PREFIX = '~broken ' -- goes before the value of a broken lease
 local ID_LENGTH = 32
+local WAITER_DIGITS = 24 -- a place and the ids of its leases begin with the same digits
 local ANY_INCARNATION = '*' -- the incarnation that a best-effort client expects
 
 local MAX_EXACT = 9007199254740992 -- 2^53: no number of the protocol reaches it
