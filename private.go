@@ -10,6 +10,7 @@ import (
 
 func init() {
 	private.ComposeInTurn = (*Locker).composeInTurn
+	private.UntilClose = (*Locker).untilClose
 	private.AfterEnd = (*Lease).afterEnd
 }
 
@@ -24,8 +25,8 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 	}
 	return lk.compose(whole, nil, func(acquire AcquireFunc) (chosen *Lease, err error) {
 		caller := lk.overload.Begin(ctx, overload.Key{Name: name, Composed: true}, whole)
-		ctx, pending := lk.beginWait(ctx, new(Lease))
-		defer lk.endWait(pending)
+		ctx, done := lk.untilClose(ctx)
+		defer done()
 		if caller.Join() {
 			defer caller.Leave() // many callers hold leases at once, so only waiters count toward the limit
 			err = caller.Await(ctx, whole, func(r backend.Request) (err error) {
@@ -41,6 +42,12 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 		}
 		return chosen, err
 	})
+}
+
+// untilClose returns a child of ctx that Close cancels. Close then waits for the call of done.
+func (lk *Locker) untilClose(ctx context.Context) (_ context.Context, done func()) {
+	ctx, pending := lk.beginWait(ctx, new(Lease))
+	return ctx, func() { lk.endWait(pending) }
 }
 
 // afterEnd calls f once, when l is no longer held in the store as far as this process is concerned. The context

@@ -19,10 +19,11 @@ type chooseFunc = func(context.Context, redlock.AcquireFunc, func(redlock.Wait))
 
 var (
 	composeInTurn = private.ComposeInTurn.(func(*redlock.Locker, context.Context, string, *redlock.AcquireOptions, chooseFunc) (*redlock.Lease, error))
+	untilClose    = private.UntilClose.(func(*redlock.Locker, context.Context) (context.Context, func()))
 	afterEnd      = private.AfterEnd.(func(*redlock.Lease, func()))
 )
 
-// Acquire acquires a slot, waiting in the queue if none is free. A sole caller gets slot 0. The caller
+// Acquire acquires a slot, and waits if none is free. A sole caller gets slot 0. The caller
 // must release the slot. Acquire returns the same errors as redlock.Locker.Acquire, including ErrHeld
 // when o.Wait expires.
 //
@@ -42,7 +43,8 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 }
 
 // TryAcquire acquires a free slot that no other caller is waiting for, or returns ErrHeld if there is
-// none. It ignores o.Wait.
+// none. It ignores o.Wait. A refusal rests on a request that was sent after the call began, and that
+// concurrent calls share.
 //
 // Because TryAcquire does not check the queue, it can get a slot that the first waiter has not yet
 // requested.

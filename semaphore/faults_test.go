@@ -3,6 +3,8 @@ package semaphore_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -108,5 +110,43 @@ func TestATryTakesASlotWithALeftoverKey(t *testing.T) {
 		service.Nodes[0].Set("redlock:{x#5}", "leftover", 10*time.Second)
 		_, err := s.TryAcquire(t.Context(), nil)
 		must(t, err)
+	})
+}
+
+// Nodes fail, freeze and restart empty, so that what the Lockers remember is often wrong.
+func TestNeverMoreThanNUnderALoadWithFaults(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const n, ttl = 4, 2 * time.Second
+		o := &redlock.Options{MaxTTL: ttl, Logger: slog.New(slog.DiscardHandler)}
+		_, store := open(t, o)
+		s := &service{t: t, n: n, work: 200 * ms}
+		var stops []func() int64
+		for range 3 {
+			s.semaphores = append(s.semaphores, mustNew(t, store.Open(t, o), n))
+			stops = append(stops, s.loop(s.semaphores[len(stops)], 2*len(stops)+3))
+		}
+		random := rand.New(rand.NewPCG(1, 2))
+		for i := range 9 {
+			victims := store.Nodes[:1+i/3]
+			for _, node := range victims {
+				[]func(){node.Freeze, func() { node.Down(true) }, func() { node.Restart(false) }}[i%3]()
+			}
+			<-time.After(time.Duration(random.Int64N(int64(2 * ttl))))
+			for _, node := range victims {
+				node.Thaw()
+				node.Down(false)
+			}
+			<-time.After(ttl)
+		}
+		<-time.After(3 * ttl)
+		for i, stop := range stops {
+			if stop() == 0 {
+				t.Errorf("Locker %d was never served", i)
+			}
+		}
+		if got := s.serve(0.3, time.Second, 4*time.Second); got.share < 1 {
+			t.Errorf("afterwards: %v", got)
+		}
 	})
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
 
@@ -48,9 +47,7 @@ func TestSimultaneousTriesCostLittle(t *testing.T) {
 
 // 400 callers arrive within the time of one job, and each comes back when its job is done.
 func TestAStandingQueueKeepsTheSlotsBusyAtScale(t *testing.T) {
-	if testaid.RaceDetector {
-		t.Skip("it takes too long with the race detector")
-	}
+	skipUnderRaceDetector(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const n, callers, job, samples = semaphore.MaxSlots, 400, 10 * time.Second, 100
@@ -128,8 +125,8 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 		{256, 30, 1, 70 * time.Millisecond},
 	} {
 		t.Run(fmt.Sprintf("%d of %d slots, %v apart, %d Lockers", c.freed, c.n, c.pause, c.lockers), func(t *testing.T) {
-			if testaid.RaceDetector && c.n == semaphore.MaxSlots {
-				t.Skip("it takes too long with the race detector")
+			if c.n == semaphore.MaxSlots {
+				skipUnderRaceDetector(t)
 			}
 			onBothEngines(t, func(t *testing.T, connect connectFunc) {
 				lockers := make([]*redlock.Locker, c.lockers)

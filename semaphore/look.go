@@ -24,7 +24,9 @@ func (c *call) usePool() (_ *pool.Pool, done func()) {
 
 // look reads the slots and the queue, in one request if the store can do that. ttl is for peek.Request.
 func (s *Semaphore) look(ttl time.Duration) (peek.View, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), lookTimeout)
+	ctx, done := untilClose(s.locker, context.Background())
+	defer done()
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	call := &peek.Call{Request: peek.Request{Entrance: s.entranceName(), Slots: s.slotNames(), TTL: ttl}}
 	entrance, err := s.locker.Inspect(call.Context(ctx), call.Entrance)

@@ -4,22 +4,19 @@
 // holder at a time, under the conditions in docs/promises.md. A crashed holder's slot becomes free
 // after its TTL. If callers disagree on n, the largest value is the limit.
 //
-// While no caller is waiting, callers acquire free slots in parallel. Waiters are served in order, and
-// each costs several round trips, so a semaphore suits jobs rather than individual requests. The
-// Locker's Observer and Logger see one wait and one lease per caller, under the semaphore's name.
-// If callers with deadlines overload the semaphore, their order changes as in redlock.Locker.Acquire.
+// A semaphore suits the requests of a service as well as jobs. A free slot usually costs one round trip.
+// Callers that have waited for about a second are served in order of arrival, across all processes, but
+// a later caller may pass one that has waited less (see docs/promises.md#order-in-a-semaphore). If callers
+// with deadlines overload the semaphore, their order changes as in redlock.Locker.Acquire. The Locker's
+// Observer and Logger see one wait and one lease per caller, under the semaphore's name.
 //
 // # Locks in the store
 //
 // The semaphore "import" is independent of the lock "import". Its slots are named "import#0",
-// "import#1" and so on. Waiters queue for the lock "import#entrance", whose holder waits for all slots
-// and keeps the first that it gets. While the holder of "import#2" waits for a second slot without a
-// time limit, it also holds "import#2#waiting", so that deadlocks can be detected.
-//
-// Serving one waiter at a time cannot keep a large semaphore busy. With more than 16 slots, waiters
-// near the front of a moving queue therefore count the free slots, and acquire one if that leaves
-// enough for all callers ahead. When k slots become free, the first k waiters still get them, but may
-// start in any order. Each count inspects up to n locks, and is shared by the waiters of one Locker.
+// "import#1" and so on. After 700 ms, waiters queue for the lock "import#entrance", whose holder waits for
+// all slots and keeps the first that it gets. Other waiters take a slot only if that leaves one for each
+// caller ahead of them. While the holder of "import#2" waits for a second slot without a time limit, it
+// also holds "import#2#waiting", so that deadlocks can be detected.
 package semaphore
 
 import (
@@ -47,6 +44,9 @@ type Semaphore struct {
 
 // New returns a semaphore with the given name and n slots, without contacting the store. It returns
 // ErrBadOption unless n is between 1 and MaxSlots and name has 1 to 500 bytes.
+//
+// You can call New for each request. Semaphores with the same arguments share what they know about
+// the slots, and forget it within two seconds of their last use.
 func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
 	switch {
 	case n < 1 || n > MaxSlots:
@@ -86,14 +86,15 @@ type Options struct {
 	// Owner is a label that identifies the holder in status output.
 	Owner string
 	// Wait limits the total wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends. A caller
-	// that is still queued when the time is up makes a last attempt like TryAcquire, and so may get a slot
+	// that is still waiting when the time is up makes a last attempt like TryAcquire, and so may get a slot
 	// that the first waiter has not yet requested. Attempts are interrupted two seconds after the wait
 	// ends.
 	Wait time.Duration
 	// MaxHold limits how long the slot is held. The default is 24 h, and a negative value means no limit.
 	MaxHold time.Duration
 	// OnWait is called in the caller's goroutine while it waits, and must not block. Position counts
-	// the callers before this one. Owner is empty, because there is no single holder.
+	// the callers before this one, or is -1 until it has joined the store's queue. Owner is empty,
+	// because there is no single holder.
 	OnWait func(redlock.Wait)
 	// Inherited reports whether a slot, such as "import#2", is held for the caller although its context
 	// does not say so, for example by a parent process. Acquire uses it only to detect a deadlock in

@@ -12,7 +12,8 @@ import (
 type Status struct {
 	// Slots has the status of each slot, by its index.
 	Slots []redlock.Status
-	// Line lists the first callers in the queue, in order. Waiting is the total number of waiters.
+	// Line lists the first callers in the queue, in order. Waiting is the length of the queue, which
+	// callers join after 700 ms, up to 256 from each Locker.
 	Line    []redlock.Waiter
 	Waiting int
 }

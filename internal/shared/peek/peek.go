@@ -1,5 +1,7 @@
 // Package peek reads all slots of a semaphore and its queue in one cheap request. The result only tells
 // callers which slot to try and when, so safety does not depend on it.
+//
+// The modules of the stores import this package and may be older than it, so changes must stay compatible.
 package peek
 
 import (

@@ -5,6 +5,8 @@ package private
 var (
 	// ComposeInTurn is (*redlock.Locker).composeInTurn.
 	ComposeInTurn any
+	// UntilClose is (*redlock.Locker).untilClose.
+	UntilClose any
 	// AfterEnd is (*redlock.Lease).afterEnd.
 	AfterEnd any
 )

@@ -17,7 +17,8 @@ type Look struct {
 
 	// Pool.mu guards the fields below.
 
-	// changes is the value of slots.changes when the look began.
+	began time.Time
+	// changes is the value of slots.changes at that time.
 	changes uint64
 	// placed has the waiters whose places it may see.
 	placed []*Waiter
@@ -119,7 +120,7 @@ func (p *Pool) beginLook() (_ *Look, pause time.Duration) {
 	}
 	l := p.requestLook()
 	p.running, p.requested = l, nil
-	l.changes, l.placed = p.slots.changes, slices.Clone(p.placed)
+	l.began, l.changes, l.placed = time.Now(), p.slots.changes, slices.Clone(p.placed)
 	return l, 0
 }
 
@@ -137,7 +138,7 @@ func (p *Pool) endLook(l *Look) {
 	p.slots.update(l.view.Slots, l.changes)
 	p.updatePositions(l)
 	p.match()
-	p.pace.looked(p.shortfall())
+	p.pace.looked(p.shortfall(), time.Since(l.began))
 	if l.view.Queued == 0 {
 		p.bid()
 	}
@@ -148,8 +149,8 @@ func (p *Pool) endLook(l *Look) {
 func (p *Pool) updatePositions(l *Look) {
 	own := l.view.Own
 	p.others = l.view.Queued - len(own)
-	if len(own) > len(l.placed) {
-		// Some belong to callers of this Locker with another n. No waiter can tell its place, until it is the first.
+	p.strangers = len(own) > len(l.placed) || p.strangers && len(own) > 0
+	if p.strangers {
 		own, p.others = nil, len(l.view.Slots)
 	}
 	for i, w := range l.placed {

@@ -36,7 +36,7 @@ func (p *pace) prolong() { p.until = time.Now().Add(stillAfter) }
 func (p *pace) backOff() { p.last, p.pause = time.Now(), failurePause }
 
 // looked records a look after which the next waiter needs shortfall more slots to become free.
-func (p *pace) looked(shortfall int) {
+func (p *pace) looked(shortfall int, took time.Duration) {
 	if gained := p.shortfall - shortfall; gained > 0 {
 		// At this speed, the waiter will be halfway to its turn.
 		p.pause = time.Since(p.last) * time.Duration(shortfall) / time.Duration(2*gained)
@@ -44,6 +44,7 @@ func (p *pace) looked(shortfall int) {
 	} else {
 		p.pause += rand.N(p.pause + 1) // at random, so that Lockers do not all find the same slot
 	}
-	p.pause = min(max(p.pause, shortestPause), longestPause*time.Duration(shortfall))
+	// Looks that are slow may be what slows the store down.
+	p.pause = max(min(p.pause, longestPause*time.Duration(shortfall)), shortestPause, took)
 	p.last, p.shortfall = time.Now(), shortfall
 }

@@ -156,7 +156,7 @@ func (w *Waiter) Advanced(from, to int) {
 // together can arrive there in any order, so it may not have been the first in the Pool.
 func (w *Waiter) IsFirst() {
 	w.update(func(p *Pool) {
-		w.first, w.ahead = true, 0
+		w.first, w.ahead, p.strangers = true, 0, false
 		p.waiters.MoveToFront(w.element)
 		p.removePlace(w)
 		p.placed = slices.Insert(p.placed, 0, w)

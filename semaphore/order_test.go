@@ -1,0 +1,61 @@
+package semaphore_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/semaphore"
+)
+
+// A Locker must not pass its slots to its own waiters, although that would be faster.
+func TestShortJobsThatHaveWaitedLongKeepTheirOrder(t *testing.T) {
+	onBothEnginesAt(t, nearby, func(t *testing.T, connect connectFunc) {
+		random := rand.New(rand.NewPCG(1, 2))
+		for _, n := range []int{1, 4} {
+			s := newService(t, connect, 3, n, 0)
+			slots := fill(t, s.semaphores[0], n)
+			var jobs sync.WaitGroup
+			var finished atomic.Int64
+			for i := range 60 {
+				sem, work := s.semaphores[random.IntN(3)], time.Duration(random.IntN(40))*ms
+				jobs.Go(func() {
+					err := sem.Do(t.Context(), nil, func(context.Context, *semaphore.Slot) error {
+						if freed := n + int(finished.Load()); i >= freed {
+							t.Errorf("the job with %d ahead got one of the first %d slots", i, freed)
+						}
+						<-time.After(work)
+						finished.Add(1)
+						return nil
+					})
+					if err != nil {
+						t.Error(err)
+					}
+				})
+				<-time.After(20 * ms)
+			}
+			<-time.After(time.Second)
+			for _, slot := range slots {
+				must(t, slot.Release(t.Context()))
+			}
+			jobs.Wait()
+		}
+	})
+}
+
+func TestNewcomersLeaveASlotForTheWaiterOfAnotherLocker(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		other, _ := connect.open(t, redlock.Options{})
+		_, err := other.Acquire(t.Context(), "x#entrance", nil) // a first waiter that has yet to ask for the slots
+		must(t, err)
+		lk, _ := connect.open(t, redlock.Options{})
+		s := mustNew(t, lk, 2)
+		if first, second := queueUp(t, s), queueUp(t, s); len(first) != 1 || len(second) != 0 {
+			t.Errorf("%d and %d were served", len(first), len(second))
+		}
+	})
+}
