@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -62,6 +63,9 @@ func (r *peekRound) record(p *peer, result peekResult) {
 	p.peeks.notBefore = 0
 	if result.err != nil {
 		p.peeks.notBefore = b.now.Add(maxDownBackoff)
+	}
+	if p.quarantine != nil { // it may have lost the leases, and would not grant a slot that looks free
+		result = peekResult{err: backend.ErrQuarantined}
 	}
 	if r.ended {
 		p.peeks.abandoned--

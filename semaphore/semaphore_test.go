@@ -251,14 +251,12 @@ func TestSlotsThatAreWonTooAreGivenBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := open(t, nil)
 		s := mustNew(t, lk, 3)
-		fill(t, s, 1)
-		if _, err := lk.Acquire(t.Context(), "x#entrance", &redlock.AcquireOptions{NoRenew: true}); err != nil {
-			t.Fatal(err)
+		slots := fill(t, s, 3)
+		for _, slot := range slots[1:] { // the first waiter is in the queues of both by then
+			time.AfterFunc(2*time.Second, func() { _ = slot.Release(t.Context()) })
 		}
-		slot, err := s.Acquire(t.Context(), nil) // has to queue, and then asks for 1 and 2 at once
-		if err != nil {
-			t.Fatal(err)
-		}
+		slot, err := s.Acquire(t.Context(), nil)
+		must(t, err)
 		wantHeld(t, lk, "x#0", slot.Name())
 	})
 }
