@@ -47,26 +47,49 @@ func (r release) gate(t *testing.T) cliproc.Client {
 // releasedGate returns the same program, built with the released packages.
 func (r release) releasedGate(t *testing.T) cliproc.Client {
 	t.Helper()
-	source := r.source(t)
+	return r.buildWithReleased(t, r.path("gate"))
+}
+
+const contenderDir = "testdata/contender"
+
+// contender returns the program that keeps locks under load, built with today's packages.
+func contender(t *testing.T) cliproc.Client {
+	t.Helper()
+	return cliproc.Client{Path: built(t, "contender", func(path string) error { return cliproc.Build(contenderDir, path) })}
+}
+
+// releasedContender returns the same program, built with the released packages.
+func (r release) releasedContender(t *testing.T) cliproc.Client {
+	t.Helper()
+	r.command(t) // other tests need it anyway, and it leaves the packages in the build cache
+	return r.buildWithReleased(t, contenderDir, quickBuild...)
+}
+
+// buildWithReleased builds the main.go in a folder with the released packages. flags are for go build.
+func (r release) buildWithReleased(t *testing.T, folder string, flags ...string) cliproc.Client {
+	t.Helper()
+	source, name := r.source(t), filepath.Base(folder)
 	// internal/tools/rename changes the program's imports, but not the released source.
-	program := strings.ReplaceAll(readText(t, r.path("gate", "main.go")), modulePath(t, root), modulePath(t, source))
-	return cliproc.Client{Path: built(t, r.name+"-released-gate", func(path string) error {
-		dir := source + "/test/gate" // that module has the database driver
+	program := strings.ReplaceAll(readText(t, folder+"/main.go"), modulePath(t, root), modulePath(t, source))
+	return cliproc.Client{Path: built(t, r.name+"-released-"+name, func(path string) error {
+		dir := source + "/test/" + name // that module has the database driver
 		if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(dir+"/main.go", []byte(program), 0o644)); err != nil {
 			return err
 		}
-		return cliproc.Build(dir, path)
+		return cliproc.Build(dir, path, flags...)
 	})}
 }
+
+// quickBuild are flags for released source, of which only the libraries are in the build cache. A compiler that
+// does not optimise the rest, and seldom collects its garbage, needs little more than half the time.
+var quickBuild = []string{"-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400"}
 
 // command returns the released command.
 func (r release) command(t *testing.T) cliproc.Client {
 	t.Helper()
 	source := r.source(t)
 	return cliproc.Client{Path: built(t, r.name+"-redlock", func(path string) error {
-		// Only the libraries are in the build cache. A compiler that does not optimise the rest, and
-		// seldom collects its garbage, needs little more than half the time.
-		return cliproc.Build(source+"/cmd/redlock", path, "-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400")
+		return cliproc.Build(source+"/cmd/redlock", path, quickBuild...)
 	})}
 }
 
