@@ -4,13 +4,16 @@
 //	go run ./test/bench -peer redlock -workload hot -c 8 -procs 4 -hold 1ms -json
 //
 // or runs all loads on Redis (-table), puts the load of a service on one lock (-services), overloads
-// a lock on each store (-overloads), finds what locks cost a Redis server (-capacity), compares the
-// stores (-stores), times the command beside other programs (-recipes), makes many calls at once on
-// each store (-bursts), or restarts Redis under many leases (-restarts):
+// a lock on each store (-overloads), measures semaphores (-semaphores) or sets of locks (-sets), finds
+// what locks cost a Redis server (-capacity), compares the stores (-stores), times the command beside
+// other programs (-recipes), makes many calls at once on each store (-bursts), or restarts Redis under
+// many leases (-restarts):
 //
 //	go run ./test/bench -table test/bench/README.md
 //	go run ./test/bench -services test/bench/README.md
 //	go run ./test/bench -overloads test/bench/README.md
+//	go run ./test/bench -semaphores test/bench/README.md
+//	go run ./test/bench -sets test/bench/README.md
 //	go run ./test/bench -capacity test/bench/README.md
 //	go run ./test/bench -stores test/bench/README.md
 //	go run ./test/bench -recipes test/bench/README.md
@@ -60,23 +63,25 @@ const (
 )
 
 type arguments struct {
-	config    load.Config
-	json      bool
-	table     string
-	only      string
-	services  string
-	overloads string
-	capacity  string
-	stores    string
-	recipes   string
-	bursts    string
-	restarts  string
-	rounds    int
+	config     load.Config
+	json       bool
+	table      string
+	only       string
+	services   string
+	overloads  string
+	semaphores string
+	sets       string
+	capacity   string
+	stores     string
+	recipes    string
+	bursts     string
+	restarts   string
+	rounds     int
 }
 
 // pages returns the files that the flags name. A single run has none.
 func (a arguments) pages() []string {
-	all := []string{a.table, a.services, a.overloads, a.capacity, a.stores, a.recipes, a.bursts, a.restarts}
+	all := []string{a.table, a.services, a.overloads, a.semaphores, a.sets, a.capacity, a.stores, a.recipes, a.bursts, a.restarts}
 	return slices.DeleteFunc(all, func(path string) bool { return path == "" })
 }
 
@@ -106,6 +111,10 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		err = table.WriteServices(ctx, page)
 	case a.overloads != "":
 		err = table.WriteOverloads(ctx, page)
+	case a.semaphores != "":
+		err = table.WriteSemaphores(ctx, page)
+	case a.sets != "":
+		err = table.WriteSets(ctx, page)
 	case a.capacity != "":
 		err = table.WriteCapacity(ctx, page)
 	case a.stores != "":
@@ -132,37 +141,43 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&c.Peer, "peer", "redlock",
-		"`lock` to measure: redlock, redlock-prometheus, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock; naive locks nothing; "+
+		"`lock` to measure: redlock, redlock-prometheus, redsync, redsync-failfast, raw; with -n 1 redislock, rueidislock, sorted-set; naive locks nothing; "+
 			"on their stores sql, etcd, zookeeper")
 	f.StringVar(&c.Store, "store", "", "`kind` of own servers for redlock: redis (default), postgres, etcd, zookeeper")
 	f.StringVar(&c.Workload, "workload", load.Solo,
-		"solo (own names for each goroutine), hot (one name for all), keep (hold -leases), first (open, and lock once) "+
-			"or arrivals (requests for one name, at a -rate and with a -deadline)")
+		"solo (own names for each goroutine), hot (one name for all), keep (hold -leases), first (open, and lock once), "+
+			"arrivals (requests for one name, at a -rate and with a -deadline), refusals (the same, but they try -slots that are all taken) "+
+			"or fan-out (20 requests for each of the -slots at once, with a -deadline)")
 	nodes := f.String("nodes", "", "`URLs` of the nodes, with commas; default: servers of its own")
 	f.IntVar(&c.N, "n", 5, "number of own servers")
 	f.StringVar(&c.Policy, "policy", "", "maxmemory-policy of own servers, which then have a memory limit")
 	f.BoolVar(&c.BestEffort, "best-effort", false, "redlock has best effort, and no init")
 	f.IntVar(&c.C, "c", 1, "goroutines in each process")
 	f.IntVar(&c.Procs, "procs", 1, "processes")
-	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 20ms for arrivals, 0 for solo)")
+	f.DurationVar(&c.Hold, "hold", -1, "time a lock is held (default 1ms for hot, 20ms for arrivals and fan-out, 0 for solo)")
 	f.DurationVar(&c.Work, "work", 0, "time for which a caller of hot stays away between two locks")
 	f.Float64Var(&c.Rate, "rate", 0, "mean number of requests that arrive in a second, over all processes")
-	f.Func("deadline", "`times` that a request of arrivals has, with commas; each request gets one at random", func(list string) (err error) {
+	f.Func("deadline", "`times` that a request has, with commas; each request gets one at random", func(list string) (err error) {
 		c.Deadlines, err = parseDurations(list)
 		return err
 	})
-	f.IntVar(&c.Slots, "slots", 0, "arrivals uses a semaphore of this size")
-	f.IntVar(&c.Batch, "batch", 1, "locks that raw takes with one call")
+	f.IntVar(&c.Slots, "slots", 0, "use a semaphore of this size")
+	f.IntVar(&c.Taken, "taken", 0, "slots that another client holds during hot")
+	f.IntVar(&c.Batch, "batch", 1, "locks that one call takes")
+	f.IntVar(&c.Items, "items", 0, "locks from which each request of arrivals picks its -batch")
+	f.BoolVar(&c.LongHolder, "long-holder", false, "with -items, other clients hold one more lock and wait for sets that include it")
 	f.IntVar(&c.Leases, "leases", 0, "leases that each process holds for keep")
 	f.IntVar(&c.Freeze, "freeze", 0, "own servers that are stopped, with SIGSTOP, during the measurement")
 	f.DurationVar(&c.Latency, "latency", 0, "time added to each round trip to a node")
-	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -table and -capacity 1s, of -services and -overloads 2s; for -stores 500ms)")
+	f.DurationVar(&c.Duration, "d", 0, "time of the measurement (default 4s; for keep 10s; for most runs of -table and -capacity 1s, of -services, -overloads and -semaphores 2s; for -stores 500ms)")
 	f.StringVar(&c.CPUProfile, "cpuprofile", "", "write a profile of the first process, during the measurement, to `FILE`")
 	f.BoolVar(&a.json, "json", false, "print one line of JSON")
 	f.StringVar(&a.table, "table", "", "run all loads on Redis and rewrite their marked parts of `FILE`, or make it; of the other flags, -only, -rounds and -d count")
 	f.StringVar(&a.only, "only", "", "with -table, -bursts or -restarts, run only the sections, stores or faults with this `text` in their title; the file loses the others")
 	f.StringVar(&a.services, "services", "", "like -table, but put the load of a service on one lock, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.overloads, "overloads", "", "like -table, but overload a lock on each store, and rewrite its marked parts of `FILE`")
+	f.StringVar(&a.semaphores, "semaphores", "", "like -table, but measure semaphores on each store, and rewrite their marked parts of `FILE`")
+	f.StringVar(&a.sets, "sets", "", "like -table, but measure sets of locks, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.capacity, "capacity", "", "like -table, but measure what locks cost a Redis server, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, and rewrite its marked parts of `FILE`")
@@ -207,8 +222,10 @@ func (a arguments) defaultDuration() time.Duration {
 	switch {
 	case a.table != "", a.capacity != "":
 		return table.Run
-	case a.services != "", a.overloads != "":
+	case a.services != "", a.overloads != "", a.semaphores != "":
 		return table.ServiceRun
+	case a.sets != "":
+		return table.SetRun
 	case a.stores != "":
 		return table.StoreRun
 	case a.config.Workload == load.Keep:

@@ -34,6 +34,7 @@ func TestMain(m *testing.M) {
 var durations = []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, 2 * time.Second, 10 * time.Second}
 
 func someCycled(r load.Result) bool { return r.WorkerMax > 0 }
+func overlapped(r load.Result) bool { return r.Overlaps > 0 }
 func allCycled(r load.Result) bool  { return r.WorkerMin > 0 }
 
 // timedOut matches the errors that a busy machine causes in a lock that has timeouts.
@@ -90,7 +91,6 @@ func startWithoutScripts(t *testing.T) *redisserver.Server {
 // every lock correct.
 func TestALockThatLocksNothingIsSeen(t *testing.T) {
 	t.Parallel()
-	overlapped := func(r load.Result) bool { return r.Overlaps > 0 }
 	for _, crowd := range [][]string{
 		{"-c", "4", "-procs", "1"},
 		{"-c", "1", "-procs", "2"}, // no two holders in one process
@@ -171,11 +171,38 @@ func TestArrivingRequestsFinish(t *testing.T) {
 	}
 }
 
+func TestSemaphoresAndSetsRunBesideTheirPeers(t *testing.T) {
+	t.Parallel()
+	served := func(r load.Result) bool { return r.Served > 0 && r.CommandsPerRequest >= 1 }
+	allServed := func(r load.Result) bool { return r.Served == 1 && r.WorkerMin == load.CallersPerSlot && r.Share > 0 }
+	for name, c := range map[string]struct {
+		peer, args string
+		enough     func(load.Result) bool
+	}{
+		"fan-out":    {"sorted-set", "-workload fan-out -slots 2 -procs 2 -hold 1ms -deadline 1m", allServed},
+		"free slot":  {"sorted-set", "-workload hot -slots 3 -taken 2", someCycled},
+		"full":       {"sorted-set", "-workload refusals -slots 2 -rate 100 -deadline 150ms", served},
+		"bystanders": {"redislock", "-workload arrivals -batch 2 -items 20 -long-holder -rate 100 -hold 2ms -deadline 150ms", served},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, peer := range []string{"redlock", c.peer} {
+				measure(t, c.enough, append(strings.Fields(c.args), "-n", "1", "-peer", peer)...)
+			}
+		})
+	}
+}
+
+func TestOverlappingSetsAreSeen(t *testing.T) {
+	t.Parallel()
+	measure(t, overlapped, strings.Fields("-peer naive -n 1 -workload arrivals -batch 2 -items 3 -rate 500 -deadline 10ms")...)
+}
+
 func TestADeadlineCancelsTheWorkAndIsNoError(t *testing.T) {
 	t.Parallel()
 	// The lock lets every request start, so that the arbiter sees them overlap.
-	overlapped := func(r load.Result) bool { return r.Overlaps > 0 && r.ArrivedPerS > 0 }
-	r := measure(t, overlapped, "-peer", "naive", "-n", "1", "-workload", "arrivals", "-rate", "500", "-deadline", "10ms")
+	enough := func(r load.Result) bool { return overlapped(r) && r.ArrivedPerS > 0 }
+	r := measure(t, enough, "-peer", "naive", "-n", "1", "-workload", "arrivals", "-rate", "500", "-deadline", "10ms")
 	if r.HoldUs != 20_000 || r.CyclesPerS > 0 || r.CapacityPerS <= 0 || r.CapacityPerS > 50 {
 		t.Error(r.JSON())
 	}

@@ -23,9 +23,10 @@ func TestTheFlagsStay(t *testing.T) {
 	}
 	want := []string{
 		"batch int", "best-effort", "bursts FILE", "c int", "capacity FILE", "cpuprofile FILE", "d duration", "deadline times",
-		"freeze int", "hold duration", "json", "latency duration", "leases int", "n int", "nodes URLs", "only text", "overloads FILE",
-		"peer lock", "policy string", "procs int", "rate float", "recipes FILE", "restarts FILE", "rounds int",
-		"services FILE", "slots int", "store kind", "stores FILE", "table FILE", "work duration", "workload string",
+		"freeze int", "hold duration", "items int", "json", "latency duration", "leases int", "long-holder", "n int", "nodes URLs",
+		"only text", "overloads FILE", "peer lock", "policy string", "procs int", "rate float", "recipes FILE", "restarts FILE", "rounds int",
+		"semaphores FILE", "services FILE", "sets FILE", "slots int", "store kind", "stores FILE", "table FILE", "taken int",
+		"work duration", "workload string",
 	}
 	if got := submatches(`(?m)^  -(.*)`, help.Bytes()); !slices.Equal(got, want) {
 		t.Errorf("the flags are %q, want %q", got, want)
@@ -52,7 +53,7 @@ func TestTheFieldsOfTheJSONStay(t *testing.T) {
 	for args, want := range map[string][]string{
 		"-peer naive -n 1":                                                  always,
 		"-peer naive -n 1 -workload keep -leases 1":                         slices.Concat(always, []string{"leases", "cores", "memory_mb", "lost"}),
-		"-peer naive -n 1 -workload arrivals -rate 1 -deadline 1ms -hold 0": slices.Concat(always, []string{"arrived_per_s", "capacity_per_s", "share"}),
+		"-peer naive -n 1 -workload arrivals -rate 1 -deadline 1ms -hold 0": slices.Concat(always, []string{"arrived_per_s", "capacity_per_s", "share", "served", "commands_per_request"}),
 	} {
 		line, _ := output(t, strings.Fields(args)...)
 		if !json.Valid(line) || bytes.Count(line, []byte("\n")) != 1 {
@@ -85,12 +86,12 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-peer rueidislock":                    "on one node",
 		"-workload keep":                       "number of -leases",
 		"-leases 5":                            "number of -leases",
-		"-peer chubby":                         "there are etcd, naive, raw, redislock, redlock, redlock-prometheus, redsync, redsync-failfast, rueidislock, sql, zookeeper",
-		"-workload warm":                       "there are solo, hot, keep, first and arrivals",
+		"-peer chubby":                         "there are etcd, naive, raw, redislock, redlock, redlock-prometheus, redsync, redsync-failfast, rueidislock, sorted-set, sql, zookeeper",
+		"-workload warm":                       "there are solo, hot, keep, first, arrivals, refusals, fan-out",
 		"-workload first -c 2":                 "takes one lock",
 		"-policy x -nodes x:1":                 "get a policy",
 		"-peer raw -nodes redis+cluster://x:1": "a cluster is for",
-		"-batch 2":                             "only raw",
+		"-batch 2 -peer redsync":               "only redlock, redislock",
 		"-peer raw -c 0":                       "at least 1",
 		"-freeze 6":                            "cannot freeze 6 of 5",
 		"-freeze 1 -nodes x:1":                 "servers of its own",
@@ -110,6 +111,15 @@ func TestWhatCannotBeRunIsSaid(t *testing.T) {
 		"-workload arrivals -rate 5 -deadline 1s -c 2":               "leave -c out",
 		"-workload arrivals -rate 5 -deadline 1s -slots 257":         "1 to 256 slots",
 		"-workload arrivals -rate 5 -deadline 1s -slots 2 -peer raw": "only redlock",
+
+		"-deadline 1s":      "take -deadline",
+		"-workload fan-out": "positive -deadline",
+		"-workload refusals -rate 5 -deadline 1s":                   "number of -slots",
+		"-workload hot -slots 2 -taken 2":                           "one of the -slots free",
+		"-slots 2 -batch 2":                                         "leave -batch out",
+		"-workload hot -batch 2":                                    "-batch is for solo",
+		"-long-holder":                                              "needs -items",
+		"-workload arrivals -rate 5 -deadline 1s -batch 3 -items 2": "size of the batch to 256",
 	} {
 		var stdout, stderr bytes.Buffer
 		if code := run(t.Context(), strings.Fields(args), &stdout, &stderr); code != exitUsage {

@@ -25,7 +25,7 @@ func TestTokensAreInOrderOverAllProcesses(t *testing.T) {
 		token uint64
 		want  bool
 	}{{5, true}, {5, false}, {7, true}, {0, true}, {6, false}, {8, true}} {
-		if got := arbiters[i%2].inOrder(step.token); got != step.want {
+		if got := arbiters[i%2].inOrder(0, step.token); got != step.want {
 			t.Errorf("token %d, the %d. holder: in order: %v", step.token, i+1, got)
 		}
 	}

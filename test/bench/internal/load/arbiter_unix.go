@@ -10,7 +10,7 @@ import (
 	"unsafe"
 )
 
-// arbiter counts holders of the contended name, and keeps the last one's token, over
+// arbiter counts holders of each item, and keeps the last one's token, over
 // all processes, in memory that they share: the page of one file.
 //
 // A holder comes in after Lock has returned and goes out before it calls
@@ -20,12 +20,19 @@ import (
 // any two holders whose times have a moment in common, the later one finds the
 // earlier.
 type arbiter struct {
-	page   []byte
-	inside *atomic.Int64
-	last   *atomic.Uint64 // token
+	page  []byte
+	items *[maxItems]itemState
 	// holders is how many may be inside at once.
 	holders int64
 }
+
+type itemState struct {
+	inside atomic.Int64
+	last   atomic.Uint64 // token
+}
+
+// maxItems is how many itemStates fit into the smallest page.
+const maxItems = 256
 
 // newArbiterFile makes the file that arbiters open.
 func newArbiterFile() (string, error) {
@@ -50,17 +57,19 @@ func openArbiter(path string, holders int) (*arbiter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("map %s: %w", path, err)
 	}
-	// The kernel hands out whole pages, so both are aligned.
-	return &arbiter{page, (*atomic.Int64)(unsafe.Pointer(&page[0])), (*atomic.Uint64)(unsafe.Pointer(&page[8])), int64(holders)}, nil
+	// The kernel hands out whole pages, so the counters are aligned.
+	return &arbiter{page, (*[maxItems]itemState)(unsafe.Pointer(&page[0])), int64(holders)}, nil
 }
 
 // enter tells whether too many are inside now.
-func (a *arbiter) enter() bool { return a.inside.Add(1) > a.holders }
+func (a *arbiter) enter(item int) bool { return a.items[item].inside.Add(1) > a.holders }
 
 // inOrder tells whether the token of a holder who has come in is larger than the last
 // one's. A token of 0 is none.
-func (a *arbiter) inOrder(token uint64) bool { return token == 0 || a.last.Swap(token) < token }
+func (a *arbiter) inOrder(item int, token uint64) bool {
+	return token == 0 || a.items[item].last.Swap(token) < token
+}
 
-func (a *arbiter) leave() { a.inside.Add(-1) }
+func (a *arbiter) leave(item int) { a.items[item].inside.Add(-1) }
 
 func (a *arbiter) close() error { return syscall.Munmap(a.page) }

@@ -1,22 +1,32 @@
 package load
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
+	"example.com/redlock"
 	"example.com/redlock/test/bench/internal/peers"
 )
 
-// probeFor is how long a run of Arrivals measures the lock's capacity, before the first request.
-func (c Config) probeFor() time.Duration { return max(20*c.Hold, min(warmUpFor, c.Duration)) }
+// hasCapacity reports whether the rate of one caller says how many requests could finish.
+func (c Config) hasCapacity() bool {
+	return c.Workload == FanOut || c.Workload == Arrivals && c.Items == 0
+}
+
+// probeFor is how long a run measures the lock's capacity, before the first request.
+func (c Config) probeFor() time.Duration {
+	return max(min(20*c.Hold, time.Second/2), min(warmUpFor, c.Duration))
+}
 
 // settleFor is how long requests arrive before any is counted. A queue needs a few deadlines to grow
 // so long that its callers run out of time, and a lock needs a few more to react.
-func (c Config) settleFor() time.Duration { return 4 * slices.Max(c.Deadlines) }
+func (c Config) settleFor() time.Duration { return cmp.Or(c.Settle, 4*slices.Max(c.Deadlines)) }
 
 // holders is how many callers may hold the contended name at once.
 func (c Config) holders() int { return max(1, c.Slots) }
@@ -37,19 +47,15 @@ func (c Config) schedule(proc int) iter.Seq2[time.Duration, time.Duration] {
 	}
 }
 
-// arrivals measures the lock's capacity while the other processes are idle, and then serves this
-// process's part of the requests.
+// arrivals serves this process's part of the requests.
 func (w *worker) arrivals(ctx context.Context) report {
-	begin := time.Now().Add(w.Config.probeFor())
-	s := service{worker: w, countFrom: begin.Add(w.Config.settleFor()), found: report{Cycles: make([]int64, 1)}}
-	if w.Proc == 0 {
-		s.probe(ctx, begin)
-	}
+	begin := time.Now()
+	s := w.newService(begin.Add(w.Config.settleFor()))
 	s.serve(ctx, begin)
 	return s.found
 }
 
-// service is one process of a service whose requests all need the same lock.
+// service is one process of a service whose requests contend for the same locks.
 type service struct {
 	*worker
 	countFrom time.Time
@@ -58,22 +64,30 @@ type service struct {
 	found report
 }
 
+func (w *worker) newService(countFrom time.Time) *service {
+	s := &service{worker: w, countFrom: countFrom, found: report{Cycles: make([]int64, 1)}}
+	s.found.add(&w.probed)
+	return s
+}
+
 // probe finds the capacity: how often one caller in a loop does the work, times the number of holders.
-func (s *service) probe(ctx context.Context, until time.Time) {
+func (w *worker) probe(ctx context.Context) (found report) {
+	until := time.Now().Add(w.Config.probeFor())
 	ctx, cancel := context.WithDeadline(ctx, until.Add(openWithin))
 	defer cancel()
 	began, cycles := time.Now(), 0
 	for cycles == 0 || time.Now().Before(until) {
-		err := peers.Do(ctx, s.peer, s.name("probe", 0), func(ctx context.Context, _ uint64) error {
-			return idle(ctx, s.Config.Hold)
+		err := peers.Do(ctx, w.peer, w.names("probe", 0), func(ctx context.Context, _ uint64) error {
+			return idle(ctx, w.Config.Hold)
 		})
 		if err != nil {
-			s.found.failed(err)
-			return
+			found.failed(err)
+			return found
 		}
 		cycles++
 	}
-	s.found.Capacity = float64(cycles*s.Config.holders()) / time.Since(began).Seconds()
+	found.Capacity = float64(cycles*w.Config.holders()) / time.Since(began).Seconds()
+	return found
 }
 
 // serve starts each request at its time, however many are still waiting, until the run ends.
@@ -83,44 +97,75 @@ func (s *service) serve(ctx context.Context, begin time.Time) {
 	defer cancel()
 	end := time.AfterFunc(time.Until(s.countFrom)+s.Config.Duration, cancel)
 	defer end.Stop()
+	random := rand.New(rand.NewPCG(2, uint64(s.Proc)))
 	var requests sync.WaitGroup
 	for at, deadline := range s.Config.schedule(s.Proc) {
 		if idle(ctx, time.Until(begin.Add(at))) != nil {
 			break
 		}
-		requests.Go(func() { s.request(ctx, deadline) })
+		items := s.Config.pickItems(random)
+		requests.Go(func() { s.request(ctx, deadline, items) })
 	}
 	requests.Wait()
 }
 
-// request does the work under the lock, unless its time runs out. That is no error.
-func (s *service) request(run context.Context, deadline time.Duration) {
+// request handles one request and counts its outcome. Running out of time is no error.
+func (s *service) request(run context.Context, deadline time.Duration, items []int) {
 	ctx, cancel := context.WithTimeout(run, deadline)
 	defer cancel()
+	handle := s.lockAndWork
+	if s.Config.Workload == Refusals {
+		handle = s.getRefused
+	}
 	arrived := time.Now()
-	var waited time.Duration
-	err := peers.Do(ctx, s.peer, s.name("hot", 0), func(ctx context.Context, token uint64) error {
-		waited = time.Since(arrived)
+	answered, err := handle(ctx, items)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.found.Requests++
+	if arrived.After(s.countFrom) {
+		s.found.Arrived++
+	}
+	if err != nil && !cutOff(ctx) {
+		s.found.failed(err)
+	}
+	if run.Err() != nil || time.Now().Before(s.countFrom) {
+		return
+	}
+	if err != nil {
+		s.found.Missed++
+		return
+	}
+	s.found.Cycles[0]++
+	s.found.Lock.Add(answered.Sub(arrived))
+}
+
+// lockAndWork does the work under the locks of the items.
+func (s *service) lockAndWork(ctx context.Context, items []int) (locked time.Time, err error) {
+	err = peers.Do(ctx, s.peer, s.itemNames(items), func(ctx context.Context, token uint64) error {
+		locked = time.Now()
 		s.mu.Lock()
-		s.found.enter(s.arbiter, token)
+		for _, item := range items {
+			s.found.enter(s.arbiter, item, token)
+			defer s.arbiter.leave(item)
+		}
 		s.mu.Unlock()
-		defer s.arbiter.leave()
 		err := idle(ctx, s.Config.Hold)
 		if err == nil && cutOff(ctx) { // on a busy machine the timer of ctx can fire late
 			return context.DeadlineExceeded
 		}
 		return err
 	})
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if arrived.After(s.countFrom) {
-		s.found.Arrived++
+	return locked, err
+}
+
+// getRefused tries a semaphore that is full. Any answer but a refusal is an error.
+func (s *service) getRefused(ctx context.Context, items []int) (refused time.Time, err error) {
+	held, err := s.peer.(peers.Semaphore).TryLock(ctx, s.itemName(items[0]))
+	if errors.Is(err, redlock.ErrHeld) {
+		return time.Now(), ctx.Err() // a late refusal has missed its deadline
 	}
-	switch {
-	case err != nil && !cutOff(ctx):
-		s.found.failed(err)
-	case err == nil && run.Err() == nil && time.Now().After(s.countFrom):
-		s.found.Cycles[0]++
-		s.found.Lock.Add(waited)
+	if err == nil {
+		err = errors.Join(errors.New("a full semaphore has granted a slot"), held.Release(ctx))
 	}
+	return time.Time{}, err
 }

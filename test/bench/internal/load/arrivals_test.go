@@ -40,7 +40,7 @@ func TestProcessesShareTheRateOfArrivals(t *testing.T) {
 }
 
 func TestTheShareIsOfWhatCouldFinish(t *testing.T) {
-	for _, c := range []struct{ arrived, capacity, want float64 }{{25, 40, 0.8}, {200, 40, 0.5}, {0, 40, 0}} {
+	for _, c := range []struct{ arrived, capacity, want float64 }{{25, 40, 0.8}, {200, 40, 0.5}, {0, 40, 0.5}, {25, 0, 0.8}, {0, 0, 0}} {
 		if got := serving(20, c.arrived, c.capacity).Share; got != c.want {
 			t.Errorf("%+v: 20 requests are a share of %v", c, got)
 		}

@@ -23,9 +23,15 @@ const (
 	Hot   = "hot"   // one name for all
 	Keep  = "keep"  // many leases are held, and nothing else is done
 	First = "first" // one lock of a new process, whose time includes the opening
-	// Arrivals are requests for one name that come at a given rate, each with a deadline.
+	// Arrivals are requests for one name, or for sets of Items, that come at a given rate, each with a deadline.
 	Arrivals = "arrivals"
+	// Refusals are like Arrivals, but only try a semaphore whose slots another client holds.
+	Refusals = "refusals"
+	// FanOut starts CallersPerSlot requests for each slot at once, and lasts until all have ended.
+	FanOut = "fan-out"
 )
+
+var workloads = []string{Solo, Hot, Keep, First, Arrivals, Refusals, FanOut}
 
 // Config is one run.
 type Config struct {
@@ -42,7 +48,7 @@ type Config struct {
 	// C is how many goroutines each of Procs processes has.
 	C, Procs int
 	// Hold is how long a lock is held. Negative means 1 ms for Hot, 20 ms for
-	// Arrivals, and no time for Solo.
+	// Arrivals and FanOut, and no time for Solo.
 	Hold time.Duration
 	// Work is how long each caller of Hot stays away between a release and its next lock.
 	Work time.Duration
@@ -50,10 +56,18 @@ type Config struct {
 	Rate float64
 	// Deadlines are the times that requests of Arrivals have. Each request gets one of them at random.
 	Deadlines []time.Duration
-	// Slots makes the lock of Arrivals a semaphore of that size.
+	// Settle is how long requests arrive before any is counted. The default is four deadlines.
+	Settle time.Duration
+	// Slots makes each lock a semaphore of that size.
 	Slots int
-	// Batch is how many locks raw takes with one call.
+	// Taken is how many of the slots another client holds throughout a run of Hot.
+	Taken int
+	// Batch is how many locks one call takes.
 	Batch int
+	// Items is the number of locks from which each request of Arrivals picks its Batch at random.
+	Items int
+	// LongHolder adds a lock to the Items that stays held, and uncounted requests for sets that include it.
+	LongHolder bool
 	// Leases is how many each process holds for Keep.
 	Leases int
 	// Freeze is how many of its own servers stand still during the measurement.
@@ -66,7 +80,7 @@ type Config struct {
 	CPUProfile string
 }
 
-var defaultHolds = map[string]time.Duration{Hot: time.Millisecond, Arrivals: 20 * time.Millisecond}
+var defaultHolds = map[string]time.Duration{Hot: time.Millisecond, Arrivals: 20 * time.Millisecond, FanOut: 20 * time.Millisecond}
 
 // The limits of Config.Rate. Each request is a goroutine that lives until its deadline.
 const minRate, maxRate = 1, 100_000
@@ -80,8 +94,8 @@ func (c *Config) Check() error {
 		return err
 	}
 	switch {
-	case !slices.Contains([]string{Solo, Hot, Keep, First, Arrivals}, c.Workload):
-		return fmt.Errorf("no workload %q: there are %s, %s, %s, %s and %s", c.Workload, Solo, Hot, Keep, First, Arrivals)
+	case !slices.Contains(workloads, c.Workload):
+		return fmt.Errorf("no workload %q: there are %s", c.Workload, strings.Join(workloads, ", "))
 	case c.Workload == First && c.C != 1:
 		return errors.New("first takes one lock: leave -c out")
 	case c.Leases < 0 || (c.Leases > 0) != (c.Workload == Keep):
@@ -98,8 +112,6 @@ func (c *Config) Check() error {
 		return errors.New("only hot takes -work")
 	case c.Latency < 0:
 		return errors.New("the latency is negative")
-	case c.Batch > 1 && (c.Peer != "raw" || c.Workload != Solo):
-		return errors.New("only raw on solo takes a batch of locks with one call")
 	case len(c.Nodes) > 0 && c.Freeze > 0:
 		return errors.New("only servers of its own can be frozen: leave -nodes out")
 	case len(c.Nodes) > 0 && c.Policy != "":
@@ -107,25 +119,59 @@ func (c *Config) Check() error {
 	case len(c.Nodes) == 0 && (c.N < 1 || c.Freeze < 0 || c.Freeze > c.N):
 		return fmt.Errorf("cannot freeze %d of %d servers", c.Freeze, c.N)
 	}
-	return cmp.Or(c.checkArrivals(), c.checkStore())
+	return cmp.Or(c.checkRequests(), c.checkSlots(), c.checkSets(), c.checkStore())
 }
 
-func (c *Config) checkArrivals() error {
+func (c Config) hasRate() bool { return c.Workload == Arrivals || c.Workload == Refusals }
+
+// hasRequests reports whether each call has a goroutine and a deadline of its own.
+func (c Config) hasRequests() bool { return c.hasRate() || c.Workload == FanOut }
+
+func (c *Config) checkRequests() error {
 	switch {
-	case c.Workload != Arrivals:
-		if c.Rate != 0 || len(c.Deadlines) > 0 || c.Slots != 0 {
-			return errors.New("only arrivals takes -rate, -deadline and -slots")
+	case !c.hasRate() && c.Rate != 0:
+		return errors.New("only arrivals and refusals take -rate")
+	case c.hasRate() && !(c.Rate >= minRate && c.Rate <= maxRate):
+		return fmt.Errorf("%s needs a -rate from %d to %d", c.Workload, minRate, maxRate)
+	case !c.hasRequests():
+		if len(c.Deadlines) > 0 {
+			return errors.New("only arrivals, refusals and fan-out take -deadline")
 		}
-	case !(c.Rate >= minRate && c.Rate <= maxRate):
-		return fmt.Errorf("arrivals needs a -rate from %d to %d", minRate, maxRate)
 	case len(c.Deadlines) == 0 || slices.Min(c.Deadlines) <= 0:
-		return errors.New("arrivals needs a positive -deadline")
+		return fmt.Errorf("%s needs a positive -deadline", c.Workload)
 	case c.C != 1:
-		return errors.New("arrivals starts a goroutine for each request: leave -c out")
+		return fmt.Errorf("%s starts a goroutine for each request: leave -c out", c.Workload)
+	}
+	return nil
+}
+
+func (c *Config) checkSlots() error {
+	switch {
 	case c.Slots < 0 || c.Slots > semaphore.MaxSlots:
 		return fmt.Errorf("a semaphore has 1 to %d slots", semaphore.MaxSlots)
-	case c.Slots > 0 && c.Peer != "redlock":
-		return errors.New("only redlock has a semaphore")
+	case c.Slots > 0 && !peers.HasSlots(c.Peer):
+		return errors.New("only redlock and sorted-set have a semaphore")
+	case c.Slots > 0 && c.Batch > 1:
+		return errors.New("a call takes one slot: leave -batch out")
+	case c.Slots == 0 && c.Workload == Refusals:
+		return errors.New("refusals needs a number of -slots")
+	case c.Taken != 0 && (c.Workload != Hot || c.Taken < 0 || c.Taken >= c.Slots):
+		return errors.New("-taken is for hot, and must leave one of the -slots free")
+	}
+	return nil
+}
+
+func (c *Config) checkSets() error {
+	switch {
+	case c.Items != 0 && (c.Workload != Arrivals || c.Batch < 2 || c.Items < c.Batch || c.Items > maxItems):
+		return fmt.Errorf("-items is for arrivals with a -batch, and ranges from the size of the batch to %d", maxItems)
+	case c.LongHolder && c.Items == 0:
+		return errors.New("-long-holder needs -items")
+	case c.Batch == 1, c.Peer == "raw" && c.Workload == Solo:
+	case !peers.HasSets(c.Peer):
+		return errors.New("only redlock, redislock, and raw on solo take a batch of locks with one call")
+	case c.Workload != Solo && c.Items == 0:
+		return errors.New("-batch is for solo, or for arrivals with -items")
 	}
 	return nil
 }
@@ -205,7 +251,7 @@ type Result struct {
 	Overlaps int64 `json:"overlaps"`
 	// Holding is nil but for Keep.
 	*Holding
-	// Serving is nil but for Arrivals. CyclesPerS and the times are then those of requests that finished.
+	// Serving is nil but for Arrivals, Refusals and FanOut. CyclesPerS and the times are then those of requests that finished.
 	*Serving
 
 	// FirstError says what the first of the errors was.
@@ -226,12 +272,17 @@ type Holding struct {
 
 // Serving compares the requests that finished with those that could have.
 type Serving struct {
-	// ArrivedPerS differs from Config.Rate by chance.
+	// ArrivedPerS differs from Config.Rate by chance. It is 0 for FanOut.
 	ArrivedPerS float64 `json:"arrived_per_s"`
-	// CapacityPerS is the rate of one caller in a loop, times the slots of a semaphore.
+	// CapacityPerS is the rate of one caller in a loop, times the slots of a semaphore. It is 0 for sets and Refusals.
 	CapacityPerS float64 `json:"capacity_per_s"`
-	// Share is the rate of finished requests, divided by the smaller of these two rates.
+	// Share is the rate of finished requests, divided by the smaller of these two rates that is not 0.
 	Share float64 `json:"share"`
+	// Served is the share of the requests that finished, among those that ended during the measurement.
+	// Unlike Share, it is exactly 1 if none failed, however many were under way at either end.
+	Served float64 `json:"served"`
+	// CommandsPerRequest is what one Redis node has executed, including the commands within scripts.
+	CommandsPerRequest float64 `json:"commands_per_request"`
 }
 
 // JSON returns r as one line.

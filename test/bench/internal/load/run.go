@@ -120,6 +120,12 @@ func (r *runner) measure(ctx context.Context) ([]report, error) {
 			return nil, err
 		}
 	}
+	if err := r.resume(); err != nil { // the first worker prepares
+		return nil, err
+	}
+	if err := r.awaitPause(); err != nil {
+		return nil, err
+	}
 	if err := r.readAndResume(ctx, &r.node.before); err != nil {
 		return nil, err
 	}
@@ -162,6 +168,10 @@ func (r *runner) readAndResume(ctx context.Context, into *statistics) error {
 	if err := r.read(ctx, into); err != nil {
 		return err
 	}
+	return r.resume()
+}
+
+func (r *runner) resume() error {
 	for _, w := range r.workers {
 		if _, err := fmt.Fprintln(w.in, "go"); err != nil {
 			return err
@@ -299,9 +309,16 @@ func (c Config) result(nodes int, reports []report, node readings) Result {
 	for _, n := range sum.Cycles {
 		cycles += n
 	}
-	r.CyclesPerS = float64(int64(float64(cycles)/c.Duration.Seconds()*10)) / 10
-	if c.Workload == Arrivals {
-		r.Serving = serving(r.CyclesPerS, float64(sum.Arrived)/c.Duration.Seconds(), sum.Capacity)
+	seconds := cmp.Or(sum.Took, c.Duration).Seconds()
+	r.CyclesPerS = float64(int64(float64(cycles)/seconds*10)) / 10
+	if c.hasRequests() {
+		arrived := float64(sum.Arrived) / seconds
+		if c.Workload == FanOut {
+			arrived = 0
+		}
+		r.Serving = serving(r.CyclesPerS, arrived, sum.Capacity)
+		r.Served = math.Round(per(float64(cycles), float64(cycles+sum.Missed))*1000) / 1000
+		r.CommandsPerRequest = math.Round(per(node.after.commands-node.before.commands, float64(sum.Requests))*10) / 10
 	}
 	r.Server = node.cost(cycles, c.Leases*c.Procs)
 	for _, p := range []struct {
@@ -318,10 +335,11 @@ func (c Config) result(nodes int, reports []report, node readings) Result {
 	return r
 }
 
-// serving compares three rates of requests.
+// serving compares three rates of requests. A workload may lack one of the last two, which is then 0.
 func serving(finished, arrived, capacity float64) *Serving {
+	possible := cmp.Or(min(arrived, capacity), arrived, capacity)
 	return &Serving{
 		ArrivedPerS: math.Round(arrived*10) / 10, CapacityPerS: math.Round(capacity*10) / 10,
-		Share: math.Round(per(finished, min(arrived, capacity))*1000) / 1000,
+		Share: math.Round(per(finished, possible)*1000) / 1000,
 	}
 }

@@ -13,6 +13,8 @@ import (
 type statistics struct {
 	// requests are scripts, and plain commands that begin with SET. A SET within a script counts too.
 	requests float64
+	// commands are all commands, including those within scripts.
+	commands float64
 	// renewals are calls of PEXPIRE. Without waiters, only a renewal makes one.
 	renewals   float64
 	cpuSeconds float64
@@ -37,6 +39,7 @@ func readStatistics(ctx context.Context, url string) (statistics, error) {
 		"cmdstat_eval:calls=":           &s.requests,
 		"cmdstat_evalsha:calls=":        &s.requests,
 		"cmdstat_pexpire:calls=":        &s.renewals,
+		"total_commands_processed:":     &s.commands,
 		"used_cpu_sys:":                 &s.cpuSeconds,
 		"used_cpu_user:":                &s.cpuSeconds,
 		"used_memory:":                  &s.bytes,

@@ -32,6 +32,13 @@ type task struct {
 	Arbiter string
 }
 
+func (t task) settings() peers.Settings {
+	return peers.Settings{
+		Nodes: t.Nodes, Own: t.Own, Goroutines: t.Config.C, Latency: t.Config.Latency, BestEffort: t.Config.BestEffort,
+		Slots: t.Config.Slots, Deadlines: t.Config.hasRequests(),
+	}
+}
+
 // report is what a worker found, as the last line of its standard output.
 type report struct {
 	Cycles       []int64 // by goroutine
@@ -42,17 +49,21 @@ type report struct {
 	// Cores, Memory (in bytes) and Lost are those of Holding.
 	Cores, Memory float64
 	Lost          int64
-	// Arrived counts the requests of Arrivals. Only the first process reports a Capacity.
-	Arrived  int64
+	// Requests counts all requests. Arrived and Missed count those that began, and those that failed
+	// or ran out of time, after the load had settled.
+	Requests, Arrived, Missed int64
+	// Only the first process reports a Capacity.
 	Capacity float64
+	// Took is how long the callers of FanOut needed.
+	Took time.Duration
 }
 
 // IsWorker tells whether this process was started to be a worker. Then it is to
 // do nothing but exit with what Work returns.
 func IsWorker() bool { return os.Getenv(workerEnv) != "" }
 
-// Work carries out one task: it warms up, measures, and reports. Before and after the
-// measurement it pauses: it writes an empty line, and waits for a line that says go. It ends at
+// Work carries out one task: it warms up, prepares, measures, and reports. Between these
+// steps it pauses: it writes an empty line, and waits for a line that says go. It ends at
 // once when its standard input does, so that it does not outlive who started it.
 func Work() int {
 	if err := work(os.Stdin, os.Stdout); err != nil {
@@ -88,6 +99,12 @@ func work(in io.Reader, out io.Writer) error {
 			resume <- struct{}{}
 		}
 	}()
+	if err := pause(out, resume); err != nil {
+		return err
+	}
+	if err := w.prepare(ctx); err != nil {
+		return err
+	}
 	if err := pause(out, resume); err != nil {
 		return err
 	}
@@ -128,6 +145,9 @@ type worker struct {
 	peer    peers.Peer
 	arbiter *arbiter
 	leases  []lease // of Keep
+	// Only the first process probes the capacity and has neighbours.
+	probed     report
+	neighbours neighbours
 }
 
 // openWithin bounds what a peer may need to begin.
@@ -140,10 +160,7 @@ func newWorker(ctx context.Context, t task) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := peers.Settings{
-		Nodes: t.Nodes, Own: t.Own, Goroutines: t.Config.C, Latency: t.Config.Latency, BestEffort: t.Config.BestEffort,
-		Slots: t.Config.Slots, Deadlines: t.Config.Workload == Arrivals,
-	}
+	s := t.settings()
 	if t.Config.Workload == First {
 		return &worker{task: t, peer: &unopened{name: t.Config.Peer, settings: s}, arbiter: a}, nil
 	}
@@ -151,10 +168,12 @@ func newWorker(ctx context.Context, t task) (*worker, error) {
 	if err != nil {
 		return nil, errors.Join(err, a.close())
 	}
-	return &worker{task: t, peer: p, arbiter: a}, nil
+	return &worker{task: t, peer: p, arbiter: a, neighbours: neighbours{task: t}}, nil
 }
 
-func (w *worker) close() error { return errors.Join(w.peer.Close(), w.arbiter.close()) }
+func (w *worker) close() error {
+	return errors.Join(w.neighbours.stop(), w.peer.Close(), w.arbiter.close())
+}
 
 // warmUpFor is how long connections are opened and caches filled, with names
 // that nobody contends for. A shorter measurement has a warm-up of its own length.
@@ -175,6 +194,17 @@ func (w *worker) warmUp(ctx context.Context) {
 	w.all(ctx, d, func(_ context.Context, g int, r *report) {
 		w.cycle(ctx, w.names(kind, g), 0, nil, r)
 	})
+}
+
+// prepare does what the first process must do while the others are idle, and the server's work is not counted.
+func (w *worker) prepare(ctx context.Context) error {
+	if w.Proc > 0 {
+		return nil
+	}
+	if w.Config.hasCapacity() {
+		w.probed = w.probe(ctx)
+	}
+	return w.startNeighbours(ctx)
 }
 
 // profile measures, under the profiler if that is asked of this process.
@@ -201,10 +231,12 @@ func (w *worker) measure(ctx context.Context) report {
 		return w.keep(ctx)
 	case First:
 		return w.first(ctx)
-	case Arrivals:
+	case FanOut:
+		return w.fanOut(ctx)
+	case Arrivals, Refusals:
 		return w.arrivals(ctx)
 	}
-	shared := []string{w.name("hot", 0)}
+	shared := w.itemNames(onlyItem)
 	return w.all(ctx, c.Duration, func(ctx context.Context, g int, r *report) {
 		if c.Workload == Hot {
 			w.cycle(ctx, shared, c.Hold, w.arbiter, r)
@@ -257,6 +289,9 @@ func (r *report) add(part *report) {
 	r.Cores += part.Cores
 	r.Memory += part.Memory
 	r.Lost += part.Lost
+	r.Took = max(r.Took, part.Took)
+	r.Requests += part.Requests
+	r.Missed += part.Missed
 	r.Arrived += part.Arrived
 	r.Capacity += part.Capacity
 	r.Overlaps += part.Overlaps
@@ -286,13 +321,13 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 		return
 	}
 	if a != nil {
-		r.enter(a, held.Token)
+		r.enter(a, 0, held.Token)
 	}
 	if holdFor > 0 {
 		hold(holdFor)
 	}
 	if a != nil {
-		a.leave()
+		a.leave(0)
 	}
 	unlockCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), peers.UnlockWithin)
 	defer cancel()
@@ -315,11 +350,11 @@ func cutOff(ctx context.Context) bool {
 }
 
 // enter tells the arbiter of a new holder, and counts what is wrong with it.
-func (r *report) enter(a *arbiter, token uint64) {
-	if a.enter() {
+func (r *report) enter(a *arbiter, item int, token uint64) {
+	if a.enter(item) {
 		r.Overlaps++
 	}
-	if !a.inOrder(token) {
+	if !a.inOrder(item, token) {
 		r.failed(errOrder)
 	}
 }

@@ -16,20 +16,25 @@ type doer interface {
 	do(ctx context.Context, name string, body Body) error
 }
 
-// Do runs body under the named lock, as a service that uses the peer would. It unlocks even if ctx has ended.
-func Do(ctx context.Context, p Peer, name string, body Body) error {
-	if d, ok := p.(doer); ok {
-		return d.do(ctx, name, body)
+// Do runs body under the named locks, as a service that uses the peer would. It unlocks even if ctx has ended.
+func Do(ctx context.Context, p Peer, names []string, body Body) error {
+	if d, ok := p.(doer); ok && len(names) == 1 {
+		return d.do(ctx, names[0], body)
 	}
-	held, err := p.Lock(ctx, []string{name})
+	held, err := p.Lock(ctx, names)
 	if err != nil {
 		return err
 	}
 	bodyErr := body(ctx, held.Token)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), UnlockWithin)
-	defer cancel()
-	if err := held.Unlock(ctx); err != nil {
+	if err := held.Release(ctx); err != nil {
 		return err
 	}
 	return bodyErr
+}
+
+// Release unlocks even if ctx has ended.
+func (h Held) Release(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), UnlockWithin)
+	defer cancel()
+	return h.Unlock(ctx)
 }

@@ -16,6 +16,9 @@ import (
 // TTL is the same for all that have one: the default of this project.
 const TTL = 10 * time.Second
 
+// quickRetry is how often other libraries poll for a slot or a set, so that they can meet a request's deadline.
+const quickRetry = 10 * time.Millisecond
+
 // Held is a lock that was taken.
 type Held struct {
 	// Unlock gives it back. It is an error if the lock was not held any more, or if
@@ -28,9 +31,15 @@ type Held struct {
 // Peer is one lock under load. Lock may be called from many goroutines.
 type Peer interface {
 	// Lock takes all names, waiting for other holders as long as ctx lives. Only
-	// raw takes more than one.
+	// raw and the peers for which HasSets is true take more than one.
 	Lock(ctx context.Context, names []string) (Held, error)
 	Close() error
+}
+
+// Semaphore is a Peer that was opened with Settings.Slots.
+type Semaphore interface {
+	// TryLock takes a slot without waiting. If all are taken, its error matches redlock.ErrHeld.
+	TryLock(ctx context.Context, name string) (Held, error)
 }
 
 // Settings say what to open.
@@ -45,7 +54,7 @@ type Settings struct {
 	Latency time.Duration
 	// BestEffort is the option of redlock. The other locks on Redis have nothing else.
 	BestEffort bool
-	// Slots makes Do of redlock use a semaphore of that size.
+	// Slots makes each name a semaphore of that size.
 	Slots int
 	// Deadlines tells that callers will often run out of time.
 	Deadlines bool
@@ -58,6 +67,7 @@ var built = map[string]func(context.Context, Settings) (Peer, error){
 	"redsync-failfast":   func(_ context.Context, s Settings) (Peer, error) { return openRedsync(s, true) },
 	"redislock":          openRedislock,
 	"rueidislock":        openRueidislock,
+	"sorted-set":         openSortedSet,
 	"raw":                openRaw,
 	"sql":                openSQL,
 	"etcd":               openEtcd,
@@ -79,7 +89,15 @@ func Store(name string) string {
 }
 
 // SingleNode reports whether the peer locks on one node only.
-func SingleNode(name string) bool { return name == "redislock" || name == "rueidislock" }
+func SingleNode(name string) bool {
+	return name == "redislock" || name == "rueidislock" || name == "sorted-set"
+}
+
+// HasSlots reports whether the peer can be a Semaphore.
+func HasSlots(name string) bool { return name == "redlock" || name == "sorted-set" }
+
+// HasSets reports whether callers of the peer can contend for overlapping sets of names.
+func HasSets(name string) bool { return name == "redlock" || name == "redislock" || name == "naive" }
 
 // OnCluster reports whether the peer can lock on a Redis Cluster.
 func OnCluster(name string) bool { return name == "redlock" || strings.HasPrefix(name, "redsync") }

@@ -28,7 +28,11 @@ func openRedislock(_ context.Context, s Settings) (Peer, error) {
 }
 
 func (p redislockPeer) Lock(ctx context.Context, names []string) (Held, error) {
-	l, err := p.locks.Obtain(ctx, names[0], TTL, &redislock.Options{RetryStrategy: redislock.LinearBackoff(redislockRetry)})
+	retry := redislockRetry
+	if len(names) > 1 {
+		retry = quickRetry
+	}
+	l, err := p.locks.ObtainMulti(ctx, names, TTL, &redislock.Options{RetryStrategy: redislock.LinearBackoff(retry)})
 	if err != nil {
 		return Held{}, err
 	}

@@ -65,6 +65,13 @@ func openLocker(ctx context.Context, nodes []string, o *redlock.Options) (*redlo
 }
 
 func (p redlockPeer) Lock(ctx context.Context, names []string) (Held, error) {
+	if len(names) > 1 {
+		set, err := p.lk.AcquireAll(ctx, names, nil)
+		if err != nil {
+			return Held{}, err
+		}
+		return Held{Unlock: set.Release}, nil
+	}
 	l, err := p.lk.Acquire(ctx, names[0], nil)
 	if err != nil {
 		return Held{}, err

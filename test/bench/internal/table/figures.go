@@ -9,6 +9,7 @@ import (
 )
 
 func cycles(r load.Result) float64    { return r.CyclesPerS }
+func lockP50(r load.Result) float64   { return r.LockP50Us }
 func lockP99(r load.Result) float64   { return r.LockP99Us }
 func unlockP99(r load.Result) float64 { return r.UnlockP99Us }
 func cores(r load.Result) float64     { return r.Cores }

@@ -2,7 +2,6 @@ package table
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -27,8 +26,6 @@ func (s storeSetup) overloadSection(nodes []string, d time.Duration) section {
 	}
 	mixed := []time.Duration{100 * time.Millisecond, 500 * time.Millisecond, time.Second}
 	return section{title: s.title, rows: []row{
-		varied(d, "a semaphore of 4 slots", func(c *load.Config) { c.Slots = 4 }),
-		varied(d, "a semaphore of 4 slots, 80 ms of work", func(c *load.Config) { c.Slots, c.Hold = 4, 80*time.Millisecond }),
 		varied(16*d, "10 Lockers, a long run", func(c *load.Config) { c.Procs = 10 }),
 		varied(d, "5 ms of work", func(c *load.Config) { c.Hold = 5 * time.Millisecond }),
 		// So few of these requests finish that a shorter run would count them too coarsely.
@@ -37,39 +34,9 @@ func (s storeSetup) overloadSection(nodes []string, d time.Duration) section {
 	}}
 }
 
-// measureOverloads starts the servers, runs all rounds on them, and stops them.
-func (s storeSetup) measureOverloads(ctx context.Context, m *machine, c Config) (section, error) {
-	servers, err := s.start(ctx, m, StoreRun, c.Progress)
-	if err != nil {
-		return section{}, err
-	}
-	measured := s.overloadSection(servers.URLs, c.Duration)
-	err = runRounds(ctx, []section{measured}, c.Rounds, c.Progress)
-	return measured, errors.Join(err, servers.Stop())
-}
-
 // WriteOverloads overloads a lock on one server of each store, and rewrites its parts of the page.
 func WriteOverloads(ctx context.Context, c Config) error {
-	if err := checkPage(c.Path, overloadParts(machine{}, c, nil)); err != nil { // before minutes are spent
-		return err
-	}
-	m, err := thisMachine(ctx)
-	if err != nil {
-		return err
-	}
-	var list []section
-	for _, s := range setups {
-		if s.servers > 1 {
-			continue
-		}
-		measured, err := s.measureOverloads(ctx, &m, c)
-		if err != nil {
-			return err
-		}
-		list = append(list, measured)
-	}
-	m.loadAfter = loadAverage()
-	return rewritePage(c.Path, overloadParts(m, c, list))
+	return c.writeEachStore(ctx, singleServers(), storeSetup.overloadSection, overloadParts)
 }
 
 func overloadParts(m machine, c Config, list []section) []part {

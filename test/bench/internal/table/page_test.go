@@ -45,12 +45,14 @@ func TestAPageThatDoesNotExistIsMade(t *testing.T) {
 
 func TestAPageNeedsBothMarks(t *testing.T) {
 	for name, write := range map[string]func(Config) error{
-		"redis summary":     func(c Config) error { return Write(t.Context(), c, "") },
-		"stores summary":    func(c Config) error { return WriteStores(t.Context(), c) },
-		"services arrivals": func(c Config) error { return WriteServices(t.Context(), c) },
-		"overloads":         func(c Config) error { return WriteOverloads(t.Context(), c) },
-		"capacity":          func(c Config) error { return WriteCapacity(t.Context(), c) },
-		"programs":          func(c Config) error { return WritePrograms(t.Context(), c.Path) },
+		"redis summary":       func(c Config) error { return Write(t.Context(), c, "") },
+		"stores summary":      func(c Config) error { return WriteStores(t.Context(), c) },
+		"services arrivals":   func(c Config) error { return WriteServices(t.Context(), c) },
+		"overloads":           func(c Config) error { return WriteOverloads(t.Context(), c) },
+		"semaphores arrivals": func(c Config) error { return WriteSemaphores(t.Context(), c) },
+		"sets free":           func(c Config) error { return WriteSets(t.Context(), c) },
+		"capacity":            func(c Config) error { return WriteCapacity(t.Context(), c) },
+		"programs":            func(c Config) error { return WritePrograms(t.Context(), c.Path) },
 	} {
 		begin, end := beginMark(name), endMark(name)
 		for _, text := range []string{"", begin, end, end + begin} {
@@ -70,6 +72,7 @@ func TestTheResultsPageHasAllMarks(t *testing.T) {
 	parts := slices.Concat(
 		redisParts(machine{}, Config{}, nil), storesParts(machine{}, Config{}, nil), programParts(machine{}, nil),
 		servicesParts(machine{}, Config{}, section{}, nil), overloadParts(machine{}, Config{}, nil),
+		semaphoreParts(machine{}, Config{}, nil), setParts(machine{}, Config{}, nil),
 		capacityParts(machine{}, Config{}, newCapacityRows(Run)),
 	)
 	if err := checkPage(path, parts); err != nil {

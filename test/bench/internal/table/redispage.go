@@ -148,7 +148,7 @@ func line(name string, results []load.Result) string {
 		return n
 	}
 	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s | %s | %.0f–%.0f | %d | %d |", name,
-		count(field(cycles)), span(field(func(r load.Result) float64 { return r.LockP50Us })), span(field(lockP99)),
+		count(field(cycles)), span(field(lockP50)), span(field(lockP99)),
 		span(field(func(r load.Result) float64 { return r.LockMaxUs })),
 		span(field(func(r load.Result) float64 { return r.UnlockP50Us })), span(field(unlockP99)),
 		field(func(r load.Result) float64 { return float64(r.WorkerMin) }),

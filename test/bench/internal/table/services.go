@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/test/bench/internal/load"
 )
 
-// ServiceRun is the length of most runs of WriteServices and WriteOverloads, after any time to settle.
+// ServiceRun is the length of most runs of WriteServices, WriteOverloads and WriteSemaphores, after any time to settle.
 const ServiceRun = 2 * time.Second
 
 // nearby is the round trip from a service to its store.

@@ -12,10 +12,8 @@ func serviceSections() []section {
 }
 
 func overloadSections() (list []section) {
-	for _, s := range setups {
-		if s.servers == 1 {
-			list = append(list, s.overloadSection(nil, ServiceRun))
-		}
+	for _, s := range singleServers() {
+		list = append(list, s.overloadSection(nil, ServiceRun))
 	}
 	return list
 }
@@ -47,11 +45,11 @@ func TestServicesAreShownBesideRedsync(t *testing.T) {
 func TestOverloadsAreShownForEachStore(t *testing.T) {
 	list := overloadSections()
 	fill(list, func(c load.Config, r *load.Result) {
-		r.Serving = &load.Serving{ArrivedPerS: c.Rate, CapacityPerS: 125, Share: float64(c.Slots) / 5}
+		r.Serving = &load.Serving{ArrivedPerS: c.Rate, CapacityPerS: 125, Share: 8 / float64(c.Procs)}
 	})
 	page := joinParts(overloadParts(machine{}, Config{}, list))
 	wantAll(t, page,
-		"| one Redis | a semaphore of 4 slots | 200 | 125 | 100 | 100 µs | **0.80** (0.80–0.80) | 0 |\n",
+		"| one Redis | 10 Lockers, a long run | 200 | 125 | 100 | 100 µs | **0.80** (0.80–0.80) | 0 |\n",
 		"| PostgreSQL | as above |", "| etcd, one member | as above |", "| ZooKeeper, one member | as above |",
 	)
 	wantEvenTables(t, page)

@@ -76,6 +76,7 @@ const (
 	redsyncFailfast = "redsync-failfast"
 	redislock       = "redislock"
 	rueidislock     = "rueidislock"
+	sortedSet       = "sorted-set"
 	nodes           = 5
 	rtt             = 20 * time.Millisecond
 )
@@ -211,6 +212,16 @@ func on(d time.Duration, name string, c load.Config, peers ...string) row {
 		runs = append(runs, c)
 	}
 	return plain(d, name, runs...)
+}
+
+// besideOneLock is a row with a single caller of one nearby Redis. It compares our lock with a peer under
+// the load c, and with our own time for one free lock.
+func besideOneLock(d time.Duration, name string, c load.Config, peer string) row {
+	c.Peer, c.N, c.C, c.Latency = ours, 1, 1, nearby
+	its, one := c, c
+	its.Peer = peer
+	one.Slots, one.Taken, one.Batch = 0, 0, 1
+	return plain(d, name, c, its, one)
 }
 
 // frozen is a row that compares, for each peer, no frozen node with so many.

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,11 +23,7 @@ func wantFiveRoundsWithin(t *testing.T, promised time.Duration, list []section) 
 				round += 3 * time.Second // its start
 			}
 			for _, c := range r.runs {
-				// Servers and warm-up take half a second, and 10,000 leases a second to take and release.
-				round += c.Duration + time.Second/2 + time.Duration(c.Leases)*time.Second/10_000
-				if c.Workload == load.Arrivals { // the capacity is measured, and the overload settles
-					round += 20*c.Hold + 4*slices.Max(c.Deadlines)
-				}
+				round += estimate(c)
 				if err := c.Check(); err != nil {
 					t.Errorf("%s: %s: %s: %v", s.title, r.name, c.Peer, err)
 				}
@@ -36,6 +33,20 @@ func wantFiveRoundsWithin(t *testing.T, promised time.Duration, list []section) 
 	if took := 5 * round; took > promised {
 		t.Errorf("five rounds take %v, more than the %v that are promised", took, promised)
 	}
+}
+
+// estimate returns roughly how long a run takes.
+func estimate(c load.Config) time.Duration {
+	// Servers and warm-up take half a second, and 10,000 leases a second to take and release.
+	overhead := time.Second/2 + time.Duration(c.Leases)*time.Second/10_000
+	probe := min(20*c.Hold, time.Second/2)
+	switch c.Workload {
+	case load.FanOut:
+		return overhead + probe + load.CallersPerSlot*c.Hold
+	case load.Arrivals, load.Refusals:
+		return overhead + probe + cmp.Or(c.Settle, 4*slices.Max(c.Deadlines)) + c.Duration
+	}
+	return overhead + c.Duration
 }
 
 // filled is the whole table, with one round in which all runs are alike but for change.
