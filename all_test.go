@@ -420,7 +420,7 @@ func TestRandomSetsThatOverlap(t *testing.T) {
 func TestBadSetsAreRefusedBeforeAnyIO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
-		many := make([]string, 1025)
+		many := make([]string, 10_001)
 		for i := range many {
 			many[i] = fmt.Sprint(i)
 		}
@@ -446,7 +446,7 @@ func TestBadSetsAreRefusedBeforeAnyIO(t *testing.T) {
 		for _, n := range s.Nodes {
 			n.Thaw()
 		}
-		names := append(many[1:], many[1:]...) // the most, each twice
+		names := slices.Repeat(many[:2], len(many)) // duplicates do not count
 		free := acquireAll(t, lk, nil, names...)
 		if err := free.Release(t.Context()); err != nil {
 			t.Error(err)
@@ -614,6 +614,7 @@ func TestLossWhileTheNextIsWaitedFor(t *testing.T) {
 			acquire(t, s.Open(t, nil), "b", nil)
 			lk := openSpy(t, s, &spy{plainErrors: plain})
 			set, err := lk.AcquireAll(t.Context(), []string{"a", "b"}, &redlock.AcquireOptions{
+				TTL:    150 * time.Millisecond, // a renewal finds the loss before the lock is given back
 				OnWait: func(redlock.Wait) { deleteEverywhere(s, "a") },
 			})
 			if set != nil || errors.Is(err, context.Canceled) {
@@ -722,12 +723,16 @@ type spy struct {
 	plainErrors, deaf bool
 	late              bool
 	before            func(name string)
-	asked             []backend.Request
-	leases            []backend.Lease
+
+	mu     sync.Mutex // guards the fields below while a call is in progress
+	asked  []backend.Request
+	leases []backend.Lease
 }
 
 func (s *spy) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	s.mu.Lock()
 	s.asked = append(s.asked, r)
+	s.mu.Unlock()
 	if s.before != nil {
 		s.before(r.Name)
 	}
@@ -741,7 +746,9 @@ func (s *spy) Acquire(ctx context.Context, r backend.Request) (backend.Lease, er
 	l, err := s.Backend.Acquire(ctx, r)
 	switch {
 	case err == nil:
+		s.mu.Lock()
 		s.leases = append(s.leases, l)
+		s.mu.Unlock()
 	case s.plainErrors && ctx.Err() != nil:
 		err = ctx.Err()
 	case s.plainErrors:

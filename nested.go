@@ -11,7 +11,8 @@ import (
 // holding is a value in the context of a lease or a set. It shows later calls which names their caller holds.
 type holding struct {
 	locker *Locker
-	names  []string
+	// names are sorted.
+	names []string
 	// ctx ends with the lease.
 	ctx context.Context
 	// outer is the holding of the context that the lease was acquired with.
@@ -20,8 +21,8 @@ type holding struct {
 
 type holdingKey struct{}
 
-// newHolding returns the context for a lease of names, and its cancel function. The context has the values of
-// parent.
+// newHolding returns the context for a lease of the sorted names, and its cancel function. The context has the
+// values of parent.
 func newHolding(parent context.Context, lk *Locker, names ...string) (context.Context, context.CancelCauseFunc) {
 	h := &holding{locker: lk, names: names, outer: holdingOf(parent)}
 	var cancel context.CancelCauseFunc
@@ -62,7 +63,7 @@ func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
 // the store.
 func (lk *Locker) Holds(ctx context.Context, name string) bool {
 	for h := holdingOf(ctx); h != nil; h = h.outer {
-		if h.locker == lk && slices.Contains(h.names, name) && h.ctx.Err() == nil {
+		if _, found := slices.BinarySearch(h.names, name); found && h.locker == lk && h.ctx.Err() == nil {
 			return true
 		}
 	}

@@ -16,7 +16,8 @@ type EventKind string
 // These are the kinds of [Event].
 const (
 	// EventAcquiring reports that a call of Acquire, TryAcquire or Resume has started with valid
-	// arguments. AcquireAll makes one such call for each lock that it tries.
+	// arguments. AcquireAll counts as one such call for each lock that it waits for or keeps, and as
+	// another if it gives the lock back during a long wait and acquires it again.
 	EventAcquiring EventKind = "acquiring"
 	// EventAcquired reports a new lease, and Took is the whole duration of Acquire. The call can
 	// still fail and release the lease, if its minimum hold cannot be stored or Close has begun.

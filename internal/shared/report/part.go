@@ -16,6 +16,8 @@ type Part struct {
 	// LogWait says whether a long wait is logged. The part's OnWait is not the user's, so it cannot tell.
 	LogWait bool
 
+	// whole is set for the Part of Whole.
+	whole bool
 	// trace is set by Reporter.Acquire or Reporter.Delayed, if there is an Observer.
 	trace *Trace
 }

@@ -39,7 +39,7 @@ type Trace struct {
 }
 
 // Acquire calls acquire, and tells the Observer when that begins and how it ends. Without an
-// Observer acquire gets a nil Trace. If part is not nil, the Observer is not told.
+// Observer acquire gets a nil Trace. The Observer is not told of a part, unless that comes from Whole.
 //
 // OnWait and the Observer may panic or end the goroutine. The wait gets its end all the same. A
 // lease that the caller never gets is released.
@@ -47,7 +47,7 @@ func (r *Reporter) Acquire(name string, part *Part, clock Clock, acquire func(*T
 	if r.observer == nil {
 		return acquire(nil)
 	}
-	if part != nil {
+	if part != nil && !part.whole {
 		if part.trace == nil {
 			part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true}
 		}

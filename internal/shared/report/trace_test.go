@@ -182,7 +182,7 @@ func TestEachNameOfASetHasItsEvents(t *testing.T) {
 		f.acquire(f.rival, nil)
 		_, err := f.lk.AcquireAll(f.Context(), []string{"w", "x", "y"}, &redlock.AcquireOptions{Wait: time.Second})
 		f.is(err, redlock.ErrHeld)
-		f.wantEvents("acquiring, acquired, acquiring, acquire failed, released")
+		f.wantEvents("acquiring, acquired, acquiring, released, acquire failed")
 	})
 }
 

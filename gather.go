@@ -1,0 +1,258 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/overload"
+	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
+)
+
+const (
+	// A caller keeps its other locks during a wait for patientTrips round trips, within these bounds. With less
+	// patience it would step back from holders that are about to finish, which wastes the capacity of busy locks.
+	minPatience  = 200 * time.Millisecond
+	maxPatience  = 2 * time.Second
+	patientTrips = 8
+	// maxStepsBack is how often a caller gives its locks back. Locks with standing queues are never free together.
+	maxStepsBack = 3
+
+	// A batch is the locks that are tried together. It shrinks to minBatch after a refusal, and grows only
+	// while all tries succeed, so that the wasted requests stay in proportion to the locks acquired.
+	firstBatch  = 128
+	minBatch    = 2
+	maxBatch    = 512
+	batchGrowth = 4
+
+	// lastTryTimeout bounds the try for a name whose turn comes when the wait is over. Without it, only
+	// ConnectWait would bound that try while no quorum answers.
+	lastTryTimeout = time.Second
+	// noMaxHold is the MaxHold of a member, because the option applies to the whole set.
+	noMaxHold = -1
+)
+
+// gathering acquires the locks of a set. It alternates between waiting for the first lock that is missing and
+// trying the others together. During a long wait it steps back: it releases its locks, but stays in the queue.
+//
+// A caller that waits for a name holds only smaller ones. If the holder of that name waits too, it waits for a
+// larger one. So the names grow along a chain of waits, and the chain cannot close (Havender, "Avoiding
+// Deadlock in Multitasking Systems", 1968). Earlier versions follow the same order.
+//
+// It needs no mutex, because a step back runs only while the caller's goroutine waits for the backend.
+type gathering struct {
+	set *Leases
+	// requests are sorted by name. held and unconfirmed have the same indexes.
+	requests []backend.Request
+	began    time.Time
+
+	// held has nil for each lock that is missing, and next is the first of those.
+	held []*member
+	next int
+	// end is above the index of every lock that is held.
+	end       int
+	batch     int
+	stepsBack int
+
+	// unconfirmed has the errors of the locks that were given back, but may remain in the store.
+	unconfirmed []error
+	// tryMayRemain is set if a failed try may have left something in the store.
+	tryMayRemain bool
+}
+
+func newGathering(s *Leases, requests []backend.Request) *gathering {
+	return &gathering{
+		set: s, requests: requests, began: time.Now(), batch: firstBatch,
+		held: make([]*member, len(requests)), unconfirmed: make([]error, len(requests)),
+	}
+}
+
+// run acquires the locks until one fails. It stops if the set is lost, or ended by Close. The caller
+// must release what is in g.held after a failure or a panic.
+func (g *gathering) run(ctx context.Context) []NameError {
+	// The overload rule still gets ctx. It checks at the release whether its context has ended, and by
+	// then waitCtx always has.
+	waitCtx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	defer context.AfterFunc(g.set.ctx, func() { cancel(context.Cause(g.set.ctx)) })()
+
+	// Even the first lock is waited for alone. Callers with equal sets would otherwise each win a part.
+	for g.next < len(g.requests) {
+		name := g.requests[g.next].Name
+		err := g.waitForNext(ctx, waitCtx)
+		if failed := g.set.givenUp(name, err); failed != nil && ctx.Err() == nil {
+			return failed
+		}
+		if err != nil {
+			return []NameError{{Name: name, Err: err}}
+		}
+		g.tryRest(ctx, waitCtx)
+	}
+	return nil
+}
+
+// request returns the request for lock i, with what is left of the call's Wait.
+func (g *gathering) request(i int) backend.Request {
+	r := g.requests[i]
+	r.NoRenew = false // each lease must last through the wait for the others
+	if r.Wait > 0 {
+		r.Wait -= time.Since(g.began)
+		if r.Wait <= 0 {
+			r.NoWait = true
+			r.Wait = lastTryTimeout
+		}
+	}
+	return r
+}
+
+// waitForNext acquires the first missing lock as Acquire would, and steps back if that takes long.
+func (g *gathering) waitForNext(ctx, waitCtx context.Context) error {
+	i := g.next
+	r := g.request(i)
+	m := newMember(g.set, r.Name)
+	stop := func() {}
+	if i > 0 && !r.NoWait && g.stepsBack < maxStepsBack {
+		waitCtx = report.Whole(r).Context(waitCtx)
+		r.OnWait, stop = g.planStepBack(ctx, i, r.OnWait)
+	}
+	won := false
+	defer func() { // only once a step back is over, and even if it has panicked
+		if won {
+			g.held[i] = m
+			g.end = i + 1
+			g.keep(i)
+		}
+	}()
+	defer stop()
+	err := g.set.locker.waitForLease(waitCtx, m.lease, r, noMaxHold, m.lease.followOverloadRule(ctx, r))
+	won = err == nil
+	return err
+}
+
+// planStepBack returns the OnWait for lock i, and a function to call after the wait. The caller's patience
+// counts from the first refusal, because giving locks back does not help if the store is slow or unavailable.
+func (g *gathering) planStepBack(ctx context.Context, i int, usersOnWait func(Wait)) (onWait func(Wait), stop func()) {
+	stepBack := func() {
+		g.stepsBack++
+		g.next, g.batch = 0, firstBatch
+		g.giveBack(ctx, 0, i)
+	}
+	asked := time.Now()
+	var stopTimer func()
+	onWait = func(w Wait) {
+		if stopTimer == nil && (w.Position >= 0 || errors.Is(w.Err, ErrHeld)) {
+			patience := min(max(patientTrips*time.Since(asked), minPatience), maxPatience)
+			stopTimer = wait.AfterFunc(patience, stepBack, func() { g.set.cancel(nil) })
+		}
+		if usersOnWait != nil {
+			usersOnWait(w)
+		}
+	}
+	return onWait, func() {
+		if stopTimer != nil {
+			stopTimer()
+		}
+	}
+}
+
+// tryRest acquires the missing locks up to the first that is not free, and gives back all beyond that one.
+// It leaves the last lock to waitForNext if only that is missing, which saves a request if the lock is busy.
+func (g *gathering) tryRest(ctx, waitCtx context.Context) {
+	for g.next < len(g.requests)-1 {
+		if !g.tryBatch(ctx, waitCtx) {
+			g.batch = minBatch
+			g.giveBack(ctx, g.next, g.end)
+			return
+		}
+		g.batch = min(g.batch*batchGrowth, maxBatch)
+	}
+}
+
+// tryBatch tries the next locks together, keeps those before the first failure, and reports whether it got all.
+//
+// A try makes one attempt, and is hidden from the Observer and the overload rule unless its lease is kept. Why
+// it has failed does not matter, because waitForNext asks again, and then reports and retries as usual.
+func (g *gathering) tryBatch(ctx, waitCtx context.Context) bool {
+	lk, first, began := g.set.locker, g.next, time.Now()
+	n := min(g.batch, len(g.requests)-first)
+	g.end = max(g.end, first+n)
+	parts, errs := make([]*report.Part, n), make([]error, n)
+	wait.Parallel(n, func(k int) {
+		if g.held[first+k] != nil {
+			return
+		}
+		r := g.request(first + k)
+		r.NoWait, r.MaxAttempts, r.OnWait = true, 1, nil
+		m := newMember(g.set, r.Name)
+		parts[k] = &report.Part{Of: r.Name}
+		if errs[k] = lk.waitForLease(parts[k].Context(waitCtx), m.lease, r, noMaxHold, nil); errs[k] == nil {
+			g.held[first+k] = m
+		}
+	})
+	g.tryMayRemain = g.tryMayRemain || slices.ContainsFunc(errs, MayBeHeld)
+
+	for k, part := range parts {
+		if errs[k] != nil {
+			return false
+		}
+		if part == nil { // held since the last wait
+			continue
+		}
+		l := g.held[first+k].lease
+		caller := lk.overload.Begin(ctx, overload.Key{Name: l.name}, g.request(first+k))
+		caller.WaitEnded(nil)
+		l.setCaller(caller)
+		part.Reveal(l.held, time.Since(began))
+		g.keep(first + k)
+	}
+	return true
+}
+
+// keep makes the lock in g.held[i] a part of the set.
+func (g *gathering) keep(i int) {
+	g.held[i].attach()
+	if g.requests[i].Mode == Exclusive { // an earlier lease must have ended
+		g.unconfirmed[i] = nil
+	}
+	for g.next < len(g.held) && g.held[g.next] != nil {
+		g.next++
+	}
+}
+
+// giveBack releases the locks in g.held[from:to] without ending the set.
+func (g *gathering) giveBack(ctx context.Context, from, to int) {
+	var indexes []int
+	for i := from; i < to; i++ {
+		if m := g.held[i]; m != nil && m.detach(ctx) {
+			indexes = append(indexes, i)
+		}
+	}
+	wait.Parallel(len(indexes), func(k int) {
+		i := indexes[k]
+		if err := g.held[i].giveBack(ctx); MayBeHeld(err) && !errors.Is(err, ErrLost) {
+			g.unconfirmed[i] = err
+		}
+		g.held[i] = nil
+	})
+}
+
+// addLeftovers adds to the failures of the call what earlier steps may have left in the store.
+func (g *gathering) addLeftovers(failed []NameError) []NameError {
+	if first := &failed[0]; g.tryMayRemain && !MayBeHeld(first.Err) {
+		marked := QuorumError{Op: "acquire", Name: first.Name, Reasons: []error{first.Err}}
+		if q, ok := first.Err.(*QuorumError); ok {
+			marked = *q
+		}
+		marked.MayRemain = true
+		first.Err = &marked
+	}
+	for i, err := range g.unconfirmed {
+		if err != nil {
+			failed = append(failed, NameError{Name: g.requests[i].Name, Err: err})
+		}
+	}
+	return failed
+}

@@ -1,0 +1,24 @@
+package report
+
+import (
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// Whole returns a Part that is reported and logged like an ordinary call for r, even if the caller then
+// adds an OnWait of its own.
+func Whole(r backend.Request) *Part {
+	return &Part{Of: r.Name, LogWait: r.OnWait == nil, whole: true}
+}
+
+// Reveal reports a part that has won lease as a call of its own, which has lasted for took.
+func (p *Part) Reveal(lease backend.Lease, took time.Duration) {
+	t := p.trace
+	if t == nil {
+		return
+	}
+	began := t.clock.Now().Add(-took)
+	_, _ = t.wait(began, func(*Trace) (backend.Lease, error) { return lease, nil })
+	t.announce(began, lease)
+}
