@@ -13,8 +13,8 @@ const (
 	// depend on the entrance, so its TTL can be much shorter than a slot's.
 	entranceTTL = 3 * time.Second
 	// searchAfter is how long the first waiter relies on offers, before it waits for every slot. That costs
-	// several requests for each slot, and keeps the next waiters from taking any.
-	searchAfter = 100 * time.Millisecond
+	// several requests for each slot, and keeps the next waiters from taking any, so each slot adds to the time.
+	searchAfter, searchAfterPerSlot = 100 * time.Millisecond, 3 * time.Millisecond
 )
 
 // queue waits for the entrance and then for any slot, and sends the result to w.results. follow says whether
@@ -28,8 +28,9 @@ func (w *waiter) queue(follow bool) {
 	// The entrance only keeps the order, so its loss is no failure.
 	defer w.discard(entrance)
 	w.turn.IsFirst()
+	pause := searchAfter + time.Duration(w.n)*searchAfterPerSlot
 	select {
-	case <-time.After(min(cmp.Or(w.waitLeft(), searchAfter), searchAfter)):
+	case <-time.After(min(cmp.Or(w.waitLeft(), pause), pause)):
 	case <-w.backgroundCtx.Done():
 	}
 	lease, err := w.firstOf(w.backgroundCtx, w.candidates, w.waitLeft, w.forward)

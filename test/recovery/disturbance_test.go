@@ -24,10 +24,9 @@ var disturbances = []disturbance{
 const disturbanceLasts = 2 * time.Second
 
 func slowHolder(r *run) {
-	must(r.t, r.lockers[0].Do(r.ctx, hot, nil, func(context.Context, *redlock.Lease) error {
-		pass(disturbanceLasts)
-		return nil
-	}))
+	release := r.occupy(r.lockers[0])
+	pass(disturbanceLasts)
+	release()
 }
 
 func spike(r *run) {
@@ -50,12 +49,11 @@ func restart(r *run) {
 func deadLocker(r *run) {
 	var link link
 	lk := r.open(&link)
-	_, err := lk.Acquire(r.ctx, hot, nil)
-	must(r.t, err)
+	r.occupy(lk)
 	for range 3 {
-		r.callers.Go(func() { _, _ = lk.Acquire(r.ctx, hot, nil) })
+		r.callers.Go(func() { _ = r.mix.classes[0].lock(r.ctx, lk, 0, context.Cause) })
 	}
-	pass(10 * roundTrip)
+	pass(r.mix.kind.queuedAfter)
 	link.cut.Store(true)
 	pass(ttl)
 	r.callers.Go(func() { _ = lk.Close(r.ctx) })

@@ -1,7 +1,8 @@
 // Package recovery_test checks that a brief disturbance does not become a lasting outage. It runs seeded mixes of
 // callers in virtual time, on both engines, and compares the adaptive limit with the store's plain queue.
 //
-// To add a kind of caller, write a lockFunc in caller_test.go and a class for it in mix_test.go.
+// To add a kind of caller, write a lockFunc in caller_test.go and a class for it in mix_test.go. The same mixes
+// also run on a semaphore and on sets of locks: see kind_test.go.
 package recovery_test
 
 import (

@@ -11,9 +11,10 @@ import (
 
 const ms = time.Millisecond
 
-// mix is a load on one lock, and what disturbs it.
+// mix is a load on one lock or semaphore, and what disturbs it.
 type mix struct {
 	seed    uint64
+	kind    kind
 	lockers int
 	// classes begins with callers that arrive at random and have little patience.
 	classes     []class
@@ -44,6 +45,7 @@ func (m mix) isTrueOverload() bool {
 // generator makes the random choices of one mix.
 type generator struct {
 	*rand.Rand
+	kind    kind
 	lockers int
 }
 
@@ -52,15 +54,21 @@ func pick[T any](g generator, among ...T) T { return among[g.IntN(len(among))] }
 func (g generator) between(low, high float64) float64 { return low + (high-low)*g.Float64() }
 
 // newMix returns the mix of a seed. Any fifteen consecutive seeds combine each disturbance with each kind of load.
-func newMix(seed uint64) mix {
-	g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
+func newMix(seed uint64, kind kind) mix {
+	g := generator{Rand: rand.New(rand.NewPCG(seed, 0)), kind: kind}
 	g.lockers = pick(g, 1, 2, 3, 5, 10)
 	loads := []func() []class{g.belowCapacity, g.besideWorkers, g.aboveCapacity}
-	return mix{
-		seed: seed, lockers: g.lockers,
+	m := mix{
+		seed: seed, kind: kind, lockers: g.lockers,
 		classes:     loads[seed%uint64(len(loads))](),
 		disturbance: disturbances[seed%uint64(len(disturbances))],
 	}
+	if kind.lock != nil {
+		for i := range m.classes {
+			m.classes[i].lock = kind.lock
+		}
+	}
+	return m
 }
 
 func (g generator) belowCapacity() []class {
@@ -76,7 +84,7 @@ func (g generator) belowCapacity() []class {
 // must be in the queue at once.
 func (g generator) besideWorkers() []class {
 	requests, workers := g.requests(g.between(0.05, 0.5)), g.workers()
-	ahead := float64(requests.patience()) * g.between(0.2, 0.9) * (1 - requests.load)
+	ahead := float64(requests.patience()) * g.between(0.2, 0.9) * (1 - requests.load) * float64(g.kind.slots)
 	workers.workers = max(int(ahead/float64(workers.cost())), 1)
 	return []class{requests, workers}
 }

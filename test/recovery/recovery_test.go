@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 )
 
-var mixes = flag.Uint64("mixes", 30, "the number of mixes that TestRecovery runs")
+var mixes = flag.Uint64("mixes", 30, "the number of mixes on a plain lock; each other kind gets a third as many")
 
 const (
 	warmUp = 4 * time.Second
@@ -21,16 +22,23 @@ const (
 )
 
 // A seed fixes the mix and its arrivals, but not the order of goroutines or the library's random pauses.
-func TestRecovery(t *testing.T) {
-	n := *mixes
+func TestRecovery(t *testing.T) { runMixes(t, plainLock, *mixes) }
+
+func TestOtherKindsRecover(t *testing.T) {
+	for _, kind := range otherKinds {
+		t.Run(kind.name, func(t *testing.T) { runMixes(t, kind, *mixes/3) })
+	}
+}
+
+func runMixes(t *testing.T, kind kind, n uint64) {
 	if testaid.RaceDetector { // which makes a mix ten times slower; make test runs them all
-		n = min(n, 2)
+		n = min(n/15, 2)
 	}
 	for seed := range n {
 		for _, engine := range engines {
 			t.Run(fmt.Sprintf("%d-%s", seed, engine.name), func(t *testing.T) {
 				t.Parallel()
-				checkRecovery(t, newMix(seed), engine.newStore)
+				checkRecovery(t, newMix(seed, kind), engine.newStore)
 			})
 		}
 	}
@@ -45,6 +53,7 @@ func checkRecovery(t *testing.T, m mix, newStore func() store) {
 		before, after := r.disturb()
 		r.wantClassesServed(after, plain)
 		r.wantCapacityUsed(after)
+		r.wantServedAsBefore(before, after)
 		r.wantRequestRateBack(before, after)
 	})
 }
@@ -68,6 +77,14 @@ func (r *run) wantClassesServed(got, plain measurement) {
 		// In a small class, a few calls that end just outside the measurement make all the difference.
 		onlyLate := want.finished-got.tallies[i].finished <= 2 && got.tallies[i].failed <= want.failed
 		r.want(share >= 0.9 || onlyLate, "class %d finishes %.2f of its calls in the plain queue: %+v and %+v", i, share, got.tallies[i], want)
+	}
+}
+
+// wantServedAsBefore catches a breakdown that the plain queue shares, if few calls failed before the disturbance.
+func (r *run) wantServedAsBefore(before, after measurement) {
+	if !slices.ContainsFunc(before.tallies, func(t tally) bool { return t.finished < 9*t.failed }) {
+		ratio := after.utilisation / before.utilisation
+		r.want(ratio >= 0.9, "callers finish %.2f of their earlier work", ratio)
 	}
 }
 

@@ -78,7 +78,7 @@ type arrival struct {
 // arrive starts callers of c until ctx ends.
 func (r *run) arrive(ctx context.Context, c class, random *rand.Rand, tally *tally) {
 	upTo := func(d time.Duration) time.Duration { return 1 + time.Duration(random.Int64N(int64(d))) }
-	arrivals := make([]arrival, max(int(c.load*float64(period/c.cost())), 1))
+	arrivals := make([]arrival, max(int(c.load*float64(r.mix.kind.slots)*float64(period/c.cost())), 1))
 	for i := range arrivals {
 		arrivals[i] = arrival{c, upTo(period), c.lockers[random.IntN(len(c.lockers))]}
 		if random.Float64() < c.earlyHangUps {
@@ -105,7 +105,8 @@ func (r *run) loop(c class, locker int, tally *tally) {
 
 func (r *run) call(c class, locker int, tally *tally) {
 	err := c.call(r.ctx, r.lockers[locker], r.order, func(ctx context.Context) error {
-		err := memstore.Delay(ctx, c.work)
+		// Slots that are released in step would share their requests, until a disturbance.
+		err := memstore.Delay(ctx, c.work+rand.N(time.Duration(r.mix.kind.slots-1)*ms/4+1))
 		if err == nil {
 			r.recordWork(c)
 		}
@@ -124,7 +125,7 @@ func (r *run) call(c class, locker int, tally *tally) {
 func (r *run) recordWork(c class) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if gap := time.Since(r.usefulUntil); gap < c.work {
+	if gap := time.Since(r.usefulUntil); gap < c.work && r.mix.kind.slots == 1 {
 		r.useful += gap
 	} else {
 		r.useful += c.cost()
@@ -135,7 +136,7 @@ func (r *run) recordWork(c class) {
 // measurement is what has happened during some periods.
 type measurement struct {
 	tallies []tally
-	// utilisation is the finished work, as a share of what a single caller in a loop would finish.
+	// utilisation is the finished work, as a share of what one looping caller for each slot would finish.
 	utilisation float64
 	// requestRate is the number of requests that the store got in a second.
 	requestRate float64
@@ -155,7 +156,7 @@ func (r *run) measure(d time.Duration) measurement {
 	defer r.mu.Unlock()
 	return measurement{
 		tallies:     slices.Clone(r.tallies),
-		utilisation: r.useful.Seconds() / d.Seconds(),
+		utilisation: r.useful.Seconds() / d.Seconds() / float64(r.mix.kind.slots),
 		requestRate: float64(r.link.requests.Load()) / d.Seconds(),
 	}
 }

@@ -144,26 +144,6 @@ func (p *Pool) endLook(l *Look) {
 	}
 }
 
-// updatePositions gives the Locker's places to its waiters, in order. If the place of one that is leaving has
-// gone already, the others get later positions than they have, which is safe. p.mu is held.
-func (p *Pool) updatePositions(l *Look) {
-	own := l.view.Own
-	p.others = l.view.Queued - len(own)
-	p.strangers = len(own) > len(l.placed) || p.strangers && len(own) > 0
-	if p.strangers {
-		own, p.others = nil, len(l.view.Slots)
-	}
-	for i, w := range l.placed {
-		switch {
-		case w.first:
-		case i < len(own):
-			w.ahead = own[i] - i
-		default:
-			w.ahead = none
-		}
-	}
-}
-
 // shortfall returns how many more slots must become free before the next waiter gets one. p.mu is held.
 func (p *Pool) shortfall() int {
 	w := p.firstIdle()

@@ -37,12 +37,11 @@ func (p *pace) backOff() { p.last, p.pause = time.Now(), failurePause }
 
 // looked records a look after which the next waiter needs shortfall more slots to become free.
 func (p *pace) looked(shortfall int, took time.Duration) {
+	p.pause += rand.N(p.pause + 1) // at random, so that Lockers do not all find the same slot
 	if gained := p.shortfall - shortfall; gained > 0 {
-		// At this speed, the waiter will be halfway to its turn.
-		p.pause = time.Since(p.last) * time.Duration(shortfall) / time.Duration(2*gained)
+		halfwayToTurn := time.Since(p.last) * time.Duration(shortfall) / time.Duration(2*gained)
+		p.pause = min(p.pause, halfwayToTurn)
 		p.prolong()
-	} else {
-		p.pause += rand.N(p.pause + 1) // at random, so that Lockers do not all find the same slot
 	}
 	// Looks that are slow may be what slows the store down.
 	p.pause = max(min(p.pause, longestPause*time.Duration(shortfall)), shortestPause, took)

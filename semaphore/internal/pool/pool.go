@@ -7,7 +7,8 @@
 //
 //	pool.go      the Pool and its offers
 //	slots.go     what it knows of the slots
-//	waiter.go    a waiter, and its place in the store's queue
+//	waiter.go    a waiter and its bids
+//	places.go    the waiters' places in the store's queue
 //	look.go      the looks; pace.go says when they are due
 //	registry.go  finding and forgetting pools
 package pool
@@ -37,6 +38,8 @@ type Pool struct {
 	// placed has the waiters that may have a place in the store's queue, in the order of their places. Some of
 	// them may be leaving.
 	placed []*Waiter
+	// spacing is set for placeInterval after a waiter has been placed.
+	spacing bool
 	// bidder is the waiter that has been asked to bid, or nil.
 	bidder *Waiter
 	// others is how many waiters of other Lockers were in the store's queue at seenAt.

@@ -2,19 +2,11 @@ package pool
 
 import (
 	"container/list"
-	"slices"
 	"time"
 )
 
-const (
-	// QueueAfter is how long a caller waits before it joins the store's queue. A place costs several requests,
-	// and keeping the order across processes leaves slots idle for a moment, so short waits do without.
-	QueueAfter = 700 * time.Millisecond
-	// maxPlaces bounds what a Locker's waiters cost the store. It is enough to fill the largest semaphore.
-	maxPlaces = 256
-	// bidAfter is how long the oldest waiter waits before its Locker bids for more slots.
-	bidAfter = 50 * time.Millisecond
-)
+// bidAfter is how long the oldest waiter waits before its Locker bids for more slots.
+const bidAfter = 50 * time.Millisecond
 
 // Waiter is a caller that waits for a slot. It must call Leave, and then Left.
 type Waiter struct {
@@ -107,63 +99,6 @@ func (p *Pool) endBid(w *Waiter) {
 	}
 }
 
-// Due records that the waiter has waited for QueueAfter.
-func (w *Waiter) Due() {
-	w.update(func(p *Pool) {
-		w.due = true
-		p.fillPlaces()
-	})
-}
-
-// Queue receives when the waiter must join the store's queue. If the value is true, the waiter should follow
-// its position and call Advanced. That costs requests, so one waiter does it for its Locker.
-func (w *Waiter) Queue() <-chan bool { return w.queue }
-
-// fillPlaces sends the waiters that are due to the store's queue, while there is room. p.mu is held.
-func (p *Pool) fillPlaces() {
-	for w := range p.eachWaiter {
-		if len(p.placed) >= maxPlaces || !w.due && w.slot == none {
-			return
-		}
-		if w.due {
-			p.place(w)
-		}
-	}
-}
-
-// place sends w to the store's queue, unless it is there. p.mu is held.
-func (p *Pool) place(w *Waiter) {
-	if w.placed {
-		return
-	}
-	w.placed = true
-	w.queue <- len(p.placed) == 0
-	p.placed = append(p.placed, w)
-	if p.running != nil {
-		p.running.placed = append(p.running.placed, w)
-	}
-	p.pace.prolong()
-}
-
-// Advanced records that the waiter's position has changed, and resumes the looks if its turn is near.
-func (w *Waiter) Advanced(from, to int) {
-	if to <= 2*(from-to) {
-		w.update((*Pool).hurry)
-	}
-}
-
-// IsFirst records that the waiter has reached the front of the store's queue. Waiters that join the queue
-// together can arrive there in any order, so it may not have been the first in the Pool.
-func (w *Waiter) IsFirst() {
-	w.update(func(p *Pool) {
-		w.first, w.ahead, p.strangers = true, 0, false
-		p.waiters.MoveToFront(w.element)
-		p.removePlace(w)
-		p.placed = slices.Insert(p.placed, 0, w)
-		p.hurry()
-	})
-}
-
 // FoundFull reports whether the waiter is known to have waited for other callers, rather than for the store.
 func (w *Waiter) FoundFull() bool {
 	w.pool.mu.Lock()
@@ -182,21 +117,6 @@ func (w *Waiter) Leave() (othersWait bool) {
 		}
 	})
 	return othersWait
-}
-
-// Left records that the waiter has no place in the store's queue any more.
-func (w *Waiter) Left() {
-	w.update(func(p *Pool) {
-		p.removePlace(w)
-		p.fillPlaces()
-	})
-}
-
-// removePlace removes w from p.placed. p.mu is held.
-func (p *Pool) removePlace(w *Waiter) {
-	if i := slices.Index(p.placed, w); i >= 0 {
-		p.placed = slices.Delete(p.placed, i, i+1)
-	}
 }
 
 // update calls change with Pool.mu held, and then makes the offers that have become possible.

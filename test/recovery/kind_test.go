@@ -1,0 +1,61 @@
+package recovery_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/semaphore"
+)
+
+// kind is what the callers of a mix compete for.
+type kind struct {
+	name string
+	// slots is how many callers can work at once.
+	slots int
+	// queuedAfter is when a caller that has to wait is in the store's queue.
+	queuedAfter time.Duration
+	// lock, unless it is nil, takes the place of the lockFunc of every class.
+	lock lockFunc
+}
+
+var (
+	plainLock  = kind{name: "lock", slots: 1, queuedAfter: 10 * roundTrip}
+	otherKinds = []kind{{"semaphore", semaphoreSlots, time.Second, withSemaphore}, {"set", 1, 10 * roundTrip, withSet}}
+)
+
+const semaphoreSlots = 3
+
+func withSemaphore(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+	s, err := semaphore.New(lk, hot, semaphoreSlots)
+	if err != nil {
+		return err
+	}
+	return s.Do(ctx, &semaphore.Options{Wait: wait}, func(ctx context.Context, _ *semaphore.Slot) error { return work(ctx) })
+}
+
+// withSet acquires the hot lock after a quiet one, which it has to give back during a long wait.
+func withSet(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+	set, err := lk.AcquireAll(ctx, []string{fmt.Sprint("cold/", rand.N(1000)), hot}, &redlock.AcquireOptions{Wait: wait})
+	if err != nil {
+		return err
+	}
+	defer set.Release(ctx)
+	return work(ctx)
+}
+
+// occupy acquires everything that callers compete for, and returns what releases it.
+func (r *run) occupy(lk *redlock.Locker) (release func()) {
+	names := []string{hot}
+	if r.mix.kind.slots > 1 {
+		names = nil
+		for i := range r.mix.kind.slots {
+			names = append(names, fmt.Sprint(hot, "#", i))
+		}
+	}
+	set, err := lk.AcquireAll(r.ctx, names, nil)
+	must(r.t, err)
+	return func() { must(r.t, set.Release(r.ctx)) }
+}
