@@ -9,7 +9,8 @@ import "example.com/redlock/backend"
 // are delivered on the goroutine that made the call. A call with a deadline, such as Do, releases on
 // a goroutine of its own, so that it can return on time, and so does a set of locks. All other events
 // are delivered in order on a single goroutine. If too many of these are pending, they are dropped,
-// except for EventLost, EventNodeVoting, EventNodeNotVoting, EventOverloadBegan and EventOverloadEnded.
+// except for EventLost, EventNodeVoting, EventNodeNotVoting, EventOverloadBegan and
+// EventOverloadEnded.
 //
 // Every wait and every lease has exactly one start event and one end event, so you can use them to
 // maintain a gauge (see [backend.EventKind]). If Close does not release a lease, its end event
