@@ -53,12 +53,23 @@ func newRedis(t *testing.T, roundTrip time.Duration) connectFunc {
 }
 
 func newConsistent(t *testing.T, roundTrip time.Duration) connectFunc {
+	return newSlowStore(t, roundTrip, 0)
+}
+
+// newSlowStore returns a consistent store that spends perRequest on one request after the other.
+func newSlowStore(t *testing.T, roundTrip, perRequest time.Duration) connectFunc {
 	service := &memstore.Service{WakeFront: true}
+	busy := make(chan struct{}, 1)
 	return func(o redlock.Options, cut *atomic.Bool) backend.Backend {
 		way := func(ctx context.Context, _ string, arrive func() error) error {
 			if cut.Load() {
 				<-ctx.Done()
 				return ctx.Err()
+			}
+			if perRequest > 0 {
+				busy <- struct{}{}
+				<-time.After(perRequest)
+				<-busy
 			}
 			return memstore.RoundTrip(ctx, roundTrip, arrive)
 		}

@@ -1,6 +1,7 @@
 package pool
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"time"
 )
@@ -9,6 +10,9 @@ const (
 	// The pause between two looks grows while they gain nothing. The longest is for a waiter that would get the
 	// next free slot. Those further back look less often, so that a long queue costs little more than a short one.
 	shortestPause, longestPause = 2 * time.Millisecond, 50 * time.Millisecond
+	// When looks take longer than they did, the store is busy, and may be so because of the looks and the tries
+	// that they cause. The pause is then at least restFactor times the delay, up to longestRest.
+	restFactor, longestRest = 10, 200 * time.Millisecond
 	// failurePause follows a request that has failed.
 	failurePause = 250 * time.Millisecond
 	// stillAfter is how long looks continue when nothing moves. By then every Locker with waiters is in the
@@ -23,10 +27,12 @@ type pace struct {
 	pause       time.Duration
 	// shortfall is the argument of the last call of looked.
 	shortfall int
+	// fastest and latest are the durations of looks. rest is the shortest pause that the store's load allows.
+	fastest, latest, rest time.Duration
 }
 
 func (p *pace) untilNext() (pause time.Duration, due bool) {
-	pause = time.Until(p.last.Add(p.pause))
+	pause = time.Until(p.last.Add(max(p.pause, p.rest)))
 	return pause, max(pause, 0) < time.Until(p.until)
 }
 
@@ -43,7 +49,9 @@ func (p *pace) looked(shortfall int, took time.Duration) {
 		p.pause = min(p.pause, halfwayToTurn)
 		p.prolong()
 	}
-	// Looks that are slow may be what slows the store down.
 	p.pause = max(min(p.pause, longestPause*time.Duration(shortfall)), shortestPause, took)
+	p.fastest = min(cmp.Or(p.fastest, took), took)
+	delay := min(took, p.latest) - p.fastest // a single slow look means nothing
+	p.latest, p.rest = took, min(restFactor*delay, longestRest)
 	p.last, p.shortfall = time.Now(), shortfall
 }

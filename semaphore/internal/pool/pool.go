@@ -83,7 +83,7 @@ func (p *Pool) match() {
 			continue
 		}
 		ahead, known := p.aheadOf(w), fresh || w.ahead != none
-		if free <= ahead || !known && ahead > 0 {
+		if free <= ahead || !known && ahead > 0 || !w.placed && !p.slots.worthTrying() {
 			if !p.failed && (fresh || ahead > 0 || w.placed) {
 				p.fullAt = time.Now()
 			}

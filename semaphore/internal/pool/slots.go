@@ -2,6 +2,7 @@ package pool
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"example.com/redlock/internal/shared/peek"
@@ -23,6 +24,9 @@ type slots struct {
 	// changes counts what the Locker has learnt from its own tries and releases.
 	changes   uint64
 	refusedAt time.Time
+	// credit is how many more slots that were only seen free may be tried beside rivals. All Lockers see the same
+	// ones, and most of their tries would fail. Each look and each success gives credit.
+	credit int
 }
 
 type slot struct {
@@ -62,11 +66,19 @@ func (s *slots) countFree() (free int) {
 	return free
 }
 
+func (s *slots) hasRivals() bool { return time.Since(s.refusedAt) < rivalsFor }
+
+// worthTrying reports whether a try of a free slot is likely enough to succeed.
+func (s *slots) worthTrying() bool {
+	return s.credit > 0 || !s.hasRivals() ||
+		slices.ContainsFunc(s.all, func(s slot) bool { return s.available() && s.state == releasedByUs })
+}
+
 // choose reserves the free slot that other Lockers are least likely to try, or returns none. ahead is how many of
 // their waiters are before the caller in the store's queue, or none. ruledOut may be nil.
 func (s *slots) choose(ahead int, ruledOut []bool) int {
 	var free []int
-	latest, alone := none, time.Since(s.refusedAt) > rivalsFor && ahead == none
+	latest, alone := none, !s.hasRivals() && ahead == none
 	for i, slot := range s.all {
 		alone = alone && slot.state != takenByOther
 		if !slot.available() || ruledOut != nil && ruledOut[i] {
@@ -90,6 +102,9 @@ func (s *slots) choose(ahead int, ruledOut []bool) int {
 	default:
 		chosen = free[rand.N(len(free))]
 	}
+	if s.all[chosen].state == seenFree {
+		s.credit--
+	}
 	s.all[chosen].inTry = true
 	return chosen
 }
@@ -111,6 +126,9 @@ func (s *slots) refused(i int) {
 // won returns the number that identifies this tenure, and whether the slot comes from another Locker.
 func (s *slots) won(i int) (tenure uint64, found bool) {
 	found = s.all[i].state != releasedByUs
+	if s.all[i].state == seenFree {
+		s.credit += 2
+	}
 	s.set(i, heldByUs)
 	return s.changes, found
 }
@@ -125,6 +143,7 @@ func (s *slots) released(i int, tenure uint64) {
 // update records the result of a look that began after the change with the number began. Later changes are
 // more recent than the look.
 func (s *slots) update(seen []peek.State, began uint64) {
+	s.credit = 2
 	for i := range s.all {
 		switch isFree := seen[i] == peek.Free; {
 		case s.all[i].changed > began || isFree == s.seemsFree(i):

@@ -81,7 +81,7 @@ func (w *Waiter) BidEnded() {
 // find them free, so it would keep them all. The fewer slots a Locker has, the more often it draws another's,
 // which evens out their shares. p.mu is held.
 func (p *Pool) bid() {
-	if oldest := p.firstIdle(); p.bidder != nil || oldest == nil || time.Since(oldest.arrived) < bidAfter {
+	if oldest := p.firstIdle(); p.bidder != nil || oldest == nil || time.Since(oldest.arrived) < bidAfter+p.pace.rest {
 		return
 	}
 	// An older waiter would often get an offer first.
