@@ -133,10 +133,12 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Win
 	GOOS=windows GOARCH=amd64 $(CROSSVET) $(SHIPPED)
 	$(ACTIONLINT) .github/workflows/*.yml
 
-bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README.md: about 50 minutes
+bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README.md: about 60 minutes
 	$(GO) run ./test/bench -table test/bench/README.md
 	$(GO) run ./test/bench -services test/bench/README.md
 	$(GO) run ./test/bench -overloads test/bench/README.md
+	$(GO) run ./test/bench -semaphores test/bench/README.md
+	$(GO) run ./test/bench -sets test/bench/README.md
 	$(GO) run ./test/bench -capacity test/bench/README.md
 	$(GO) run ./test/bench -stores test/bench/README.md
 	$(GO) run ./test/bench -recipes test/bench/README.md

@@ -2,7 +2,6 @@ package redlock
 
 import (
 	"context"
-	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
@@ -17,15 +16,15 @@ func init() {
 
 // composeInTurn is Compose for a call that also waits inside the process. The overload rule therefore applies
 // to the whole wait instead of a part, and Close cancels the context of choose. In place of o.OnWait, choose
-// must call onWait, unless that is nil. costlyWait is for overload.Key.
-func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOptions, costlyWait time.Duration,
+// must call onWait, unless that is nil.
+func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOptions,
 	choose func(ctx context.Context, acquire AcquireFunc, onWait func(Wait)) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {
 		return nil, err
 	}
 	return lk.compose(whole, nil, func(acquire AcquireFunc) (chosen *Lease, err error) {
-		caller := lk.overload.Begin(ctx, overload.Key{Name: name, Composed: true, CostlyWait: costlyWait}, whole)
+		caller := lk.overload.Begin(ctx, overload.Key{Name: name, Composed: true}, whole)
 		ctx, done := lk.untilClose(ctx)
 		defer done()
 		if caller.Join() {

@@ -18,7 +18,7 @@ import (
 type chooseFunc = func(context.Context, redlock.AcquireFunc, func(redlock.Wait)) (*redlock.Lease, error)
 
 var (
-	composeInTurn = private.ComposeInTurn.(func(*redlock.Locker, context.Context, string, *redlock.AcquireOptions, time.Duration, chooseFunc) (*redlock.Lease, error))
+	composeInTurn = private.ComposeInTurn.(func(*redlock.Locker, context.Context, string, *redlock.AcquireOptions, chooseFunc) (*redlock.Lease, error))
 	untilClose    = private.UntilClose.(func(*redlock.Locker, context.Context) (context.Context, func()))
 	afterEnd      = private.AfterEnd.(func(*redlock.Lease, func()))
 )
@@ -35,7 +35,7 @@ var (
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = new(*cmp.Or(o, &Options{})) // the clean-up may outlast the call
 	c := &call{Semaphore: s, options: o, began: time.Now(), callerCtx: ctx}
-	lease, err := composeInTurn(s.locker, ctx, s.name, o.forSlot(o.Wait, o.anonymousOnWait()), pool.QueueAfter, c.run)
+	lease, err := composeInTurn(s.locker, ctx, s.name, o.forSlot(o.Wait, o.anonymousOnWait()), c.run)
 	if err != nil {
 		return nil, err
 	}

@@ -55,9 +55,16 @@ func (s *service) call(ctx context.Context, sem *semaphore.Semaphore) (waited ti
 	return waited, err
 }
 
+// block takes all slots, and releases them after d.
+func (s *service) block(d time.Duration) {
+	for _, slot := range fill(s.t, s.semaphores[0], s.n) {
+		time.AfterFunc(d, func() { _ = slot.Release(s.t.Context()) })
+	}
+}
+
 // outcome describes the requests that were counted.
 type outcome struct {
-	// share is what has finished, as a share of the arrivals or of the capacity, whichever is less.
+	// share is what has finished, as a share of the arrivals.
 	share      float64
 	medianWait time.Duration
 	// storeCalls is the number of lock calls and looks for each request.
@@ -99,9 +106,6 @@ func (s *service) serve(load float64, timeout, lasts time.Duration) outcome {
 		s.t.Fatal("no request has finished")
 	}
 	slices.Sort(waits)
-	if load > 1 { // the last requests are served after the arrivals have ended
-		counted = s.capacity() * (lasts/2 + timeout - waits[len(waits)/2]).Seconds()
-	}
 	return outcome{float64(len(waits)) / counted, waits[len(waits)/2], float64(s.cost.locks.Load()+s.cost.inspections.Load()) / all}
 }
 

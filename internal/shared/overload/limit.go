@@ -35,8 +35,6 @@ type limit struct {
 	phase phase
 	// leastWait is the shortest wait of a caller that was served. Callers outside this limit cause that much.
 	leastWait time.Duration
-	// costlyWait is Key.CostlyWait.
-	costlyWait time.Duration
 }
 
 // phase says how quickly a limit rises.
@@ -73,11 +71,6 @@ func (l *limit) raise(s success) {
 	if l.phase == probing && l.shareOfPatience(s.waited-l.leastWait) < fastHeadroom {
 		// The larger the limit has become without lengthening the wait, the safer it is to double it.
 		growth = max(growth, fastGain*l.size*(1-l.shareOfPatience(s.parked+s.waited+s.held)))
-	}
-	// Waits that cost more can keep a store overloaded, so the limit lingers below them while the backlog drains.
-	// It stops early, because the wait may already have doubled. If others cause the wait, that would not help.
-	if l.leastWait < l.costlyWait/4 && l.costlyWait/3 < s.waited && s.waited < l.costlyWait {
-		growth = 0
 	}
 	l.size += min(max(growth, minGrowth), 1)
 }

@@ -30,8 +30,6 @@ type Key struct {
 	Name string
 	// Composed distinguishes a semaphore, for example, from the lock of the same name.
 	Composed bool
-	// CostlyWait, unless it is 0, is the wait after which a caller costs the store several times as much.
-	CostlyWait time.Duration
 }
 
 // lock is the state of one lock on which callers have run out of time.
@@ -111,7 +109,7 @@ func (r *Rule) addWindow(c *Caller) *window {
 		r.locks[c.key] = l
 		r.peak = max(r.peak, len(r.locks))
 	}
-	w := &window{name: c.name, timeout: c.timeout(), limit: limit{costlyWait: c.key.CostlyWait}}
+	w := &window{name: c.name, timeout: c.timeout()}
 	l.windows = append(l.windows, w)
 	return w
 }

@@ -44,7 +44,7 @@ func (p *Pool) fillPlaces() {
 func (p *Pool) place(w *Waiter) {
 	if !p.spacing {
 		p.spacing = true
-		time.AfterFunc(placeInterval, p.endSpacing)
+		time.AfterFunc(p.untilNextPlace(), p.endSpacing)
 	}
 	w.placed = true
 	w.queue <- len(p.placed) == 0
@@ -53,6 +53,15 @@ func (p *Pool) place(w *Waiter) {
 		p.running.placed = append(p.running.placed, w)
 	}
 	p.pace.prolong()
+}
+
+// untilNextPlace returns the time between two places. A place costs more than a slot, so places for all callers
+// of a busy Locker could keep a store slow, and their waits long. p.mu is held.
+func (p *Pool) untilNextPlace() time.Duration {
+	if time.Since(p.slots.wonAt) < longestRest {
+		return max(placeInterval, p.pace.rest)
+	}
+	return placeInterval
 }
 
 func (p *Pool) endSpacing() {

@@ -22,8 +22,8 @@ const (
 type slots struct {
 	all []slot
 	// changes counts what the Locker has learnt from its own tries and releases.
-	changes   uint64
-	refusedAt time.Time
+	changes          uint64
+	refusedAt, wonAt time.Time
 	// credit is how many more slots that were only seen free may be tried beside rivals. All Lockers see the same
 	// ones, and most of their tries would fail. Each look and each success gives credit.
 	credit int
@@ -130,6 +130,7 @@ func (s *slots) won(i int) (tenure uint64, found bool) {
 		s.credit += 2
 	}
 	s.set(i, heldByUs)
+	s.wonAt = time.Now()
 	return s.changes, found
 }
 
