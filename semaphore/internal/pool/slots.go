@@ -123,10 +123,9 @@ func (s *slots) refused(i int) {
 	}
 }
 
-// won returns the number that identifies this tenure, and whether the slot comes from another Locker.
+// won returns the number that identifies this tenure, and whether a look had found the slot.
 func (s *slots) won(i int) (tenure uint64, found bool) {
-	found = s.all[i].state != releasedByUs
-	if s.all[i].state == seenFree {
+	if found = s.all[i].state == seenFree; found {
 		s.credit += 2
 	}
 	s.set(i, heldByUs)
