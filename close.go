@@ -98,7 +98,7 @@ func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context
 		work <- l
 	}
 	close(work)
-	errs := make(chan error, len(work)+1)
+	errs := make(chan error, len(work))
 	var wg sync.WaitGroup
 	for range min(closeWorkers, len(work)) {
 		wg.Go(func() {
@@ -113,8 +113,9 @@ func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context
 			}
 		})
 	}
+	var unfinished error
 	if !wait.Group(ctx, &wg) {
-		errs <- fmt.Errorf("redlock: close: releases are still in progress: %w", ctx.Err())
+		unfinished = fmt.Errorf("redlock: close: releases are still in progress: %w", ctx.Err())
 	}
 	var all []error
 	for {
@@ -122,7 +123,17 @@ func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context
 		case err := <-errs:
 			all = append(all, err)
 		default:
-			return oneline.Join(all...)
+			if len(all) > maxListed {
+				all = append(all[:maxListed:maxListed], unlistedErrors(all[maxListed:]))
+			}
+			return oneline.Join(unfinished, oneline.Join(all...))
 		}
 	}
 }
+
+// unlistedErrors are only counted in the text of an error, but errors.Is and MayBeHeld still examine them.
+type unlistedErrors []error
+
+func (e unlistedErrors) Error() string { return fmt.Sprintf("and %d more", len(e)) }
+
+func (e unlistedErrors) Unwrap() []error { return e }

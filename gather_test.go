@@ -422,3 +422,15 @@ func TestTheErrorOfALargeSetIsShort(t *testing.T) {
 		t.Errorf("%.300s", text)
 	}
 }
+
+func TestTheErrorOfCloseIsShort(t *testing.T) {
+	withSets(t, nearby, func(f *setFixture) {
+		acquireAll(f.T, f.lk, nil, numberedNames(100)...)
+		f.setDown(true)
+		err := f.lk.Close(f.Context())
+		f.is(err, redlock.ErrNoQuorum)
+		if text := fmt.Sprint(err); len(text) > 2000 || !strings.Contains(text, "; and 95 more") || !redlock.MayBeHeld(err) {
+			f.Errorf("%d bytes: %.300s", len(text), text)
+		}
+	})
+}
