@@ -59,7 +59,7 @@ type gathering struct {
 
 	// unconfirmed has the errors of the locks that were given back, but may remain in the store.
 	unconfirmed []error
-	// tryMayRemain is set if a failed try may have left something in the store.
+	// tryMayRemain is set if a failed try may have acquired its lock.
 	tryMayRemain bool
 }
 
@@ -192,7 +192,7 @@ func (g *gathering) tryBatch(ctx, waitCtx context.Context) bool {
 			g.held[first+k] = m
 		}
 	})
-	g.tryMayRemain = g.tryMayRemain || slices.ContainsFunc(errs, MayBeHeld)
+	g.tryMayRemain = g.tryMayRemain || slices.ContainsFunc(errs, mayHaveWon)
 
 	for k, part := range parts {
 		if errs[k] != nil {
@@ -210,6 +210,10 @@ func (g *gathering) tryBatch(ctx, waitCtx context.Context) bool {
 	}
 	return true
 }
+
+// mayHaveWon reports whether a try that failed with err may hold its lock. MayBeHeld alone is true for
+// most refusals by a quorum, because the other nodes have not answered yet.
+func mayHaveWon(err error) bool { return MayBeHeld(err) && !errors.Is(err, ErrHeld) }
 
 // keep makes the lock in g.held[i] a part of the set.
 func (g *gathering) keep(i int) {

@@ -434,3 +434,16 @@ func TestTheErrorOfCloseIsShort(t *testing.T) {
 		}
 	})
 }
+
+// The try for b is refused by two nodes before the third has answered.
+func TestARefusedTryLeavesNothingThatMayBeHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, s := locktest.New(t, 3, nil)
+		acquire(t, s.Open(t, nil), "b", nil)
+		s.Nodes[2].DelayReplies(nearby)
+		_, err := lk.AcquireAll(t.Context(), []string{"a", "b", "c"}, &redlock.AcquireOptions{Wait: 1100 * time.Millisecond})
+		if !errors.Is(err, redlock.ErrHeld) || redlock.MayBeHeld(err) {
+			t.Errorf("MayBeHeld is %v for %v", redlock.MayBeHeld(err), err)
+		}
+	})
+}
