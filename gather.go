@@ -180,6 +180,8 @@ func (g *gathering) tryBatch(ctx, waitCtx context.Context) bool {
 	n := min(g.batch, len(g.requests)-first)
 	g.end = max(g.end, first+n)
 	parts, errs := make([]*report.Part, n), make([]error, n)
+	tryCtx, cancel := context.WithCancel(waitCtx)
+	defer cancel()
 	wait.Parallel(n, func(k int) {
 		if g.held[first+k] != nil {
 			return
@@ -188,8 +190,10 @@ func (g *gathering) tryBatch(ctx, waitCtx context.Context) bool {
 		r.NoWait, r.MaxAttempts, r.OnWait = true, 1, nil
 		m := newMember(g.set, r.Name)
 		parts[k] = &report.Part{Of: r.Name}
-		if errs[k] = lk.waitForLease(parts[k].Context(waitCtx), m.lease, r, noMaxHold, nil); errs[k] == nil {
+		if errs[k] = lk.waitForLease(parts[k].Context(tryCtx), m.lease, r, noMaxHold, nil); errs[k] == nil {
 			g.held[first+k] = m
+		} else if errors.Is(errs[k], ErrNoQuorum) {
+			cancel() // tries that are queued for a silent store would time out one group after another
 		}
 	})
 	g.tryMayRemain = g.tryMayRemain || slices.ContainsFunc(errs, mayHaveWon)

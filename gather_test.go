@@ -447,3 +447,34 @@ func TestARefusedTryLeavesNothingThatMayBeHeld(t *testing.T) {
 		}
 	})
 }
+
+func TestASilentStoreDelaysALargeSetNoMoreThanASmallOne(t *testing.T) {
+	timeToFail := func(n int) (took time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			f := &setFixture{T: t}
+			var silent atomic.Bool
+			config, err := driver.Configure(&redlock.Options{
+				Logger: slog.New(slog.DiscardHandler), TTL: 30 * time.Second, FailFast: true,
+				Observer: func(e redlock.Event) { silent.CompareAndSwap(false, e.Kind == redlock.EventAcquired) },
+			})
+			f.is(err, nil)
+			way := func(ctx context.Context, _ string, arrive func() error) error {
+				if silent.Load() {
+					return memstore.Delay(ctx, time.Hour)
+				}
+				return arrive()
+			}
+			f.lk, err = driver.NewLocker(&memstore.Client{Service: &memstore.Service{}, Way: way}, config)
+			f.is(err, nil)
+			began := time.Now()
+			f.is(<-f.start(nil, numberedNames(n)...), redlock.ErrNoQuorum)
+			took = time.Since(began)
+			time.Sleep(time.Minute)
+			_ = f.lk.Close(t.Context())
+		})
+		return took
+	}
+	if small, large := timeToFail(3), timeToFail(200); large > small+2*time.Second {
+		t.Errorf("3 locks failed after %v, and 200 after %v", small, large)
+	}
+}
