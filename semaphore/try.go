@@ -12,27 +12,32 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// try takes a slot without waiting for a holder. It fails with ErrHeld only if each slot has been found taken
-// since the call began, or is being tried by another caller of the Locker.
+// exactLooks is for how many looks a try insists on finding all slots taken at the same moment. Otherwise a
+// single rival that moves from slot to slot could make the semaphore seem full.
+const exactLooks = 6
+
+// try takes a slot without waiting for a holder. It fails with ErrHeld if a look finds no free slot. If rivals keep
+// winning the slots that it finds, it is enough that each slot has been taken at some time during the call.
 //
 // The tries are made one by one, because a caller that won two slots at once could make another caller fail.
 func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	taken := make([]bool, c.n)
 	var view peek.View
-	for looked := false; ; {
+	for looks := 0; ; looks++ {
 		if slot, ok := c.pool.Pick(taken); ok {
 			if lease, err := c.tryPicked(ctx, slot, onWait); !isRefusal(ctx, err) {
 				return lease, err
 			}
 			taken[slot] = true
-		} else if looked {
+		} else if looks >= exactLooks || looks > 0 && !slices.Contains(view.Slots, peek.Free) {
 			break
 		}
-		if view, looked = c.pool.NextLook().Wait(ctx); !looked {
+		var ok bool
+		if view, ok = c.pool.NextLook().Wait(ctx); !ok {
 			return c.tryBlindly(ctx, onWait)
 		}
 		for slot, state := range view.Slots {
-			taken[slot] = taken[slot] || state == peek.Taken
+			taken[slot] = state == peek.Taken || taken[slot] && looks >= exactLooks
 		}
 	}
 	// These are rarely free, but while a Redis node is out, it takes a try half a second to find that out.

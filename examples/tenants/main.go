@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -60,6 +61,7 @@ func limitPerTenant(lk *redlock.Locker, next http.HandlerFunc) http.HandlerFunc 
 			w.Header().Set("Retry-After", "1")
 			http.Error(w, "too many exports at once", http.StatusTooManyRequests)
 		case err != nil:
+			log.Print(err)
 			http.Error(w, "try again later", http.StatusServiceUnavailable)
 		default:
 			defer slot.Release(r.Context())

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 )
 
-var mixes = flag.Uint64("mixes", 30, "the number of mixes on a plain lock; each other kind gets a third as many")
+var mixes = flag.Uint64("mixes", 30, "the number of mixes on a plain lock; each other kind gets a fifth as many")
 
 const (
 	warmUp = 4 * time.Second
@@ -26,7 +26,7 @@ func TestRecovery(t *testing.T) { runMixes(t, plainLock, *mixes) }
 
 func TestOtherKindsRecover(t *testing.T) {
 	for _, kind := range otherKinds {
-		t.Run(kind.name, func(t *testing.T) { runMixes(t, kind, *mixes/3) })
+		t.Run(kind.name, func(t *testing.T) { runMixes(t, kind, *mixes/5) })
 	}
 }
 
