@@ -23,8 +23,9 @@ var (
 	afterEnd      = private.AfterEnd.(func(*redlock.Lease, func()))
 )
 
-// Acquire acquires a slot, and waits if none is free. A sole caller gets slot 0. The caller
-// must release the slot. Acquire returns the same errors as redlock.Locker.Acquire, including ErrHeld
+// Acquire acquires a slot, and waits if none is free. A sole caller gets slot 0, unless its Locker
+// reuses the slot that it has just released. The caller must release the slot.
+// Acquire returns the same errors as redlock.Locker.Acquire, including ErrHeld
 // when o.Wait expires.
 //
 // A holder may pass its slot's context to acquire another slot, but gets ErrNested if it already holds

@@ -1,15 +1,19 @@
 package semaphore_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/memnode"
 	"example.com/redlock/semaphore"
 )
@@ -147,6 +151,59 @@ func TestNeverMoreThanNUnderALoadWithFaults(t *testing.T) {
 		}
 		if got := s.serve(0.3, time.Second, 4*time.Second); got.share < 1 {
 			t.Errorf("afterwards: %v", got)
+		}
+	})
+}
+
+// halfBroken is a store whose grants hang, or whose looks fail.
+type halfBroken struct {
+	backend.Backend
+	grantsHang, looksFail bool
+}
+
+func (b halfBroken) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	if b.grantsHang {
+		<-ctx.Done()
+	}
+	return b.Backend.Acquire(ctx, r)
+}
+
+func (b halfBroken) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	if b.looksFail {
+		return backend.Status{}, backend.ErrNoQuorum
+	}
+	return b.Backend.Inspect(ctx, name)
+}
+
+func TestTriesThatHangDoNotMakeASemaphoreFull(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		s := mustNew(t, newLocker(t, halfBroken{Backend: connect(redlock.Options{}, new(atomic.Bool)), grantsHang: true}), 2)
+		for _, wait := range []time.Duration{redlock.NoWait, 0} {
+			ctx, cancel := context.WithTimeout(t.Context(), 500*ms)
+			defer cancel()
+			var callers sync.WaitGroup
+			for range 4 {
+				callers.Go(func() {
+					if _, err := s.Acquire(ctx, &semaphore.Options{Wait: wait}); err == nil || errors.Is(err, redlock.ErrHeld) {
+						t.Errorf("with Wait %v: %v", wait, err)
+					}
+				})
+			}
+			callers.Wait()
+		}
+	})
+}
+
+func TestAWaiterDoesWithoutLooks(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		var cost costs
+		lk := newLocker(t, countingBackend{halfBroken{Backend: connect(redlock.Options{}, new(atomic.Bool)), looksFail: true}, &cost})
+		first, err := lk.Acquire(t.Context(), "x#entrance", nil)
+		must(t, err)
+		waiter := queueUp(t, mustNew(t, lk, 2))
+		must(t, first.Release(t.Context()))
+		if err := <-waiter; err != nil || cost.locks.Load() > 5 {
+			t.Errorf("%v after %d lock calls", err, cost.locks.Load())
 		}
 	})
 }

@@ -93,7 +93,7 @@ type Options struct {
 	// MaxHold limits how long the slot is held. The default is 24 h, and a negative value means no limit.
 	MaxHold time.Duration
 	// OnWait is called in the caller's goroutine while it waits, and must not block. Position counts
-	// the callers before this one, or is -1 until it has joined the store's queue. Owner is empty,
+	// the callers before this one, or is -1 while that is not known. Owner is empty,
 	// because there is no single holder.
 	OnWait func(redlock.Wait)
 	// Inherited reports whether a slot, such as "import#2", is held for the caller although its context

@@ -22,27 +22,28 @@ const exactLooks = 6
 // The tries are made one by one, because a caller that won two slots at once could make another caller fail.
 func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	taken := make([]bool, c.n)
-	var view peek.View
+	mayBeFree := true
 	for looks := 0; ; looks++ {
 		if slot, ok := c.pool.Pick(taken); ok {
 			if lease, err := c.tryPicked(ctx, slot, onWait); !isRefusal(ctx, err) {
 				return lease, err
 			}
 			taken[slot] = true
-		} else if looks >= exactLooks || looks > 0 && !slices.Contains(view.Slots, peek.Free) {
+		} else if looks >= 2*exactLooks || !mayBeFree {
 			break
 		}
-		var ok bool
-		if view, ok = c.pool.NextLook().Wait(ctx); !ok {
-			return c.tryBlindly(ctx, onWait)
+		view, ok := c.pool.NextLook().Wait(ctx)
+		if !ok {
+			return c.tryBlindly(ctx, c.candidates, onWait)
 		}
+		mayBeFree = false
 		for slot, state := range view.Slots {
 			taken[slot] = state == peek.Taken || taken[slot] && looks >= exactLooks
+			mayBeFree = mayBeFree || state == peek.Free && !taken[slot]
 		}
 	}
-	// These are rarely free, but while a Redis node is out, it takes a try half a second to find that out.
-	unsure := slices.DeleteFunc(slices.Clone(c.candidates), func(slot int) bool { return taken[slot] || view.Slots[slot] != peek.Unsure })
-	return c.firstOf(ctx, unsure, noWait, onWait)
+	// The nodes disagree about the remaining slots, or other callers' tries of them have had no answer.
+	return c.tryBlindly(ctx, slices.DeleteFunc(slices.Clone(c.candidates), func(slot int) bool { return taken[slot] }), onWait)
 }
 
 func (c *call) tryPicked(ctx context.Context, slot int, onWait func(redlock.Wait)) (*redlock.Lease, error) {
@@ -50,12 +51,16 @@ func (c *call) tryPicked(ctx context.Context, slot int, onWait func(redlock.Wait
 	return c.acquireSlot(ctx, slot, redlock.NoWait, onWait)
 }
 
-// tryBlindly is try after a look has failed. The first slot is tried alone, because it will probably meet an outage.
-func (c *call) tryBlindly(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error) {
-	if lease, err := c.acquireSlot(ctx, c.candidates[0], redlock.NoWait, onWait); !isRefusal(ctx, err) {
+// tryBlindly tries slots about which looks say nothing. The first is tried alone, because it may meet an outage.
+// The others are not, because while a Redis node is out, a refusal takes half a second.
+func (c *call) tryBlindly(ctx context.Context, slots []int, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+	if len(slots) == 0 {
+		return nil, c.fullError()
+	}
+	if lease, err := c.acquireSlot(ctx, slots[0], redlock.NoWait, onWait); !isRefusal(ctx, err) {
 		return lease, err
 	}
-	return c.firstOf(ctx, c.candidates[1:], noWait, onWait)
+	return c.firstOf(ctx, slots[1:], noWait, onWait)
 }
 
 // noWait takes the place of waitLeft in a try.

@@ -32,7 +32,7 @@ func TestOtherKindsRecover(t *testing.T) {
 
 func runMixes(t *testing.T, kind kind, n uint64) {
 	if testaid.RaceDetector { // which makes a mix ten times slower; make test runs them all
-		n = min(n/15, 2)
+		n = min(1+n/30, 2)
 	}
 	for seed := range n {
 		for _, engine := range engines {

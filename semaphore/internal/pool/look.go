@@ -150,5 +150,5 @@ func (p *Pool) shortfall() int {
 	if w == nil {
 		return 1
 	}
-	return max(p.aheadOf(w)+1-p.slots.countFree(), 1)
+	return max(p.aheadOf(w)+1-p.slots.count(slot.available), 1)
 }

@@ -13,6 +13,8 @@ const (
 	// When looks take longer than they did, the store is busy, and may be so because of the looks and the tries
 	// that they cause. The pause is then at least restFactor times the delay, up to longestRest.
 	restFactor, longestRest = 10, 200 * time.Millisecond
+	// The fastest look ages by a millisecond in this many, because the store may have moved further away.
+	fastestAges = 5000
 	// failurePause follows a request that has failed.
 	failurePause = 250 * time.Millisecond
 	// stillAfter is how long looks continue when nothing moves. By then every Locker with waiters is in the
@@ -50,7 +52,7 @@ func (p *pace) looked(shortfall int, took time.Duration) {
 		p.prolong()
 	}
 	p.pause = max(min(p.pause, longestPause*time.Duration(shortfall)), shortestPause, took)
-	p.fastest = min(cmp.Or(p.fastest, took), took)
+	p.fastest = min(cmp.Or(p.fastest, took)+time.Since(p.last)/fastestAges, took)
 	delay := min(took, p.latest) - p.fastest // a single slow look means nothing
 	p.latest, p.rest = took, min(restFactor*delay, longestRest)
 	p.last, p.shortfall = time.Now(), shortfall

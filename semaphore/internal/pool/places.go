@@ -23,6 +23,17 @@ func (w *Waiter) Due() {
 	})
 }
 
+// Urge sends a waiter to the store's queue before it is due, if its Locker has won no slot for that long.
+// Bids do not help against a standing queue, or if most slots are held for a long time.
+func (w *Waiter) Urge(starvedFor time.Duration) {
+	w.update(func(p *Pool) {
+		if time.Since(p.slots.wonAt) >= starvedFor && !w.placed && p.hasRoom() {
+			w.due = true
+			p.place(w)
+		}
+	})
+}
+
 // Queue receives when the waiter must join the store's queue. If the value is true, the waiter should follow
 // its position and call Advanced. That costs requests, so one waiter does it for its Locker.
 func (w *Waiter) Queue() <-chan bool { return w.queue }
@@ -30,8 +41,7 @@ func (w *Waiter) Queue() <-chan bool { return w.queue }
 // fillPlaces sends the waiters that are due to the store's queue, while there is room. p.mu is held.
 func (p *Pool) fillPlaces() {
 	for w := range p.eachWaiter {
-		// After a failure, callers must not be kept from failing fast.
-		if len(p.placed) >= maxPlaces || p.spacing && !p.failed || !w.due && w.slot == none {
+		if !p.hasRoom() || !w.due && w.slot == none {
 			return
 		}
 		if w.due && !w.placed {
@@ -39,6 +49,10 @@ func (p *Pool) fillPlaces() {
 		}
 	}
 }
+
+// hasRoom reports whether another waiter may be placed now. After a failure, the spacing must not keep callers
+// from failing fast. p.mu is held.
+func (p *Pool) hasRoom() bool { return len(p.placed) < maxPlaces && (!p.spacing || p.failed) }
 
 // place sends w to the store's queue. p.mu is held.
 func (p *Pool) place(w *Waiter) {

@@ -73,18 +73,19 @@ type Offer struct {
 
 // match offers free slots to the waiters that may have them, and keeps looking if waiters remain. p.mu is held.
 func (p *Pool) match() {
-	free, fresh := p.slots.countFree(), time.Since(p.seenAt) < freshFor
+	free, fresh := p.slots.count(slot.available), time.Since(p.seenAt) < freshFor
 	for w := range p.eachWaiter {
 		if w.slot != none {
 			// The slot may have gone to a rival, and a later waiter must not get the one that is left for w.
-			if w.placed && !p.slots.seemsFree(w.slot) {
+			if w.placed && !p.slots.all[w.slot].seemsFree() {
 				free--
 			}
 			continue
 		}
 		ahead, known := p.aheadOf(w), fresh || w.ahead != none
-		if free <= ahead || !known && ahead > 0 || !w.placed && !p.slots.worthTrying() {
-			if !p.failed && (fresh || ahead > 0 || w.placed) {
+		if free <= ahead || !known && (ahead > 0 || p.failed) || !w.placed && !p.slots.worthTrying() {
+			// Tries that are still unanswered do not make the semaphore full.
+			if !p.failed && (fresh || ahead > 0 || w.placed) && p.slots.count(slot.seemsFree) <= ahead {
 				p.fullAt = time.Now()
 			}
 			p.startLooking()
@@ -154,6 +155,9 @@ func (p *Pool) Won(slot int) (released func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tenure, found := p.slots.won(slot)
+	if p.firstIdle() != nil {
+		p.fullAt = time.Now()
+	}
 	if found { // there may be more where it came from
 		p.hurry()
 	}

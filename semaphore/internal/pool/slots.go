@@ -46,7 +46,9 @@ const (
 	releasedByUs
 )
 
-func (s slot) available() bool { return s.state >= seenFree && !s.inTry }
+func (s slot) seemsFree() bool { return s.state >= seenFree }
+
+func (s slot) available() bool { return s.seemsFree() && !s.inTry }
 
 // newSlots guesses that slot 0 is free, so that the first caller need not wait for a look.
 func newSlots(n int) slots {
@@ -55,15 +57,13 @@ func newSlots(n int) slots {
 	return slots{all: all}
 }
 
-func (s *slots) seemsFree(i int) bool { return s.all[i].state >= seenFree }
-
-func (s *slots) countFree() (free int) {
+func (s *slots) count(matches func(slot) bool) (n int) {
 	for _, slot := range s.all {
-		if slot.available() {
-			free++
+		if matches(slot) {
+			n++
 		}
 	}
-	return free
+	return n
 }
 
 func (s *slots) hasRivals() bool { return time.Since(s.refusedAt) < rivalsFor }
@@ -146,7 +146,7 @@ func (s *slots) update(seen []peek.State, began uint64) {
 	s.credit = 2
 	for i := range s.all {
 		switch isFree := seen[i] == peek.Free; {
-		case s.all[i].changed > began || isFree == s.seemsFree(i):
+		case s.all[i].changed > began || isFree == s.all[i].seemsFree():
 		case isFree:
 			s.all[i].state = seenFree
 		default:

@@ -22,8 +22,7 @@ type Waiter struct {
 	element *list.Element
 	// slot is the slot that the waiter has been offered, or none.
 	slot int
-	// due is set once it has waited for QueueAfter or a request has failed, and placed once it has been sent
-	// to the store's queue.
+	// due is set once it should join the store's queue, and placed once it has been sent there.
 	due, placed bool
 	// ahead is how many waiters of other Lockers are before its place, or none if no look has shown that.
 	ahead int
