@@ -140,7 +140,10 @@ func (p *Pool) endLook(l *Look) {
 	p.match()
 	p.pace.looked(p.shortfall(), time.Since(l.began))
 	if l.view.Queued == 0 {
+		p.backlog = backlog{}
 		p.bid()
+	} else {
+		p.backlog.observe(p.others+p.waiters.Len(), time.Since(p.slots.wonAt) < longestBrief)
 	}
 }
 

@@ -9,6 +9,7 @@
 //	slots.go     what it knows of the slots
 //	waiter.go    a waiter and its bids
 //	places.go    the waiters' places in the store's queue
+//	backlog.go   when order gives way, so that the queue drains
 //	look.go      the looks; pace.go says when they are due
 //	registry.go  finding and forgetting pools
 package pool
@@ -40,6 +41,7 @@ type Pool struct {
 	placed []*Waiter
 	// spacing is set for placeInterval after a waiter has been placed.
 	spacing bool
+	backlog backlog
 	// bidder is the waiter that has been asked to bid, or nil.
 	bidder *Waiter
 	// others is how many waiters of other Lockers were in the store's queue at seenAt.
@@ -96,8 +98,7 @@ func (p *Pool) match() {
 			offer.Check = p.earliestLook()
 		}
 		free--
-		w.slot = offer.Slot
-		w.offers <- offer
+		w.offer(offer)
 	}
 }
 
@@ -161,11 +162,13 @@ func (p *Pool) Won(slot int) (released func()) {
 	if found { // there may be more where it came from
 		p.hurry()
 	}
+	wonAt := time.Now()
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.slots.released(slot, tenure)
 		p.pace.prolong()
+		p.passOn(slot, time.Since(wonAt))
 		p.match()
 	}
 }

@@ -55,6 +55,12 @@ func (p *Pool) Join() *Waiter {
 // Offers has the slots to try. The next one comes only after Missed.
 func (w *Waiter) Offers() <-chan Offer { return w.offers }
 
+// offer gives w a slot that has been reserved. Pool.mu is held.
+func (w *Waiter) offer(o Offer) {
+	w.slot = o.Slot
+	w.offers <- o
+}
+
 // Missed ends a try that has not ended the wait.
 func (w *Waiter) Missed() {
 	w.update(func(p *Pool) { p.withdrawOffer(w) })
