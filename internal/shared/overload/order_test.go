@@ -204,7 +204,7 @@ func TestASetThatFinishesJustInTimeIsNoMiss(t *testing.T) {
 	})
 }
 
-// The function passed to Compose may cancel its context after the wait, as a semaphore with many slots does.
+// The function passed to Compose may cancel its context after the wait.
 func TestAComposedCallIsNoMissUnlessItReachesItsDeadline(t *testing.T) {
 	for lasts, overloads := range map[time.Duration]int{timeout * 19 / 20: 0, timeout: 1} {
 		onBothEngines(t, func(f *fixture) {
@@ -221,7 +221,7 @@ func TestAComposedCallIsNoMissUnlessItReachesItsDeadline(t *testing.T) {
 	}
 }
 
-// These callers pass the semaphore's entrance in time, and only their work is cut short.
+// These callers get a slot in time, and only their work is cut short.
 func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		s, err := semaphore.New(f.lk, hot, 1)

@@ -13,6 +13,8 @@ const (
 	maxPlaces = 256
 	// placeInterval spaces a Locker's new places. A burst of them would hold up the releases and tries.
 	placeInterval = 3 * time.Millisecond
+	// starvedAfter is how long a Locker goes without a slot before impatient callers join the queue early.
+	starvedAfter = 100 * time.Millisecond
 )
 
 // Due records that the waiter has waited for QueueAfter.
@@ -23,11 +25,11 @@ func (w *Waiter) Due() {
 	})
 }
 
-// Urge sends a waiter to the store's queue before it is due, if its Locker has won no slot for that long.
+// Urge sends a waiter to the store's queue before it is due, if its Locker has won no slot for starvedAfter.
 // Bids do not help against a standing queue, or if most slots are held for a long time.
-func (w *Waiter) Urge(starvedFor time.Duration) {
+func (w *Waiter) Urge() {
 	w.update(func(p *Pool) {
-		if time.Since(p.slots.wonAt) >= starvedFor && !w.placed && p.hasRoom() {
+		if time.Since(p.slots.wonAt) >= starvedAfter && !w.placed && p.hasRoom() {
 			w.due = true
 			p.place(w)
 		}
