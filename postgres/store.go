@@ -33,7 +33,7 @@ type store struct {
 	renews *driver.Batcher[operation, *answer]
 	// heartbeats has one batch in flight, which leaves the other connections to hand-overs.
 	heartbeats *driver.Batcher[operation, *answer]
-	// inspections batches Inspect, which a semaphore calls for each of its slots.
+	// inspections batches Inspect, which Semaphore.Inspect calls for each slot.
 	inspections *driver.Batcher[hexText, peeked[inspection]]
 	created     time.Time
 	listener    *listener

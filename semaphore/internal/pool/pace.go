@@ -13,7 +13,7 @@ const (
 	// When looks take longer than they did, the store is busy, and may be so because of the looks and the tries
 	// that they cause. The pause is then at least restFactor times the delay, up to longestRest.
 	restFactor, longestRest = 10, 200 * time.Millisecond
-	// The fastest look ages by a millisecond in this many, because the store may have moved further away.
+	// pace.fastest grows by the elapsed time divided by fastestAges, so that a lasting rise in latency ends the rests.
 	fastestAges = 5000
 	// failurePause follows a request that has failed.
 	failurePause = 250 * time.Millisecond

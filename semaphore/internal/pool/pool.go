@@ -2,8 +2,8 @@
 // depend on it, because every slot is a lock of its own.
 //
 // A Pool remembers which slots it has released or seen free, and offers them to its waiters, the oldest first.
-// It leaves one for each waiter of another Locker that is further ahead in the store's queue. All callers
-// share its looks at the store.
+// It leaves one for each waiter of another Locker that is further ahead in the store's queue. A look is one
+// read of the slots and the queue, which all callers share. A bid is a brief wait in the queue of a single slot.
 //
 //	pool.go      the Pool and its offers
 //	slots.go     what it knows of the slots
@@ -22,8 +22,8 @@ import (
 	"example.com/redlock/internal/shared/peek"
 )
 
-// freshFor is how long a look speaks for the store's queue. A waiter that has joined it since then has not yet
-// waited for a second: see QueueAfter.
+// freshFor is how long the queue that a look has seen counts as current. A waiter that has joined it since then
+// has not yet waited for a second: see QueueAfter.
 const freshFor = 250 * time.Millisecond
 
 // Pool is what one Locker knows about one semaphore. It is safe for concurrent use.
@@ -39,7 +39,7 @@ type Pool struct {
 	// placed has the waiters that may have a place in the store's queue, in the order of their places. Some of
 	// them may be leaving.
 	placed []*Waiter
-	// spacing is set for placeInterval after a waiter has been placed.
+	// spacing is set during the pause after a waiter has been placed: see untilNextPlace.
 	spacing bool
 	backlog backlog
 	// bidder is the waiter that has been asked to bid, or nil.
@@ -159,7 +159,7 @@ func (p *Pool) Won(slot int) (released func()) {
 	if p.firstIdle() != nil {
 		p.fullAt = time.Now()
 	}
-	if found { // there may be more where it came from
+	if found { // the next look is likely to find more
 		p.hurry()
 	}
 	wonAt := time.Now()
