@@ -221,6 +221,27 @@ func TestAComposedCallIsNoMissUnlessItReachesItsDeadline(t *testing.T) {
 	}
 }
 
+func TestAComposedCallThatDidNotWaitInterruptsTheMisses(t *testing.T) {
+	onBothEngines(t, func(f *fixture) {
+		compose := func(wait time.Duration) (*redlock.Lease, error) {
+			return f.lk.Compose(hot, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
+				return acquire(f.within(timeout), hot, &redlock.AcquireOptions{Wait: wait})
+			})
+		}
+		for range 3 {
+			unblock := f.block()
+			_, err := compose(0)
+			f.wantErr(err, redlock.ErrHeld)
+			unblock()
+			pass(work)
+			l, err := compose(redlock.NoWait)
+			must(f.T, err)
+			must(f.T, l.Release(f.Context()))
+		}
+		f.wantOverloads(0, 0)
+	})
+}
+
 // These callers get a slot in time, and only their work is cut short.
 func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
