@@ -102,10 +102,10 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 	const nobody = 65534
 	for name, spoil := range map[string]func(string) error{
 		"owner": func(p string) error { return os.Chown(p, nobody, nobody) },
-		"group": func(p string) error { return os.Chmod(p, 0o664) },
+		"group": func(p string) error { return errors.Join(os.Chown(p, -1, nobody), os.Chmod(p, 0o664)) },
 		"world": func(p string) error { return os.Chmod(p, 0o606) },
 	} {
-		if name == "owner" && os.Geteuid() != 0 {
+		if name != "world" && os.Geteuid() != 0 {
 			continue // only root can give a file away
 		}
 		path := writeConfig(t, "nodes: a:1\n")

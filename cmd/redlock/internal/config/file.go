@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -60,8 +61,8 @@ func readFile(path string) (text []byte, untrusted string, err error) {
 	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		if info, statErr := os.Stat(path); statErr == nil && whyUntrusted(info) != "" {
-			return nil, whyUntrusted(info), nil
+		if info, statErr := os.Stat(path); statErr == nil && whyUntrusted(path, info) != "" {
+			return nil, whyUntrusted(path, info), nil
 		}
 	}
 	if err != nil {
@@ -74,8 +75,10 @@ func readFile(path string) (text []byte, untrusted string, err error) {
 		return nil, "", err
 	case !info.Mode().IsRegular():
 		return nil, "not a regular file", nil
-	case whyUntrusted(info) != "":
-		return nil, whyUntrusted(info), nil
+	}
+	// Only Linux uses this path. It names the open file, even if that has just been replaced.
+	if why := whyUntrusted(fmt.Sprint("/proc/self/fd/", f.Fd()), info); why != "" {
+		return nil, why, nil
 	}
 	text, err = readAtMost(f, path, maxConfigBytes)
 	return text, "", err
