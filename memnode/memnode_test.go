@@ -215,7 +215,6 @@ func TestShiftedClockExpiresLeasesForGood(t *testing.T) {
 
 		a, err = do(t.Context(), acquire(idA))
 		wantCode(t, a, err, protocol.Granted)
-		n.Delete(keys.Adopted()) // as Init does on a node without leases
 		n.ShiftClock(-time.Hour)
 		a, err = do(t.Context(), protocol.Op{Kind: protocol.Release, ID: idB})
 		if wantCode(t, a, err, protocol.Held); a.Remaining != conf.MaxTTL {

@@ -6,14 +6,14 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// With best effort, a backend tells each node that has no configuration which settings and TTLs it uses, so
-// that no checked client stores a configuration that would exclude this backend. No lock waits for this
-// announcement, and it is sent only if the node does not know it already.
+// With best effort, a backend tells each node which settings and TTLs it uses, so that init can refuse to shut it
+// out. No lock waits for this announcement. It is sent only if the node does not know it already, and has no
+// binding configuration yet.
 
 // announcement is what a node knows of its clients with best effort. Backend.mu guards it.
 type announcement struct {
-	// blank is set if the last reply has shown no configuration. stored and nodeTime are from that reply, too.
-	blank    bool
+	// unbound is set if the last reply has shown no binding configuration. stored and nodeTime are from that reply, too.
+	unbound  bool
 	stored   protocol.BestEffortUse
 	nodeTime int64
 	// inFlight is set while announce runs.
@@ -21,7 +21,7 @@ type announcement struct {
 }
 
 // recordTTL announces the TTL of a lease if it is the longest so far. Only grants count, so that a client that
-// a configuration has refused does not prevent that configuration from being restored after a restart. b.mu is
+// a configuration has refused does not prevent init from restoring that configuration after a restart. b.mu is
 // not held.
 func (b *Backend) recordTTL(ttl time.Duration) {
 	millis := ttl.Milliseconds()
@@ -46,8 +46,8 @@ func (b *Backend) needs() protocol.Conf {
 // checkAnnouncement starts an announcement if the reply to a hello shows that one is needed. b.mu is held.
 func (p *peer) checkAnnouncement(r protocol.HelloReply) {
 	a := &p.announcement
-	a.blank = r.Standing == protocol.StandingOK && protocol.Heeded(r.Guard).Conf == protocol.NoConf
-	a.stored = r.BestEffortUse
+	a.unbound = r.Standing == protocol.StandingOK && !r.Binding()
+	a.stored = r.Needs
 	a.nodeTime = r.Time
 	p.announceIfDue()
 }
@@ -56,7 +56,7 @@ func (p *peer) checkAnnouncement(r protocol.HelloReply) {
 func (p *peer) announceIfDue() {
 	b, a := p.backend, &p.announcement
 	needs := b.needs()
-	if needs.MaxTTL == 0 || !a.blank || a.inFlight || a.stored.With(needs, a.nodeTime) == a.stored || b.isShutDown() {
+	if needs.MaxTTL == 0 || !a.unbound || a.inFlight || a.stored.With(needs, a.nodeTime) == a.stored || b.isShutDown() {
 		return
 	}
 	a.inFlight = true

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/memnode"
@@ -26,7 +25,7 @@ const (
 	pastQuarantine = time.Minute
 )
 
-// service is a client with best effort that a default configuration would shut out.
+// service is a client with best effort that a binding default configuration would shut out.
 type service struct {
 	name    string
 	plain   bool
@@ -175,68 +174,6 @@ func TestABackendThatHasInspectedCanLock(t *testing.T) {
 	}
 }
 
-func TestANewcomerIsRefusedInsteadOfTheService(t *testing.T) {
-	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
-		held := c.acquire(s.open(c, version04), s.request)
-		synctest.Wait()
-		for range 2 {
-			began := time.Now()
-			_, err := c.open(nil).Acquire(t.Context(), backend.Request{Name: "import", TTL: time.Second})
-			if !errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrUndeclared) ||
-				!strings.Contains(err.Error(), "--best-effort") || !strings.Contains(err.Error(), s.conflict) {
-				t.Errorf("the newcomer got %v", err)
-			}
-			if len(err.Error()) > longestError {
-				t.Errorf("%d characters: %v", len(err.Error()), err)
-			}
-			if took := time.Since(began); took > 2*time.Second {
-				t.Errorf("the refusal took %v", took)
-			}
-			time.Sleep(pastQuarantine) // the newcomer is still running
-		}
-		s.wantUnharmed(c, held)
-	})
-}
-
-// A cron job holds nothing between its runs, and one of its nodes may have restarted since the last.
-func TestAServiceIsProtectedBetweenItsLocks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newBlankNodes(t, 3)
-		job := c.openBestEffort()
-		_ = c.acquire(job, request10s).Release(t.Context())
-		_ = c.acquire(job, services[0].request).Release(t.Context())
-		_ = job.Close(t.Context())
-		c.nodes[1].Restart(false)
-		if _, err := c.open(nil).Acquire(t.Context(), request10s); err == nil || !strings.Contains(err.Error(), "a TTL of 10m") {
-			t.Errorf("the newcomer got %v", err)
-		}
-		time.Sleep(pastQuarantine)
-		c.acquire(c.openBestEffort(), services[0].request)
-	})
-}
-
-func TestAServiceThatArrivesDuringTheQuarantineIsProtected(t *testing.T) {
-	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
-		_, _ = try(t, c.open(nil))
-		time.Sleep(44 * time.Second)
-		held := c.acquire(s.open(c, version04), s.request)
-		time.Sleep(pastQuarantine)
-		s.wantUnharmed(c, held)
-	})
-}
-
-func TestANewcomerWithAnotherListIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newBlankNodes(t, 3)
-		c.acquire(c.openBestEffort(), request10s)
-		synctest.Wait()
-		oneOfThree := &memCluster{t, c.nodes[:1]}
-		if _, err := oneOfThree.open(nil).Acquire(t.Context(), request10s); err == nil || !strings.Contains(err.Error(), "another list") {
-			t.Errorf("the newcomer got %v", err)
-		}
-	})
-}
-
 func TestANewcomerThatSuitsTheServiceJoinsIt(t *testing.T) {
 	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
 		held := c.acquire(s.open(c, version04), s.request)
@@ -247,17 +184,6 @@ func TestANewcomerThatSuitsTheServiceJoinsIt(t *testing.T) {
 		}
 		c.acquire(newcomer, request10s)
 		s.wantUnharmed(c, held)
-	})
-}
-
-// Plain keys do not show their namespace.
-func TestPlainKeysOfAnotherNamespaceAreNoConflict(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newBlankCluster(t)
-		c.acquire(c.openWith(&Config{BestEffort: true, PlainKeys: true, Namespace: "other"}, nil), services[0].request)
-		time.Sleep(time.Second)
-		_ = c.acquire(c.openBestEffort(), request10s).Release(t.Context())
-		c.acquire(c.open(nil), request10s)
 	})
 }
 
@@ -275,95 +201,6 @@ func TestAPlainKeyOfAnotherNamespaceIsNotShortened(t *testing.T) {
 			t.Errorf("the lease has %v left", left)
 		}
 	})
-}
-
-func TestInitRefusesToShutAServiceOut(t *testing.T) {
-	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
-		held := c.acquire(s.open(c, version04), s.request)
-		before := c.contents()
-		for _, state := range c.open(nil).Init(t.Context(), backend.InitOptions{}) {
-			if state.Standing != "mismatch" || !errors.Is(state.Err, backend.ErrMismatch) || !strings.Contains(state.Err.Error(), s.conflict) {
-				t.Errorf("%+v", state)
-			}
-		}
-		if after := c.contents(); !maps.Equal(before, after) {
-			t.Errorf("before: %v\n after: %v", before, after)
-		}
-		s.wantUnharmed(c, held)
-	})
-}
-
-// The holder cannot renew it any more, but relies on it until its deadline.
-func TestALeaseFromBeforeTheConfigurationIsNotShortened(t *testing.T) {
-	for _, s := range services[:2] {
-		synctest.Test(t, func(t *testing.T) {
-			c := newBlankCluster(t)
-			deadline := c.acquire(s.open(c, false), s.request).Deadline()
-			rival := c.open(nil)
-			if state := rival.Init(t.Context(), backend.InitOptions{Force: true})[0]; state.Err != nil {
-				t.Fatal(state.Err)
-			}
-			c.acquire(rival, backend.Request{Name: s.request.Name, TTL: time.Second})
-			if time.Now().Before(deadline) {
-				t.Errorf("%s: two holders", s.name)
-			}
-		})
-	}
-}
-
-// After a clock has gone back, a dead holder's lease still ends within MaxTTL.
-func TestALeaseFromAfterTheConfigurationIsShortened(t *testing.T) {
-	for name, c := range map[string]struct {
-		// earlier is held when the node gets its configuration, and later is the dead holder's.
-		earlier, later backend.Request
-		pause          time.Duration
-	}{
-		"at once":               {earlier: backend.Request{Name: "y", TTL: time.Second}, later: request10s},
-		"a reader":              {earlier: backend.Request{Name: "y", TTL: time.Second}, later: backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared}},
-		"beside a spared lease": {earlier: services[0].request, later: request10s, pause: 5 * time.Second},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			nodes := newBlankCluster(t)
-			nodes.acquire(nodes.openBestEffort(), c.earlier)
-			nodes.open(nil).Init(t.Context(), backend.InitOptions{Force: true})
-			time.Sleep(c.pause)
-			dead := nodes.open(nil)
-			nodes.acquire(dead, c.later)
-			_ = dead.Close(t.Context())
-			nodes.nodes[0].ShiftClock(-time.Hour)
-			began := time.Now()
-			nodes.acquire(nodes.open(nil), request10s)
-			if took := time.Since(began); took > pastQuarantine {
-				t.Errorf("%s: took %v", name, took)
-			}
-		})
-	}
-}
-
-// The service was refused before the restart, and must not take the nodes away from the checked clients.
-func TestCheckedClientsThatCameFirstRecoverFromARestart(t *testing.T) {
-	for _, s := range services {
-		t.Run("a running client, "+s.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newMemCluster(t, 1)
-				b := c.open(nil)
-				_ = c.acquire(b, request10s).Release(t.Context())
-				c.nodes[0].Restart(false)
-				c.acquire(s.open(c, false), s.request)
-				c.acquire(b, request10s)
-			})
-		})
-		t.Run("a new client beside nodes that remember, "+s.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				c := newMemCluster(t, 3)
-				c.nodes[0].Restart(false)
-				c.nodes[1].Restart(false)
-				c.nodes[2].Delay(10 * time.Millisecond)
-				_, _ = s.open(c, false).Acquire(t.Context(), s.request) // it leaves its announcement, lock or not
-				c.acquire(c.open(nil), request10s)
-			})
-		})
-	}
 }
 
 // A frame that reaches a restarted node leaves a counter there, as a lock with best effort would.
@@ -431,7 +268,7 @@ func TestAReclaimedLeaseIsProtected(t *testing.T) {
 	for _, force := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := newBlankCluster(t), services[0]
-			held := c.acquire(s.open(c, true), s.request)
+			held := c.acquire(s.open(c, false), s.request)
 			c.nodes[0].Restart(false)
 			time.Sleep(5 * time.Second)
 			rival := c.open(nil)
@@ -456,94 +293,7 @@ func TestATTLThatWasRefusedIsNotAnnounced(t *testing.T) {
 		}
 		c.nodes[0].Restart(false)
 		time.Sleep(5 * time.Second)
-		c.acquire(c.open(nil), request10s)
-	})
-}
-
-func TestOnlyAServiceThatStillRunsKeepsNewcomersOut(t *testing.T) {
-	const week = 7 * 24 * time.Hour
-	synctest.Test(t, func(t *testing.T) {
-		c := newBlankCluster(t)
-		runOnce := func(b *Backend, r backend.Request) error {
-			defer b.Close(t.Context())
-			l, err := b.Acquire(t.Context(), r)
-			if err != nil {
-				return err
-			}
-			return l.Release(t.Context())
-		}
-		for range 3 {
-			_ = runOnce(c.openBestEffort(), services[0].request)
-			time.Sleep(week)
-			if err := runOnce(c.open(nil), request10s); !errors.Is(err, backend.ErrQuarantined) {
-				t.Fatalf("beside a weekly job: %v", err)
-			}
-		}
-		time.Sleep(week)
-		if err := runOnce(c.open(nil), request10s); err != nil {
-			t.Errorf("after the job has stopped: %v", err)
-		}
-	})
-}
-
-func TestAConflictThatASearchHasFoundIsRemembered(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newBlankCluster(t), services[0]
-		held := c.acquire(s.open(c, true), s.request)
-		first := c.open(nil)
-		_, _ = first.Acquire(t.Context(), request10s)
-		_ = errors.Join(first.Close(t.Context()), held.Release(t.Context()))
-		if _, err := c.open(nil).Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrQuarantined) {
-			t.Errorf("between two leases of the service: %v", err)
-		}
-	})
-}
-
-// newLargeDatabase returns a blank node that takes several seconds to scan.
-func newLargeDatabase(t *testing.T) *memCluster {
-	c := newBlankCluster(t)
-	for i := range 40 * membership.ScanCount {
-		c.nodes[0].Set(fmt.Sprint("cache/", i), "value", 0)
-	}
-	c.delay(100 * time.Millisecond)
-	return c
-}
-
-// Each job gives up before it has searched the whole database.
-func TestShortJobsRecoverOnALargeDatabase(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newLargeDatabase(t)
-		_ = c.acquire(service{}.open(c, true), request10s).Release(t.Context())
-		var err error
-		for range 3 {
-			job := c.open(nil)
-			_, err = try(t, job)
-			_ = job.Close(t.Context())
-			time.Sleep(pastQuarantine)
-		}
-		if err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-func TestInitNoticesAServiceThatArrivesDuringItsSearch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newLargeDatabase(t)
-		time.AfterFunc(time.Second, func() { _ = c.acquire(c.openBestEffort(), services[0].request).Release(t.Context()) })
-		if state := c.open(nil).Init(t.Context(), backend.InitOptions{})[0]; !errors.Is(state.Err, backend.ErrMismatch) {
-			t.Errorf("%+v", state)
-		}
-	})
-}
-
-func TestTheSearchCoversALargeDatabase(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newLargeDatabase(t), services[2]
-		c.acquire(s.open(c, true), s.request)
-		if _, err := c.open(nil).Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrQuarantined) {
-			t.Errorf("the newcomer got %v", err)
-		}
+		c.wantInit(backend.InitOptions{}, "")
 	})
 }
 
@@ -569,31 +319,4 @@ func TestScriptsKnowTheLongestTTL(t *testing.T) {
 	if protocol.LongestTTL != option.LongestTTL.Milliseconds() {
 		t.Errorf("scripts assume %d ms, but options allow %v", protocol.LongestTTL, option.LongestTTL)
 	}
-}
-
-func TestAServiceOf04WithShortLeasesIsNoticed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newBlankCluster(t), services[0]
-		service := s.open(c, true)
-		_ = c.acquire(service, s.request).Release(t.Context())
-		_, _ = try(t, c.open(nil))
-		time.Sleep(10 * time.Second)
-		held := c.acquire(service, s.request)
-		time.Sleep(2 * time.Second)
-		_ = held.Release(t.Context())
-		time.Sleep(pastQuarantine)
-		c.acquire(s.open(c, true), s.request)
-	})
-}
-
-func TestASearchDoesNotRecordTheNewcomersNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, s := newBlankNodes(t, 3), services[0]
-		c.acquire(s.open(c, true), s.request)
-		oneOfThree := &memCluster{t, c.nodes[:1]}
-		_, _ = oneOfThree.open(nil).Acquire(t.Context(), request10s)
-		if state := c.openWith(&Config{MaxTTL: longTTL}, nil).Init(t.Context(), backend.InitOptions{})[0]; state.Err != nil {
-			t.Error(state.Err)
-		}
-	})
 }

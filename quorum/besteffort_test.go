@@ -63,7 +63,7 @@ func TestBestEffortStoresNoGuard(t *testing.T) {
 		if _, err := b.Doctor(t.Context()); err != nil {
 			t.Error(err)
 		}
-		if keys := c.nodes[0].Keys(); !slices.Equal(keys, []string{"redlock:besteffort", "redlock:counters"}) {
+		if keys := c.nodes[0].Keys(); !slices.Equal(keys, []string{"redlock:counters", "redlock:needs"}) {
 			t.Errorf("the node stores %q", keys)
 		}
 	})

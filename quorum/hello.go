@@ -211,7 +211,7 @@ func (b *Backend) awaitFirstHellos(ctx context.Context, ttl time.Duration) bool 
 	if b.firstHellosAwaited.Load() {
 		return true
 	}
-	b.roster.AskedForLock.Store(true)
+	b.askedForLock.Store(true)
 	b.lockAndReadClock()
 	b.startDueHellos()
 	b.flushAndUnlock()

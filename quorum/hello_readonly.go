@@ -11,7 +11,7 @@ import "example.com/redlock/internal/redis/protocol"
 // onlyInspects reports whether the backend sends only read-only hellos. A backend with best effort need not,
 // because its hellos store nothing.
 func (b *Backend) onlyInspects() bool {
-	return !b.cfg.BestEffort && !b.roster.AskedForLock.Load() && !b.roster.ConfIsCurrent()
+	return !b.cfg.BestEffort && !b.askedForLock.Load() && !b.roster.ConfIsCurrent()
 }
 
 // runReadOnlyHello sends h as a read-only hello. It returns false if a regular hello must follow, because the

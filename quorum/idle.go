@@ -75,7 +75,7 @@ func (p *peer) redialWhenIdle() {
 // b.mu is held.
 func (p *peer) helloWhenIdle(d time.Duration) {
 	b := p.backend
-	if b.roster.AskedForLock.Load() && !b.isClosed() {
+	if b.askedForLock.Load() && !b.isClosed() {
 		b.startTimer(&p.idle.timer, max(d, p.hello.notBefore.Sub(b.now)), p.startIdleHello)
 	}
 }

@@ -73,7 +73,7 @@ func (p *peer) choosePollInterval() time.Duration {
 func (p *peer) idleTime() time.Duration {
 	b, q := p.backend, p.quarantine
 	// Leases on the other nodes should be copied to this one as soon as it votes.
-	if b.machine.HasWaiters() || p.NeedsSamples(q) || len(b.peers) > 1 && len(b.machine.Holders()) > 0 {
+	if b.machine.HasWaiters() || len(b.peers) > 1 && len(b.machine.Holders()) > 0 {
 		return 0
 	}
 	idle := q.Need()

@@ -47,7 +47,7 @@ func (s bestEffortService) start(t *testing.T, url string) (*redlock.Locker, *re
 	lk := s.open(t, url)
 	lease, err := lk.Acquire(t.Context(), "import", nil)
 	must(t, err)
-	awaitByCommand(t, "the service has announced itself", func() bool { return redisDo(t, url, "EXISTS", "redlock:besteffort") == ":1" })
+	awaitByCommand(t, "the service has announced itself", func() bool { return redisDo(t, url, "EXISTS", "redlock:needs") == ":1" })
 	return lk, lease
 }
 
@@ -64,11 +64,11 @@ type mistake struct {
 const anyCode = -1
 
 var mistakes = []mistake{
-	{args: "run import true", code: 69},
-	{args: "run -n --slots 2 other true", code: 69},
-	{args: "lead import true", code: 143, staysUp: true},
-	{args: "acquire import", code: 69},
-	{args: "extend HANDLE", code: 69},
+	{args: "run -w 2 import true", code: anyCode},
+	{args: "run -w 2 --slots 2 other true"},
+	{args: "lead import sleep 1000", code: 143, staysUp: true},
+	{args: "acquire -w 2 import", code: anyCode},
+	{args: "extend HANDLE", code: anyCode},
 	{args: "release HANDLE", code: anyCode},
 	{args: "status", code: 69},
 	{args: "status import"},
@@ -167,7 +167,7 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 			{"break other", 0, "--best-effort"},
 			{"doctor", 69, "--best-effort"},
 			{"init", 78, "--force"},
-			{"run import true", 69, "--best-effort"},
+			{"run -w 1 import true", 69, "--best-effort"},
 			{"status", 69, "--best-effort"}, // now in quarantine
 			{"doctor", 69, "--best-effort"},
 			{"init --force", 0, "from now on they refuse"},
@@ -202,5 +202,24 @@ func TestSwitchingBackToBestEffort(t *testing.T) {
 	command := strings.Fields(block(t, "docs/redis.md", "sh", "redis-cli DEL"))
 	redisDo(t, server.URL(), command[1:]...)
 	c.Want(t, 0, job...)
-	c.Want(t, 69, "run", "import", "true")
+	c.Want(t, 78, "init")
+}
+
+// Reading a key of the application would change the order in which a cache evicts its keys.
+func TestInitAndLocksLeaveOtherKeysAlone(t *testing.T) {
+	t.Parallel()
+	url := ownServers(t, 1)[0]
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
+	redisDo(t, url, "CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
+	redisDo(t, url, "CONFIG", "SET", "lfu-decay-time", "0")
+	redisDo(t, url, "SET", "cache", "value")
+	reads := redisDo(t, url, "OBJECT", "FREQ", "cache")
+
+	c.Want(t, 0, "run", "--best-effort", "job", "true")
+	c.Want(t, 69, "run", "-w", "2", "job", "true")
+	c.Want(t, 0, "init")
+	c.Want(t, 0, "run", "job", "true")
+	if now := redisDo(t, url, "OBJECT", "FREQ", "cache"); now != reads {
+		t.Errorf("the access counter of the key has changed from %s to %s", reads, now)
+	}
 }

@@ -30,7 +30,7 @@ func (c *change) apply(ctx context.Context) error {
 	}
 	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
 	c.warnOfClockJumps()
-	if slices.ContainsFunc(newNodes, func(s *changeNode) bool { return s.hello.BestEffortUse != "" }) {
+	if slices.ContainsFunc(newNodes, func(s *changeNode) bool { return s.hello.Needs != "" || s.hello.LegacyNeeds != "" }) {
 		c.warnOfBestEffort()
 	}
 	if err := c.fence(ctx); err != nil {

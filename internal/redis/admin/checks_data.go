@@ -67,6 +67,9 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	if protocol.Heeded(n.last.reply.Guard).Conf == protocol.NoConf {
 		return passed("none is stored, and best effort needs none")
 	}
+	if n.last.reply.SelfStored {
+		return passed("stored by a client instead of init, so it applies only to checked clients")
+	}
 	return passed("the same as this client's")
 }
 

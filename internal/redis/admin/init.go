@@ -11,22 +11,22 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/wait"
 )
 
 // Init marks nodes as new, so that they vote immediately. That is safe only if no node has ever held a lease. Init
 // therefore reads all nodes first, and marks none if any node has records or cannot be asked. An empty node then
 // begins a quarantine, because it may have lost its data.
 //
-// Unless it is forced, Init changes nothing if that would shut out clients with best effort.
+// Init binds clients with best effort to the configuration, even if a client has stored that by itself. Unless it is
+// forced, it changes nothing if that would shut them out.
 func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if o.BestEffort {
 		return o.initBestEffort(ctx, opts)
 	}
 	before := o.statesBeforeInit(ctx, opts)
-	if err := o.checkBestEffortUse(ctx, opts.Force); err != nil {
+	if err := o.checkBestEffortUse(opts.Force); err != nil {
 		for i := range before {
-			if s := &before[i]; ShowsLoss(*s) {
+			if s := &before[i]; s.Err == nil || ShowsLoss(*s) {
 				s.Left = 0
 				describeError(s, err)
 			}
@@ -50,11 +50,6 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 		return protocol.IntentDeclareNew
 	})
-	wait.Each(o.Members, func(m *membership.Member) {
-		if states[m.Index].Standing == string(protocol.StandingNew) {
-			m.EndSparing(ctx)
-		}
-	})
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
 		s := &states[i]
@@ -65,6 +60,9 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", namesWithVerb(silent), s.Err)
 			}
 		}
+		if m.SelfStored() && (s.Err == nil || s.Standing == standingQuarantined) {
+			*s, _ = o.helloAs(ctx, m, protocol.IntentBind)
+		}
 		if setsMark && s.Err == nil {
 			*s = o.setDurable(ctx, m, *s, replies[i], opts.Durable)
 		} else if opts.Forgetful && hasRemovableMark(replies[i]) {
@@ -73,9 +71,6 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	}
 	return states
 }
-
-// initSearchTimeout limits the search for the leases of best-effort clients.
-const initSearchTimeout = 5 * time.Second
 
 // bestEffortUseError means that Init changed nothing because best-effort clients use the nodes. It is an ErrMismatch.
 type bestEffortUseError struct{ inUse *membership.InUseError }
@@ -91,15 +86,12 @@ func (bestEffortUseError) UsedWithBestEffort() {}
 
 // checkBestEffortUse returns an error if our configuration would shut out clients with best effort, unless force is
 // set. It warns of any other best-effort use, because some clients may not have recorded their requirements.
-func (o *Operator) checkBestEffortUse(ctx context.Context, force bool) error {
-	if !force {
-		for _, inUse := range wait.Map(o.Members, func(m *membership.Member) *membership.InUseError { return m.SearchInUse(ctx, initSearchTimeout) }) {
-			if inUse.Refuses() {
-				return bestEffortUseError{inUse}
-			}
-		}
+func (o *Operator) checkBestEffortUse(force bool) error {
+	affects, shutOut := o.CheckBinding()
+	if shutOut != nil && !force {
+		return bestEffortUseError{shutOut}
 	}
-	if o.GrantedWithoutConf() {
+	if affects {
 		o.warnOfBestEffort()
 	}
 	return nil

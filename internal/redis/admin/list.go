@@ -20,6 +20,10 @@ const (
 	// A sample of a node ends with the page that brings it to sampleNames names, or after samplePages.
 	sampleNames = 1000
 	samplePages = 100
+	// scanCount is how many keys a node looks at for a page: about a millisecond, in which it does nothing else.
+	scanCount = 1000
+	// inspectBatch is how many names a node is asked about in one call.
+	inspectBatch = 64
 )
 
 // listing is a List in progress. A node that has failed once is not asked again: each request would
@@ -85,7 +89,7 @@ func (l *listing) inspectAll(ctx context.Context) []backend.Status {
 	all := slices.Concat(collect(l.nodes, func(s *listedNode) []string { return s.names })...)
 	slices.Sort(all)
 	var found []backend.Status
-	for names := range slices.Chunk(slices.Compact(all), membership.InspectBatch) {
+	for names := range slices.Chunk(slices.Compact(all), inspectBatch) {
 		found = l.inspectBatch(ctx, names, found)
 	}
 	return found
@@ -114,7 +118,7 @@ func (l *listing) portablePattern(pattern string) string {
 
 // scan adds the names on the node to s.names. The node filters them by pattern, and match makes the final decision.
 func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
-	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: membership.ScanCount}
+	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
 	for pages := 1; ; pages++ {
 		reply, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Scan, page)
 		if err != nil {

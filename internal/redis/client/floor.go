@@ -16,6 +16,8 @@ type TokenReport struct {
 	Ours bool
 	// Foreign is true if it has another configuration, or is fenced.
 	Foreign bool
+	// Binding is true if it has our configuration, and that also binds clients with best effort.
+	Binding bool
 	// Voting is true if the node votes, which implies that its counters are intact.
 	Voting bool
 	// Highest is its highest counter or floor, across all locks.
@@ -97,6 +99,12 @@ func CountVoters(reports []TokenReport) int {
 // not be configured in that case, because it may have lost that configuration or a fence.
 func HasForeignConf(others []TokenReport) bool {
 	return slices.ContainsFunc(others, func(r TokenReport) bool { return r.Foreign })
+}
+
+// HasBindingConf reports whether our configuration is binding on any node. An empty node then gets it back as the
+// operator stored it, so that init outlasts a rolling restart.
+func HasBindingConf(others []TokenReport) bool {
+	return slices.ContainsFunc(others, func(r TokenReport) bool { return r.Binding })
 }
 
 func countReports(reports []TokenReport, match func(TokenReport) bool) int {

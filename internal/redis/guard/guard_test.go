@@ -3,6 +3,7 @@ package guard_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"example.com/redlock/internal/redis/guard"
@@ -291,3 +292,19 @@ type pausingStore struct {
 }
 
 func (s *pausingStore) BackOff(lost int) { s.lost = append(s.lost, lost) }
+
+// The swap does not compare the counters, so only a second read can show that the node has granted nothing.
+func TestInitSparesALeaseFromJustBeforeItsSwap(t *testing.T) {
+	for _, granted := range []bool{false, true} {
+		n := nodemodel.New("r0")
+		_, _ = guard.Hello(race(n, func() {
+			if granted {
+				op := protocol.Op{Kind: protocol.Acquire, Name: "x", ID: strings.Repeat("a", 32), Token: 7, Expires: now/1000 + 60_000}
+				n.Apply(&protocol.Call{Keys: keys, BestEffort: true, Guard: protocol.Heeded("").String(), Ops: []protocol.Op{op}}, now)
+			}
+		}), hello(protocol.IntentDeclareNew))
+		if _, spares := n.Get(keys.Adopted(), now); spares != granted {
+			t.Errorf("granted: %v, spared: %v", granted, spares)
+		}
+	}
+}

@@ -62,9 +62,9 @@ type State struct {
 	Term string
 	// History is the record of changes of configuration.
 	History string
-	// BestEffort is the protocol.BestEffortUse of a node without a configuration.
-	BestEffort string
-	// Adopted is a time in microseconds. No lease from before the node had a configuration has a larger token.
+	// Needs and LegacyNeeds are the protocol.BestEffortUse of current clients, and of those up to version 0.5.
+	Needs, LegacyNeeds string
+	// Adopted is the largest token whose lease scripts do not shorten: see binding.go.
 	Adopted string
 	// Stamp is the nonce of a quarantine, a space, and the clock readings taken during that quarantine.
 	Stamp      string
@@ -103,7 +103,8 @@ func (s *State) Strings(k protocol.Keyspace) []Slot {
 	return []Slot{
 		{k.Guard(), &s.Guard}, {k.Durable(), &s.Durable}, {k.ByClock(), &s.ByClock},
 		{k.Clock(), &s.Record}, {k.Process(), &s.Note}, {k.Evictions(), &s.Evictions}, {k.Stamp(), &s.Stamp},
-		{k.Term(), &s.Term}, {k.History(), &s.History}, {k.BestEffort(), &s.BestEffort}, {k.Adopted(), &s.Adopted},
+		{k.Term(), &s.Term}, {k.History(), &s.History}, {k.LegacyNeeds(), &s.LegacyNeeds}, {k.Adopted(), &s.Adopted},
+		{k.Needs(), &s.Needs},
 	}
 }
 
@@ -126,7 +127,11 @@ func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
 		if n.State == old {
 			return reply, nil
 		}
-		if done, err := s.Swap(old, n.State); done || err != nil {
+		done, err := s.Swap(old, n.State)
+		if done && n.boundUnused(old) {
+			spareNothing(s, n.Adopted)
+		}
+		if done || err != nil {
 			return reply, err
 		}
 		s.BackOff(lost)
@@ -181,9 +186,6 @@ func (v view) blank() bool { return v.Conf == protocol.NoConf && !v.foreign() }
 // setGuard stores g, which names the current incarnation, and updates the records of the server process.
 func (n *Node) setGuard(g protocol.Guard, log logState) {
 	g.Floor = min(g.Floor, protocol.MaxExact-1) // clients could not parse a larger floor
-	if g.Conf != protocol.NoConf && n.view().blank() {
-		n.adopt()
-	}
 	n.recordEvictions(g.Nonce)
 	n.Term = cmp.Or(n.Process.Term, n.Term)
 	if n.stamp(g.Nonce) == "" {

@@ -107,7 +107,8 @@ func (ro *Roster) currentConf() protocol.Conf {
 // It ignores any other node.
 func (ro *Roster) recordOwnConf(r protocol.HelloReply) {
 	conf := confInForce(r)
-	if r.Standing == protocol.StandingMismatch || conf == nil {
+	notCompared := ro.BestEffort && r.SelfStored
+	if r.Standing == protocol.StandingMismatch || conf == nil || notCompared {
 		return
 	}
 	for {

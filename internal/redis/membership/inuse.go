@@ -11,14 +11,15 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Clients with best effort need no configuration on a node, but once it has one, they have to match it.
-// A checked client that gave a blank node its configuration could therefore stop a running service. It
-// gives way to such clients, unless it was there before them.
+// A configuration that binds clients with best effort can stop a running service, so those clients record what
+// they need, and init checks the record. A self-stored configuration binds only those up to version 0.5. Their
+// record is therefore the only one to which a checked client gives way.
 
 // InUseError is why a blank node that clients with best effort use gives a checked client no vote. It is an
 // ErrQuarantined, like the error of every other blank node.
 type InUseError struct {
-	needs protocol.Conf
+	// recorded is set if such clients have recorded their needs. Otherwise only counters suggest them.
+	recorded bool
 	// conflict describes the clients that our configuration would shut out. It is empty if none are known.
 	conflict string
 }
@@ -30,8 +31,8 @@ func (e *InUseError) Error() string { return e.Cause() + ", so add --best-effort
 func (e *InUseError) Cause() string {
 	switch {
 	case e.Refuses():
-		return "the server is in use with best effort, and the checked mode would shut out clients with " + e.conflict
-	case e.needs != protocol.UnknownNeeds:
+		return "the server is in use with best effort, and the checked mode would shut out " + e.conflict
+	case e.recorded:
 		return "the server is in use with best effort"
 	}
 	return "the server seems to be in use with best effort" // a checked client's frames can look the same
@@ -47,68 +48,71 @@ func (e *InUseError) Unwrap() error { return backend.ErrQuarantined }
 // UsedWithBestEffort lets the command tell this error from other quarantines.
 func (e *InUseError) UsedWithBestEffort() {}
 
-// InUse returns an error if the last hellos have found clients with best effort on a blank node, and this
-// client has to give way to them. Otherwise it returns nil. One node's clients count for all nodes,
-// because the others may have restarted since those clients last ran.
+// InUse returns an error if the last hellos have found clients with best effort, and no node with our
+// configuration. Otherwise it returns nil. One node's clients count for all nodes, because the others may
+// have restarted since those clients last ran.
 func (ro *Roster) InUse() *InUseError {
-	if ro.cameFirst() {
+	if ro.BestEffort || ro.anyShows(func(s shownUse) bool { return s.ownConf }) {
 		return nil
 	}
-	var found *InUseError
-	for _, m := range ro.Members {
-		for _, needs := range m.lastShown().needs {
-			switch e := ro.inUseError(needs); {
-			case e.Refuses():
-				return e
-			case found == nil, needs != protocol.UnknownNeeds:
-				found = e
-			}
+	current, legacy := ro.recordedNeeds()
+	for _, needs := range legacy {
+		guessed := needs.N == 0 // possibly from the lease of a current client
+		if conflict := ro.conflictWith(needs); conflict != "" && !guessed {
+			return &InUseError{conflict: "0.5 clients with " + conflict}
 		}
 	}
-	if ro.SawConf() { // the nodes have lost it, and it would shut out none of these clients
+	all := slices.Concat(current, legacy)
+	if len(all) == 0 || ro.SawConf() { // a client that has seen its configuration has not just forgotten a flag
 		return nil
 	}
-	return found
+	return &InUseError{recorded: slices.ContainsFunc(all, func(c protocol.Conf) bool { return c != protocol.UnknownNeeds })}
 }
 
-// cameFirst reports whether our configuration takes precedence over clients with best effort. They have had to
-// match it if a node still shows it, or if this client was taking locks under it when the nodes lost it.
-// A client with best effort stores no configuration, and so has no reason to give way either.
-func (ro *Roster) cameFirst() bool {
-	stillShown := slices.ContainsFunc(ro.Members, func(m *Member) bool { return m.lastShown().ownConf })
-	return ro.BestEffort || stillShown || ro.SawConf() && ro.AskedForLock.Load()
+// CheckBinding judges, by the last hellos, what binding clients with best effort to our configuration would do.
+// affects is true if there may be such clients that it does not bind yet. shutOut is nil unless it would refuse some.
+func (ro *Roster) CheckBinding() (affects bool, shutOut *InUseError) {
+	if ro.anyShows(shownUse.binds) {
+		return false, nil
+	}
+	all := slices.Concat(ro.recordedNeeds())
+	for _, needs := range all {
+		if conflict := ro.conflictWith(needs); conflict != "" {
+			return true, &InUseError{conflict: "clients with " + conflict}
+		}
+	}
+	return len(all) > 0 || ro.anyShows(func(s shownUse) bool { return s.hasGranted }), nil
 }
+
+// SelfStored reports whether the last hello has found our configuration, but binding only checked clients.
+func (m *Member) SelfStored() bool { return m.lastShown().selfStored }
 
 // ConfIsCurrent reports whether a node has shown our configuration, and none has last shown another that may
 // have replaced it.
 func (ro *Roster) ConfIsCurrent() bool {
 	own := ro.ownConf.Load()
-	return own != nil && !slices.ContainsFunc(ro.Members, func(m *Member) bool {
-		other := m.lastShown().otherConf
-		return other != nil && other.Epoch >= own.Epoch
-	})
+	return own != nil && !ro.anyShows(func(s shownUse) bool { return s.otherConf != nil && s.otherConf.Epoch >= own.Epoch })
 }
 
-// inUseError compares our configuration with the needs of one client.
-func (ro *Roster) inUseError(needs protocol.Conf) *InUseError {
-	e := &InUseError{needs: needs}
+// conflictWith describes the need of a client that our configuration does not allow. It is empty if there is none.
+func (ro *Roster) conflictWith(needs protocol.Conf) string {
 	theirs := needs
 	theirs.MaxTTL = ro.Conf.MaxTTL
 	switch {
 	case needs == protocol.UnknownNeeds:
 	case needs.Plain && !ro.Conf.Plain:
-		e.conflict = "plain keys"
+		return "plain keys"
 	case !needs.Plain && ro.Conf.Plain:
-		e.conflict = "namespaced keys"
+		return "namespaced keys"
 	case needs.MaxTTL > ro.Conf.MaxTTL:
-		e.conflict = fmt.Sprint("a TTL of ", time.Duration(needs.MaxTTL)*time.Millisecond)
-	case needs.N > 0 && !ro.Conf.Accepts(theirs.String()): // a lease does not show the nodes
-		e.conflict = "another list of nodes or quorum"
+		return fmt.Sprint("a TTL of ", time.Duration(needs.MaxTTL)*time.Millisecond)
+	case needs.N > 0 && !ro.Conf.Accepts(theirs.String()):
+		return "another list of nodes or quorum"
 	}
-	return e
+	return ""
 }
 
-// Announce adds needs to what the node knows of its clients with best effort, unless it has a configuration.
+// Announce adds needs to what the node knows of its clients with best effort, unless a configuration binds them.
 func (m *Member) Announce(ctx context.Context, needs protocol.Conf) (protocol.HelloReply, error) {
 	h := protocol.Hello{Keys: m.roster.Keys, Conf: needs, Intent: protocol.IntentAnnounce, BestEffort: true}
 	return wait.Within(ctx, RequestTimeout, m.Node.Hello, h)
@@ -116,42 +120,45 @@ func (m *Member) Announce(ctx context.Context, needs protocol.Conf) (protocol.He
 
 // shownUse is what a node's last hello says about who uses it.
 type shownUse struct {
-	// ownConf is set if the node has our configuration.
-	ownConf bool
+	// ownConf is set if the node has our configuration, and selfStored if that binds only checked clients.
+	ownConf, selfStored bool
 	// otherConf is a different configuration that the node has, or had until it became blank. Unlike
 	// Member.otherConf, it survives a data loss and includes the configuration of a fenced node.
 	otherConf *protocol.Conf
-	blank     bool
 	// hasGranted is set if the node is blank, but has counters.
 	hasGranted bool
-	needs      []protocol.Conf
+	// needs and legacyNeeds are empty if the node has a different configuration.
+	needs, legacyNeeds protocol.BestEffortUse
 }
 
-// needsUnknown reports whether the node has clients with best effort that have not said what they need.
-func (s shownUse) needsUnknown() bool { return slices.Contains(s.needs, protocol.UnknownNeeds) }
+// binds reports whether the node binds all clients to our configuration.
+func (s shownUse) binds() bool { return s.ownConf && !s.selfStored }
 
-// GrantedWithoutConf reports whether a blank node may have served clients with best effort. Unlike InUse,
-// it takes any counter as a sign of them.
-func (ro *Roster) GrantedWithoutConf() bool {
-	return !ro.cameFirst() && slices.ContainsFunc(ro.Members, func(m *Member) bool {
+// anyShows reports whether the last hello of some node satisfies match.
+func (ro *Roster) anyShows(match func(shownUse) bool) bool {
+	return slices.ContainsFunc(ro.Members, func(m *Member) bool { return match(m.lastShown()) })
+}
+
+// recordedNeeds returns the needs in the last hellos of all nodes.
+func (ro *Roster) recordedNeeds() (current, legacy []protocol.Conf) {
+	for _, m := range ro.Members {
 		shown := m.lastShown()
-		return shown.hasGranted || len(shown.needs) > 0
-	})
+		current = append(current, shown.needs.Needs()...)
+		legacy = append(legacy, shown.legacyNeeds.Needs()...)
+	}
+	return current, legacy
 }
 
 // recordUse sets m.shown from a reply.
 func (m *Member) recordUse(r protocol.HelloReply) {
-	conf := ConfOf(protocol.Heeded(r.Guard).Conf)
-	shown := shownUse{blank: conf == nil, hasGranted: conf == nil && r.Counter > 0, needs: r.BestEffortUse.Needs()}
-	switch {
-	case shown.blank:
-		shown.otherConf = m.lastShown().otherConf
+	switch conf := ConfOf(protocol.Heeded(r.Guard).Conf); {
+	case conf == nil:
+		m.shown.Store(&shownUse{otherConf: m.lastShown().otherConf, hasGranted: r.Counter > 0, needs: r.Needs, legacyNeeds: r.LegacyNeeds})
 	case r.Standing == protocol.StandingMismatch:
-		shown.otherConf = conf
+		m.shown.Store(&shownUse{otherConf: conf})
 	default:
-		shown.ownConf = true
+		m.shown.Store(&shownUse{ownConf: true, selfStored: r.SelfStored, needs: r.Needs})
 	}
-	m.shown.Store(&shown)
 }
 
 // lastShown returns the zero value if the node has not answered yet.

@@ -53,13 +53,8 @@ type Quarantine struct {
 	adoptErr atomic.Pointer[error]
 	// nodeTime is the node's clock in its latest answer, in microseconds.
 	nodeTime atomic.Int64
-	// lifting is a semaphore that Lift holds. It guards the fields below.
+	// lifting is a semaphore that Lift holds. It guards restoreWarned.
 	lifting chan struct{}
-	// inUse is the result of the last search for a lift, which is not repeated before nextSearch.
-	inUse      *InUseError
-	nextSearch time.Time
-	// nextSample is the earliest time for SampleLeases.
-	nextSample time.Time
 	// restoreWarned is set once a failure to copy the kept names has been logged.
 	restoreWarned bool
 }

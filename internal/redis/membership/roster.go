@@ -14,8 +14,7 @@
 // Its quarantine:
 //
 //	quarantine.go        why and for how long; quarantine_error.go words that for the user
-//	inuse.go             gives way to clients with best effort; inuse_leases.go finds those of earlier versions
-//	sparing.go           lets scripts shorten long leases again, once those clients hold none
+//	inuse.go             the clients with best effort that a configuration would shut out
 //	undeclared.go        what a user is told who has not run init
 //	stamp.go             the time that has passed while no client was running
 //	lift.go              ends it; restore.go first copies the kept names back
@@ -39,7 +38,7 @@ import (
 const RequestTimeout = 2 * time.Second
 
 // Roster is the list of one client's nodes, and the configurations that they have shown. It is safe
-// for concurrent use. The exported fields, except AskedForLock, do not change after the first use.
+// for concurrent use. The exported fields do not change after the first use.
 type Roster struct {
 	Keys protocol.Keyspace
 	// Conf is the client's configuration. Its epoch is a placeholder: see currentConf.
@@ -53,11 +52,7 @@ type Roster struct {
 	Logger      *slog.Logger
 
 	Members []*Member
-	// Closing is closed when the client begins to close.
-	Closing <-chan struct{}
 
-	// AskedForLock is set by the client's first Acquire or Resume.
-	AskedForLock atomic.Bool
 	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration has
 	// imposed on one of our nodes.
 	longestNeed atomic.Int64

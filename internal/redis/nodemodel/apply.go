@@ -151,7 +151,7 @@ func (r *run) script() protocol.Answer {
 	case protocol.Break:
 		return r.breakLease()
 	case protocol.Inspect:
-		return r.inspect()
+		return r.holder()
 	case protocol.Enter:
 		return r.enter()
 	case protocol.Keep:

@@ -105,15 +105,6 @@ func (r *run) holder() protocol.Answer {
 	return a
 }
 
-// inspect is holder, with the shard's counter if there is a lease.
-func (r *run) inspect() protocol.Answer {
-	a := r.holder()
-	if (a.Code == protocol.Held || a.Code == protocol.Broken) && a.Holder != protocol.KeptHolder {
-		a.Counter, _ = r.counter()
-	}
-	return a
-}
-
 // mayExceedMaxTTL reports whether the lease may have been granted under another limit than the caller's
 // MaxTTL. lease.lua has the reasons.
 func (r *run) mayExceedMaxTTL(value Value) bool {

@@ -131,7 +131,7 @@ func TestRules(t *testing.T) {
 		{"break of a foreign value", "else 100", "", breakNow, "foreign 0 100", "else 100 F"},
 		{"break of none", "", "", breaks, "absent", "- F"},
 
-		{"inspect", "A:7 o p 2000", "9", inspect, "held after 9 7 2000 A o p", "A:7 o p 2000 F9"},
+		{"inspect", "A:7 o p 2000", "9", inspect, "held 7 2000 A o p", "A:7 o p 2000 F9"},
 		{"inspect of none", "", "", inspect, "absent", "- F"},
 	} {
 		n := introduced(t)
@@ -176,7 +176,6 @@ func introduced(t *testing.T) *Node {
 	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentDeclareNew}, now); h.Standing != protocol.StandingNew || h.Guard != ourGuard {
 		t.Fatalf("%+v", h)
 	}
-	n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentEndSparing, Suspect: ourGuard}, now)
 	return n
 }
 

@@ -83,7 +83,7 @@ type Answer struct {
 	Denied bool
 	// Counter is the counter of the name's shard before the operation, 0 if there is none. It
 	// does not include the floor. One that is no whole number below MaxExact − 1 fails the
-	// operations that count. Inspect reports it only with a lease.
+	// operations that count.
 	Counter uint64
 	// Ahead (Enter) is the number of places ahead in the queue. The first place is not counted if it belongs
 	// to the exclusive holder.

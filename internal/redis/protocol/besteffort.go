@@ -6,13 +6,12 @@ import (
 	"strings"
 )
 
-// BestEffortUse is the record of what clients with best effort need of a node that has no configuration. They
-// store it there, so that a checked client can tell whether its configuration would shut them out. It is
-// empty if no such client is known.
+// BestEffortUse is a record of what clients with best effort need of a node. It shows whether a
+// configuration that binds them would shut them out. It is empty if no such client is known.
 //
 // Each need is a Conf whose MaxTTL is the longest TTL that a client has been granted. Clients before version 0.5
-// do not say what they need. UnknownNeeds stands for them, and a Conf without nodes for what one of their
-// leases has shown.
+// do not say what they need, and UnknownNeeds stands for them. A Conf without nodes is what a checked
+// client of version 0.5 has guessed from a lease.
 type BestEffortUse string
 
 // UnknownNeeds is the need of a client of which nothing is known.
@@ -20,8 +19,7 @@ var UnknownNeeds Conf
 
 const (
 	day = 24 * 3600 * 1_000_000 // in microseconds
-	// needLasts outlasts the pause of a weekly job. Needs must expire, because a single run with best
-	// effort after a restart would otherwise keep checked clients out for ever.
+	// needLasts outlasts the pause of a weekly job. Needs expire because a client does not say when it stops for good.
 	needLasts = 9 * day
 	// needRefresh is the age from which a client that still has a need writes it again.
 	needRefresh = day

@@ -73,11 +73,10 @@ func Heeded(stored string) Guard {
 
 // Serves reports whether a node with the guard g executes a guarded operation for a caller that expects the
 // given guard. The guards must be equal, and show no quarantine. An extension needs only the same incarnation
-// and configuration.
+// and configuration, except with best effort, where a new floor may mean that MaxTTL applies from now on.
 func (g Guard) Serves(expected Guard, k Kind) bool {
-	if k == Extend {
-		configured := g.Conf != NoConf || g.Incarnation == AnyIncarnation
-		return g.Incarnation == expected.Incarnation && g.Conf == expected.Conf && configured
+	if k == Extend && g.Incarnation != AnyIncarnation {
+		return g.Incarnation == expected.Incarnation && g.Conf == expected.Conf && g.Conf != NoConf
 	}
 	return g == expected && g.Nonce == ""
 }

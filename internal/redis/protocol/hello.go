@@ -32,10 +32,9 @@ const (
 	// IntentUpgrade is IntentCheck, but first upgrades a node of protocol 1. The rest of its
 	// configuration stays. To every other intent such a node is StandingMismatch.
 	IntentUpgrade
-	// IntentEndSparing lets scripts shorten every lease above MaxTTL, if the node still shows Hello.Suspect:
-	// it was seen to have no such lease from before it had a configuration.
-	IntentEndSparing
-	// IntentAnnounce (best effort) adds the client to the BestEffortUse of a node that has no configuration.
+	// IntentBind is IntentCheck, but also makes a self-stored configuration bind clients with best effort.
+	IntentBind
+	// IntentAnnounce (best effort) adds the client to HelloReply.Needs, unless a configuration binds it.
 	// The MaxTTL of Hello.Conf is the longest TTL that the client has been granted.
 	IntentAnnounce
 )
@@ -58,7 +57,7 @@ type Hello struct {
 	// hexadecimal digits.
 	Nonce string
 	// Suspect is the guard that is to be distrusted (IntentDataLost, IntentClockJumped) or
-	// trusted (IntentConfirmDurable, IntentEndSparing).
+	// trusted (IntentConfirmDurable).
 	Suspect string
 	// Record, unless empty, replaces the record of the node's clock if that is still OldRecord,
 	// which the client has read before. The node does not interpret the record, and deletes it
@@ -150,10 +149,12 @@ type HelloReply struct {
 	Warning string
 	// Counter is the highest counter of all shards.
 	Counter uint64
-	// Spares is true if scripts spare the leases from before the node had a configuration.
-	Spares bool
-	// BestEffortUse is empty if the node has a configuration.
-	BestEffortUse BestEffortUse
+	// SelfStored is true if the configuration does not come from an operator, and so binds only checked clients.
+	SelfStored bool
+	// Needs is what clients with best effort have recorded. It is empty if a configuration binds them.
+	Needs BestEffortUse
+	// LegacyNeeds is the same for clients up to version 0.5, which every configuration binds.
+	LegacyNeeds BestEffortUse
 	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.
 	WriteRefusal string
 	// Connection has carried the hello. It is nil if the node cannot see its connections.
@@ -176,3 +177,6 @@ const (
 // Voter identifies the server that has answered. A voter has one vote, however many addresses it has. Slots
 // that share a master are separate voters, because each detects a data loss independently.
 func (r HelloReply) Voter() string { return r.RunID + r.Tag }
+
+// Binding reports whether the node has a configuration that also binds clients with best effort.
+func (r HelloReply) Binding() bool { return Heeded(r.Guard).Conf != NoConf && !r.SelfStored }

@@ -42,10 +42,11 @@ import (
 //	term        behind Sentinel, the master's config-epoch at the last hello
 //	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
-//	besteffort  until the node has a conf: what clients with best effort need, as a list of "<µs>:<conf>"
+//	needs       until a conf binds them: what clients with best effort need, as a list of "<µs>:<conf>"
 //	            with spaces between them (see BestEffortUse)
-//	adopted     a time in µs that no token from before the node had a conf exceeds; deleted if none of those
-//	            leases exceeds MaxTTL
+//	besteffort  the same for clients up to version 0.5, until the node has any conf
+//	adopted     2^53 - 1 if the conf is self-stored; otherwise a time in µs that no token from before the conf
+//	            became binding exceeds, or missing if there is no such lease
 //
 // A client is woken on the channel "<namespace>:wake:<client>", or "<namespace>:wake:{TAG}:<client>" in a Cluster.
 type Keyspace struct {
@@ -95,10 +96,13 @@ func (k Keyspace) Term() string { return k.prefix() + "term" }
 // History is the key of the record of changes of configuration.
 func (k Keyspace) History() string { return k.prefix() + "history" }
 
-// BestEffort is the key of what clients with best effort need of a node without a configuration.
-func (k Keyspace) BestEffort() string { return k.prefix() + "besteffort" }
+// Needs is the key of what clients with best effort need of a configuration.
+func (k Keyspace) Needs() string { return k.prefix() + "needs" }
 
-// Adopted is the key that tells the leases from before the node had a configuration from later ones.
+// LegacyNeeds is Needs for clients up to version 0.5.
+func (k Keyspace) LegacyNeeds() string { return k.prefix() + "besteffort" }
+
+// Adopted is the key that tells the leases from before the node had a binding configuration from later ones.
 func (k Keyspace) Adopted() string { return k.prefix() + "adopted" }
 
 // Counters is the key of the sorted set that has, for each shard, the highest number given out.

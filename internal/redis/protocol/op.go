@@ -175,8 +175,8 @@ type Call struct {
 	Evictions bool
 	// MaxTTL is in milliseconds. A script that reports a lease of ours with more than this and
 	// ClockSlack left, or without an end, cuts it to MaxTTL: the node's clock went back. It does
-	// so only if the node shows Guard with a configuration, and not for Inspect, for plain keys or
-	// for a lease from before the node had that configuration.
+	// so only if the node shows Guard with a binding configuration, and not for Inspect, for plain keys or
+	// for a lease from before that configuration became binding.
 	MaxTTL int64
 	Ops    []Op
 }

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,4 +93,27 @@ func (s *server) checkPreserved(before protectedState) {
 			s.violation("best effort: n%d has shortened %s by %d ms", s.index, lockNames[i], was.Expires-is.Expires)
 		}
 	}
+}
+
+// leaseToken finds the token in the value of an exclusive lease.
+var leaseToken = regexp.MustCompile(`^[^:]+:(\d+)`)
+
+// spares reports whether a node with this value of the key adopted never shortens the lease, because that may
+// belong to a client with best effort.
+func spares(adopted, lease string) bool {
+	lastSpared, sparesAny := protocol.ParseNumber(adopted)
+	var token uint64 // readers store none
+	if match := leaseToken.FindStringSubmatch(lease); match != nil {
+		token, _ = protocol.ParseNumber(match[1])
+	}
+	return sparesAny && token <= lastSpared
+}
+
+// hasSparedLease reports whether the node's clock has gone back, and has left a long lease that no client may shorten.
+func (s *server) hasSparedLease() bool {
+	adopted, _ := s.model.Get(keyspace.Adopted(), s.clock())
+	return s.script.setsClockBack(s.index) && slices.ContainsFunc(lockNames[:], func(name string) bool {
+		lease, _ := s.model.Get(keyspace.Lease(name), s.clock())
+		return lease.Expires > s.clock()/1000+s.cfg.MaxTTL.Milliseconds() && spares(adopted.Text, lease.Text)
+	})
 }

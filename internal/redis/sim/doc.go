@@ -85,7 +85,8 @@
 //     clock drifts too fast, a node is rewound, or clocks jump on 2q − N nodes at a time.
 //   - A token that depends on a clock (Hold.ByClock) may be out of order unless ClocksAgree. After a rewind,
 //     any token may be out of order. The gate is not checked in a run where that happens.
-//   - Progress is not required if Config.CounterOnly keeps a node in quarantine.
+//   - Progress is not required if Config.CounterOnly keeps a node in quarantine, or if a clock has gone back on
+//     a node that may not shorten the lease that then lasts too long.
 //   - Credit and intervals are not checked after a misleading stamp. That takes a quorum of clocks that jump
 //     ahead during one quarantine, and client clocks that disagree.
 //
@@ -124,12 +125,11 @@
 //
 // TestWholeLibrary runs the same scripts on real Lockers over memnode, in bubbles of testing/synctest, so it
 // covers the shipped code for hellos, quarantines and reconnects. Its subtests add evictions, best effort,
-// reclaims, undeclared nodes and idle Lockers. A crash disconnects and replaces a Locker.
+// reclaims, both modes without init and idle Lockers. A crash disconnects and replaces a Locker.
 //
 // It does not replace the simulated host. A seed does not fix the order of goroutines, no call is split, a
 // client cannot be stopped or given its own wall clock, and a node never has two masters. Its best-effort
-// subtest has no preset floor and no TTL above the nodes' limit. It also accepts that a lease on a blank node
-// is not shortened after that node's clock has gone back.
+// subtest has no preset floor.
 //
 // TestNewcomers adds the records of clocks, which the simulated host does not keep.
 //

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"errors"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -11,7 +10,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/protocol"
 )
 
 // checkHolds checks the intervals, the tokens and the linearizability of the history. r.mu is held.
@@ -56,21 +54,11 @@ func (r *libraryRun) mustRecover() bool {
 	return true
 }
 
-// leaseToken finds the token in the value of an exclusive lease.
-var leaseToken = regexp.MustCompile(`^[^:]+:(\d+)`)
-
-// isSpared reports whether the lease at key is one that no client may shorten, although the node's clock
-// has gone back. This is a known limit: a failed attempt can leave a lease on a blank node, and after the
-// jump it looks like a long lease of a client with best effort.
+// isSpared reports whether the node's clock has gone back, and has left a lease at key that no client may shorten.
 func (r *libraryRun) isSpared(node int, key string) bool {
-	value, ttl, _ := r.nodes[node].Get(key)
+	lease, ttl, _ := r.nodes[node].Get(key)
 	adopted, _, _ := r.nodes[node].Get(keyspace.Adopted())
-	lastSpared, spares := protocol.ParseNumber(adopted)
-	var token uint64 // readers store none
-	if match := leaseToken.FindStringSubmatch(value); match != nil {
-		token, _ = protocol.ParseNumber(match[1])
-	}
-	return spares && token <= lastSpared && ttl > 0 && r.script.setsClockBack(node) && r.script.losesData()
+	return ttl > 0 && spares(adopted, lease) && r.script.setsClockBack(node)
 }
 
 // reportNoProgress reports a lock that cannot be acquired, unless spared leases leave it without a quorum.

@@ -40,8 +40,9 @@ var libraryVariants = []struct {
 	{"reclaims", 40, underFaults(directReclaimsConfig), []string{
 		"answer: reclaim done", "fault: restart", "fault: restore",
 	}},
-	{"undeclared", 30, runUndeclared, []string{
-		"announced: by the client itself", "announced: after a search", "newcomer: admitted", "newcomer: kept out",
+	{"modes", 30, runModes, []string{"announced", "granted: with best effort", "granted: checked", "granted shared", "held"}},
+	{"checked-beside-best-effort", 20, runCheckedBesideBestEffort, []string{
+		"bystander: granted", "granted after the heal", "quarantine: begun after restart",
 	}},
 	{"idle", 60, runIdle, []string{
 		"idle: hangup", "idle: restart", "idle: down", "idle: partition", "reconnected",
@@ -82,19 +83,24 @@ func underFaults(config func(seed uint64) Config) bubbleRun {
 		c := config(seed)
 		r := newLibraryRun(t, c, GenerateScript(c))
 		r.declareNodes()
-		clocks, stopClocks := context.WithCancel(t.Context())
-		r.background.Go(func() { r.runClocks(clocks) })
-		r.runScript()
-		recovers := r.mustRecover()
-		if recovers {
-			r.expectProgress()
-		}
-		stopClocks()
-		r.background.Wait()
-		if recovers {
-			r.expectNothingLeft()
-		}
+		r.competeAndRecover()
 		return r.finish()
+	}
+}
+
+// competeAndRecover runs the script, and checks the progress afterwards.
+func (r *libraryRun) competeAndRecover() {
+	clocks, stopClocks := context.WithCancel(r.t.Context())
+	r.background.Go(func() { r.runClocks(clocks) })
+	r.runScript()
+	recovers := r.mustRecover()
+	if recovers {
+		r.expectProgress()
+	}
+	stopClocks()
+	r.background.Wait()
+	if recovers {
+		r.expectNothingLeft()
 	}
 }
 
@@ -103,6 +109,8 @@ type libraryRun struct {
 	*testbed
 	// background has the workers, and the faults that take time.
 	background sync.WaitGroup
+	// bestEffortExcess is by how much the TTLs of clients with best effort may exceed MaxTTL.
+	bestEffortExcess time.Duration
 
 	// testbed.mu guards the fields below.
 	rnd     *rand.Rand
@@ -120,12 +128,12 @@ type wiredLocker struct {
 func newLibraryRun(t *testing.T, c Config, script Script) *libraryRun {
 	r := &libraryRun{testbed: newTestbed(t, c, script), rnd: stream(c.Seed, streamClient)}
 	for i := range c.Clients {
-		r.lockers = append(r.lockers, r.open(i, c.MaxTTL))
+		r.lockers = append(r.lockers, r.open(i))
 	}
 	return r
 }
 
-func (r *libraryRun) open(client int, maxTTL time.Duration) *wiredLocker {
+func (r *libraryRun) open(client int) *wiredLocker {
 	lk := &wiredLocker{}
 	var nodes []quorum.Node
 	for i, n := range r.nodes {
@@ -134,7 +142,7 @@ func (r *libraryRun) open(client int, maxTTL time.Duration) *wiredLocker {
 		nodes = append(nodes, w)
 	}
 	b, err := quorum.New(nodes, &quorum.Config{
-		Cluster: "sim", Quorum: r.Quorum, MaxTTL: maxTTL, NodeTimeout: r.NodeTimeout, ConnectWait: time.Second,
+		Cluster: "sim", Quorum: r.Quorum, MaxTTL: r.longestTTLOf(client), NodeTimeout: r.NodeTimeout, ConnectWait: time.Second,
 		DriftRate: r.Drift.Rate, DriftFloor: r.Drift.Floor, BestEffort: r.bestEffort(client), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
@@ -145,6 +153,14 @@ func (r *libraryRun) open(client int, maxTTL time.Duration) *wiredLocker {
 		r.t.Fatal(err)
 	}
 	return lk
+}
+
+// longestTTLOf returns the longest TTL that a client asks for.
+func (r *libraryRun) longestTTLOf(client int) time.Duration {
+	if r.bestEffort(client) {
+		return r.MaxTTL + r.bestEffortExcess
+	}
+	return r.MaxTTL
 }
 
 // locker returns the client's current Locker.
@@ -209,7 +225,7 @@ func (r *libraryRun) inject(f Fault) {
 // crash replaces a client's Locker. The old one is disconnected before it is closed, so that its leases
 // and its places in queues stay on the nodes, as those of a dead process do.
 func (r *libraryRun) crash(client int) {
-	old, replacement := r.locker(client), r.open(client, r.MaxTTL)
+	old, replacement := r.locker(client), r.open(client)
 	old.crashed.Store(true)
 	r.background.Go(func() { _ = old.Close(context.Background()) })
 	r.mu.Lock()

@@ -10,7 +10,7 @@ import (
 
 // work acquires a lock, holds it for a while, and then releases it or moves it to another Locker.
 func (r *libraryRun) work(ctx context.Context, client int) {
-	span := int((r.MaxTTL - r.MinTTL).Milliseconds()) + 1
+	span := int((r.longestTTLOf(client) - r.MinTTL).Milliseconds()) + 1
 	o := &redlock.AcquireOptions{
 		TTL: r.MinTTL + time.Duration(r.intN(span))*time.Millisecond, Wait: r.upTo(2 * r.MaxTTL), NoRenew: r.intN(3) == 0,
 	}
@@ -34,7 +34,7 @@ func (r *libraryRun) work(ctx context.Context, client int) {
 	h := r.beginHold(&Hold{Name: name, Client: client, Shared: shared, Token: uint64(l.Token()), ByClock: l.TokenByClock(), Called: called})
 	r.hold(lk, l, !o.NoRenew)
 	r.endHold(h, l)
-	if r.intN(4) == 0 {
+	if r.intN(4) == 0 && o.TTL <= r.MaxTTL { // a checked client cannot resume a longer lease
 		r.move(l, h)
 		return
 	}

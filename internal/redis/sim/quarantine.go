@@ -110,6 +110,7 @@ func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 	case client.LiftNow:
 		p.sendWatch(q, protocol.Watch{
 			Lift: true, Need: q.Need().Milliseconds(), Conf: p.cfg.conf().String(), Floor: floor, ByClock: byClock,
+			SelfStored: !client.HasBindingConf(reports),
 		}, func(*protocol.WatchReply) {})
 	}
 }

@@ -261,6 +261,8 @@ func (sim *simulation) check() (found []string, expectLinearizable bool) {
 	switch {
 	case sim.unfinished > 0 && sim.stuck:
 		sim.counts.add("excused: no progress with CounterOnly")
+	case sim.unfinished > 0 && slices.ContainsFunc(sim.servers, (*server).hasSparedLease):
+		sim.counts.add("excused: no progress behind a spared lease")
 	case sim.unfinished > 0 && sim.cfg.BestEffort > 0 && sim.anyClockSetBack():
 		sim.counts.add("excused: no progress with best effort")
 	case sim.unfinished > 0:

@@ -63,13 +63,8 @@ func newServer(sim *simulation, index int) *server {
 		s.model.NextTerm()
 	}
 	s.setFloor(s.hello(protocol.Hello{Keys: keyspace, Conf: sim.cfg.conf(), Intent: protocol.IntentDeclareNew}).Guard)
-	s.endSparing()
 	return s
 }
-
-// endSparing lets the node shorten leases above MaxTTL again. It stands in for
-// membership.Member.EndSparing, which would never find such a lease to spare here.
-func (s *server) endSparing() { s.model.Delete(keyspace.Adopted()) }
 
 func (s *server) nextRunID() string {
 	s.starts++
@@ -196,7 +191,6 @@ func (s *server) watch(w protocol.Watch) protocol.WatchReply {
 			s.violation("quarantine: n%d votes again %v after it lost data", s.index, away)
 		}
 		s.needsQuarantine = false
-		s.endSparing()
 		s.postponeSettling()
 		s.counts.addEither(w.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")
 		s.notef("votes again: floor %d, by clock %v", w.Floor, w.ByClock)
@@ -209,7 +203,8 @@ func (s *server) tokens() client.TokenReport {
 	stored, _ := s.model.Get(keyspace.Guard(), s.clock())
 	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: stored.Text}, s.clock())
 	s.counts.addEither(r.Voting, "tokens: voting", "tokens: not voting")
-	return client.TokenReport{Ours: true, Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
+	hello := s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.IntentReadOnly}, s.clock())
+	return client.TokenReport{Ours: true, Binding: hello.Binding(), Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
 }
 
 // call executes a call directly, bypassing the simulated network. A node that is down or frozen returns no answers.

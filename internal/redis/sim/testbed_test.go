@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,8 +18,6 @@ type testbed struct {
 	script Script // only the test's goroutine changes it, and holds mu to do so
 	began  time.Time
 	nodes  []*testbedNode
-	// dropAnnouncements makes clients with best effort look like those before version 0.5, which sent none.
-	dropAnnouncements atomic.Bool
 
 	mu          sync.Mutex // guards the fields below
 	net         *network

@@ -29,7 +29,7 @@ func (w *wire) serveHello(ctx context.Context, h protocol.Hello) (protocol.Hello
 	defer w.mu.Unlock()
 	switch {
 	case h.Intent == protocol.IntentAnnounce:
-		w.counts.addEither(w.bestEffort(w.client), "announced: by the client itself", "announced: after a search")
+		w.counts.add("announced")
 	case h.Intent == protocol.IntentCheck && reply.Changed && n.lastLoss != "":
 		w.counts.add("quarantine: begun after " + string(n.lastLoss))
 	}

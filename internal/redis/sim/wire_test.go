@@ -79,9 +79,6 @@ func (w *wire) upTo(d time.Duration) time.Duration {
 
 // Hello carries a hello, and opens a new connection if the last one has ended.
 func (w *wire) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	if h.Intent == protocol.IntentAnnounce && w.bestEffort(w.client) && w.dropAnnouncements.Load() {
-		return protocol.HelloReply{}, &protocol.CallError{Err: errReset}
-	}
 	reply, err := carry(ctx, w, func(ctx context.Context) (protocol.HelloReply, error) { return w.serveHello(ctx, h) })
 	if err == nil {
 		reply.Connection = w.connect(reply.Connection)

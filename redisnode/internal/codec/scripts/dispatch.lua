@@ -77,7 +77,7 @@ local function carryOut(op, key, shardOrTTL, ...)
   elseif op == OP_PROBE or op == OP_PROBE_SHARED then
     return probe(op == OP_PROBE_SHARED)
   elseif op == OP_INSPECT then
-    return inspect()
+    return holderAnswer(OR_KEPT, WITHOUT_CUT)
   elseif op == OP_RECALL then
     leaseState = CODE_ABSENT -- a recall looks past the lease
     return holderAnswer(OR_KEPT, WITHOUT_CUT)

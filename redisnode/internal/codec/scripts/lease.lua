@@ -162,7 +162,7 @@ local function mayExceedMaxTTL(left)
   if not find(guard, '|%d') or typedCall('GET', KEYS[KEY_GUARD]) ~= guard or ARGV[ARG_KEYS] == KEYS_PLAIN then
     return true
   end
-  -- Until the node had a configuration, best effort allowed any TTL.
+  -- Best effort allows any TTL until a configuration binds it: see binding.go in package guard.
   local adopted = match(typedCall('GET', namespace .. 'adopted') or '', '^%d+$')
   if not adopted or left < 0 then
     return false

@@ -66,11 +66,6 @@ local function release(id, place)
   return code .. NUMBERS_NONE .. details
 end
 
-local function inspect()
-  local code, details = describeHolder(OR_KEPT, WITHOUT_CUT)
-  return format('%s %d %s 0', code, NO_FLAGS, holder and readCounter() or '0') .. details
-end
-
 local function probe(isReader)
   local answer = holderAnswer(OR_KEPT)
   local takenForWriter = not isReader and leaseState ~= CODE_ABSENT

@@ -1,0 +1,290 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+)
+
+// These tests check that only an operator's configuration binds clients with best effort.
+
+// forEachCurrentService runs test in a bubble for each service, on one node and on three.
+func forEachCurrentService(t *testing.T, test func(t *testing.T, c *memCluster, s service)) {
+	for _, s := range services {
+		for _, nodes := range []int{1, 3} {
+			t.Run(fmt.Sprintf("%s, %d nodes", s.name, nodes), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { test(t, newBlankNodes(t, nodes), s) })
+			})
+		}
+	}
+}
+
+// runJob acquires and releases a lock within one quarantine, and closes b.
+func (c *memCluster) runJob(b *Backend, r backend.Request) error {
+	defer b.Close(c.t.Context())
+	ctx, cancel := context.WithTimeout(c.t.Context(), pastQuarantine)
+	defer cancel()
+	l, err := b.Acquire(ctx, r)
+	if err != nil {
+		return err
+	}
+	return l.Release(ctx)
+}
+
+func (c *memCluster) wantJob(b *Backend, r backend.Request, want error) {
+	c.t.Helper()
+	if err := c.runJob(b, r); !errors.Is(err, want) {
+		c.t.Errorf("got %v, want %v", err, want)
+	}
+}
+
+// wantInit runs Init with the default settings. It must change nothing and name conflict, or succeed if that is empty.
+func (c *memCluster) wantInit(opts backend.InitOptions, conflict string) {
+	c.t.Helper()
+	before := c.contents()
+	operator := c.open(nil)
+	defer operator.Close(c.t.Context())
+	for _, state := range operator.Init(c.t.Context(), opts) {
+		refused := state.Standing == "mismatch" && errors.Is(state.Err, backend.ErrMismatch) && strings.Contains(state.Err.Error(), conflict)
+		if conflict == "" && state.Err != nil || conflict != "" && !refused {
+			c.t.Errorf("%+v", state)
+		}
+	}
+	if after := c.contents(); conflict != "" && !maps.Equal(before, after) {
+		c.t.Errorf("before: %v\n after: %v", before, after)
+	}
+}
+
+func TestAForgottenFlagDoesNoHarm(t *testing.T) {
+	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+		held := c.acquire(s.open(c, false), s.request)
+		c.wantJob(c.open(nil), request10s, nil)
+		if !s.plain {
+			c.wantJob(c.open(nil), backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, backend.ErrHeld)
+		}
+		s.wantUnharmed(c, held)
+	})
+}
+
+func TestANewcomerWithAnotherListDoesNoHarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankNodes(t, 3), services[0]
+		held := c.acquire(s.open(c, false), s.request)
+		oneOfThree := &memCluster{t, c.nodes[:1]}
+		oneOfThree.wantInit(backend.InitOptions{}, s.conflict)
+		c.wantJob(oneOfThree.open(nil), request10s, nil)
+		s.wantUnharmed(c, held)
+	})
+}
+
+func TestOneRunWithBestEffortAfterARestartStopsNoCheckedJob(t *testing.T) {
+	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+		c.wantInit(backend.InitOptions{}, "")
+		c.restartEmpty(0)
+		c.wantJob(s.open(c, false), s.request, nil)
+		c.wantJob(c.open(nil), request10s, nil)
+	})
+}
+
+func TestARunningCheckedClientStopsNoJobAfterARestart(t *testing.T) {
+	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+		c.wantJob(s.open(c, false), s.request, nil)
+		checked := c.open(nil)
+		_, _ = try(t, checked)
+		c.restartEmpty(0)
+		c.acquire(checked, request10s)
+		c.wantJob(s.open(c, false), s.request, nil)
+	})
+}
+
+func TestInitRefusesToShutAServiceOut(t *testing.T) {
+	for _, order := range [][]string{{"service"}, {"service", "checked"}, {"checked", "service"}} {
+		t.Run(strings.Join(order, ", "), func(t *testing.T) {
+			forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+				for _, client := range order {
+					if client == "service" {
+						c.wantJob(s.open(c, false), s.request, nil)
+					} else {
+						c.wantJob(c.open(nil), request10s, nil)
+					}
+				}
+				c.wantInit(backend.InitOptions{}, s.conflict)
+				c.wantJob(s.open(c, false), s.request, nil)
+				c.wantInit(backend.InitOptions{Force: true}, "")
+				c.wantJob(s.open(c, false), s.request, backend.ErrMismatch)
+			})
+		})
+	}
+}
+
+// A cron job holds nothing between its runs, and one of its nodes may have restarted since the last.
+func TestInitProtectsAWeeklyJobUntilItStops(t *testing.T) {
+	const week = 7 * 24 * time.Hour
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankNodes(t, 3), services[0]
+		for _, n := range c.nodes {
+			c.wantJob(s.open(c, false), s.request, nil)
+			n.Restart(false)
+			time.Sleep(week)
+			c.wantInit(backend.InitOptions{}, s.conflict)
+		}
+		time.Sleep(week)
+		c.wantInit(backend.InitOptions{}, "")
+	})
+}
+
+func TestInitBindsWithoutInterruptingLocks(t *testing.T) {
+	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+		checked := c.open(nil)
+		held := []backend.Lease{c.acquire(checked, request10s), c.acquire(c.openBestEffort(), backend.Request{Name: "y", TTL: time.Second})}
+		c.wantInit(backend.InitOptions{}, "")
+		c.acquire(checked, backend.Request{Name: "z", TTL: time.Second, NoWait: true})
+		for _, l := range held {
+			if err := l.Extend(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}
+		c.wantJob(s.open(c, false), s.request, backend.ErrMismatch)
+	})
+}
+
+func TestReconfiguringBinds(t *testing.T) {
+	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+		c.wantJob(c.open(nil), request10s, nil)
+		operator := c.openWith(&Config{MaxTTL: 20 * time.Second}, nil)
+		if _, err := operator.Reconfigure(t.Context(), nil); err != nil {
+			t.Fatal(err)
+		}
+		c.wantJob(operator, request10s, nil)
+		c.wantJob(s.open(c, false), s.request, backend.ErrMismatch)
+	})
+}
+
+func TestARollingRestartKeepsWhomAConfigurationBinds(t *testing.T) {
+	for _, want := range []error{nil, backend.ErrMismatch} {
+		synctest.Test(t, func(t *testing.T) {
+			c, s := newBlankNodes(t, 3), services[0]
+			if want != nil {
+				c.wantInit(backend.InitOptions{}, "")
+			}
+			c.acquire(c.open(nil), request10s)
+			for _, n := range c.nodes {
+				n.Restart(false)
+				time.Sleep(pastQuarantine)
+			}
+			c.wantJob(s.open(c, false), s.request, want)
+		})
+	}
+}
+
+// The holder cannot renew it any more, but relies on it until its deadline.
+func TestALeaseFromBeforeInitIsNotShortened(t *testing.T) {
+	for _, selfStored := range []bool{false, true} {
+		for _, s := range services[:2] {
+			synctest.Test(t, func(t *testing.T) {
+				c := newBlankCluster(t)
+				if selfStored {
+					c.wantJob(c.open(nil), request10s, nil)
+				}
+				held := c.acquire(s.open(c, false), s.request)
+				deadline := held.Deadline()
+				c.wantInit(backend.InitOptions{Force: true}, "")
+				time.Sleep(5 * time.Second)
+				if err := held.Extend(t.Context()); err == nil {
+					t.Errorf("%s, self-stored: %v: the lease was renewed", s.name, selfStored)
+				}
+				c.acquire(c.open(nil), backend.Request{Name: s.request.Name, TTL: time.Second})
+				if time.Now().Before(deadline) {
+					t.Errorf("%s, self-stored: %v: two holders", s.name, selfStored)
+				}
+			})
+		}
+	}
+}
+
+// After a clock has gone back, a dead holder's lease still ends within MaxTTL.
+func TestALeaseFromAfterInitIsShortened(t *testing.T) {
+	reader := backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared}
+	for name, tc := range map[string]struct {
+		// used gives the node a self-stored configuration and a counter before init.
+		used  bool
+		pause time.Duration
+		dead  backend.Request
+	}{
+		"a new server":            {dead: request10s},
+		"a new server, a reader":  {dead: reader},
+		"a used server":           {used: true, pause: 5 * time.Second, dead: request10s},
+		"a used server, a reader": {used: true, pause: 25 * time.Hour, dead: reader},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newBlankCluster(t)
+			if tc.used {
+				c.wantJob(c.open(nil), request10s, nil)
+			}
+			c.wantInit(backend.InitOptions{}, "")
+			time.Sleep(tc.pause)
+			dead := c.open(nil)
+			c.acquire(dead, tc.dead)
+			_ = dead.Close(t.Context())
+			c.nodes[0].ShiftClock(-time.Hour)
+			if err := c.runJob(c.open(nil), request10s); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+// recordAs05 stores on the first node what a client of version 0.5 would. test/compat runs the real client.
+func (c *memCluster) recordAs05(needs protocol.Conf) {
+	c.nodes[0].Set("redlock:besteffort", string(protocol.BestEffortUse("").With(needs, time.Now().UnixMicro())), 0)
+}
+
+var longTTLOf05 = protocol.Conf{N: 3, Q: 2, MaxTTL: longTTL.Milliseconds()}
+
+func TestCheckedClientsGiveWayTo05UntilItsRecordEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newBlankNodes(t, 3)
+		running := c.open(nil)
+		_, _ = try(t, running)
+		time.Sleep(44 * time.Second)
+		c.recordAs05(longTTLOf05)
+		time.Sleep(pastQuarantine)
+		began := time.Now()
+		err := c.runJob(c.open(nil), request10s)
+		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "0.5 clients with a TTL of 10m") ||
+			len(err.Error()) > longestError || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+		c.nodes[0].Delete("redlock:besteffort")
+		time.Sleep(pastQuarantine)
+		c.wantJob(running, request10s, nil)
+	})
+}
+
+func TestCheckedClientsDoNotGiveWayInVain(t *testing.T) {
+	t.Run("to a guess from a lease", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newBlankCluster(t)
+			c.recordAs05(protocol.Conf{MaxTTL: longTTL.Milliseconds()})
+			c.wantJob(c.open(nil), request10s, nil)
+		})
+	})
+	t.Run("to a client that another node refuses", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, 3)
+			c.nodes[0].Restart(false)
+			c.nodes[1].Restart(false)
+			c.nodes[2].Delay(10 * time.Millisecond)
+			c.recordAs05(longTTLOf05)
+			c.wantJob(c.open(nil), request10s, nil)
+		})
+	})
+}
