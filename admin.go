@@ -86,8 +86,8 @@ type InitOptions = backend.InitOptions
 // and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and the
 // node votes when the quarantine ends.
 //
-// If the configuration would shut out clients that use the nodes with [Options.BestEffort], Init changes
-// nothing and returns [ErrMismatch], unless Force is set.
+// After Init, clients with [Options.BestEffort] must match the configuration too. If that would shut out
+// clients that have used the nodes, Init changes nothing and returns [ErrMismatch], unless Force is set.
 //
 // On PostgreSQL, Init creates or upgrades the schema, and is safe to call at every start. etcd and
 // ZooKeeper do not need Init.

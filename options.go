@@ -91,9 +91,8 @@ type Options struct {
 	// docs/redis.md#when-best-effort-allows-two-holders. Lease.TokenByClock is always true.
 	//
 	// Any TTL up to 24 h is allowed, unless MaxTTL is set or the nodes were initialised with a
-	// MaxTTL. The Locker records its settings and longest TTL on nodes that were not, so that no
-	// checked client stores a configuration that would shut it out. Combining BestEffort with
-	// CounterOnly causes ErrBadOption.
+	// MaxTTL. The Locker records its settings and longest TTL on nodes that were not, so that Init
+	// can refuse to shut it out. Combining BestEffort with CounterOnly causes ErrBadOption.
 	BestEffort bool
 	// TLS configures the connections to all servers. By default the system's root certificates are
 	// trusted, and no client certificate is sent.

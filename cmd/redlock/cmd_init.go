@@ -28,12 +28,12 @@ const initHelp = `Prepare new servers for locking.
 
 On Redis, run init once, when the servers are new. It stores the list of nodes and the
 quorum, max-ttl and plain-keys settings on empty servers, which can then grant locks
-immediately. Nodes that already have the same configuration are left unchanged. A different
+immediately. Nodes that already have the same configuration keep their locks. A different
 configuration is an error, with exit code 78.
 
-If the servers are in use with best effort, init warns that their clients must now match the
-stored settings. If it knows of clients that do not, it changes nothing and exits with 78.
-Use --force once those clients have stopped.
+After init, clients with best effort must match the stored settings too. If init knows of
+clients that do not, it changes nothing and exits with 78. Use --force once those clients
+have stopped.
 
 Do not run init on Redis from a start-up script. Servers that restarted without their data
 look new, so init would let them grant a lock that another client still holds. Without init,

@@ -36,6 +36,7 @@ func runModes(t *testing.T, seed uint64) *Counts {
 		r.violation("modes: best effort gets no lock on empty nodes: %v", err)
 	}
 	r.storeConfiguration()
+	r.expectLongLeaseLasts()
 	r.competeAndRecover()
 	if r.mustRecover() {
 		r.expectOnlyInitBinds()
@@ -59,6 +60,27 @@ func (r *libraryRun) storeConfiguration() {
 		return
 	}
 	_ = l.Release(r.t.Context())
+}
+
+// expectLongLeaseLasts has the checked client wait behind a lease above MaxTTL that is not renewed. Workers rarely
+// hold one for long enough to notice that it was shortened.
+func (r *libraryRun) expectLongLeaseLasts() {
+	o := &redlock.AcquireOptions{TTL: r.longestTTLOf(bestEffortClient), NoRenew: true, Wait: time.Minute}
+	if r.chance(0.5) {
+		o.Mode = redlock.Shared
+	}
+	held, err := r.locker(bestEffortClient).Acquire(r.t.Context(), lockNames[0], o)
+	if err == nil {
+		err = r.locker(checkedClient).Do(r.t.Context(), lockNames[0], nil, func(context.Context, *redlock.Lease) error {
+			if time.Now().Before(held.Deadline()) {
+				return errors.New("two holders")
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		r.violation("modes: a lease above MaxTTL: %v", err)
+	}
 }
 
 // expectOnlyInitBinds checks that long TTLs work until an operator forces init, and not a moment longer.
