@@ -17,8 +17,8 @@ import (
 
 func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
 	for nodes, want := range map[int]string{
-		1: "This Redis server has no redlock data, so locks are paused for 45 s in case it has just lost some. If it has",
-		3: "These Redis servers have no redlock data, so locks are paused for 45 s in case they have just lost some. If they have",
+		1: "This Redis server has no redlock data (new, or restarted empty), so locks are paused for 45 s. If it has",
+		3: "These Redis servers have no redlock data (new, or restarted empty), so locks are paused for 45 s. If they have",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s := locktest.New(t, nodes, nil)
@@ -28,8 +28,28 @@ func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
 			log := &testaid.Buffer{}
 			lk := s.Open(t, &redlock.Options{Namespace: "a&b", MaxTTL: 5 * time.Second, Logger: slog.New(slog.NewTextHandler(log, nil))})
 			_, _ = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: instantly})
-			want += " never been used for locks, run `redlock init --namespace 'a&b' --max-ttl 5s` to skip the wait."
+			want += " never held locks, run `redlock init --namespace 'a&b' --max-ttl 5s`. For development or a cache, set Options.BestEffort."
 			if strings.Count(log.String(), want) != 1 || strings.Count(log.String(), "\n") != nodes {
+				t.Errorf("logged %s", log)
+			}
+		})
+	}
+}
+
+func TestTheLogSaysThatTheOnlyServerRestarted(t *testing.T) {
+	for keepData, want := range map[bool]string{
+		true:  "This Redis server restarted, or its data was replaced, so locks are paused for 45 s.",
+		false: "This Redis server restarted empty or lost its data, so locks are paused for 45 s.",
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			log := &testaid.Buffer{}
+			lk, s := locktest.New(t, 1, &redlock.Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+			if err := lk.Do(t.Context(), "x", nil, noWork); err != nil {
+				t.Fatal(err)
+			}
+			s.Nodes[0].Restart(keepData)
+			_, _ = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
+			if !strings.Contains(log.String(), want) || strings.Contains(log.String(), "init") {
 				t.Errorf("logged %s", log)
 			}
 		})

@@ -91,7 +91,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 		"new": {
 			before: func(*testing.T, *letteredCluster) {},
 			// The line of whichever node answers last has the advice to run init.
-			log: `reason="no redlock data`, err: "all 3 nodes (no redlock data: new, or lost its data); enough nodes vote in 4", declare: true,
+			log: `reason="no redlock data`, err: "all 3 nodes (no redlock data: new, or lost its data); locks are paused for 4", declare: true,
 		},
 		"lost its data": {
 			before: func(t *testing.T, c *letteredCluster) {
@@ -99,7 +99,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 				c.at["a"].Wipe()
 				c.at["b"].Down(true)
 			},
-			log: "it may have forgotten leases", err: "a (lost its data); enough nodes vote in 4",
+			log: "it may have forgotten leases", err: "a (restarted empty or lost its data); locks are paused for 4",
 		},
 		"restarted": {
 			before: func(t *testing.T, c *letteredCluster) {
@@ -107,7 +107,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 				c.at["a"].Restart(true)
 				c.at["b"].Down(true)
 			},
-			log: "it may have forgotten leases", err: "a (restarted, or its data was replaced); enough nodes vote in 4",
+			log: "it may have forgotten leases", err: "a (restarted, or its data was replaced); locks are paused for 4",
 		},
 		"reconfigured": {
 			before: func(t *testing.T, c *letteredCluster) {

@@ -104,7 +104,7 @@ func (f *forgetful) votes(i int) bool {
 // wantLongQuarantine checks what a report says of node i, which lost its data after began.
 func (f *forgetful) wantLongQuarantine(report string, i int, began time.Time) {
 	f.t.Helper()
-	line := regexp.MustCompile(regexp.QuoteMeta(f.servers[i].Addr()) + `/0 quarantined: lost its data; votes in (\S+)\n`)
+	line := regexp.MustCompile(regexp.QuoteMeta(f.servers[i].Addr()) + `/0 quarantined: restarted empty or lost its data; votes in (\S+)\n`)
 	match := line.FindStringSubmatch(report)
 	if match == nil {
 		f.t.Fatalf("no line %s in:\n%s", line, report)
@@ -126,7 +126,7 @@ func TestCommandsReportAQuarantine(t *testing.T) {
 	node := f.servers[0].Addr()
 	told := func(what, text string) {
 		t.Helper()
-		for _, want := range []string{node, "quarantine", "lost its data", "vote in "} {
+		for _, want := range []string{node, "quarantine", "lost its data", "locks are paused for "} {
 			if !strings.Contains(text, want) {
 				t.Errorf("%s does not say %q: %s", what, want, text)
 			}
@@ -296,11 +296,25 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 	script := startEnv(t, env, "--json", "run", "n", "true")
 	script.AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 
-	twoSentences := regexp.MustCompile(`^redlock: This Redis server has no redlock data, so locks are paused for \d+ s in case it has just lost some.\n` +
+	bothWaysOut := regexp.MustCompile(`^redlock: This Redis server has no redlock data \(new, or restarted empty\), so locks are paused for \d+ s. ` +
+		`For development or a cache, use --best-effort.\n` +
 		`If this server has never held locks, run: redlock init\n$`)
-	if said := person.Stderr.String(); !twoSentences.MatchString(said) {
+	if said := person.Stderr.String(); !bothWaysOut.MatchString(said) {
 		t.Errorf("said %q", said)
 	}
+}
+
+func TestTheWaitAfterARestartSaysSoAndKeepsItsEventName(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, 1)[0]
+	env := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_NODE_TIMEOUT=1s"}
+	startEnv(t, env, "init").WantExit(0)
+	redisDo(t, server.URL(), "SAVE")
+	if err := server.Restart(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	startEnv(t, env, "run", "n", "true").AwaitStderr("This Redis server restarted, or its data was replaced, so locks are paused for ")
+	startEnv(t, env, "--json", "run", "n", "true").AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 }
 
 func TestTheAdviceToRunInitIsGivenOnce(t *testing.T) {

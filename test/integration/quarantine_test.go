@@ -221,7 +221,7 @@ func TestARestartWithDataSaysWhy(t *testing.T) {
 	rs.Restart(0)
 	_, err := lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
 	wantErrors(t, err, []error{redlock.ErrQuarantined})
-	for _, want := range []string{rs.Servers[0].Addr(), "restarted, or its data was replaced", "locks are available in"} {
+	for _, want := range []string{rs.Servers[0].Addr(), "restarted, or its data was replaced", "locks are paused for"} {
 		if !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%v does not say %q", err, want)
 		}

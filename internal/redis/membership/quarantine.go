@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -150,8 +151,12 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 // logged. why is the result of WhyQuarantined. It advises init only if all nodes are known to be blank.
 func (m *Member) QuarantineRecord(q *Quarantine, why error, allBlank bool) (message string, attrs []any) {
 	attrs = []any{"node", m.Node.Name()}
-	if e, ok := errors.AsType[*QuarantinedError](why); ok && allBlank && e.undeclared != nil && e.Left > 0 {
+	e, ok := errors.AsType[*QuarantinedError](why)
+	if ok && allBlank && e.undeclared != nil && e.Left > 0 {
 		return undeclaredError{m.roster}.logMessage(e.Left), append(attrs, "reason", undeclaredReason{})
+	}
+	if ok && m.roster.Single() && !m.roster.CounterOnly && e.Left > 0 && (e.Why == WhyRestarted || e.Why == WhyLost) {
+		return fmt.Sprintf("redlock: This Redis server %s, so locks are paused for %.0f s.", e.Why, max(e.Left.Seconds(), 1)), append(attrs, "reason", why)
 	}
 	if _, inUse := errors.AsType[*InUseError](why); inUse {
 		return "redlock: node does not vote, because it has no configuration", append(attrs, "reason", why)

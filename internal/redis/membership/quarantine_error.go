@@ -14,7 +14,7 @@ const (
 	WhyRestarted = "restarted, or its data was replaced"
 	whyConf      = "was given another configuration"
 	whyEvicted   = "evicted keys, and each eviction restarts the wait"
-	WhyLost      = "lost its data"
+	WhyLost      = "restarted empty or lost its data"
 	WhyBlank     = "no redlock data: new, or lost its data"
 	whyStuck     = "the latest tokens cannot be recovered, and CounterOnly is set"
 )
@@ -107,7 +107,7 @@ func summarize(votes []backend.Vote) quarantineSummary {
 	return s
 }
 
-// mainCause returns a text such as "a, b (lost its data) and others". total is the number of all nodes.
+// mainCause returns a text such as "a, b (was given another configuration) and others". total is the number of all nodes.
 func (s quarantineSummary) mainCause(total int) string {
 	if len(s.causes) == 0 {
 		return ""
@@ -132,11 +132,7 @@ func (s quarantineSummary) outlook(left time.Duration, single bool) string {
 	case left == 0:
 		return "the waiting time is over"
 	}
-	event := "enough nodes vote"
-	if single {
-		event = "locks are available"
-	}
-	text := fmt.Sprintf("%s in %v", event, left.Round(100*time.Millisecond))
+	text := fmt.Sprintf("locks are paused for %v", left.Round(100*time.Millisecond))
 	if s.upperBound {
 		text += " at most"
 	}

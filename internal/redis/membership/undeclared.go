@@ -50,14 +50,15 @@ func (undeclaredError) Unwrap() error { return backend.ErrUndeclared }
 // ExplainUndeclared says in one sentence why the first lock has to wait for left. The command finds
 // this error by this method, and adds a remedy that has the user's flags.
 func (e undeclaredError) ExplainUndeclared(left time.Duration) string {
-	subject, pronoun := e.subject()
-	return fmt.Sprintf("%s no redlock data, so locks are paused for %.0f s in case %s just lost some.", subject, max(left.Seconds(), 1), pronoun)
+	subject, _ := e.subject()
+	return fmt.Sprintf("%s no redlock data (new, or restarted empty), so locks are paused for %.0f s.", subject, max(left.Seconds(), 1))
 }
 
 // logMessage returns the first message that users of the library see if they have not run init.
 func (e undeclaredError) logMessage(left time.Duration) string {
 	_, pronoun := e.subject()
-	return fmt.Sprintf("redlock: %s If %s never been used for locks, run `%s` to skip the wait.", e.ExplainUndeclared(left), pronoun, e.roster.initCommand())
+	return fmt.Sprintf("redlock: %s If %s never held locks, run `%s`. For development or a cache, set Options.BestEffort.",
+		e.ExplainUndeclared(left), pronoun, e.roster.initCommand())
 }
 
 func (e undeclaredError) subject() (noun, pronoun string) {

@@ -8,6 +8,9 @@ import (
 // eventName returns the value of the JSON field "event" for a log message.
 func eventName(message string) string {
 	message = strings.TrimPrefix(message, "redlock: ")
+	if strings.HasPrefix(message, "This Redis server restarted") { // the rest varies
+		return quarantineEvent
+	}
 	return cmp.Or(releasedEventNames[message], message)
 }
 

@@ -90,9 +90,11 @@ func (c *Console) logWait(name string, w redlock.Wait) {
 		c.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
 		return
 	}
-	if undeclared, ok := errors.AsType[undeclaredError](w.Err); ok && !c.Verbose {
-		c.log.Log(context.Background(), level, undeclared.ExplainUndeclared(w.Remaining))
-		return
+	if undeclared, ok := errors.AsType[undeclaredError](w.Err); ok {
+		c.log.Log(context.Background(), level, undeclared.ExplainUndeclared(w.Remaining)+" For development or a cache, use --best-effort.")
+		if !c.Verbose {
+			return
+		}
 	}
 	c.log.Log(context.Background(), level, "waiting: "+c.errorText(w.Err))
 }
