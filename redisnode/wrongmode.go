@@ -55,7 +55,7 @@ func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *pro
 	if right != "" {
 		failed.Misplaced = "server runs in " + failed.Mode + " mode, " + c.target.advice(kind, right)
 		if kind == redisurl.Cluster && c.target.DB != 0 {
-			failed.Misplaced += " (a cluster has only database 0)"
+			failed.Misplaced += " (this client supports only database 0 in a cluster)"
 		}
 		n.wrongMode.Store(new(*failed))
 	}

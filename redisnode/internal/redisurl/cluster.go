@@ -23,7 +23,7 @@ func (u urlParts) cluster() (URL, error) {
 		return URL{}, err
 	}
 	if parsed.DB != 0 {
-		return URL{}, errors.New("a cluster has only database 0")
+		return URL{}, errors.New("this client supports only database 0 in a cluster")
 	}
 	slots, err := u.query.merge("slots", "")
 	if err != nil {

@@ -49,7 +49,7 @@ func TestRefusalsOfURLsSayWhyAndQuoteNoSecret(t *testing.T) {
 		{"redis+sentinel://a/m?sentinel_username=s3cret", "needs sentinel_password"},
 		{"redis+sentinel://:s3cret@a/m,redis+sentinel://:s3cret@b/n", "second URL"},
 		{"redis+cluster://" + strings.Repeat("a,", 64) + "a", "more than 64 hosts"},
-		{"redis+cluster://a/1", "only database 0"},
+		{"redis+cluster://a/1", "supports only database 0"},
 		{"redis+cluster://a?slots=", "three different"},
 		{"redis+cluster://a?slots=1,2", "three different"},
 		{"redis+cluster://a?slots=1,2,2", "three different"},
