@@ -1,6 +1,7 @@
 package redisnode
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -97,11 +98,11 @@ func (id *clusterIdentity) latestView() *clusterView {
 	return id.latest
 }
 
-// hasNodeIDs reports whether the master of a slot has reported the cluster's node ids.
-func (id *clusterIdentity) hasNodeIDs(slot int) bool {
+// masterView returns what the master of a slot has reported. The view is empty until the master is found.
+func (id *clusterIdentity) masterView(slot int) *clusterView {
 	id.mu.Lock()
 	defer id.mu.Unlock()
-	return id.masters[slot] != nil && id.masters[slot].nodeIDs != nil
+	return cmp.Or(id.masters[slot], &clusterView{})
 }
 
 // addressesFor returns the addresses to ask for a slot, its likely master first. The masters of the

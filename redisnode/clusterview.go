@@ -27,8 +27,9 @@ type clusterView struct {
 
 // slotLocation is a server's reply to a command with a key in one slot.
 type slotLocation struct {
-	refusal resp.Error // empty if there was none
-	movedTo string     // empty unless the refusal names the master
+	refusal  resp.Error // empty if there was none
+	movedTo  string     // empty unless the refusal names the master
+	masterID string     // the master's node id, if the server reports it
 }
 
 // here reports whether the server is the slot's master. One whose slot is being moved out says ASK.
@@ -70,7 +71,7 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 	for i, number := range c.target.Slots {
 		refusal, refused := replies[i].(resp.Error)
 		master, _ := movedTo(refusal, conn.address)
-		location := slotLocation{refusal, master}
+		location := slotLocation{refusal, master, decodeMasterID(replies[len(keys)], int64(number))}
 		switch {
 		case refused && rediserr.IsUnknownCommand(refusal):
 			return nil, wrongModeError("sentinel", conn.address+" does not support key commands: if it is a sentinel, its URL begins with "+redisurl.Scheme(redisurl.Sentinel, c.target.TLS != nil))
@@ -114,6 +115,21 @@ func decodeNodeIDs(reply any) map[string]bool {
 		return nil
 	}
 	return ids
+}
+
+// decodeMasterID finds the id of a slot's master, which is the first server of its range, in the same reply.
+func decodeMasterID(reply any, slot int64) (id string) {
+	ranges, _ := reply.([]any)
+	for _, each := range ranges {
+		if fields, _ := each.([]any); len(fields) >= 3 {
+			first, _ := fields[0].(int64)
+			last, _ := fields[1].(int64)
+			if master, _ := fields[2].([]any); len(master) >= 3 && first <= slot && slot <= last {
+				id, _ = master[2].(string)
+			}
+		}
+	}
+	return id
 }
 
 // withAllMembers returns v with the ids of the members that have no slots, if the server tells them.

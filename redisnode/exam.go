@@ -59,7 +59,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	r.Config = n.settings(ctx)
 	r.ClusterTimeout = clusterTimeoutOf(r.Config)
 	if n.slot != nil && !e.SettingsOnly {
-		r.KnowsNodeIDs = n.slot.identity.hasNodeIDs(n.slot.number)
+		r.KnowsNodeIDs = n.slot.identity.masterView(n.slot.number).nodeIDs != nil
 		r.ReplicaTimeouts = n.slot.replicaTimeouts(ctx, r.Info)
 	}
 	if c, ours := n.conn.(*reconn); ours {

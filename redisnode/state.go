@@ -54,6 +54,11 @@ func (s *guardStore) Read() (guard.Node, error) {
 	}
 	process := processOf(info)
 	process.Term = master.term
+	if slot := s.node.slot; slot != nil {
+		if view := slot.identity.masterView(slot.number); view.runID == process.RunID {
+			process.MemberID = view.locations[slot.number].masterID
+		}
+	}
 	var n guard.Node
 	if err == nil {
 		n, err = s.decode(q, reply, process)

@@ -133,7 +133,7 @@ func (a *app) printNodeFindings(findings []redlock.Finding) error {
 		case f.Severity == redlock.SeverityFailure:
 			summary = failed
 		}
-		if f.Severity != redlock.SeverityOK || a.console.Verbose {
+		if f.Severity != redlock.SeverityOK || f.Check == "slots" || a.console.Verbose {
 			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, ui.Escape(f.Text))
 		}
 		if f.Remedy != "" {

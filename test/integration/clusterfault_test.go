@@ -73,6 +73,7 @@ func TestClusterOutlastsAMovedSlot(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{NodeTimeout: calmTimeout})
 	w := c.newWorkload(t, c.urls())
+	w.migrates = true
 	w.outlast(func() {
 		w.must(c.MoveSlot(clusterContext(t), struckSlot, c.master(t, 8500), func(string) {
 			warmUp(t, w.rival)
@@ -92,6 +93,8 @@ type workload struct {
 	leases []*redlock.Lease
 	// up is when the other two slots both served. It belongs to watch.
 	up []time.Time
+	// migrates is set if the fault is a migration, and not a failover.
+	migrates bool
 }
 
 type contender struct {
@@ -141,7 +144,9 @@ func (w *workload) outlast(inject func()) {
 	if after == before {
 		t.Fatal("the slot has the same master")
 	}
-	w.awaitStanding("quarantined")
+	if why := w.awaitStanding("quarantined"); strings.Contains(fmt.Sprint(why), "moved to") != w.migrates {
+		t.Errorf("the wrong cause: %v", why)
+	}
 	w.nothingIsFree()
 	w.awaitStanding("ok")
 	w.progress()
@@ -232,12 +237,15 @@ func (w *workload) nothingIsFree() {
 	}
 }
 
-func (w *workload) awaitStanding(standing string) {
+func (w *workload) awaitStanding(standing string) (why error) {
 	w.t.Helper()
 	await.True(w.t, 2*patience, "the slot is "+standing, func() bool {
 		elapse(5 * turn) // each look checks all three
-		return w.rival.Nodes(w.t.Context())[0].Standing == standing
+		node := w.rival.Nodes(w.t.Context())[0]
+		why = node.Err
+		return node.Standing == standing
 	})
+	return why
 }
 
 // checkTenures holds the writers against each other and against each reader. It returns all tenures.

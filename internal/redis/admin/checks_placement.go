@@ -105,16 +105,17 @@ func checkIdentity(_ *facts, n *nodeFacts) backend.Finding {
 
 // checkSlots checks that the slots of a cluster that serve as nodes are on different masters.
 func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
-	var masters []string
+	var masters, places []string
 	for _, n := range f.nodes {
 		if n.last.reply.Placement != protocol.InCluster || n.exam.Address == "" {
 			return unknown
 		}
 		masters = append(masters, n.exam.Address)
+		places = append(places, n.member.Node.Name()+" at "+n.exam.Address)
 	}
 	slices.Sort(masters)
 	if distinct := len(slices.Compact(masters)); distinct < len(f.nodes) {
-		v := passed("slots share a master, and fail together")
+		v := passed("slots share a master (%s), and fail together", strings.Join(places, ", "))
 		if !f.BestEffort {
 			v.Text += ": its failover stops all locks for a quarantine, and its clock counts for a majority"
 		}
@@ -123,5 +124,5 @@ func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
 		}
 		return withSeverity(v, backend.SeverityHint, "with three shards or more, move a slot to another master")
 	}
-	return passed("each slot is on a different master")
+	return passed("each slot is on a different master (%s)", strings.Join(places, ", "))
 }

@@ -2,6 +2,7 @@ package guard
 
 import (
 	"cmp"
+	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -111,6 +112,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 		r.Credit = n.credit(next.Nonce)
 		r.Stamp = n.stamp(next.Nonce)
 		r.Eviction = n.eviction(next.Nonce)
+		r.Moved = strings.HasSuffix(n.Term, " "+next.Nonce)
 	case r.Standing == protocol.StandingOK && r.Changed && h.Intent == protocol.IntentDeclareNew:
 		r.Standing = protocol.StandingNew
 	}

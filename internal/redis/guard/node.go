@@ -58,7 +58,7 @@ type State struct {
 	Note string
 	// Evictions is the record of the keys that the process had evicted by then.
 	Evictions string
-	// Term is the last config-epoch that sentinels reported for this master, if any.
+	// Term is the last config-epoch that sentinels reported for this master, if any. In a Cluster, see recordMember.
 	Term string
 	// History is the record of changes of configuration.
 	History string
@@ -188,6 +188,9 @@ func (n *Node) setGuard(g protocol.Guard, log logState) {
 	g.Floor = min(g.Floor, protocol.MaxExact-1) // clients could not parse a larger floor
 	n.recordEvictions(g.Nonce)
 	n.Term = cmp.Or(n.Process.Term, n.Term)
+	if n.Process.MemberID != "" {
+		n.recordMember(g.Nonce)
+	}
 	if n.stamp(g.Nonce) == "" {
 		n.Stamp = ""
 	}

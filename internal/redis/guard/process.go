@@ -9,6 +9,8 @@ import (
 // Process describes the running server, as opposed to the data that it stores.
 type Process struct {
 	RunID string
+	// MemberID is the server's node id in a Cluster, if known. It survives restarts.
+	MemberID string
 	// ReplID changes at each start and each promotion. It also changes when the
 	// first replica attaches and when the replication backlog is freed.
 	ReplID string
@@ -63,6 +65,20 @@ func (p *Process) hasDataOf(incarnation string, seen note) bool {
 func (p *Process) restoredFromLog(seen note) bool {
 	return seen.runID != "" && seen.runID != p.RunID &&
 		p.Logs && !p.Rewrites && !p.Rewrote && !p.promoted() && p.Received == "0"
+}
+
+// recordMember stores which member of a Cluster has the slot, as "RunID:MemberID nonce", before the guard is replaced
+// by one with this nonce. The nonce is stored only if a migration caused that quarantine. The run id exposes a record
+// that clients of earlier versions have left out of date. Only messages depend on this record.
+func (n *Node) recordMember(nonce string) {
+	p, seen := &n.Process, parseNote(n.Note)
+	member, movedNonce, _ := strings.Cut(n.Term, " ")
+	id, upToDate := strings.CutPrefix(member, seen.runID+":")
+	failedOver := p.ReplID2 == seen.replID
+	if moved := upToDate && id != p.MemberID && !failedOver; !moved && nonce != movedNonce {
+		nonce = ""
+	}
+	n.Term = p.RunID + ":" + p.MemberID + " " + nonce
 }
 
 // logState says whether a node is marked as durable, and if so, whether its log is complete.

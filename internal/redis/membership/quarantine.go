@@ -32,8 +32,8 @@ type Quarantine struct {
 	// has replaced can grant the same names. A fenced node's never count, although its guard may show
 	// our settings: the same cluster name can stand for other servers by now.
 	Extends bool
-	// evicted is set if evicted keys have caused the quarantine.
-	evicted bool
+	// evicted and moved are set if evicted keys or the migration of a hash slot have caused the quarantine.
+	evicted, moved bool
 	// confNeed is the least length that a change of configuration has set, or zero.
 	confNeed time.Duration
 	// placement and clusterTimeout are as in the hello that found the quarantine.
@@ -73,6 +73,7 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 		Fenced:         fenced,
 		Extends:        !blank && !fenced && !client.NodeInfoOf(r).Replaceable,
 		evicted:        r.Eviction != protocol.NotEvicted,
+		moved:          r.Moved,
 		confNeed:       time.Duration(r.Need) * time.Millisecond,
 		placement:      r.Placement,
 		clusterTimeout: r.ClusterTimeout,
@@ -141,6 +142,8 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 		e.Why = WhyBlank
 		e.upperBound = true
 		e.undeclared = ro.Undeclared()
+	case q.moved:
+		e.Why = whyMoved
 	default:
 		e.Why = WhyRestarted
 	}

@@ -12,6 +12,7 @@ import (
 // The causes of a quarantine, for QuarantinedError.Why.
 const (
 	WhyRestarted = "restarted, or its data was replaced"
+	whyMoved     = "moved to another master"
 	whyConf      = "was given another configuration"
 	whyEvicted   = "evicted keys, and each eviction restarts the wait"
 	WhyLost      = "restarted empty or lost its data"

@@ -103,6 +103,8 @@ type HelloReply struct {
 	Stamp string
 	// Eviction (StandingQuarantined) says whether evicted keys are the cause.
 	Eviction Eviction
+	// Moved (StandingQuarantined) is true if the migration of a hash slot is known to be the cause.
+	Moved bool
 	// Whole is true if the node is in quarantine, even under another configuration,
 	// and still has its counters: it was reconfigured, or its clock moved, and it has
 	// forgotten nothing.

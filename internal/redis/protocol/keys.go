@@ -90,7 +90,7 @@ func (k Keyspace) Process() string { return k.prefix() + "process" }
 // Evictions is the key of the record of the keys that the server has evicted.
 func (k Keyspace) Evictions() string { return k.prefix() + "evicted" }
 
-// Term is the key of the last term in which sentinels have named the server.
+// Term is the key of the last term in which sentinels have named the server. In a Cluster it names the slot's master.
 func (k Keyspace) Term() string { return k.prefix() + "term" }
 
 // History is the key of the record of changes of configuration.

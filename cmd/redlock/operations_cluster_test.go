@@ -1,0 +1,63 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// A job keeps its lock while a Cluster grows from two shards to three as the manual describes.
+// Faults: F98.
+func TestOperationsGrowACluster(t *testing.T) {
+	testaid.Long(t, "it waits for a quarantine, and for redis-cli to move a third of all slots")
+	t.Parallel()
+	need.Installed(t, need.Redis)
+	startCluster := func(shards int) *redisserver.Cluster {
+		cluster, err := redisserver.StartCluster(t.Context(), redisserver.ClusterOptions{Shards: shards, NodeTimeout: 3 * time.Second})
+		stopAtEnd(t, cluster, err)
+		return cluster
+	}
+	cluster := startCluster(2)
+	added := startCluster(1).Servers()[0] // unlike startRedis, this reserves a port for the cluster bus
+	redisDo(t, added.URL(), "CLUSTER", "RESET", "HARD")
+	a, b := cluster.Servers()[0], cluster.Servers()[1]
+	for _, s := range cluster.Servers() {
+		host, port, _ := net.SplitHostPort(s.Addr())
+		redisDo(t, added.URL(), "CLUSTER", "MEET", host, port)
+	}
+	for _, s := range append(cluster.Servers(), added) {
+		awaitByCommand(t, "the new master has joined", func() bool {
+			nodes, _ := s.Do(t.Context(), "CLUSTER", "NODES")
+			return strings.Count(fmt.Sprint(nodes), "master") == 3
+		})
+	}
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + cluster.URL(), "REDLOCK_MAX_TTL=3s", "REDLOCK_NODE_TIMEOUT=500ms"}}
+	c.Want(t, 0, "init")
+	job, token := c.Hold(t, "--ttl", "3s", "job")
+
+	procedure := "exec >&2\n" + block(t, "docs/operations.md", "sh", "grow-cluster")
+	grow := shell(t, t.TempDir(), procedure, c.With("A="+a.Addr(), "B="+b.Addr()).Env...)
+	await.True(t, 3*time.Minute, "the procedure has ended", grow.Ended)
+	grow.WantExit(0)
+
+	c.Want(t, 0, "run", "-w", "2", "other", "true")
+	want := fmt.Sprintf("slot:1000 at %s, slot:8500 at %s, slot:15500 at %s", added.Addr(), a.Addr(), b.Addr())
+	if out := runEnv(t, c.Env, "doctor").stdout; !strings.Contains(out, want) {
+		t.Errorf("doctor says %s\nwant %s", out, want)
+	}
+	job.AwaitStderr(`node=slot:1000 reason="moved to another master`)
+	c.Sees(t, []cliproc.Lock{{Name: "job", Owner: "ann", Held: true, Token: token}}, "status", "job")
+	if said := job.Stderr.String(); strings.Count(said, "moved to another master") != 2 || strings.Contains(said, "restarted") {
+		t.Errorf("want one move each of two slots: %s", said)
+	}
+}
