@@ -16,19 +16,33 @@ func hasPrivateGroup(path string, uid, gid uint32) bool {
 	return err == syscall.ENODATA && onlyMember(os.DirFS("/"), uid, gid)
 }
 
-// onlyMember reports whether gid is the primary group of uid and has no other members. Directory services such as
-// LDAP cannot be listed, so they rule that out. The source "systemd" does not, because it is enabled almost everywhere.
+// The columns of /etc/passwd and /etc/group.
+const (
+	userName, userID, userGroup = 0, 2, 3
+	groupID, groupMembers       = 2, 3
+)
+
+// onlyMember reports whether gid is the primary group of uid and has no other members.
 func onlyMember(root fs.FS, uid, gid uint32) bool {
+	user, group := onlyEntry(root, "etc/passwd", userGroup, gid), onlyEntry(root, "etc/group", groupID, gid)
+	if user == nil || group == nil || !accountsAreLocal(root) {
+		return false
+	}
+	return user[userID] == fmt.Sprint(uid) && (group[groupMembers] == "" || group[groupMembers] == user[userName])
+}
+
+// accountsAreLocal reports whether the host uses no directory service such as LDAP, whose users cannot be listed.
+// The source "systemd" counts as local, because it is enabled almost everywhere.
+func accountsAreLocal(root fs.FS) bool {
 	nss, err := fs.ReadFile(root, "etc/nsswitch.conf")
+	sources := regexp.MustCompile(`(?m)^\s*(?:passwd|group|initgroups)\s*:([^#\n]*)`)
 	local := regexp.MustCompile(`^(files|compat|systemd|\[[^]]*]|\s)*$`)
-	for _, m := range regexp.MustCompile(`(?m)^\s*(?:passwd|group|initgroups)\s*:([^#\n]*)`).FindAllSubmatch(nss, -1) {
+	for _, m := range sources.FindAllSubmatch(nss, -1) {
 		if !local.Match(m[1]) {
 			return false
 		}
 	}
-	user, group := onlyEntry(root, "etc/passwd", 3, gid), onlyEntry(root, "etc/group", 2, gid)
-	return (err == nil || os.IsNotExist(err)) && user != nil && group != nil &&
-		user[2] == fmt.Sprint(uid) && (group[3] == "" || group[3] == user[0])
+	return err == nil || os.IsNotExist(err)
 }
 
 // onlyEntry returns the fields of the one entry with gid in the given column, or nil if there may be more or none.
