@@ -17,7 +17,7 @@ var _ quorum.Node = (*Node)(nil)
 
 var (
 	keys = protocol.Keyspace{Namespace: "redlock"}
-	conf = protocol.Conf{Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
+	conf = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
 )
 
 const (

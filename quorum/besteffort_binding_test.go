@@ -3,7 +3,6 @@ package quorum
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"strings"
 	"testing"
@@ -15,17 +14,6 @@ import (
 )
 
 // These tests check that only an operator's configuration binds clients with best effort.
-
-// forEachCurrentService runs test in a bubble for each service, on one node and on three.
-func forEachCurrentService(t *testing.T, test func(t *testing.T, c *memCluster, s service)) {
-	for _, s := range services {
-		for _, nodes := range []int{1, 3} {
-			t.Run(fmt.Sprintf("%s, %d nodes", s.name, nodes), func(t *testing.T) {
-				synctest.Test(t, func(t *testing.T) { test(t, newBlankNodes(t, nodes), s) })
-			})
-		}
-	}
-}
 
 // runJob acquires and releases a lock within one quarantine, and closes b.
 func (c *memCluster) runJob(b *Backend, r backend.Request) error {
@@ -64,8 +52,8 @@ func (c *memCluster) wantInit(opts backend.InitOptions, conflict string) {
 }
 
 func TestAForgottenFlagDoesNoHarm(t *testing.T) {
-	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
-		held := c.acquire(s.open(c, false), s.request)
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
+		held := c.acquire(s.open(c), s.request)
 		c.wantJob(c.open(nil), request10s, nil)
 		if !s.plain {
 			c.wantJob(c.open(nil), backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, backend.ErrHeld)
@@ -77,7 +65,7 @@ func TestAForgottenFlagDoesNoHarm(t *testing.T) {
 func TestANewcomerWithAnotherListDoesNoHarm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newBlankNodes(t, 3), services[0]
-		held := c.acquire(s.open(c, false), s.request)
+		held := c.acquire(s.open(c), s.request)
 		oneOfThree := &memCluster{t, c.nodes[:1]}
 		oneOfThree.wantInit(backend.InitOptions{}, s.conflict)
 		c.wantJob(oneOfThree.open(nil), request10s, nil)
@@ -86,40 +74,40 @@ func TestANewcomerWithAnotherListDoesNoHarm(t *testing.T) {
 }
 
 func TestOneRunWithBestEffortAfterARestartStopsNoCheckedJob(t *testing.T) {
-	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		c.wantInit(backend.InitOptions{}, "")
 		c.restartEmpty(0)
-		c.wantJob(s.open(c, false), s.request, nil)
+		c.wantJob(s.open(c), s.request, nil)
 		c.wantJob(c.open(nil), request10s, nil)
 	})
 }
 
 func TestARunningCheckedClientStopsNoJobAfterARestart(t *testing.T) {
-	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
-		c.wantJob(s.open(c, false), s.request, nil)
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
+		c.wantJob(s.open(c), s.request, nil)
 		checked := c.open(nil)
 		_, _ = try(t, checked)
 		c.restartEmpty(0)
 		c.acquire(checked, request10s)
-		c.wantJob(s.open(c, false), s.request, nil)
+		c.wantJob(s.open(c), s.request, nil)
 	})
 }
 
 func TestInitRefusesToShutAServiceOut(t *testing.T) {
 	for _, order := range [][]string{{"service"}, {"service", "checked"}, {"checked", "service"}} {
 		t.Run(strings.Join(order, ", "), func(t *testing.T) {
-			forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+			forEachService(t, func(t *testing.T, c *memCluster, s service) {
 				for _, client := range order {
 					if client == "service" {
-						c.wantJob(s.open(c, false), s.request, nil)
+						c.wantJob(s.open(c), s.request, nil)
 					} else {
 						c.wantJob(c.open(nil), request10s, nil)
 					}
 				}
 				c.wantInit(backend.InitOptions{}, s.conflict)
-				c.wantJob(s.open(c, false), s.request, nil)
+				c.wantJob(s.open(c), s.request, nil)
 				c.wantInit(backend.InitOptions{Force: true}, "")
-				c.wantJob(s.open(c, false), s.request, backend.ErrMismatch)
+				c.wantJob(s.open(c), s.request, backend.ErrMismatch)
 			})
 		})
 	}
@@ -131,7 +119,7 @@ func TestInitProtectsAWeeklyJobUntilItStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newBlankNodes(t, 3), services[0]
 		for _, n := range c.nodes {
-			c.wantJob(s.open(c, false), s.request, nil)
+			c.wantJob(s.open(c), s.request, nil)
 			n.Restart(false)
 			time.Sleep(week)
 			c.wantInit(backend.InitOptions{}, s.conflict)
@@ -142,7 +130,7 @@ func TestInitProtectsAWeeklyJobUntilItStops(t *testing.T) {
 }
 
 func TestInitBindsWithoutInterruptingLocks(t *testing.T) {
-	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		checked := c.open(nil)
 		held := []backend.Lease{c.acquire(checked, request10s), c.acquire(c.openBestEffort(), backend.Request{Name: "y", TTL: time.Second})}
 		c.wantInit(backend.InitOptions{}, "")
@@ -152,19 +140,19 @@ func TestInitBindsWithoutInterruptingLocks(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		c.wantJob(s.open(c, false), s.request, backend.ErrMismatch)
+		c.wantJob(s.open(c), s.request, backend.ErrMismatch)
 	})
 }
 
 func TestReconfiguringBinds(t *testing.T) {
-	forEachCurrentService(t, func(t *testing.T, c *memCluster, s service) {
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		c.wantJob(c.open(nil), request10s, nil)
 		operator := c.openWith(&Config{MaxTTL: 20 * time.Second}, nil)
 		if _, err := operator.Reconfigure(t.Context(), nil); err != nil {
 			t.Fatal(err)
 		}
 		c.wantJob(operator, request10s, nil)
-		c.wantJob(s.open(c, false), s.request, backend.ErrMismatch)
+		c.wantJob(s.open(c), s.request, backend.ErrMismatch)
 	})
 }
 
@@ -180,7 +168,7 @@ func TestARollingRestartKeepsWhomAConfigurationBinds(t *testing.T) {
 				n.Restart(false)
 				time.Sleep(pastQuarantine)
 			}
-			c.wantJob(s.open(c, false), s.request, want)
+			c.wantJob(s.open(c), s.request, want)
 		})
 	}
 }
@@ -194,7 +182,7 @@ func TestALeaseFromBeforeInitIsNotShortened(t *testing.T) {
 				if selfStored {
 					c.wantJob(c.open(nil), request10s, nil)
 				}
-				held := c.acquire(s.open(c, false), s.request)
+				held := c.acquire(s.open(c), s.request)
 				deadline := held.Deadline()
 				c.wantInit(backend.InitOptions{Force: true}, "")
 				time.Sleep(5 * time.Second)
@@ -286,5 +274,70 @@ func TestCheckedClientsDoNotGiveWayInVain(t *testing.T) {
 			c.recordAs05(longTTLOf05)
 			c.wantJob(c.open(nil), request10s, nil)
 		})
+	})
+}
+
+// Lock calls keep the guard recently used, so a cache evicts the other keys first.
+func TestEvictionsDoNotMakeAConfigurationBinding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankCluster(t), services[0]
+		checked := c.open(nil)
+		c.acquire(checked, request10s)
+		held := c.acquire(s.open(c), s.request)
+		synctest.Wait()
+		c.nodes[0].Delete("redlock:adopted")
+		c.nodes[0].Delete("redlock:needs")
+		c.wantJob(checked, backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}, backend.ErrHeld)
+		s.wantUnharmed(c, held)
+	})
+}
+
+// The new server would grant the lock while the long lease on the old one is still valid.
+func TestAMoveRefusesToShutAServiceOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		both, s := newBlankNodes(t, 2), services[0]
+		old, next := &memCluster{t, both.nodes[:1]}, &memCluster{t, both.nodes[1:]}
+		move := func() error {
+			_, err := next.open(nil).Reconfigure(t.Context(), []Node{old.nodes[0].Client()})
+			return err
+		}
+		old.wantJob(old.open(nil), request10s, nil)
+		old.wantJob(s.open(old), s.request, nil)
+		before := both.contents()
+		if err := move(); !errors.Is(err, backend.ErrMismatch) || !maps.Equal(before, both.contents()) {
+			t.Errorf("%v, with %v", err, both.contents())
+		}
+		old.wantInit(backend.InitOptions{Force: true}, "")
+		if err := move(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestAnInitThatMissesANodeBindsNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankNodes(t, 3), services[0]
+		c.wantJob(c.open(nil), request10s, nil)
+		c.nodes[2].Down(true)
+		c.open(nil).Init(t.Context(), backend.InitOptions{})
+		c.wantJob(s.open(c), s.request, nil)
+	})
+}
+
+// A checked client of 0.5 binds the node whose quarantine it ends.
+func TestTheBindingOfOneNodeDoesNotSpread(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newBlankNodes(t, 3), services[0]
+		c.acquire(c.open(nil), request10s)
+		time.Sleep(time.Second)
+		c.wantJob(s.open(c), s.request, nil)
+		guard, _, _ := c.nodes[2].Get("redlock:node")
+		c.nodes[2].Set("redlock:node", strings.Replace(guard, "|"+protocol.SelfStoredPrefix, "|", 1), 0)
+		c.wantInit(backend.InitOptions{}, s.conflict)
+		for _, n := range c.nodes {
+			n.Restart(false)
+			time.Sleep(pastQuarantine)
+		}
+		c.wantJob(s.open(c), s.request, nil)
 	})
 }

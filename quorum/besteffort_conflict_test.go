@@ -40,23 +40,9 @@ var services = []service{
 	{"plain keys", true, backend.Request{Name: "import", TTL: 10 * time.Second}, "plain keys"},
 }
 
-// open returns a process of the service. One of version 0.4 does not announce what it needs.
-func (s service) open(c *memCluster, version04 bool) *Backend {
-	return c.openWith(&Config{BestEffort: true, PlainKeys: s.plain}, func(_ int, n *memnode.Client) Node {
-		if version04 {
-			return nodeWithoutAnnouncements{n}
-		}
-		return n
-	})
-}
-
-type nodeWithoutAnnouncements struct{ Node }
-
-func (n nodeWithoutAnnouncements) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	if h.Intent == protocol.IntentAnnounce {
-		return protocol.HelloReply{}, errors.ErrUnsupported
-	}
-	return n.Node.Hello(ctx, h)
+// open returns a process of the service.
+func (s service) open(c *memCluster) *Backend {
+	return c.openWith(&Config{BestEffort: true, PlainKeys: s.plain}, nil)
 }
 
 // wantUnharmed checks that held is still valid, and that a new process of the service gets a lock.
@@ -71,18 +57,16 @@ func (s service) wantUnharmed(c *memCluster, held backend.Lease) {
 	if err := held.Extend(c.t.Context()); err != nil {
 		c.t.Errorf("the service has lost its lease: %v", err)
 	}
-	c.acquire(s.open(c, true), backend.Request{Name: "other", TTL: s.request.TTL})
+	c.acquire(s.open(c), backend.Request{Name: "other", TTL: s.request.TTL})
 }
 
-// forEachService runs test in a bubble for each service and version, on one node and on three.
-func forEachService(t *testing.T, test func(t *testing.T, c *memCluster, s service, version04 bool)) {
+// forEachService runs test in a bubble for each service, on one node and on three.
+func forEachService(t *testing.T, test func(t *testing.T, c *memCluster, s service)) {
 	for _, s := range services {
 		for _, nodes := range []int{1, 3} {
-			for _, version04 := range []bool{false, true} {
-				t.Run(fmt.Sprintf("%s, %d nodes, 0.4: %v", s.name, nodes, version04), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { test(t, newBlankNodes(t, nodes), s, version04) })
-				})
-			}
+			t.Run(fmt.Sprintf("%s, %d nodes", s.name, nodes), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { test(t, newBlankNodes(t, nodes), s) })
+			})
 		}
 	}
 }
@@ -100,8 +84,8 @@ func (c *memCluster) contents() map[string]string {
 }
 
 func TestInspectingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
-	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
-		held := c.acquire(s.open(c, version04), s.request)
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
+		held := c.acquire(s.open(c), s.request)
 		before := c.contents()
 		operator := c.open(nil)
 		for range 3 {
@@ -175,8 +159,8 @@ func TestABackendThatHasInspectedCanLock(t *testing.T) {
 }
 
 func TestANewcomerThatSuitsTheServiceJoinsIt(t *testing.T) {
-	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
-		held := c.acquire(s.open(c, version04), s.request)
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
+		held := c.acquire(s.open(c), s.request)
 		synctest.Wait()
 		newcomer := c.openWith(&Config{MaxTTL: longTTL, PlainKeys: s.plain}, nil)
 		if _, err := try(t, newcomer); err == nil || !strings.Contains(err.Error(), "--best-effort") || errors.Is(err, backend.ErrUndeclared) {
@@ -224,8 +208,8 @@ func TestTheCountersOfCheckedClientsAreNoSignOfBestEffort(t *testing.T) {
 }
 
 func TestNodesAndDoctorSayThatBestEffortIsInUse(t *testing.T) {
-	forEachService(t, func(t *testing.T, c *memCluster, s service, version04 bool) {
-		c.acquire(s.open(c, version04), s.request)
+	forEachService(t, func(t *testing.T, c *memCluster, s service) {
+		c.acquire(s.open(c), s.request)
 		synctest.Wait()
 		for _, standing := range []string{"new", "quarantined"} {
 			operator := c.open(nil)
@@ -268,7 +252,7 @@ func TestAReclaimedLeaseIsProtected(t *testing.T) {
 	for _, force := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := newBlankCluster(t), services[0]
-			held := c.acquire(s.open(c, false), s.request)
+			held := c.acquire(s.open(c), s.request)
 			c.nodes[0].Restart(false)
 			time.Sleep(5 * time.Second)
 			rival := c.open(nil)

@@ -51,9 +51,11 @@ func TestEveryPairOfModes(t *testing.T) {
 				t.Run(fmt.Sprintf("%s, %s, %v", a, b, ttls.bestEffort), func(t *testing.T) {
 					p := pairRun{t: t, servers: s, namespace: newNamespace(), ttls: ttls}
 					p.useEmptyServer(a, b)
-					s.nodes.Kill(0)
-					s.nodes.Restart(0)
+					p.restartEmpty()
 					p.useEmptyServer(b, a)
+					if !a.checked() {
+						p.holdAcrossRestart(a, b)
+					}
 				})
 			}
 		}
@@ -119,11 +121,36 @@ func (p pairRun) useEmptyServer(first, second clientKind) {
 	}
 }
 
+func (p pairRun) restartEmpty() {
+	p.nodes.Kill(0)
+	p.nodes.Restart(0)
+}
+
+// holdAcrossRestart checks that a lease that was reclaimed with best effort excludes the rival and keeps its length.
+// A checked holder instead relies on the quarantine, which useEmptyServer has checked.
+func (p pairRun) holdAcrossRestart(holder, rival clientKind) {
+	p.restartEmpty()
+	deadline := time.Now().Add(p.ttl(holder) - time.Second)
+	_, token := p.command(holder).Hold(p.t, "job")
+	p.restartEmpty()
+	await.True(p.t, patience, "the lease is reclaimed", func() bool { return status(p.t, p.command(holder), "job").Token == token })
+	if rival.checked() {
+		p.passQuarantine(rival)
+		// A checked client of 0.5 finds the lease, and one with best effort has recorded its needs again.
+		code := 0
+		if p.ttls.bestEffort > p.ttls.checked && (rival == checked05 || holder == bestEffort05) {
+			code = exitUnavailable
+		}
+		p.command(rival).Want(p.t, code, "run", "-w", "10", "other", "true")
+	}
+	p.wantRefused(rival, exitUnavailable, deadline)
+}
+
 // passQuarantine checks that a checked client gets no lock on the empty server, where a lost lease may still be
 // held. It then credits the server with the time of one quarantine, instead of waiting for it.
 func (p pairRun) passQuarantine(k clientKind) {
 	await.True(p.t, patience, "the quarantine has begun", func() bool {
-		p.command(k).Want(p.t, exitUnavailable, "run", "-w", "0.1", "job", "true")
+		p.command(k).Want(p.t, exitUnavailable, "run", "-w", "0.1", "other", "true")
 		guard, _ := do(p.t, p.masters[0], "GET", p.namespace+":node").(string)
 		return strings.HasPrefix(guard, "quarantine:")
 	})
@@ -135,48 +162,18 @@ func (p pairRun) passQuarantine(k clientKind) {
 func (p pairRun) excludes(holder, rival clientKind, refusal int) {
 	deadline := time.Now().Add(p.ttl(holder) - time.Second)
 	handle := p.command(holder).Want(p.t, 0, "acquire", "-n", "job")
-	if code := p.command(rival).Start(p.t, "run", "-n", "job", "true").Wait(); code != refusal && code != exitHeld {
-		p.t.Errorf("%s exits with %d while %s holds the lock", rival, code, holder)
-	}
-	millis, _ := do(p.t, p.masters[0], "PTTL", p.namespace+":{job}").(int64)
-	if left := time.Duration(millis) * time.Millisecond; left < time.Until(deadline) {
-		p.t.Errorf("%s has shortened the lease of %s to %v", rival, holder, left)
-	}
+	p.wantRefused(rival, refusal, deadline)
 	p.command(holder).Want(p.t, 0, "release", handle)
 }
 
-// TestSelfStoredConfigurationEverywhere has a client store its configuration on each kind of deployment. Neither it
-// nor a checked client of 0.5 may then harm a best-effort client, until an operator forces init.
-func TestSelfStoredConfigurationEverywhere(t *testing.T) {
-	t.Parallel()
-	for name, start := range map[string]func(*testing.T) servers{
-		"three nodes": func(t *testing.T) servers { return independent(fixture.StartRedis(t, 3)) },
-		"sentinel":    startSentinel,
-		"cluster":     startCluster,
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := start(t)
-			checked := s.client(today(t), "")
-			service := checked.With("REDLOCK_BEST_EFFORT=true", "REDLOCK_TTL=1h")
-			service.Want(t, 0, "acquire", "exclusive")
-			checked.Want(t, exitUnavailable, "run", "-w", "3", "job", "true")
-			for _, master := range s.masters {
-				for _, key := range do(t, master, "KEYS", "redlock:*quarantine").([]any) {
-					do(t, master, "HSET", key.(string), "credit", "60000")
-				}
-			}
-			checked.Want(t, 0, "run", "job", "true")
-			service.Want(t, 0, "acquire", "--shared", "shared")
-			sparesLongLeases(t, checked)
-			sparesLongLeases(t, s.client(command05(t), ""))
-			checked.Want(t, exitConfig, "init")
-			service.Want(t, 0, "run", "job", "true")
-
-			checked.Want(t, 0, "init", "--force")
-			sparesLongLeases(t, checked)
-			service.Want(t, exitConfig, "run", "job", "true")
-		})
+// wantRefused checks that the rival finds the lock held, or fails with refusal, and that the lease lasts until deadline.
+func (p pairRun) wantRefused(rival clientKind, refusal int, deadline time.Time) {
+	if code := p.command(rival).Start(p.t, "run", "-n", "job", "true").Wait(); code != refusal && code != exitHeld {
+		p.t.Errorf("%s exits with %d while the lock is held", rival, code)
+	}
+	millis, _ := do(p.t, p.masters[0], "PTTL", p.namespace+":{job}").(int64)
+	if left := time.Duration(millis) * time.Millisecond; left < time.Until(deadline) {
+		p.t.Errorf("%s has shortened the lease to %v", rival, left)
 	}
 }
 

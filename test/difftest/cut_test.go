@@ -2,6 +2,7 @@ package difftest
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -22,6 +23,7 @@ func TestWhichLongLeasesARivalShortens(t *testing.T) {
 	}{
 		{name: "configured from the start", guard: configured, lease: idA + ":5", cut: true},
 		{name: "no configuration yet", guard: blank, lease: idA + ":5"},
+		{name: "self-stored", guard: strings.Replace(configured, "|", "|"+protocol.SelfStoredPrefix, 1), lease: idA + ":5"},
 		{name: "a plain key", guard: configured, lease: idA + ":5", plain: true},
 		{name: "granted before", guard: configured, lease: fmt.Sprint(idA, ":", now.UnixMicro()), adopted: now},
 		{name: "granted after", guard: configured, lease: fmt.Sprint(idA, ":", now.UnixMicro()+1), adopted: now, cut: true},

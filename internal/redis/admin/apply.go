@@ -25,12 +25,12 @@ func (c *change) apply(ctx context.Context) error {
 	newNodes := filter(c.nodes, (*changeNode).isNew)
 	// Check before fencing. A fenced node cannot regain what it has forgotten, so the operator must
 	// learn now if too few nodes know the tokens, while waiting still helps.
-	if err := c.verify(); err != nil {
+	if err := cmp.Or(c.verify(), c.checkNeeds()); err != nil {
 		return err
 	}
 	c.Logger.Warn("redlock: reconfiguring stops all locks", "namespace", c.Keys.Namespace, "outage", c.quarantineTime())
 	c.warnOfClockJumps()
-	if slices.ContainsFunc(newNodes, func(s *changeNode) bool { return s.hello.Needs != "" || s.hello.LegacyNeeds != "" }) {
+	if slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.hello.Needs != "" || s.hello.LegacyNeeds != "" }) {
 		c.warnOfBestEffort()
 	}
 	if err := c.fence(ctx); err != nil {
@@ -40,6 +40,20 @@ func (c *change) apply(ctx context.Context) error {
 		return err
 	}
 	return c.configure(ctx, newNodes)
+}
+
+// checkNeeds refuses to begin a change that would shut out the best-effort clients of a self-stored configuration.
+// Their leases could also outlast the quarantine.
+func (c *change) checkNeeds() error {
+	for _, s := range filter(c.nodes, func(s *changeNode) bool { return s.hello.SelfStored() && !c.incomplete() }) {
+		for _, needs := range s.hello.Needs.Needs() {
+			needs.N = 0 // all clients are about to get the new list
+			if conflict := c.ConflictWith(needs); conflict != "" {
+				return bestEffortUseError{conflict, "once they have stopped and no lock is held, first run init --force with the old settings"}
+			}
+		}
+	}
+	return nil
 }
 
 // fence stops all nodes that answer from voting, and sets c.floor. New nodes without data come first, because they

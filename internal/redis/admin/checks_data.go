@@ -64,11 +64,11 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 	if n.blank {
 		return unknown
 	}
-	if protocol.Heeded(n.last.reply.Guard).Conf == protocol.NoConf {
-		return passed("none is stored, and best effort needs none")
-	}
-	if n.last.reply.SelfStored {
+	if n.last.reply.SelfStored() {
 		return passed("stored by a client instead of init, so it applies only to checked clients")
+	}
+	if !n.last.reply.Binding() {
+		return passed("none is stored by init, and best effort needs none")
 	}
 	return passed("the same as this client's")
 }

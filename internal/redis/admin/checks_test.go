@@ -83,7 +83,7 @@ func TestAnUnfinishedSurveyIsReportedOnce(t *testing.T) {
 }
 
 func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
-	conf := protocol.Conf{Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
+	conf := protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 1, Q: 1, MaxTTL: 30_000}
 	guard := protocol.Guard{Incarnation: "r", Nonce: "n", Conf: conf.String()}.String()
 	for _, test := range []struct {
 		changed, blank, fenced, counterOnly bool

@@ -50,6 +50,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 		return protocol.IntentDeclareNew
 	})
+	binds := opts.Force || len(silent) == 0 // a silent node may know of more needs, and would stay unbound
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
 		s := &states[i]
@@ -60,7 +61,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", namesWithVerb(silent), s.Err)
 			}
 		}
-		if m.SelfStored() && (s.Err == nil || s.Standing == standingQuarantined) {
+		if binds && m.SelfStored() && (s.Err == nil || s.Standing == standingQuarantined) {
 			*s, _ = o.helloAs(ctx, m, protocol.IntentBind)
 		}
 		if setsMark && s.Err == nil {
@@ -72,11 +73,11 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	return states
 }
 
-// bestEffortUseError means that Init changed nothing because best-effort clients use the nodes. It is an ErrMismatch.
-type bestEffortUseError struct{ inUse *membership.InUseError }
+// bestEffortUseError means that Init or Reconfigure changed nothing because best-effort clients use the nodes. It is an ErrMismatch.
+type bestEffortUseError struct{ conflict, remedy string }
 
 func (e bestEffortUseError) Error() string {
-	return e.inUse.Cause() + "; use init --force only if they have stopped and no lock is held"
+	return "the server is in use with best effort, and init would shut out clients with " + e.conflict + "; " + e.remedy
 }
 
 func (bestEffortUseError) Unwrap() error { return backend.ErrMismatch }
@@ -87,9 +88,9 @@ func (bestEffortUseError) UsedWithBestEffort() {}
 // checkBestEffortUse returns an error if our configuration would shut out clients with best effort, unless force is
 // set. It warns of any other best-effort use, because some clients may not have recorded their requirements.
 func (o *Operator) checkBestEffortUse(force bool) error {
-	affects, shutOut := o.CheckBinding()
-	if shutOut != nil && !force {
-		return bestEffortUseError{shutOut}
+	affects, conflict := o.CheckBinding()
+	if conflict != "" && !force {
+		return bestEffortUseError{conflict, "use init --force only if they have stopped and no lock is held"}
 	}
 	if affects {
 		o.warnOfBestEffort()

@@ -18,7 +18,7 @@ import (
 //
 //   - Clients of the old configuration need a quorum of nodes that show it. Enough nodes are
 //     fenced that the rest cannot form a quorum.
-//   - A fenced node extends no lease either, so the last old lease ends within MaxTTL.
+//   - A fenced node extends no lease either, so the last checked lease ends within MaxTTL.
 //   - The quarantine of the new nodes begins after the last fence, and lasts for the larger MaxTTL.
 //     None of them votes before it: those that could are fenced first.
 //   - Every old token was witnessed by a quorum, which includes a node that was fenced later with

@@ -3,6 +3,8 @@ package client
 import (
 	"slices"
 	"time"
+
+	"example.com/redlock/internal/redis/protocol"
 )
 
 // clockFloor is added to a node's clock to get its floor when too few other nodes report their counters.
@@ -16,8 +18,8 @@ type TokenReport struct {
 	Ours bool
 	// Foreign is true if it has another configuration, or is fenced.
 	Foreign bool
-	// Binding is true if it has our configuration, and that also binds clients with best effort.
-	Binding bool
+	// If it has our configuration, that is either Binding for clients with best effort, or SelfStored.
+	Binding, SelfStored bool
 	// Voting is true if the node votes, which implies that its counters are intact.
 	Voting bool
 	// Highest is its highest counter or floor, across all locks.
@@ -101,10 +103,14 @@ func HasForeignConf(others []TokenReport) bool {
 	return slices.ContainsFunc(others, func(r TokenReport) bool { return r.Foreign })
 }
 
-// HasBindingConf reports whether our configuration is binding on any node. An empty node then gets it back as the
-// operator stored it, so that init outlasts a rolling restart.
-func HasBindingConf(others []TokenReport) bool {
-	return slices.ContainsFunc(others, func(r TokenReport) bool { return r.Binding })
+// ConfToStore returns conf as a client stores it on an empty node. It is binding only if the configured nodes among
+// others agree on that, so that init outlasts a rolling restart, but one node's binding does not spread.
+func ConfToStore(conf protocol.Conf, others []TokenReport) string {
+	binding := slices.ContainsFunc(others, func(r TokenReport) bool { return r.Binding })
+	if binding && !slices.ContainsFunc(others, func(r TokenReport) bool { return r.SelfStored }) {
+		return conf.String()
+	}
+	return protocol.SelfStoredPrefix + conf.String()
 }
 
 func countReports(reports []TokenReport, match func(TokenReport) bool) int {

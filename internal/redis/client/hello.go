@@ -31,8 +31,6 @@ type NodeInfo struct {
 	Counter     uint64
 	Connection  protocol.Connection
 	Server      string
-	// SelfStored is true if its MaxTTL does not apply to clients with best effort.
-	SelfStored bool
 	// AfterDrop is true if the previous hello's connection was silently dropped: see protocol.Droppable.
 	AfterDrop bool
 }
@@ -43,7 +41,7 @@ func NodeInfoOf(r protocol.HelloReply) NodeInfo {
 		Guard: r.Guard, Durable: r.Durable, ByClock: r.ByClock, Memory: r.Memory,
 		Replaceable: r.Placement != protocol.AtAddress, Term: r.Term,
 		BehindSentinel: r.Placement == protocol.BehindSentinel, PromotedAgo: r.PromotedAgo,
-		Counter: r.Counter, Connection: r.Connection, SelfStored: r.SelfStored,
+		Counter: r.Counter, Connection: r.Connection,
 	}
 	if r.Connection != nil {
 		info.Server = r.Connection.Server()
@@ -81,7 +79,7 @@ func (m *Machine) Admit(now Instant, node int, info NodeInfo) {
 	l.guard = guard
 	l.admittedAt = now
 	l.declaredMaxTTL = 0
-	if conf, err := protocol.ParseConf(guard.Conf); err == nil && m.cfg.BestEffort && !info.SelfStored {
+	if conf, err := protocol.ParseConf(guard.Conf); err == nil && m.cfg.BestEffort {
 		l.declaredMaxTTL = time.Duration(conf.MaxTTL) * time.Millisecond
 	}
 	if l.Disconnected() { // the connection closed right after the reply

@@ -8,8 +8,8 @@ import "example.com/redlock/internal/redis/protocol"
 func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 	return update(s, func(n *Node) protocol.HelloReply {
 		v := n.view()
-		if h.Intent == protocol.IntentAnnounce && n.unbound(v) {
-			n.Needs = string(n.needs(v).With(h.Conf, n.Time))
+		if h.Intent == protocol.IntentAnnounce && v.unbound() {
+			n.Needs = string(protocol.BestEffortUse(n.Needs).At(n.Time).With(h.Conf, n.Time))
 		}
 		return n.bestEffortReply(h.Conf, v)
 	})
@@ -18,14 +18,15 @@ func bestEffortHello(s Store, h protocol.Hello) (protocol.HelloReply, error) {
 func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 	r := protocol.HelloReply{
 		Time: n.Time, Standing: protocol.StandingOK, Guard: protocol.Heeded(n.Guard).String(), ByClock: true,
-		Role: n.Process.Role, Master: n.Process.Master, Counter: n.Counter, SelfStored: n.selfStored(v), Needs: n.needs(v),
+		Role: n.Process.Role, Master: n.Process.Master, Counter: n.Counter,
 	}
+	r.Needs, _ = n.needs(v)
 	if stored, err := protocol.ParseConf(v.Conf); err == nil {
 		conf.MaxTTL = stored.MaxTTL // a different MaxTTL is accepted, because each lease is checked against the stored one
 	}
 	reconfigured := n.Quarantine.Was != "" || n.Quarantine.Need != ""
 	switch {
-	case v.foreign(), !r.SelfStored && n.standing(conf, v.Guard) == protocol.StandingMismatch:
+	case v.foreign(), !v.SelfStored() && n.standing(conf, v.Guard) == protocol.StandingMismatch:
 		r.Standing = protocol.StandingMismatch
 	case v.Nonce != "" && reconfigured:
 		r.Standing = protocol.StandingQuarantined
@@ -37,25 +38,13 @@ func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 	return r
 }
 
-// needs returns what current best-effort clients have recorded.
-func (n *Node) needs(v view) protocol.BestEffortUse {
-	if !n.unbound(v) {
-		return ""
+// needs returns the records of the best-effort clients that the node does not bind yet.
+func (n *Node) needs(v view) (current, legacy protocol.BestEffortUse) {
+	if v.unbound() {
+		current = protocol.BestEffortUse(n.Needs).At(n.Time)
 	}
-	return protocol.BestEffortUse(n.Needs).At(n.Time)
-}
-
-// legacyNeeds returns what is known about best-effort clients up to version 0.5. Those before 0.5 do not
-// announce themselves, so their only trace is counters on a node that no checked client has visited.
-// sawConf is protocol.Hello.SawConf.
-func (n *Node) legacyNeeds(v view, sawConf bool) protocol.BestEffortUse {
-	if !v.blank() {
-		return ""
+	if v.blank() {
+		legacy = protocol.BestEffortUse(n.LegacyNeeds).At(n.Time)
 	}
-	use := protocol.BestEffortUse(n.LegacyNeeds).At(n.Time)
-	onlyCounters := n.Counter > 0 && n.Guard == "" && n.Note == ""
-	if use == "" && onlyCounters && !sawConf {
-		return use.With(protocol.UnknownNeeds, n.Time)
-	}
-	return use
+	return current, legacy
 }

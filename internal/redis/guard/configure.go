@@ -42,12 +42,6 @@ func (n *Node) configure(c protocol.Configure) protocol.ConfigureReply {
 	}
 	n.beginQuarantine(v, c.Nonce, r.Whole || !c.Fence)
 	n.History = c.History
-	if n.selfStored(v) {
-		next.Floor++ // for bind, because the configuration may stay the same
-	}
-	if n.unbound(v) {
-		n.bind()
-	}
 	if c.Fence {
 		n.Quarantine.Was = r.Was
 	} else {

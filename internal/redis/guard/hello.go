@@ -75,7 +75,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	}
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
-	n.describeUse(&r, h)
+	r.Needs, r.LegacyNeeds = n.needs(v)
 	next, unchanged := n.nextGuard(h, v, log)
 	if unchanged != "" {
 		r.Standing = unchanged
@@ -84,23 +84,18 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	r.Changed = next != v.Guard
 	if r.Changed {
 		r.Previous = v.text
-		n.LegacyNeeds = string(r.LegacyNeeds) // once there is a guard, this can no longer be inferred from the counters
 		n.beginQuarantine(v, next.Nonce, h.Intent == protocol.IntentClockJumped && n.countersIntact(v))
 	}
 	if h.Intent != protocol.IntentReadOnly && log != parseNote(n.Note).log {
 		next.Floor++ // a changed guard forces a new hello, so that clients learn whether their trailers must check the log
 	}
-	switch {
-	case v.blank() && next.Conf != protocol.NoConf:
-		n.bind()
-	case h.Intent == protocol.IntentBind && r.SelfStored && h.Conf.Accepts(v.Conf):
-		n.bind()
-		next.Floor++
+	if h.Intent == protocol.IntentBind && h.Conf.Accepts(next.Conf) {
+		next.Conf = strings.TrimPrefix(next.Conf, protocol.SelfStoredPrefix)
 	}
 	n.setGuard(next, log)
 	r.Guard = n.Guard
 	r.Record = n.Record
-	n.describeUse(&r, h)
+	r.Needs, r.LegacyNeeds = n.needs(n.view())
 	r.Standing = n.standing(h.Conf, next)
 	if next.Nonce != "" {
 		r.Whole = n.Quarantine.Kept != ""
@@ -182,14 +177,6 @@ func (n *Node) describe(v view, log logState) protocol.HelloReply {
 		Incarnation: p.incarnation(), RunID: p.RunID, Version: p.Version, Role: p.Role, Master: p.Master, Mode: p.Mode,
 		Memory: p.Memory, Term: p.Term, Counter: n.Counter,
 	}
-}
-
-// describeUse sets the fields of r that concern clients with best effort.
-func (n *Node) describeUse(r *protocol.HelloReply, h protocol.Hello) {
-	v := n.view()
-	r.SelfStored = n.selfStored(v)
-	r.Needs = n.needs(v)
-	r.LegacyNeeds = n.legacyNeeds(v, h.SawConf)
 }
 
 // storeClockRecord stores the client's clock record, unless the stored one has changed since the client read it.

@@ -62,7 +62,7 @@ type State struct {
 	Term string
 	// History is the record of changes of configuration.
 	History string
-	// Needs and LegacyNeeds are the protocol.BestEffortUse of current clients, and of those up to version 0.5.
+	// Needs and LegacyNeeds are the protocol.BestEffortUse of current clients, and of those of version 0.5.
 	Needs, LegacyNeeds string
 	// Adopted is the largest token whose lease scripts do not shorten: see binding.go.
 	Adopted string
@@ -186,6 +186,7 @@ func (v view) blank() bool { return v.Conf == protocol.NoConf && !v.foreign() }
 // setGuard stores g, which names the current incarnation, and updates the records of the server process.
 func (n *Node) setGuard(g protocol.Guard, log logState) {
 	g.Floor = min(g.Floor, protocol.MaxExact-1) // clients could not parse a larger floor
+	n.adopt(g)
 	n.recordEvictions(g.Nonce)
 	n.Term = cmp.Or(n.Process.Term, n.Term)
 	if n.Process.MemberID != "" {

@@ -75,7 +75,8 @@ func (n *Node) recordMember(nonce string) {
 	member, movedNonce, _ := strings.Cut(n.Term, " ")
 	id, upToDate := strings.CutPrefix(member, seen.runID+":")
 	failedOver := p.ReplID2 == seen.replID
-	if moved := upToDate && id != p.MemberID && !failedOver; !moved && nonce != movedNonce {
+	justMoved := upToDate && id != p.MemberID && !failedOver
+	if !justMoved && nonce != movedNonce {
 		nonce = ""
 	}
 	n.Term = p.RunID + ":" + p.MemberID + " " + nonce

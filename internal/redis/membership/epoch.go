@@ -107,8 +107,7 @@ func (ro *Roster) currentConf() protocol.Conf {
 // It ignores any other node.
 func (ro *Roster) recordOwnConf(r protocol.HelloReply) {
 	conf := confInForce(r)
-	notCompared := ro.BestEffort && r.SelfStored
-	if r.Standing == protocol.StandingMismatch || conf == nil || notCompared {
+	if r.Standing == protocol.StandingMismatch || conf == nil {
 		return
 	}
 	for {

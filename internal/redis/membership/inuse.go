@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -18,24 +19,19 @@ import (
 // InUseError is why a blank node that clients with best effort use gives a checked client no vote. It is an
 // ErrQuarantined, like the error of every other blank node.
 type InUseError struct {
-	// recorded is set if such clients have recorded their needs. Otherwise only counters suggest them.
-	recorded bool
 	// conflict describes the clients that our configuration would shut out. It is empty if none are known.
 	conflict string
 }
 
 // Error returns the cause, and the remedy for the usual mistake.
-func (e *InUseError) Error() string { return e.Cause() + ", so add --best-effort" }
+func (e *InUseError) Error() string { return e.Cause() + "; add --best-effort if you forgot it" }
 
 // Cause returns the text without the remedy.
 func (e *InUseError) Cause() string {
-	switch {
-	case e.Refuses():
-		return "the server is in use with best effort, and the checked mode would shut out " + e.conflict
-	case e.recorded:
-		return "the server is in use with best effort"
+	if e.Refuses() {
+		return "the server is in use with best effort, and this would shut out 0.5 clients with " + e.conflict
 	}
-	return "the server seems to be in use with best effort" // a checked client's frames can look the same
+	return "the server is in use with best effort"
 }
 
 // Refuses reports whether our configuration would shut clients out, so that the quarantine does not end.
@@ -52,36 +48,33 @@ func (e *InUseError) UsedWithBestEffort() {}
 // configuration. Otherwise it returns nil. One node's clients count for all nodes, because the others may
 // have restarted since those clients last ran.
 func (ro *Roster) InUse() *InUseError {
-	if ro.BestEffort || ro.anyShows(func(s shownUse) bool { return s.ownConf }) {
+	if ro.BestEffort || ro.showsOwnConf() {
 		return nil
 	}
 	current, legacy := ro.recordedNeeds()
 	for _, needs := range legacy {
 		guessed := needs.N == 0 // possibly from the lease of a current client
-		if conflict := ro.conflictWith(needs); conflict != "" && !guessed {
-			return &InUseError{conflict: "0.5 clients with " + conflict}
+		if conflict := ro.ConflictWith(needs); conflict != "" && !guessed {
+			return &InUseError{conflict: conflict}
 		}
 	}
-	all := slices.Concat(current, legacy)
-	if len(all) == 0 || ro.SawConf() { // a client that has seen its configuration has not just forgotten a flag
+	if len(current)+len(legacy) == 0 || ro.SawConf() { // a client that has seen its configuration has not just forgotten a flag
 		return nil
 	}
-	return &InUseError{recorded: slices.ContainsFunc(all, func(c protocol.Conf) bool { return c != protocol.UnknownNeeds })}
+	return &InUseError{}
 }
 
 // CheckBinding judges, by the last hellos, what binding clients with best effort to our configuration would do.
-// affects is true if there may be such clients that it does not bind yet. shutOut is nil unless it would refuse some.
-func (ro *Roster) CheckBinding() (affects bool, shutOut *InUseError) {
-	if ro.anyShows(shownUse.binds) {
-		return false, nil
+// affects is true if there may be such clients that it does not bind yet. conflict is as in ConflictWith.
+func (ro *Roster) CheckBinding() (affects bool, conflict string) {
+	if ro.showsOwnConf() && !slices.ContainsFunc(ro.Members, (*Member).SelfStored) {
+		return false, ""
 	}
 	all := slices.Concat(ro.recordedNeeds())
 	for _, needs := range all {
-		if conflict := ro.conflictWith(needs); conflict != "" {
-			return true, &InUseError{conflict: "clients with " + conflict}
-		}
+		conflict = cmp.Or(conflict, ro.ConflictWith(needs))
 	}
-	return len(all) > 0 || ro.anyShows(func(s shownUse) bool { return s.hasGranted }), nil
+	return len(all) > 0 || ro.anyShows(func(s shownUse) bool { return s.hasGranted }), conflict
 }
 
 // SelfStored reports whether the last hello has found our configuration, but binding only checked clients.
@@ -94,12 +87,11 @@ func (ro *Roster) ConfIsCurrent() bool {
 	return own != nil && !ro.anyShows(func(s shownUse) bool { return s.otherConf != nil && s.otherConf.Epoch >= own.Epoch })
 }
 
-// conflictWith describes the need of a client that our configuration does not allow. It is empty if there is none.
-func (ro *Roster) conflictWith(needs protocol.Conf) string {
+// ConflictWith describes the need of a client that our configuration does not allow. It is empty if there is none.
+func (ro *Roster) ConflictWith(needs protocol.Conf) string {
 	theirs := needs
 	theirs.MaxTTL = ro.Conf.MaxTTL
 	switch {
-	case needs == protocol.UnknownNeeds:
 	case needs.Plain && !ro.Conf.Plain:
 		return "plain keys"
 	case !needs.Plain && ro.Conf.Plain:
@@ -131,8 +123,8 @@ type shownUse struct {
 	needs, legacyNeeds protocol.BestEffortUse
 }
 
-// binds reports whether the node binds all clients to our configuration.
-func (s shownUse) binds() bool { return s.ownConf && !s.selfStored }
+// showsOwnConf reports whether the last hello of some node has found our configuration.
+func (ro *Roster) showsOwnConf() bool { return ro.anyShows(func(s shownUse) bool { return s.ownConf }) }
 
 // anyShows reports whether the last hello of some node satisfies match.
 func (ro *Roster) anyShows(match func(shownUse) bool) bool {
@@ -151,13 +143,14 @@ func (ro *Roster) recordedNeeds() (current, legacy []protocol.Conf) {
 
 // recordUse sets m.shown from a reply.
 func (m *Member) recordUse(r protocol.HelloReply) {
-	switch conf := ConfOf(protocol.Heeded(r.Guard).Conf); {
-	case conf == nil:
+	guard, known := protocol.ParseGuard(r.Guard)
+	switch conf := ConfOf(guard.Conf); {
+	case conf == nil, !known:
 		m.shown.Store(&shownUse{otherConf: m.lastShown().otherConf, hasGranted: r.Counter > 0, needs: r.Needs, legacyNeeds: r.LegacyNeeds})
 	case r.Standing == protocol.StandingMismatch:
 		m.shown.Store(&shownUse{otherConf: conf})
 	default:
-		m.shown.Store(&shownUse{ownConf: true, selfStored: r.SelfStored, needs: r.Needs})
+		m.shown.Store(&shownUse{ownConf: true, selfStored: r.SelfStored(), needs: r.Needs})
 	}
 }
 

@@ -133,7 +133,7 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	case q.Whole: // of the remaining causes, only a clock that moved leaves the counters whole
 		return ClockQuarantine(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
 	case q.Blank && inUse != nil:
-		e.Why = inUse.Cause() + "; add --best-effort if you forgot it, or run init if no lock is held"
+		e.Why = inUse.Error()
 		e.upperBound = true
 		e.cause = inUse
 	case q.Blank && ro.SawConf(): // it has no configuration, but ours was seen on a node

@@ -100,7 +100,7 @@ func (ro *Roster) SawConf() bool { return ro.ownConf.Load() != nil }
 
 // NewHello returns a hello with our configuration and a fresh nonce.
 func (ro *Roster) NewHello(intent protocol.Intent) protocol.Hello {
-	return protocol.Hello{Keys: ro.Keys, Conf: ro.Conf, Intent: intent, BestEffort: ro.BestEffort, SawConf: ro.SawConf(), Nonce: NewNonce()}
+	return protocol.Hello{Keys: ro.Keys, Conf: ro.Conf, Intent: intent, BestEffort: ro.BestEffort, Nonce: NewNonce()}
 }
 
 // CheckName returns an error unless name can be locked. The keys of the service itself begin with

@@ -9,13 +9,9 @@ import (
 // BestEffortUse is a record of what clients with best effort need of a node. It shows whether a
 // configuration that binds them would shut them out. It is empty if no such client is known.
 //
-// Each need is a Conf whose MaxTTL is the longest TTL that a client has been granted. Clients before version 0.5
-// do not say what they need, and UnknownNeeds stands for them. A Conf without nodes is what a checked
-// client of version 0.5 has guessed from a lease.
+// Each need is a Conf whose MaxTTL is the longest TTL that a client has been granted. A Conf without nodes is
+// what a checked client of version 0.5 has guessed from a lease.
 type BestEffortUse string
-
-// UnknownNeeds is the need of a client of which nothing is known.
-var UnknownNeeds Conf
 
 const (
 	day = 24 * 3600 * 1_000_000 // in microseconds
@@ -49,7 +45,7 @@ func (u BestEffortUse) entries() (needs []need) {
 	for entry := range strings.FieldsSeq(string(u)) {
 		digits, text, _ := strings.Cut(entry, ":")
 		at, timed := ParseNumber(digits)
-		if conf, err := ParseConf(text); timed && err == nil {
+		if conf, err := ParseConf(text); timed && err == nil && conf != (Conf{}) { // version 0.5 writes that for "unknown"
 			needs = append(needs, need{int64(at), conf})
 		}
 	}

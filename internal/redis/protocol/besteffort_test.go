@@ -13,19 +13,18 @@ func TestEachNeedLastsWhileAClientHasIt(t *testing.T) {
 	otherAddress.Members = MembersHash([]string{"b"})
 	plain.Plain = true
 
-	use := BestEffortUse("text 7:text")
+	use := BestEffortUse("text 7:text 1:0|0|0|0|0|0|")
 	for _, step := range []struct {
 		what string
 		add  Conf
 		now  int64
 		want []Conf
 	}{
-		{"an earlier version", UnknownNeeds, 1, []Conf{UnknownNeeds}},
-		{"the first client", client, 2, []Conf{UnknownNeeds, client}},
-		{"a longer TTL", longer, 3, []Conf{UnknownNeeds, longer}},
-		{"one node under another address", otherAddress, 4, []Conf{UnknownNeeds, longer}},
-		{"other settings", plain, 2 * day, []Conf{UnknownNeeds, longer, plain}},
-		{"a shorter TTL, days later", client, 3 * day, []Conf{UnknownNeeds, longer, plain, client}},
+		{"the first client", client, 2, []Conf{client}},
+		{"a longer TTL", longer, 3, []Conf{longer}},
+		{"one node under another address", otherAddress, 4, []Conf{longer}},
+		{"other settings", plain, 2 * day, []Conf{longer, plain}},
+		{"a shorter TTL, days later", client, 3 * day, []Conf{longer, plain, client}},
 		{"the first needs expire", client, 10 * day, []Conf{plain, client}},
 		{"only the refreshed need is left", client, 18 * day, []Conf{client}},
 	} {

@@ -22,6 +22,14 @@ type Guard struct {
 // NoConf stands for the configuration of a node in quarantine that had none to keep.
 const NoConf = "-"
 
+// SelfStoredPrefix begins a configuration that a client has stored by itself, which binds only checked clients.
+// It is part of the guard, so that no eviction can separate the two. Earlier versions read it as a leading zero
+// of the epoch, which is at least 1, and preserve it.
+const SelfStoredPrefix = "0"
+
+// SelfStored reports whether the configuration binds only checked clients.
+func (g Guard) SelfStored() bool { return strings.HasPrefix(g.Conf, SelfStoredPrefix) }
+
 const quarantinePrefix = "quarantine:"
 
 // String returns the form that is stored on nodes and compared byte by byte. Scripts of
@@ -61,22 +69,26 @@ func ParseGuardV1(s string) (Guard, bool) {
 // every operation, whatever the node shows, and cut no lease.
 const AnyIncarnation = "*"
 
-// Heeded returns the part of a stored guard that a client with best effort heeds: the floor and the
-// configuration.
+// Heeded returns the part of a stored guard that a client with best effort heeds: the floor, and the
+// configuration unless that is self-stored.
 func Heeded(stored string) Guard {
 	g, ok := ParseGuard(stored)
 	if !ok {
 		g = Guard{Conf: NoConf}
+	}
+	if g.SelfStored() {
+		g.Conf = NoConf
 	}
 	return Guard{Incarnation: AnyIncarnation, Floor: g.Floor, Conf: g.Conf}
 }
 
 // Serves reports whether a node with the guard g executes a guarded operation for a caller that expects the
 // given guard. The guards must be equal, and show no quarantine. An extension needs only the same incarnation
-// and configuration, except with best effort, where a new floor may mean that MaxTTL applies from now on.
+// and configuration.
 func (g Guard) Serves(expected Guard, k Kind) bool {
-	if k == Extend && g.Incarnation != AnyIncarnation {
-		return g.Incarnation == expected.Incarnation && g.Conf == expected.Conf && g.Conf != NoConf
+	if k == Extend {
+		configured := g.Conf != NoConf || g.Incarnation == AnyIncarnation
+		return g.Incarnation == expected.Incarnation && g.Conf == expected.Conf && configured
 	}
 	return g == expected && g.Nonce == ""
 }

@@ -48,9 +48,6 @@ type Hello struct {
 	// BestEffort asks no INFO, and changes nothing except with IntentAnnounce. With StandingOK
 	// the guard is as Heeded returns it. Of the server only the role is reported.
 	BestEffort bool
-	// SawConf is true if the client has seen its configuration on some node. The counters of a blank node
-	// are then no sign of best effort, because the client's own frames may have reached it after a restart.
-	SawConf bool
 	// Urgent is true if leases are waiting to be reclaimed, so that the node should let its dials overlap.
 	Urgent bool
 	// Nonce names a quarantine that begins now: a fresh random text of
@@ -151,11 +148,9 @@ type HelloReply struct {
 	Warning string
 	// Counter is the highest counter of all shards.
 	Counter uint64
-	// SelfStored is true if the configuration does not come from an operator, and so binds only checked clients.
-	SelfStored bool
 	// Needs is what clients with best effort have recorded. It is empty if a configuration binds them.
 	Needs BestEffortUse
-	// LegacyNeeds is the same for clients up to version 0.5, which every configuration binds.
+	// LegacyNeeds is the same for clients of version 0.5, which every configuration binds.
 	LegacyNeeds BestEffortUse
 	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.
 	WriteRefusal string
@@ -181,4 +176,10 @@ const (
 func (r HelloReply) Voter() string { return r.RunID + r.Tag }
 
 // Binding reports whether the node has a configuration that also binds clients with best effort.
-func (r HelloReply) Binding() bool { return Heeded(r.Guard).Conf != NoConf && !r.SelfStored }
+func (r HelloReply) Binding() bool { return Heeded(r.Guard).Conf != NoConf }
+
+// SelfStored reports whether the node has a configuration that binds only checked clients.
+func (r HelloReply) SelfStored() bool {
+	g, _ := ParseGuard(r.Guard)
+	return g.SelfStored()
+}

@@ -25,7 +25,7 @@ import (
 // The node itself has these keys, which are strings unless noted:
 //
 //	node        the guard, "<incarnation>:<floor>|<conf>" or "quarantine:<incarnation>:<nonce>:<floor>|<conf or ->",
-//	            where conf is "<epoch>|<protocol>|<N>|<q>|<MaxTTL>|<plain>|<members>"
+//	            where conf is "<epoch>|<protocol>|<N>|<q>|<MaxTTL>|<plain>|<members>", after a "0" if it is self-stored
 //	counters    zset: the highest number of each shard, which is never lowered or deleted
 //	kept        zset: the names with a record or a mark, by expiry in ms
 //	clients     zset: the waiting processes, by the ms until which they count as alive
@@ -39,12 +39,13 @@ import (
 //	            "1" if the node is durable, or "-" if it is durable with an incomplete log
 //	evicted     run_id and evicted_keys at the last hello; then the quarantine that evictions began, how
 //	            often they were noticed, and the first and last time
-//	term        behind Sentinel, the master's config-epoch at the last hello
+//	term        behind Sentinel, the master's config-epoch at the last hello; in a Cluster, "<run_id>:<node id> ",
+//	            followed by the quarantine's nonce if the slot has moved
 //	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
 //	needs       until a conf binds them: what clients with best effort need, as a list of "<µs>:<conf>"
 //	            with spaces between them (see BestEffortUse)
-//	besteffort  the same for clients up to version 0.5, until the node has any conf
+//	besteffort  the same for clients of version 0.5, until the node has any conf
 //	adopted     2^53 - 1 if the conf is self-stored; otherwise a time in µs that no token from before the conf
 //	            became binding exceeds, or missing if there is no such lease
 //
@@ -99,7 +100,7 @@ func (k Keyspace) History() string { return k.prefix() + "history" }
 // Needs is the key of what clients with best effort need of a configuration.
 func (k Keyspace) Needs() string { return k.prefix() + "needs" }
 
-// LegacyNeeds is Needs for clients up to version 0.5.
+// LegacyNeeds is Needs for clients of version 0.5.
 func (k Keyspace) LegacyNeeds() string { return k.prefix() + "besteffort" }
 
 // Adopted is the key that tells the leases from before the node had a binding configuration from later ones.

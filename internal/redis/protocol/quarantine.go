@@ -21,8 +21,6 @@ type Watch struct {
 	Conf    string
 	Floor   uint64
 	ByClock bool
-	// SelfStored makes Conf bind only checked clients.
-	SelfStored bool
 }
 
 // WatchReply is a node's reply to a Watch.

@@ -109,8 +109,7 @@ func (p *peer) lift(q *quarantine, reports []client.TokenReport, micros int64) {
 		p.counts.add("quarantine: lift postponed")
 	case client.LiftNow:
 		p.sendWatch(q, protocol.Watch{
-			Lift: true, Need: q.Need().Milliseconds(), Conf: p.cfg.conf().String(), Floor: floor, ByClock: byClock,
-			SelfStored: !client.HasBindingConf(reports),
+			Lift: true, Need: q.Need().Milliseconds(), Conf: client.ConfToStore(p.cfg.conf(), reports), Floor: floor, ByClock: byClock,
 		}, func(*protocol.WatchReply) {})
 	}
 }

@@ -203,8 +203,10 @@ func (s *server) tokens() client.TokenReport {
 	stored, _ := s.model.Get(keyspace.Guard(), s.clock())
 	r := s.model.Tokens(protocol.Tokens{Keys: keyspace, Guard: stored.Text}, s.clock())
 	s.counts.addEither(r.Voting, "tokens: voting", "tokens: not voting")
-	hello := s.model.Hello(protocol.Hello{Keys: keyspace, Conf: s.cfg.conf(), Intent: protocol.IntentReadOnly}, s.clock())
-	return client.TokenReport{Ours: true, Binding: hello.Binding(), Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock}
+	hello := protocol.HelloReply{Guard: stored.Text}
+	return client.TokenReport{
+		Ours: true, Binding: hello.Binding(), SelfStored: hello.SelfStored(), Voting: r.Voting, Highest: r.Highest, ByClock: r.ByClock,
+	}
 }
 
 // call executes a call directly, bypassing the simulated network. A node that is down or frozen returns no answers.

@@ -156,13 +156,13 @@ end
 -- Reports whether the lease, which has left ms left, may have been granted under another limit than
 -- the caller's MaxTTL.
 local function mayExceedMaxTTL(left)
-  -- Only a caller whose configuration the node shows is known to have the right MaxTTL. A plain key may
-  -- belong to another namespace.
+  -- Only a caller whose configuration the node shows is known to have the right MaxTTL, and a self-stored
+  -- one, which begins with 0, does not limit best effort. A plain key may belong to another namespace.
   local guard = ARGV[ARG_GUARD]
-  if not find(guard, '|%d') or typedCall('GET', KEYS[KEY_GUARD]) ~= guard or ARGV[ARG_KEYS] == KEYS_PLAIN then
+  if not find(guard, '^[^|]*|[1-9]') or typedCall('GET', KEYS[KEY_GUARD]) ~= guard or ARGV[ARG_KEYS] == KEYS_PLAIN then
     return true
   end
-  -- Best effort allows any TTL until a configuration binds it: see binding.go in package guard.
+  -- Until that configuration became binding, best effort allowed any TTL.
   local adopted = match(typedCall('GET', namespace .. 'adopted') or '', '^%d+$')
   if not adopted or left < 0 then
     return false

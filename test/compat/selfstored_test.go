@@ -1,0 +1,79 @@
+//go:build linux
+
+package compat
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+)
+
+// selfStore has a checked client store its configuration on empty servers. It credits them with the time of a
+// quarantine, instead of waiting for it.
+func selfStore(t *testing.T, s servers, checked cliproc.Client) {
+	await.True(t, patience, "all nodes vote", func() bool {
+		checked.Start(t, "run", "-w", "1", "job", "true").Wait()
+		for _, master := range s.masters {
+			for _, key := range do(t, master, "KEYS", "redlock:*quarantine").([]any) {
+				do(t, master, "HSET", key.(string), "credit", "60000")
+			}
+		}
+		return strings.Count(checked.Start(t, "status").Rest(), " ok") == len(s.masters)
+	})
+}
+
+// TestSelfStoredConfigurationEverywhere has a client store its configuration on each kind of deployment. Neither it
+// nor a checked client of 0.5 may then harm a best-effort client, until an operator forces init.
+func TestSelfStoredConfigurationEverywhere(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T) servers{
+		"three nodes": func(t *testing.T) servers { return independent(fixture.StartRedis(t, 3)) },
+		"sentinel":    startSentinel,
+		"cluster":     startCluster,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := start(t)
+			checked := s.client(today(t), "")
+			service := checked.With("REDLOCK_BEST_EFFORT=true", "REDLOCK_TTL=1h")
+			service.Want(t, 0, "acquire", "exclusive")
+			selfStore(t, s, checked)
+			service.Want(t, 0, "acquire", "--shared", "shared")
+			sparesLongLeases(t, checked)
+			sparesLongLeases(t, s.client(command05(t), ""))
+			checked.Want(t, exitConfig, "init")
+			service.Want(t, 0, "run", "job", "true")
+
+			checked.Want(t, 0, "init", "--force")
+			sparesLongLeases(t, checked)
+			service.Want(t, exitConfig, "run", "job", "true")
+		})
+	}
+}
+
+// TestReleasesUseASelfStoredConfiguration checks that earlier versions accept and preserve the mark in the guard, and
+// keep their locks when init removes it.
+func TestReleasesUseASelfStoredConfiguration(t *testing.T) {
+	forEachRelease(t, func(t *testing.T, r release) {
+		const ttl = 4 * time.Second
+		s := independent(fixture.StartRedis(t, 1))
+		s.env = append(s.env, "REDLOCK_MAX_TTL="+ttl.String())
+		old, current := s.client(r.command(t), ""), s.client(today(t), "")
+		selfStore(t, s, current)
+		s.nodes.Text(0, "SAVE")
+		s.nodes.Kill(0)
+		s.nodes.Restart(0)
+		_, token := old.Hold(t, "held")
+		current.Want(t, 0, "run", "--best-effort", "--plain-keys", "job", "true")
+
+		current.Want(t, 0, "init", "--force")
+		<-time.After(ttl)
+		if st := status(t, current, "held"); st.Token != token {
+			t.Errorf("the holder has lost its lock: %+v", st)
+		}
+	})
+}
