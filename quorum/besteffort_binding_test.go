@@ -301,13 +301,18 @@ func TestAMoveRefusesToShutAServiceOut(t *testing.T) {
 			_, err := next.open(nil).Reconfigure(t.Context(), []Node{old.nodes[0].Client()})
 			return err
 		}
+		next.wantInit(backend.InitOptions{}, "") // an earlier move has left this server fenced
+		if _, err := old.open(nil).Reconfigure(t.Context(), []Node{next.nodes[0].Client()}); err != nil {
+			t.Fatal(err)
+		}
+		old.restartEmpty(0)
 		old.wantJob(old.open(nil), request10s, nil)
 		old.wantJob(s.open(old), s.request, nil)
 		before := both.contents()
 		if err := move(); !errors.Is(err, backend.ErrMismatch) || !maps.Equal(before, both.contents()) {
 			t.Errorf("%v, with %v", err, both.contents())
 		}
-		old.wantInit(backend.InitOptions{Force: true}, "")
+		old.nodes[0].Delete("redlock:needs")
 		if err := move(); err != nil {
 			t.Error(err)
 		}

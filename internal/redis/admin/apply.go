@@ -42,14 +42,17 @@ func (c *change) apply(ctx context.Context) error {
 	return c.configure(ctx, newNodes)
 }
 
-// checkNeeds refuses to begin a change that would shut out the best-effort clients of a self-stored configuration.
-// Their leases could also outlast the quarantine.
+// checkNeeds refuses a change that would shut out clients with best effort, whose leases could also outlast the
+// quarantine.
 func (c *change) checkNeeds() error {
-	for _, s := range filter(c.nodes, func(s *changeNode) bool { return s.hello.SelfStored() && !c.incomplete() }) {
-		for _, needs := range s.hello.Needs.Needs() {
+	for _, s := range c.nodes {
+		for _, needs := range slices.Concat(s.hello.Needs.Needs(), s.hello.LegacyNeeds.Needs()) {
 			needs.N = 0 // all clients are about to get the new list
 			if conflict := c.ConflictWith(needs); conflict != "" {
-				return bestEffortUseError{conflict, "once they have stopped and no lock is held, first run init --force with the old settings"}
+				keys := c.Keys
+				keys.Tag = s.hello.Tag
+				return bestEffortUseError{conflict, fmt.Sprintf("if they have stopped and hold no lock, delete the keys %s and %s on %s",
+					keys.Needs(), keys.LegacyNeeds(), s.node.Name())}
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +19,7 @@ import (
 // begins a quarantine, because it may have lost its data.
 //
 // Init binds clients with best effort to the configuration, even if a client has stored that by itself. Unless it is
-// forced, it changes nothing if that would shut them out.
+// forced, it changes nothing if that would shut them out, and binds either all self-stored nodes or none.
 func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if o.BestEffort {
 		return o.initBestEffort(ctx, opts)
@@ -41,16 +42,17 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 			silent = append(silent, s.Node)
 		}
 	}
+	unusable := func(s backend.NodeState) bool { return s.Err != nil && s.Standing != standingQuarantined }
 	states, replies := o.helloAll(ctx, func(i int) protocol.Intent {
 		switch {
-		case before[i].Err != nil && before[i].Standing != standingQuarantined:
+		case unusable(before[i]):
 			return protocol.IntentReadOnly
 		case records, len(silent) > 0:
 			return protocol.IntentCheck // starts the quarantine if the node is empty
 		}
 		return protocol.IntentDeclareNew
 	})
-	binds := opts.Force || len(silent) == 0 // a silent node may know of more needs, and would stay unbound
+	binds := opts.Force || !slices.ContainsFunc(states, unusable) // an unusable node may know of more needs, and would stay unbound
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
 		s := &states[i]
@@ -61,7 +63,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", namesWithVerb(silent), s.Err)
 			}
 		}
-		if binds && m.SelfStored() && (s.Err == nil || s.Standing == standingQuarantined) {
+		if binds && m.SelfStored() && !unusable(*s) {
 			*s, _ = o.helloAs(ctx, m, protocol.IntentBind)
 		}
 		if setsMark && s.Err == nil {

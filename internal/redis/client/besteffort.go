@@ -22,7 +22,7 @@ func (m *Machine) readTrailerBestEffort(now Instant, b *Batch, r *protocol.Reply
 	return shown
 }
 
-// TooLongError means that a best-effort lease is longer than the MaxTTL that an operator has stored
+// TooLongError means that a best-effort lease is longer than the MaxTTL of the binding configuration
 // on the node.
 type TooLongError struct{ MaxTTL time.Duration }
 

@@ -104,7 +104,7 @@ func HasForeignConf(others []TokenReport) bool {
 }
 
 // ConfToStore returns conf as a client stores it on an empty node. It is binding only if the configured nodes among
-// others agree on that, so that init outlasts a rolling restart, but one node's binding does not spread.
+// others agree on that, so that init outlasts a rolling restart, but no binding spreads among self-stored nodes.
 func ConfToStore(conf protocol.Conf, others []TokenReport) string {
 	binding := slices.ContainsFunc(others, func(r TokenReport) bool { return r.Binding })
 	if binding && !slices.ContainsFunc(others, func(r TokenReport) bool { return r.SelfStored }) {

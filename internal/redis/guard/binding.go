@@ -11,7 +11,7 @@ import (
 // a lease may then belong to a client with best effort.
 
 // spareAll is the State.Adopted of a self-stored configuration. No token exceeds it, so even the scripts
-// of version 0.5 shorten no lease.
+// of version 0.5 shorten no lease while the key exists.
 var spareAll = strconv.FormatUint(protocol.MaxExact-1, 10)
 
 // maxSwapDelay is how many microseconds may pass between reading a node and writing its new state.
@@ -27,7 +27,7 @@ func (n *Node) adopt(g protocol.Guard) {
 	case g.SelfStored(): // Needs stay, for a later init
 		n.Adopted = spareAll
 		n.LegacyNeeds = ""
-	case g.Conf != protocol.NoConf && n.view().unbound():
+	case g.Conf != protocol.NoConf && (n.view().unbound() || n.Adopted == spareAll): // left by an earlier version's reconfiguration
 		n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+maxSwapDelay, 10)
 		n.Needs = ""
 		n.LegacyNeeds = ""

@@ -24,7 +24,9 @@ type InUseError struct {
 }
 
 // Error returns the cause, and the remedy for the usual mistake.
-func (e *InUseError) Error() string { return e.Cause() + "; add --best-effort if you forgot it" }
+func (e *InUseError) Error() string {
+	return e.Cause() + "; add --best-effort (Options.BestEffort) if you forgot it"
+}
 
 // Cause returns the text without the remedy.
 func (e *InUseError) Cause() string {
