@@ -29,7 +29,7 @@ func TestStoppedLeaderStopsItsGroup(t *testing.T) {
 	if alive(worker) && !stopped(worker) { // the guardian may have ended it first
 		t.Error("the worker continued while another client held the lock")
 	}
-	p.Signal(syscall.SIGCONT)
+	_ = p.Cmd.Process.Signal(syscall.SIGCONT) // a guardian that has ended the worker also lets redlock exit
 	p.WantExit(79)
 	wantDead(t, worker)
 }
