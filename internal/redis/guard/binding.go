@@ -27,7 +27,7 @@ func (n *Node) adopt(g protocol.Guard) {
 	case g.SelfStored(): // Needs stay, for a later init
 		n.Adopted = spareAll
 		n.LegacyNeeds = ""
-	case g.Conf != protocol.NoConf && (n.view().unbound() || n.Adopted == spareAll): // left by an earlier version's reconfiguration
+	case g.Conf != protocol.NoConf && (n.view().unbound() || n.Adopted == spareAll): // an earlier version's reconfiguration leaves spareAll
 		n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+maxSwapDelay, 10)
 		n.Needs = ""
 		n.LegacyNeeds = ""

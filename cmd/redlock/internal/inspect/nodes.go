@@ -50,7 +50,7 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 	allEmpty := !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !isEmpty(n) })
 	switch {
 	case slices.ContainsFunc(nodes, UsedWithBestEffort):
-		err = fmt.Errorf("%w: only clients with best effort can acquire locks", redlock.ErrNoQuorum)
+		err = fmt.Errorf("%w: for now, only clients with best effort can acquire locks", redlock.ErrNoQuorum)
 	case allEmpty:
 		reasons = append(reasons, redlock.ErrUndeclared)
 	}

@@ -77,7 +77,9 @@ const standingReady = "ready"
 // monitor that was started after the nodes had lost their data, and so may not lift the quarantine itself.
 func (m *Monitor) quarantineExpired(n redlock.NodeState) bool {
 	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
-	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices && !inspect.UsedWithBestEffort(n)
+	var inUse interface{ Refuses() bool }
+	givesWay := errors.As(n.Err, &inUse) && inUse.Refuses() // to best-effort clients of version 0.5
+	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices && !givesWay
 }
 
 // noteChanges fills in the times of changes, from the health of the poll before.

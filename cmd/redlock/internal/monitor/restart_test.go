@@ -57,7 +57,7 @@ func TestTheMonitorLeavesAloneAServerThatItHasNotSeenConfigured(t *testing.T) {
 }
 
 // The operator has deleted the configuration, and has forgotten the monitor.
-func TestTheMonitorGivesWayToBestEffort(t *testing.T) {
+func TestTheMonitorDoesNotHarmBestEffort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, 1, redlock.Options{})
 		f.start()
@@ -69,8 +69,26 @@ func TestTheMonitorGivesWayToBestEffort(t *testing.T) {
 		time.Sleep(2 * pastQuarantine)
 		_, err = service.TryAcquire(t.Context(), "other", nil)
 		f.must(errors.Join(err, lease.Extend(t.Context())))
+		f.want("/metrics", "redlock_store_available 1\n")
+	})
+}
+
+func TestANewMonitorBesideBestEffort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		f.Nodes[0].Wipe()
+		_, err := f.Open(t, &redlock.Options{BestEffort: true, TTL: 10 * time.Minute}).Acquire(t.Context(), "import", nil)
+		f.must(err)
+		f.start()
+		time.Sleep(pastQuarantine)
 		f.want("/", "in use with best effort", "with --best-effort", "-redlock init", "<bdi>import</bdi>")
 		f.want("/metrics", "redlock_store_available 0\n")
+
+		job := f.Open(t, &redlock.Options{})
+		_, _ = job.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: time.Second}) // begins the quarantine
+		f.must(job.Close(t.Context()))
+		time.Sleep(pastQuarantine)
+		f.want("/metrics", "redlock_store_available 1\n")
 	})
 }
 
