@@ -2,6 +2,7 @@ package config
 
 import (
 	"encoding/binary"
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -77,8 +78,11 @@ func TestGroupWritableFile(t *testing.T) {
 			if err := os.Chmod(path, 0o664); err != nil {
 				t.Fatal(err)
 			}
-			if err := c.change(path); err != nil {
-				t.Skip(err) // needs root, or a file system with ACLs
+			switch err := c.change(path); {
+			case errors.Is(err, syscall.EPERM), errors.Is(err, syscall.ENOTSUP):
+				t.Skip("this case needs root, or a file system with ACLs:", err)
+			case err != nil:
+				t.Fatal(err)
 			}
 			if text, why, err := readFile(path); err != nil || (why == "") != c.read || (len(text) > 0) != c.read {
 				t.Errorf("text %q, untrusted %q, error %v", text, why, err)
