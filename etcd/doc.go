@@ -90,8 +90,9 @@
 // Batches are halved if they exceed --max-txn-ops. Surplus idle leases are revoked in the background, and
 // Close spends up to 5 s revoking the rest. etcd expires about 1,000 leases a second, so if a process dies
 // with many locks, they become free gradually after their TTL.
-//
-// # Files
+package etcd
+
+// Notes for contributors
 //
 // Package driver does the waiting, the retries and the timing of renewals. Here a claim is one key.
 // The keys of a name form its queue, in the order of their creation. In the code, "lease" means an
@@ -122,4 +123,3 @@
 //	Administration
 //	  admin.go       Inspect, List and Break
 //	  doctor.go      Nodes, Init and Doctor
-package etcd

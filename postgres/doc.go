@@ -106,8 +106,9 @@
 //     is used only if sslmode is verify-ca or verify-full.
 //   - sslidentity is refused. Convert the file with "openssl pkcs12 -nodes", and set sslcert, sslkey and
 //     sslrootcert instead.
-//
-// # Files
+package postgres
+
+// Notes for contributors
 //
 // The rules of the lock are SQL functions in schema.sql. Package driver does the waiting, the retries and
 // the renewal. The code here gets each request to the server: a claim adds an operation to a batch, and
@@ -150,4 +151,3 @@
 //	  fitness.go       Nodes and Init
 //	  revision.go      the comparison of the installed functions with schema.sql
 //	  doctor.go        Doctor
-package postgres

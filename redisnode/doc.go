@@ -23,6 +23,9 @@
 // longer passing that request between goroutines than the server spent on it. Here a caller writes
 // directly if the connection is idle, and concurrent commands are combined into one write. A server
 // that stops reading does not block callers.
+package redisnode
+
+// Notes for contributors
 //
 // The layers that open no connections are in the internal directory: redisurl parses URLs, resp is
 // the wire format, rediserr classifies error replies, and codec turns lock operations into commands
@@ -33,4 +36,3 @@
 //   - connections: connect.go opens one, pipe.go pipelines it, silence.go detects that it was
 //     dropped, and conn.go reconnects
 //   - finding the master: route.go, sentinel*.go and cluster*.go
-package redisnode

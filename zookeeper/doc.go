@@ -77,8 +77,9 @@
 // fails if the names of one znode's children total more than 64 MiB. Status.Remaining is the holder's full
 // TTL, because ZooKeeper does not report how long a session has left. Status.Since is known only until the
 // queue changes.
-//
-// # Files
+package zookeeper
+
+// Notes for contributors
 //
 // Package driver does the waiting, the retries and the timing of renewals. Here a claim has a place,
 // which is one node in a queue. Many places share a session. A session follows a route from member to
@@ -107,4 +108,3 @@
 //	Administration
 //	  admin.go      Inspect and Break; list.go has List
 //	  doctor.go     Nodes, Init and Doctor
-package zookeeper
