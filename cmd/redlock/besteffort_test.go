@@ -196,10 +196,10 @@ func TestSwitchingBackToBestEffort(t *testing.T) {
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
 	job := []string{"run", "-n", "--best-effort", "--ttl", "10m", "import", "true"}
 	c.Want(t, 0, "init")
-	if r := runEnv(t, c.Env, job...); r.code != 78 || !strings.Contains(r.stderr, "docs/redis.md#checked-clients-on-the-same-server") {
+	if r := runEnv(t, c.Env, job...); r.code != 78 || !strings.Contains(r.stderr, "docs/operations.md#switching-modes") {
 		t.Errorf("%+v", r)
 	}
-	command := strings.Fields(block(t, "docs/redis.md", "sh", "redis-cli DEL"))
+	command := strings.Fields(block(t, "docs/operations.md", "sh", "redis-cli DEL"))
 	redisDo(t, server.URL(), command[1:]...)
 	c.Want(t, 0, job...)
 	c.Want(t, 78, "init")

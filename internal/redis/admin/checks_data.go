@@ -94,7 +94,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 // inUseFinding returns the finding for a blank node that clients with best effort use. err is or wraps inUse.
 func inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
 	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; if you mean to use the checked mode, see "+
-		"docs/redis.md#checked-clients-on-the-same-server")
+		"docs/operations.md#switching-modes")
 	v.Text = inUse.Cause()
 	if q, ok := errors.AsType[*membership.QuarantinedError](err); ok {
 		v.Text = (&membership.QuarantinedError{Why: v.Text, Left: q.Left}).Error()

@@ -68,7 +68,7 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 		return "To do: " + remedy + "; if you want to change the stored settings instead, use redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
 	case errors.Is(err, redlock.ErrMismatch) && a.Config.BestEffort:
 		return "To do: " + cmp.Or(remedy, "match the stored configuration") + "; if no client uses the checked mode, you can instead " +
-			"remove that configuration (docs/redis.md#checked-clients-on-the-same-server)"
+			"remove that configuration (docs/operations.md#switching-modes)"
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
