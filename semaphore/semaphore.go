@@ -26,6 +26,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/option"
 )
 
 const (
@@ -48,11 +49,11 @@ type Semaphore struct {
 // You can call New for each request. Semaphores with the same arguments share what they know about
 // the slots, and forget it within two seconds of their last use.
 func New(lk *redlock.Locker, name string, n int) (*Semaphore, error) {
-	switch {
-	case n < 1 || n > MaxSlots:
+	if n < 1 || n > MaxSlots {
 		return nil, backend.BadOption("the semaphore has %d slots, but must have 1 to %d", n, MaxSlots)
-	case name == "" || len(name) > maxNameBytes:
-		return nil, backend.BadOption("the name of a semaphore has %d bytes, but must have 1 to %d", len(name), maxNameBytes)
+	}
+	if err := option.CheckNameUpTo(name, maxNameBytes); err != nil {
+		return nil, err
 	}
 	return &Semaphore{locker: lk, name: name, n: n}, nil
 }

@@ -70,6 +70,19 @@ func wantHeld(t *testing.T, lk *redlock.Locker, names ...string) {
 	}
 }
 
+func TestErrorForALongNameSuggestsAHash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := open(t, nil)
+		_, lockErr := lk.Acquire(t.Context(), strings.Repeat("x", 513), nil)
+		_, semaphoreErr := semaphore.New(lk, strings.Repeat("x", 501), 1)
+		for _, err := range []error{lockErr, semaphoreErr} {
+			if !errors.Is(err, redlock.ErrBadOption) || !strings.Contains(err.Error(), "hash") {
+				t.Errorf("got %v, want ErrBadOption with the advice to hash the name", err)
+			}
+		}
+	})
+}
+
 func TestBadArgumentsAreRefusedBeforeAnyIO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := open(t, nil)

@@ -64,12 +64,15 @@ func RoundTTL(ttl time.Duration) time.Duration {
 }
 
 // CheckName reports whether name has 1 to MaxNameBytes bytes.
-func CheckName(name string) error {
+func CheckName(name string) error { return CheckNameUpTo(name, MaxNameBytes) }
+
+// CheckNameUpTo reports whether name has 1 to limit bytes.
+func CheckNameUpTo(name string, limit int) error {
 	switch {
 	case name == "":
 		return backend.BadOption("empty name")
-	case len(name) > MaxNameBytes:
-		return backend.BadOption("name of %d bytes is longer than %d", len(name), MaxNameBytes)
+	case len(name) > limit:
+		return backend.BadOption("the name has %d bytes, but must have 1 to %d; hash long names, for example with SHA-256", len(name), limit)
 	}
 	return nil
 }
