@@ -95,7 +95,7 @@ func (a *app) rootCommand() *cobra.Command {
 	a.flags.Bind(flags)
 	flags.VisitAll(func(f *pflag.Flag) { a.nodeFlags = append(a.nodeFlags, f) })
 	flags.BoolVar(&a.console.JSON, "json", false, "print one JSON object per line; see docs/json.md for the fields")
-	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "log only failures")
+	flags.BoolVarP(&a.console.Quiet, "quiet", "q", false, "log only failures; results are still printed, except by 'status --free'")
 	flags.BoolVarP(&a.console.Verbose, "verbose", "v", false, "log every event and show more detail")
 	a.addCommands(root)
 	return root
@@ -117,7 +117,7 @@ func (a *app) addCommands(root *cobra.Command) {
 		root.AddCommand(g.commands...)
 	}
 	root.SetHelpCommand(help)
-	root.SetUsageFunc(func(cmd *cobra.Command) error { return a.printUsage(cmd, groups) })
+	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(a.out, a.helpText(cmd, groups)) })
 }
 
 // emit writes one JSON object to stdout.

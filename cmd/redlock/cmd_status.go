@@ -19,9 +19,10 @@ const statusHelp = `Show who holds the lock NAME and who is waiting for it. The 
 the lock is held. It is 78 if a node has a different configuration, because that node might
 report a held lock as free.
 
-To test a lock from a script, use --free, and add -q to suppress the output. Another client
-can acquire a free lock at any moment, so use 'redlock run -n' if you want to run a command
-only when the lock is free.
+To test a lock from a script, use --free, and add -q to suppress the output. Without --free,
+'status -q' is not a test: it still prints the status, and exits with 0 for a held lock.
+Another client can acquire a free lock at any moment, so use 'redlock run -n' if you want to
+run a command only when the lock is free.
 
 If NAME is free but 'redlock run --slots' uses the name, status shows the occupied slots and
 their queue. To find them, it reads all 256 possible slots if NAME has no holder or waiter,

@@ -16,9 +16,10 @@ type versionLine struct {
 
 func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
-		Use:   "version",
-		Short: "Print the version",
-		Args:  exactArgs(),
+		Use:     "version",
+		Short:   "Print the version",
+		Example: "  redlock version",
+		Args:    exactArgs(),
 		RunE: func(*cobra.Command, []string) error {
 			if a.console.JSON {
 				return a.emit(versionLine{version(), runtime.Version()})

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -19,10 +18,11 @@ type commandGroup struct {
 	commands []*cobra.Command
 }
 
-// printUsage prints the part of the help that follows the description. It replaces cobra's layout,
-// which sorts the subcommands by name and repeats the connection flags for every subcommand.
-func (a *app) printUsage(cmd *cobra.Command, groups []commandGroup) error {
+// helpText returns the help of cmd. It replaces cobra's layout, which puts the whole description before the
+// usage, sorts the subcommands by name and repeats the connection flags for every subcommand.
+func (a *app) helpText(cmd *cobra.Command, groups []commandGroup) string {
 	var text strings.Builder
+	text.WriteString(cmd.Short + "\n\n")
 	section := func(title, body string) {
 		if body != "" {
 			fmt.Fprintf(&text, "%s:\n%s\n\n", title, strings.TrimRight(body, "\n"))
@@ -37,14 +37,16 @@ func (a *app) printUsage(cmd *cobra.Command, groups []commandGroup) error {
 		}
 	}
 	section("Examples", cmd.Example)
+	if cmd.Long != "" {
+		text.WriteString(strings.TrimRight(cmd.Long, "\n") + "\n\n")
+	}
 	section("Flags", flagList(a.withoutNodeFlags(cmd.LocalFlags())))
 	section("Global flags", flagList(a.withoutNodeFlags(cmd.InheritedFlags())))
 	if !cmd.HasParent() {
 		text.WriteString("Run 'redlock help COMMAND' for the flags and examples of a command.\n")
 	}
 	text.WriteString("Run 'redlock help " + connectionTopic + "' for the flags that select and configure the servers.\n")
-	_, err := io.WriteString(cmd.OutOrStderr(), text.String())
-	return err
+	return text.String()
 }
 
 func commandList(commands []*cobra.Command) string {

@@ -28,6 +28,21 @@ func TestHelpGroupsCommandsWithRunFirst(t *testing.T) {
 	}
 }
 
+func TestHelpGivesUsageAndExamplesBeforeTheDescription(t *testing.T) {
+	t.Parallel()
+	for _, cmd := range new(app).rootCommand().Commands() {
+		cmd.InitDefaultHelpFlag() // adds "[flags]" to the usage
+		want := cmd.Short + "\n\nUsage:\n  " + cmd.UseLine() + "\n\nExamples:\n" + cmd.Example + "\n\n" + cmd.Long
+		for _, args := range [][]string{{"help", cmd.Name()}, {cmd.Name(), "--help"}} {
+			r := run(t, args...)
+			r.mustSucceed(t)
+			if !strings.HasPrefix(r.stdout, want) {
+				t.Errorf("redlock %s prints:\n%s\nwant it to begin with:\n%s", strings.Join(args, " "), r.stdout, want)
+			}
+		}
+	}
+}
+
 func TestHelpListsAllButConnectionFlags(t *testing.T) {
 	t.Parallel()
 	a := new(app)
