@@ -1,4 +1,5 @@
-# Runs .ci/run, which says what must pass. make check lints this file.
+# The job ci runs .ci/run, which says what must pass. The other jobs repeat parts of it, sooner or on
+# another system, so add new checks to .ci/run and not here. make check lints this file.
 name: CI
 
 on:
@@ -15,6 +16,41 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
+  # .ci/run reports the result of make check only after the tests, which take half an hour.
+  lint:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+
+      - uses: actions/setup-go@v7
+        with:
+          go-version-file: go.work
+          # These files make up the cache's key. The list must differ from the one in the job ci,
+          # because only the first job to finish can save a cache under a key.
+          cache-dependency-path: |
+            **/go.sum
+            Makefile
+
+      - run: make check
+
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+
+      - uses: actions/setup-go@v7
+        with:
+          go-version-file: go.work
+          cache-dependency-path: "**/go.sum"
+
+      - run: make quick
+
   ci:
     # The release is fixed, because its packages are the servers that the tests run.
     runs-on: ubuntu-24.04
