@@ -35,8 +35,8 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 	return b.acquire(ctx, "resume", r, h.ID)
 }
 
-// acquire gets a new lease, or takes over the lease handleID unless that is empty. op names the
-// call in errors.
+// acquire acquires a new lease or, if handleID is set, takes over the lease with that ID. op names the call in
+// errors.
 func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, handleID string) (backend.Lease, error) {
 	if err := b.checkRequest(r); err != nil {
 		return nil, err
@@ -76,7 +76,7 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (bac
 	}
 }
 
-// checkRequest returns an error if the name or the times of r are not allowed.
+// checkRequest validates the lock name and the durations in r.
 func (b *Backend) checkRequest(r backend.Request) error {
 	return cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.drift()))
 }

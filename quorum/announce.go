@@ -6,11 +6,11 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// With best effort, a backend tells each node which settings and TTLs it uses, so that init can refuse to shut it
-// out. No lock waits for this announcement. It is sent only if the node does not know it already, and has no
-// binding configuration yet.
+// With best effort, a backend tells each node which settings and TTLs it uses, so that init can refuse a
+// configuration that would lock this client out. Acquiring a lock never waits for the announcement. It is sent only
+// if the node lacks the information and has no binding configuration yet.
 
-// announcement is what a node knows of its clients with best effort. Backend.mu guards it.
+// announcement caches what a node has stored about its best-effort clients. Backend.mu guards it.
 type announcement struct {
 	// unbound is set if the last reply has shown no binding configuration. stored and nodeTime are from that reply, too.
 	unbound  bool
@@ -36,7 +36,7 @@ func (b *Backend) recordTTL(ttl time.Duration) {
 	}
 }
 
-// needs returns what the backend announces.
+// needs returns the settings to announce, with the longest TTL granted so far as their MaxTTL.
 func (b *Backend) needs() protocol.Conf {
 	needs := b.roster.Conf
 	needs.MaxTTL = b.longestGranted.Load()
@@ -72,7 +72,7 @@ func (p *peer) announce(needs protocol.Conf) {
 	defer b.flushAndUnlock()
 	p.announcement.inFlight = false
 	if err == nil {
-		p.checkAnnouncement(reply) // a longer TTL may have come up meanwhile
+		p.checkAnnouncement(reply) // a lease with a longer TTL may have been granted meanwhile
 	}
 }
 

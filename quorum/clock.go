@@ -49,10 +49,10 @@ func (b *Backend) readingOf(sent, received monotime.Instant, r protocol.HelloRep
 	return reading
 }
 
-// verifyClock records the clock in the reply to a hello, compares it with those of the other
-// nodes, and sets p.clockUnsure. If any clock is in doubt, it waits for a clock check, so that the
-// node is not accepted before that has decided. A known process whose reply was only slow is
-// limited to extensions instead. b.mu is not held.
+// verifyClock records the clock in the reply to a hello, compares it with those of the other nodes, and sets
+// p.clockUnsure. If any clock is in doubt, it waits for a clock check, so that the node is not accepted before the
+// result is known. If the server process is already known and its reply was merely slow, verifyClock limits the node
+// to extensions instead of waiting. b.mu is not held.
 func (p *peer) verifyClock(sent monotime.Instant, r protocol.HelloReply) {
 	b := p.backend
 	b.lockAndReadClock()
@@ -86,9 +86,9 @@ func (p *peer) verifyClock(sent monotime.Instant, r protocol.HelloReply) {
 	}
 }
 
-// rereadClockIfSlow reads the node's clock again if r took too long for a precise reading. A first
-// hello often does, because it includes the dial and the login. It returns r with the better
-// reading, and the time at which that was asked for. b.mu is not held.
+// rereadClockIfSlow reads the node's clock again if r took too long for a precise reading. A first hello often does,
+// because it includes the dial and the login. It returns r with the better reading, and the time at which the
+// request for that reading was sent. b.mu is not held.
 func (p *peer) rereadClockIfSlow(sent monotime.Instant, r protocol.HelloReply) (monotime.Instant, protocol.HelloReply) {
 	b := p.backend
 	now := b.clock.Now()
@@ -108,8 +108,8 @@ func (p *peer) rereadClockIfSlow(sent monotime.Instant, r protocol.HelloReply) (
 // process has answered. b.mu is held.
 func (p *peer) observeClock(sent monotime.Instant, r protocol.HelloReply, sameProcess bool) {
 	b := p.backend
-	// A new process may run on another computer, so earlier readings say nothing about its clock.
-	// But a durable node has kept its leases, and they end by the new clock: there they do matter.
+	// A new process may run on another computer, so earlier readings say nothing about its clock. They are still
+	// needed for a durable node, because its leases survive the restart and then expire by the new clock.
 	if !sameProcess && !r.Durable {
 		p.link.Clock.Forget()
 	}
@@ -133,8 +133,8 @@ func (b *Backend) checkClocksIfInDoubt() *clockCheck {
 	return nil
 }
 
-// compareClocks returns a verdict on each node's clock, by the last readings and the records in
-// them. It changes nothing. b.mu is held.
+// compareClocks returns a verdict on each node's clock, based on the latest readings and their clock records. It has
+// no side effects. b.mu is held.
 func (b *Backend) compareClocks() []client.ClockVerdict {
 	readings := make([]client.ClockReading, len(b.peers))
 	for i, p := range b.peers {
@@ -163,7 +163,7 @@ func (p *peer) storeClockRecord(record client.ClockRecord) {
 		return
 	}
 	if p.hello.newRecord == "" {
-		b.tracked++ // until endHello
+		b.tracked++ // endHello decrements it
 	}
 	p.hello.oldRecord = p.reading.storedRecord
 	p.hello.newRecord = record.String()

@@ -20,7 +20,7 @@ const (
 	sameMoveWindow = 10 * time.Second
 )
 
-// clockMove is a movement of a node's clock against ours.
+// clockMove is a jump of a node's clock relative to ours.
 type clockMove struct {
 	// at is when it was noticed, or zero if there was none.
 	at monotime.Instant
@@ -49,8 +49,8 @@ type clockCheck struct {
 // clockSample is one node's answer in a clock check.
 type clockSample struct {
 	reading clockReading
-	// watchedSince is the time of the earlier reading that the machine has compared this one
-	// with. It is zero if there was none.
+	// watchedSince is the time of the earlier reading with which the machine compared this sample, or zero if there
+	// was none.
 	watchedSince monotime.Instant
 }
 
@@ -59,9 +59,9 @@ func (s clockSample) usable() bool { return s.reading.At != 0 }
 
 // startClockCheck starts a clock check unless one is in progress, and returns it. b.mu is held.
 //
-// Until it ends, held leases still count on a node that seems to have jumped. This is safe, because we accept
-// no new vote from that node meanwhile, and a holder that sends the node nothing would learn of the jump only
-// at its next renewal, which is later than the end of the check.
+// Until the check ends, held leases still rely on a node whose clock seems to have jumped. This is safe, because we
+// accept no new vote from that node meanwhile. Besides, a holder that sent the node nothing would only learn of the
+// jump at its next renewal, which is later than the end of the check.
 func (b *Backend) startClockCheck() *clockCheck {
 	if b.clockCheck == nil {
 		b.clockCheck = &clockCheck{done: make(chan struct{})}
@@ -88,7 +88,7 @@ func (b *Backend) runClockCheck(check *clockCheck, timeout time.Duration) {
 		missedCheck := before[i].InDoubt() && !samples[i].usable()
 		unsure := after.Unsure || missedCheck
 		check.unsure = append(check.unsure, unsure)
-		if unsure && check.decided { // it may have been accepted before there was a quorum to compare it with
+		if unsure && check.decided { // the node may have been accepted before a quorum of clocks could be compared
 			b.peers[i].setClockUnsure(true)
 		}
 	}
@@ -115,12 +115,11 @@ func (p *peer) sampleClock(ctx context.Context) clockSample {
 	return sample
 }
 
-// applySamples acts on a clock check, which has one sample for each node. Movements against our
-// clock are blamed on ours or on the nodes. Nodes that disagree with their records are put in
-// quarantine.
+// applySamples acts on the result of a clock check, which has one sample for each node. It attributes each observed
+// jump either to our own clock or to the node's, and quarantines the nodes whose clocks disagree with their records.
 //
-// The latter needs a quorum of samples, and the result reports whether there was one. Without it
-// the earlier readings stay, and with them any doubt that they raise. b.mu is held.
+// Comparing the records needs a quorum of samples, and decided reports whether there was one. Without a quorum the
+// earlier readings are kept, so a clock that was in doubt stays in doubt. b.mu is held.
 func (b *Backend) applySamples(samples []clockSample) (decided bool) {
 	var verdicts []client.ClockVerdict
 	decided = countUsable(samples) >= b.cfg.Quorum
@@ -130,7 +129,7 @@ func (b *Backend) applySamples(samples []clockSample) (decided bool) {
 		}
 		verdicts = b.compareClocks()
 	}
-	// Our own clock comes first: it clears the movements that would be blamed on the nodes.
+	// Check our own clock first, because a jump there clears the movements that would be blamed on the nodes.
 	if by, ok := b.ownClockMove(samples); ok {
 		b.handleOwnClockMove(max(by, 0))
 	}
@@ -189,8 +188,9 @@ func (b *Backend) ownClockMove(samples []clockSample) (by time.Duration, ok bool
 	return least, byQuorum && most-least < sameMoveTolerance
 }
 
-// handleOwnClockMove discards the nodes' recorded movements, because it was our own clock that moved. lost is
-// the time that our clock has missed. Leases are older by that much, as after a suspension. b.mu is held.
+// handleOwnClockMove discards the nodes' recorded movements, because it was our own clock that moved. lost is the
+// time that our clock has missed. It is deducted from the validity of every lease, as after a suspension.
+// b.mu is held.
 func (b *Backend) handleOwnClockMove(lost time.Duration) {
 	for _, p := range b.peers {
 		p.clockMove = clockMove{}
@@ -203,9 +203,9 @@ func (b *Backend) handleOwnClockMove(lost time.Duration) {
 	}
 }
 
-// handleClockMove blames p.clockMove on the node, once, and reports it. After a jump ahead held leases stop
-// counting on the node. A clock that went back only makes them end later there, so no other client can get
-// that vote. b.mu is held.
+// handleClockMove attributes p.clockMove to the node and reports it, at most once. After a forward jump, held leases
+// stop relying on the node. A backward jump only makes them expire later there, so no other client can get the
+// node's vote. b.mu is held.
 func (p *peer) handleClockMove() {
 	b, m := p.backend, &p.clockMove
 	if m.at == 0 || m.handled {

@@ -24,8 +24,8 @@ func (p *peer) recordDemotion(err error) {
 // isDemoted reports whether err refuses the node as a replica, although it was a master before. b.mu is held.
 func (p *peer) isDemoted(err error) bool { return p.demotedAt != 0 && isReplica(err) }
 
-// faultOf classifies why the node is blocked. In a planned failover an address leads to a replica for a
-// moment, so a node that has voted before counts as down, and as unfit only after ConnectWait. b.mu is held.
+// faultOf classifies why the node is blocked. During a planned failover an address briefly points to a replica, so a
+// demoted master counts as down at first, and as unfit only after ConnectWait. b.mu is held.
 func (p *peer) faultOf(err error) *client.Fault {
 	b := p.backend
 	if p.isDemoted(err) && b.now.Sub(p.demotedAt) < b.cfg.ConnectWait {

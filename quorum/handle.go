@@ -51,7 +51,7 @@ func countRelease(views []admin.View) (gone, mayHaveHad int) {
 		}
 	}
 	mayHaveHad = released + unanswered
-	if released > 0 { // a node in quarantine counts only if another shows that the lease had not expired
+	if released > 0 { // a quarantined node counts only if another node proves that the lease had not expired
 		mayHaveHad += mayHaveForgotten
 	}
 	return len(views) - unanswered, mayHaveHad

@@ -15,8 +15,8 @@ const (
 	// minDownBackoff and maxDownBackoff bound the pause between two tries to reach a node.
 	minDownBackoff = 10 * time.Millisecond
 	maxDownBackoff = 250 * time.Millisecond
-	// refusedBackoff is the pause between two hellos to a node that answers, but gets no vote.
-	// It also spaces the subscriptions to a node that throttles logins.
+	// refusedBackoff is the interval between hellos to a node that answers but is not allowed to vote. It is also
+	// the interval between attempts to subscribe at a node that throttles logins.
 	refusedBackoff = time.Second
 	// maxFastRedials is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
 	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
@@ -35,7 +35,7 @@ func (p *peer) outageBackoff(err error) time.Duration {
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
 		return maxDownBackoff
-	case isThrottled(err): // no longer than this, so that a holder still reclaims within client.LossPause
+	case isThrottled(err): // a longer backoff could keep a holder from reclaiming within client.LossPause
 		return maxDownBackoff
 	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // the holder must reclaim before other clients end their pause
 		return min(backoff, client.RedialInterval)
@@ -67,7 +67,7 @@ type helloState struct {
 	// timer starts a hello at notBefore. It is nil unless one is scheduled.
 	timer *time.Timer
 
-	// suspectGuard, unless empty, makes hellos ask for a quarantine: see requestQuarantine.
+	// If suspectGuard is set, hellos ask the node to start a quarantine. See requestQuarantine.
 	suspectGuard  string
 	suspectIntent protocol.Intent
 
@@ -174,7 +174,7 @@ func (p *peer) runHello(h protocol.Hello) {
 	p.repeatHelloIfDue()
 }
 
-// repeatHelloIfDue starts the hello that has had to wait for the one in flight. b.mu is held.
+// repeatHelloIfDue starts a hello that was postponed because another was in flight. b.mu is held.
 func (p *peer) repeatHelloIfDue() {
 	if p.hello.newRecord != "" || p.hello.repeat {
 		p.startHello()
@@ -199,9 +199,8 @@ func (p *peer) endHello(h protocol.Hello, sent monotime.Instant) {
 	}
 }
 
-// resolveQuarantineRequest drops a request for a quarantine if h has delivered it, or if the node shows
-// another guard by now. Otherwise the request came up while h was in flight, and is made again.
-// b.mu is held.
+// resolveQuarantineRequest clears a pending quarantine request if h has delivered it or the node's guard has
+// changed. Otherwise the request was made while h was in flight, so it needs another hello. b.mu is held.
 func (p *peer) resolveQuarantineRequest(h protocol.Hello, reply protocol.HelloReply) {
 	suspect := p.hello.suspectGuard
 	if suspect == h.Suspect || suspect != reply.Guard {

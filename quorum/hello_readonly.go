@@ -8,8 +8,8 @@ import "example.com/redlock/internal/redis/protocol"
 // settings are right. A read-only hello gives the node no vote, but inspections,
 // breaks and releases need none.
 
-// onlyInspects reports whether the backend sends only read-only hellos. A backend with best effort need not,
-// because its hellos store nothing.
+// onlyInspects reports whether the backend sends only read-only hellos. A best-effort backend sends regular hellos,
+// because in that mode they store nothing.
 func (b *Backend) onlyInspects() bool {
 	return !b.cfg.BestEffort && !b.askedForLock.Load() && !b.roster.ConfIsCurrent()
 }
@@ -34,7 +34,7 @@ func (p *peer) runReadOnlyHello(h protocol.Hello) bool {
 	if err != nil {
 		p.reject(err)
 	} else {
-		p.link.Clock.Forget() // the clock is not watched, because a jump would ask for a quarantine
+		p.link.Clock.Forget() // do not track the clock, because detecting a jump would request a quarantine
 		p.observeClock(sent, reply, false)
 		p.markInspected()
 	}

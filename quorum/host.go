@@ -13,8 +13,8 @@ import (
 // a step of the machine, so they must not give it another input.
 type host struct{ *Backend }
 
-// Blocked returns why the node gets no operation of kind k now, or nil. The machine asks before
-// each guarded operation, so this is also where a node that is in use gets its regular hello.
+// Blocked returns why an operation of kind k cannot be sent to the node now, or nil. The machine asks before each
+// guarded operation, so this is also where a node that is in use gets its regular hello.
 func (h host) Blocked(_ monotime.Instant, node int, k protocol.Kind) *client.Fault {
 	p := h.peers[node]
 	if q := p.quarantine; q != nil && !k.InQuarantine(q.Extends) {
@@ -33,8 +33,8 @@ func (h host) Notify(_ monotime.Instant, a *client.Attempt, e client.Effect) {
 // starts a clock check, which decides which of the two clocks is wrong.
 func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 	last := &h.peers[node].clockMove
-	// A jump ahead stays on record until it is handled, even if the clock goes back: the leases
-	// that it has ended do not come back.
+	// Keep a forward jump recorded until it is handled, even if the clock is set back again, because the leases that
+	// expired in the jump are gone.
 	jumpPending := last.by > 0 && !last.handled
 	if by > 0 || !jumpPending {
 		*last = clockMove{at: now, by: by}
@@ -42,7 +42,7 @@ func (h host) ClockMoved(now monotime.Instant, node int, by time.Duration) {
 	h.startClockCheck()
 }
 
-// RolledBack asks for the quarantine of a node that has older data than it had under guard.
+// RolledBack requests a quarantine for a node whose data was rolled back while its guard stayed the same.
 func (h host) RolledBack(_ monotime.Instant, node int, guard string) {
 	p := h.peers[node]
 	h.cfg.Logger.Warn("redlock: a node came back with older data", "node", p.node.Name())

@@ -15,16 +15,16 @@ import (
 const (
 	// maxIdleRedial is the longest pause between two such hellos to a node that is down.
 	maxIdleRedial = 5 * time.Second
-	// A server may close idle connections. The minimum interval between two hellos for closed connections
-	// therefore doubles from minIdleSpacing to maxIdleSpacing, until a connection lasts or a hello fails.
+	// A server may close idle connections. The minimum interval between two hellos for closed connections therefore
+	// doubles from minIdleSpacing to maxIdleSpacing, until a connection stays open for long enough or a hello fails.
 	minIdleSpacing = time.Second
 	maxIdleSpacing = time.Minute
 )
 
 // idleState schedules a node's background hellos, which no call is waiting for. Backend.mu guards it.
 type idleState struct {
-	// watched is the connection of the last accepted hello. It is nil once that has ended, or if the
-	// node cannot see its connections.
+	// watched is the connection that carried the last accepted hello. It is nil once that connection has closed, or
+	// if the Node does not expose its connections.
 	watched protocol.Connection
 	// timer starts the hello. It is nil unless one is scheduled.
 	timer *time.Timer
@@ -35,8 +35,8 @@ type idleState struct {
 	spacing time.Duration
 }
 
-// watchConnection schedules a hello for when c ends. c has carried an accepted hello, and is nil if the
-// node cannot see its connections. b.mu is held.
+// watchConnection arranges for a hello to be sent when c closes. c has carried an accepted hello, and is nil if the
+// Node does not expose its connections. b.mu is held.
 func (p *peer) watchConnection(c protocol.Connection) {
 	stopTimer(&p.idle.timer)
 	if c != nil && c != p.idle.watched {
@@ -45,7 +45,7 @@ func (p *peer) watchConnection(c protocol.Connection) {
 	}
 }
 
-// handleClosed handles the end of a connection that a hello has named.
+// handleClosed is called when a connection that was passed to watchConnection closes.
 func (p *peer) handleClosed(c protocol.Connection) {
 	b, idle := p.backend, &p.idle
 	b.lockAndReadClock()

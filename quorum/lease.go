@@ -39,9 +39,9 @@ type lease struct {
 	extenders []chan error
 	// keptUntil is the latest time at which the record of Keep expires.
 	keptUntil monotime.Instant
-	// released is made by Release, and closed when err is its result.
+	// released is created by Release, and closed once err holds the result of the release.
 	released chan struct{}
-	// moved is made by Handle, and closed when err is its result.
+	// moved is created by Handle, and closed once err holds the result of the move.
 	moved chan struct{}
 	// err is why the lease was lost, or why its release failed.
 	err error
@@ -71,8 +71,8 @@ const (
 	leaseMoved
 )
 
-// refreshState returns the state of a lease that was won. It first expires a lease whose time is
-// over, because the timer may be late. b.mu is held.
+// refreshState returns the state of a lease that was won. It first expires a lease that is past its deadline,
+// because the timer may be late. b.mu is held.
 func (l *lease) refreshState() leaseState {
 	b := l.backend
 	if b.now >= l.attempt.ValidUntil() {
@@ -169,8 +169,8 @@ func (l *lease) Release(context.Context) error {
 		l.released = make(chan struct{})
 		l.beginReleaseOrMove(client.EventRelease)
 	case leaseLost:
-		// Nodes may still have the key, so it is released. But the result is the loss, whatever
-		// they answer.
+		// Some nodes may still have the key, so send the release anyway. Release returns the loss regardless of
+		// their replies.
 		l.released = make(chan struct{})
 		close(l.released)
 		l.beginReleaseOrMove(client.EventRelease)
@@ -272,7 +272,7 @@ func (l *lease) finishRenewal(kind backend.EventKind, err error) {
 
 // handleLost records and reports the loss of the lease. b.mu is held.
 //
-// onLost comes first. It cancels the lease's context, which must be done before any code can learn of the loss
+// onLost is called first. It cancels the lease's context, which must be done before any code can learn of the loss
 // in another way. Each loss gets a goroutine, so a slow callback delays no other lease.
 func (l *lease) handleLost() {
 	l.err = l.endError("hold")

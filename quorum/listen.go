@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// lingerTime is how long the subscriptions outlive the last waiter: another often follows.
+	// lingerTime is how long the subscriptions stay open after the last waiter has left, because another waiter
+	// often arrives soon.
 	lingerTime = 3 * time.Second
 	// maxLinger is how long a stall can keep the subscriptions open without a waiter.
 	maxLinger = time.Minute
-	// subscribeTimeout is how long waiters stay in the queue for a subscription that neither begins nor
-	// fails.
+	// subscribeTimeout is how long waiters stay in the queue while a subscription is neither confirmed nor refused.
 	subscribeTimeout = 500 * time.Millisecond
 	// refusedSubscribeBackoff limits the load on a server that refuses SUBSCRIBE, because best effort may use such
 	// a server permanently.
@@ -56,8 +56,9 @@ func (b *Backend) setListening(wanted bool) {
 	}
 }
 
-// linger ends the subscriptions after lingerTime without a stall, or after limit. Callers leave the queue during a stall
-// and return after it, and a full server would not let them subscribe again. b.mu is held.
+// linger closes the subscriptions after lingerTime. While the nodes are stalled it keeps them open, for up to limit
+// in total, because callers leave the queue during a stall and return afterwards, when a server at its connection
+// limit would not let them subscribe again. b.mu is held.
 func (b *Backend) linger(limit time.Duration) {
 	stalledBefore := b.subscriptionsStalled()
 	b.startTimer(&b.listener.linger, lingerTime, func() {
@@ -104,7 +105,7 @@ func (p *peer) keepListening(ctx context.Context) {
 		pause := downBackoff(retries, maxDownBackoff)
 		if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.Denied && retries > 0 && b.cfg.BestEffort {
 			pause = refusedSubscribeBackoff
-		} else if isThrottled(err) { // holders need the logins more, because waiters can poll
+		} else if isThrottled(err) { // leave the limited logins to holders, because waiters can poll
 			pause = refusedBackoff
 		}
 		select {
@@ -127,9 +128,9 @@ func (p *peer) handleSubscribed(ctx context.Context) {
 	b.machine.SetSubscribed(b.now, p.Index, true)
 }
 
-// handleUnsubscribed tells the machine that a subscription has ended with err, or has not begun.
-// retries counts the failures in a row before this one. The first does not send waiters out of the
-// queue, because a subscription that was cut is usually back at once.
+// handleUnsubscribed tells the machine that a subscription has ended with err, or could not be established. retries
+// counts the consecutive failures before this one. Waiters stay in the queue after the first failure, because
+// resubscribing usually succeeds immediately.
 func (p *peer) handleUnsubscribed(ctx context.Context, err error, retries int) {
 	b := p.backend
 	b.lockAndReadClock()

@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// watchLongWait records what a caller with a logName is waiting for. The first call starts a
-// timer, which logs that if the wait gets long. A try that waits for the nodes is logged at once.
+// watchLongWait records what a caller with a logName is waiting for. The first call starts a timer that logs the
+// obstacle if the wait gets long. A NoWait request that has to wait for unavailable nodes is logged immediately.
 // b.mu is held.
 func (w *waiter) watchLongWait(l *lease) {
 	b, name := l.backend, l.name()

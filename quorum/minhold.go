@@ -33,9 +33,9 @@ func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
 	return l.keep(ctx, func() time.Duration { return max(time.Until(end), time.Millisecond) })
 }
 
-// keep stores a record on a quorum of nodes for a minimum hold, and calls left before each try for the hold's
-// length. It returns within the validity that the lease had at the start, so that a quorum has the record
-// within one TTL, as the rule of internal/redis/minhold requires.
+// keep stores the record of a minimum hold on a quorum of nodes. Before each try it calls left to get the hold's
+// remaining duration. It returns within the validity that the lease had at the start, so that a quorum has the
+// record within one TTL, as the rule of internal/redis/minhold requires.
 func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 	b := l.backend
 	b.lockAndReadClock()
@@ -71,8 +71,8 @@ func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 	b.lockAndReadClock()
 	l.attempt.SetMinHold(b.now.Add(left()))
 	b.flushAndUnlock()
-	// The other nodes get a copy in the background. The hold then survives more losses than
-	// the rule promises.
+	// Copy the record to the other nodes in the background, so that the hold survives more data losses than are
+	// guaranteed.
 	op.Kind = protocol.Copy
 	b.runPlan(ctx, func(node int) (protocol.Op, bool) { return op, views[node].Code != protocol.Done }, 0)
 	return nil
@@ -103,7 +103,7 @@ func (b *Backend) retryUntilQuorum(
 ) ([]admin.View, error) {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	deadline := b.clock.Now().Add(timeout) // unlike the context's timer, this counts a suspension
+	deadline := b.clock.Now().Add(timeout) // unlike the context's timer, b.clock includes time spent suspended
 	for {
 		op := nextOp()
 		views := b.runPlan(bounded, admin.Everywhere(op), b.cfg.Quorum)

@@ -18,7 +18,7 @@ func (b *Backend) knowsOutage(outcomes []client.Outcome) bool {
 	})
 }
 
-// lacksQuorumWithout reports whether too few nodes for a quorum remain without the unavailable ones.
+// lacksQuorumWithout reports whether fewer than a quorum of nodes remain after excluding the unavailable ones.
 // b.mu is held.
 func (b *Backend) lacksQuorumWithout(unavailable func(*peer) bool) bool {
 	available := 0
@@ -30,9 +30,10 @@ func (b *Backend) lacksQuorumWithout(unavailable func(*peer) bool) bool {
 	return available < b.cfg.Quorum
 }
 
-// whyDown returns the failure of the node's last hello or batch, or nil if it has served since. b.mu is held.
+// whyDown returns the failure of the node's last hello or batch, or nil if the node has recovered since.
+// b.mu is held.
 func (p *peer) whyDown() error {
-	permanentRefusal := p.refusal != nil && p.hello.failures == 0 // a node that only takes no writes counts as down
+	permanentRefusal := p.refusal != nil && p.hello.failures == 0 // a read-only node counts as down instead
 	if p.link.Ready() || permanentRefusal {
 		return nil
 	}

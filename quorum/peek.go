@@ -160,7 +160,7 @@ func (r *peekRound) view() *peek.View {
 		}
 	}
 	own := longest.Own
-	if r.backend.machine.HasAttempt(longest.Holder) && !slices.Contains(own, 0) { // a lease does not name its client
+	if r.backend.machine.HasAttempt(longest.Holder) && !slices.Contains(own, 0) { // a stored lease does not identify its client
 		own = append([]int{0}, own...)
 	}
 	return &peek.View{Slots: r.slots(), Queued: longest.Queued, Own: own}

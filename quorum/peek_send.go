@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// maxAbandonedPeeks is how far a node may fall behind before peeks avoid it.
+// maxAbandonedPeeks is the number of abandoned requests in flight at which peeks start to avoid a node.
 const maxAbandonedPeeks = 4
 
 // peekState keeps frequent peeks from piling up requests at a frozen node, or dials at a dead one. Backend.mu

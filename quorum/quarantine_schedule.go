@@ -17,7 +17,8 @@ const (
 	maxPollInterval = time.Second
 	// idlePolls is about how often an idle client polls during a quarantine.
 	idlePolls = 3
-	// crowdedGap is the time between the polls of different clients below which they count as a crowd.
+	// If the polls of different clients are less than crowdedGap apart, the clients count as a crowd. See
+	// leaveLiftToCrowd.
 	crowdedGap = 100 * time.Millisecond
 	// The last polls of a crowd are spread over the length of the quarantine divided by crowdSpread.
 	crowdSpread = 5
@@ -58,8 +59,8 @@ func (p *peer) pollIn(d time.Duration) {
 
 // choosePollInterval returns the pause before the next poll, and sets p.poll.idle. b.mu is held.
 //
-// The jitter separates clients that found the quarantine together. Where clocks are in doubt,
-// each would otherwise undo what the other has just recorded, and begin another quarantine.
+// The jitter desynchronises clients that found the quarantine at the same time. While clocks are in doubt, such
+// clients would otherwise overwrite each other's clock records and restart the quarantine.
 func (p *peer) choosePollInterval() time.Duration {
 	mean := p.idleTime() / idlePolls
 	p.poll.idle = mean > maxPollInterval
@@ -101,8 +102,9 @@ func (p *peer) markNeeded() {
 	}
 }
 
-// leaveLiftToCrowd follows a poll that came gap after the last report of any client. If clients poll that often,
-// one of them will lift the quarantine in time, and idle ones need not all poll at its last moment. b.mu is held.
+// leaveLiftToCrowd spreads out the final polls of idle clients when many clients are polling. gap is the time
+// between this client's poll and the previous report from any client. If polls are that frequent, some client will
+// lift the quarantine on time, so the idle clients need not all poll at the moment when it ends. b.mu is held.
 func (p *peer) leaveLiftToCrowd(q *membership.Quarantine, gap time.Duration) {
 	b := p.backend
 	left := b.quarantineLeft(q)

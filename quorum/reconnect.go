@@ -28,12 +28,12 @@ func (e *pauseError) Unwrap() error { return backend.ErrNoQuorum }
 // PausedForReclaims lets the command tell the pause from an outage.
 func (e *pauseError) PausedForReclaims() {}
 
-// admit passes an accepted hello to the machine, and logs the pause that a sign of loss has begun.
-// b.mu is held.
+// admit passes an accepted hello to the machine, and logs a warning if the machine pauses new locks because the
+// server may have lost data. b.mu is held.
 func (p *peer) admit(r protocol.HelloReply) {
 	b := p.backend
 	if !b.cfg.BestEffort {
-		r.Connection = nil // the trailers show a restart, so calls may take any connection
+		r.Connection = nil // in checked mode the trailers reveal a restart, so calls may use any connection
 	}
 	before := p.link.PausedUntil()
 	if p.connection != nil && r.Connection != p.connection {
@@ -63,9 +63,9 @@ func (p *peer) isReconnecting() bool {
 	return p.lastErr == nil && p.refusal == nil && (p.link.Disconnected() || p.backend.now < p.votesAgainBy)
 }
 
-// refusesWrites returns an error if a hello has found that the node takes no writes for now. The node is
-// accepted only once it takes writes again, because a pause that began earlier could be over before any holder
-// can reclaim.
+// refusesWrites returns an error if a hello has found that the node currently rejects writes. The node is accepted
+// only once it is writable again, because otherwise the pause could end before any holder is able to reclaim its
+// lease.
 func refusesWrites(r protocol.HelloReply) error {
 	if r.WriteRefusal == "" {
 		return nil

@@ -15,8 +15,8 @@ import (
 // input to the machine, and carries out the effects before it leaves. An uncontended Acquire
 // therefore sends its own requests, without a handover to another goroutine.
 
-// lockAndReadClock takes b.mu and sets b.now. If the computer was suspended, leases expire first:
-// a reply that has waited in a socket may be about a lease that is long over.
+// lockAndReadClock takes b.mu and sets b.now. If the computer was suspended, it first expires overdue leases,
+// because a reply buffered in a socket may refer to a lease that expired long ago.
 func (b *Backend) lockAndReadClock() {
 	b.mu.Lock()
 	if slept := b.clock.Check(); slept > 0 {
@@ -46,7 +46,7 @@ func (b *Backend) flushAndUnlock() {
 	}
 }
 
-// applyEffects does all that the machine needs after an input, except to write. b.mu is held.
+// applyEffects carries out all effects of an input except for writing batches. b.mu is held.
 func (b *Backend) applyEffects() {
 	for _, p := range b.peers {
 		if p.link.NeedsHello() && !p.recentlyInspected() {

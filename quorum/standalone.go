@@ -38,7 +38,7 @@ func (b *Backend) runPlan(ctx context.Context, plan admin.Plan, enough int) []ad
 		b.lockAndReadClock()
 	}
 	for _, op := range ops {
-		op.Done = nil // the views are the caller's now
+		op.Done = nil // the caller owns views from here on
 		op.Dropped = !outlivesCaller(op.Op.Kind)
 	}
 	return views
@@ -61,8 +61,8 @@ func (p *peer) startStandalone(op protocol.Op, view *admin.View, finished chan<-
 	return standalone
 }
 
-// outlivesCaller reports whether an operation of kind k is still sent after its caller has stopped waiting. A
-// release is, and so are Copy and Free of a kept name: every node should get them.
+// outlivesCaller reports whether an operation of kind k is still sent after its caller has stopped waiting. That
+// applies to a release, and to copying or freeing a minimum hold, because these should reach every node.
 func outlivesCaller(k protocol.Kind) bool {
 	return k == protocol.Release || k == protocol.Copy || k == protocol.Free
 }

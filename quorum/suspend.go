@@ -7,8 +7,8 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// handleSuspend catches up after the clock has moved on by d while Go's timers stood still, as
-// they do while the computer is suspended. Leases whose time is over expire here. b.mu is held.
+// handleSuspend catches up after the clock has advanced by d while Go's timers were stopped, as they are while the
+// computer is suspended. It expires the leases that are past their deadline. b.mu is held.
 func (b *Backend) handleSuspend(d time.Duration) {
 	b.now = b.clock.Now()
 	b.runDueTimers()

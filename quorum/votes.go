@@ -35,7 +35,7 @@ func (b *Backend) whyForgotten() error {
 	return errForgotten
 }
 
-// asFault classifies for the machine why a node has no vote. It returns nil for nil.
+// asFault converts the reason why a node cannot vote to a client.Fault. It returns nil if err is nil.
 func asFault(err error) *client.Fault {
 	if err == nil {
 		return nil
@@ -60,7 +60,7 @@ func asFault(err error) *client.Fault {
 	return f
 }
 
-// faultErrors has the errors for the faults that the machine finds itself, which carry none.
+// faultErrors provides errors for the faults that the machine detects itself, whose Err field is nil.
 var faultErrors = map[client.FaultKind]error{
 	client.FaultChanged:    errNodeChanged,
 	client.FaultStale:      errStale,
@@ -88,8 +88,8 @@ func (p *peer) errorOf(f *client.Fault) error {
 	return cmp.Or(f.Err, faultErrors[f.Kind])
 }
 
-// mismatchOf returns the public error for a FaultMismatch. Most carry one. A TTL above the node's
-// MaxTTL does not, because the machine finds that itself.
+// mismatchOf returns the public error for a FaultMismatch, which is usually f.Err. The exception is a TTL above the
+// node's MaxTTL, which the machine detects itself and reports with an internal error type.
 func mismatchOf(f *client.Fault) error {
 	if long, ok := errors.AsType[*client.TooLongError](f.Err); ok {
 		return &backend.MismatchError{Text: long.Error() + ": shorten it (a lease is renewed), or use another namespace"}
@@ -151,8 +151,8 @@ func (b *Backend) votes(outcomes []client.Outcome) []backend.Vote {
 	return votes
 }
 
-// verdictVotes is votes for the outcomes behind a verdict. If the name is held, a node in
-// quarantine that still has the holder's lease names that holder, not its quarantine. b.mu is held.
+// verdictVotes converts the outcomes of a verdict to public votes. If the lock is held, the vote of a quarantined
+// node that still stores the lease reports the holder instead of the quarantine. b.mu is held.
 func (b *Backend) verdictVotes(v client.Verdict) []backend.Vote {
 	votes := make([]backend.Vote, len(v.Outcomes))
 	for i, o := range v.Outcomes {

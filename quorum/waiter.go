@@ -16,8 +16,8 @@ import (
 // maxQueuedReports bounds each of a waiter's queues, in case its OnWait or the Observer is slow.
 const maxQueuedReports = 16
 
-// waiter is one call of Acquire or Resume. The machine makes the rounds, in whichever goroutine
-// has an input. The caller's goroutine only waits for the result, and runs the user's callbacks.
+// waiter is one call of Acquire or Resume. The machine runs the voting rounds, on whichever goroutine delivers an
+// input. The caller's goroutine only waits for the result, and runs the user's callbacks.
 type waiter struct {
 	// op names the call in errors.
 	op string
@@ -60,7 +60,7 @@ type waitStep struct {
 	err  error
 	// wait, unless nil, is passed to OnWait.
 	wait *backend.Wait
-	// overtime, unless nil, takes the place of Request.Wait, which has run out.
+	// overtime, if set, fires at the end of the extra time that the caller gets after Request.Wait has expired.
 	overtime <-chan time.Time
 }
 
@@ -114,7 +114,7 @@ func (w *waiter) nextStep(l *lease, stopped bool) waitStep {
 		return waitStep{done: true, won: won, err: err}
 	}
 	if len(w.waits) > 0 && !stopped {
-		// One at a time, so that a lease that is won meanwhile does not wait for the rest.
+		// Report one wait at a time, so that a lease won meanwhile is not delayed by the remaining OnWait calls.
 		next := &w.waits[0]
 		w.waits = w.waits[1:]
 		w.signal()
@@ -173,7 +173,7 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	verdict := a.Verdict()
 	votes := b.verdictVotes(verdict)
 	inQueue := a.InQueue()
-	queued := a.Queued() // its next round waits, because the process has too many in flight
+	queued := a.Queued() // the next round is delayed, because the process has too many rounds in flight
 	b.machine.Do(b.now, a, client.EventCancel)
 	if inQueue {
 		w.awaitLeftQueue(l)
