@@ -13,10 +13,10 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// errMissed says that a fault did not happen as its scenario tells.
+// errMissed means that a fault was not injected as its scenario describes.
 var errMissed = fault.ErrMissed
 
-// lockKey returns the key of the job's lock on a node, which is redsync's or ours. It is empty if there is none.
+// lockKey returns the key under which redsync or Redlock stores the job's lock on a node, or "" if there is none.
 func lockKey(ctx context.Context, n *setup.Node) (string, error) {
 	reply, err := n.Redis.Do(ctx, "KEYS", "*"+job.Name+"*")
 	keys, _ := reply.([]any)
@@ -28,7 +28,7 @@ func lockKey(ctx context.Context, n *setup.Node) (string, error) {
 	return "", err
 }
 
-// wantLock fails unless the node has the lock, or lacks it, as wanted.
+// wantLock returns errMissed if the presence of the lock on the node differs from want.
 func wantLock(ctx context.Context, n *setup.Node, want bool) error {
 	key, err := lockKey(ctx, n)
 	if has := key != ""; err == nil && has != want {
@@ -55,7 +55,7 @@ func (p *play) flush(ctx context.Context, n *setup.Node) error {
 	return fault.Flush(ctx, n.Redis)
 }
 
-// jumpClock sets the clock of a node that has the lock ahead, past the TTL.
+// jumpClock advances the clock of a node that has the lock by more than the TTL.
 func (p *play) jumpClock(ctx context.Context, n *setup.Node) error {
 	if err := wantLock(ctx, n, true); err != nil {
 		return err
@@ -79,7 +79,8 @@ func evictLock(ctx context.Context, n *setup.Node) error {
 	return fault.EvictKey(ctx, n.Redis, key)
 }
 
-// holdAnswers keeps the answers of nodes from a client, until deliver is called. Requests still arrive.
+// holdAnswers withholds the nodes' replies from a client until deliver is called. Its requests still reach the
+// nodes.
 func (p *play) holdAnswers(c *stage.Client, nodes []*setup.Node) (deliver func() error) {
 	answered := func() (bytes int64) {
 		for _, n := range nodes {

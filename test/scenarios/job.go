@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/test/internal/stage"
 )
 
-// A and B want the same name.
+// Clients A and B compete for the same lock.
 var (
 	job        = client.Request{Name: "job", NoRenew: true}
 	renewedJob = client.Request{Name: job.Name}
@@ -20,11 +20,11 @@ var (
 const (
 	// waitLimit is how long a client waits for the lock. It is longer than a failover and a quarantine.
 	waitLimit = 55 * time.Second
-	// repeatEvery is the pause in all that is done again and again.
+	// repeatEvery is the interval between the calls that repeat makes.
 	repeatEvery = 100 * time.Millisecond
 )
 
-// begin takes the lock, and reads the resource.
+// begin acquires the lock and reads the protected resource.
 func begin(ctx context.Context, c *stage.Client, r client.Request) (*stage.Lease, error) {
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
@@ -44,7 +44,8 @@ func finish(lease *stage.Lease) error {
 	return errors.Join(err, release(lease))
 }
 
-// release fails only if the client has died. A lock may well fail to release after a fault.
+// release releases the lease. It returns an error only if the client process has died, because releases are expected
+// to fail after a fault.
 func release(lease *stage.Lease) error {
 	if err := lease.Release(); errors.Is(err, client.ErrGone) {
 		return err
@@ -52,8 +53,8 @@ func release(lease *stage.Lease) error {
 	return nil
 }
 
-// takeOther takes and releases a lock with a new name, so that no key left behind is in its way.
-// By their hash tag redsync has all of these on one shard of a Cluster, which is not the job's.
+// takeOther acquires and releases a lock with a random name, so that no leftover key can block it. In a Cluster, the
+// hash tag makes redsync store all these locks on one shard, which is different from the shard of the job's lock.
 func takeOther(ctx context.Context, c *stage.Client) error {
 	lease, err := c.AcquireWithRetries(ctx, client.Request{Name: "{bystander}" + rand.Text(), NoRenew: true})
 	if err != nil {
@@ -62,12 +63,13 @@ func takeOther(ctx context.Context, c *stage.Client) error {
 	return release(lease)
 }
 
-// startJob has a client do a short job. The channel gets one value at its end.
+// startJob runs a short job on a client in the background, and returns a channel that receives its result.
 func startJob(ctx context.Context, c *stage.Client) <-chan error {
 	return startJobWithin(ctx, c, waitLimit)
 }
 
-// startJobWithin is startJob with a limit for the wait. A wait in vain is an outcome, and no error.
+// startJobWithin is like startJob, but waits at most limit for the lock. A timeout is a valid outcome, so it is not
+// reported as an error.
 func startJobWithin(ctx context.Context, c *stage.Client, limit time.Duration) <-chan error {
 	done := make(chan error, 1)
 	go func() {
@@ -88,7 +90,7 @@ func startJobWithin(ctx context.Context, c *stage.Client, limit time.Duration) <
 	return done
 }
 
-// repeat calls f again and again, until that fails or stop is called. stop returns the failure.
+// repeat calls f periodically until f fails or stop is called. stop returns the error from f, if any.
 func repeat(ctx context.Context, f func(context.Context) error) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var failure error

@@ -63,7 +63,7 @@ type result struct {
 
 // run plays the scenarios, and writes the page and its pictures.
 func run(ctx context.Context, path string, scenarios []scenario, progress io.Writer) error {
-	page, err := readPage(path) // before minutes are spent
+	page, err := readPage(path) // fail early, because the scenarios take minutes
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,8 @@ func run(ctx context.Context, path string, scenarios []scenario, progress io.Wri
 	return errors.Join(errs...)
 }
 
-// playsAtOnce fit on two processors, because a play mostly waits.
+// playsAtOnce limits the number of concurrent plays. Two processors can handle this many, because a play mostly
+// waits.
 const playsAtOnce = 9
 
 // playAll plays each scenario against each lock, on servers of its own.

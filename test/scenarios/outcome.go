@@ -15,21 +15,22 @@ import (
 // outcome is what the checker has found in one play.
 type outcome struct {
 	lock lock
-	// violations and stalls are those of the whole history.
+	// violations and stalls cover the whole history, not only the story.
 	violations []history.Violation
 	stalls     []history.Span
-	// outage is the longest time in which no lock could be taken, and endless says that it lasted
-	// to the end of the play.
+	// outage is the longest period in which no lock could be acquired. endless is set if the outage lasted until the
+	// end of the play.
 	outage  history.Span
 	endless bool
-	// lacksTokens says that the scenario has a gate, which the lock cannot use.
+	// lacksTokens is set if the scenario has a gate, but the lock issues no fencing tokens.
 	lacksTokens bool
-	// story is the part of the history that the scenario is about, and report is the check of that.
+	// story is the part of the history that the scenario is about, and report is the checker's result for that part.
 	story  history.History
 	report *history.Report
 }
 
-// unlimited is the checker's patience. B waits for as long as a script lets A hold the lock.
+// unlimited disables the checker's limit on waiting time, because B has to wait for as long as a script lets A hold
+// the lock.
 const unlimited = time.Duration(math.MaxInt64)
 
 func judge(l lock, h history.History, gated bool) (outcome, error) {
@@ -68,8 +69,8 @@ func unserved(h history.History) string {
 	return ""
 }
 
-// storyOf returns the calls for the job's lock, the faults, and their actors. The stage records
-// each access with a gate and without, and only one of these is kept.
+// storyOf returns the calls for the job's lock, the faults, and their actors. The stage records each access twice,
+// with and without a gate, and storyOf keeps only the version that applies.
 func storyOf(h history.History, gated bool) history.History {
 	calls := make(map[int]*history.Call)
 	for _, c := range h.Calls() {
@@ -86,7 +87,7 @@ func storyOf(h history.History, gated bool) history.History {
 		case history.DidRead, history.DidWrite, history.Refused:
 			hasGate := gated && calls[e.ID].Token != 0
 			keep = e.Gated == hasGate
-			e.Gated = false // it is the story's only resource
+			e.Gated = false // the story has only one resource
 		default:
 			keep = calls[e.ID] == nil || calls[e.ID].Name == job.Name
 		}
@@ -130,10 +131,10 @@ func (o outcome) harms() []string {
 // safety names the harms, or says that there is none.
 func (o outcome) safety() string { return cmp.Or(strings.Join(o.harms(), " and "), "safe") }
 
-// outageStep is the precision with which an outage is told, because no two failovers take equally long.
+// outageStep is the granularity with which outages are reported, because the duration of a failover varies.
 const outageStep = 5 * time.Second
 
-// availability says for how long no lock could be taken. It is empty if that is less than outageStep.
+// availability describes how long no lock could be acquired. It returns "" for an outage shorter than outageStep.
 func (o outcome) availability() string {
 	least := o.outage.Len().Truncate(outageStep)
 	switch {

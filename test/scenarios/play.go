@@ -12,17 +12,17 @@ import (
 	"example.com/redlock/test/internal/stage"
 )
 
-// play is one scenario against one lock, on servers of its own.
+// play is one run of a scenario against one lock implementation, on dedicated servers.
 type play struct {
 	*stage.Stage
 	config client.Config
 	a      *stage.Client
 	b      *stage.Client
-	// bystander takes another lock all the time. It suffers only from the faults of servers.
+	// bystander keeps acquiring unrelated locks to measure availability. Only server faults affect it.
 	bystander *stage.Client
 }
 
-// errStalled says that the machine stood still for so long that the times of a play mean nothing.
+// errStalled means that the machine stalled for so long that the timing of a play is meaningless.
 var errStalled = errors.New("the machine stood still")
 
 const (
@@ -30,15 +30,16 @@ const (
 	tries    = 3
 )
 
-// playUntilValid repeats a play that proves nothing. It never repeats one for its outcome.
+// playUntilValid plays the scenario, and retries a few times if the fault was missed or the machine stalled. It
+// never retries because of the outcome.
 func (s scenario) playUntilValid(ctx context.Context, l lock, logger *log.Logger) (outcome, error) {
 	for try := 1; ; try++ {
 		o, err := s.play(ctx, l)
 		if err == nil && len(o.brokenPromises()) == 0 {
 			err = o.checkStalls()
 		}
-		void := errors.Is(err, errMissed) || errors.Is(err, errStalled)
-		if !void || try == tries {
+		inconclusive := errors.Is(err, errMissed) || errors.Is(err, errStalled)
+		if !inconclusive || try == tries {
 			return o, err
 		}
 		logger.Printf("%s: %s: once more, because %v", s.title, l.name, err)
@@ -59,7 +60,7 @@ func (s scenario) play(ctx context.Context, l lock) (_ outcome, err error) {
 		defer func() { err = errors.Join(err, stopWatching()) }()
 	}
 	stop := repeat(ctx, func(ctx context.Context) error { return takeOther(ctx, p.bystander) })
-	stage.Sleep(ctx, step) // the clients get to know the nodes
+	stage.Sleep(ctx, step) // lets the clients connect to all nodes
 	scriptErr := s.script(p, ctx)
 	scriptErr = errors.Join(scriptErr, stop(), ctx.Err())
 	h, err := p.History()
@@ -67,18 +68,18 @@ func (s scenario) play(ctx context.Context, l lock) (_ outcome, err error) {
 		return outcome{}, errors.Join(scriptErr, err)
 	}
 	if scriptErr != nil {
-		return outcome{}, explain(scriptErr, l, h)
+		return outcome{}, preferViolation(scriptErr, l, h)
 	}
 	o, err := judge(l, h, s.gated)
 	if err != nil {
-		return outcome{}, explain(err, l, h)
+		return outcome{}, preferViolation(err, l, h)
 	}
 	return o, nil
 }
 
-// explain returns the error of a play, unless the lock has broken a promise in it. A lease that is
-// lost makes the script miss its fault, and playing again would hide the loss.
-func explain(err error, l lock, h history.History) error {
+// preferViolation returns an error for a promise that the lock has broken in h, or err if there is none. A lost
+// lease makes the script miss its fault, and returning errMissed would cause a retry that hides the loss.
+func preferViolation(err error, l lock, h history.History) error {
 	o := outcome{lock: l, violations: history.Check(h, unlimited).Violations}
 	for _, v := range o.brokenPromises() {
 		if v.Rule != history.Evidence {
@@ -88,10 +89,10 @@ func explain(err error, l lock, h history.History) error {
 	return err
 }
 
-// starting lets one play start at a time. Many at once would stall those that are under way.
+// starting serialises the startup of plays, because starting many at once would stall the running ones.
 var starting sync.Mutex
 
-// newPlay starts servers and clients. Each client has taken a lock when it returns.
+// newPlay starts the servers and clients, and returns once each client has acquired and released a lock.
 func newPlay(ctx context.Context, s servers, kind client.Kind) (*play, error) {
 	starting.Lock()
 	defer starting.Unlock()

@@ -41,8 +41,8 @@ func openRedsync(_ context.Context, target client.Target, cfg client.Config) (cl
 			return nil, err
 		}
 		pools = append(pools, goredis.NewPool(redis.NewUniversalClient(&redis.UniversalOptions{
-			Addrs:                 strings.Split(u.Host, ","),      // several make a client of a Cluster
-			MasterName:            strings.TrimPrefix(u.Path, "/"), // a name makes one of Sentinel
+			Addrs:                 strings.Split(u.Host, ","),      // several addresses select a Cluster client
+			MasterName:            strings.TrimPrefix(u.Path, "/"), // a master name selects a Sentinel client
 			Dialer:                target.Dial,
 			ContextTimeoutEnabled: true,
 		})))
@@ -63,7 +63,8 @@ func (r redsyncLock) Acquire(ctx context.Context, request client.Request) (clien
 	return l, nil
 }
 
-// redsyncLease is a careful holder. It stops at Until, and when an extension fails.
+// redsyncLease uses a mutex as a careful program would. It treats the lock as lost once Mutex.Until has passed or an
+// extension fails.
 type redsyncLease struct {
 	mutex    *redsync.Mutex
 	ctx      context.Context

@@ -13,13 +13,13 @@ type scenario struct {
 	// file is the name of its picture.
 	file  string
 	title string
-	// story says what is done, and never what comes of it.
+	// story describes what happens in the scenario, without giving the outcome.
 	story   string
 	servers servers
 	script  func(*play, context.Context) error
-	// gated says that writes pass a gate, if the lock has tokens to open one with.
+	// gated is set if writes go through a gate, provided that the lock issues fencing tokens.
 	gated bool
-	// shown is how much of its beginning the picture has.
+	// shown is how much of the play the picture shows, counted from its start.
 	shown time.Duration
 }
 
@@ -155,14 +155,14 @@ var scenarios = []scenario{
 	},
 }
 
-// servers are those of a scenario.
+// servers describes the Redis deployment that a scenario runs on.
 type servers struct {
 	name  string
 	start func(context.Context) (*setup.Setup, error)
 }
 
-// failureTimeout is how long a master must be silent to count as dead. The defaults of Redis, 15 s
-// and 30 s, would end the failover after the TTL. Locks that last for longer meet the same failure there.
+// failureTimeout is how long a master must be silent to count as dead. With the Redis defaults of 15 s and 30 s, the
+// lock would expire before the failover completes, although a lock with a longer TTL would suffer the same failure.
 const failureTimeout = 1500 * time.Millisecond
 
 var (
@@ -185,7 +185,7 @@ var (
 	}}
 )
 
-// named renames the first nodes by the roles in which they begin. s may be nil.
+// named renames the first nodes after their initial roles. s may be nil.
 func named(s *setup.Setup, names ...string) *setup.Setup {
 	if s == nil {
 		return nil

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 	fixture.Main(m, 8)
 }
 
-// onRealServers begins a test that plays a scenario.
+// onRealServers checks that the programs needed to play a scenario are installed, and marks the test as parallel.
 func onRealServers(t *testing.T) {
 	t.Helper()
 	need.Installed(t, need.Redis, need.CCompiler)
@@ -60,7 +60,7 @@ func newPage(t *testing.T, text string) (path string) {
 	return path
 }
 
-func TestBothOfOurLocksOutlastARestart(t *testing.T) {
+func TestBothModesAreSafeAfterARestart(t *testing.T) {
 	onRealServers(t)
 	s := scenarioOf("restart")
 	path := newPage(t, "before\n"+beginMark+"old\n"+endMark+"after\n")
@@ -78,23 +78,23 @@ func TestBothOfOurLocksOutlastARestart(t *testing.T) {
 	}
 	svg := readFile(t, filepath.Join(filepath.Dir(path), s.picturePath()))
 	if err := xml.Unmarshal(svg, new(struct{})); err != nil || !bytes.Contains(svg, []byte("in quarantine")) {
-		t.Errorf("%v:\n%s", err, svg)
+		t.Errorf("parse error %v, want valid XML that shows a quarantine:\n%s", err, svg)
 	}
 }
 
 // B is a new process, which often reaches the new master before A does.
-func TestBestEffortOutlastsASentinelFailover(t *testing.T) {
+func TestBestEffortIsSafeAfterASentinelFailover(t *testing.T) {
 	onRealServers(t)
 	o, err := scenarioOf("sentinel").playUntilValid(t.Context(), lock{"best effort", client.BestEffort}, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
 	if o.report.Violates(history.Exclusion) {
-		t.Error(o.cell())
+		t.Errorf("got the outcome %q, want one holder at a time", o.cell())
 	}
 }
 
-// All locks of the table are safe in this scenario, so it has to show that it can catch one that is not.
+// Every lock in the table is safe in this scenario, so this test proves that the scenario can detect an unsafe lock.
 func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 	onRealServers(t)
 	o, err := scenarioOf("late").playUntilValid(t.Context(), lock{"naive", client.Naive}, log.New(t.Output(), "", 0))
@@ -102,7 +102,7 @@ func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !o.report.Violates(history.Exclusion) {
-		t.Error(o.cell())
+		t.Errorf("got the outcome %q, want two holders", o.cell())
 	}
 }
 
@@ -118,14 +118,14 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if _, err := s.play(t.Context(), locks[0]); !errors.Is(err, errMissed) {
-				t.Error(err)
+				t.Errorf("got %v, want errMissed", err)
 			}
 		})
 	}
 }
 
-// No lock can notice that its key is deleted by hand, so this breaks a promise on demand.
-func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
+// No lock can detect that its key was deleted by hand, so deleting the key is a reliable way to cause a violation.
+func TestViolationOutranksMissedFault(t *testing.T) {
 	onRealServers(t)
 	s := scenario{servers: oneNode, script: func(p *play, ctx context.Context) error {
 		first, err := begin(ctx, p.a, job)
@@ -140,7 +140,7 @@ func TestAPlayWithABrokenPromiseIsNotVoid(t *testing.T) {
 	}}
 	_, err := s.play(t.Context(), locks[1])
 	if err == nil || errors.Is(err, errMissed) || !strings.Contains(err.Error(), "a promise is broken") {
-		t.Error(err)
+		t.Errorf("got %v, want a broken promise instead of errMissed", err)
 	}
 }
 
@@ -148,12 +148,12 @@ func TestAPageWithoutMarksIsRefusedBeforeAnyPlay(t *testing.T) {
 	unplayable := []scenario{{}}
 	for _, text := range []string{"", beginMark, endMark + beginMark} {
 		if err := run(t.Context(), newPage(t, text), unplayable, io.Discard); err == nil || !strings.Contains(err.Error(), "no place") {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("page %q: got %v, want an error that there is no place for the table", text, err)
 		}
 	}
 }
 
-// event is something that happens to a call, so many seconds into a history.
+// event returns an event of call id that occurs the given number of seconds into a history.
 func event(second time.Duration, id int, kind history.Kind) history.Event {
 	return history.Event{At: second * time.Second, ID: id, Kind: kind, Name: job.Name}
 }
@@ -185,12 +185,12 @@ func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
 		want  string
 	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, because it has no tokens for a gate"}} {
 		if got := cellOf(t, paused(tt.token), tt.gated); got != tt.want {
-			t.Errorf("%+v: %s", tt, got)
+			t.Errorf("token %d, gated %v: got %q, want %q", tt.token, tt.gated, got, tt.want)
 		}
 	}
 }
 
-func TestTheTimeWithoutALockIsTold(t *testing.T) {
+func TestOutageLengthIsReported(t *testing.T) {
 	for want, end := range map[string]history.Event{
 		"safe":                             event(4, 2, history.Granted),
 		"safe, but no lock for 45 to 50 s": event(47, 2, history.Granted),
@@ -198,7 +198,7 @@ func TestTheTimeWithoutALockIsTold(t *testing.T) {
 	} {
 		h := history.History{event(0, 1, history.Asked), event(0, 1, history.Granted), event(1, 2, history.Asked), end}
 		if got := cellOf(t, h, false); got != want {
-			t.Errorf("%q, want %q", got, want)
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }
@@ -211,7 +211,7 @@ func TestALockThatTheRivalNeverGetsIsNotCalledSafe(t *testing.T) {
 	}
 	h[3].Actor = "B"
 	if _, err := judge(locks[0], h, false); err == nil || !strings.Contains(err.Error(), "B never got the lock") {
-		t.Error(err)
+		t.Errorf("got %v, want an error that B never got the lock", err)
 	}
 }
 
@@ -224,12 +224,12 @@ var twoHolders = history.History{
 
 func TestAMissedFaultDoesNotHideABrokenPromise(t *testing.T) {
 	for _, l := range locks {
-		err := explain(errMissed, l, twoHolders)
+		err := preferViolation(errMissed, l, twoHolders)
 		if repeated := errors.Is(err, errMissed); err == nil || repeated == (l.kind == client.Checked) {
-			t.Errorf("%s: %v", l.name, err)
+			t.Errorf("%s: got %v, want a violation for the checked lock and errMissed for the others", l.name, err)
 		}
-		if err := explain(errMissed, l, twoHolders[:1]); !errors.Is(err, errMissed) {
-			t.Errorf("%s, without a holder: %v", l.name, err)
+		if err := preferViolation(errMissed, l, twoHolders[:1]); !errors.Is(err, errMissed) {
+			t.Errorf("%s, without a holder: got %v, want errMissed", l.name, err)
 		}
 	}
 }
@@ -239,7 +239,7 @@ func TestTwoHoldersBreakOnlyThePromiseOfTheCheckedLock(t *testing.T) {
 		o, err := judge(l, twoHolders, false)
 		broken := len(o.brokenPromises()) > 0
 		if err != nil || o.cell() != "**two holders**" || broken != (l.kind == client.Checked) {
-			t.Errorf("%s: %v, %s, %v", l.name, err, o.cell(), o.brokenPromises())
+			t.Errorf("%s: got error %v, outcome %q and violations %v, want two holders, which is a violation only for the checked lock", l.name, err, o.cell(), o.brokenPromises())
 		}
 	}
 }

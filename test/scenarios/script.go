@@ -15,9 +15,9 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// The times of the scripts. They are part of what is played, so they are slept.
+// These durations are part of the scenarios, so the scripts sleep for them instead of waiting for a condition.
 const (
-	// ttl is redsync's default. All locks get it.
+	// ttl is the TTL of every lock under test. It is redsync's default.
 	ttl = 8 * time.Second
 	// longJob is how long A works. It fits into the TTL, so A needs no renewal.
 	longJob = 6 * time.Second
@@ -29,8 +29,8 @@ const (
 	restartEvery = 50 * time.Second
 )
 
-// duringJob has A take the lock and work while a story is played. The story calls startB once, to have
-// B ask for the lock.
+// duringJob runs story while A holds the lock and works. story must call startB once, which makes B request the
+// lock.
 func (p *play) duringJob(ctx context.Context, story func(startB func()) error) error {
 	lease, err := begin(ctx, p.a, job)
 	if err != nil {
@@ -48,7 +48,7 @@ func (p *play) duringJob(ctx context.Context, story func(startB func()) error) e
 	}
 	stage.Sleep(ctx, time.Until(jobEnds))
 	err = errors.Join(finish(lease), <-bDone)
-	stage.Sleep(ctx, time.Until(jobEnds)+shortJob+step) // to the end of the picture
+	stage.Sleep(ctx, time.Until(jobEnds)+shortJob+step) // keep recording for the whole period that the picture shows
 	return err
 }
 
@@ -105,7 +105,8 @@ func (p *play) restartWithNewcomer(ctx context.Context) error {
 	})
 }
 
-// twoRestarts leaves B the time for its job, and then erases every trace of that.
+// twoRestarts gives B enough time to run its job after the first restart. The second restart then erases all
+// evidence that B held the lock.
 func (p *play) twoRestarts(ctx context.Context) error {
 	return p.duringJob(ctx, func(startB func()) error {
 		stage.Sleep(ctx, step/2)
@@ -118,7 +119,7 @@ func (p *play) twoRestarts(ctx context.Context) error {
 	})
 }
 
-// restartWithoutA restarts the only node, and keeps A from it until meanwhile has returned.
+// restartWithoutA restarts the only node, and keeps A disconnected until the function meanwhile returns.
 func (p *play) restartWithoutA(ctx context.Context, meanwhile func() error) error {
 	node := p.Nodes[0]
 	defer p.Begin(history.Fault, p.a.Name, "is cut off")()
@@ -137,19 +138,20 @@ func (p *play) clockJumps(ctx context.Context) error {
 	return p.faultOnBareMajority(ctx, p.jumpClock)
 }
 
-// faultOnBareMajority lets A take the lock on two nodes of three. The fault strikes one of these.
+// faultOnBareMajority lets A acquire the lock on only two of three nodes, and injects the fault into one of those
+// two.
 func (p *play) faultOnBareMajority(ctx context.Context, inject func(context.Context, *setup.Node) error) error {
-	struck, away := p.Nodes[1], p.Nodes[2]
-	p.Begin(history.Fault, away.Name, "A cannot reach it, but B can") // for good
-	if err := p.a.Link(away).Refuse(true); err != nil {
+	target, unreachable := p.Nodes[1], p.Nodes[2]
+	p.Begin(history.Fault, unreachable.Name, "A cannot reach it, but B can") // this fault never ends
+	if err := p.a.Link(unreachable).Refuse(true); err != nil {
 		return err
 	}
-	p.a.Link(away).Cut()
+	p.a.Link(unreachable).Cut()
 	return p.faultDuringJob(ctx, func() error {
-		if err := wantLock(ctx, away, false); err != nil {
+		if err := wantLock(ctx, unreachable, false); err != nil {
 			return err
 		}
-		return inject(ctx, struck)
+		return inject(ctx, target)
 	})
 }
 
@@ -164,7 +166,7 @@ func (p *play) keysAreEvictedAllTheTime(ctx context.Context) error {
 	node := p.Nodes[0]
 	stop := func() error { return nil }
 	err := p.faultDuringJob(ctx, func() error {
-		p.Begin(history.Fault, node.Name, "is full, and evicts the lock and other keys") // for good
+		p.Begin(history.Fault, node.Name, "is full, and evicts the lock and other keys") // this fault never ends
 		if err := evictLock(ctx, node); err != nil {
 			return err
 		}
@@ -181,7 +183,7 @@ func (p *play) sentinelFailsOver(ctx context.Context) error {
 	})
 }
 
-// clusterFailsOver strikes the shard of the key that has the lock's name.
+// clusterFailsOver fails over the shard to which the lock's name hashes.
 func (p *play) clusterFailsOver(ctx context.Context) error {
 	reply, err := p.Nodes[0].Redis.Do(ctx, "CLUSTER", "KEYSLOT", job.Name)
 	if err != nil {
@@ -201,8 +203,8 @@ func (p *play) clusterFailsOver(ctx context.Context) error {
 	})
 }
 
-// failOver stops the replication by lag, lets A take the lock, and kills the master. successor
-// waits for the next master.
+// failOver calls lag to stop replication, lets A acquire the lock, and kills the master. It then calls successor to
+// wait for the new master.
 func (p *play) failOver(
 	ctx context.Context, master, replica *setup.Node,
 	lag func(context.Context, *redisserver.Server) error, successor func(context.Context) (*redisserver.Server, error),
@@ -226,7 +228,8 @@ func (p *play) failOver(
 		}
 		endLag()
 		p.Begin(history.Fault, replica.Name, "is promoted, without A's lock")
-		// A new process finds the new master. In a Cluster go-redis would ask the dead one for up to a minute.
+		// Restart B so that it finds the new master. In a Cluster, go-redis would keep using the dead master for up
+		// to a minute.
 		return p.b.Restart()
 	})
 }

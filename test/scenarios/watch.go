@@ -10,14 +10,14 @@ import (
 	"example.com/redlock/test/internal/history"
 )
 
-// watchVotes records when a node is in quarantine, until stop is called. That explains the pictures of the
-// checked lock. It takes no lock, and the checker ignores what it records.
+// watchVotes records when a node is in quarantine, until stop is called. The pictures use these periods to show why
+// the checked lock pauses. watchVotes acquires no lock, and the checker ignores what it records.
 func (p *play) watchVotes(ctx context.Context) (stop func() error, err error) {
 	locker, err := p.Direct().Open(ctx, p.config.Options())
 	if err != nil {
 		return nil, err
 	}
-	quarantined := make(map[string]func()) // what ends each period, by the node's name
+	quarantined := make(map[string]func()) // maps a node's name to the function that ends its recorded period
 	stopLooking := repeat(ctx, func(ctx context.Context) error {
 		for _, state := range locker.Nodes(ctx) {
 			end, known := quarantined[state.Node]
@@ -36,11 +36,11 @@ func (p *play) watchVotes(ctx context.Context) (stop func() error, err error) {
 	return func() error { return errors.Join(stopLooking(), locker.Close(ctx)) }, nil
 }
 
-// nodeWithRunID returns the name of a server. The lock's own name for a node does not tell it
-// behind Sentinel or in a Cluster.
+// nodeWithRunID returns the name of the server with this run ID. Behind Sentinel or in a Cluster, the Locker's name
+// for a node does not identify the server.
 func (p *play) nodeWithRunID(ctx context.Context, id string) (name string, found bool) {
 	for _, n := range p.Nodes {
-		info, _ := n.Redis.Do(ctx, "INFO", "server") // a server that is down is not the one
+		info, _ := n.Redis.Do(ctx, "INFO", "server") // a server that is down simply does not match
 		if strings.Contains(fmt.Sprint(info), "run_id:"+id+"\r\n") {
 			return n.Name, true
 		}
