@@ -87,7 +87,7 @@ func IsSkip(err error) bool {
 	return errors.Is(err, redlock.ErrHeld) && !overdue && !interrupted && !errors.Is(err, ErrStillRunning)
 }
 
-// stillRunningError is the ErrStillRunning of one wait.
+// stillRunningError wraps ErrStillRunning with the details of the wait.
 type stillRunningError struct {
 	name, owner string
 	waited      time.Duration
@@ -99,13 +99,13 @@ func (e stillRunningError) Error() string {
 
 func (e stillRunningError) Unwrap() []error { return []error{ErrStillRunning, redlock.ErrHeld} }
 
-// unknownHolderError is no ErrHeld, because the job may not be running anywhere.
+// unknownHolderError does not match ErrHeld, because the job may not be running anywhere.
 func unknownHolderError(name string) error {
 	return fmt.Errorf("redlock: %q was not started: the lock is not free, but its holder could not be determined: %w", name, redlock.ErrNoQuorum)
 }
 
-// lateError replaces err, the error of a try that limit has ended. That would look like the end of
-// the caller's own context, or like a skip.
+// lateError replaces err, the error of the last attempt, once the acquisition has timed out after limit.
+// The caller would mistake err itself for a timeout of its own context, or for a skip.
 func lateError(name string, limit time.Duration, err error) error {
 	late := &redlock.QuorumError{Op: "acquire", Name: name}
 	if cause, ok := errors.AsType[*redlock.QuorumError](err); ok {

@@ -18,15 +18,15 @@ import (
 
 func succeed(context.Context, *redlock.Lease) error { return nil }
 
-// wantRun tries the job of a minute, and checks whether it runs.
+// wantRun calls Do with a period of one minute, and checks whether the job runs.
 func wantRun(t *testing.T, lk *redlock.Locker, want bool) {
 	t.Helper()
 	if ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, succeed); ran != want || err != nil {
-		t.Errorf("ran: %v, want %v; %v", ran, want, err)
+		t.Errorf("Do = %v, %v; want %v, nil", ran, err, want)
 	}
 }
 
-func TestEachPeriodOnce(t *testing.T) {
+func TestAJobRunsOncePerPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const period, periods = time.Minute, 20
 		_, service := locktest.New(t, 3, nil)
@@ -41,7 +41,7 @@ func TestEachPeriodOnce(t *testing.T) {
 			random := rand.New(rand.NewPCG(1, host))
 			wg.Go(func() {
 				for i := range periods {
-					// In turn: all at once, spread out, and all as late as can be.
+					// The periods rotate through three cases: hosts start on time, at random times, or as late as allowed.
 					late := []time.Duration{0, time.Duration(random.Int64N(int64(period / 3))), period / 3}[i%3]
 					time.Sleep(time.Until(first.Add(time.Duration(i)*period + late)))
 					ran, err := every.Do(t.Context(), lk, "x", period, nil, succeed)
@@ -57,13 +57,13 @@ func TestEachPeriodOnce(t *testing.T) {
 		wg.Wait()
 		for i := range runs {
 			if n := runs[i].Load(); n != 1 {
-				t.Errorf("%d runs in period %d", n, i)
+				t.Errorf("got %d runs in period %d, want 1", n, i)
 			}
 		}
 	})
 }
 
-func TestARunThatLastsMakesTheNextSkip(t *testing.T) {
+func TestDoSkipsWhileAnEarlierRunContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, func(context.Context, *redlock.Lease) error {
@@ -72,13 +72,13 @@ func TestARunThatLastsMakesTheNextSkip(t *testing.T) {
 			for _, want := range []bool{false, true} { // the latest host of this period, and the earliest of the next
 				time.Sleep(20 * time.Second)
 				if ran, err := every.Do(t.Context(), lk, "x", time.Minute, o, succeed); ran || err != nil || (overdue != nil) != want {
-					t.Errorf("ran: %v, %v; overdue: %v, want %v", ran, err, overdue, want)
+					t.Errorf("Do = %v, %v, and OnOverdue got %v; want false, nil (overdue: %v)", ran, err, overdue, want)
 				}
 			}
-			return redlock.ErrHeld // of another lock: no skip
+			return redlock.ErrHeld // the job's own ErrHeld concerns another lock, and must not count as a skip
 		})
 		if !ran || err != redlock.ErrHeld {
-			t.Errorf("%v, %v", ran, err)
+			t.Errorf("Do = %v, %v; want true and the job's ErrHeld", ran, err)
 		}
 		wantRun(t, lk, true)
 	})
@@ -92,14 +92,14 @@ func TestOnlyRetryFailedFreesThePeriod(t *testing.T) {
 		return nil
 	}
 	release := func(ctx context.Context, l *redlock.Lease) error { return l.Release(ctx) }
-	unkeep := func(ctx context.Context, l *redlock.Lease) error { return l.EndMinHold(ctx) }
+	endMinHold := func(ctx context.Context, l *redlock.Lease) error { return l.EndMinHold(ctx) }
 	for name, c := range map[string]struct {
 		job               func(context.Context, *redlock.Lease) error
 		retryFailed, free bool
 	}{
 		"nil after MaxHold":             {stop, true, true},
 		"success after its own release": {release, true, false},
-		"success after EndMinHold":      {unkeep, true, true},
+		"success after EndMinHold":      {endMinHold, true, true},
 		"success":                       {succeed, true, false},
 		"error":                         {fail, true, true},
 		"panic":                         {crash, true, true},
@@ -119,8 +119,8 @@ func TestOnlyRetryFailedFreesThePeriod(t *testing.T) {
 	}
 }
 
-// The host begins in time, but reaches the nodes only when the name is free again.
-func TestAHostThatIsHeldUpDoesNotRunThePeriodAgain(t *testing.T) {
+// The host starts in time, but the nodes are unreachable until the minimum hold has ended.
+func TestADelayedHostDoesNotRepeatTheJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 3, &redlock.Options{ConnectWait: time.Minute})
 		wantRun(t, lk, true)
@@ -131,50 +131,50 @@ func TestAHostThatIsHeldUpDoesNotRunThePeriodAgain(t *testing.T) {
 		}
 		ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, succeed)
 		if ran || !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v, %v", ran, err)
+			t.Errorf("Do = %v, %v; want false and ErrNoQuorum without DeadlineExceeded", ran, err)
 		}
 	})
 }
 
-func TestAQuarantineIsWaitedForOrNamed(t *testing.T) {
+func TestAQuarantineIsWaitedForOrReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
 		service.Nodes[0].Restart(false)
 		if ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, succeed); ran || !errors.Is(err, redlock.ErrQuarantined) {
-			t.Errorf("each minute: %v, %v", ran, err)
+			t.Errorf("period of a minute: Do = %v, %v; want false, ErrQuarantined", ran, err)
 		}
 		if ran, err := every.Do(t.Context(), lk, "x", time.Hour, nil, succeed); !ran || err != nil {
-			t.Errorf("each hour: %v, %v", ran, err)
+			t.Errorf("period of an hour: Do = %v, %v; want true, nil", ran, err)
 		}
 	})
 }
 
-func TestTheEndOfTheContextIsNoSkip(t *testing.T) {
+func TestAnExpiredContextIsAnErrorNotASkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		ctx, cancel := context.WithTimeout(t.Context(), 0)
 		defer cancel()
 		if ran, err := every.Do(ctx, lk, "x", time.Minute, nil, succeed); ran || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("%v, %v", ran, err)
+			t.Errorf("Do = %v, %v; want false, DeadlineExceeded", ran, err)
 		}
 		wantRun(t, lk, true)
 	})
 }
 
-func TestANameIsKeptForAWeekAtMost(t *testing.T) {
+func TestTheMinHoldIsCappedAtAWeek(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const week = 7 * 24 * time.Hour
 		lk, _ := locktest.New(t, 3, nil)
 		if ran, err := every.Do(t.Context(), lk, "x", 52*week, nil, succeed); !ran || err != nil {
-			t.Fatalf("%v, %v", ran, err)
+			t.Fatalf("Do = %v, %v; want true, nil", ran, err)
 		}
 		if st, err := lk.Inspect(t.Context(), "x"); err != nil || !st.Kept || st.Remaining.Round(time.Minute) != week {
-			t.Errorf("%+v, %v", st, err)
+			t.Errorf("Inspect = %+v, %v; want a minimum hold of one week", st, err)
 		}
 	})
 }
 
-func TestWhatCannotWorkIsRefusedBeforeAnyIO(t *testing.T) {
+func TestInvalidArgumentsAreRejectedBeforeAnyIO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 3, nil)
 		plain := service.Open(t, &redlock.Options{PlainKeys: true})
@@ -184,18 +184,18 @@ func TestWhatCannotWorkIsRefusedBeforeAnyIO(t *testing.T) {
 		began := time.Now()
 		for _, period := range []time.Duration{-time.Hour, 0, 24, every.MinPeriod - 1} {
 			if _, err := every.Do(t.Context(), lk, "x", period, nil, succeed); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("%v: %v", period, err)
+				t.Errorf("period %v: got %v, want ErrBadOption", period, err)
 			}
 		}
 		if _, err := every.Do(t.Context(), plain, "x", time.Hour, nil, succeed); !errors.Is(err, redlock.ErrUnsupported) {
-			t.Errorf("plain keys: %v", err)
+			t.Errorf("plain keys: got %v, want ErrUnsupported", err)
 		}
 		if _, err := every.Do(t.Context(), lk, "x", time.Hour, nil, nil); !errors.Is(err, redlock.ErrBadOption) {
-			t.Errorf("no job: %v", err)
+			t.Errorf("nil job: got %v, want ErrBadOption", err)
 		}
 		for _, o := range []*every.Options{{Wait: time.Second}, {Wait: -time.Second, RetryFailed: true}} {
 			if _, err := every.Do(t.Context(), lk, "x", time.Hour, o, succeed); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("%+v: %v", o, err)
+				t.Errorf("options %+v: got %v, want ErrBadOption", o, err)
 			}
 		}
 		for name, s := range map[string]every.Schedule{
@@ -206,11 +206,11 @@ func TestWhatCannotWorkIsRefusedBeforeAnyIO(t *testing.T) {
 			"too fast": each(time.Millisecond),
 		} {
 			if _, err := every.DoSchedule(t.Context(), lk, "x", s, nil, succeed); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("schedule %s: %v", name, err)
+				t.Errorf("schedule %s: got %v, want ErrBadOption", name, err)
 			}
 		}
 		if took := time.Since(began); took != 0 {
-			t.Errorf("the nodes were asked: %v", took)
+			t.Errorf("the calls took %v, want 0 because they must not contact the nodes", took)
 		}
 	})
 }
@@ -226,14 +226,14 @@ func TestARunThatCloseHasStoppedFreesThePeriod(t *testing.T) {
 			return nil
 		}
 		if ran, err := every.Do(t.Context(), lk, "x", time.Minute, &every.Options{RetryFailed: true}, job); !ran || !errors.Is(err, redlock.ErrClosed) {
-			t.Errorf("%v, %v", ran, err)
+			t.Errorf("Do = %v, %v; want true, ErrClosed", ran, err)
 		}
 		closing.Wait()
 		wantRun(t, other, true)
 	})
 }
 
-func TestAKilledRunCostsOnlyItsOwnPeriod(t *testing.T) {
+func TestAKilledRunDoesNotBlockTheNextPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const period = 4 * time.Second
 		lk, _ := locktest.New(t, 3, nil)
@@ -260,14 +260,14 @@ func TestAWaitEndsBeforeAFixedPeriodIsFreeAgain(t *testing.T) {
 			}
 			time.AfterFunc(period*3/5, func() { finish(t, run) })
 			if ran, err := every.Do(t.Context(), lk, "x", period, o, succeed); ran || !errors.Is(err, every.ErrStillRunning) {
-				t.Errorf("%v: %v, %v", period, ran, err)
+				t.Errorf("period %v: Do = %v, %v; want false, ErrStillRunning", period, ran, err)
 			}
 			time.Sleep(period)
 		})
 	}
 }
 
-func TestAWaiterOutlastsADeadRunOfAShortPeriod(t *testing.T) {
+func TestAWaiterTakesOverAKilledRunInAShortPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		o := &every.Options{RetryFailed: true, Wait: time.Hour}
@@ -277,7 +277,7 @@ func TestAWaiterOutlastsADeadRunOfAShortPeriod(t *testing.T) {
 		}
 		kill(t, run)
 		if ran, err := every.Do(t.Context(), lk, "x", 30*time.Second, o, succeed); !ran || err != nil {
-			t.Errorf("%v, %v", ran, err)
+			t.Errorf("Do = %v, %v; want true, nil", ran, err)
 		}
 	})
 }

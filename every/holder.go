@@ -9,14 +9,14 @@ import (
 	"example.com/redlock/backend"
 )
 
-// holder is who holds or keeps a name that was refused.
+// holder describes the client whose lease or minimum hold blocks the lock.
 type holder struct {
-	// id is the Vote.Holder. It is set only for a holder in a refusal.
+	// id is the Vote.Holder. Only holderInRefusal sets it.
 	id    string
 	owner string
 	// since is zero if the store cannot tell.
 	since time.Time
-	// keptUntil is zero while the holder has its lease.
+	// keptUntil is the end of the minimum hold, or zero while the holder still has its lease.
 	keptUntil time.Time
 }
 
@@ -28,8 +28,9 @@ func (h holder) stillHolds(st redlock.Status) bool {
 	return h.id != "" && st.Held && !st.Kept && !slices.ContainsFunc(st.Votes, other)
 }
 
-// holderInRefusal returns the holder that a quorum has named and dated in refusal, if there is one.
-// That saves a request for each of the many jobs that may skip at one tick.
+// holderInRefusal returns the holder for which a quorum of the votes in refusal report an acquisition
+// time, if there is one. This saves a call of Inspect for each of the many jobs that may skip at one
+// tick.
 func holderInRefusal(refusal error) (h holder, found bool) {
 	e, ok := errors.AsType[*redlock.QuorumError](refusal)
 	if !ok {
@@ -41,10 +42,10 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 			votes[v.Holder] = append(votes[v.Holder], v)
 		}
 	}
-	for _, alike := range votes {
-		if len(alike) >= e.Need {
-			// A node that has missed a break keeps the name for an earlier run.
-			v := slices.MaxFunc(alike, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
+	for _, sameHolder := range votes {
+		if len(sameHolder) >= e.Need {
+			// Use the newest vote, because a node that missed a Break still has an earlier run's minimum hold.
+			v := slices.MaxFunc(sameHolder, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
 			h = newHolder(v.Owner, v.Since, v.Kept, v.Remaining)
 			h.id = v.Holder
 			return h, true
@@ -53,8 +54,9 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 	return h, false
 }
 
-// holderInStatus returns the holder that st shows. A lease on too few nodes shows none, because a caller
-// that never won may have left it. But only a winner can keep a name.
+// holderInStatus returns the holder that st shows. It ignores a lease that lacks a quorum, because a
+// failed attempt may have left it behind. A minimum hold counts even without a quorum, because only a
+// caller that acquired the lock can have set it.
 func holderInStatus(st redlock.Status) (h holder, found bool) {
 	if st.Held {
 		return newHolder(st.Owner, st.Since, st.Kept, st.Remaining), true
@@ -67,7 +69,7 @@ func holderInStatus(st redlock.Status) (h holder, found bool) {
 
 func isKept(v backend.Vote) bool { return v.Kept }
 
-// mayBeKept reports whether w waits for a name that at least one node keeps.
+// mayBeKept reports whether at least one node has a minimum hold on the lock that w waits for.
 func mayBeKept(w redlock.Wait) bool {
 	e, ok := errors.AsType[*redlock.QuorumError](w.Err)
 	return w.Kept || ok && errors.Is(e, redlock.ErrHeld) && slices.ContainsFunc(e.Votes, isKept)

@@ -51,8 +51,9 @@ func (r *Run) do(ctx context.Context, job jobFunc) (ran bool, err error) {
 	return ran, err
 }
 
-// doAndRecord runs job, and records the period if job succeeds. Only a holder can do that, so if job
-// releases the lease itself, the period is recorded at that moment, and freed again after a failure.
+// doAndRecord runs job, and records the period as done if job succeeds. Recording requires the lease. If
+// job releases the lease itself, the period is therefore recorded just before the release, and freed
+// again if job then fails.
 func (r *Run) doAndRecord(ctx context.Context, job jobFunc) (err error) {
 	record := sync.OnceValue(func() error { return r.Succeeded(ctx) })
 	r.Lease.BeforeRelease(func() { _ = record() }) // the call below returns the error
@@ -73,11 +74,11 @@ func (r *Run) doAndRecord(ctx context.Context, job jobFunc) (err error) {
 	return err
 }
 
-// freePeriod lets another caller have the period of a run that has failed with err. It returns err,
-// joined with the reason if the name is still kept.
+// freePeriod ends the minimum hold of a run that failed with err, so that another caller can run the job
+// in this period. It returns err, joined with any error from EndMinHold.
 func (r *Run) freePeriod(ctx context.Context, err error) error {
-	if stillKept := r.Lease.EndMinHold(ctx); stillKept != nil {
-		return oneline.Join(err, stillKept)
+	if endErr := r.Lease.EndMinHold(ctx); endErr != nil {
+		return oneline.Join(err, endErr)
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func PeriodAt(s Schedule, t time.Time) (Period, error) {
 	if s == nil {
 		return Period{}, backend.BadOption("the schedule is nil")
 	}
-	t = t.Round(0) // ticks are times of the wall clock
+	t = t.Round(0) // strip the monotonic reading, because ticks are wall-clock times
 	p, err := periodOfLastTick(s, t)
 	if err == nil && !t.Before(p.End) {
 		return periodOfLastTick(s, p.Next.In(t.Location()))
@@ -67,8 +67,9 @@ func marginBefore(tick, previous time.Time) time.Time {
 	return tick.Add(-min(tick.Sub(previous)/6, maxMargin))
 }
 
-// lastTick returns the last tick that is not after t, or a time long ago if there is none. A Schedule
-// only looks ahead, so it steps back in ever larger steps until it passes a tick, and then bisects.
+// lastTick returns the last tick at or before t, or a time long ago if there is none. A Schedule can
+// only look ahead, so lastTick searches backward in doubling steps until it passes a tick, and then
+// bisects.
 func lastTick(s Schedule, t time.Time) time.Time {
 	ticksAfter := func(from time.Time) bool {
 		next := s.Next(from)

@@ -20,7 +20,7 @@ type scheduleFunc func(time.Time) time.Time
 
 func (f scheduleFunc) Next(t time.Time) time.Time { return f(t) }
 
-// each ticks at the multiples of d. Virtual time begins at midnight.
+// each returns a schedule that ticks at the multiples of d. Virtual time begins at midnight.
 func each(d time.Duration) scheduleFunc {
 	return func(t time.Time) time.Time { return t.Truncate(d).Add(d) }
 }
@@ -39,7 +39,7 @@ func mustStart(t *testing.T, lk *redlock.Locker, s every.Schedule, o *every.Opti
 func wantTick(t *testing.T, lk *redlock.Locker, s every.Schedule, want bool) {
 	t.Helper()
 	if ran, err := every.DoSchedule(t.Context(), lk, "x", s, nil, succeed); ran != want || err != nil {
-		t.Errorf("at %v ran: %v, want %v; %v", time.Now().UTC(), ran, want, err)
+		t.Errorf("at %v: DoSchedule = %v, %v; want %v, nil", time.Now().UTC(), ran, err, want)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestPeriodsFollowTheSchedule(t *testing.T) {
 			runs   bool
 		}{
 			{0, true}, {49, false}, // a late start does not repeat the period
-			{109, true}, {120, true}, // it makes up for a missed one, and does not cost the next
+			{109, true}, {120, true}, // a late start makes up for a missed tick, and does not use up the next period
 			{170, true}, {180, false}, // an early start counts for the coming tick
 		} {
 			time.Sleep(time.Until(midnight.Add(start.second * time.Second)))
@@ -85,10 +85,10 @@ func TestASkipSaysWhoHasUsedThePeriod(t *testing.T) {
 			_, err := every.StartSchedule(t.Context(), lk, "x", each(time.Hour), nil)
 			skip, ok := errors.AsType[*every.SkipError](err)
 			if !ok || !every.IsSkip(err) || !errors.As(err, new(*redlock.QuorumError)) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want a SkipError that wraps a QuorumError", err)
 			}
 			if skip.Name != "x" || skip.Owner != "ann" || skip.Since.Sub(began).Abs() > time.Second || skip.KeptUntil.IsZero() == kept {
-				t.Errorf("kept: %v, but got %+v", kept, *skip)
+				t.Errorf("got %+v, want lock x, held by ann since %v (KeptUntil set: %v)", *skip, began, kept)
 			}
 		}
 		wantSkip(false)
@@ -131,7 +131,7 @@ func TestAMonthStaysDoneWhileNodesRestart(t *testing.T) {
 	})
 }
 
-func TestAnOverdueRunIsReportedWhateverTimeTheNodesHave(t *testing.T) {
+func TestAnOverdueRunIsReportedDespiteNodeClockSkew(t *testing.T) {
 	for _, shift := range []time.Duration{0, -time.Hour, time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
 			_, service := locktest.New(t, 3, nil)
@@ -145,21 +145,21 @@ func TestAnOverdueRunIsReportedWhateverTimeTheNodesHave(t *testing.T) {
 			wantTick(t, lk, minutely, false)
 			waiter := &every.Options{RetryFailed: true, Wait: 3 * time.Second}
 			if _, err := every.DoSchedule(t.Context(), lk, "x", minutely, waiter, succeed); !errors.Is(err, every.ErrStillRunning) {
-				t.Errorf("shift %v, in the same period: %v", shift, err)
+				t.Errorf("shift %v, in the same period: got %v, want ErrStillRunning", shift, err)
 			}
 			time.Sleep(time.Minute)
 			for _, o := range []*every.Options{nil, waiter} {
 				_, err := every.DoSchedule(t.Context(), lk, "x", minutely, o, succeed)
 				overdue, ok := errors.AsType[*every.OverdueError](err)
 				if !ok || !errors.Is(err, redlock.ErrHeld) || overdue.Owner != "ann" || (overdue.Age-time.Since(began)).Abs() > time.Second {
-					t.Errorf("shift %v, %+v: %v", shift, o, err)
+					t.Errorf("shift %v, options %+v: got %v, want an OverdueError with owner ann and age %v", shift, o, err, time.Since(began))
 				}
 			}
 		})
 	}
 }
 
-func TestOtherUsesOfTheNameAreNoSilentSkip(t *testing.T) {
+func TestOtherUsesOfTheLockAreReportedAsOverdue(t *testing.T) {
 	for name, use := range map[string]func(*testing.T, *redlock.Locker){
 		"another schedule": func(t *testing.T, lk *redlock.Locker) { wantTick(t, lk, each(time.Hour), true) },
 		"a reader": func(t *testing.T, lk *redlock.Locker) {
@@ -171,13 +171,13 @@ func TestOtherUsesOfTheNameAreNoSilentSkip(t *testing.T) {
 			use(t, lk)
 			time.Sleep(time.Minute)
 			if _, err := every.DoSchedule(t.Context(), lk, "x", minutely, nil, succeed); !errors.As(err, new(*every.OverdueError)) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: got %v, want an OverdueError", name, err)
 			}
 		})
 	}
 }
 
-func TestAScheduleSharesPeriodsWithAFixedLength(t *testing.T) {
+func TestDoAndDoScheduleRecognizeEachOthersRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		wantRun(t, lk, true)
@@ -188,7 +188,7 @@ func TestAScheduleSharesPeriodsWithAFixedLength(t *testing.T) {
 	})
 }
 
-func TestAKeyThatNeverWonDoesNotCostThePeriod(t *testing.T) {
+func TestAKeyWithoutAQuorumDoesNotCauseASkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 3, nil)
 		kill(t, mustStart(t, lk, minutely, &every.Options{RetryFailed: true, TTL: 30 * time.Second}))
@@ -199,7 +199,7 @@ func TestAKeyThatNeverWonDoesNotCostThePeriod(t *testing.T) {
 }
 
 // One node has missed the run, and another one is down.
-func TestAPeriodThatOneNodeKeepsIsSkippedPromptly(t *testing.T) {
+func TestAMinHoldOnOneNodeCausesAPromptSkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 3, nil)
 		wantTick(t, lk, each(time.Hour), true)
@@ -209,20 +209,20 @@ func TestAPeriodThatOneNodeKeepsIsSkippedPromptly(t *testing.T) {
 		for _, o := range []*every.Options{nil, {RetryFailed: true, Wait: time.Minute}} {
 			began := time.Now()
 			if ran, err := every.DoSchedule(t.Context(), lk, "x", each(time.Hour), o, succeed); ran || err != nil || time.Since(began) > 5*time.Second {
-				t.Errorf("%+v: %v, %v after %v", o, ran, err, time.Since(began))
+				t.Errorf("options %+v: DoSchedule = %v, %v after %v; want false, nil within 5s", o, ran, err, time.Since(began))
 			}
 		}
 	})
 }
 
-func TestANameThatStaysBlockedIsAnError(t *testing.T) {
+func TestALockBlockedByAnUnknownHolderIsAnError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 3, nil)
 		service.Nodes[0].Down(true)
 		service.Nodes[1].Set("redlock:{x}", "foreign", time.Hour)
 		began := time.Now()
 		if _, err := every.DoSchedule(t.Context(), lk, "x", each(time.Hour), nil, succeed); !errors.Is(err, redlock.ErrNoQuorum) || time.Since(began) > time.Minute {
-			t.Errorf("%v after %v", err, time.Since(began))
+			t.Errorf("got %v after %v, want ErrNoQuorum within a minute", err, time.Since(began))
 		}
 	})
 }
@@ -239,15 +239,15 @@ func TestAJobThatReleasesItsLeaseIsNotRepeated(t *testing.T) {
 	})
 }
 
-// On Redis a caller stores its key even on a kept name, and removes it a round trip later.
-func TestARivalThatIsBeingRefusedIsNoRun(t *testing.T) {
+// On Redis, a caller stores its key even during a minimum hold, and removes it a round trip later.
+func TestARivalsFailingAttemptDoesNotCauseASkip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
 		rival := service.Open(t, nil)
 		wantTick(t, rival, minutely, true)
 		service.Nodes[0].DelayReplies(20 * time.Millisecond)
 		for lead := -30 * time.Millisecond; lead <= 30*time.Millisecond; lead += 5 * time.Millisecond {
-			early := minutely(time.Now().Add(10 * time.Second)).Add(-9 * time.Second) // the last hold still stands
+			early := minutely(time.Now().Add(10 * time.Second)).Add(-9 * time.Second) // the previous minimum hold has not ended yet
 			for i := range time.Duration(4) {
 				time.AfterFunc(time.Until(early)+lead+i*11*time.Millisecond, func() { _, _ = rival.TryAcquire(t.Context(), "x", nil) })
 			}
@@ -264,7 +264,7 @@ func TestAWaitThatEndsJustAfterASuccessIsASkip(t *testing.T) {
 		first := mustStart(t, lk, minutely, o)
 		time.AfterFunc(400*time.Millisecond, func() { finish(t, first) })
 		if ran, err := every.DoSchedule(t.Context(), service.Open(t, nil), "x", minutely, o, succeed); ran || err != nil {
-			t.Errorf("%v, %v", ran, err)
+			t.Errorf("DoSchedule = %v, %v; want false, nil", ran, err)
 		}
 	})
 }
@@ -306,7 +306,7 @@ func TestWaitersLearnTheOutcome(t *testing.T) {
 				ended := time.Now()
 				wg.Wait()
 				if took := time.Since(ended); runs.Load() != c.runs || unknown.Load() != c.unknown || took > c.within {
-					t.Errorf("%d took over and %d gave up, after %v", runs.Load(), unknown.Load(), took)
+					t.Errorf("%d waiters took over and %d gave up after %v, want %d and %d within %v", runs.Load(), unknown.Load(), took, c.runs, c.unknown, c.within)
 				}
 			})
 		})
@@ -319,13 +319,13 @@ func TestASuccessThatCannotBeRecordedIsAnError(t *testing.T) {
 		run := mustStart(t, lk, minutely, &every.Options{RetryFailed: true})
 		service.Nodes[0].Down(true)
 		if err := run.Succeeded(t.Context()); err == nil {
-			t.Error("no error")
+			t.Error("Succeeded = nil while the node is down, want an error")
 		}
 		time.Sleep(time.Minute)
 	})
 }
 
-func TestWaitThatEndsAsTheDeadRunExpiresIsNoOutage(t *testing.T) {
+func TestAWaitEndingAsTheLeaseExpiresDoesNotReportAnOutage(t *testing.T) {
 	const ttl = 2 * time.Second
 	var tookOver, gaveUp int
 	for wait := ttl - 100*time.Millisecond; wait < ttl+200*time.Millisecond; wait += 5 * time.Millisecond {
@@ -341,11 +341,11 @@ func TestWaitThatEndsAsTheDeadRunExpiresIsNoOutage(t *testing.T) {
 			case errors.Is(err, every.ErrStillRunning):
 				gaveUp++
 			default:
-				t.Errorf("after a wait of %v ran: %v; %v", wait, ran, err)
+				t.Errorf("wait %v: DoSchedule = %v, %v; want a run or ErrStillRunning", wait, ran, err)
 			}
 		})
 	}
 	if tookOver == 0 || gaveUp == 0 {
-		t.Errorf("%d waits took over and %d gave up, so they did not span the expiry", tookOver, gaveUp)
+		t.Errorf("%d waiters took over and %d gave up, want some of each so that the waits span the expiry", tookOver, gaveUp)
 	}
 }

@@ -13,29 +13,30 @@ import (
 )
 
 const (
-	// minLimit is the least time that a start has to take the name.
-	minLimit = time.Second
-	// maxDoubt is how long a start tries while it cannot tell who has the name. It outlasts what a dead
-	// client with a default TTL leaves behind.
-	maxDoubt = 40 * time.Second
-	// A key that is younger than rivalAge may be a rival's. A start looks past such keys for maxRivalry.
-	rivalAge   = 250 * time.Millisecond
-	maxRivalry = 5 * time.Second
-	// The pause before another try grows from minPause to maxPause.
+	// minTimeout is the minimum timeout for acquiring the lock.
+	minTimeout = time.Second
+	// unknownHolderTimeout is how long to retry while the lock's holder cannot be determined. It is long
+	// enough for the keys of a crashed client with the default TTL to expire.
+	unknownHolderTimeout = 40 * time.Second
+	// A key that is younger than rivalAge may belong to a competing attempt that is about to fail. Such keys
+	// cause retries for up to rivalTimeout. See mayBeRival.
+	rivalAge     = 250 * time.Millisecond
+	rivalTimeout = 5 * time.Second
+	// The backoff between attempts doubles from minPause to maxPause.
 	minPause = 20 * time.Millisecond
 	maxPause = time.Second
 )
 
-// starter takes the name for one period, or finds out why the job must not run.
+// starter acquires the lock for one period, or finds out why the job must not run.
 type starter struct {
 	locker  *redlock.Locker
 	name    string
 	timing  timing
 	options *Options
 	began   time.Time
-	// limit is how long after began the name may be taken.
-	limit time.Duration
-	// minHold is set if the name is kept as it is taken.
+	// timeout limits the acquisition, and counts from began.
+	timeout time.Duration
+	// minHold is the minimum hold that is requested together with the lock, or 0 if it is set later.
 	minHold time.Duration
 }
 
@@ -44,7 +45,7 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 	if err := cmp.Or(Check(lk, t.length()), o.check()); err != nil {
 		return nil, err
 	}
-	s := starter{locker: lk, name: name, timing: t, options: o, began: time.Now(), limit: max(time.Until(t.deadline()), minLimit)}
+	s := starter{locker: lk, name: name, timing: t, options: o, began: time.Now(), timeout: max(time.Until(t.deadline()), minTimeout)}
 	if !o.RetryFailed {
 		s.minHold = t.minHold()
 	}
@@ -64,10 +65,11 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 	return run, nil
 }
 
-// acquire tries until it has the name, or knows which run has it. A refusal alone is no reason to skip:
-// the name may be kept for the last period, or be blocked by a rival or a waiter that never runs the job.
+// acquire retries until it has the lock or knows which run holds it. ErrHeld alone is no reason to skip
+// the job, because the lock may be blocked by the previous period's minimum hold, or by a competing
+// caller or waiter that never runs the job.
 func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
-	limited, cancel := context.WithTimeout(ctx, s.limit)
+	limited, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
 	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		lease, err := s.try(limited)
@@ -75,8 +77,8 @@ func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 		case err == nil, ctx.Err() != nil:
 			return lease, err
 		case errors.Is(err, redlock.ErrHeld):
-			if verdict := s.judge(ctx, err); verdict != nil {
-				return nil, verdict
+			if final := s.classifyRefusal(ctx, err); final != nil {
+				return nil, final
 			}
 		case !errors.Is(err, context.DeadlineExceeded):
 			return nil, err
@@ -84,7 +86,7 @@ func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 		select {
 		case <-time.After(pause/2 + rand.N(pause/2)):
 		case <-limited.Done():
-			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.limit, err))
+			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.timeout, err))
 		}
 	}
 }
@@ -94,8 +96,8 @@ func (s *starter) waitLeft() time.Duration {
 	return min(s.options.Wait-time.Since(s.began), time.Until(s.timing.deadline()))
 }
 
-// try asks for the name once. With Options.Wait it waits in the queue while the name is held, but not
-// while it is kept. If it has waited in vain, the error is the last refusal.
+// try makes one attempt to acquire the lock. With Options.Wait it queues behind a running job, but stops
+// waiting when it sees a minimum hold. After an unsuccessful wait, it returns the last refusal.
 func (s *starter) try(ctx context.Context) (*redlock.Lease, error) {
 	o := s.options
 	request := &redlock.AcquireOptions{TTL: s.ttl(), Owner: o.Owner, MaxHold: o.MaxHold, MinHold: s.minHold, OnWait: o.OnWait}
@@ -124,27 +126,28 @@ func (s *starter) ttl() time.Duration {
 	return cmp.Or(s.options.TTL, min(s.locker.TTL(), limit))
 }
 
-// judge returns the error with which the start ends after refusal, or nil if it should try again.
-func (s *starter) judge(ctx context.Context, refusal error) error {
+// classifyRefusal finds out who holds the lock. It returns the error for the caller, or nil if acquire
+// should retry.
+func (s *starter) classifyRefusal(ctx context.Context, refusal error) error {
 	h, found := holderInRefusal(refusal)
-	waited := s.options.Wait > 0 && !h.isKept() // a waiter hears of a success only at its next heartbeat
+	waited := s.options.Wait > 0 && !h.isKept() // may be stale: a waiter only learns of a success at its next heartbeat
 	if !found || waited {
 		st, err := s.locker.Inspect(ctx, s.name)
 		if err != nil {
 			return err
 		}
-		if !h.stillHolds(st) { // on Redis, only a refusal dates the holder by our own clock
+		if !h.stillHolds(st) { // prefer h: on Redis, only a refusal gives Since by our own clock
 			h, found = holderInStatus(st)
 		}
 	}
-	if errors.Is(refusal, context.DeadlineExceeded) { // our limit must not look like the end of ctx
+	if errors.Is(refusal, context.DeadlineExceeded) { // our own timeout must not look like the caller's deadline
 		refusal = &redlock.QuorumError{Op: "acquire", Name: s.name, Reasons: []error{redlock.ErrHeld}}
 	}
 	current := s.timing.isCurrent(h)
 	switch {
-	case !found && time.Since(s.began) >= s.doubtLimit():
+	case !found && time.Since(s.began) >= s.unknownHolderLimit():
 		return unknownHolderError(s.name)
-	case !found, !current && s.mayPass(h):
+	case !found, !current && s.mayEndBeforeDeadline(h):
 		return nil
 	case !current:
 		return newOverdueError(s.name, h, refusal)
@@ -158,31 +161,34 @@ func (s *starter) judge(ctx context.Context, refusal error) error {
 	return stillRunningError{name: s.name, owner: h.owner, waited: time.Since(s.began)}
 }
 
-// mayBeRival reports whether h may be a caller that is being refused itself. On Redis such a caller has
-// its key for a round trip, which hides that the name is still kept for the last period.
+// mayBeRival reports whether h may be a competing caller whose own attempt is about to fail. On Redis,
+// such a caller's key exists for one round trip, and hides the previous period's minimum hold.
 func (s *starter) mayBeRival(h holder, refusal error) bool {
 	e, ok := errors.AsType[*redlock.QuorumError](refusal)
 	onRedis := ok && e.Store == ""
-	hasTime := time.Since(s.began) < min(s.timing.deadline().Sub(s.began)/4, maxRivalry)
+	hasTime := time.Since(s.began) < min(s.timing.deadline().Sub(s.began)/4, rivalTimeout)
 	return onRedis && !h.isKept() && time.Since(h.since) < rivalAge && hasTime
 }
 
-// mayPass reports whether h, which is not the run of this period, may be out of the way in time.
-func (s *starter) mayPass(h holder) bool {
+// mayEndBeforeDeadline reports whether h, which is not this period's run, may stop blocking the lock
+// soon enough that a retry is worthwhile.
+func (s *starter) mayEndBeforeDeadline(h holder) bool {
 	if h.isKept() { // the last period's hold overlaps this period a little
-		patience := min(maxMargin, s.limit)
-		return h.keptUntil.Sub(s.began) < patience
+		maxWait := min(maxMargin, s.timeout)
+		return h.keptUntil.Sub(s.began) < maxWait
 	}
-	// On etcd a waiter has no time until it has taken over, and one that has died never does.
+	// On etcd, the first waiter appears as a holder without an acquisition time until it takes over the
+	// lock. A waiter that has crashed never takes over, and its key expires.
 	mayBeWaiter := h.since.IsZero() && h.owner != ""
-	return s.waitLeft() > 0 || mayBeWaiter && time.Since(s.began) < s.doubtLimit()
+	return s.waitLeft() > 0 || mayBeWaiter && time.Since(s.began) < s.unknownHolderLimit()
 }
 
-// doubtLimit is how long after began the start gives up if it cannot tell who has the name. It
-// outlasts Options.Wait, because a name that has come free just as the wait ended needs another try.
-func (s *starter) doubtLimit() time.Duration {
+// unknownHolderLimit is how long after began to give up if the holder cannot be determined. It extends
+// past the end of Options.Wait, because a lock that became free just as the wait ended needs another
+// attempt.
+func (s *starter) unknownHolderLimit() time.Duration {
 	if s.options.Wait > 0 {
-		return min(s.options.Wait, s.limit) + minLimit
+		return min(s.options.Wait, s.timeout) + minTimeout
 	}
-	return maxDoubt
+	return unknownHolderTimeout
 }

@@ -2,21 +2,22 @@ package every
 
 import "time"
 
-// timing has the rules in which the two kinds of period differ, for one start.
+// timing hides the differences between fixed and scheduled periods. A value serves one call of start.
 type timing interface {
 	length() time.Duration
-	// deadline is until when the start may take the name. After it a free name no longer shows that
-	// the period has not run.
+	// deadline is the latest time to acquire the lock. After it, a free lock no longer proves that the job
+	// has not run in this period.
 	deadline() time.Time
-	// minHold is how long the name is kept, or 0 if that depends on when it is taken.
+	// minHold is the length of the minimum hold, or 0 if that depends on when the lock is acquired.
 	minHold() time.Duration
-	// keepUntil returns until when the name is kept for a run that has taken it at acquired.
+	// keepUntil returns the end of the minimum hold for a run that acquired the lock at the given time.
 	keepUntil(acquired time.Time) (time.Time, error)
 	// isCurrent reports whether h is the run of this period.
 	isCurrent(h holder) bool
 }
 
-// fixed is the timing of a period that has only a length. Hosts start within a third of it.
+// fixed is the timing of a period of fixed length. It assumes that all hosts start within a third of the
+// period.
 type fixed struct {
 	period  time.Duration
 	began   time.Time
@@ -25,7 +26,8 @@ type fixed struct {
 
 func (f fixed) length() time.Duration { return f.period }
 
-// A caller that began a third of the period after the winner must be done before the half is over.
+// deadline allows a sixth of the period, because a caller may start a third of the period after the
+// winner, and must give up before the winner's minimum hold ends at half the period.
 func (f fixed) deadline() time.Time { return f.began.Add(min(f.period/6, f.maxKeep/3)) }
 
 func (f fixed) minHold() time.Duration { return min(f.period/2, f.maxKeep) }
@@ -50,7 +52,8 @@ func (s scheduled) deadline() time.Time { return s.period.End }
 
 func (scheduled) minHold() time.Duration { return 0 }
 
-// A run belongs to the period in which it took the name, because that is all that other hosts can see.
+// keepUntil assigns a run to the period in which it acquired the lock, because other hosts cannot see
+// when it began trying.
 func (s scheduled) keepUntil(acquired time.Time) (time.Time, error) {
 	if acquired.Before(s.period.End) {
 		return s.period.keepUntil(), nil
@@ -65,14 +68,15 @@ func (s scheduled) isCurrent(h holder) bool {
 	if !h.isKept() {
 		return beganInPeriod
 	}
-	// The end of the hold needs no clock of the store. But a host that uses a fixed period keeps the
-	// name for another time.
+	// Recognizing this period's hold by its end does not depend on the store's clock. However, the hold of a
+	// host that uses a fixed period ends at a different time, so it is recognized by its start.
 	endsWithPeriod := h.keptUntil.Sub(p.keepUntil()).Abs() <= 2*p.skew()
 	return endsWithPeriod || beganInPeriod && h.keptUntil.After(p.Tick)
 }
 
-// skew is by how much the clocks of two hosts may differ: a quarter of the margin.
+// skew is the tolerated clock skew between two hosts, which is a quarter of the margin.
 func (p Period) skew() time.Duration { return p.Next.Sub(p.End) / 4 }
 
-// keepUntil is a little after the end, so that a host whose clock is behind does not repeat the period.
+// keepUntil returns the end of the period's minimum hold. It is shortly after End, so that a host whose
+// clock is behind does not repeat the job.
 func (p Period) keepUntil() time.Time { return p.End.Add(p.skew()) }
