@@ -50,34 +50,35 @@ type Candidate struct {
 	name    string
 	options Options
 
-	// served is set once the store has shown a leader during this Run. Only Run uses it.
-	served bool
-	// refusalLogged is set if a refusal was logged since the store last showed a leader. Only Run uses it.
+	// sawLeader is set once this Run has led or seen a leader. Only Run's goroutine uses it.
+	sawLeader bool
+	// refusalLogged is set if ErrNotPermitted was logged since a leader was last seen. Only Run's goroutine
+	// uses it.
 	refusalLogged bool
 
 	mu      sync.Mutex // guards what follows
 	running bool
 	leader  string
-	// term is nil unless the work runs.
+	// term is nil unless the work function is running.
 	term *term
 }
 
-// term is one time as the leader.
+// term is one uninterrupted period of leadership.
 type term struct {
 	lease *redlock.Lease
-	// ctx is the context of the work, and cancel ends it.
+	// ctx is the context that is passed to the work function.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 }
 
-// lasts reports whether the leader may still act. It looks at the clock as well, because after a
-// pause of the process the contexts may not have ended yet.
-func (t *term) lasts() bool {
+// isActive reports whether the leader may still act. It also checks the lease's deadline, because the
+// contexts may not have been cancelled yet when a paused process resumes.
+func (t *term) isActive() bool {
 	return t.ctx.Err() == nil && t.lease.Context().Err() == nil && time.Now().Before(t.lease.Deadline())
 }
 
-// explains reports whether err only says that the context of the work has ended.
-func (t *term) explains(err error) bool {
+// isContextError reports whether err matches the error or the cause of the term's cancelled context.
+func (t *term) isContextError(err error) bool {
 	if t.ctx.Err() == nil {
 		return false
 	}
@@ -116,7 +117,7 @@ func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *r
 		return backend.BadOption("the candidate for %q is already running", c.name)
 	}
 	defer c.setRunning(false)
-	c.served = false
+	c.sawLeader = false
 	for ctx.Err() == nil {
 		again, err := c.campaign(ctx, work)
 		switch {
@@ -131,7 +132,8 @@ func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *r
 	return ctx.Err()
 }
 
-// campaign waits for the lock, and serves one term. It reports whether Run should go on while ctx lasts.
+// campaign waits for the lock and serves one term. It reports whether Run should campaign again,
+// provided that ctx is not done.
 func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *redlock.Lease) error) (again bool, err error) {
 	defer c.setLeader("")
 	lease, err := c.locker.Acquire(ctx, c.name, &redlock.AcquireOptions{
@@ -140,22 +142,22 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 		MaxHold: -1,
 		OnWait:  c.follow,
 	})
-	outlastedByOutage := errors.Is(err, context.DeadlineExceeded) && errors.Is(err, redlock.ErrNoQuorum)
-	if ctx.Err() != nil && err != nil && !outlastedByOutage {
-		return true, nil // the error only repeats that of ctx
+	timedOutInOutage := errors.Is(err, context.DeadlineExceeded) && errors.Is(err, redlock.ErrNoQuorum)
+	if ctx.Err() != nil && err != nil && !timedOutInOutage {
+		return true, nil // Run returns ctx.Err(), and err adds nothing to it
 	}
 	if err != nil {
 		return !c.isFinal(err), err
 	}
-	c.markServed()
+	c.markLeaderSeen()
 	finished := false
 	err = lease.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error {
 		t := c.beginTerm(ctx, lease)
 		defer c.endTerm(t)
 		c.setLeader(lease.Owner())
 		err := work(t.ctx, lease)
-		finished = t.lasts() && !isLoss(err)
-		if t.explains(err) {
+		finished = t.isActive() && !isLoss(err)
+		if t.isContextError(err) {
 			return nil
 		}
 		return err
@@ -163,15 +165,15 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 	return !finished, err
 }
 
-// isLoss reports whether err, which the work has returned, says that another may lead by now.
+// isLoss reports whether an error from the work function means that another candidate may be the leader by now.
 func isLoss(err error) bool {
 	return errors.Is(err, redlock.ErrLost) || errors.Is(err, fence.ErrStale)
 }
 
-// follow learns the leader from a report of the wait.
+// follow is the OnWait callback of a campaign. It records the lock's holder as the leader.
 func (c *Candidate) follow(w redlock.Wait) {
 	if errors.Is(w.Err, redlock.ErrHeld) {
-		c.markServed()
+		c.markLeaderSeen()
 	}
 	if w.Kept {
 		c.setLeader("")
@@ -183,34 +185,35 @@ func (c *Candidate) follow(w redlock.Wait) {
 	}
 }
 
-// markServed records that the store has shown a leader, which may be this candidate.
-func (c *Candidate) markServed() {
-	c.served = true
+// markLeaderSeen records that the store has reported a leader, which may be this candidate.
+func (c *Candidate) markLeaderSeen() {
+	c.sawLeader = true
 	c.refusalLogged = false
 }
 
-// finalErrors need a change of the program or of its configuration.
+// finalErrors can only be fixed by changing the program or its configuration.
 var finalErrors = []error{
 	redlock.ErrBadOption, redlock.ErrClosed, redlock.ErrNested, redlock.ErrUnsupported,
 	redlock.ErrMismatch, redlock.ErrForeignKey,
 }
 
-// isFinal reports whether no retry can cure err, which Acquire has returned.
+// isFinal reports whether an error from Acquire is permanent, so that Run should not retry.
 func (c *Candidate) isFinal(err error) bool {
 	for _, final := range finalErrors {
 		if errors.Is(err, final) {
 			return true
 		}
 	}
-	if c.served {
-		// A store or a login that has worked will be repaired. If all candidates left meanwhile, none would lead then.
+	if c.sawLeader {
+		// The store and the credentials have worked before, so an operator will probably repair them. If all
+		// candidates gave up in the meantime, there would be no leader after the repair.
 		return false
 	}
 	if errors.Is(err, redlock.ErrNotPermitted) {
 		return true
 	}
 	if unfit, ok := errors.AsType[*redlock.UnfitError](err); ok {
-		// A failover or a full cache passes by itself.
+		// Failovers and evictions are temporary.
 		if unfit.Reason == backend.UnfitReplica || unfit.Reason == backend.UnfitEviction {
 			return false
 		}
@@ -218,12 +221,12 @@ func (c *Candidate) isFinal(err error) bool {
 	return errors.Is(err, redlock.ErrUnfit)
 }
 
-// minPause is the least time between a failure and the next campaign. The pause is up to twice as
-// long, so that the candidates do not all come back at the same moment.
+// minPause is the minimum delay between a failure and the next campaign. Jitter makes the delay up to
+// twice as long, so that the candidates do not all retry at the same moment.
 const minPause = 250 * time.Millisecond
 
-// minRefusedPause is minPause after ErrNotPermitted. Each try may cost the server a password hash and
-// a line in its log.
+// minRefusedPause replaces minPause after ErrNotPermitted. It is longer because each attempt may make
+// the server hash a password and write a log line.
 const minRefusedPause = time.Second
 
 // pauseAfter reports err, and waits before the next campaign.
@@ -232,7 +235,7 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 	switch {
 	case c.options.OnError != nil:
 		c.options.OnError(err)
-	case refused && !c.refusalLogged: // unlike an outage, it may never pass by itself
+	case refused && !c.refusalLogged: // unlike an outage, this may last until an operator fixes it
 		c.refusalLogged = true
 		slog.Error("redlock: the store denied access to this candidate; retrying", "name", c.name, "err", err)
 	}
@@ -260,7 +263,7 @@ func (c *Candidate) StepDown() {
 // be outdated a moment later, so do work that requires leadership inside Run.
 func (c *Candidate) IsLeader() bool {
 	t := c.currentTerm()
-	return t != nil && t.lasts()
+	return t != nil && t.isActive()
 }
 
 // Leader returns the owner label of the last known leader, without contacting the store. It returns ""
@@ -269,13 +272,13 @@ func (c *Candidate) IsLeader() bool {
 func (c *Candidate) Leader() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.term != nil && !c.term.lasts() {
+	if c.term != nil && !c.term.isActive() {
 		return ""
 	}
 	return c.leader
 }
 
-// setLeader records the leader, and reports a change.
+// setLeader records the leader, and calls OnLeader if the leader has changed.
 func (c *Candidate) setLeader(owner string) {
 	c.mu.Lock()
 	changed := owner != c.leader
@@ -286,7 +289,7 @@ func (c *Candidate) setLeader(owner string) {
 	}
 }
 
-// setRunning records whether Run runs, and reports whether that is a change.
+// setRunning sets c.running, and reports whether its value changed.
 func (c *Candidate) setRunning(running bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -304,7 +307,8 @@ func (c *Candidate) beginTerm(ctx context.Context, lease *redlock.Lease) *term {
 	return t
 }
 
-// endTerm runs before the release, so that this candidate never appears to lead beside the next.
+// endTerm runs before the lease is released, so that this candidate and its successor never both appear
+// to be the leader.
 func (c *Candidate) endTerm(t *term) {
 	t.cancel(redlock.ErrReleased)
 	c.mu.Lock()

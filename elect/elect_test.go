@@ -23,7 +23,7 @@ import (
 type election struct {
 	t       *testing.T
 	service *locktest.Service
-	// locker is no candidate's.
+	// locker is a separate Locker that no member uses.
 	locker  *redlock.Locker
 	terms   chan term
 	working atomic.Int32
@@ -35,7 +35,7 @@ type term struct {
 	ctx   context.Context
 }
 
-// member is a candidate that runs.
+// member is a running candidate.
 type member struct {
 	*elect.Candidate
 	locker *redlock.Locker
@@ -79,11 +79,11 @@ func (e *election) join(owner string) *member {
 func (e *election) work(ctx context.Context, l *redlock.Lease) error {
 	defer e.working.Add(-1)
 	if e.working.Add(1) != 1 {
-		e.t.Errorf("%s leads beside another", l.Owner())
+		e.t.Errorf("%s became the leader while another leader was still working", l.Owner())
 	}
 	e.terms <- term{l.Owner(), l.Token(), ctx}
 	<-ctx.Done()
-	if !errors.Is(context.Cause(ctx), redlock.ErrLost) { // after a loss there is no time
+	if !errors.Is(context.Cause(ctx), redlock.ErrLost) { // after a loss, the successor does not wait for this work to stop
 		time.Sleep(time.Second)
 	}
 	return fmt.Errorf("work: %w", ctx.Err())
@@ -96,7 +96,7 @@ func (e *election) next() term {
 	case next := <-e.terms:
 		return next
 	case <-time.After(time.Minute):
-		e.t.Fatal("nobody leads")
+		e.t.Fatal("no candidate became the leader within a minute")
 		return term{}
 	}
 }
@@ -117,12 +117,12 @@ func wantLeader(t *testing.T, leader string, members ...*member) {
 	t.Helper()
 	for i, m := range members {
 		if got := m.Leader(); got != leader {
-			t.Errorf("member %d says that %q leads, not %q", i, got, leader)
+			t.Errorf("member %d: Leader = %q, want %q", i, got, leader)
 		}
 	}
 }
 
-func TestSomebodyLeadsAfterALongOutage(t *testing.T) {
+func TestALeaderIsElectedAfterALongOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElection(t)
 		a, b := e.join("a"), e.join("b")
@@ -131,17 +131,17 @@ func TestSomebodyLeadsAfterALongOutage(t *testing.T) {
 		e.setDown(true)
 		time.Sleep(time.Minute)
 		if !errors.Is(context.Cause(before.ctx), redlock.ErrLost) || a.IsLeader() {
-			t.Errorf("in the outage the term has %v, and IsLeader is %v", context.Cause(before.ctx), a.IsLeader())
+			t.Errorf("during the outage: cause = %v, IsLeader = %v; want ErrLost, false", context.Cause(before.ctx), a.IsLeader())
 		}
 		wantLeader(t, "", a, b)
 		if !a.saw(redlock.ErrLost) || !b.saw(redlock.ErrNoQuorum) {
-			t.Error("OnError has not heard of the loss or of the outage")
+			t.Errorf("OnError got the leader's ErrLost: %v, and the follower's ErrNoQuorum: %v; want both", a.saw(redlock.ErrLost), b.saw(redlock.ErrNoQuorum))
 		}
 
 		e.setDown(false)
 		after := e.next()
 		if after.token <= before.token {
-			t.Errorf("token %d after %d", after.token, before.token)
+			t.Errorf("token after the outage = %d, want more than %d", after.token, before.token)
 		}
 		time.Sleep(20 * time.Second)
 		wantLeader(t, after.owner, a, b)
@@ -160,15 +160,15 @@ func TestStepDownPassesTheLeadAlongTheQueue(t *testing.T) {
 			leader := members[i%len(owners)]
 			now := e.next()
 			if now.owner != owners[i%len(owners)] || !leader.IsLeader() {
-				t.Fatalf("term %d is of %s", i, now.owner)
+				t.Fatalf("term %d: owner = %q, IsLeader = %v; want %q, true", i, now.owner, leader.IsLeader(), owners[i%len(owners)])
 			}
 			time.Sleep(10 * time.Second / 3) // a third of the TTL
 			wantLeader(t, now.owner, members...)
 
-			members[(i+1)%len(owners)].StepDown() // a follower: nothing happens
+			members[(i+1)%len(owners)].StepDown() // has no effect on a follower
 			leader.StepDown()
 			if context.Cause(now.ctx) != elect.ErrSteppedDown || leader.IsLeader() || leader.Leader() != "" {
-				t.Errorf("after StepDown: %v, %v, %q", context.Cause(now.ctx), leader.IsLeader(), leader.Leader())
+				t.Errorf("after StepDown: cause = %v, IsLeader = %v, Leader = %q; want ErrSteppedDown and no leader", context.Cause(now.ctx), leader.IsLeader(), leader.Leader())
 			}
 		}
 		if members[0].saw(context.Canceled) {
@@ -177,7 +177,7 @@ func TestStepDownPassesTheLeadAlongTheQueue(t *testing.T) {
 	})
 }
 
-func TestOnLeaderHearsOfEachChangeOnce(t *testing.T) {
+func TestOnLeaderIsCalledOncePerChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElection(t)
 		a, b := e.join("a"), e.join("b")
@@ -187,7 +187,7 @@ func TestOnLeaderHearsOfEachChangeOnce(t *testing.T) {
 		b.stop()
 		for m, want := range map[*member][]string{a: {"a", ""}, b: {"a", "b", ""}} {
 			if err := <-m.result; err != context.Canceled || !slices.Equal(m.leaders, want) {
-				t.Errorf("Run: %v; leaders %q, want %q", err, m.leaders, want)
+				t.Errorf("Run = %v with leaders %q, want context.Canceled with %q", err, m.leaders, want)
 			}
 		}
 	})
@@ -199,7 +199,7 @@ func TestALeaderStaysForLongerThanADay(t *testing.T) {
 		err := elect.New(lk, "x", nil).Run(t.Context(), func(ctx context.Context, _ *redlock.Lease) error {
 			select {
 			case <-ctx.Done():
-				t.Fatalf("the term ended with %v", context.Cause(ctx))
+				t.Fatalf("the term ended with %v, want it to last 25 hours", context.Cause(ctx))
 			case <-time.After(25 * time.Hour):
 			}
 			return nil
@@ -210,11 +210,11 @@ func TestALeaderStaysForLongerThanADay(t *testing.T) {
 	})
 }
 
-func TestWorkThatEndsByItselfEndsTheRun(t *testing.T) {
+func TestRunReturnsWhenWorkReturnsDuringItsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		candidate := elect.New(lk, "x", nil)
-		// A fenced write may learn of a loss first.
+		// A fenced write may detect a loss before the lease does. Such errors end only the term.
 		results := []error{fmt.Errorf("write: %w", redlock.ErrLost), fmt.Errorf("write: %w", fence.ErrStale), io.EOF, nil}
 		work := func(context.Context, *redlock.Lease) error {
 			result := results[0]
@@ -226,7 +226,7 @@ func TestWorkThatEndsByItselfEndsTheRun(t *testing.T) {
 				t.Errorf("Run: %v, want %v", err, want)
 			}
 			if st, err := lk.Inspect(t.Context(), "x"); err != nil || st.Held {
-				t.Errorf("afterwards: %+v, %v", st, err)
+				t.Errorf("Inspect after Run = %+v, %v; want a free lock", st, err)
 			}
 		}
 	})
@@ -241,7 +241,7 @@ func TestAnErrorAtShutdownIsNotLost(t *testing.T) {
 			return io.ErrShortWrite
 		})
 		if !errors.Is(err, context.Canceled) || !errors.Is(err, io.ErrShortWrite) {
-			t.Errorf("Run: %v", err)
+			t.Errorf("Run = %v, want both context.Canceled and io.ErrShortWrite", err)
 		}
 	})
 }
@@ -255,7 +255,7 @@ func TestCloseEndsLeaderAndFollower(t *testing.T) {
 				t.Error(err)
 			}
 			if err := <-m.result; !errors.Is(err, redlock.ErrClosed) {
-				t.Errorf("Run: %v", err)
+				t.Errorf("Run = %v, want ErrClosed", err)
 			}
 		}
 		time.Sleep(time.Second)
@@ -263,7 +263,7 @@ func TestCloseEndsLeaderAndFollower(t *testing.T) {
 	})
 }
 
-func TestErrorsThatNoRetryCuresEndTheRun(t *testing.T) {
+func TestRunReturnsPermanentErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElection(t)
 		running := e.join("a")
@@ -283,27 +283,27 @@ func TestErrorsThatNoRetryCuresEndTheRun(t *testing.T) {
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			if err := c.candidate.Run(ctx, e.work); !errors.Is(err, c.want) {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: Run = %v, want %v", what, err, c.want)
 			}
 			cancel()
 		}
 		if err := elect.New(e.locker, "y", nil).Run(t.Context(), nil); !errors.Is(err, redlock.ErrBadOption) {
-			t.Errorf("no work: %v", err)
+			t.Errorf("Run with a nil function = %v, want ErrBadOption", err)
 		}
 		if !running.IsLeader() {
-			t.Error("the second Run has disturbed the first")
+			t.Error("IsLeader = false after a second Run was rejected, want true")
 		}
 	})
 }
 
-func TestAPanicReleasesTheLead(t *testing.T) {
+func TestAPanicReleasesTheLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		candidate := elect.New(lk, "x", nil)
 		defer func() {
 			st, err := lk.Inspect(t.Context(), "x")
-			if recover() == nil || err != nil || st.Held || candidate.IsLeader() {
-				t.Errorf("after the panic: %+v, %v", st, err)
+			if recovered := recover(); recovered == nil || err != nil || st.Held || candidate.IsLeader() {
+				t.Errorf("recovered %v, IsLeader = %v, Inspect = %+v, %v; want a panic, false and a free lock", recovered, candidate.IsLeader(), st, err)
 			}
 		}()
 		_ = candidate.Run(t.Context(), func(context.Context, *redlock.Lease) error { panic("work") })

@@ -18,12 +18,14 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// faultyBackend has the faults that the nodes of locktest lack.
+// faultyBackend injects faults that the nodes of locktest cannot simulate.
 type faultyBackend struct {
 	backend.Backend
-	// refusals is how many more calls of Acquire fail as they do on etcd and ZooKeeper, without ErrUnfit.
+	// refusals is how many more calls of Acquire fail with ErrNotPermitted. As on etcd and ZooKeeper, the
+	// error does not match ErrUnfit.
 	refusals atomic.Int32
-	// paused shows leases as a process finds them after a pause: past their deadline, before any timer has run.
+	// paused simulates a process that has just resumed: its leases are past their deadline, but no timer has
+	// fired yet.
 	paused atomic.Bool
 }
 
@@ -51,11 +53,11 @@ func (l pausableLease) Deadline() time.Time {
 }
 
 func newFaultyCandidate(t *testing.T) (*elect.Candidate, *faultyBackend) {
-	sound, err := quorum.New([]quorum.Node{memnode.New("n").Client()}, &quorum.Config{BestEffort: true})
+	healthy, err := quorum.New([]quorum.Node{memnode.New("n").Client()}, &quorum.Config{BestEffort: true})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &faultyBackend{Backend: sound}
+	b := &faultyBackend{Backend: healthy}
 	lk, err := redlock.New(b, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -69,22 +71,22 @@ func untilTermEnds(ctx context.Context, _ *redlock.Lease) error {
 	return nil
 }
 
-func TestATermEndsAtTheDeadlineThoughNoContextHasEnded(t *testing.T) {
+func TestATermEndsAtTheDeadlineBeforeItsContextIsCancelled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		candidate, b := newFaultyCandidate(t)
 		go candidate.Run(t.Context(), untilTermEnds)
 		time.Sleep(time.Minute)
 		if !candidate.IsLeader() {
-			t.Fatal("it does not lead")
+			t.Fatal("IsLeader = false for the only candidate, want true")
 		}
 		b.paused.Store(true)
 		if candidate.IsLeader() || candidate.Leader() != "" {
-			t.Errorf("at the deadline IsLeader is %v, and Leader is %q", candidate.IsLeader(), candidate.Leader())
+			t.Errorf("at the deadline: IsLeader = %v, Leader = %q; want no leader", candidate.IsLeader(), candidate.Leader())
 		}
 	})
 }
 
-func TestOnlyACandidateThatHasWorkedOutlastsARefusal(t *testing.T) {
+func TestErrNotPermittedIsRetriedOnlyAfterALeaderWasSeen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var logged testaid.Buffer
 		defer log.SetOutput(log.Writer())
@@ -92,7 +94,7 @@ func TestOnlyACandidateThatHasWorkedOutlastsARefusal(t *testing.T) {
 		candidate, b := newFaultyCandidate(t)
 		b.refusals.Store(1)
 		if err := candidate.Run(t.Context(), untilTermEnds); !errors.Is(err, redlock.ErrNotPermitted) {
-			t.Fatalf("the first Run returned %v", err)
+			t.Fatalf("first Run = %v, want ErrNotPermitted", err)
 		}
 
 		go candidate.Run(t.Context(), untilTermEnds)
@@ -102,11 +104,11 @@ func TestOnlyACandidateThatHasWorkedOutlastsARefusal(t *testing.T) {
 			candidate.StepDown()
 			time.Sleep(59 * time.Second)
 			if candidate.IsLeader() {
-				t.Error("it has tried more than once a second")
+				t.Error("the candidate used up 60 refusals in 59 s, want at most one attempt per second")
 			}
 			time.Sleep(62 * time.Second)
 			if !candidate.IsLeader() || strings.Count(logged.String(), "denied access to this candidate") != round {
-				t.Fatalf("after round %d IsLeader is %v, and the log is:\n%s", round, candidate.IsLeader(), &logged)
+				t.Fatalf("round %d: IsLeader = %v, want true and one logged refusal per round; log:\n%s", round, candidate.IsLeader(), &logged)
 			}
 		}
 	})

@@ -7,10 +7,10 @@ import (
 	"example.com/redlock/backend"
 )
 
-func TestAnUnfitStoreEndsOnlyARunThatItNeverServed(t *testing.T) {
+func TestErrUnfitIsFinalOnlyBeforeALeaderWasSeen(t *testing.T) {
 	for _, c := range []struct {
-		reason        backend.UnfitReason
-		served, final bool
+		reason           backend.UnfitReason
+		sawLeader, final bool
 	}{
 		{backend.UnfitVersion, false, true},
 		{backend.UnfitVersion, true, false},
@@ -20,8 +20,8 @@ func TestAnUnfitStoreEndsOnlyARunThatItNeverServed(t *testing.T) {
 		{backend.UnfitPermission, true, false},
 	} {
 		err := &redlock.QuorumError{Reasons: []error{&redlock.UnfitError{Reason: c.reason}}}
-		if got := (&Candidate{served: c.served}).isFinal(err); got != c.final {
-			t.Errorf("%+v: %v", c, got)
+		if got := (&Candidate{sawLeader: c.sawLeader}).isFinal(err); got != c.final {
+			t.Errorf("reason %v, sawLeader %v: isFinal = %v, want %v", c.reason, c.sawLeader, got, c.final)
 		}
 	}
 }
