@@ -13,8 +13,9 @@ var openLockers = struct {
 	warned     map[string]bool
 }{count: make(map[string]int), warned: make(map[string]bool)}
 
-// CountLocker counts a Locker as open until uncount is called. It warns once for each store
-// if there are many, because other lock libraries have nothing to close, so that programs create them freely.
+// CountLocker counts a Locker as open until uncount is called, and warns once per store if many are
+// open. Such leaks are likely, because users of other lock libraries are used to having nothing to
+// close.
 func (r *Reporter) CountLocker(store string) (uncount func()) {
 	openLockers.Lock()
 	openLockers.count[store]++

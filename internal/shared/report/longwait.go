@@ -10,12 +10,12 @@ import (
 // LongAfter is how long a caller waits before that is logged.
 const LongAfter = 5 * time.Second
 
-// LongWait logs what a caller waits for, once it has waited for LongAfter. Callers that wait for
-// the same name at the same time share one line.
+// LongWait logs why a caller is waiting, once it has waited for LongAfter. Callers that wait for the
+// same lock at the same time share one log line.
 type LongWait struct {
 	reporter *Reporter
 	waitKey
-	// timer is nil for a try.
+	// timer is nil if the LongWait comes from TryWaits, which logs immediately.
 	timer *time.Timer
 
 	// Reporter.mu guards the fields below.
@@ -25,7 +25,7 @@ type LongWait struct {
 	stopped bool
 }
 
-// waitKey is the same for the callers that share a line.
+// waitKey identifies the callers that share a log line.
 type waitKey struct {
 	name string
 	try  bool
@@ -50,8 +50,9 @@ func (r *Reporter) WatchWait(name string, waited time.Duration, obstacle func() 
 	return w
 }
 
-// TryWaits logs at once why a caller that expects no wait has to wait for the store. previous is that
-// caller's watch so far, or nil, and the result takes its place. A caller is logged only once.
+// TryWaits immediately logs why a call that normally does not block, such as TryAcquire, has to wait for
+// the store. The result replaces previous, which is the call's current LongWait or nil. Repeating
+// TryWaits for the same call logs nothing more.
 func (r *Reporter) TryWaits(previous *LongWait, name string, reason error) *LongWait {
 	if previous != nil && previous.try {
 		return previous
@@ -86,8 +87,8 @@ func (w *LongWait) Stop() {
 	w.stopped = true
 }
 
-// markLong counts the caller as a long waiter, unless it has stopped. It reports whether the caller
-// is the only one for its name, and so the one to log.
+// markLong counts the caller as a long waiter, unless Stop was called. It reports whether the caller is
+// the only long waiter for its lock, in which case it should log the wait.
 func (w *LongWait) markLong() (first bool) {
 	r := w.reporter
 	r.mu.Lock()
@@ -100,7 +101,7 @@ func (w *LongWait) markLong() (first bool) {
 	return r.longWaiters[w.waitKey] == 1
 }
 
-// log writes the line about the wait, unless that has ended meanwhile.
+// log logs the wait, unless Stop has been called in the meantime.
 func (w *LongWait) log(message string, o Obstacle) {
 	args := []any{"name", w.name}
 	switch {

@@ -37,9 +37,9 @@ type fixture struct {
 	lk *redlock.Locker
 	// rival uses the same store, and has no Observer.
 	rival *redlock.Locker
-	// nodes are those of the Redis engine, and nil on the other.
+	// nodes is nil on the driver engine.
 	nodes []*memnode.Node
-	// storeErr, unless nil, is what every request to the store of the driver engine fails with.
+	// storeErr, if set, makes every request to the driver engine's store fail with that error.
 	storeErr atomic.Pointer[error]
 	// hook, unless nil, runs in the Observer after the event was recorded.
 	hook atomic.Pointer[redlock.Observer]
@@ -77,13 +77,13 @@ func onDriver(t *testing.T, test func(*fixture)) {
 func (f *fixture) openDriver(service *memstore.Service, observer redlock.Observer) *redlock.Locker {
 	config, err := driver.Configure(&redlock.Options{Observer: observer})
 	f.is(err, nil)
-	lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: f.way}, config)
+	lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: f.intercept}, config)
 	f.is(err, nil)
 	f.Cleanup(func() { _ = lk.Close(context.Background()) })
 	return lk
 }
 
-func (f *fixture) way(_ context.Context, _ string, arrive func() error) error {
+func (f *fixture) intercept(_ context.Context, _ string, arrive func() error) error {
 	if err := f.storeErr.Load(); err != nil {
 		return *err
 	}
@@ -110,7 +110,7 @@ func (f *fixture) observe(e redlock.Event) {
 	}
 }
 
-// on makes the Observer call f for each event of a kind.
+// on makes the Observer call hook for each event of the given kind.
 func (f *fixture) on(kind redlock.EventKind, hook func()) {
 	f.hook.Store(new(redlock.Observer(func(e redlock.Event) {
 		if e.Kind == kind {
@@ -119,20 +119,20 @@ func (f *fixture) on(kind redlock.EventKind, hook func()) {
 	})))
 }
 
-// heard returns the events of these kinds, once all that are queued have been delivered.
-func (f *fixture) heard(kinds ...redlock.EventKind) []redlock.Event {
+// observed waits until all queued events are delivered, and returns those of the given kinds.
+func (f *fixture) observed(kinds ...redlock.EventKind) []redlock.Event {
 	synctest.Wait()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(f.events), func(e redlock.Event) bool { return !slices.Contains(kinds, e.Kind) })
 }
 
-// wantEvents lets every lease run out that is not renewed, and checks the beginnings and ends since the
-// start. It returns the last of them.
+// wantEvents waits for unrenewed leases to expire, and then checks all events so far that begin or end a
+// wait or a lease. It returns the last of these events.
 func (f *fixture) wantEvents(want string) redlock.Event {
 	f.Helper()
 	time.Sleep(3 * ttl)
-	events := f.heard(redlock.EventAcquiring, redlock.EventAcquired, redlock.EventAcquireFailed,
+	events := f.observed(redlock.EventAcquiring, redlock.EventAcquired, redlock.EventAcquireFailed,
 		redlock.EventReleased, redlock.EventMoved, redlock.EventLost)
 	var words []string
 	for _, e := range events {
@@ -158,7 +158,7 @@ func (f *fixture) acquire(lk *redlock.Locker, o *redlock.AcquireOptions) *redloc
 	return l
 }
 
-// use tries a lock once a second for d, so that the Locker hears from its nodes.
+// use acquires and releases a lock once a second for d, so that the Locker notices the state of its nodes.
 func (f *fixture) use(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 		if l, err := f.lk.Acquire(f.Context(), "x", &redlock.AcquireOptions{Wait: time.Second}); err == nil {

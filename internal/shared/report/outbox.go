@@ -17,7 +17,7 @@ const (
 	flushTimeout = time.Second
 )
 
-// outbox is a queue that a goroutine of its own delivers to the user's code, in order. The
+// outbox is a queue whose items a background goroutine delivers to the user's code, in order. The
 // goroutine runs only while there is something to deliver.
 type outbox[T any] struct {
 	deliver func(T)
@@ -34,7 +34,7 @@ func (o *outbox[T]) put(v T) { o.putBelow(o.limit, v) }
 // putAlways queues v even if the queue is full. It is for the rare items that the user must not miss.
 func (o *outbox[T]) putAlways(v T) { o.putBelow(math.MaxInt, v) }
 
-// putBelow queues v if fewer than limit items wait.
+// putBelow queues v if fewer than limit items are pending.
 func (o *outbox[T]) putBelow(limit int, v T) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -47,8 +47,8 @@ func (o *outbox[T]) putBelow(limit int, v T) {
 	}
 }
 
-// run delivers batch, and then more items until the queue is empty. If the user's code ends the
-// goroutine, as t.Fatal does, another goroutine goes on with the next item.
+// run delivers batch, and then more items until the queue is empty. If the user's code calls
+// runtime.Goexit, as t.Fatal does, a new goroutine continues with the next item.
 func (o *outbox[T]) run(batch []T) {
 	finished := false
 	defer func() {
@@ -106,19 +106,19 @@ type queuedHandler struct {
 func newQueuedHandler(h slog.Handler) queuedHandler {
 	records := &outbox[slog.Record]{limit: maxRecords, deliver: func(r slog.Record) {
 		if ctx := context.Background(); h.Enabled(ctx, r.Level) {
-			_ = h.Handle(ctx, r) // there is nobody to tell
+			_ = h.Handle(ctx, r) // a failure to log cannot be reported anywhere
 		}
 	}}
 	return queuedHandler{h, &repeatFilter{write: records.put, topics: make(map[topicKey]*topic)}, records}
 }
 
-// flush writes the repeats that are held back, and waits for the user's handler.
+// flush writes the summaries of suppressed repeats, and waits for the user's handler.
 func (q queuedHandler) flush(ctx context.Context) {
 	q.filter.flush()
 	q.records.flush(ctx)
 }
 
-// Enabled is always true. The user's Enabled may block, too, so it is asked on delivery.
+// Enabled always returns true. The user's Enabled method might block, so it is only called on delivery.
 func (queuedHandler) Enabled(context.Context, slog.Level) bool { return true }
 
 // Handle queues a copy of r, unless it is a repeat.

@@ -8,10 +8,11 @@ import (
 )
 
 const (
-	// sameOverloadWithin is how soon an overload must come back in order not to be logged again. Just above
-	// the capacity of a lock, it comes and goes every few seconds.
+	// An overload that recurs within sameOverloadWithin is not logged again. When the load is just above a
+	// lock's capacity, overloads begin and end every few seconds.
 	sameOverloadWithin = time.Minute
-	// maxEndedOverloads is how many locks are remembered for that. Beyond it, the Logger sums up the warnings.
+	// maxEndedOverloads limits how many locks are remembered for this purpose. With more locks than that,
+	// the repeatFilter still summarizes the warnings.
 	maxEndedOverloads = 64
 )
 
@@ -23,11 +24,11 @@ type endedOverload struct {
 // OverloadBegan tells the Logger and the Observer that the lock name is overloaded. It never blocks.
 func (r *Reporter) OverloadBegan(name string) {
 	r.mu.Lock()
-	cameBack := slices.ContainsFunc(r.endedOverloads, func(e endedOverload) bool {
+	recurred := slices.ContainsFunc(r.endedOverloads, func(e endedOverload) bool {
 		return e.name == name && time.Since(e.at) < sameOverloadWithin
 	})
 	r.mu.Unlock()
-	if !cameBack {
+	if !recurred {
 		r.Logger.Warn("redlock: callers keep running out of time on a busy lock, so those with the most time left go first", "name", name)
 	}
 	if r.observer != nil {

@@ -6,17 +6,18 @@ import (
 	"example.com/redlock/backend"
 )
 
-// Part marks a backend's Acquire as one of several that make up a single call of the user's, such as
-// the wait for a slot of a semaphore. The Observer learns nothing of a part, unless its lease becomes
-// the result of Compose. The Part of Delayed is the only one of its call, and is not hidden. A nil Part
-// stands for an ordinary call.
+// Part marks a backend's Acquire as one of several that implement a single call by the user, such as
+// waiting for a semaphore slot. A part is hidden from the Observer, unless its lease becomes the result
+// of Compose or is passed to Reveal. The Parts that Delayed and Whole create cover an entire call, and
+// are not hidden. A nil Part stands for an ordinary call.
 type Part struct {
-	// Of is the name of the whole call.
+	// Of is the name under which the user's call is reported.
 	Of string
-	// LogWait says whether a long wait is logged. The part's OnWait is not the user's, so it cannot tell.
+	// LogWait says whether a long wait is logged. That normally depends on whether the user has set OnWait,
+	// but a part's request may have an internal OnWait instead.
 	LogWait bool
 
-	// whole is set for the Part of Whole.
+	// whole is set if the function Whole created this Part.
 	whole bool
 	// trace is set by Reporter.Acquire or Reporter.Delayed, if there is an Observer.
 	trace *Trace
@@ -46,16 +47,16 @@ func (p *Part) LogName(r backend.Request) string {
 	return ""
 }
 
-// Delayed is Acquire for a call that may wait before it reaches the backend. acquire passes the Part to
-// the backend, which then continues the same wait instead of reporting a second one.
+// Delayed is like Acquire, for a call that may wait before it reaches the backend. acquire passes the
+// Part to the backend, which then continues the same wait instead of reporting a second one.
 func (r *Reporter) Delayed(req backend.Request, clock Clock, acquire func(*Part) (backend.Lease, error)) (backend.Lease, error) {
 	return r.Acquire(req.Name, nil, clock, func(t *Trace) (backend.Lease, error) {
 		return acquire(&Part{Of: req.Name, LogWait: req.OnWait == nil, trace: t})
 	})
 }
 
-// Compose is Acquire for a call that consists of parts. acquire returns the lease that the user
-// gets, and the part that has won it.
+// Compose is like Acquire, for a call that consists of parts. acquire returns the lease that the user
+// gets, and the part that acquired it.
 func (r *Reporter) Compose(name string, clock Clock, acquire func() (backend.Lease, *Part, error)) error {
 	if r.observer == nil {
 		_, _, err := acquire()

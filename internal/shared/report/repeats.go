@@ -8,26 +8,27 @@ import (
 )
 
 const (
-	// calmAfter is how often a topic is checked. One without a new record since the last check is over.
-	calmAfter = 10 * time.Second
-	// While a topic lasts, its repeats are summed up in reminders, at intervals that double between these two.
+	// checkInterval is how often a topic is checked. A topic ends if it has had no record since the last check.
+	checkInterval = 10 * time.Second
+	// While a topic is active, its repeats are summarized in reminders. The interval between reminders
+	// doubles from the minimum to the maximum.
 	minReminderInterval = time.Minute
 	maxReminderInterval = 10 * time.Minute
-	// maxHolderLines is how many waits for a holder are logged before the rest count as repeats. Unlike
-	// an outage, each is news about one lock.
+	// maxHolderLines is how many waits for a held lock are logged before the rest count as repeats. Waits
+	// during an outage all have the same cause, but each of these describes a different lock.
 	maxHolderLines = 5
-	// maxNodeLines is how often a message about a node is logged before the rest count as repeats, so
-	// that a second outage shows at once. Within flapGap of the one before, it is always a repeat.
+	// maxNodeLines is how often a message about a node is logged before the rest count as repeats, so that a
+	// second outage is logged immediately. A message that recurs within flapGap is always a repeat.
 	maxNodeLines = 3
 	flapGap      = time.Second
 )
 
-// repeatFilter makes the amount of logging follow the state of the store, and not the number of
-// callers and locks. It passes on the first record with a message at once. Of the repeats it passes
-// on only the latest, with their number, when the topic has calmed down or a reminder is due.
+// repeatFilter suppresses repeated log messages, so that the log's volume does not grow with the number
+// of callers and locks. It writes the first record with a given message immediately. When the topic ends
+// or a reminder is due, it writes the latest repeat together with the number of repeats.
 //
-// All records about a node are one topic, and its repeats keep their order. So after a node has
-// flapped, the last line says which state it has ended in. Any other message is a topic of its own.
+// All records about a node form one topic, whose repeats stay in order, so that the last line about a
+// flapping node shows its final state. Every other message is a separate topic.
 type repeatFilter struct {
 	write func(slog.Record)
 
@@ -38,7 +39,7 @@ type repeatFilter struct {
 // topicKey has either a node or a message.
 type topicKey struct {
 	node, message string
-	// aboutHolder is set for a wait that is not caused by the store.
+	// aboutHolder is set if the caller waits for the lock's holder rather than for the store.
 	aboutHolder bool
 }
 
@@ -55,13 +56,13 @@ type topic struct {
 }
 
 type messageHistory struct {
-	// written counts the records that were passed on at once.
+	// written counts the records that were written immediately.
 	written int
 	last    time.Time
 }
 
-// isNews reports whether the next record with the message is passed on at once.
-func (h messageHistory) isNews(key topicKey) bool {
+// shouldWrite reports whether the next record with this message should be written immediately.
+func (h messageHistory) shouldWrite(key topicKey) bool {
 	switch {
 	case key.aboutHolder:
 		return h.written < maxHolderLines
@@ -90,7 +91,7 @@ func topicOf(r slog.Record) topicKey {
 	return key
 }
 
-// add passes r on, or keeps it as a repeat. It never blocks.
+// add writes r, or suppresses it as a repeat. It never blocks.
 func (f *repeatFilter) add(r slog.Record) {
 	key := topicOf(r)
 	f.mu.Lock()
@@ -98,13 +99,13 @@ func (f *repeatFilter) add(r slog.Record) {
 	t := f.topics[key]
 	if t == nil {
 		t = &topic{messages: make(map[string]messageHistory), nextReminder: time.Now().Add(minReminderInterval), reminderInterval: minReminderInterval}
-		t.timer = time.AfterFunc(calmAfter, func() { f.check(key, t) })
+		t.timer = time.AfterFunc(checkInterval, func() { f.check(key, t) })
 		f.topics[key] = t
 	} else {
 		t.active = true
 	}
 	history := t.messages[r.Message]
-	if history.isNews(key) {
+	if history.shouldWrite(key) {
 		t.messages[r.Message] = messageHistory{history.written + 1, time.Now()}
 		f.writeRepeats(t)
 		f.write(r)
@@ -119,7 +120,7 @@ func (f *repeatFilter) add(r slog.Record) {
 	t.repeats = append(t.repeats, next)
 }
 
-// check runs every calmAfter for as long as t lasts.
+// check ends t if it has been idle, and otherwise writes a reminder if one is due. It runs every checkInterval.
 func (f *repeatFilter) check(key topicKey, t *topic) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -131,7 +132,7 @@ func (f *repeatFilter) check(key topicKey, t *topic) {
 		return
 	}
 	t.active = false
-	t.timer.Reset(calmAfter)
+	t.timer.Reset(checkInterval)
 	if now := time.Now(); !now.Before(t.nextReminder) {
 		f.writeRepeats(t)
 		t.reminderInterval = min(2*t.reminderInterval, maxReminderInterval)

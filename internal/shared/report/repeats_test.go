@@ -39,13 +39,13 @@ func wantLines(t *testing.T, got []string, want ...string) {
 	}
 }
 
-func TestRepeatsAreSummedUpWhenTheyHaveStopped(t *testing.T) {
+func TestRepeatsAreSummarizedWhenTheyStop(t *testing.T) {
 	withLog(t, func(t *testing.T, r *Reporter, lines func() []string) {
 		for i := range 2000 {
 			r.Logger.Info("waiting", "name", i)
 		}
 		wantLines(t, lines(), "msg=waiting name=0")
-		time.Sleep(2 * calmAfter)
+		time.Sleep(2 * checkInterval)
 		wantLines(t, lines(), "msg=waiting name=1999 repeats=1999")
 		r.Logger.Info("waiting", "name", "next")
 		wantLines(t, lines(), "msg=waiting name=next")
@@ -64,7 +64,7 @@ func TestTheLastLineOfAFlappingNodeIsItsState(t *testing.T) {
 		r.Logger.Warn("down", "node", "a")
 		r.Logger.Warn("down", "node", "b")
 		wantLines(t, lines(), "msg=down node=a", "msg=up node=a", "msg=down node=b")
-		time.Sleep(2 * calmAfter)
+		time.Sleep(2 * checkInterval)
 		wantLines(t, lines(), "msg=up node=a repeats=99", "msg=down node=a repeats=100")
 	})
 }
@@ -74,14 +74,14 @@ func TestASecondOutageIsLoggedAtOnce(t *testing.T) {
 		for outage := range 10 {
 			r.Logger.Warn("down", "node", "a")
 			if got := lines(); (len(got) == 1) != (outage < maxNodeLines) {
-				t.Errorf("outage %d: got %q", outage, got)
+				t.Errorf("outage %d: got %q, want one line for each of the first %d outages only", outage, got, maxNodeLines)
 			}
 			time.Sleep(2 * time.Second)
 		}
 	})
 }
 
-func TestALastingTopicIsRecalledEverLessOften(t *testing.T) {
+func TestRemindersBackOffExponentially(t *testing.T) {
 	withLog(t, func(t *testing.T, r *Reporter, lines func() []string) {
 		var minutes []int
 		for second := range 3600 {
@@ -97,7 +97,7 @@ func TestALastingTopicIsRecalledEverLessOften(t *testing.T) {
 	})
 }
 
-func TestAFewWaitsForHoldersAreLoggedEach(t *testing.T) {
+func TestTheFirstWaitsForHoldersAreLoggedIndividually(t *testing.T) {
 	withLog(t, func(t *testing.T, r *Reporter, lines func() []string) {
 		for i := range 100 {
 			r.Logger.Info("waiting", "name", i, "held_by", "ann")
@@ -105,7 +105,7 @@ func TestAFewWaitsForHoldersAreLoggedEach(t *testing.T) {
 		r.Logger.Info("waiting", "reason", "outage")
 		got := lines()
 		if len(got) != maxHolderLines+1 || !strings.Contains(got[maxHolderLines], "outage") {
-			t.Errorf("got %q", got)
+			t.Errorf("got %q, want %d lines about holders and then one about the outage", got, maxHolderLines)
 		}
 		r.Flush(t.Context())
 		wantLines(t, lines(), fmt.Sprint("msg=waiting name=99 held_by=ann repeats=", 100-maxHolderLines))

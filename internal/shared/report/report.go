@@ -12,13 +12,13 @@ import (
 	"example.com/redlock/backend"
 )
 
-// WatchEvery is the longest time between two looks at the clock by a backend that has leases.
-// Timers stand still while the computer is suspended, so only such a look reveals a suspension.
+// WatchEvery is the maximum interval at which a backend with leases polls the clock. Timers stop while
+// the computer is suspended, so only polling can detect a suspension.
 const WatchEvery = time.Second
 
-// Reporter stands between a backend and the user's callbacks. Make it with New.
+// Reporter passes a backend's log records and events to the user's callbacks. Create it with New.
 type Reporter struct {
-	// Logger does not wait for the user's handler, and holds repeated messages back.
+	// Logger does not wait for the user's handler, and suppresses repeated messages.
 	Logger *slog.Logger
 
 	observer func(backend.Event)
@@ -27,9 +27,9 @@ type Reporter struct {
 
 	// mu guards the fields below, and the state of each LongWait.
 	mu sync.Mutex
-	// longWaiters counts the callers that have waited for longer than LongAfter, and the tries that wait.
+	// longWaiters counts the callers that have waited for longer than LongAfter or were passed to TryWaits.
 	longWaiters map[waitKey]int
-	// endedOverloads has the locks whose overloads have ended last, oldest first.
+	// endedOverloads lists the most recently ended overloads, oldest first.
 	endedOverloads []endedOverload
 }
 
@@ -48,9 +48,10 @@ func New(logger *slog.Logger, observer func(backend.Event)) *Reporter {
 // Observed reports whether there is an Observer.
 func (r *Reporter) Observed() bool { return r.observer != nil }
 
-// Event delivers e as redlock.Observer promises. EventAttemptLost runs the Observer at once, so it
-// must come from the goroutine of the call, with no lock held. All others are queued, and may be
-// dropped. Trace and the other methods deliver the events that must not be.
+// Event delivers e as redlock.Observer documents. EventAttemptLost is delivered synchronously, so it
+// must be reported from the acquiring goroutine, with no mutex held. All other events are queued, and
+// dropped if the queue is full. Events that must never be dropped have their own methods, here and on
+// Trace.
 func (r *Reporter) Event(e backend.Event) {
 	if r.observer == nil {
 		return

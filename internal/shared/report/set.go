@@ -12,7 +12,7 @@ func Whole(r backend.Request) *Part {
 	return &Part{Of: r.Name, LogWait: r.OnWait == nil, whole: true}
 }
 
-// Reveal reports a part that has won lease as a call of its own, which has lasted for took.
+// Reveal reports a hidden part to the Observer as a separate call, which acquired lease after waiting for took.
 func (p *Part) Reveal(lease backend.Lease, took time.Duration) {
 	t := p.trace
 	if t == nil {

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/internal/monotime"
 )
 
-// errAborted ends the wait of a call that never returns.
+// errAborted is the error in EventAcquireFailed if a callback panics or calls runtime.Goexit.
 var errAborted = errors.New("redlock: OnWait or the Observer panicked, or ended its goroutine")
 
 // Clock is the clock of a backend's leases.
@@ -34,15 +34,16 @@ type Trace struct {
 	mu sync.Mutex // guards the fields below
 	// announced is set once the Observer is done with EventAcquired.
 	announced bool
-	// earlyEnd is the end of a lease that has ended before that. It must not overtake EventAcquired.
+	// earlyEnd holds the lease's final event if it occurs before announced is set, because it must be
+	// delivered after EventAcquired.
 	earlyEnd *backend.Event
 }
 
 // Acquire calls acquire, and tells the Observer when that begins and how it ends. Without an
 // Observer acquire gets a nil Trace. The Observer is not told of a part, unless that comes from Whole.
 //
-// OnWait and the Observer may panic or end the goroutine. The wait gets its end all the same. A
-// lease that the caller never gets is released.
+// The end of the wait is reported even if OnWait or the Observer panics or calls runtime.Goexit. If the
+// lease was already acquired by then, it is released, because the caller never receives it.
 func (r *Reporter) Acquire(name string, part *Part, clock Clock, acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
 	if r.observer == nil {
 		return acquire(nil)
@@ -63,7 +64,7 @@ func (r *Reporter) Acquire(name string, part *Part, clock Clock, acquire func(*T
 	return lease, nil
 }
 
-// wait reports the beginning of the wait, and calls acquire. It reports the end unless a lease was won.
+// wait reports EventAcquiring and calls acquire. It reports EventAcquireFailed unless acquire succeeds.
 func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease, error)) (_ backend.Lease, err error) {
 	err = errAborted
 	defer func() {
@@ -75,7 +76,7 @@ func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease
 	return acquire(t)
 }
 
-// announce reports a lease that was won. It releases the lease if the Observer does not return.
+// announce reports EventAcquired. It releases the lease if the Observer panics or calls runtime.Goexit.
 func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
 	t.token = lease.Token()
 	t.acquiredAt = t.clock.Now()
@@ -90,7 +91,7 @@ func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
 	returned = true
 }
 
-// markAnnounced lets an end be reported from now on, and reports one that has had to wait.
+// markAnnounced records that EventAcquired was delivered, and queues earlyEnd if it is set.
 func (t *Trace) markAnnounced() {
 	t.mu.Lock()
 	t.announced = true
@@ -101,7 +102,8 @@ func (t *Trace) markAnnounced() {
 	}
 }
 
-// Event reports an event that is neither a beginning nor an end, as Reporter.Event does. It sets the name.
+// Event sets e.Name and passes e to Reporter.Event, unless t belongs to a hidden part. It is for events
+// that do not begin or end a wait or a lease.
 func (t *Trace) Event(e backend.Event) {
 	if t == nil {
 		return
@@ -135,7 +137,7 @@ func (t *Trace) Moved() {
 	}
 }
 
-// Lost reports that the lease has ended by itself. It never blocks, so the caller may hold a lock.
+// Lost reports that the lease was lost. It never blocks, so the caller may hold a mutex.
 func (t *Trace) Lost(why backend.LossReason, err error) {
 	if t == nil {
 		return
@@ -143,7 +145,7 @@ func (t *Trace) Lost(why backend.LossReason, err error) {
 	t.end(backend.Event{Kind: backend.EventLost, Loss: why, Err: err}, t.reporter.events.putAlways)
 }
 
-// end passes the end of the lease to deliver, or keeps it until the lease is announced.
+// end passes the lease's final event to deliver, or saves it until EventAcquired has been delivered.
 func (t *Trace) end(e backend.Event, deliver func(backend.Event)) {
 	t.mu.Lock()
 	announced := t.announced
@@ -156,7 +158,7 @@ func (t *Trace) end(e backend.Event, deliver func(backend.Event)) {
 	}
 }
 
-// describeEnd adds to e what every end of a lease says. The time of a release is no part of the hold.
+// describeEnd sets Name, Token and Held in a lease's final event. Held excludes the time that the release took.
 func (t *Trace) describeEnd(e backend.Event) backend.Event {
 	e.Name = t.name
 	e.Token = t.token

@@ -30,12 +30,12 @@ func TestAReleaseSaysHowLongTheLeaseWasHeld(t *testing.T) {
 		f.wantTime("Held", end.Held, time.Minute)
 		f.wantTime("Took", end.Took, trip)
 		if end.Name != "x" || end.Token != l.Token() {
-			f.Errorf("%+v is about another lease", end)
+			f.Errorf("got event %+v, want one for lock x with token %d", end, l.Token())
 		}
 	})
 }
 
-func TestAWaitThatFailsHasAnEnd(t *testing.T) {
+func TestAFailedWaitReportsAcquireFailed(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.acquire(f.rival, nil)
 		_, err := f.lk.Acquire(f.Context(), "x", &redlock.AcquireOptions{Wait: 3 * time.Second})
@@ -46,7 +46,7 @@ func TestAWaitThatFailsHasAnEnd(t *testing.T) {
 	})
 }
 
-func TestACallWithBadArgumentsIsNoWait(t *testing.T) {
+func TestACallWithBadArgumentsReportsNoEvents(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		_, err := f.lk.Acquire(f.Context(), "", nil)
 		f.is(err, redlock.ErrBadOption)
@@ -86,11 +86,11 @@ func TestAHandleEndsTheLeaseAndResumeBeginsAnother(t *testing.T) {
 		_, err = f.lk.Resume(f.Context(), handle, nil)
 		f.is(err, redlock.ErrLost)
 		f.wantEvents("acquiring, acquired, moved, acquiring, acquired, released, acquiring, acquire failed")
-		f.wantTime("Held", f.heard(redlock.EventMoved)[0].Held, time.Second)
+		f.wantTime("Held", f.observed(redlock.EventMoved)[0].Held, time.Second)
 	})
 }
 
-func TestALossHasItsReasonAndIsTheOnlyEnd(t *testing.T) {
+func TestALossIsReportedOnceWithItsReason(t *testing.T) {
 	for name, test := range map[string]struct {
 		options redlock.AcquireOptions
 		fault   func(*fixture)
@@ -115,7 +115,7 @@ func TestALossHasItsReasonAndIsTheOnlyEnd(t *testing.T) {
 				end := f.wantEvents("acquiring, acquired, lost (" + string(test.want) + ")")
 				f.is(end.Err, redlock.ErrLost)
 				if end.Held <= 0 || end.Held > ttl {
-					f.Errorf("held for %v with a TTL of %v", end.Held, ttl)
+					f.Errorf("Held = %v, want more than 0 and at most %v", end.Held, ttl)
 				}
 			})
 		})
@@ -126,7 +126,7 @@ func (f *fixture) breakNow() {
 	f.is(f.rival.Break(f.Context(), "x", &redlock.BreakOptions{Now: true}), nil)
 }
 
-func TestAReleaseThatFindsTheLossSaysSo(t *testing.T) {
+func TestAReleaseReportsALossThatItDetects(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		l := f.acquire(f.lk, nil)
 		synctest.Wait()
@@ -137,7 +137,7 @@ func TestAReleaseThatFindsTheLossSaysSo(t *testing.T) {
 }
 
 // Two calls release at once, as the holder and Close may.
-func TestAReleaseInAnOutageIsNoLoss(t *testing.T) {
+func TestAReleaseInAnOutageIsNotReportedAsALoss(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		l := f.acquire(f.lk, nil)
 		f.setDown(true)
@@ -159,7 +159,7 @@ func TestCloseWithAnEndedContextReleases(t *testing.T) {
 	})
 }
 
-func TestALeaseWhoseBodyOutlastsCloseHasOneEnd(t *testing.T) {
+func TestADoThatOutlivesCloseReportsOneFinalEvent(t *testing.T) {
 	for body, end := range map[time.Duration]string{ttl / 2: "released", 2 * ttl: "lost (closed)"} {
 		onBothEngines(t, func(f *fixture) {
 			go func() {
@@ -177,7 +177,7 @@ func TestALeaseWhoseBodyOutlastsCloseHasOneEnd(t *testing.T) {
 	}
 }
 
-func TestEachNameOfASetHasItsEvents(t *testing.T) {
+func TestAcquireAllReportsEventsForEachLock(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.acquire(f.rival, nil)
 		_, err := f.lk.AcquireAll(f.Context(), []string{"w", "x", "y"}, &redlock.AcquireOptions{Wait: time.Second})
@@ -195,18 +195,18 @@ func TestAMinHoldThatFailsEndsItsLease(t *testing.T) {
 	})
 }
 
-// The Observer is held up in EventAcquired until the lease has run out.
-func TestALossDoesNotOvertakeItsAcquisition(t *testing.T) {
+// The Observer blocks in EventAcquired until the lease has expired.
+func TestLostIsDeliveredAfterAcquired(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.on(redlock.EventAcquired, func() { f.wantEvents("acquiring, acquired") })
 		l := f.acquire(f.lk, &redlock.AcquireOptions{NoRenew: true})
 		if end := f.wantEvents("acquiring, acquired, lost (not renewed)"); end.Token != l.Token() {
-			f.Errorf("%+v is about another lease", end)
+			f.Errorf("got event %+v, want one for lock x with token %d", end, l.Token())
 		}
 	})
 }
 
-// aborts are the ways in which a callback does not return.
+// aborts are the ways in which a callback can exit without returning.
 var aborts = map[string]func(){"panic": func() { panic("callback") }, "Goexit": runtime.Goexit}
 
 // survive runs f, which may panic or end its goroutine.
@@ -221,7 +221,7 @@ func survive(f func()) {
 	wg.Wait()
 }
 
-func TestAnObserverThatDoesNotReturnHearsTheEnd(t *testing.T) {
+func TestAnObserverThatAbortsStillGetsTheFinalEvent(t *testing.T) {
 	for how, abort := range aborts {
 		for kind, want := range map[redlock.EventKind]string{
 			redlock.EventAcquiring: "acquiring, acquire failed",
@@ -240,21 +240,21 @@ func TestAnObserverThatDoesNotReturnHearsTheEnd(t *testing.T) {
 	}
 }
 
-func TestAnOnWaitThatDoesNotReturnEndsTheWait(t *testing.T) {
+func TestAnOnWaitThatAbortsReportsAcquireFailed(t *testing.T) {
 	for how, abort := range aborts {
 		t.Run(how, func(t *testing.T) {
 			onBothEngines(t, func(f *fixture) {
 				f.acquire(f.rival, nil)
 				survive(func() { f.acquire(f.lk, &redlock.AcquireOptions{OnWait: func(redlock.Wait) { abort() }}) })
 				if end := f.wantEvents("acquiring, acquire failed"); end.Err == nil {
-					f.Error("the end has no error")
+					f.Error("EventAcquireFailed has a nil Err, want an error")
 				}
 			})
 		})
 	}
 }
 
-func TestAGoexitInTheBackgroundCostsNoLaterEvent(t *testing.T) {
+func TestDeliveryContinuesAfterGoexitInTheObserver(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.on(redlock.EventNodeVoting, runtime.Goexit)
 		f.acquire(f.lk, &redlock.AcquireOptions{NoRenew: true})
@@ -262,12 +262,12 @@ func TestAGoexitInTheBackgroundCostsNoLaterEvent(t *testing.T) {
 	})
 }
 
-// tokenOnly is a lease of which only the token is used.
+// tokenOnly is a stub lease that implements only Token.
 type tokenOnly struct{ backend.Lease }
 
 func (tokenOnly) Token() fence.Token { return 1 }
 
-func TestAFullQueueDropsNoEndAndNoVote(t *testing.T) {
+func TestAFullQueueStillDeliversLostAndVotingEvents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const extensions = 300_000
 		stuck := make(chan struct{})

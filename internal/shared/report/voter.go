@@ -2,24 +2,24 @@ package report
 
 import "example.com/redlock/backend"
 
-// Voter remembers what the Observer was last told about the vote of one node. In the zero value it
-// was told nothing. A lock of its owner guards it.
+// Voter remembers whether a node was last reported to the Observer as voting. The zero value means that
+// nothing has been reported yet. The caller must guard a Voter with its own mutex.
 type Voter struct {
-	told backend.EventKind
+	reported backend.EventKind
 }
 
-// Voting tells the Observer whether the node votes, unless it knows that already. It never blocks.
+// Voting tells the Observer whether the node votes, if that has changed. It never blocks.
 func (r *Reporter) Voting(v *Voter, node string, votes bool) {
 	kind := backend.EventNodeNotVoting
 	if votes {
 		kind = backend.EventNodeVoting
 	}
-	if r.observer == nil || kind == v.told {
+	if r.observer == nil || kind == v.reported {
 		return
 	}
-	v.told = kind
+	v.reported = kind
 	r.events.putAlways(backend.Event{Kind: kind, Node: node})
 }
 
 // Votes reports whether the Observer was last told that the node votes.
-func (v *Voter) Votes() bool { return v.told == backend.EventNodeVoting }
+func (v *Voter) Votes() bool { return v.reported == backend.EventNodeVoting }

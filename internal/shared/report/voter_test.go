@@ -12,19 +12,20 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// wantVoters checks which nodes vote, by the last event of each. It also demands that each event is a change.
+// wantVoters checks which nodes vote according to their latest events, and that no node reports the same
+// state twice in a row.
 func (f *fixture) wantVoters(want ...string) {
 	f.Helper()
 	last := map[string]redlock.EventKind{}
-	for _, e := range f.heard(redlock.EventNodeVoting, redlock.EventNodeNotVoting) {
+	for _, e := range f.observed(redlock.EventNodeVoting, redlock.EventNodeNotVoting) {
 		if last[e.Node] == e.Kind {
-			f.Errorf("%q twice in a row for %s", e.Kind, e.Node)
+			f.Errorf("got %q twice in a row for %s, want only changes", e.Kind, e.Node)
 		}
 		last[e.Node] = e.Kind
 	}
 	maps.DeleteFunc(last, func(_ string, kind redlock.EventKind) bool { return kind != redlock.EventNodeVoting })
 	if got := slices.Sorted(maps.Keys(last)); !slices.Equal(got, want) {
-		f.Fatalf("%v vote, want %v", got, want)
+		f.Fatalf("got voters %v, want %v", got, want)
 	}
 }
 
@@ -34,8 +35,8 @@ func TestTheVotesOfRedisNodesAreReported(t *testing.T) {
 		third.Down(true)
 		f.use(time.Second)
 		f.wantVoters("node1", "node2")
-		if silent := f.heard(redlock.EventNodeNotVoting); len(silent) != 1 || silent[0].Node != "node3" {
-			f.Errorf("a node that is down from the start has the events %+v", silent)
+		if silent := f.observed(redlock.EventNodeNotVoting); len(silent) != 1 || silent[0].Node != "node3" {
+			f.Errorf("got the events %+v, want one EventNodeNotVoting for node3", silent)
 		}
 		for _, fault := range []struct{ begin, end func() }{
 			{func() { third.Down(true) }, func() { third.Down(false) }},
@@ -67,7 +68,7 @@ func TestANodeThatComesBackWithAnotherConfigurationIsUpButDoesNotVote(t *testing
 		f.use(3 * time.Second)
 		f.wantVoters("node1", "node2")
 		var kinds []redlock.EventKind
-		for _, e := range f.heard(redlock.EventNodeDown, redlock.EventNodeUp, redlock.EventNodeRefused) {
+		for _, e := range f.observed(redlock.EventNodeDown, redlock.EventNodeUp, redlock.EventNodeRefused) {
 			kinds = append(kinds, e.Kind)
 		}
 		if got, want := fmt.Sprintf("%q", kinds), `["node down" "node up" "node refused"]`; got != want {
@@ -76,13 +77,13 @@ func TestANodeThatComesBackWithAnotherConfigurationIsUpButDoesNotVote(t *testing
 	})
 }
 
-func TestAnotherStoreVotesAsOneNode(t *testing.T) {
+func TestADriverStoreVotesAsOneNode(t *testing.T) {
 	onDriver(t, func(f *fixture) {
 		for _, err := range []error{errDown, backend.ErrUnfit, backend.ErrNotPermitted, backend.ErrMismatch} {
 			f.storeErr.Store(&err)
 			f.use(time.Second)
 			f.wantVoters()
-			f.storeErr.Store(&backend.ErrLost) // a claim may know that without a request
+			f.storeErr.Store(&backend.ErrLost) // does not prove that the store is up: a claim may return it without a request
 			f.use(time.Second)
 			f.wantVoters()
 			f.storeErr.Store(nil)
