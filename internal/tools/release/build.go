@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// platform is what a binary is for, in Go's words.
+// platform is a GOOS and GOARCH pair.
 type platform struct{ os, arch string }
 
 func (p platform) String() string { return p.os + "/" + p.arch }
@@ -22,8 +22,8 @@ var platforms = []platform{{"linux", "amd64"}, {"linux", "arm64"}, {"darwin", "a
 
 var host = platform{runtime.GOOS, runtime.GOARCH}
 
-// choose returns the platforms that names has, or all.
-func choose(names []string) ([]platform, error) {
+// parsePlatforms parses names such as linux/amd64. It returns all supported platforms if names is empty.
+func parsePlatforms(names []string) ([]platform, error) {
 	if len(names) == 0 {
 		return platforms, nil
 	}
@@ -39,13 +39,13 @@ func choose(names []string) ([]platform, error) {
 	return chosen, nil
 }
 
-// builder compiles the command as its tag has it.
+// builder compiles the command from the tagged release commit.
 type builder struct {
-	tmp     string // a folder for work, which is removed after the release
+	tmp     string // a temporary directory, which is removed after the release
 	clone   string // the repository, at the commit of the release
 	version string
-	proxies string // where Go gets modules from; those of this release first
-	modules string // a module cache of its own: the user's must not know versions that may never be published
+	proxies string // the GOPROXY list, which starts with this release's modules
+	modules string // a separate GOMODCACHE, which keeps unpublished versions out of the user's cache
 	goroot  string
 }
 
@@ -66,8 +66,8 @@ func newBuilder(tmp, clone, version, proxy string) (builder, error) {
 	}, nil
 }
 
-// build compiles the command for p. Go finds the version in the tags of the
-// clone, and checks all modules against go.sum, those of this release too.
+// build compiles the command for p. Go derives the version from the clone's tags, and verifies all
+// modules against go.sum, including this release's own.
 func (b builder) build(p platform, to string, flags ...string) error {
 	cmd := exec.Command("go", append([]string{"build", "-o", to}, flags...)...)
 	cmd.Dir = filepath.Join(b.clone, "cmd", "redlock")
@@ -84,14 +84,14 @@ func (b builder) build(p platform, to string, flags ...string) error {
 	return err
 }
 
-// binary is the file in the folder dir that users of p download.
+// binary returns the path in dir of the released binary for p.
 func (b builder) binary(dir string, p platform) string {
 	return filepath.Join(dir, strings.Join([]string{"redlock", strings.TrimPrefix(b.version, "v"), p.os, p.arch}, "_"))
 }
 
 func fileURL(dir string) string { return "file://" + filepath.ToSlash(dir) }
 
-// writeFiles writes all that users download to the folder to.
+// writeFiles writes the binaries, licences, Debian packages and checksums to the directory to.
 func writeFiles(b builder, to string, platforms []platform, progress io.Writer) error {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		return err
@@ -130,7 +130,7 @@ func writeFiles(b builder, to string, platforms []platform, progress io.Writer) 
 	return writeSums(to)
 }
 
-// writeSums writes what `sha256sum -c SHA256SUMS` checks.
+// writeSums writes the checksums of all files in dir to SHA256SUMS, in the format of sha256sum.
 func writeSums(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// nfpm builds the Debian package. It is run and not imported: in go.work its requirements would
-// raise the versions that the shipped modules are tested with. Later versions need a newer Go than
-// go.work asks for.
+// nfpm builds the Debian package. It is run rather than imported, because its requirements would upgrade
+// the dependencies that the shipped modules are tested with in the workspace. Later versions of nfpm
+// need a newer Go than go.work specifies.
 const nfpm = "github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.46.3"
 
 //go:embed nfpm.yaml
@@ -35,8 +35,8 @@ On Debian systems the text of the Apache License, version 2.0, is in
 licences.gz beside this file has the licence of each.
 `
 
-// documents returns the package's files below /usr/share, which are the same for all processors.
-// They come from the clone and from native, a binary that runs on this machine.
+// documents returns the package's files below /usr/share, which are the same for all architectures. They
+// come from the clone and from native, a binary that runs on this machine.
 func documents(b builder, native string, licences []byte) ([]entry, error) {
 	maintainer, date, err := releasedBy(b.clone)
 	if err != nil {
@@ -52,7 +52,7 @@ func documents(b builder, native string, licences []byte) ([]entry, error) {
 		{docFolder + "changelog.gz", compress([]byte(log))},
 		{docFolder + "copyright", fmt.Appendf(nil, copyright, date.Year())},
 		{docFolder + "licences.gz", compress(licences)},
-		// lintian does not know that a Go program has all its libraries in itself.
+		// The binary is statically linked on purpose, which lintian would report.
 		{"lintian/overrides/redlock", []byte("redlock: statically-linked-binary [usr/bin/redlock]\n")},
 	}
 	list = append(list, pages...)
@@ -79,7 +79,7 @@ func documents(b builder, native string, licences []byte) ([]entry, error) {
 	return list, nil
 }
 
-// releasedBy says who made the commit of the release, and when.
+// releasedBy returns the committer and the date of the release commit.
 func releasedBy(clone string) (string, time.Time, error) {
 	text, err := git(clone, "log", "-1", "--format=%cn <%ce>%n%cI")
 	if err != nil {
@@ -90,13 +90,13 @@ func releasedBy(clone string) (string, time.Time, error) {
 	return name, when, err
 }
 
-// debianVersion sorts a release behind its candidates, as Go does: 0.1.0~rc.1
-// comes before 0.1.0.
+// debianVersion converts version to Debian's syntax, in which a tilde marks a prerelease, so that
+// 0.1.0~rc.1 sorts before 0.1.0.
 func debianVersion(version string) string {
 	return strings.Replace(strings.TrimPrefix(version, "v"), "-", "~", 1)
 }
 
-// writePackage writes redlock_VERSION_ARCH.deb to the folder to, which has the binary already.
+// writePackage writes redlock_VERSION_ARCH.deb to the directory to, which must already contain the binary.
 func writePackage(b builder, to, arch string, shared []entry) error {
 	program, err := os.ReadFile(b.binary(to, platform{"linux", arch}))
 	if err != nil {
@@ -113,8 +113,8 @@ func writePackage(b builder, to, arch string, shared []entry) error {
 	if err := writeEntries(filepath.Join(dir, "share"), shared); err != nil {
 		return err
 	}
-	// nfpm runs for a second, so optimising it would only cost time. The standard library keeps
-	// its usual flags, because it is compiled already.
+	// nfpm runs for only a second, so compiling it with optimisations would waste time. The standard library
+	// keeps its usual flags, because it is already in the build cache.
 	cmd := exec.Command("go", "run", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=", nfpm,
 		"package", "--packager=deb", "--target="+to)
 	cmd.Dir = dir
@@ -123,7 +123,7 @@ func writePackage(b builder, to, arch string, shared []entry) error {
 	return err
 }
 
-// writeEntries writes files below dir, and makes the folders that they are in.
+// writeEntries writes files below dir, and creates their parent directories.
 func writeEntries(dir string, files []entry) error {
 	for _, f := range files {
 		name := filepath.Join(dir, filepath.FromSlash(f.name))

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/mod/module"
 )
 
-// licences has the project's licence and those of all modules that are in
-// binary: most of them have to come with it.
+// licences concatenates the licences of the project, of Go and of every module that is linked into
+// binary. Most of these licences require that their text is distributed with the binary.
 func (b builder) licences(binary string) ([]byte, error) {
 	info, err := buildinfo.ReadFile(binary)
 	if err != nil {
@@ -70,7 +70,8 @@ func readMatches(dir string, patterns ...string) ([]entry, error) {
 	return list, nil
 }
 
-// manPages returns the manual pages, as the package has them. cmd/redlock/manpage.go writes them.
+// manPages runs the generator in cmd/redlock/manpage.go, and returns the compressed manual pages with
+// their paths below /usr/share.
 func (b builder) manPages(date time.Time) ([]entry, error) {
 	dir := filepath.Join(b.tmp, "man")
 	generator := filepath.Join(dir, "generator")
@@ -93,17 +94,17 @@ func (b builder) manPages(date time.Time) ([]entry, error) {
 	return pages, nil
 }
 
-// sourceDate is the variable that makes cobra/doc and nfpm write date in place of the current
-// time. So the same commit always gives the same package.
+// sourceDate returns the environment variable that makes cobra/doc and nfpm use date instead of the
+// current time, so that the package is reproducible.
 func sourceDate(date time.Time) string {
 	return fmt.Sprintf("SOURCE_DATE_EPOCH=%d", date.Unix())
 }
 
-// compress is gzip without a time, as Debian wants it.
+// compress gzips data without a timestamp, as Debian requires.
 func compress(data []byte) []byte {
 	var out bytes.Buffer
 	w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
-	_, _ = w.Write(data)                                    // a buffer takes everything
+	_, _ = w.Write(data)                                    // writing to a bytes.Buffer cannot fail
 	_ = w.Close()
 	return out.Bytes()
 }

@@ -14,18 +14,17 @@ func git(dir string, args ...string) (string, error) {
 	return output(cmd)
 }
 
-// output runs cmd. Its error has what the command said about it.
+// output runs cmd and returns its standard output. If cmd fails, the error includes everything that it printed.
 func output(cmd *exec.Cmd) (string, error) {
-	var out, complaint bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &complaint
+	var out, stderr bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &out, &stderr
 	if err := cmd.Run(); err != nil {
-		return "", fmt.Errorf("%s: %w\n%s%s", strings.Join(cmd.Args, " "), err, out.Bytes(), complaint.Bytes())
+		return "", fmt.Errorf("%s: %w\n%s%s", strings.Join(cmd.Args, " "), err, out.Bytes(), stderr.Bytes())
 	}
 	return strings.TrimRight(out.String(), "\n"), nil
 }
 
-// cloneHead clones the commit that root has checked out, and takes along the
-// name under which this repository commits.
+// cloneHead clones the commit that root has checked out, and copies root's user.name and user.email.
 func cloneHead(root, clone string) error {
 	head, err := git(root, "rev-parse", "HEAD")
 	if err != nil {
@@ -45,7 +44,7 @@ func cloneHead(root, clone string) error {
 	return err
 }
 
-// tags are the names under which git and Go find the version of each module.
+// tags returns the git tag of each shipped module, such as v0.6.0 and postgres/v0.6.0.
 func tags(version string) []string {
 	var list []string
 	for _, dir := range shipped {
@@ -67,7 +66,7 @@ func commitAndTag(clone, version string) error {
 	return nil
 }
 
-// fetchTags brings all tags of version into root, or none.
+// fetchTags atomically fetches the tags of version from clone into root.
 func fetchTags(root, clone, version string) error {
 	args := []string{"fetch", "--quiet", "--atomic", "--no-tags", clone}
 	for _, tag := range tags(version) {

@@ -20,12 +20,12 @@ func main() {
 	}
 }
 
-// run takes a version and, to build for these alone, platforms such as linux/amd64.
+// run takes a version, optionally followed by the platforms to build for, such as linux/amd64.
 func run(args []string) error {
 	if len(args) == 0 {
 		args = []string{""}
 	}
-	chosen, err := choose(args[1:])
+	chosen, err := parsePlatforms(args[1:])
 	if err != nil {
 		return err
 	}
@@ -36,7 +36,7 @@ func run(args []string) error {
 // dist/VERSION. All work is done in a clone: the repository gets nothing but
 // the finished tags, at the end, and its branches stay as they are.
 func release(root, version string, platforms []platform, progress io.Writer) error {
-	if err := refuse(root, version); err != nil {
+	if err := checkPreconditions(root, version); err != nil {
 		return err
 	}
 	tmp, err := os.MkdirTemp("", "redlock-release-")
@@ -64,7 +64,7 @@ func release(root, version string, platforms []platform, progress io.Writer) err
 		return err
 	}
 	dist := filepath.Join(root, "dist", version)
-	if err := os.RemoveAll(dist); err != nil { // of an attempt whose tags were deleted
+	if err := os.RemoveAll(dist); err != nil { // may be left over from an attempt whose tags were deleted
 		return err
 	}
 	if err := os.CopyFS(dist, os.DirFS(files)); err != nil {
@@ -81,8 +81,9 @@ Nothing has been published. This does it:
 	return err
 }
 
-// refuse says why there can be no such release now.
-func refuse(root, version string) error {
+// checkPreconditions returns an error if version is invalid or already tagged, or if there are
+// uncommitted changes.
+func checkPreconditions(root, version string) error {
 	if version == "" {
 		return errors.New("which version? make release VERSION=v0.6.0")
 	}

@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// ignoreGitSettings keeps the caller's settings from signing, running hooks, or naming another repository.
+// ignoreGitSettings isolates the test from the user's git configuration, which might sign commits, run
+// hooks or select another repository.
 func ignoreGitSettings(t *testing.T) {
 	for _, setting := range os.Environ() {
 		if name, _, _ := strings.Cut(setting, "="); strings.HasPrefix(name, "GIT_") {
@@ -18,10 +19,10 @@ func ignoreGitSettings(t *testing.T) {
 	}
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	t.Setenv("GIT_CONFIG_NOSYSTEM", "1")
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // has git's list of ignored files
+	t.Setenv("XDG_CONFIG_HOME", t.TempDir()) // git reads its global ignore file from here
 }
 
-// TestRefusals has what must end a release before anything is written.
+// TestRefusals checks that a release with an unmet precondition fails before it writes anything.
 func TestRefusals(t *testing.T) {
 	ignoreGitSettings(t)
 	repo := t.TempDir()
@@ -57,21 +58,21 @@ func TestRefusals(t *testing.T) {
 	refused("v0.1.1", "new.go")
 
 	if tags, err := git(repo, "tag", "--list"); err != nil || tags != "testkit/v0.1.0" {
-		t.Errorf("the tags are %q, %v", tags, err)
+		t.Errorf("git tag --list = %q, %v; want only testkit/v0.1.0", tags, err)
 	}
 	if _, err := os.Stat(filepath.Join(repo, "dist")); err == nil {
-		t.Error("there is a folder dist")
+		t.Error("dist exists, want no files from a refused release")
 	}
 }
 
 func TestPlatforms(t *testing.T) {
-	if got, err := choose(nil); err != nil || len(got) != len(platforms) {
-		t.Errorf("without a choice: %v, %v", got, err)
+	if got, err := parsePlatforms(nil); err != nil || len(got) != len(platforms) {
+		t.Errorf("no names: got %v, %v; want %v", got, err, platforms)
 	}
-	if got, err := choose([]string{"darwin/arm64"}); err != nil || len(got) != 1 || got[0] != (platform{"darwin", "arm64"}) {
-		t.Errorf("darwin/arm64: %v, %v", got, err)
+	if got, err := parsePlatforms([]string{"darwin/arm64"}); err != nil || len(got) != 1 || got[0] != (platform{"darwin", "arm64"}) {
+		t.Errorf("got %v, %v; want only darwin/arm64", got, err)
 	}
-	if _, err := choose([]string{"linux/amd64", "plan9/amd64"}); err == nil || !strings.Contains(err.Error(), "plan9/amd64") {
-		t.Errorf("plan9/amd64: %v", err)
+	if _, err := parsePlatforms([]string{"linux/amd64", "plan9/amd64"}); err == nil || !strings.Contains(err.Error(), "plan9/amd64") {
+		t.Errorf("got %v, want an error that names plan9/amd64", err)
 	}
 }

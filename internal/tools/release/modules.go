@@ -19,8 +19,8 @@ import (
 	"golang.org/x/mod/zip"
 )
 
-// shipped are the folders of the modules that others install. Each requires
-// only those before it.
+// shipped lists the directories of the published modules in dependency order: each module requires only
+// earlier ones.
 var shipped = []string{".", "testkit", "postgres", "etcd", "zookeeper", "contrib/goredis", "contrib/prometheus", "contrib/cron", "contrib/gocron", "cmd/redlock"}
 
 // published is a module at the version of the release, with its lines for
@@ -30,7 +30,7 @@ type published struct {
 	sum, modSum string
 }
 
-// checkVersion accepts what Go takes for a version of the module in root.
+// checkVersion checks that version is a canonical semantic version that is valid for the module in root.
 func checkVersion(root, version string) error {
 	goMod, err := os.ReadFile(filepath.Join(root, "go.mod"))
 	if err != nil {
@@ -42,11 +42,9 @@ func checkVersion(root, version string) error {
 	return module.Check(modfile.ModulePath(goMod), version)
 }
 
-// pinModules makes all modules in clone require each other by version, in place
-// of the folders that the branch has in their replace lines: Go ignores those
-// in a module that is required, and refuses to install a command from one that
-// has any. The folder proxy gets the shipped modules, as a module proxy has
-// them.
+// pinModules makes all modules in clone require each other by version, and removes their replace
+// directives. Go ignores such directives in a dependency, and "go install" rejects a module that has
+// any. pinModules also writes the shipped modules to the directory proxy, in GOPROXY layout.
 func pinModules(clone, version, proxy string) error {
 	work, err := pinWorkspace(clone, version)
 	if err != nil {
@@ -73,8 +71,8 @@ func pinModules(clone, version, proxy string) error {
 	return nil
 }
 
-// pinWorkspace lets go.work say where the released versions are: in the
-// folders beside it. Without that a checkout of the tag would have to fetch them.
+// pinWorkspace adds replace directives to go.work that map the released versions to their local
+// directories. Otherwise, building a checkout of the tag would have to download them.
 func pinWorkspace(clone, version string) (*modfile.WorkFile, error) {
 	name := filepath.Join(clone, "go.work")
 	text, err := os.ReadFile(name)
@@ -98,7 +96,8 @@ func pinWorkspace(clone, version string) (*modfile.WorkFile, error) {
 	return work, os.WriteFile(name, modfile.Format(work.Syntax), 0o644)
 }
 
-// pin makes the module in dir require what is released.
+// pin turns each replace directive of the module in dir into a requirement on the released version, and
+// adds that version's checksums to go.sum.
 func pin(dir string, released []published) error {
 	goMod, goSum := filepath.Join(dir, "go.mod"), filepath.Join(dir, "go.sum")
 	text, err := os.ReadFile(goMod)
@@ -136,15 +135,15 @@ func pin(dir string, released []published) error {
 	if err := os.WriteFile(goMod, text, 0o644); err != nil {
 		return err
 	}
-	// In the order of go mod tidy: by path, and each path's lines as they came.
+	// Match the order of go mod tidy: sort by module path, and keep each module's lines in order.
 	slices.SortStableFunc(lines, func(a, b string) int {
 		return cmp.Compare(strings.Fields(a)[0], strings.Fields(b)[0])
 	})
 	return os.WriteFile(goSum, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
 
-// publish writes the module in the folder dir of clone to proxy. The zip is what
-// Go makes of the tag by itself, so that their checksums agree.
+// publish writes the module in the directory dir of clone to proxy. The zip file has the same contents
+// as the one that Go creates from the tag, so that their checksums match.
 func publish(clone, dir, version, proxy string) (published, error) {
 	goMod, err := os.ReadFile(filepath.Join(clone, dir, "go.mod"))
 	if err != nil {
