@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// holder is what the schema's function of that name returns.
+// holder is the result of the SQL function holder.
 type holder struct {
 	Name, Owner []byte
 	State       string
@@ -19,7 +19,7 @@ type holder struct {
 	Remaining   int64 // microseconds
 }
 
-// status is that of a free name if h is nil.
+// status converts h to a Status. A nil holder means that the lock is free.
 func (h *holder) status() backend.Status {
 	if h == nil {
 		return backend.Status{}
@@ -36,14 +36,15 @@ func (h *holder) status() backend.Status {
 	return s
 }
 
-// peeked is the result of a function of the schema, and whether the rows that it is about may be pinned.
-// Only then is more than reading needed.
+// peeked is the result of a read-only SQL function, and whether any of the rows concerned may be pinned.
+// Finding pins takes a second statement that writes, so it is only sent if MayHavePins is set.
 type peeked[T any] struct {
 	Result      T    `json:"said"`
 	MayHavePins bool `json:"doubt"`
 }
 
-// peekSQL is the expression for a peeked: the result of function, which is about the rows that meet condition.
+// peekSQL returns an SQL expression that decodes into a peeked. It calls function, and looks for
+// possible pins among the rows that meet condition.
 func peekSQL(function, condition string) string {
 	return "json_build_object('said', " + function + ", " +
 		"'doubt', (SELECT true FROM @.leases WHERE " + maybePinned + " AND " + condition + " LIMIT 1))"
@@ -60,7 +61,7 @@ type inspection struct {
 	}
 }
 
-// sendInspections reads a batch of names in one round trip.
+// sendInspections inspects a batch of locks in one round trip.
 func (s *store) sendInspections(ctx context.Context, names []hexText) (found []peeked[inspection], err error) {
 	list, _ := json.Marshal(names) // hexText cannot fail
 	err = s.queryJSON(ctx, indexScansSQL+

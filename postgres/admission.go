@@ -15,14 +15,15 @@ import (
 const (
 	// maxStuck is how many sessions of Redlock may wait for a standby before writes are refused.
 	maxStuck = 3
-	// countMaxAge is how long a count of the sessions is used.
+	// countMaxAge is how long the result of countSessions is cached.
 	countMaxAge = time.Minute
-	// shortCountMaxAge is the same while requests are stuck or orphaned.
+	// shortCountMaxAge replaces countMaxAge while requests are stuck or orphaned.
 	shortCountMaxAge = 100 * time.Millisecond
 )
 
-// countSessionsSQL counts Redlock's sessions. A request is known by the label at its start, also behind a
-// pooler. Without track_activities there is only the application's name, and no time.
+// countSessionsSQL counts Redlock's sessions. It recognizes a request by its leading label, which also
+// works behind a pooler. If track_activities is off, it can only match application_name, and cannot tell
+// how long a session has waited.
 const countSessionsSQL = beginSQL + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
   'stuck', count(*) FILTER (WHERE wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
   'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE state = 'active'),
@@ -35,27 +36,28 @@ var errOrphans = errors.New("the server is still working on abandoned requests, 
 
 // admission keeps a client from piling up sessions on the server.
 //
-// A request that waits for a standby or a disk outlives its connection. So a request that was given up,
-// an orphan, counts against the pool until the server no longer shows it. We cannot wait for its answer
-// instead, because after a failover the answer never comes.
+// A request that waits for a standby or a disk keeps running after its connection is closed. An
+// abandoned request, called an orphan, therefore counts against the pool's size until it disappears from
+// pg_stat_activity. Waiting for its reply instead would not work, because after a failover the reply
+// never arrives.
 type admission struct {
 	pool *pool
-	// tag and requests make the labels.
+	// Each request's label consists of the random tag and the next value of requests.
 	tag      string
 	requests atomic.Uint64
 
 	mu sync.Mutex // guards what follows. It is taken before pool.mu.
-	// orphans are the labels of the requests that were given up, and may still run.
+	// orphans holds the labels of abandoned requests that may still be running.
 	orphans []string
 	// stuck is how many sessions of any client wait for a standby, as of countedAt.
 	stuck int
-	// countedAt is zero if the next request must count first.
+	// countedAt is when the sessions were last counted. Zero forces a count before the next request.
 	countedAt time.Time
 }
 
 func newAdmission(p *pool) *admission { return &admission{pool: p, tag: rand.Text()[:10]} }
 
-// newLabel returns a comment to begin a request with.
+// newLabel returns a unique SQL comment that identifies a request in pg_stat_activity.
 func (a *admission) newLabel() string {
 	return fmt.Sprintf("/* redlock %s %d */ ", a.tag, a.requests.Add(1))
 }
@@ -78,7 +80,7 @@ func (a *admission) admit(ctx context.Context, l *link, k requestKind) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	limit := a.pool.size
-	if k != kindRenewal { // the last connection is left to renewals
+	if k != kindRenewal { // reserve one connection for renewals
 		limit = max(limit-1, 1)
 	}
 	switch {
@@ -103,8 +105,9 @@ func (a *admission) countDue(l *link) ([]string, bool) {
 	return slices.Clone(a.orphans), firstUse || time.Since(a.countedAt) > maxAge
 }
 
-// countSessions counts Redlock's sessions on the server, and forgets those of orphans that have ended. It also finds
-// out whether l leads through a pooler, and how many connections the server allows.
+// countSessions counts Redlock's sessions on the server, and forgets each of the given orphans that has
+// finished. It also finds out whether l goes through a pooler, and how many connections the server
+// allows.
 func (a *admission) countSessions(ctx context.Context, l *link, orphans []string) error {
 	var found struct {
 		PID                      uint32
@@ -112,7 +115,7 @@ func (a *admission) countSessions(ctx context.Context, l *link, orphans []string
 		Running                  []string
 	}
 	rows, err := a.pool.exchange(ctx, l, a.newLabel(), countSessionsSQL)
-	if sqlState(err) == insufficientPrivilege { // the user may lock all the same
+	if sqlState(err) == insufficientPrivilege { // locking must work without access to pg_stat_activity
 		rows, err = l.exchange(ctx, beginSQL+"SELECT json_build_object('pid', pg_backend_pid())")
 	}
 	if err == nil {

@@ -25,7 +25,8 @@ type aging struct {
 	notBefore time.Time
 }
 
-// replaceAged starts to replace one link if that is due. It needs no timer, because each request calls it. mu is held.
+// replaceAged starts replacing one link that has exceeded its lifetime, if there is one. It needs no
+// timer, because each request calls it. The caller must hold p.mu.
 func (p *pool) replaceAged(now time.Time) {
 	if p.lifetime <= 0 || p.aging.replacing || now.Before(p.aging.notBefore) || p.opening {
 		return

@@ -66,7 +66,7 @@ func TestLeaseOutlastsTheLifetimeOfTheCallersConnections(t *testing.T) {
 	})
 }
 
-func TestBrokenConnectionTakesNoWorkingOneWithIt(t *testing.T) {
+func TestWorkingConnectionIsKeptWhenAnotherBreaks(t *testing.T) {
 	kinds := map[string]func(setup) application{"stdlib": applications["stdlib"], "pq": applications["pq"]}
 	withEachKindOfStore(t, kinds, func(s setup, open func(setup) application) {
 		user, role := s.limited(noLimit)
@@ -95,7 +95,7 @@ func (s *stubSession) end(bool)     { s.ended.Store(true) }
 
 var errStubLogin = errors.New("the login is refused")
 
-// stubPool is the pool of a holder. Each of its logins hangs until the test provides a result.
+// stubPool is a pool with one open claim. Each of its logins blocks until the test provides a result.
 type stubPool struct {
 	*pool
 	t       *testing.T
@@ -129,7 +129,7 @@ func (p *stubPool) take() *link {
 	return l
 }
 
-// takeNew borrows a new link, which seems to have been in use for the given time.
+// takeNew borrows a new link, and backdates its creation by age.
 func (p *stubPool) takeNew(age time.Duration) *link {
 	p.results <- nil
 	l := p.take()
@@ -182,7 +182,7 @@ func TestReplacementStaysWhileTheOldConnectionIsBusy(t *testing.T) {
 	p.await("the old connection is closed", old.broken)
 }
 
-func TestSilentConnectionTakesNoWorkingOneWithIt(t *testing.T) {
+func TestWorkingConnectionIsKeptWhenAnotherIsSilent(t *testing.T) {
 	p := newStubPool(t)
 	silent, working := p.takeNew(0), p.takeNew(0)
 	p.suspect(silent, silent.broken, func() { silent.end(true) })
@@ -197,7 +197,7 @@ func TestSilentConnectionTakesNoWorkingOneWithIt(t *testing.T) {
 	}
 }
 
-// Its replacement would be used next, so the pool might never shrink.
+// A replacement would be the next link to be used, so the pool might never shrink.
 func TestOldConnectionIsNotReplacedWhileItIsUnused(t *testing.T) {
 	for _, listens := range []bool{false, true} {
 		p := newStubPool(t)
@@ -207,7 +207,7 @@ func TestOldConnectionIsNotReplacedWhileItIsUnused(t *testing.T) {
 			l.listens = listens
 			p.replaceAged(time.Now().Add(2 * time.Hour))
 			if p.aging.replacing != listens {
-				t.Errorf("the connection listens: %v, and is replaced: %v", listens, p.aging.replacing)
+				t.Errorf("listens = %v: replacing = %v, want only a listening connection to be replaced", listens, p.aging.replacing)
 			}
 		})
 	}
@@ -240,7 +240,7 @@ func TestConnectionsThatBreakTogetherCostOneLogin(t *testing.T) {
 	})
 }
 
-func TestLockersThatStartTogetherReplaceTheirConnectionsApart(t *testing.T) {
+func TestConnectionLifetimesHaveJitter(t *testing.T) {
 	config := mustParse(t, "postgres://app@127.0.0.1/shop")[0]
 	minutes := make(map[time.Duration]bool)
 	for range 100 {
@@ -251,6 +251,6 @@ func TestLockersThatStartTogetherReplaceTheirConnectionsApart(t *testing.T) {
 		minutes[lifetime.Truncate(time.Minute)] = true
 	}
 	if len(minutes) < 3 {
-		t.Errorf("all replacements fall into the minutes %v", minutes)
+		t.Errorf("got lifetimes in the minutes %v, want at least 3 different minutes", minutes)
 	}
 }

@@ -14,19 +14,21 @@ import (
 // batchSize is how many requests share a round trip.
 const batchSize = 256
 
-// operation is a renewal, a heartbeat, or a change: a try, a drop or a keep. It travels as JSON without quotes and backslashes
-// in it. So batches of any size are the same statement to pg_stat_statements.
+// operation is one entry of a batch: a renewal, a heartbeat, or a change (Try, Drop or Keep). A batch is
+// sent as a single JSON literal, so that pg_stat_statements sees the same statement for every batch
+// size. The JSON contains no single quotes or backslashes, so it needs no escaping.
 type operation struct {
 	N     int      `json:"n"`
 	Name  hexText  `json:"name"`
 	ID    hexText  `json:"id"`
 	TTL   interval `json:"ttl"`
 	Owner hexText  `json:"owner"`
-	// Key is that of the name's advisory lock.
+	// Key is the advisory lock key for Name.
 	Key int64 `json:"key"`
-	// Kept is set for a keep. It is the id of the minimum hold, which lasts for TTL.
+	// Kept is set only by Keep. It is the id of the minimum hold, which lasts for TTL.
 	Kept hexText `json:"kept,omitempty"`
-	// Drops selects the function release in place of acquire. The fields below are arguments of these two.
+	// Drops selects the SQL function release instead of acquire. The remaining fields are arguments of these
+	// functions.
 	Drops  bool `json:"drops"`
 	Mark   bool `json:"mark"`
 	Shared bool `json:"shared"`
@@ -34,7 +36,7 @@ type operation struct {
 	Placed bool `json:"placed"`
 }
 
-// hexText is any bytes.
+// hexText is an arbitrary byte string that is marshalled as hexadecimal.
 type hexText string
 
 func (h hexText) MarshalText() ([]byte, error) { return hex.AppendEncode(nil, []byte(h)), nil }
@@ -43,7 +45,7 @@ func newOperation(name, id string, ttl time.Duration) operation {
 	return operation{Name: hexText(name), ID: hexText(id), TTL: interval(ttl)}
 }
 
-// invocation is the expression for a change by itself.
+// invocation returns the SQL function call that performs this single change.
 func (o operation) invocation() string {
 	if o.Kept != "" {
 		return invocation("keep", string(o.Name), string(o.ID), string(o.Kept), time.Duration(o.TTL))
@@ -54,13 +56,13 @@ func (o operation) invocation() string {
 	return invocation("acquire", string(o.Name), string(o.ID), time.Duration(o.TTL), string(o.Owner), o.Shared, o.Waits, o.Placed)
 }
 
-// key is what the schema's function hash returns.
+// key returns the advisory lock key for name. It must match the SQL function hash.
 func (s schema) key(name string) int64 {
 	sum := sha256.Sum256([]byte(string(s) + name))
 	return int64(binary.BigEndian.Uint64(sum[:]))
 }
 
-// numbered returns a copy of ops in which N is the index of each.
+// numbered returns a copy of ops in which each operation's N is its index.
 func numbered(ops []operation) []operation {
 	ops = slices.Clone(ops)
 	for i := range ops {
@@ -71,12 +73,12 @@ func numbered(ops []operation) []operation {
 
 // fill puts ops into a statement, as JSON.
 func (d database) fill(statement string, ops ...operation) string {
-	text, _ := json.Marshal(ops) // nothing in an operation can fail
+	text, _ := json.Marshal(ops) // marshalling an operation cannot fail
 	return fmt.Sprintf(d.schema.expand(statement), text)
 }
 
-// answers reads rows that map the index of an operation to its answer. The answer is nil if the lease or the
-// place has ended.
+// answers decodes rows that map the index of an operation to its answer. An answer is nil if the lease
+// or the place in the queue has ended.
 func answers(rows [][]byte, n int) ([]*answer, error) {
 	found := make(map[int]*answer, n)
 	for _, row := range rows {
@@ -94,11 +96,11 @@ func answers(rows [][]byte, n int) ([]*answer, error) {
 	return all, nil
 }
 
-// renewSQL does what the schema's function renew does, but takes no advisory lock and waits for no row.
+// renewSQL is a batched version of the SQL function renew. It takes no advisory lock, and skips locked rows.
 //
-// That is safe because a lease keeps others out for as long as its row exists, whatever its time.
-// A statement that deletes, breaks or moves the row locks it first, and then sees a renewal that came before.
-// A renewal that comes after finds the row locked, changed or gone.
+// That is safe because a lease excludes other clients for as long as its row exists, even after it has
+// expired. A statement that deletes, breaks or moves the row locks it first, and therefore sees any
+// earlier renewal. A later renewal finds the row locked, changed or gone.
 const renewSQL = indexScansSQL + `SET LOCAL lock_timeout = 500;
 WITH wanted AS (
   SELECT n, decode(name, 'hex') AS name, decode(id, 'hex') AS id, ttl
@@ -125,7 +127,7 @@ func (s *store) sendRenewals(ctx context.Context, ops []operation) ([]*answer, e
 	switch {
 	case err == nil:
 		return answers(rows, len(ops))
-	case !isAboutARow(err):
+	case !isRowError(err):
 		return nil, err
 	case len(ops) == 1:
 		return []*answer{{failure: err}}, nil
@@ -141,8 +143,8 @@ func (s *store) sendRenewals(ctx context.Context, ops []operation) ([]*answer, e
 	return all, nil
 }
 
-// isAboutARow reports whether err is caused by bad data, a constraint, a trigger or a damaged page.
-func isAboutARow(err error) bool {
+// isRowError reports whether err is caused by bad data, a constraint, a trigger or a damaged page.
+func isRowError(err error) bool {
 	code := sqlState(err)
 	return len(code) > 2 && slices.Contains([]string{"22", "23", "P0", "XX"}, code[:2])
 }

@@ -22,7 +22,7 @@ func claimOf(st *store, name string) *claim {
 	return st.Claim(backend.Request{Name: name, TTL: time.Hour}, func() {}).(*claim)
 }
 
-// holders returns n claims that have won the names "0", "1" and so on.
+// holders returns n claims that hold the locks "0", "1" and so on.
 func (s setup) holders(st *store, n int) []*claim {
 	s.Helper()
 	claims := make([]*claim, n)
@@ -31,7 +31,7 @@ func (s setup) holders(st *store, n int) []*claim {
 		claims[i] = claimOf(st, fmt.Sprint(i))
 		trying.Go(func() {
 			if turn, err := claims[i].Try(s.Context()); err != nil || turn.Token == 0 {
-				s.Errorf("Try: %+v, %v", turn, err)
+				s.Errorf("Try = %+v, %v; want a grant", turn, err)
 			}
 		})
 	}
@@ -50,15 +50,16 @@ func (s setup) uncommitted(statements string) pgx.Tx {
 	return tx
 }
 
-// forbid has a change of table fail if condition holds at the commit.
+// forbid adds a trigger that fails an insert or update on table if condition is true at commit time.
 func (s setup) forbid(table, condition string) {
 	s.sql("CREATE FUNCTION @.forbid() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN IF " + condition +
 		" THEN RAISE 'forbidden'; END IF; RETURN NULL; END $$; CREATE CONSTRAINT TRIGGER forbid AFTER INSERT OR UPDATE ON " +
 		table + " INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION @.forbid()")
 }
 
-// together sends a try of each claim in one batch. A machine that is too busy for its timeout gets more chances.
-func (s setup) together(claims ...*claim) []*answer {
+// tryInOneBatch sends a try for each claim in one batch. It retries if the statement times out on a busy
+// machine.
+func (s setup) tryInOneBatch(claims ...*claim) []*answer {
 	s.Helper()
 	st, ops := claims[0].store, make([]operation, len(claims))
 	for i, c := range claims {
@@ -90,12 +91,12 @@ func TestRenewalsShareRoundTrips(t *testing.T) {
 	}
 	renewing.Wait()
 	if n := s.sql("SELECT DISTINCT xmin::text FROM @.leases WHERE renewed > since"); n == 0 || n > len(claims)/4 {
-		t.Errorf("%d renewals took %d transactions", len(claims), n)
+		t.Errorf("%d renewals took %d transactions, want 1 to %d", len(claims), n, len(claims)/4)
 	}
 }
 
 // Faults: F103.
-func TestRenewalPassesRequestsThatHang(t *testing.T) {
+func TestRenewalOvertakesBlockedRequests(t *testing.T) {
 	s := newSetup(t)
 	st, _ := s.at(s.url + "?pool_max_conns=2").store()
 	holder := s.holders(st, 1)[0]
@@ -111,7 +112,7 @@ func TestRenewalPassesRequestsThatHang(t *testing.T) {
 	s.await("SELECT FROM pg_locks WHERE NOT granted")
 	s.renews(holder)
 	if n := s.sql("SELECT FROM pg_locks WHERE NOT granted"); n != 1 {
-		t.Errorf("%d of 2 connections hang", n)
+		t.Errorf("%d of 2 connections are blocked, want 1", n)
 	}
 	s.must(tx.Commit(t.Context()))
 	asking.Wait()
@@ -126,7 +127,7 @@ func (s setup) renews(c *claim) {
 }
 
 // Faults: F105.
-func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
+func TestBlockedOrFailingRenewalDoesNotAffectItsBatch(t *testing.T) {
 	s := newSetup(t)
 	st, _ := s.store()
 	claims := s.holders(st, 7)
@@ -141,10 +142,10 @@ func TestLeaseThatIsBlockedOrFailsTakesNoOtherRenewalWithIt(t *testing.T) {
 	s.must(err)
 	if got[0].failure == nil || got[1] != nil || got[2] != nil || got[3] != nil || !got[4].Busy ||
 		got[5].Token != claims[5].token || got[6].Token != claims[6].token {
-		t.Errorf("the answers are %+v", got)
+		t.Errorf("got the answers %+v, want one failure, three nils, one Busy and two renewals", got)
 	}
 	if n := s.sql("SELECT FROM @.leases WHERE expires = renewed + interval '2 h'"); n != 2 {
-		t.Errorf("%d leases were renewed", n)
+		t.Errorf("%d leases were renewed, want 2", n)
 	}
 	s.must(tx.Commit(t.Context()))
 	s.renews(claims[4])
@@ -171,11 +172,11 @@ func TestRivalSeesARenewalThatIsUnderWay(t *testing.T) {
 	s.must(tx.Commit(t.Context()))
 	asking.Wait()
 	if err != nil || turn.Token != 0 {
-		t.Errorf("the rival got %+v, %v", turn, err)
+		t.Errorf("the rival's Try = %+v, %v; want no token and no error", turn, err)
 	}
 }
 
-func TestRenewalWaitsForTheDisk(t *testing.T) {
+func TestRenewalCommitsSynchronously(t *testing.T) {
 	s := newSetup(t)
 	holder := s.caller()
 	holder.try(true)
@@ -187,12 +188,12 @@ func TestBusyNameDoesNotHoldUpItsBatch(t *testing.T) {
 	s := newSetup(t)
 	st, _ := s.store()
 	s.uncommitted("SELECT @.enter('busy')")
-	if got := s.together(claimOf(st, "busy"), claimOf(st, "free")); !got[0].Busy || got[1].Token == 0 {
-		t.Errorf("the answers are %+v and %+v", got[0], got[1])
+	if got := s.tryInOneBatch(claimOf(st, "busy"), claimOf(st, "free")); !got[0].Busy || got[1].Token == 0 {
+		t.Errorf("got the answers %+v and %+v, want Busy and a grant", got[0], got[1])
 	}
 }
 
-func TestTryThatFailsTakesNoOtherWithIt(t *testing.T) {
+func TestFailingTryDoesNotAffectItsBatch(t *testing.T) {
 	s, proxy := newSetup(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conns=1").store()
 	s.forbid("@.leases", "NEW.name = 'bad'")
@@ -205,7 +206,7 @@ func TestTryThatFailsTakesNoOtherWithIt(t *testing.T) {
 	failing.Wait()
 }
 
-func TestGrantBesideAWaiterWaitsForTheDisk(t *testing.T) {
+func TestGrantBatchedWithAWaiterCommitsSynchronously(t *testing.T) {
 	s := newSetup(t)
 	s.caller().try(true)
 	waiter := s.caller()
@@ -216,7 +217,7 @@ func TestGrantBesideAWaiterWaitsForTheDisk(t *testing.T) {
 	for i := 0; slot(earlier) > slot("job"); i++ {
 		earlier = fmt.Sprint(i)
 	}
-	s.together(claimOf(waiter.store, earlier), waiter.claim)
+	s.tryInOneBatch(claimOf(waiter.store, earlier), waiter.claim)
 }
 
 func manyClaimsOf(st *store) []*claim {
@@ -231,7 +232,7 @@ func TestBatchKeepsToItsShareOfTheLockTable(t *testing.T) {
 	s := newSetup(t)
 	st, _ := s.store()
 	s.forbid("@.leases", "(SELECT count(*) FROM pg_locks WHERE pid = pg_backend_pid()) > current_setting('max_locks_per_transaction')::int")
-	s.together(manyClaimsOf(st)...)
+	s.tryInOneBatch(manyClaimsOf(st)...)
 }
 
 // Two batches would deadlock otherwise.
@@ -239,17 +240,17 @@ func TestBatchTakesCountersInAscendingOrder(t *testing.T) {
 	s := newSetup(t)
 	st, _ := s.store()
 	s.forbid("@.counters", "NEW.slot < nullif(current_setting('test.slot', true), '')::int OR set_config('test.slot', NEW.slot::text, true) IS NULL")
-	s.together(manyClaimsOf(st)...)
+	s.tryInOneBatch(manyClaimsOf(st)...)
 }
 
 // A timeout or a cancel request may strike between the BEGIN and the COMMIT of a batch.
 func TestBatchThatFailsLeavesNoTransactionOpen(t *testing.T) {
 	test := func(s setup, st *store) {
 		s.Helper()
-		claimOf(st, "job") // it keeps the connection
+		claimOf(st, "job") // an open claim makes the pool keep its connection
 		_, err := st.route.request(s.Context(), kindChange, nextTransactionSQL+"BEGIN; SELECT 1 / 0")
 		if sqlState(err) != "22012" {
-			s.Fatal(err)
+			s.Fatalf("got %v, want a division by zero (SQLSTATE 22012)", err)
 		}
 		s.must(st.queryJSON(s.Context(), "SELECT 1", nil))
 	}
@@ -279,12 +280,12 @@ func TestInspectionsShareRoundTrips(t *testing.T) {
 		inspecting.Go(func() {
 			got, err := st.Inspect(t.Context(), fmt.Sprint(i))
 			if err != nil || got.Held != (i < held) || got.Held && got.Name != fmt.Sprint(i) {
-				t.Errorf("%d: %+v, %v", i, got, err)
+				t.Errorf("Inspect(%d) = %+v, %v; want the status of that lock, with Held = %v", i, got, err, i < held)
 			}
 		})
 	}
 	inspecting.Wait()
 	if n := batches.Load(); n == 0 || n > names/4 {
-		t.Errorf("%d inspections took %d batches", names, n)
+		t.Errorf("%d inspections took %d batches, want 1 to %d", names, n, names/4)
 	}
 }

@@ -13,22 +13,24 @@ import (
 
 const (
 	// locksPerTransaction keeps a connection within its share of the server's lock table, which is
-	// max_locks_per_transaction, 64 by default. A table that is full fails the application's statements.
+	// max_locks_per_transaction, 64 by default. If the lock table filled up, the application's own
+	// statements would fail.
 	locksPerTransaction = 48
-	// sweepEvery is the number of tries and keeps between two calls of the schema's function sweep. A sweep deletes
-	// more expired rows than these can leave.
+	// sweepEvery is the number of Try and Keep operations between two calls of the SQL function sweep. One
+	// sweep can delete more expired rows than that many operations can leave behind.
 	sweepEvery = 512
-	// counters is how many rows the table of that name has at most.
+	// counters is the maximum number of rows in the counters table.
 	counters = 1024
 )
 
-// changeBatchers batch the changes that one statement can carry out.
+// changeBatchers holds the batchers for one statement, changeSQL or keepSQL. They differ in how they
+// treat a busy name, which is a lock name whose advisory lock another transaction holds.
 type changeBatchers struct {
-	// skipping answers Busy for a name that another transaction is changing.
+	// skipping answers Busy for a busy name, without waiting.
 	skipping *driver.Batcher[operation, *answer]
-	// waiting waits for such names, for as long as shortTimeoutSQL allows.
+	// waiting waits for busy names, for as long as shortTimeoutSQL allows.
 	waiting *driver.Batcher[operation, *answer]
-	// stalled is waiting for the names for which that was too short, so that they hold up no others.
+	// stalled retries the operations that timed out in waiting, so that they do not delay other locks.
 	stalled *driver.Batcher[operation, *answer]
 }
 
@@ -38,30 +40,32 @@ func (s *store) newChangeBatchers(statement string) changeBatchers {
 			return s.sendChanges(ctx, statement, waits, ops)
 		})
 	}
-	connections := s.route.pool.size - 1 // the last is for renewals
+	connections := s.route.pool.size - 1 // one connection is reserved for renewals
 	return changeBatchers{skipping: batcher(connections, false), waiting: batcher(connections-1, true), stalled: batcher(1, true)}
 }
 
-// changeSQL carries out tries and drops in their order, and skips the names that are busy.
+// changeSQL performs Try and Drop operations in order, and skips busy names.
 const changeSQL = `SELECT json_object_agg(n, CASE WHEN NOT pg_try_advisory_xact_lock(key) THEN '{"busy": true}'
   WHEN drops THEN @.release(decode(name, 'hex'), decode(id, 'hex'), mark)
   ELSE @.acquire(decode(name, 'hex'), decode(id, 'hex'), ttl, decode(owner, 'hex'), shared, waits, placed) END)
 FROM json_to_recordset('%s') AS o (n integer, name text, id text, ttl interval, owner text, key bigint,
   drops boolean, mark boolean, shared boolean, waits boolean, placed boolean); `
 
-// keepSQL is changeSQL for keeps. It is a separate statement, because a user may lock without the right to execute keep.
+// keepSQL is like changeSQL, for Keep operations. It is a separate statement, so that a user without
+// EXECUTE on the function keep can still acquire locks.
 const keepSQL = `SELECT json_object_agg(n, CASE WHEN NOT pg_try_advisory_xact_lock(key) THEN '{"busy": true}'
   ELSE @.keep(decode(name, 'hex'), decode(id, 'hex'), decode(kept, 'hex'), ttl) END)
 FROM json_to_recordset('%s') AS o (n integer, name text, id text, kept text, ttl interval, key bigint); `
 
-// oneChangeSQL is either of them for one operation. It costs the server a third less.
+// oneChangeSQL replaces changeSQL or keepSQL for a single operation, because it costs the server a third less.
 const oneChangeSQL = `SELECT json_build_object(%d, CASE WHEN pg_try_advisory_xact_lock(%d) THEN %s ELSE '{"busy": true}' END); `
 
 // sendChanges sends a batch of changes with statement, which is changeSQL or keepSQL.
 //
-// Batches cannot deadlock. A transaction that waits for names does so before it locks anything else, and
-// in ascending order. All take the counters in ascending order. The rows of a name are otherwise locked
-// only by renewals, heartbeats and sweeps, which wait for nothing afterwards.
+// Batches cannot deadlock. A transaction that waits for advisory locks takes them in ascending order,
+// before it locks anything else. Every transaction locks the rows of counters in ascending order. Only
+// renewals, heartbeats and sweeps lock rows of leases without the advisory lock, and they wait for
+// nothing afterwards.
 func (s *store) sendChanges(ctx context.Context, statement string, waits bool, ops []operation) ([]*answer, error) {
 	ops = numbered(ops)
 	slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Key&(counters-1), b.Key&(counters-1)) })
@@ -87,7 +91,7 @@ func (s *store) sendChanges(ctx context.Context, statement string, waits bool, o
 	return answers(rows, len(ops))
 }
 
-// rolledBack is the error of a batch of which nothing was committed.
+// rolledBack marks the error of a batch that was rolled back completely.
 type rolledBack struct{ error }
 
 func (e rolledBack) Unwrap() error { return e.error }
@@ -103,15 +107,15 @@ func awaitNames(ops ...operation) string {
 
 // changeStatements returns the statements of one transaction.
 func (s *store) changeStatements(statement string, ops []operation) string {
-	if len(ops) > 1 { // a waiter turns the wait for the disk off, which must not hold for a grant beside it
+	if len(ops) > 1 { // a waiter's try turns synchronous_commit off, but a grant in the same transaction needs it
 		return s.fill(statement, ops...) + syncCommitSQL
 	}
 	o := ops[0]
 	return s.schema.expand(fmt.Sprintf(oneChangeSQL, o.N, o.Key, o.invocation()))
 }
 
-// sweepIsDue counts the tries and keeps among ops, and reports whether a sweep should follow them. The very first try
-// sweeps, because many processes lock only once.
+// sweepIsDue counts the Try and Keep operations in ops, and reports whether a sweep should follow them.
+// A store's first try also triggers a sweep, because many processes acquire only one lock.
 func (s *store) sweepIsDue(ops []operation) bool {
 	due := false
 	for _, o := range ops {

@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// atOnce runs n calls concurrently, and demands that all succeed.
+// atOnce runs n calls concurrently, and fails the test unless all succeed.
 func (s setup) atOnce(n int, call func(i int) error) {
 	s.Helper()
 	errs := make([]error, n)
@@ -29,13 +29,13 @@ func (s setup) atOnce(n int, call func(i int) error) {
 	}
 }
 
-// batched is atOnce for calls that must share their requests.
+// batched is like atOnce, but also checks that the calls were batched into at most n/2 requests.
 func (s setup) batched(st *store, n int, call func(i int) error) {
 	s.Helper()
 	before := st.route.admission.requests.Load()
 	s.atOnce(n, call)
 	if sent := int(st.route.admission.requests.Load() - before); sent > n/2 {
-		s.Errorf("%d calls took %d requests", n, sent)
+		s.Errorf("%d calls took %d requests, want at most %d", n, sent, n/2)
 	}
 }
 
@@ -47,22 +47,22 @@ func TestKeepsAndUnkeepsShareRoundTrips(t *testing.T) {
 		proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
 		s.batched(st, len(claims), func(i int) error { return claims[i].Keep(s.Context(), 2*time.Hour) })
 		if n := s.sql("SELECT FROM @.leases WHERE state = 'kept' AND expires = renewed + interval '2 h'"); n != len(claims) {
-			s.Errorf("%d names are kept", n)
+			s.Errorf("got %d minimum holds, want %d", n, len(claims))
 		}
 		s.batched(st, len(claims), func(i int) error { return claims[i].Unkeep(s.Context()) })
 		if n := s.sql("SELECT FROM @.leases WHERE state = 'kept'"); n != 0 {
-			s.Errorf("%d names are still kept", n)
+			s.Errorf("got %d minimum holds after Unkeep, want 0", n)
 		}
 	})
 }
 
-func TestBatchOfTriesNeedsNoRightToKeep(t *testing.T) {
+func TestBatchOfTriesDoesNotNeedExecuteOnKeep(t *testing.T) {
 	s := newSetup(t)
 	role := s.newUser()
 	s.sql("REVOKE EXECUTE ON FUNCTION @.keep FROM PUBLIC, " + role)
 	st, _ := s.as(role).store()
 	c := claimOf(st, "job")
-	s.together(c, claimOf(st, "other"))
+	s.tryInOneBatch(c, claimOf(st, "other"))
 	s.want(c.Keep(t.Context(), time.Hour), redlock.ErrNotPermitted)
 }
 
@@ -72,7 +72,7 @@ func TestTriesOfBusyNamesShareRoundTrips(t *testing.T) {
 	st, _ := far.store()
 	s.holders(st, 10)
 	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
-	// A real collision lasts too briefly for all tries to meet it.
+	// Fake the Busy answers, because real contention is too brief to affect every try.
 	st.changes.skipping = driver.NewBatcher(1, 1, func(context.Context, []operation) ([]*answer, error) {
 		return []*answer{{Busy: true}}, nil
 	})
@@ -118,12 +118,12 @@ func TestBatchWaitsForNamesInAscendingOrder(t *testing.T) {
 	const locks = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND classid = 0 AND "
 	s.await(locks + "NOT granted")
 	if s.sql(locks+"objid = 1") != 1 || s.sql(locks+"objid = 3") != 0 {
-		t.Error("the locks were taken in another order")
+		t.Error("while waiting for advisory lock 2, the batch lacks lock 1 or holds lock 3; want ascending order")
 	}
 	s.must(tx.Commit(t.Context()))
 }
 
-func TestDropOfALostLeaseSaysSoAfterItsNameWasBusy(t *testing.T) {
+func TestDropReturnsErrLostEvenAfterALockWaitTimedOut(t *testing.T) {
 	s := newSetup(t)
 	holder := s.caller()
 	holder.try(true)
@@ -131,7 +131,7 @@ func TestDropOfALostLeaseSaysSoAfterItsNameWasBusy(t *testing.T) {
 	tx := s.uncommitted("SELECT @.enter('job')")
 	dropped := make(chan error, 1)
 	go func() { dropped <- holder.Drop(t.Context()) }()
-	// A wait that begins this much later follows one that has timed out.
+	// Wait for a second lock wait with a later start time, which shows that the first has timed out.
 	const waits = "SELECT FROM pg_locks WHERE locktype = 'advisory' AND NOT granted AND (classid::bigint << 32 | objid::bigint) = @.hash('job')"
 	s.await(waits)
 	s.await(waits + " AND waitstart > '" + time.Now().Add(100*time.Millisecond).Format(time.RFC3339Nano) + "'")

@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// A waiter that cannot count on a notification polls after shortPoll, and slows down to longPoll.
+	// A waiter that receives no notifications polls after shortPoll at first, and backs off to longPoll.
 	shortPoll = 5 * time.Millisecond
 	longPoll  = 250 * time.Millisecond
 	// heartbeat is the longest interval between two tries of a waiter. A waiter that misses three is skipped.
 	heartbeat = 1500 * time.Millisecond
-	// A waiter that logs in for each try waits between shortLoginPoll and longLoginPoll for each place in
-	// queue up to its own, and for slowHeartbeat at most.
+	// A waiter that has to reconnect for each try polls more slowly. Its interval is between shortLoginPoll
+	// and longLoginPoll, multiplied by its one-based position in the queue, and capped at slowHeartbeat.
 	shortLoginPoll = 25 * time.Millisecond
 	longLoginPoll  = time.Second
 	slowHeartbeat  = 3 * time.Second
@@ -27,29 +27,30 @@ const (
 
 var errRowLocked = errors.New("another transaction has locked the lease's row")
 
-// claim is one row of the table, and a second for a minimum hold.
+// claim implements driver.Claim. It owns one row of the leases table, and a second row if it sets a
+// minimum hold.
 type claim struct {
 	store   *store
 	request backend.Request
 	id      string
-	token   fence.Token // 0 until it has won
-	// adopts is the id of a handle's lease, until that is taken over.
+	token   fence.Token // 0 until the lock is granted
+	// adopts is the id of the lease that Resume is taking over. It is cleared once that has succeeded.
 	adopts string
 	// position is the claim's position in the queue.
 	position int
-	// movedAt is when the claim got to position. It is zero until the claim has a place.
+	// movedAt is when position last changed. It is zero until the claim has joined the queue.
 	movedAt time.Time
-	// pace is how long the queue took to advance by one place, when it last did.
+	// pace is the most recently measured time for the queue to advance by one position.
 	pace time.Duration
 	// peeks is used only if the claim waits for the entrance of a semaphore.
 	peeks peekPacer
 	// woken is set by a notification for this claim, and cleared by the next try.
 	woken atomic.Bool
-	// unanswered is set once a request has got no answer. It may still reach the server.
+	// unanswered is set once a request has gone unanswered. That request may still reach the server.
 	unanswered bool
 	// waiting is set while the claim is counted in demand.waiters.
 	waiting bool
-	// closed is set once it is no longer counted in demand.claims.
+	// closed is set once the claim is no longer counted in demand.claims.
 	closed bool
 }
 
@@ -62,7 +63,7 @@ type answer struct {
 	Holder   *holder
 	// Busy means that nothing was done, because the batch would have had to wait.
 	Busy bool
-	// failure is an error of this operation alone.
+	// failure is an error that affects only this operation, and not the rest of its batch.
 	failure error
 }
 
@@ -74,7 +75,7 @@ func (c *claim) recordErr(err error) error {
 	return err
 }
 
-// sendBatched sends o in a batch of b. The answer is nil if the lease or the place has ended.
+// sendBatched sends o through b. The answer is nil if the lease or the place in the queue has ended.
 func (c *claim) sendBatched(ctx context.Context, b *driver.Batcher[operation, *answer], o operation) (*answer, error) {
 	a, err := b.Do(ctx, o)
 	if err != nil && errors.Is(err, ctx.Err()) {
@@ -83,8 +84,9 @@ func (c *claim) sendBatched(ctx context.Context, b *driver.Batcher[operation, *a
 	return a, c.recordErr(err)
 }
 
-// sendAlone runs sql outside any batch, under the name's advisory lock. It waits for that lock in short, repeated
-// requests, so that giving up costs no connection. A null answer is errEnded: the lease or the place has ended.
+// sendAlone runs sql outside any batch, under the name's advisory lock. It waits for that lock in short,
+// repeated requests, so that the connection remains usable if the caller gives up. It returns errEnded
+// for a null result, which means that the lease or the place in the queue has ended.
 func (c *claim) sendAlone(ctx context.Context, sql string) (*answer, error) {
 	lock := awaitNames(operation{Key: c.store.schema.key(c.request.Name)})
 	for {
@@ -99,27 +101,29 @@ func (c *claim) sendAlone(ctx context.Context, sql string) (*answer, error) {
 	}
 }
 
-// sendChange sends o in a batch. While its name is busy, it sends o again in a batch that waits. If the server refuses
-// that one, most likely because a name stays busy, a batch that skips such names gets the others done.
-// If that is refused as well, o is sent alone, where no other name can make it fail.
+// sendChange sends o in a batch that skips busy names. While o's name is busy, it resends o in a batch
+// that waits. If the server rejects the waiting batch, most likely because one name stays busy, each of
+// its operations is retried in a skipping batch, so that the other names make progress. If the server
+// rejects a skipping batch, o is sent alone, where no other operation can make it fail.
 func (c *claim) sendChange(ctx context.Context, b changeBatchers, o operation) (a *answer, err error) {
 	o.Key = c.store.schema.key(c.request.Name)
-	// A name that has a queue is often busy with the tries of other waiters, and skipping it would waste a round trip.
-	// But a claim whose name may be stuck should not hold up those that wait for other names.
+	// A queued claim starts with the waiting batch, because other waiters often keep its name busy, and
+	// being skipped would waste a round trip. After an unanswered request, however, the name may be stuck
+	// and would delay the rest of that batch.
 	a = &answer{Busy: true}
 	if c.movedAt.IsZero() || c.unanswered {
 		a, err = c.sendBatched(ctx, b.skipping, o)
 	}
-	mayBeDone := false // a batch that is refused may have committed its first transactions
+	mayHaveCommitted := false // a rejected batch may have committed its first transactions
 	for waiting := b.waiting; err == nil && a != nil && a.Busy; waiting = b.stalled {
 		a, err = c.sendBatched(ctx, waiting, o)
 		if !isRefusedBatch(err) {
 			break
 		}
 		if _, undone := errors.AsType[rolledBack](err); !undone {
-			mayBeDone = true
+			mayHaveCommitted = true
 		}
-		if o.Placed { // the place must not expire meanwhile
+		if o.Placed { // keep the place in the queue from expiring during the retries
 			if a, err := c.sendHeartbeat(ctx); a != nil || err != nil {
 				return a, err
 			}
@@ -127,13 +131,13 @@ func (c *claim) sendChange(ctx context.Context, b changeBatchers, o operation) (
 		a, err = c.sendBatched(ctx, b.skipping, o)
 	}
 	if isRefusedBatch(err) {
-		mayBeDone = true
+		mayHaveCommitted = true
 		a, err = c.sendAlone(ctx, "SELECT "+o.invocation())
 	}
 	if err == nil && a == nil {
 		err = errEnded
 	}
-	if mayBeDone && o.Drops && errors.Is(err, errEnded) {
+	if mayHaveCommitted && o.Drops && errors.Is(err, errEnded) {
 		err = nil
 	}
 	return a, err
@@ -211,9 +215,9 @@ func (c *claim) stopWaiting() {
 	}
 }
 
-// nextPoll records the position in the queue, and returns when to try again. No notification comes for the things that
-// end by themselves: a lease, the place of a dead waiter, or a pin. If w has no holder, one of the last two is
-// in the way.
+// nextPoll records the position in the queue, and returns the delay before the next try. Even a
+// listening waiter must poll, because no notification is sent when a lease expires, a dead waiter times
+// out or a pin ends. If w.Remaining is zero, a dead waiter or a pin may be blocking the lock.
 func (c *claim) nextPoll(w backend.Wait) time.Duration {
 	if !c.movedAt.IsZero() && w.Position < c.position {
 		c.pace = time.Since(c.movedAt) / time.Duration(c.position-w.Position)
@@ -231,8 +235,8 @@ func (c *claim) nextPoll(w backend.Wait) time.Duration {
 	if !c.store.listener.isListening() {
 		pause = max(min(stalled/4, longPoll), shortPoll*places)
 	}
-	if w.Position >= farBack { // most likely a hand-over is under way if there is no holder, which is no reason to hurry
-		return min(untilBeat(pause, time.Since(c.store.created)), cmp.Or(w.Remaining, heartbeat))
+	if w.Position >= farBack { // a missing holder most likely means a hand-over to an earlier waiter, so do not poll faster
+		return min(alignPause(pause, time.Since(c.store.created)), cmp.Or(w.Remaining, heartbeat))
 	}
 	return min(pause, heartbeat, cmp.Or(w.Remaining, longPoll))
 }
@@ -248,7 +252,7 @@ func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
 			return 0, errEnded
 		case a.failure != nil:
 			return 0, a.failure
-		case !a.Busy && a.Token != c.token: // a late Try has made the row anew, after a break
+		case !a.Busy && a.Token != c.token: // a delayed Try has recreated the row after a Break
 			return 0, errEnded
 		case !a.Busy:
 			return c.request.TTL, nil
@@ -284,7 +288,7 @@ func (c *claim) Close() {
 	c.store.openClaims.Delete(c.id[:tagBytes])
 	c.stopWaiting()
 	left := c.store.demand.claims.Add(-1)
-	if left <= 1 { // the pools act only on no claim, or on a lone waiter
+	if left <= 1 { // the pools only react when no claim or a single waiter is left
 		c.store.rebalance()
 	}
 }

@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// caller drives a claim on "job" by hand, so that no timer hides a missing wake.
+// caller drives a claim on "job" manually, so that polling cannot hide a missing wake-up.
 type caller struct {
 	*claim
 	setup setup
@@ -49,7 +49,7 @@ func (c *caller) awaitWake(n int64) {
 	await.True(c.setup, testTimeout, "a wake", func() bool { return c.wakes.Load() >= n })
 }
 
-func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
+func TestWaiterIsNotifiedOnTheListenURLEvenAfterAReconnect(t *testing.T) {
 	s := newSetup(t)
 	pooled := s.bounced()
 	pooled.finds("notifications", backend.SeverityHint)
@@ -59,16 +59,16 @@ func TestWaiterIsNotifiedOnTheSecondURLAlsoAfterAReconnect(t *testing.T) {
 
 	lease, waiter := s.take(pooled.open()), listening.caller()
 	waiter.try(false)
-	waiter.awaitWake(1) // it hears
+	waiter.awaitWake(1) // the subscription is confirmed
 	s.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query LIKE '%*/ LISTEN @'")
-	waiter.awaitWake(2) // it is deaf
-	await.True(t, testTimeout, "it hears again", func() bool {
+	waiter.awaitWake(2) // the subscription is lost
+	await.True(t, testTimeout, "the waiter listens again", func() bool {
 		waiter.try(false)
 		return waiter.store.listener.isListening()
 	})
 	waiter.awaitWake(3)
 	if again := waiter.try(false).Again; again != heartbeat {
-		t.Errorf("a waiter who hears asks again after %v", again)
+		t.Errorf("a listening waiter polls after %v, want %v", again, heartbeat)
 	}
 	s.must(lease.Release(t.Context()))
 	waiter.awaitWake(4)
@@ -81,11 +81,11 @@ func TestNothingListensBehindAPooler(t *testing.T) {
 	waiter := s.caller()
 	s.want(waiter.store.listener.check(t.Context(), testTimeout), errPooler)
 	if again := waiter.try(false).Again; again > longPoll {
-		t.Errorf("a waiter who cannot hear asks again after %v", again)
+		t.Errorf("a waiter without notifications polls after %v, want at most %v", again, longPoll)
 	}
 }
 
-func TestNothingIsNotifiedUnlessSomebodyWaits(t *testing.T) {
+func TestReleaseWithoutWaitersSendsNoNotification(t *testing.T) {
 	s := newSetup(t)
 	conn, err := pgx.Connect(t.Context(), s.url)
 	s.must(err)
@@ -95,7 +95,7 @@ func TestNothingIsNotifiedUnlessSomebodyWaits(t *testing.T) {
 	s.cycle(0)
 	s.sql("NOTIFY @, 'end'")
 	if n, err := conn.WaitForNotification(t.Context()); err != nil || n.Payload != "end" {
-		t.Errorf("heard %+v, %v", n, err)
+		t.Errorf("first notification = %+v, %v; want the test's own end marker", n, err)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestSilentWaiterIsPassedOverAndKeepsItsPlace(t *testing.T) {
 	next.try(true)
 	s.caller().try(false)
 	if position := silent.try(false).Wait.Position; position != 0 {
-		t.Errorf("it came back at position %d", position)
+		t.Errorf("the silent waiter returned at position %d, want 0", position)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestPlaceThatHasExpiredIsLost(t *testing.T) {
 	_, err := waiter.Try(t.Context())
 	s.want(err, redlock.ErrLost)
 	if n := s.sql("TABLE @.leases"); n != 0 {
-		t.Errorf("%d rows are left", n)
+		t.Errorf("%d rows are left, want 0", n)
 	}
 }
 
@@ -129,7 +129,7 @@ func TestRequestsMayBeRepeatedOrComeLate(t *testing.T) {
 	s := newSetup(t)
 	c := s.caller()
 	if first, second := c.try(true), c.try(true); first.Token != second.Token {
-		t.Errorf("a repeated Try found %+v after %+v", second, first)
+		t.Errorf("repeated Try = %+v, want the same token as in %+v", second, first)
 	}
 	c.unanswered = true // as after a Keep without an answer
 	s.must(errors.Join(c.Unkeep(t.Context()), c.Keep(t.Context(), time.Hour), c.Drop(t.Context())))
@@ -163,7 +163,7 @@ func TestCallerSeesWhatWasGrantedWhileItWaited(t *testing.T) {
 	s.await("SELECT FROM pg_locks WHERE NOT granted")
 	s.must(tx.Commit(t.Context()))
 	if asking.Wait(); err != nil || turn.Token != 0 {
-		t.Errorf("the second caller got %+v, %v", turn, err)
+		t.Errorf("the second caller's Try = %+v, %v; want no token and no error", turn, err)
 	}
 }
 
@@ -173,6 +173,6 @@ func TestNamesUsedOnceLeaveNoRows(t *testing.T) {
 	s.sql("SELECT @.acquire('other', 'alive', '1 h', '', false, false, false)")
 	s.cycle(s.cycle(0))
 	if leases, counters := s.sql("TABLE @.leases"), s.sql("TABLE @.counters"); leases != 1 || counters > 1024 {
-		t.Errorf("%d leases and %d counters are left", leases, counters)
+		t.Errorf("%d leases and %d counters are left, want 1 and at most 1024", leases, counters)
 	}
 }

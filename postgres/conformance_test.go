@@ -19,7 +19,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// harness has the suite's clients connect to url.
+// harness returns a conformance harness whose clients connect to url.
 func (s setup) harness(url string) backendtest.Harness {
 	rows := func(t *testing.T, verb, name, which string) int {
 		return s.in(t).sql(verb + " FROM @.leases WHERE name = '" + name + "' AND " + which)
@@ -41,7 +41,7 @@ func (s setup) harness(url string) backendtest.Harness {
 	}
 }
 
-// farHarness is harness with the cases that need a network.
+// farHarness is like harness, but adds a proxy for the cases that inject network faults.
 func (s setup) farHarness() backendtest.Harness {
 	h := s.harness(s.url)
 	h.Connect = func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
@@ -55,7 +55,7 @@ func (s setup) farHarness() backendtest.Harness {
 	return h
 }
 
-// withoutFsync hides the warning that the test server deserves.
+// withoutFsync hides Doctor's persistence warning, because the test server runs with fsync off.
 type withoutFsync struct{ backend.Backend }
 
 func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {

@@ -24,10 +24,11 @@ func loginAsCaller(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, erro
 	return pgx.ConnectConfig(ctx, config)
 }
 
-// splitConnect2 is split for a configuration that usesConnect2. It also fills in the fields that this package reads.
+// splitConnect2 implements split for a Connect2 configuration. It also fills in the fields that this
+// package reads.
 func splitConnect2(config *pgx.ConnConfig) (each []*pgx.ConnConfig) {
 	targets := listTargets(config)
-	if len(targets) == 0 { // pgx refuses the arguments, and the login will say why
+	if len(targets) == 0 { // pgx rejects the arguments, and the login will report why
 		return []*pgx.ConnConfig{config}
 	}
 	for _, t := range targets {
@@ -41,7 +42,7 @@ func splitConnect2(config *pgx.ConnConfig) (each []*pgx.ConnConfig) {
 			params["host"] = t.Host
 			params["hostaddr"] = t.ip
 			params["port"] = strconv.Itoa(int(t.Port))
-			params["target_session_attrs"] = "any" // a standby, too, must identify itself
+			params["target_session_attrs"] = "any" // probe needs to connect to standbys too
 		}
 		c.Connect2String = acceptedDSN(config.Connect2String).with(params)
 		c.Connect2Options.ConnStringAllowedKeys = nil // listTargets has checked the caller's keys

@@ -103,7 +103,7 @@ func TestRenewalsRunTheHooksOfAPoolFromNew2(t *testing.T) {
 		got = append(got, <-calls)
 	}
 	if fmt.Sprint(got) != "[password dial validate connection pool prepare]" || pool.Stat().TotalConns() > 0 {
-		t.Errorf("the hooks %v ran, and the pool has %d connections", got, pool.Stat().TotalConns())
+		t.Errorf("the hooks %v ran, and the pool has %d connections; want all six hooks in order, and 0 connections", got, pool.Stat().TotalConns())
 	}
 }
 
@@ -120,12 +120,12 @@ func TestRenewalBorrowsIfTheHookHasNoCredentials(t *testing.T) {
 	}
 	config := s.pool().Config()
 	config.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return fetch() }
-	older, err := pgxpool.NewWithConfig(t.Context(), config)
+	beforeAcquire, err := pgxpool.NewWithConfig(t.Context(), config)
 	s.must(err)
-	t.Cleanup(older.Close)
+	t.Cleanup(beforeAcquire.Close)
 	var o pgxpool.Options
 	o.Connection.PasswordProvider = func(context.Context, pgconn.ConnectionInfo) (string, error) { return "", fetch() }
-	for _, pool := range []*pgxpool.Pool{older, s.pool2(o)} {
+	for _, pool := range []*pgxpool.Pool{beforeAcquire, s.pool2(o)} {
 		down.Store(false)
 		lease := s.take(s.lockerOnPool(pool))
 		down.Store(true)
@@ -166,11 +166,11 @@ func TestKeysThatTheCallerForbidsStayForbidden(t *testing.T) {
 	o.Connection.ConnStringAllowedKeys = []string{"host", "port", "user"}
 	config := &pgx.ConnConfig{Connect2String: blankSetup(t).url, Connect2Options: &o.Connection}
 	if _, err := loginAsCaller(t.Context(), split(config)[0]); err == nil || !strings.Contains(err.Error(), "ConnStringAllowedKeys") {
-		t.Errorf("got the error %v", err)
+		t.Errorf("got %v, want an error that mentions ConnStringAllowedKeys", err)
 	}
 }
 
-func TestOutageReadsTheSameOnEitherPool(t *testing.T) {
+func TestOutageMessageIsTheSameForNewAndNew2(t *testing.T) {
 	s, proxy := blankSetup(t).proxied()
 	s.must(proxy.Refuse(true))
 	for _, pool := range []*pgxpool.Pool{s.pool(), s.pool2(pgxpool.Options{})} {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// crowdShare is the share of the allowed connections above which Redlock's sessions crowd the server.
+	// The server counts as crowded if Redlock's sessions use more than crowdShare of the allowed connections.
 	crowdShare = 0.25
 	// serviceShare replaces crowdShare for the waiters of a store that has waited before. Such a store most likely
 	// belongs to a service, whose lock loses much of its capacity if each hand-over needs a login. It still needs a
@@ -42,7 +42,8 @@ func (p *pool) savesConnections() bool {
 	return p.usesMoreThan(share) && p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
 }
 
-// crowdedWaiter returns the store's only claim if that waits for name and logs in for each try, and otherwise nil.
+// crowdedWaiter returns the store's only claim if it is waiting for name and reconnects for each try.
+// Otherwise it returns nil.
 func (s *store) crowdedWaiter(name string) *claim {
 	if !s.route.pool.savesConnections() {
 		return nil
@@ -55,18 +56,19 @@ func (s *store) crowdedWaiter(name string) *claim {
 	return nil
 }
 
-// peekPacer slows the peeks of a crowdedWaiter down to the pace of its tries. At a semaphore's usual pace, the
-// connection would never be idle for long enough to be closed.
+// peekPacer limits a crowdedWaiter's calls of Peek to the rate of its tries. At a semaphore's usual
+// polling rate, the connection would never be idle for long enough to be closed.
 type peekPacer struct {
 	// pause is the time.Duration between the waiter's tries.
 	pause atomic.Int64
 	// last is when the latest peek ended. It is nil before the first.
 	last atomic.Pointer[time.Time]
-	// waitEnded has room for the one signal of stop.
+	// waitEnded is signalled by stop. It has a buffer of one.
 	waitEnded chan struct{}
 }
 
-// wait returns when the next peek is due, or ctx has ended. It leaves half of the time that ctx has for the request.
+// wait blocks until the next peek is due, stop is called or ctx is done. It uses at most half of the
+// time until ctx's deadline, and leaves the rest for the request.
 func (p *peekPacer) wait(ctx context.Context) {
 	last := p.last.Load()
 	if last == nil {

@@ -24,7 +24,7 @@ func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
 	}
 	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // no waiter expires
 	if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
-		t.Errorf("the last in the queue logs in again after %v", again)
+		t.Errorf("the last waiter reconnects after %v, want at least %v", again, 10*shortLoginPoll)
 	}
 	s.must(lease.Release(t.Context()))
 	for _, waiter := range queue {
@@ -54,7 +54,7 @@ func (s setup) secondWaiter() *caller {
 // awaitListening tries until the waiter's store listens.
 func (c *caller) awaitListening() {
 	c.setup.Helper()
-	await.True(c.setup, longRelisten/2, "the waiter listens", func() bool {
+	await.True(c.setup, longResubscribeDelay/2, "the waiter listens", func() bool {
 		if p := c.store.route.pool; p.savesConnections() {
 			p.invalidate() // as in the pause between two tries; the next login recounts the sessions
 		}
@@ -84,7 +84,7 @@ func TestServicesKeepUpToHalfOfTheConnections(t *testing.T) {
 	}
 }
 
-func TestAWaiterListensSoonAfterTheCrowdHasGone(t *testing.T) {
+func TestWaiterListensOnceConnectionsAreAvailableAgain(t *testing.T) {
 	s := newSetup(t)
 	s.take(s.open())
 	user, role := s.limited(3)

@@ -17,12 +17,12 @@ const (
 	// nextTransactionSQL separates two transactions in one request. Without its BEGIN the server would log a
 	// warning.
 	nextTransactionSQL = "BEGIN; COMMIT; "
-	// shortTimeoutSQL ends a wait for a lock before the driver gives the request up, so the connection stays.
-	// It does not end the wait for the disk or a standby.
+	// shortTimeoutSQL makes the server cancel a lock wait before package driver abandons the request, so
+	// that the connection remains usable. It does not interrupt a wait for the disk or a standby.
 	shortTimeoutSQL = "SET LOCAL statement_timeout = 500; "
 	// defaultTimeoutSQL undoes shortTimeoutSQL, for work that may be slow and would otherwise never get done.
 	defaultTimeoutSQL = "SET LOCAL statement_timeout TO DEFAULT; "
-	// indexScansSQL has the planner settings of the schema's function enter.
+	// indexScansSQL forces index scans, with the same planner settings as the SQL function enter.
 	indexScansSQL = "SET LOCAL enable_seqscan = off; SET LOCAL enable_bitmapscan = off; SET LOCAL jit = off; "
 	// syncCommitSQL makes the commit wait for the disk and the standby. It returns no row.
 	syncCommitSQL = "SELECT 1 WHERE CASE WHEN current_setting('synchronous_commit') IN ('off', 'local') " +
@@ -36,13 +36,13 @@ type database struct {
 	// opening starts each transaction. It is beginSQL, followed by the guard that the driver of a *sql.DB may
 	// need.
 	opening string
-	// singles is a semaphore for the requests in flight that are not batches. It leaves connections free for
-	// batches.
+	// singles is a semaphore that limits the unbatched requests in flight, so that connections remain free
+	// for batches.
 	singles chan struct{}
 }
 
-// queryJSON runs sql as one transaction. It decodes the JSON that the first statement returns into
-// answer, unless that is nil. A null is errEnded.
+// queryJSON runs sql as one transaction. Unless answer is nil, it decodes the JSON in the first row into
+// answer, and returns errEnded if that value is NULL or there is no row.
 func (d database) queryJSON(ctx context.Context, sql string, answer any) error {
 	rows, err := d.runSingle(ctx, kindQuery, sql)
 	if err != nil || answer == nil {
@@ -72,8 +72,8 @@ func (d database) runSingle(ctx context.Context, k requestKind, sql string) ([][
 	return d.route.request(ctx, k, d.opening+d.schema.expand(sql))
 }
 
-// call returns the statement that calls a function of the schema. Strings go in hexadecimal, so
-// nothing needs quoting. The other arguments are durations, numbers and booleans.
+// call returns a statement that calls one of the schema's functions. Strings are hex-encoded, so nothing
+// needs escaping. The other arguments must be durations, numbers or booleans.
 func call(function string, args ...any) string { return "SELECT " + invocation(function, args...) }
 
 func invocation(function string, args ...any) string {
@@ -91,7 +91,7 @@ func invocation(function string, args ...any) string {
 	return "@." + function + "(" + strings.Join(literals, ", ") + ")"
 }
 
-// interval is a duration as the server reads it.
+// interval is a duration that is formatted as a PostgreSQL interval.
 type interval time.Duration
 
 func (i interval) String() string { return fmt.Sprintf("%.6f s", time.Duration(i).Seconds()) }

@@ -14,7 +14,7 @@ import (
 const notificationTimeout = 3 * time.Second
 
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
-	s.listener.connectEarly(ctx) // there is no time for two slow handshakes in a row
+	s.listener.connectEarly(ctx) // two slow handshakes in sequence might exceed the timeout
 	f, err := s.checkFitness(ctx)
 	if err != nil {
 		findings = []backend.Finding{s.diagnose(err)}
@@ -41,7 +41,7 @@ func warningFinding(check, text, remedy string) backend.Finding {
 	return backend.Finding{Check: check, Severity: backend.SeverityWarning, Text: text, Remedy: remedy}
 }
 
-// diagnose says why nothing can be locked.
+// diagnose turns an error from checkFitness into a finding with a remedy.
 func (s *store) diagnose(err error) backend.Finding {
 	f := backend.Finding{Severity: backend.SeverityFailure, Text: err.Error(), Err: err}
 	switch {
@@ -135,7 +135,7 @@ func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	}
 	f := warningFinding("notifications", fmt.Sprintf("no notifications arrive, so waiters poll: %v", classify(err)),
 		"for a faster hand-over, set the URL parameter listen to a direct URL of the same database")
-	if !s.listener.separateDirect { // nobody has asked for them
+	if !s.listener.separateDirect { // the user has not configured a connection for notifications
 		f.Severity = backend.SeverityHint
 	}
 	return f

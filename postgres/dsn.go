@@ -10,7 +10,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// dsn is a URL, or keywords with their values. pgx reads it in the end, but does not tell what it has found.
+// dsn is a connection string, in URL or keyword/value form. It is parsed here as well as by pgx, because
+// pgx does not expose which parameters were given.
 type dsn struct {
 	text  string
 	isURL bool
@@ -18,7 +19,7 @@ type dsn struct {
 	params map[string]string
 }
 
-// These errors quote nothing: any part of a malformed text may be a piece of the password.
+// These errors never quote the input, because any part of a malformed string may belong to the password.
 var (
 	errURL = backend.BadOption("not a URL like postgres://user:password@host:5432/database?sslmode=verify-full, " +
 		"with valid parameters, and with special characters percent-encoded")
@@ -33,12 +34,13 @@ var (
 	keyword  = regexp.MustCompile(`(?s)^([\w.]+)\s*=(\s*)('(?:[^'\\]|\\.)*'|(?:[^'\s\\]|\\.)(?:[^\s\\]|\\.)*)(?:\s+|$)`)
 	emptyEnd = regexp.MustCompile(`[^=\s]\s+\w+\s*=$`)
 	escaped  = regexp.MustCompile(`(?s)\\(.)`)
-	// anyKeyword is keyword by pgx's rules, which are more lenient.
+	// anyKeyword is like keyword, but follows pgx's more lenient rules.
 	anyKeyword = regexp.MustCompile(`(?s)[^=]+=\s*('(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)`)
 	// runOn matches a value that has swallowed the next keyword, or the next entry of a list.
 	runOn = regexp.MustCompile(`=|://|,$`)
-	// usual matches the keywords that are surely no piece of a password before them.
-	usual = regexp.MustCompile(`(?i)^(host|port|user|dbname|database|password|passfile|service|servicefile|options|listen|` +
+	// knownKeyword matches the keywords that may follow an unquoted password. Any other word might be the
+	// rest of a password that contains a space.
+	knownKeyword = regexp.MustCompile(`(?i)^(host|port|user|dbname|database|password|passfile|service|servicefile|options|listen|` +
 		`ssl[a-z]+|pool_\w+|connect_timeout|target_session_attrs|channel_binding|require_auth|application_name|search_path|timezone)$`)
 )
 
@@ -48,7 +50,7 @@ func readDSN(text string) (dsn, error) {
 	}
 	text = strings.TrimSpace(text)
 	if emptyEnd.MatchString(text) {
-		text += "''" // or it would swallow what is added
+		text += "''" // otherwise an appended parameter would be read as the missing value
 	}
 	params, err := readKeywords(text)
 	return dsn{text, false, params}, err
@@ -59,7 +61,7 @@ func acceptedDSN(text string) dsn {
 	if urlForm.MatchString(text) {
 		return dsn{text: text, isURL: true}
 	}
-	// An empty value or a backslash at the end would swallow what is added.
+	// Quote an empty value and drop a trailing backslash, because either would absorb an appended parameter.
 	var d dsn
 	for _, match := range anyKeyword.FindAllStringSubmatch(text, -1) {
 		d.text += match[0]
@@ -70,7 +72,7 @@ func acceptedDSN(text string) dsn {
 	return d
 }
 
-// readQuery leaves what is malformed to pgx.
+// readQuery parses a URL's query string. It ignores errors, which are left for pgx to report.
 func readQuery(text string) map[string]string {
 	params := make(map[string]string)
 	for pair := range strings.SplitSeq(text, "&") {
@@ -83,8 +85,8 @@ func readQuery(text string) map[string]string {
 	return params
 }
 
-// readKeywords is stricter than libpq, which takes "user= password=secret" for a user's name.
-// Errors and the server's log would show that.
+// readKeywords parses the keyword/value form. It is stricter than libpq, which reads "user=
+// password=secret" as a user name, so that the password would appear in errors and in the server's log.
 func readKeywords(text string) (map[string]string, error) {
 	params := make(map[string]string)
 	for afterPassword := false; text != ""; {
@@ -99,7 +101,7 @@ func readKeywords(text string) (map[string]string, error) {
 		freeForm := secret || key == "listen"
 		mayRunOn := gap != "" || !freeForm
 		switch {
-		case afterPassword && !usual.MatchString(key):
+		case afterPassword && !knownKeyword.MatchString(key):
 			return nil, errPasswordEnd
 		case quoted:
 			value = value[1 : len(value)-1]
@@ -110,7 +112,7 @@ func readKeywords(text string) (map[string]string, error) {
 		text = text[len(match[0]):]
 		afterPassword = secret && !quoted
 	}
-	// Any other text would lead to the default server.
+	// Require one of these keywords, so that an unrelated string does not select the default server.
 	for _, key := range []string{"host", "port", "user", "dbname", "database", "service"} {
 		if params[key] != "" {
 			return params, nil
@@ -119,7 +121,7 @@ func readKeywords(text string) (map[string]string, error) {
 	return nil, errKeywords
 }
 
-// invalid is the error for a text that pgx refuses.
+// invalid returns the error for a connection string that pgx rejects.
 func (d dsn) invalid() error {
 	if d.isURL {
 		return errURL
@@ -127,7 +129,7 @@ func (d dsn) invalid() error {
 	return errKeywords
 }
 
-// with returns the text with more parameters, which override those that it has.
+// with returns the connection string with params appended. They override existing parameters.
 func (d dsn) with(params map[string]string) string {
 	text := d.text
 	for _, key := range slices.Sorted(maps.Keys(params)) {

@@ -44,12 +44,12 @@ func TestKeywordsAreReadAsLibpqReadsThem(t *testing.T) {
 	} {
 		configs := mustParse(t, "connection_limit=7 "+text)
 		if got := configs[0].ConnConfig.Password; got != password || configs[0].MaxConns != 7 {
-			t.Errorf("%s: the password is %q, and the pool has %d", text, got, configs[0].MaxConns)
+			t.Errorf("%s: password = %q, MaxConns = %d; want %q, 7", text, got, configs[0].MaxConns, password)
 		}
 	}
 	direct := mustParse(t, "host=a,b user=ann password=p sslmode=require listen='host=c sslmode=require'")[1].ConnConfig
 	if direct.Host != "c" || direct.User != "ann" || direct.Password != "p" {
-		t.Errorf("listen leads to %s as %s", direct.Host, direct.User)
+		t.Errorf("listen has host %q, user %q and password %q; want c, ann and p", direct.Host, direct.User, direct.Password)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestBadKeywordsShowNoPassword(t *testing.T) {
 	} {
 		_, err := Open(t.Context(), text, nil)
 		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("%s: got %v, want ErrBadOption without the password", text, err)
 		}
 	}
 }
@@ -75,15 +75,15 @@ func TestPrismasPoolIsHonoured(t *testing.T) {
 	const pool = "connection_limit=3&max_connection_lifetime=60&max_idle_connection_lifetime=5"
 	for _, text := range []string{"postgres://db/shop?" + pool, "postgres://u:a?b@db?" + pool + "&", "postgres://db?connection_limit=9&" + pool} {
 		if c := mustParse(t, text)[0]; c.MaxConns != 3 || c.MaxConnLifetime != time.Minute || c.MaxConnIdleTime != 5*time.Second {
-			t.Errorf("%s: %+v", text, c)
+			t.Errorf("%s: got %+v, want 3 connections, a lifetime of 1m and an idle time of 5s", text, c)
 		}
 	}
 	if n := mustParse(t, "postgres://db?pool_max_conns=5&"+pool)[0].MaxConns; n != 5 {
-		t.Errorf("the pool has %d", n)
+		t.Errorf("MaxConns = %d, want 5 from pool_max_conns", n)
 	}
 }
 
-// security says in words what the weakest connection of a URL checks.
+// security describes what the least secure connection that a URL allows would verify about the server.
 func security(t *testing.T, text string) string {
 	c := mustParse(t, text)[0].ConnConfig
 	switch {
@@ -124,12 +124,12 @@ func TestPrismasTLSIsNeverWeaker(t *testing.T) {
 		}
 	}
 
-	// With a key from elsewhere, sslcert is the client's, as it always was.
+	// If a service file provides the key, sslcert keeps its libpq meaning: the client's certificate.
 	services := filepath.Join(t.TempDir(), "services")
 	if err := os.WriteFile(services, []byte("[shop]\nsslkey="+pair.Key+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := security(t, "postgres://db?sslmode=require&service=shop&servicefile="+services+"&sslcert="+pair.Cert); got != "nothing" {
-		t.Errorf("the client's certificate was taken for a CA: it checks %s", got)
+		t.Errorf("the connection checks %s, want nothing because sslcert is the client's certificate and not a CA", got)
 	}
 }

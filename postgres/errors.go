@@ -36,7 +36,7 @@ type serverError interface {
 	SQLState() string
 }
 
-// The codes of the server's errors that have a meaning for the connection.
+// These are the SQLSTATE codes that affect how connections and requests are handled.
 const (
 	insufficientPrivilege = "42501"
 	invalidPassword       = "28P01"
@@ -47,47 +47,47 @@ const (
 
 // sqlState returns the code of the server's error in err, or an empty string if there is none.
 func sqlState(err error) string {
-	said, is := errors.AsType[serverError](err)
+	serverErr, is := errors.AsType[serverError](err)
 	if !is {
 		return ""
 	}
-	return said.SQLState()
+	return serverErr.SQLState()
 }
 
-// classify turns an error that no retry can mend into a final error of package backend. Any other is an
-// outage.
+// classify maps a permanent error to the matching error of package backend. It wraps any other error in
+// an outage, which may be retried.
 func classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	said, is := errors.AsType[serverError](err)
+	serverErr, is := errors.AsType[serverError](err)
 	if !is {
 		return outage{err}
 	}
-	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: said}
-	switch said.SQLState() {
+	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: serverErr}
+	switch serverErr.SQLState() {
 	case "3F000", "42P01", "42883": // no such schema, table, function
-		if strings.Contains(said.Error(), schemaPrefix) {
+		if strings.Contains(serverErr.Error(), schemaPrefix) {
 			return errNoSchema
 		}
-		fallthrough // it is one of the server's own, which init cannot create
+		fallthrough // a built-in object is missing, which Init cannot create
 	case "0A000", "42601": // feature not supported, syntax error
-		return fmt.Errorf("%w: %w", errLacksFeature, said)
+		return fmt.Errorf("%w: %w", errLacksFeature, serverErr)
 	case noSuchDatabase, "42703", "42704": // no such database, column, setting; or the schema refuses this client
-		return fmt.Errorf("%w: %w", backend.ErrUnfit, said)
+		return fmt.Errorf("%w: %w", backend.ErrUnfit, serverErr)
 	case "25006":
 		return errReadOnly
 	case "28000", invalidPassword, insufficientPrivilege: // user, password, rights
 		return denied
-	case "08P01": // PgBouncer has one code for everything
-		if strings.Contains(said.Error(), "authentication failed") {
+	case "08P01": // PgBouncer uses this code for all of its errors
+		if strings.Contains(serverErr.Error(), "authentication failed") {
 			return denied
 		}
 	}
 	return outage{err}
 }
 
-// classifyOnce is classify for an error that may be an ErrUnfit already.
+// classifyOnce is like classify, but returns an error unchanged if it already matches ErrUnfit.
 func classifyOnce(err error) error {
 	if errors.Is(err, backend.ErrUnfit) {
 		return err

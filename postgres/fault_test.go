@@ -16,7 +16,7 @@ import (
 
 func TestLeaseOutlastsACrash(t *testing.T) {
 	s := newSetup(t)
-	// A crash loses an asynchronous commit only now and then.
+	// Check the setting too, because a crash does not reliably lose an asynchronous commit.
 	s.sql("ALTER TABLE @.leases ADD CHECK (current_setting('synchronous_commit') = 'on')")
 	lease := s.take(s.open())
 	s.must(errors.Join(server.Kill(), server.Restart(t.Context())))
@@ -44,7 +44,7 @@ func TestNothingHangsOnAFrozenServer(t *testing.T) {
 }
 
 // A cancel request can crash PgBouncer 1.18.
-func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
+func TestAbandonedRequestIsNotCancelled(t *testing.T) {
 	s := newSetup(t)
 	st, _ := s.store()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -55,13 +55,13 @@ func TestRequestThatIsGivenUpIsNotCancelled(t *testing.T) {
 	s.await("SELECT" + sleeper)
 	cancel()
 	s.want(<-ended, context.Canceled)
-	s.must(st.Close(t.Context())) // it would wait for a cancel request
+	s.must(st.Close(t.Context())) // Close would wait until any cancel request was sent
 	if s.sql("SELECT pg_terminate_backend(pid)"+sleeper) != 1 {
 		t.Error("the statement was cancelled")
 	}
 }
 
-func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
+func TestGrantFailsIfItMissesTheSynchronousStandby(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t).on(server.Copy)
 	c := s.caller()
@@ -69,7 +69,7 @@ func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		var err error
-		for err == nil { // the setting takes effect by and by
+		for err == nil { // the server reloads its configuration asynchronously
 			_, err = c.Try(t.Context())
 		}
 		ended <- err
@@ -78,12 +78,12 @@ func TestGrantThatNoSynchronousStandbyHasDoesNotCount(t *testing.T) {
 	await.True(t, testTimeout, "Try fails", func() bool { return len(ended) > 0 })
 }
 
-func TestTokensGrowAfterDeletedRowsAndAStepBack(t *testing.T) {
+func TestTokensGrowAfterRowsAreDeletedOrTheClockIsSetBack(t *testing.T) {
 	s := newSetup(t)
 	token := s.cycle(0)
 	s.sql("TRUNCATE @.leases, @.counters")
 	token = s.cycle(token)
-	s.sql("UPDATE @.counters SET token = token + 3600e6") // as a clock left it that was an hour ahead
+	s.sql("UPDATE @.counters SET token = token + 3600e6") // as if the clock had been an hour ahead
 	s.cycle(s.cycle(token + 3600e6))
 }
 

@@ -11,19 +11,19 @@ import (
 	"example.com/redlock/backend"
 )
 
-// facts is what the schema's function of that name returns.
+// facts is the result of the SQL function facts.
 type facts struct {
 	Version         string
 	ReadOnly, Fsync bool
 	// Commit is synchronous_commit, and Synchronous is synchronous_standby_names.
 	Commit, Synchronous string
 	Standbys            int
-	// Lacks lists the rights on tables that the user needs and has not.
+	// Lacks lists the required table privileges that the user is missing.
 	Lacks string
 	// LacksIndex is set if the revision should have an index that is missing or invalid.
 	LacksIndex bool
 
-	// catalog is not of that function, which may be missing or altered.
+	// catalog is read separately, because the SQL function facts may itself be missing or altered.
 	catalog catalog
 	// neon is set if fsync is off because the server is Neon's.
 	neon bool
@@ -44,7 +44,7 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 	case f.ReadOnly:
 		err = s.whyReadOnly(ctx)
 	case f.catalog.revision() > revision && errors.Is(err, errNoSchema):
-		err = errTooOld // no Init of this client would help
+		err = errTooOld // this client's Init cannot repair a later revision
 	case f.catalog.revision() > revision && errors.Is(err, backend.ErrUnfit) && !errors.Is(err, backend.ErrNotPermitted):
 		err = fmt.Errorf("%w: %v", errTooOld, err)
 	case err != nil:
@@ -85,14 +85,16 @@ func (s *store) state(f facts, err error) backend.NodeState {
 	return backend.NodeState{Node: s.name, Version: f.Version, Durable: f.Fsync || f.neon, HasRecords: f.Version != "", Err: err}
 }
 
-// installer says who may upgrade or mend a schema.
+// installer describes the user who may upgrade or repair a schema.
 const installer = "a user who owns the tables and functions and may create in their schema"
 
-// installSQL stops waiting for another installation before the driver gives Init up.
+// installSQL installs the schema. Its lock_timeout ends the wait for a concurrent installation before
+// Init itself times out.
 var installSQL = "SET LOCAL lock_timeout = '3 s';\n" + schemaSQL
 
-// Init may run at every start of every user. So it does not fail over a schema that works, but
-// cannot be upgraded or mended. It logs that, and Doctor reports it.
+// Init creates, upgrades or repairs the schema. Applications may call it at every startup, with any
+// database user, so it succeeds if the schema works but cannot be upgraded or repaired. It logs that
+// problem, and Doctor reports it.
 func (s *store) Init(ctx context.Context) []backend.NodeState {
 	f, err := s.checkFitness(ctx)
 	state := s.state(f, err)
@@ -103,7 +105,7 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 		s.upgrade(ctx, f.catalog)
 	case missing, outdated && f.catalog.mayInstall() && !f.ReadOnly:
 		failure := s.queryJSON(ctx, installSQL, nil)
-		// The outcome counts: another Init may have done the work.
+		// Check again even after a failure, because a concurrent Init may have installed the schema.
 		state = s.state(s.checkFitness(ctx))
 		if state.Err != nil {
 			state.Err = cmp.Or(s.explainInstall(failure), state.Err)
@@ -115,7 +117,8 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 	return []backend.NodeState{state}
 }
 
-// upgrade installs over a schema that works. A failure is logged as an error, which even a quiet command shows.
+// upgrade upgrades or repairs a working schema. A failed attempt is logged at error level, so that the
+// command shows it even in quiet mode.
 func (s *store) upgrade(ctx context.Context, found catalog) {
 	const notUpgraded = "redlock: locks work, but the schema was not upgraded or repaired"
 	if !found.mayInstall() {
@@ -125,7 +128,7 @@ func (s *store) upgrade(ctx context.Context, found catalog) {
 	}
 }
 
-// explainInstall adds to the error of an installation what an administrator can do about it.
+// explainInstall adds a remedy to err if the installation failed for lack of privileges.
 func (s *store) explainInstall(err error) error {
 	if !errors.Is(err, backend.ErrNotPermitted) {
 		return err

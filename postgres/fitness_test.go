@@ -31,7 +31,7 @@ func TestServerThatLacksAFeatureIsUnfit(t *testing.T) {
 			_, err := s.open().TryAcquire(t.Context(), "job", nil)
 			s.want(err, redlock.ErrUnfit)
 			if text := err.Error(); !strings.Contains(text, lacks) || strings.Contains(text, "redlock init") {
-				t.Errorf("the error does not say what the server lacks: %v", err)
+				t.Errorf("got %v, want an error that mentions %q and does not suggest redlock init", err, lacks)
 			}
 		})
 	}

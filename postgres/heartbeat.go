@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// farBack is the position from which a waiter sends heartbeats in place of tries, until it is woken. A try locks
-// the name, so the tries of a long queue would be in the way of each hand-over.
+// farBack is the queue position from which a waiter sends heartbeats instead of tries, until it is
+// notified. A try takes the advisory lock, so the tries of a long queue would delay every hand-over.
 const farBack = 8
 
-// heartbeatSQL renews places, and answers as the schema's function acquire would. It has no answer for a waiter that
-// may be able to win, or whose row is locked or gone: such a waiter must try. It needs no advisory lock, because it
-// grants nothing. It waits for no row, and reads the head of each queue once.
+// heartbeatSQL renews places in the queue, and returns the same answers as the SQL function acquire. It
+// omits any waiter that might be able to acquire the lock, or whose row is locked or gone, and such a
+// waiter must send a full try. The statement needs no advisory lock, because it grants nothing. It skips
+// locked rows, and reads the head of each queue only once.
 const heartbeatSQL = indexScansSQL + `SET LOCAL synchronous_commit = off; SET LOCAL lock_timeout = 500;
 WITH locked AS MATERIALIZED (
   SELECT o.n, o.ttl, l.ctid AS tid FROM json_to_recordset('%s') AS o (n integer, name text, id text, ttl interval), LATERAL (
@@ -33,7 +34,7 @@ SELECT json_object_agg(n, json_build_object(
 FROM done JOIN heads USING (name)
 WHERE place > CASE WHEN shared THEN first_writer ELSE places[1] END OR holder->>'readers' = '0'; `
 
-// sendHeartbeat renews the claim's place. It returns neither an answer nor an error if the claim must try.
+// sendHeartbeat renews the claim's place in the queue. It returns nil, nil if a full try is needed instead.
 func (c *claim) sendHeartbeat(ctx context.Context) (*answer, error) {
 	a, err := c.sendBatched(ctx, c.store.heartbeats, newOperation(c.request.Name, c.id, c.request.TTL))
 	if isRefusedBatch(err) {
@@ -50,9 +51,10 @@ func (s *store) sendHeartbeats(ctx context.Context, ops []operation) ([]*answer,
 	return answers(rows, len(ops))
 }
 
-// untilBeat shortens a waiter's pause so that it ends together with those of other waiters, which then share a
-// batch. The beats are at the multiples of heartbeat, or of its half, its quarter and so on, of the store's age.
-func untilBeat(pause, age time.Duration) time.Duration {
+// alignPause shortens a waiter's pause so that the store's waiters wake together and share a batch. It
+// halves heartbeat until that interval fits into pause, and returns the time until the store's age is
+// the next multiple of the interval.
+func alignPause(pause, age time.Duration) time.Duration {
 	beat := heartbeat
 	for beat > max(pause, shortPoll) {
 		beat /= 2

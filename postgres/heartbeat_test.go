@@ -18,11 +18,11 @@ func (s setup) farWaiter(mode backend.Mode) *caller {
 	waiter := s.caller()
 	waiter.request.Mode = mode
 	waiter.try(false)
-	waiter.awaitWake(1) // by the start of the listener
+	waiter.awaitWake(1) // the subscription is confirmed
 	return waiter
 }
 
-func TestWaiterFarBackRenewsItsPlaceWithoutLockingTheName(t *testing.T) {
+func TestHeartbeatDoesNotNeedTheAdvisoryLock(t *testing.T) {
 	onEachRevision(t, func(s setup) {
 		for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
 			s.sql("DELETE FROM @.leases")
@@ -34,7 +34,7 @@ func TestWaiterFarBackRenewsItsPlaceWithoutLockingTheName(t *testing.T) {
 			turn, err := waiter.Try(ctx)
 			cancel()
 			if err != nil || turn.Wait.Position != farBack || turn.Wait.Remaining <= 0 {
-				s.Fatalf("Try: %+v, %v", turn, err)
+				s.Fatalf("Try = %+v, %v; want position %d behind an unexpired lease", turn, err, farBack)
 			}
 			if s.sql("SELECT FROM @.leases"+own+" AND renewed > since AND expires = renewed + interval '1 h'") != 1 {
 				s.Error("the place was not renewed")
@@ -95,17 +95,17 @@ func TestDropEndsAPlaceWhoseHeartbeatIsUnderWay(t *testing.T) {
 	s.must(tx.Commit(t.Context()))
 	s.must(<-dropped)
 	if n := s.sql("SELECT FROM @.line('job', now())"); n != farBack {
-		t.Errorf("%d waiters are left", n)
+		t.Errorf("%d waiters are left, want %d", n, farBack)
 	}
 }
 
-func TestPausesEndOnACommonBeat(t *testing.T) {
+func TestAlignPause(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct{ pause, age, want time.Duration }{
 		{heartbeat, 0, heartbeat}, {heartbeat, 1600 * ms, 1400 * ms}, {heartbeat, 2900 * ms, 100 * ms}, {400 * ms, 2700 * ms, 300 * ms},
 	} {
-		if got := untilBeat(c.pause, c.age); got != c.want {
-			t.Errorf("%+v: got %v", c, got)
+		if got := alignPause(c.pause, c.age); got != c.want {
+			t.Errorf("alignPause(%v, %v) = %v, want %v", c.pause, c.age, got, c.want)
 		}
 	}
 }

@@ -19,13 +19,15 @@ import (
 )
 
 const (
-	// loginTimeout bounds the making of a connection, where the configuration allows no more.
+	// loginTimeout is the timeout for opening a connection, unless the configured ConnectTimeout is longer.
 	loginTimeout = 10 * time.Second
-	// discoveryMaxAge is how long the other hosts are left alone, if the chosen one answers within headStart.
+	// For discoveryMaxAge after a discovery, only the known primary is probed, provided that it answers
+	// within headStart.
 	discoveryMaxAge = time.Minute
 	headStart       = 200 * time.Millisecond
-	// A discovery that has found the primary waits for the other hosts for as long again as that took, plus
-	// a grace period. Later discoveries hurry: they know the hosts, and leases wait for them after a failover.
+	// After finding the primary, a discovery waits for the other hosts for as long as the primary's probe
+	// took, plus a grace period. Later discoveries use a shorter grace period, because the hosts have been
+	// checked before, and renewals are waiting for the result after a failover.
 	firstGrace = 500 * time.Millisecond
 	laterGrace = 50 * time.Millisecond
 	// reprobeInterval is how often the other hosts are asked again while a discovery waits for a silent one.
@@ -34,8 +36,8 @@ const (
 
 var errSeparate = &backend.UnfitError{Reason: backend.UnfitSeveralServers, Text: "the hosts are not one database"}
 
-// identity tells servers apart. A primary and its standbys have the same System, which is empty if
-// the user may not know it. One server under two addresses has the same Started, too.
+// identity distinguishes servers. A primary and its standbys have the same System, which is empty if the
+// user may not read it. Two addresses of the same server also have the same Started.
 type identity struct {
 	System, Started string
 	Writes          bool
@@ -49,7 +51,7 @@ const (
 
 // hosts finds the one primary among the hosts of a configuration.
 type hosts struct {
-	// invalidate ends the use of all connections, when a second server is found.
+	// invalidate discards all connections. It is called when the hosts turn out not to be one database.
 	invalidate func()
 	tasks      *tasks
 	login      loginFunc
@@ -70,7 +72,7 @@ type probeResult struct {
 	config  *pgx.ConnConfig
 	address string
 	identity
-	conn *pgx.Conn // nil unless the host takes writes
+	conn *pgx.Conn // nil unless the host accepts writes
 	err  error
 	took time.Duration
 }
@@ -83,7 +85,7 @@ func split(config *pgx.ConnConfig) (each []*pgx.ConnConfig) {
 	main := &pgconn.FallbackConfig{Host: config.Host, Port: config.Port, TLSConfig: config.TLSConfig}
 	for _, f := range append([]*pgconn.FallbackConfig{main}, config.Fallbacks...) {
 		i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return c.Host == f.Host && c.Port == f.Port })
-		if i >= 0 { // the same host with other TLS
+		if i >= 0 { // the same host with different TLS settings
 			each[i].Fallbacks = append(each[i].Fallbacks, f)
 			continue
 		}
@@ -142,7 +144,7 @@ type discovery struct {
 	hosts *hosts
 	// unprobed are the hosts that were not probed yet, or may be probed again.
 	unprobed []*pgx.ConnConfig
-	// probeAll is false if the first host was the primary a moment ago. It gets a head start then.
+	// probeAll is false if the first host was recently found to be the primary, and therefore gets a head start.
 	probeAll bool
 	// pending counts the probes in flight.
 	pending int
@@ -150,7 +152,7 @@ type discovery struct {
 	grace   time.Duration
 	results chan probeResult
 	primary probeResult
-	// failures say why single hosts were of no use when they were last probed, by address.
+	// failures maps each address to the error of its latest failed probe.
 	failures map[string]error
 	// conflict says why the hosts are not one database. None of them may be used then.
 	conflict error
@@ -283,7 +285,8 @@ func (s *discovery) collect(over <-chan time.Time) bool {
 	}
 	if v.err != nil {
 		s.failures[v.address] = v.err
-		// A silent host would prolong the discovery, and a wrong password may lock the account.
+		// Do not probe again after a timeout, which would prolong the discovery, or after a permanent error,
+		// because repeating a wrong password may lock the account.
 		if !errors.Is(v.err, context.DeadlineExceeded) && !errors.Is(classify(v.err), backend.ErrUnfit) {
 			s.unprobed = append(s.unprobed, v.config)
 		}
@@ -332,10 +335,10 @@ func separateError(one, other, how string) error {
 		errSeparate, min(one, other), max(one, other), how)
 }
 
-// probe logs in at one host, and keeps the connection if that takes writes.
+// probe logs in to one host and reads its identity. It keeps the connection only if the host accepts writes.
 func (h *hosts) probe(ctx context.Context, config *pgx.ConnConfig) probeResult {
 	v := probeResult{config: config, address: addressOf(config)}
-	config.ValidateConnect = nil // a standby, too, must identify itself
+	config.ValidateConnect = nil // accept standbys too, because their identity is needed
 	conn, err := h.login(ctx, config)
 	if err != nil {
 		v.err = err

@@ -18,13 +18,14 @@ import (
 	"example.com/redlock/testkit/pgserver"
 )
 
-// and is the setup with the host of other after its own.
+// and returns a setup whose URL lists the host of s, followed by the host of other.
 func (s setup) and(other setup) setup {
 	return s.at(strings.Replace(s.url, s.address(), s.address()+","+other.address(), 1))
 }
 
-// separate awaits that request refuses the hosts. The first may be too early for a host that is slow.
-func (s setup) separate(words string, request func() error) {
+// awaitUnfit repeats request until it fails with an ErrUnfit that contains words. Early requests may
+// succeed, because a slow host has not answered its probe yet.
+func (s setup) awaitUnfit(words string, request func() error) {
 	s.Helper()
 	await.True(s, testTimeout, "the hosts are refused: "+words, func() bool {
 		err := request()
@@ -49,40 +50,40 @@ func TestTwoPrimariesInOneURLAreRefused(t *testing.T) {
 	copied := s.on(server.Copy)
 	both := user.and(copied)
 	lk := both.open()
-	both.separate("both accept writes", func() error {
+	both.awaitUnfit("both accept writes", func() error {
 		_, err := lk.Init(t.Context(), nil)
 		return err
 	})
 	_, err := lk.TryAcquire(t.Context(), "job", nil)
 	s.want(err, redlock.ErrUnfit)
 	both.finds("hosts", backend.SeverityFailure)
-	both.separate("both accept writes", both.inspects(New(both.pool(), &s.options)))
-	both.separate("both accept writes", both.inspects(NewDB(both.database("pgx"), &s.options)))
-	both.separate("both accept writes", both.inspects(New(both.pool2(pgxpool.Options{}), &s.options)))
-	both.separate("both accept writes", both.inspects(NewDB(both.database2(), &s.options)))
+	both.awaitUnfit("both accept writes", both.inspects(New(both.pool(), &s.options)))
+	both.awaitUnfit("both accept writes", both.inspects(NewDB(both.database("pgx"), &s.options)))
+	both.awaitUnfit("both accept writes", both.inspects(New(both.pool2(pgxpool.Options{}), &s.options)))
+	both.awaitUnfit("both accept writes", both.inspects(NewDB(both.database2(), &s.options)))
 
 	late, proxy := copied.proxied()
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	inspect := s.inspects(Open(t.Context(), user.and(late).url+"?connect_timeout=60", &s.options))
 	s.must(inspect())
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
-	s.separate("both accept writes", inspect)
+	s.awaitUnfit("both accept writes", inspect)
 }
 
 // The cases share the other server, because initdb takes a second.
-func TestServerOfAnotherSystem(t *testing.T) {
+func TestIndependentServersAreRefused(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
 	other := s.on(func(ctx context.Context) (*pgserver.Server, error) {
 		return pgserver.Start(ctx, "--shared_buffers=1MB")
 	})
-	t.Run("found by a later login, it ends the use of the first", func(t *testing.T) { laterLoginFinds(s.in(t), other.in(t)) })
-	t.Run("it is refused even if it takes no writes", func(t *testing.T) {
+	t.Run("a conflict at a later login invalidates existing connections", func(t *testing.T) { laterLoginFinds(s.in(t), other.in(t)) })
+	t.Run("a read-only server is refused too", func(t *testing.T) {
 		s, other := s.in(t), other.in(t)
 		other.sql("ALTER DATABASE postgres SET default_transaction_read_only = on")
-		s.separate("are independent servers", s.inspects(Open(t.Context(), other.and(s).url, &s.options)))
+		s.awaitUnfit("are independent servers", s.inspects(Open(t.Context(), other.and(s).url, &s.options)))
 		pool := s.at(other.and(s).url + "?target_session_attrs=read-write").pool2(pgxpool.Options{})
-		s.separate("are independent servers", s.inspects(New(pool, &s.options)))
+		s.awaitUnfit("are independent servers", s.inspects(New(pool, &s.options)))
 	})
 }
 
@@ -93,7 +94,7 @@ func laterLoginFinds(s, other setup) {
 	st, _ := s.at(first.and(second).url + "?connect_timeout=60").store()
 	holder := s.holders(st, 1)[0]
 	s.must(secondProxy.Refuse(false))
-	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Hold) // so the next login asks both
+	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Hold) // makes the next login probe both hosts
 	_, err := st.route.pool.source(s.Context())
 	s.want(err, errSeparate)
 	firstProxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
@@ -101,7 +102,7 @@ func laterLoginFinds(s, other setup) {
 	s.want(err, errSeparate)
 }
 
-// Two ways to one server stand for a primary and the standby that takes its place.
+// Two proxies to one server simulate a primary and the standby that replaces it.
 //
 // Faults: F110.
 func TestSilentHostCostsOneRenewal(t *testing.T) {
@@ -131,7 +132,7 @@ func TestSilentHostCostsOneRenewal(t *testing.T) {
 	s.must(err)
 }
 
-// The pool opens one link at a time, so this login is in the way of all requests.
+// The pool opens one link at a time, so a hanging login blocks all requests.
 func TestLoginAtASilentHostFindsTheNextPrimary(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
@@ -164,6 +165,6 @@ func TestStandbyAnswersWhereTransactionsAreSerializable(t *testing.T) {
 	config, err := pgx.ParseConfig(s.url + "?default_transaction_isolation=serializable")
 	s.must(err)
 	if v := (&hosts{login: pgx.ConnectConfig}).probe(t.Context(), config); v.System == "" {
-		t.Errorf("it does not tell who it is: %v", v.err)
+		t.Errorf("probe returned no system identifier and the error %v, want the standby's identifier", v.err)
 	}
 }

@@ -17,11 +17,11 @@ import (
 const (
 	// pingSQL returns a row.
 	pingSQL = "/* redlock */ SELECT 1"
-	// idleHeadStart is how long one idle connection of a *sql.DB has to answer before all of them are asked.
+	// idleHeadStart is how long one idle connection of a *sql.DB has to answer before all of them are probed.
 	idleHeadStart = 100 * time.Millisecond
 )
 
-// callerPool is the pool of New or NewDB.
+// callerPool is the application's connection pool, which was passed to New or NewDB.
 type callerPool interface {
 	// hasIdle reports whether the next borrower would get an idle connection.
 	hasIdle() bool
@@ -31,14 +31,15 @@ type callerPool interface {
 	canGrow() bool
 	// canReplace reports whether a borrower can expect another connection without closing the one that it has.
 	canReplace() bool
-	// canCompare reports whether compare could get a new connection.
-	canCompare() bool
-	// compare sends query on a connection that works. If that returns a row, and staysSilent returns true,
-	// the silent connection is dead. compare then discards idle connections and returns true.
-	compare(ctx context.Context, query string, staysSilent func() bool) (dead bool)
+	// canConfirmDead reports whether confirmDead could get a new connection.
+	canConfirmDead() bool
+	// confirmDead checks a silent connection by sending query on another connection. If the query returns a
+	// row and staysSilent returns true, the silent connection is dead. confirmDead then discards idle
+	// connections and returns true.
+	confirmDead(ctx context.Context, query string, staysSilent func() bool) (dead bool)
 }
 
-// lender finds the dead connections of the caller's pool, which would otherwise cost one timeout each.
+// lender detects dead connections in the caller's pool, each of which would otherwise make a request time out.
 type lender struct {
 	callerPool
 	// lifeCtx is the poolSet's.
@@ -49,8 +50,9 @@ type lender struct {
 // loan is the part that all borrowed sessions have in common.
 type loan struct {
 	lender *lender
-	// received counts the messages from the server, and also a read that fails. A request that has timed out in
-	// a pooler's queue never arrives either, and that must not cost a busy application its connections.
+	// received counts the messages from the server, and failed reads too. A request that times out in a
+	// pooler's queue also never reaches the server, but mistaking it for a dead connection would discard the
+	// connections of a busy application.
 	received atomic.Uint64
 }
 
@@ -65,7 +67,7 @@ func (l *loan) replaceable() bool { return l.lender.canReplace() }
 // watch returns a context that ends with errDeadConnection if nothing is received, although query
 // returns a row on another connection.
 func (l *loan) watch(ctx context.Context, query string) (watched context.Context, stop func()) {
-	if !l.lender.canCompare() {
+	if !l.lender.canConfirmDead() {
 		return ctx, func() {}
 	}
 	watched, giveUp := context.WithCancelCause(ctx)
@@ -88,7 +90,7 @@ func (w watchedLoan) Received() uint64 { return w.received.Load() }
 func (w watchedLoan) Check(ctx context.Context, staysSilent func() bool) {
 	// A borrower that waits for a free connection is silent too.
 	queued := func() bool { return w.query == pingSQL && w.lender.exhausted() }
-	if !queued() && w.lender.compare(ctx, w.query, func() bool { return !queued() && staysSilent() }) {
+	if !queued() && w.lender.confirmDead(ctx, w.query, func() bool { return !queued() && staysSilent() }) {
 		w.giveUp(errDeadConnection)
 	}
 }
@@ -163,9 +165,9 @@ type pgxPool struct {
 	dial func() (session, error)
 }
 
-func (p pgxPool) hasIdle() bool    { return p.Stat().IdleConns() > 0 }
-func (p pgxPool) canCompare() bool { return true }
-func (p pgxPool) canReplace() bool { return p.Stat().MaxConns() > 1 }
+func (p pgxPool) hasIdle() bool        { return p.Stat().IdleConns() > 0 }
+func (p pgxPool) canConfirmDead() bool { return true }
+func (p pgxPool) canReplace() bool     { return p.Stat().MaxConns() > 1 }
 
 func (p pgxPool) canGrow() bool {
 	s := p.Stat()
@@ -177,7 +179,7 @@ func (p pgxPool) exhausted() bool {
 	return s.IdleConns() == 0 && s.TotalConns() >= s.MaxConns()
 }
 
-func (p pgxPool) compare(ctx context.Context, query string, staysSilent func() bool) bool {
+func (p pgxPool) confirmDead(ctx context.Context, query string, staysSilent func() bool) bool {
 	fresh, err := p.dial()
 	if err != nil {
 		return false
@@ -194,19 +196,19 @@ func (p pgxPool) compare(ctx context.Context, query string, staysSilent func() b
 // sqlPool is the callerPool of NewDB.
 type sqlPool struct{ *sql.DB }
 
-func (p sqlPool) hasIdle() bool    { return p.Stats().Idle > 0 }
-func (p sqlPool) exhausted() bool  { return !p.hasIdle() && !p.canGrow() }
-func (p sqlPool) canCompare() bool { return p.canGrow() }
-func (p sqlPool) canReplace() bool { return !p.exhausted() }
+func (p sqlPool) hasIdle() bool        { return p.Stats().Idle > 0 }
+func (p sqlPool) exhausted() bool      { return !p.hasIdle() && !p.canGrow() }
+func (p sqlPool) canConfirmDead() bool { return p.canGrow() }
+func (p sqlPool) canReplace() bool     { return !p.exhausted() }
 
 func (p sqlPool) canGrow() bool {
 	s := p.Stats()
 	return s.MaxOpenConnections == 0 || s.OpenConnections < s.MaxOpenConnections
 }
 
-// compare may have to ask all idle connections, because a *sql.DB hides its connector, and opens a new
-// connection only when none is idle. It discards only those that do not answer.
-func (p sqlPool) compare(ctx context.Context, query string, staysSilent func() bool) (dead bool) {
+// confirmDead may have to probe all idle connections, because a *sql.DB hides its connector, and opens a
+// new connection only when none is idle. It discards only the connections that do not answer.
+func (p sqlPool) confirmDead(ctx context.Context, query string, staysSilent func() bool) (dead bool) {
 	ctx, discardSilent := context.WithCancel(ctx)
 	defer discardSilent()
 	var verdict sync.Once

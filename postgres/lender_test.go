@@ -180,7 +180,7 @@ func TestConnectionInUseSurvivesWhenIdleOnesAreDiscarded(t *testing.T) {
 	s.must(err)
 	defer silent.end(true)
 	from := silent.(*pooledSession).lender
-	if dead := from.compare(t.Context(), pingSQL, func() bool { return true }); !dead || from.hasIdle() {
+	if dead := from.confirmDead(t.Context(), pingSQL, func() bool { return true }); !dead || from.hasIdle() {
 		t.Error("the idle connections were kept")
 	}
 	_, err = inUse.exchange(t.Context(), pingSQL)

@@ -13,14 +13,14 @@ import (
 const (
 	// listenTimeout bounds the wait for the first notification.
 	listenTimeout = 5 * time.Second
-	// relisten is the least time between two subscriptions.
-	relisten = time.Second
-	// longRelisten is the same if another attempt is unlikely to succeed, or would cost a login.
-	longRelisten = time.Minute
-	// maxQuiet is how long a subscription may get no notification before it is tested with one. That
-	// notification reaches all clients of the namespace, and spares them their own tests.
+	// resubscribeDelay is the minimum interval between two subscriptions.
+	resubscribeDelay = time.Second
+	// longResubscribeDelay applies instead if another attempt is unlikely to succeed, or would need an extra login.
+	longResubscribeDelay = time.Minute
+	// maxQuiet is how long a subscription may be quiet before a test notification is sent. The test reaches
+	// all clients of the namespace, so they do not need to send their own.
 	maxQuiet = 4 * time.Second
-	// echoTimeout is how long it may take to arrive.
+	// echoTimeout is how long the test notification may take to arrive.
 	echoTimeout = time.Second
 )
 
@@ -30,23 +30,24 @@ var (
 	errCrowded  = errors.New("the server has no connection to spare")
 )
 
-// listener wakes waiters when they are notified. It has no connection to itself: a link of a pool listens
-// beside its other work. If no link listens, the next waiter subscribes.
+// listener wakes waiters when their notifications arrive. It runs LISTEN on a pooled link, which may
+// also serve other requests. If no link is listening, the next waiter subscribes.
 type listener struct {
 	db database
-	// direct is where to listen.
+	// direct is the route on which LISTEN is sent.
 	direct route
 	// separateDirect is set if the user has given a second URL or pool for direct.
 	separateDirect bool
 
 	mu    sync.Mutex          // guards what follows
 	wakes map[string]wakeFunc // by tag
-	// latest is nil before the first subscription. The next is not made before notBefore.
+	// latest is the most recent subscription, or nil. notBefore is the earliest time for the next subscription.
 	latest    *subscription
 	notBefore time.Time
 }
 
-// wakeFunc wakes a waiter. notified is false if the waiter only may have missed a notification.
+// wakeFunc wakes a waiter. notified is false if the waiter is woken as a precaution, because it may have
+// missed a notification.
 type wakeFunc func(notified bool)
 
 // subscription is one LISTEN.
@@ -56,7 +57,7 @@ type subscription struct {
 	// lifeCtx ends with the session, or when the subscription has failed.
 	lifeCtx context.Context
 	end     context.CancelCauseFunc
-	// link is where it listens. It is set before the first notification.
+	// link is the listening connection. It is set before the first notification.
 	link *link
 	// quietSince is the time of the last notification or failed attempt to send a test. It is nil while a
 	// notification is expected, which is at the start and after a test.
@@ -75,7 +76,7 @@ func (l *listener) remove(id string) {
 	delete(l.wakes, id[:tagBytes])
 }
 
-// sharesPool reports whether the listener uses the same pool as the tries.
+// sharesPool reports whether the listener uses the store's main pool.
 func (l *listener) sharesPool() bool { return l.direct.pool == l.db.route.pool }
 
 // isListening reports whether a notification has arrived on a connection that is still open.
@@ -94,8 +95,9 @@ func (s *subscription) isConfirmed() bool {
 	}
 }
 
-// start subscribes if that is due. If the listener shares the pool of the tries, the caller subscribes itself:
-// a request in parallel with the caller's next one would open a second connection.
+// start subscribes if a new subscription is due. If the listener shares the main pool, start subscribes
+// synchronously, because a background request could overlap with the caller's next request and open a
+// second connection.
 func (l *listener) start(ctx context.Context) {
 	if l.direct.pool.savesConnections() && l.sharesPool() {
 		return
@@ -112,8 +114,9 @@ func (l *listener) start(ctx context.Context) {
 	l.direct.pool.tasks.start(func() { l.subscribe(l.direct.pool.lifeCtx, s) })
 }
 
-// testIfQuiet sends a notification the way that locks go, and suspects the listening connection if none
-// arrives. Nothing else would show that a connection which only listens is dead, or on a former primary.
+// testIfQuiet sends a test notification through the main pool if s has been quiet for maxQuiet, and
+// suspects the listening connection if nothing arrives. There is no other way to detect that a
+// listen-only connection is dead, or leads to a former primary.
 func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
 	since := s.quietSince.Load()
 	if since == nil || time.Since(*since) < maxQuiet || s.lifeCtx.Err() != nil {
@@ -130,10 +133,11 @@ func (l *listener) testIfQuiet(ctx context.Context, s *subscription) {
 	time.AfterFunc(echoTimeout, func() { l.direct.pool.suspect(s.link, cleared, func() {}) })
 }
 
-// notifyAll sends a notification that is for no waiter, through the database's own pool.
+// notifyAll sends a notification through the main pool. Every listener receives it, but it names no waiter.
 func (l *listener) notifyAll(ctx context.Context) error { return l.db.queryJSON(ctx, "NOTIFY @", nil) }
 
-// connectEarly opens the connection for a later check in the background, unless the listener shares the pool of the tries.
+// connectEarly opens the listener's connection in the background, so that it is ready for check. It does
+// nothing if the listener shares the main pool.
 func (l *listener) connectEarly(ctx context.Context) {
 	if l.sharesPool() {
 		return
@@ -167,8 +171,8 @@ func (s *subscription) await(ctx context.Context) error {
 	return context.Cause(s.lifeCtx)
 }
 
-// subscription returns the latest subscription, or a new one if that has ended and notBefore has passed. With
-// now, notBefore is ignored. If fresh is set, the caller must subscribe the result.
+// subscription returns the latest subscription, or a new one if the latest has ended and notBefore has
+// passed. If now is true, notBefore is ignored. If fresh is true, the caller must pass s to subscribe.
 func (l *listener) subscription(now bool) (s *subscription, fresh bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,11 +186,11 @@ func (l *listener) subscription(now bool) (s *subscription, fresh bool) {
 	s = &subscription{confirmed: make(chan struct{})}
 	s.lifeCtx, s.end = context.WithCancelCause(context.Background())
 	l.latest = s
-	l.notBefore = time.Now().Add(relisten)
+	l.notBefore = time.Now().Add(resubscribeDelay)
 	return s, true
 }
 
-// subscribe listens, and checks that a notification through the database's own pool arrives.
+// subscribe runs LISTEN, and checks that a notification sent through the main pool arrives.
 func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	ctx, cancel := context.WithTimeout(ctx, listenTimeout)
 	defer cancel()
@@ -196,7 +200,7 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	}
 	if err == nil {
 		err = s.await(ctx)
-		if err != nil && l.separateDirect { // it may lead to a former primary, so the next subscription connects again
+		if err != nil && l.separateDirect { // the link may lead to a former primary, so reconnect next time
 			l.direct.pool.invalidate()
 		}
 	}
@@ -207,21 +211,21 @@ func (l *listener) subscribe(ctx context.Context, s *subscription) {
 	costsLogin := errors.Is(err, errCrowded) && !l.sharesPool()
 	if errors.Is(err, errPooler) || errors.Is(err, errBorrowed) || costsLogin {
 		l.mu.Lock()
-		l.notBefore = time.Now().Add(longRelisten)
+		l.notBefore = time.Now().Add(longResubscribeDelay)
 		l.mu.Unlock()
 	}
 	s.end(err)
 }
 
-// attach directs the notifications of link to s, and returns the statement that asks for them.
+// attach directs the notifications of link to s, and returns the LISTEN statement to send on link.
 func (l *listener) attach(link *link, s *subscription) (string, error) {
 	own, is := link.session.(*ownSession)
 	switch {
 	case !is:
 		return "", errBorrowed
 	case link.pooled && !l.separateDirect:
-		// LISTEN would stay in a session that others get. A second URL is trusted: it may be a
-		// pooler in session mode.
+		// LISTEN would remain active in a server session that the pooler hands to other clients. An explicit
+		// listen URL is trusted, because it may point to a pooler in session mode.
 		return "", errPooler
 	case l.direct.pool.savesConnections():
 		return "", errCrowded

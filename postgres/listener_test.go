@@ -8,20 +8,20 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// No request uses a connection that only listens, so none fails if it dies or stays on a former primary.
-func TestListenerLeavesAConnectionThatGetsNoNotifications(t *testing.T) {
+// A listen-only connection carries no requests, so no request fails if it dies or stays on a former primary.
+func TestListenerReplacesAConnectionThatGetsNoNotifications(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
 	direct, proxy := s.proxied()
 	lease, waiter := s.take(s.open()), s.at(s.url+"?listen="+direct.url).caller()
 	waiter.try(false)
-	waiter.awaitWake(1) // it hears
+	waiter.awaitWake(1) // the subscription is confirmed
 	old, _ := waiter.store.listener.subscription(false)
 	proxy.Abandon(false)
-	await.True(t, testTimeout, "it listens on a new connection", func() bool {
+	await.True(t, testTimeout, "the waiter listens on a new connection", func() bool {
 		waiter.try(false)
 		return old.lifeCtx.Err() != nil && waiter.store.listener.isListening()
 	})
 	s.must(lease.Release(t.Context()))
-	await.True(t, testTimeout, "it is notified", waiter.woken.Load)
+	await.True(t, testTimeout, "the waiter is notified", waiter.woken.Load)
 }

@@ -17,12 +17,12 @@ import (
 // loginFunc connects to the one host of a configuration.
 type loginFunc func(context.Context, *pgx.ConnConfig) (*pgx.Conn, error)
 
-// network makes the connections for a URL. pgx by itself would try the addresses of a name one after
-// the other, and spend the whole ConnectTimeout on each that is silent.
+// network opens the connections for a URL. It races the addresses of a host name, because pgx would try
+// them in sequence and spend the whole ConnectTimeout on each unresponsive address.
 type network struct{ dialer driver.Dialer }
 
-// login is a loginFunc. It begins with the address that answers first. The others still get their turn
-// if that server is of no use, for example because target_session_attrs rules it out.
+// login is a loginFunc. It begins with the address that answers first, and falls back to the other
+// addresses if that server is unsuitable, for example because target_session_attrs rules it out.
 func (n *network) login(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
 	if kind, _ := pgconn.NetworkAddress(config.Host, config.Port); kind == "unix" {
 		return pgx.ConnectConfig(ctx, config)
@@ -35,7 +35,7 @@ func (n *network) login(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn,
 	if err == nil || !reached.IsValid() {
 		return conn, err
 	}
-	// The addresses that were overtaken are probably silent, so they come last.
+	// The addresses that were dialled earlier but lost the race are probably unresponsive, so try them last.
 	if i := slices.Index(ips, reached); i >= 0 {
 		ips = slices.Concat(ips[i+1:], ips[:i])
 	}
@@ -54,8 +54,8 @@ func (n *network) login(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn,
 	return nil, failures
 }
 
-// loginAt logs in at one address of host, which is a name or an IP address. It returns that address if it has
-// accepted a connection, even if the login has failed.
+// loginAt logs in to one address of host, which is a name or an IP address. It also returns the address
+// that accepted the TCP connection, even if the login then failed.
 func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host string) (*pgx.Conn, netip.Addr, error) {
 	var reached atomic.Pointer[net.TCPAddr]
 	config = config.Copy()

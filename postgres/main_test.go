@@ -50,7 +50,8 @@ func run(m *testing.M) (err error) {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	// The parallel tests mostly wait, so the number of cores is no measure. The server may run as another user.
+	// The parallel tests mostly wait, so their number need not depend on the cores. The scratch directory is
+	// world-writable because the server may run as another user.
 	if err := errors.Join(flag.Set("test.parallel", "6"), os.Chmod(scratch, os.ModeSticky|0o777), forgetUserSettings()); err != nil {
 		return err
 	}
@@ -58,7 +59,7 @@ func run(m *testing.M) (err error) {
 		m.Run()
 		return goleak.Find()
 	}
-	// The store must not count on a server's defaults.
+	// Use unusual settings, to check that the store does not rely on the server's defaults.
 	server, err = pgserver.Start(context.Background(), "--max_connections=400", "--shared_buffers=16MB",
 		"--default_transaction_isolation=repeatable read", "--synchronous_commit=off", "--bytea_output=escape",
 		"--timezone=Asia/Kathmandu", "--datestyle=German", "--unix_socket_directories="+scratch)
@@ -87,13 +88,13 @@ func dropTemplates() error {
 	return nil
 }
 
-// forgetUserSettings hides the variables and files from which the drivers complete a URL.
+// forgetUserSettings hides the environment variables and files from which the drivers read connection defaults.
 func forgetUserSettings() error {
 	testaid.IgnoreStoreSettings()
 	return os.Setenv("HOME", scratch)
 }
 
-// setup is a namespace at a URL.
+// setup is a test fixture: a server's URL and a unique namespace.
 type setup struct {
 	*testing.T
 	url     string
@@ -104,7 +105,7 @@ func setupAt(t *testing.T, url string) setup {
 	return setup{t, url, redlock.Options{Namespace: "a.B-" + rand.Text(), TTL: 10 * time.Minute}}
 }
 
-// blankSetup has no tables yet.
+// blankSetup returns a setup whose schema has not been created yet.
 func blankSetup(t *testing.T) setup {
 	need.Installed(t, need.Postgres)
 	return setupAt(t, server.URL("postgres"))
@@ -129,13 +130,13 @@ func (s setup) in(t *testing.T) setup {
 
 func (s setup) as(login string) setup { return s.at(strings.Replace(s.url, "test@", login+"@", 1)) }
 
-// on is the setup on a server that start starts.
+// on starts a separate server with start, and returns a copy of s that uses it.
 func (s setup) on(start func(context.Context) (*pgserver.Server, error)) setup {
 	s, _ = s.onOwn(start)
 	return s
 }
 
-// onOwn is on for a test that harms the server.
+// onOwn is like on, but also returns the server, so that the test can inject faults.
 func (s setup) onOwn(start func(context.Context) (*pgserver.Server, error)) (setup, *pgserver.Server) {
 	own, err := start(s.Context())
 	s.must(err)
@@ -167,7 +168,7 @@ func (s setup) open() *redlock.Locker {
 	s.Helper()
 	lk, err := Open(s.Context(), s.url, &s.options)
 	s.must(err)
-	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // tests take its leases away
+	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // may fail, because tests break or delete leases
 	return lk
 }
 
@@ -198,7 +199,7 @@ func (s setup) sql(statements string) int {
 // connect and exec do not use the test's context, so that they also serve cleanups.
 func (s setup) connect() *pgx.Conn {
 	s.Helper()
-	// Asking a server without TLS for it would cost a second connection.
+	// sslmode=allow tries plaintext first, which saves a second connection to a server without TLS.
 	conn, err := pgx.Connect(context.Background(), s.url+"?default_transaction_isolation=read%20committed&synchronous_commit=on&sslmode=allow")
 	s.must(err)
 	return conn
@@ -219,7 +220,7 @@ func (s setup) await(query string) {
 	await.True(s, testTimeout, query, func() bool { return s.exec(conn, query) > 0 })
 }
 
-// take takes the name "job".
+// take acquires the lock "job".
 func (s setup) take(lk *redlock.Locker) *redlock.Lease {
 	s.Helper()
 	lease, err := lk.Acquire(s.Context(), "job", &redlock.AcquireOptions{Wait: testTimeout})
@@ -233,13 +234,13 @@ func (s setup) refused(want error) {
 	s.want(err, want)
 }
 
-// cycle takes and releases "job", and demands a token above the given one.
+// cycle acquires and releases "job", and returns the token, which must be greater than above.
 func (s setup) cycle(above fence.Token) fence.Token {
 	s.Helper()
 	lease := s.take(s.open())
 	s.must(lease.Release(s.Context()))
 	if lease.Token() <= above {
-		s.Fatalf("token %d came after %d", lease.Token(), above)
+		s.Fatalf("got token %d, want more than %d", lease.Token(), above)
 	}
 	return lease.Token()
 }
@@ -249,6 +250,6 @@ func (s setup) finds(check string, severity backend.Severity) {
 	findings, err := s.open().Doctor(s.Context())
 	found := slices.ContainsFunc(findings, func(f backend.Finding) bool { return f.Check == check && f.Severity == severity })
 	if !found || (err != nil) != (severity == backend.SeverityFailure) {
-		s.Fatalf("want %s: %s, and the doctor says %+v, %v", check, severity, findings, err)
+		s.Fatalf("Doctor = %+v, %v; want the check %q with severity %s", findings, err, check, severity)
 	}
 }

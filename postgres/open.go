@@ -13,13 +13,14 @@ import (
 )
 
 const (
-	// poolSize is how many connections a store uses at most. Batches need no more.
+	// poolSize is the maximum size of a store's main pool. Batching makes more connections unnecessary.
 	poolSize = 4
-	// defaultIdleTimeout is how long a connection stays that no claim needs, unless the URL says otherwise.
+	// defaultIdleTimeout is how long an unneeded connection stays open, unless the URL sets
+	// pool_max_conn_idle_time.
 	defaultIdleTimeout = 10 * time.Second
 )
 
-// extraPoolLimits are the limits of a pool of one connection, in addition to the main pool.
+// extraPoolLimits configures the single-connection pools that some stores use for renewals or LISTEN.
 var extraPoolLimits = poolLimits{size: 1, idleTimeout: defaultIdleTimeout}
 
 // openStore returns a store that makes its own connections. file may be nil.
@@ -56,8 +57,8 @@ func nameOf(c *pgxpool.Config) string {
 	return "postgres://" + addressOf(host) + "/" + host.Database
 }
 
-// poolStore returns a store that borrows from the caller's pool. It renews and listens on a connection
-// of its own, so that leases outlast a pool that is exhausted.
+// poolStore returns a store that borrows from the caller's pool. It renews and listens on a dedicated
+// connection, so that leases are renewed even while the caller's pool is exhausted.
 func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	s := newPoolSet()
 	d := dialer{pool.Config(), s.newHosts(loginAsCaller)}
@@ -70,8 +71,8 @@ func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	return newStore(nameOf(d.config), cfg, s, r)
 }
 
-// dbStore returns a store that borrows from db. It cannot make a connection, so it keeps one while it
-// has claims, unless that would be the application's last.
+// dbStore returns a store that borrows from db. It cannot open its own connections, so it keeps one
+// borrowed connection while it has claims, unless db allows only one.
 func dbStore(db *sql.DB, cfg driver.Config) (*store, error) {
 	guard, err := guardOf(db)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// outage is an error that is not final.
+// outage wraps a temporary error, after which the request may be retried.
 type outage struct{ error }
 
 func (o outage) Unwrap() error { return o.error }
@@ -17,11 +17,11 @@ func (o outage) Unwrap() error { return o.error }
 var (
 	// failureSeparator stands between the failures of two attempts.
 	failureSeparator = regexp.MustCompile("(?:; )?failed to connect to `[^`]*`:\\s*|\\s*\\n\\s*|; ")
-	// failureAtAddress has the address and the cause of one attempt.
+	// failureAtAddress captures the address and the cause of one failed attempt.
 	failureAtAddress = regexp.MustCompile(`^(\S+:\d+|/\S+)(?: \(\S+\))?: (?:\w+ error: timeout: |dial error: (?:dial \w+ \S+ (?:connect: )?)?)?(.*)$`)
-	// connect2Failure is the same for pgx.Connect2, if the dial has failed.
+	// connect2Failure captures the address and the cause of a failed dial by pgx.Connect2.
 	connect2Failure = regexp.MustCompile(`^connect (\S+)(?: \S+)? \(dial\): (?:dial error: )?(?:dial \w+ \S+ (?:connect: )?)?(.*)$`)
-	// failedLookup has the host name and the cause.
+	// failedLookup captures the host name and the cause of a failed DNS lookup.
 	failedLookup = regexp.MustCompile(`^lookup (\S+)(?: on \S+)?: (.*)$`)
 )
 

@@ -8,12 +8,13 @@ import (
 
 var errDeadConnection = errors.New("the connection is dead: the request has not reached the server")
 
-// neverArrivedSQL returns a row if no session has the request with a label as its latest. It must see its
-// own text, because without track_activities or the right to look, every request would seem lost.
+// neverArrivedSQL returns a row if no session's latest query starts with the given label. It also
+// requires its own text to be visible in pg_stat_activity, because every request would appear lost if
+// track_activities were off or the user could not see the queries.
 const neverArrivedSQL = "/* redlock */ " + beginSQL + `SELECT 1 FROM pg_stat_activity
 HAVING bool_or(pid = pg_backend_pid() AND starts_with(query, '/* redlock')) AND NOT bool_or(starts_with(query, '%s'))`
 
-// exchange sends a request on l under a label. It fails early if l turns out to be dead.
+// exchange sends sql on l, prefixed with label. It fails early if l turns out to be dead.
 func (p *pool) exchange(ctx context.Context, l *link, label, sql string) ([][]byte, error) {
 	switch s := l.session.(type) {
 	case *ownSession:

@@ -20,7 +20,8 @@ func (c endlessCheck) Check(context.Context, func() bool) {
 	<-c.over
 }
 
-// occupyWatchdog is for tests that count logins. On a busy machine any answer can be late enough to cause a check.
+// occupyWatchdog keeps the watchdog from opening connections, for tests that count logins. On a busy
+// machine, any reply can be late enough to trigger a check.
 func (s setup) occupyWatchdog(st *store) {
 	c := endlessCheck{make(chan struct{}), s.Context().Done()}
 	defer st.route.pool.watchdog.Watch(s.Context(), c)()

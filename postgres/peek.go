@@ -15,13 +15,13 @@ type semaphoreRows struct {
 	// Taken has the indexes of the slots that have a holder.
 	Taken  []int
 	Queued int
-	// Front has the tags of the first places in the queue, in order.
+	// Front holds the tags of the claims at the front of the queue, in order.
 	Front []string
 }
 
 // semaphoreSQL returns a single statement, so that the queue and the slots come from one snapshot. It finds holders
 // by the primary key, which is the only index that all revisions have. It ignores pins, because finding them takes
-// more than a read.
+// a statement that writes.
 func semaphoreSQL(r peek.Request) string {
 	slots := make([]hexText, len(r.Slots))
 	for i, name := range r.Slots {

@@ -62,7 +62,7 @@ func TestPeeksKeepNoConnectionOnACrowdedServer(t *testing.T) {
 	waiter := user.caller()
 	waiter.try(false)
 	if waiter.peeks.pause.Swap(int64(time.Hour)) == 0 {
-		t.Error("the try has set no pause")
+		t.Error("the pause between peeks is 0 after a try, want the waiter's polling interval")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	var polling sync.WaitGroup
@@ -78,5 +78,5 @@ func TestPeeksKeepNoConnectionOnACrowdedServer(t *testing.T) {
 	s.awaitSessions(role, 0)
 	s.must(lease.Release(t.Context()))
 	waiter.try(true)
-	polling.Wait() // the win ends the pause
+	polling.Wait() // acquiring the lock ends the pause
 }

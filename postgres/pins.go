@@ -11,28 +11,31 @@ import (
 	"example.com/redlock/fence"
 )
 
-// A lease that is over keeps its name while a transaction has pinned its row: see Transact. The
-// statements here are no functions of the schema, because they must serve revision 0, too.
+// A lease that has ended still blocks its lock while a transaction pins its row: see Transact. The
+// statements in this file are not SQL functions in the schema, because they must also work on revision
+// 0.
 
 const (
-	// pinGrace is the time that a break leaves a transaction to end by itself.
+	// pinGrace is how long Break waits for a pinning transaction to finish before terminating its session.
 	pinGrace = 500 * time.Millisecond
-	// pinTimeout is how long the break then waits for the end of the session that it has terminated.
+	// pinTimeout is how long Break then waits for the terminated session to exit.
 	pinTimeout = 2500 * time.Millisecond
 	pinPoll    = 50 * time.Millisecond
 )
 
-// maybePinned is true of rows that are over and were locked once. Reading cannot tell more.
+// maybePinned matches expired leases whose rows have been locked at some point. A read-only query cannot
+// tell whether they are still locked.
 const maybePinned = "token > 0 AND expires <= now() AND xmax <> '0'"
 
-// pinKey is the key of the advisory lock that pin takes, for a row of leases.
+// pinKey computes, for a row of leases, the key of the advisory lock that the SQL function pin takes.
 const pinKey = "hashtextextended('@' || encode(name, 'hex'), token)"
 
-// named is the condition for the rows of one name.
+// named returns the SQL condition that selects the rows of one lock.
 func named(name string) string { return fmt.Sprintf("name = decode('%x', 'hex')", name) }
 
-// pinned returns a holder for each name that has a pinned row which meets condition. It deletes the
-// rows that are over and not pinned, as a sweep would, and waits neither for a lock nor for a standby.
+// pinned returns a holder for each lock that has an expired but pinned row which meets condition. It
+// finds these rows by deleting the candidates that are not pinned, as a sweep would. It waits neither
+// for a row lock nor for a standby.
 func (s *store) pinned(ctx context.Context, condition string) (holders []holder, err error) {
 	over := "@.leases WHERE " + maybePinned + " AND " + condition
 	err = s.queryJSON(ctx, `WITH swept AS (
@@ -45,7 +48,8 @@ func (s *store) pinned(ctx context.Context, condition string) (holders []holder,
 	return holders, err
 }
 
-// visiblePins is pinned for status and list, which also serve users that can only read.
+// visiblePins is like pinned, but reports no pins if it may not write, because Inspect and List must
+// also work for read-only users.
 func (s *store) visiblePins(ctx context.Context, condition string) ([]holder, error) {
 	holders, err := s.pinned(ctx, condition)
 	if errors.Is(err, errReadOnly) || errors.Is(err, backend.ErrNotPermitted) {
@@ -54,7 +58,8 @@ func (s *store) visiblePins(ctx context.Context, condition string) ([]holder, er
 	return holders, err
 }
 
-// unpin ends the transactions that pin name under a token up to last. Successors are spared.
+// unpin ends the transactions that pin a lease of name whose token is at most last. Later holders are
+// not affected.
 func (s *store) unpin(ctx context.Context, name string, last fence.Token) error {
 	broken := fmt.Sprintf("%s AND token <= %d", named(name), last)
 	begun := time.Now()
@@ -81,22 +86,26 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 	}
 }
 
-// locksHere begins a query for the locks of this database. Other databases may have the same keys.
+// locksHere is the FROM and WHERE clause for this database's rows in pg_locks. Other databases may use
+// the same keys.
 const locksHere = "FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())"
 
-// pinLocks is the end of a query for the locks that label the pins of the rows which meet condition.
+// pinLocks returns the FROM and WHERE clause for the advisory locks that identify the sessions which pin
+// the rows that meet condition.
 func pinLocks(condition string) string {
 	return locksHere + ` AND locktype = 'advisory' AND objsubid = 1
   AND (classid::bigint << 32 | objid::bigint) IN (SELECT ` + pinKey + ` FROM @.leases WHERE ` + condition + `)`
 }
 
-// terminate finds and ends in one statement: behind a pooler a session soon serves somebody else.
+// terminate finds and terminates the pinning sessions in a single statement, because a pooler could hand
+// a session to another client between two statements.
 func (s *store) terminate(ctx context.Context, condition string) error {
 	return s.queryJSON(ctx, "SELECT count(pg_terminate_backend(pid)) "+pinLocks(condition), nil)
 }
 
-// stillPinned adds the sessions to why. An earlier client on revision 0 sets no label. Its session
-// is then among those that have locked rows of the table, and so are those of other names.
+// stillPinned wraps why in an error that names the pinning sessions. An older client on revision 0 takes
+// no identifying advisory lock. In that case the error lists every session that has locked rows of the
+// table, including the rows of other locks.
 func (s *store) stillPinned(ctx context.Context, condition string, why error) error {
 	var sessions struct{ Known, Suspects []string }
 	const who = "SELECT DISTINCT coalesce('session ' || pid, 'a prepared transaction') "

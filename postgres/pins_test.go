@@ -30,8 +30,8 @@ func (s setup) pinned(lease *redlock.Lease) pgx.Tx {
 	return tx
 }
 
-// pinnedAsBefore is pinned by a client of 62b49af.
-func (s setup) pinnedAsBefore(lease *redlock.Lease) pgx.Tx {
+// pinnedByOldClient is like pinned, but only calls the SQL function pin, as clients did at commit 62b49af.
+func (s setup) pinnedByOldClient(lease *redlock.Lease) pgx.Tx {
 	tx := s.begin()
 	_, err := tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand(call("pin", lease.Name(), lease.Token())))
 	s.must(err)
@@ -62,7 +62,7 @@ const largeResult = "SELECT repeat('x', 1000) FROM generate_series(1, 100000)"
 func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
 	onEachRevision(t, func(s setup) {
 		lease, lk := s.takeNamed("job", redlock.Exclusive), s.open()
-		tx := s.pinnedAsBefore(lease)
+		tx := s.pinnedByOldClient(lease)
 		s.must(lease.Extend(t.Context()))
 		s.must(s.pinned(s.takeNamed("once pinned", redlock.Exclusive)).Commit(t.Context()))
 		s.sql("UPDATE @.leases SET expires = now()")
@@ -71,11 +71,11 @@ func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
 		status, err := lk.Inspect(t.Context(), "job")
 		s.must(err)
 		if len(list) != 1 {
-			s.Fatalf("the list is %+v", list)
+			s.Fatalf("List = %+v, want one lock", list)
 		}
 		for _, got := range []redlock.Status{status, list[0]} {
 			if got.Name != "job" || !got.Held || !got.Broken || got.Owner != "ann" || got.Token != lease.Token() || got.Remaining != 0 {
-				s.Errorf("the status is %+v", got)
+				s.Errorf("got %+v, want ann's broken lease on job, with token %d and no remaining time", got, lease.Token())
 			}
 		}
 		_, err = s.at(s.url+"?default_transaction_read_only=on").open().Inspect(t.Context(), "job")
@@ -83,7 +83,7 @@ func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
 
 		s.must(tx.Commit(t.Context()))
 		if status, err := lk.Inspect(t.Context(), "job"); err != nil || status.Held {
-			s.Errorf("after the commit: %+v, %v", status, err)
+			s.Errorf("Inspect after the commit = %+v, %v; want a free lock", status, err)
 		}
 	})
 }
@@ -93,11 +93,11 @@ func TestWaiterIsToldWhoHasPinned(t *testing.T) {
 	s.pinned(s.takeNamed("job", redlock.Exclusive))
 	s.sql("UPDATE @.leases SET expires = now()")
 	if wait := s.caller().try(false).Wait; wait.Owner != "ann" || wait.Remaining != 0 {
-		t.Errorf("the waiter is told %+v", wait)
+		t.Errorf("got %+v, want owner ann and no remaining time", wait)
 	}
 }
 
-func TestBreakNowEndsTheTransactionsOfItsNameAlone(t *testing.T) {
+func TestBreakNowEndsOnlyTransactionsThatPinItsLock(t *testing.T) {
 	t.Parallel()
 	onEachRevision(t, func(s setup) {
 		other := s.pinned(s.takeNamed("other", redlock.Exclusive))
@@ -107,7 +107,7 @@ func TestBreakNowEndsTheTransactionsOfItsNameAlone(t *testing.T) {
 		s.takeNamed("job", redlock.Exclusive)
 		s.must(other.Commit(t.Context()))
 		if idle.Commit(t.Context()) == nil {
-			s.Error("a transaction was committed after its successor had come")
+			s.Error("Commit = nil after another client acquired the lock, want an error")
 		}
 	})
 }
@@ -125,10 +125,10 @@ func TestBreakNowSparesASuccessor(t *testing.T) {
 func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
-	tx := s.pinnedAsBefore(s.take(s.open()))
+	tx := s.pinnedByOldClient(s.take(s.open()))
 	err := s.as(s.newUser()).breakNow()
 	if s.want(err, redlock.ErrNotPermitted); !strings.Contains(err.Error(), "end "+sessionOf(tx)+" ") {
-		t.Error(err)
+		t.Errorf("got %v, want advice to end %s", err, sessionOf(tx))
 	}
 	s.must(tx.Commit(t.Context()))
 }
@@ -136,10 +136,10 @@ func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 func TestBreakNowDoesNotGuessASession(t *testing.T) {
 	t.Parallel()
 	s := revision0Setup(t)
-	tx, other := s.pinnedAsBefore(s.take(s.open())), s.pinnedAsBefore(s.takeNamed("other", redlock.Exclusive))
+	tx, other := s.pinnedByOldClient(s.take(s.open())), s.pinnedByOldClient(s.takeNamed("other", redlock.Exclusive))
 	err := s.breakNow()
 	if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), sessionOf(tx)) {
-		t.Error(err)
+		t.Errorf("got %v, want an error that mentions %s", err, sessionOf(tx))
 	}
 	s.must(tx.Commit(t.Context()))
 	s.must(other.Commit(t.Context()))
@@ -156,7 +156,7 @@ func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
 		s.await(fmt.Sprintf("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = %d)", tx.Conn().PgConn().PID()))
 	}
 	test(revision0Setup(t), setup.pinned)
-	test(newSetup(t), setup.pinnedAsBefore)
+	test(newSetup(t), setup.pinnedByOldClient)
 }
 
 // Faults: F106.
@@ -165,7 +165,7 @@ func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
 	s := newSetup(t)
 	s.sql("CREATE TABLE @.work (n integer)")
 	stranger := s.newUser()
-	s.sql("GRANT pg_read_all_stats TO " + stranger) // it sees that the session is frozen, and may not end it
+	s.sql("GRANT pg_read_all_stats TO " + stranger) // this user can see the frozen session, but may not terminate it
 	for _, statement := range []string{largeResult, "COPY @.work FROM STDIN"} {
 		lease := s.take(s.open())
 		tx := s.at(s.url + "?host=" + scratch).pinned(lease) // TCP's timeout does not apply to a unix socket
@@ -196,7 +196,7 @@ func TestWaiterSparesATransactionThatIsNotFrozen(t *testing.T) {
 		s.refused(redlock.ErrHeld)
 		s.refused(redlock.ErrHeld)
 		if s.sql("SELECT pg_terminate_backend(pid)"+session) != 1 {
-			t.Errorf("%+v: the session was ended", c)
+			t.Errorf("%+v: the session was terminated, want it left running", c)
 		}
 	}
 }

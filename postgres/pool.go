@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// shareWait is how long a request waits for a busy connection before another is opened. So a few
-	// claims make do with one. From manyClaims on nobody waits.
+	// shareWait is how long a request waits for a busy connection before another is opened, so that a few
+	// claims can share one connection. With manyClaims or more, a connection opens immediately.
 	shareWait  = 50 * time.Millisecond
 	manyClaims = 8
 	// The delay after a failed login doubles from minRedial to maxRedial.
@@ -21,8 +21,9 @@ const (
 	maxRedial = 200 * time.Millisecond
 	// fullRedial is the delay if the server has no free connection.
 	fullRedial = time.Second
-	// maxOvertakes is how many renewals may go before the first request in the queue, if they use all links. On a
-	// server that allows no further link, a steady stream of renewals would otherwise block a Release for ever.
+	// maxOvertakes is how many renewals may overtake the first queued request while renewals occupy all
+	// links. If the server allows no more connections, a steady stream of renewals would otherwise starve a
+	// Release.
 	maxOvertakes = 8
 )
 
@@ -36,17 +37,20 @@ type demand struct {
 // poolLimits say how many connections a pool has, and for how long.
 type poolLimits struct {
 	size int
-	// idleTimeout is how long a connection of the pool's own stays unused, if there are more than minConns.
+	// idleTimeout is how long a connection that the pool opened itself may be idle, if there are more than
+	// minConns.
 	idleTimeout time.Duration
 	minConns    int
 	// lifetime is the age at which a connection is replaced, or 0 for no limit.
 	lifetime time.Duration
-	// keepsLast makes the last connection stay while there are claims, although it is borrowed.
+	// keepsLast makes the pool keep its last borrowed connection while there are claims, instead of
+	// returning it to the application.
 	keepsLast bool
 }
 
-// pool lends connections, to renewals first. It opens one at a time for requests and suspicions, and replaces old ones
-// in the background.
+// pool lends connections to requests, and gives renewals priority. It opens one connection at a time,
+// either for a waiting request or to replace suspect connections. Connections that reach their lifetime
+// are replaced separately: see aging.
 type pool struct {
 	poolLimits
 	source source
@@ -60,18 +64,18 @@ type pool struct {
 	watchdog driver.Watchdog
 
 	mu sync.Mutex // guards the fields below, link.idleSince, link.listens, link.retired and linkRequest.overtaken
-	// idle are the links that are not lent, the longest unused first.
+	// idle holds the links that are not in use, least recently used first.
 	idle  []*link
 	queue []*linkRequest
 	// links counts all links.
 	links int
-	// ordinary counts the links that are lent to anything but renewals.
+	// ordinary counts the links in use by requests other than renewals.
 	ordinary int
-	// orphans counts the requests that were given up and still run. Each reduces the capacity by one.
+	// orphans counts the abandoned requests that are still running. Each reduces the capacity by one.
 	orphans int
 	// generation grows whenever all links are invalidated. A link of an earlier generation is closed.
 	generation int
-	// suspicions are about the present generation, the oldest first.
+	// suspicions lists the unresolved suspicions about the current generation, oldest first.
 	suspicions []suspicion
 	// opening is set while a link is being opened.
 	opening bool
@@ -85,7 +89,7 @@ type pool struct {
 	timer        *time.Timer // runs rebalance
 }
 
-// link is a session of a pool.
+// link is a connection in a pool: a session and the pool's bookkeeping for it.
 type link struct {
 	session
 	generation int
@@ -100,7 +104,7 @@ type link struct {
 
 	// counted is set once the sessions were counted on this link: see admission.
 	counted bool
-	// pooled is set if that count has found a pooler in between.
+	// pooled is set if countSessions found that the link goes through a pooler.
 	pooled bool
 	// renews is set while the link is lent to a renewal.
 	renews bool
@@ -113,11 +117,11 @@ type linkRequest struct {
 	ready  chan struct{}
 	link   *link
 	err    error
-	// overtaken counts the renewals that have gone before it while it was first in the queue.
+	// overtaken counts the renewals that overtook this request while it was first in the queue.
 	overtaken int
 }
 
-// unsent is the failure of a request that has not left.
+// unsent marks the error of a request that was never sent.
 type unsent struct{ error }
 
 func (u unsent) Unwrap() []error { return []error{u.error, driver.ErrUnsent} }
@@ -128,7 +132,7 @@ func (p *pool) borrow(ctx context.Context, renews bool) (*link, error) {
 		return nil, unsent{ctx.Err()}
 	}
 	t := &linkRequest{renews: renews, since: time.Now(), ready: make(chan struct{})}
-	behindOthers := false // as opposed to a wait for the first login, which is the server's time
+	behindOthers := false // only a wait behind our own requests is queueing; a slow first login is the server's delay
 	p.update(func() {
 		behindOthers = p.links > len(p.idle)
 		p.queue = append(p.queue, t)
@@ -153,8 +157,8 @@ func (p *pool) borrow(ctx context.Context, renews bool) (*link, error) {
 	return nil, unsent{ctx.Err()}
 }
 
-// put returns a borrowed link. With invalidate, none of the present links is used again: a server
-// that has fallen silent or become a standby has done so for all.
+// put returns a borrowed link. If invalidate is true, it discards all links of l's generation, because a
+// server that has stopped responding or become a standby affects them all.
 func (p *pool) put(l *link, invalidate bool) {
 	p.update(func() {
 		if !l.renews {
@@ -177,8 +181,8 @@ func (p *pool) invalidate() { p.update(func() { p.generation++ }) }
 // retire makes sure that l is not lent again.
 func (p *pool) retire(l *link) { p.update(func() { l.retired = true }) }
 
-// replace invalidates the links of a generation in which one was dead, because the others probably are too. fresh
-// takes their place. If they were invalidated already, it is closed as one of them.
+// replace invalidates a generation in which one link was dead, because the others probably are too, and
+// adds fresh to the new generation. If the generation was already invalidated, fresh is closed.
 func (p *pool) replace(generation int, fresh session) {
 	p.update(func() {
 		if generation == p.generation {
@@ -189,7 +193,7 @@ func (p *pool) replace(generation int, fresh session) {
 	})
 }
 
-// rebalance lends, opens and closes links as is due now.
+// rebalance lends, opens and closes links according to the current demand.
 func (p *pool) rebalance() { p.update(func() {}) }
 
 // update runs do with mu held. Then it closes the links that are unusable, lends links to the queue, and grows
@@ -215,7 +219,7 @@ func (p *pool) update(do func()) {
 	p.setTimer(min(p.lend(now), p.grow(now), p.shrink(now)))
 }
 
-// never is a time that needs no timer.
+// never is an infinite delay, for which no timer is set.
 const never = time.Duration(1<<63 - 1)
 
 // setTimer sets the timer to run rebalance after d, or stops it if d is never.
@@ -230,11 +234,12 @@ func (p *pool) setTimer(d time.Duration) {
 	}
 }
 
-// capacity returns how many links there may be. One is always allowed, to see whether the orphans have ended.
+// capacity returns the maximum number of links. It is at least one, because checking whether the orphans
+// have finished needs a link.
 func (p *pool) capacity() int { return max(p.size-p.orphans, 1) }
 
-// next returns the index of the queued request whose turn it is, or -1. Renewals come first, up to maxOvertakes,
-// and the last link is left to them.
+// next returns the index of the queued request to serve next, or -1. Renewals have priority, up to
+// maxOvertakes, and one link is reserved for them if the capacity is more than one.
 func (p *pool) next() int {
 	if len(p.queue) > 0 && p.queue[0].overtaken >= maxOvertakes && p.ordinary == 0 {
 		return 0
@@ -248,8 +253,8 @@ func (p *pool) next() int {
 	return 0
 }
 
-// lend hands idle links to queued requests. It picks the links that were used last, so that the others can
-// time out. It returns when to look again.
+// lend hands idle links to queued requests. It picks the most recently used links, so that the others
+// can time out. It returns the delay until it must run again.
 func (p *pool) lend(now time.Time) time.Duration {
 	if p.opening && len(p.suspicions) > 0 {
 		if wait := replacementWait - now.Sub(p.suspicions[0].since); wait > 0 {
@@ -278,7 +283,7 @@ func (p *pool) lend(now time.Time) time.Duration {
 	return never
 }
 
-// grow opens a link if one is needed. It returns when to look again.
+// grow opens a link if one is needed. It returns the delay until it must run again.
 func (p *pool) grow(now time.Time) time.Duration {
 	i := p.next()
 	replaces := len(p.suspicions) > 0
@@ -353,7 +358,7 @@ func (p *pool) failQueue(err error) {
 	p.queue = nil
 }
 
-// shrink closes the links that have been idle for long enough. It returns when to look again.
+// shrink closes the links that have been idle for too long. It returns the delay until it must run again.
 func (p *pool) shrink(now time.Time) time.Duration {
 	again, idle := never, len(p.idle)
 	p.idle = slices.DeleteFunc(p.idle, func(l *link) bool {
@@ -376,7 +381,8 @@ func (p *pool) shrink(now time.Time) time.Duration {
 // maxIdle returns how long l may stay unused, if the given number of links are idle.
 func (p *pool) maxIdle(l *link, idle int) time.Duration {
 	_, own := l.session.(*ownSession)
-	// A link that is lent or suspected is no substitute, because it may never be usable again.
+	// Claims need one working link. Links that are in use or suspect do not count, because they may never be
+	// usable again.
 	lastOne := idle-len(p.suspicions) <= 1 && p.demand.claims.Load() > 0
 	listening := l.listens && p.demand.waiters.Load() > 0
 	needed := lastOne || listening

@@ -34,14 +34,15 @@ func (s setup) proxied() (setup, *faultproxy.Proxy) {
 	return s.at(strings.Replace(s.url, s.address(), proxy.Addr(), 1)), proxy
 }
 
-// limited is the setup for an ordinary user who may have n connections.
+// limited creates an unprivileged user with a limit of n connections, and returns a setup that connects
+// as that user.
 func (s setup) limited(n int) (user setup, role string) {
 	role = "u" + strings.ToLower(rand.Text())
 	s.sql(fmt.Sprintf("CREATE USER %s CONNECTION LIMIT %d; GRANT USAGE ON SCHEMA @ TO %[1]s; GRANT ALL ON ALL TABLES IN SCHEMA @ TO %[1]s", role, n))
 	return s.as(role), role
 }
 
-// loseStandby has every commit wait for a standby that is not there.
+// loseStandby makes synchronous commits wait for a standby that does not exist.
 func (s setup) loseStandby() {
 	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
 	s.sql("SELECT pg_reload_conf()")
@@ -56,18 +57,18 @@ func TestWaiterAndHolderHaveOneConnection(t *testing.T) {
 	s.occupyWatchdog(waiter.store)
 	waiter.try(false)
 	waiter.try(false)
-	waiter.awaitWake(1) // it hears
+	waiter.awaitWake(1) // the subscription is confirmed
 	s.must(lease.Release(t.Context()))
 	waiter.awaitWake(2)
 	waiter.try(true)
 	s.renews(waiter.claim)
 	s.must(waiter.Drop(t.Context()))
 	if n := proxy.Stats().Accepted; n != 1 {
-		t.Errorf("%d connections were opened", n)
+		t.Errorf("%d connections were opened, want 1", n)
 	}
 }
 
-func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
+func TestIdleConnectionsCloseButAHolderKeepsOne(t *testing.T) {
 	s, proxy := newSetup(t).proxied()
 	st, _ := s.at(s.url + "?pool_max_conn_idle_time=10ms").store()
 	s.occupyWatchdog(st)
@@ -76,7 +77,7 @@ func TestIdleConnectionsGoButAHolderKeepsOne(t *testing.T) {
 	logins := proxy.Stats().Accepted
 	s.renews(claims[0])
 	if proxy.Stats().Accepted != logins {
-		t.Error("the renewal had to log in")
+		t.Error("the renewal opened a connection, want it to reuse the remaining one")
 	}
 	for _, c := range claims {
 		c.Close()
@@ -100,12 +101,12 @@ func TestFailedLoginsAreSpacedOut(t *testing.T) {
 		s.want(st.queryJSON(t.Context(), "SELECT 1", nil), redlock.ErrUnfit)
 	}
 	if logins, took := proxy.Stats().Accepted, time.Since(begun); took < 2*maxRedial {
-		t.Errorf("%d logins in %v", logins, took)
+		t.Errorf("%d logins took %v, want at least %v", logins, took, 2*maxRedial)
 	}
 }
 
 // Faults: F107.
-func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
+func TestAbandonedRequestCountsAgainstThePoolUntilItFinishes(t *testing.T) {
 	s := newSetup(t)
 	const hanging = "SELECT FROM pg_locks WHERE NOT granted"
 	tx := s.uncommitted("LOCK TABLE @.counters")
@@ -124,12 +125,12 @@ func TestRequestThatWasGivenUpCountsUntilTheServerIsDoneWithIt(t *testing.T) {
 }
 
 // Faults: F107.
-func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
+func TestSuccessiveClientsDoNotPileUpBehindAStandby(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t).on(server.Copy)
 	s.loseStandby()
 	const stuck = "SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-	await.True(t, testTimeout, "several writes hang", func() bool { // the setting takes effect by and by
+	await.True(t, testTimeout, "several writes hang", func() bool { // the server reloads its configuration asynchronously
 		st, _ := s.store()
 		before, ended := s.sql(stuck), make(chan error, 1)
 		go func() { ended <- st.queryJSON(t.Context(), syncCommitSQL+"CREATE TABLE @.t"+rand.Text()+" ()", nil) }()
@@ -143,7 +144,7 @@ func TestClientsOneAfterAnotherDoNotPileUpBehindAStandby(t *testing.T) {
 	defer cancel()
 	_, err := late.Try(ctx)
 	if !errors.Is(err, driver.ErrUnsent) || !strings.Contains(err.Error(), "synchronous standby") {
-		t.Errorf("Try: %v", err)
+		t.Errorf("Try = %v, want an ErrUnsent that mentions the synchronous standby", err)
 	}
 	s.want(late.store.Break(ctx, "job", false), driver.ErrUnsent)
 	_, err = late.store.Inspect(ctx, "job")
@@ -167,7 +168,7 @@ func TestCancelledWaitIsNoticedWhereWarningsAreOff(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		var err error
-		for err == nil { // the setting takes effect by and by
+		for err == nil { // the server reloads its configuration asynchronously
 			_, err = holder.Renew(t.Context())
 		}
 		ended <- err
@@ -210,7 +211,7 @@ func TestRenewalsRunTheHooksOfTheCallersPool(t *testing.T) {
 	s.must(errors.Join(s.take(lk).Extend(t.Context()), lk.Close(t.Context())))
 }
 
-func TestRenewalBorrowsIfTheServerAllowsNothingBesideThePool(t *testing.T) {
+func TestRenewalBorrowsIfTheServerRefusesAnExtraConnection(t *testing.T) {
 	user, _ := newSetup(t).limited(1)
 	lk, err := New(user.at(user.url+"?pool_max_conns=1").pool(), &user.options)
 	user.must(err)
@@ -232,12 +233,12 @@ func TestRenewalBorrowsIfTheLoginIsNoLongerValid(t *testing.T) {
 		s.must(lease.Extend(t.Context()))
 	}
 	if refused, took := proxy.Stats().Accepted-1, time.Since(begun); int(refused) > 1+int(took/fullRedial) {
-		t.Errorf("%d logins were refused in %v", refused, took)
+		t.Errorf("%d logins were refused in %v, want at most one per %v", refused, took, fullRedial)
 	}
 }
 
-// The calls take a round trip each on one connection, and together longer than any of their timeouts.
-func TestWaitForOurOwnRequestsIsNoOutage(t *testing.T) {
+// The calls share one slow connection, so together they take longer than the timeout of any single call.
+func TestQueueingBehindOurOwnRequestsDoesNotTimeOut(t *testing.T) {
 	t.Parallel()
 	s, proxy := newSetup(t).proxied()
 	lk := s.at(s.url + "?pool_max_conns=1").open()
@@ -252,7 +253,7 @@ func TestWaitForOurOwnRequestsIsNoOutage(t *testing.T) {
 	})
 }
 
-func TestWaitForAConnectionThatWeUseIsNoOutage(t *testing.T) {
+func TestQueueingForABusyConnectionDoesNotTimeOut(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
 	st, cfg := s.at(s.url + "?pool_max_conns=2").store()

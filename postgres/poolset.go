@@ -7,7 +7,7 @@ import (
 // poolSet has the pools of one store, and the state that they share. All pools are made before the first
 // request.
 type poolSet struct {
-	// lifeCtx ends all requests and logins.
+	// lifeCtx is cancelled when the store closes, which aborts all requests and logins.
 	lifeCtx context.Context
 	end     context.CancelFunc
 	tasks   tasks

@@ -25,7 +25,7 @@ func TestInitMayRunManyTimesAtOnce(t *testing.T) {
 	s := blankSetup(t)
 	s.finds("table", backend.SeverityFailure)
 	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrUnfit) || !strings.Contains(err.Error(), "redlock init") {
-		t.Fatalf("Acquire without a table: %v", err)
+		t.Fatalf("Acquire without a table = %v, want an ErrUnfit that suggests redlock init", err)
 	}
 	for _, damage := range []string{"", "DROP TABLE @.counters", "DROP FUNCTION @.acquire"} {
 		s.sql(damage)
@@ -93,12 +93,12 @@ func TestBadURLShowsNoPassword(t *testing.T) {
 	} {
 		_, err := Open(t.Context(), strings.ReplaceAll(form, "ADDR", "db:5432"), &redlock.Options{TLS: &tls.Config{}})
 		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s: %v", form, err)
+			t.Errorf("%s: got %v, want ErrBadOption without the password", form, err)
 		}
 	}
 }
 
-func TestSecondURLDoesNotSilentlyGoWithoutTLS(t *testing.T) {
+func TestListenURLDoesNotSilentlyDropTLS(t *testing.T) {
 	s := setupAt(t, "postgres://test@db/postgres")
 	_, err := Open(t.Context(), s.url+"?sslmode=require&listen="+s.url, nil)
 	s.want(err, redlock.ErrBadOption)
@@ -132,25 +132,26 @@ func TestTLSAndPasswords(t *testing.T) {
 	s.options.TLS = nil
 	s.at(s.url + "?sslmode=verify-full&sslrootcert=" + ca.File).cycle(0)
 
-	// Anyone can get a certificate that the system trusts, so verify-ca may skip the name only with a CA of the user's.
+	// Anyone can get a certificate that the system trusts, so verify-ca may skip the host name check only if
+	// the user provides the CA.
 	s.url = strings.Replace(s.url, "127.0.0.1", "localhost", 1) + "?sslmode=verify-ca"
 	s.at(s.url + "&sslrootcert=" + ca.File).cycle(0)
 	st, _ := s.store()
 	if err := st.queryJSON(t.Context(), "SELECT 1", nil); !errors.As(err, new(x509.HostnameError)) {
-		t.Errorf("the certificate's name was not checked: %v", err)
+		t.Errorf("got %v, want an x509.HostnameError", err)
 	}
 }
 
-func TestAMisspeltSettingIsNoOutage(t *testing.T) {
+func TestAMisspeltSettingIsAPermanentError(t *testing.T) {
 	s := newSetup(t)
 	s.url += "&sslmod=require"
 	s.refused(redlock.ErrUnfit)
 }
 
-func TestNothingRemainsOfAnAcquireThatNeverConnected(t *testing.T) {
+func TestMayBeHeldIsFalseIfAcquireNeverConnected(t *testing.T) {
 	s := setupAt(t, "postgres://test@/postgres?host="+scratch+"/missing")
 	s.options.ConnectWait = time.Millisecond
 	if _, err := s.open().Acquire(t.Context(), "job", nil); !errors.Is(err, redlock.ErrNoQuorum) || redlock.MayBeHeld(err) {
-		t.Errorf("%v; may be held: %v", err, redlock.MayBeHeld(err))
+		t.Errorf("Acquire = %v, MayBeHeld = %v; want ErrNoQuorum, false", err, redlock.MayBeHeld(err))
 	}
 }

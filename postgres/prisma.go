@@ -10,15 +10,15 @@ import (
 	"example.com/redlock/backend"
 )
 
-// prismaKeys are the parameters that Prisma knows and the server would refuse. Those that are not
-// translated have no use here: statements name their schema, none is prepared, a pooler is noticed,
-// and the TTL bounds each request.
+// prismaKeys are Prisma's URL parameters, which the server would reject. Some are translated for pgx.
+// The rest can be ignored, because our statements are schema-qualified and never prepared, poolers are
+// detected automatically, and the TTL bounds each request.
 var prismaKeys = []string{
 	"schema", "pgbouncer", "statement_cache_size", "pool_timeout", "socket_timeout", "single_use_connections",
 	"connection_limit", "max_connection_lifetime", "max_idle_connection_lifetime", "sslaccept", "sslidentity",
 }
 
-// prismaPool has pgx's names and units for what Prisma says of the pool.
+// prismaPool maps Prisma's pool parameters to pgx's names and units.
 var prismaPool = []struct{ prisma, pgx, unit string }{
 	{"connection_limit", "pool_max_conns", ""},
 	{"max_connection_lifetime", "pool_max_conn_lifetime", "s"},
@@ -27,7 +27,7 @@ var prismaPool = []struct{ prisma, pgx, unit string }{
 
 const acceptInvalid = "accept_invalid_certs"
 
-// translatePrisma returns the parameters that tell pgx what d would tell Prisma.
+// translatePrisma returns the pgx equivalents of the Prisma parameters in d.
 func (d dsn) translatePrisma() (map[string]string, error) {
 	if d.params["sslidentity"] != "" {
 		return nil, backend.BadOption("sslidentity is not supported: convert the file (openssl pkcs12 -nodes), and give sslcert and sslkey, with the CA in sslrootcert")
@@ -45,14 +45,14 @@ func (d dsn) translatePrisma() (map[string]string, error) {
 		if err != nil {
 			return nil, backend.BadOption("%s is not a whole number", p.prisma)
 		}
-		if n > 0 { // 0 stands for no limit, and the default does no harm then
+		if n > 0 { // 0 means no limit in Prisma, so pgx's default is acceptable
 			translated[p.pgx] = text + p.unit
 		}
 	}
 	return translated, nil
 }
 
-// prismaTLS only ever raises sslmode.
+// prismaTLS returns the pgx equivalents of Prisma's TLS parameters. It never weakens sslmode.
 func (d dsn) prismaTLS() map[string]string {
 	translated := make(map[string]string)
 	mode, accept := d.params["sslmode"], d.params["sslaccept"]

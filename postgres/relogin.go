@@ -16,7 +16,7 @@ import (
 // invalidRole is the code of "invalid role OID", and of other undefined objects.
 const invalidRole = "42704"
 
-// credentialsAt returns the parser for the result of parseURLs with this index.
+// credentialsAt returns a parser for the credentials of the main URL (index 0) or the listen URL (index 1).
 func credentialsAt(index int, secure *tls.Config) relogin.ParseFunc {
 	return func(url string) (relogin.Credentials, string, error) {
 		configs, err := parseURLs(url, secure)
@@ -29,8 +29,9 @@ func credentialsAt(index int, secure *tls.Config) relogin.ParseFunc {
 	}
 }
 
-// destinationOf includes the parameters, because they choose how the password is protected and, behind some proxies,
-// the server.
+// destinationOf returns a string that identifies where c sends its credentials. It includes the
+// parameters, because they determine how the password is protected and, behind some proxies, which
+// server is used.
 func destinationOf(c *pgx.ConnConfig) (string, error) {
 	d, err := readDSN(c.ConnString())
 	for _, key := range []string{"user", "password", "listen"} {

@@ -69,7 +69,7 @@ func TestOnlyCredentialsMayRotate(t *testing.T) {
 		old, before, err := parse(c.old)
 		next, after, _ := parse(c.next)
 		if err != nil || old == next || (before == after) != c.same {
-			t.Errorf("%+v: %v at %s becomes %v at %s, %v", c, old, before, next, after, err)
+			t.Errorf("%s to %s: got %v at %s, then %v at %s, error %v; want new credentials (same destination: %v)", c.old, c.next, old, before, next, after, err, c.same)
 		}
 	}
 }

@@ -11,14 +11,14 @@ import (
 	"sync"
 )
 
-// revision is that of schema.sql. The first schema names none, and counts as 0.
+// revision is the revision of schema.sql. The first schema had no revision number, and counts as 0.
 const revision = 2
 
 // formerRevisions says how each earlier revision differs from the next.
 var formerRevisions = [revision]struct {
-	// drawback is what the doctor says about it.
+	// drawback is the limitation that Doctor reports for this revision.
 	drawback string
-	// digests has the functions that the next revision has changed.
+	// digests holds this revision's digests of the functions that the next revision changed.
 	digests map[string]string
 }{
 	0: {
@@ -72,7 +72,7 @@ var (
 	comment      = regexp.MustCompile(`--.*`)
 )
 
-// digests has the functions of schema.sql, by name.
+// digests returns the digest of each function in schema.sql, by name.
 var digests = sync.OnceValue(func() map[string]string {
 	found := make(map[string]string)
 	for _, match := range definition.FindAllStringSubmatch(schemaSQL, -1) {
@@ -81,30 +81,31 @@ var digests = sync.OnceValue(func() map[string]string {
 	return found
 })
 
-// digest ignores comments and spacing, which tools for migrations change.
+// digest hashes a function's body. It ignores comments and whitespace, which migration tools may change.
 func digest(body string) string {
 	words := strings.Fields(comment.ReplaceAllString(body, ""))
 	sum := sha256.Sum256([]byte(strings.Join(words, " ")))
 	return hex.EncodeToString(sum[:8])
 }
 
-// isRequired reports whether no lock can be taken, held and released without a function.
+// isRequired reports whether the named SQL function is needed to acquire, renew or release a lock.
 func isRequired(name string) bool {
 	return !slices.Contains([]string{"adopt", "break", "inspect", "keep", "list", "pin"}, name)
 }
 
-// function is one of ours, as the database has it.
+// function describes one of Redlock's SQL functions as it is installed in the database.
 type function struct {
 	// Body has an @ in place of the schema.
 	Name, Body string
-	// Executable and Replaceable are rights of the user.
+	// Executable and Replaceable say whether the current user may execute or replace the function.
 	Executable, Replaceable bool
 }
 
-// catalog is ordered by name.
+// catalog lists the installed functions, ordered by name.
 type catalog []function
 
-// catalogSQL needs no right to the schema, and nothing in it.
+// catalogSQL reads only system catalogs, so it works even if the schema is missing or the user has no
+// privileges on it.
 const catalogSQL = `SELECT coalesce(json_agg(json_build_object('name', proname, 'body', replace(prosrc, '@', chr(64)),
   'executable', has_function_privilege(oid, 'EXECUTE'),
   'replaceable', pg_has_role(proowner, 'USAGE') AND has_schema_privilege(pronamespace, 'CREATE')) ORDER BY proname), '[]')
@@ -116,7 +117,8 @@ func (s *store) readCatalog(ctx context.Context) (catalog, error) {
 	return slices.DeleteFunc(c, func(f function) bool { return digests()[f.Name] == "" }), err
 }
 
-// revision reads the text of facts, as schema.sql does. A call fails where a table is missing.
+// revision parses the installed revision from the source of the SQL function facts, as schema.sql does.
+// Calling that function instead would fail if a table is missing.
 func (c catalog) revision() int {
 	latest := 0
 	for _, f := range c {
@@ -138,12 +140,14 @@ func (c catalog) names(match func(function) bool) (names []string) {
 	return slices.Compact(names)
 }
 
-// incomplete reports whether a function is missing, as far as this client can know.
+// incomplete reports whether a function is missing. It returns false for a later revision, whose
+// functions this client does not know.
 func (c catalog) incomplete() bool {
 	return c.revision() <= revision && len(c.names(func(function) bool { return true })) < len(digests())
 }
 
-// altered returns the functions that are not those of their revision, if this client knows that.
+// altered returns the functions whose bodies differ from those of the installed revision. It returns
+// none for a revision that is later than this client's.
 func (c catalog) altered() []string {
 	found := c.revision()
 	return c.names(func(f function) bool {
@@ -153,8 +157,8 @@ func (c catalog) altered() []string {
 
 // outdated reports whether there are functions which schema.sql would change.
 func (c catalog) outdated() bool {
-	older := len(c) > 0 && c.revision() < revision
-	return older || len(c.altered()) > 0
+	beforeAcquire := len(c) > 0 && c.revision() < revision
+	return beforeAcquire || len(c.altered()) > 0
 }
 
 func (c catalog) denied() []string { return c.names(func(f function) bool { return !f.Executable }) }

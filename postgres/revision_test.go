@@ -82,7 +82,8 @@ func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 
 func upgradeWhileInUse(s setup, former int) {
 	t := s.T
-	// A function that is created again would be of no use to the other user.
+	// Without the PUBLIC grant, the other user would lose access to any function that the upgrade dropped
+	// and recreated.
 	s.sql("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
 	user := s.as(s.newUser())
 	s.sql("CREATE TABLE @.before AS SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace")
@@ -116,7 +117,7 @@ func upgradeWhileInUse(s setup, former int) {
 	s.must(<-waited)
 	user.finds("schema", backend.SeverityOK)
 	if s.sql("SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace EXCEPT TABLE @.before") != 0 {
-		t.Error("a function has other rights than before")
+		t.Error("the upgrade changed a function's OID, privileges or owner, want them preserved")
 	}
 }
 
@@ -127,7 +128,7 @@ func TestPrintedSQLIsACompleteUpgrade(t *testing.T) {
 		sql, err := Schema(s.options.Namespace)
 		s.must(err)
 		if s.sql("SET lock_timeout = '7s';\n"+sql+"SELECT WHERE current_setting('lock_timeout') = '7s'") != 1 {
-			s.Error("the rest of the migration has another lock_timeout")
+			s.Error("the upgrade changed lock_timeout, want it restored to 7s")
 		}
 		s.finds("schema", backend.SeverityOK)
 		s.refused(redlock.ErrHeld)
@@ -151,7 +152,7 @@ func TestUpgradeOfABusyTableGivesWayAndLogsAnError(t *testing.T) {
 	s.must(<-done)
 	s.wantRevision(1)
 	if !strings.Contains(log.String(), "try again") {
-		t.Errorf("the log is %q", &log)
+		t.Errorf("log = %q, want advice to try again", &log)
 	}
 	s.must(tx.Commit(t.Context()))
 	s.initialize()
@@ -168,11 +169,11 @@ func TestInitWarnsAUserWhoMayNotUpgrade(t *testing.T) {
 		return log.String()
 	}
 	if log := logOfInit(); !strings.Contains(log, "WARN") || !strings.Contains(log, "not upgraded") {
-		t.Errorf("before the upgrade, the log is %q", log)
+		t.Errorf("log before the upgrade = %q, want a warning that the schema was not upgraded", log)
 	}
 	s.initialize()
 	if log := logOfInit(); log != "" {
-		t.Errorf("after the upgrade, the log is %q", log)
+		t.Errorf("log after the upgrade = %q, want it empty", log)
 	}
 }
 
@@ -229,17 +230,17 @@ func TestAlteredFunctionIsReportedAndRepaired(t *testing.T) {
 	})
 }
 
-func TestCommentsAndLineEndsAlterNoFunction(t *testing.T) {
+func TestDoctorIgnoresCommentsAndLineEndingsInFunctions(t *testing.T) {
 	s := blankSetup(t)
 	s.options.Namespace = "a--" + s.options.Namespace
 	s.sql(strings.ReplaceAll(comment.ReplaceAllString(schemaSQL, ""), "\n", "\r\n"))
 	s.finds("schema", backend.SeverityOK)
 }
 
-// laterSQL is that of a revision to come.
+// laterSQL is schema.sql with the next revision number, to simulate a future version.
 var laterSQL = strings.Replace(schemaSQL, fmt.Sprintf("'revision', %d,", revision), fmt.Sprintf("'revision', %d,", revision+1), 1)
 
-func TestLaterRevisionIsLeftAloneAndMayRefuse(t *testing.T) {
+func TestLaterRevisionIsPreservedAndMayRejectThisClient(t *testing.T) {
 	s := blankSetup(t)
 	s.sql(laterSQL)
 	s.initialize()
@@ -252,7 +253,7 @@ func TestLaterRevisionIsLeftAloneAndMayRefuse(t *testing.T) {
 	s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz " + refuse)
 	_, err := s.open().Acquire(t.Context(), "job", nil)
 	if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), "too old") {
-		t.Error(err)
+		t.Errorf("got %v, want an error that includes the schema's message %q", err, "too old")
 	}
 	for _, change := range []string{"DROP TABLE @.counters", "CREATE OR REPLACE FUNCTION @.facts() RETURNS json " + refuse} {
 		s.sql(change)
@@ -262,7 +263,7 @@ func TestLaterRevisionIsLeftAloneAndMayRefuse(t *testing.T) {
 	}
 }
 
-func TestInstallationThatHasWaitedDoesNotGoDown(t *testing.T) {
+func TestConcurrentInstallationDoesNotDowngradeTheSchema(t *testing.T) {
 	s := revision0Setup(t)
 	expand, pool := schemaOf(s.options.Namespace).expand, s.pool()
 	waited := make(chan error, 1)
@@ -279,11 +280,11 @@ func TestInstallationThatHasWaitedDoesNotGoDown(t *testing.T) {
 	s.wantRevision(revision + 1)
 }
 
-func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
+func TestInitUsesASchemaThatAnAdministratorCreated(t *testing.T) {
 	s, role := blankSetup(t), "u"+strings.ToLower(rand.Text())
 	s.sql("CREATE USER " + role)
 	if _, err := s.as(role).open().Init(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "ask an administrator for: CREATE SCHEMA") {
-		t.Errorf("without a right to create the schema: %v", err)
+		t.Errorf("Init without the CREATE privilege = %v, want advice to ask an administrator", err)
 	}
 	s.sql("CREATE SCHEMA @; GRANT USAGE, CREATE ON SCHEMA @ TO " + role)
 	s.as(role).initialize()
@@ -291,7 +292,7 @@ func TestInitFillsTheSchemaOfAnAdministrator(t *testing.T) {
 }
 
 // Faults: F113.
-func TestDoctorMissesTheRightToAFunction(t *testing.T) {
+func TestDoctorReportsAMissingExecutePrivilege(t *testing.T) {
 	onEachRevision(t, func(s setup) {
 		role := s.newUser()
 		s.sql("REVOKE EXECUTE ON FUNCTION @.break FROM PUBLIC, " + role)
@@ -302,10 +303,10 @@ func TestDoctorMissesTheRightToAFunction(t *testing.T) {
 	})
 }
 
-// The client is a bare one, like those that set no level themselves.
+// The test uses a plain connection, to simulate older clients that do not set client_min_messages.
 //
 // Faults: F109.
-func TestCancelledWaitForAStandbyIsToldWhateverTheLevel(t *testing.T) {
+func TestCancelledStandbyWaitWarnsDespiteClientMinMessages(t *testing.T) {
 	s := newSetup(t).on(server.Copy)
 	s.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'")
 	s.sql("SELECT pg_reload_conf()")
@@ -319,7 +320,7 @@ func TestCancelledWaitForAStandbyIsToldWhateverTheLevel(t *testing.T) {
 	acquire := schemaOf(s.options.Namespace).expand("SELECT @.acquire('job', 'id', '1 h', '', false, false, false); SELECT @.sweep()")
 	var asking sync.WaitGroup
 	asking.Go(func() {
-		for err == nil && !cancelled.Load() { // the setting takes effect by and by
+		for err == nil && !cancelled.Load() { // the server reloads its configuration asynchronously
 			_, err = conn.Exec(t.Context(), acquire)
 		}
 	})
@@ -329,6 +330,6 @@ func TestCancelledWaitForAStandbyIsToldWhateverTheLevel(t *testing.T) {
 	s.sql("SELECT pg_cancel_backend(pid)" + waiting)
 	asking.Wait()
 	if err != nil || !warned.Load() {
-		t.Errorf("no warning has come, and the error is %v", err)
+		t.Errorf("error = %v, warned = %v; want nil, true", err, warned.Load())
 	}
 }

@@ -13,16 +13,16 @@ import (
 type requestKind int
 
 const (
-	// kindQuery changes no lease that is in force. It is sent also while a standby is down.
+	// kindQuery does not change an active lease, so it is admitted even while a synchronous standby is down.
 	kindQuery requestKind = iota
-	// kindChange takes, moves, breaks or ends a lease or a place.
+	// kindChange acquires, moves, breaks or releases a lease, or updates a place in the queue.
 	kindChange
-	// kindRenewal goes before all others.
+	// kindRenewal renews leases, and has priority over the other kinds.
 	kindRenewal
 )
 
-// answerWait is how long a request whose caller has gone may take before its link is suspected. So a
-// caller's short deadline costs no login.
+// answerWait is how long a request may take in total before its link is suspected, if its caller has
+// given up. It keeps a caller's short deadline from forcing a reconnect.
 const answerWait = time.Second
 
 // route sends requests through one pool.
@@ -37,7 +37,7 @@ func (r route) request(ctx context.Context, k requestKind, sql string) ([][]byte
 	return r.use(ctx, k, func(*link) (string, error) { return sql, nil })
 }
 
-// use is request for a statement that depends on the link. Its errors are classified.
+// use is like request, for a statement that depends on the link. Its errors have been through classify.
 func (r route) use(ctx context.Context, k requestKind, statement func(*link) (string, error)) (rows [][]byte, err error) {
 	err = r.login.Request(mayBeDroppedRole, r.pool.invalidate, func() (err error) {
 		rows, err = r.useOnce(ctx, k, statement)
@@ -54,7 +54,7 @@ func (r route) useOnce(ctx context.Context, k requestKind, statement func(*link)
 	replies := make(chan reply, 1)
 	readCtx, giveUp := context.WithCancel(r.pool.lifeCtx)
 	begun := time.Now()
-	// This is asked first, because during a stall the logins that hang make the caller's pool look full.
+	// Check this before sending, because during a stall, hanging logins make the caller's pool look full.
 	borrowed, is := l.session.(borrowedSession)
 	blocksReplacement := is && !borrowed.replaceable()
 	r.pool.tasks.start(func() {

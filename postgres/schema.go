@@ -38,13 +38,13 @@ func Schema(namespace string) (string, error) {
 	return schemaOf(cfg.Namespace).expand(schemaSQL), nil
 }
 
-// schema is the quoted name of a namespace's schema, and of its channel. Statements always name
-// it: clients with different search paths must not find different tables.
+// schema is the quoted name of a namespace's schema, which is also its notification channel. All
+// statements are schema-qualified, so that clients with different search paths use the same tables.
 type schema string
 
 const schemaPrefix = "locks_"
 
-// schemaOf needs a namespace that was checked, which has no quotes.
+// schemaOf does not escape namespace, which must have been validated and therefore contains no quotes.
 func schemaOf(namespace string) schema { return schema(`"` + schemaPrefix + namespace + `"`) }
 
 func (s schema) expand(sql string) string { return strings.ReplaceAll(sql, "@", string(s)) }

@@ -11,13 +11,15 @@ import (
 	"example.com/redlock"
 )
 
-// queueSQL has the callers with the ids from first to last ask for "job". They never count as silent.
+// queueSQL returns SQL in which callers with the ids from first to last request the lock "job". Their
+// renewal times are set in the future, so that they are never skipped as unresponsive.
 func queueSQL(first, last int, shared bool) string {
 	return fmt.Sprintf(`SELECT @.acquire('job', n::text::bytea, '1 h', '', %t, true, false) FROM generate_series(%d, %d) AS n;
 		UPDATE @.leases SET renewed = now() + interval '30 min'`, shared, first, last)
 }
 
-// rowsRead returns how many rows of leases the statements read. Unlike a time, that does not depend on the machine.
+// rowsRead returns how many rows of leases the statements read. Unlike a duration, this does not depend
+// on the machine.
 func (s setup) rowsRead(conn *pgx.Conn, statements string) int {
 	count := func() (n int) {
 		const query = "SELECT seq_tup_read + idx_tup_fetch FROM pg_stat_xact_user_tables WHERE relid = '@.leases'::regclass"
@@ -45,7 +47,7 @@ func TestRequestsReadOnlyTheHeadOfALongQueue(t *testing.T) {
 			"a hand-over":  "SELECT @.release('job', '0', false); SELECT @.acquire('job', '1', '1 h', '', false, true, true)",
 		} {
 			if n := s.rowsRead(conn, statements); n == 0 || n > 150 {
-				t.Errorf("with %s statistics, %s reads %d rows", statistics, what, n)
+				t.Errorf("with %s statistics, %s reads %d rows, want 1 to 150", statistics, what, n)
 			}
 		}
 		s.exec(conn, "ANALYZE @.leases")
@@ -61,7 +63,7 @@ func TestPositionIsExactUpTo100AndNeverTooLow(t *testing.T) {
 		for _, woken := range []bool{false, true} { // a heartbeat, and a try
 			waiter.woken.Store(woken)
 			if got := waiter.try(false).Wait.Position; got != c.want {
-				t.Errorf("%+v, woken %v: the position is %d", c, woken, got)
+				t.Errorf("%d waiters ahead, woken %v: position = %d, want %d", c.ahead, woken, got, c.want)
 			}
 		}
 	}
@@ -75,7 +77,7 @@ func TestReaderDoesNotPassAWriterFarBackInTheQueue(t *testing.T) {
 	s.want(err, redlock.ErrHeld)
 }
 
-func TestSessionThatHasSeenASmallTableReadsNoMoreOfALargeOne(t *testing.T) {
+func TestCachedPlansStayEfficientWhenTheTableGrows(t *testing.T) {
 	const fill = `INSERT INTO @.leases (name, id, state, token, expires)
 		SELECT n::text::bytea, '', 'held', 1, now() + interval '1 h' FROM generate_series(%d, %d) AS n`
 	s := newSetup(t)
@@ -87,7 +89,7 @@ func TestSessionThatHasSeenASmallTableReadsNoMoreOfALargeOne(t *testing.T) {
 	s.exec(conn, fmt.Sprintf(fill, 9, 1000))
 	for function, most := range map[string]int{"list()": 1000, "inspect('1000')": 5, "pin('1000', 1)": 5} {
 		if n := s.rowsRead(conn, "SELECT @."+function); n == 0 || n > most {
-			t.Errorf("%s reads %d rows", function, n)
+			t.Errorf("%s reads %d rows, want 1 to %d", function, n, most)
 		}
 	}
 }

@@ -12,13 +12,14 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// borrowTimeout bounds a wait for the caller's pool, and so its ping of a connection that cannot be checked.
+// borrowTimeout limits the wait for a connection from the caller's pool. That includes the pool's ping
+// of an idle connection, which may be dead without the lender being able to detect it.
 const borrowTimeout = 3 * time.Second
 
-// source makes or borrows a session. It gives up by itself, and at the latest when lifeCtx ends.
+// source opens or borrows a session. It applies its own timeout, and also returns when lifeCtx is done.
 type source func(lifeCtx context.Context) (session, error)
 
-// dialer makes connections as a pool with its configuration would.
+// dialer opens connections with the settings and hooks of a pgxpool.Config, but outside any pgx pool.
 type dialer struct {
 	config *pgxpool.Config
 	hosts  *hosts
@@ -38,7 +39,7 @@ func (d dialer) connConfig(lifeCtx context.Context) (*pgx.ConnConfig, error) {
 	return c, nil
 }
 
-// beforeConnectError is an error of the hook that usually fetches the credentials.
+// beforeConnectError wraps an error from BeforeConnect, the hook that usually fetches the credentials.
 type beforeConnectError struct{ error }
 
 func (e beforeConnectError) Unwrap() error { return e.error }
@@ -78,13 +79,13 @@ func (d dialer) prepare(lifeCtx context.Context, conn *pgx.Conn) error {
 		}
 	}
 	//lint:ignore SA1019 the pool still runs it where there is no PrepareConn
-	older := d.config.BeforeAcquire
+	beforeAcquire := d.config.BeforeAcquire
 	var err error
 	fit := true
 	if d.config.PrepareConn != nil {
 		fit, err = d.config.PrepareConn(ctx, conn)
-	} else if older != nil {
-		fit = older(ctx, conn)
+	} else if beforeAcquire != nil {
+		fit = beforeAcquire(ctx, conn)
 	}
 	if err == nil && !fit {
 		return errors.New("a hook of the pool refuses a new connection")
@@ -110,8 +111,8 @@ func (d dialer) borrowFrom(lifeCtx context.Context, pool *pgxpool.Pool) source {
 	}
 }
 
-// or returns a source that falls back to other for a while if a login of s is refused or lacks credentials.
-// A server or a pooler that is full refuses logins, and so does one whose password has expired.
+// or returns a source that falls back to other for fullRedial if a login through s is refused or lacks
+// credentials. That happens, for example, if the server or pooler is full, or the password has expired.
 func (s source) or(other source) source {
 	var refusedAt atomic.Pointer[time.Time]
 	return func(lifeCtx context.Context) (session, error) {

@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// The drivers are known by name, because an import would register them.
+// The drivers are identified by package path, because importing them would register them with database/sql.
 const (
 	pgxDriver = "github.com/jackc/pgx/v5/stdlib"
 	pqDriver  = "github.com/lib/pq"
@@ -66,7 +66,7 @@ func borrowFromDB(lifeCtx context.Context, db *sql.DB, h *hosts) source {
 	}
 }
 
-// dbConn is db.Conn that returns when ctx ends. lib/pq does not look at it during a login.
+// dbConn is like db.Conn, but always returns when ctx is done. lib/pq ignores the context during a login.
 func dbConn(ctx context.Context, db *sql.DB) (*sql.Conn, error) {
 	return awaitConn(ctx, func() (*sql.Conn, error) { return db.Conn(ctx) }, releaseDBConn)
 }
@@ -105,7 +105,8 @@ func (s *dbSession) exchange(ctx context.Context, sql string) (rows [][]byte, er
 			s.failed = c.Conn().IsClosed()
 			return err
 		}
-		// lib/pq would send a cancel request when ctx ends, and wait on. It may be closed while it waits.
+		// If lib/pq got ctx, it would send a cancel request and keep waiting. Close the connection instead,
+		// which lib/pq allows during a query.
 		stop := context.AfterFunc(ctx, func() { _ = raw.(sqldriver.Conn).Close() })
 		rows, err = s.query(raw.(sqldriver.QueryerContext), sql)
 		inTime := stop()
@@ -141,7 +142,7 @@ func (s *dbSession) query(conn sqldriver.QueryerContext, sql string) (values [][
 			_ = rows.Close()
 			return nil, err
 		case results.HasNextResultSet():
-			_ = results.NextResultSet() // it fails only without one
+			_ = results.NextResultSet() // fails only if there is no next result set
 		default:
 			return values, rows.Close()
 		}

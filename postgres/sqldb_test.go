@@ -33,7 +33,7 @@ func (s setup) database(driverName string) *sql.DB {
 func (s setup) lockerOn(db *sql.DB) *redlock.Locker {
 	lk, err := NewDB(db, &s.options)
 	s.must(err)
-	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // tests take its leases away
+	s.Cleanup(func() { _ = lk.Close(context.Background()) }) // may fail, because tests break or delete leases
 	return lk
 }
 
@@ -77,7 +77,7 @@ func TestLocksWorkOnADatabaseWithOneConnection(t *testing.T) {
 		s.must(err)
 		_, err = lk.Doctor(s.Context())
 		s.must(errors.Join(err, s.storeOn(db).Break(s.Context(), "job", true)))
-		s.together(manyClaimsOf(s.storeOn(db))...)
+		s.tryInOneBatch(manyClaimsOf(s.storeOn(db))...)
 	})
 }
 
@@ -101,7 +101,7 @@ func TestLeaseIsRenewedWhileTheCallersDatabaseIsExhausted(t *testing.T) {
 		cancel()
 		greedy.Wait()
 		s.must(errors.Join(err, conn.Close(), lease.Release(s.Context())))
-		await.True(s, testTimeout, "all are given back", func() bool { return db.Stats().InUse == 0 })
+		await.True(s, testTimeout, "all connections are returned", func() bool { return db.Stats().InUse == 0 })
 	})
 }
 
@@ -111,7 +111,7 @@ func TestGrantWhoseCommitFailsDoesNotCount(t *testing.T) {
 		s.initOn(db)
 		s.forbid("@.leases", "true")
 		if turn, err := claimOf(s.storeOn(db), "job").Try(s.Context()); sqlState(err) != "P0001" {
-			s.Errorf("Try: %+v, %v", turn, err)
+			s.Errorf("Try = %+v, %v; want the trigger's error (SQLSTATE P0001)", turn, err)
 		}
 	})
 }
@@ -145,7 +145,7 @@ func TestLibPQIsRefusedWithASynchronousStandby(t *testing.T) {
 	s.want(err, errPQStandby)
 }
 
-// wrapped is a connector whose driver is of another package.
+// wrapped is a connector that wraps pgx's driver in a type that NewDB does not recognize.
 type wrapped struct{ sqldriver.Connector }
 
 func (wrapped) Driver() sqldriver.Driver {

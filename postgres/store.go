@@ -13,21 +13,22 @@ import (
 )
 
 const (
-	// renewalBatches lets renewals go on beside one batch that is slow.
+	// renewalBatches is how many batches of renewals may be in flight, so that one slow batch does not block
+	// the rest.
 	renewalBatches = 2
 	// closeTimeout bounds the wait for connections to end. A driver or a hook may ignore its context.
 	closeTimeout = time.Second
 )
 
-// store is the driver.Store. The rules are in schema.sql.
+// store implements driver.Store. The locking logic itself is in schema.sql.
 type store struct {
 	database
 	*poolSet
 	name   string
 	logger *slog.Logger
-	// renewals is the database's route, unless renewals have a connection of their own.
+	// renewals is the route for renewals. It is the main route unless they have a dedicated connection.
 	renewals route
-	// changes batches tries and drops, and keeps batches minimum holds.
+	// changes is for Try and Drop operations, and keeps is for Keep operations.
 	changes, keeps changeBatchers
 	// renews batches renewals, so that they never wait behind tries.
 	renews *driver.Batcher[operation, *answer]
@@ -39,7 +40,7 @@ type store struct {
 	listener    *listener
 	// openClaims has each *claim by its tag, so that Peek can recognise the store's own rows.
 	openClaims sync.Map
-	// tries counts the tries and keeps, to decide when a sweep is due.
+	// tries counts the Try and Keep operations, to decide when a sweep is due.
 	tries atomic.Uint64
 }
 
@@ -111,7 +112,8 @@ func (s *store) Close(ctx context.Context) error {
 	return nil
 }
 
-// tagBytes is how much of an id stands in notifications. The rest is secret.
+// tagBytes is the length of a claim's tag, the prefix of its id that appears in notifications. The rest
+// is secret.
 const tagBytes = 16
 
 func newID() string { return rand.Text()[:tagBytes] + rand.Text() }

@@ -6,20 +6,22 @@ import (
 )
 
 const (
-	// maxSilence is how long a silent connection is kept if no other can be opened. It is closed in the end,
-	// because it may be dead and occupy the very place that a new one needs, for example in a proxy.
+	// maxSilence is how long a silent connection is kept if no other can be opened. It is closed eventually,
+	// because it may be dead and occupy the slot that a new connection needs, for example in a proxy.
 	maxSilence = time.Minute
-	// lastChance is how long a silent link still has once the server has accepted or refused its replacement.
-	// After a stall, the server answers both at about the same time.
+	// lastChance is how much longer a silent link may take to answer once the server has accepted or refused
+	// its replacement. After a stall, the server answers both at about the same time.
 	lastChance = 100 * time.Millisecond
-	// replacementWait is how long after the first suspicion requests wait for a new link rather than take an idle
-	// link, which would cost them their timeout if it is dead too. It is half of the shortest default timeout.
+	// For replacementWait after the first suspicion, requests wait for the new link instead of using an idle
+	// link, on which they would time out if it is dead too. The value is half of the shortest default
+	// timeout.
 	replacementWait = 500 * time.Millisecond
 )
 
-// suspicion says that a link is overdue or broken, so that all links of its generation may be dead or on a former
-// primary. They may also work, and a full server or an expired password would not give them back. The pool therefore
-// keeps them until it has opened a new link, which may exceed its capacity.
+// suspicion records that a link is unresponsive or broken, so all links of its generation may be dead or
+// connected to a former primary. However, they may still work, and could not be reopened if the server
+// is full or the password has expired. The pool therefore keeps them until it has opened a new link,
+// even if that exceeds its capacity.
 //
 // The functions are called with pool.mu held.
 type suspicion struct {
@@ -27,9 +29,9 @@ type suspicion struct {
 	since time.Time
 	// silent is set if the link may still answer.
 	silent bool
-	// cleared reports whether the wait for the link is over.
+	// cleared reports whether the suspicion no longer applies, for example because the link has answered.
 	cleared func() bool
-	// giveUp ends that wait.
+	// giveUp cancels any request that is still waiting on the link.
 	giveUp func()
 }
 

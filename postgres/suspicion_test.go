@@ -112,20 +112,20 @@ func TestListenerKeepsASlowConnectionToAFullServer(t *testing.T) {
 	direct, proxy := user.proxied()
 	lease, waiter := s.take(s.open()), s.at(s.url+"?listen="+direct.url).caller()
 	waiter.try(false)
-	waiter.awaitWake(1) // it hears
+	waiter.awaitWake(1) // the subscription is confirmed
 	s.fillServer(role)
 	logins := proxy.Stats().Accepted
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	subscription, _ := waiter.store.listener.subscription(false)
 	subscription.quietSince.Store(new(time.Now().Add(-maxQuiet)))
-	await.True(t, testTimeout, "it tries to log in again", func() bool {
+	await.True(t, testTimeout, "the waiter tries to log in again", func() bool {
 		waiter.try(false)
 		return proxy.Stats().Accepted > logins
 	})
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
 	s.must(context.Cause(subscription.lifeCtx))
 	s.must(lease.Release(t.Context()))
-	await.True(t, testTimeout, "it is notified", waiter.woken.Load)
+	await.True(t, testTimeout, "the waiter is notified", waiter.woken.Load)
 }
 
 func TestSilentConnectionIsClosedInTheEnd(t *testing.T) {
@@ -223,7 +223,7 @@ func TestListenerSuspectsItsConnectionUntilANotificationArrives(t *testing.T) {
 	subscription, _ := st.listener.subscription(false)
 	p := st.listener.direct.pool
 	suspicions := func() (n int) {
-		p.rebalance() // forgets those that are cleared
+		p.rebalance() // removes the cleared suspicions
 		p.update(func() { n = len(p.suspicions) })
 		return n
 	}

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// tasks is a sync.WaitGroup that may get more work while it is waited for.
+// tasks is like a sync.WaitGroup, but goroutines may be started at any time, even during wait.
 type tasks struct {
 	mu      sync.Mutex // guards what follows
 	running int

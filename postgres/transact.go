@@ -78,7 +78,8 @@ func do(ctx context.Context, lk *redlock.Locker, name string, transact func(*red
 	return err
 }
 
-// pinSQL calls pin, and does what that function leaves undone in revisions 0 and 1.
+// pinSQL calls the SQL function pin. It also takes the identifying advisory lock and sets the timeouts,
+// because revisions 0 and 1 of that function do not do all of this.
 const pinSQL = `SELECT held, CASE WHEN held THEN (
   SELECT concat(pg_try_advisory_xact_lock_shared(` + pinKey + `),
     set_config('idle_in_transaction_session_timeout', ms::text, true),
@@ -100,7 +101,7 @@ func newPin(namespace string, lease *redlock.Lease) (pin, error) {
 	return pin{schemaOf(cfg.Namespace).expand(pinSQL), cfg.Namespace, lease}, err
 }
 
-// name is in hexadecimal, because drivers differ in how they send bytes.
+// name returns the lock's name in hexadecimal, because drivers differ in how they send bytes.
 func (p pin) name() string { return hex.EncodeToString([]byte(p.lease.Name())) }
 
 func (p pin) token() int64 { return int64(p.lease.Token()) }

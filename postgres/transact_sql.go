@@ -49,7 +49,7 @@ func inTransaction(ctx context.Context, db txBeginner, work func(*sql.Tx) error)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // also at a panic
+	defer func() { _ = tx.Rollback() }() // also runs if work panics
 	if err := work(tx); err != nil {
 		return err
 	}

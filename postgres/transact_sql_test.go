@@ -15,7 +15,7 @@ import (
 	"example.com/redlock"
 )
 
-// onEachSQLDriver runs test with a table for work, and a way to write a row there.
+// onEachSQLDriver runs test with each driver. It creates the table work, into which insert adds a row.
 func onEachSQLDriver(t *testing.T, test func(s setup, db *sql.DB, insert func(*sql.Tx) error)) {
 	for _, driver := range []string{"pgx", "postgres"} {
 		t.Run(driver, func(t *testing.T) {
@@ -66,7 +66,7 @@ func TestTransactSQLChecksPinsAndCommits(t *testing.T) {
 	})
 }
 
-func TestTransactSQLInATransactionUndoesOnlyItsOwn(t *testing.T) {
+func TestNestedTransactSQLRollsBackOnlyItsOwnWrites(t *testing.T) {
 	onEachSQLDriver(t, func(s setup, db *sql.DB, insert func(*sql.Tx) error) {
 		ctx, namespace, lease := s.Context(), s.options.Namespace, s.take(s.open())
 		tx, err := db.BeginTx(ctx, nil)
@@ -92,7 +92,7 @@ func TestTransactSQLInATransactionUndoesOnlyItsOwn(t *testing.T) {
 	})
 }
 
-func TestTransactSQLLeavesNoHalfOfAWriteToCommit(t *testing.T) {
+func TestTransactSQLAbortsTheOuterTransactionIfItsSavepointFails(t *testing.T) {
 	onEachSQLDriver(t, func(s setup, db *sql.DB, insert func(*sql.Tx) error) {
 		lease := s.take(s.open())
 		tx, err := db.BeginTx(s.Context(), nil)

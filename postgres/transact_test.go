@@ -23,7 +23,7 @@ func (s setup) insert(tx pgx.Tx) error {
 	return err
 }
 
-func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
+func TestLockIsNotGrantedAgainBeforeTheCommit(t *testing.T) {
 	t.Parallel()
 	for how, end := range map[string]func(setup, *redlock.Lease){
 		"expiry":  func(s setup, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
@@ -49,7 +49,7 @@ func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
 				s.must(lease.Extend(t.Context()))
 				end(s, lease)
 				s.refused(redlock.ErrHeld)
-				s.refused(redlock.ErrHeld) // after the first one's sweep
+				s.refused(redlock.ErrHeld) // still held after the first attempt's sweep
 				return s.insert(tx)
 			}))
 			s.want(s.transact(lease, s.insert), redlock.ErrLost)
@@ -63,10 +63,10 @@ func TestNoSuccessorComesBeforeTheCommit(t *testing.T) {
 	}
 }
 
-func TestFrozenTransactionMakesWayAndCannotCommit(t *testing.T) {
+func TestFrozenTransactionLosesTheLockAndCannotCommit(t *testing.T) {
 	s := newSetup(t)
 	lease := s.take(s.open())
-	s.sql("UPDATE @.leases SET renewed = expires - interval '200 ms'") // a short TTL without its haste
+	s.sql("UPDATE @.leases SET renewed = expires - interval '200 ms'") // Transact sees a short TTL, but the lease does not expire
 	var next fence.Token
 	err := s.transact(lease, func(pgx.Tx) error {
 		s.sql("UPDATE @.leases SET expires = now()")
@@ -74,7 +74,7 @@ func TestFrozenTransactionMakesWayAndCannotCommit(t *testing.T) {
 		return nil
 	})
 	if err == nil || next == 0 {
-		t.Errorf("Transact returned %v, and the successor had token %d", err, next)
+		t.Errorf("Transact = %v, successor's token = %d; want an error and a nonzero token", err, next)
 	}
 }
 
@@ -107,10 +107,10 @@ func TestTransactionHasTheShorterOfTTLAndTheServersTimeouts(t *testing.T) {
 			s.must(tx.QueryRow(s.Context(), `SELECT current_setting('idle_in_transaction_session_timeout') || ' ' ||
 				current_setting('tcp_user_timeout'), current_setting('enable_seqscan')`).Scan(&got, &scans))
 			if got != c.want || scans != "on" {
-				s.Errorf("%+v: the timeouts are %s, and enable_seqscan is %s", c, got, scans)
+				s.Errorf("server timeouts %s and %s: got %q, enable_seqscan %s; want %q, on", c.idle, c.tcp, got, scans, c.want)
 			}
 		}
 	}
 	onEachRevision(t, func(s setup) { test(s, setup.pinned) })
-	test(newSetup(t), setup.pinnedAsBefore)
+	test(newSetup(t), setup.pinnedByOldClient)
 }

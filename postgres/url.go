@@ -17,10 +17,10 @@ import (
 	"example.com/redlock/driver"
 )
 
-// connectTimeout bounds the wait for a silent host, so that the next one gets its turn.
+// connectTimeout is the default connect_timeout. It limits how long an unresponsive host can delay a login.
 const connectTimeout = 3 * time.Second
 
-// parseURLs reads url, and then the URL in its parameter listen if there is one. Each may be keywords instead.
+// parseURLs parses url, and then its listen parameter if there is one. Both may also be in keyword/value form.
 func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 	source, first, err := parseURL(url, secure)
 	if err != nil {
@@ -80,7 +80,7 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	for _, f := range c.Fallbacks {
 		shown += f.Host
 	}
-	if strings.Contains(shown, "@") || strings.Contains(c.User, "?") { // a password has slipped into what errors show
+	if strings.Contains(shown, "@") || strings.Contains(c.User, "?") { // part of a password may be in a field that errors print
 		return nil, d.invalid()
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
@@ -91,7 +91,7 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	return config, err
 }
 
-// requireTLS leaves c no way to connect but with secure.
+// requireTLS makes c use the TLS configuration secure for every host, and removes its plaintext fallbacks.
 func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 	if c.TLSConfig == nil {
 		return backend.BadOption("TLS is configured, but the URL asks for a connection without it")

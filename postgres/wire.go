@@ -16,20 +16,20 @@ import (
 
 // session is one connection, for one request at a time.
 //
-// A request is one message of the simple protocol. So nothing is prepared, which a pooler would mix
-// up, and a client that freezes halfway holds no lock.
+// Each request is a single message of the simple query protocol. This avoids prepared statements, which
+// a pooler would mix up, and a client that freezes halfway through sending holds no database lock.
 //
-// A request that is given up is not cancelled. PgBouncer 1.18 crashes if the sender of a cancel
-// request exits at once, and pgx waits 15 s for one to a frozen server.
+// No cancel request is sent for an abandoned request. PgBouncer 1.18 crashes if the sender of a cancel
+// request exits immediately, and pgx blocks for 15 s when it sends one to a frozen server.
 type session interface {
 	// exchange returns the first value of each row. The session is broken if the answer is incomplete.
 	exchange(ctx context.Context, sql string) ([][]byte, error)
 	broken() bool
-	// end closes the connection. One that is borrowed goes back instead, unless discard is set.
+	// end closes the connection. A borrowed connection is returned to its pool instead, unless discard is set.
 	end(discard bool)
 }
 
-// hangUpTimeout is how long a connection gets to end in good order.
+// hangUpTimeout is the timeout for closing a connection gracefully.
 const hangUpTimeout = 200 * time.Millisecond
 
 // reply gathers the answer to one request.
@@ -48,7 +48,7 @@ func (r *reply) add(message pgproto3.BackendMessage) {
 	case *pgproto3.ErrorResponse:
 		r.err = pgconn.ErrorResponseToPgError(m)
 	case *pgproto3.NoticeResponse:
-		if m.Routine == "SyncRepWaitForLSN" { // somebody has cancelled the wait for the standby
+		if m.Routine == "SyncRepWaitForLSN" { // the wait for the synchronous standby was cancelled
 			r.err = errors.New(m.Message)
 		}
 	case *pgproto3.ReadyForQuery:
@@ -56,7 +56,7 @@ func (r *reply) add(message pgproto3.BackendMessage) {
 	}
 }
 
-// send closes conn if ctx ends first.
+// send writes message to conn. It closes conn if ctx is done before the write completes.
 func send(ctx context.Context, conn net.Conn, message pgproto3.FrontendMessage) error {
 	encoded, err := message.Encode(nil)
 	if err != nil {
@@ -71,12 +71,12 @@ func send(ctx context.Context, conn net.Conn, message pgproto3.FrontendMessage) 
 	return err
 }
 
-// exchange is session.exchange on a connection that pgx goes on to use.
+// exchange implements session.exchange for a connection that pgx still manages.
 func exchange(ctx context.Context, conn *pgx.Conn, sql string) ([][]byte, error) {
 	return countedExchange(ctx, conn, sql, new(atomic.Uint64))
 }
 
-// countedExchange is exchange, and adds one to received for each read.
+// countedExchange is like exchange, but also increments received after each read.
 func countedExchange(ctx context.Context, conn *pgx.Conn, sql string, received *atomic.Uint64) ([][]byte, error) {
 	var r reply
 	err := send(ctx, conn.PgConn().Conn(), &pgproto3.Query{String: sql})
@@ -99,14 +99,14 @@ func hangUp(conn *pgx.Conn) {
 	_ = conn.Close(ctx)
 }
 
-// ownSession is a connection that nobody else uses. It is always read, so it receives notifications
-// between requests, and knows without a ping that the server has hung up.
+// ownSession is a connection that the store opened and uses exclusively. A goroutine reads it
+// continuously, so it receives notifications between requests, and detects a disconnect without a ping.
 type ownSession struct {
 	conn net.Conn
-	// pid is the process id that the server gave at login. A pooler makes one up.
+	// pid is the backend process id that was reported at login. A pooler reports a fake id.
 	pid     uint32
 	replies chan reply
-	// lifeCtx ends when the connection does, with the reason.
+	// lifeCtx is cancelled when the connection ends, and its cause says why.
 	lifeCtx context.Context
 	fail    context.CancelCauseFunc
 	// received counts the messages from the server.
@@ -115,8 +115,8 @@ type ownSession struct {
 	notified atomic.Pointer[func(string)]
 }
 
-// hijack takes the network connection away from pgx, and makes a session of it. conn is of no other use
-// then.
+// hijack takes over the network connection from pgx, and wraps it in a session. conn must not be used
+// afterwards.
 func hijack(conn *pgx.Conn) (*ownSession, error) {
 	raw, err := conn.PgConn().Hijack()
 	if err != nil {
