@@ -61,8 +61,8 @@ func cutConstant(code string) (name, value string, ok bool) {
 	return name, value, isLocal && hasValue && strings.Contains(name, "_") && name == strings.ToUpper(name)
 }
 
-// expand returns code with the constants replaced by their literals. It runs at each start of a
-// program, so it looks only at the words that have an underscore.
+// expand returns code with the constants replaced by their literals. It delays a program's first
+// lock, so it looks only at the words that have an underscore.
 func (a *assembler) expand(code string) string {
 	code = strings.TrimSpace(code)
 	var done string

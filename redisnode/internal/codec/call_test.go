@@ -38,7 +38,7 @@ func TestEncodeCall(t *testing.T) {
 	r := bufio.NewReader(bytes.NewReader(e.Out))
 	shard := strconv.Itoa(protocol.Shard("x"))
 	for _, want := range []string{
-		"EVALSHA," + operations.sha + ",2,redlock:node,redlock:{x},d,g,9,," + shard + "," + idA,
+		"EVALSHA," + operations().sha + ",2,redlock:node,redlock:{x},d,g,9,," + shard + "," + idA,
 		"SET,redlock:{x}," + idB + ":7 me,NX,PXAT,1500",
 		"ZSCORE,redlock:counters," + shard,
 		"ZADD,redlock:counters,GT,7," + shard,

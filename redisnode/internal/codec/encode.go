@@ -34,7 +34,7 @@ func (e *Encoder) Call(c *protocol.Call, f *Format) {
 			f.Mode = max(f.Mode, EvalAfterLoad)
 		}
 		if f.Mode == EvalAfterLoad {
-			e.Out = resp.AppendCommand(e.Out, operations.load())
+			e.Out = resp.AppendCommand(e.Out, operations().load())
 		}
 		e.run(scriptRun{mode: f.Mode, merged: f.Merged}, c, c.Ops[from:to])
 	}
@@ -123,7 +123,7 @@ const (
 func (e *Encoder) run(how scriptRun, c *protocol.Call, ops []protocol.Op) {
 	start := len(e.Out)
 	e.words = 0
-	verb, name := operations.command(how.mode)
+	verb, name := operations().command(how.mode)
 	e.word(verb)
 	e.word(name)
 	e.number(int64(1 + len(ops)))

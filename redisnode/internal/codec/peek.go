@@ -22,7 +22,7 @@ func ReadSemaphore(l protocol.Line, merged bool) Query[protocol.LineReply] {
 	case merged:
 		kind = keysMerged
 	}
-	eval := peekScript.eval(keys, strconv.Itoa(max(l.Most, 1)-1), l.Peek.Client, kind)
+	eval := peekScript().eval(keys, strconv.Itoa(max(l.Most, 1)-1), l.Peek.Client, kind)
 	return Query[protocol.LineReply]{eval, func(reply any) (protocol.LineReply, error) {
 		r, err := decodePeek(reply, len(l.Peek.Slots))
 		return protocol.LineReply{Peek: r}, err

@@ -17,13 +17,13 @@ type Query[T any] struct {
 
 // CountKeys returns a script whose reply is how many of keys exist on the server that runs the scripts of k.
 func CountKeys(k protocol.Keyspace, keys []string) Eval {
-	return existsScript.eval([]string{k.Guard()}, keys...)
+	return existsScript().eval([]string{k.Guard()}, keys...)
 }
 
 // ReadQueue returns a query for the queue of a lock.
 func ReadQueue(l protocol.Line) Query[protocol.LineReply] {
 	keys := []string{l.Keys.Queue(l.Name), l.Keys.Clients()}
-	eval := waitersScript.eval(keys, strconv.Itoa(l.Most), strconv.Itoa(protocol.QueueTTL+protocol.ClockSlack))
+	eval := waitersScript().eval(keys, strconv.Itoa(l.Most), strconv.Itoa(protocol.QueueTTL+protocol.ClockSlack))
 	return Query[protocol.LineReply]{eval, decodeQueue}
 }
 

@@ -24,7 +24,7 @@ func Relay(c *protocol.Call, merged bool) (Query[protocol.Reply], error) {
 		return Query[protocol.Reply]{}, err
 	}
 	return Query[protocol.Reply]{
-		Eval:   Eval{operations, words[2:]}, // without EVALSHA and the digest
+		Eval:   Eval{operations(), words[2:]}, // without EVALSHA and the digest
 		Decode: func(reply any) (protocol.Reply, error) { return decodeRelayed(c, reply) },
 	}, nil
 }

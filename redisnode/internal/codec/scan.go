@@ -41,13 +41,13 @@ func DecodeScan(reply any) (keys []string, next string, err error) {
 
 // FilterLeases returns a query that selects the keys that may hold a lease from among an application's keys.
 func FilterLeases(keys []string) Query[[]string] {
-	return Query[[]string]{leasesScript.eval(keys), resp.Strings}
+	return Query[[]string]{leasesScript().eval(keys), resp.Strings}
 }
 
 // ReadMinHolds returns a query for one page of the locks that are under a minimum hold.
 func ReadMinHolds(s protocol.Scan) Query[protocol.ScanReply] {
 	keys := []string{s.Keys.Guard(), s.Keys.KeptIndex()}
-	eval := recordsScript.eval(keys, cmp.Or(s.Cursor, firstCursor), strconv.Itoa(s.Count))
+	eval := recordsScript().eval(keys, cmp.Or(s.Cursor, firstCursor), strconv.Itoa(s.Count))
 	return Query[protocol.ScanReply]{eval, decodeRecords}
 }
 

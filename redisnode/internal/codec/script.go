@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync"
 
 	"example.com/redlock/redisnode/internal/rediserr"
 )
@@ -15,20 +16,25 @@ type script struct{ source, sha string }
 
 var (
 	// operations carries out everything in a call that is not a plain command.
-	operations = newScript("constants", "call", "handover", "lease", "queue", "operations", "counting", "reclaim", "kept", "dispatch")
+	operations = lazyScript("constants", "call", "handover", "lease", "queue", "operations", "counting", "reclaim", "kept", "dispatch")
 
-	stateScript   = newScript("state")
-	swapScript    = newScript("swap")
-	waitersScript = newScript("constants", "waiters")
-	peekScript    = newScript("constants", "peek")
-	leasesScript  = newScript("constants", "leases")
-	recordsScript = newScript("constants", "records")
-	existsScript  = newScript("exists")
+	stateScript   = lazyScript("state")
+	swapScript    = lazyScript("swap")
+	waitersScript = lazyScript("constants", "waiters")
+	peekScript    = lazyScript("constants", "peek")
+	leasesScript  = lazyScript("constants", "leases")
+	recordsScript = lazyScript("constants", "records")
+	existsScript  = lazyScript("exists")
 )
 
 // dragonflyFlags lets a script on Dragonfly use keys that are not among its arguments. Other servers
 // read it as a comment. It shares the first line, which is empty, so that line numbers stay right.
 const dragonflyFlags = "--!df flags=allow-undeclared-keys"
+
+// lazyScript assembles a script on first use, because programs that use another store link this package too.
+func lazyScript(names ...string) func() *script {
+	return sync.OnceValue(func() *script { return newScript(names...) })
+}
 
 // newScript joins the named files into one script: see assembler.
 func newScript(names ...string) *script {

@@ -33,7 +33,7 @@ func ReadState(k protocol.Keyspace, probes [][]string) Query[State] {
 		args = append(append(args, strconv.Itoa(len(words))), words...)
 	}
 	return Query[State]{
-		Eval:   stateScript.eval(append(stateKeys(k), k.Counters(), k.CountersV1()), args...),
+		Eval:   stateScript().eval(append(stateKeys(k), k.Counters(), k.CountersV1()), args...),
 		Decode: func(reply any) (State, error) { return decodeState(reply, k, len(probes)) },
 	}
 }
@@ -82,7 +82,7 @@ func SwapState(k protocol.Keyspace, old, next guard.State) Query[bool] {
 			args = append(args, slot.Name, *slot.Text)
 		}
 	}
-	return Query[bool]{swapScript.eval(keys, args...), decodeSwap}
+	return Query[bool]{swapScript().eval(keys, args...), decodeSwap}
 }
 
 func decodeSwap(reply any) (bool, error) {

@@ -11,9 +11,9 @@ import (
 
 // These match a list of URLs that uses semicolons, quotes or brackets instead of plain commas.
 var (
-	secondURL  = regexp.MustCompile(`(?i);(` + schemePattern() + `)://`)
-	secondHost = regexp.MustCompile(`^[^?]*;[^@]*$|;[\w.-]+:\d+$`)
-	enclosed   = regexp.MustCompile(`^\[?["'“‘]|^\[[\w+-]+://`)
+	secondURL  = lazyRegexp(`(?i);(` + schemePattern() + `)://`)
+	secondHost = lazyRegexp(`^[^?]*;[^@]*$|;[\w.-]+:\d+$`)
+	enclosed   = lazyRegexp(`^\[?["'“‘]|^\[[\w+-]+://`)
 )
 
 // schemePattern returns a regular expression that matches any of urlSchemes. It also accepts Lettuce's
@@ -31,9 +31,9 @@ var errSemicolon = errors.New("it contains a semicolon: separate URLs with comma
 // explainList returns a better error than err if raw seems to come from a badly written list of URLs.
 func explainList(raw string, err error) error {
 	switch {
-	case enclosed.MatchString(raw):
+	case enclosed().MatchString(raw):
 		return errors.New("remove the quotes or brackets around it: they have become part of the value")
-	case secondHost.MatchString(raw):
+	case secondHost().MatchString(raw):
 		return errSemicolon
 	case mayBeCutAtComma(raw):
 		return fmt.Errorf("%w (in a password, write a comma as %%2C)", err)

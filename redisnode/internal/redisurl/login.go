@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -51,16 +50,16 @@ func parseLogin(s string) (login, error) {
 const hostPattern = `(?:[\w.-]+|\[[[:xdigit:]:.]+\])(?::\d+)?`
 
 // secondLogin matches a host between two logins, which would be mistaken for part of the password.
-var secondLogin = regexp.MustCompile(`@` + hostPattern + `,.*@`)
+var secondLogin = lazyRegexp(`@` + hostPattern + `,.*@`)
 
 // addressAndQuery matches hosts or a path that a query follows. Its group is that query.
-var addressAndQuery = regexp.MustCompile(`(?:^|@)(?:` + hostPattern + `(?:,` + hostPattern + `)*(?:/[^?]*)?|/[^?]*)\?(.*)`)
+var addressAndQuery = lazyRegexp(`(?:^|@)(?:` + hostPattern + `(?:,` + hostPattern + `)*(?:/[^?]*)?|/[^?]*)\?(.*)`)
 
 // endsInQuery reports whether the text before the last @ looks like a URL with parameters. Without this
 // check, the password in host:6379?password=a@b would be sent to b. The parameter db does not count,
 // because its value cannot contain an @.
 func endsInQuery(credentials string) bool {
-	match := addressAndQuery.FindStringSubmatch(credentials)
+	match := addressAndQuery().FindStringSubmatch(credentials)
 	return match != nil && slices.ContainsFunc(splitQuery(match[1]), func(p urlParameter) bool {
 		return p.known() && p.name != "db"
 	})

@@ -73,7 +73,7 @@ func Parse(raw string, config *tls.Config) (URL, error) {
 		return URL{}, errors.New("redisnode: bad node URL: it contains white space (separate URLs with commas; " +
 			"in a password, write a space as %20)")
 	}
-	if secondURL.MatchString(raw) { // for the same reason
+	if secondURL().MatchString(raw) { // for the same reason
 		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", errSemicolon)
 	}
 	parsed, err := parse(raw, config)
@@ -120,7 +120,7 @@ func cutURL(raw string) (urlParts, error) {
 	if manyHosts && strings.Contains(rest, "://") {
 		return urlParts{}, errors.New("it contains a second URL: write the scheme once, before all hosts, and give each node a URL of its own")
 	}
-	if manyHosts && secondLogin.MatchString(rest) {
+	if manyHosts && secondLogin().MatchString(rest) {
 		return urlParts{}, errors.New("it has credentials before more than one host: write them once, before the first (in a password, write @ as %40)")
 	}
 	u := urlParts{urlScheme: scheme}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -109,7 +108,7 @@ func (p urlParameter) known() bool {
 
 func (p urlParameter) secret() bool { return strings.HasSuffix(p.name, "password") }
 
-var parameterNameForm = regexp.MustCompile(`^[A-Za-z][\w.-]{0,39}$`)
+var parameterNameForm = lazyRegexp(`^[A-Za-z][\w.-]{0,39}$`)
 
 // checkParameters rejects the parameters that are unknown or cannot safely be ignored.
 func (u urlParts) checkParameters(config *tls.Config) error {
@@ -121,7 +120,7 @@ func (u urlParts) checkParameters(config *tls.Config) error {
 			err = u.checkKnown(p, config)
 		case afterPassword: // do not quote it, because it may be part of the password
 			err = errors.New("an unknown parameter follows a password (in a password, write & as %26)")
-		case parameterNameForm.MatchString(p.written):
+		case parameterNameForm().MatchString(p.written):
 			err = fmt.Errorf("the parameter %s is unknown: leave it out of the URL for locks", p.written)
 		default:
 			err = errors.New("a parameter is not written as name=value")

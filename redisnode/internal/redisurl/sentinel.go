@@ -3,15 +3,14 @@ package redisurl
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
 var (
-	masterNameForm = regexp.MustCompile(`^[\w.:-]+$`)
-	databaseForm   = regexp.MustCompile(`^\d+$`)
+	masterNameForm = lazyRegexp(`^[\w.:-]+$`)
+	databaseForm   = lazyRegexp(`^\d+$`)
 )
 
 // sentinel interprets u as the URL of a master behind Sentinel.
@@ -63,7 +62,7 @@ func (u urlParts) sentinelHosts() ([]string, error) {
 
 func (u urlParts) masterAndDB() (master, db string, err error) {
 	master, db, both := strings.Cut(u.path, "/")
-	if !both && databaseForm.MatchString(master) {
+	if !both && databaseForm().MatchString(master) {
 		// Other clients have only the database in the path.
 		db = master
 		master = ""
@@ -76,7 +75,7 @@ func (u urlParts) masterAndDB() (master, db string, err error) {
 		return "", "", errors.New("the master's name is missing: write redis+sentinel://host1,host2,host3/mymaster")
 	case strings.Contains(master+db, ","):
 		return "", "", errors.New("a comma follows the master's name: list all sentinels before it, and begin the next URL with its scheme")
-	case !masterNameForm.MatchString(master):
+	case !masterNameForm().MatchString(master):
 		return "", "", errors.New("the master's name may have only letters, digits and . : _ -")
 	}
 	return master, db, nil
