@@ -3,7 +3,7 @@
 // Keys have the same layout as in clientv3/concurrency, so the lock NAME is the same lock as "etcdctl lock
 // redlock/NAME".
 //
-// README.md in this directory covers setup, guarantees and limits. The sections below add detail.
+// See etcd/README.md for setup, guarantees and limits. The sections below add detail.
 //
 // # Stored data
 //

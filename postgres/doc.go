@@ -4,11 +4,11 @@
 // [Open], [New] and [NewDB] return a [redlock.Locker]. Create its tables with Locker.Init, or with the SQL
 // that [Schema] returns. [Transact] checks a lease and runs your writes in one transaction.
 //
-// README.md in this directory covers setup, guarantees and limits. The sections below add detail.
+// See postgres/README.md for setup, guarantees and limits. The sections below add detail.
 //
 // # Stored data
 //
-// Each namespace is a schema called locks_<namespace>, with two tables and the functions in schema.sql. The
+// Each namespace is a schema called locks_<namespace>, with two tables and the functions that use them. The
 // table counters has at most 1024 rows. The table leases has a row for each holder, waiter and minimum
 // hold. A client that gives up during an outage may leave a row in the state "dropped", which blocks no
 // other client and expires after a minute. A Locker deletes up to 1,000 expired rows on its first try and

@@ -2,7 +2,7 @@
 // queue of ephemeral znodes, which Curator or kazoo clients can join too. Handles and minimum holds fail
 // with ErrUnsupported, because a znode ends with its session, which another client cannot take over.
 //
-// README.md in this directory covers setup, guarantees and limits. The sections below add detail.
+// See zookeeper/README.md for setup, guarantees and limits. The sections below add detail.
 //
 // # Stored data
 //

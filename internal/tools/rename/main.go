@@ -1,6 +1,7 @@
 // Command rename sets the module path of the repository: in go.mod files,
 // imports, documentation and scripts. It also replaces the passages of the manual
-// that say that nothing is published. Run it in the root of the repository:
+// that say that nothing is published. If the path is a repository on GitHub, the pages
+// that public Go comments cite become URLs. Run it in the root of the repository:
 //
 //	go run ./internal/tools/rename -module github.com/you/redlock
 package main
@@ -61,6 +62,9 @@ func rename(dir, to string) (int, error) {
 			return err // a file with a zero byte is no text
 		}
 		changed, err := replace(name, text, old, to)
+		if err == nil {
+			changed, err = linkPages(dir, name, changed, to)
+		}
 		if err == nil && !bytes.Equal(changed, text) {
 			rewritten[name] = changed
 		}

@@ -131,3 +131,31 @@ func TestRenameReplacesWhatSaysThatNothingIsPublished(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestRenameLinksPagesInPublicComments(t *testing.T) {
+	// Each @ marks where a URL must begin.
+	const marked = `// Package a follows @docs/a.md (@docs/b.md#two-words), and not https://example.net/docs/c.md.
+package a
+
+// Hint is explained in
+// @sub/README.md.
+const Hint = "// see docs/a.md"
+`
+	plain := strings.ReplaceAll(marked, "@", "")
+	dir := write(t, map[string]string{"go.mod": before["go.mod"], "a.go": plain, "a_test.go": plain, "sub/internal/a.go": plain})
+	for _, step := range []struct{ module, url string }{
+		{"example.org/vanity", ""},
+		{"github.com/you/lock", "https://github.com/you/lock/blob/HEAD/"},
+		{"github.com/them/lock", "https://github.com/them/lock/blob/HEAD/"},
+	} {
+		if _, err := rename(dir, step.module); err != nil {
+			t.Fatal(err)
+		}
+		linked := strings.ReplaceAll(marked, "@", step.url)
+		for name, want := range map[string]string{"a.go": linked, "a_test.go": plain, "sub/internal/a.go": plain} {
+			if got := read(t, dir, name); got != want {
+				t.Errorf("%s in %s:\n%s\nwant:\n%s", name, step.module, got, want)
+			}
+		}
+	}
+}
