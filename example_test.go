@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/locktest"
+	"example.com/redlock/memnode"
+	"example.com/redlock/quorum"
 )
 
 // charge represents work that must not be done twice.
@@ -46,6 +49,204 @@ func ExampleLocker_Do() {
 	// Output:
 	// held: invoice/42 until the context ends: true
 	// error: <nil>
+}
+
+// This example distinguishes the usual errors. Whether a retry is safe depends on whether the function
+// began, because the function may have done part of its work.
+func ExampleLocker_Do_errors() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	other, err := lk.Acquire(ctx, "invoice/42", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer other.Release(ctx)
+
+	for _, name := range []string{"invoice/42", "invoice/43"} {
+		began := false
+		err := lk.Do(ctx, name, &redlock.AcquireOptions{Wait: redlock.NoWait}, func(ctx context.Context, l *redlock.Lease) error {
+			began = true
+			return charge(ctx, name, l.Token())
+		})
+		switch {
+		case err == nil:
+			fmt.Println(name, "is charged")
+		case began: // the function's own error, or ErrLost, for example
+			fmt.Println(name, "may have been charged:", err)
+		case errors.Is(err, redlock.ErrHeld):
+			fmt.Println(name, "is locked by another client, so try again later")
+		case errors.Is(err, redlock.ErrNoQuorum):
+			fmt.Println("the store is unavailable, so try again later")
+		default:
+			fmt.Println(name, "could not be locked:", err)
+		}
+	}
+	// Output:
+	// invoice/42 is locked by another client, so try again later
+	// invoice/43 is charged
+}
+
+// Use Acquire when the work does not fit into one function. Pass the lease's context to the work, so
+// that it stops if the lock is lost.
+func ExampleLocker_Acquire() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	lease, err := lk.Acquire(ctx, "invoice/42", &redlock.AcquireOptions{Wait: 30 * time.Second})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lease.Release(ctx)
+
+	err = charge(lease.Context(), lease.Name(), lease.Token())
+	fmt.Println("error:", err)
+	// Output:
+	// error: <nil>
+}
+
+// The context ends with the lease, and context.Cause gives the reason.
+func ExampleLease_Context() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	lease, err := lk.Acquire(ctx, "deploy", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lease.Release(ctx)
+
+	// An operator breaks the lock. Extend notices that now, rather than at the next automatic renewal.
+	if err := lk.Break(ctx, "deploy", nil); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("extended:", lease.Extend(ctx) == nil)
+
+	<-lease.Context().Done()
+	fmt.Println("lost:", errors.Is(context.Cause(lease.Context()), redlock.ErrLost))
+	// Output:
+	// extended: false
+	// lost: true
+}
+
+// Readers hold a lock together in Shared mode, and exclude a writer.
+func ExampleLocker_Acquire_shared() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	for _, reader := range []string{"search", "export"} {
+		lease, err := lk.Acquire(ctx, "catalog", &redlock.AcquireOptions{Mode: redlock.Shared})
+		if err != nil {
+			log.Fatal(err)
+		}
+		defer lease.Release(ctx)
+		fmt.Println(reader, "is reading")
+	}
+	_, err := lk.TryAcquire(ctx, "catalog", nil)
+	fmt.Println("a writer has to wait:", errors.Is(err, redlock.ErrHeld))
+	// Output:
+	// search is reading
+	// export is reading
+	// a writer has to wait: true
+}
+
+// A minimum hold keeps the lock after the function has returned, so this alert is sent at most once an hour.
+func ExampleLocker_Do_minHold() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	for _, host := range []string{"host-a", "host-b"} {
+		options := &redlock.AcquireOptions{MinHold: time.Hour, Wait: redlock.NoWait, Owner: host}
+		err := lk.Do(ctx, "alert/disk-full", options, func(context.Context, *redlock.Lease) error {
+			fmt.Println(host, "sends the alert")
+			return nil
+		})
+		if kept, ok := errors.AsType[*redlock.KeptError](err); ok {
+			fmt.Println(host, "skips it, because", kept.Owner, "has sent it")
+		} else if err != nil {
+			log.Fatal(err)
+		}
+	}
+	// Output:
+	// host-a sends the alert
+	// host-b skips it, because host-a has sent it
+}
+
+func ExampleLocker_Inspect() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	lease, err := lk.Acquire(ctx, "deploy", &redlock.AcquireOptions{Owner: "host-a"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lease.Release(ctx)
+
+	status, err := lk.Inspect(ctx, "deploy")
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Printf("held: %t, owner: %s, waiting: %d\n", status.Held, status.Owner, status.Waiting)
+	// Output:
+	// held: true, owner: host-a, waiting: 0
+}
+
+func ExampleLocker_List() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	leases, err := lk.AcquireAll(ctx, []string{"account/7", "invoice/42", "invoice/43"}, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer leases.Release(ctx)
+
+	locks, err := lk.List(ctx, "invoice/*")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, status := range locks {
+		fmt.Println(status.Name)
+	}
+	// Output:
+	// invoice/42
+	// invoice/43
+}
+
+// This example maintains a gauge of the leases that a Locker holds.
+func ExampleObserver() {
+	var held atomic.Int64
+	options := &redlock.Options{Observer: func(e redlock.Event) {
+		switch e.Kind {
+		case redlock.EventAcquired:
+			held.Add(1)
+		case redlock.EventReleased, redlock.EventLost, redlock.EventMoved:
+			held.Add(-1)
+		}
+	}}
+
+	ctx := context.Background()
+	lk := openInMemory(ctx, options) // a service passes the options to redlock.Open
+	defer lk.Close(ctx)
+
+	err := lk.Do(ctx, "invoice/42", nil, func(context.Context, *redlock.Lease) error {
+		fmt.Println("during Do:", held.Load())
+		return nil
+	})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("afterwards:", held.Load())
+	// Output:
+	// during Do: 1
+	// afterwards: 0
 }
 
 func ExampleLocker_TryAcquire() {
@@ -127,4 +328,20 @@ func ExampleLease_Handle() {
 	// Output:
 	// a handle works once: true
 	// released: true
+}
+
+// openInMemory is like locktest.InMemory, but uses the Observer of o.
+func openInMemory(ctx context.Context, o *redlock.Options) *redlock.Locker {
+	b, err := quorum.New([]quorum.Node{memnode.New("node")}, &quorum.Config{Observer: o.Observer})
+	if err != nil {
+		log.Fatal(err)
+	}
+	lk, err := redlock.New(b, nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	if _, err := lk.Init(ctx, nil); err != nil {
+		log.Fatal(err)
+	}
+	return lk
 }

@@ -2,22 +2,28 @@ package redisgate_test
 
 import (
 	"context"
-	"fmt"
+	"errors"
+	"log"
 
+	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/redisgate"
 )
 
-// The commands of one lease go through the gate that was opened with its token.
-// It needs a server, so it only compiles here. With go-redis, Conn is
-// client.Do(ctx, args...).Result() with the arguments as []any.
+var (
+	server redisgate.Conn  // with go-redis, its Do calls client.Do(ctx, args...).Result() with the arguments as []any
+	locker *redlock.Locker // from redlock.Open
+)
+
+// This example sells three apples. The holder opens the gate with its token before the first read, and
+// then sends every command through the gate.
 func Example() {
-	sell := func(ctx context.Context, conn redisgate.Conn, token fence.Token) error {
-		gate, err := redisgate.New(conn, "fruit")
-		if err != nil {
-			return err
-		}
-		w, err := gate.Open(ctx, token) // lease.Token(); before the first read
+	gate, err := redisgate.New(server, "fruit")
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = locker.Do(context.Background(), "fruit", nil, func(ctx context.Context, l *redlock.Lease) error {
+		w, err := gate.Open(ctx, l.Token())
 		if err != nil {
 			return err
 		}
@@ -25,9 +31,13 @@ func Example() {
 		if err != nil {
 			return err
 		}
-		fmt.Println("left:", left)
+		log.Println("apples in stock:", left)
 		_, err = w.Do(ctx, "HINCRBY", "stock:{fruit}", "apples", "-3")
 		return err
+	})
+	if errors.Is(err, fence.ErrStale) {
+		log.Print("nothing was sold, because a newer holder has opened the gate")
+	} else if err != nil {
+		log.Fatal(err)
 	}
-	_ = sell
 }

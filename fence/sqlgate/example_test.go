@@ -3,20 +3,30 @@ package sqlgate_test
 import (
 	"context"
 	"database/sql"
+	"errors"
+	"log"
 
+	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
 )
 
-// Work gets its transaction from the gate, so it cannot read before the gate is
-// open. It needs a database, so it only compiles here.
+var (
+	db     *sql.DB         // from sql.Open
+	locker *redlock.Locker // from redlock.Open
+)
+
+// This example sells three apples from a table in PostgreSQL. The function gets its transaction from the
+// gate, so it cannot read before the token has been checked.
 func ExampleGate_Do() {
-	sell := func(ctx context.Context, db *sql.DB, token fence.Token) error {
-		if err := sqlgate.CreateTable(ctx, db); err != nil { // once
-			return err
-		}
-		gate := sqlgate.New(nil)                                                // PostgreSQL
-		return gate.Do(ctx, db, "stock/apples", token, func(tx *sql.Tx) error { // lease.Token()
+	ctx := context.Background()
+	if err := sqlgate.CreateTable(ctx, db); err != nil { // needed only once
+		log.Fatal(err)
+	}
+	gate := sqlgate.New(nil)
+
+	err := locker.Do(ctx, "stock/apples", nil, func(ctx context.Context, l *redlock.Lease) error {
+		return gate.Do(ctx, db, l.Name(), l.Token(), func(tx *sql.Tx) error {
 			var left int
 			if err := tx.QueryRowContext(ctx, "SELECT count FROM stock WHERE item = $1", "apples").Scan(&left); err != nil {
 				return err
@@ -24,6 +34,10 @@ func ExampleGate_Do() {
 			_, err := tx.ExecContext(ctx, "UPDATE stock SET count = $1 WHERE item = $2", left-3, "apples")
 			return err
 		})
+	})
+	if errors.Is(err, fence.ErrStale) {
+		log.Print("nothing was sold, because a newer holder has opened the gate")
+	} else if err != nil {
+		log.Fatal(err)
 	}
-	_ = sell
 }
