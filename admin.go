@@ -13,7 +13,7 @@ import (
 // It is an alias of [backend.NodeState], which has these fields:
 //
 //	Node       string        // the node's address, without credentials
-//	Standing   string        // for example "ok", "new", "quarantined" or "unreachable"
+//	Standing   string        // whether the node votes; see below
 //	Left       time.Duration // the rest of the quarantine
 //	Durable    bool          // the node votes immediately after a restart
 //	HasRecords bool          // the node had already been initialised
@@ -21,6 +21,16 @@ import (
 //	RunID      string        // identifies the server's process
 //	Version    string        // identifies the server's software
 //	Err        error         // why the node does not vote
+//
+// Standing is one of these values:
+//   - "ok": the node votes.
+//   - "new": the node is empty, or was empty until this call.
+//   - "durable": the node has restarted and is marked as durable. It votes once a client with
+//     permission to run CONFIG GET has used it.
+//   - "quarantined": the node may have lost leases, and does not vote for the time in Left.
+//   - "fenced": the node does not vote until a change of configuration is complete.
+//   - "outdated": the node missed a change of configuration.
+//   - "mismatch", "unfit" or "unreachable": see Err for details.
 type NodeState = backend.NodeState
 
 // Nodes returns the state of every node, including whether it accepts this client's configuration.

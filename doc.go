@@ -39,6 +39,38 @@
 //   - [example.com/redlock/etcd]
 //   - [example.com/redlock/zookeeper]
 //
+// # Other packages
+//
+// These packages solve common problems with a Locker:
+//   - [example.com/redlock/elect] chooses one leader among many processes.
+//   - [example.com/redlock/every] runs a job once per period, even though many hosts start it.
+//   - [example.com/redlock/semaphore] lets at most n callers work at the same time.
+//   - [example.com/redlock/locktest] lets you test your code without a server, on the
+//     in-memory nodes of [example.com/redlock/memnode].
+//
+// A gate protects a resource from late writes by checking fencing tokens:
+//   - [example.com/redlock/fence/sqlgate] protects data in an SQL database.
+//   - [example.com/redlock/fence/redisgate] protects Redis keys.
+//   - [example.com/redlock/fence/httpgate] protects an HTTP service.
+//   - [example.com/redlock/fence/filegate] protects a local file.
+//   - [example.com/redlock/fence/memgate] protects a value in memory.
+//
+// Separate modules connect Redlock to other software:
+//   - [example.com/redlock/contrib/goredis] creates a Locker from your go-redis client.
+//   - [example.com/redlock/contrib/prometheus] exports metrics.
+//   - [example.com/redlock/contrib/cron] runs each tick of a robfig/cron job on one instance.
+//   - [example.com/redlock/contrib/gocron] does the same for gocron.
+//   - [example.com/redlock/cmd/redlock] is the command, for shell scripts and operators.
+//
+// Most applications do not import the remaining packages:
+//   - [example.com/redlock/redisnode] connects to Redis, with a custom dialer or rotating credentials.
+//   - [example.com/redlock/quorum] implements locks on those Redis nodes.
+//   - [example.com/redlock/driver] helps you add another store.
+//   - [example.com/redlock/backend] defines the interface to a store, and the types that
+//     have aliases here, such as [Status].
+//   - [example.com/redlock/backend/backendtest] has the tests that every store must pass.
+//   - The packages in testkit are for Redlock's own tests.
+//
 // # Nodes, quorum and quarantine
 //
 // On Redis, each server is a node with one vote. A lease is held while a quorum of the nodes, by

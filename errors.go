@@ -75,10 +75,21 @@ type KeptError = backend.KeptError
 //
 // It is an alias of [backend.UnfitError], which has these fields:
 //
-//	Reason backend.UnfitReason // for example backend.UnfitReplica
+//	Reason backend.UnfitReason // the kind of problem; see below
 //	Other  string              // the other server involved, such as a replica's master
 //	Text   string              // a human-readable explanation
 //	Err    error               // the server's error, if it revealed the problem
+//
+// Reason is one of these values:
+//   - [backend.UnfitVersion]: the server lacks a command or an option that locks need.
+//   - [backend.UnfitMode]: the server does not match its URL, for example because it is a sentinel.
+//   - [backend.UnfitReplica]: the server is a replica.
+//   - [backend.UnfitEviction]: the server keeps evicting keys, or may evict them despite a durable mark.
+//   - [backend.UnfitPersistence]: the server does not persist every write, as a durable mark requires.
+//   - [backend.UnfitSameServer]: the server is also listed under another address.
+//   - [backend.UnfitSeveralServers]: connections to the address reach different servers.
+//   - [backend.UnfitInfo]: the server's INFO lacks a field that a check needs.
+//   - [backend.UnfitPermission]: the user lacks a permission that locks need.
 type UnfitError = backend.UnfitError
 
 // MismatchError is an [ErrMismatch] that explains how the configurations differ. Use [errors.As] to
@@ -97,8 +108,15 @@ type MismatchError = backend.MismatchError
 //
 // It is an alias of [backend.ClockError], which has these fields:
 //
-//	Reason backend.ClockReason // for example backend.ClockAhead
+//	Reason backend.ClockReason // the kind of problem; see below
 //	By     time.Duration       // the least that the clock moved; negative if behind, 0 if unknown
+//
+// Reason is one of these values:
+//   - [backend.ClockAhead]: the clock jumped ahead or runs fast.
+//   - [backend.ClockBehind]: the clock jumped back or runs slow.
+//   - [backend.ClockFrozen]: the clock has stopped.
+//   - [backend.ClockMoved]: the clock moved, but this client did not see how.
+//   - [backend.ClockUndecided]: too few nodes answer to tell which node's clock has moved.
 type ClockError = backend.ClockError
 
 // QuorumError describes a failed operation, including each node's answer. Use [errors.As] to obtain
@@ -120,7 +138,7 @@ type QuorumError = backend.QuorumError
 // It is an alias of [backend.Vote], which has these fields:
 //
 //	Node      string          // the node's address, without credentials
-//	Outcome   backend.Outcome // for example backend.OutcomeGranted
+//	Outcome   backend.Outcome // the kind of answer; see below
 //	Took      time.Duration   // how long the answer took
 //	Holder    string          // identifies the lock's holder on this node
 //	Owner     string          // the holder's owner label
@@ -129,6 +147,15 @@ type QuorumError = backend.QuorumError
 //	Kept      bool            // only a minimum hold remains
 //	Since     time.Time       // roughly when the holder acquired the lock, if known
 //	Err       error           // details of a vote that was not granted, or nil
+//
+// Outcome is one of these values:
+//   - [backend.OutcomeGranted]: the node gave its vote or performed the request.
+//   - [backend.OutcomeRefused]: the lock has a holder.
+//   - [backend.OutcomeSilent]: the node did not answer in time, but may have performed the request.
+//   - [backend.OutcomeFailed]: the node or the connection returned an error.
+//   - [backend.OutcomeOpen]: the result was decided before the node answered.
+//   - [backend.OutcomeQuarantined]: the node does not vote for the time in Remaining.
+//   - [backend.OutcomeUnasked]: nothing was sent to the node.
 type Vote = backend.Vote
 
 // MayBeHeld reports whether a node may still have this client's key for the lock after err. That

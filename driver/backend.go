@@ -136,7 +136,7 @@ func (b *Backend) Close(ctx context.Context) error {
 	return err
 }
 
-// Reporter connects redlock.Locker.Compose to the Observer. It is of no use outside this module.
+// Reporter connects redlock.Locker.Compose to the Observer. It is not for applications.
 func (b *Backend) Reporter() (*report.Reporter, report.Clock) { return b.report, b.clock }
 
 // InOutage reports whether the store is known to be unavailable, without asking it. A Locker uses it to

@@ -10,6 +10,8 @@ import (
 )
 
 // Hello introduces the client to the node. It fails if the server or the user lacks a command that locks need.
+//
+// This method is for package quorum, not for applications.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	if err := n.prepare(ctx, h); err != nil {
 		return protocol.HelloReply{}, err
@@ -96,16 +98,22 @@ func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
 }
 
 // Watch reports how long clients have observed the node's quarantine, and may end the quarantine.
+//
+// This method is for package quorum, not for applications.
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	return guard.Watch(n.store(ctx, w.Keys), w)
 }
 
 // Tokens returns the largest token number that the node has issued.
+//
+// This method is for package quorum, not for applications.
 func (n *Node) Tokens(ctx context.Context, t protocol.Tokens) (protocol.TokensReply, error) {
 	return guard.Tokens(n.store(ctx, t.Keys), t)
 }
 
 // Configure changes the configuration stored on the node.
+//
+// This method is for package quorum, not for applications.
 func (n *Node) Configure(ctx context.Context, c protocol.Configure) (protocol.ConfigureReply, error) {
 	return guard.Configure(n.store(ctx, c.Keys), c)
 }

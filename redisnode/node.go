@@ -33,6 +33,8 @@ type Conn interface {
 }
 
 // Node is a Redis server, or a hash slot of a Redis Cluster, that votes on locks.
+//
+// Applications only open a Node and pass it to redlock.OpenNodes. The Locker then calls its methods.
 type Node struct {
 	name  string
 	conn  Conn
@@ -92,6 +94,8 @@ func (n *Node) placement() protocol.Placement {
 }
 
 // Line returns the queue of a lock.
+//
+// This method is for package quorum, not for applications.
 func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
 	l.Keys = n.keyspace(l.Keys)
 	if l.Peek != nil {
@@ -102,6 +106,8 @@ func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, e
 
 // Scan returns one page of lock names. It needs one command, or two with plain keys, because only
 // the values show which plain keys are leases.
+//
+// This method is for package quorum, not for applications.
 func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error) {
 	s.Keys = n.keyspace(s.Keys)
 	if s.Kept {

@@ -1,4 +1,4 @@
-// Package await lets a test wait for a condition instead of sleeping for a guessed time.
+// Package await, for Redlock's own tests, waits for a condition instead of sleeping for a guessed time.
 package await
 
 import (

@@ -1,4 +1,5 @@
-// Package certs creates a private certificate authority and certificates for TLS tests.
+// Package certs, for Redlock's own tests, creates a private certificate authority and certificates for
+// TLS.
 package certs
 
 import (

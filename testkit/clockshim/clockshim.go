@@ -1,5 +1,5 @@
-// Package clockshim lets a test move, speed up and stop the wall clock of a running child process, such
-// as redis-server, without affecting other processes.
+// Package clockshim, for Redlock's own tests, moves, speeds up and stops the wall clock of a running
+// child process, such as redis-server, without affecting other processes.
 //
 // It compiles and preloads a small library (preload/clockshim.c) that replaces gettimeofday, time and
 // clock_gettime, so it works only for dynamically linked programs on Linux. CLOCK_MONOTONIC is

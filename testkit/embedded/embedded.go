@@ -1,5 +1,5 @@
-// Package embedded runs Redis nodes inside this process, for the demo and for tests that need no real
-// server.
+// Package embedded, for Redlock's own tests, runs Redis nodes inside this process. The command's demo
+// uses it too.
 //
 // It is based on miniredis, and adds what a lock needs: the INFO sections that identify a server, an
 // adjustable clock that controls when keys expire, and restarts that change the run_id and empty the

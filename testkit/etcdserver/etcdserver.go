@@ -1,5 +1,6 @@
-// Package etcdserver runs real etcd clusters on loopback ports, whose members tests kill, freeze and
-// restart. A member dies with the process that started it. The caller supplies the client.
+// Package etcdserver, for Redlock's own tests, runs real etcd clusters on loopback ports, and can kill,
+// freeze and restart their members. A member dies with the process that started it. The caller supplies
+// the client.
 package etcdserver
 
 import (

@@ -1,5 +1,6 @@
-// Package faultproxy is a TCP proxy that injects network faults between clients and one server: delays,
-// black holes, lost replies, resets, refused connections and duplicated requests.
+// Package faultproxy, for Redlock's own tests, is a TCP proxy that injects network faults between
+// clients and one server: delays, black holes, lost replies, resets, refused connections and duplicated
+// requests.
 //
 // All methods work on a running proxy and are safe for concurrent use. Unless noted otherwise, a
 // setting applies to both existing and future connections.

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package mysqlserver runs a real MariaDB or MySQL server for tests. Clients connect through a Unix
-// socket, and supply their own driver. The server dies with the process that started it.
+// Package mysqlserver, for Redlock's own tests, runs a real MariaDB or MySQL server. Clients connect
+// through a Unix socket, and supply their own driver. The server dies with the process that started it.
 package mysqlserver
 
 import (

@@ -1,5 +1,5 @@
-// Package naive provides deliberately flawed locks, with which a test can prove that it detects a
-// broken lock.
+// Package naive, for Redlock's own tests, provides deliberately flawed locks, with which a test can
+// prove that it detects a broken lock.
 package naive
 
 import (

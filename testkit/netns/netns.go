@@ -1,5 +1,6 @@
-// Package netns builds a network of Linux network namespaces, in which a test can cause real partitions.
-// Unlike a proxy, it also separates servers from each other. It needs root, ip, nft and util-linux.
+// Package netns, for Redlock's own tests, builds a network of Linux network namespaces, in which a test
+// can cause real partitions. Unlike a proxy, it also separates servers from each other. It needs root,
+// ip, nft and util-linux.
 //
 // Each host is a namespace, and so is the switch that connects them. Nothing is added to the machine's
 // own network, and no packet can reach it. The namespaces have no names: only open files and processes

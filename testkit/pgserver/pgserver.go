@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package pgserver runs real PostgreSQL servers on loopback ports, to be killed, frozen and restarted
-// by tests. A server dies with the process that started it. The caller supplies the driver.
+// Package pgserver, for Redlock's own tests, runs real PostgreSQL servers on loopback ports, and can
+// kill, freeze and restart them. A server dies with the process that started it. The caller supplies
+// the driver.
 package pgserver
 
 import (

@@ -1,6 +1,6 @@
-// Package redisserver runs real redis-server or valkey-server processes on loopback ports, for `redlock
-// up` and for tests that kill, freeze and restart them. StartCluster and StartSentinel start groups of
-// servers.
+// Package redisserver, for Redlock's own tests, runs real redis-server or valkey-server processes on
+// loopback ports, and can kill, freeze and restart them. The command "redlock up" uses it too.
+// StartCluster and StartSentinel start groups of servers.
 //
 // Call Stop before your process exits. On Linux, a server also dies when the process that started it
 // dies, even from kill -9. Each server has its own process group, so that Ctrl-C reaches only your

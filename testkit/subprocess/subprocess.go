@@ -1,4 +1,5 @@
-// Package subprocess runs a program that a test can freeze and kill, such as a client of a lock.
+// Package subprocess, for Redlock's own tests, runs a program that a test can freeze and kill, such as
+// a client of a lock.
 //
 // The process is in a group of its own, so ^C does not reach it. On Linux it dies with the process that
 // started it, even while it is frozen.

@@ -1,5 +1,5 @@
-// Package ticktest checks that several schedulers run each tick of a job once, in real time and on
-// real Redis servers.
+// Package ticktest, for Redlock's own tests, checks that several schedulers run each tick of a job
+// once, in real time and on real Redis servers.
 package ticktest
 
 import (

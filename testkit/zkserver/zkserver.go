@@ -1,5 +1,6 @@
-// Package zkserver runs real ZooKeeper ensembles on loopback ports, whose members tests kill, freeze
-// and restart. A member dies with the process that started it. The caller supplies the client.
+// Package zkserver, for Redlock's own tests, runs real ZooKeeper ensembles on loopback ports, and can
+// kill, freeze and restart their members. A member dies with the process that started it. The caller
+// supplies the client.
 //
 // A tick is 200 ms, and sessions last from 400 ms to an hour. A frozen leader is replaced after three
 // seconds.

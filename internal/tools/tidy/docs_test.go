@@ -23,7 +23,7 @@ func internalInExample(f *file) (violations []string) {
 		return nil
 	}
 	for _, p := range f.imports() {
-		if strings.Contains("/"+p+"/", "/internal/") {
+		if isInternal(p) {
 			violations = append(violations, f.path+": has an Example, and imports "+p+", which users cannot")
 		}
 	}

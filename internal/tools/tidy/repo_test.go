@@ -2,10 +2,12 @@ package tidy
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -80,6 +82,35 @@ func (f *file) at(n ast.Node) string {
 
 func (f *file) line(p token.Pos) int {
 	return 1 + strings.Count(f.text[:int(p-f.ast.FileStart)], "\n")
+}
+
+// source returns the text of an expression.
+func source(e ast.Expr) string { return types.ExprString(e) }
+
+// receiver returns the type that fn is a method of, or "" for a function.
+func receiver(fn *ast.FuncDecl) string {
+	if fn.Recv == nil {
+		return ""
+	}
+	return strings.TrimPrefix(source(fn.Recv.List[0].Type), "*")
+}
+
+// typeSpecs returns the top-level types of the files, each with its comment in Doc.
+func typeSpecs(list ...*file) (specs []ast.TypeSpec) {
+	for _, f := range list {
+		for _, d := range f.ast.Decls {
+			group, ok := d.(*ast.GenDecl)
+			if !ok || group.Tok != token.TYPE {
+				continue
+			}
+			for _, s := range group.Specs {
+				spec := *s.(*ast.TypeSpec)
+				spec.Doc = cmp.Or(spec.Doc, group.Doc)
+				specs = append(specs, spec)
+			}
+		}
+	}
+	return specs
 }
 
 // parse makes a file of a source in memory.
