@@ -70,8 +70,9 @@ func TestDeadLinkIsFound(t *testing.T) {
 
 func TestCitedPagesExist(t *testing.T) {
 	repo := os.DirFS(root)
+	ownURL := "https://" + modulePath(t) + "/blob/HEAD/" // see internal/tools/rename
 	for _, name := range findFiles(t, repo, mayCitePages) {
-		report(t, deadCitations(repo, name, readText(t, name)))
+		report(t, deadCitations(repo, name, strings.ReplaceAll(readText(t, name), ownURL, "")))
 	}
 }
 
