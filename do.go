@@ -49,7 +49,7 @@ func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Conte
 	defer lk.bodies.Done()
 	bodyCtx, cancel := context.WithCancelCause(held)
 	defer cancel(nil)
-	stop := context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
+	stop := l.cancelAtEnd(cancel)
 	defer stop()
 	defer func() {
 		ended := context.Cause(l.ctx)

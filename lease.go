@@ -14,6 +14,9 @@ import (
 
 // Lease is one client's time-limited hold on a lock. Each acquisition returns a new Lease. It is
 // safe for concurrent use, and any goroutine may release it.
+//
+// A nil or zero Lease is not usable, and its methods may panic. If a mock in your tests has to
+// return a Lease, get one from [example.com/redlock/locktest.NewLease].
 type Lease struct {
 	locker *Locker
 	name   string
@@ -35,6 +38,7 @@ type Lease struct {
 	keepDone      chan struct{}  // is closed when that request has ended
 	unkept        bool           // EndMinHold was called
 	beforeRelease func()
+	cancelBody    func(error)      // cancels the context of the body of Do, and is nil without one
 	caller        *overload.Caller // is told of the release, and differs from turn only within Compose
 }
 
@@ -190,9 +194,22 @@ func (l *Lease) lost(err error) {
 	if l.maxHold != nil {
 		l.maxHold.Stop()
 	}
+	cancelBody := l.cancelBody
 	l.mu.Unlock()
 	l.cancel(err)
+	if cancelBody != nil {
+		cancelBody(context.Cause(l.ctx))
+	}
 	l.locker.forget(l)
+}
+
+// cancelAtEnd makes the end of the lease cancel the context of a body. AfterFunc does so on another goroutine, so
+// lost calls cancel too: a body that has seen ErrLost must not find its context alive.
+func (l *Lease) cancelAtEnd(cancel context.CancelCauseFunc) (stop func() bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.cancelBody = cancel
+	return context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
 }
 
 func (l *Lease) reachMaxHold() {
