@@ -13,6 +13,8 @@ func init() {
 	private.UntilClose = (*Locker).untilClose
 	private.AfterClose = (*Locker).afterClose
 	private.AfterEnd = (*Lease).afterEnd
+	private.LiveLeases = (*Locker).liveLeases
+	private.DelayRelease = (*Lease).delayRelease
 }
 
 // composeInTurn is Compose for a call that also waits inside the process. The overload rule therefore applies
@@ -71,5 +73,30 @@ func (p *part) ended() {
 	}
 	if f := p.afterEnd.Swap(nil); f != nil {
 		(*f)()
+	}
+}
+
+// liveLeases returns the leases whose contexts have not ended, including the members of sets.
+func (lk *Locker) liveLeases() (live []*Lease) {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	for l := range lk.leases {
+		if l.ctx.Err() == nil {
+			live = append(live, l)
+		}
+	}
+	return live
+}
+
+// delayRelease makes Release wait until done is closed. It keeps the function that BeforeRelease has registered.
+func (l *Lease) delayRelease(done <-chan struct{}) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	before := l.beforeRelease
+	l.beforeRelease = func() {
+		<-done
+		if before != nil {
+			before()
+		}
 	}
 }

@@ -28,7 +28,7 @@ func TestWorkStops(t *testing.T) {
 	})
 }
 
-// In a test function, t is its own.
+// The function stands for one of your tests.
 func Example() {
 	_ = func(t *testing.T) {
 		lk, service := locktest.New(t, 3, nil)
@@ -38,5 +38,38 @@ func Example() {
 			t.Fatal(err)
 		}
 		defer lease.Release(t.Context())
+	}
+}
+
+// The function stands for one of your tests.
+func ExampleService_Lose() {
+	_ = func(t *testing.T) {
+		lk, service := locktest.New(t, 3, nil)
+		working, result := make(chan struct{}), make(chan error, 1)
+		go func() { // the code under test
+			result <- lk.Do(t.Context(), "invoice/42", nil, func(ctx context.Context, _ *redlock.Lease) error {
+				close(working)
+				<-ctx.Done()
+				return ctx.Err()
+			})
+		}()
+
+		<-working // the lock must be held before it can be lost
+		service.Lose(t, "invoice/42")
+		if err := <-result; !errors.Is(err, redlock.ErrLost) {
+			t.Errorf("got %v, want ErrLost", err)
+		}
+	}
+}
+
+// The function stands for one of your tests.
+func ExampleNewLease() {
+	_ = func(t *testing.T) {
+		lease, service := locktest.NewLease(t, "invoice/42")
+		// Let your mock return the lease, and start the code under test. Then, to test a loss:
+		service.Lose(t, "invoice/42")
+		if cause := context.Cause(lease.Context()); !errors.Is(cause, redlock.ErrLost) {
+			t.Errorf("got %v, want ErrLost", cause)
+		}
 	}
 }

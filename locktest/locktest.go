@@ -1,24 +1,67 @@
-// Package locktest provides a [redlock.Locker] for tests that needs no server:
+// Package locktest lets you test code that uses a [redlock.Locker], without a server:
 //
 //	lk, service := locktest.New(t, 3, nil)
 //	service.Nodes[0].Down(true) // lk still works, because two of three nodes are up
 //
 // The nodes run in memory and are already initialised. A test can make them fail with the methods
-// of [memnode.Node].
+// of [memnode.Node]. Each call of [New] creates its own nodes, so tests can run in parallel. For a
+// complete application with tests, see examples/billing in the repository.
 //
-// The package also works inside a testing/synctest bubble, where waiting for a lease to expire
-// takes no real time. With -race, Go 1.26 can crash if several threads fire timers in one bubble
-// (golang/go#78156). Run the tests with -cpu 1 to avoid the crash.
+// # Losing a lock
+//
+// To check that your code stops when it loses its lock, call [Service.Lose] while the lock is held.
+// A good place is a fake that your code calls under the lock:
+//
+//	charge := func(ctx context.Context) error {
+//		service.Lose(t, "invoice/42")
+//		return ctx.Err() // ctx is already cancelled
+//	}
+//	err := bill(t.Context(), lk, charge) // err matches redlock.ErrLost
+//
+// # Mocks
+//
+// If your code acquires locks through an interface of your own, its mock needs a lease to return.
+// A nil or zero [redlock.Lease] panics, so get a real one from [NewLease]:
+//
+//	lease, _ := locktest.NewLease(t, "invoice/42")
+//	locker := mockLocker{lease: lease}
+//
+// # Checking for goroutine leaks
+//
+// A Locker may run goroutines until it is closed. This package closes it in a cleanup function,
+// which runs after the test's deferred calls, so "defer goleak.VerifyNone(t)" checks too early. If
+// a caller has waited for a lock, that check reports [memnode.Node.Listen]. Register the check as
+// the first cleanup function instead, so that it runs last:
+//
+//	t.Cleanup(func() { goleak.VerifyNone(t) })
+//	lk, service := locktest.New(t, 3, nil)
+//
+// With t.Parallel, VerifyNone also sees the goroutines of other tests, so check once at the end:
+//
+//	func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+//
+// # Fake time
+//
+// The package also works inside a [testing/synctest] bubble, where waiting for a lease to expire
+// takes no real time. Call New, NewLease and [Service.Open] inside the bubble, with the bubble's t.
+// If a Locker is created outside a bubble and used inside, even TryAcquire on a free lock hangs
+// until the test times out.
+//
+// With -race, Go 1.26 can crash if several threads fire timers in one bubble (golang/go#78156). Run
+// the tests with -cpu 1 to avoid the crash.
 package locktest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )
@@ -28,6 +71,15 @@ import (
 type Service struct {
 	// Nodes lets a test inject faults, for example by freezing, disconnecting or wiping a node.
 	Nodes []*memnode.Node
+
+	mu      sync.Mutex // guards clients
+	clients []client
+}
+
+// client is a Locker that Open has returned.
+type client struct {
+	locker    *redlock.Locker
+	namespace string
 }
 
 // New creates n nodes, and returns a Locker that uses them and their [Service]. The Locker is
@@ -44,6 +96,21 @@ func New(t testing.TB, n int, o *redlock.Options) (*redlock.Locker, *Service) {
 		t.Fatal(err)
 	}
 	return lk, s
+}
+
+// NewLease returns a lease on the named lock, for a mock to return. It is a real lease with the
+// default options, and is released when the test ends if your code has not released it.
+//
+// Each call creates its own Service, so leases from different calls do not exclude each other, and
+// their tokens cannot be compared. To test a loss of the lease, call [Service.Lose] on that Service.
+func NewLease(t testing.TB, name string) (*redlock.Lease, *Service) {
+	t.Helper()
+	lk, s := New(t, 3, nil)
+	lease, err := lk.Acquire(t.Context(), name, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return lease, s
 }
 
 // Open returns another Locker that uses the same nodes. The Locker is closed when the test ends.
@@ -80,6 +147,9 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 			t.Errorf("closing the locker: %v", err)
 		}
 	})
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.clients = append(s.clients, client{lk, cmp.Or(o.Namespace, option.DefaultNamespace)})
 	return lk
 }
 

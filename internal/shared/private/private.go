@@ -11,6 +11,10 @@ var (
 	UntilClose any
 	// AfterEnd is (*redlock.Lease).afterEnd.
 	AfterEnd any
+	// LiveLeases is (*redlock.Locker).liveLeases.
+	LiveLeases any
+	// DelayRelease is (*redlock.Lease).delayRelease.
+	DelayRelease any
 	// OpenRedisNodes is redisnode.openAll.
 	OpenRedisNodes any
 )

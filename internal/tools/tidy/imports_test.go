@@ -20,7 +20,7 @@ var mayImport = map[string][]string{
 	"backend":             {"fence", "internal/shared/nodetext"},
 	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/peek", "internal/shared/report", "internal/testutil/testaid"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
-	"locktest":            {".", "backend", "quorum", "memnode", "fence"},
+	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/option", "internal/shared/private"},
 
 	// Recipes stand on the public API, so they are the same on every store.
 	"elect":        {".", "backend", "fence", "internal/shared/oneline"},

@@ -1,0 +1,122 @@
+package locktest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/shared/private"
+)
+
+var (
+	liveLeases   = private.LiveLeases.(func(*redlock.Locker) []*redlock.Lease)
+	delayRelease = private.DelayRelease.(func(*redlock.Lease, <-chan struct{}))
+)
+
+// Lose makes every holder of the named lock lose it immediately, on all Lockers of the Service. The
+// name may also be the name of an election, of a semaphore (for all of its slots), or of one slot,
+// such as "import#0".
+//
+// When Lose returns, the holders' contexts have been cancelled with a cause that matches
+// [redlock.ErrLost], and the lock is free or has passed to a waiter. The loss is real, because Lose
+// calls [redlock.Locker.Break]. Do, Extend and Release therefore return ErrLost, and the Observer
+// receives [redlock.EventLost], possibly just after Lose has returned.
+//
+// Lose does not wait for the lock to be acquired. It calls t.Fatal if no Locker holds the lock, or if
+// too few nodes are available to break it. While a node is down or frozen, Lose takes about a second,
+// and the lease must not expire during that time.
+func (s *Service) Lose(t testing.TB, name string) {
+	t.Helper()
+	holders, others := s.holdersOf(name)
+	if len(holders) == 0 {
+		t.Fatalf("locktest: cannot lose %q, because no Locker of this Service holds it (held locks: %q)", name, others)
+	}
+	if err := lose(t.Context(), holders); err != nil {
+		t.Fatalf("locktest: cannot lose %q: %v", name, err)
+	}
+}
+
+// holder is a lease and the client that has acquired it.
+type holder struct {
+	client
+	lease *redlock.Lease
+}
+
+// holdersOf returns the holders of a lock or semaphore, and the sorted names of all other held locks.
+func (s *Service) holdersOf(name string) (holders []holder, others []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.clients {
+		for _, l := range liveLeases(c.locker) {
+			if l.Name() == name || isSlotOf(name, l.Name()) {
+				holders = append(holders, holder{c, l})
+			} else {
+				others = append(others, l.Name())
+			}
+		}
+	}
+	slices.Sort(others)
+	return holders, slices.Compact(others)
+}
+
+func isSlotOf(semaphore, lock string) bool {
+	index, found := strings.CutPrefix(lock, semaphore+"#")
+	_, err := strconv.Atoi(index)
+	return found && err == nil
+}
+
+// lose breaks the holders' locks twice. The first break only forbids renewal, so that the holders learn of the
+// loss before a waiter can acquire the lock, as they do in production. The second break frees the lock.
+func lose(ctx context.Context, holders []holder) error {
+	// If a holder released its lock in between, the second break would hit the next holder.
+	done := make(chan struct{})
+	defer close(done)
+	for _, h := range holders {
+		delayRelease(h.lease, done)
+	}
+	if err := breakLocks(ctx, holders, nil); err != nil {
+		return err
+	}
+	for _, h := range holders {
+		if err := extendUntilLost(ctx, h.lease); err != nil {
+			return err
+		}
+	}
+	return breakLocks(ctx, holders, &redlock.BreakOptions{Now: true})
+}
+
+// breakLocks breaks each lock once, however many holders share it.
+func breakLocks(ctx context.Context, holders []holder, o *redlock.BreakOptions) error {
+	type lock struct{ namespace, name string }
+	lockers := make(map[lock]*redlock.Locker)
+	for _, h := range holders {
+		lockers[lock{h.namespace, h.lease.Name()}] = h.locker
+	}
+	for l, lk := range lockers {
+		if err := lk.Break(ctx, l.name, o); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// extendUntilLost makes a lease find out that it was broken. One Extend may not be enough, because it can share a
+// renewal that was sent before the break. A broken lease cannot be renewed, so its deadline limits the retries.
+func extendUntilLost(ctx context.Context, l *redlock.Lease) error {
+	for {
+		err := l.Extend(ctx)
+		switch {
+		case errors.Is(err, redlock.ErrLost):
+			return nil
+		case err != nil && (ctx.Err() != nil || !errors.Is(err, redlock.ErrNoQuorum)):
+			return fmt.Errorf("the lease or the test has ended first: %w", err)
+		}
+		time.Sleep(time.Millisecond)
+	}
+}
