@@ -17,6 +17,7 @@ var outputs = map[string]string{
 	"tenants": `acme: 429\nglobex: 200\n(acme: 200\n){2}`,
 	"fenced":  `the second seller has sold: true\nthe first seller is refused: true\n`,
 	"steps":   `between the steps: held true, by "pipeline-812"\nafter the last: held false, by ""\n`,
+	"billing": `charged May\ncharged June\n`,
 }
 
 // server runs until it is stopped, so package test/service tests it.
