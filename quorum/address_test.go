@@ -20,23 +20,23 @@ func TestOneNodeMayHaveAnyAddress(t *testing.T) {
 		declared, _, _ := c.nodes[0].Get("redlock:node")
 		c.acquire(c.open(elsewhere), request10s)
 		if _, err := try(t, c.open(nil)); !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("under the declared address: %v", err)
+			t.Errorf("with the address used by init: got %v, want ErrHeld", err)
 		}
 		if shown, _, _ := c.nodes[0].Get("redlock:node"); shown != declared {
-			t.Errorf("the guard has become %q, from %q", shown, declared)
+			t.Errorf("guard = %q, want it unchanged as %q", shown, declared)
 		}
 		_, err := try(t, c.openWith(&Config{MaxTTL: time.Minute}, elsewhere))
 		if !errors.Is(err, backend.ErrMismatch) || strings.Contains(err.Error(), "list of nodes") {
-			t.Errorf("with another max TTL: %v", err)
+			t.Errorf("with a different max TTL: got %v, want an ErrMismatch that does not blame the list of nodes", err)
 		}
 		if _, err := try(t, c.openWith(&Config{Cluster: "named"}, nil)); !errors.Is(err, backend.ErrMismatch) {
-			t.Errorf("with a name of its own: %v", err)
+			t.Errorf("with a cluster name: got %v, want ErrMismatch", err)
 		}
 	})
 }
 
 // Both masters are called "mymaster" by their sentinels.
-func TestAMoveBetweenNodesOfOneName(t *testing.T) {
+func TestMoveBetweenNodesWithTheSameName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		master := func(name string) []Node {
@@ -48,7 +48,7 @@ func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 		before := mustAcquire(t, old, "x", "")
 		_, err := c.openNodes(master("b"), Config{}).Reconfigure(t.Context(), master("a"))
 		if !errors.Is(err, backend.ErrBadOption) || !strings.Contains(err.Error(), "--cluster") {
-			t.Fatalf("under the same name: %v", err)
+			t.Fatalf("without a new cluster name: got %v, want an ErrBadOption that suggests --cluster", err)
 		}
 		next := c.openNodes(master("b"), Config{Cluster: "new"})
 		if _, err := next.Reconfigure(t.Context(), master("a")); err != nil {
@@ -56,12 +56,12 @@ func TestAMoveBetweenNodesOfOneName(t *testing.T) {
 		}
 		after := mustAcquire(t, next, "x", "")
 		if _, err := try(t, old); !errors.Is(err, backend.ErrMismatch) || after.Token() <= before.Token() {
-			t.Errorf("at the old master: %v; token %d after %d", err, after.Token(), before.Token())
+			t.Errorf("got %v from the old master and token %d from the new one, want ErrMismatch and a token above %d", err, after.Token(), before.Token())
 		}
 	})
 }
 
-func TestOneNodeThatWasLeftBehindIsAMismatch(t *testing.T) {
+func TestAReplacedSingleNodeIsAMismatch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		old := c.openAndInit("a", Config{})
@@ -70,7 +70,7 @@ func TestOneNodeThatWasLeftBehindIsAMismatch(t *testing.T) {
 		}
 		for _, b := range []*Backend{old, c.open("a", Config{BestEffort: true})} {
 			if _, err := try(t, b); !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "list of nodes") {
-				t.Errorf("at the old server: %v", err)
+				t.Errorf("on the old server: got %v, want an ErrMismatch about the list of nodes", err)
 			}
 		}
 		mustAcquire(t, c.open("b", Config{}), "x", "")

@@ -43,14 +43,14 @@ func TestASuccessfulBreakStopsRenewal(t *testing.T) {
 		time.Sleep(time.Second)
 		broke := make(chan error, 1)
 		go func() { broke <- o.Break(t.Context(), "x", false) }()
-		time.Sleep(20 * time.Millisecond)             // d and e have answered: absent
-		if err := l.Extend(t.Context()); err != nil { // or the renewal, if it is its time
+		time.Sleep(20 * time.Millisecond)             // d and e have replied that they do not have the lease
+		if err := l.Extend(t.Context()); err != nil { // an automatic renewal could also happen at this moment
 			t.Fatal(err)
 		}
 		err = <-broke
 		time.Sleep(time.Minute)
 		if lives := len(lost) == 0; lives != errors.Is(err, backend.ErrNoQuorum) {
-			t.Errorf("Break said %v, and a minute later the lease lives: %v", err, lives)
+			t.Errorf("Break returned %v, and the lease survived: %v; want ErrNoQuorum if and only if it survives", err, lives)
 		}
 		_ = b.Close(t.Context())
 		_ = o.Close(t.Context())
@@ -70,7 +70,7 @@ func TestABrokenLeaseLeavesTimeToStop(t *testing.T) {
 			}
 			err := <-lost
 			if left := time.Until(l.Deadline()); left < 4*time.Second || !errors.Is(err, membership.ErrBroken) {
-				t.Errorf("mode %v: %v left, %v", r.Mode, left, err)
+				t.Errorf("mode %v: lost with %v left and error %v, want at least 4s and ErrBroken", r.Mode, left, err)
 			}
 			_ = l.Release(t.Context())
 		})
@@ -94,7 +94,7 @@ func TestAFailedBreakSparesALaterHolder(t *testing.T) {
 		err = b.Break(t.Context(), "x", true)
 		t.Log("break:", err)
 		if !errors.Is(err, backend.ErrNoQuorum) {
-			t.Fatal("break did not fail")
+			t.Fatalf("Break returned %v, want ErrNoQuorum", err)
 		}
 		for _, m := range ms {
 			m.Down(false)
@@ -115,7 +115,7 @@ func TestAFailedBreakSparesALaterHolder(t *testing.T) {
 		}
 		t.Logf("stored on %d nodes", stored)
 		if stored != 3 {
-			t.Errorf("the new holder's lease is on %d nodes, deadline in %v", stored, time.Until(l.Deadline()))
+			t.Errorf("the new holder's lease is on %d nodes, want 3 (its deadline is in %v)", stored, time.Until(l.Deadline()))
 		}
 		_ = b.Close(t.Context())
 		_ = other.Close(t.Context())

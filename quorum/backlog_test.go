@@ -25,7 +25,7 @@ func startBacklog(c *memCluster, b *Backend) {
 	time.Sleep(10 * time.Millisecond)
 }
 
-// slowFrom gives the nodes from index first on a processing time of each per operation.
+// slowFrom slows down the nodes from index first onwards. each is their processing time per operation.
 func slowFrom(first int, each time.Duration) func(int, *memnode.Client) Node {
 	return func(i int, n *memnode.Client) Node {
 		if i < first {
@@ -56,12 +56,12 @@ func TestWokenBehindABacklog(t *testing.T) {
 		}
 		select {
 		case err := <-lost:
-			t.Error(err)
+			t.Errorf("the lease was lost: %v", err)
 		case <-time.After(r.TTL):
 		}
 		began := time.Now()
 		if err := l.Release(t.Context()); err != nil || time.Since(began) > 500*time.Millisecond {
-			t.Errorf("released after %v: %v", time.Since(began), err)
+			t.Errorf("Release took %v and returned %v, want success within 500ms", time.Since(began), err)
 		}
 	})
 }
@@ -93,7 +93,7 @@ func TestHandleDoesNotWaitForAnUnsentExtension(t *testing.T) {
 		}
 		began := time.Now()
 		if _, err := l.Handle(); err != nil || time.Since(began) > time.Millisecond {
-			t.Errorf("moved out after %v: %v", time.Since(began), err)
+			t.Errorf("Handle took %v and returned %v, want success within 1ms", time.Since(began), err)
 		}
 	})
 }
@@ -109,11 +109,11 @@ func TestRenewalSucceedsDespiteAnUnsentAcquire(t *testing.T) {
 		_ = c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		time.Sleep(ttl / 4)
 		c.nodes[1].Down(true)
-		time.Sleep(ttl / 3) // over the first renewal
+		time.Sleep(ttl / 3) // spans the first renewal
 		c.nodes[1].Down(false)
 		select {
 		case err := <-lost:
-			t.Error(err)
+			t.Errorf("the lease was lost: %v", err)
 		case <-time.After(ttl):
 		}
 	})
@@ -130,13 +130,13 @@ func TestHandleBehindABacklog(t *testing.T) {
 		began := time.Now()
 		handle, err := l.Handle()
 		if took := time.Since(began); err != nil || took > 100*time.Millisecond {
-			t.Errorf("moved out after %v: %v", took, err)
+			t.Errorf("Handle took %v and returned %v, want success within 100ms", took, err)
 		}
 		c.resume(c.open(nil), handle, ttl)
 	})
 }
 
-// Thousands of waiters of a process, and their heartbeats, cost it no lease.
+// A process keeps its lease while it sends heartbeats for a very large number of waiters.
 func TestLeasesSurviveManyHeartbeats(t *testing.T) {
 	const waiters, each = 1500, time.Millisecond // more than the nodes can do in a second
 	synctest.Test(t, func(t *testing.T) {
@@ -152,7 +152,7 @@ func TestLeasesSurviveManyHeartbeats(t *testing.T) {
 		}
 		select {
 		case err := <-lost:
-			t.Error(err)
+			t.Errorf("the lease was lost: %v", err)
 		case <-time.After(10 * time.Second):
 		}
 		_ = l.Release(t.Context())
@@ -160,7 +160,8 @@ func TestLeasesSurviveManyHeartbeats(t *testing.T) {
 	})
 }
 
-// A waiter keeps its place behind a crowd of its own process, also after a heartbeat that failed.
+// A waiter keeps its place after a failed heartbeat, even if thousands of other callers in its process then flood
+// the nodes.
 func TestAPlaceOutlivesAFailedHeartbeat(t *testing.T) {
 	testaid.Long(t, "9,000 callers")
 	synctest.Test(t, func(t *testing.T) {
@@ -217,7 +218,7 @@ func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 		}
 		wg.Wait()
 		if took := time.Since(began); took > leases*each*11/10 {
-			t.Errorf("%d leases were released within %v", leases, took)
+			t.Errorf("releasing %d leases took %v, want at most %v", leases, took, leases*each*11/10)
 		}
 		cancel()
 		_ = other.Release(t.Context())
@@ -226,7 +227,7 @@ func TestALongQueueHoldsUpNoRelease(t *testing.T) {
 
 // A release may be queued behind so many others that the lease expires before the release reaches the nodes.
 // That does not count as a lost lease.
-func TestAReleaseBehindThousands(t *testing.T) {
+func TestAReleaseDelayedPastTheTTLSucceeds(t *testing.T) {
 	const leases, each = 6000, 250 * time.Microsecond
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -244,7 +245,7 @@ func TestAReleaseBehindThousands(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		if err := l.Release(t.Context()); err != nil || time.Since(began) < time.Second {
-			t.Errorf("released after %v: %v", time.Since(began), err)
+			t.Errorf("Release took %v and returned %v, want success after at least 1s", time.Since(began), err)
 		}
 		working.Wait()
 	})
@@ -294,7 +295,7 @@ func TestABacklogAfterAnOutageIsNotAnOutageAtScale(t *testing.T) {
 			c.delay(time.Second)
 			time.AfterFunc(300*time.Millisecond, func() { c.delay(delay) })
 			if took := timeBurst(t, b, callers, r, want); took < connectWait+time.Second/4 {
-				t.Errorf("all were answered in %v: no caller had to wait for long", took)
+				t.Errorf("the burst took only %v, want a backlog that outlasts ConnectWait", took)
 			}
 			_ = holder.Release(t.Context())
 		})
@@ -326,7 +327,7 @@ func TestAnOutageOnlyForCallersWithShortTTLs(t *testing.T) {
 		stop()
 		others.Wait()
 		if took > 4*connectWait {
-			t.Errorf("the last gave up after %v", took)
+			t.Errorf("the last caller gave up after %v, want at most %v", took, 4*connectWait)
 		}
 	})
 }
@@ -341,11 +342,11 @@ func TestLeasesSurviveABurstOfCallers(t *testing.T) {
 		lost := make(chan error, 1)
 		l := c.acquire(b, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { lost <- err }})
 		if took := timeBurst(t, b, 6_000, backend.Request{TTL: 10 * time.Second}, nil); took < 2*ttl {
-			t.Errorf("the crowd was served in %v: its calls never piled up", took)
+			t.Errorf("the burst took only %v, want a backlog of at least %v", took, 2*ttl)
 		}
 		select {
 		case err := <-lost:
-			t.Error(err)
+			t.Errorf("the lease was lost: %v", err)
 		default:
 		}
 		_ = l.Release(t.Context())

@@ -13,9 +13,9 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// These tests check that only an operator's configuration binds clients with best effort.
+// These tests check that a configuration applies to best-effort clients only if an operator has stored it.
 
-// runJob acquires and releases a lock within one quarantine, and closes b.
+// runJob acquires and releases a lock, waiting long enough for one quarantine to end, and then closes b.
 func (c *memCluster) runJob(b *Backend, r backend.Request) error {
 	defer b.Close(c.t.Context())
 	ctx, cancel := context.WithTimeout(c.t.Context(), pastQuarantine)
@@ -34,7 +34,8 @@ func (c *memCluster) wantJob(b *Backend, r backend.Request, want error) {
 	}
 }
 
-// wantInit runs Init with the default settings. It must change nothing and name conflict, or succeed if that is empty.
+// wantInit runs Init with the default settings. If conflict is empty, Init must succeed. Otherwise it must change
+// nothing, and fail with an error that contains conflict.
 func (c *memCluster) wantInit(opts backend.InitOptions, conflict string) {
 	c.t.Helper()
 	before := c.contents()
@@ -43,15 +44,15 @@ func (c *memCluster) wantInit(opts backend.InitOptions, conflict string) {
 	for _, state := range operator.Init(c.t.Context(), opts) {
 		refused := state.Standing == "mismatch" && errors.Is(state.Err, backend.ErrMismatch) && strings.Contains(state.Err.Error(), conflict)
 		if conflict == "" && state.Err != nil || conflict != "" && !refused {
-			c.t.Errorf("%+v", state)
+			c.t.Errorf("Init returned %+v, want the conflict %q (or success if that is empty)", state, conflict)
 		}
 	}
 	if after := c.contents(); conflict != "" && !maps.Equal(before, after) {
-		c.t.Errorf("before: %v\n after: %v", before, after)
+		c.t.Errorf("a refused Init changed the nodes\nbefore: %v\n after: %v", before, after)
 	}
 }
 
-func TestAForgottenFlagDoesNoHarm(t *testing.T) {
+func TestACheckedClientDoesNotDisruptBestEffort(t *testing.T) {
 	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		held := c.acquire(s.open(c), s.request)
 		c.wantJob(c.open(nil), request10s, nil)
@@ -62,7 +63,7 @@ func TestAForgottenFlagDoesNoHarm(t *testing.T) {
 	})
 }
 
-func TestANewcomerWithAnotherListDoesNoHarm(t *testing.T) {
+func TestADifferentNodeListDoesNotDisruptBestEffort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newBlankNodes(t, 3), services[0]
 		held := c.acquire(s.open(c), s.request)
@@ -113,7 +114,7 @@ func TestInitRefusesToShutAServiceOut(t *testing.T) {
 	}
 }
 
-// A cron job holds nothing between its runs, and one of its nodes may have restarted since the last.
+// A cron job holds nothing between its runs, and one of its nodes may have restarted since the last run.
 func TestInitProtectsAWeeklyJobUntilItStops(t *testing.T) {
 	const week = 7 * 24 * time.Hour
 	synctest.Test(t, func(t *testing.T) {
@@ -156,7 +157,7 @@ func TestReconfiguringBinds(t *testing.T) {
 	})
 }
 
-func TestARollingRestartKeepsWhomAConfigurationBinds(t *testing.T) {
+func TestARollingRestartPreservesWhetherAConfigurationIsBinding(t *testing.T) {
 	for _, want := range []error{nil, backend.ErrMismatch} {
 		synctest.Test(t, func(t *testing.T) {
 			c, s := newBlankNodes(t, 3), services[0]
@@ -173,7 +174,7 @@ func TestARollingRestartKeepsWhomAConfigurationBinds(t *testing.T) {
 	}
 }
 
-// The holder cannot renew it any more, but relies on it until its deadline.
+// After init, the holder can no longer renew its lease, but still relies on the lease until its deadline.
 func TestALeaseFromBeforeInitIsNotShortened(t *testing.T) {
 	for _, selfStored := range []bool{false, true} {
 		for _, s := range services[:2] {
@@ -237,7 +238,7 @@ func (c *memCluster) recordAs05(needs protocol.Conf) {
 
 var longTTLOf05 = protocol.Conf{N: 3, Q: 2, MaxTTL: longTTL.Milliseconds()}
 
-func TestCheckedClientsGiveWayTo05UntilItsRecordEnds(t *testing.T) {
+func TestCheckedClientsYieldToVersion05UntilItsRecordIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankNodes(t, 3)
 		running := c.open(nil)
@@ -249,7 +250,7 @@ func TestCheckedClientsGiveWayTo05UntilItsRecordEnds(t *testing.T) {
 		err := c.runJob(c.open(nil), request10s)
 		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "0.5 clients with a TTL of 10m") ||
 			len(err.Error()) > longestError || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
+			t.Errorf("after %v: got %v, want a short ErrQuarantined about 0.5 clients within 2s", time.Since(began), err)
 		}
 		c.nodes[0].Delete("redlock:besteffort")
 		time.Sleep(pastQuarantine)
@@ -257,7 +258,7 @@ func TestCheckedClientsGiveWayTo05UntilItsRecordEnds(t *testing.T) {
 	})
 }
 
-func TestCheckedClientsDoNotGiveWayInVain(t *testing.T) {
+func TestCheckedClientsDoNotYieldNeedlessly(t *testing.T) {
 	t.Run("to a guess from a lease", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newBlankCluster(t)
@@ -310,7 +311,7 @@ func TestAMoveRefusesToShutAServiceOut(t *testing.T) {
 		old.wantJob(s.open(old), s.request, nil)
 		before := both.contents()
 		if err := move(); !errors.Is(err, backend.ErrMismatch) || !maps.Equal(before, both.contents()) {
-			t.Errorf("%v, with %v", err, both.contents())
+			t.Errorf("got %v and the keys %v, want ErrMismatch and the unchanged keys %v", err, both.contents(), before)
 		}
 		old.nodes[0].Delete("redlock:needs")
 		if err := move(); err != nil {
@@ -329,7 +330,7 @@ func TestAnInitThatMissesANodeBindsNone(t *testing.T) {
 	})
 }
 
-// A checked client of 0.5 binds the node whose quarantine it ends.
+// When a checked client of version 0.5 lifts a quarantine, it stores a binding configuration on that node.
 func TestTheBindingOfOneNodeDoesNotSpread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newBlankNodes(t, 3), services[0]

@@ -25,12 +25,12 @@ const (
 	pastQuarantine = time.Minute
 )
 
-// service is a client with best effort that a binding default configuration would shut out.
+// service is a best-effort client whose settings conflict with the default configuration.
 type service struct {
 	name    string
 	plain   bool
 	request backend.Request
-	// conflict is how errors describe it.
+	// conflict is the text with which errors describe the conflicting setting.
 	conflict string
 }
 
@@ -51,7 +51,7 @@ func (s service) wantUnharmed(c *memCluster, held backend.Lease) {
 	key := protocol.Keyspace{Namespace: "redlock", Plain: s.plain}.Lease(s.request.Name)
 	for _, n := range c.nodes {
 		if _, left, _ := n.Get(key); left < s.request.TTL/2 {
-			c.t.Errorf("the lease has %v left on %s", left, n.Name())
+			c.t.Errorf("the lease has %v left on %s, want at least %v", left, n.Name(), s.request.TTL/2)
 		}
 	}
 	if err := held.Extend(c.t.Context()); err != nil {
@@ -90,7 +90,7 @@ func TestInspectingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
 		operator := c.open(nil)
 		for range 3 {
 			if st, err := operator.Inspect(t.Context(), "import"); err != nil || st.Held == s.plain {
-				t.Errorf("%+v, %v", st, err)
+				t.Errorf("Inspect returned %+v, %v, want Held = %v", st, err, !s.plain)
 			}
 			_, _ = operator.List(t.Context(), "")
 			_, _ = operator.Doctor(t.Context())
@@ -102,7 +102,7 @@ func TestInspectingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
 		_ = operator.Close(t.Context())
 		after := c.contents()
 		if !maps.Equal(before, after) {
-			t.Errorf("before: %v\n after: %v", before, after)
+			t.Errorf("inspecting changed the nodes\nbefore: %v\n after: %v", before, after)
 		}
 		s.wantUnharmed(c, held)
 	})
@@ -111,16 +111,16 @@ func TestInspectingChangesNothingOnNodesWithoutAConfiguration(t *testing.T) {
 func TestInspectionsShareAReadOnlyHello(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankCluster(t)
-		var looks atomic.Int64
-		operator := c.open(func(_ int, n *memnode.Client) Node { return countingHellos{n, &looks} })
+		var hellos atomic.Int64
+		operator := c.open(func(_ int, n *memnode.Client) Node { return countingHellos{n, &hellos} })
 		for range 100 {
 			if _, err := operator.Inspect(t.Context(), "x"); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Millisecond)
 		}
-		if looks.Load() != 1 {
-			t.Errorf("%d looks", looks.Load())
+		if hellos.Load() != 1 {
+			t.Errorf("got %d hellos, want 1", hellos.Load())
 		}
 	})
 }
@@ -152,19 +152,19 @@ func TestABackendThatHasInspectedCanLock(t *testing.T) {
 			began := time.Now()
 			c.acquire(b, request10s)
 			if took := time.Since(began); took > limit {
-				t.Errorf("initialised: %v: took %v", initialised, took)
+				t.Errorf("initialised: %v: took %v, want at most %v", initialised, took, limit)
 			}
 		})
 	}
 }
 
-func TestANewcomerThatSuitsTheServiceJoinsIt(t *testing.T) {
+func TestACompatibleCheckedClientCoexistsWithBestEffort(t *testing.T) {
 	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		held := c.acquire(s.open(c), s.request)
 		synctest.Wait()
 		newcomer := c.openWith(&Config{MaxTTL: longTTL, PlainKeys: s.plain}, nil)
 		if _, err := try(t, newcomer); err == nil || !strings.Contains(err.Error(), "--best-effort") || errors.Is(err, backend.ErrUndeclared) {
-			t.Errorf("during the quarantine: %v", err)
+			t.Errorf("during the quarantine: got %v, want an error that suggests --best-effort and is not ErrUndeclared", err)
 		}
 		c.acquire(newcomer, request10s)
 		s.wantUnharmed(c, held)
@@ -179,10 +179,10 @@ func TestAPlainKeyOfAnotherNamespaceIsNotShortened(t *testing.T) {
 		s := services[0]
 		c.acquire(c.openWith(&Config{BestEffort: true, PlainKeys: true, Namespace: "other"}, nil), s.request)
 		if _, err := rival.Acquire(t.Context(), backend.Request{Name: s.request.Name, TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrHeld", err)
 		}
 		if _, left, _ := c.nodes[0].Get(s.request.Name); left < longTTL/2 {
-			t.Errorf("the lease has %v left", left)
+			t.Errorf("the lease has %v left, want at least %v", left, longTTL/2)
 		}
 	})
 }
@@ -201,7 +201,7 @@ func TestTheCountersOfCheckedClientsAreNoSignOfBestEffort(t *testing.T) {
 		}
 		job := c.open(nil)
 		if _, err := try(t, job); !errors.Is(err, backend.ErrQuarantined) || strings.Contains(err.Error(), "in use") {
-			t.Error(err)
+			t.Errorf("got %v, want an ErrQuarantined that does not call the node in use", err)
 		}
 		c.acquire(job, request10s)
 	})
@@ -214,17 +214,17 @@ func TestNodesAndDoctorSayThatBestEffortIsInUse(t *testing.T) {
 		for _, standing := range []string{"new", "quarantined"} {
 			operator := c.open(nil)
 			if state := operator.Nodes(t.Context())[0]; state.Standing != standing || !strings.Contains(fmt.Sprint(state.Err), "in use with best effort") {
-				t.Errorf("%+v", state)
+				t.Errorf("got %+v, want the standing %q and an error that best effort is in use", state, standing)
 			}
 			findings, err := operator.Doctor(t.Context())
 			text := fmt.Sprint(findings)
 			if !strings.Contains(text, "in use with best effort") || strings.Contains(text, "redlock init") || strings.Contains(text, "votes failure no lock") {
-				t.Errorf("%s: %s", standing, text)
+				t.Errorf("%s: got the findings %s, want them to report best effort, without suggesting init or failing the votes check", standing, text)
 			}
 			if !errors.Is(err, backend.ErrQuarantined) || errors.Is(err, backend.ErrUndeclared) {
-				t.Errorf("%s: %v", standing, err)
+				t.Errorf("%s: got %v, want ErrQuarantined and not ErrUndeclared", standing, err)
 			}
-			_, _ = try(t, operator) // a forgotten flag
+			_, _ = try(t, operator) // as if the operator had forgotten --best-effort
 			_ = operator.Close(t.Context())
 		}
 	})
@@ -257,11 +257,11 @@ func TestAReclaimedLeaseIsProtected(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			rival := c.open(nil)
 			if state := rival.Init(t.Context(), backend.InitOptions{Force: force})[0]; (state.Err == nil) != force {
-				t.Errorf("forced: %v: %+v", force, state)
+				t.Errorf("forced: %v: got %+v, want Init to succeed only when forced", force, state)
 			}
 			_, _ = try(t, rival)
 			if _, left, _ := c.nodes[0].Get("redlock:{import}"); left < time.Until(held.Deadline()) {
-				t.Errorf("forced: %v: the lease has %v left", force, left)
+				t.Errorf("forced: %v: the lease has %v left, want at least %v", force, left, time.Until(held.Deadline()))
 			}
 		})
 	}
@@ -273,7 +273,7 @@ func TestATTLThatWasRefusedIsNotAnnounced(t *testing.T) {
 		service := c.openBestEffort()
 		_ = c.acquire(service, request10s).Release(t.Context())
 		if _, err := service.Acquire(t.Context(), services[0].request); !errors.Is(err, backend.ErrMismatch) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want ErrMismatch", err)
 		}
 		c.nodes[0].Restart(false)
 		time.Sleep(5 * time.Second)
@@ -293,12 +293,12 @@ func TestCloseDoesNotWaitToAnnounceToAFrozenNode(t *testing.T) {
 		began := time.Now()
 		_ = b.Close(t.Context())
 		if took := time.Since(began); took > time.Second {
-			t.Errorf("took %v", took)
+			t.Errorf("Close took %v, want at most 1s", took)
 		}
 	})
 }
 
-// Scripts spare shared leases for as long as the longest TTL lasts.
+// The Lua scripts need the longest TTL to know for how long they must not shorten a shared lease.
 func TestScriptsKnowTheLongestTTL(t *testing.T) {
 	if protocol.LongestTTL != option.LongestTTL.Milliseconds() {
 		t.Errorf("scripts assume %d ms, but options allow %v", protocol.LongestTTL, option.LongestTTL)

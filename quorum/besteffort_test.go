@@ -41,7 +41,7 @@ func TestBestEffortNeedsNoQuarantine(t *testing.T) {
 					limit += client.LossPause
 				}
 				if took := time.Since(began); took > limit || next.Token() <= first.Token() || !next.TokenByClock() {
-					t.Errorf("%s: token %d after %d, by clock %v, took %v", name, next.Token(), first.Token(), next.TokenByClock(), took)
+					t.Errorf("%s: token %d after %d, by clock %v, took %v, want a larger, clock-based token within %v", name, next.Token(), first.Token(), next.TokenByClock(), took, limit)
 				}
 			})
 		}
@@ -64,7 +64,7 @@ func TestBestEffortStoresNoGuard(t *testing.T) {
 			t.Error(err)
 		}
 		if keys := c.nodes[0].Keys(); !slices.Equal(keys, []string{"redlock:counters", "redlock:needs"}) {
-			t.Errorf("the node stores %q", keys)
+			t.Errorf("the node stores %q, want only redlock:counters and redlock:needs", keys)
 		}
 	})
 }
@@ -89,20 +89,20 @@ func TestBestEffortRespectsTheConfiguration(t *testing.T) {
 		c.acquire(b, backend.Request{Name: "long", TTL: time.Hour})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "longer", TTL: 2 * time.Hour})
 		if !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "above 1h0m0s") {
-			t.Errorf("a TTL that checked clients would cut: %v", err)
+			t.Errorf("with a TTL above the stored max TTL: got %v, want an ErrMismatch that gives the limit", err)
 		}
 		if _, _, stored := c.nodes[0].Get("redlock:{longer}"); stored {
-			t.Error("it was stored")
+			t.Error("the refused lease was stored on the node")
 		}
 		_, err = try(t, c.openWith(&Config{BestEffort: true, PlainKeys: true}, nil))
 		if !errors.Is(err, backend.ErrMismatch) || strings.Contains(err.Error(), "max TTL") {
-			t.Errorf("another kind of keys: %v", err)
+			t.Errorf("with plain keys: got %v, want an ErrMismatch that does not blame the max TTL", err)
 		}
 		if _, err := c.openBestEffort().Acquire(t.Context(), backend.Request{Name: "long", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrHeld", err)
 		}
 		if _, left, _ := c.nodes[0].Get("redlock:{long}"); left < 59*time.Minute {
-			t.Errorf("a rival has cut the lease to %v", left)
+			t.Errorf("a rival shortened the lease to %v, want at least 59m", left)
 		}
 	})
 }
@@ -120,7 +120,7 @@ func TestBestEffortWaitsOutAChangeOfConfiguration(t *testing.T) {
 		_, examined := b.Doctor(t.Context())
 		for _, err := range []error{refused, examined, b.Nodes(t.Context())[0].Err} {
 			if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "without best effort") {
-				t.Errorf("during the quarantine: %v", err)
+				t.Errorf("during the quarantine: got %v, want an ErrQuarantined that suggests locking without best effort", err)
 			}
 		}
 		mustAcquire(t, checked, "y", "")
@@ -128,7 +128,7 @@ func TestBestEffortWaitsOutAChangeOfConfiguration(t *testing.T) {
 	})
 }
 
-func TestWhatBestEffortExcludes(t *testing.T) {
+func TestBestEffortRejectsIncompatibleOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankCluster(t)
 		_, counterOnly := New([]Node{c.nodes[0].Client()}, &Config{BestEffort: true, CounterOnly: true})
@@ -137,7 +137,7 @@ func TestWhatBestEffortExcludes(t *testing.T) {
 		durable := c.openBestEffort().Init(t.Context(), backend.InitOptions{Durable: true})[0].Err
 		for i, err := range []error{counterOnly, reconfigure, aboveMaxTTL, durable} {
 			if !errors.Is(err, backend.ErrBadOption) {
-				t.Errorf("case %d: %v", i, err)
+				t.Errorf("case %d: got %v, want ErrBadOption", i, err)
 			}
 		}
 	})

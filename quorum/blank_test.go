@@ -39,14 +39,14 @@ func (c *letteredCluster) standings(b *Backend) string {
 // configuration. It must not store that on them, or the correct clients would lose their quorum.
 func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 	right, other := Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: 30 * time.Second}
-	passedBy := func(t *testing.T, c *letteredCluster) *Backend {
+	outdated := func(t *testing.T, c *letteredCluster) *Backend {
 		wrong := c.open("abc", other)
 		wrong.Init(t.Context(), backend.InitOptions{})
 		c.hold(wrong, "held", other.MaxTTL)
 		c.reconfigure(c.open("abc", right), "")
 		return wrong
 	}
-	neverRight := func(t *testing.T, c *letteredCluster) *Backend {
+	misconfigured := func(t *testing.T, c *letteredCluster) *Backend {
 		c.open("abc", right).Init(t.Context(), backend.InitOptions{})
 		return c.open("abc", other)
 	}
@@ -55,10 +55,10 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 		gone  func(a *memnode.Node) // applied to the node that still has its data, after the client has seen it
 		back  func(a *memnode.Node)
 	}{
-		"passed by":           {begin: passedBy},
-		"never right":         {begin: neverRight},
-		"cannot ask":          {passedBy, func(a *memnode.Node) { a.Down(true) }, func(a *memnode.Node) { a.Down(false) }},
-		"all nodes are blank": {passedBy, (*memnode.Node).Wipe, nil},
+		"outdated client":      {begin: outdated},
+		"misconfigured client": {begin: misconfigured},
+		"intact node is down":  {outdated, func(a *memnode.Node) { a.Down(true) }, func(a *memnode.Node) { a.Down(false) }},
+		"all nodes are blank":  {outdated, (*memnode.Node).Wipe, nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -67,13 +67,13 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 				c.at["b"].Wipe()
 				c.at["c"].Wipe()
 				if s := c.standings(wrong); !strings.HasPrefix(s, "mismatch ") {
-					t.Fatalf("before: %s", s)
+					t.Fatalf("initial standings = %q, want a mismatch on the first node", s)
 				}
 				if test.gone != nil {
 					test.gone(c.at["a"])
 				}
 				if err := c.tryThroughQuarantine(wrong); !errors.Is(err, backend.ErrMismatch) {
-					t.Errorf("it is told %v", err)
+					t.Errorf("the misconfigured client got %v, want ErrMismatch", err)
 				}
 				if test.back != nil {
 					test.back(c.at["a"])
@@ -82,11 +82,11 @@ func TestABlankNodeIsNotTakenByTheWrongClient(t *testing.T) {
 				began := time.Now()
 				c.acquire(after, "x").Release(t.Context())
 				if took := time.Since(began); took > 5*time.Second {
-					t.Errorf("it took %v, as if no client had watched", took)
+					t.Errorf("Acquire took %v, want at most 5s because the other client has already timed the quarantine", took)
 				}
 				c.settle(after)
 				if s := c.standings(after); s != "ok ok ok" {
-					t.Errorf("nodes: %s", s)
+					t.Errorf("standings = %q, want ok ok ok", s)
 				}
 			})
 		})
@@ -111,12 +111,12 @@ func TestABlankNodeIsNotForcedIntoTheWrongConfiguration(t *testing.T) {
 		}
 		states := right.Init(t.Context(), backend.InitOptions{Force: true})
 		if slices.ContainsFunc(states, func(s backend.NodeState) bool { return s.Err != nil }) {
-			t.Errorf("%+v", states)
+			t.Errorf("Init returned %+v, want no errors", states)
 		}
 	})
 }
 
-// A node that has missed a change of configuration no longer belongs to any client, so it cannot object.
+// A node that has missed a reconfiguration is outdated, so its configuration does not count as a conflict.
 func TestAnOutdatedNodeDoesNotBlockABlankNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
@@ -125,7 +125,7 @@ func TestAnOutdatedNodeDoesNotBlockABlankNode(t *testing.T) {
 		c.at["a"].Wipe()
 		c.settle(after)
 		if s := c.standings(after); s != "ok ok outdated" {
-			t.Errorf("nodes: %s", s)
+			t.Errorf("standings = %q, want ok ok outdated", s)
 		}
 	})
 }
@@ -143,20 +143,20 @@ func TestAQuorumReadmitsABlankNode(t *testing.T) {
 		c.reconfigure(c.open("e", Config{MaxTTL: 10 * time.Second}), "")
 		c.at["d"].Wipe()
 		if err := c.tryThroughQuarantine(b); !errors.Is(err, backend.ErrMismatch) {
-			t.Errorf("it is told %v", err)
+			t.Errorf("got %v, want ErrMismatch", err)
 		}
 		if s := c.standings(b); s != "ok ok ok ok mismatch" {
-			t.Errorf("nodes: %s", s)
+			t.Errorf("standings = %q, want ok ok ok ok mismatch", s)
 		}
 		c.at["e"].Wipe()
 		c.tryThroughQuarantine(b)
 		if s := c.standings(b); s != "ok ok ok ok ok" {
-			t.Errorf("nodes: %s", s)
+			t.Errorf("standings = %q, want ok ok ok ok ok", s)
 		}
 	})
 }
 
-// openAndInit returns a client of three nodes that it has initialised.
+// openAndInit opens a client of the named nodes and initialises them.
 func (c *letteredCluster) openAndInit(names string, cfg Config) *Backend {
 	c.t.Helper()
 	b := c.open(names, cfg)
@@ -178,13 +178,13 @@ func (c *letteredCluster) acquireAndRelease(b *Backend, name string) {
 	_ = l.Release(context.Background())
 }
 
-// retryAcquire makes a client that is refused try repeatedly.
+// retryAcquire calls Acquire repeatedly, and checks that every call fails.
 func (c *letteredCluster) retryAcquire(b *Backend, times int) {
 	c.t.Helper()
 	for range times {
 		_, err := b.Acquire(c.t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: 100 * time.Millisecond})
 		if err == nil {
-			c.t.Fatal("a lease without a quorum")
+			c.t.Fatal("Acquire succeeded without a quorum")
 		}
 		time.Sleep(900 * time.Millisecond)
 	}
@@ -204,7 +204,7 @@ func TestAClientWithAnotherConfigurationTakesNoBlankNode(t *testing.T) {
 		c.acquireAndRelease(b, "x")
 		time.Sleep(2 * time.Minute)
 		if s := b.Nodes(t.Context())[2]; s.Err != nil {
-			t.Errorf("node c is lost: %v", s.Err)
+			t.Errorf("node c does not vote: %v", s.Err)
 		}
 		c.acquireAndRelease(b, "x")
 	})
@@ -227,7 +227,7 @@ func TestAnIsolatedClientLeavesTheLiftToOthers(t *testing.T) {
 		c.acquireAndRelease(b, "x")
 		time.Sleep(10 * time.Second)
 		if s := b.Nodes(t.Context())[2]; s.Err != nil || s.ByClock {
-			t.Errorf("node c: %v, by its clock: %v", s.Err, s.ByClock)
+			t.Errorf("node c has Err = %v and ByClock = %v, want nil and false", s.Err, s.ByClock)
 		}
 		c.acquireAndRelease(b, "x")
 	})
@@ -236,7 +236,7 @@ func TestAnIsolatedClientLeavesTheLiftToOthers(t *testing.T) {
 // A change is interrupted when all nodes are fenced, and some then lose their data, including the fence. Only
 // the others know how long the old leases last, so no node votes until the change is completed with one of
 // them.
-func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
+func TestBlankNodesDoNotVoteWhileAnotherNodeIsFenced(t *testing.T) {
 	for _, wiped := range []string{"c", "bc"} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newLetteredCluster(t)
@@ -244,7 +244,7 @@ func TestBlankNodesDoNotVoteBesideAFence(t *testing.T) {
 			h := c.hold(before, "x", 5*time.Minute)
 			f := &failing{left: 3}
 			if _, err := c.openNodes(f.wrap(c.nodes("abc")), Config{}).Reconfigure(t.Context(), nil); err == nil {
-				t.Fatal("not interrupted")
+				t.Fatal("Reconfigure succeeded, want it to be interrupted")
 			}
 			for _, name := range strings.Split(wiped, "") {
 				c.at[name].Wipe()
@@ -292,8 +292,8 @@ func TestBlankNodesWaitForLeasesOfTheOldConfiguration(t *testing.T) {
 	}
 }
 
-// A second change waits for the leases from before the first, also if it is interrupted
-// behind its fences.
+// A second reconfiguration still waits for the leases from before the first, even if it is interrupted after fencing
+// the nodes.
 func TestTwoChangesInARow(t *testing.T) {
 	for _, interrupted := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -305,7 +305,7 @@ func TestTwoChangesInARow(t *testing.T) {
 			if interrupted {
 				f := &failing{left: 6}
 				if _, err := c.openNodes(f.wrap(c.nodes("efg")), short).Reconfigure(t.Context(), f.wrap(c.nodes("abc"))); err == nil {
-					t.Fatal("not interrupted")
+					t.Fatal("Reconfigure succeeded, want it to be interrupted")
 				}
 			}
 			after := c.open("efg", short)

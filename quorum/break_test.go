@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// The operator misses one node of the lease, and the holder the other. So the holder sees no sign
-// of the break, and only the third node can refuse.
+// The lease is on two nodes. The operator cannot reach the first and the holder cannot reach the second, so the
+// holder sees no sign of the break. Only the third node can stop the lease, by refusing a copy of it.
 // Faults: F86.
 func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 	for _, r := range []backend.Request{request10s, shared("x")} {
@@ -27,17 +27,17 @@ func TestABrokenLeaseDoesNotSpread(t *testing.T) {
 				c.nodes[1].Down(true)
 				time.Sleep(r.TTL)
 				if _, _, stored := c.nodes[2].Get(keyOfX); stored {
-					t.Errorf("%v, now %v: the lease has spread", r.Mode, now)
+					t.Errorf("%v, now %v: the broken lease was copied to the third node", r.Mode, now)
 				}
 				if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
-					t.Errorf("%v, now %v: %v", r.Mode, now, err)
+					t.Errorf("%v, now %v: Release returned %v, want ErrLost", r.Mode, now, err)
 				}
 			})
 		}
 	}
 }
 
-// The break of an earlier version only deletes.
+// Older clients break a lock by deleting its key.
 func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -48,7 +48,7 @@ func TestADeletedLeaseIsNotPutBackWithoutAQuorum(t *testing.T) {
 		c.nodes[1].Down(true)
 		time.Sleep(request10s.TTL)
 		if err := l.Release(t.Context()); !errors.Is(err, backend.ErrLost) {
-			t.Errorf("the lease has gone on: %v", err)
+			t.Errorf("Release returned %v, want ErrLost", err)
 		}
 	})
 }
@@ -69,14 +69,14 @@ func TestBreakOfALeaseThatEndsMeanwhile(t *testing.T) {
 	})
 }
 
-// delayFirstOp has the first call with an operation of kind k reach a node late.
+// delayFirstOp delays the first call to each node that contains an operation of kind k.
 func delayFirstOp(k protocol.Kind, by time.Duration) func(int, *memnode.Client) Node {
 	return func(_ int, n *memnode.Client) Node {
 		return n.On(memnode.Send, atFirst(k, func(r memnode.Request) { time.AfterFunc(by, r.Pass) }))
 	}
 }
 
-// The frame reaches the third node after the break, which has missed the first.
+// The break cannot reach the first node, and the acquire request reaches the third node only after the break.
 func TestALateGrantUndoesNoBreak(t *testing.T) {
 	for _, now := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestALateGrantUndoesNoBreak(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
-				t.Errorf("now %v: the next renewal says %v", now, err)
+				t.Errorf("now %v: Extend returned %v, want ErrLost", now, err)
 			}
 		})
 	}
@@ -101,13 +101,13 @@ func TestBreakFailsIfTheLeaseIsTakenOverMeanwhile(t *testing.T) {
 		time.AfterFunc(5*time.Millisecond, func() { _, _ = b.Resume(t.Context(), handle, request10s) })
 		err := c.open(delayFirstOp(protocol.Break, 10*time.Millisecond)).Break(t.Context(), "x", true)
 		if !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("the lease goes on, and Break says %v", err)
+			t.Errorf("Break returned %v, want ErrHeld because the lease was resumed", err)
 		}
 	})
 }
 
-// The operator sees the lease on one node. It is then moved to the node that showed nothing, and to
-// the one that is out of the operator's reach.
+// The operator sees the lease on one node only. Another client then resumes the lease on the other two nodes: the
+// one that did not have it, and the one that the operator cannot reach.
 func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -124,12 +124,13 @@ func TestBreakFailsIfTheLeaseIsTakenOverOnOtherNodes(t *testing.T) {
 			_, _ = next.Resume(t.Context(), handle, request10s)
 		})
 		if err := operator.Break(t.Context(), "x", true); !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("the lease goes on, and Break says %v", err)
+			t.Errorf("Break returned %v, want ErrHeld because the lease was resumed", err)
 		}
 	})
 }
 
-// One node of the lease is out of reach, the other has forgotten it, and the third shows a loser's key.
+// Of the lease's two nodes, one is unreachable and the other has lost its data. The third node has a key left over
+// from another client's failed attempt.
 func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -138,12 +139,12 @@ func TestBreakFailsIfItCannotSeeTheLease(t *testing.T) {
 		c.nodes[2].Set(keyOfX, strings.Repeat("a", 32)+":5", time.Second)
 		err := c.open(only(0, unreachable().wrap)).Break(t.Context(), "x", true)
 		if !errors.Is(err, backend.ErrNoQuorum) {
-			t.Errorf("the lease goes on, and Break says %v", err)
+			t.Errorf("Break returned %v, want ErrNoQuorum", err)
 		}
 	})
 }
 
-// A quarantine may end before a lease that the node has extended during it.
+// A lease that was extended during a quarantine may outlast that quarantine.
 func TestALeaseThatIsDeletedInQuarantineIsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
@@ -152,7 +153,7 @@ func TestALeaseThatIsDeletedInQuarantineIsLost(t *testing.T) {
 		time.Sleep(44 * time.Second)
 		c.nodes[0].Delete(keyOfX)
 		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
-			t.Errorf("the next renewal says %v", err)
+			t.Errorf("Extend returned %v, want ErrLost", err)
 		}
 	})
 }

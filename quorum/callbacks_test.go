@@ -55,7 +55,7 @@ func TestAnOnWaitThatPanicsLeavesNoLease(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if _, err := other.TryAcquire(t.Context(), "x", nil); err != nil {
-			t.Errorf("a minute later: %v", err)
+			t.Errorf("TryAcquire a minute after the panic returned %v, want a lease", err)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func TestAnObserverThatPanicsLeavesNoLease(t *testing.T) {
 				}()
 				time.Sleep(time.Minute)
 				if _, err := other.TryAcquire(t.Context(), "x", nil); err != nil {
-					t.Errorf("a minute later: %v", err)
+					t.Errorf("TryAcquire a minute after the panic returned %v, want a lease", err)
 				}
 			})
 		})

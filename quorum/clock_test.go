@@ -34,7 +34,7 @@ func TestClockErrorsGiveTheReason(t *testing.T) {
 			b, ms := newThreeNodeBackend(t, &Config{Observer: events.observe})
 			_ = mustAcquire(t, b, "x", "").Release(t.Context())
 			ms[2].Down(true)
-			_, _ = b.Inspect(t.Context(), "x") // it is known to be down
+			_, _ = b.Inspect(t.Context(), "x") // lets the client notice that the node is down
 			events.take()
 			ms[1].ShiftClock(jump)
 			r := backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}
@@ -42,7 +42,7 @@ func TestClockErrorsGiveTheReason(t *testing.T) {
 				_, err := b.Acquire(t.Context(), r)
 				var q *backend.QuorumError
 				if !errors.As(err, &q) || !errors.Is(err, backend.ErrQuarantined) {
-					t.Fatalf("%v: %v", jump, err)
+					t.Fatalf("jump of %v: got %v, want a QuorumError with ErrQuarantined", jump, err)
 				}
 				if v := q.Votes[1]; clockReason(v.Err) != want || !errors.Is(v.Err, backend.ErrQuarantined) {
 					t.Errorf("%v: vote %v, want one that is %s", jump, v, want)
@@ -50,7 +50,7 @@ func TestClockErrorsGiveTheReason(t *testing.T) {
 				synctest.Wait() // until the node has been put in quarantine
 			}
 			if s := b.Nodes(t.Context())[1]; clockReason(s.Err) != backend.ClockMoved {
-				t.Errorf("%v: %+v", jump, s)
+				t.Errorf("jump of %v: got the state %+v, want the reason ClockMoved", jump, s)
 			}
 			told := 0
 			for _, e := range events.take() {
@@ -59,7 +59,7 @@ func TestClockErrorsGiveTheReason(t *testing.T) {
 				}
 			}
 			if told != 1 {
-				t.Errorf("%v: said %d times to be %s", jump, told, reason)
+				t.Errorf("jump of %v: got %d events with the reason %s, want 1", jump, told, reason)
 			}
 			_ = b.Close(t.Context())
 		})
@@ -72,11 +72,11 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context())
-		time.Sleep(9 * time.Second) // 1 % more is allowed to one clock, and 2 % to two
+		time.Sleep(9 * time.Second) // the tolerance grows by 1% of this time for one clock, and by 2% between two clocks
 		ms[1].ShiftClock(390 * time.Millisecond)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		if s := b.Nodes(t.Context())[1]; s.Standing != standingQuarantined || s.Left <= 0 || clockReason(s.Err) != backend.ClockAhead {
-			t.Errorf("%+v", s)
+			t.Errorf("got the state %+v, want a quarantine with time left and the reason ClockAhead", s)
 		}
 		late, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client()}, nil)
 		if err != nil {
@@ -90,7 +90,7 @@ func TestAClockThatOnlyWeHaveSeenMove(t *testing.T) {
 	})
 }
 
-// The clock returns before the clock check has ended, but the lease has already expired on that node.
+// The clock is set back before the clock check has ended, but the lease has already expired on that node.
 func TestAClockJumpThatIsReversedStillCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -108,12 +108,12 @@ func TestAClockJumpThatIsReversedStillCounts(t *testing.T) {
 		time.AfterFunc(3*time.Millisecond, func() { c.nodes[0].ShiftClock(-time.Minute) })
 		c.acquire(b, backend.Request{Name: "z", TTL: 10 * time.Second})
 		if time.Sleep(time.Second); !lost.Load() {
-			t.Error("the lease lives on one node of three")
+			t.Error("the lease is still held, although only one of three nodes has it")
 		}
 	})
 }
 
-// After a small step of the clocks a frame is granted less than a third of its TTL.
+// After the nodes' clocks jump slightly ahead, a new lease is granted for less than a third of its TTL.
 func TestAShortGrantIsRenewedInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -146,7 +146,7 @@ func TestOwnClockPauseIsDetectedAfterTheFirstRound(t *testing.T) {
 			begun := time.Now()
 			_ = mustAcquire(t, b, "y", "").Release(t.Context())
 			if took := time.Since(begun); took > time.Second {
-				t.Errorf("%d nodes: the lock was free, and taken after %v", n, took)
+				t.Errorf("%d nodes: acquiring a free lock took %v, want at most 1s", n, took)
 			}
 			_ = b.Close(t.Context())
 		})
@@ -192,15 +192,15 @@ func TestOwnClockPauseIsDetectedWithAMinorityDown(t *testing.T) {
 			begun := time.Now()
 			y := mustAcquire(t, b, "y", "")
 			if took := time.Since(begun); took > time.Second {
-				t.Errorf("frozen %v: the lock was free, and taken after %v", frozen, took)
+				t.Errorf("frozen %v: acquiring a free lock took %v, want at most 1s", frozen, took)
 			}
 			time.Sleep(20 * time.Second)
 			if err := l.Extend(t.Context()); err != nil {
-				t.Errorf("frozen %v: a lease that had 20 s left: %v", frozen, err)
+				t.Errorf("frozen %v: Extend returned %v, want the lease to survive", frozen, err)
 			}
 			for _, e := range log.take() {
 				if e.Kind == backend.EventClockMoved {
-					t.Errorf("frozen %v: %s: %v", frozen, e.Node, e.Err)
+					t.Errorf("frozen %v: unexpected EventClockMoved for node %s: %v", frozen, e.Node, e.Err)
 				}
 			}
 			_ = l.Release(t.Context())
@@ -236,14 +236,14 @@ func TestALeaseDropsANodeThatJumped(t *testing.T) {
 				}
 			}
 			if named != 1 {
-				t.Errorf("others hang %v: named %d times", hang, named)
+				t.Errorf("others hang %v: got EventClockMoved %d times, want once", hang, named)
 			}
 			ms[1].Thaw()
 			ms[2].Thaw()
 			ms[1].Delete("redlock:{held}")
 			time.Sleep(15 * time.Second) // past a renewal, and within the TTL
 			if time.Until(l.Deadline()) > 0 {
-				t.Errorf("others hang %v: the lease counts on a node that jumped", hang)
+				t.Errorf("others hang %v: the lease still relies on the node whose clock jumped", hang)
 			}
 			_ = l.Release(t.Context())
 			_ = b.Close(t.Context())
@@ -306,7 +306,7 @@ func TestNoWallClockDecidesHowLongALeaseLasts(t *testing.T) {
 			synctest.Wait()
 			for _, s := range servers {
 				if _, ttl, _ := s.Get("redlock:{x}"); ttl != 10*time.Second {
-					t.Errorf("clock off by %v: a node keeps it for %v", off, ttl)
+					t.Errorf("clock off by %v: the key's TTL is %v, want 10s", off, ttl)
 				}
 			}
 			before := l.Deadline()
@@ -315,7 +315,7 @@ func TestNoWallClockDecidesHowLongALeaseLasts(t *testing.T) {
 				t.Errorf("clock set while held: the deadline moved by %v", after.Sub(before))
 			}
 			if uint64(l.Token()) <= last {
-				t.Errorf("clock off by %v: token %d after %d", off, l.Token(), last)
+				t.Errorf("clock off by %v: got token %d, want more than %d", off, l.Token(), last)
 			}
 			last = uint64(l.Token())
 			if err := l.Release(t.Context()); err != nil {

@@ -30,7 +30,7 @@ func TestATimedOutCloseFailsQueuedRequests(t *testing.T) {
 			go func() { ask(b, l); close(done) }()
 			synctest.Wait()
 			ctx, cancel := context.WithCancel(t.Context())
-			cancel() // or Close would wait for it
+			cancel() // otherwise Close would wait for the request in flight
 			_ = b.Close(ctx)
 			select {
 			case <-done:
@@ -55,7 +55,7 @@ func TestCloseDoesNotWaitForANodeInQuarantine(t *testing.T) {
 		begun := time.Now()
 		_ = b.Close(ctx)
 		if took := time.Since(begun); took > 0 {
-			t.Errorf("Close took %v, and its ctx had ended", took)
+			t.Errorf("Close took %v with a cancelled context, want it to return immediately", took)
 		}
 		ms[0].Thaw()
 	})
@@ -75,7 +75,7 @@ func TestCloseEndsEveryWaitAtScale(t *testing.T) {
 			for range 3 {
 				wg.Go(func() {
 					if l, err := b.Acquire(context.Background(), request10s); l != nil || !errors.Is(err, backend.ErrClosed) {
-						t.Errorf("lease %v, error %v", l, err)
+						t.Errorf("Acquire returned %v, %v, want no lease and ErrClosed", l, err)
 					}
 				})
 			}
@@ -96,7 +96,7 @@ func TestCloseEndsEveryWaitAtScale(t *testing.T) {
 }
 
 // Faults: F92.
-func TestCloseReleasesALeaseThatItsCallerHasNotSeen(t *testing.T) {
+func TestCloseReleasesAnUndeliveredLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		c.holdFor(c.open(nil), time.Second)
@@ -106,7 +106,7 @@ func TestCloseReleasesALeaseThatItsCallerHasNotSeen(t *testing.T) {
 			_ = b.Close(t.Context())
 		}
 		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrClosed) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrClosed", err)
 		}
 		c.wantNoKeys(0)
 	})

@@ -2,7 +2,7 @@ package quorum
 
 import "example.com/redlock/internal/redis/membership"
 
-// What the tests expect of the packages membership and admin.
+// These are the values that the tests expect the packages membership and admin to use.
 const (
 	requestTimeout          = membership.RequestTimeout
 	scanCount               = 1000

@@ -27,7 +27,7 @@ func TestCountersRestartedUnderTheSameGuard(t *testing.T) {
 		putBack := ms[0].Snapshot()
 		time.Sleep(time.Minute)
 		ms[0].Wipe()
-		b.peers[0].lockAndStartHello() // begins to watch
+		b.peers[0].lockAndStartHello() // b finds the quarantine and starts timing it
 		time.Sleep(time.Minute)
 		if !votes(t, b, 0) {
 			t.Fatal("the quarantine does not end")
@@ -40,14 +40,14 @@ func TestCountersRestartedUnderTheSameGuard(t *testing.T) {
 				t.Errorf("in quarantine again: %v", e.Err)
 			}
 		}
-		for range 3 { // numbers that the old data does not have
+		for range 3 { // issues tokens that are newer than the snapshot
 			_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		}
 		putBack()
 		_ = mustAcquire(t, idle, "x", "").Release(t.Context())
 		time.Sleep(time.Second)
 		if votes(t, b, 0) {
-			t.Error("the data went back, and the node votes")
+			t.Error("the node still votes after its data was rolled back")
 		}
 		_ = b.Close(t.Context())
 		_ = idle.Close(t.Context())
@@ -64,7 +64,7 @@ func TestCountersFromBeforeARestartAreIgnored(t *testing.T) {
 		issueTokenAt(t, idle, ms, 0)
 		time.Sleep(time.Minute)
 		ms[0].Restart(false)
-		b.peers[0].lockAndStartHello() // begins to watch
+		b.peers[0].lockAndStartHello() // b finds the quarantine and starts timing it
 		time.Sleep(time.Minute)
 		if !votes(t, b, 0) {
 			t.Fatal("the quarantine does not end")
@@ -91,7 +91,7 @@ func issueTokenAt(t *testing.T, b *Backend, ms []*memnode.Node, i int) {
 	}
 	others((*memnode.Node).Freeze)
 	if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, MaxAttempts: 1}); err == nil {
-		t.Fatal("taken with one node")
+		t.Fatal("Acquire succeeded with only one node")
 	}
-	others(func(m *memnode.Node) { m.Down(true); m.Thaw(); m.Down(false) }) // what has arrived is gone
+	others(func(m *memnode.Node) { m.Down(true); m.Thaw(); m.Down(false) }) // discards the requests that arrived while frozen
 }

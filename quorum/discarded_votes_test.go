@@ -24,11 +24,11 @@ func TestALateAnswerOfANodeWithAWrongClock(t *testing.T) {
 		wrong.ShiftClock(-10 * time.Second)
 		wrong.Delay(300 * time.Millisecond)
 		if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
-			t.Errorf("extended on one node of three: %v", err)
+			t.Errorf("Extend with one usable node of three returned %v, want ErrNoQuorum", err)
 		}
 		time.Sleep(time.Second)
 		if l.Deadline().After(until) {
-			t.Errorf("the late answer added %v", l.Deadline().Sub(until))
+			t.Errorf("the late answer moved the deadline by %v, want no change", l.Deadline().Sub(until))
 		}
 		wrong.ShiftClock(10 * time.Second)
 		wrong.Delay(0)
@@ -53,7 +53,7 @@ func TestAGrantAfterADetectedRollbackIsIgnored(t *testing.T) {
 		down.Down(false)
 		back.Delay(20 * time.Millisecond)
 		held := acquire(t, lk, "y", nil)
-		time.Sleep(time.Second) // every node has answered, and calls to one so far away overlap
+		time.Sleep(time.Second) // lets every node answer; the client then pipelines its calls to the slow node
 		_ = held.Release(t.Context())
 		time.Sleep(time.Second)
 		restore()
@@ -66,8 +66,8 @@ func TestAGrantAfterADetectedRollbackIsIgnored(t *testing.T) {
 	})
 }
 
-// A node grants, then its clock jumps ahead, so that the lease ends there. Another call
-// notices that before the second node has granted: there is no quorum.
+// A node grants the lease, and then its clock jumps ahead so that the lease expires there. Another call notices the
+// jump before the second node has granted, so the two grants must not count as a quorum.
 func TestAClockThatJumpsDuringARound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
@@ -80,7 +80,7 @@ func TestAClockThatJumpsDuringARound(t *testing.T) {
 		})
 		l, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
 		if !errors.Is(err, redlock.ErrQuarantined) {
-			t.Errorf("%v, %v", l, err)
+			t.Errorf("TryAcquire returned %v, %v, want ErrQuarantined", l, err)
 		}
 	})
 }

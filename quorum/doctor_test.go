@@ -21,14 +21,14 @@ func TestDoctorNamesWhatItCouldNotExamine(t *testing.T) {
 		b.Init(t.Context(), backend.InitOptions{})
 		findings, err := b.Doctor(t.Context())
 		if f := findingOf(findings, "reachable"); f.Severity != backend.SeverityWarning || err != nil {
-			t.Errorf("%+v, %v", f, err)
+			t.Errorf("got %+v, %v, want a warning and no error", f, err)
 		}
 		_ = b.Close(t.Context())
 	})
 }
 
-// An exam takes many round trips, so a node that is far away or busy gets more time than for a
-// hello. A node that hangs does not.
+// Examining a node takes many round trips, so Doctor allows a distant or busy node more time than for a hello. A
+// node that does not answer hellos gets no extra time.
 func TestDoctorWaitsForTheExamOfANodeThatAnswersHellos(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memnode.New("a")
@@ -40,14 +40,14 @@ func TestDoctorWaitsForTheExamOfANodeThatAnswersHellos(t *testing.T) {
 		b.Init(t.Context(), backend.InitOptions{})
 		findings, err := b.Doctor(t.Context())
 		if f := findingOf(findings, "reachable"); f.Severity != backend.SeverityOK || err != nil {
-			t.Errorf("%+v, %v", f, err)
+			t.Errorf("got %+v, %v, want SeverityOK and no error", f, err)
 		}
 		m.Freeze()
 		defer m.Thaw()
 		began := time.Now()
 		_, err = b.Doctor(t.Context())
-		if took := time.Since(began); took != 5*time.Second || err == nil { // two looks, a second apart
-			t.Errorf("of a frozen node after %v: %v", took, err)
+		if took := time.Since(began); took != 5*time.Second || err == nil { // two read-only hellos time out, a second apart
+			t.Errorf("on a frozen node Doctor took %v and returned %v, want an error after 5s", took, err)
 		}
 	})
 }
@@ -73,7 +73,7 @@ func TestDoctorSamplesALargeDatabase(t *testing.T) {
 			began := time.Now()
 			findings, err := b.Doctor(t.Context())
 			if f, took := findingOf(findings, "leases"), time.Since(began); f.Severity != c.want || took > 3*time.Second || err != nil {
-				t.Errorf("%+v: after %v: %+v, %v", c, took, f, err)
+				t.Errorf("%+v: Doctor took %v and returned %+v, %v, want severity %v within 3s", c, took, f, err, c.want)
 			}
 		}
 	})

@@ -14,15 +14,15 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// A holds on 1 and 2 of 3. Node 2, which is durable, restarts, and comes back with a clock that is a minute
-// ahead: A's lease has ended there. A client that has read the clock before rejects the vote.
+// A lease is held on nodes 0 and 1. Node 1, which is durable, restarts with its clock a minute ahead, so the lease
+// expires there. A client that has read that clock before must reject the node's vote.
 func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		holder, ms := newThreeNodeBackend(t, nil)
 		ms[1].Durable(true)
 		holder.Init(t.Context(), backend.InitOptions{Durable: true})
 		rival := (&memCluster{t, ms}).open(nil)
-		_ = mustAcquire(t, rival, "y", "").Release(t.Context()) // it has met them
+		_ = mustAcquire(t, rival, "y", "").Release(t.Context()) // the rival reads the nodes' clocks
 		ms[2].Down(true)
 		mustAcquire(t, holder, "x", "")
 		ms[2].Down(false)
@@ -36,8 +36,8 @@ func TestTheClockOfADurableNodeJumpsWhileItRestarts(t *testing.T) {
 	})
 }
 
-// CONFIG SET appendfsync everysec, and a restart that takes it back: the file may lack what
-// was written last.
+// An operator runs CONFIG SET appendfsync everysec, and a restart reverts the setting. The node looks durable again,
+// but its append-only file may lack the latest writes.
 func TestADurableNodeThatStopsSyncing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var off atomic.Bool
@@ -49,7 +49,7 @@ func TestADurableNodeThatStopsSyncing(t *testing.T) {
 			t.Fatal(err)
 		}
 		if s := b.Init(t.Context(), backend.InitOptions{Durable: true})[0]; !s.Durable {
-			t.Fatalf("%+v", s)
+			t.Fatalf("Init returned %+v, want a durable node", s)
 		}
 		_ = mustAcquire(t, b, "x", "").Release(t.Context())
 		off.Store(true)
@@ -58,7 +58,7 @@ func TestADurableNodeThatStopsSyncing(t *testing.T) {
 		off.Store(false)
 		d.Restart(true)
 		if l, err := b.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second, Wait: time.Second}); err == nil {
-			t.Errorf("it votes at once: %v", l)
+			t.Errorf("got the lease %v right after the restart, want a quarantine", l)
 		}
 		_ = b.Close(t.Context())
 	})
@@ -81,24 +81,24 @@ func TestADurableNodeAndAClientWithoutConfigPermission(t *testing.T) {
 		noConfigGet := alter(func(r *protocol.ExamReply) { r.Config = nil })
 		seeing, blind := open(m.Client()), open(m.Client().On(memnode.Examine, noConfigGet))
 		if s := seeing.Init(t.Context(), backend.InitOptions{Durable: true})[0]; !s.Durable {
-			t.Fatalf("%+v", s)
+			t.Fatalf("Init returned %+v, want a durable node", s)
 		}
 		m.Restart(true)
 		_, err := blind.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Second})
 		var u *backend.UnfitError
 		if !errors.As(err, &u) || u.Reason != backend.UnfitPermission {
-			t.Errorf("who may not look is told %v", err)
+			t.Errorf("the client without CONFIG GET got %v, want UnfitPermission", err)
 		}
 		findings, _ := blind.Doctor(t.Context())
 		if f := findingOf(findings, "quarantine"); f.Severity != backend.SeverityFailure || f.Remedy != durablePermissionAdvice {
-			t.Errorf("doctor: %+v", f)
+			t.Errorf("Doctor found %+v, want a failure with the remedy %q", f, durablePermissionAdvice)
 		}
 		begun := time.Now()
 		_ = mustAcquire(t, seeing, "x", "").Release(t.Context())
 		time.Sleep(refusedBackoff)
 		_ = mustAcquire(t, blind, "x", "").Release(t.Context())
 		if took := time.Since(begun); took > refusedBackoff {
-			t.Errorf("it took %v", took)
+			t.Errorf("acquiring with both clients took %v, want at most %v", took, refusedBackoff)
 		}
 		_ = seeing.Close(t.Context())
 		_ = blind.Close(t.Context())

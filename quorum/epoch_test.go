@@ -21,17 +21,17 @@ func leaveNodeOutdated(t *testing.T, c *letteredCluster) (after *Backend) {
 	from, to := Config{MaxTTL: 10 * time.Second}, Config{MaxTTL: 20 * time.Second}
 	first := c.open("abc", from)
 	first.Init(t.Context(), backend.InitOptions{})
-	f := &failing{left: 5} // the sixth is the last to be configured
+	f := &failing{left: 5} // fails the sixth request, which would configure the last node
 	change := c.openNodes(f.wrap(c.nodes("abc")), to)
 	if _, err := change.Reconfigure(t.Context(), nil); err == nil {
-		t.Fatal("not interrupted")
+		t.Fatal("Reconfigure succeeded, want it to be interrupted")
 	}
 	left := slices.DeleteFunc(strings.Split("abc", ""), func(name string) bool {
 		h, err := c.at[name].Hello(t.Context(), protocol.Hello{Keys: change.keys, Conf: change.roster.Conf, Intent: protocol.IntentReadOnly})
 		return err != nil || h.Was == ""
 	})
 	if len(left) != 1 {
-		t.Fatalf("fenced: %v", left)
+		t.Fatalf("the fenced nodes are %v, want exactly one", left)
 	}
 	// Roll the node's data back to before the fence, without a restart that a client could notice.
 	last := c.at[left[0]]
@@ -69,7 +69,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 			c.at["a"].Down(false)
 			var q *backend.QuorumError
 			if !errors.As(err, &q) || errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), "outdated: it has the configuration of epoch 1, but other nodes have epoch 2") {
-				t.Errorf("checked first %v: %v", first, err)
+				t.Errorf("checked first %v: got %v, want a QuorumError that reports the outdated node and is not ErrMismatch", first, err)
 			}
 		}
 		var outdated []string
@@ -79,7 +79,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 			}
 		}
 		if len(outdated) != 1 {
-			t.Errorf("outdated: %v", outdated)
+			t.Errorf("the outdated nodes are %v, want exactly one", outdated)
 		}
 		// If a quorum already has the new configuration, repeating the change adds the remaining node.
 		c.reconfigure(after, "")
@@ -91,7 +91,7 @@ func TestOutdatedNodeCountsAsSilent(t *testing.T) {
 		}
 		c.settle(after)
 		if voting != 2 || slices.ContainsFunc(after.Nodes(t.Context()), func(s backend.NodeState) bool { return s.Err != nil }) {
-			t.Errorf("%d continued to vote; then %+v", voting, after.Nodes(t.Context()))
+			t.Errorf("%d nodes kept voting and the final states are %+v, want 2 and no errors", voting, after.Nodes(t.Context()))
 		}
 	})
 }
@@ -142,7 +142,7 @@ func TestReconfigureRefused(t *testing.T) {
 					t.Errorf("got %v, want %q", err, test.says)
 				}
 				if after := c.guards(); !maps.Equal(after, before) {
-					t.Errorf("nodes show %v, and %v before", after, before)
+					t.Errorf("guards = %v, want them unchanged as %v", after, before)
 				}
 			})
 		})
@@ -167,13 +167,13 @@ func TestAnInterruptedChangeCanBeRedirected(t *testing.T) {
 		token := c.acquire(before, "x").Token()
 		f := &failing{left: 1}
 		if _, err := c.openNodes(f.wrap(c.nodes("abc")), Config{MaxTTL: 40 * time.Second}).Reconfigure(t.Context(), nil); err == nil {
-			t.Fatal("not interrupted")
+			t.Fatal("Reconfigure succeeded, want it to be interrupted")
 		}
 		after := c.openWithClockBehind("abcde", Config{MaxTTL: 20 * time.Second})
 		c.reconfigure(after, "")
 		l := c.acquire(after, "x")
 		if l.Token() <= token || l.TokenByClock() {
-			t.Errorf("token %d after %d, by clock %v", l.Token(), token, l.TokenByClock())
+			t.Errorf("token %d after %d, by clock %v, want a larger token that is not clock-based", l.Token(), token, l.TokenByClock())
 		}
 	})
 }

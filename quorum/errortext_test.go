@@ -12,7 +12,8 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// longestError is "about 200 characters", with the names and addresses of these tests.
+// longestError is the maximum length of an error message. The goal is about 200 characters, given the lock names and
+// addresses of these tests.
 const longestError = 220
 
 // newClusterAtAddresses returns a memCluster whose nodes may evict, and have names as long as real ones.
@@ -26,7 +27,7 @@ func newClusterAtAddresses(t *testing.T, n int) *memCluster {
 	return c
 }
 
-// The faults go round the nodes, so several faults give a mix of causes.
+// The faults are applied to the nodes round-robin, so a case with several faults has a mix of causes.
 func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 	restart := func(n *memnode.Node) { n.Restart(true) }
 	down := func(n *memnode.Node) { n.Down(true) }
@@ -46,7 +47,7 @@ func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 		"clock":             {faults: faults{jump, down, restart}, says: "clock moved"},
 		"stuck":             {faults: faults{wipe}, counterOnly: true, says: "CounterOnly is set"},
 		"restarted, blank":  {faults: faults{restart, wipe, wipe}, newcomer: true, says: "quarantine"},
-		"each another":      {faults: faults{evict, restart, wipe, down, jump}, says: "quarantine"},
+		"all different":     {faults: faults{evict, restart, wipe, down, jump}, says: "quarantine"},
 		"restarted or down": {faults: faults{restart, down, restart}, says: "restarted"},
 	} {
 		for _, n := range []int{1, 3, 5} {
@@ -71,11 +72,11 @@ func TestAQuarantineErrorIsShortAndAdvisesInitOnlyForBlankNodes(t *testing.T) {
 					}
 					_, err := b.Acquire(t.Context(), r)
 					if !errors.Is(err, backend.ErrQuarantined) {
-						t.Fatal(err)
+						t.Fatalf("got %v, want ErrQuarantined", err)
 					}
 					text := err.Error()
 					if len(text) > longestError || !strings.Contains(text, test.says) || strings.Contains(text, "init") != (name == "blank") {
-						t.Errorf("%d characters: %s", len(text), text)
+						t.Errorf("got %d characters: %s\nwant at most %d that contain %q, and mention init only for blank nodes", len(text), text, longestError, test.says)
 					}
 				})
 			})
@@ -96,7 +97,7 @@ func TestErrorsOfALeaseAreShort(t *testing.T) {
 		}
 		for _, err := range []error{tooLong, l.Extend(t.Context()), <-lost} {
 			if err == nil || len(err.Error()) > longestError {
-				t.Errorf("%d characters: %v", len(fmt.Sprint(err)), err)
+				t.Errorf("got %d characters: %v\nwant an error of at most %d", len(fmt.Sprint(err)), err, longestError)
 			}
 		}
 		c.nodes[0].Thaw()
@@ -114,7 +115,7 @@ func TestBestEffortIsToldHowToEndTheQuarantineOfAChange(t *testing.T) {
 			b := c.openWith(&Config{PlainKeys: true, BestEffort: true}, nil)
 			_, err := b.Acquire(t.Context(), backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second})
 			if text := fmt.Sprint(err); len(text) > longestError || !strings.HasSuffix(text, "; acquire any lock without best effort") {
-				t.Errorf("%d characters: %s", len(text), text)
+				t.Errorf("got %d characters: %s\nwant at most %d that end with the advice to lock without best effort", len(text), text, longestError)
 			}
 		})
 	}

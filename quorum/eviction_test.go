@@ -31,7 +31,7 @@ func try(t *testing.T, b *Backend) (backend.Lease, error) {
 	return b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
 }
 
-// The rival has checked the node before, so only the trailer of its grant can tell.
+// The rival has checked the node before, so only the trailer of its grant can reveal the eviction.
 // Faults: F16.
 func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -43,11 +43,11 @@ func TestAGrantAfterAnEvictionIsNoVote(t *testing.T) {
 		evicted := time.Now()
 		_, err := try(t, rival)
 		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "evicted keys") {
-			t.Fatalf("after an eviction: %v", err)
+			t.Fatalf("after an eviction: got %v, want an ErrQuarantined about evicted keys", err)
 		}
 		next := c.acquire(rival, request10s)
 		if took := time.Since(evicted); took < fullQuarantine || next.Token() <= held.Token() {
-			t.Errorf("token %d after %d, %v after the eviction", next.Token(), held.Token(), took)
+			t.Errorf("token %d after %d, %v after the eviction, want a larger token after at least %v", next.Token(), held.Token(), took, fullQuarantine)
 		}
 	})
 }
@@ -70,12 +70,12 @@ func TestAnIdleClientNoticesANewPolicy(t *testing.T) {
 			t.Error("two holders")
 		}
 		slow.Store(false)
-		time.Sleep(time.Second) // for the hellos that are held up
+		time.Sleep(time.Second) // lets the delayed hellos finish
 	})
 }
 
 // The policy is back at noeviction before any client checks the node.
-func TestEvictionsInBetweenBeginAQuarantine(t *testing.T) {
+func TestEvictionsBetweenHellosStartAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		keeper := c.open(nil)
@@ -97,7 +97,7 @@ func TestEvictionsInBetweenBeginAQuarantine(t *testing.T) {
 			}
 		}
 		if _, err := try(t, c.open(nil)); !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("a kept name after evictions on all nodes in turn: %v", err)
+			t.Errorf("after evictions on each node in turn: got %v, want ErrHeld because of the minimum hold", err)
 		}
 	})
 }
@@ -113,7 +113,7 @@ func TestAnEvictionBeginsTheQuarantineAgain(t *testing.T) {
 		began := time.Now()
 		c.acquire(b, request10s)
 		if took := time.Since(began); took < later+fullQuarantine {
-			t.Errorf("the node votes after %v", took)
+			t.Errorf("the node votes after %v, want at least %v", took, later+fullQuarantine)
 		}
 	})
 }
@@ -128,10 +128,10 @@ func TestCallersDoNotWaitForACacheThatKeepsEvicting(t *testing.T) {
 		b, began := c.open(nil), time.Now()
 		_, err := b.Acquire(t.Context(), request10s)
 		if whyUnfit(err) != backend.UnfitEviction || !strings.Contains(err.Error(), membership.OrBestEffort) || time.Since(began) > 3*time.Second {
-			t.Errorf("after %v: %v", time.Since(began), err)
+			t.Errorf("after %v: got %v, want UnfitEviction within 3s, with the advice to use best effort", time.Since(began), err)
 		}
 		time.Sleep(10 * time.Second)
-		c.acquire(b, request10s) // it has stopped, so this waits
+		c.acquire(b, request10s) // the evictions have stopped, so this call waits for the quarantine to end
 	})
 }
 
@@ -143,18 +143,18 @@ func TestRareEvictionsDoNotCountAsConsecutive(t *testing.T) {
 			c.nodes[0].Evict()
 			b := c.open(nil)
 			if _, err := try(t, b); !errors.Is(err, backend.ErrQuarantined) {
-				t.Error(err)
+				t.Errorf("got %v, want ErrQuarantined", err)
 			}
 			_ = b.Close(t.Context())
 			time.Sleep(time.Minute)
 		}
 		if _, err := try(t, c.open(nil)); err != nil {
-			t.Errorf("a minute after the last: %v", err)
+			t.Errorf("a minute after the last eviction: got %v, want a lease", err)
 		}
 	})
 }
 
-func TestAnExtensionNeedsNoCountOfEvictions(t *testing.T) {
+func TestExtendSucceedsAfterAnotherKeyIsEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newEvictingCluster(t, 1)
 		b := c.open(nil)
@@ -164,19 +164,19 @@ func TestAnExtensionNeedsNoCountOfEvictions(t *testing.T) {
 		c.nodes[0].Set("redlock:{x}", value, left) // the evicted key was a different one
 		time.Sleep(20 * time.Second)
 		if err := l.Extend(t.Context()); err != nil || votes(t, b, 0) {
-			t.Errorf("extend: %v; the node votes: %v", err, votes(t, b, 0))
+			t.Errorf("Extend returned %v and the node votes: %v, want nil and false", err, votes(t, b, 0))
 		}
 	})
 }
 
-// A node that is fenced cannot get back what it has lost, so it would stay fenced.
+// A fenced node cannot recover evicted data, so fencing it now would leave it fenced forever.
 func TestNoChangeOfConfigurationAfterAnUnseenEviction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newEvictingCluster(t, 1)
 		c.nodes[0].Evict()
 		longer := c.openWith(&Config{MaxTTL: time.Minute}, nil)
 		if _, err := longer.Reconfigure(t.Context(), nil); !errors.Is(err, backend.ErrNoQuorum) {
-			t.Fatalf("after the eviction: %v", err)
+			t.Fatalf("after the eviction: got %v, want ErrNoQuorum", err)
 		}
 		c.acquire(c.open(nil), request10s)
 		if _, err := longer.Reconfigure(t.Context(), nil); err != nil {
@@ -191,7 +191,7 @@ func TestANodeThatMayEvictIsNotDurable(t *testing.T) {
 		c.nodes[0].Durable(true)
 		b := c.open(nil)
 		if state := b.Init(t.Context(), backend.InitOptions{Durable: true})[0]; state.Durable || whyUnfit(state.Err) != backend.UnfitEviction {
-			t.Errorf("%+v", state)
+			t.Errorf("Init returned %+v, want UnfitEviction and a node that is not durable", state)
 		}
 	})
 }

@@ -18,29 +18,29 @@ import (
 
 // helloRewriter rewrites a node's replies to hellos.
 type helloRewriter struct {
-	mu     sync.Mutex                       // guards all below
-	lie    func(*protocol.HelloReply) error // nil for the truth
-	hellos int
+	mu      sync.Mutex                       // guards all below
+	rewrite func(*protocol.HelloReply) error // nil leaves the replies unchanged
+	hellos  int
 }
 
 func (l *helloRewriter) hello(r memnode.Request) {
 	r.Ask(func(reply any, err error) {
 		l.mu.Lock()
 		l.hellos++
-		lie := l.lie
+		rewrite := l.rewrite
 		l.mu.Unlock()
 		said := reply.(protocol.HelloReply)
-		if err == nil && lie != nil {
-			err = lie(&said)
+		if err == nil && rewrite != nil {
+			err = rewrite(&said)
 		}
 		r.Answer(said, err)
 	})
 }
 
-func (l *helloRewriter) setRewrite(lie func(*protocol.HelloReply) error) {
+func (l *helloRewriter) setRewrite(rewrite func(*protocol.HelloReply) error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lie = lie
+	l.rewrite = rewrite
 }
 
 func (l *helloRewriter) asked() int {
@@ -49,7 +49,7 @@ func (l *helloRewriter) asked() int {
 	return l.hellos
 }
 
-// eventLog is an Observer that remembers what it is told of nodes, except for the summary of their votes.
+// eventLog is an Observer that records the events about nodes, except EventNodeVoting and EventNodeNotVoting.
 type eventLog struct {
 	mu     sync.Mutex
 	events []backend.Event
@@ -95,10 +95,10 @@ func TestUnfitReasons(t *testing.T) {
 		return func(r *protocol.HelloReply) error { change(r); return nil }
 	}
 	for _, test := range []struct {
-		lie    func(*protocol.HelloReply) error
-		reason backend.UnfitReason
-		other  string
-		text   string
+		rewrite func(*protocol.HelloReply) error
+		reason  backend.UnfitReason
+		other   string
+		text    string
 	}{
 		{func(*protocol.HelloReply) error {
 			return &protocol.CallError{Unsupported: true, Err: errors.New("no SET PXAT")}
@@ -120,7 +120,7 @@ func TestUnfitReasons(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b, l, _, _ := newBackendWithRewriter(t)
-			l.setRewrite(test.lie)
+			l.setRewrite(test.rewrite)
 			s := b.Nodes(t.Context())[2]
 			var u *backend.UnfitError
 			if s.Standing != standingUnfit || !errors.As(s.Err, &u) || u.Reason != test.reason || u.Other != test.other ||
@@ -128,7 +128,7 @@ func TestUnfitReasons(t *testing.T) {
 				t.Errorf("want %q, other %q, %q; got %+v", test.reason, test.other, test.text, s)
 			}
 			if !errors.Is(s.Err, backend.ErrUnfit) || errors.Is(s.Err, backend.ErrNotPermitted) != (test.reason == backend.UnfitPermission) {
-				t.Errorf("the sentinels of %v", s.Err)
+				t.Errorf("got %v, want it to match ErrUnfit, and ErrNotPermitted only if a permission is missing", s.Err)
 			}
 			_ = b.Close(t.Context())
 		})
@@ -144,7 +144,7 @@ func TestReconfigureOfAnUnfitNode(t *testing.T) {
 		})
 		_, err := b.Reconfigure(t.Context(), nil)
 		if !errors.Is(err, backend.ErrNoQuorum) || !errors.Is(err, backend.ErrNotPermitted) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrNoQuorum and ErrNotPermitted", err)
 		}
 		_ = b.Close(t.Context())
 	})
@@ -157,7 +157,7 @@ func TestMemorySettingsOfADurableNode(t *testing.T) {
 		{Limit: 1, Policy: "volatile-lru"}: false, {Limit: -1, Policy: "volatile-lru"}: false,
 	} {
 		if err := membership.NotAsMarked(protocol.HelloReply{Durable: true, Memory: memory}); (err == nil) != fit {
-			t.Errorf("%+v: %v", memory, err)
+			t.Errorf("%+v: got %v, want fit = %v", memory, err, fit)
 		}
 	}
 }
@@ -176,7 +176,7 @@ func TestSameServerIsNamed(t *testing.T) {
 			}
 		}
 		if len(named) != 1 || named["a:1/0"] != "c:3/0" && named["c:3/0"] != "a:1/0" {
-			t.Errorf("%q", named)
+			t.Errorf("got the duplicates %q, want either a or c to name the other", named)
 		}
 		_ = b.Close(t.Context())
 	})
@@ -196,13 +196,13 @@ func TestANodeBecomesUnfitAndRecovers(t *testing.T) {
 		asked := l.asked()
 		time.Sleep(client.HelloInterval - time.Second)
 		if got := l.asked(); got != asked {
-			t.Errorf("asked %d times within %v", got-asked, client.HelloInterval)
+			t.Errorf("got %d hellos within %v, want none", got-asked, client.HelloInterval)
 		}
 		l.setRewrite(evicting)
-		time.Sleep(3 * time.Second) // past the next check, and less than a TTL of what it still has
+		time.Sleep(3 * time.Second) // past the next hello, but before the lease expires on the node
 		got := events.take()
 		if len(got) != 1 || got[0].Kind != backend.EventNodeRefused || got[0].Node != "c:3/0" || whyUnfit(got[0].Err) != backend.UnfitEviction {
-			t.Errorf("events %+v", got)
+			t.Errorf("got the events %+v, want one EventNodeRefused for c with UnfitEviction", got)
 		}
 		other := mustAcquire(t, b, "other", "")
 		if _, _, ok := m.Get("redlock:{other}"); ok {
@@ -210,12 +210,12 @@ func TestANodeBecomesUnfitAndRecovers(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if _, _, ok := m.Get("redlock:{held}"); ok || len(lost) != 0 {
-			t.Errorf("still on the unfit node: %v, lost: %d", ok, len(lost))
+			t.Errorf("the lease is on the unfit node: %v and was lost %d times, want false and 0", ok, len(lost))
 		}
 		l.setRewrite(nil)
 		time.Sleep(5 * time.Second) // a renewal, which comes every two seconds, finds it fit
 		if got := events.take(); len(got) == 0 || got[0].Kind != backend.EventNodeAccepted || got[0].Node != "c:3/0" {
-			t.Errorf("events %+v", got)
+			t.Errorf("got the events %+v, want EventNodeAccepted for c first", got)
 		}
 		if _, _, ok := m.Get("redlock:{held}"); !ok {
 			t.Error("the lease has not come back to the node")
@@ -229,7 +229,7 @@ func TestANodeBecomesUnfitAndRecovers(t *testing.T) {
 	})
 }
 
-// whyUnfit is why a node is unfit.
+// whyUnfit returns the reason of the UnfitError in err, or "" if there is none.
 func whyUnfit(err error) backend.UnfitReason {
 	var u *backend.UnfitError
 	if !errors.As(err, &u) {
@@ -252,10 +252,10 @@ func TestIdleNodesAreNotAsked(t *testing.T) {
 		before := use("x")
 		time.Sleep(time.Hour)
 		if got := l.asked(); got != before {
-			t.Errorf("asked %d times while idle", got-before)
+			t.Errorf("got %d hellos while idle, want none", got-before)
 		}
 		if got := use("y"); got != before+2 {
-			t.Errorf("asked %d times after an hour, want once, and once for the record of its clock", got-before)
+			t.Errorf("got %d hellos after an hour, want 2: one to check the node and one to store its clock record", got-before)
 		}
 		_ = b.Close(t.Context())
 	})
@@ -274,7 +274,7 @@ func TestANodeVotesDuringARecheck(t *testing.T) {
 		<-begun
 		z := mustAcquire(t, b, "z", "")
 		if v, _, ok := m.Get("redlock:{z}"); !ok || !strings.Contains(v, ":") {
-			t.Error("the node does not vote while it is asked again")
+			t.Error("the node does not vote while a hello is in flight")
 		}
 		close(free)
 		_ = z.Release(t.Context())
@@ -294,9 +294,9 @@ func TestNormalExpiryOnAnUnfitNodeIsNotReported(t *testing.T) {
 			t.Fatal("the node still has the lease")
 		}
 		helloRewriter.setRewrite(nil)
-		time.Sleep(3 * renewed) // it is checked, found to have nothing, and joined
+		time.Sleep(3 * renewed) // renewals recheck the node, find the lease missing, and copy it there
 		if _, _, ok := c.Get("redlock:{x}"); !ok {
-			t.Fatal("the node has not been joined")
+			t.Fatal("the lease was not copied back to the node")
 		}
 		reports := func() (n int) {
 			for _, e := range events.take() {
@@ -307,12 +307,12 @@ func TestNormalExpiryOnAnUnfitNodeIsNotReported(t *testing.T) {
 			return n
 		}
 		if n := reports(); n != 0 {
-			t.Errorf("reported %d times as gone before its time", n)
+			t.Errorf("got EventVanished %d times for a normal expiry, want none", n)
 		}
 		c.Delete("redlock:{x}")
 		time.Sleep(renewed + time.Second)
 		if n := reports(); n != 1 {
-			t.Errorf("a lease that was deleted was reported %d times", n)
+			t.Errorf("a lease that was deleted was reported %d times, want once", n)
 		}
 		_ = l.Release(t.Context())
 		_ = q.Close(t.Context())

@@ -13,7 +13,7 @@ import (
 
 // A client holds and renews a lock on nodes that have restarted with their data. They do not vote, but can
 // still name the holder. A caller that does not wait for holders does not wait for the quarantine either.
-func TestTryAcquireOfANameHeldInQuarantine(t *testing.T) {
+func TestTryAcquireOfALockHeldOnQuarantinedNodes(t *testing.T) {
 	for name, forget := range map[string][]int{"one of two": {1}, "both": {0, 1}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -34,7 +34,7 @@ func TestTryAcquireOfANameHeldInQuarantine(t *testing.T) {
 				begun := time.Now()
 				_, err = rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
 				if !errors.Is(err, backend.ErrHeld) || time.Since(begun) > time.Second {
-					t.Errorf("%v after %v", err, time.Since(begun))
+					t.Errorf("got %v after %v, want ErrHeld within 1s", err, time.Since(begun))
 				}
 				_ = l.Release(t.Context())
 				if l, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
@@ -49,8 +49,8 @@ func TestTryAcquireOfANameHeldInQuarantine(t *testing.T) {
 	}
 }
 
-// A name that a quorum keeps is held, for readers too. A minority cannot keep it.
-func TestAKeptNameIsObeyed(t *testing.T) {
+// A minimum hold on a quorum of nodes blocks both writers and readers. A hold on a minority blocks neither.
+func TestAMinimumHoldOnAQuorumBlocksAcquire(t *testing.T) {
 	const keptFor = 20 * time.Second
 	for what, mode := range modes {
 		for keepers := 1; keepers <= 3; keepers++ {
@@ -69,11 +69,11 @@ func TestAKeptNameIsObeyed(t *testing.T) {
 					return
 				}
 				if _, err := b.Acquire(t.Context(), try); !errors.Is(err, backend.ErrHeld) {
-					t.Fatalf("%s, kept on %d: %v", what, keepers, err)
+					t.Fatalf("%s, kept on %d nodes: got %v, want ErrHeld", what, keepers, err)
 				}
 				c.acquire(b, longRequest(mode))
 				if took, frames := time.Since(began), ts.count(protocol.Acquire); took < keptFor || took > keptFor+beat+10*time.Millisecond || frames > 3*3 {
-					t.Errorf("%s, kept on %d: taken after %v and %d frames", what, keepers, took, frames)
+					t.Errorf("%s, kept on %d nodes: acquired after %v and %d frames, want within a heartbeat after %v and at most 9 frames", what, keepers, took, frames, keptFor)
 				}
 			})
 		}

@@ -48,7 +48,7 @@ func TestAFailedClockRecordIsRetriedWithBackoff(t *testing.T) {
 		_, _ = late.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		time.Sleep(10 * time.Second)
 		if n := asked.Load(); n < 3 || n > 3*11 {
-			t.Errorf("three nodes were asked %d times in ten seconds", n)
+			t.Errorf("three nodes got %d clock records in 10s, want 3 to 33", n)
 		}
 		_ = late.Close(t.Context())
 		_ = b.Close(t.Context())
@@ -82,7 +82,7 @@ func TestANewClientAcquiresNothingUntilClocksAreVerified(t *testing.T) {
 		request.Wait = 5 * time.Second
 		l, err := late.Acquire(t.Context(), request)
 		if err != nil {
-			t.Fatalf("it can tell by now: %v", err)
+			t.Fatalf("once the clocks can be checked: got %v, want a lease", err)
 		}
 		_ = l.Release(t.Context())
 		_ = late.Close(t.Context())
@@ -111,7 +111,7 @@ func TestAQuarantineRequestSurvivesAHelloInFlight(t *testing.T) {
 			l := mustAcquire(t, q, "x", "")
 			time.Sleep(time.Second)
 			if votes(t, q, 0) {
-				t.Errorf("the hello late by %v: a node that went back in time votes", by)
+				t.Errorf("hello delayed by %v: the node still votes after its data was rolled back", by)
 			}
 			_ = l.Release(t.Context())
 			_ = q.Close(t.Context())
@@ -119,8 +119,8 @@ func TestAQuarantineRequestSurvivesAHelloInFlight(t *testing.T) {
 	}
 }
 
-// A node with another configuration is forgotten after a second.
-func TestMismatchIsForgotten(t *testing.T) {
+// Acquire keeps failing on a node with a different configuration, even after the backoff of one second has expired.
+func TestMismatchPersistsAfterTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
 		foreign, b := openMismatched(t, ms)
@@ -155,7 +155,7 @@ func TestMismatchIsForgotten(t *testing.T) {
 	})
 }
 
-// nodeFaults are what may happen to a node.
+// nodeFaults lists the ways in which a node can fail.
 var nodeFaults = map[string]func(*memnode.Node){
 	"frozen":    func(m *memnode.Node) { m.Freeze() },
 	"mute":      func(m *memnode.Node) { m.DropReplies(true) },
@@ -186,21 +186,21 @@ func TestFaultyNodesBlockNoCall(t *testing.T) {
 		},
 		"close": func(*Backend, backend.Lease) {},
 	}
-	for ill, strike := range nodeFaults {
-		for struck := 1; struck <= 3; struck++ {
+	for fault, inject := range nodeFaults {
+		for faulty := 1; faulty <= 3; faulty++ {
 			for name, ask := range asks {
 				synctest.Test(t, func(t *testing.T) {
 					b, ms := newThreeNodeBackend(t, nil)
 					l := mustAcquire(t, b, "x", "")
-					for _, m := range ms[:struck] {
-						strike(m)
+					for _, m := range ms[:faulty] {
+						inject(m)
 					}
 					began := time.Now()
 					ask(b, l)
 					asked := time.Now()
 					_ = b.Close(ctx)
 					if took, closed := asked.Sub(began), time.Since(asked); took > 5*requestTimeout || closed > 2*requestTimeout {
-						t.Errorf("%d nodes %s: %s took %v, Close then %v", struck, ill, name, took, closed)
+						t.Errorf("%d nodes %s: %s took %v, Close then %v, want at most %v and %v", faulty, fault, name, took, closed, 5*requestTimeout, 2*requestTimeout)
 					}
 				})
 			}
@@ -208,8 +208,8 @@ func TestFaultyNodesBlockNoCall(t *testing.T) {
 	}
 }
 
-// openMismatched declares three nodes, the third of them for a backend of its own, and
-// returns that backend and a backend of all three nodes, which has not contacted them yet.
+// openMismatched initialises three nodes, and then reinitialises the third as the only node of foreign. b uses all
+// three nodes, and has not yet noticed the mismatch.
 func openMismatched(t *testing.T, ms []*memnode.Node) (foreign, b *Backend) {
 	t.Helper()
 	open := func(ms ...*memnode.Node) *Backend {

@@ -16,7 +16,7 @@ var (
 	errReset  = &protocol.CallError{Sent: true, Err: errors.New("connection reset")}
 )
 
-// opsOf are the operations of a Send or a Call.
+// opsOf returns the operations of a Send or Call request.
 func opsOf(r memnode.Request) []protocol.Op { return r.Body.(*protocol.Call).Ops }
 
 func carries(r memnode.Request, k protocol.Kind) bool {
@@ -48,7 +48,7 @@ func delayRequest(by time.Duration) memnode.Hook {
 	}
 }
 
-// once gives hook the first request.
+// once applies hook to the first request only.
 func once(hook memnode.Hook) memnode.Hook {
 	var met atomic.Bool
 	return when(func(memnode.Request) bool { return !met.Swap(true) }, hook)
@@ -67,7 +67,7 @@ func alter[R any](change func(*R)) memnode.Hook {
 	}
 }
 
-// when gives hook the requests that meet a condition. The others pass.
+// when applies hook to the requests that meet a condition, and passes the others through.
 func when(meets func(memnode.Request) bool, hook memnode.Hook) memnode.Hook {
 	return func(r memnode.Request) {
 		if meets(r) {
@@ -78,23 +78,23 @@ func when(meets func(memnode.Request) bool, hook memnode.Hook) memnode.Hook {
 	}
 }
 
-// while gives hook the requests that come while on is set.
+// while applies hook to the requests that arrive while on is true.
 func while(on *atomic.Bool, hook memnode.Hook) memnode.Hook {
 	return when(func(memnode.Request) bool { return on.Load() }, hook)
 }
 
-// atFirst gives hook the first call with an operation of kind k.
+// atFirst applies hook to the first call that contains an operation of kind k.
 func atFirst(k protocol.Kind, hook memnode.Hook) memnode.Hook {
 	var met atomic.Bool
 	return when(func(r memnode.Request) bool { return carries(r, k) && !met.Swap(true) }, hook)
 }
 
-// interceptOps calls meet for each operation before n gets it. If meet returns an error, the call fails
+// interceptOps calls intercept for each operation before n gets it. If intercept returns an error, the call fails
 // without reaching the node.
-func interceptOps(n *memnode.Client, meet func(protocol.Op) error) *memnode.Client {
+func interceptOps(n *memnode.Client, intercept func(protocol.Op) error) *memnode.Client {
 	return n.On(memnode.Send, func(r memnode.Request) {
 		for _, op := range opsOf(r) {
-			if err := meet(op); err != nil {
+			if err := intercept(op); err != nil {
 				r.Answer(nil, err)
 				return
 			}
@@ -103,27 +103,27 @@ func interceptOps(n *memnode.Client, meet func(protocol.Op) error) *memnode.Clie
 	})
 }
 
-// slowed returns n with a network delay of away, and a processing time of each per operation.
-// Calls keep their order.
-func slowed(n *memnode.Client, away, each time.Duration) *memnode.Client {
-	var mu sync.Mutex // guards coming and free
-	var coming []func()
-	var free time.Time
+// slowed returns n with a network latency, and a processing time of perOp for each operation. Calls keep their
+// order.
+func slowed(n *memnode.Client, latency, perOp time.Duration) *memnode.Client {
+	var mu sync.Mutex // guards pending and busyUntil
+	var pending []func()
+	var busyUntil time.Time
 	return n.On(memnode.Send, func(r memnode.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		coming = append(coming, r.Pass)
-		free = time.Now().Add(max(away, time.Until(free)) + time.Duration(len(opsOf(r)))*each)
-		time.AfterFunc(time.Until(free), func() {
+		pending = append(pending, r.Pass)
+		busyUntil = time.Now().Add(max(latency, time.Until(busyUntil)) + time.Duration(len(opsOf(r)))*perOp)
+		time.AfterFunc(time.Until(busyUntil), func() {
 			mu.Lock()
 			defer mu.Unlock()
-			coming[0]()
-			coming = coming[1:]
+			pending[0]()
+			pending = pending[1:]
 		})
 	})
 }
 
-// only wraps one node of a process.
+// only applies wrap to the node with the given index, and leaves the others unchanged.
 func only(node int, wrap func(int, *memnode.Client) Node) func(int, *memnode.Client) Node {
 	return func(i int, c *memnode.Client) Node {
 		if i != node {
@@ -173,7 +173,7 @@ func (ts *taps) listen(r memnode.Request) {
 	r.Pass()
 }
 
-// count is how many operations of a kind were asked for.
+// count returns how many operations of kind k were sent.
 func (ts *taps) count(k protocol.Kind) int {
 	ts.mu.Lock()
 	defer ts.mu.Unlock()

@@ -44,13 +44,13 @@ func (c *memCluster) openIdle(cfg Config) idleProcess {
 	return p
 }
 
-// wantLockAtOnce demands a lease without any pause.
+// wantLockAtOnce checks that b acquires a lock without waiting.
 func (c *memCluster) wantLockAtOnce(b *Backend) {
 	c.t.Helper()
 	began := time.Now()
 	l, err := b.Acquire(c.t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
 	if took := time.Since(began); err != nil || took > 20*time.Millisecond {
-		c.t.Fatalf("got %v after %v", err, took)
+		c.t.Fatalf("got %v after %v, want a lease within 20ms", err, took)
 	}
 	_ = l.Release(c.t.Context())
 }
@@ -120,7 +120,7 @@ func TestABackendThatOnlyInspectsDoesNotReconnect(t *testing.T) {
 		c.nodes[0].Restart(false)
 		time.Sleep(time.Hour)
 		if got := p.hellos.Load(); got > 0 {
-			t.Errorf("%d hellos", got)
+			t.Errorf("got %d hellos, want none", got)
 		}
 	})
 }

@@ -27,7 +27,7 @@ func TestInitWhereANodeDoesNotPermitIt(t *testing.T) {
 		}
 		for _, s := range b.Init(t.Context(), backend.InitOptions{}) {
 			if s.Err == nil {
-				t.Errorf("%s votes", s.Node)
+				t.Errorf("%s votes, want an error from Init", s.Node)
 			}
 		}
 		_ = b.Close(t.Context())
@@ -59,10 +59,10 @@ func TestInitBesideANodeThatHangs(t *testing.T) {
 		began := time.Now()
 		states := b.Init(t.Context(), backend.InitOptions{})
 		if took := time.Since(began); took > 2*requestTimeout {
-			t.Errorf("took %v, want one look and one hello, of %v each", took, requestTimeout)
+			t.Errorf("Init took %v, want at most two timeouts of %v each", took, requestTimeout)
 		}
 		if states[1].Standing != standingQuarantined || states[2].Standing != standingUnreachable {
-			t.Errorf("%+v", states[1:])
+			t.Errorf("got %+v, want one quarantined and one unreachable node", states[1:])
 		}
 		ms[2].Thaw()
 		_ = b.Close(t.Context())
@@ -113,8 +113,8 @@ func (c *letteredCluster) wantStandings(b *Backend, want string) {
 	}
 }
 
-// A blank node beside nodes of protocol 1 has lost its data, and is not declared.
-func TestInitTakesNothingOver(t *testing.T) {
+// A blank node beside nodes of protocol 1 has lost its data, so Init must not initialise it.
+func TestInitDoesNotUpgradeProtocol1Nodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		b := c.open("abc", Config{})
@@ -131,7 +131,7 @@ func TestInitTakesNothingOver(t *testing.T) {
 			return membership.NeedsUpgrade(f.Err) && strings.Contains(f.Remedy, "init --reconfigure")
 		}
 		if !slices.ContainsFunc(findings, due) || errors.Is(err, backend.ErrForeignKey) {
-			t.Errorf("%v\n%+v", err, findings)
+			t.Errorf("Doctor returned %v and %+v, want the advice to run init --reconfigure and no ErrForeignKey", err, findings)
 		}
 		c.reconfigure(b, "")
 		c.wantStandings(b, "ok ok quarantined")
@@ -152,7 +152,7 @@ func TestUpgradeWithNodesDown(t *testing.T) {
 			c.at[step[0]].Down(false)
 			c.wantStandings(b, step[1])
 		}
-		// The late node blocks no client, even if it answers first.
+		// The node that missed the upgrade blocks no client, even if it answers first.
 		c.at["a"].Delay(5 * time.Millisecond)
 		if _, err := c.open("abc", Config{}).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true}); err != nil {
 			t.Error(err)
@@ -169,7 +169,7 @@ func TestUpgradeAndChange(t *testing.T) {
 		c.declareV1(before, "abc")
 		b := c.open("ade", Config{})
 		if err := b.Nodes(t.Context())[0].Err; membership.NeedsUpgrade(err) || !errors.Is(err, backend.ErrMismatch) {
-			t.Errorf("more than the protocol differs: %v", err)
+			t.Errorf("got %v, want a plain ErrMismatch because more than the protocol version differs", err)
 		}
 		c.reconfigure(b, "bc")
 		c.wantStandings(b, "quarantined quarantined quarantined")

@@ -27,7 +27,7 @@ func TestNodesFarAway(t *testing.T) {
 					return
 				}
 				if took := time.Since(began); i > 0 && took > 2*away {
-					t.Errorf("taken in %v, %v away", took, away)
+					t.Errorf("Acquire took %v with a latency of %v, want at most twice the latency", took, away)
 				}
 				if err := l.Release(t.Context()); err != nil {
 					t.Error(err)
@@ -64,7 +64,7 @@ func TestTheNearNodeIsUnavailable(t *testing.T) {
 						return
 					}
 					if took := time.Since(began); took > time.Second {
-						t.Errorf("taken in %v", took)
+						t.Errorf("Acquire took %v, want at most 1s", took)
 					}
 					_ = l.Release(t.Context())
 				}
@@ -75,7 +75,7 @@ func TestTheNearNodeIsUnavailable(t *testing.T) {
 
 // A new process does not assume that a node which has never answered is near, so the timeout allows for the
 // distant node.
-func TestAFarNodeAndOneUnknown(t *testing.T) {
+func TestTimeoutIgnoresANodeThatHasNeverAnswered(t *testing.T) {
 	for _, far := range []time.Duration{60 * time.Millisecond, 200 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -88,7 +88,7 @@ func TestAFarNodeAndOneUnknown(t *testing.T) {
 				return
 			}
 			if took := time.Since(began); took > time.Second {
-				t.Errorf("%v away: taken in %v", far, took)
+				t.Errorf("latency %v: Acquire took %v, want at most 1s", far, took)
 			}
 			_ = l.Release(t.Context())
 		})
@@ -115,7 +115,7 @@ func TestNodesBecomeSlowWhileCallersWait(t *testing.T) {
 		_ = held.Release(t.Context())
 		turns.Wait()
 		if took := time.Since(began); took > waiting*4*slow {
-			t.Errorf("%d turns took %v", waiting, took)
+			t.Errorf("%d turns took %v, want at most %v", waiting, took, waiting*4*slow)
 		}
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// acquire takes name, which must succeed.
+// acquire acquires the named lock, and fails the test on an error.
 func acquire(t *testing.T, lk *redlock.Locker, name string, o *redlock.AcquireOptions) *redlock.Lease {
 	t.Helper()
 	l, err := lk.Acquire(t.Context(), name, o)
@@ -34,7 +34,8 @@ func wantEnded(t *testing.T, l *redlock.Lease, cause error) {
 	}
 }
 
-// earliestExpiry returns when name first expires on a node, and how many store it.
+// earliestExpiry returns the earliest time at which the lock expires on any node, and the number of nodes that store
+// it.
 func earliestExpiry(s *locktest.Service, name string) (until time.Time, nodes int) {
 	for _, n := range s.Nodes {
 		if _, left, ok := n.Get("redlock:{" + name + "}"); ok {
@@ -56,14 +57,14 @@ func TestALeaseEndsBeforeItExpiresOnTheNodes(t *testing.T) {
 		}
 		l := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
 		if until, nodes := earliestExpiry(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
-			t.Errorf("acquired until %v, and %d nodes have it until %v", l.Deadline(), nodes, until)
+			t.Errorf("acquired until %v, and %d nodes have it until %v, want 3 nodes that outlast the deadline", l.Deadline(), nodes, until)
 		}
 		time.Sleep(5 * time.Second)
 		if err := l.Extend(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if until, nodes := earliestExpiry(s, "x"); nodes != 3 || !l.Deadline().Before(until) {
-			t.Errorf("extended until %v, and %d nodes have it until %v", l.Deadline(), nodes, until)
+			t.Errorf("extended until %v, and %d nodes have it until %v, want 3 nodes that outlast the deadline", l.Deadline(), nodes, until)
 		}
 	})
 }
@@ -95,8 +96,8 @@ func TestAnExtensionAtTheEndIsTooLate(t *testing.T) {
 	})
 }
 
-// The nodes grant the name to a waiter whose machine is suspended before it has read that.
-// When it wakes up, others have the name.
+// The nodes grant the lock to a waiter whose machine is suspended before it reads the replies. By the time it
+// resumes, another client holds the lock.
 func TestGrantedBeforeASuspension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
@@ -140,7 +141,7 @@ func TestGrantedBeforeASuspension(t *testing.T) {
 	})
 }
 
-// Close leaves a lease that was not released to end by itself, and its holder is told.
+// After Close, a lease that was not released expires at its deadline, and its holder is notified.
 func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, err := quorum.New([]quorum.Node{memnode.New("a")}, nil)
@@ -160,7 +161,7 @@ func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 		select {
 		case err := <-lost:
 			if !errors.Is(err, backend.ErrLost) || time.Now().Before(until) {
-				t.Errorf("%v, %v before its end", err, time.Until(until))
+				t.Errorf("got %v with %v left, want ErrLost no earlier than the deadline", err, time.Until(until))
 			}
 		case <-time.After(time.Minute):
 			t.Error("the holder was not told that the lease ended")
@@ -168,8 +169,8 @@ func TestALeaseEndsAfterItsBackendWasClosed(t *testing.T) {
 	})
 }
 
-// An extension is in flight to nodes that hang while the lease is to be moved out. Handle
-// waits for it, and the lease ends meanwhile.
+// Handle is called while an extension is in flight to frozen nodes. The lease expires while Handle waits for that
+// extension.
 func TestALeaseEndsWhileHandleWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 2 * time.Second})
@@ -191,12 +192,12 @@ func TestALeaseEndsWhileHandleWaits(t *testing.T) {
 		synctest.Wait()
 		wantEnded(t, l, redlock.ErrLost)
 		if err := <-moved; !errors.Is(err, redlock.ErrLost) {
-			t.Errorf("moved out after its end: %v", err)
+			t.Errorf("Handle returned %v after the lease expired, want ErrLost", err)
 		}
 	})
 }
 
-// The nodes answer an extension while Handle waits: the lease lasts as long as they say.
+// A quorum confirms an extension while Handle waits for a frozen node, so the lease outlives its original deadline.
 func TestHandleOfALeaseThatIsBeingExtended(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: 2 * time.Second})
@@ -233,7 +234,7 @@ func TestNoExtensionFollowsAHandle(t *testing.T) {
 		until, _ := earliestExpiry(s, "x")
 		time.Sleep(5 * time.Second)
 		if later, nodes := earliestExpiry(s, "x"); nodes != 3 || !later.Equal(until) {
-			t.Errorf("%d nodes have it, for %v longer than when it was moved out", nodes, later.Sub(until))
+			t.Errorf("the lease is on %d nodes and was extended by %v after Handle, want 3 nodes and no extension", nodes, later.Sub(until))
 		}
 	})
 }

@@ -23,7 +23,7 @@ func mustAcquire(t *testing.T, b *Backend, name, owner string) backend.Lease {
 	if err != nil {
 		t.Fatal(err)
 	}
-	synctest.Wait() // on all nodes
+	synctest.Wait() // lets the lease reach all nodes
 	return l
 }
 
@@ -80,13 +80,13 @@ func TestListAgreesWithInspect(t *testing.T) {
 		}
 		for i, got := range list {
 			if len(got.Votes) != 3 {
-				t.Errorf("%q: votes %v", got.Name, got.Votes)
+				t.Errorf("%q: votes %v, want 3 votes", got.Name, got.Votes)
 			}
 			seen, err := b.Inspect(t.Context(), got.Name)
 			if err != nil || fmt.Sprint(seen) != fmt.Sprint(got) {
-				t.Errorf("inspect %+v, %v\n   list %+v", seen, err, got)
+				t.Errorf("Inspect and List disagree\nInspect: %+v, %v\n   List: %+v", seen, err, got)
 			}
-			// Proposals are in whole microseconds.
+			// Since is derived from the token, which has a resolution of one microsecond.
 			if got.Since.Truncate(time.Millisecond).Equal(want[i].Since.Truncate(time.Millisecond)) {
 				got.Since = want[i].Since
 			}
@@ -125,7 +125,7 @@ func TestListInPages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := memnode.New("a")
 		var pages, calls, hellos, most int
-		twice := alter(func(r *protocol.ScanReply) { r.Names = append(r.Names, r.Names...) }) // as a server may
+		twice := alter(func(r *protocol.ScanReply) { r.Names = append(r.Names, r.Names...) }) // SCAN may return duplicates
 		spied := m.Client().On(memnode.Scan, twice).On(memnode.Scan|memnode.Call|memnode.Hello, func(r memnode.Request) {
 			switch body := r.Body.(type) {
 			case protocol.Scan:
@@ -150,13 +150,13 @@ func TestListInPages(t *testing.T) {
 		}
 		list, err := b.List(t.Context(), "*")
 		if err != nil || len(list) != leases {
-			t.Fatalf("%d names, %v", len(list), err)
+			t.Fatalf("List returned %d locks and %v, want %d locks", len(list), err, leases)
 		}
 		if pages < others/scanCount || calls < leases/inspectBatch || most > scanCount || hellos != 0 {
-			t.Errorf("%d pages, %d calls, at most %d at once, %d hellos", pages, calls, most, hellos)
+			t.Errorf("got %d pages, %d calls, a largest request of %d and %d hellos, want small requests and no hellos", pages, calls, most, hellos)
 		}
 		if guard, _, ok := m.Get("redlock:node"); ok {
-			t.Errorf("the node was declared: %s", guard)
+			t.Errorf("List initialised the node with the guard %s", guard)
 		}
 		_ = b.Close(t.Context())
 	})
@@ -176,27 +176,27 @@ func TestListWithoutSomeNodes(t *testing.T) {
 		begin := time.Now()
 		list, err := b.List(t.Context(), "*")
 		if took := time.Since(begin); err != nil || len(list) != 3*inspectBatch || took != requestTimeout {
-			t.Fatalf("%d names, %v, after %v", len(list), err, took)
+			t.Fatalf("List returned %d locks and %v after %v, want %d locks after %v", len(list), err, took, 3*inspectBatch, requestTimeout)
 		}
 		if s := list[0]; !s.Held || s.Votes[1].Outcome != backend.OutcomeSilent {
-			t.Errorf("%+v", s)
+			t.Errorf("got %+v, want a held lock with a silent second node", s)
 		}
 		ms[2].Down(true)
 		list, err = b.List(t.Context(), "00*")
 		var q *backend.QuorumError
 		if !errors.Is(err, backend.ErrNoQuorum) || !errors.As(err, &q) || q.Op != "list" || q.Need != 2 ||
 			!errors.Is(q.Votes[2].Err, memnode.ErrDown) {
-			t.Errorf("%+v", err)
+			t.Errorf("got %+v, want an ErrNoQuorum from list that needs 2 votes and shows the third node as down", err)
 		}
 		if len(list) != 10 || list[0].Held || !list[0].Partial || list[0].Remaining != 0 {
-			t.Errorf("%+v", list)
+			t.Errorf("got %+v, want 10 partial locks", list)
 		}
 		ms[1].Thaw()
 		_ = b.Close(t.Context())
 	})
 }
 
-// Reading needs no guard.
+// List only reads, so it works whatever the nodes' guards say.
 func TestListOnNodesThatDoNotVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -209,7 +209,7 @@ func TestListOnNodesThatDoNotVote(t *testing.T) {
 		}
 		ms[0].Set("redlock:node", "quarantine:something", 0)
 		if list := mustList(t, o, "*", "x"); !list[0].Held || list[0].Token != l.Token() {
-			t.Errorf("%+v", list)
+			t.Errorf("got %+v, want a held lock with token %d", list, l.Token())
 		}
 		_ = o.Close(t.Context())
 		_ = l.Release(t.Context())
@@ -217,7 +217,7 @@ func TestListOnNodesThatDoNotVote(t *testing.T) {
 	})
 }
 
-// denyReads is a node whose user may not read, and perhaps not scan either.
+// denyReads returns a node that denies reads. It also denies SCAN unless scans is true.
 func denyReads(c *memnode.Client, scans bool) Node {
 	if !scans {
 		c = c.On(memnode.Scan, refuse(&protocol.CallError{Denied: true, Err: errors.New("NOPERM scan")}))
@@ -239,7 +239,7 @@ func TestListNotPermitted(t *testing.T) {
 			}
 			list, err := b.List(t.Context(), "*")
 			if len(list) != 0 || !errors.Is(err, backend.ErrNotPermitted) || !errors.Is(err, backend.ErrUnfit) {
-				t.Errorf("read %v: %v, %v", read, list, err)
+				t.Errorf("SCAN allowed %v: got %v, %v, want no locks, ErrNotPermitted and ErrUnfit", read, list, err)
 			}
 			_ = b.Close(t.Context())
 		}
@@ -258,7 +258,7 @@ func TestListEndsOnCancelAndClose(t *testing.T) {
 		begin := time.Now()
 		_, err := b.List(ctx, "*")
 		if took := time.Since(begin); !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, backend.ErrNoQuorum) || took != time.Second {
-			t.Errorf("%v after %v", err, took)
+			t.Errorf("got %v after %v, want DeadlineExceeded and ErrNoQuorum after 1s", err, took)
 		}
 		done := make(chan error)
 		go func() {
@@ -268,7 +268,7 @@ func TestListEndsOnCancelAndClose(t *testing.T) {
 		synctest.Wait()
 		go b.Close(t.Context())
 		if err := <-done; !errors.Is(err, backend.ErrClosed) || errors.Is(err, context.Canceled) {
-			t.Errorf("while it was closed: %v", err)
+			t.Errorf("during Close: got %v, want ErrClosed and not Canceled", err)
 		}
 		synctest.Wait()
 	})
@@ -287,7 +287,7 @@ func TestListPatterns(t *testing.T) {
 		mustList(t, b, "к*", "ключ")
 		for _, pattern := range []string{"[", "[a", "[a-]", `x\`, "[а-я]", strings.Repeat("x", 1025)} {
 			if list, err := b.List(t.Context(), pattern); list != nil || !errors.Is(err, backend.ErrBadOption) {
-				t.Errorf("%q: %v, %v", pattern, list, err)
+				t.Errorf("List(%q) = %v, %v, want ErrBadOption", pattern, list, err)
 			}
 		}
 		_ = b.Close(t.Context())

@@ -23,7 +23,7 @@ func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 			t.Fatal(err)
 		}
 		until := l.Deadline()
-		ms[2].Down(true) // one of three; another client notices first
+		ms[2].Down(true) // the next Acquire notices this outage, and logging it blocks
 		go b.Acquire(context.Background(), backend.Request{Name: "other", TTL: 10 * time.Second})
 		time.Sleep(50 * time.Millisecond)
 		ms[0].Freeze()
@@ -35,7 +35,7 @@ func TestAStuckLogDoesNotHideTheEndOfALease(t *testing.T) {
 			t.Logf("told %v after the deadline", time.Since(until))
 		case <-time.After(2 * time.Second):
 			if len(lost) == 0 {
-				t.Errorf("not told %v after the deadline", time.Since(until))
+				t.Errorf("the loss has not been reported %v after the deadline", time.Since(until))
 			}
 		}
 		close(gate)
@@ -69,14 +69,14 @@ func TestCloseDoesNotWaitForAStuckLog(t *testing.T) {
 		begun := time.Now()
 		_ = b.Close(ctx)
 		if took := time.Since(begun); took > time.Second {
-			t.Errorf("Close took %v of the second it was given", took)
+			t.Errorf("Close took %v, want at most its timeout of 1s", took)
 		}
 		close(free)
 	})
 }
 
-// The log hangs when it is told that a node is down. The others still grant. This runs in real
-// time, because a bubble stands still while a goroutine waits for a mutex.
+// The Logger blocks on the message that a node is down, but the other nodes still grant the lock. This test runs in
+// real time, because a synctest clock does not advance while a goroutine waits for a mutex.
 func TestTheLogIsNotCalledWithTheLockHeld(t *testing.T) {
 	gate := make(chan struct{})
 	b, ms := newThreeNodeBackend(t, &Config{Logger: StuckLog(gate)})
@@ -100,14 +100,14 @@ func TestABlockedLoggerDelaysNoHello(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
 		_ = mustAcquire(t, b, "x", "").Release(t.Context()) // clocks are recorded
 		ms[1].ShiftClock(time.Minute)
-		ms[2].Delay(2 * time.Millisecond) // it is checked when node 1 has been
+		ms[2].Delay(2 * time.Millisecond) // so that node 2 is checked after node 1
 		free := make(chan struct{})
 		late := openWithHelloHook(t, ms, StuckLog(free), memnode.Request.Pass)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		l, err := late.Acquire(ctx, backend.Request{Name: "x", TTL: time.Second, NoRenew: true})
 		if err != nil {
-			t.Errorf("two nodes of three are well: %v", err)
+			t.Errorf("got %v, want a lease from the two healthy nodes", err)
 		} else {
 			_ = l.Release(t.Context())
 		}
@@ -117,7 +117,7 @@ func TestABlockedLoggerDelaysNoHello(t *testing.T) {
 	})
 }
 
-// callbackLogger is a log that calls do for each record, of any level.
+// callbackLogger returns a logger that calls do for each record, at any level.
 func callbackLogger(do func()) *slog.Logger { return slog.New(callingLog{slog.DiscardHandler, do}) }
 
 type callingLog struct {

@@ -24,7 +24,7 @@ func TestHalfOfTheNodesAreNoQuorum(t *testing.T) {
 			}
 			l, err := lk.TryAcquire(t.Context(), "x", &redlock.AcquireOptions{MaxAttempts: 1})
 			if l != nil || !errors.Is(err, redlock.ErrNoQuorum) {
-				t.Errorf("%d of %d nodes: %v", n/2, n, err)
+				t.Errorf("%d of %d nodes: got %v, want ErrNoQuorum", n/2, n, err)
 			}
 			s.Nodes[n/2].Down(false)
 			if err := acquire(t, lk, "x", nil).Release(t.Context()); err != nil {
@@ -34,7 +34,7 @@ func TestHalfOfTheNodesAreNoQuorum(t *testing.T) {
 	}
 }
 
-// Nodes in memory with one name have one run_id, as two databases of a server do. Each would grant.
+// In-memory nodes with the same name share a run_id, like two databases on one server. Both would grant the lock.
 func TestAServerUnderTwoAddressesHasOneVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		server, down := memnode.New("a"), memnode.New("c")

@@ -40,7 +40,7 @@ func newMemCluster(t *testing.T, n int) *memCluster {
 	return c
 }
 
-// open returns a process, whose nodes wrap may change.
+// open returns a new Backend, which stands for a process. If wrap is not nil, it is applied to each node.
 func (c *memCluster) open(wrap func(i int, n *memnode.Client) Node) *Backend {
 	c.t.Helper()
 	return c.openWith(&Config{}, wrap)
@@ -77,7 +77,7 @@ func (c *memCluster) delay(d time.Duration) {
 	}
 }
 
-// wantNoKeys waits until the nodes store nothing of any name.
+// wantNoKeys waits until the nodes store no keys for any lock, and fails the test if that takes too long.
 func (c *memCluster) wantNoKeys(within time.Duration) {
 	c.t.Helper()
 	for end := time.Now().Add(within); ; time.Sleep(10 * time.Millisecond) {
@@ -100,7 +100,7 @@ func (c *memCluster) wantNoKeys(within time.Duration) {
 
 var request10s = backend.Request{Name: "x", TTL: 10 * time.Second}
 
-// acquire waits for the name.
+// acquire waits for the lock. On an error it marks the test as failed and returns nil.
 func (c *memCluster) acquire(b *Backend, r backend.Request) backend.Lease {
 	l, err := b.Acquire(c.t.Context(), r)
 	if err != nil {
@@ -110,16 +110,17 @@ func (c *memCluster) acquire(b *Backend, r backend.Request) backend.Lease {
 	return l
 }
 
-// betweenHeartbeats is a time after which only a wake can serve a caller that began to wait now.
+// betweenHeartbeats falls midway between two heartbeats of a caller that starts waiting now, so only a wake-up
+// message can get it the lock at that moment.
 const betweenHeartbeats = 1500 * time.Millisecond
 
-// holdFor has b hold the name for d.
+// holdFor acquires the lock with b, and releases it in the background after d.
 func (c *memCluster) holdFor(b *Backend, d time.Duration) {
 	held := c.acquire(b, request10s)
 	time.AfterFunc(d, func() { _ = held.Release(context.Background()) })
 }
 
-// acquireAfterWait returns a lease that was waited for.
+// acquireAfterWait returns a lease that b has acquired by waiting in the queue.
 func (c *memCluster) acquireAfterWait(b *Backend) backend.Lease {
 	c.holdFor(b, betweenHeartbeats)
 	return c.acquire(b, request10s)
@@ -146,7 +147,7 @@ func (q *waiters) wait(i int, b *Backend, hold time.Duration) {
 		}
 		q.mu.Lock()
 		if q.inside++; q.inside > 1 {
-			q.cluster.t.Errorf("waiter %d holds with another", i)
+			q.cluster.t.Errorf("waiter %d holds the lock at the same time as another waiter", i)
 		}
 		q.order, q.tokens, q.at = append(q.order, i), append(q.tokens, l.Token()), append(q.at, time.Now())
 		q.mu.Unlock()
@@ -158,10 +159,10 @@ func (q *waiters) wait(i int, b *Backend, hold time.Duration) {
 			q.cluster.t.Error(err)
 		}
 	})
-	time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
+	time.Sleep(100 * time.Millisecond) // lets this waiter join the queue before the next one starts
 }
 
-// served is how many have held the name.
+// served returns how many waiters have acquired the lock so far.
 func (q *waiters) served() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -173,10 +174,10 @@ func (q *waiters) want(n int) {
 	q.cluster.t.Helper()
 	q.wg.Wait()
 	if !slices.IsSorted(q.order) || len(q.order) != n {
-		q.cluster.t.Errorf("served in the order %v", q.order)
+		q.cluster.t.Errorf("served in the order %v, want %d waiters in order of arrival", q.order, n)
 	}
 	if !slices.IsSorted(q.tokens) || len(slices.Compact(slices.Clone(q.tokens))) != len(q.tokens) {
-		q.cluster.t.Errorf("tokens %v", q.tokens)
+		q.cluster.t.Errorf("got the tokens %v, want them strictly increasing", q.tokens)
 	}
 }
 
@@ -197,7 +198,7 @@ func (q *waiters) longest(released time.Time, hold time.Duration) (longest time.
 	return longest
 }
 
-// The times that the queue promises.
+// beat is the interval between a waiter's heartbeats, and queueTTL is how long its place lasts without one.
 const (
 	beat     = time.Second
 	queueTTL = protocol.QueueTTL * time.Millisecond
@@ -213,7 +214,7 @@ func pendingWork(b *Backend) (waits, busy bool) {
 // idOf returns the id under which the nodes store a lease.
 func idOf(l backend.Lease) string { return l.(*lease).attempt.ID() }
 
-// kill closes the connections of a process, as its death does.
+// kill closes the connections of b, as if its process had died.
 func kill(b *Backend) {
 	for _, p := range b.peers {
 		_ = p.node.Close()
@@ -238,7 +239,7 @@ func newThreeNodeBackend(t *testing.T, cfg *Config) (*Backend, []*memnode.Node) 
 	return b, ms
 }
 
-// scaled is short in an ordinary run, and long in a soak.
+// scaled returns long in a soak run, and short otherwise.
 func scaled[T any](short, long T) T {
 	if soak.On() {
 		return long

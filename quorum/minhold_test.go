@@ -18,7 +18,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// keepFor has the name kept, and releases it.
+// keepFor acquires the named lock, sets a minimum hold of d, and releases the lease.
 func keepFor(t *testing.T, b *Backend, name string, d time.Duration) {
 	t.Helper()
 	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, Owner: "cron"})
@@ -48,7 +48,7 @@ func wantKept(t *testing.T, b *Backend, name string, until time.Time) {
 	}
 }
 
-// waitOutQuarantine has b notice what has happened to nodes, and waits for longer than a quarantine.
+// waitOutQuarantine makes b notice any faults of the nodes, and waits for longer than a quarantine.
 func waitOutQuarantine(t *testing.T, b *Backend) {
 	for range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -58,7 +58,7 @@ func waitOutQuarantine(t *testing.T, b *Backend) {
 	}
 }
 
-func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
+func TestMinimumHoldsSurviveRollingDataLoss(t *testing.T) {
 	const names = 300 // more than a page
 	for what, forget := range map[string]func(m *memnode.Node, putBack func()){
 		"restart":  func(m *memnode.Node, _ func()) { m.Restart(false) },
@@ -83,7 +83,7 @@ func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
 					wantKept(t, b, "0", until)
 				}
 				if list, err := b.List(t.Context(), "[0-9]*"); err != nil || len(list) != names || !list[0].Kept {
-					t.Errorf("%d names are listed: %v", len(list), err)
+					t.Errorf("List returned %d locks and %v, want %d locks with a minimum hold", len(list), err, names)
 				}
 				time.Sleep(time.Until(until) + time.Second)
 				if err := tryOnce(t, b, "0"); err != nil {
@@ -95,8 +95,9 @@ func TestKeptNamesOutliveNodesThatForgetOneAfterTheOther(t *testing.T) {
 	}
 }
 
-// The node that has missed the break must not spread its record, also after a later hold is over.
-func TestAFreedNameStaysFree(t *testing.T) {
+// A node that missed the break must not copy its stale minimum hold to other nodes, even after a later hold has
+// expired.
+func TestABrokenMinimumHoldIsNotRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -118,7 +119,7 @@ func TestAFreedNameStaysFree(t *testing.T) {
 	})
 }
 
-func TestAQuarantineLastsUntilKeptNamesAreRestored(t *testing.T) {
+func TestAQuarantineLastsUntilMinimumHoldsAreRestored(t *testing.T) {
 	for _, failing := range []memnode.Kind{memnode.Scan, memnode.Call} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -131,15 +132,15 @@ func TestAQuarantineLastsUntilKeptNamesAreRestored(t *testing.T) {
 				waitOutQuarantine(t, b)
 				_, _, kept := c.nodes[0].Get("redlock:{x}:kept")
 				if got := b.Nodes(t.Context())[0].Standing; got != want || kept != (want == "ok") {
-					t.Errorf("the node is %s, want %s; it keeps the name: %v", got, want, kept)
+					t.Errorf("the node is %s, want %s; it has the minimum hold: %v, want that only after the quarantine", got, want, kept)
 				}
 			}
 		})
 	}
 }
 
-// The one node that remembers had no part in the lease.
-func TestTooFewNodesToRestoreFromAreWarnedOf(t *testing.T) {
+// The only node that still has the minimum hold did not grant the lease.
+func TestRestoringFromTooFewNodesLogsAWarning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		var log testaid.Buffer
@@ -152,12 +153,12 @@ func TestTooFewNodesToRestoreFromAreWarnedOf(t *testing.T) {
 		waitOutQuarantine(t, b)
 		wantKept(t, b, "x", until)
 		if !strings.Contains(log.String(), "a minimum hold may end early") {
-			t.Errorf("the log says %q", log.String())
+			t.Errorf("the log says %q, want a warning that a minimum hold may end early", log.String())
 		}
 	})
 }
 
-func TestKeptNamesMoveToOtherNodes(t *testing.T) {
+func TestMinimumHoldsMoveToNewNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		old, until := c.open("abc", Config{}), time.Now().Add(time.Hour)
@@ -203,7 +204,7 @@ func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
 		c.nodes[0].Freeze()
 		begun := time.Now()
 		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil || time.Since(begun) > 0 {
-			t.Errorf("%v after %v", err, time.Since(begun))
+			t.Errorf("Keep returned %v after %v, want immediate success", err, time.Since(begun))
 		}
 	})
 }
@@ -235,8 +236,8 @@ func TestBreakEndsAMinimumHoldStoredDuringItsInspection(t *testing.T) {
 	})
 }
 
-// The only other node with the record misses one question.
-func TestKeptNamesAreWaitedForAfterAJump(t *testing.T) {
+// The only other node that has the minimum hold fails the first request for its tokens.
+func TestRestoringMinimumHoldsIsRetriedAfterAClockJump(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		var missed atomic.Bool
@@ -264,7 +265,7 @@ func TestAChangeOfConfigurationWarnsOfAJump(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		c.at["b"].Down(true)
 		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), membership.KeptNamesWarning) {
-			t.Errorf("the log says %q", log.String())
+			t.Errorf("the log says %q, want %q", log.String(), membership.KeptNamesWarning)
 		}
 	})
 }
@@ -281,13 +282,13 @@ func TestDistantShortLivedClientsEndAQuarantine(t *testing.T) {
 		for runs := 0; observer.Nodes(t.Context())[0].Standing != "ok"; runs++ {
 			b := c.open("abc", cfg)
 			if err := errors.Join(tryOnce(t, b, "x"), b.Close(t.Context())); err != nil || runs > 100 {
-				t.Fatalf("run %d: %v", runs, err)
+				t.Fatalf("run %d: got error %v, want the quarantine to end within 100 successful runs", runs, err)
 			}
 		}
 	})
 }
 
-func TestBreakFailsIfOnlyASilentNodeMayKeepTheName(t *testing.T) {
+func TestBreakFailsIfOnlyASilentNodeMayHaveTheMinimumHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		keepFor(t, c.open(nil), "x", time.Hour)
@@ -295,7 +296,7 @@ func TestBreakFailsIfOnlyASilentNodeMayKeepTheName(t *testing.T) {
 		c.nodes[1].Down(true)
 		c.nodes[2].Delete("redlock:{x}:kept")
 		if err := c.open(nil).Break(t.Context(), "x", false); !errors.Is(err, backend.ErrNoQuorum) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrNoQuorum", err)
 		}
 	})
 }

@@ -79,7 +79,7 @@ func TestPeekCountsTheHolderOnce(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b, other := c.open(nil), c.open(nil)
 		l := c.acquireAfterWait(b)
-		for range 2 { // with its place, and then without
+		for range 2 { // first while the holder still has its place in the queue, and then after it has left
 			c.wantPeekedQueue(b, 1, 0)
 			c.wantPeekedQueue(other, 1)
 			time.Sleep(time.Second)
@@ -117,7 +117,7 @@ func TestPeeksAvoidAnUnavailableMinority(t *testing.T) {
 					c.wantPeek(b, peek.Free, 5*time.Millisecond)
 				}
 				if got := requests.Load(); got > 25 {
-					t.Errorf("the node got %d requests in 5 s", got)
+					t.Errorf("the node got %d requests in 5 s, want at most 25", got)
 				}
 				// The node is used again as soon as it is needed.
 				c.nodes[0].Thaw()
@@ -174,7 +174,7 @@ func TestFirstPeeksTakeOneRoundTripAndStoreNothing(t *testing.T) {
 		wg.Wait()
 		time.Sleep(time.Minute)
 		if keys := c.nodes[0].Keys(); len(keys) > 0 {
-			t.Errorf("stored %q", keys)
+			t.Errorf("the peeks stored %q, want no keys", keys)
 		}
 	})
 }
@@ -188,7 +188,7 @@ func TestPeekEndsWithItsContextOrClose(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), after)
 		defer cancel()
 		if _, took, err := timePeek(ctx, b); !errors.Is(err, context.DeadlineExceeded) || took != after {
-			t.Errorf("with a deadline: %v after %v", err, took)
+			t.Errorf("got %v after %v, want DeadlineExceeded after %v", err, took, after)
 		}
 		time.AfterFunc(after, func() { _ = b.Close(t.Context()) })
 		for _, want := range []time.Duration{after, 0} {

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// poll has a crowd try the name again and again, until the function that it returns is called.
+// poll starts 16 callers that keep trying to acquire the lock without waiting, until stop is called.
 func (c *memCluster) poll(b *Backend, r backend.Request) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	var wg sync.WaitGroup
@@ -48,7 +48,7 @@ func TestCallersThatDoNotWaitDoNotStallTheQueue(t *testing.T) {
 		}
 		stop := c.poll(c.open(nil), request10s)
 		_ = held.Release(t.Context())
-		time.Sleep(count * 3 * trip) // a frame, a raise and a release
+		time.Sleep(count * 3 * trip) // three round trips each: to acquire, to raise the token counters and to release
 		if q.served() != count {
 			t.Errorf("%d of %d waiters were served", q.served(), count)
 		}
@@ -93,7 +93,8 @@ func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
 	}
 }
 
-// The timeout fires as the subscription is cut, and must not count against it. Either may be handled first.
+// subscribeTimeout expires just as an established subscription is cut, which must not count as a failure to
+// subscribe. The two events may be handled in either order.
 func TestAWaiterStaysInTheQueueWhenItsSubscriptionIsCut(t *testing.T) {
 	for range 50 {
 		synctest.Test(t, func(t *testing.T) {
@@ -135,7 +136,7 @@ func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
 		before := polls()
 		time.Sleep(5 * time.Second)
 		if polls() != before {
-			t.Errorf("%d more polls", polls()-before)
+			t.Errorf("got %d more polls after subscribing, want none", polls()-before)
 		}
 		q.want(1)
 	})

@@ -56,7 +56,7 @@ func TestIdleClientsPollAFewTimesAndLiftOnTime(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			if peak := slices.Max(perSecond[1:]); total > 9*clients || peak > 200 {
-				t.Errorf("%d clients sent %d polls, and up to %d in a second", clients, total, peak)
+				t.Errorf("%d clients sent %d polls, and up to %d in a second, want at most %d and 200", clients, total, peak, 9*clients)
 			}
 		})
 	}
@@ -102,7 +102,7 @@ func TestAWaitingCallerSoonNoticesTheEndOfAQuarantine(t *testing.T) {
 		began := time.Now()
 		c.acquire(b, request10s)
 		if late := time.Since(began) - forcedAfter; late > 2*maxPollInterval {
-			t.Errorf("the caller was served %v after the quarantine", late)
+			t.Errorf("the caller was served %v after the quarantine, want at most %v", late, 2*maxPollInterval)
 		}
 	})
 }

@@ -19,12 +19,12 @@ func votes(t *testing.T, b *Backend, i int) bool {
 	return b.Nodes(t.Context())[i].Err == nil
 }
 
-// The vote of the restarted node decides. A caller has it when the quarantine is over and it has
-// tried again, and never sooner.
+// The quorum needs the restarted node. A caller gets that node's vote on its first retry after the quarantine, and
+// never sooner.
 func TestAQuarantineLastsItsFullLength(t *testing.T) {
 	const (
 		q       = 3020 * time.Millisecond
-		nextTry = 520 * time.Millisecond // the longest pause, and the lift
+		nextTry = 520 * time.Millisecond // the longest retry backoff, plus the time to lift the quarantine
 	)
 	for _, off := range []time.Duration{0, time.Hour, -time.Hour} {
 		synctest.Test(t, func(t *testing.T) {
@@ -76,8 +76,7 @@ func TestASilentNodeKeepsNoOtherInQuarantine(t *testing.T) {
 	})
 }
 
-// Nodes that forget one after the other, while none can be spared, are quarantined side by
-// side.
+// If nodes lose their data one after another until no quorum is left, their quarantines run concurrently.
 func TestQuarantinesOverlap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, nil)
@@ -96,12 +95,12 @@ func TestQuarantinesOverlap(t *testing.T) {
 		time.Sleep(time.Second)
 		take() // two still vote
 		time.Sleep(5 * time.Second)
-		take() // waits, and finds that the third forgets as well
-		const q, looks = 45300 * time.Millisecond, 10 * time.Second
-		if took := time.Since(begin); took > 10*time.Second+q+looks+2*time.Second {
-			t.Errorf("the service is back after %v", took)
+		take() // while this call waits, the third node loses its data too
+		const q, helloInterval = 45300 * time.Millisecond, 10 * time.Second
+		if took := time.Since(begin); took > 10*time.Second+q+helloInterval+2*time.Second {
+			t.Errorf("locking resumed after %v, want about a minute because the quarantines overlap", took)
 		}
-		time.Sleep(looks)
+		time.Sleep(helloInterval)
 		for i := range ms {
 			if !votes(t, b, i) {
 				t.Errorf("node %d does not vote", i)
@@ -113,7 +112,7 @@ func TestQuarantinesOverlap(t *testing.T) {
 
 // A counter that once started from a clock is an ordinary counter from then on, so CounterOnly accepts a floor
 // from it.
-func TestCounterOnlyAfterClocks(t *testing.T) {
+func TestCounterOnlyAcceptsCountersSeededFromAClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, ms := newThreeNodeBackend(t, &Config{CounterOnly: true, MaxTTL: 2 * time.Second})
 		for _, m := range ms {
@@ -121,7 +120,7 @@ func TestCounterOnlyAfterClocks(t *testing.T) {
 		}
 		for _, s := range b.Init(t.Context(), backend.InitOptions{Force: true}) {
 			if s.Err != nil || !s.ByClock {
-				t.Fatalf("%+v", s)
+				t.Fatalf("Init returned %+v, want a voting node with ByClock set", s)
 			}
 		}
 		ms[0].Restart(true)
@@ -135,18 +134,18 @@ func TestCounterOnlyAfterClocks(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		if !votes(t, b, 0) {
-			t.Error("a node that the others could tell their counters stays out")
+			t.Error("the node is still quarantined, although the other nodes can report their counters")
 		}
 		_ = b.Close(t.Context())
 	})
 }
 
-// One of two nodes is in quarantine, which decides each round before the other is asked.
-// Whatever keeps that one from voting meanwhile, it is no outage: Acquire waits.
+// One of two nodes is quarantined, so each round fails before the other node is asked. A fault of that other node
+// must not count as an outage, and Acquire must keep waiting.
 func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 	for name, strike := range map[string]func(other *memnode.Node){
 		"in quarantine, too": (*memnode.Node).Wipe,
-		"lost when it was looked at, and checked again": func(other *memnode.Node) {
+		"down during a hello, then up again": func(other *memnode.Node) {
 			time.AfterFunc(client.HelloInterval/2, func() { other.Down(true) })
 			time.AfterFunc(client.HelloInterval+time.Second, func() { other.Down(false) })
 		},
@@ -168,8 +167,8 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 	}
 }
 
-// A request takes three round trips over a user's Conn, here of 250 ms each.
-func TestQuarantineEndsFarAway(t *testing.T) {
+// Over a user-supplied Conn, a request takes three round trips, which last 250 ms each in this test.
+func TestQuarantineEndsOnDistantNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cfg := newLetteredCluster(t), Config{Quorum: 3}
 		c.open("abc", cfg).Init(t.Context(), backend.InitOptions{})
@@ -184,7 +183,7 @@ func TestQuarantineEndsFarAway(t *testing.T) {
 			t.Fatal(err)
 		}
 		if l.TokenByClock() {
-			t.Error("the other nodes had no time to tell their tokens")
+			t.Error("the token is clock-based, want the other nodes to get enough time to report their tokens")
 		}
 	})
 }
@@ -202,7 +201,7 @@ func TestCallersDoNotWaitForAStuckQuarantine(t *testing.T) {
 			_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: noWait, Wait: time.Hour})
 			const q = 45300 * time.Millisecond
 			if took := time.Since(begun); !errors.Is(err, backend.ErrQuarantined) || took < q || took > q+b.cfg.ConnectWait+5*time.Second {
-				t.Errorf("NoWait %v: %v after %v", noWait, err, took)
+				t.Errorf("NoWait %v: got %v after %v, want ErrQuarantined within about ConnectWait after %v", noWait, err, took, q)
 			}
 			_ = b.Close(t.Context())
 		})
@@ -223,7 +222,7 @@ func TestRestartSeenByAnotherFirst(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			synctest.Wait() // all three were asked: two suffice to win
+			synctest.Wait() // waits for the third node, because Acquire returns after two grants
 			_ = l.Release(t.Context())
 			synctest.Wait()
 		}
@@ -237,7 +236,7 @@ func TestRestartSeenByAnotherFirst(t *testing.T) {
 		take(o)
 		take(b)
 		if told != 1 {
-			t.Errorf("told %d times", told)
+			t.Errorf("got EventNodeQuarantined %d times, want once", told)
 		}
 		_ = b.Close(t.Context())
 		_ = o.Close(t.Context())
@@ -270,12 +269,12 @@ func TestARolledBackNodeLosesItsVote(t *testing.T) {
 		for range 3 {
 			token := take("x")
 			if token <= last {
-				t.Errorf("token %v after %v", token, last)
+				t.Errorf("got token %v, want more than %v", token, last)
 			}
 			last = token
 		}
 		if len(quarantined) != 1 || <-quarantined != "b" {
-			t.Error("the node that went back still votes")
+			t.Error("the rolled-back node b was not quarantined exactly once, or another node was")
 		}
 		_ = b.Close(t.Context())
 	})

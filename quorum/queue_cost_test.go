@@ -29,7 +29,7 @@ func TestHandOverWithoutPolling(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(1)
 		if took := q.at[0].Sub(released); took > time.Millisecond {
-			t.Errorf("handed over after %v", took)
+			t.Errorf("handed over after %v, want at most 1ms", took)
 		}
 		synctest.Wait()
 		ts.mu.Lock()
@@ -60,7 +60,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 			wg.Go(func() {
 				_, err := b.Acquire(ctx, backend.Request{Name: fmt.Sprint(i), TTL: 30 * time.Second})
 				if !errors.Is(err, context.Canceled) || !errors.Is(err, backend.ErrHeld) {
-					t.Error(err)
+					t.Errorf("got %v, want Canceled and ErrHeld", err)
 				}
 			})
 		}
@@ -76,7 +76,7 @@ func TestWaitersLeaveNothingAtScale(t *testing.T) {
 		c.wantNoKeys(time.Second)
 		time.Sleep(lingerTime + 100*time.Millisecond)
 		if waits, busy := pendingWork(b); waits || busy || ts.listening.Load() > 0 {
-			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
+			t.Errorf("waiters remain: %v, operations remain: %v, open subscriptions: %d; want none", waits, busy, ts.listening.Load())
 		}
 	})
 }
@@ -115,13 +115,14 @@ func TestAShortHoldIsNotExtended(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(10)
 		if n := ts.count(protocol.Extend); n > 0 {
-			t.Errorf("extended %d times", n)
+			t.Errorf("got %d extensions, want none", n)
 		}
 		c.wantNoKeys(10 * time.Second)
 	})
 }
 
-// Such a round would only be refused.
+// A caller joins the queue directly if other callers of its process are queued, because the nodes would refuse its
+// acquire request.
 func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -134,10 +135,10 @@ func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 		q.wait(1, b, 0)
 		synctest.Wait()
 		if n := ts.count(protocol.Acquire) - tried; n > 0 {
-			t.Errorf("asked %d nodes without a queue", n)
+			t.Errorf("the second waiter sent %d acquire requests, want none", n)
 		}
 		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("who does not wait: %v", err)
+			t.Errorf("with NoWait: got %v, want ErrHeld", err)
 		}
 		_ = held.Release(t.Context())
 		q.want(2)
@@ -146,12 +147,12 @@ func TestNoRoundWhileOthersOfTheProcessAreQueued(t *testing.T) {
 		_ = c.acquire(b, request10s).Release(t.Context())
 		synctest.Wait()
 		if n := ts.count(protocol.Acquire) - tried; n < 2 {
-			t.Errorf("asked %d nodes without a queue, want a quorum", n)
+			t.Errorf("sent acquire requests to %d nodes, want a quorum", n)
 		}
 	})
 }
 
-// The heartbeats for many names share calls, whenever each waiter came.
+// The heartbeats for different locks are batched, regardless of when each waiter arrived.
 func TestHeartbeatsShareCalls(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
@@ -167,19 +168,20 @@ func TestHeartbeatsShareCalls(t *testing.T) {
 			go func() { _, _ = b.Acquire(ctx, r) }()
 			time.Sleep(time.Second / waiters)
 		}
-		time.Sleep(report.LongAfter + beat) // each has asked once, for the log, who has its name
+		time.Sleep(report.LongAfter + beat) // by now each waiter has looked up its lock's holder to log the long wait
 		calls, beats := ts.calls.Load(), ts.count(protocol.Enter)
 		time.Sleep(10 * time.Second)
 		calls, beats = ts.calls.Load()-calls, ts.count(protocol.Enter)-beats
-		// Twenty times a second: the first leaves at once, and the others together.
+		// Heartbeats are sent twenty times a second, in two calls: one for the first heartbeat, and one for all the
+		// others.
 		if most := int64(10 * 20 * 2); beats < 10*waiters || calls > most {
 			t.Errorf("%d heartbeats of %d waiters in ten seconds took %d calls, want %d at most", beats, waiters, calls, most)
 		}
 	})
 }
 
-// Only the first waiter of a name in a process enters again. The others keep their places.
-func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
+// Only a process's first waiter for a lock sends heartbeats, which also keep the places of its other waiters alive.
+func TestOnlyTheFirstWaiterSendsHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		ts := newTaps()
@@ -187,7 +189,7 @@ func TestOnlyTheFirstWaiterEntersAgain(t *testing.T) {
 		held := c.acquire(c.open(nil), request10s)
 		q := &waiters{cluster: c}
 		for i := range 20 {
-			q.wait(i, processes[i%2], 2*queueTTL) // the next has to send the heartbeats
+			q.wait(i, processes[i%2], 2*queueTTL) // so long that the next waiter has to take over the heartbeats
 		}
 		before := ts.count(protocol.Enter)
 		time.Sleep(60 * beat)
@@ -218,7 +220,7 @@ func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
 			err = l.Release(t.Context())
 		}
 		if took := time.Since(began); err != nil || took > time.Second {
-			t.Errorf("taken and released in %v: %v", took, err)
+			t.Errorf("acquiring and releasing took %v and returned %v, want success within 1s", took, err)
 		}
 	})
 }
@@ -247,7 +249,7 @@ func TestAReleaseWakesOnlyTheNextWaiter(t *testing.T) {
 		l := <-got
 		time.Sleep(100 * time.Millisecond)
 		if asked := ts.count(protocol.Enter) - before; asked > 0 {
-			t.Errorf("the hand-over made those that wait ask %d times", asked)
+			t.Errorf("the handover caused %d Enter requests from other waiters, want none", asked)
 		}
 		cancel()
 		wg.Wait()

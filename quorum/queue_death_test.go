@@ -54,7 +54,7 @@ func TestTheProcessAtTheHeadOfTheQueueDiesOrStops(t *testing.T) {
 			_ = held.Release(t.Context())
 			q.want(1)
 			if took := q.at[0].Sub(released); took < tt.from || took > tt.to {
-				t.Errorf("%s: served after %v", tt.what, took)
+				t.Errorf("%s: served after %v, want %v to %v", tt.what, took, tt.from, tt.to)
 			}
 		})
 	}
@@ -72,7 +72,7 @@ func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		go func() { _ = c.acquire(alive, shared("x")).Release(context.Background()) }()
-		time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
+		time.Sleep(100 * time.Millisecond) // lets this waiter join the queue before the next one starts
 		for i := range 10 {
 			r := shared("x")
 			if i%2 == 1 {
@@ -90,7 +90,7 @@ func TestAStoppedProcessOfReadersAndWriters(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(1)
 		if took := q.at[0].Sub(released); took < queueTTL-beat || took > queueTTL+beat {
-			t.Errorf("served after %v", took)
+			t.Errorf("served after %v, want %v to %v", took, queueTTL-beat, queueTTL+beat)
 		}
 	})
 }
@@ -108,12 +108,12 @@ func TestAHolderThatDiesBlocksForItsTTL(t *testing.T) {
 		q.wait(1, b, 0)
 		q.want(2)
 		if took := q.at[0].Sub(died); took < 5*time.Second || took > 6*time.Second {
-			t.Errorf("served after %v", took)
+			t.Errorf("served after %v, want 5s to 6s", took)
 		}
 	})
 }
 
-// A holder dies before it has left the queue. It blocks the name for its TTL.
+// A holder dies before it has left the queue. It blocks the lock for its TTL.
 // Faults: F64.
 func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 	for _, ttl := range []time.Duration{time.Second, 4 * time.Second} {
@@ -126,7 +126,7 @@ func TestAHolderThatDiesOnceItHasWon(t *testing.T) {
 				c.acquire(doomed, backend.Request{Name: "x", TTL: ttl})
 				close(taken)
 			}()
-			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
+			time.Sleep(100 * time.Millisecond) // lets this waiter join the queue before the next one starts
 			q := &waiters{cluster: c}
 			q.wait(0, alive, 0)
 			_ = held.Release(t.Context())
@@ -159,7 +159,7 @@ func TestHalfOfTheWaitersDie(t *testing.T) {
 				return n
 			})
 			go func() { _, _ = b.Acquire(ctx, request10s) }()
-			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
+			time.Sleep(100 * time.Millisecond) // lets this waiter join the queue before the next one starts
 			q.wait(i, c.open(nil), 0)
 		}
 		for _, n := range doomed {
@@ -170,7 +170,7 @@ func TestHalfOfTheWaitersDie(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(living)
 		if took := q.at[living-1].Sub(released); took > 100*time.Millisecond {
-			t.Errorf("all were served after %v", took)
+			t.Errorf("all were served after %v, want at most 100ms", took)
 		}
 	})
 }

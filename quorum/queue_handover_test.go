@@ -27,8 +27,8 @@ func onOneThreeAndFiveNodes(t *testing.T, test func(*testing.T, *memCluster)) {
 	}
 }
 
-// handOver has b, which is subscribed, release the name to a waiter of another process. It returns that
-// waiter's lease.
+// handOver makes b wait for the lock, so that it subscribes, and then release the lock to a waiter in another
+// process. It returns that waiter's lease.
 func (c *memCluster) handOver(b *Backend) backend.Lease {
 	held := c.acquireAfterWait(b)
 	time.AfterFunc(100*time.Millisecond, func() { _ = held.Release(context.Background()) })
@@ -46,21 +46,21 @@ func TestARejoiningCallerLearnsWhoHolds(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 		defer cancel()
 		if _, err := b.Acquire(ctx, request10s); !errors.Is(err, backend.ErrHeld) || !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("with a deadline: %v", err)
+			t.Errorf("with a deadline: got %v, want ErrHeld and DeadlineExceeded", err)
 		}
 		r, began := request10s, time.Now()
 		r.Wait = time.Nanosecond
 		if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrHeld) || time.Since(began) > 20*time.Millisecond {
-			t.Errorf("with a short wait, after %v: %v", time.Since(began), err)
+			t.Errorf("with a short wait, after %v: got %v, want ErrHeld within 20ms", time.Since(began), err)
 		}
 		if n := ts.count(protocol.Acquire) - frames; n > 0 {
-			t.Errorf("%d frames were sent, so the callers did not rejoin", n)
+			t.Errorf("got %d acquire requests, want the callers to rejoin the queue directly", n)
 		}
 	})
 }
 
 // The nodes are so slow that the Enter uses up all the overtime that a waiter gets.
-func TestARejoiningCallerWinsAFreeNameWithAShortWait(t *testing.T) {
+func TestARejoiningCallerWinsAFreeLockWithAShortWait(t *testing.T) {
 	onOneThreeAndFiveNodes(t, func(t *testing.T, c *memCluster) {
 		ts := newTaps()
 		b := c.openWith(&Config{NodeTimeout: 2 * time.Second}, ts.wrap)
@@ -72,7 +72,7 @@ func TestARejoiningCallerWinsAFreeNameWithAShortWait(t *testing.T) {
 		r.Wait = time.Nanosecond
 		c.acquire(b, r)
 		if ts.count(protocol.Enter) == enters {
-			t.Error("the caller did not rejoin")
+			t.Error("the caller did not rejoin the queue")
 		}
 		c.delay(0)
 	})
@@ -126,10 +126,10 @@ func TestARejoiningCallerReportsAnOutageInTime(t *testing.T) {
 				enters, began := ts.count(protocol.Enter), time.Now()
 				ts.cutOff.Store(true)
 				if _, err := b.Acquire(t.Context(), request10s); !errors.Is(err, backend.ErrNoQuorum) || time.Since(began) > test.within {
-					t.Errorf("after %v: %v", time.Since(began), err)
+					t.Errorf("after %v: got %v, want ErrNoQuorum within %v", time.Since(began), err, test.within)
 				}
 				if ts.count(protocol.Enter) == enters {
-					t.Error("the caller did not rejoin")
+					t.Error("the caller did not rejoin the queue")
 				}
 			})
 		})
@@ -150,7 +150,7 @@ func TestWaitersOfOneProcessFollowInOneRoundTrip(t *testing.T) {
 		roundTrip := time.Since(released)
 		q.want(callers)
 		if took := q.at[callers-1].Sub(released); took > callers*roundTrip {
-			t.Errorf("%d hand-overs took %v, with a round trip of %v", callers, took, roundTrip)
+			t.Errorf("%d hand-overs took %v, with a round trip of %v, want at most one round trip each", callers, took, roundTrip)
 		}
 		c.wantNoKeys(time.Second)
 	})

@@ -54,9 +54,9 @@ func TestAHandleOfALeaseThatWasWaitedFor(t *testing.T) {
 	})
 }
 
-// The former holder's release does not reach one node. That node joins the next lease once the
-// old key has ended, although another client waits.
-func TestALateNodeIsJoined(t *testing.T) {
+// The former holder's release does not reach one node. The next lease is copied to that node once the old key has
+// expired, although another client waits.
+func TestALeaseSpreadsToANodeThatMissedARelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		ts := newTaps()
@@ -73,7 +73,7 @@ func TestALateNodeIsJoined(t *testing.T) {
 		l := <-got
 		time.Sleep(request10s.TTL / 2) // past a renewal
 		if value, left, _ := c.nodes[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) || left < 5*time.Second {
-			t.Errorf("the late node has %q for %v", value, left)
+			t.Errorf("the late node has %q for %v, want the new lease for at least 5s", value, left)
 		}
 		_ = l.Release(t.Context())
 		q.want(1)
@@ -104,8 +104,8 @@ func (l *leaseEvents) want(t *testing.T, kinds ...backend.EventKind) {
 	}
 }
 
-// A lease is won and lost while its caller is busy in OnWait. The caller continues waiting, and
-// hears of no loss: that would end the context of the lease that it gets next.
+// A lease is won and lost while its caller is busy in OnWait. The caller continues waiting, and is not notified of
+// the loss, because that would cancel the context of its next lease.
 func TestALeaseThatEndsBeforeItIsDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -127,10 +127,10 @@ func TestALeaseThatEndsBeforeItIsDelivered(t *testing.T) {
 		l := c.acquire(b, r)
 		time.Sleep(20 * time.Second)
 		if left := time.Until(l.Deadline()); lost.Load() > 0 || left < 5*time.Second {
-			t.Errorf("lost %d times, %v left", lost.Load(), left)
+			t.Errorf("lost %d times, %v left, want no loss and at least 5s", lost.Load(), left)
 		}
 		if lose(); lost.Load() != 1 {
-			t.Errorf("lost %d times", lost.Load())
+			t.Errorf("lost %d times, want once", lost.Load())
 		}
 		_ = l.Release(t.Context())
 		synctest.Wait()
@@ -138,8 +138,8 @@ func TestALeaseThatEndsBeforeItIsDelivered(t *testing.T) {
 	})
 }
 
-// The nodes hang with the frames of a waiter whose turn has come. Its ctx bounds the wait, and
-// what they grant later is given back.
+// The nodes freeze just as the first waiter sends its acquire requests. Its context ends the wait, and the grants
+// that arrive later are released.
 func TestAnUndeliveredLeaseIsReleased(t *testing.T) {
 	const wait = betweenHeartbeats + 100*time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
@@ -161,7 +161,7 @@ func TestAnUndeliveredLeaseIsReleased(t *testing.T) {
 			t.Errorf("got %v, want MayBeHeld and not ErrHeld", err)
 		}
 		if took := time.Since(began); took > wait+client.DefaultTimeout { // it tries to leave the queue
-			t.Errorf("failed after %v", took)
+			t.Errorf("failed after %v, want at most %v", took, wait+client.DefaultTimeout)
 		}
 		for _, m := range c.nodes {
 			m.Thaw()

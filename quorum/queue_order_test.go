@@ -30,7 +30,7 @@ func TestFirstComeFirstServed(t *testing.T) {
 			_ = held.Release(t.Context())
 			q.want(12)
 			if took := time.Since(released); took > 300*time.Millisecond {
-				t.Errorf("%d nodes: twelve hand-overs took %v", n, took)
+				t.Errorf("%d nodes: twelve hand-overs took %v, want at most 300ms", n, took)
 			}
 			c.wantNoKeys(time.Second)
 		})
@@ -47,7 +47,7 @@ func TestHundredsTakeTurns(t *testing.T) {
 		c.delay(time.Millisecond)
 		processes := []*Backend{c.open(nil), c.open(nil), c.open(nil), c.open(nil)}
 		var mu sync.Mutex
-		var idle, wait time.Duration // the longest
+		var idle, wait time.Duration // the maximum of each so far
 		freed, end := time.Now(), time.Now().Add(30*time.Second)
 		var turns sync.WaitGroup
 		for i := range callers {
@@ -71,7 +71,7 @@ func TestHundredsTakeTurns(t *testing.T) {
 		}
 		turns.Wait()
 		if most := callers * (hold + handOver); idle > 10*handOver || wait > most {
-			t.Errorf("the name was free for up to %v, and a caller waited for %v; want at most %v and %v", idle, wait, 10*handOver, most)
+			t.Errorf("the lock was free for up to %v, and a caller waited for %v; want at most %v and %v", idle, wait, 10*handOver, most)
 		}
 	})
 }
@@ -97,7 +97,7 @@ func TestInOrderWhileNodesAreFrozen(t *testing.T) {
 			_ = held.Release(t.Context())
 			q.want(12)
 			if took := time.Since(released); took > 2*time.Second {
-				t.Errorf("%d frozen: twelve hand-overs took %v", frozen, took)
+				t.Errorf("%d frozen: twelve hand-overs took %v, want at most 2s", frozen, took)
 			}
 			for i := range frozen {
 				c.nodes[i].Thaw()
@@ -123,7 +123,7 @@ func TestTryAcquireDoesNotBarge(t *testing.T) {
 		for q.served() < 5 {
 			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
 			if !errors.Is(err, backend.ErrHeld) {
-				t.Fatalf("a rival that does not wait: %v", err)
+				t.Fatalf("with NoWait: got %v, want ErrHeld", err)
 			}
 			time.Sleep(time.Millisecond)
 		}
@@ -155,13 +155,13 @@ func TestSplitVotesAreSettled(t *testing.T) {
 		took := time.Since(began)
 		c.wantNoKeys(time.Second)
 		if len(served) != 50 || took > 5*time.Second {
-			t.Errorf("%d served in %v", len(served), took)
+			t.Errorf("%d served in %v, want 50 within 5s", len(served), took)
 		}
 	})
 }
 
-// Between two holds lie two round trips: the release with its wake, and the frame. If another client
-// deletes the lease by hand, a heartbeat finds the name free.
+// A handover takes two round trips: the release, which wakes the next waiter, and that waiter's acquire request. If
+// the lease is deleted by hand, the next heartbeat finds that the lock is free.
 // Faults: B67.
 func TestShortHoldsFollowEachOther(t *testing.T) {
 	const hold, rtt = 10 * time.Millisecond, time.Millisecond
@@ -178,7 +178,7 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(8)
 		if took := time.Since(released); took > 8*(hold+2*rtt)+rtt {
-			t.Errorf("eight holds of %v took %v", hold, took)
+			t.Errorf("eight holds of %v took %v, want at most %v", hold, took, 8*(hold+2*rtt)+rtt)
 		}
 
 		c.acquireAfterWait(processes[0])
@@ -191,14 +191,14 @@ func TestShortHoldsFollowEachOther(t *testing.T) {
 		}
 		q.want(2)
 		if took := q.at[0].Sub(deleted); took > beat+rtt {
-			t.Errorf("noticed after %v that the lease was deleted", took)
+			t.Errorf("noticed after %v that the lease was deleted, want at most %v", took, beat+rtt)
 		}
 	})
 }
 
 // The lock is free, but its waiter does not know yet. TryAcquire wakes the waiter and returns ErrHeld. If the
 // waiter has died, TryAcquire gets the lock.
-func TestTryAcquireOfAFreeNameWithAQueue(t *testing.T) {
+func TestTryAcquireOfAFreeLockWithAQueue(t *testing.T) {
 	for dead, want := range map[bool]error{false: backend.ErrHeld, true: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -216,7 +216,7 @@ func TestTryAcquireOfAFreeNameWithAQueue(t *testing.T) {
 			_, err := rival.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
 			synctest.Wait()
 			if !errors.Is(err, want) || served.Load() == dead {
-				t.Errorf("dead %v: %v, and the waiter was served: %v", dead, err, served.Load())
+				t.Errorf("dead %v: got %v and waiter served = %v, want %v and %v", dead, err, served.Load(), want, !dead)
 			}
 		})
 	}
@@ -259,7 +259,7 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 		come("r", b, shared("x"))
 		want("")
 		if _, err := other.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared, NoWait: true}); !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("a reader that does not wait passes a writer that does: %v", err)
+			t.Errorf("a NoWait reader behind a waiting writer got %v, want ErrHeld", err)
 		}
 		_ = first.Release(t.Context())
 		want("")
@@ -278,7 +278,7 @@ func TestReadersTogetherWritersAlone(t *testing.T) {
 }
 
 // A resumed shared lease is still shared, and admits later readers.
-func TestASharedLeaseIsResumedAsOne(t *testing.T) {
+func TestAResumedSharedLeaseStaysShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(nil)
@@ -297,7 +297,7 @@ func TestASharedLeaseIsResumedAsOne(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		for _, m := range c.nodes {
 			if value, _, _ := m.Get("redlock:{x}"); value != protocol.SharedHolder {
-				t.Errorf("stored: %q", value)
+				t.Errorf("the key has the value %q, want %q", value, protocol.SharedHolder)
 			}
 		}
 		other := shared("x")
@@ -328,12 +328,12 @@ func TestClientClocksDoNotAffectTheQueueOrder(t *testing.T) {
 				order = append(order, i) // guarded by the lock under test
 				_ = a.Release(t.Context())
 			})
-			time.Sleep(100 * time.Millisecond) // it waits in the queue before the next comes
+			time.Sleep(100 * time.Millisecond) // lets this waiter join the queue before the next one starts
 		}
 		_ = held.Release(t.Context())
 		wg.Wait()
 		if !slices.IsSorted(order) || len(order) != 9 {
-			t.Errorf("served in the order %v", order)
+			t.Errorf("served in the order %v, want 0 to 8", order)
 		}
 	})
 }

@@ -41,18 +41,18 @@ func TestAWaiterOnAMinorityWithdraws(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(1)
 		if took := q.at[0].Sub(released); took > time.Second {
-			t.Errorf("served after %v", took)
+			t.Errorf("served after %v, want at most 1s", took)
 		}
 		time.Sleep(3 * time.Second)
 		if waits, _ := pendingWork(b); waits {
-			t.Error("still in the queue")
+			t.Error("the waiter that reaches only a minority is still in the queue")
 		}
 		c.wantNoKeys(10 * time.Second)
 	})
 }
 
-// The waiters behind it need every remaining node. They are delayed no longer than by a stopped process,
-// however many callers wait in its process.
+// The first waiter reaches only one node, and the waiters behind it need that node for their quorum. It delays them
+// no longer than a stopped process would, however many callers wait in its process.
 // Faults: F62.
 func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 	for phase := time.Duration(0); phase < beat; phase += scaled(beat/5, beat/20) {
@@ -89,7 +89,7 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 			q.wg.Wait()
 			bound := queueTTL + beat
 			if waited := q.longest(released, 0); waited > bound {
-				t.Errorf("waited for %v, bound %v", waited, bound)
+				t.Errorf("waited for %v, want at most %v", waited, bound)
 			}
 			c.nodes[3].Thaw()
 			c.nodes[4].Thaw()
@@ -97,8 +97,8 @@ func TestAWaiterOnAMinorityWhileOthersAreDownAtScale(t *testing.T) {
 	}
 }
 
-// Callers come back to the queue after an outage. The next outage is a new one for all of them.
-func TestAnOutageThatAQueueOutlasted(t *testing.T) {
+// Callers return to the queue after an outage. In the next outage, ConnectWait starts from zero for all of them.
+func TestWaitersSurviveTwoSeparateOutages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		ts := newTaps()
@@ -110,8 +110,8 @@ func TestAnOutageThatAQueueOutlasted(t *testing.T) {
 		q.wait(0, b, 0)
 		at(1500 * time.Millisecond)
 		ts.cutOff.Store(true)
-		// The first withdraws at 4 s, and tries until 6 s. Those that come meanwhile wait
-		// for two seconds, so that it finds another client in the queue then.
+		// The first caller leaves the queue at 4 s and retries until 6 s. Callers that arrive meanwhile stay in the
+		// queue for two seconds, so the first caller then finds another waiter there.
 		at(3900 * time.Millisecond)
 		q.wait(0, b, 0)
 		at(5000 * time.Millisecond)
@@ -137,17 +137,17 @@ func TestANodeLosesItsVoteWhileCallersWait(t *testing.T) {
 		q := &waiters{cluster: c}
 		q.wait(0, b, 20*time.Second)
 		c.nodes[0].ShiftClock(2 * time.Second)
-		time.Sleep(client.HelloInterval + betweenHeartbeats) // a hello shows it
+		time.Sleep(client.HelloInterval + betweenHeartbeats) // a hello detects the jump
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
 		if _, _, has := c.nodes[0].Get("redlock:{x}"); has || q.served() != 1 {
-			t.Errorf("served %d, and the node whose clock moved has the name: %v", q.served(), has)
+			t.Errorf("served %d waiters, and the node whose clock jumped has the lease: %v; want 1 and false", q.served(), has)
 		}
 		q.want(1)
 	})
 }
 
-// The data of a node goes back during a wait. The next frame shows it.
+// A node's data is rolled back during a wait, which the reply to the next acquire request reveals.
 // Faults: F15.
 func TestANodeIsRolledBackWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -155,20 +155,20 @@ func TestANodeIsRolledBackWhileCallersWait(t *testing.T) {
 		b := c.open(nil)
 		held := c.acquire(c.open(nil), request10s)
 		putBack := c.nodes[0].Snapshot()
-		time.Sleep(time.Millisecond) // the next number is higher
+		time.Sleep(time.Millisecond) // so that the next token is larger
 		q := &waiters{cluster: c}
 		q.wait(0, b, 20*time.Second)
 		putBack()
 		_ = held.Release(t.Context())
 		time.Sleep(100 * time.Millisecond)
 		if q.served() != 1 || votes(t, b, 0) || !votes(t, b, 1) {
-			t.Errorf("served %d, the node votes: %v", q.served(), votes(t, b, 0))
+			t.Errorf("served %d waiters, and the rolled-back node votes: %v; want 1 waiter and only that node excluded", q.served(), votes(t, b, 0))
 		}
 		q.want(1)
 	})
 }
 
-// The queue answers, and every frame fails. That is an outage, too.
+// Queue operations succeed, but every acquire request fails. That also counts as an outage.
 func TestFramesFailWhileCallersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -186,7 +186,7 @@ func TestFramesFailWhileCallersWait(t *testing.T) {
 		r.Wait = time.Minute
 		_, err := b.Acquire(t.Context(), r)
 		if took := time.Since(began); !errors.Is(err, backend.ErrNoQuorum) || took > betweenHeartbeats+b.cfg.ConnectWait+2*beat {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("after %v: got %v, want ErrNoQuorum soon after ConnectWait", took, err)
 		}
 		c.wantNoKeys(time.Second)
 	})
@@ -219,12 +219,12 @@ func TestFlushedUnderWaitersAtScale(t *testing.T) {
 		_ = held.Release(t.Context())
 		wg.Wait()
 		took := time.Since(flushed)
-		// 45.3 s of quarantine, and as long again as is left of the last pause.
+		// The limit allows for 45.3 s of quarantine, plus the rest of the last retry backoff.
 		if served != callers || took > time.Minute {
-			t.Errorf("%d of %d were served within %v", served, callers, took)
+			t.Errorf("%d of %d were served within %v, want all within a minute", served, callers, took)
 		}
 		if asked := ts.count(protocol.Enter) + ts.count(protocol.Acquire); asked > 3*callers*100 {
-			t.Errorf("asked %d times", asked)
+			t.Errorf("got %d requests, want at most %d", asked, 3*callers*100)
 		}
 		c.wantNoKeys(10 * time.Second)
 	})

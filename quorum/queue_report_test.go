@@ -21,17 +21,17 @@ func TestOnWaitCountsReaders(t *testing.T) {
 		c := newMemCluster(t, 3)
 		cutOff := unreachable()
 		readers := []backend.Lease{c.acquire(c.open(nil), shared("x")), c.acquire(c.open(only(0, cutOff.wrap)), shared("x"))}
-		time.Sleep(100 * time.Millisecond) // each has all nodes that it can reach
+		time.Sleep(100 * time.Millisecond) // each lease spreads to all nodes that its reader can reach
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		r, told := request10s, 0
 		r.OnWait = func(w backend.Wait) {
 			if told++; w.Readers != 2 {
-				t.Errorf("%d readers: %v", w.Readers, w.Err)
+				t.Errorf("OnWait reported %d readers (%v), want 2", w.Readers, w.Err)
 			}
 		}
 		if _, err := c.open(nil).Acquire(ctx, r); told == 0 || !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("told %d times, and then: %v", told, err)
+			t.Errorf("got %d OnWait calls and %v, want at least one call and ErrHeld", told, err)
 		}
 		for _, l := range readers {
 			_ = l.Release(t.Context())
@@ -57,13 +57,13 @@ func TestOnWaitReportsThePosition(t *testing.T) {
 			}
 			positions = append(positions, w.Position)
 			if w.Position == 3 && (w.Owner != "me" || w.Remaining == 0 || !errors.Is(w.Err, backend.ErrHeld)) {
-				t.Errorf("%+v", w)
+				t.Errorf("OnWait got %+v, want the owner, the remaining time and ErrHeld", w)
 			}
 		}
 		time.AfterFunc(2*time.Second, func() { _ = held.Release(context.Background()) })
 		_ = c.acquire(b, r).Release(t.Context())
 		if !slices.Equal(positions, []int{3, 2, 1, 0}) {
-			t.Errorf("positions %v", positions)
+			t.Errorf("positions %v, want [3 2 1 0]", positions)
 		}
 		q.want(3)
 	})
@@ -109,7 +109,7 @@ func TestInspectBesideAFrozenNode(t *testing.T) {
 		began := time.Now()
 		st, err := b.Inspect(t.Context(), "x")
 		if took := time.Since(began); took > client.DefaultTimeout || err != nil || !st.Held || st.Waiting != 1 || len(st.Line) != 1 {
-			t.Errorf("after %v: %+v, %v", took, st, err)
+			t.Errorf("Inspect took %v and returned %+v, %v, want a held lock with one waiter within %v", took, st, err, client.DefaultTimeout)
 		}
 		c.nodes[1].Thaw()
 		_ = held.Release(t.Context())
@@ -148,7 +148,7 @@ func TestAnOnWaitThatDoesNotReturn(t *testing.T) {
 					t.Fatal(err)
 				}
 				if took := time.Since(released); took > 100*time.Millisecond {
-					t.Errorf("the next has the name after %v", took)
+					t.Errorf("the next caller acquired the lock after %v, want at most 100ms", took)
 				}
 				_ = l.Release(t.Context())
 			})

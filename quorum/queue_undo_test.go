@@ -53,20 +53,20 @@ func TestCancelledAtAnyMomentAtScale(t *testing.T) {
 		}
 		t.Logf("%d won, %d cancelled", won, cancelled)
 		if won == 0 || cancelled == 0 {
-			t.Error("always the same")
+			t.Errorf("%d calls won and %d were cancelled, want some of each", won, cancelled)
 		}
 	})
 }
 
-// modes lists both modes of waiting, because a node does not name the holders of a shared lock.
+// modes lists both lock modes. Shared locks need their own cases, because a node does not name their holders.
 var modes = map[string]backend.Mode{"alone": backend.Exclusive, "shared": backend.Shared}
 
-// longRequest asks for a lease that outlasts what these tests wait for.
+// longRequest returns a request whose TTL is longer than the waits in these tests.
 func longRequest(mode backend.Mode) backend.Request {
 	return backend.Request{Name: "x", TTL: 30 * time.Second, Mode: mode}
 }
 
-// acquireOnAll takes the name on all nodes, for long.
+// acquireOnAll acquires the lock with a long TTL, and waits until every node has the lease.
 func (c *memCluster) acquireOnAll(b *Backend) backend.Lease {
 	l := c.acquire(b, longRequest(backend.Exclusive))
 	time.Sleep(100 * time.Millisecond)
@@ -111,7 +111,7 @@ func breakDuringUndo(t *testing.T, mode backend.Mode, at protocol.Kind, wait tim
 	}()
 	time.Sleep(betweenHeartbeats)
 	if value, _, has := c.nodes[0].Get("redlock:{x}"); has || !broken.Load() {
-		t.Errorf("the connection broke: %v, and the node has %q", broken.Load(), value)
+		t.Errorf("the connection broke: %v, and the node has %q, want a broken connection and no key", broken.Load(), value)
 	}
 	_ = held.Release(t.Context())
 	if l := <-got; l != nil {

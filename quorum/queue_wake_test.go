@@ -34,7 +34,7 @@ func TestLostWakeUpsFallBackToTheTimer(t *testing.T) {
 		_ = held.Release(t.Context())
 		q.want(5)
 		if took := time.Since(released); took > 5*1100*time.Millisecond {
-			t.Errorf("five hand-overs took %v", took)
+			t.Errorf("five hand-overs took %v, want at most 5.5s", took)
 		}
 	})
 }
@@ -60,7 +60,7 @@ func TestSubscriptionsCutAtAnyMoment(t *testing.T) {
 			}
 			q.wg.Wait()
 			if waited := q.longest(released, hold); waited > beat+rtt {
-				t.Errorf("seed %d: waited for %v", seed, waited)
+				t.Errorf("seed %d: waited for %v, want at most %v", seed, waited, beat+rtt)
 			}
 			c.wantNoKeys(10 * time.Second)
 		})
@@ -71,7 +71,7 @@ func TestSubscriptionsCutAtAnyMoment(t *testing.T) {
 // again once it has subscribed, so that it does not miss its turn.
 // Faults: B97.
 func TestSubscribedWhileTheHolderReleases(t *testing.T) {
-	const away = 200 * time.Millisecond // one way, of a subscription
+	const away = 200 * time.Millisecond // the one-way latency of a subscription
 	for after := time.Duration(0); after <= 3*away; after += away / 8 {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -80,13 +80,13 @@ func TestSubscribedWhileTheHolderReleases(t *testing.T) {
 			c.holdFor(c.open(nil), after)
 			_ = c.acquire(b, request10s).Release(t.Context())
 			if took := time.Since(began); took > max(after, 2*away) {
-				t.Errorf("released after %v, served after %v", after, took)
+				t.Errorf("released after %v, served after %v, want at most %v", after, took, max(after, 2*away))
 			}
 		})
 	}
 }
 
-// slowToListen returns c with a network delay in each direction for subscriptions.
+// slowToListen returns n with a network delay in each direction for subscriptions.
 func slowToListen(n *memnode.Client, away time.Duration) Node {
 	return n.On(memnode.Listen, func(r memnode.Request) {
 		s := r.Body.(memnode.Subscription)
@@ -121,12 +121,12 @@ func TestForeignHoldersArePolled(t *testing.T) {
 		}
 		q.want(2)
 		if took := q.at[0].Sub(deleted); took > 100*time.Millisecond {
-			t.Errorf("noticed after %v", took)
+			t.Errorf("the waiter noticed the deletion after %v, want at most 100ms", took)
 		}
 	})
 }
 
-// wake has the nodes' wakes for a place reach b, as if they had been in flight for long.
+// wake delivers a wake-up message for waiter from every node to b, as if the messages had been delayed.
 func wake(b *Backend, waiter string) {
 	for _, p := range b.peers {
 		p.handleWake(protocol.Wake{Client: b.id, Name: "x", Place: protocol.Place{Waiter: waiter, Client: b.id}.String()})
@@ -134,7 +134,7 @@ func wake(b *Backend, waiter string) {
 	synctest.Wait()
 }
 
-// A late wake does not touch the lease of its waiter, whether that is held or moved out.
+// A late wake-up message does not affect its waiter's lease, either while the lease is held or after Handle.
 func TestALateWakeCostsNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -171,7 +171,7 @@ func TestAnOrphanedPlaceIsRemoved(t *testing.T) {
 					{Kind: protocol.Enter, Name: "x", Place: place.String(), Ticket: 1},
 				}})
 				if err != nil || r.Answers[0].Code != protocol.Held {
-					t.Fatal(r, err)
+					t.Fatalf("Enter returned %+v, %v, want the answer Held", r, err)
 				}
 			}
 			time.AfterFunc(betweenHeartbeats, func() {
@@ -204,7 +204,7 @@ func TestPlacesComeBackWithTheSubscription(t *testing.T) {
 		}
 		time.Sleep(queueTTL + 2*beat)
 		if st, err := other.Inspect(t.Context(), "x"); err != nil || st.Waiting != 1 {
-			t.Errorf("%d wait, want one: %v", st.Waiting, err)
+			t.Errorf("got %d waiters (error %v), want 1", st.Waiting, err)
 		}
 		ts.cutOff.Store(false)
 		time.Sleep(2 * beat)
@@ -213,7 +213,7 @@ func TestPlacesComeBackWithTheSubscription(t *testing.T) {
 	})
 }
 
-// A process that cannot subscribe at all still gets the name.
+// A process that cannot subscribe at all still gets the lock.
 func TestAWaiterWithoutWakeUpsIsServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -240,12 +240,12 @@ func TestAnExpiredQueueIsRestoredInFull(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		if status, err := b.Inspect(t.Context(), "x"); status.Waiting != 8 {
-			t.Errorf("%d wait, want 8: %v", status.Waiting, err)
+			t.Errorf("got %d waiters (error %v), want 8", status.Waiting, err)
 		}
 	})
 }
 
-// The name is free by then, or other readers still hold it.
+// When the reader arrives, the lock is either free or still held by other readers.
 func TestAReaderPassesADeadWriter(t *testing.T) {
 	for _, held := range []time.Duration{time.Second / 2, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
@@ -256,7 +256,7 @@ func TestAReaderPassesADeadWriter(t *testing.T) {
 			go func() { _, _ = dead.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second}) }()
 			synctest.Wait()
 			if _, err := b.Acquire(t.Context(), read); !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), " refused") {
-				t.Errorf("behind a living writer: %v", err)
+				t.Errorf("behind a live writer: got %v, want an ErrHeld that lists the refusals", err)
 			}
 			kill(dead)
 			time.Sleep(time.Second)
@@ -287,7 +287,7 @@ func TestAFailedSubscriptionIsLoggedOnce(t *testing.T) {
 		_ = b.Close(t.Context())
 		_ = held.Release(t.Context())
 		if n := strings.Count(said.String(), "max number of clients reached"); n != 1 {
-			t.Errorf("said %d times:\n%s", n, said.String())
+			t.Errorf("the reason was logged %d times, want once:\n%s", n, said.String())
 		}
 	})
 }
@@ -305,7 +305,7 @@ func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 			held := c.acquire(other, request10s)
 			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 			if _, err := b.Acquire(ctx, request10s); !errors.Is(err, context.DeadlineExceeded) {
-				t.Error(err)
+				t.Errorf("got %v, want DeadlineExceeded", err)
 			}
 			cancel()
 			// Around the moment at which the subscription ends.
@@ -316,12 +316,12 @@ func TestTheLastWaiterGivesUpAtScale(t *testing.T) {
 			_ = held.Release(t.Context())
 			q.want(1)
 			if took := q.at[0].Sub(released); took > 10*time.Millisecond {
-				t.Fatalf("served after %v", took)
+				t.Fatalf("served after %v, want at most 10ms", took)
 			}
 		}
 		time.Sleep(lingerTime + 100*time.Millisecond)
 		if waits, busy := pendingWork(b); waits || busy || ts.listening.Load() > 0 {
-			t.Errorf("left: waiters %v, operations %v, %d subscriptions", waits, busy, ts.listening.Load())
+			t.Errorf("waiters remain: %v, operations remain: %v, open subscriptions: %d; want none", waits, busy, ts.listening.Load())
 		}
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// logLines is a log that remembers its lines.
+// logLines is an io.Writer that records log lines.
 type logLines struct {
 	mu    sync.Mutex
 	lines []string
@@ -39,12 +39,12 @@ func (l *logLines) about(node string) (lines []string) {
 	return lines
 }
 
-// While a caller waits it is told which nodes are in the way, and why.
+// While a caller waits it is told which nodes are unavailable, and why.
 func TestAWaitNamesTheNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}
 		lost := make(chan error, 100)
-		b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client().On(memnode.Hello, (&helloRewriter{lie: evicting}).hello)}, &Config{
+		b, err := New([]Node{ms[0].Client(), ms[1].Client(), ms[2].Client().On(memnode.Hello, (&helloRewriter{rewrite: evicting}).hello)}, &Config{
 			Logger: slog.New(slog.DiscardHandler),
 			Observer: func(e backend.Event) {
 				if e.Kind == backend.EventAttemptLost {
@@ -62,16 +62,16 @@ func TestAWaitNamesTheNodes(t *testing.T) {
 			waits = append(waits, w.Err)
 		}})
 		if err == nil {
-			t.Fatal("two nodes of three are out")
+			t.Fatal("Acquire succeeded, although two of three nodes are unavailable")
 		}
 		for _, told := range []error{waits[0], <-lost} {
 			for _, want := range []string{"no quorum", "a failed, memnode: down", "c failed"} {
 				if !strings.Contains(told.Error(), want) {
-					t.Errorf("not said %q: %v", want, told)
+					t.Errorf("got %v, want it to contain %q", told, want)
 				}
 			}
 			if !errors.Is(told, backend.ErrNoQuorum) {
-				t.Errorf("%v", told)
+				t.Errorf("got %v, want ErrNoQuorum", told)
 			}
 		}
 		_ = b.Close(t.Context())
@@ -136,7 +136,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 				}
 				for hint, text := range map[string]string{"init": err.Error() + lines[0], "at most": err.Error()} {
 					if strings.Contains(text, hint) != test.declare {
-						t.Errorf("%q is said, or not: %s", hint, text)
+						t.Errorf("got %q, want it to contain %q: %v", text, hint, test.declare)
 					}
 				}
 				_ = b.Close(t.Context())
@@ -145,7 +145,7 @@ func TestWhyANodeDoesNotVote(t *testing.T) {
 	}
 }
 
-// keepLockBusy has processes pass the name on to each other, a millisecond each, until stop.
+// keepLockBusy makes processes take turns holding the lock for a millisecond each, until stop is called.
 func (c *memCluster) keepLockBusy(processes int) (stop func()) {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	q := &waiters{cluster: c}
@@ -191,11 +191,11 @@ func TestATimeoutOnABusyLockIsNotAnOutage(t *testing.T) {
 						r.Wait = 50 * time.Millisecond
 						r.OnWait = func(w backend.Wait) {
 							if w.Position >= 0 && !errors.Is(w.Err, backend.ErrHeld) {
-								t.Errorf("told in the queue: %v", w.Err)
+								t.Errorf("OnWait got %v while queued, want ErrHeld", w.Err)
 							}
 						}
 						if _, err := b.Acquire(t.Context(), r); !errors.Is(err, backend.ErrHeld) {
-							t.Error(err)
+							t.Errorf("got %v, want ErrHeld", err)
 						}
 					})
 					time.Sleep(5 * time.Millisecond)
@@ -220,7 +220,7 @@ func TestAQueuedCallerReportsAnOutage(t *testing.T) {
 		})
 		_, err := c.open(nil).Acquire(t.Context(), r)
 		if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrHeld) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrNoQuorum and not ErrHeld", err)
 		}
 		c.nodes[0].Thaw()
 		c.nodes[1].Thaw()
@@ -228,7 +228,7 @@ func TestAQueuedCallerReportsAnOutage(t *testing.T) {
 	})
 }
 
-// The wait ends at each moment from the holder's release until the waiter's round is won.
+// The test tries a range of deadlines between the holder's release and the moment when the waiter would win.
 func TestAWaitThatEndsDuringARoundNamesTheLastHolder(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		for late := time.Millisecond; late < 50*time.Millisecond; late += 5 * time.Millisecond {
@@ -250,7 +250,7 @@ func TestAWaitThatEndsDuringARoundNamesTheLastHolder(t *testing.T) {
 							time.Sleep(time.Second)
 							_ = l.Release(t.Context())
 						} else if !errors.Is(err, backend.ErrHeld) || !strings.Contains(err.Error(), `held by "ann"`) {
-							t.Errorf("%d nodes, %v after the release: %v", nodes, late, err)
+							t.Errorf("%d nodes, %v after the release: got %v, want an ErrHeld that names ann", nodes, late, err)
 						}
 					})
 					time.Sleep(100 * time.Millisecond)

@@ -54,7 +54,7 @@ func (c *memCluster) wantStored(key string, want bool) {
 	c.t.Helper()
 	for i, m := range c.nodes {
 		if _, _, stored := m.Get(key); stored != want {
-			c.t.Errorf("n%d stores %s: %v", i, key, stored)
+			c.t.Errorf("n%d stores %s: %v, want %v", i, key, stored, want)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func TestHolderReclaimsBeforeTheWaiterIsServed(t *testing.T) {
 				time.Sleep(20 * time.Second)
 			}
 			if q.served() != 0 {
-				t.Error("the waiter ran beside the holder")
+				t.Error("the waiter acquired the lock while it was still held")
 			}
 			if err := held.Release(t.Context()); err != nil {
 				t.Error(err)
@@ -130,7 +130,7 @@ func TestExtendDuringAReclaimGivesAWholeTTL(t *testing.T) {
 			synctest.Wait()
 			time.Sleep(time.Duration(ms) * time.Millisecond)
 			if err := held.Extend(t.Context()); err != nil || time.Until(held.Deadline()) < 9*time.Second {
-				t.Errorf("%d ms after the restart: %v, valid for %v", ms, err, time.Until(held.Deadline()))
+				t.Errorf("%d ms after the restart: %v, valid for %v, want success and at least 9s", ms, err, time.Until(held.Deadline()))
 			}
 		})
 	}
@@ -171,7 +171,7 @@ func TestDeletedKeyEndsALeaseAlsoAfterAReclaim(t *testing.T) {
 			c.wantStored(keyOfX, true)
 			c.onEachNode(func(m *memnode.Node) { m.Delete(keyOfX) })
 			if err := held.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
-				t.Errorf("after %d restarts: %v", restarts, err)
+				t.Errorf("after %d restarts: Extend returned %v, want ErrLost", restarts, err)
 			}
 			c.wantStored(keyOfX, false)
 		})
@@ -231,7 +231,7 @@ func TestWaiterIsServedWhenThePauseEnds(t *testing.T) {
 		back := time.Now()
 		q.want(1)
 		if took := time.Since(back); took < time.Second || took > 1200*time.Millisecond {
-			t.Errorf("served after %v", took)
+			t.Errorf("served after %v, want 1s to 1.2s", took)
 		}
 	})
 }
@@ -247,12 +247,13 @@ func TestPauseIsNotReportedAsAQuarantine(t *testing.T) {
 		t.Log(text)
 		if !errors.Is(err, backend.ErrNoQuorum) || errors.Is(err, backend.ErrQuarantined) ||
 			strings.Contains(text, "quarantin") || !strings.Contains(text, "so that holders can reclaim") {
-			t.Error(err)
+			t.Errorf("got %v, want an ErrNoQuorum that explains the pause and mentions no quarantine", err)
 		}
 	})
 }
 
-// A grant raises the counter of its shard, which would cost the process the leases that it has yet to reclaim.
+// A grant raises the counter of its shard, after which the process could no longer reclaim its remaining leases in
+// that shard.
 func TestOwnAcquiresWaitUntilAllLeasesAreRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankCluster(t)
@@ -265,7 +266,7 @@ func TestOwnAcquiresWaitUntilAllLeasesAreRestored(t *testing.T) {
 		c.restartEmpty(0)
 		c.acquire(b, request10s)
 		if keys := len(c.nodes[0].Keys()); keys != leases+3 {
-			t.Errorf("the node has %d keys", keys)
+			t.Errorf("the node has %d keys, want %d", keys, leases+3)
 		}
 	})
 }

@@ -18,14 +18,14 @@ import (
 // shortConfig returns a configuration with a short quarantine and this cluster name, which may be empty.
 func shortConfig(cluster string) Config { return Config{MaxTTL: 2 * time.Second, Cluster: cluster} }
 
-// inUse is what a change has to respect: a held lease on "x", and the kept name "nightly".
+// inUse is the state that a reconfiguration must respect: a lease on "x" and a minimum hold on "nightly".
 type inUse struct {
 	*holder
 	keptUntil time.Time
 }
 
-// use declares nodes and puts them to use. Their tokens are ahead of every clock, so that later ones
-// are larger only if the floor is carried over.
+// use initialises the nodes, and stores a lease and a minimum hold on them. Their tokens are ahead of every clock,
+// so that later ones are larger only if the floor is carried over.
 func (c *letteredCluster) use(names string, cfg Config) inUse {
 	c.openAndInit(names, cfg).Close(c.t.Context())
 	for _, name := range strings.Split(names, "") {
@@ -38,7 +38,8 @@ func (c *letteredCluster) use(names string, cfg Config) inUse {
 	return inUse{c.hold(b, "x", cfg.MaxTTL), time.Now().Add(time.Hour)}
 }
 
-// wantCarriedOver checks that b gets "x" only after its holder and with a larger token, and finds the name kept.
+// wantCarriedOver checks that b gets "x" only after its holder and with a larger token, and that the minimum hold
+// has survived.
 func (c *letteredCluster) wantCarriedOver(b *Backend, u inUse) {
 	c.t.Helper()
 	l := c.acquire(b, "x")
@@ -46,7 +47,7 @@ func (c *letteredCluster) wantCarriedOver(b *Backend, u inUse) {
 		c.t.Error("two holders")
 	}
 	if l.Token() <= u.Token() {
-		c.t.Errorf("token %d after %d", l.Token(), u.Token())
+		c.t.Errorf("got token %d, want more than %d", l.Token(), u.Token())
 	}
 	wantKept(c.t, b, "nightly", u.keptUntil)
 }
@@ -59,11 +60,11 @@ func (c *letteredCluster) wantRefusal(b *Backend, old []Node, want error, says s
 		c.t.Errorf("got %v, want %v and %q", err, want, says)
 	}
 	if after := c.guards(); !maps.Equal(after, before) {
-		c.t.Errorf("nodes show %v, and %v before", after, before)
+		c.t.Errorf("guards = %v, want them unchanged as %v", after, before)
 	}
 }
 
-// tryOut declares nodes with the first configuration, and changes it to each of the others.
+// tryOut initialises the nodes with the first configuration, and changes it to each of the others.
 func (c *letteredCluster) tryOut(names string, configs ...Config) {
 	c.openAndInit(names, configs[0])
 	for _, cfg := range configs[1:] {
@@ -127,11 +128,11 @@ func TestAnOldNodeThatDoesNotAnswer(t *testing.T) {
 		c.wantCarriedOver(after, u)
 		c.wantRefusal(after, c.nodes("c"), backend.ErrBadOption, "nothing to change")
 		if strings.Count(log.String(), `keep it switched off" node=c`) != 2 {
-			c.t.Errorf("the log says %q", log.String())
+			c.t.Errorf("the log says %q, want two warnings to keep node c switched off", log.String())
 		}
 		c.setDown("c", false)
 		if states, err := after.Reconfigure(c.t.Context(), c.nodes("c")); err != nil || states[3].Standing != "fenced" {
-			c.t.Errorf("%v: %+v", err, states)
+			c.t.Errorf("Reconfigure returned %v and %+v, want node c to be fenced", err, states)
 		}
 	})
 	runOnLetteredCluster(t, "cannot be tied to a cluster name", func(c *letteredCluster) {
@@ -183,7 +184,7 @@ func TestReplacingANodeNeedsANewClusterName(t *testing.T) {
 	}
 }
 
-// The fences show the holder's own settings, because the cluster name returns within one TTL.
+// The cluster name is changed and changed back within one TTL, so the fenced nodes show the holder's own settings.
 func TestFencedNodesExtendNoLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
@@ -194,7 +195,7 @@ func TestFencedNodesExtendNoLease(t *testing.T) {
 	})
 }
 
-// An operator who followed any other advice would get two holders, or lose tokens unawares.
+// An operator who followed any other advice would get two holders, or unknowingly lose the latest tokens.
 func TestTheAdviceOfARefusedMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
@@ -206,7 +207,7 @@ func TestTheAdviceOfARefusedMove(t *testing.T) {
 		c.setDown("bc", false)
 		c.at["c"].Restart(true)
 		if _, err := after.Reconfigure(t.Context(), c.nodes("abc")); err == nil || strings.Contains(err.Error(), "delete") {
-			t.Errorf("the old nodes have the only record of the tokens: %v", err)
+			t.Errorf("got %v, want an error that does not suggest deleting the only record of the tokens", err)
 		}
 	})
 }

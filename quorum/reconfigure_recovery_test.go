@@ -16,8 +16,8 @@ func minus(names, others string) string {
 	return strings.Join(strings.FieldsFunc(names, func(r rune) bool { return strings.ContainsRune(others, r) }), "")
 }
 
-// requestOrder returns the node of each request in a change from one list to another: the fences, and
-// then the last step.
+// requestOrder returns the nodes in the order in which a reconfiguration sends them requests: first to fence them,
+// and then to store the new configuration.
 func requestOrder(from, to string) string {
 	added := minus(to, from)
 	return added + minus(to, added) + minus(from, to) + to
@@ -42,7 +42,8 @@ func (c *letteredCluster) reconfigurePartially(to, old string, cfg Config, reach
 type interruption struct {
 	from, to      string
 	reached, dead string
-	// named gives each configuration a cluster name. noHistory leaves the nodes as earlier versions do.
+	// named gives each configuration a cluster name. noHistory deletes the history key, which earlier versions do
+	// not write.
 	named, noHistory bool
 }
 
@@ -83,12 +84,12 @@ func TestEveryInterruptedChangeIsRecoverableAtScale(t *testing.T) {
 	}
 }
 
-// play causes the interruption, and then does what the messages say.
+// play causes the interruption, and then recovers by following the advice in the errors.
 func (in interruption) play(c *letteredCluster, way string) {
 	u := c.use(in.from, in.config("reverse"))
 	err := c.reconfigurePartially(in.to, minus(in.from, in.to), in.config("finish"), in.reached)
 	if err == nil || !strings.Contains(err.Error(), "To reverse it") {
-		c.t.Fatalf("interrupted: %v", err)
+		c.t.Fatalf("the interrupted Reconfigure returned %v, want an error that explains how to reverse it", err)
 	}
 	in.dropHistory(c)
 	all := in.from + minus(in.to, in.from)
@@ -107,7 +108,7 @@ func (in interruption) play(c *letteredCluster, way string) {
 	}
 	if err != nil && strings.Contains(err.Error(), nameAnEmptyServer) && in.dead != "" {
 		empty := "g"
-		if in.noHistory { // only the addresses tell which nodes the change led to
+		if in.noHistory { // without a history, the new nodes can be identified only by their addresses
 			empty = in.dead
 			c.at[empty].Restart(false)
 			c.setDown(empty, false)
@@ -125,7 +126,7 @@ func (in interruption) play(c *letteredCluster, way string) {
 	c.wantCarriedOver(b, u)
 }
 
-// Only node a has the new configuration, e is dead, and the way back is interrupted as well.
+// Only node a has the new configuration, e is dead, and the reversal is interrupted as well.
 func TestAnInterruptedReversalCanBeFinished(t *testing.T) {
 	const order = "abcdabc"
 	for _, in := range []interruption{{}, {named: true}, {noHistory: true}} {
@@ -133,14 +134,14 @@ func TestAnInterruptedReversalCanBeFinished(t *testing.T) {
 			runOnLetteredCluster(t, fmt.Sprint(in, steps), func(c *letteredCluster) {
 				u, old := c.use("abc", in.config("one")), "de"
 				if in.named {
-					old = "d" // nothing ties the dead node to a name
+					old = "d" // a cluster name cannot prove that the dead node was a member
 				}
 				first := c.reconfigurePartially("abcde", "", in.config("two"), "deabca")
 				in.dropHistory(c)
 				c.setDown("e", true)
 				time.Sleep(2 * time.Second)
 				if second := c.reconfigurePartially("abc", old, in.config("one"), order[:steps]); first == nil || second == nil {
-					c.t.Fatalf("not interrupted: %v, %v", first, second)
+					c.t.Fatalf("Reconfigure returned %v and %v, want both calls to be interrupted", first, second)
 				}
 				b := c.open("abc", in.config("one"))
 				c.reconfigure(b, old)
@@ -156,7 +157,7 @@ func TestAReversalStopsTheNewQuorum(t *testing.T) {
 		runOnLetteredCluster(t, fmt.Sprint(in), func(c *letteredCluster) {
 			u, back := c.use("abc", in.config("one")), c.open("abc", in.config("one"))
 			if err := c.reconfigurePartially("def", "abc", in.config("two"), "defabcde"); !errors.Is(err, backend.ErrNoQuorum) {
-				c.t.Fatal(err)
+				c.t.Fatalf("got %v, want ErrNoQuorum", err)
 			}
 			u.holder = c.hold(c.open("def", in.config("two")), "x", 2*time.Second)
 			c.wantRefusal(back, c.nodes("d"), backend.ErrNoQuorum, "1 of 3 nodes")
@@ -198,7 +199,7 @@ func TestAnEarlyReversalNeedsNoAddedNodes(t *testing.T) {
 		c := newLetteredCluster(t)
 		c.openAndInit("abc", shortConfig(""))
 		if c.reconfigurePartially("def", "abc", shortConfig(""), "defa") == nil {
-			c.t.Fatal("not interrupted")
+			c.t.Fatal("Reconfigure succeeded, want it to be interrupted")
 		}
 		c.reconfigure(c.open("abc", shortConfig("")), "")
 	})

@@ -66,7 +66,7 @@ func (c *letteredCluster) openWithClockBehind(names string, cfg Config) *Backend
 	return b
 }
 
-// reconfigure carries out a change, and wants it to succeed.
+// reconfigure calls Reconfigure, and fails the test on an error.
 func (c *letteredCluster) reconfigure(b *Backend, old string) {
 	c.t.Helper()
 	var nodes []Node
@@ -99,7 +99,7 @@ func (c *letteredCluster) hold(b *Backend, name string, ttl time.Duration) *hold
 	return h
 }
 
-// acquire waits for the name, for as long as a quarantine may last.
+// acquire waits for the lock, for as long as a quarantine may last.
 func (c *letteredCluster) acquire(b *Backend, name string) backend.Lease {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 10*time.Minute)
@@ -112,20 +112,20 @@ func (c *letteredCluster) acquire(b *Backend, name string) backend.Lease {
 		if ctx.Err() != nil {
 			c.t.Fatal(err)
 		}
-		time.Sleep(100 * time.Millisecond) // a mismatch is told at once
+		time.Sleep(100 * time.Millisecond) // Acquire fails immediately on a mismatch
 	}
 }
 
-// shortMaxTTL is the longest MaxTTL of the changes. A longer quarantine only repeats its reports.
+// shortMaxTTL is the largest MaxTTL in changes. A larger value would only add more polls to each quarantine.
 const shortMaxTTL = 5 * time.Second
 
-// changes are those that an operator may make.
+// changes lists the reconfigurations that an operator may make.
 var changes = []struct {
 	name     string
-	old, new string // nodes, in letters
-	dead     string // old ones
+	old, new string // the node lists, with one letter for each node
+	dead     string // an old node that is down
 	from, to Config
-	differs  string // fields
+	differs  string // how the mismatch error describes the difference
 }{
 	{"longer max TTL", "abc", "abc", "", Config{MaxTTL: 2 * time.Second}, Config{MaxTTL: shortMaxTTL},
 		"epoch: 1 here, 2 on the node, max TTL in ms: 2000 here, 5000 on the node"},
@@ -185,17 +185,17 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 		l := c.acquire(after, "x")
 		taken := time.Now()
 		if err := <-h.lost; !errors.Is(err, backend.ErrLost) {
-			t.Errorf("the holder was told %v", err)
+			t.Errorf("the holder got %v, want ErrLost", err)
 		}
 		if h.end.Before(until) || h.end.After(until.Add(2*time.Second)) || taken.Before(h.end) {
-			t.Errorf("held until %v, deadline %v, taken %v", h.end, until, taken)
+			t.Errorf("lost at %v with the deadline %v, and acquired again at %v; want the loss within 2s after the deadline and before the next lease", h.end, until, taken)
 		}
 		longest := max(before.cfg.MaxTTL, after.cfg.MaxTTL)
 		if waited := taken.Sub(began); waited < longest || waited > 2*longest {
-			t.Errorf("taken after %v", waited)
+			t.Errorf("acquired after %v, want %v to %v", waited, longest, 2*longest)
 		}
 		if l.Token() <= h.Token() || l.TokenByClock() {
-			t.Errorf("token %d after %d, by clock %v", l.Token(), h.Token(), l.TokenByClock())
+			t.Errorf("token %d after %d, by clock %v, want a larger token that is not clock-based", l.Token(), h.Token(), l.TokenByClock())
 		}
 		_, err := before.Acquire(t.Context(), backend.Request{Name: "y", TTL: time.Second})
 		if !errors.Is(err, backend.ErrMismatch) || !strings.Contains(err.Error(), ch.differs) {
@@ -203,7 +203,7 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 		}
 		for _, s := range after.Nodes(t.Context()) {
 			if s.Standing != "ok" {
-				t.Errorf("%+v", s)
+				t.Errorf("got %+v, want the standing ok", s)
 			}
 		}
 	})
@@ -247,13 +247,13 @@ func (f *failing) wrap(nodes []Node) []Node {
 // blankQuarantineWait outlasts the quarantine of blank nodes, which a short MaxTTL does not shorten.
 const blankQuarantineWait = time.Minute
 
-func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
+func TestBlankNodesVoteAfterTheirQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		b := c.open("abc", Config{MaxTTL: shortMaxTTL})
 		c.useFor(b, blankQuarantineWait)
 		if s := c.standings(b); s != "ok ok ok" {
-			t.Errorf("nodes: %s", s)
+			t.Errorf("standings = %q, want ok ok ok", s)
 		}
 	})
 }
@@ -263,9 +263,10 @@ func TestBlankNodesVoteOnceTheyWereWatched(t *testing.T) {
 func TestReconfigureInterruptedAtScale(t *testing.T) {
 	stride := 1
 	if testing.Short() {
-		stride = 4 // each change has other steps, so that every step still occurs
+		stride = 4 // the changes start at different offsets, so every step is still covered
 	}
-	// A lost answer leaves the nodes as one more step does. So one turn sees all their states.
+	// Losing a reply leaves the nodes in the same state as failing one step later, so a single turn covers all
+	// states.
 	for turn := range scaled(1, 2) {
 		for i, ch := range changes {
 			t.Run(fmt.Sprintf("%s, turn %d", ch.name, turn), func(t *testing.T) {
@@ -293,8 +294,8 @@ func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *fail
 	h := c.hold(before, "x", 2*time.Second)
 	first := c.openNodes(f.wrap(c.nodes(ch.new)), ch.to)
 	after := c.openWithClockBehind(ch.new, ch.to)
-	// Blank nodes vote when they have been watched for long, unless a node tells the
-	// clients that it has another configuration.
+	// Blank nodes start voting once a client has waited out their quarantine, unless another node in its list shows
+	// a different configuration.
 	long := 4 * shortMaxTTL
 	if !strings.Contains(ch.old, ch.new) {
 		long = blankQuarantineWait
@@ -312,11 +313,11 @@ func interrupt(t *testing.T, c *letteredCluster, i int, before *Backend, f *fail
 	if err != nil {
 		_, err = after.Reconfigure(t.Context(), c.nodes(ch.old))
 	}
-	if err != nil && !errors.Is(err, backend.ErrBadOption) { // nothing is left to change
-		t.Fatalf("run again: %v", err)
+	if err != nil && !errors.Is(err, backend.ErrBadOption) { // ErrBadOption means that nothing was left to change
+		t.Fatalf("the second Reconfigure failed: %v", err)
 	}
 	if l := c.acquire(after, "x"); l.Token() <= last || l.TokenByClock() {
-		t.Errorf("token %d after %d, by clock %v", l.Token(), last, l.TokenByClock())
+		t.Errorf("token %d after %d, by clock %v, want a larger token that is not clock-based", l.Token(), last, l.TokenByClock())
 	}
 }
 
@@ -332,7 +333,7 @@ func (c *letteredCluster) wantAtMostOneQuorum(before, after *Backend, h *holder)
 			c.t.Error("two holders")
 		}
 		if l.Token() <= last {
-			c.t.Errorf("token %d after %d", l.Token(), last)
+			c.t.Errorf("got token %d, want more than %d", l.Token(), last)
 		}
 		last = l.Token()
 		l.Release(c.t.Context())
@@ -350,7 +351,7 @@ func (c *letteredCluster) wantAtMostOneQuorum(before, after *Backend, h *holder)
 // settle lets a client try for longer than any quarantine lasts.
 func (c *letteredCluster) settle(b *Backend) { c.useFor(b, 2*time.Minute) }
 
-// useFor has b ask for a name now and then, for d.
+// useFor makes b try to acquire a lock at regular intervals for the duration d.
 func (c *letteredCluster) useFor(b *Backend, d time.Duration) {
 	for range 12 {
 		if l, err := b.Acquire(c.t.Context(), backend.Request{Name: "settle", TTL: time.Second, MaxAttempts: 1}); err == nil {
@@ -367,26 +368,26 @@ func TestReconfigureRefusesAServerListedTwice(t *testing.T) {
 		before.Init(t.Context(), backend.InitOptions{})
 		_, err := c.openNodes(append(c.nodes("abc"), c.at["a"].Client().Named("second")), Config{}).Reconfigure(t.Context(), nil)
 		if u, ok := errors.AsType[*backend.UnfitError](err); !ok || u.Reason != backend.UnfitSameServer {
-			t.Errorf("got %v", err)
+			t.Errorf("got %v, want UnfitSameServer", err)
 		}
 		for _, s := range before.Nodes(t.Context()) {
 			if s.Standing != "ok" {
-				t.Errorf("%s is %s", s.Node, s.Standing)
+				t.Errorf("%s is %s, want ok", s.Node, s.Standing)
 			}
 		}
 	})
 }
 
-// Servers that were initialised under other addresses can be used by giving their cluster name, which the
-// error suggests. It does not if a server may not belong to them or another setting differs, because two
-// clients could then hold one lock.
+// Servers that were initialised under other addresses can be used by giving their cluster name, which the error
+// suggests. The error omits that advice if a server might not belong to the cluster or another setting differs,
+// because two clients could then hold one lock.
 func TestServersUnderOtherAddresses(t *testing.T) {
 	for name, test := range map[string]struct {
 		nodes   string
 		declare Config
 		use     Config
 		before  func(c *letteredCluster)
-		want    string // of the cluster
+		want    string // the cluster name that the error suggests
 		text    string
 	}{
 		"the same":            {want: protocol.MembersHash([]string{"a", "b", "c"}), text: "initialised under other addresses"},
@@ -429,7 +430,7 @@ func TestServersUnderOtherAddresses(t *testing.T) {
 					return
 				}
 				if !strings.Contains(err.Error(), "set Cluster to \""+test.want+"\"") {
-					t.Errorf("%v", err)
+					t.Errorf("got %v, want the advice to set Cluster to %q", err, test.want)
 				}
 				l, err := c.openNodes(nodes, Config{Cluster: test.want}).Acquire(t.Context(), request)
 				if err != nil {

@@ -39,7 +39,7 @@ func TestHolderSlowsDownInALongOutage(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
 		if got := hellos[0].Load(); got > 41 {
-			t.Errorf("%d hellos in 10 s", got)
+			t.Errorf("%d hellos in 10 s, want at most 41", got)
 		}
 		c.nodes[0].Restart(false)
 		c.nodes[0].Down(false)
@@ -91,7 +91,7 @@ func TestOnlyThePauseAfterALossIsReportedAsNotVoting(t *testing.T) {
 			c.nodes[0].Restart(keepsData)
 			time.Sleep(2 * time.Second)
 			if reported.Load() == keepsData {
-				t.Errorf("data kept: %v, reported as not voting: %v", keepsData, reported.Load())
+				t.Errorf("data kept: %v, reported as not voting: %v, want %v", keepsData, reported.Load(), !keepsData)
 			}
 		})
 	}
@@ -124,7 +124,7 @@ func TestThrottledLoginsAreRetriedSlowly(t *testing.T) {
 		c.nodes[0].Restart(false)
 		time.Sleep(2 * time.Second)
 		if h, s := hellos.Load(), subscriptions.Load(); h == 0 || h > 9 || s == 0 || s > 3 {
-			t.Errorf("%d hellos and %d subscriptions in 2 s", h, s)
+			t.Errorf("%d hellos and %d subscriptions in 2 s, want 1 to 9 and 1 to 3", h, s)
 		}
 		throttled.Store(false)
 		time.Sleep(client.LossPause / 2)

@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Releases pile up for a node that is down.
+// Releases that are queued for a node that is down are sent only a few times each.
 func TestReleasesPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ts := newTaps()
@@ -42,13 +42,13 @@ func TestReleasesPileUp(t *testing.T) {
 		ms[2].Down(false)
 		time.Sleep(3 * time.Second)
 		if sent := ts.count(protocol.Release); sent > 3*n {
-			t.Errorf("sent %d releases for %d leases", sent, n)
+			t.Errorf("sent %d releases for %d leases, want at most %d", sent, n, 3*n)
 		}
 		_ = b.Close(t.Context())
 	})
 }
 
-// Release waits for its repetitions, so two refusals by each node are no error.
+// Release waits for its retries, so it succeeds even if the first two requests to each node fail.
 // Faults: B80.
 func TestAReleaseSucceedsWhenRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -73,7 +73,7 @@ func TestAReleaseSucceedsWhenRepeated(t *testing.T) {
 		began := time.Now()
 		err = l.Release(t.Context())
 		if took := time.Since(began); err != nil || took != 150*time.Millisecond {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("Release took %v and returned %v, want success after 150ms", took, err)
 		}
 	})
 }
@@ -90,7 +90,7 @@ func TestDeniedCall(t *testing.T) {
 		start := time.Now()
 		_, err = b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
 		if !errors.Is(err, backend.ErrNotPermitted) {
-			t.Errorf("after %v: %v", time.Since(start), err)
+			t.Errorf("after %v: got %v, want ErrNotPermitted", time.Since(start), err)
 		}
 		_ = b.Close(t.Context())
 	})
@@ -112,14 +112,14 @@ func TestCanceledAndClosed(t *testing.T) {
 		b.beginClose(backend.ErrClosed)
 		err := <-res
 		if !errors.Is(err, context.Canceled) {
-			t.Errorf("%v", err)
+			t.Errorf("got %v, want context.Canceled", err)
 		}
 		b.cancel()
 	})
 }
 
-// A connection breaks, and the node reads a frame that was left on it after the undo. If that
-// is soon, a second undo removes the key. Otherwise it ends a TTL after the frame was sent.
+// A connection breaks, and the node executes an acquire request from it only after the undo. If the delay is short,
+// a second undo removes the key. Otherwise the key expires one TTL after the request was sent.
 // Faults: F33, F35.
 func TestAnAcquireThatArrivesAfterItsUndo(t *testing.T) {
 	const ttl = 10 * time.Second
@@ -137,11 +137,11 @@ func TestAnAcquireThatArrivesAfterItsUndo(t *testing.T) {
 				})
 			})
 			if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: ttl, MaxAttempts: 1}); !errors.Is(err, backend.ErrNoQuorum) {
-				t.Fatal(err)
+				t.Fatalf("got %v, want ErrNoQuorum", err)
 			}
 			time.Sleep(gone + time.Millisecond)
 			if value, left, ok := c.nodes[0].Get("redlock:{x}"); ok {
-				t.Errorf("read %v late: %q stays for %v", late, value, left)
+				t.Errorf("request delayed by %v: the key has %q for another %v, want no key", late, value, left)
 			}
 		})
 	}
@@ -159,7 +159,7 @@ func TestMayBeHeldEndsWithTheTTL(t *testing.T) {
 		time.AfterFunc(500*time.Millisecond, func() { ms[2].DropReplies(true) })
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, Wait: time.Minute + time.Second/3})
 		if backend.MayBeHeld(err) {
-			t.Errorf("a minute later, TTL 1 s: MayBeHeld of %v", err)
+			t.Errorf("MayBeHeld(%v) = true, want false long after the TTL", err)
 		}
 		ms[2].DropReplies(false)
 		_ = b.Close(t.Context())

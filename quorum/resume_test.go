@@ -60,14 +60,14 @@ func TestResumeOnDistantNodes(t *testing.T) {
 			b := c.openWith(&Config{NodeTimeout: tt.timeout}, nil)
 			resumed, err := b.Resume(t.Context(), handle, backend.Request{TTL: ttl})
 			if (err == nil) != (tt.timeout == 0) {
-				t.Errorf("%v away: %v", away, err)
+				t.Errorf("latency %v: Resume returned %v, want success only with the default NodeTimeout", away, err)
 			}
 			if err == nil {
 				_ = resumed.Release(t.Context())
 				return
 			}
 			if !backend.MayBeHeld(err) {
-				t.Errorf("%v away: %v does not say that the name may be held", away, err)
+				t.Errorf("latency %v: MayBeHeld(%v) = false, want true", away, err)
 			}
 			c.delay(0)
 			ctx, cancel := context.WithDeadline(t.Context(), until)
@@ -90,7 +90,7 @@ func (c *memCluster) resume(b *Backend, handle string, ttl time.Duration) backen
 	return l
 }
 
-// acquireHandle takes x for the TTL, on all nodes, and moves it out.
+// acquireHandle acquires x on all nodes, and returns a handle for the lease.
 func (c *memCluster) acquireHandle(ttl time.Duration) (handle string) {
 	c.t.Helper()
 	l := c.acquire(c.open(nil), backend.Request{Name: "x", TTL: ttl})
@@ -117,7 +117,7 @@ func TestResumedAtTheSecondTry(t *testing.T) {
 	})
 }
 
-// A lease that turns out to be lost after its takeover was given up leaves no vote behind.
+// If a lease turns out to be lost after Resume has given up, no key stays on the nodes.
 func TestResumeOfALostLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -133,7 +133,7 @@ func TestResumeOfALostLease(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		if l, err := b.Resume(ctx, handle, backend.Request{TTL: 30 * time.Second}); err == nil {
-			t.Errorf("resumed as %v", l)
+			t.Errorf("Resume returned the lease %v, want an error", l)
 		}
 		c.wantNoKeys(3 * time.Second)
 	})
@@ -159,7 +159,7 @@ func TestResumedOnAQuorumOnly(t *testing.T) {
 				}
 				time.Sleep(time.Second)
 				if value, _, _ := c.nodes[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
-					t.Errorf("the third node has %q", value)
+					t.Errorf("the third node has %q, want the resumed lease", value)
 				}
 			}
 			if err := l.Release(t.Context()); err != nil {
@@ -185,7 +185,7 @@ func TestLostAtTheSecondTry(t *testing.T) {
 		c.nodes[1].Delete("redlock:{x}")
 		c.nodes[2].Delete("redlock:{x}")
 		if l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 30 * time.Second}); err == nil {
-			t.Errorf("resumed as %v", l)
+			t.Errorf("Resume returned the lease %v, want an error", l)
 		}
 		c.wantNoKeys(3 * time.Second)
 	})
@@ -205,7 +205,7 @@ func TestResumedBehindABacklog(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for i, m := range c.nodes {
 			if value, _, _ := m.Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
-				t.Errorf("node %d has %q", i, value)
+				t.Errorf("node %d has %q, want the resumed lease", i, value)
 			}
 		}
 		_ = l.Release(t.Context())
@@ -218,8 +218,8 @@ func delayNodes(ms []*memnode.Node, by time.Duration) {
 	}
 }
 
-// A node in quarantine, and one that is cut off for a moment, do not cost the lease: the second
-// try finds a quorum.
+// Resume succeeds although one node is quarantined and another is briefly unreachable, because its second try finds
+// a quorum.
 func TestResumeBesideAQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -247,7 +247,7 @@ func TestResumeNamesTheQuarantine(t *testing.T) {
 		_, err := c.open(nil).Resume(ctx, handle, backend.Request{TTL: 10 * time.Second})
 		for _, want := range []error{context.DeadlineExceeded, backend.ErrQuarantined} {
 			if !errors.Is(err, want) {
-				t.Errorf("%v is not %v", err, want)
+				t.Errorf("got %v, want %v", err, want)
 			}
 		}
 	})
@@ -268,7 +268,7 @@ func TestResumeEndsWithItsBackend(t *testing.T) {
 		_, err := b.Resume(t.Context(), handle, backend.Request{TTL: 10 * time.Second})
 		defer func() { <-closed }()
 		if took := time.Since(began); !errors.Is(err, backend.ErrClosed) || took > 1100*time.Millisecond {
-			t.Errorf("after %v: %v", took, err)
+			t.Errorf("after %v: got %v, want ErrClosed within 1.1s", took, err)
 		}
 	})
 }
@@ -291,7 +291,7 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 				_ = l.Extend(t.Context())
 				time.Sleep(time.Second)
 				if value, _, _ := c.nodes[2].Get("redlock:{x}"); !strings.HasPrefix(value, idOf(l)) {
-					t.Errorf("the third node has %q", value)
+					t.Errorf("the third node has %q, want the resumed lease", value)
 				}
 			}
 			if err := l.Release(t.Context()); err != nil {
@@ -305,9 +305,9 @@ func TestResumedWhileANodeWasDown(t *testing.T) {
 // delayFirstTakeover delays the node's first answer to a takeover. If late is zero, the node never gets that
 // takeover.
 func delayFirstTakeover(n *memnode.Client, late time.Duration) Node {
-	luck := delayReply(late)
+	hook := delayReply(late)
 	if late == 0 {
-		luck = refuse(errCutOff)
+		hook = refuse(errCutOff)
 	}
-	return n.On(memnode.Send, atFirst(protocol.Replace, luck))
+	return n.On(memnode.Send, atFirst(protocol.Replace, hook))
 }

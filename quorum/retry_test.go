@@ -24,7 +24,7 @@ func TestARefusalByAHolderThatIsGone(t *testing.T) {
 		synctest.Wait()
 		c.delay(2 * time.Millisecond)
 		if _, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, MaxAttempts: 1}); !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("%v, want ErrHeld", err)
+			t.Errorf("got %v, want ErrHeld", err)
 		}
 	})
 }
@@ -42,7 +42,7 @@ func TestThePlaceOfADeadProcessCostsNoAttempt(t *testing.T) {
 	})
 }
 
-// One node refuses, and on two the frame stores its key and then fails. Each undo wakes the caller.
+// One node refuses, and on two others the acquire request stores its key and then fails. Each undo wakes the caller.
 func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, ts := newMemCluster(t, 5), newTaps()
@@ -56,7 +56,7 @@ func TestFailingFramesOfAWaiterDoNotSpin(t *testing.T) {
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 3 * time.Second})
 		if rounds := ts.count(protocol.Acquire); rounds > 100 || !errors.Is(err, backend.ErrHeld) {
-			t.Errorf("after %d rounds: %v", rounds, err)
+			t.Errorf("after %d rounds: got %v, want ErrHeld after at most 100", rounds, err)
 		}
 	})
 }
@@ -75,7 +75,7 @@ func TestALeaseDoesNotWaitForQueuedOnWaitCalls(t *testing.T) {
 	})
 }
 
-// Hellos that fail, and other calls, do not put off the timeout of a call.
+// Neither failing hellos nor other calls postpone the timeout of a call.
 func TestTimeoutsDoNotSlide(t *testing.T) {
 	const timeout = time.Second / 2
 	synctest.Test(t, func(t *testing.T) {
@@ -87,7 +87,7 @@ func TestTimeoutsDoNotSlide(t *testing.T) {
 			wg.Go(func() {
 				began := time.Now()
 				if _, err := b.Inspect(t.Context(), "x"); err != nil || time.Since(began) > timeout {
-					t.Errorf("after %v: %v", time.Since(began), err)
+					t.Errorf("Inspect took %v and returned %v, want success within %v", time.Since(began), err, timeout)
 				}
 			})
 			time.Sleep(6100 * time.Microsecond)
@@ -112,7 +112,7 @@ func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
 		if time.Sleep(time.Minute); undos.Load() != 1 || !errors.Is(err, backend.ErrNotPermitted) {
-			t.Errorf("%d undos after %v", undos.Load(), err)
+			t.Errorf("got %d undos and %v, want 1 and ErrNotPermitted", undos.Load(), err)
 		}
 	})
 }
@@ -154,7 +154,7 @@ func TestBackoffResolvesAThreeWaySplit(t *testing.T) {
 		}
 		served.Wait()
 		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("the last of three was served after %v", took)
+			t.Errorf("the last of three was served after %v, want at most 10s", took)
 		}
 		for _, b := range clients {
 			_ = b.Close(t.Context())
@@ -172,7 +172,7 @@ func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 		for _, company := range []string{"alone", "behind a waiter of its process"} {
 			for short.Wait = time.Millisecond; short.Wait < 60*time.Millisecond; short.Wait += 3 * time.Millisecond {
 				if _, err := b.Acquire(t.Context(), short); !errors.Is(err, backend.ErrHeld) {
-					t.Errorf("%s, wait %v: %v", company, short.Wait, err)
+					t.Errorf("%s, wait %v: got %v, want ErrHeld", company, short.Wait, err)
 				}
 			}
 			go func() { _, _ = b.Acquire(t.Context(), request10s) }()
@@ -181,7 +181,7 @@ func TestAWaitShorterThanARoundTripIsNoOutage(t *testing.T) {
 	})
 }
 
-// Each rival is nearer to one node, and all wait for a frozen one.
+// Each of two callers wins the node that is nearer to it, and both wait for the third node, which is frozen.
 func TestOneOfSeveralCallersWithShortWaitsWins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -196,7 +196,7 @@ func TestOneOfSeveralCallersWithShortWaitsWins(t *testing.T) {
 			}()
 		}
 		if first, second := <-results, <-results; (first == nil) == (second == nil) {
-			t.Errorf("%v; and %v", first, second)
+			t.Errorf("got %v and %v, want exactly one caller to succeed", first, second)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestOneOfSeveralCallersWithShortWaitsWins(t *testing.T) {
 func TestOneStrayKeyHidesNoOutage(t *testing.T) {
 	for name, fault := range map[string]func(*memCluster){
 		"late grants": func(c *memCluster) { c.delay(30 * time.Millisecond) },
-		"a key without an end, and a node down": func(c *memCluster) {
+		"a key without a TTL, and a node down": func(c *memCluster) {
 			c.nodes[0].Set(keyOfX, "stray", 0)
 			c.nodes[1].Down(true)
 		},
@@ -219,7 +219,7 @@ func TestOneStrayKeyHidesNoOutage(t *testing.T) {
 				Name: "x", TTL: 10 * time.Second, MinValidity: 9640 * time.Millisecond, Wait: time.Minute,
 			})
 			if took := time.Since(begun); !errors.Is(err, backend.ErrNoQuorum) || took > 11*time.Second {
-				t.Errorf("%s: after %v: %v", name, took, err)
+				t.Errorf("%s: after %v: got %v, want ErrNoQuorum within 11s", name, took, err)
 			}
 		})
 	}

@@ -24,8 +24,8 @@ func slowDial(by time.Duration) func(int, *memnode.Client) Node {
 
 // slowReadOnlyHellos delays only read-only hellos, such as those of a clock check.
 func slowReadOnlyHellos(by time.Duration) func(int, *memnode.Client) Node {
-	looks := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.IntentReadOnly }
-	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, when(looks, delayReply(by))) }
+	isReadOnly := func(r memnode.Request) bool { return r.Body.(protocol.Hello).Intent == protocol.IntentReadOnly }
+	return func(_ int, c *memnode.Client) Node { return c.On(memnode.Hello, when(isReadOnly, delayReply(by))) }
 }
 
 func TestTheFirstRequestWaitsForASlowConnection(t *testing.T) {
@@ -36,7 +36,7 @@ func TestTheFirstRequestWaitsForASlowConnection(t *testing.T) {
 		began := time.Now()
 		status, err := c.open(slowDial(900*time.Millisecond)).Inspect(t.Context(), "x")
 		if err != nil || !status.Held || time.Since(began) > 1500*time.Millisecond {
-			t.Errorf("after %v: %+v, %v", time.Since(began), status, err)
+			t.Errorf("Inspect took %v and returned %+v, %v, want a held lock within 1.5s", time.Since(began), status, err)
 		}
 	})
 }
@@ -49,12 +49,12 @@ func TestASlowNewcomerNoticesAJump(t *testing.T) {
 		jump             time.Duration
 		holder, newcomer func(int, *memnode.Client) Node
 	}{
-		"slow to connect":          {time.Hour, nil, slowDial(550 * ms)},
-		"all are slow to connect":  {time.Hour, slowDial(550 * ms), slowDial(550 * ms)},
-		"far from all nodes":       {time.Hour, nil, slowHellos(600*ms, 600*ms, 600*ms)},
-		"far from that node":       {time.Hour, nil, slowHellos(400*ms, 0, 0)},
-		"the survey is slow":       {time.Hour, nil, slowReadOnlyHellos(100 * ms)},
-		"the jump is in the doubt": {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
+		"slow to connect":         {time.Hour, nil, slowDial(550 * ms)},
+		"all are slow to connect": {time.Hour, slowDial(550 * ms), slowDial(550 * ms)},
+		"far from all nodes":      {time.Hour, nil, slowHellos(600*ms, 600*ms, 600*ms)},
+		"far from that node":      {time.Hour, nil, slowHellos(400*ms, 0, 0)},
+		"the clock check is slow": {time.Hour, nil, slowReadOnlyHellos(100 * ms)},
+		"latency masks the jump":  {1900 * ms, nil, slowHellos(1800*ms, 1800*ms, 1800*ms)},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &memCluster{t: t, nodes: []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}}
@@ -82,7 +82,7 @@ func TestASlowNewcomerIsServed(t *testing.T) {
 	}
 }
 
-// All nodes answer too late to check their clocks, for a minute. No clock moves.
+// For a minute, all nodes answer too slowly for their clocks to be verified. No clock actually jumps.
 func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
 	for _, late := range []time.Duration{1300 * time.Millisecond, 1900 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
@@ -97,16 +97,16 @@ func TestLeasesOutlastNodesThatAreTooSlowToGrant(t *testing.T) {
 			other := backend.Request{Name: "y", TTL: 30 * time.Second}
 			_, err := b.Acquire(t.Context(), other)
 			if !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), errClockUnsure.Error()) {
-				t.Errorf("%v late, a new lease: %v", late, err)
+				t.Errorf("replies delayed by %v: Acquire returned %v, want an ErrNoQuorum about unverified clocks", late, err)
 			}
 			for _, m := range c.nodes {
 				m.DelayReplies(0)
 			}
 			c.acquire(b, other)
 			if err := l.Release(t.Context()); err != nil {
-				t.Errorf("%v late: %v", late, err)
+				t.Errorf("replies delayed by %v: Release failed: %v", late, err)
 			}
-			time.Sleep(2 * late) // for the answers that are on their way
+			time.Sleep(2 * late) // lets the delayed replies arrive
 		})
 	}
 }

@@ -36,7 +36,7 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					c := newMemCluster(t, 3)
 					l := c.acquireOnTwoNodes(c.open(nil), r)
-					c.nodes[0].Delay(time.Millisecond) // the struck node answers first
+					c.nodes[0].Delay(time.Millisecond) // so that the faulty node answers first
 					fault(c.nodes[1])
 					defer c.nodes[1].Thaw()
 					time.Sleep(hold)
@@ -49,7 +49,7 @@ func TestALeaseOnABareQuorumOutlivesOneOfItsNodes(t *testing.T) {
 	}
 }
 
-func TestAHandleSpreads(t *testing.T) {
+func TestHandleCopiesTheLeaseToNodesThatLackIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		handle, err := c.acquireOnTwoNodes(c.open(nil), request10s).Handle()

@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// job runs a client that exits after one try. off is the error of its wall clock.
+// job runs a client that exits after one try. off is the offset of its wall clock.
 func (c *memCluster) job(cfg Config, off time.Duration, wrap func(int, *memnode.Client) Node) (won bool) {
 	b := c.openWith(&cfg, wrap)
 	b.wall = func() time.Time { return time.Now().Add(off) }
@@ -23,7 +23,7 @@ func (c *memCluster) job(cfg Config, off time.Duration, wrap func(int, *memnode.
 	return err == nil
 }
 
-// quarantineLeft is for how long a new client is told that node 0 does not vote.
+// quarantineLeft returns the remaining quarantine of node 0, as a new client sees it.
 func (c *memCluster) quarantineLeft() time.Duration { return c.open(nil).Nodes(c.t.Context())[0].Left }
 
 // Faults: F93.
@@ -34,9 +34,9 @@ func TestAQuarantinePassesWithoutAClient(t *testing.T) {
 			c.nodes[0].Restart(true)
 			c.job(Config{}, 0, nil)
 			time.Sleep(30 * time.Second)
-			// That is 45.3 s less 30 s, and 1 % and 250 ms on top.
+			// Expect 45.3 s minus 30 s, plus safety margins of 1% and 250 ms.
 			if left := c.quarantineLeft(); left < 15700*time.Millisecond || left > 15900*time.Millisecond {
-				t.Errorf("%d nodes: %v are left after 30 s", n, left)
+				t.Errorf("%d nodes: %v are left after 30 s, want 15.7s to 15.9s", n, left)
 			}
 			c.job(Config{}, 0, nil)
 			if votes(t, c.open(nil), 0) {
@@ -53,7 +53,7 @@ func TestAQuarantinePassesWithoutAClient(t *testing.T) {
 	}
 }
 
-func TestNoWaitIsAnnouncedThatHasPassed(t *testing.T) {
+func TestOnWaitReportsNoTimeLeftForAnElapsedQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
 		c.delay(10 * time.Millisecond)
@@ -63,7 +63,7 @@ func TestNoWaitIsAnnouncedThatHasPassed(t *testing.T) {
 		r := request10s
 		r.OnWait = func(w backend.Wait) {
 			if w.Remaining > 0 {
-				t.Errorf("%v to go: %v", w.Remaining, w.Err)
+				t.Errorf("OnWait reported %v remaining (%v), want 0", w.Remaining, w.Err)
 			}
 		}
 		c.acquire(c.open(nil), r)
@@ -71,7 +71,7 @@ func TestNoWaitIsAnnouncedThatHasPassed(t *testing.T) {
 }
 
 // The hello that records the clock has seen the quarantine, and its answer comes after the lift.
-func TestAJobDoesNotMissItsOwnLift(t *testing.T) {
+func TestAStaleHelloDoesNotHideALiftedQuarantine(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
 		c.nodes[0].Restart(true)
@@ -83,7 +83,7 @@ func TestAJobDoesNotMissItsOwnLift(t *testing.T) {
 		}), time.Now()
 		c.acquire(b, request10s)
 		if took := time.Since(began); took > 300*time.Millisecond {
-			t.Errorf("the lock took %v", took)
+			t.Errorf("Acquire took %v, want at most 300ms", took)
 		}
 	})
 }
@@ -109,7 +109,7 @@ func TestClocksDoNotEndAQuarantineEarly(t *testing.T) {
 			}
 			c.job(Config{}, tt.client, nil)
 			if left := c.quarantineLeft(); left < 44*time.Second {
-				t.Errorf("%s jumped: %v are left", name, left)
+				t.Errorf("%s jumped: the quarantine has %v left, want at least 44s", name, left)
 			}
 		})
 	}
@@ -126,7 +126,7 @@ func TestAStampOfOtherProcessesIsReplaced(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.job(Config{}, 0, nil) // it reads only one of the stamped nodes
 		if left := c.quarantineLeft(); left < 44*time.Second {
-			t.Errorf("%v are left by the clock of one node", left)
+			t.Errorf("the quarantine has %v left, want at least 44s because one node's clock proves nothing", left)
 		}
 		time.Sleep(time.Minute)
 		if !c.job(Config{}, 0, nil) && !votes(t, c.open(nil), 0) {
@@ -143,7 +143,7 @@ func TestCounterOnlyGainsNoCreditFromClocks(t *testing.T) {
 		time.Sleep(time.Hour)
 		c.job(Config{CounterOnly: true}, 0, nil)
 		if left := c.openWith(&Config{CounterOnly: true}, nil).Nodes(t.Context())[0].Left; left < 44*time.Second {
-			t.Errorf("%v are left", left)
+			t.Errorf("the quarantine has %v left, want at least 44s", left)
 		}
 	})
 }

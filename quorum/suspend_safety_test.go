@@ -20,8 +20,8 @@ func (c *memCluster) sleep(suspend func(time.Duration), d time.Duration) {
 	}
 }
 
-// A caller has the vote of node 0, and sleeps while it still checks the others. Meanwhile the name
-// is kept on nodes 0 and 1.
+// A caller has the vote of node 0, and is suspended while it is still connecting to the other nodes. Meanwhile
+// another client stores a minimum hold on nodes 0 and 1.
 // Faults: F87.
 func TestAnExpiredVoteCannotBypassAMinimumHold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -37,13 +37,13 @@ func TestAnExpiredVoteCannotBypassAMinimumHold(t *testing.T) {
 		})
 		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
 		if _, kept := errors.AsType[*backend.KeptError](err); !kept {
-			t.Errorf("the name is kept, and the caller is told %v", err)
+			t.Errorf("got %v, want a KeptError", err)
 		}
 	})
 }
 
 // A record that took longer than a TTL to store may have been missed by a node that was restored.
-func TestKeepCountsNoQuorumAfterItsLimit(t *testing.T) {
+func TestKeepIgnoresAQuorumAfterItsDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		b := c.open(func(_ int, n *memnode.Client) Node {
@@ -53,12 +53,12 @@ func TestKeepCountsNoQuorumAfterItsLimit(t *testing.T) {
 		l := c.acquire(b, request10s)
 		time.AfterFunc(5*time.Millisecond, func() { c.sleep(suspend, time.Minute) })
 		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, backend.ErrLost) {
-			t.Errorf("a minute later Keep says %v", err)
+			t.Errorf("Keep returned %v after a suspension of a minute, want ErrLost", err)
 		}
 	})
 }
 
-// The time that a machine has slept is known only by a clock that may be wrong.
+// The length of a suspension can be measured only by a clock that may be wrong.
 func TestSuspendedTimeEarnsNoQuarantineCredit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
@@ -81,7 +81,7 @@ func TestSuspendedTimeEarnsNoQuarantineCredit(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if most <= time.Second || most > 3*time.Second {
-			t.Errorf("awake for 3 s, the client has reported %v", most)
+			t.Errorf("the client reported a credit of %v after 3s awake, want more than 1s and at most 3s", most)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 			asleep.Add(int64(slept))
 			wantLost := slept > 10*time.Second
 			if err := l.Extend(t.Context()); errors.Is(err, backend.ErrLost) != wantLost {
-				t.Errorf("asleep for %v: Extend says %v", slept, err)
+				t.Errorf("suspended for %v: Extend returned %v, want ErrLost: %v", slept, err, wantLost)
 			}
 			// The loss of a second lease is reported without any call on it.
 			request.Name = "y"
@@ -52,14 +52,14 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 			asleep.Add(int64(time.Hour))
 			time.Sleep(report.WatchEvery + time.Millisecond)
 			if left := time.Until(other.Deadline()); left > 0 {
-				t.Errorf("a second after waking, %v are left", left)
+				t.Errorf("the lease has %v left a second after the suspension, want it expired", left)
 			}
 			if len(lost) != 2 {
-				t.Fatalf("the ends of %d of 2 leases were told", len(lost))
+				t.Fatalf("%d leases were reported as lost, want 2", len(lost))
 			}
 			for range 2 {
 				if err := <-lost; !strings.Contains(err.Error(), "lease lost: not renewed in time (the process was stopped for ") {
-					t.Errorf("the end of a lease was told as %v", err)
+					t.Errorf("got %v, want a loss that says for how long the process was stopped", err)
 				}
 			}
 			if err := b.Close(t.Context()); err != nil {
@@ -85,7 +85,7 @@ func TestStoppedBeforeTheTimerIsSet(t *testing.T) {
 		time.Sleep(500 * time.Millisecond)
 		b.flushAndUnlock()
 		if late := (<-lost).Sub(until); late > 0 {
-			t.Errorf("told %v after the end", late)
+			t.Errorf("the loss was reported %v after the deadline, want no delay", late)
 		}
 	})
 }
@@ -124,7 +124,7 @@ func TestSleepNoticedByAHello(t *testing.T) {
 			synctest.Wait()
 			for _, e := range log.take() {
 				if e.Kind == backend.EventClockMoved {
-					t.Errorf("connections broken %v: %s: %v", broken, e.Node, e.Err)
+					t.Errorf("connections broken %v: unexpected EventClockMoved for node %s: %v", broken, e.Node, e.Err)
 				}
 			}
 			_ = b.Close(t.Context())
@@ -151,12 +151,12 @@ func TestASleepThatOneLeaseNoticesEndsTheOthers(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		asleep.Add(int64(time.Hour))
 		woke := time.Now()
-		_ = x.Release(t.Context()) // notices
-		<-lostAt                   // x
+		_ = x.Release(t.Context()) // this call notices the suspension
+		<-lostAt                   // the first of the two losses
 		at := <-lostAt
 		t.Logf("y told %v after waking", at.Sub(woke))
 		if at.Sub(woke) > 1100*time.Millisecond {
-			t.Errorf("y told %v after waking, want at most a second", at.Sub(woke))
+			t.Errorf("the second loss was reported %v after the suspension, want at most a second", at.Sub(woke))
 		}
 		_ = b.Close(t.Context())
 	})

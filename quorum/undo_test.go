@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// Two nodes refuse, which decides it, and the third grants later.
+// Two nodes refuse, so the round is lost before the third node grants.
 func TestALateGrantIsUndone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, &redlock.Options{NodeTimeout: time.Second})
@@ -22,18 +22,18 @@ func TestALateGrantIsUndone(t *testing.T) {
 		late.Down(false)
 		late.Delay(100 * time.Millisecond)
 		if _, err := lk.TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Fatal(err)
+			t.Fatalf("got %v, want ErrHeld", err)
 		}
 		time.Sleep(time.Second)
 		if _, nodes := earliestExpiry(s, "x"); nodes != 2 {
-			t.Errorf("%d nodes have the lease of the two that granted it", nodes)
+			t.Errorf("%d nodes have the key, want only the holder's 2", nodes)
 		}
 		_ = holder.Release(t.Context())
 	})
 }
 
-// Two nodes hang, and then their connections break with releases unanswered, which are
-// repeated. Nothing of an earlier try may hit the lease that is won by then.
+// Two nodes hang, and then their connections break, so the unanswered releases are retried. A release from an
+// earlier try must not remove the lease that has been acquired by then.
 func TestNoReleaseOfAnEarlierTryHitsTheLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
@@ -53,7 +53,7 @@ func TestNoReleaseOfAnEarlierTryHitsTheLease(t *testing.T) {
 			l := acquire(t, lk, "x", &redlock.AcquireOptions{MaxAttempts: 1000})
 			time.Sleep(time.Second)
 			if _, nodes := earliestExpiry(s, "x"); nodes < 2 {
-				t.Errorf("they hung for %v: %d nodes have the lease", hang, nodes)
+				t.Errorf("after a hang of %v, %d nodes have the lease, want at least 2", hang, nodes)
 			}
 			_ = l.Release(t.Context())
 			time.Sleep(3 * time.Second)
@@ -61,9 +61,9 @@ func TestNoReleaseOfAnEarlierTryHitsTheLease(t *testing.T) {
 	})
 }
 
-// A release is kept for a node that is down. The node comes back, answers a hello, and hangs with
-// nothing but that release: whoever needs its vote next waits for a node timeout only.
-func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
+// A release is queued for a node that is down. The node recovers, answers a hello, and then hangs with only that
+// release in flight. The next caller that needs its vote must wait no longer than a node timeout.
+func TestAQueuedReleaseDoesNotHideAHungNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		hangs := s.Nodes[2]
@@ -82,9 +82,9 @@ func TestANodeThatHangsWithAReleaseThatWasKept(t *testing.T) {
 		time.Sleep(260 * time.Millisecond)
 		begun := time.Now()
 		_, err := lk.TryAcquire(t.Context(), "y", &redlock.AcquireOptions{MaxAttempts: 1})
-		const nodeTimeout = 250 * time.Millisecond // of a client that knows that no quorum votes
+		const nodeTimeout = 250 * time.Millisecond // the timeout of a client that knows that no quorum is voting
 		if took := time.Since(begun); !errors.Is(err, redlock.ErrNoQuorum) || took > nodeTimeout {
-			t.Errorf("%v after %v", err, took)
+			t.Errorf("got %v after %v, want ErrNoQuorum within %v", err, took, nodeTimeout)
 		}
 	})
 }
@@ -117,7 +117,7 @@ func TestMayBeHeldReportsARemainingPlaceInTheQueue(t *testing.T) {
 					t.Errorf("may be held: %v, want %v: %v", may, c.want, err)
 				}
 				if late := time.Since(begun) - 2500*time.Millisecond; late > 250*time.Millisecond {
-					t.Errorf("returned %v after it was cancelled", late)
+					t.Errorf("returned %v after it was cancelled, want at most 250ms", late)
 				}
 				time.Sleep(2 * time.Second)
 				s.Nodes[2].Down(false)

@@ -10,14 +10,14 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// These tests have one of three nodes out, so that the other two are just a quorum.
+// In these tests one of three nodes is unavailable, so the other two form a bare quorum.
 
 // outcomesOf returns what each node answered to a call that has failed.
 func outcomesOf(t *testing.T, err error) [3]backend.Outcome {
 	t.Helper()
 	e, ok := errors.AsType[*backend.QuorumError](err)
 	if !ok || len(e.Votes) != 3 {
-		t.Fatalf("%v has no three votes", err)
+		t.Fatalf("got %v, want a QuorumError with three votes", err)
 	}
 	return [3]backend.Outcome{e.Votes[0].Outcome, e.Votes[1].Outcome, e.Votes[2].Outcome}
 }
@@ -36,7 +36,7 @@ func handleBesideAQuarantine(c *memCluster) string {
 	return handle
 }
 
-func TestANameIsHeldWhileANodeOfItsLeaseIsInQuarantine(t *testing.T) {
+func TestALockIsHeldWhileOneOfItsNodesIsQuarantined(t *testing.T) {
 	for _, r := range []backend.Request{{Wait: time.Second}, {NoWait: true}} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -44,7 +44,7 @@ func TestANameIsHeldWhileANodeOfItsLeaseIsInQuarantine(t *testing.T) {
 			r.Name, r.TTL = "x", 2*time.Second
 			_, err := c.open(nil).Acquire(t.Context(), r)
 			if !errors.Is(err, backend.ErrHeld) || errors.Is(err, backend.ErrQuarantined) {
-				t.Errorf("wait %v: %v", r.Wait, err)
+				t.Errorf("wait %v: got %v, want ErrHeld and not ErrQuarantined", r.Wait, err)
 			}
 		})
 	}
@@ -59,7 +59,7 @@ func TestAHandleIsReleasedOnceBesideAQuarantine(t *testing.T) {
 			t.Error(err)
 		}
 		if err := b.ReleaseHandle(t.Context(), handle); !errors.Is(err, backend.ErrLost) {
-			t.Errorf("again: %v", err)
+			t.Errorf("the second ReleaseHandle returned %v, want ErrLost", err)
 		}
 	})
 }
@@ -71,12 +71,12 @@ func TestAFailedBreakSaysWhichNodeCarriedItOut(t *testing.T) {
 		c.nodes[2].Down(true)
 		err := c.open(nil).Break(t.Context(), "x", false)
 		if outcomesOf(t, err) != [3]backend.Outcome{backend.OutcomeQuarantined, backend.OutcomeGranted, backend.OutcomeFailed} {
-			t.Error(err)
+			t.Errorf("got %v, want the votes quarantined, granted and failed", err)
 		}
 	})
 }
 
-// delayThirdNode has the third node's answers to operations come last.
+// delayThirdNode delays the third node's replies to operations, so that they arrive last.
 func delayThirdNode() func(int, *memnode.Client) Node {
 	return only(2, func(_ int, c *memnode.Client) Node { return c.On(memnode.Send, delayReply(5*time.Millisecond)) })
 }
@@ -91,7 +91,7 @@ func TestExtendOfABrokenLeaseWaitsForTheDecidingAnswer(t *testing.T) {
 			t.Fatal(err)
 		}
 		if err := l.Extend(t.Context()); !errors.Is(err, backend.ErrLost) {
-			t.Error(err)
+			t.Errorf("got %v, want ErrLost", err)
 		}
 	})
 }
@@ -105,7 +105,7 @@ func TestAFailedExtendShowsNoEarlierGrant(t *testing.T) {
 		c.nodes[1].Down(true)
 		err := l.Extend(t.Context())
 		if outcomesOf(t, err) != [3]backend.Outcome{backend.OutcomeFailed, backend.OutcomeFailed, backend.OutcomeOpen} {
-			t.Error(err)
+			t.Errorf("got %v, want the votes failed, failed and open", err)
 		}
 	})
 }
