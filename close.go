@@ -27,6 +27,9 @@ func (lk *Locker) Close(ctx context.Context) error {
 	leases, waits := lk.leases, lk.waits
 	lk.leases = nil
 	lk.waits = nil
+	if lk.ping != nil {
+		lk.ping.cancel()
+	}
 	lk.mu.Unlock()
 	for _, cancel := range waits {
 		cancel(ErrClosed)

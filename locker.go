@@ -23,7 +23,8 @@ type Locker struct {
 	overload *overload.Rule
 	cleanup  func() // may be nil: see afterClose
 
-	mu      sync.Mutex                         // guards the maps; leases and waits are nil once Close has begun
+	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
+	ping    *pingCheck                         // nil unless one is running
 	leases  map[*Lease]bool                    // the leases that Close has to end
 	waits   map[*Lease]context.CancelCauseFunc // cancels the call that is acquiring each lease
 	running map[*Lease]*holding                // the leases with a running body of Do, and what its context holds

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/internal/shared/ping"
 )
 
 const (
@@ -132,6 +133,9 @@ func (b *Backend) sendOnce(ctx context.Context, class requestClass, timeout time
 
 // Nodes implements backend.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
+	if ping.Answer(ctx, b.ping) {
+		return nil
+	}
 	return b.nodeStates(ctx, b.store.Nodes)
 }
 

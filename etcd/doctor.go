@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/ping"
 )
 
 const (
@@ -93,6 +94,11 @@ func (s *store) checkWrite(ctx context.Context) error {
 	}
 	return err
 }
+
+var _ ping.Store = (*store)(nil)
+
+// Ping uses one member, as a lock does, so it need not wait for a silent one.
+func (s *store) Ping(ctx context.Context) error { return s.checkWrite(ctx) }
 
 func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 	reports, _ := s.checkMembers(ctx) // each member has its own error

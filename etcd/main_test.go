@@ -145,6 +145,13 @@ func (s servers) harness() backendtest.Harness {
 		},
 		Entries:  func(t *testing.T, name string) int { return int(s.keys(t, name).Count) },
 		Sessions: true,
+		Refusals: map[string]func(*testing.T) (backend.Backend, error){
+			"wrong password": func(t *testing.T) (backend.Backend, error) {
+				addr, trust, _ := startSecureServer(t)
+				config := must(driver.Configure(&redlock.Options{TLS: trust}))
+				return driver.New(must(newStore(must(parseURL("etcds://app:wrong@"+addr, config)))), config), backend.ErrNotPermitted
+			},
+		},
 		EndSessions: func(t *testing.T, name string) {
 			for _, kv := range s.keys(t, name).Kvs {
 				must(s.client.Revoke(testContext(t), clientv3.LeaseID(kv.Lease)))

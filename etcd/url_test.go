@@ -79,6 +79,7 @@ func TestTLSAndUsers(t *testing.T) {
 		release(t, w.wins(t))
 		must(lk.List(testContext(t), ""))
 		must(lk.Doctor(testContext(t)))
+		wantErr(t, lk.Ping(testContext(t)), nil)
 	}
 	lk := closing(t, must(Open(t.Context(), "etcds://app:secret@"+addr, o)))
 	use(lk)
@@ -99,6 +100,7 @@ func TestTLSAndUsers(t *testing.T) {
 		}
 		_, err = lk.Doctor(testContext(t))
 		wantErr(t, err, backend.ErrNotPermitted)
+		wantErr(t, lk.Ping(testContext(t)), backend.ErrNotPermitted)
 	}
 	o.TLS = &tls.Config{RootCAs: certs.New(t).Pool(t)}
 	_, err := closing(t, must(Open(t.Context(), "etcds://"+addr, o))).Acquire(testContext(t), name, &redlock.AcquireOptions{MaxAttempts: 1})

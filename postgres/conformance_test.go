@@ -65,7 +65,20 @@ func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
 
 func TestConformance(t *testing.T) {
 	t.Parallel()
-	backendtest.Run(t, newSetup(t).farHarness())
+	h := newSetup(t).farHarness()
+	h.Refusals = map[string]func(*testing.T) (backend.Backend, error){
+		"wrong password": func(t *testing.T) (backend.Backend, error) {
+			s, own := blankSetup(t).onOwn(server.Copy)
+			s.sql("ALTER USER test PASSWORD 'right'")
+			s.must(own.WriteFile("pg_hba.conf", []byte("host all all 127.0.0.1/32 scram-sha-256\n")))
+			s.must(own.Restart(t.Context()))
+			return driver.New(s.as("test:wrong").store()), backend.ErrNotPermitted
+		},
+		"no schema": func(t *testing.T) (backend.Backend, error) {
+			return driver.New(blankSetup(t).store()), errNoSchema
+		},
+	}
+	backendtest.Run(t, h)
 }
 
 func TestSoakConformance(t *testing.T) {

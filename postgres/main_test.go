@@ -230,8 +230,10 @@ func (s setup) take(lk *redlock.Locker) *redlock.Lease {
 
 func (s setup) refused(want error) {
 	s.Helper()
-	_, err := s.open().TryAcquire(s.Context(), "job", nil)
+	lk := s.open()
+	_, err := lk.TryAcquire(s.Context(), "job", nil)
 	s.want(err, want)
+	s.want(lk.Ping(s.Context()), want)
 }
 
 // cycle acquires and releases "job", and returns the token, which must be greater than above.

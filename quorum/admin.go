@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/internal/shared/ping"
 )
 
 // Inspect implements backend.Backend.
@@ -30,6 +31,9 @@ func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 
 // Nodes implements backend.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
+	if ping.Answer(ctx, b.ping) {
+		return nil
+	}
 	states := b.operator().Nodes(ctx)
 	b.recheckAfterDataLoss(states)
 	return states

@@ -53,6 +53,9 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	store := n.store(ctx, h.Keys)
 	store.bestEffort = h.BestEffort
 	store.check = n.beginCommandCheck(ctx, store.keys, h.BestEffort)
+	if h.CheckWrites {
+		store.check.addWriteProbe()
+	}
 	r, err := guard.Hello(store, h)
 	if err != nil {
 		return r, err

@@ -96,6 +96,8 @@ type commandCheck struct {
 	keys protocol.Keyspace
 	// bestEffort makes SUBSCRIBE optional.
 	bestEffort bool
+	// checksWrites is set by addWriteProbe.
+	checksWrites bool
 	// inScript are run by state.lua.
 	inScript []probe
 	// plain are sent along with that script, and plainFailures receives their errors.
@@ -123,6 +125,13 @@ func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestE
 	c.listened = make(chan error, 1)
 	go func() { c.listened <- n.tryListening(ctx, k) }()
 	return c
+}
+
+// addWriteProbe adds a command that needs memory. It goes first, because Redis no longer checks its memory
+// limit once a script has run any write command.
+func (c *commandCheck) addWriteProbe() {
+	c.checksWrites = true
+	c.inScript = slices.Insert(c.inScript, 0, probeOf("SET", c.keys.Nothing(), "", "XX"))
 }
 
 // doWithProbes is Node.doAll, but sends the plain probes along.
@@ -154,11 +163,15 @@ func roleOf(failures []string) string {
 	return "master"
 }
 
-// writeRefusalOf returns the code with which a master has refused the probes as writes, or "". A lack of
-// memory does not count, because a full server still renews leases.
-func writeRefusalOf(failures []string) string {
+// writeRefusal returns the code with which a master has refused the probes as writes, or "". A lack of
+// memory counts only after addWriteProbe, because a full server still renews leases.
+func (c *commandCheck) writeRefusal(failures []string) string {
+	codes := []string{"NOREPLICAS", "MISCONF"}
+	if c.checksWrites {
+		codes = append(codes, "OOM")
+	}
 	all := strings.Join(failures, " ")
-	for _, code := range []string{"NOREPLICAS", "MISCONF"} {
+	for _, code := range codes {
 		if strings.Contains(all, code+" ") {
 			return code
 		}

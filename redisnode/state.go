@@ -180,7 +180,9 @@ func (s *guardStore) decode(q codec.Query[codec.State], reply any, p guard.Proce
 	s.node.mayMerge.Store(state.MayMerge)
 	if s.bestEffort {
 		p.Role = roleOf(state.ProbeErrors)
-		s.writeRefusal = writeRefusalOf(state.ProbeErrors)
+	}
+	if s.bestEffort || s.check.checksWrites {
+		s.writeRefusal = s.check.writeRefusal(state.ProbeErrors)
 	}
 	state.Node.Process = p
 	return state.Node, s.check.result(s.ctx, state.ProbeErrors)

@@ -39,6 +39,14 @@ func (s *setup) harness() backendtest.Harness {
 		Entries:         func(t *testing.T, name string) int { return meddle(t, name, nil) },
 		Sessions:        true,
 		DeadWaitersStay: true,
+		Refusals: map[string]func(*testing.T) (backend.Backend, error){
+			"wrong password": func(t *testing.T) (backend.Backend, error) {
+				in := newSetup(t)
+				_, err := in.raw().Create(in.base, nil, 0, zk.DigestACL(zk.PermAll, "ann", "right"))
+				in.want(err, nil)
+				return in.open(strings.Replace(cluster.URL(), "//", "//ann:wrong@", 1)+in.base, redlock.Options{}), backend.ErrNotPermitted
+			},
+		},
 		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
 			in := newSetup(t)
 			network, err := faultproxy.StartNetwork(cluster.Addrs()...)

@@ -15,6 +15,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/ping"
 )
 
 // memberReport is the result of the check of one member.
@@ -79,6 +80,14 @@ func (s *session) dryRun(dir string) error {
 		return cmp.Or(s.catchUp(dir), errLocalSession)
 	}
 	return ignore(err, zk.ErrBadVersion)
+}
+
+var _ ping.Store = (*store)(nil)
+
+// Ping uses a session of the pool, whereas Nodes opens one at every member.
+func (s *store) Ping(ctx context.Context) error {
+	_, err := query(ctx, s, func(z *session) (any, error) { return nil, z.dryRun(s.base) })
+	return err
 }
 
 var descriptionForm = regexp.MustCompile(`(?s)version: ([\d.]+).*Mode: (\w+)`)

@@ -80,13 +80,17 @@ type Harness struct {
 	// DeadWaitersStay declares that a dead waiter keeps its place in the queue, and then the lock, until
 	// its TTL expires. Otherwise the store must skip a dead waiter within seconds.
 	DeadWaitersStay bool
+	// Refusals has a function for each reason why the store may grant a client no locks, such as "wrong
+	// password". It returns such a client, and the error that Ping and Acquire must return for it. It must
+	// not disturb the clients of Open.
+	Refusals map[string]func(t *testing.T) (b backend.Backend, want error)
 }
 
 // maxParallelCases is how many cases run at a time. They mostly wait, so the number of cores is no measure.
 const maxParallelCases = 8
 
 // loadCases run last and alone. They may take the processor from the short leases of other cases.
-var loadCases = []string{"ManyKeptNamesAtOnce", "LongQueue", "CrowdBesideLeases"}
+var loadCases = []string{"PingRefused", "ManyKeptNamesAtOnce", "LongQueue", "CrowdBesideLeases"}
 
 // Run runs every test case against the store that h provides, and waits for all of them to finish.
 func Run(t *testing.T, h Harness) {
@@ -129,6 +133,7 @@ var cases = []struct {
 }{
 	// These wait for leases to end or to be renewed, so they begin first, the longest ahead.
 	{"RenewsItself", renewsItself},
+	{"PingSilent", pingSilent},
 	{"DeadWaiter", deadWaiter},
 	{"OutageWithManyLeases", outageWithManyLeases},
 	{"OutlivesItsContext", outlivesItsContext},
@@ -140,6 +145,7 @@ var cases = []struct {
 	{"OverloadedLock", overloadedLock},
 	{"OneOutageIsLoggedOnce", oneOutageIsLoggedOnce},
 	{"FailFastAfterReset", failFastAfterReset},
+	{"PingDown", pingDown},
 	{"NoRenewEnds", noRenewEnds},
 	{"StopRenewalEnds", stopRenewalEnds},
 	{"ExtendProlongs", extendProlongs},
@@ -189,6 +195,8 @@ var cases = []struct {
 	{"List", list},
 	{"Nodes", nodes},
 	{"Doctor", doctor},
+	{"PingHealthy", pingHealthy},
+	{"PingRefused", pingRefused},
 	{"CloseWhileWaiting", closeWhileWaiting},
 	{"CloseAfterSignal", closeAfterSignal},
 	{"ComputedTTL", computedTTL},

@@ -76,6 +76,13 @@ func reference(m memstore.Mistake) Harness {
 		Entries:     func(_ *testing.T, name string) int { return s.Entries(name) },
 		EndSessions: func(_ *testing.T, name string) { s.EndSessions(name) },
 		Sessions:    true,
+		Refusals: map[string]func(*testing.T) (backend.Backend, error){
+			"wrong password": func(t *testing.T) (backend.Backend, error) {
+				b, w := open(t, redlock.Options{}, 0)
+				w.(*memNetwork).denied = true
+				return b, backend.ErrNotPermitted
+			},
+		},
 		Plant: func(t *testing.T, name string) func() {
 			s.SetForeign(name, true)
 			return func() {
@@ -91,6 +98,8 @@ func reference(m memstore.Mistake) Harness {
 type memNetwork struct {
 	roundTrip    atomic.Int64
 	down, silent atomic.Bool
+	// denied refuses the login. It is set before the first request.
+	denied bool
 	// connection, unless nil, holds one while a request is under way.
 	connection chan struct{}
 }
@@ -105,6 +114,9 @@ func (w *memNetwork) SetDown(down bool) error {
 }
 
 func (w *memNetwork) carry(ctx context.Context, _ string, arrive func() error) error {
+	if w.denied {
+		return backend.ErrNotPermitted
+	}
 	if w.connection != nil {
 		select {
 		case w.connection <- struct{}{}:

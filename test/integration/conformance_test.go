@@ -106,10 +106,11 @@ func (rs *redisServers) harness(t *testing.T) backendtest.Harness {
 	return harnessOf(open, rs.sum)
 }
 
-// farHarness is harness with the cases that need a network.
+// farHarness is harness with the cases that need a network or further servers.
 func (rs *redisServers) farHarness(t *testing.T) backendtest.Harness {
 	h := rs.harness(t)
 	h.Connect = rs.dialFar
+	h.Refusals = refusals
 	return h
 }
 

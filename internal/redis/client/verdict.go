@@ -204,6 +204,20 @@ func (a *Attempt) Verdict() Verdict {
 	return v
 }
 
+// PredictRound returns how a round for a free lock would end if each node failed with its fault, or granted the
+// lock where that is nil.
+func (m *Machine) PredictRound(faults []*Fault) (v Verdict, won bool) {
+	a := m.NewAttempt(Request{})
+	for i, f := range faults {
+		a.nodes[i].Fault = f
+		if f == nil {
+			a.nodes[i].Response = ResponseFree
+		}
+	}
+	v = a.currentVerdict()
+	return v, v.Reason == ReasonUndecided // every node has answered, so nothing stands in the way
+}
+
 // knowsHolder reports whether the nodes' last outcomes name a holder who keeps the caller out.
 func (a *Attempt) knowsHolder() bool {
 	holder, against := a.leadingHolder()

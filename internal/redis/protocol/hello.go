@@ -50,6 +50,8 @@ type Hello struct {
 	BestEffort bool
 	// Urgent is true if leases are waiting to be reclaimed, so that the node should let its dials overlap.
 	Urgent bool
+	// CheckWrites asks for HelloReply.WriteRefusal in either mode, and makes it include a lack of memory.
+	CheckWrites bool
 	// Nonce names a quarantine that begins now: a fresh random text of
 	// hexadecimal digits.
 	Nonce string
@@ -152,7 +154,8 @@ type HelloReply struct {
 	Needs BestEffortUse
 	// LegacyNeeds is the same for clients of version 0.5, which every configuration binds.
 	LegacyNeeds BestEffortUse
-	// WriteRefusal (best effort), unless empty, is the error code with which a master refuses all writes for now.
+	// WriteRefusal, unless empty, is the error code with which a master refuses writes for now. It is set only
+	// with Hello.BestEffort or Hello.CheckWrites.
 	WriteRefusal string
 	// Connection has carried the hello. It is nil if the node cannot see its connections.
 	Connection Connection

@@ -102,8 +102,8 @@ var public = []string{
 	"elect", "semaphore", "every",
 }
 
-// store is what the modules of the stores may import. Packages peek and relogin are not part of the API.
-var store = append([]string{"internal/shared/peek", "internal/shared/relogin"}, public...)
+// store is what the modules of the stores may import. Packages peek, ping and relogin are not part of the API.
+var store = append([]string{"internal/shared/peek", "internal/shared/ping", "internal/shared/relogin"}, public...)
 
 func TestImportDirections(t *testing.T) {
 	module := modulePath(t)

@@ -1,0 +1,83 @@
+package redlock
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"example.com/redlock/internal/shared/ping"
+	"example.com/redlock/internal/shared/wait"
+)
+
+// Ping returns nil if the store could grant a lock now. Use it to check the address and the password at
+// start-up, because [Open] does not connect, or in a readiness probe. Its errors are the same as those of
+// [Locker.Acquire], such as [ErrNoQuorum], [ErrNotPermitted], [ErrMismatch] and [ErrQuarantined].
+//
+// Do not exit or turn traffic away because of ErrQuarantined. Ping stores nothing, so a Redis server that is
+// new or has restarted begins its quarantine only when a client asks for a lock. If every client waited for
+// Ping to succeed first, the quarantine would never end.
+//
+// Ping takes one or two round trips on the Locker's own connections, and concurrent calls share them. It does
+// not wait for an outage to end: it returns when ctx is done, and gives up on a silent store after about five
+// seconds. To find problems that only a real lock reveals, such as a commit that hangs, use [Locker.Doctor].
+func (lk *Locker) Ping(ctx context.Context) error {
+	if ctx.Err() != nil {
+		return &QuorumError{Op: ping.Op, Reasons: wait.Reasons(ctx)}
+	}
+	check := lk.joinPing()
+	if check == nil {
+		return ErrClosed
+	}
+	select {
+	case <-check.done:
+		return check.err
+	case <-ctx.Done():
+	}
+	reasons := wait.Reasons(ctx)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		reasons = append(reasons, errPingUnanswered)
+	}
+	return &QuorumError{Op: ping.Op, Reasons: reasons}
+}
+
+var errPingUnanswered = fmt.Errorf("%w: the store has not answered", ErrNoQuorum)
+
+// pingCheck is the request that concurrent calls of Ping share. It outlasts callers that give up, because a
+// store replaces a dead connection only after its own timeout, which is longer than that of a typical probe.
+type pingCheck struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+	err    error // set before done is closed
+}
+
+// joinPing returns the running check, or starts one. It returns nil once Close has started.
+func (lk *Locker) joinPing() *pingCheck {
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	if lk.leases == nil {
+		return nil
+	}
+	if lk.ping == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), maxPingTime)
+		check := &pingCheck{cancel: cancel, done: make(chan struct{})}
+		lk.ping = check
+		lk.calls.Go(func() { lk.runPing(ctx, check) })
+	}
+	return lk.ping
+}
+
+// maxPingTime keeps a backend that has no timeouts of its own from blocking all later calls of Ping.
+const maxPingTime = 10 * time.Second
+
+func (lk *Locker) runPing(ctx context.Context, check *pingCheck) {
+	defer check.cancel()
+	check.err = ping.Ask(ctx, lk.backend)
+	lk.mu.Lock()
+	defer lk.mu.Unlock()
+	if lk.leases == nil {
+		check.err = ErrClosed
+	}
+	lk.ping = nil
+	close(check.done)
+}

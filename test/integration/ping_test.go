@@ -1,0 +1,65 @@
+package integration
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/test/internal/fixture"
+)
+
+// refusals is backendtest.Harness.Refusals. Each client has a server of its own.
+var refusals = map[string]func(*testing.T) (backend.Backend, error){
+	"wrong password": func(t *testing.T) (backend.Backend, error) {
+		rs := start(t, 1, "--requirepass", "right")
+		return dial(t, []string{"redis://:wrong@" + rs.Servers[0].Addr()}), backend.ErrNotPermitted
+	},
+	"new": func(t *testing.T) (backend.Backend, error) {
+		return dial(t, start(t, 1).URLs()), backend.ErrUndeclared
+	},
+	"quarantined": func(t *testing.T) (backend.Backend, error) {
+		rs := start(t, 1)
+		h := rs.harness(t)
+		rs.Do(0, "SAVE")
+		fixture.Must(t, rs.Servers[0].Kill())
+		fixture.Must(t, rs.Servers[0].Restart(t.Context()))
+		return h.Open(t), backend.ErrQuarantined
+	},
+}
+
+func TestPingFailsWhileTheServerRefusesWrites(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 1)
+	rs.harness(t)
+	for _, bestEffort := range []bool{false, true} {
+		lk := open(t, rs.URLs(), &redlock.Options{BestEffort: bestEffort})
+		for code, setting := range map[string]string{"OOM": "maxmemory", "NOREPLICAS": "min-replicas-to-write"} {
+			rs.Do(0, "CONFIG", "SET", setting, "1")
+			err := lk.Ping(t.Context())
+			wantErrors(t, err, []error{redlock.ErrNoQuorum})
+			if !strings.Contains(fmt.Sprint(err), code) {
+				t.Errorf("Ping = %v, want it to mention %s", err, code)
+			}
+			rs.Do(0, "CONFIG", "SET", setting, "0")
+			fixture.Must(t, lk.Ping(t.Context()))
+		}
+	}
+}
+
+func TestPingStoresNothingOnANewServer(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 1)
+	for bestEffort, want := range map[bool]error{false: redlock.ErrUndeclared, true: nil} {
+		lk := open(t, rs.URLs(), &redlock.Options{BestEffort: bestEffort})
+		if err := lk.Ping(t.Context()); !errors.Is(err, want) {
+			t.Errorf("BestEffort %v: Ping = %v, want %v", bestEffort, err, want)
+		}
+		closeLocker(t, lk)
+	}
+	if keys := rs.sum(t, "DBSIZE"); keys != 0 {
+		t.Errorf("the server has %d keys, want none", keys)
+	}
+}
