@@ -144,7 +144,7 @@ func TestTLSAndPasswords(t *testing.T) {
 
 func TestAMisspeltSettingIsAPermanentError(t *testing.T) {
 	s := newSetup(t)
-	s.url += "&sslmod=require"
+	s.url += "?sslmod=require"
 	s.refused(redlock.ErrUnfit)
 }
 
