@@ -20,7 +20,7 @@ func TestReadmeSession(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)
 	term := newReaderTerminal(t, strings.NewReplacer("redis://localhost:6379", urls[0], "go run ./cmd/redlock", "redlock"))
-	demo, _, _ := strings.Cut(codeBlocks(t, "README.md", "Redlock", "sh")[0], "\n")
+	demo, _, _ := strings.Cut(codeBlocks(t, "README.md", "Install", "sh")[0], "\n")
 	term.play(exchange{demo + " 2>/dev/null", "held with token TOKEN"})
 
 	for _, e := range transcript(t, "README.md", "Redlock") {
