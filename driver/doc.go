@@ -56,4 +56,5 @@ package driver
 //	dial.go     Dialer, for use by stores
 //	watchdog.go Watchdog, with which stores find dead connections
 //	admin.go    Inspect, List, Break, Nodes and Init
+//	ping.go     the check behind Locker.Ping
 //	doctor.go   Doctor and its test lock
