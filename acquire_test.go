@@ -358,7 +358,7 @@ func TestTakenAndDownAreToldApart(t *testing.T) {
 		}
 		_, err := lk.TryAcquire(t.Context(), "x", nil)
 		if errors.Is(err, redlock.ErrNoQuorum) || !errors.Is(err, redlock.ErrHeld) { // a quorum votes
-			t.Fatal(err)
+			t.Fatalf("got error %v, want ErrHeld without ErrNoQuorum", err)
 		}
 		var q *redlock.QuorumError
 		if !errors.As(err, &q) || len(q.Votes) != 5 || q.Need != 3 {

@@ -105,7 +105,7 @@ func TestTheVoteOfAJumpedNodeIsNotTaken(t *testing.T) {
 			t.Error("the holder does not notice")
 		}
 		if !errors.Is(context.Cause(l.Context()), redlock.ErrLost) {
-			t.Error(context.Cause(l.Context()))
+			t.Errorf("got cause %v, want ErrLost", context.Cause(l.Context()))
 		}
 	})
 }

@@ -88,7 +88,7 @@ func TestAcquireAllKeepsAllNamesOrNone(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		names, rival := []string{"a", "b"}, acquire(t, lk, "b", forAMinute)
 		if _, err := lk.AcquireAll(t.Context(), names, forAMinute); !errors.Is(err, redlock.ErrHeld) {
-			t.Fatal(err)
+			t.Fatalf("got error %v, want ErrHeld", err)
 		}
 		if err := errors.Join(rival.Release(t.Context()), rival.EndMinHold(t.Context())); err != nil {
 			t.Fatal(err)

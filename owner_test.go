@@ -55,7 +55,7 @@ func TestEveryHolderHasAnOwner(t *testing.T) {
 func TestOpenRefusesABadOwner(t *testing.T) {
 	_, err := redlock.Open(t.Context(), []string{"127.0.0.1:1"}, &redlock.Options{Owner: "a\nb"})
 	if !errors.Is(err, redlock.ErrBadOption) {
-		t.Error(err)
+		t.Errorf("got error %v, want ErrBadOption", err)
 	}
 }
 

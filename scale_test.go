@@ -390,7 +390,7 @@ func TestEveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 			}
 			<-l.Context().Done()
 			if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
-				t.Error(err)
+				t.Errorf("got error %v, want ErrLost", err)
 			}
 		},
 		"max hold": func(_ *testing.T, _ *redlock.Locker, _ *locktest.Service, l *redlock.Lease) {
@@ -403,7 +403,7 @@ func TestEveryEndOfALeaseEndsItsRenewal(t *testing.T) {
 				defer n.Thaw()
 			}
 			if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) || !redlock.MayBeHeld(err) {
-				t.Error(err)
+				t.Errorf("got error %v, want ErrNoQuorum for a lock that may be held", err)
 			}
 		},
 		"moved": func(t *testing.T, _ *redlock.Locker, _ *locktest.Service, l *redlock.Lease) {

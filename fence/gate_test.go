@@ -67,7 +67,7 @@ func TestGateThatLostItsTokens(t *testing.T) {
 		}
 	}
 	if err := (fence.Gate{Exclusive: 4}).Check(fence.Claim{Token: 5}); !errors.Is(err, fence.ErrNotOpen) {
-		t.Error(err)
+		t.Errorf("got error %v, want fence.ErrNotOpen", err)
 	}
 }
 
@@ -116,6 +116,6 @@ func TestStaleErrorSaysBothTokens(t *testing.T) {
 	err := &fence.StaleError{Resource: "stock", Claim: fence.Claim{Token: 33}, Seen: fence.Claim{Token: 34, Shared: true}}
 	const want = `fence: exclusive token 33 is stale for "stock": the gate was opened with shared token 34`
 	if err.Error() != want {
-		t.Error(err)
+		t.Errorf("got error %q, want %q", err, want)
 	}
 }

@@ -183,7 +183,7 @@ func TestSendDoesNotWaitForAServerThatDoesNotRead(t *testing.T) {
 	n.Close()
 	for range calls { // a Send that waited would have returned only when the silence ended the connection
 		if err := <-ended; !errors.Is(err, errClosed) {
-			t.Fatal(err)
+			t.Fatalf("got error %v, want errClosed", err)
 		}
 	}
 }

@@ -58,7 +58,7 @@ func TestAMissingRunIDIsNotADifferentServer(t *testing.T) {
 	}
 	ctx, heard := context.WithCancel(t.Context())
 	if err := c.Listen(ctx, "x", heard, nil); !errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got error %v, want context.Canceled", err)
 	}
 	if err := c.checkOneServer(t.Context()); err != nil {
 		t.Error(err)
@@ -117,7 +117,7 @@ func TestCommandsKeepTheirOrderDuringADial(t *testing.T) {
 		}
 		cancel()
 		if err := <-ended; !errors.Is(err, ErrNotSent) || !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got error %v, want ErrNotSent and context.Canceled", err)
 		}
 	}
 	close(begun)
@@ -229,7 +229,7 @@ func TestNoSurveyAfterClose(t *testing.T) {
 	_, err := n.Hello(t.Context(), protocol.Hello{Intent: protocol.IntentDeclareNew})
 	wantCallError(t, err, false, false)
 	if _, err = n.Examine(t.Context(), protocol.Exam{}); !errors.Is(err, errClosed) {
-		t.Error(err)
+		t.Errorf("got error %v, want errClosed", err)
 	}
 	if got := connections.Load(); got != 0 {
 		t.Errorf("%d connections", got)

@@ -246,7 +246,7 @@ func TestLoanOfAConnectionThatEndsDuringACall(t *testing.T) {
 				c.fault(p)
 				p.wantEnd(c.want, c.within)
 				if err := <-b.ended; !errors.Is(err, c.want) {
-					t.Error(err)
+					t.Errorf("got error %v, want %v", err, c.want)
 				}
 			})
 		})

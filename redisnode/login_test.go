@@ -78,6 +78,6 @@ func TestBusyIAMServiceIsNotAWrongPassword(t *testing.T) {
 func TestRefusedLoginDoesNotMeanThatINFOIsMissing(t *testing.T) {
 	err := explainInfoError(notSent(resp.Error("ERR service is not available")))
 	if callError(err).Lacks != "" {
-		t.Error(err)
+		t.Errorf("got error %v, want one that reports no missing command", err)
 	}
 }

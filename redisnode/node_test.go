@@ -238,7 +238,7 @@ func TestClosedNodeDoesNotConnect(t *testing.T) {
 	_, err = n.Call(t.Context(), oneRelease)
 	wantCallError(t, err, false, false)
 	if !errors.Is(err, errClosed) {
-		t.Error(err)
+		t.Errorf("got error %v, want errClosed", err)
 	}
 }
 

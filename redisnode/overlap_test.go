@@ -44,7 +44,7 @@ func TestOverlappingDialsEndWithTheirContext(t *testing.T) {
 			return nil, ctx.Err()
 		})
 		if !errors.Is(err, context.DeadlineExceeded) {
-			t.Error(err)
+			t.Errorf("got error %v, want context.DeadlineExceeded", err)
 		}
 	})
 }

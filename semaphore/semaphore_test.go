@@ -345,7 +345,7 @@ func TestAnOutageIsNotAFullSemaphore(t *testing.T) {
 		_, inspected := s.Inspect(t.Context())
 		for _, err := range []error{waited, tried, inspected} {
 			if !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrHeld) || errors.Is(err, context.Canceled) {
-				t.Error(err)
+				t.Errorf("got error %v, want ErrNoQuorum without ErrHeld or context.Canceled", err)
 			}
 		}
 	})

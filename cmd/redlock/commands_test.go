@@ -95,7 +95,7 @@ func TestAcquireWithoutAReader(t *testing.T) {
 	cmd := command(t, nil, "acquire", name)
 	cmd.Stdout = w
 	if err := cmd.Run(); cmd.ProcessState.ExitCode() != exit.CodeInternal {
-		t.Error(err)
+		t.Errorf("got exit code %d (%v), want %d", cmd.ProcessState.ExitCode(), err, exit.CodeInternal)
 	}
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 }

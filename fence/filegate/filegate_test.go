@@ -78,7 +78,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stock")
 	a := mustOpen(t, New(path), 5)
 	if _, err := a.ReadFile(ctx); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatal(err)
+		t.Fatalf("got error %v, want fs.ErrNotExist", err)
 	}
 	if err := a.WriteFile(ctx, []byte("10")); err != nil {
 		t.Fatal(err)
@@ -357,7 +357,7 @@ func TestLockOfAnotherProcess(t *testing.T) {
 	}
 	cancel()
 	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Error(err)
+		t.Errorf("got error %v, want context.Canceled", err)
 	}
 	unlock()
 	if err := w.WriteFile(t.Context(), []byte("x")); err != nil {

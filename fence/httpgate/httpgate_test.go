@@ -366,7 +366,7 @@ func TestStoreThatFails(t *testing.T) {
 	h := newGate(t, "x", &httpgate.Options{Store: brokenStore{errors.New("secret host is down")}}).Handler(&store{})
 	_, err := call(httpgate.Open(&http.Client{Transport: local{h}}, "x", 5), "GET", "")
 	if err == nil || !strings.Contains(err.Error(), "500") || strings.Contains(err.Error(), "secret") {
-		t.Error(err)
+		t.Errorf("got error %v, want status 500 without the secret", err)
 	}
 }
 

@@ -67,7 +67,7 @@ func TestANameThatStaysBlockedFailsTheRun(t *testing.T) {
 		return err
 	})
 	if err := p.run(t.Context(), 1, time.Minute).err; err == nil || !strings.Contains(err.Error(), `did not get "long"`) {
-		t.Error(err)
+		t.Errorf("got error %v, want one that says that a client did not get the lock", err)
 	}
 }
 

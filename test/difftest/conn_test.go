@@ -67,7 +67,7 @@ func TestFrozenServer(t *testing.T) {
 			err := try(f, f.node, brief/2, acquire(idA, time.Minute.Milliseconds()))
 			wantCallError(t, err, true, false)
 			if !errors.Is(err, context.DeadlineExceeded) {
-				t.Error(err)
+				t.Errorf("got error %v, want context.DeadlineExceeded", err)
 			}
 			wantSilence(f, d)
 			if err := f.server.Thaw(); err != nil {
@@ -244,7 +244,7 @@ func TestAnAddressThatMoves(t *testing.T) {
 	f.do("CLIENT", "KILL", "TYPE", "normal")
 	wantRecovery(f)
 	if err := l.wantEnd(t); !strings.Contains(err.Error(), "another server now") {
-		t.Error(err)
+		t.Errorf("got error %v, want one that reports another server", err)
 	}
 }
 
@@ -257,7 +257,7 @@ func TestAFullServer(t *testing.T) {
 		err := try(f, f.open(f.server.URL()), patience, inspect())
 		wantCallError(t, err, false, false)
 		if !strings.Contains(err.Error(), "max number of clients") {
-			t.Fatal(err)
+			t.Fatalf("got error %v, want one about the maximum number of clients", err)
 		}
 	}
 }

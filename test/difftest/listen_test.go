@@ -33,7 +33,7 @@ func listen(f *realNode, n *redisnode.Node) *listening {
 	select {
 	case <-ready:
 	case err := <-l.ended:
-		f.t.Fatal(err)
+		f.t.Fatalf("Listen returned %v, want it to become ready", err)
 	case <-time.After(patience):
 		f.t.Fatal("not ready")
 	}
@@ -151,7 +151,7 @@ func TestListenEnds(t *testing.T) {
 		l := listen(f, f.node)
 		l.stop()
 		if err := l.wantEnd(t); !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got error %v, want context.Canceled", err)
 		}
 		await.True(t, patience, "the channel is gone", func() bool { return f.do("PUBLISH", f.keys.Channel(clientA), "") == "0" })
 	})
@@ -192,6 +192,6 @@ func TestListenNoticesSilence(t *testing.T) {
 	defer cancel()
 	err := f.node.Listen(ctx, f.keys, clientA, func() { t.Error("ready") }, nil)
 	if !errors.Is(err, context.DeadlineExceeded) {
-		t.Error(err)
+		t.Errorf("got error %v, want context.DeadlineExceeded", err)
 	}
 }

@@ -546,7 +546,7 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 	_, err := of("nochannels").Hello(t.Context(), hello)
 	wantCallError(t, err, false, true)
 	if !strings.Contains(err.Error(), "PUBLISH") {
-		t.Error(err)
+		t.Errorf("got error %v, want one that names PUBLISH", err)
 	}
 }
 

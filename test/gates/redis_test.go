@@ -278,7 +278,7 @@ func TestRedisForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := w.Do(ctx, "SET", "{x}", "1"); !errors.Is(err, fence.ErrNotOpen) {
-		t.Error(err)
+		t.Errorf("got error %v, want fence.ErrNotOpen", err)
 	}
 	if _, err := redisWriter(t, g, 5).Do(ctx, "SET", "{x}", "1"); err != nil {
 		t.Error(err)
@@ -312,7 +312,7 @@ func TestRedisDamagedGate(t *testing.T) {
 	}
 	top := redisWriter(t, g, fence.MaxToken)
 	if _, err := g.Open(ctx, fence.MaxToken-1); !errors.Is(err, fence.ErrStale) {
-		t.Error(err)
+		t.Errorf("got error %v, want fence.ErrStale", err)
 	}
 	if v, err := c.Do(ctx, "HGET", "redlock-gate:{x}", "exclusive"); v != fence.MaxToken.String() || err != nil {
 		t.Error(v, err)

@@ -359,7 +359,7 @@ func TestSQLFailedWork(t *testing.T) {
 		for _, work := range []func(*sql.Tx) error{fail, mistake} {
 			for _, do := range []doer{d.gate.Do, d.gate.DoShared} {
 				if err := do(ctx, d.db, "stock", token, work); !errors.Is(err, nothingToDo) || strings.Contains(err.Error(), "sqlgate") {
-					t.Error(err)
+					t.Errorf("got error %v, want the function's error without a mention of sqlgate", err)
 				}
 				if err := d.write(ctx, token-1, "9"); !errors.Is(err, fence.ErrStale) {
 					t.Errorf("between two of token %d: %v", token, err)
@@ -523,7 +523,7 @@ func TestSQLSerializationFailure(t *testing.T) {
 				t.Error(err)
 			}
 			if err := gate.Do(ctx, db, resource, 5, nothing); !errors.Is(err, fence.ErrStale) {
-				t.Error(err)
+				t.Errorf("got error %v, want fence.ErrStale", err)
 			}
 			if _, err := db.Exec("DELETE FROM redlock_gate WHERE resource <> $1 OR $2", resource, there); err != nil {
 				t.Fatal(err)
@@ -555,7 +555,7 @@ func TestSQLContextEnds(t *testing.T) {
 		})
 		cancel()
 		if err := <-done; !errors.Is(err, context.Canceled) {
-			t.Error(err)
+			t.Errorf("got error %v, want context.Canceled", err)
 		}
 		return nil
 	})

@@ -344,7 +344,7 @@ func TestDoctorChangesNothing(t *testing.T) {
 		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, PlainKeys: plain, NodeTimeout: nodeTimeout, Namespace: map[bool]string{true: "other"}[plain]})
 		before := changes()
 		if _, err := doctor(t, lk, 0); (err != nil) != plain { // plain: blank nodes
-			t.Error(err)
+			t.Errorf("plain keys %v: got error %v, want an error only with plain keys", plain, err)
 		}
 		if after := changes(); !slices.Equal(before, after) || len(after) != 3 {
 			t.Errorf("plain keys %v: %q became %q", plain, before, after)

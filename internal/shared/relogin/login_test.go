@@ -81,7 +81,7 @@ func TestMissingPermissionCausesFewLogins(t *testing.T) {
 				f.file = "new@here"
 			}
 			if err := f.login.Request(isRefusal, func() { logins++ }, func() error { return errRefused }); !isRefusal(err) {
-				t.Fatal(err)
+				t.Fatalf("got error %v, want a refusal", err)
 			}
 			time.Sleep(recheckInterval / 10)
 		}

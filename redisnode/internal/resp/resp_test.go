@@ -66,7 +66,7 @@ func TestReplyOfLongLines(t *testing.T) {
 	}
 	_, err := Read(bufio.NewReaderSize(io.MultiReader(parts...), BufferSize))
 	if err == nil || !strings.Contains(err.Error(), "larger than 64 MiB") {
-		t.Error(err)
+		t.Errorf("got error %v, want one about the limit of 64 MiB", err)
 	}
 }
 

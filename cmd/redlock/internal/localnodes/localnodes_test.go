@@ -58,6 +58,6 @@ func TestATakenPortIsNamed(t *testing.T) {
 
 func TestAnUnknownEngineIsWrongUsage(t *testing.T) {
 	if _, err := Start(t.Context(), "steam", 1, 0); !errors.Is(err, exit.ErrUsage) {
-		t.Error(err)
+		t.Errorf("got error %v, want exit.ErrUsage", err)
 	}
 }
