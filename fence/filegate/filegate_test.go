@@ -104,6 +104,31 @@ func TestLateWriteIsRefused(t *testing.T) {
 	}
 }
 
+func TestReaderReadsUntilANewerWriterOpens(t *testing.T) {
+	ctx := t.Context()
+	path := filepath.Join(t.TempDir(), "stock")
+	r, err := New(path).OpenShared(ctx, 5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.ReadFile(ctx); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("without a file: got error %v, want fs.ErrNotExist", err)
+	}
+	if err := os.WriteFile(path, []byte("10"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := New(path).OpenShared(ctx, 6); err != nil {
+		t.Fatal(err)
+	}
+	if data, err := r.ReadFile(ctx); string(data) != "10" || err != nil {
+		t.Errorf(`after a newer reader: got %q, %v; want "10"`, data, err)
+	}
+	mustOpen(t, New(path), 7)
+	if data, err := r.ReadFile(ctx); data != nil || !errors.Is(err, fence.ErrStale) {
+		t.Errorf("after a newer writer: got %q, %v; want no data and fence.ErrStale", data, err)
+	}
+}
+
 func TestAgainstModel(t *testing.T) {
 	ctx := t.Context()
 	path := filepath.Join(t.TempDir(), "data")
@@ -111,9 +136,9 @@ func TestAgainstModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	gatemodel.Run(t, 1, 1000, func(c fence.Claim) (*gatemodel.Opened, error) {
-		read := func(p access) func() (string, error) {
+		read := func(readFile func(context.Context) ([]byte, error)) func() (string, error) {
 			return func() (string, error) {
-				data, err := p.readFile(ctx)
+				data, err := readFile(ctx)
 				return string(data), err
 			}
 		}
@@ -122,13 +147,13 @@ func TestAgainstModel(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return &gatemodel.Opened{Read: read(r.access)}, nil
+			return &gatemodel.Opened{Read: read(r.ReadFile)}, nil
 		}
 		w, err := New(path).Open(ctx, c.Token)
 		if err != nil {
 			return nil, err
 		}
-		return &gatemodel.Opened{Read: read(w.access), Write: func(v string) error { return w.WriteFile(ctx, []byte(v)) }}, nil
+		return &gatemodel.Opened{Read: read(w.ReadFile), Write: func(v string) error { return w.WriteFile(ctx, []byte(v)) }}, nil
 	})
 }
 
