@@ -137,7 +137,7 @@ func TestMonitorWithAReadOnlyRole(t *testing.T) {
 		reader.url = "postgres://" + role + ":secret@" + s.addr() + "/postgres"
 		m := startMonitor(t, reader.env())
 		m.await("", "the monitor has read-only access", "<bdi>deploy</bdi>")
-		metrics := m.await("metrics", `locks{state="held"} 1`, `findings{severity="failure"} 0`)
+		metrics := m.await("metrics", `locks{state="held"} 1`+"\n", `findings{severity="failure"} 0`+"\n")
 		if strings.Contains(metrics, "redlock_store_available") || strings.Contains(metrics, "redlock_store_node_up") {
 			t.Errorf("the metrics claim what is not known:\n%s", metrics)
 		}

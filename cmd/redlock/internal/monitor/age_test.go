@@ -23,13 +23,13 @@ func TestALockAgesAlthoughTheStoreStopsTellingItsAge(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		f.backend.omitSince.Store(true)
 		time.Sleep(time.Minute)
-		f.want("/metrics", "oldest_lock_age_seconds 12")
+		f.wantSeconds("oldest_lock_age_seconds", 124, 126)
 		f.want("/", "Held longest: <bdi>job</bdi>, for 2m")
 
 		f.must(first.Release(t.Context()))
 		f.acquire("job", redlock.AcquireOptions{})
 		time.Sleep(65 * time.Second)
-		f.want("/metrics", "oldest_lock_age_seconds 6")
+		f.wantSeconds("oldest_lock_age_seconds", 60, 65)
 		f.want("/", "at least 1m ago")
 	})
 }
@@ -52,7 +52,7 @@ func TestOldestLockIgnoresLeadersAndMinHolds(t *testing.T) {
 
 		f.acquire("scheduler-cleanup", redlock.AcquireOptions{MinHold: time.Hour})
 		time.Sleep(35 * time.Second)
-		f.want("/metrics", "oldest_lock_age_seconds 3")
+		f.wantSeconds("oldest_lock_age_seconds", 34, 36)
 	})
 }
 

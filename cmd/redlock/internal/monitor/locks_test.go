@@ -41,7 +41,8 @@ func TestEachKindOfLock(t *testing.T) {
 		for _, k := range kinds {
 			f.want("/metrics", fmt.Sprintf("redlock_store_locks{state=%q} 1\n", k))
 		}
-		f.want("/metrics", "redlock_store_waiters 1\n", "redlock_store_oldest_lock_age_seconds 30", "-deploy")
+		f.want("/metrics", "redlock_store_waiters 1\n", "-deploy")
+		f.wantSeconds("oldest_lock_age_seconds", 302, 304)
 
 		var order []string
 		for _, row := range f.monitor.page("").Locks.Rows {
@@ -150,7 +151,7 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		}
 		time.Sleep(15 * time.Second)
 		f.want("/?q=order/000", "-as of") // it has waiters, so it stays fresh
-		f.want("/?q=order/001", ">none<", "as of 1")
+		f.want("/?q=order/001", ">none<", "as of 15s ago")
 		time.Sleep(15 * time.Second)
 		f.want("/", "1,000 locks · 2 waiting ·", "<li>bob")
 	})

@@ -7,11 +7,14 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+	"unicode"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -159,14 +162,37 @@ func (f *fixture) get(target string) string {
 	return strings.ReplaceAll(html.UnescapeString(w.Body.String()), "\u00a0", " ")
 }
 
-// want checks that the answer has each of texts, or lacks it if it begins with a minus.
+// want checks that the answer has each of texts, or lacks it if it begins with a minus. A number in an
+// expected text must match in full, so that "3 waiting" does not accept "13 waiting".
 func (f *fixture) want(target string, texts ...string) {
 	f.t.Helper()
 	body := f.get(target)
 	for _, text := range texts {
 		text, lacks := strings.CutPrefix(text, "-")
-		if strings.Contains(body, text) == lacks {
+		if lacks && strings.Contains(body, text) || !lacks && !containsWholeNumbers(body, text) {
 			f.t.Fatalf("%s has %q: %v, want %v\n%s", target, text, lacks, !lacks, body)
 		}
+	}
+}
+
+// containsWholeNumbers is like strings.Contains, but a match may not begin or end inside a number.
+func containsWholeNumbers(body, text string) bool {
+	pattern := regexp.QuoteMeta(text)
+	if unicode.IsDigit(rune(text[0])) {
+		pattern = `(^|[^\d.,])` + pattern
+	}
+	if unicode.IsDigit(rune(text[len(text)-1])) {
+		pattern += `[.,]?($|[^\d.,])`
+	}
+	return regexp.MustCompile(pattern).MatchString(body)
+}
+
+// wantSeconds checks that a gauge's value is between least and most, inclusive.
+func (f *fixture) wantSeconds(gauge string, least, most float64) {
+	f.t.Helper()
+	_, rest, _ := strings.Cut(f.get("/metrics"), "\nredlock_store_"+gauge+" ")
+	value, _, _ := strings.Cut(rest, "\n")
+	if got, err := strconv.ParseFloat(value, 64); err != nil || got < least || got > most {
+		f.t.Errorf("%s is %q, want %v to %v", gauge, value, least, most)
 	}
 }

@@ -145,7 +145,8 @@ func TestVerdictGoesStale(t *testing.T) {
 		f.backend.stall.Store(int64(time.Hour))
 		time.Sleep(staleAfter + soon)
 		f.want("/", "It is not known whether locks can be acquired.", "stale", "-Locks can be acquired")
-		f.want("/metrics", "-redlock_store_available", `poll_age_seconds{poll="nodes"} 3`)
+		f.want("/metrics", "-redlock_store_available")
+		f.wantSeconds(`poll_age_seconds{poll="nodes"}`, staleAfter.Seconds(), (staleAfter + 2*soon).Seconds())
 	})
 }
 
