@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -109,9 +110,25 @@ func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
 func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
-	held := mustAcquire(t, rs.open(&redlock.Options{TTL: longTTL, NodeTimeout: answerTime}), "x", nil)
-	rs.Text(0, "CLIENT", "PAUSE", "700", "WRITE")
-	fixture.Must(t, held.Extend(t.Context()))
+	closeLocker(t, rs.open(nil))
+	// On a busy machine the pause can end before the client probes the server, so there may be several tries.
+	await.True(t, patience, "the client probes the server once, and keeps its connection", func() bool {
+		var dials atomic.Int64
+		lk := dialOpen(t, rs.URLs()[0], &redisnode.Hooks{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+			dials.Add(1)
+			return new(net.Dialer).DialContext(ctx, network, address)
+		}}, redlock.Options{TTL: longTTL, NodeTimeout: answerTime})
+		defer closeLocker(t, lk)
+		held := mustAcquire(t, lk, "x", nil)
+		before := connected(rs)
+		dials.Store(0)
+		rs.Text(0, "CLIENT", "PAUSE", "700", "WRITE")
+		err := held.Extend(t.Context())
+		after := connected(rs)
+		t.Logf("Extend returned %v after %d dials; the connections %v became %v", err, dials.Load(), before, after)
+		lostOne := slices.ContainsFunc(before, func(id string) bool { return !slices.Contains(after, id) })
+		return err == nil && dials.Load() == 1 && !lostOne
+	})
 }
 
 const slowHandshake = 1200 * time.Millisecond

@@ -277,9 +277,12 @@ func sentinelRivalIsCutOff(t *testing.T, f *sentinelFailover, failOver func()) {
 	}
 	<-w.done
 	rival.net.heal()
-	if w.err != nil {
+	if errors.Is(w.err, redlock.ErrNoQuorum) && strings.Contains(w.err.Error(), "sentinels") {
 		t.Log("a hello has stopped the rival before the lease ended:", w.err)
 		return
+	}
+	if w.err != nil {
+		t.Fatalf("the rival got error %v, want a lease, or ErrNoQuorum because it cannot reach the sentinels", w.err)
 	}
 	sentinelFollows(t, held, w)
 	_ = w.lease.Release(t.Context()) // the new master does not have it
