@@ -233,7 +233,9 @@ func (s setup) refused(want error) {
 	lk := s.open()
 	_, err := lk.TryAcquire(s.Context(), "job", nil)
 	s.want(err, want)
-	s.want(lk.Ping(s.Context()), want)
+	if want != redlock.ErrHeld { // any other refusal concerns all locks, so Ping must predict it
+		s.want(lk.Ping(s.Context()), want)
+	}
 }
 
 // cycle acquires and releases "job", and returns the token, which must be greater than above.
