@@ -141,14 +141,13 @@ func TestMismatchPersistsAfterTheBackoff(t *testing.T) {
 		// The operator wipes the misconfigured node.
 		ms[2].Wipe()
 		time.Sleep(1500 * time.Millisecond)
-		for range 3 {
-			l, err := b.Acquire(t.Context(), req)
-			if err == nil {
-				_ = l.Release(t.Context())
-				t.Log("recovered")
-				break
-			}
+		_, err := b.Acquire(t.Context(), req)
+		if err != nil { // this call has sent the hello that finds the change
 			time.Sleep(1500 * time.Millisecond)
+			_, err = b.Acquire(t.Context(), req)
+		}
+		if err != nil {
+			t.Errorf("acquire after the node was wiped: %v, want a lease", err)
 		}
 		_ = b.Close(t.Context())
 		_ = foreign.Close(t.Context())

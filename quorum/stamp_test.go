@@ -129,7 +129,7 @@ func TestAStampOfOtherProcessesIsReplaced(t *testing.T) {
 			t.Errorf("the quarantine has %v left, want at least 44s because one node's clock proves nothing", left)
 		}
 		time.Sleep(time.Minute)
-		if !c.job(Config{}, 0, nil) && !votes(t, c.open(nil), 0) {
+		if !c.job(Config{}, 0, nil) || !votes(t, c.open(nil), 0) {
 			t.Error("the node does not vote a minute after the second stamp")
 		}
 	})
