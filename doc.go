@@ -13,7 +13,8 @@
 //
 // Before the first lock on new Redis servers or on PostgreSQL, run the command "redlock init" once.
 // [Locker.Init] does the same from Go, but read its warning before you call it on Redis. With
-// [Options.BestEffort], Redis needs no such step, in exchange for weaker guarantees. For tests,
+// [Options.BestEffort], Redis needs no such step, in exchange for weaker guarantees. Open does
+// not connect, so use [Locker.Ping] to check the store at start-up. For tests,
 // package [example.com/redlock/locktest] provides a Locker that needs no server.
 //
 // # Leases and fencing tokens

@@ -1,4 +1,4 @@
--- Creates, mends or upgrades the tables and functions of one Redlock namespace, also while they
+-- Creates, repairs or upgrades the tables and functions of one Redlock namespace, even while they
 -- are in use. Running this again does no harm. A user who does not own them needs:
 --   GRANT USAGE ON SCHEMA @ TO somebody;
 --   GRANT SELECT, INSERT, UPDATE, DELETE ON ALL TABLES IN SCHEMA @ TO somebody;
@@ -8,8 +8,8 @@
 -- until the commit. So give this statement a transaction of its own, or build the index beforehand:
 --   CREATE INDEX CONCURRENTLY leases_by_place ON @.leases ((name || ''), place);
 --
--- The revision stands in the function facts. A new one replaces bodies, which keeps all grants and
--- waits for no client. It drops no function, or the init of an old client would write its own.
+-- The function facts holds the revision number. A new revision only replaces function bodies, which keeps
+-- all grants and waits for no client. It drops no function, because an old client would recreate it.
 -- To refuse old clients, the functions that they call raise SQLSTATE 42704, whose text they show.
 
 DO $install$ BEGIN
@@ -28,23 +28,23 @@ IF to_regnamespace('@') IS NULL THEN
   CREATE SCHEMA @;
 END IF;
 
--- A row is a place in line, a lease (held or broken), a minimum hold (kept), or the mark of a
--- caller who has left while a request was under way (dropped).
+-- A row is a place in the queue, a lease (held or broken), a minimum hold (kept), or the mark of a
+-- caller that gave up while its request was in flight (dropped).
 CREATE TABLE IF NOT EXISTS @.leases (
   name    bytea NOT NULL,
   id      bytea NOT NULL,
   state   text NOT NULL,
   shared  boolean NOT NULL DEFAULT false,
   owner   bytea NOT NULL DEFAULT '',
-  token   bigint NOT NULL DEFAULT 0, -- above 0 if the row has the name
-  place   bigint NOT NULL DEFAULT 0, -- 0 if the row has the name, above 0 for a waiter
+  token   bigint NOT NULL DEFAULT 0, -- above 0 if the row holds the lock
+  place   bigint NOT NULL DEFAULT 0, -- 0 if the row holds the lock, above 0 for a waiter
   since   timestamptz NOT NULL DEFAULT now(),
   renewed timestamptz NOT NULL DEFAULT now(),
   expires timestamptz NOT NULL,
   PRIMARY KEY (name, id)
 ) WITH (vacuum_truncate = false); -- truncation locks the whole table
 
--- All names share 1024 counters, so a name leaves nothing behind.
+-- All locks share 1024 token counters, so a released lock leaves no row behind.
 CREATE TABLE IF NOT EXISTS @.counters (
   slot  integer PRIMARY KEY,
   token bigint NOT NULL
@@ -56,14 +56,14 @@ $$;
 
 -- Below, name || '' selects the index leases_by_place, which is built at the end.
 
--- A waiter who has fallen silent keeps the place, but is passed over.
+-- A waiter whose heartbeats have stopped keeps its place, but is skipped.
 CREATE OR REPLACE FUNCTION @.line(_name bytea, _now timestamptz) RETURNS SETOF @.leases LANGUAGE sql STABLE AS $$
   SELECT * FROM @.leases
   WHERE name || '' = _name AND place > 0 AND state = 'waiting' AND expires > _now AND renewed > _now - interval '5 s'
 $$;
 
--- reap deletes what has ended, up to the first waiter that has not. A row that is pinned stays, and
--- keeps successors out.
+-- reap deletes the expired rows of a lock, up to its first unexpired waiter. A pinned row stays, and
+-- blocks the next holder.
 CREATE OR REPLACE FUNCTION @.reap(_name bytea, _now timestamptz) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   _row record;
@@ -84,7 +84,7 @@ CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql SET enable_seqsca
     SELECT ctid FROM @.leases WHERE expires <= now() LIMIT 1000 FOR UPDATE SKIP LOCKED))
 $$;
 
--- enter begins every change of a name, and returns the time. The transaction must be READ
+-- enter begins every change to a lock, and returns the time. The transaction must be READ
 -- COMMITTED, or it would not see what was done while it waited.
 CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz LANGUAGE plpgsql AS $$
 BEGIN
@@ -101,7 +101,7 @@ BEGIN
   RETURN clock_timestamp();
 END $$;
 
--- The counter covers a clock that steps back. The clock covers a counter that was set back.
+-- A token follows both the counter and the clock, so it grows even if one of them is set back.
 CREATE OR REPLACE FUNCTION @.next_token(_name bytea, _now timestamptz) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
   _token bigint := extract(epoch FROM _now) * 1000000;
@@ -111,7 +111,7 @@ BEGIN
   RETURN _token;
 END $$;
 
--- wake notifies the first in line, and the readers that may go with it. Anybody may listen, so
+-- wake notifies the first waiter, and the readers that may share the lock with it. Any user may listen, so
 -- the payload is only the part of an id that is no secret.
 CREATE OR REPLACE FUNCTION @.wake(_name bytea, _now timestamptz) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
@@ -127,7 +127,7 @@ BEGIN
   END LOOP;
 END $$;
 
--- holder describes who has a name, or is null. Times are in microseconds.
+-- holder describes the holder of a lock, or is null if there is none. Times are in microseconds.
 CREATE OR REPLACE FUNCTION @.holder(_name bytea, _now timestamptz) RETURNS json LANGUAGE plpgsql STABLE AS $$
 BEGIN
   RETURN (
@@ -151,7 +151,7 @@ BEGIN
   RETURN _answer;
 END $$;
 
--- acquire grants the name, or says what is in the way. _placed tells that the caller has a place.
+-- acquire grants the lock, or reports what blocks it. _placed means that the caller is already queued.
 -- It reads only the head of the queue, so that a long queue costs no more than a short one.
 CREATE OR REPLACE FUNCTION @.acquire(_name bytea, _id bytea, _ttl interval, _owner bytea,
   _shared boolean, _waits boolean, _placed boolean) RETURNS json LANGUAGE plpgsql AS $$
@@ -319,7 +319,7 @@ CREATE OR REPLACE FUNCTION @.list() RETURNS json LANGUAGE sql STABLE AS $$
     ORDER BY l.name, state = 'kept', expires DESC) AS held
 $$;
 
--- facts is what the doctor goes by.
+-- facts describes the server and the schema, for Ping and Doctor.
 CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
   SELECT json_build_object(
     'revision', 2,
