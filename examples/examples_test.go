@@ -11,13 +11,15 @@ import (
 
 // outputs has a regular expression for the whole output of each program.
 var outputs = map[string]string{
-	"nightly": `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  skipped: the backup has already run\n){2}`,
-	"leader":  `([abc]:8080 leads\n[abc]:8080 stops\n){3}`,
-	"slots":   `(slot [012] (begins|ends) part[0-5].csv\n){12}`,
-	"tenants": `acme: 429\nglobex: 200\n(acme: 200\n){2}`,
-	"fenced":  `the second seller has sold: true\nthe first seller is refused: true\n`,
-	"steps":   `between the steps: held true, by "pipeline-812"\nafter the last: held false, by ""\n`,
-	"billing": `charged May\ncharged June\n`,
+	"nightly":    `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  skipped: the backup has already run\n){2}`,
+	"leader":     `([abc]:8080 leads\n[abc]:8080 stops\n){3}`,
+	"slots":      `(slot [012] (begins|ends) part[0-5].csv\n){12}`,
+	"tenants":    `acme: 429\nglobex: 200\n(acme: 200\n){2}`,
+	"readers":    `(a search begins\n){2}(a search ends\n){2}the index is rebuilt\n`,
+	"partitions": `before the update: \[6 6 6 6\]\nafter the update: \[6 6 6 6\]\n`,
+	"fenced":     `the second seller has sold: true\nthe first seller is refused: true\n`,
+	"steps":      `between the steps: held true, by "pipeline-812"\nafter the last: held false, by ""\n`,
+	"billing":    `charged May\ncharged June\n`,
 }
 
 // server runs until it is stopped, so package test/service tests it.

@@ -40,7 +40,7 @@ func main() {
 		log.Fatal(err)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("POST /orders/{id}/charge", chargeHandler(lk))
+	mux.Handle("POST /orders/{id}/charge", chargeHandler(lk, charge))
 	if err := serve(&http.Server{Handler: mux}, listener, lk); err != nil {
 		log.Fatal(err)
 	}
@@ -53,33 +53,34 @@ func open(redis string, bestEffort bool) (*redlock.Locker, error) {
 	return redlock.Open(context.Background(), []string{redis}, &redlock.Options{BestEffort: bestEffort})
 }
 
-func chargeHandler(lk *redlock.Locker) http.HandlerFunc {
+func chargeHandler(lk *redlock.Locker, charge func(context.Context, *redlock.Lease, string) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		defer cancel()
 		id := r.PathValue("id")
+		began := false
 		err := lk.Do(ctx, "order/"+id, &redlock.AcquireOptions{Wait: time.Second}, func(ctx context.Context, l *redlock.Lease) error {
-			return charge(ctx, id) // must return when ctx is cancelled
+			began = true
+			return charge(ctx, l, id) // must return when ctx is cancelled
 		})
 		switch {
 		case err == nil:
 			fmt.Fprintln(w, "charged")
-		case errors.Is(err, redlock.ErrLost):
-			log.Printf("order %q: %v", id, err)
-			http.Error(w, "the lock was lost: check the order before you retry", http.StatusInternalServerError)
-		case errors.Is(err, redlock.ErrHeld):
-			http.Error(w, "the order is busy: retry", http.StatusConflict)
-		case errors.Is(err, redlock.ErrNoQuorum), errors.Is(err, redlock.ErrQuarantined), errors.Is(err, redlock.ErrOverloaded):
-			http.Error(w, "locks are unavailable: retry", http.StatusServiceUnavailable)
-		default:
+		case began:
 			log.Printf("order %q: %v", id, err)
 			http.Error(w, "failed: check the order before you retry", http.StatusInternalServerError)
+		case errors.Is(err, redlock.ErrHeld):
+			http.Error(w, "the order is busy: retry", http.StatusConflict)
+		case errors.Is(err, redlock.ErrBadOption):
+			http.Error(w, "the ID is too long", http.StatusBadRequest)
+		default: // the Locker logs the cause
+			http.Error(w, "locks are unavailable: retry", http.StatusServiceUnavailable)
 		}
 	}
 }
 
-// charge stands for work that must not be done twice.
-func charge(ctx context.Context, id string) error {
+// charge stands for work that must not be done twice. Real work can pass the lease's token to a gate.
+func charge(ctx context.Context, _ *redlock.Lease, id string) error {
 	select {
 	case <-time.After(20 * time.Millisecond):
 		fmt.Printf("charged order %q\n", id)

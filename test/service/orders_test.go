@@ -287,7 +287,7 @@ func TestOrdersTellsOfALostLock(t *testing.T) {
 			stage.Sleep(ctx, 10*time.Millisecond)
 			_ = operator.Break(ctx, "order/7", &redlock.BreakOptions{Now: true})
 		})
-		status, text, _ := in.charge(ctx, "7")
-		return status == http.StatusInternalServerError && strings.Contains(text, "lost")
+		status, _, _ := in.charge(ctx, "7")
+		return status == http.StatusInternalServerError && strings.Contains(in.log.String(), "lost")
 	})
 }
