@@ -26,16 +26,21 @@ func runUntilSeen(t *testing.T, total uint64, run bubbleRun, events ...string) {
 
 // runBubbles runs count seeds, and more while events are missing. It stops at a failure.
 func runBubbles(t *testing.T, first, count uint64, run bubbleRun, missing []string) {
-	total, done := newCounts(), uint64(0)
+	total, excused, done := newCounts(), excusedRuns{}, uint64(0)
 	for ; (done < count || len(missing) > 0) && !t.Failed(); done++ {
 		if done == count+spareSeeds {
 			t.Fatalf("%q never occurred in %d seeds", missing, done)
 		}
-		synctest.Test(t, func(t *testing.T) { total.Add(run(t, first+done)) })
+		synctest.Test(t, func(t *testing.T) {
+			counts := run(t, first+done)
+			total.Add(counts)
+			excused.add(counts)
+		})
 		seen := total.All()
 		missing = slices.DeleteFunc(missing, func(event string) bool { return seen[event] > 0 })
 	}
 	t.Logf("%d seeds\n%v", done, total)
+	excused.expectFew(t, done)
 }
 
 // advanceTime sleeps on the bubble's clock, which takes no real time.

@@ -75,6 +75,16 @@ func (c *Counts) addRound(v client.Verdict) {
 	c.add("round: " + reasonNames[v.Reason])
 }
 
+// addExcuses counts the violations that were excused in a run's history.
+func (c *Counts) addExcuses(report historyReport) {
+	if report.excusedOverlap {
+		c.add("excused: two holders")
+	}
+	if report.excusedTokenOrder {
+		c.add("excused: tokens out of order")
+	}
+}
+
 // All returns all counts by event name.
 func (c *Counts) All() map[string]int {
 	all := maps.Clone(c.events)

@@ -91,6 +91,7 @@
 //     ahead during one quarantine, and client clocks that disagree.
 //
 // The tests use the counts to verify that each fault, each answer and each of these exceptions occurs.
+// They also limit the share of runs that may need each exception.
 //
 // # Variants
 //

@@ -16,6 +16,7 @@ import (
 func (r *libraryRun) checkHolds() {
 	const misledByStamp = false // all clients share one wall clock
 	report := checkHistory(r.Config, r.script, r.history, misledByStamp)
+	r.counts.addExcuses(report)
 	failures := report.failures
 	if report.expectLinearizable {
 		failures = append(failures, checkLinearizable(r.history)...)
@@ -55,10 +56,11 @@ func (r *libraryRun) mustRecover() bool {
 }
 
 // isSpared reports whether the node's clock has gone back, and has left a lease at key that no client may shorten.
+// It is called after the TTLs of abandoned leases have passed, so the jumps must explain all the time that is left.
 func (r *libraryRun) isSpared(node int, key string) bool {
 	lease, ttl, _ := r.nodes[node].Get(key)
 	adopted, _, _ := r.nodes[node].Get(keyspace.Adopted())
-	return ttl > 0 && spares(adopted, lease) && r.script.setsClockBack(node)
+	return 0 < ttl && ttl <= r.script.clockSetback(node) && spares(adopted, lease)
 }
 
 // reportNoProgress reports a lock that cannot be acquired, unless spared leases leave it without a quorum.
@@ -71,7 +73,9 @@ func (r *libraryRun) reportNoProgress(name int, format string, args ...any) {
 	}
 	if free >= r.Quorum {
 		r.violation("progress: "+format, args...)
+		return
 	}
+	r.count("excused: no progress behind a spared lease")
 }
 
 // progressTimeout is longer than the simulator's, because only a periodic hello tells a Locker that
@@ -146,8 +150,11 @@ func (r *libraryRun) expectNothingLeft() {
 		wentBack := r.script.setsClockBack(i)
 		for _, key := range n.Keys() {
 			isLease := strings.HasSuffix(key, "}")
-			mayRemain := wentBack && (!isLease || r.isSpared(i, key))
-			if strings.HasPrefix(key, "redlock:{") && !mayRemain {
+			switch {
+			case !strings.HasPrefix(key, "redlock:{"), wentBack && !isLease:
+			case isLease && r.isSpared(i, key):
+				r.count("excused: spared lease left behind")
+			default:
 				r.violation("n%d keeps %s", i, key)
 			}
 		}

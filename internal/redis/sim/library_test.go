@@ -96,6 +96,8 @@ func (r *libraryRun) competeAndRecover() {
 	recovers := r.mustRecover()
 	if recovers {
 		r.expectProgress()
+	} else {
+		r.count("excused: progress unchecked")
 	}
 	stopClocks()
 	r.background.Wait()

@@ -238,12 +238,7 @@ func (sim *simulation) check() (found []string, expectLinearizable bool) {
 	if readersShareToken(sim.history) {
 		sim.counts.add("tokens: shared by two readers")
 	}
-	if report.excusedOverlap {
-		sim.counts.add("excused: two holders")
-	}
-	if report.excusedTokenOrder {
-		sim.counts.add("excused: tokens out of order")
-	}
+	sim.counts.addExcuses(report)
 	fail := func(err error) {
 		if err != nil {
 			found = append(found, err.Error())

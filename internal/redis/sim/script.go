@@ -127,8 +127,16 @@ func (s Script) losesData() bool {
 }
 
 // setsClockBack reports whether the clock of a node ever jumps back.
-func (s Script) setsClockBack(node int) bool {
-	return slices.ContainsFunc(s, func(f Fault) bool { return f.Verb == Step && f.For < 0 && f.To.matches(node) })
+func (s Script) setsClockBack(node int) bool { return s.clockSetback(node) > 0 }
+
+// clockSetback returns the sum of the backward jumps of a node's clock.
+func (s Script) clockSetback(node int) (total time.Duration) {
+	for _, f := range s {
+		if f.Verb == Step && f.For < 0 && f.To.matches(node) {
+			total -= f.For
+		}
+	}
+	return total
 }
 
 func (f Fault) String() string {

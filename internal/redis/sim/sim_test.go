@@ -109,7 +109,7 @@ func runOne(t *testing.T, seed uint64, generate func(seed uint64) (Config, Scrip
 // runSeeds runs seeds on all processors and stops after the first that fails.
 func runSeeds(t *testing.T, first, count uint64, generate func(seed uint64) (Config, Script)) *Counts {
 	t.Helper()
-	total := newCounts()
+	total, excused := newCounts(), excusedRuns{}
 	var (
 		mu      sync.Mutex
 		wg      sync.WaitGroup
@@ -124,6 +124,7 @@ func runSeeds(t *testing.T, first, count uint64, generate func(seed uint64) (Con
 				r := Run(c, script, nil)
 				mu.Lock()
 				total.Add(r.Counts)
+				excused.add(r.Counts)
 				longest = max(longest, r.Progress.Seconds()/c.ProgressTimeout(r.Script).Seconds())
 				if reportRun(t, r) {
 					failed.Store(!*simAll)
@@ -134,6 +135,7 @@ func runSeeds(t *testing.T, first, count uint64, generate func(seed uint64) (Con
 	}
 	wg.Wait()
 	t.Logf("progress took at most %.2f of ProgressTimeout\n%v", longest, total)
+	excused.expectFew(t, count)
 	return total
 }
 
