@@ -127,7 +127,9 @@ func (r *peekRound) hasQuorum() bool {
 	return answered >= r.backend.cfg.Quorum
 }
 
-// slots returns the state of each slot according to the replies so far.
+// slots returns the state of each slot according to the replies so far. A slot is free if a quorum has
+// neither a lease nor a minimum hold for it, and taken if too few nodes are left for such a quorum.
+// Otherwise only a round can tell.
 func (r *peekRound) slots() []peek.State {
 	quorum := r.backend.cfg.Quorum
 	answered, _ := r.count()

@@ -266,6 +266,8 @@ func (p *pipe) readNext() error {
 	}
 	p.mu.Lock()
 	p.pending.pop()
+	// After MOVED, READONLY or CLUSTERDOWN, another server may be the master. The pipe then ends once its
+	// outstanding replies have arrived, so that the node reconnects. ASK and TRYAGAIN do not end it.
 	p.retired = p.retired || d.SawWrongServer()
 	retired, late := p.retired, p.stalled
 	p.resumeIfDrained()

@@ -133,6 +133,8 @@ func (a *Attempt) shouldGiveUp(now Instant, reason Reason) bool {
 	case a.req.MaxAttempts > 0 && a.tries >= a.req.MaxAttempts:
 		return true
 	case a.req.NoWait && reason == ReasonContended:
+		// A split vote does not show that the lock is held, so the caller retries for about MinValidity or
+		// ConnectWait, whichever is shorter.
 		splitLimit := min(a.cfg.ConnectWait, max(a.req.MinValidity, minSplit))
 		blocked := a.blocker != "" && now.Sub(a.blockedSince) >= maxBlocked
 		return a.tries >= minSplitRounds && (blocked || now.Sub(a.splitSince) >= splitLimit)

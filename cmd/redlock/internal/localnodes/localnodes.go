@@ -1,6 +1,7 @@
 // Package localnodes runs nodes on this machine, for "redlock up" and "redlock run --demo".
 //
-// Its one file, localnodes.go, starts them, reports those that end early, and stops them.
+// Its one file, localnodes.go, starts them, reports those that end early, and stops them. The servers come
+// from testkit/embedded and testkit/redisserver, so the released binary includes those two packages.
 package localnodes
 
 import (
