@@ -149,5 +149,6 @@ package postgres
 //	  admin.go         Inspect, List and Break
 //	  pins.go          leases that an open transaction keeps
 //	  fitness.go       Nodes and Init
+//	  ping.go          the cheaper check behind Locker.Ping
 //	  revision.go      the comparison of the installed functions with schema.sql
 //	  doctor.go        Doctor
