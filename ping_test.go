@@ -69,7 +69,9 @@ func comparePingWithAcquire(t *testing.T, bestEffort bool, faults ...func(*memno
 	}
 	lk := s.Open(t, &redlock.Options{BestEffort: bestEffort, FailFast: true})
 	before := storedOn(s)
-	pingErr := lk.Ping(t.Context())
+	probe, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
+	defer cancel()
+	pingErr := lk.Ping(probe)
 	time.Sleep(time.Hour)
 	if after := storedOn(s); !maps.Equal(before, after) {
 		t.Errorf("Ping changed the nodes from %q to %q", before, after)
@@ -93,7 +95,7 @@ func TestPingThroughAQuarantine(t *testing.T) {
 			wantNotBegun := func(want bool) {
 				t.Helper()
 				err := lk.Ping(t.Context())
-				if !errors.Is(err, redlock.ErrQuarantined) || strings.Contains(err.Error(), "begins when a client asks for a lock") != want {
+				if !errors.Is(err, redlock.ErrQuarantined) || strings.Contains(err.Error(), "may not begin until a client asks for a lock") != want {
 					t.Fatalf("Ping = %v, want ErrQuarantined; not begun: %v", err, want)
 				}
 			}

@@ -3,10 +3,12 @@ package quorum
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
@@ -16,9 +18,14 @@ import (
 // A ping sends each node a read-only hello, and predicts from the replies how a round for a free lock would end.
 // It bypasses the peers' own hellos, because those may begin a quarantine.
 
-// pingGrace is how long a ping waits for the other nodes once a quorum would vote. A node with a different
-// configuration must get the chance to object, but a silent minority must not fail a readiness probe.
-const pingGrace = 50 * time.Millisecond
+// Once a quorum has answered, a ping waits only briefly for the other nodes. Otherwise one silent node would turn
+// every result into the timeout of the caller's probe.
+const (
+	// pingObjectionWait follows a success, and lets a node with a different configuration object.
+	pingObjectionWait = 50 * time.Millisecond
+	// pingRescueWait follows a refusal or a quarantine, and lets a slow node complete the quorum.
+	pingRescueWait = 300 * time.Millisecond
+)
 
 // pingAnswer is one node's answer to a ping.
 type pingAnswer struct {
@@ -38,20 +45,23 @@ func (b *Backend) ping(ctx context.Context) error {
 		answers[i].err = membership.ErrSilent
 		go func() { arrivals <- p.ping(ctx) }()
 	}
-	var graceOver <-chan time.Time
+	var waitOver <-chan time.Time
 	result := b.judgePing(answers)
 	for range b.peers {
 		select {
 		case a := <-arrivals:
+			a.err = cmp.Or(a.err, b.duplicateOf(a, answers))
 			answers[a.node] = a
-		case <-graceOver:
+		case <-waitOver:
 			return result
 		case <-ctx.Done(): // the user's own Conn may ignore ctx
 			return result
 		}
 		result = b.judgePing(answers)
-		if result == nil && graceOver == nil {
-			graceOver = time.After(pingGrace)
+		if result == nil {
+			waitOver = time.After(pingObjectionWait)
+		} else if !errors.Is(result, backend.ErrNoQuorum) {
+			waitOver = time.After(pingRescueWait)
 		}
 	}
 	return result
@@ -61,9 +71,20 @@ func (b *Backend) ping(ctx context.Context) error {
 func (p *peer) ping(ctx context.Context) pingAnswer {
 	reply, err := p.PredictHello(ctx)
 	if err == nil {
-		err = cmp.Or(p.Judge(reply), refusesWrites(reply))
+		err = cmp.Or(p.PredictJudgement(reply), refusesWrites(reply))
 	}
 	return pingAnswer{p.Index, reply, membership.AsRefusal(err)}
+}
+
+// duplicateOf returns an error if a comes from the same server as an earlier answer.
+func (b *Backend) duplicateOf(a pingAnswer, earlier []pingAnswer) error {
+	server := a.reply.Voter()
+	for i, other := range earlier {
+		if server != "" && other.err == nil && other.reply.Voter() == server {
+			return membership.SameServer(b.peers[i].node.Name())
+		}
+	}
+	return nil
 }
 
 // judgePing returns the error of a round in which the nodes are as their answers show, or nil if that round would
@@ -89,7 +110,7 @@ func (b *Backend) judgePing(answers []pingAnswer) error {
 	reason := reasonOf(verdict, votes)
 	notBegun := slices.ContainsFunc(replies, func(r protocol.HelloReply) bool { return r.Changed })
 	if verdict.Reason == client.ReasonQuarantine && notBegun {
-		reason = fmt.Errorf("%w; the pause begins when a client asks for a lock", reason)
+		reason = fmt.Errorf("%w; the pause may not begin until a client asks for a lock", reason)
 	}
 	return b.roster.Failure(ping.Op, "", votes, reason)
 }

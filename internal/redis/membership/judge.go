@@ -12,6 +12,20 @@ import (
 // quarantine is accepted: the caller waits for the end of that. Judge also records which
 // configuration the node shows, and which server it is.
 func (m *Member) Judge(r protocol.HelloReply) error {
+	if err := m.judgeAlone(r); err != nil {
+		return err
+	}
+	if other := m.identify(r.Voter()); other != nil {
+		// The two addresses may also have swapped their servers. A hello to the other will tell.
+		go other.recheck()
+		return SameServer(other.Node.Name())
+	}
+	m.roster.recordOwnConf(r)
+	return nil
+}
+
+// judgeAlone is the part of Judge that does not compare the node's server with the other members.
+func (m *Member) judgeAlone(r protocol.HelloReply) error {
 	m.logWarning(r.Warning)
 	m.recordOtherConf(r)
 	m.recordUse(r)
@@ -24,12 +38,6 @@ func (m *Member) Judge(r protocol.HelloReply) error {
 	if m.roster.BestEffort && r.Standing == protocol.StandingQuarantined {
 		return errReconfigured
 	}
-	if other := m.identify(r.Voter()); other != nil {
-		// The two addresses may also have swapped their servers. A hello to the other will tell.
-		go other.recheck()
-		return SameServer(other.Node.Name())
-	}
-	m.roster.recordOwnConf(r)
 	return nil
 }
 
@@ -52,7 +60,20 @@ func (m *Member) RecordConf(r protocol.HelloReply) {
 
 // ForgetServer records that it is no longer known which server the node is. Another member may then
 // turn out to be that server.
-func (m *Member) ForgetServer() { m.identify("") }
+func (m *Member) ForgetServer() {
+	m.roster.mu.Lock()
+	defer m.roster.mu.Unlock()
+	m.voter = ""
+	m.admittedAs = ""
+}
+
+// RecordAdmission records the server whose votes the client counts at this address, or "" for none. No other member
+// can be that server meanwhile, even if an inspection finds that this address leads elsewhere.
+func (m *Member) RecordAdmission(voter string) {
+	m.roster.mu.Lock()
+	defer m.roster.mu.Unlock()
+	m.admittedAs = voter
+}
 
 // identify records which server the node is. If another member is that server already, it records
 // none and returns that member: a server has one vote.
@@ -61,7 +82,7 @@ func (m *Member) identify(voter string) *Member {
 	defer m.roster.mu.Unlock()
 	m.voter = ""
 	for _, other := range m.roster.Members {
-		if voter != "" && other.voter == voter {
+		if voter != "" && other != m && (other.voter == voter || other.admittedAs == voter) {
 			return other
 		}
 	}

@@ -31,6 +31,16 @@ func (m *Member) PredictHello(ctx context.Context) (protocol.HelloReply, error) 
 	return r, nil
 }
 
+// PredictJudgement is Judge for the reply of PredictHello. The caller must check that no two nodes are the same
+// server, because Judge follows that finding with a regular hello.
+func (m *Member) PredictJudgement(r protocol.HelloReply) error {
+	err := m.judgeAlone(r)
+	if err == nil {
+		m.roster.recordOwnConf(r)
+	}
+	return err
+}
+
 // EndsWithNextLock reports whether the time of q is over, and the next request for a lock would lift it. With
 // CounterOnly that depends on what the other nodes remember, so it is not assumed.
 func (ro *Roster) EndsWithNextLock(q *Quarantine, awake monotime.Instant) bool {

@@ -64,7 +64,7 @@ type Roster struct {
 	// configuration when a node showed them, or nil.
 	newerConf atomic.Pointer[mismatchError]
 
-	mu sync.Mutex // guards the voter of each member
+	mu sync.Mutex // guards voter and admittedAs of each member
 }
 
 // Member is one node of a Roster.
@@ -81,6 +81,8 @@ type Member struct {
 	shown atomic.Pointer[shownUse]
 	// voter identifies the server behind the node's address. It is empty if that is not known.
 	voter string
+	// admittedAs is the server whose votes the client counts at this address, or empty.
+	admittedAs string
 	// warned is set if the last hello had a warning.
 	warned atomic.Bool
 }
