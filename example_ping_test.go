@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
 	"net/http"
 	"net/http/httptest"
 	"time"
@@ -18,11 +19,12 @@ func ExampleLocker_Ping() {
 	defer lk.Close(context.Background())
 
 	ready := func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(r.Context(), 800*time.Millisecond)
 		defer cancel()
-		// A quarantine counts as ready, because it ends only after a client has asked for a lock.
+		// A quarantine counts as ready, because it may not end unless a client asks for a lock.
 		if err := lk.Ping(ctx); err != nil && !errors.Is(err, redlock.ErrQuarantined) {
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			log.Print(err)
+			http.Error(w, "locks are unavailable", http.StatusServiceUnavailable)
 		}
 	}
 

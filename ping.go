@@ -14,13 +14,17 @@ import (
 // start-up, because [Open] does not connect, or in a readiness probe. Its errors are the same as those of
 // [Locker.Acquire], such as [ErrNoQuorum], [ErrNotPermitted], [ErrMismatch] and [ErrQuarantined].
 //
-// Do not exit or turn traffic away because of ErrQuarantined. Ping stores nothing, so a Redis server that is
-// new or has restarted begins its quarantine only when a client asks for a lock. If every client waited for
-// Ping to succeed first, the quarantine would never end.
+// Log ErrQuarantined, but do not exit or turn traffic away because of it. Ping stores nothing, so the
+// quarantine of a Redis server that is new or has restarted may not begin until a client asks for a lock.
+// If every client waited for Ping to succeed first, the quarantine would never end.
 //
-// Ping takes one or two round trips on the Locker's own connections, and concurrent calls share them. It does
-// not wait for an outage to end: it returns when ctx is done, and gives up on a silent store after about five
-// seconds. To find problems that only a real lock reveals, such as a commit that hangs, use [Locker.Doctor].
+// Ping usually takes one round trip on the Locker's own connections, and concurrent calls share it. It costs
+// the store as much as a few locks at most: Redis runs about 40 small commands, and etcd and ZooKeeper log
+// a write that has no effect. Ping does not wait for an outage to end. It returns when ctx is done, and gives
+// up on a silent store after about five seconds. Allow that long for the first call, which has to connect.
+//
+// A lock can still fail for reasons that Ping cannot see, such as a commit that hangs, a clock that has just
+// jumped, or ZooKeeper servers that are not one ensemble. [Locker.Doctor] checks more thoroughly.
 func (lk *Locker) Ping(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return &QuorumError{Op: ping.Op, Reasons: wait.Reasons(ctx)}
