@@ -20,11 +20,12 @@
 //
 // # Mocks
 //
-// If your code acquires locks through an interface of your own, its mock needs a lease to return.
-// A nil or zero [redlock.Lease] panics, so get a real one from [NewLease]:
+// The Locker from New usually makes a mock unnecessary. If you do mock an interface of your own, a
+// nil or zero [redlock.Lease] panics, so get a real one from [NewLease] for each call. A mock of
+// Acquire returns that lease, and a mock of Do runs the function under it:
 //
-//	lease, _ := locktest.NewLease(t, "invoice/42")
-//	locker := mockLocker{lease: lease}
+//	lease, _ := locktest.NewLease(m.t, name)
+//	return lease.Do(ctx, work)
 //
 // # Checking for goroutine leaks
 //
@@ -52,7 +53,6 @@
 package locktest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -61,7 +61,6 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )
@@ -78,8 +77,8 @@ type Service struct {
 
 // client is a Locker that Open has returned.
 type client struct {
-	locker    *redlock.Locker
-	namespace string
+	locker  *redlock.Locker
+	options redlock.Options
 }
 
 // New creates n nodes, and returns a Locker that uses them and their [Service]. The Locker is
@@ -149,7 +148,7 @@ func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.clients = append(s.clients, client{lk, cmp.Or(o.Namespace, option.DefaultNamespace)})
+	s.clients = append(s.clients, client{lk, *o})
 	return lk
 }
 

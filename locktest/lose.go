@@ -1,6 +1,7 @@
 package locktest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/private"
 )
 
@@ -20,25 +22,26 @@ var (
 )
 
 // Lose makes every holder of the named lock lose it immediately, on all Lockers of the Service. The
-// name may also be the name of an election, of a semaphore (for all of its slots), or of one slot,
-// such as "import#0".
+// name may also be the name of an election, of a semaphore (for all of its slots, which are the locks
+// name#0 to name#255), or of one slot. Any goroutine may call Lose.
 //
 // When Lose returns, the holders' contexts have been cancelled with a cause that matches
 // [redlock.ErrLost], and the lock is free or has passed to a waiter. The loss is real, because Lose
 // calls [redlock.Locker.Break]. Do, Extend and Release therefore return ErrLost, and the Observer
 // receives [redlock.EventLost], possibly just after Lose has returned.
 //
-// Lose does not wait for the lock to be acquired. It calls t.Fatal if no Locker holds the lock, or if
+// Lose does not wait for the lock to be acquired. It calls t.Error if no Locker holds the lock, or if
 // too few nodes are available to break it. While a node is down or frozen, Lose takes about a second,
 // and the lease must not expire during that time.
 func (s *Service) Lose(t testing.TB, name string) {
 	t.Helper()
 	holders, others := s.holdersOf(name)
 	if len(holders) == 0 {
-		t.Fatalf("locktest: cannot lose %q, because no Locker of this Service holds it (held locks: %q)", name, others)
+		t.Errorf("locktest: cannot lose %q, because no Locker of this Service holds it (held locks: %q)", name, others)
+		return
 	}
-	if err := lose(t.Context(), holders); err != nil {
-		t.Fatalf("locktest: cannot lose %q: %v", name, err)
+	if err := s.lose(t, holders); err != nil {
+		t.Errorf("locktest: cannot lose %q: %v", name, err)
 	}
 }
 
@@ -67,39 +70,42 @@ func (s *Service) holdersOf(name string) (holders []holder, others []string) {
 
 func isSlotOf(semaphore, lock string) bool {
 	index, found := strings.CutPrefix(lock, semaphore+"#")
-	_, err := strconv.Atoi(index)
+	_, err := strconv.ParseUint(index, 10, 8)
 	return found && err == nil
 }
 
 // lose breaks the holders' locks twice. The first break only forbids renewal, so that the holders learn of the
 // loss before a waiter can acquire the lock, as they do in production. The second break frees the lock.
-func lose(ctx context.Context, holders []holder) error {
+func (s *Service) lose(t testing.TB, holders []holder) error {
 	// If a holder released its lock in between, the second break would hit the next holder.
 	done := make(chan struct{})
 	defer close(done)
 	for _, h := range holders {
 		delayRelease(h.lease, done)
 	}
-	if err := breakLocks(ctx, holders, nil); err != nil {
+	if err := s.breakLocks(t, holders, nil); err != nil {
 		return err
 	}
 	for _, h := range holders {
-		if err := extendUntilLost(ctx, h.lease); err != nil {
+		if err := extendUntilLost(t.Context(), h.lease); err != nil {
 			return err
 		}
 	}
-	return breakLocks(ctx, holders, &redlock.BreakOptions{Now: true})
+	return s.breakLocks(t, holders, &redlock.BreakOptions{Now: true})
 }
 
-// breakLocks breaks each lock once, however many holders share it.
-func breakLocks(ctx context.Context, holders []holder, o *redlock.BreakOptions) error {
+// breakLocks breaks each lock once, however many holders share it. It uses Lockers of its own, because an
+// application may close its Locker as soon as it has lost the lock.
+func (s *Service) breakLocks(t testing.TB, holders []holder, o *redlock.BreakOptions) error {
 	type lock struct{ namespace, name string }
-	lockers := make(map[lock]*redlock.Locker)
+	locks := make(map[lock]redlock.Options)
 	for _, h := range holders {
-		lockers[lock{h.namespace, h.lease.Name()}] = h.locker
+		locks[lock{cmp.Or(h.options.Namespace, option.DefaultNamespace), h.lease.Name()}] = h.options
 	}
-	for l, lk := range lockers {
-		if err := lk.Break(ctx, l.name, o); err != nil {
+	for l, options := range locks {
+		options.Logger, options.Observer = nil, nil
+		lk := s.Open(t, &options)
+		if err := cmp.Or(lk.Break(t.Context(), l.name, o), lk.Close(t.Context())); err != nil {
 			return err
 		}
 	}
@@ -112,7 +118,7 @@ func extendUntilLost(ctx context.Context, l *redlock.Lease) error {
 	for {
 		err := l.Extend(ctx)
 		switch {
-		case errors.Is(err, redlock.ErrLost):
+		case errors.Is(err, redlock.ErrLost), errors.Is(context.Cause(l.Context()), redlock.ErrClosed):
 			return nil
 		case err != nil && (ctx.Err() != nil || !errors.Is(err, redlock.ErrNoQuorum)):
 			return fmt.Errorf("the lease or the test has ended first: %w", err)

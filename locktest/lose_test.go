@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,7 +81,7 @@ func TestLoseIsARealLoss(t *testing.T) {
 				}
 			}
 			lk, service := locktest.New(t, c.nodes, &o)
-			l, other := tryAcquire(t, lk, "job", &c.acquire), tryAcquire(t, lk, "job#other", nil)
+			l, other := tryAcquire(t, lk, "job", &c.acquire), tryAcquire(t, lk, "job#4711", nil)
 			hookRan := false
 			l.BeforeRelease(func() { hookRan = true })
 
@@ -219,36 +217,44 @@ func TestLoseTakesOneSlotOrAll(t *testing.T) {
 	})
 }
 
-// fatalRecorder keeps the message of Fatalf instead of failing the test.
-type fatalRecorder struct {
+func TestLoseWorksIfTheHolderThenClosesItsLocker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 3, nil)
+		l := tryAcquire(t, lk, "job", nil)
+		for _, n := range service.Nodes {
+			n.Delay(time.Millisecond)
+		}
+		context.AfterFunc(l.Context(), func() { _ = lk.Close(t.Context()) })
+		service.Lose(t, "job")
+		tryAcquire(t, service.Open(t, nil), "job", nil)
+	})
+}
+
+// errorRecorder keeps the message of Errorf instead of failing the test.
+type errorRecorder struct {
 	testing.TB
 	message string
 }
 
-func (r *fatalRecorder) Fatalf(format string, args ...any) {
-	r.message = fmt.Sprintf(format, args...)
-	runtime.Goexit()
-}
+func (r *errorRecorder) Errorf(format string, args ...any) { r.message = fmt.Sprintf(format, args...) }
 
 func TestLoseSaysWhyItFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, service := locktest.NewLease(t, "job")
-		wantFatal := func(name, want string) {
+		wantFailure := func(name, want string) {
 			t.Helper()
-			r := &fatalRecorder{TB: t}
-			var wg sync.WaitGroup
-			wg.Go(func() { service.Lose(r, name) })
-			wg.Wait()
+			r := &errorRecorder{TB: t}
+			service.Lose(r, name)
 			if !strings.Contains(r.message, want) {
 				t.Errorf("Lose(%q) failed with %q, want it to contain %q", name, r.message, want)
 			}
 		}
-		wantFatal("jbo", `no Locker of this Service holds it (held locks: ["job"])`)
+		wantFailure("jbo", `no Locker of this Service holds it (held locks: ["job"])`)
 		for _, n := range service.Nodes {
 			n.Down(true)
 		}
-		wantFatal("job", `break "job"`)
+		wantFailure("job", `break "job"`)
 		wantErr(t, "Release", l.Release(t.Context()), redlock.ErrNoQuorum)
-		wantFatal("job", "(held locks: [])")
+		wantFailure("job", "(held locks: [])")
 	})
 }
