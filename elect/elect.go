@@ -97,7 +97,8 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 // Run joins the election and calls work each time this candidate becomes the leader. The context
 // passed to work is cancelled when the term ends, before another candidate can lead, and context.Cause
 // gives the reason. The function must then return. Only afterwards does Run release the lock and
-// rejoin the queue.
+// rejoin the queue. A lease that was lost cannot be renewed meanwhile, so a slow return may then
+// overlap with the next leader.
 //
 // Run leaves the election and returns in three cases:
 //   - When ctx ends, Run returns ctx.Err(), joined with any other error from work, or with the
