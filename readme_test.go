@@ -40,11 +40,11 @@ func TestReadmeShowsExampleOpen(t *testing.T) {
 	}
 }
 
-// Each Go block of docs/recipes.md is part of a program or example that a test runs.
+// Each Go block of docs/recipes.md is part of a program that the test in examples runs.
 func TestRecipesShowCodeThatRuns(t *testing.T) {
 	var examples string
 	files, _ := filepath.Glob("examples/*/main.go")
-	for _, file := range append(files, "example_ping_test.go") {
+	for _, file := range files {
 		examples += strings.ReplaceAll(readText(t, file), "\t", "")
 	}
 	for _, shown := range textsBetween(t, readText(t, "docs/recipes.md"), "```go\n", "```\n") {

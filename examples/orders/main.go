@@ -18,6 +18,7 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -39,6 +40,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	checkConnection(lk)
 	mux := http.NewServeMux()
 	mux.Handle("POST /orders/{id}/charge", chargeHandler(lk, charge))
 	if err := serve(&http.Server{Handler: mux}, listener, lk); err != nil {
@@ -51,6 +53,27 @@ func open(redis string, bestEffort bool) (*redlock.Locker, error) {
 		return locktest.InMemory(), nil
 	}
 	return redlock.Open(context.Background(), []string{redis}, &redlock.Options{BestEffort: bestEffort})
+}
+
+// checkConnection exits if the store is unusable. It tolerates a quarantine, which may not end unless a
+// client asks for a lock.
+func checkConnection(lk *redlock.Locker) {
+	ctx := context.Background() // Ping gives up by itself after a few seconds
+	if err := lk.Ping(ctx); errors.Is(err, redlock.ErrQuarantined) {
+		log.Print(err)
+	} else if err != nil {
+		log.Fatal(err)
+	}
+}
+
+// lastLogged is the minute in which logOccasionally was last called.
+var lastLogged atomic.Int64
+
+// logOccasionally logs one error a minute, because every request fails during an outage.
+func logOccasionally(err error) {
+	if minute := time.Now().Unix() / 60; lastLogged.Swap(minute) != minute {
+		log.Print(err)
+	}
 }
 
 func chargeHandler(lk *redlock.Locker, charge func(context.Context, *redlock.Lease, string) error) http.HandlerFunc {
@@ -73,7 +96,8 @@ func chargeHandler(lk *redlock.Locker, charge func(context.Context, *redlock.Lea
 			http.Error(w, "the order is busy: retry", http.StatusConflict)
 		case errors.Is(err, redlock.ErrBadOption):
 			http.Error(w, "the ID is too long", http.StatusBadRequest)
-		default: // the Locker logs the cause
+		default:
+			logOccasionally(err)
 			http.Error(w, "locks are unavailable: retry", http.StatusServiceUnavailable)
 		}
 	}

@@ -17,8 +17,9 @@ import (
 
 const partitions = 24
 
-// A consumer works on one partition until ctx is cancelled.
-type consumer func(ctx context.Context, partition int) error
+// A consumer works on one partition until ctx is cancelled, and must then return promptly. It can pass the
+// lease's token to a gate.
+type consumer func(ctx context.Context, l *redlock.Lease, partition int) error
 
 func main() {
 	lk := locktest.InMemory() // a service calls redlock.Open
@@ -27,7 +28,7 @@ func main() {
 	var owned [4]atomic.Int32
 	start := func(worker int) (stop func()) {
 		ctx, cancel := context.WithCancel(context.Background())
-		consume := func(ctx context.Context, _ int) error {
+		consume := func(ctx context.Context, _ *redlock.Lease, _ int) error {
 			owned[worker].Add(1)
 			defer owned[worker].Add(-1)
 			<-ctx.Done()
@@ -65,7 +66,7 @@ func main() {
 	fmt.Println("after the update:", awaitBalance())
 }
 
-// runWorker consumes this worker's share of the partitions, until ctx ends or a consumer fails.
+// runWorker consumes this worker's share of the partitions, until ctx ends or the store refuses it for good.
 func runWorker(ctx context.Context, lk *redlock.Locker, interval time.Duration, consume consumer) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -75,8 +76,8 @@ func runWorker(ctx context.Context, lk *redlock.Locker, interval time.Duration, 
 		candidates[p] = elect.New(lk, lockName(p), nil)
 		elections.Go(func() {
 			// The shares add up only if a worker takes part in every election or in none.
-			stop(candidates[p].Run(ctx, func(ctx context.Context, _ *redlock.Lease) error {
-				return consume(ctx, p)
+			stop(candidates[p].Run(ctx, func(ctx context.Context, l *redlock.Lease) error {
+				return keepConsuming(ctx, l, p, consume)
 			}))
 		})
 	}
@@ -89,6 +90,21 @@ func runWorker(ctx context.Context, lk *redlock.Locker, interval time.Duration, 
 			return context.Cause(ctx)
 		}
 	}
+}
+
+// keepConsuming restarts a consumer that stops early. If that ended the worker instead, one bad message would
+// pass from worker to worker and end them all.
+func keepConsuming(ctx context.Context, l *redlock.Lease, partition int, consume consumer) error {
+	for ctx.Err() == nil {
+		if err := consume(ctx, l, partition); err != nil && ctx.Err() == nil {
+			log.Printf("partition %d: %v", partition, err)
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
 }
 
 // rebalance gives up the partitions that exceed this worker's share. The next worker in the queue may

@@ -74,7 +74,7 @@ func (f *fleet) start() {
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer lk.Close(context.Background())
-		err := runWorker(ctx, lk, f.interval, func(ctx context.Context, p int) error {
+		err := runWorker(ctx, lk, f.interval, func(ctx context.Context, _ *redlock.Lease, p int) error {
 			f.changeOwner(p, nil, w)
 			defer f.changeOwner(p, w, nil)
 			<-ctx.Done()
@@ -206,19 +206,23 @@ func TestSharesReturnAfterAnOutage(t *testing.T) {
 	})
 }
 
-func TestFailedConsumerStopsItsWorker(t *testing.T) {
+func TestOnlyAFailedConsumerIsRestarted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 1, nil)
-		failure := errors.New("bad message")
-		err := runWorker(t.Context(), lk, time.Second, func(ctx context.Context, p int) error {
-			if p == 7 {
-				return failure
+		ctx, cancel := context.WithTimeout(t.Context(), settleTime)
+		defer cancel()
+		starts := make([]int, partitions)
+		err := runWorker(ctx, lk, time.Second, func(ctx context.Context, _ *redlock.Lease, p int) error {
+			if starts[p]++; p == 7 && starts[p] < 3 {
+				return errors.New("bad message")
 			}
 			<-ctx.Done()
 			return nil
 		})
-		if !errors.Is(err, failure) {
-			t.Errorf("runWorker returned %v, want %v", err, failure)
+		want := slices.Repeat([]int{1}, partitions)
+		want[7] = 3
+		if !errors.Is(err, context.DeadlineExceeded) || !slices.Equal(starts, want) {
+			t.Errorf("runWorker returned %v after the starts %v, want DeadlineExceeded after %v", err, starts, want)
 		}
 	})
 }

@@ -273,6 +273,17 @@ func TestOrdersRunsWithoutAServer(t *testing.T) {
 	in.stop(t)
 }
 
+func TestOrdersLogsWhyLocksAreUnavailable(t *testing.T) {
+	t.Parallel()
+	redis := fixture.StartRedis(t, 1)
+	in := startInstance(t, "-redis", redis.URLs()[0], "-best-effort")
+	redis.Do(0, "CONFIG", "SET", "maxmemory", "1")
+	if status, text, err := in.charge(t.Context(), "7"); status != http.StatusServiceUnavailable {
+		t.Errorf("got %d %q, %v, want 503", status, text, err)
+	}
+	await.True(t, patience, "the error is logged", func() bool { return strings.Contains(in.log.String(), `acquire "order/7"`) })
+}
+
 func TestOrdersTellsOfALostLock(t *testing.T) {
 	t.Parallel()
 	redis := fixture.StartRedis(t, 1)
