@@ -23,7 +23,7 @@ func analyze(pkgs []*packages.Package) (problems []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	graph, err := checker.Analyze(analyzers, pkgs, nil)
+	graph, err := checker.Analyze(append(analyzers, newline), pkgs, nil)
 	if err != nil {
 		return nil, err
 	}

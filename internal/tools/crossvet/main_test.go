@@ -101,6 +101,7 @@ func exit(ok bool) {
 	_, cancel := context.WithCancel(context.Background())
 	if ok { cancel() } else { log.Fatal("never returns, so nothing leaks") }
 }
+func newline() { log.Println("redundant\n"); log.Println("a\n", 1); log.Println(); log.Print("fine\n") }
 `,
 		"a_GOOS_test.go": `package a
 import "testing"
@@ -118,10 +119,11 @@ func TestB(t *testing.T) { t.Errorf("%d", "external") }
 		`a_GOOS.go:7:\d+: .*dep.Tell format %d`,
 		`a_GOOS.go:9:\d+: the leaked function is not used on all paths`,
 		`a_GOOS.go:11:\d+: this return statement may be reached`,
+		`a_GOOS.go:16:\d+: log.Println arg list ends with redundant newline`,
 		`a_GOOS_test.go:3:\d+: .*Errorf format %d`,
 		`b_GOOS_test.go:3:\d+: .*Errorf format %d`,
 		// Nothing else: neither the finding inside dep, nor a leak in exit.
-		`\A# .*\n(.*\n){9}\z`)
+		`\A# .*\n(.*\n){10}\z`)
 }
 
 func TestBuildErrorsAreFound(t *testing.T) {
