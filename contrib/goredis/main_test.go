@@ -99,9 +99,9 @@ func lockerAt(t *testing.T, config *tls.Config, urls ...string) *redlock.Locker 
 // Without Force, a node that timed out in an earlier Init would stay in quarantine.
 func declared(t *testing.T, lk *redlock.Locker) *redlock.Locker {
 	t.Helper()
-	await.True(t, patience, "the nodes are declared", func() bool {
+	await.Success(t, patience, redlock.ErrNoQuorum, func() error {
 		_, err := lk.Init(bounded(t), &redlock.InitOptions{Force: true})
-		return err == nil
+		return err
 	})
 	return lk
 }

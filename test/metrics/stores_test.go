@@ -169,11 +169,8 @@ func (s *store) behindProxy(t *testing.T, server setup.Server) string {
 
 // initialize tries again, because a busy machine may need longer for a connection than it may take.
 func initialize(t *testing.T, lk *redlock.Locker, o *redlock.InitOptions) {
-	await.True(t, patience, "the store is initialized", func() bool {
+	await.Success(t, patience, redlock.ErrNoQuorum, func() error {
 		_, err := lk.Init(t.Context(), o)
-		if err != nil {
-			t.Log(err)
-		}
-		return err == nil
+		return err
 	})
 }

@@ -2,6 +2,7 @@
 package await
 
 import (
+	"errors"
 	"testing"
 	"time"
 )
@@ -25,4 +26,20 @@ func True(t testing.TB, within time.Duration, what string, cond func() bool) {
 		}
 		time.Sleep(min(pause, left))
 	}
+}
+
+// Success repeats call while its error matches transient, for example while a new server is too slow to answer. Any
+// other error stops the test, and so does a transient error that lasts for longer than within.
+func Success(t testing.TB, within time.Duration, transient error, call func() error) {
+	t.Helper()
+	True(t, within, "the call succeeds", func() bool {
+		t.Helper()
+		err := call()
+		if errors.Is(err, transient) {
+			t.Log(err)
+		} else if err != nil {
+			t.Fatalf("unexpected error: %v", err)
+		}
+		return err == nil
+	})
 }

@@ -1,6 +1,7 @@
 package await_test
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -49,6 +50,22 @@ func TestTrueFailsWithTheReason(t *testing.T) {
 			t.Errorf("looked %d times in 3s", looks)
 		}
 	})
+}
+
+func TestSuccessRepeatsOnlyTransientErrors(t *testing.T) {
+	slow, wrong := errors.New("slow"), errors.New("wrong")
+	for last, want := range map[error]string{nil: "", wrong: "unexpected error: wrong"} {
+		rec := &recorder{TB: t}
+		results := []error{slow, fmt.Errorf("still %w", slow), last, nil}
+		calls := 0
+		func() {
+			defer func() { _ = recover() }()
+			await.Success(rec, time.Minute, slow, func() error { calls++; return results[calls-1] })
+		}()
+		if calls != 3 || rec.message != want {
+			t.Errorf("made %d calls and failed with %q, want 3 and %q", calls, rec.message, want)
+		}
+	}
 }
 
 // recorder keeps the message of Fatalf and leaves by panic, for the caller to

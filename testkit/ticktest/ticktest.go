@@ -40,10 +40,10 @@ func Start(t *testing.T) []Instance {
 		urls = append(urls, server.URL())
 	}
 	operator := open(t, urls)
-	await.True(t, Patience, "the nodes are declared", func() bool {
+	await.Success(t, Patience, redlock.ErrNoQuorum, func() error {
 		// Without Force, a node that timed out in an earlier Init would stay in quarantine.
 		_, err := operator.Init(t.Context(), &redlock.InitOptions{Force: true})
-		return err == nil
+		return err
 	})
 	var instances []Instance
 	for _, lag := range lags {
