@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/faultproxy"
 )
 
@@ -88,22 +89,17 @@ func (s setup) fillPool(app application) map[string]bool {
 	return pids
 }
 
-// withEachApplication repeats check until it passes. A busy machine can spoil one attempt, whereas a bug fails all.
+// withEachApplication runs check as a trial with each kind of pool. Each try has a new pool.
 func withEachApplication(t *testing.T, check func(s setup, lk *redlock.Locker, dropConnections func()) error) {
 	t.Parallel()
 	for name, start := range applications {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			direct := newSetup(t)
-			for range 5 {
+			trial.Run(t, func() error {
 				s, proxy := direct.proxied()
-				err := s.checkApplication(start(s), proxy, check)
-				if err == nil {
-					return
-				}
-				t.Log(err)
-			}
-			t.Error("all attempts have failed")
+				return s.checkApplication(start(s), proxy, check)
+			})
 		})
 	}
 }
@@ -120,31 +116,38 @@ func (s setup) checkApplication(app application, proxy *faultproxy.Proxy, check 
 }
 
 func TestDeadConnectionsOfTheCallersPoolDelayALockBriefly(t *testing.T) {
+	// The watchdog needs 500 ms and two logins. A delay during its check counts twice, because the silent
+	// connection then gets as long again.
+	const limit, slack = time.Second, 200 * time.Millisecond
 	withEachApplication(t, func(s setup, lk *redlock.Locker, dropConnections func()) error {
 		dropConnections()
-		ctx, cancel := context.WithTimeout(s.Context(), time.Second)
-		defer cancel()
-		begun := time.Now()
-		_, err := lk.TryAcquire(ctx, rand.Text(), nil)
-		s.Log("took", time.Since(begun))
-		return err
+		return trial.Timed(slack, func() error {
+			ctx, cancel := context.WithTimeout(s.Context(), limit)
+			defer cancel()
+			_, err := lk.TryAcquire(ctx, rand.Text(), nil)
+			return err
+		})
 	})
 }
 
 func TestDeadConnectionsOfTheCallersPoolCostNoLease(t *testing.T) {
-	const ttl = 3 * time.Second
+	// The renewal begins after 1 s, and is repeated on a new connection 600 ms later. That leaves 1.2 s of
+	// validity, and a delay during the watchdog's check counts twice.
+	const ttl, slack = 3 * time.Second, 600 * time.Millisecond
 	withEachApplication(t, func(s setup, lk *redlock.Locker, dropConnections func()) error {
-		lease, err := lk.TryAcquire(s.Context(), rand.Text(), &redlock.AcquireOptions{TTL: ttl})
-		if err != nil {
-			return err
-		}
-		dropConnections()
-		select {
-		case <-lease.Context().Done():
-			return context.Cause(lease.Context())
-		case <-time.After(ttl):
-			return lease.Release(s.Context())
-		}
+		return trial.Timed(slack, func() error {
+			lease, err := lk.TryAcquire(s.Context(), rand.Text(), &redlock.AcquireOptions{TTL: ttl})
+			if err != nil {
+				return err
+			}
+			dropConnections()
+			select {
+			case <-lease.Context().Done():
+				return context.Cause(lease.Context())
+			case <-time.After(ttl):
+				return lease.Release(s.Context())
+			}
+		})
 	})
 }
 

@@ -4,11 +4,13 @@ package partition
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
@@ -21,28 +23,32 @@ func TestLocksWorkPastADeadNameserverAndASilentAddress(t *testing.T) {
 	t.Parallel()
 	// A plain dialer waits for longer than this for the nameserver, and again for the address.
 	const ttl = 3 * time.Second
+	// Our dialer needs 1.25 s for the first connection. It needs 200 ms for the next, which a renewal asks for
+	// when 1.8 s of validity are left. A request times out after a second.
+	const slack = time.Second
 	for _, store := range []setup.Store{setup.Redis, setup.Postgres, setup.Etcd, setup.ZooKeeper} {
 		t.Run(string(store), func(t *testing.T) {
 			s := newSite(t, startOneServer, store)
 			s.declare(withMaxTTL(ttl, s.URLs...))
 			proxy := fixture.Proxy(t, s.Nodes[0].Addr())
 			host, url := s.behindBadName(proxy.Addr())
-			// A busy machine can spoil an attempt, whereas a plain dialer fails all of them.
-			for attempt := range 8 {
-				name := fmt.Sprint("client ", attempt)
-				c := s.clientOn(host, name, withMaxTTL(ttl, url))
-				begun := time.Now()
-				lease := s.try(c, name, ttl)
-				t.Logf("%s has a lock after %v: %t", name, time.Since(begun), lease != nil)
-				if lease == nil || !s.valid(lease) {
-					continue
-				}
-				proxy.Cut()
-				if stage.Sleep(s.ctx, ttl) && s.valid(lease) {
-					return
-				}
-			}
-			t.Error("no client has acquired a lock in time and kept it through a reconnect")
+			clients := 0
+			trial.Run(t, func() error {
+				clients++
+				name := fmt.Sprint("client ", clients)
+				c := s.clientOn(host, name, withMaxTTL(ttl, url)) // a new process knows nothing about the name
+				return trial.Timed(slack, func() error {
+					lease := s.try(c, name, ttl)
+					if lease == nil || !s.valid(lease) {
+						return fmt.Errorf("the client has no lock after %v", ttl)
+					}
+					proxy.Cut()
+					if !stage.Sleep(s.ctx, ttl) || !s.valid(lease) {
+						return errors.New("the lease has not outlasted a reconnect")
+					}
+					return nil
+				})
+			})
 		})
 	}
 }

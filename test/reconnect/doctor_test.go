@@ -11,18 +11,20 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/testutil/testaid"
-	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/internal/testutil/trial"
 )
 
 func TestEtcdDoctorWaitsForSlowTLSWhileAMemberIsDown(t *testing.T) {
 	testaid.Long(t, "it waits for slow handshakes")
 	t.Parallel()
-	site{stores["etcd"](t), t}.repeat(func(s site, ctx context.Context) error {
+	site{stores["etcd"](t), t}.run(func(s site, ctx context.Context) error {
 		target, options := s.slowTLSTarget(slowHandshake)
 		// This address fails at once, because the member itself does not speak TLS.
 		target.Routes[s.Nodes[0].Addr()] = s.Nodes[0].Addr()
-		_, err := s.open(target, options).Doctor(ctx)
-		return err
+		return trial.Timed(handshakeSlack, func() error {
+			_, err := s.open(target, options).Doctor(ctx)
+			return err
+		})
 	})
 }
 
@@ -30,17 +32,19 @@ func TestPostgresDoctorWaitsForSlowTLSAtTheListenURL(t *testing.T) {
 	testaid.Long(t, "it waits for slow handshakes")
 	t.Parallel()
 	s := site{stores["postgres"](t), t}
-	fixture.Must(t, initialize(t.Context(), s.direct()))
-	s.repeat(func(s site, ctx context.Context) error {
+	s.initialize()
+	s.run(func(s site, ctx context.Context) error {
 		target, options := s.slowTLSTarget(slowHandshake)
 		server := s.Nodes[0].Addr()
 		target.URLs[0] += "&listen=" + url.QueryEscape(strings.Replace(target.URLs[0], server, target.Routes[server], 1))
-		findings, err := s.open(target, options).Doctor(ctx)
-		for _, f := range findings {
-			if f.Check == "notifications" && f.Severity != backend.SeverityOK {
-				return errors.New(f.Text)
+		return trial.Timed(handshakeSlack, func() error {
+			findings, err := s.open(target, options).Doctor(ctx)
+			for _, f := range findings {
+				if f.Check == "notifications" && f.Severity != backend.SeverityOK {
+					return errors.New(f.Text)
+				}
 			}
-		}
-		return err
+			return err
+		})
 	})
 }

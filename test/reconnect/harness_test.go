@@ -11,18 +11,17 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
+	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
 )
 
 func TestMain(m *testing.M) { fixture.Main(m, 48) }
-
-// attempts is how often a check may run. A busy machine can spoil one attempt, whereas a bug fails all.
-const attempts = 5
 
 // site is the servers of one store, as one test uses them.
 type site struct {
@@ -30,18 +29,20 @@ type site struct {
 	t *testing.T
 }
 
-// repeat runs check until it passes.
-func (s site) repeat(check func(site, context.Context) error) {
-	for range attempts {
+// run runs check as a trial.
+func (s site) run(check func(site, context.Context) error) {
+	s.t.Helper()
+	trial.Run(s.t, func() error {
 		ctx, cancel := context.WithTimeout(s.t.Context(), fixture.Patience)
-		err := check(s, ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		s.t.Log(err)
-	}
-	s.t.Errorf("all %d attempts have failed", attempts)
+		defer cancel()
+		return check(s, ctx)
+	})
+}
+
+// initialize prepares the store, and waits for servers that have only just started.
+func (s site) initialize() {
+	lk := s.direct()
+	await.Success(s.t, fixture.Patience, redlock.ErrNoQuorum, func() error { return initialize(s.t.Context(), lk) })
 }
 
 func (s site) open(target client.Target, o redlock.Options) *redlock.Locker {

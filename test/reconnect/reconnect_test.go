@@ -16,6 +16,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
 	"example.com/redlock/test/internal/stage"
@@ -26,6 +27,21 @@ const (
 	// longTTL gives requests their longest timeout, so that no timeout helps a test.
 	longTTL       = time.Minute
 	slowHandshake = 2500 * time.Millisecond
+)
+
+// These are the delays that correct code can absorb. The watchdog needs up to 500 ms to replace a dead connection.
+// A delay during its check counts twice, because the silent connection then gets as long again.
+const (
+	// lockSlack is half of what the watchdog and the lock itself leave of a second.
+	lockSlack = 200 * time.Millisecond
+	// heartbeatSlack is half of what is left of 3 s if the watchdog starts at a renewal or heartbeat after 1.5 s.
+	heartbeatSlack = 500 * time.Millisecond
+	// memberSlack is the lag at which the etcd store leaves a member, and so fails the requests in flight.
+	memberSlack = 400 * time.Millisecond
+	// handshakeSlack is what slowHandshake and the login leave of the shortest timeout, PostgreSQL's 3 s.
+	handshakeSlack = 400 * time.Millisecond
+	// setupSlack is a little less than the shortest timeout of a healthy connection, the 2.5 s of Release.
+	setupSlack = 2 * time.Second
 )
 
 var stores = map[string]func(*testing.T) *setup.Setup{
@@ -54,11 +70,11 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			servers := start(t)
-			site{servers, t}.repeat(func(s site, ctx context.Context) error { return initialize(ctx, s.direct()) })
+			site{servers, t}.initialize()
 			for name, check := range checks {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
-					site{servers, t}.repeat(check)
+					site{servers, t}.run(check)
 				})
 			}
 		})
@@ -67,30 +83,35 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 
 func (s site) lockAfterAbandon(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
-	var callers errgroup.Group
-	for range 32 { // enough to fill a pool
-		callers.Go(func() error { return cmp.Or(cycle(ctx, lk), inspect(ctx, lk)) })
-	}
-	if err := callers.Wait(); err != nil {
-		return err
-	}
-	abandon(network)
-	return s.within(time.Second, func() error { return cycle(ctx, lk) })
-}
-
-func (s site) holdThroughAbandon(ctx context.Context) error {
-	lk, network := s.proxied(shortTTL)
-	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	err := trial.Timed(setupSlack, func() error {
+		var callers errgroup.Group
+		for range 32 { // enough to fill a pool
+			callers.Go(func() error { return cmp.Or(cycle(ctx, lk), inspect(ctx, lk)) })
+		}
+		return callers.Wait()
+	})
 	if err != nil {
 		return err
 	}
 	abandon(network)
-	stage.Sleep(lease.Context(), shortTTL)
-	return cmp.Or(context.Cause(lease.Context()), lease.Release(ctx))
+	return s.within(time.Second, lockSlack, func() error { return cycle(ctx, lk) })
+}
+
+func (s site) holdThroughAbandon(ctx context.Context) error {
+	lk, network := s.proxied(shortTTL)
+	return trial.Timed(heartbeatSlack, func() error {
+		lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+		if err != nil {
+			return err
+		}
+		abandon(network)
+		stage.Sleep(lease.Context(), shortTTL)
+		return cmp.Or(context.Cause(lease.Context()), lease.Release(ctx))
+	})
 }
 
 func (s site) waitThroughAbandon(ctx context.Context) error {
-	held, err := s.direct().TryAcquire(ctx, rand.Text(), nil)
+	held, err := firstLock(ctx, s.direct())
 	if err != nil {
 		return err
 	}
@@ -106,47 +127,61 @@ func (s site) waitThroughAbandon(ctx context.Context) error {
 	<-waits
 	abandon(network)
 	// The wake is lost, so the waiter finds out at its next heartbeat.
-	return s.within(3*time.Second, func() error { return cmp.Or(held.Release(ctx), waiter.Wait()) })
+	return s.within(3*time.Second, heartbeatSlack, func() error { return cmp.Or(held.Release(ctx), waiter.Wait()) })
 }
 
 // Extend is not retried, so it fails if its connection is given up.
 func (s site) extendOverSlowNetwork(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
-	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	lease, err := firstLock(ctx, lk)
 	if err != nil {
 		return err
 	}
 	before := accepted(network)
 	network.SetRoundTrip(500 * time.Millisecond)
 	defer network.SetRoundTrip(0)
-	for range 4 {
-		if err := lease.Extend(ctx); err != nil {
-			return err
+	return trial.Timed(memberSlack, func() error {
+		for range 4 {
+			if err := lease.Extend(ctx); err != nil {
+				return err
+			}
 		}
-	}
-	if opened := accepted(network) - before; opened > 2*len(network) {
-		return fmt.Errorf("%d connections were opened", opened)
-	}
-	return nil
+		if opened := accepted(network) - before; opened > 2*len(network) {
+			return fmt.Errorf("%d connections were opened", opened)
+		}
+		return nil
+	})
 }
 
 // overSlowTLS returns the check that call works as the first call of a Locker.
 func overSlowTLS(call func(context.Context, *redlock.Locker) error) func(site, context.Context) error {
 	return func(s site, ctx context.Context) error {
 		lk := s.open(s.slowTLSTarget(slowHandshake))
-		return s.within(4*slowHandshake, func() error { return call(ctx, lk) })
+		return s.within(4*slowHandshake, handshakeSlack, func() error { return call(ctx, lk) })
 	}
 }
 
-func (s site) within(limit time.Duration, call func() error) error {
-	begun := time.Now()
-	err := call()
-	took := time.Since(begun).Round(time.Millisecond)
-	s.t.Log("took", took)
-	if err == nil && took > limit {
-		return fmt.Errorf("that is longer than %v", limit)
-	}
-	return err
+// within fails if call fails or takes longer than limit.
+func (s site) within(limit, slack time.Duration, call func() error) error {
+	return trial.Timed(slack, func() error {
+		begun := time.Now()
+		err := call()
+		took := time.Since(begun).Round(time.Millisecond)
+		s.t.Log("took", took)
+		if err == nil && took > limit {
+			return fmt.Errorf("it took %v, want at most %v", took, limit)
+		}
+		return err
+	})
+}
+
+// firstLock acquires a lock before the fault begins.
+func firstLock(ctx context.Context, lk *redlock.Locker) (lease *redlock.Lease, err error) {
+	err = trial.Timed(setupSlack, func() error {
+		lease, err = lk.TryAcquire(ctx, rand.Text(), nil)
+		return err
+	})
+	return lease, err
 }
 
 func cycle(ctx context.Context, lk *redlock.Locker) error {

@@ -5,11 +5,11 @@ package reconnect
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"sync"
 	"time"
 
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/faultproxy"
@@ -20,7 +20,7 @@ const stall = 3 * time.Second
 // The proxies accept no more connections, so the Locker would never get back one that it closes.
 func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 	lk, network := s.proxied(0)
-	lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
+	lease, err := firstLock(ctx, lk)
 	if err != nil {
 		return err
 	}
@@ -37,14 +37,16 @@ func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 	}
 	stage.Sleep(ctx, stall)
 	callers.Wait()
-	for _, proxy := range network {
-		proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
-	}
-	// A ZooKeeper session feels the heartbeats that it has missed only a few seconds later.
-	for begun := time.Now(); time.Since(begun) < 4*time.Second; stage.Sleep(ctx, 250*time.Millisecond) {
-		if err := cmp.Or(lease.Extend(ctx), cycle(ctx, lk)); err != nil {
-			return fmt.Errorf("after the stall: %w", err)
+	return trial.Timed(memberSlack, func() error {
+		for _, proxy := range network {
+			proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
 		}
-	}
-	return lease.Release(ctx)
+		// A ZooKeeper session feels the heartbeats that it has missed only a few seconds later.
+		for begun := time.Now(); time.Since(begun) < 4*time.Second; stage.Sleep(ctx, 250*time.Millisecond) {
+			if err := cmp.Or(lease.Extend(ctx), cycle(ctx, lk)); err != nil {
+				return fmt.Errorf("after the stall: %w", err)
+			}
+		}
+		return lease.Release(ctx)
+	})
 }
