@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -31,24 +32,31 @@ func recipeProbe(t *testing.T) readinessProbe {
 	return readinessProbe{found[1], time.Duration(number(t, found[2])) * time.Second}
 }
 
-// want checks that the probe exits with code before its timeout. It tries several times, because a busy machine can
-// spoil one attempt, whereas a bug fails all.
+// want checks that the probe exits with code before its timeout.
 func (p readinessProbe) want(t *testing.T, code int, env ...string) {
 	t.Helper()
+	// The slowest answer, ZooKeeper's, takes 4 of the 5 s. The command needs a quarter of a second to start and
+	// exit, and twice as long if it has to share a processor, which the sleeping test does not feel.
+	const slack = 500 * time.Millisecond
 	settings := command(t, append(env, "REDLOCK_NODE_TIMEOUT=0", "PATH="+filepath.Dir(binary)))
-	for range 10 {
-		sh := exec.Command("sh", "-c", p.script)
-		sh.Env = settings.Env
-		sh.Dir = settings.Dir
-		began := time.Now()
-		out, _ := sh.CombinedOutput()
-		took := time.Since(began)
-		t.Logf("exit code %d after %v:\n%s", sh.ProcessState.ExitCode(), took, out)
-		if sh.ProcessState.ExitCode() == code && took < p.timeout {
-			return
-		}
-	}
-	t.Errorf("the probe never exited with %d within %v", code, p.timeout)
+	trial.Run(t, func() error {
+		return trial.Timed(slack, func() error {
+			sh := exec.Command("sh", "-c", p.script)
+			sh.Env = settings.Env
+			sh.Dir = settings.Dir
+			began := time.Now()
+			out, _ := sh.CombinedOutput()
+			got, took := sh.ProcessState.ExitCode(), time.Since(began)
+			if got == code && took < p.timeout {
+				return nil
+			}
+			err := fmt.Errorf("the probe exited with %d after %v, want %d within %v: %q", got, took, code, p.timeout, out)
+			if got != code && got != 69 { // a stall can only make the store seem unavailable
+				t.Fatal(err)
+			}
+			return err
+		})
+	})
 }
 
 // wantOnRedis is want in both modes.
@@ -110,7 +118,13 @@ func TestReadinessProbeAnswersInTimeWhileAMemberIsSilent(t *testing.T) {
 		must(t, server.Thaw())
 	}
 	initialise := func(t *testing.T, url string) {
-		awaitByCommand(t, "init succeeds", func() bool { return runEnv(t, []string{"REDLOCK_NODES=" + url}, "init").code == 0 })
+		awaitByCommand(t, "init succeeds", func() bool {
+			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, "init")
+			if r.code != 69 { // new servers may be unavailable at first
+				r.mustSucceed(t)
+			}
+			return r.code == 0
+		})
 	}
 	parallel("Sentinel", func(t *testing.T) {
 		need.Installed(t, need.Redis)

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -108,11 +107,7 @@ func TestTLSErrorsAreExplained(t *testing.T) {
 	} {
 		env := []string{"REDLOCK_NODES=" + w.url, "REDLOCK_TLS_CA=" + w.ca, "REDLOCK_CONNECT_WAIT=0.2"}
 		for _, args := range [][]string{{"doctor"}, {"run", "n", "true"}} {
-			awaitByCommand(t, fmt.Sprintf("%s says %q and %q", args[0], w.says, w.todo), func() bool {
-				r := runEnv(t, env, args...)
-				said := r.stdout + r.stderr
-				return r.code == 69 && strings.Contains(said, w.says) && strings.Contains(said, "o do: ") && strings.Contains(said, w.todo)
-			})
+			awaitOutput(t, env, 69, "(?s)"+w.says+".*o do: .*"+w.todo, args...)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,12 +20,23 @@ func (c *mutualTLS) envWithoutCA(urls string, more ...string) []string {
 	return append(more, "REDLOCK_NODES="+urls, "REDLOCK_TLS_CERT="+c.client.Cert, "REDLOCK_TLS_KEY="+c.client.Key)
 }
 
-// awaitOutput repeats a command, because on a busy machine it may time out before it learns anything.
+// timedOut matches what a command says if it has given up on a server.
+var timedOut = regexp.MustCompile(`no answer|not answered|timeout|deadline exceeded`)
+
+// awaitOutput checks the exit code of a command, and that its output matches says. It repeats the command only if that
+// has timed out before it learned anything, as it may with a short connect-wait.
 func awaitOutput(t *testing.T, env []string, code int, says string, args ...string) {
 	t.Helper()
 	awaitByCommand(t, args[0]+" says "+says, func() bool {
 		r := runEnv(t, env, args...)
-		return r.code == code && strings.Contains(r.stdout+r.stderr, says)
+		if r.code == code && regexp.MustCompile(says).MatchString(r.stdout+r.stderr) {
+			return true
+		}
+		if r.code != 69 || !timedOut.MatchString(r.stdout+r.stderr) {
+			t.Fatalf("%q: got %+v, want exit code %d and %q", args, r, code, says)
+		}
+		t.Logf("%q has timed out: %+v", args, r)
+		return false
 	})
 }
 
