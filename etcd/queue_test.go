@@ -47,7 +47,7 @@ func TestArrivalsDoNotScanALongQueueInTheirTransactions(t *testing.T) {
 		c := s.newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
 		t.Cleanup(c.Close)
 		turn, err := c.Try(ctx)
-		for err != nil && ctx.Err() == nil { // a loaded machine may cause a failover
+		for !answered(err) && ctx.Err() == nil { // a loaded machine may cause a failover
 			turn, err = c.Try(ctx)
 		}
 		positions[turn.Wait.Position].Add(1)

@@ -75,9 +75,15 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	await.True(t, testTimeout, "no more leases are idle than the pool keeps", func() bool { return shared.countLeases(t, ids...) == maxIdle })
 	pooled := slices.Clone(s.idle.leases)
 	await.True(t, testTimeout, "close has revoked the rest", func() bool {
-		s.idle.leases = pooled // close gives up on a server that is slow
+		s.idle.leases = pooled
+		begun := time.Now()
 		s.idle.close(ctx)
-		return shared.countLeases(t, ids...) == 0
+		took := time.Since(begun)
+		left := shared.countLeases(t, ids...)
+		if left > 0 && took < closeRevokeTimeout { // after that, close gives up on a slow server
+			t.Fatalf("close has left %d leases after %v", left, took)
+		}
+		return left == 0
 	})
 }
 

@@ -5,10 +5,12 @@ package postgres
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/await"
 )
 
@@ -214,14 +216,22 @@ func TestOldConnectionIsNotReplacedWhileItIsUnused(t *testing.T) {
 }
 
 func TestBrokenConnectionIsReplacedWithoutDelay(t *testing.T) {
-	await.True(t, testTimeout, "a replacement takes less than lastChance", func() bool {
+	trial.Run(t, func() error {
 		p := newStubPool(t)
 		broken, other := p.takeNew(0), p.takeNew(0)
 		p.put(other, false)
 		broken.end(true)
-		begun := time.Now()
-		p.put(broken, false)
-		return p.takeNew(0) != other && time.Since(begun) < lastChance
+		return trial.Timed(lastChance/2, func() error { // the timer's resolution hides part of a stall
+			begun := time.Now()
+			p.put(broken, false)
+			if p.takeNew(0) == other {
+				return errors.New("the other connection was not replaced")
+			}
+			if took := time.Since(begun); took >= lastChance {
+				return fmt.Errorf("the replacement took %v, want less than %v", took, lastChance)
+			}
+			return nil
+		})
 	})
 }
 

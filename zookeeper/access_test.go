@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"crypto/tls"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -12,7 +13,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/zkserver"
 )
@@ -70,13 +70,15 @@ func TestTLS(t *testing.T) {
 	s.diagnosed(s.open(url, redlock.Options{}), "unknown authority")
 }
 
-// diagnosed waits for the doctor's verdict on all members. A slow member gives another at first.
+// diagnosed checks the doctor's verdict on all members.
 func (s *setup) diagnosed(c client, verdict string) {
 	s.Helper()
-	await.True(s, testTimeout, "the doctor says "+verdict, func() bool {
+	s.unlessSlow(askOthersTimeout, func() error {
 		findings, _ := c.Doctor(s.ctx)
-		err := findings[len(findings)-1].Err
-		return err != nil && strings.Contains(err.Error(), verdict)
+		if err := findings[len(findings)-1].Err; err == nil || !strings.Contains(err.Error(), verdict) {
+			return fmt.Errorf("the doctor says %v, want %q", err, verdict)
+		}
+		return nil
 	})
 }
 

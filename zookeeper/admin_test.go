@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"cmp"
 	"fmt"
 	"testing"
 	"time"
@@ -8,7 +9,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/faultproxy"
 )
 
@@ -23,11 +24,17 @@ func TestOperatorsAskSideBySide(t *testing.T) {
 	})
 	far, proxy := s.proxied()
 	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
-	await.True(t, testTimeout, "the readers are counted", func() bool {
-		st, err := far.Inspect(s.ctx, "job")
-		return err == nil && st.Readers == 100
+	// Each call needs about a second. Inspect has 2.5 s for one request, and Break has 5 s.
+	const slack = time.Second
+	trial.Run(t, func() error {
+		return trial.Timed(slack, func() error {
+			st, err := far.Inspect(s.ctx, "job")
+			if err == nil && st.Readers != 100 {
+				t.Fatalf("got %d readers, want 100", st.Readers)
+			}
+			return cmp.Or(err, far.Break(s.ctx, "job", false))
+		})
 	})
-	await.True(t, testTimeout, "the readers are broken", func() bool { return far.Break(s.ctx, "job", false) == nil })
 	held, err := far.List(s.ctx, "job/*")
 	if err != nil || len(held) != many {
 		t.Errorf("%d names: %v", len(held), err)

@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/zkserver"
@@ -47,11 +48,21 @@ func TestRenewalsShareRequests(t *testing.T) {
 	}
 	proxy := s.proxy(server.Addr())
 	leases := s.holdAll(s.open("zk://"+proxy.Addr(), redlock.Options{}), 300, numbered)
-	proxy.SetDelay(faultproxy.ToServer, 100*time.Millisecond)
-	await.True(t, testTimeout, "all are renewed by few requests", func() bool { // the first round sets the watches
+	renewAll := func() error { return errors.Join(s.onAll(leases, backend.Lease.Extend)...) }
+	await.Success(t, testTimeout, backend.ErrNoQuorum, renewAll) // the first round sets the watches
+	const delay = 100 * time.Millisecond
+	proxy.SetDelay(faultproxy.ToServer, delay)
+	trial.Run(t, func() error {
 		before := received()
-		err := errors.Join(s.onAll(leases, backend.Lease.Extend)...)
-		return err == nil && received()-before < len(leases)/10
+		return trial.Timed(delay, func() error { // a caller that is later than this misses its batch
+			if err := renewAll(); err != nil {
+				return err
+			}
+			if n := received() - before; n >= len(leases)/10 {
+				return fmt.Errorf("%d renewals took %d requests", len(leases), n)
+			}
+			return nil
+		})
 	})
 }
 

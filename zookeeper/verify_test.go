@@ -2,12 +2,15 @@ package zookeeper
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/zkserver"
@@ -15,6 +18,20 @@ import (
 
 func (s *setup) openAt(members ...string) client {
 	return s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{})
+}
+
+// unlessSlow runs check as a trial. A server that is silent for timeout passes for one that is down, so a check
+// that fails after so long may have missed what is wrong with the server.
+func (s *setup) unlessSlow(timeout time.Duration, check func() error) {
+	s.Helper()
+	trial.Run(s, func() error {
+		begun := time.Now()
+		err := check()
+		if took := time.Since(begun); err != nil && took >= timeout {
+			return trial.Missed("a server may have been silent for %v: %v", took, err)
+		}
+		return err
+	})
 }
 
 // Faults: F102.
@@ -28,15 +45,25 @@ func TestSeparateServersAreRefused(t *testing.T) {
 		"a server and an ensemble": append(cluster.Addrs(), lone),
 		"the other server is down": {lone, down.Addr()},
 	} {
-		await.True(t, testTimeout, "a lock is refused with "+name, func() bool { // a slow server passes for one that is down
-			c := s.openAt(members...)
-			_, err := c.Acquire(s.ctx, backend.Request{Name: name, Mode: backend.Shared, TTL: lasting})
-			return errors.Is(err, backend.ErrUnfit) && strings.Contains(err.Error(), "not one ensemble")
+		timeout := askOthersTimeout
+		if len(members) > 2 { // most servers agree, so a lock waits only briefly for the last
+			timeout = stragglerTimeout
+		}
+		s.unlessSlow(timeout, func() error {
+			_, err := s.openAt(members...).Acquire(s.ctx, backend.Request{Name: name, Mode: backend.Shared, TTL: lasting})
+			if !errors.Is(err, backend.ErrUnfit) || !strings.Contains(err.Error(), "not one ensemble") {
+				return fmt.Errorf("%s: Acquire returned %v, want a refusal", name, err)
+			}
+			return nil
 		})
 		c := s.openAt(members...)
 		s.diagnosed(c, errSeparate.Error())
-		await.True(t, testTimeout, "init fails with "+name, func() bool {
-			return !slices.ContainsFunc(c.Init(s.ctx, backend.InitOptions{}), func(n backend.NodeState) bool { return n.Err == nil })
+		s.unlessSlow(askOthersTimeout, func() error {
+			states := c.Init(s.ctx, backend.InitOptions{})
+			if slices.ContainsFunc(states, func(n backend.NodeState) bool { return n.Err == nil }) {
+				return fmt.Errorf("%s: Init returned %+v, want only errors", name, states)
+			}
+			return nil
 		})
 	}
 	s.hold(s.openAt(lone, s.proxy(lone).Addr()), job(lasting)) // one server by two names

@@ -57,7 +57,7 @@ func TestAProviderThatFailsLetsNobodyInAsTheDefaultUser(t *testing.T) {
 		"vault is sealed": func(context.Context) (string, string, error) { return "", "", errors.New("vault is sealed") },
 		"has no password": func(context.Context) (string, string, error) { return "app", "", nil },
 	} {
-		awaitFailure(t, lockerOf(t, bestEffort(), &redis.Options{Addr: server.Addr(), CredentialsProviderContext: provider}), says)
+		wantFailure(t, lockerOf(t, bestEffort(), &redis.Options{Addr: server.Addr(), CredentialsProviderContext: provider}), says)
 	}
 	if n := server.TotalConnectionCount(); n != 0 {
 		t.Errorf("%d connections were made", n)

@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alicebob/miniredis/v2"
 	"github.com/redis/go-redis/v9"
@@ -16,6 +18,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/quorum"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -111,7 +114,7 @@ func TestTLSIsThatOfTheClient(t *testing.T) {
 	wantShared(t, byURL, lockerOf(t, checked(), &redis.Options{Addr: "Tunnel", Dialer: tunnel}))
 
 	distrust := &tls.Config{RootCAs: x509.NewCertPool()}
-	awaitFailure(t, lockerOf(t, checked(), &redis.Options{Addr: server.Addr(), TLSConfig: distrust}), "unknown authority")
+	wantFailure(t, lockerOf(t, checked(), &redis.Options{Addr: server.Addr(), TLSConfig: distrust}), "unknown authority")
 }
 
 func TestDoctorNoticesInsecureSkipVerify(t *testing.T) {
@@ -134,7 +137,7 @@ func TestADialerThatDropsTLSGetsNoPassword(t *testing.T) {
 	t.Parallel()
 	server := miniredis.RunT(t)
 	client := &redis.Options{Addr: server.Addr(), Password: "secret", TLSConfig: &tls.Config{}, Dialer: new(net.Dialer).DialContext}
-	awaitFailure(t, lockerOf(t, checked(), client), "does not use TLS")
+	wantFailure(t, lockerOf(t, checked(), client), "does not use TLS")
 	if n := server.CommandCount(); n != 0 {
 		t.Errorf("the server got %d commands", n)
 	}
@@ -159,11 +162,15 @@ func TestADialerThatIgnoresItsContextIsLeftBehind(t *testing.T) {
 	}
 }
 
-// awaitFailure waits until the first node gives this reason.
-func awaitFailure(t *testing.T, lk *redlock.Locker, says string) {
+// wantFailure checks that the first node gives this reason.
+func wantFailure(t *testing.T, lk *redlock.Locker, says string) {
 	t.Helper()
-	await.True(t, patience, "the node says "+says, func() bool {
-		err := lk.Nodes(bounded(t))[0].Err
-		return err != nil && strings.Contains(err.Error(), says)
+	trial.Run(t, func() error {
+		return trial.Timed(time.Second, func() error { // the timeout of a login
+			if err := lk.Nodes(bounded(t))[0].Err; err == nil || !strings.Contains(err.Error(), says) {
+				return fmt.Errorf("the node says %v, want %q", err, says)
+			}
+			return nil
+		})
 	})
 }

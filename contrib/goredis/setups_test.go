@@ -37,7 +37,7 @@ func TestAClusterClientSharesLocksWithItsURL(t *testing.T) {
 		other := config.Clone()
 		other.ServerName = "other.test"
 		client := own(t, redis.NewClusterClient(&redis.ClusterOptions{Addrs: seed, Dialer: (&tls.Dialer{Config: other}).DialContext}))
-		awaitFailure(t, closing(t, must(New(checked(), client))), "other.test")
+		wantFailure(t, closing(t, must(New(checked(), client))), "other.test")
 	})
 }
 
@@ -62,7 +62,7 @@ func TestBothFormsOfSentinelShareLocksWithItsURL(t *testing.T) {
 	t.Run("ReplicaOnly shows in no client, and gives no lock", func(t *testing.T) {
 		replicas := options
 		replicas.ReplicaOnly = true
-		awaitFailure(t, closing(t, must(New(bestEffort(), own(t, redis.NewFailoverClient(&replicas))))), "replica")
+		wantFailure(t, closing(t, must(New(bestEffort(), own(t, redis.NewFailoverClient(&replicas))))), "replica")
 	})
 
 	t.Run("a failover client leads to the new master", func(t *testing.T) {

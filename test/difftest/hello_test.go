@@ -5,9 +5,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testutil/trial"
 )
 
 // A crowd finds a blank node that is out of memory. All join the same quarantine, and the
@@ -72,13 +73,19 @@ func TestHelloNamesAMissingRight(t *testing.T) {
 		"-get": "GET", "-set": "SET", "-time": "TIME", "-hset": "HSET", "-hmget": "HMGET", "-zrange": "ZRANGE",
 		"-publish": "PUBLISH", "-subscribe": "SUBSCRIBE", "resetchannels": "PUBLISH, SUBSCRIBE",
 	} {
-		var err error
-		// A hello waits only briefly to hear that it may not subscribe.
-		await.True(t, patience, "a hello names "+named, func() bool {
-			err = sendHello(but)
-			return strings.Contains(fmt.Sprint(err), "run "+named+" on")
+		trial.Run(t, func() error {
+			begun := time.Now()
+			err := sendHello(but)
+			if strings.Contains(fmt.Sprint(err), "run "+named+" on") {
+				wantCallError(t, err, false, true)
+				return nil
+			}
+			// A hello waits only this long to hear that it may not subscribe.
+			if took := time.Since(begun); strings.Contains(named, "SUBSCRIBE") && took >= 100*time.Millisecond {
+				return trial.Missed("the hello took %v", took)
+			}
+			return fmt.Errorf("%s: got %v, want an error that names %s", but, err, named)
 		})
-		wantCallError(t, err, false, true)
 	}
 	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {
 		if err := sendHello(but); err != nil {

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -26,28 +25,30 @@ import (
 const longestError = 220
 
 // wantShort checks that a Locker fails to acquire a lock because of reason, with an error that has cause, and that
-// this error and those in its log are short. It tries until that holds, because a busy machine adds timeouts as causes.
+// this error and those in its log are short.
 func wantShort(t *testing.T, store setup.Store, urls []string, o redlock.Options, reason error, cause string) {
 	t.Helper()
 	o.FailFast = true
-	await.True(t, 2*patience, "short errors say "+cause, func() bool {
-		var tooLong atomic.Bool
-		measure := func(_ []string, a slog.Attr) slog.Attr {
-			if err, ok := a.Value.Any().(error); ok && len(err.Error()) > longestError {
-				tooLong.Store(true)
-			}
-			return a
+	if cause != "" { // the servers answer, and a timeout would hide what they say
+		o.NodeTimeout = 5 * time.Second
+	}
+	measure := func(_ []string, a slog.Attr) slog.Attr {
+		if err, ok := a.Value.Any().(error); ok && len(err.Error()) > longestError {
+			t.Errorf("an error has %d characters: %v", len(err.Error()), err)
 		}
-		log := &testaid.Buffer{}
-		o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{ReplaceAttr: measure}))
-		lk, err := storeclient.Target{Store: store, URLs: urls}.Open(t.Context(), o)
-		fixture.Must(t, err)
-		_, err = lk.TryAcquire(t.Context(), "invoice/42", nil)
-		_ = lk.Close(t.Context()) // it writes out the log
-		o.Logger.Error("failed", "err", err)
-		t.Log(log)
-		return errors.Is(err, reason) && strings.Contains(err.Error(), cause) && !tooLong.Load()
-	})
+		return a
+	}
+	log := &testaid.Buffer{}
+	o.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{ReplaceAttr: measure}))
+	lk, err := storeclient.Target{Store: store, URLs: urls}.Open(t.Context(), o)
+	fixture.Must(t, err)
+	_, err = lk.TryAcquire(t.Context(), "invoice/42", nil)
+	_ = lk.Close(t.Context()) // it writes out the log
+	o.Logger.Error("failed", "err", err)
+	t.Log(log)
+	if !errors.Is(err, reason) || !strings.Contains(err.Error(), cause) {
+		t.Errorf("got %v, want %v with %q", err, reason, cause)
+	}
 }
 
 // closedAddrs returns n addresses that refuse connections.
