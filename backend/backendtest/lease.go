@@ -2,9 +2,11 @@ package backendtest
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/trial"
 )
 
 func outlivesItsContext(f *fixture) {
@@ -55,22 +57,27 @@ func stopRenewalEnds(f *fixture) {
 }
 
 // endsAlone demands that a lease from take ends by itself, and that its holder knows it before
-// b can hold the name. A loaded machine may delay one call of Lost, but not each of several.
+// b can hold the name.
 func (f *fixture) endsAlone(b backend.Backend, take func() *holder) {
 	f.Helper()
-	for range 4 {
+	// With the default drift, a steady lease ends 120 ms earlier for its holder than in the store.
+	const slack = 100 * time.Millisecond
+	trial.Run(f, func() error {
 		h := take()
-		rival := f.must(b, f.request(f.lasting()))
-		told := h.told()
+		var rival *holder
+		err := trial.Timed(slack, func() error {
+			rival = f.must(b, f.request(f.lasting()))
+			if len(h.told()) == 0 {
+				return errors.New("when a rival held the name Lost had been called 0 times, want once")
+			}
+			return nil
+		})
 		f.wantPassed(h.Deadline())
 		f.wantLost(h)
 		f.wantErr("Release of a lease that ended", h.Release(f.Context()), backend.ErrLost)
 		f.wantUndisturbed(rival, b)
-		if len(told) > 0 {
-			return
-		}
-	}
-	f.Error("when a rival held the name Lost had been called 0 times, want once")
+		return err
+	})
 }
 
 // wantPassed demands that the deadline of a lease has passed, whose name a rival now holds.

@@ -89,6 +89,9 @@ func pingRefused(f *fixture) {
 		r.MaxAttempts = 1
 		f.eventually(reason+": Acquire fails in the same way", func() bool {
 			_, err := f.acquire(f.Context(), b, r)
+			if !errors.Is(err, want) && !errors.Is(err, backend.ErrNoQuorum) { // the store may answer too late for one attempt
+				f.Fatalf("%s: Acquire: got error %v, want %v", reason, err, want)
+			}
 			return errors.Is(err, want)
 		})
 	}
