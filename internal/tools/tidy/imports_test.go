@@ -18,7 +18,7 @@ var mayImport = map[string][]string{
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
 	"backend":             {"fence", "internal/shared/nodetext"},
-	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/peek", "internal/shared/report", "internal/testutil/testaid"},
+	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/peek", "internal/shared/report", "internal/testutil/testaid", "internal/testutil/trial"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/option", "internal/shared/private"},
 
