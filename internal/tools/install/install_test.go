@@ -55,10 +55,9 @@ func main() {
 }
 `
 
-// asReleased compiles as the release does, so that the tools, the release and its users share
-// one build of the standard library. With -trimpath the cache also holds for the next snapshot.
-// A higher GOGC makes the compiler faster.
-var asReleased = []string{"GOFLAGS=-trimpath -ldflags=-s -modcacherw", "CGO_ENABLED=0", "GOGC=400"}
+// asReleased compiles as the release and the Makefile do, so that the tools, the release and its users
+// find the standard library and the dependencies in the build cache. A higher GOGC makes the compiler faster.
+var asReleased = []string{"GOFLAGS=-trimpath -gcflags=all=-dwarf=false -ldflags=-s -modcacherw", "CGO_ENABLED=0", "GOGC=400"}
 
 // TestInstall makes a release of the work tree, and then installs and uses it as
 // others will: with an empty module cache, by `go install` and `go get`.

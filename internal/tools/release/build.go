@@ -67,12 +67,13 @@ func newBuilder(tmp, clone, version, proxy string) (builder, error) {
 }
 
 // build compiles the command for p. Go derives the version from the clone's tags, and verifies all
-// modules against go.sum, including this release's own.
+// modules against go.sum, including this release's own. The Makefile compiles with the same flags, so
+// that a trial release finds most packages in the build cache.
 func (b builder) build(p platform, to string, flags ...string) error {
 	cmd := exec.Command("go", append([]string{"build", "-o", to}, flags...)...)
 	cmd.Dir = filepath.Join(b.clone, "cmd", "redlock")
 	cmd.Env = append(os.Environ(), "GOOS="+p.os, "GOARCH="+p.arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0",
-		"GOFLAGS=-trimpath -ldflags=-s -buildvcs=true -modcacherw", "GOWORK=off", "GOMODCACHE="+b.modules,
+		"GOFLAGS=-trimpath -gcflags=all=-dwarf=false -ldflags=-s -buildvcs=true -modcacherw", "GOWORK=off", "GOMODCACHE="+b.modules,
 		"GONOPROXY=none", "GOPROXY="+b.proxies)
 	if _, err := output(cmd); err != nil {
 		return err

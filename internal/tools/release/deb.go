@@ -115,7 +115,7 @@ func writePackage(b builder, to, arch string, shared []entry) error {
 	}
 	// nfpm runs for only a second, so compiling it with optimisations would waste time. The standard library
 	// keeps its usual flags, because it is already in the build cache.
-	cmd := exec.Command("go", "run", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=", nfpm,
+	cmd := exec.Command("go", "run", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false", nfpm,
 		"package", "--packager=deb", "--target="+to)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "VERSION="+debianVersion(b.version), "ARCH="+arch, "MAINTAINER="+maintainer, sourceDate(date))
