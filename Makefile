@@ -2,6 +2,12 @@
 
 GO ?= go
 
+# Everything is compiled as internal/tools/release compiles it, so that the tests, the tools and the trial
+# release share Go's cache. With -trimpath the cache also holds for another folder, and the debugger's
+# tables would take a seventh of the compiler's time.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+export CGO_ENABLED = 0
+
 # The module paths of go.work. The root's comes first, and its pattern takes in
 # the others.
 MODULES = $(shell $(GO) list -m)
@@ -23,24 +29,34 @@ APART = $(call paths,test/compat test/partition)
 # All packages that may run side by side.
 LIGHT = $(LONGEST) $(filter-out $(HEAVY) $(LONGEST) $(APART),$(shell $(GO) list -find $(PACKAGES)))
 
-# make test leaves these to make test-race. They test our tools, or they compile other people's
-# locks and SQLite, which takes longer than their tests do.
-EXTRA = $(call paths,test/bench% test/chaos test/scenarios test/internal/% test/gates test/interop test/metrics \
-	internal/tools/install internal/tools/release internal/tools/rename)
+# The packages of make quick: the library without its simulators, examples, tools and test helpers.
+QUICK = $(filter-out $(call paths,examples% internal/tools/% internal/testutil/% internal/redis/sim internal/redis/explore \
+	backend/backendtest),$(shell $(GO) list -find ./...))
+
+# make test runs the tests of UNITS that need no server, the conformance suite in STORES, and the
+# command's MAIN_PATHS. The tools that it leaves out take longer to compile than to test.
+UNITS = $(filter-out $(call paths,test/% $(addprefix internal/tools/,crossvet install release rename)),$(LIGHT))
+STORES = $(call paths,test/integration postgres etcd zookeeper)
+MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCodes TestConfigFileInTheDirectory \
+	TestSecondWaitsForTheFirst TestWaitIsBounded TestLockOutlastsItsTTL TestChildEnvironment TestSignalsAreForwarded \
+	TestTerminalJobControl TestBreakStopsTheCommand TestPartitionStopsTheCommandInTime \
+	TestKilledWrapperTakesItsCommandAlong TestBestEffortOnAnEmptyServer TestShared TestMinHold TestAPeriodRunsOnce \
+	TestTheCommandKnowsItsSlot TestLeadExitsWithItsCommand TestBreakChangesTheLeader TestInit TestStatus TestList \
+	TestHandleGoesFromCommandToCommand TestDoctorOfHealthyNodes TestMonitorKnowsBestEffort
 
 # make sim and the suite explore run these two tests in full. make test has a sample of the first.
-TEST_FLAGS = -vet=off -short -skip '^TestExplore$$'
+SHORT_FLAGS = -vet=off -short -skip '^TestExplore$$'
 RACE_FLAGS = -vet=off -skip '^(TestSim|TestExplore)$$'
 
-# The rules of the repository only read files, so make test is enough for them.
-RACE_LIGHT = $(filter-out $(call paths,internal/tools/tidy),$(LIGHT))
+# These only read source files, so make test is enough for the first, and make check for the second.
+RACE_LIGHT = $(filter-out $(call paths,internal/tools/tidy internal/tools/crossvet),$(LIGHT))
 
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 ROUNDS = 5
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.
-STATICCHECK = $(GO) run -exec "env 'GOFLAGS=$(GOFLAGS) -race'" honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATICCHECK = $(GO) run -exec "env CGO_ENABLED=1 'GOFLAGS=$(GOFLAGS) -race'" honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # Without shellcheck and pyflakes, which a machine may have in any version.
 ACTIONLINT = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes=
@@ -50,9 +66,8 @@ GOVULNCHECK = $(GO) run golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB)
 # What users run: the library, its stores and the command.
 SHIPPED = ./... ./postgres/... ./etcd/... ./zookeeper/... ./cmd/redlock/...
 
-# For another system vet compiles every import, the standard library too, only to learn its
-# types. That code never runs, so it needs no optimisation and no debug information.
-CROSSVET = CGO_ENABLED=0 $(GO) vet -gcflags='all=-N -l -dwarf=false'
+# go vet would compile every dependency again for another system, so this tool works from source.
+CROSSVET = $(GO) run ./internal/tools/crossvet
 
 # The names that make suite accepts. Each has a rule at the end of this file.
 SUITES = compat crowd explore galera install newest oldest page partition threads
@@ -63,7 +78,8 @@ check compiled-race sim mutants suite-oldest: export GOGC = 400
 
 test test-race flaky chaos $(addprefix suite-,$(SUITES)): export TMPDIR := $(shell sh scripts/scratch.sh)
 
-# The race detector would keep every process for a second at its end.
+# The race detector needs cgo, and would keep every process for a second at its end.
+test-race flaky compiled-race: export CGO_ENABLED = 1
 test-race flaky: export GORACE = atexit_sleep_ms=0
 
 # Only make test may skip what needs a missing server, and it sets this itself.
@@ -77,14 +93,15 @@ help: ## print this
 
 # quorum takes longest and spends half of that time waiting, so it begins first and others run beside it.
 quick: ## the library's short tests, without servers, other stores or the command: under 30 s once compiled
-	$(GO) test -vet=off -short -p 4 -parallel 8 -skip 'AtScale$$' ./quorum ./...
+	@$(GO) test -vet=off -short -p 4 -parallel 8 -skip 'AtScale$$' ./quorum $(QUICK)
 
-test: ## the library and the command on all four stores; installs missing servers, or skips their tests (STRICT=1: fails)
-	@GO='$(GO)' sh scripts/test.sh '$(HEAVY)' '$(filter-out $(EXTRA),$(LIGHT))' -timeout 10m $(TEST_FLAGS)
+test: ## unit tests, conformance on all four stores, and the command's main paths; installs missing servers, or skips their tests (STRICT=1: fails)
+	@GO='$(GO)' sh scripts/test.sh '$(UNITS)' '$(STORES)' '$(MAIN_PATHS)' -timeout 10m $(SHORT_FLAGS)
 
-test-race: deps compiled-race ## more packages than make test, in their long forms, with the race detector
+test-race: deps compiled-race ## the tests of all packages in their long forms, with the race detector
 	$(GO) test -race -timeout 12m $(RACE_FLAGS) -p 1 $(HEAVY)
 	@$(GO) test -race -timeout 12m $(RACE_FLAGS) $(RACE_LIGHT)
+	@sh scripts/missing-privileges.sh
 
 suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, install, newest, oldest, page, partition or threads
 	$(if $(filter-out $(SUITES),$(or $(NAME),none)),$(error NAME must be one of: $(SUITES)))
@@ -93,10 +110,12 @@ suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, in
 CHOSEN_SEEDS = -v -run '^TestSim$$' -sim.seed="$(or $(SEED),0)" -sim.seeds="$(or $(SEEDS),0)" -sim.script="$(SCRIPT)"
 
 sim: ## every simulator test with all its fixed seeds; or only TestSim with SEED=17, SEEDS=100 or SEED=17 SCRIPT='freeze(n1)@1s'
-	$(GO) test ./internal/redis/sim -count=1 -timeout 1h $(if $(SEED)$(SEEDS)$(SCRIPT),$(CHOSEN_SEEDS))
+	$(GO) test ./internal/redis/sim -vet=off -timeout 1h $(if $(SEED)$(SEEDS)$(SCRIPT),$(CHOSEN_SEEDS))
 
+# The second line is never from the cache: quorum builds the tests of other packages, and chaos has real servers.
 mutants: debian-deps ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
-	$(GO) test ./quorum ./driver ./internal/redis/sim ./internal/redis/explore ./test/chaos ./test/recovery -count=1 -timeout 15m -v -run '^TestMutants$$'
+	$(GO) test ./internal/redis/sim ./driver ./internal/redis/explore ./test/recovery -vet=off -timeout 15m -v -run '^TestMutants$$'
+	$(GO) test ./quorum ./test/chaos -count=1 -vet=off -timeout 15m -v -run '^TestMutants$$'
 
 CHAOS_FLAGS = $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 	$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
@@ -127,12 +146,13 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Win
 	@case "$$(sh scripts/missing-deps.sh)" in *gcc*) sh scripts/install-deps.sh gcc libc6-dev ;; esac
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then \
 		echo "not formatted with gofmt:" $$unformatted >&2; exit 1; fi
-	$(GO) vet -race -tags manpage $(PACKAGES)
+	CGO_ENABLED=1 $(GO) vet -race -tags manpage $(PACKAGES)
 	$(STATICCHECK) -tags manpage $(PACKAGES)
 	@$(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do \
 		echo "$(GO) mod tidy -diff ($$dir)"; (cd "$$dir" && $(GO) mod tidy -diff) || exit 1; done
-	GOOS=darwin GOARCH=arm64 $(CROSSVET) $(PACKAGES)
-	GOOS=windows GOARCH=amd64 $(CROSSVET) $(SHIPPED)
+	$(GO) test -vet=off ./internal/tools/crossvet
+	$(CROSSVET) darwin/arm64 $(PACKAGES)
+	$(CROSSVET) windows/amd64 $(SHIPPED)
 	$(ACTIONLINT) .github/workflows/*.yml
 
 tidy: ## go mod tidy in every module, after a dependency has changed in one
@@ -158,7 +178,7 @@ bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README
 	$(GO) run ./test/bench -bursts test/bench/README.md
 	$(GO) run ./test/bench -restarts test/bench/README.md
 
-release: ## tag a version and build what users download: make release VERSION=v0.6.0; it publishes nothing
+release: ## tag a version and build what users download: make release VERSION=v0.7.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
 deps: debian-deps mariadb ## install the servers of make test, other versions of Redis, MariaDB for sqlgate, and Node.js for test/interop
@@ -188,7 +208,7 @@ suite-crowd: debian-deps
 
 # .ci/run gives these two suites only idle processor time, so their time limits must cover the steps beside them.
 suite-explore:
-	$(GO) test ./internal/redis/explore -count=1 -timeout 1h -v -run '^TestExplore(Medium)?$$'
+	$(GO) test ./internal/redis/explore -vet=off -timeout 1h -v -run '^TestExplore(Medium)?$$'
 
 suite-install:
 	$(GO) test -vet=off -timeout 1h -run '^TestInstall$$' ./internal/tools/install
@@ -196,7 +216,8 @@ suite-install:
 # Not a step of .ci/run, whose result must not depend on the day. Never from the cache: Go cannot
 # see which versions the tests build their programs with.
 suite-newest: deps
-	@GO='$(GO)' STRICT=1 sh scripts/with-newest.sh sh scripts/test.sh '$(HEAVY)' '$(LIGHT)' -count=1 -timeout 10m $(TEST_FLAGS)
+	@GO='$(GO)' sh scripts/with-newest.sh $(GO) test -count=1 -timeout 10m $(SHORT_FLAGS) -p 1 $(HEAVY)
+	@GO='$(GO)' sh scripts/with-newest.sh $(GO) test -count=1 -timeout 10m $(SHORT_FLAGS) $(LIGHT)
 
 # Too slow for .ci/run, where TestMySQLSilentRollback imitates Galera.
 suite-galera: mariadb
@@ -209,12 +230,12 @@ suite-galera: mariadb
 OLDEST = contrib/goredis contrib/gocron contrib/prometheus
 
 # go.work selects current libraries, so these modules get a workspace of their own. Compiling takes
-# most of the time, so code outside the standard library is not optimised. The standard library comes
-# from the cache, so it needs the STD_GCFLAGS that .ci/run has compiled it with.
+# most of the time, so code outside the standard library is not optimised. The standard library keeps
+# its usual flags, because it is in the cache.
 suite-oldest: debian-deps
 	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && export GOWORK="$$dir/go.work" && \
 		$(GO) work init $(foreach module,$(OLDEST),"$$PWD/$(module)") && \
-		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std='$(STD_GCFLAGS)' $(call paths,$(OLDEST))
+		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=false $(call paths,$(OLDEST))
 
 suite-page: debian-deps
 	@command -v chromedriver >/dev/null || sh scripts/install-deps.sh chromium chromium-driver
@@ -224,7 +245,10 @@ suite-page: debian-deps
 suite-partition:
 	$(GO) test $(AS_ROOT) -count=1 -vet=off -timeout 10m ./test/partition
 
-# With the race detector, the packages that use testing/synctest get one thread:
-# internal/testutil/testaid/bubbles.go says why. make test and make sim run the others in full.
-suite-threads:
-	$(GO) test -vet=off -timeout 5m ./quorum ./test/metrics
+# With the race detector, the packages that use testing/synctest get one thread, and some of them a smaller
+# load: internal/testutil/testaid/bubbles.go says why. make test and make sim run the others in full.
+THREADED = test/recovery semaphore quorum internal/shared/overload cmd/redlock/internal/crontab test/metrics \
+	contrib/goredis contrib/gocron contrib/cron
+
+suite-threads: debian-deps
+	$(GO) test -vet=off -timeout 10m $(addprefix ./,$(THREADED))

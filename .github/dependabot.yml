@@ -8,6 +8,7 @@ updates:
       - /cmd/redlock
       - /contrib/cron
       - /etcd
+      - /internal/tools/crossvet
       - /internal/tools/release
       - /postgres
       - /test

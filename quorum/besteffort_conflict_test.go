@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/option"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
 
@@ -159,6 +160,7 @@ func TestABackendThatHasInspectedCanLock(t *testing.T) {
 }
 
 func TestACompatibleCheckedClientCoexistsWithBestEffort(t *testing.T) {
+	testaid.Long(t, "it polls through a long quarantine for each kind of service")
 	forEachService(t, func(t *testing.T, c *memCluster, s service) {
 		held := c.acquire(s.open(c), s.request)
 		synctest.Wait()

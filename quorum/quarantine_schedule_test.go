@@ -9,6 +9,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
 
@@ -27,6 +28,7 @@ func (c *memCluster) isQuarantined(node int) bool {
 
 // Faults: F139.
 func TestIdleClientsPollAFewTimesAndLiftOnTime(t *testing.T) {
+	testaid.Long(t, "it simulates a thousand clients")
 	const quarantine = 45300 * time.Millisecond
 	for clients, late := range map[int]time.Duration{1: 50 * time.Millisecond, 10: 50 * time.Millisecond, 1000: 300 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {

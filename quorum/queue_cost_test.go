@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // A waiter sends one heartbeat a second, and gets the lock as soon as it is released.
@@ -204,6 +205,7 @@ func TestOnlyTheFirstWaiterSendsHeartbeats(t *testing.T) {
 // A process waits for so many locks that the node cannot handle their heartbeats in a second. The heartbeats
 // must not pile up ahead of a caller that acquires and releases a free lock.
 func TestMoreHeartbeatsThanANodeCanTake(t *testing.T) {
+	testaid.Long(t, "it simulates 1,500 waiters")
 	const names, each = 1500, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)

@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
 
@@ -41,6 +42,7 @@ func TestFirstComeFirstServed(t *testing.T) {
 // more than one turn of all the others.
 // Faults: B69.
 func TestHundredsTakeTurns(t *testing.T) {
+	testaid.Long(t, "it simulates 500 callers")
 	const callers, hold, handOver = 500, 50 * time.Millisecond, 5 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)

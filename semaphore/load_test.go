@@ -47,7 +47,7 @@ func TestSimultaneousTriesCostLittle(t *testing.T) {
 
 // 400 callers arrive within the time of one job, and each comes back when its job is done.
 func TestAStandingQueueKeepsTheSlotsBusyAtScale(t *testing.T) {
-	skipUnderRaceDetector(t)
+	heavy(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const n, callers, job, samples = semaphore.MaxSlots, 400, 10 * time.Second, 100
@@ -126,7 +126,7 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d of %d slots, %v apart, %d Lockers", c.freed, c.n, c.pause, c.lockers), func(t *testing.T) {
 			if c.n == semaphore.MaxSlots {
-				skipUnderRaceDetector(t)
+				heavy(t)
 			}
 			onBothEngines(t, func(t *testing.T, connect connectFunc) {
 				lockers := make([]*redlock.Locker, c.lockers)

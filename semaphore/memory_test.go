@@ -13,7 +13,7 @@ import (
 )
 
 func TestUnusedSemaphoresAreForgotten(t *testing.T) {
-	skipUnderRaceDetector(t)
+	heavy(t)
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 1, nil)
 		fill(t, mustNew(t, lk, 1), 1) // one stays in use

@@ -1,5 +1,5 @@
-# The job ci runs .ci/run, which says what must pass. The other jobs repeat parts of it, sooner or on
-# another system, so add new checks to .ci/run and not here. make check lints this file.
+# The job ci runs the parts of .ci/run, which says what must pass, so add new checks to .ci/run and not
+# here. make check lints this file.
 name: CI
 
 on:
@@ -16,26 +16,6 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  # .ci/run reports the result of make check only after the tests, which take half an hour.
-  lint:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 20
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          persist-credentials: false
-
-      - uses: actions/setup-go@v7
-        with:
-          go-version-file: go.work
-          # These files make up the cache's key. The list must differ from the one in the job ci,
-          # because only the first job to finish can save a cache under a key.
-          cache-dependency-path: |
-            **/go.sum
-            Makefile
-
-      - run: make check
-
   macos:
     runs-on: macos-latest
     timeout-minutes: 20
@@ -52,6 +32,10 @@ jobs:
       - run: make quick
 
   ci:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [compute, servers, race]
     # The release is fixed, because its packages are the servers that the tests run.
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -61,14 +45,18 @@ jobs:
           fetch-depth: 0 # the tests build the released commits
           persist-credentials: false
 
+      # Each part compiles other code, but only the first job to finish can save a cache under a key.
+      - run: mkdir bin && echo ${{ matrix.part }} >bin/part
+
       - uses: actions/setup-go@v7
         with:
           go-version-file: go.work
-          # The last two files have the versions of the tools.
+          # These files make up the cache's key. Makefile and deb.go have the versions of the tools.
           cache-dependency-path: |
             **/go.sum
             Makefile
             internal/tools/release/deb.go
+            bin/part
 
       # Without micromamba, scripts/install-servers.sh leaves out Valkey and the other versions of Redis.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
@@ -79,5 +67,5 @@ jobs:
       - run: sh scripts/install-deps.sh mariadb-server-core
 
       # The runner's user is not root. scripts/install-deps.sh and the partition tests use sudo, and
-      # make test names the few tests that it leaves out.
-      - run: bash .ci/run
+      # make test-race names the few tests that it leaves out.
+      - run: bash .ci/run ${{ matrix.part }}

@@ -28,7 +28,7 @@ func startContainer(t *testing.T, env []string, event string, args ...string) co
 	t.Helper()
 	flags := []string{"--pid", "--mount-proc", "--kill-child"}
 	if err := exec.Command("unshare", append(flags, "true")...).Run(); err != nil {
-		t.Skip("this user may not create a PID namespace:", err) // `make test` says so
+		t.Skip("this user may not create a PID namespace:", err) // `make test-race` says so
 	}
 	settings := command(t, env, args...)
 	cmd := exec.Command("unshare", slices.Concat(flags, settings.Args)...)

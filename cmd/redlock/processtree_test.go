@@ -333,7 +333,7 @@ func reports(p *process, event string, pid int, text string) bool {
 func startRootWorker(t *testing.T, args ...string) (p *process, worker int, end string) {
 	t.Helper()
 	if barred, _ := unix.PrctlRetInt(unix.PR_GET_NO_NEW_PRIVS, 0, 0, 0, 0); barred == 1 {
-		t.Skip("no_new_privs bars setuid programs") // `make test` says so
+		t.Skip("no_new_privs bars setuid programs") // `make test-race` says so
 	}
 	dir := setuidDir(t)
 	end = filepath.Join(dir, "end")
@@ -349,7 +349,7 @@ func startRootWorker(t *testing.T, args ...string) (p *process, worker int, end 
 // unusedID is a user and group id that no real account has.
 const unusedID = 1_987_654_321
 
-// setuidTemp returns a temporary folder that honours the setuid bit. `make test` prefers /dev/shm, which seldom does.
+// setuidTemp returns a temporary folder that honours the setuid bit. The Makefile prefers /dev/shm, which seldom does.
 func setuidTemp(t *testing.T) string {
 	t.Helper()
 	dirs := []string{os.TempDir(), "/tmp", "/var/tmp"}

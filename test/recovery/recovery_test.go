@@ -31,7 +31,7 @@ func TestOtherKindsRecover(t *testing.T) {
 }
 
 func runMixes(t *testing.T, kind kind, n uint64) {
-	if testaid.RaceDetector { // which makes a mix ten times slower; make test runs them all
+	if testaid.RaceDetector { // which makes a mix ten times slower; make suite NAME=threads runs them all
 		n = min(1+n/30, 2)
 	}
 	for seed := range n {

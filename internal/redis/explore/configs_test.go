@@ -52,8 +52,7 @@ var (
 	anything = []Kind{Cancel, LoseWake, Reset, Delay, Die, Stop, Break}
 )
 
-// The small configurations are explored by make quick, medium ones too by make suite NAME=explore, and
-// large ones by make soak.
+// The small and medium configurations are explored by make suite NAME=explore, and large ones by make soak.
 var small = []namedConfig{
 	{"two writers", Config{Nodes: 1, Callers: ww, Split: true}},
 	{"two nodes", Config{Nodes: 2, Callers: ww, Detours: 3}},

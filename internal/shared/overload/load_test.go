@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/memstore"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
 
@@ -135,6 +136,7 @@ func (f *fixture) wantProgress(a arrivals, share float64) {
 }
 
 func TestAnOverloadedLockKeepsWorking(t *testing.T) {
+	testaid.Long(t, "it simulates thousands of calls")
 	const lasts = 4 * time.Second
 	for name, c := range map[string]struct {
 		arrivals
@@ -160,6 +162,7 @@ func TestAnOverloadedLockKeepsWorking(t *testing.T) {
 
 // These loads take long to compute, so they run on one engine.
 func TestALockKeepsWorkingUnderAHeavyOverload(t *testing.T) {
+	testaid.Long(t, "it simulates thousands of calls")
 	for _, c := range []struct {
 		arrivals
 		want float64
@@ -169,6 +172,7 @@ func TestALockKeepsWorkingUnderAHeavyOverload(t *testing.T) {
 }
 
 func TestAMildOverloadIsReportedOnce(t *testing.T) {
+	testaid.Long(t, "it simulates thousands of calls")
 	onBothEngines(t, func(f *fixture) {
 		f.wantProgress(arrivals{withDo, 1.6, 1, 40 * time.Second}, 0.9)
 		pass(5 * timeout)
@@ -221,6 +225,7 @@ func TestACallerWithoutADeadlineIsServedDuringAnOverload(t *testing.T) {
 // A fair queue serves these loads in time. Under a low limit some callers starve, and their misses
 // must not keep the lock overloaded.
 func TestAnOverloadDoesNotSustainItself(t *testing.T) {
+	testaid.Long(t, "it simulates thousands of calls")
 	const recovery, lasts = 5 * time.Second, 20 * time.Second
 	for name, c := range map[string]struct {
 		lockers, workers int

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 func liveBytes() int64 {
@@ -39,6 +40,7 @@ func overloadAll(rule *overload.Rule, prefix string, n int, d time.Duration) {
 }
 
 func TestMemoryReturnsAfterManyLocksWereOverloaded(t *testing.T) {
+	testaid.Long(t, "it overloads many locks")
 	const locks = 100_000
 	synctest.Test(t, func(t *testing.T) {
 		var overloaded atomic.Int64

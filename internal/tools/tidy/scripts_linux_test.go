@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -66,7 +67,7 @@ var withoutCompiler = map[string]string{
 
 func TestMakeTestRunsWhatItCanAndListsTheRest(t *testing.T) {
 	for _, status := range []int{0, 3} {
-		out, code := runShell(t, fmt.Sprintf(`STRICT= sh "%s" heavy light %d`, copyOf(t, "test.sh"), status), withoutCompiler)
+		out, code := runShell(t, fmt.Sprintf(`STRICT= sh "%s" units stores TestMainPath %d`, copyOf(t, "test.sh"), status), withoutCompiler)
 		_, rest, _ := strings.Cut(out, "tested without ")
 		without, report, _ := strings.Cut(rest, "\n")
 		listed := strings.Contains(report, "LEFT OUT") && strings.Contains(report, "  gcc: the tests of ")
@@ -76,8 +77,19 @@ func TestMakeTestRunsWhatItCanAndListsTheRest(t *testing.T) {
 	}
 }
 
+func TestMakeTestFailsIfAnyOfItsPartsFails(t *testing.T) {
+	for _, part := range []string{"units", "stores", "./cmd/redlock"} {
+		fakes := maps.Clone(withoutCompiler)
+		fakes["go"] = `case "$*" in test*" ` + part + `") exit 3 ;; esac`
+		out, code := runShell(t, `STRICT= sh "`+copyOf(t, "test.sh")+`" units stores TestMainPath`, fakes)
+		if code != 3 || !strings.Contains(out, "test: FAILED") {
+			t.Errorf("%s fails: exit %d:\n%s", part, code, out)
+		}
+	}
+}
+
 func TestStrictMakeTestFailsIfSomethingIsLeftOut(t *testing.T) {
-	out, code := runShell(t, `STRICT=1 sh "`+copyOf(t, "test.sh")+`" heavy light 0`, withoutCompiler)
+	out, code := runShell(t, `STRICT=1 sh "`+copyOf(t, "test.sh")+`" units stores TestMainPath 0`, withoutCompiler)
 	if code != 1 || !strings.Contains(out, "LEFT OUT") {
 		t.Errorf("exit %d:\n%s", code, out)
 	}

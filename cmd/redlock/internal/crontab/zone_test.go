@@ -122,7 +122,7 @@ func delayed(r *rand.Rand, ticks tickList, limit time.Duration) (starts []time.T
 
 func TestAYearLosesNoRunInSilenceAndHasNoFalseAlarm(t *testing.T) {
 	zones := zones
-	if testaid.RaceDetector { // it makes this arithmetic ten times as slow
+	if testing.Short() || testaid.RaceDetector { // the detector makes this arithmetic ten times as slow
 		zones = zones[:3]
 	}
 	var starts, lost int
