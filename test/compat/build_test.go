@@ -61,13 +61,13 @@ func contender(t *testing.T) cliproc.Client {
 // releasedContender returns the same program, built with the released packages.
 func (r release) releasedContender(t *testing.T) cliproc.Client {
 	t.Helper()
-	r.command(t) // other tests need it anyway, and it leaves the packages in the build cache
-	return r.buildWithReleased(t, contenderDir, quickBuild...)
+	return r.buildWithReleased(t, contenderDir)
 }
 
-// buildWithReleased builds the main.go in a folder with the released packages. flags are for go build.
-func (r release) buildWithReleased(t *testing.T, folder string, flags ...string) cliproc.Client {
+// buildWithReleased builds the main.go in a folder with the released packages.
+func (r release) buildWithReleased(t *testing.T, folder string) cliproc.Client {
 	t.Helper()
+	r.command(t) // other tests need it anyway, and it leaves the packages in the build cache
 	source, name := r.source(t), filepath.Base(folder)
 	// internal/tools/rename changes the program's imports, but not the released source.
 	program := strings.ReplaceAll(readText(t, folder+"/main.go"), modulePath(t, root), modulePath(t, source))
@@ -76,20 +76,35 @@ func (r release) buildWithReleased(t *testing.T, folder string, flags ...string)
 		if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(dir+"/main.go", []byte(program), 0o644)); err != nil {
 			return err
 		}
-		return cliproc.Build(dir, path, flags...)
+		return cliproc.Build(dir, path, r.buildFlags()...)
 	})}
 }
 
-// quickBuild are flags for released source, of which only the libraries are in the build cache. A compiler that
-// does not optimise the rest, and seldom collects its garbage, needs little more than half the time.
-var quickBuild = []string{"-gcflags=work=-N -l -dwarf=false", "-toolexec=env GOGC=400"}
+// unshared are the large parts of an earlier release that today's build does not have in the same version.
+var unshared = []string{
+	"work", "github.com/alicebob/...", "github.com/jackc/pgx/...", "github.com/redis/...", "github.com/yuin/...", "go.etcd.io/...",
+	"go.uber.org/zap/...", "go.yaml.in/...", "golang.org/x/net/...", "golang.org/x/text/...", "google.golang.org/grpc/...",
+}
+
+// buildFlags returns the flags for the released source. With -trimpath, Go finds it in the build cache although its
+// folder differs in each run. What is unshared is compiled without optimisation, which is faster. The latest release
+// is exempt, because it has today's dependencies and many of today's packages.
+func (r release) buildFlags() []string {
+	flags := []string{"-trimpath"}
+	if r.name != releases[len(releases)-1].name {
+		for _, pattern := range unshared {
+			flags = append(flags, "-gcflags="+pattern+"=-N -l -dwarf=false")
+		}
+	}
+	return flags
+}
 
 // command returns the released command.
 func (r release) command(t *testing.T) cliproc.Client {
 	t.Helper()
 	source := r.source(t)
 	return cliproc.Client{Path: built(t, r.name+"-redlock", func(path string) error {
-		return cliproc.Build(source+"/cmd/redlock", path, quickBuild...)
+		return cliproc.Build(source+"/cmd/redlock", path, r.buildFlags()...)
 	})}
 }
 
