@@ -16,8 +16,9 @@ import (
 
 func TestEtcdDoctorWaitsForSlowTLSWhileAMemberIsDown(t *testing.T) {
 	testaid.Long(t, "it waits for slow handshakes")
+	s := site{stores["etcd"](t), t}
 	t.Parallel()
-	site{stores["etcd"](t), t}.run(func(s site, ctx context.Context) error {
+	s.run(func(s site, ctx context.Context) error {
 		target, options := s.slowTLSTarget(slowHandshake)
 		// This address fails at once, because the member itself does not speak TLS.
 		target.Routes[s.Nodes[0].Addr()] = s.Nodes[0].Addr()
@@ -30,9 +31,9 @@ func TestEtcdDoctorWaitsForSlowTLSWhileAMemberIsDown(t *testing.T) {
 
 func TestPostgresDoctorWaitsForSlowTLSAtTheListenURL(t *testing.T) {
 	testaid.Long(t, "it waits for slow handshakes")
-	t.Parallel()
 	s := site{stores["postgres"](t), t}
 	s.initialize()
+	t.Parallel()
 	s.run(func(s site, ctx context.Context) error {
 		target, options := s.slowTLSTarget(slowHandshake)
 		server := s.Nodes[0].Addr()

@@ -68,9 +68,9 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 	testaid.Long(t, "it waits for slow handshakes and whole TTLs")
 	for name, start := range stores {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
 			servers := start(t)
 			site{servers, t}.initialize()
+			t.Parallel() // only now, because servers that start would stall the checks of the other stores
 			for name, check := range checks {
 				t.Run(name, func(t *testing.T) {
 					t.Parallel()
@@ -83,6 +83,7 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 
 func (s site) lockAfterAbandon(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
+	defer lk.Close(ctx)
 	err := trial.Timed(setupSlack, func() error {
 		var callers errgroup.Group
 		for range 32 { // enough to fill a pool
@@ -99,6 +100,7 @@ func (s site) lockAfterAbandon(ctx context.Context) error {
 
 func (s site) holdThroughAbandon(ctx context.Context) error {
 	lk, network := s.proxied(shortTTL)
+	defer lk.Close(ctx)
 	return trial.Timed(heartbeatSlack, func() error {
 		lease, err := lk.TryAcquire(ctx, rand.Text(), nil)
 		if err != nil {
@@ -116,6 +118,7 @@ func (s site) waitThroughAbandon(ctx context.Context) error {
 		return err
 	}
 	lk, network := s.proxied(10 * time.Second)
+	defer lk.Close(ctx)
 	waits := make(chan struct{})
 	signal := sync.OnceFunc(func() { close(waits) })
 	var waiter errgroup.Group
@@ -133,6 +136,7 @@ func (s site) waitThroughAbandon(ctx context.Context) error {
 // Extend is not retried, so it fails if its connection is given up.
 func (s site) extendOverSlowNetwork(ctx context.Context) error {
 	lk, network := s.proxied(longTTL)
+	defer lk.Close(ctx)
 	lease, err := firstLock(ctx, lk)
 	if err != nil {
 		return err
@@ -157,6 +161,7 @@ func (s site) extendOverSlowNetwork(ctx context.Context) error {
 func overSlowTLS(call func(context.Context, *redlock.Locker) error) func(site, context.Context) error {
 	return func(s site, ctx context.Context) error {
 		lk := s.open(s.slowTLSTarget(slowHandshake))
+		defer lk.Close(ctx)
 		return s.within(4*slowHandshake, handshakeSlack, func() error { return call(ctx, lk) })
 	}
 }

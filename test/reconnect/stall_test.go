@@ -20,6 +20,7 @@ const stall = 3 * time.Second
 // The proxies accept no more connections, so the Locker would never get back one that it closes.
 func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 	lk, network := s.proxied(0)
+	defer lk.Close(ctx)
 	lease, err := firstLock(ctx, lk)
 	if err != nil {
 		return err
