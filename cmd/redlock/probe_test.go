@@ -35,9 +35,9 @@ func recipeProbe(t *testing.T) readinessProbe {
 // want checks that the probe exits with code before its timeout.
 func (p readinessProbe) want(t *testing.T, code int, env ...string) {
 	t.Helper()
-	// The slowest answer, ZooKeeper's, takes 4 of the 5 s. The command needs a quarter of a second to start and
-	// exit, and twice as long if it has to share a processor, which the sleeping test does not feel.
-	const slack = 500 * time.Millisecond
+	// The slowest answer, ZooKeeper's, leaves 800 ms of the timeout. A process that starts up waits for a busy
+	// processor up to three times as long as the test, which mostly sleeps.
+	const slack = 250 * time.Millisecond
 	settings := command(t, append(env, "REDLOCK_NODE_TIMEOUT=0", "PATH="+filepath.Dir(binary)))
 	trial.Run(t, func() error {
 		return trial.Timed(slack, func() error {
