@@ -100,9 +100,10 @@ func (v versions) takeTurnsLeading(t *testing.T) {
 	leader := lead(v.first, "ann")
 	firstTerm := cliproc.Token(t, leader.Line())
 	standby := lead(v.second, "bob")
-	if owner := standby.AwaitEvent("waiting").Owner; owner != "ann" {
-		t.Errorf("the standby waits for %q", owner)
-	}
+	// The first such event names no owner if the connection is slow.
+	await.True(t, patience, "the standby waits for ann", func() bool {
+		return slices.ContainsFunc(standby.Events(), func(e cliproc.Event) bool { return e.Event == "waiting" && e.Owner == "ann" })
+	})
 	awaitQueue(t, v.first, "scheduler", "bob")
 
 	v.second.BreakHeld(t, "scheduler")
