@@ -20,7 +20,17 @@ import (
 // Version 0.5 finds a slot and acquires a set in other ways than today's, so either could starve the other.
 func TestContentionUnderBothVersions(t *testing.T) {
 	t.Parallel()
-	old, current := release{name: "cac064ac"}.releasedContender(t), contender(t)
+	for _, r := range releases {
+		if r.contends {
+			t.Run(r.name, func(t *testing.T) {
+				t.Parallel()
+				contend(t, r.releasedContender(t), contender(t))
+			})
+		}
+	}
+}
+
+func contend(t *testing.T, old, current cliproc.Client) {
 	for name, load := range map[string]struct {
 		slots, crowd int
 		many, few    cliproc.Client

@@ -9,7 +9,8 @@ import (
 	"example.com/redlock/internal/testutil/cliproc"
 )
 
-// TestStoredModes opens the keys besteffort and adopted, in the namespaces that modes.sh has filled.
+// TestStoredModes opens the needs of best-effort clients, the key adopted and a self-stored configuration, in the
+// namespaces that modes.sh has filled.
 func TestStoredModes(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -20,7 +21,12 @@ func TestStoredModes(t *testing.T) {
 			current := today(t)
 			// A need counts for only nine days, so the clocks continue shortly after the recording.
 			s := startDurable(t, copyOf(t, r.path("stored", "modes")), clockAt(t, year2100.Add(time.Minute)))
-			t.Run("besteffort", func(t *testing.T) { honoursNeeds(t, s, current) })
+			needsKey := "besteffort"
+			if r.marksSelfStored {
+				needsKey = "needs"
+				t.Run("self-stored", func(t *testing.T) { opensSelfStored(t, s, s.client(current, "")) })
+			}
+			t.Run(needsKey, func(t *testing.T) { honoursNeeds(t, s, current) })
 			t.Run("adopted", func(t *testing.T) { sparesLongLeases(t, s.client(current, "switched")) })
 		})
 	}
@@ -45,6 +51,15 @@ func honoursNeeds(t *testing.T, s servers, c cliproc.Client) {
 	}
 }
 
+// opensSelfStored finds a configuration with a max-ttl of 4 s, which binds only checked clients.
+func opensSelfStored(t *testing.T, s servers, c cliproc.Client) {
+	c.Want(t, exitConfig, "run", "-n", "job", "true")
+	checked := c.With("REDLOCK_MAX_TTL=4s")
+	skipQuarantine(t, s, checked) // only init could have marked the nodes as durable
+	sparesLongLeases(t, checked)
+	bindsOnlyByForce(t, checked, c.With("REDLOCK_BEST_EFFORT=true", "REDLOCK_TTL=1h"))
+}
+
 // sparesLongLeases has a checked client meet two leases of an hour that are older than the configuration.
 // Their holders rely on that time, so the client must not shorten them to max-ttl.
 func sparesLongLeases(t *testing.T, checked cliproc.Client) {
@@ -62,7 +77,7 @@ func TestModesUnderBothVersions(t *testing.T) {
 	s := startBestEffort(t)
 	for _, r := range releases {
 		if r.recordsNeeds {
-			t.Run(r.name+" came first", func(t *testing.T) { givesWay(t, s, r.command(t), today(t)) })
+			t.Run(r.name+" came first", func(t *testing.T) { givesWay(t, r, s) })
 			t.Run(r.name+" switches", func(t *testing.T) { switchToChecked(t, s, r.command(t), today(t)) })
 			t.Run(r.name+" follows a switch", func(t *testing.T) { switchToChecked(t, s, today(t), r.command(t)) })
 		}
@@ -71,14 +86,17 @@ func TestModesUnderBothVersions(t *testing.T) {
 
 const checkedMode = "REDLOCK_BEST_EFFORT=false"
 
-// givesWay has a checked newcomer arrive while a released service holds no lock. That service obeys any
-// configuration, so the newcomer must fail at once, instead of storing one after the quarantine.
-func givesWay(t *testing.T, s servers, service, newcomer cliproc.Client) {
+// givesWay has a checked newcomer arrive while a released service holds no lock. Its init must not shut the service
+// out. A service of 0.5 obeys any configuration, so a run must fail at once too, instead of storing one after the
+// quarantine.
+func givesWay(t *testing.T, r release, s servers) {
 	namespace := newNamespace()
-	service = s.client(service, namespace).With("REDLOCK_TTL=10m")
-	newcomer = s.client(newcomer, namespace).With(checkedMode)
+	service := s.client(r.command(t), namespace).With("REDLOCK_TTL=10m")
+	newcomer := s.client(today(t), namespace).With(checkedMode)
 	token := service.TakesAfter(t, 0, "job")
-	newcomer.Want(t, exitUnavailable, "run", "-w", "5m", "job", "true")
+	if !r.marksSelfStored {
+		newcomer.Want(t, exitUnavailable, "run", "-w", "5m", "job", "true")
+	}
 	newcomer.Want(t, exitConfig, "init")
 	service.TakesAfter(t, token, "-n", "job")
 }

@@ -41,6 +41,7 @@ type statusJSON struct {
 // nodeJSON is what status prints for each node.
 type nodeJSON struct {
 	Standing string `json:"standing"`
+	Error    string `json:"error"`
 }
 
 func status(t *testing.T, c cliproc.Client, name string) statusJSON {

@@ -4,7 +4,6 @@ package compat
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -20,11 +19,36 @@ type clientKind string
 const (
 	checkedNow    clientKind = "checked"
 	checked05     clientKind = "checked 0.5"
+	checked06     clientKind = "checked 0.6"
 	bestEffortNow clientKind = "best effort"
 	bestEffort05  clientKind = "best effort 0.5"
+	bestEffort06  clientKind = "best effort 0.6"
 )
 
-func (k clientKind) checked() bool { return k == checkedNow || k == checked05 }
+func (k clientKind) checked() bool { return strings.HasPrefix(string(k), string(checkedNow)) }
+
+// releaseOf has the release of each kind of client that is not today's.
+var releaseOf = map[clientKind]release{
+	checked05: {name: "cac064ac"}, bestEffort05: {name: "cac064ac"},
+	checked06: {name: "713a95c8"}, bestEffort06: {name: "713a95c8"},
+}
+
+// pairs returns the clients that meet, in the order of their arrival. Those of 0.6 meet only today's, because no
+// change can affect two released clients. The pairs of two 0.5 clients remain as evidence for CHANGELOG.md.
+func pairs() (list [][2]clientKind) {
+	kinds := []clientKind{checkedNow, checked05, bestEffortNow, bestEffort05}
+	for _, a := range kinds {
+		for _, b := range kinds {
+			list = append(list, [2]clientKind{a, b})
+		}
+	}
+	for _, old := range []clientKind{checked06, bestEffort06} {
+		for _, current := range []clientKind{checkedNow, bestEffortNow} {
+			list = append(list, [2]clientKind{old, current}, [2]clientKind{current, old})
+		}
+	}
+	return list
+}
 
 // shutOut has the client that gets no locks, by the order in which two clients first use an empty server. It applies
 // only if the best-effort TTL exceeds max-ttl. CHANGELOG.md must list these pairs.
@@ -43,21 +67,19 @@ type pairTTLs struct{ checked, bestEffort time.Duration }
 // TestEveryPairOfModes lets two clients use one server without init, before and after an empty restart.
 func TestEveryPairOfModes(t *testing.T) {
 	t.Parallel()
-	kinds := []clientKind{checkedNow, checked05, bestEffortNow, bestEffort05}
-	s := independent(fixture.StartRedis(t, 1))
 	for _, ttls := range []pairTTLs{{30 * time.Second, 30 * time.Second}, {time.Minute, 10 * time.Minute}} {
-		for _, a := range kinds {
-			for _, b := range kinds {
-				t.Run(fmt.Sprintf("%s, %s, %v", a, b, ttls.bestEffort), func(t *testing.T) {
-					p := pairRun{t: t, servers: s, namespace: newNamespace(), ttls: ttls}
-					p.useEmptyServer(a, b)
-					p.restartEmpty()
-					p.useEmptyServer(b, a)
-					if !a.checked() {
-						p.holdAcrossRestart(a, b)
-					}
-				})
-			}
+		for _, pair := range pairs() {
+			a, b := pair[0], pair[1]
+			t.Run(fmt.Sprintf("%s, %s, %v", a, b, ttls.bestEffort), func(t *testing.T) {
+				t.Parallel()
+				p := pairRun{t: t, servers: independent(fixture.StartRedis(t, 1)), namespace: newNamespace(), ttls: ttls}
+				p.useEmptyServer(a, b)
+				p.restartEmpty()
+				p.useEmptyServer(b, a)
+				if !a.checked() {
+					p.holdAcrossRestart(a, b)
+				}
+			})
 		}
 	}
 }
@@ -79,8 +101,8 @@ func (p pairRun) ttl(k clientKind) time.Duration {
 
 func (p pairRun) command(k clientKind) cliproc.Client {
 	c := today(p.t)
-	if k == checked05 || k == bestEffort05 {
-		c = command05(p.t)
+	if r, ok := releaseOf[k]; ok {
+		c = r.command(p.t)
 	}
 	c = p.client(c, p.namespace).With("REDLOCK_TTL=" + p.ttl(k).String())
 	if k.checked() {
@@ -175,8 +197,4 @@ func (p pairRun) wantRefused(rival clientKind, refusal int, deadline time.Time) 
 	if left := time.Duration(millis) * time.Millisecond; left < time.Until(deadline) {
 		p.t.Errorf("%s has shortened the lease to %v", rival, left)
 	}
-}
-
-func command05(t *testing.T) cliproc.Client {
-	return releases[slices.IndexFunc(releases, func(r release) bool { return r.name == "cac064ac" })].command(t)
 }

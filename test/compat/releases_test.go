@@ -26,8 +26,16 @@ type release struct {
 	reclaims bool
 	// findsDeadlocks is true if it detects that all holders of a semaphore wait for a second slot.
 	findsDeadlocks bool
-	// recordsNeeds is true if it writes the Redis keys besteffort and adopted. Its folder then has stored/modes.sh.
+	// recordsNeeds is true if it records what best-effort clients need, and writes the Redis key adopted. Its folder
+	// then has stored/modes.sh.
 	recordsNeeds bool
+	// marksSelfStored is true if only its init binds best-effort clients. Their needs are then in the key needs
+	// instead of besteffort.
+	marksSelfStored bool
+	// recordsMember is true if it stores which member of a Cluster has a hash slot, in the key term.
+	recordsMember bool
+	// contends is true if it has the API that testdata/contender uses.
+	contends bool
 	// monitorRecovers is true if its monitor ends the quarantine after a restart.
 	monitorRecovers bool
 	// mysqlGate is true if its sqlgate supports MySQL and MariaDB. Its folder then has the program gate.
@@ -71,6 +79,24 @@ var releases = []release{
 		reclaims:        true,
 		findsDeadlocks:  true,
 		recordsNeeds:    true,
+		contends:        true,
+		monitorRecovers: true,
+		mysqlGate:       true,
+		revision:        2,
+	},
+	{
+		name:            "713a95c8",
+		stores:          []store{redis, postgres, etcd, zooKeeper, cluster, sentinel, bestEffort},
+		scriptArgs:      urlArgs,
+		recipes:         true,
+		schedules:       true,
+		history:         true,
+		reclaims:        true,
+		findsDeadlocks:  true,
+		recordsNeeds:    true,
+		marksSelfStored: true,
+		recordsMember:   true,
+		contends:        true,
 		monitorRecovers: true,
 		mysqlGate:       true,
 		revision:        2,

@@ -5,6 +5,8 @@ package compat
 import (
 	"fmt"
 	"net"
+	"regexp"
+	"slices"
 	"syscall"
 	"testing"
 
@@ -67,11 +69,18 @@ func (v versions) obeyLaterRevision(t *testing.T) {
 	v.second.Want(t, exitConfig, "run", "next", "true")
 }
 
-// TestRevisionsAreAsReleased guards the recordings that lie outside testdata.
+var sqlComment = regexp.MustCompile(`\s*--.*`)
+
+// TestRevisionsAreAsReleased guards the recordings that lie outside testdata. Each is the schema of the first release
+// with that revision. Later releases may have reworded its comments.
 func TestRevisionsAreAsReleased(t *testing.T) {
 	forEachRelease(t, func(t *testing.T, r release) {
 		recording := fmt.Sprintf("%s/postgres/testdata/revision%d.sql", root, r.revision)
-		if readText(t, recording) != readText(t, r.source(t)+"/postgres/schema.sql") {
+		recorded, released := readText(t, recording), readText(t, r.source(t)+"/postgres/schema.sql")
+		if first := slices.IndexFunc(releases, func(e release) bool { return e.revision == r.revision }); releases[first].name != r.name {
+			recorded, released = sqlComment.ReplaceAllString(recorded, ""), sqlComment.ReplaceAllString(released, "")
+		}
+		if recorded != released {
 			t.Errorf("%s is not the schema.sql of %s", recording, r.name)
 		}
 	})

@@ -86,5 +86,5 @@ func optionalTLSArgs(t *testing.T, s servers) []string {
 	return append([]string{s.url}, tlsArgs(t, s)...)
 }
 
-// urlArgs are the arguments of the script of cac064ac.
+// urlArgs are the arguments of the scripts since cac064ac.
 func urlArgs(_ *testing.T, s servers) []string { return []string{s.url} }

@@ -12,9 +12,9 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// selfStore has a checked client store its configuration on empty servers. It credits them with the time of a
-// quarantine, instead of waiting for it.
-func selfStore(t *testing.T, s servers, checked cliproc.Client) {
+// skipQuarantine has a checked client end the quarantine in the default namespace, by crediting the servers with its
+// time instead of waiting. On empty servers, the client then stores its configuration.
+func skipQuarantine(t *testing.T, s servers, checked cliproc.Client) {
 	await.True(t, patience, "all nodes vote", func() bool {
 		checked.Start(t, "run", "-w", "1", "job", "true").Wait()
 		for _, master := range s.masters {
@@ -27,7 +27,7 @@ func selfStore(t *testing.T, s servers, checked cliproc.Client) {
 }
 
 // TestSelfStoredConfigurationEverywhere has a client store its configuration on each kind of deployment. Neither it
-// nor a checked client of 0.5 may then harm a best-effort client, until an operator forces init.
+// nor a checked client of 0.5 or later may then harm a best-effort client, until an operator forces init.
 func TestSelfStoredConfigurationEverywhere(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) servers{
@@ -41,18 +41,30 @@ func TestSelfStoredConfigurationEverywhere(t *testing.T) {
 			checked := s.client(today(t), "")
 			service := checked.With("REDLOCK_BEST_EFFORT=true", "REDLOCK_TTL=1h")
 			service.Want(t, 0, "acquire", "exclusive")
-			selfStore(t, s, checked)
+			skipQuarantine(t, s, checked)
 			service.Want(t, 0, "acquire", "--shared", "shared")
 			sparesLongLeases(t, checked)
-			sparesLongLeases(t, s.client(command05(t), ""))
-			checked.Want(t, exitConfig, "init")
-			service.Want(t, 0, "run", "job", "true")
-
-			checked.Want(t, 0, "init", "--force")
-			sparesLongLeases(t, checked)
-			service.Want(t, exitConfig, "run", "job", "true")
+			for _, r := range releases {
+				if r.recordsNeeds {
+					sparesLongLeases(t, s.client(r.command(t), ""))
+				}
+				if r.marksSelfStored {
+					r.command(t).With(service.Env...).Want(t, 0, "run", "job", "true")
+				}
+			}
+			bindsOnlyByForce(t, checked, service)
 		})
 	}
+}
+
+// bindsOnlyByForce has init meet a self-stored configuration that does not suit a best-effort service.
+func bindsOnlyByForce(t *testing.T, checked, service cliproc.Client) {
+	checked.Want(t, exitConfig, "init")
+	service.Want(t, 0, "run", "job", "true")
+
+	checked.Want(t, 0, "init", "--force")
+	sparesLongLeases(t, checked)
+	service.Want(t, exitConfig, "run", "job", "true")
 }
 
 // TestReleasesUseASelfStoredConfiguration checks that earlier versions accept and preserve the mark in the guard, and
@@ -63,7 +75,7 @@ func TestReleasesUseASelfStoredConfiguration(t *testing.T) {
 		s := independent(fixture.StartRedis(t, 1))
 		s.env = append(s.env, "REDLOCK_MAX_TTL="+ttl.String())
 		old, current := s.client(r.command(t), ""), s.client(today(t), "")
-		selfStore(t, s, current)
+		skipQuarantine(t, s, current)
 		s.nodes.Text(0, "SAVE")
 		s.nodes.Kill(0)
 		s.nodes.Restart(0)

@@ -14,6 +14,9 @@ import (
 // holder of each name has a larger token. The folder also has what that command printed.
 func opensStored(t *testing.T, r release, s servers, folder string) {
 	c := s.client(today(t), "").With("REDLOCK_MAX_TTL=30m")
+	if r.recordsMember && s.isCluster() {
+		findsSlotsMoved(t, c)
+	}
 	if s.forgets {
 		endQuarantine(t, c)
 	}
@@ -59,6 +62,16 @@ func extendsHistory(t *testing.T, c cliproc.Client, s servers) {
 	c.Want(t, 0, "init", "--reconfigure", "--quorum", "3")
 	if after := replaced(); len(before) != 1 || len(after) != 2 || after[0] != before[0] {
 		t.Errorf("the replaced configurations were %q, and are %q", before, after)
+	}
+}
+
+// findsSlotsMoved checks that the key term is understood. It names members of the recorded Cluster, so the restored
+// slots count as migrated. Without it, the reason for their quarantine would be a restart.
+func findsSlotsMoved(t *testing.T, c cliproc.Client) {
+	for line := range strings.Lines(c.Want(t, exitUnavailable, "status", "--json")) {
+		if !strings.Contains(cliproc.Decode[nodeJSON](t, line).Error, "moved to another master") {
+			t.Errorf("the slot is not reported as moved: %s", line)
+		}
 	}
 }
 

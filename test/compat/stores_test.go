@@ -118,6 +118,8 @@ func startZooKeeper(t *testing.T, dir string) (servers, *zkserver.Cluster) {
 
 func (s servers) isPostgres() bool { return strings.HasPrefix(s.url, "postgres:") }
 
+func (s servers) isCluster() bool { return strings.HasPrefix(s.url, "redis+cluster:") }
+
 // keepsNames reports whether the store supports handles, minimum holds and periods.
 func (s servers) keepsNames() bool { return !strings.HasPrefix(s.url, "zk:") }
 

@@ -1,0 +1,13 @@
+CREATE TABLE `redlock_gate` (
+  `resource` varbinary(2048) NOT NULL,
+  `exclusive_token` bigint(20) NOT NULL,
+  `shared_token` bigint(20) NOT NULL,
+  `opened` bigint(20) NOT NULL,
+  PRIMARY KEY (`resource`)
+) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_general_ci ROW_FORMAT=DYNAMIC;
+INSERT INTO redlock_gate VALUES
+  ('Report', 30, 0, 1),
+  ('invoice/42 ü%', 4102444800000001, 0, 1),
+  ('report', 10, 20, 1),
+  ('report ', 50, 0, 1),
+  ('réport', 40, 0, 1);
