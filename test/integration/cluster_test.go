@@ -169,14 +169,7 @@ func (c realCluster) isOperated(t *testing.T) {
 
 func (c realCluster) isFoundWell(t *testing.T) {
 	lk := open(t, c.urls(), &redlock.Options{Namespace: "doctor", MaxTTL: calmTimeout})
-	var findings []redlock.Finding
-	var err error
-	await.True(t, 3*patience, "doctor reaches all slots in time", func() bool {
-		findings, err = lk.Doctor(t.Context())
-		return !slices.ContainsFunc(findings, func(f redlock.Finding) bool {
-			return f.Check == "reachable" && f.Severity != redlock.SeverityOK
-		})
-	})
+	findings, err := examine(t, lk, nodeTimeout, reachesAllBut(0))
 	if err != nil {
 		t.Error(err)
 	}
@@ -296,7 +289,7 @@ func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 			return len(askMember(t, s, "PUBSUB", "CHANNELS", "moved:wake:*").([]any)) == n
 		})
 	}
-	isWoken(t, holder, other)
+	wantWakes(t, holder, other)
 
 	held := mustAcquire(t, holder, "x", nil)
 	waiter := enqueue(t, other, "x", redlock.AcquireOptions{})
@@ -308,17 +301,5 @@ func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 	listening(to, 2)
 	release(t, held)
 	release(t, waiter.want(t))
-	isWoken(t, holder, other)
-}
-
-// isWoken waits for a handover that comes well before the waiter would have looked by itself.
-func isWoken(t *testing.T, holder, other *redlock.Locker) {
-	t.Helper()
-	await.True(t, patience, "a waiter is woken", func() bool {
-		held := mustAcquire(t, holder, "woken", nil)
-		waiter := enqueue(t, other, "woken", redlock.AcquireOptions{})
-		release(t, held)
-		release(t, waiter.want(t))
-		return waiter.took < heartbeat*3/4
-	})
+	wantWakes(t, holder, other)
 }

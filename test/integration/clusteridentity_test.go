@@ -99,9 +99,12 @@ func (c twoClusters) testNewClient(t *testing.T) {
 }
 
 func (c twoClusters) testTie(t *testing.T) {
-	await.True(t, patience, "a new client refuses to guess", func() bool {
+	unlessStalled(t, loginTimeout, func() error {
 		lk := c.open(t, seededBy(c.stranger, c.members[0])[0], new(clientNetwork))
-		return strings.Contains(fmt.Sprint(lk.Nodes(t.Context())[0].Err), "belong to different clusters")
+		if err := lk.Nodes(t.Context())[0].Err; !strings.Contains(fmt.Sprint(err), "belong to different clusters") {
+			return fmt.Errorf("a new client does not refuse to guess: %v", err)
+		}
+		return nil
 	})
 }
 

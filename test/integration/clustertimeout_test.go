@@ -2,7 +2,6 @@ package integration
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,13 +37,17 @@ func TestClusterNodeTimeout(t *testing.T) {
 			o := shortOptions()
 			o.Namespace = tt.namespace
 			lk := open(t, []string{tt.url}, o)
-			await.True(t, 3*patience, fmt.Sprintf("doctor finds %q", tt.findings), func() bool {
-				findings, _ := lk.Doctor(t.Context())
+			_, _ = examine(t, lk, loginTimeout, func(findings []redlock.Finding) error {
 				var text string
 				for _, f := range findings {
 					text += fmt.Sprintf("%s %s: %s\n", f.Severity, f.Check, f.Text)
 				}
-				return !slices.ContainsFunc(tt.findings, func(want string) bool { return !strings.Contains(text, want) })
+				for _, want := range tt.findings {
+					if !strings.Contains(text, want) {
+						return fmt.Errorf("doctor does not find %q", want)
+					}
+				}
+				return nil
 			})
 
 			began := time.Now()

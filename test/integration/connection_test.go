@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
@@ -77,6 +79,22 @@ func (n *nat) each(do func(*faultproxy.Proxy)) {
 	}
 }
 
+// inSilenceTicks times a call in the way that a client times a silent connection: it counts short sleeps,
+// which leaves out stalls. A client that waits for the connection's timeout needs two seconds of them on any machine.
+func inSilenceTicks(call func() error) (took time.Duration, err error) {
+	const tick = 25 * time.Millisecond
+	done := make(chan error)
+	go func() { done <- call() }()
+	for {
+		select {
+		case err := <-done:
+			return took, err
+		case <-time.After(tick):
+			took += tick
+		}
+	}
+}
+
 func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
 	t.Parallel()
 	inEachTopology(t, func(t *testing.T, url string, o redlock.Options) {
@@ -87,32 +105,53 @@ func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
 		if o.BestEffort {
 			limit += 600 * time.Millisecond // the pause for holders
 		}
-		// A busy machine can spoil a try, whereas waiting for the connection's timeout spoils all.
-		await.True(t, patience, "the lock is quick, and the lease survives", func() bool {
+		tries := 0
+		trial.Run(t, func() error {
+			tries++
 			idle, holder := dialOpen(t, url, &redisnode.Hooks{Dial: n.dial}, o), dialOpen(t, url, &redisnode.Hooks{Dial: n.dial}, o)
 			defer closeLocker(t, idle)
 			defer closeLocker(t, holder)
-			_ = mustAcquire(t, idle, "before", nil).Release(t.Context()) // only the connections matter
-			held := mustAcquire(t, holder, "held", nil)
-			elapse(200 * time.Millisecond)
-			n.each(func(p *faultproxy.Proxy) { p.Abandon(false) })
-			began := time.Now()
-			_, err := idle.TryAcquire(t.Context(), "after", nil)
-			took := time.Since(began)
-			elapse(o.TTL - took)
-			t.Logf("the lock took %v (%v); the lease: %v", took, err, context.Cause(held.Context()))
-			return err == nil && took < limit && held.Context().Err() == nil
+			var held *redlock.Lease
+			var dropped time.Time
+			var slow error
+			// The logins are timed too, because a client allows twice their duration before it replaces a
+			// connection. Each slack is therefore half of the time that the client has to spare.
+			lost := trial.Timed(600*time.Millisecond, func() error {
+				slow = trial.Timed(200*time.Millisecond, func() error {
+					_ = mustAcquire(t, idle, fmt.Sprint("before", tries), nil).Release(t.Context()) // only the connections matter
+					held = mustAcquire(t, holder, fmt.Sprint("held", tries), nil)
+					elapse(200 * time.Millisecond)
+					n.each(func(p *faultproxy.Proxy) { p.Abandon(false) })
+					dropped = time.Now()
+					took, err := inSilenceTicks(func() error {
+						_, err := idle.TryAcquire(t.Context(), fmt.Sprint("after", tries), nil)
+						return err
+					})
+					t.Logf("the lock took %v", took)
+					if err != nil || took >= limit {
+						return fmt.Errorf("TryAcquire returned %v after %v, want a lease within %v", err, took, limit)
+					}
+					return nil
+				})
+				await.True(t, patience, "the lease is renewed on a new connection, or lost", func() bool {
+					return held.Deadline().After(dropped.Add(o.TTL)) || held.Context().Err() != nil
+				})
+				return context.Cause(held.Context())
+			})
+			return errors.Join(slow, lost)
 		})
 	})
 }
+
+// replaceGrace is how long a client keeps a silent connection after its probe on a new one was answered.
+const replaceGrace = 50 * time.Millisecond
 
 // The server answers a login meanwhile, so it could be taken for a healthy one behind a dead connection.
 func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 1)
 	closeLocker(t, rs.open(nil))
-	// On a busy machine the pause can end before the client probes the server, so there may be several tries.
-	await.True(t, patience, "the client probes the server once, and keeps its connection", func() bool {
+	trial.Run(t, func() error {
 		var dials atomic.Int64
 		lk := dialOpen(t, rs.URLs()[0], &redisnode.Hooks{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			dials.Add(1)
@@ -120,14 +159,40 @@ func TestAPauseOfWritesCostsNoConnection(t *testing.T) {
 		}}, redlock.Options{TTL: longTTL, NodeTimeout: answerTime})
 		defer closeLocker(t, lk)
 		held := mustAcquire(t, lk, "x", nil)
-		before := connected(rs)
+		connection := onlyConnection(rs)
 		dials.Store(0)
-		rs.Text(0, "CLIENT", "PAUSE", "700", "WRITE")
-		err := held.Extend(t.Context())
-		after := connected(rs)
-		t.Logf("Extend returned %v after %d dials; the connections %v became %v", err, dials.Load(), before, after)
-		lostOne := slices.ContainsFunc(before, func(id string) bool { return !slices.Contains(after, id) })
-		return err == nil && dials.Load() == 1 && !lostOne
+		probedAndKept := func(when string) error {
+			if now := connected(rs); dials.Load() != 1 || !slices.Contains(now, connection) {
+				return fmt.Errorf("%s: %d dials and the connections %v, want one probe and %s", when, dials.Load(), now, connection)
+			}
+			return nil
+		}
+
+		rs.Text(0, "CLIENT", "PAUSE", fmt.Sprint(endless.Milliseconds()), "WRITE")
+		extended := make(chan error, 1)
+		// The pause lasts for half a second, and the client gives up after two.
+		during := trial.Timed(time.Second, func() error {
+			go func() { extended <- held.Extend(t.Context()) }()
+			await.True(t, patience, "the client probes the server, or gives up", func() bool { return dials.Load() > 0 || len(extended) > 0 })
+			elapse(5 * replaceGrace)
+			if len(extended) > 0 {
+				return fmt.Errorf("Extend returned %v during the pause, after %d dials", <-extended, dials.Load())
+			}
+			return probedAndKept("during the pause")
+		})
+		if during != nil {
+			rs.Text(0, "CLIENT", "UNPAUSE")
+			return during
+		}
+		// The server now answers the probe and the extension, in any order.
+		return trial.Timed(replaceGrace, func() error {
+			rs.Text(0, "CLIENT", "UNPAUSE")
+			if err := <-extended; err != nil {
+				return err
+			}
+			elapse(2 * replaceGrace)
+			return probedAndKept("after the pause")
+		})
 	})
 }
 
@@ -211,17 +276,35 @@ func TestASubscriptionLeavesADemotedMasterOfACluster(t *testing.T) {
 // of loss. It notices the dead connection first, because the holder's next ping is half a second away.
 func TestAHolderReclaimsFirstAfterASilentFailover(t *testing.T) {
 	t.Parallel()
-	// A busy machine can make the holder late in one try, whereas too short a pause fails all.
-	await.True(t, patience, "the rival is kept out", func() bool {
+	const (
+		// holderNeeds is the time until the holder's next ping, and until it gives up waiting for the answer.
+		holderNeeds = 750 * time.Millisecond
+		// The rival's pause leaves the holder 100 ms to spare, but a delay of its login counts twice.
+		slack = 50 * time.Millisecond
+	)
+	trial.Run(t, func() error {
 		rs := start(t, 2)
 		proxy := fixture.Proxy(t, rs.Servers[0].Addr())
 		o := &redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout}
-		rival := openBlank(t, []string{proxy.URL()}, o)
+		rival, holder := openBlank(t, []string{proxy.URL()}, o), openBlank(t, []string{proxy.URL()}, o)
 		caughtUp(t, rival, 0)
-		mustAcquire(t, openBlank(t, []string{proxy.URL()}, o), "x", nil)
-		proxy.Retarget(rs.Servers[1].Addr())
-		proxy.Abandon(false)
-		_, err := rival.TryAcquire(t.Context(), "x", nil)
-		return errors.Is(err, redlock.ErrHeld)
+		return trial.Timed(slack, func() error {
+			mustAcquire(t, holder, "x", nil)
+			// A request in flight, such as the announcement of the TTL, would reveal the drop before the ping.
+			elapse(100 * time.Millisecond)
+			caughtUp(t, holder, 0)
+			proxy.Retarget(rs.Servers[1].Addr())
+			proxy.Abandon(false)
+			dropped := time.Now()
+			_, err := rival.TryAcquire(t.Context(), "x", nil)
+			took := time.Since(dropped)
+			if err == nil && took < holderNeeds { // a stall cannot make the rival early
+				t.Fatalf("the rival got the held lock after only %v", took)
+			}
+			if !errors.Is(err, redlock.ErrHeld) {
+				return fmt.Errorf("the rival's TryAcquire returned %v after %v, want ErrHeld", err, took)
+			}
+			return nil
+		})
 	})
 }

@@ -109,10 +109,13 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			failing.Store(true)
 			lk := dialOpen(t, rs.URLs()[0], hooks, redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: 200 * time.Millisecond})
-			await.True(t, patience, "the caller is told the cause", func() bool {
+			unlessStalled(t, nodeTimeout, func() error {
 				_, err := lk.Acquire(t.Context(), "x", nil)
 				wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
-				return errors.Is(votes(t, err)[0].Err, failure)
+				if !errors.Is(votes(t, err)[0].Err, failure) {
+					return fmt.Errorf("the caller is not told the cause: %w", err)
+				}
+				return nil
 			})
 			failing.Store(false)
 			awaitRecovery(t, lk)

@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -230,28 +231,53 @@ func (rs *redisServers) addThird(third redisserver.Options) {
 	closeLocker(t, lk) // or it might write to a node that the test has spoiled
 }
 
-// doctor returns what Doctor finds, without what is well, and its error. On a busy machine any node
-// may seem slow, so it asks again if more nodes are hard to reach than the test has arranged.
-func doctor(t *testing.T, lk *redlock.Locker, unreachable int) (findings []redlock.Finding, err error) {
+// examine returns what Doctor finds, and its error. It fails the test unless the findings pass check,
+// but asks again after a stall of slack, because any node may then seem slow.
+func examine(t *testing.T, lk *redlock.Locker, slack time.Duration, check func([]redlock.Finding) error) (findings []redlock.Finding, err error) {
 	t.Helper()
-	await.True(t, 3*patience, fmt.Sprintf("doctor reaches all nodes but %d", unreachable), func() bool {
+	unlessStalled(t, slack, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 		defer cancel()
 		findings, err = lk.Doctor(ctx)
-		findings = slices.DeleteFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK })
-		reached := slices.DeleteFunc(slices.Clone(findings), func(f redlock.Finding) bool { return f.Check == "reachable" })
-		return len(findings)-len(reached) <= unreachable
+		if wrong := check(findings); wrong != nil {
+			return fmt.Errorf("%w; doctor returns %+v, %v", wrong, findings, err)
+		}
+		return nil
 	})
 	return findings, err
 }
 
-// awaitFinding asks Doctor until it has a finding. On a crowded machine it may only find that the
-// node is too slow.
-func awaitFinding(t *testing.T, lk *redlock.Locker, what string, wanted func(redlock.Finding) bool) {
+// problems leaves out the findings that say that all is well.
+func problems(findings []redlock.Finding) []redlock.Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f redlock.Finding) bool { return f.Severity == redlock.SeverityOK })
+}
+
+// reachesAllBut is a check that no more nodes are hard to reach than the test has arranged.
+func reachesAllBut(arranged int) func([]redlock.Finding) error {
+	return func(findings []redlock.Finding) error {
+		unreachable := slices.DeleteFunc(problems(findings), func(f redlock.Finding) bool { return f.Check != "reachable" })
+		if len(unreachable) > arranged {
+			return fmt.Errorf("%d nodes are hard to reach, want %d", len(unreachable), arranged)
+		}
+		return nil
+	}
+}
+
+// doctor returns the problems that Doctor finds, and its error.
+func doctor(t *testing.T, lk *redlock.Locker, unreachable int) ([]redlock.Finding, error) {
 	t.Helper()
-	await.True(t, patience, "doctor finds "+what, func() bool {
-		findings, _ := lk.Doctor(t.Context())
-		return slices.ContainsFunc(findings, wanted)
+	findings, err := examine(t, lk, nodeTimeout, reachesAllBut(unreachable))
+	return problems(findings), err
+}
+
+// wantFinding fails unless Doctor has a certain finding.
+func wantFinding(t *testing.T, lk *redlock.Locker, what string, wanted func(redlock.Finding) bool) {
+	t.Helper()
+	_, _ = examine(t, lk, loginTimeout, func(findings []redlock.Finding) error {
+		if !slices.ContainsFunc(findings, wanted) {
+			return errors.New("doctor does not find " + what)
+		}
+		return nil
 	})
 }
 
@@ -382,11 +408,15 @@ func TestDoctorOfClocks(t *testing.T) {
 			rs := startThree(t, rest, redisserver.Options{Clock: clock})
 			lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 			tt.spoil(clock)
-			findings, err := doctor(t, lk, 0)
-			// What is not sure is no finding, and on a busy machine it is not sure when a clock was read.
-			for try := 1; try < 5 && len(findings) < len(tt.finds); try++ {
-				findings, err = doctor(t, lk, 0)
-			}
+			// Doctor watches a clock for a second, and reports only what is certain. An error of 8 % is
+			// certain to exceed the permitted 1 % unless its two readings take 70 ms.
+			findings, err := examine(t, lk, 60*time.Millisecond, func(findings []redlock.Finding) error {
+				if len(problems(findings)) < len(tt.finds) {
+					return fmt.Errorf("doctor does not find %q", tt.finds)
+				}
+				return reachesAllBut(0)(findings)
+			})
+			findings = problems(findings)
 			if err != nil {
 				t.Error(err)
 			}

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
@@ -53,7 +54,7 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var s redlock.NodeState
-			newcomers(t, append(good.URLs(), tt.url(t)), func(lk *redlock.Locker) bool {
+			wantNewcomersRefused(t, append(good.URLs(), tt.url(t)), func(lk *redlock.Locker) bool {
 				s = lk.Nodes(t.Context())[2]
 				return s.Standing == "unfit"
 			})
@@ -69,14 +70,19 @@ func TestUnfitReasonsOfServers(t *testing.T) {
 	}
 }
 
-// newcomers opens one new client after the other, until one is refused. A client waits only briefly
-// to hear that it may not subscribe, so on a busy machine the first ones may miss that.
-func newcomers(t *testing.T, urls []string, refused func(*redlock.Locker) bool) {
+// wantNewcomersRefused fails unless new clients are refused.
+func wantNewcomersRefused(t *testing.T, urls []string, refused func(*redlock.Locker) bool) {
 	t.Helper()
-	await.True(t, patience, "a new client is refused", func() bool {
+	const subscribeTimeout = 100 * time.Millisecond // how long a client waits to hear that it may not subscribe
+	trial.Run(t, func() error {
 		lk := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: endless})
 		defer closeLocker(t, lk)
-		return refused(lk)
+		return trial.Timed(subscribeTimeout, func() error {
+			if !refused(lk) {
+				return errors.New("a new client is not refused")
+			}
+			return nil
+		})
 	})
 }
 
@@ -238,7 +244,7 @@ func TestAQueueThatCannotBeUsed(t *testing.T) {
 			t.Logf("after %v: %v", w.took, w.err)
 
 			var err error
-			newcomers(t, urls, func(late *redlock.Locker) bool {
+			wantNewcomersRefused(t, urls, func(late *redlock.Locker) bool {
 				err = refusal(t, late, "y")
 				return err != nil
 			})

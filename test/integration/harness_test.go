@@ -27,6 +27,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fault"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -44,6 +45,8 @@ const (
 	answerTime = 2 * time.Second
 	// nodeTimeout is a node timeout that a busy machine does not reach by itself.
 	nodeTimeout = 500 * time.Millisecond
+	// loginTimeout is how long the library waits for a login, or for a sentinel.
+	loginTimeout = time.Second
 )
 
 var quiet = slog.New(slog.DiscardHandler)
@@ -149,8 +152,10 @@ func declare(t testing.TB, lk *redlock.Locker) {
 	// On a crowded machine Init may time out on a node that answers a moment later.
 	const tries = 5
 	for range tries {
+		began := time.Now()
 		_, err := lk.Init(t.Context(), &redlock.InitOptions{Force: !records})
-		if err == nil || records || !slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared) {
+		timedOut := err != nil && time.Since(began) >= loginTimeout
+		if !timedOut || records || !slices.ContainsFunc(lk.Nodes(t.Context()), isUndeclared) {
 			return
 		}
 	}
@@ -160,13 +165,13 @@ func isUndeclared(s redlock.NodeState) bool {
 	return !s.HasRecords && (s.Standing == string(protocol.StandingNew) || s.Standing == string(protocol.StandingQuarantined))
 }
 
-// initNodes is Init on nodes that all answer. Init gives each request two seconds, which a crowded
+// initNodes is Init on nodes that all answer. A login has one second and a request two, which a crowded
 // machine can miss, so it is repeated after a timeout.
 func initNodes(t testing.TB, lk *redlock.Locker, o *redlock.InitOptions) (states []redlock.NodeState, err error) {
 	t.Helper()
 	await.True(t, patience, "the nodes answer Init in time", func() bool {
 		states, err = lk.Init(t.Context(), o)
-		return !errors.Is(err, context.DeadlineExceeded)
+		return !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, os.ErrDeadlineExceeded)
 	})
 	return states, err
 }
@@ -362,6 +367,13 @@ func refusal(t testing.TB, lk *redlock.Locker, name string) error {
 		t.Errorf("acquire %s does not give up: %v", name, err)
 	}
 	return err
+}
+
+// unlessStalled fails the test if check fails. It repeats the check only if the machine has meanwhile
+// stalled for slack, which is the delay that the library can absorb.
+func unlessStalled(t testing.TB, slack time.Duration, check func() error) {
+	t.Helper()
+	trial.Once(t, func() error { return trial.Timed(slack, check) })
 }
 
 // wantErrors fails unless err is all of want and none of not.

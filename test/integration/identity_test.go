@@ -111,11 +111,7 @@ func TestReplicaForAMoment(t *testing.T) {
 	warmUp(t, lk)
 	rs.Freeze(1) // it sends no data, so the guard stays
 	defer rs.Thaw(1)
-	var connections []string
-	await.True(t, patience, "the client has one connection", func() bool {
-		connections = connected(rs)
-		return len(connections) == 1
-	})
+	connection := onlyConnection(rs)
 	rs.Inject(fault.Demote(rs.Servers[1].Addr()), 0)
 	rs.Inject(fault.Promote, 0)
 
@@ -123,8 +119,8 @@ func TestReplicaForAMoment(t *testing.T) {
 	defer cancel()
 	_, err := lk.TryAcquire(ctx, "x", nil)
 	wantErrors(t, err, []error{redlock.ErrQuarantined})
-	if now := connected(rs); !slices.Contains(now, connections[0]) {
-		t.Errorf("the connection %s did not live through it: %v", connections[0], now)
+	if now := connected(rs); !slices.Contains(now, connection) {
+		t.Errorf("the connection %s did not live through it: %v", connection, now)
 	}
 	rs.awaitNoLeases(0)
 }
@@ -137,4 +133,15 @@ func connected(rs *redisServers) (ids []string) {
 		}
 	}
 	return ids
+}
+
+// onlyConnection waits until the library has closed all connections but one, and returns that one's id.
+func onlyConnection(rs *redisServers) string {
+	rs.T.Helper()
+	var ids []string
+	await.True(rs.T, patience, "the client has one connection", func() bool {
+		ids = connected(rs)
+		return len(ids) == 1
+	})
+	return ids[0]
 }

@@ -63,7 +63,7 @@ func TestAServerWhoseInfoLacksAFieldIsUnfit(t *testing.T) {
 		if _, err := lk.Acquire(t.Context(), "x", nil); !names(err) {
 			t.Errorf("%s: acquire: %v", field, err)
 		}
-		awaitFinding(t, lk, "that INFO lacks "+field, func(f redlock.Finding) bool { return names(f.Err) })
+		wantFinding(t, lk, "that INFO lacks "+field, func(f redlock.Finding) bool { return names(f.Err) })
 		closeLocker(t, lk)
 	}
 }

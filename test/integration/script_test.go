@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 )
@@ -22,22 +23,23 @@ func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 	rs := startProxied(t, 3)
 	lk := rs.open(&redlock.Options{Quorum: 3, NodeTimeout: longTTL / 4})
 	warmUp(t, lk)
-	// A client also checks its nodes now and then, and such a try shows more.
-	var got, want string
-	for range 5 {
+	trial.Run(t, func() error {
 		monitor := rs.monitor(1)
 		l := rs.takeInOneRoundTrip(lk, "x")
-		got = rs.carriedOut(1, monitor)
+		defer release(t, l)
+		got := rs.carriedOut(1, monitor)
+		if strings.Contains(got, `"redlock:clock"`) {
+			return trial.Missed("the node also got one of the client's periodic checks:\n%s", got)
+		}
 		expires, err := rs.Do(1, "PEXPIRETIME", key("x")).AsInt64()
 		if err != nil {
-			t.Fatal(err)
+			return err
 		}
-		want = fmt.Sprintf(plainAcquire, rs.held(1, "x")[:32], uint64(l.Token()), expires, shard("x"))
-		if release(t, l); got == want {
-			return
+		if want := fmt.Sprintf(plainAcquire, rs.held(1, "x")[:32], uint64(l.Token()), expires, shard("x")); got != want {
+			return fmt.Errorf("an acquire is\n%swant\n%s", got, want)
 		}
-	}
-	t.Errorf("an acquire is\n%swant\n%s", got, want)
+		return nil
+	})
 }
 
 // plainAcquire is a frame and its trailer, given the id, the token, the expiry and the shard.

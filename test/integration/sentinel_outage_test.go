@@ -1,13 +1,14 @@
 package integration
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
-	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -37,29 +38,37 @@ func (s *sentinelSetUp) goesOn(t *testing.T, fault func() error) {
 	c := s.open(t, s.URL(), o)
 	held := mustAcquire(t, c.Locker, "x", nil)
 	fixture.Must(t, fault())
-	// To wait for that sentinel would take a second each time. A busy machine spoils some tries.
-	await.True(t, 3*patience, "a new client locks at once", func() bool {
+	trial.Run(t, func() error {
 		lk := s.openBlank(t, s.URL(), o).Locker
 		defer closeLocker(t, lk)
-		began := time.Now()
-		mustAcquire(t, lk, "y", nil)
-		return time.Since(began) < time.Second
+		// A client that waits for the failed sentinel needs loginTimeout. Any other loses no round before nodeTimeout.
+		return trial.Timed(nodeTimeout, func() error {
+			began := time.Now()
+			mustAcquire(t, lk, "y", nil)
+			if took := time.Since(began); took >= loginTimeout {
+				return fmt.Errorf("a new client needed %v for its first lock", took)
+			}
+			return nil
+		})
 	})
 	elapse(o.MaxTTL / 3) // what the sentinels said before the fault counts no more
 	fixture.Must(t, held.Extend(t.Context()))
 	warmUp(t, c.Locker)
 }
 
-// sentinelOutage waits until a client is told of an outage, for a reason.
+// sentinelOutage fails unless a client is told of an outage, for a reason.
 func sentinelOutage(t *testing.T, c *sentinelClient, reason string) {
 	t.Helper()
-	await.True(t, patience, "the error says: "+reason, func() bool {
+	unlessStalled(t, nodeTimeout, func() error {
 		_, err := c.Acquire(t.Context(), "y", nil)
 		if err == nil {
 			t.Fatal("a name is granted")
 		}
 		wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)
-		return strings.Contains(err.Error(), reason)
+		if !strings.Contains(err.Error(), reason) {
+			return fmt.Errorf("the error does not say %q: %w", reason, err)
+		}
+		return nil
 	})
 }
 

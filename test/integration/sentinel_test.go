@@ -93,41 +93,35 @@ func (s *sentinelSetUp) testDatabase(t *testing.T) {
 	}
 }
 
-// refusal returns the error of a client that waiting would not help. On a busy machine the first
-// ones may say less.
-func (s *sentinelSetUp) refusal(t *testing.T, url string, o redlock.Options, reason backend.UnfitReason, says string) (text string) {
+// wantRefusal fails unless a client gives up by itself, and says why in its error and its log.
+func (s *sentinelSetUp) wantRefusal(t *testing.T, url string, reason backend.UnfitReason, says string) {
 	t.Helper()
-	c := s.openBlank(t, url, o)
-	await.True(t, patience, fmt.Sprintf("the node is unfit for its %s: %s", reason, says), func() bool {
-		_, err := c.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: time.Second})
-		if err == nil {
-			t.Fatal("a name is granted")
-		}
-		text = err.Error()
-		sentinelNoSecret(t, text)
-		return unfitFor(err) == reason && strings.Contains(text, says)
-	})
+	c := s.openBlank(t, url, redlock.Options{ConnectWait: endless})
+	err := refusal(t, c.Locker, "x")
+	sentinelNoSecret(t, fmt.Sprint(err))
+	if unfitFor(err) != reason || !strings.Contains(err.Error(), says) {
+		t.Fatalf("got %v, want a node that is unfit for its %s: %s", err, reason, says)
+	}
 	logged(t, &c.lines, says)
-	return text
 }
 
-// sentinelDoctorFinds waits for a finding. A busy machine may keep a node from answering in time.
+// sentinelDoctorFinds fails unless Doctor has all these findings.
 func sentinelDoctorFinds(t *testing.T, c *sentinelClient, wants ...redlock.Finding) {
 	t.Helper()
-	await.True(t, 3*patience, fmt.Sprintf("doctor finds %+v", wants), func() bool {
-		findings, err := c.Doctor(t.Context())
-		sentinelNoSecret(t, fmt.Sprint(findings, err))
+	const discoveryGrace = 250 * time.Millisecond // how long a client waits for sentinels that are not listed
+	_, err := examine(t, c.Locker, discoveryGrace, func(findings []redlock.Finding) error {
+		sentinelNoSecret(t, fmt.Sprint(findings))
 		for _, want := range wants {
 			if !slices.ContainsFunc(findings, func(f redlock.Finding) bool {
 				return f.Check == want.Check && f.Severity == want.Severity &&
 					strings.Contains(f.Text, want.Text) && strings.Contains(f.Remedy, want.Remedy)
 			}) {
-				t.Logf("doctor finds %+v", findings)
-				return false
+				return fmt.Errorf("doctor does not find %+v", want)
 			}
 		}
-		return true
+		return nil
 	})
+	sentinelNoSecret(t, fmt.Sprint(err))
 }
 
 func (s *sentinelSetUp) testRefusals(t *testing.T) {
@@ -148,7 +142,7 @@ func (s *sentinelSetUp) testRefusals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s.refusal(t, tt.url, redlock.Options{}, tt.reason, tt.says)
+			s.wantRefusal(t, tt.url, tt.reason, tt.says)
 			check := map[backend.UnfitReason]string{backend.UnfitPermission: "login", backend.UnfitMode: "mode"}[tt.reason]
 			sentinelDoctorFinds(t, s.openBlank(t, tt.url, redlock.Options{}),
 				redlock.Finding{Check: check, Severity: redlock.SeverityFailure, Text: tt.says, Remedy: tt.remedy})
@@ -219,12 +213,15 @@ func (s *sentinelSetUp) testDoctor(t *testing.T) {
 
 func (s *sentinelSetUp) testNeverDurable(t *testing.T) {
 	c := s.open(t, s.URL(), redlock.Options{})
-	await.True(t, patience, "the mark is refused", func() bool {
+	unlessStalled(t, loginTimeout, func() error {
 		_, err := c.Init(t.Context(), &redlock.InitOptions{Durable: true})
 		if err == nil {
 			t.Fatal("the node is marked as durable")
 		}
-		return unfitFor(err) == backend.UnfitPersistence && strings.Contains(err.Error(), "a replica may replace it")
+		if unfitFor(err) != backend.UnfitPersistence || !strings.Contains(err.Error(), "a replica may replace it") {
+			return fmt.Errorf("the mark is refused for another reason: %w", err)
+		}
+		return nil
 	})
 	warmUp(t, c.Locker)
 }

@@ -29,7 +29,7 @@ func TestSeveralServersBehindOneAddress(t *testing.T) {
 			t.Errorf("init has written to %s: %+v", pod.Addr(), other)
 		}
 	}
-	awaitFinding(t, lk, "several servers", func(f redlock.Finding) bool {
+	wantFinding(t, lk, "several servers", func(f redlock.Finding) bool {
 		return f.Check == "distinct" && f.Severity == redlock.SeverityFailure && leadsToSeveral(f.Err)
 	})
 }

@@ -15,6 +15,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
 	"example.com/redlock/testkit/subprocess"
@@ -46,7 +47,7 @@ func late(ctx context.Context, lk *redlock.Locker) error {
 // then: another gets its chance when nothing of it is left.
 func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Process, out *bufio.Reader) {
 	rs.T.Helper()
-	await.True(rs.T, 2*patience, "a process is stopped before it gives up", func() bool {
+	trial.Once(rs.T, func() error {
 		child, out = rs.spawn(roleLate, env...)
 		if got := readLine(rs.T, out); got != "ready" {
 			rs.T.Fatal(got)
@@ -60,13 +61,14 @@ func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Proce
 			return time.Since(told) > nodeTimeout || !slices.ContainsFunc(rs.All(), func(i int) bool { return rs.held(i, "late") == "" })
 		})
 		stop(rs.T, child)
-		if time.Since(told) < nodeTimeout {
-			return true
+		took := time.Since(told)
+		if took < nodeTimeout {
+			return nil
 		}
 		kill(child)
 		rs.forget("before", rs.All()...)
 		rs.forget("late", rs.All()...)
-		return false
+		return trial.Missed("the process was stopped only after %v", took)
 	})
 	return child, out
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/testkit/await"
+	"example.com/redlock/internal/testutil/trial"
 )
 
 // wait is a caller that waits in the queue.
@@ -68,22 +68,30 @@ func TestWaitersAreWokenInAnyNamespace(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	for _, namespace := range []string{"a:b:", "a:b", ":", "a*", "wake:", "[a]"} {
-		lk := rs.open(&redlock.Options{Namespace: namespace})
-		// Without the wakes, each would find its turn by a heartbeat. A busy machine spoils some rounds.
-		await.True(t, 3*patience, fmt.Sprintf("all are served at once in %q", namespace), func() bool {
-			held := mustAcquire(t, lk, "x", nil)
-			var waits []*wait
-			for range 3 {
-				waits = append(waits, enqueue(t, lk, "x", redlock.AcquireOptions{}))
-			}
+		t.Logf("namespace %q", namespace)
+		o := &redlock.Options{Namespace: namespace}
+		wantWakes(t, rs.open(o), rs.open(o))
+	}
+}
+
+// wantWakes fails unless a waiter is served well before it would find its turn by a heartbeat. The two
+// clients must differ, because a Locker hands a lock to its own waiters without a wake.
+func wantWakes(t *testing.T, holder, other *redlock.Locker) {
+	t.Helper()
+	const limit, handover = heartbeat / 2, 100 * time.Millisecond
+	trial.Run(t, func() error {
+		held := mustAcquire(t, holder, "woken", nil)
+		w := enqueue(t, other, "woken", redlock.AcquireOptions{})
+		return trial.Timed(limit-handover, func() error {
 			began := time.Now()
 			release(t, held)
-			for _, w := range waits {
-				release(t, w.want(t))
+			defer release(t, w.want(t))
+			if took := time.Since(began); took >= limit {
+				return fmt.Errorf("the waiter was served after %v, want less than %v", took, limit)
 			}
-			return time.Since(began) < heartbeat/2
+			return nil
 		})
-	}
+	})
 }
 
 // Faults: B62.
