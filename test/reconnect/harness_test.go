@@ -21,7 +21,8 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-func TestMain(m *testing.M) { fixture.Main(m, 48) }
+// The checks mostly wait, but more handshakes at once would stall a busy machine under the race detector.
+func TestMain(m *testing.M) { fixture.Main(m, 16) }
 
 // site is the servers of one store, as one test uses them.
 type site struct {
