@@ -57,6 +57,18 @@ typed() {
 strings() { typed '"' "$@"; }
 numbers() { typed '[-0-9]' "$@"; }
 
+# hold ARG... keeps a lock in the background, until release is called.
+hold() {
+	"$redlock" run "$@" -c 'touch held; while [ -e held ]; do sleep 0.1; done' &
+	holder=$!
+	until [ -e held ] || ! kill -0 "$holder"; do sleep 0.1; done
+}
+
+release() {
+	rm held
+	wait "$holder" || fail 'the holder has failed'
+}
+
 # queue ARG... starts a run with ARG... in the background, and returns when it waits for a holder. An
 # earlier event may report a slow connection instead.
 queue() {
@@ -84,16 +96,13 @@ ends() {
 
 # A writer learns how many readers it waits for. Without --free, status -q is not a test.
 readers() {
-	"$redlock" run --shared report -c 'touch held; while [ -e held ]; do sleep 0.1; done' &
-	reader=$!
-	until [ -e held ] || ! kill -0 "$reader"; do sleep 0.1; done
+	hold --shared report
 	is 0 status -q --json report
 	says '"held":true' '"readers":1'
 	queue report
 	says '"name":"report"' '"readers":1'
-	rm held
+	release
 	ends 0
-	wait "$reader" || fail 'the reader has failed'
 }
 
 # A configuration that a checked client has stored by itself binds no best-effort client. Only init does.
@@ -133,8 +142,7 @@ configure() {
 
 # A waiter reads a rotated password from its file. If none arrives there, it exits with 77.
 rotation() {
-	is 0 acquire job
-	handle=$said
+	hold job
 	unset REDLOCK_NODES
 	umask 077
 	accept first
@@ -152,7 +160,7 @@ rotation() {
 	configure third
 	await 'credentials reloaded'
 	strings file
-	"$redlock" release --config login.yaml "$handle" || fail 'the release has failed'
+	release
 	ends 0
 }
 
