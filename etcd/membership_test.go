@@ -2,11 +2,13 @@ package etcd
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/faultproxy"
@@ -64,9 +66,13 @@ func TestIndependentServersAreRefused(t *testing.T) {
 	})
 	t.Run("OtherIDs", func(t *testing.T) {
 		lk := lockerAt(t, append(shared.Addrs(), one)...)
-		await.True(t, testTimeout, "the doctor has heard all", func() bool {
-			_, err := lk.Doctor(testContext(t))
-			return errors.Is(err, backend.ErrMismatch)
+		trial.Once(t, func() error {
+			return trial.Timed(silentAddressTimeout/2, func() error {
+				if _, err := lk.Doctor(testContext(t)); !errors.Is(err, backend.ErrMismatch) {
+					return fmt.Errorf("Doctor returned %v, want ErrMismatch", err)
+				}
+				return nil
+			})
 		})
 		wantRefused(t, lk, "not members of one")
 	})

@@ -20,18 +20,11 @@ func (s *setup) openAt(members ...string) client {
 	return s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{})
 }
 
-// unlessSlow runs check as a trial. A server that is silent for timeout passes for one that is down, so a check
-// that fails after so long may have missed what is wrong with the server.
+// unlessSlow runs check as a trial. A server that is silent for timeout passes for one that is down. A new
+// JVM waits for a processor several times as long as the test does, so the slack is only a part of that time.
 func (s *setup) unlessSlow(timeout time.Duration, check func() error) {
 	s.Helper()
-	trial.Run(s, func() error {
-		begun := time.Now()
-		err := check()
-		if took := time.Since(begun); err != nil && took >= timeout {
-			return trial.Missed("a server may have been silent for %v: %v", took, err)
-		}
-		return err
-	})
+	trial.Run(s, func() error { return trial.Timed(timeout/4, check) })
 }
 
 // Faults: F102.

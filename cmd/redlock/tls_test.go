@@ -105,9 +105,9 @@ func TestTLSErrorsAreExplained(t *testing.T) {
 		{c.urls, certs.New(t).File, "certificate signed by unknown authority", "tls-ca"},
 		{"rediss://localhost:" + port, c.ca.File, "not valid for any names, but wanted to match localhost", "with a host that the certificate is for"},
 	} {
-		env := []string{"REDLOCK_NODES=" + w.url, "REDLOCK_TLS_CA=" + w.ca, "REDLOCK_CONNECT_WAIT=0.2"}
+		env := []string{"REDLOCK_NODES=" + w.url, "REDLOCK_TLS_CA=" + w.ca, "REDLOCK_CONNECT_WAIT=1"}
 		for _, args := range [][]string{{"doctor"}, {"run", "n", "true"}} {
-			awaitOutput(t, env, 69, "(?s)"+w.says+".*o do: .*"+w.todo, args...)
+			wantOutput(t, env, 69, "(?s)"+w.says+".*o do: .*"+w.todo, args...)
 		}
 	}
 }

@@ -3,14 +3,17 @@
 package main
 
 import (
+	"fmt"
 	"net"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -20,23 +23,17 @@ func (c *mutualTLS) envWithoutCA(urls string, more ...string) []string {
 	return append(more, "REDLOCK_NODES="+urls, "REDLOCK_TLS_CERT="+c.client.Cert, "REDLOCK_TLS_KEY="+c.client.Key)
 }
 
-// timedOut matches what a command says if it has given up on a server.
-var timedOut = regexp.MustCompile(`no answer|not answered|timeout|deadline exceeded`)
-
-// awaitOutput checks the exit code of a command, and that its output matches says. It repeats the command only if that
-// has timed out before it learned anything, as it may with a short connect-wait.
-func awaitOutput(t *testing.T, env []string, code int, says string, args ...string) {
+// wantOutput checks the exit code of a command, and that its output matches says. The command must have a second to
+// hear from its servers.
+func wantOutput(t *testing.T, env []string, code int, says string, args ...string) {
 	t.Helper()
-	awaitByCommand(t, args[0]+" says "+says, func() bool {
-		r := runEnv(t, env, args...)
-		if r.code == code && regexp.MustCompile(says).MatchString(r.stdout+r.stderr) {
-			return true
-		}
-		if r.code != 69 || !timedOut.MatchString(r.stdout+r.stderr) {
-			t.Fatalf("%q: got %+v, want exit code %d and %q", args, r, code, says)
-		}
-		t.Logf("%q has timed out: %+v", args, r)
-		return false
+	trial.Once(t, func() error {
+		return trial.Timed(250*time.Millisecond, func() error {
+			if r := runEnv(t, env, args...); r.code != code || !regexp.MustCompile(says).MatchString(r.stdout+r.stderr) {
+				return fmt.Errorf("%q: got %+v, want exit code %d and %q", args, r, code, says)
+			}
+			return nil
+		})
 	})
 }
 
@@ -45,7 +42,7 @@ func TestTLSInsecureAcceptsAnyCertificate(t *testing.T) {
 	c := startMutualTLS(t, 1)
 	env := c.envWithoutCA(c.urls)
 	runEnv(t, env, "init", "--tls-insecure").mustSucceed(t)
-	awaitOutput(t, env, 0, "hint, tls: ", "doctor", "--tls-insecure")
+	wantOutput(t, env, 0, "hint, tls: ", "doctor", "--tls-insecure")
 	if r := runEnv(t, env, "doctor", "--tls-ca", c.ca.File); strings.Contains(r.stdout, "hint, tls: ") {
 		t.Errorf("tls-ca verifies, but doctor says %q", r.stdout)
 	}
@@ -59,8 +56,8 @@ func TestTLSInsecureAcceptsAnyCertificate(t *testing.T) {
 	// A nested redlock inherits the variable, but not the flag.
 	inherited := c.envWithoutCA(c.urls, "REDLOCK_TLS_INSECURE=true")
 	runEnv(t, inherited, "run", "n", binary, "run", "inner", "echo", "in").want(t, 0, "in\n")
-	awaitOutput(t, env, 69, "tls-insecure", "run", "--tls-insecure", "n", binary, "run", "--connect-wait=0.2", "inner", "true")
-	awaitOutput(t, inherited, 69, "unknown authority", "run", "--tls-insecure=false", "--connect-wait=0.2", "n", "true")
+	wantOutput(t, env, 69, "tls-insecure", "run", "--tls-insecure", "n", binary, "run", "--connect-wait=1", "inner", "true")
+	wantOutput(t, inherited, 69, "unknown authority", "run", "--tls-insecure=false", "--connect-wait=1", "n", "true")
 	runEnv(t, inherited, "run", "--demo", "n", "echo", "in").want(t, 0, "in\n")
 }
 
@@ -82,9 +79,9 @@ func TestAURLSkipsVerificationOfItsOwnServers(t *testing.T) {
 	for _, url := range []string{server, sentinel.URL() + "?verifyPeer=NONE", cluster.URL() + "?skip_verify=true"} {
 		env := c.envWithoutCA(url, "REDLOCK_BEST_EFFORT=true")
 		runEnv(t, env, "run", "n", "echo", "in").mustSucceed(t)
-		awaitOutput(t, env, 0, "hint, tls: ", "doctor")
+		wantOutput(t, env, 0, "hint, tls: ", "doctor")
 	}
-	awaitOutput(t, c.envWithoutCA(server+","+c.servers[1].URL()), 69, "unknown authority", "doctor", "--best-effort")
+	wantOutput(t, c.envWithoutCA(server+","+c.servers[1].URL()), 69, "unknown authority", "doctor", "--best-effort")
 }
 
 func TestTLSInsecureIsRefusedIfAnythingAsksForVerification(t *testing.T) {

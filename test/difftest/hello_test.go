@@ -74,17 +74,15 @@ func TestHelloNamesAMissingRight(t *testing.T) {
 		"-publish": "PUBLISH", "-subscribe": "SUBSCRIBE", "resetchannels": "PUBLISH, SUBSCRIBE",
 	} {
 		trial.Run(t, func() error {
-			begun := time.Now()
-			err := sendHello(but)
-			if strings.Contains(fmt.Sprint(err), "run "+named+" on") {
+			// A hello waits only 100 ms to hear that it may not subscribe.
+			return trial.Timed(40*time.Millisecond, func() error {
+				err := sendHello(but)
+				if !strings.Contains(fmt.Sprint(err), "run "+named+" on") {
+					return fmt.Errorf("%s: got %v, want an error that names %s", but, err, named)
+				}
 				wantCallError(t, err, false, true)
 				return nil
-			}
-			// A hello waits only this long to hear that it may not subscribe.
-			if took := time.Since(begun); strings.Contains(named, "SUBSCRIBE") && took >= 100*time.Millisecond {
-				return trial.Missed("the hello took %v", took)
-			}
-			return fmt.Errorf("%s: got %v, want an error that names %s", but, err, named)
+			})
 		})
 	}
 	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {

@@ -5,12 +5,10 @@ package reconnect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"time"
 
-	"example.com/redlock"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
@@ -44,11 +42,8 @@ func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 		for _, proxy := range network {
 			proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
 		}
-		// Until the overdue answers arrive, PostgreSQL's pool passes the error of a refused login on to new requests.
-		// Waiting cannot hide a connection that was closed, because that never comes back.
-		for begun := time.Now(); errors.Is(lease.Extend(ctx), redlock.ErrNoQuorum) && time.Since(begun) < time.Second; {
-			stage.Sleep(ctx, 10*time.Millisecond)
-		}
+		// For the client, the stall lasts until the overdue answers arrive. A connection that it has closed never comes back.
+		stage.Sleep(ctx, 2*memberSlack)
 		// A ZooKeeper session feels the heartbeats that it has missed only a few seconds later.
 		for begun := time.Now(); time.Since(begun) < 4*time.Second; stage.Sleep(ctx, 250*time.Millisecond) {
 			if err := cmp.Or(lease.Extend(ctx), cycle(ctx, lk)); err != nil {

@@ -24,13 +24,16 @@ import (
 // longestError is "about 200 characters", with the names and addresses of these tests.
 const longestError = 220
 
+// patientTimeout is for servers that answer or refuse at once. A timeout would hide what they say, or add to it.
+const patientTimeout = 5 * time.Second
+
 // wantShort checks that a Locker fails to acquire a lock because of reason, with an error that has cause, and that
 // this error and those in its log are short.
 func wantShort(t *testing.T, store setup.Store, urls []string, o redlock.Options, reason error, cause string) {
 	t.Helper()
 	o.FailFast = true
-	if cause != "" { // the servers answer, and a timeout would hide what they say
-		o.NodeTimeout = 5 * time.Second
+	if cause != "" {
+		o.NodeTimeout = patientTimeout
 	}
 	measure := func(_ []string, a slog.Attr) slog.Attr {
 		if err, ok := a.Value.Any().(error); ok && len(err.Error()) > longestError {
@@ -88,7 +91,11 @@ func TestErrorsOfUnreachableServersAreShort(t *testing.T) {
 					if scheme == "redis" {
 						urls = strings.Fields("redis://" + strings.Join(servers, " redis://"))
 					}
-					wantShort(t, store, urls, redlock.Options{}, redlock.ErrNoQuorum, "")
+					var o redlock.Options
+					if how == "closed" {
+						o.NodeTimeout = patientTimeout
+					}
+					wantShort(t, store, urls, o, redlock.ErrNoQuorum, "")
 				})
 			}
 		}

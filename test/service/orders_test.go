@@ -18,6 +18,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/stage"
 	"example.com/redlock/testkit/await"
@@ -288,17 +289,38 @@ func TestOrdersTellsOfALostLock(t *testing.T) {
 	t.Parallel()
 	redis := fixture.StartRedis(t, 1)
 	operator := open(t, redis.URLs(), redlock.Options{})
-	in := startInstance(t, "-redis", redis.URLs()[0])
-	await.True(t, patience, "a break hits the work", func() bool {
-		ctx, stop := context.WithCancel(t.Context())
-		var breaker sync.WaitGroup
-		defer breaker.Wait()
-		defer stop()
-		breaker.Go(func() {
-			stage.Sleep(ctx, 10*time.Millisecond)
-			_ = operator.Break(ctx, "order/7", &redlock.BreakOptions{Now: true})
-		})
-		status, _, _ := in.charge(ctx, "7")
-		return status == http.StatusInternalServerError && strings.Contains(in.log.String(), "lost")
+	// The work is brief, but the lock is held for at least a round trip.
+	const roundTrip = 200 * time.Millisecond
+	proxy := fixture.Proxy(t, redis.Servers[0].Addr())
+	faultproxy.Network{proxy}.SetRoundTrip(roundTrip)
+	in := startInstance(t, "-redis", proxy.URL())
+	tries := 0
+	trial.Run(t, func() error {
+		tries++
+		order, logged := fmt.Sprint(tries), len(in.log.String())
+		answer := make(chan int, 1)
+		free := time.Now()
+		go func() {
+			status, _, _ := in.charge(t.Context(), order)
+			answer <- status
+		}()
+		for len(answer) == 0 {
+			asked := time.Now()
+			if redis.Text(0, "TYPE", "redlock:{order/"+order+"}") != "none" {
+				break
+			}
+			free = asked
+			stage.Sleep(t.Context(), 5*time.Millisecond)
+		}
+		fixture.Must(t, operator.Break(t.Context(), "order/"+order, &redlock.BreakOptions{Now: true}))
+		held, status := time.Since(free), <-answer
+		if held >= roundTrip {
+			return trial.Missed("the break came up to %v after the grant", held)
+		}
+		if status != http.StatusInternalServerError {
+			return fmt.Errorf("the status is %d, want 500:\n%s", status, in.log.String())
+		}
+		await.True(t, patience, "the loss is logged", func() bool { return strings.Contains(in.log.String()[logged:], "lost") })
+		return nil
 	})
 }
