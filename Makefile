@@ -34,8 +34,9 @@ QUICK = $(filter-out $(call paths,examples% internal/tools/% internal/testutil/%
 	backend/backendtest),$(shell $(GO) list -find ./...))
 
 # make test runs the tests of UNITS that need no server, the conformance suite in STORES, and the
-# command's MAIN_PATHS. The tools that it leaves out take longer to compile than to test.
-UNITS = $(filter-out $(call paths,test/% $(addprefix internal/tools/,crossvet install release rename)),$(LIGHT))
+# command's MAIN_PATHS. It leaves out the simulator, and the packages that take longer to compile than to test.
+UNITS = $(filter-out $(call paths,test/% testkit/%server examples internal/redis/sim contrib/goredis \
+	$(addprefix internal/tools/,crossvet install release rename)),$(LIGHT))
 STORES = $(call paths,test/integration postgres etcd zookeeper)
 MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCodes TestConfigFileInTheDirectory \
 	TestSecondWaitsForTheFirst TestWaitIsBounded TestLockOutlastsItsTTL TestChildEnvironment TestSignalsAreForwarded \
@@ -44,12 +45,16 @@ MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCod
 	TestTheCommandKnowsItsSlot TestLeadExitsWithItsCommand TestBreakChangesTheLeader TestInit TestStatus TestList \
 	TestHandleGoesFromCommandToCommand TestDoctorOfHealthyNodes TestMonitorKnowsBestEffort
 
-# make sim and the suite explore run these two tests in full. make test has a sample of the first.
+# make sim and the suite explore run these two tests in full.
 SHORT_FLAGS = -vet=off -short -skip '^TestExplore$$'
 RACE_FLAGS = -vet=off -skip '^(TestSim|TestExplore)$$'
 
 # These only read source files, so make test is enough for the first, and make check for the second.
 RACE_LIGHT = $(filter-out $(call paths,internal/tools/tidy internal/tools/crossvet),$(LIGHT))
+
+# These, and HEAVY, read the manual or build programs in other modules. Go rechecks only a test's own
+# module, so their results must not come from its cache.
+UNCACHED = $(call paths,test/service test/gates test/bench/internal/table cmd/redlock/internal/ui)
 
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 ROUNDS = 5
@@ -72,15 +77,18 @@ CROSSVET = $(GO) run ./internal/tools/crossvet
 # The names that make suite accepts. Each has a rule at the end of this file.
 SUITES = compat crowd explore galera install newest oldest page partition threads
 
-# A compiler that collects its garbage less often is faster by a sixth. Tests that measure
-# memory are not among these.
-check compiled-race sim mutants suite-oldest: export GOGC = 400
+# A compiler or a simulation that collects its garbage less often is faster by a sixth. Tests that
+# measure memory also run in other targets.
+quick check compiled-race sim mutants suite-oldest: export GOGC = 400
 
 test test-race flaky chaos $(addprefix suite-,$(SUITES)): export TMPDIR := $(shell sh scripts/scratch.sh)
 
 # The race detector needs cgo, and would keep every process for a second at its end.
 test-race flaky compiled-race: export CGO_ENABLED = 1
 test-race flaky: export GORACE = atexit_sleep_ms=0
+
+# Users may build with cgo, which brings in more of the standard library.
+vulncheck: export CGO_ENABLED = 1
 
 # Only make test may skip what needs a missing server, and it sets this itself.
 unexport REDLOCK_TEST_WITHOUT
@@ -91,16 +99,17 @@ unexport REDLOCK_TEST_WITHOUT
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 11
 
-# quorum takes longest and spends half of that time waiting, so it begins first and others run beside it.
+# quorum takes longest, so it begins first. Tests in virtual time need less processor time on one thread.
 quick: ## the library's short tests, without servers, other stores or the command: under 30 s once compiled
-	@$(GO) test -vet=off -short -p 4 -parallel 8 -skip 'AtScale$$' ./quorum $(QUICK)
+	@$(GO) test -vet=off -short -cpu 1 -p 3 -parallel 8 -skip 'AtScale$$|^TestConformance$$' ./quorum $(QUICK)
 
 test: ## unit tests, conformance on all four stores, and the command's main paths; installs missing servers, or skips their tests (STRICT=1: fails)
 	@GO='$(GO)' sh scripts/test.sh '$(UNITS)' '$(STORES)' '$(MAIN_PATHS)' -timeout 10m $(SHORT_FLAGS)
 
 test-race: deps compiled-race ## the tests of all packages in their long forms, with the race detector
-	$(GO) test -race -timeout 12m $(RACE_FLAGS) -p 1 $(HEAVY)
-	@$(GO) test -race -timeout 12m $(RACE_FLAGS) $(RACE_LIGHT)
+	$(GO) test -race -timeout 12m $(RACE_FLAGS) -count=1 -p 1 $(HEAVY)
+	$(GO) test -race -timeout 12m $(RACE_FLAGS) -count=1 $(UNCACHED)
+	@$(GO) test -race -timeout 12m $(RACE_FLAGS) $(filter-out $(UNCACHED),$(RACE_LIGHT))
 	@sh scripts/missing-privileges.sh
 
 suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, install, newest, oldest, page, partition or threads
@@ -216,8 +225,8 @@ suite-install:
 # Not a step of .ci/run, whose result must not depend on the day. Never from the cache: Go cannot
 # see which versions the tests build their programs with.
 suite-newest: deps
-	@GO='$(GO)' sh scripts/with-newest.sh $(GO) test -count=1 -timeout 10m $(SHORT_FLAGS) -p 1 $(HEAVY)
-	@GO='$(GO)' sh scripts/with-newest.sh $(GO) test -count=1 -timeout 10m $(SHORT_FLAGS) $(LIGHT)
+	@GO='$(GO)' sh scripts/with-newest.sh sh -c '"$$@" -p 1 $(HEAVY); status=$$?; "$$@" $(LIGHT) && exit $$status' \
+		sh $(GO) test -count=1 -timeout 10m $(SHORT_FLAGS)
 
 # Too slow for .ci/run, where TestMySQLSilentRollback imitates Galera.
 suite-galera: mariadb

@@ -21,7 +21,7 @@ tests_of() {
 	postgresql) echo "PostgreSQL (15 or later)" ;;
 	etcd-server) echo "etcd" ;;
 	zookeeper) echo "ZooKeeper" ;;
-	gcc | libc6-dev) echo "clocks that jump" ;;
+	libc6-dev) ;; # it is always missing together with gcc
 	*) echo "make test-race" ;;
 	esac
 }
@@ -31,7 +31,8 @@ report_missing() {
 	echo
 	echo "LEFT OUT, because these packages are not installed:"
 	for package in $missing; do
-		echo "  $package: the tests of $(tests_of "$package")"
+		tests=$(tests_of "$package")
+		[ -z "$tests" ] || echo "  $package: the tests of $tests"
 	done
 	if command -v apt-get >/dev/null 2>&1; then
 		echo "To get them, have root run this line:"
@@ -77,7 +78,8 @@ compile_in_background $units
 echo "test: the conformance suite on each store"
 "${GO:-go}" test "$@" -p 1 -run '^TestConformance$' $stores || status=$?
 echo "test: the command's main paths"
-"${GO:-go}" test "$@" -run "^($(echo $main_paths | tr ' ' '|'))\$" ./cmd/redlock || status=$?
+# Go would not notice a change in the README, which is in another module.
+"${GO:-go}" test "$@" -count=1 -run "^($(echo $main_paths | tr ' ' '|'))\$" ./cmd/redlock || status=$?
 await_compiler
 echo "test: the unit tests"
 REDLOCK_TEST_WITHOUT="$missing redis-server postgresql etcd-server zookeeper" "${GO:-go}" test "$@" $units || status=$?

@@ -29,7 +29,8 @@ jobs:
           go-version-file: go.work
           cache-dependency-path: "**/go.sum"
 
-      - run: make quick
+      # make quick would leave out the simulator, the examples and the conformance suite.
+      - run: go test -vet=off -short -skip 'AtScale$' ./...
 
   ci:
     strategy:

@@ -1,8 +1,8 @@
-// Package need skips the tests whose servers or tools `make test` could not install.
+// Package need skips the tests whose servers or tools `make test` does without.
 //
-// A test is skipped only if REDLOCK_TEST_WITHOUT names what it needs. make test sets that variable,
-// and lists what it left out when it ends. Under a plain go test a missing server fails the test,
-// so that a run which checked nothing never looks like a pass.
+// A test is skipped only if REDLOCK_TEST_WITHOUT names what it needs. make test names what it could
+// not install, and says so when it ends. For its unit tests it names all servers. Under a plain go test
+// a missing server fails the test, so that a run which checked nothing never looks like a pass.
 package need
 
 import (
@@ -40,7 +40,7 @@ func Installed(t testing.TB, packages ...Package) {
 	t.Helper()
 	for _, p := range packages {
 		if Missing(p) {
-			t.Skipf("%s is not installed", p)
+			t.Skipf("REDLOCK_TEST_WITHOUT names %s", p)
 		}
 	}
 }
