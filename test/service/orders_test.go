@@ -285,12 +285,13 @@ func TestOrdersLogsWhyLocksAreUnavailable(t *testing.T) {
 	await.True(t, patience, "the error is logged", func() bool { return strings.Contains(in.log.String(), `acquire "order/7"`) })
 }
 
+// This test does not run in parallel, because its break has little time.
 func TestOrdersTellsOfALostLock(t *testing.T) {
-	t.Parallel()
+	// The work is brief, but the lock is held for at least a round trip. After 150 ms the service would give up its
+	// request and send another, which the break would not reach.
+	const roundTrip, slack = 100 * time.Millisecond, 20 * time.Millisecond
 	redis := fixture.StartRedis(t, 1)
 	operator := open(t, redis.URLs(), redlock.Options{})
-	// The work is brief, but the lock is held for at least a round trip.
-	const roundTrip = 200 * time.Millisecond
 	proxy := fixture.Proxy(t, redis.Servers[0].Addr())
 	faultproxy.Network{proxy}.SetRoundTrip(roundTrip)
 	in := startInstance(t, "-redis", proxy.URL())
@@ -298,29 +299,27 @@ func TestOrdersTellsOfALostLock(t *testing.T) {
 	trial.Run(t, func() error {
 		tries++
 		order, logged := fmt.Sprint(tries), len(in.log.String())
-		answer := make(chan int, 1)
-		free := time.Now()
-		go func() {
-			status, _, _ := in.charge(t.Context(), order)
-			answer <- status
-		}()
-		for len(answer) == 0 {
-			asked := time.Now()
-			if redis.Text(0, "TYPE", "redlock:{order/"+order+"}") != "none" {
-				break
+		return trial.Timed(slack, func() error {
+			answer := make(chan int, 1)
+			free := time.Now()
+			go func() {
+				status, _, _ := in.charge(t.Context(), order)
+				answer <- status
+			}()
+			for asked := free; len(answer) == 0 && redis.Text(0, "TYPE", "redlock:{order/"+order+"}") == "none"; asked = time.Now() {
+				free = asked
+				stage.Sleep(t.Context(), 5*time.Millisecond)
 			}
-			free = asked
-			stage.Sleep(t.Context(), 5*time.Millisecond)
-		}
-		fixture.Must(t, operator.Break(t.Context(), "order/"+order, &redlock.BreakOptions{Now: true}))
-		held, status := time.Since(free), <-answer
-		if held >= roundTrip {
-			return trial.Missed("the break came up to %v after the grant", held)
-		}
-		if status != http.StatusInternalServerError {
-			return fmt.Errorf("the status is %d, want 500:\n%s", status, in.log.String())
-		}
-		await.True(t, patience, "the loss is logged", func() bool { return strings.Contains(in.log.String()[logged:], "lost") })
-		return nil
+			fixture.Must(t, operator.Break(t.Context(), "order/"+order, &redlock.BreakOptions{Now: true}))
+			held, status := time.Since(free), <-answer
+			if held >= roundTrip {
+				return trial.Missed("the break came up to %v after the grant", held)
+			}
+			if status != http.StatusInternalServerError {
+				return fmt.Errorf("the status is %d, want 500:\n%s", status, in.log.String())
+			}
+			await.True(t, patience, "the loss is logged", func() bool { return strings.Contains(in.log.String()[logged:], "lost") })
+			return nil
+		})
 	})
 }
