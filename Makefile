@@ -48,13 +48,14 @@ MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCod
 # make sim and the suite explore run these two tests in full.
 SHORT_FLAGS = -vet=off -short -skip '^TestExplore$$'
 RACE_FLAGS = -vet=off -skip '^(TestSim|TestExplore)$$'
+RACE_TEST = $(GO) test -race -timeout 12m $(RACE_FLAGS)
 
 # These only read source files, so make test is enough for the first, and make check for the second.
 RACE_LIGHT = $(filter-out $(call paths,internal/tools/tidy internal/tools/crossvet),$(LIGHT))
 
-# These, and HEAVY, read the manual or build programs in other modules. Go rechecks only a test's own
-# module, so their results must not come from its cache.
-UNCACHED = $(call paths,test/service test/gates test/bench/internal/table cmd/redlock/internal/ui)
+# These read the manual or build programs in other modules. Go rechecks only a test's own module, so
+# their results must not come from its cache.
+UNCACHED = $(call paths,cmd/redlock test/reclaim test/service test/gates test/bench/internal/table cmd/redlock/internal/ui)
 
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 ROUNDS = 5
@@ -77,9 +78,9 @@ CROSSVET = $(GO) run ./internal/tools/crossvet
 # The names that make suite accepts. Each has a rule at the end of this file.
 SUITES = compat crowd explore galera install newest oldest page partition threads
 
-# A compiler or a simulation that collects its garbage less often is faster by a sixth. Tests that
-# measure memory also run in other targets.
-quick check compiled-race sim mutants suite-oldest: export GOGC = 400
+# Compilers and tests are faster by a sixth if they collect their garbage less often. The benchmarks
+# and the soak tests keep the default, because they measure what users get.
+quick test test-race check compiled-race sim mutants chaos $(addprefix suite-,$(SUITES)): export GOGC = 400
 
 test test-race flaky chaos $(addprefix suite-,$(SUITES)): export TMPDIR := $(shell sh scripts/scratch.sh)
 
@@ -107,9 +108,10 @@ test: ## unit tests, conformance on all four stores, and the command's main path
 	@GO='$(GO)' sh scripts/test.sh '$(UNITS)' '$(STORES)' '$(MAIN_PATHS)' -timeout 10m $(SHORT_FLAGS)
 
 test-race: deps compiled-race ## the tests of all packages in their long forms, with the race detector
-	$(GO) test -race -timeout 12m $(RACE_FLAGS) -count=1 -p 1 $(HEAVY)
-	$(GO) test -race -timeout 12m $(RACE_FLAGS) -count=1 $(UNCACHED)
-	@$(GO) test -race -timeout 12m $(RACE_FLAGS) $(filter-out $(UNCACHED),$(RACE_LIGHT))
+	$(RACE_TEST) -p 1 -count=1 $(filter $(UNCACHED),$(HEAVY))
+	$(RACE_TEST) -p 1 $(filter-out $(UNCACHED),$(HEAVY))
+	$(RACE_TEST) -count=1 $(filter $(UNCACHED),$(RACE_LIGHT))
+	@$(RACE_TEST) $(filter-out $(UNCACHED),$(RACE_LIGHT))
 	@sh scripts/missing-privileges.sh
 
 suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, install, newest, oldest, page, partition or threads

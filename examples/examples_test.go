@@ -30,6 +30,7 @@ func TestProgramsRun(t *testing.T) {
 	// Linking takes most of the time, above all for debug information. Without -buildvcs
 	// the build would fail in a clone that belongs to another user.
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./...")
+	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as in the Makefile, so the packages are in the build cache
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

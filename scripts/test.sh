@@ -46,7 +46,7 @@ report_missing() {
 # compile_in_background fills Go's cache while the machine waits for something else. It has the
 # lowest priority, so that it holds up no server. An error is left for go test to report.
 compile_in_background() {
-	GOTMPDIR=$work GOGC=400 nice -n 19 "${GO:-go}" list -export -test "$@" >/dev/null 2>&1 &
+	GOTMPDIR=$work nice -n 19 "${GO:-go}" list -export -test "$@" >/dev/null 2>&1 &
 	compiler=$!
 }
 

@@ -91,8 +91,9 @@ func runGoScript(t *testing.T, dir, script string, env ...string) string {
 	t.Helper()
 	sh := exec.CommandContext(t.Context(), "sh", "-ec", script)
 	sh.Dir, sh.Stderr = dir, t.Output()
-	// Linking is much faster without symbols, and git refuses to describe another user's clone.
-	sh.Env = append(append(sh.Environ(), "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s -buildvcs=false"), env...)
+	// Linking is much faster without symbols, and git refuses to describe another user's clone. Without cgo,
+	// the packages are in the build cache.
+	sh.Env = append(append(sh.Environ(), "CGO_ENABLED=0", "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s -buildvcs=false"), env...)
 	out, err := sh.Output()
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, script)

@@ -3,12 +3,9 @@ package integration
 import (
 	"fmt"
 	"hash/crc32"
-	"os"
-	"strings"
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -22,20 +19,6 @@ func lockerFor(lockers []*redlock.Locker, name string) *redlock.Locker {
 
 // slotsOnSixShards put two Lockers on different masters of a cluster with six even shards.
 var slotsOnSixShards = []string{"?slots=1000,6500,12000", "?slots=4000,9500,15000"}
-
-func TestManualShowsHowToSpreadNames(t *testing.T) {
-	source, err := os.ReadFile("lockers_test.go")
-	fixture.Must(t, err)
-	_, code, _ := strings.Cut(string(source), "// docs begin\n")
-	code, _, _ = strings.Cut(code, "\n// docs end\n")
-	page, err := os.ReadFile("../../docs/benchmarks.md")
-	fixture.Must(t, err)
-	for _, text := range append([]string{"```go\n" + code + "```\n"}, slotsOnSixShards...) {
-		if !strings.Contains(string(page), text) {
-			t.Errorf("docs/benchmarks.md does not show:\n%s", text)
-		}
-	}
-}
 
 func TestNamesSpreadOverSeparateServers(t *testing.T) {
 	t.Parallel()

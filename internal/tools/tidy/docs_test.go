@@ -95,3 +95,20 @@ func missingFiles(page string) (violations []string) {
 func TestMissingFileIsFound(t *testing.T) {
 	wantViolations(t, missingFiles("`internal/tools/tidy`, `internal/lost`, `README.md`, `gone.go`"), "lost", "gone.go")
 }
+
+// This test is not in test/integration, whose cached result would outlast a change in the manual.
+func TestManualShowsHowToSpreadNames(t *testing.T) {
+	source := readText(t, "test/integration/lockers_test.go")
+	_, code, _ := strings.Cut(source, "// docs begin\n")
+	code, rest, _ := strings.Cut(code, "\n// docs end\n")
+	slots := regexp.MustCompile(`\?slots=[\d,]+`).FindAllString(rest, -1)
+	if len(slots) == 0 {
+		t.Fatal("the test names no slots")
+	}
+	page := readText(t, "docs/benchmarks.md")
+	for _, text := range append(slots, "```go\n"+code+"```\n") {
+		if !strings.Contains(page, text) {
+			t.Errorf("docs/benchmarks.md does not show:\n%s", text)
+		}
+	}
+}
