@@ -52,15 +52,14 @@ var stores = map[string]func(*testing.T) *setup.Setup{
 }
 
 var checks = map[string]func(site, context.Context) error{
-	"dead connections delay a lock briefly": site.lockAfterAbandon,
-	"dead connections cost no lease":        site.holdThroughAbandon,
-	"dead connections strand no waiter":     site.waitThroughAbandon,
-	"slow connections are kept":             site.extendOverSlowNetwork,
-	"a stall costs no connection":           site.holdThroughStallWhenFull,
-	"slow TLS allows a lock":                overSlowTLS(cycle),
-	"slow TLS allows Doctor":                overSlowTLS(doctor),
-	"slow TLS allows Init":                  overSlowTLS(initialize),
-	"slow TLS allows Inspect":               overSlowTLS(inspect),
+	"dead connections cost no lease":    site.holdThroughAbandon,
+	"dead connections strand no waiter": site.waitThroughAbandon,
+	"slow connections are kept":         site.extendOverSlowNetwork,
+	"a stall costs no connection":       site.holdThroughStallWhenFull,
+	"slow TLS allows a lock":            overSlowTLS(cycle),
+	"slow TLS allows Doctor":            overSlowTLS(doctor),
+	"slow TLS allows Init":              overSlowTLS(initialize),
+	"slow TLS allows Inspect":           overSlowTLS(inspect),
 }
 
 // Faults: F138.
@@ -70,6 +69,8 @@ func TestLocksSurviveDeadAndSlowConnections(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			servers := start(t)
 			site{servers, t}.initialize()
+			// This check runs alone, because it has the tightest limit, and its callers fill the processors.
+			t.Run("dead connections delay a lock briefly", func(t *testing.T) { site{servers, t}.run(site.lockAfterAbandon) })
 			t.Parallel() // only now, because servers that start would stall the checks of the other stores
 			for name, check := range checks {
 				t.Run(name, func(t *testing.T) {
