@@ -6,7 +6,7 @@ GO ?= go
 # release share Go's cache. With -trimpath the cache also holds for another folder, and the debugger's
 # tables would take a seventh of the compiler's time.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
-export CGO_ENABLED = 0
+export CGO_ENABLED ?= 0
 
 # The module paths of go.work. The root's comes first, and its pattern takes in
 # the others.
@@ -107,7 +107,7 @@ quick: ## the library's short tests, without servers, other stores or the comman
 test: ## unit tests, conformance on all four stores, and the command's main paths; installs missing servers, or skips their tests (STRICT=1: fails)
 	@GO='$(GO)' sh scripts/test.sh '$(UNITS)' '$(STORES)' '$(MAIN_PATHS)' -timeout 10m $(SHORT_FLAGS)
 
-test-race: deps compiled-race ## the tests of all packages in their long forms, with the race detector
+test-race: deps compiled-race ## nearly all tests, including the long ones, with real servers and the race detector
 	$(RACE_TEST) -p 1 -count=1 $(filter $(UNCACHED),$(HEAVY))
 	$(RACE_TEST) -p 1 $(filter-out $(UNCACHED),$(HEAVY))
 	$(RACE_TEST) -count=1 $(filter $(UNCACHED),$(RACE_LIGHT))
@@ -244,7 +244,7 @@ OLDEST = contrib/goredis contrib/gocron contrib/prometheus
 # most of the time, so code outside the standard library is not optimised. The standard library keeps
 # its usual flags, because it is in the cache.
 suite-oldest: debian-deps
-	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && export GOWORK="$$dir/go.work" && \
+	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && trap 'exit 1' HUP INT TERM && export GOWORK="$$dir/go.work" && \
 		$(GO) work init $(foreach module,$(OLDEST),"$$PWD/$(module)") && \
 		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=false $(call paths,$(OLDEST))
 

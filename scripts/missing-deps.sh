@@ -1,5 +1,5 @@
 #!/bin/sh
-# Prints the Debian packages that make test needs and the machine lacks, on one line: the servers
+# Prints the Debian packages that the tests need and the machine lacks, on one line: the servers
 # of the four stores, the clients that they are compared with, Python for a recipe, and a C
 # compiler for the clocks of testkit/clockshim. internal/testutil/need has the same names.
 #

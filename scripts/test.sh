@@ -21,6 +21,7 @@ tests_of() {
 	postgresql) echo "PostgreSQL (15 or later)" ;;
 	etcd-server) echo "etcd" ;;
 	zookeeper) echo "ZooKeeper" ;;
+	gcc) echo "clocks that jump" ;;
 	libc6-dev) ;; # it is always missing together with gcc
 	*) echo "make test-race" ;;
 	esac
@@ -61,7 +62,7 @@ trap '[ -z "$compiler" ] || kill "$compiler" 2>/dev/null || true; rm -rf "$work"
 trap 'exit 1' HUP INT TERM
 
 # units, stores and main_paths are unquoted from here on: they are lists of words.
-echo "test: compiling; the first results take about two minutes"
+echo "test: compiling, which takes a few minutes the first time"
 compile_in_background ./cmd/redlock $stores
 sh "$scripts/install-deps.sh" || true # what is still missing is reported below
 missing=$(sh "$scripts/missing-deps.sh")
@@ -84,5 +85,9 @@ await_compiler
 echo "test: the unit tests"
 REDLOCK_TEST_WITHOUT="$missing redis-server postgresql etcd-server zookeeper" "${GO:-go}" test "$@" $units || status=$?
 report_missing
-[ "$status" = 0 ] || echo "test: FAILED: see the lines with FAIL above" >&2
+if [ "$status" = 0 ]; then
+	echo "test: passed${missing:+, except for what was left out}"
+else
+	echo "test: FAILED: see the lines with FAIL above" >&2
+fi
 exit $status
