@@ -62,7 +62,7 @@ ROUNDS = 5
 
 # vet and staticcheck look at what the race detector's build has compiled, as the tests use
 # it: once for all. The version is fixed so that a new check never fails an old commit.
-STATICCHECK = $(GO) run -exec "env CGO_ENABLED=1 'GOFLAGS=$(GOFLAGS) -race'" honnef.co/go/tools/cmd/staticcheck@v0.8.2
+STATICCHECK = $(GO) run -exec "env CGO_ENABLED=1 'GOFLAGS=$$GOFLAGS -race'" honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
 # Without shellcheck and pyflakes, which a machine may have in any version.
 ACTIONLINT = $(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes=
@@ -78,9 +78,16 @@ CROSSVET = $(GO) run ./internal/tools/crossvet
 # The names that make suite accepts. Each has a rule at the end of this file.
 SUITES = compat crowd explore galera install newest oldest page partition threads
 
-# Compilers and tests are faster by a sixth if they collect their garbage less often. The benchmarks
-# and the soak tests keep the default, because they measure what users get.
-quick test test-race check compiled-race sim mutants chaos $(addprefix suite-,$(SUITES)): export GOGC = 400
+# These targets are tuned for a short run. The benchmarks and the soak tests keep the defaults, because
+# they measure what users get.
+TUNED = quick test test-race flaky check compiled-race sim mutants chaos $(addprefix suite-,$(SUITES))
+
+# Compilers and tests are faster if they collect their garbage less often.
+$(TUNED): export GOGC = 400
+
+# Other people's Redis clients have thousands of methods, and the tests call only a few. Without
+# optimisation, they and the packages that embed them compile in little more than half the time.
+$(TUNED): export GOFLAGS += "-gcflags=github.com/redis/...=-N -l -dwarf=false"
 
 test test-race flaky chaos $(addprefix suite-,$(SUITES)): export TMPDIR := $(shell sh scripts/scratch.sh)
 
