@@ -29,10 +29,15 @@ func wantOutput(t *testing.T, env []string, code int, says string, args ...strin
 	t.Helper()
 	trial.Once(t, func() error {
 		return trial.Timed(250*time.Millisecond, func() error {
-			if r := runEnv(t, env, args...); r.code != code || !regexp.MustCompile(says).MatchString(r.stdout+r.stderr) {
-				return fmt.Errorf("%q: got %+v, want exit code %d and %q", args, r, code, says)
+			r := runEnv(t, env, args...)
+			if r.code == code && regexp.MustCompile(says).MatchString(r.stdout+r.stderr) {
+				return nil
 			}
-			return nil
+			err := fmt.Errorf("%q: got %+v, want exit code %d and %q", args, r, code, says)
+			if r.code != code && r.code != 69 { // a stall can only make a server seem unavailable
+				t.Fatal(err)
+			}
+			return err
 		})
 	})
 }

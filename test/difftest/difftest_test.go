@@ -57,6 +57,8 @@ type comparison struct {
 	now     int64 // the server's clock in microseconds
 	untold  bool  // its INFO does not show whether it was a replica, so it is never durable
 	flushed bool  // the server has forgotten its scripts
+	// restarted is true from a restart of the server until the next hello.
+	restarted bool
 
 	model *nodemodel.Node
 	keys  protocol.Keyspace
@@ -347,9 +349,10 @@ func (c *comparison) introduce(intent protocol.Intent) {
 		Record: pick(c.rnd, "", "", records[0], records[1]), OldRecord: pick(c.rnd, append(records, "", "")...),
 	}
 	got, err := c.node.Hello(c.t.Context(), h)
-	for try := 1; err != nil && try < 3; try++ { // the end of a connection may be noticed while in use
+	if err != nil && c.restarted { // the end of a connection may be noticed while in use
 		got, err = c.node.Hello(c.t.Context(), h)
 	}
+	c.restarted = false
 	if err != nil {
 		c.t.Fatalf("hello: %v", err)
 	}

@@ -33,6 +33,7 @@ func (c *comparison) meddle() {
 		if err := c.restart(); err != nil {
 			c.t.Fatal(err)
 		}
+		c.restarted = true
 		c.unsubscribeAll()
 		c.model.Restart(c.runID(), false)
 		c.replicate()
