@@ -29,7 +29,9 @@ jobs:
           go-version-file: go.work
           cache-dependency-path: "**/go.sum"
 
-      # make quick would leave out the simulator, the examples and the conformance suite.
+      - run: make quick
+
+      # make quick leaves out the simulator, the examples and the conformance suite.
       - run: go test -vet=off -short -skip 'AtScale$' ./...
 
   ci:
