@@ -2,7 +2,7 @@
 
 GO ?= go
 
-# Everything is compiled as internal/tools/release compiles it, so that the tests, the tools and the trial
+# These are the flags of internal/tools/release, so that the tests, the tools and the trial
 # release share Go's cache. With -trimpath the cache also holds for another folder, and the debugger's
 # tables would take a seventh of the compiler's time.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
@@ -53,9 +53,9 @@ RACE_TEST = $(GO) test -race -timeout 12m $(RACE_FLAGS)
 # These only read source files, so make test is enough for the first, and make check for the second.
 RACE_LIGHT = $(filter-out $(call paths,internal/tools/tidy internal/tools/crossvet),$(LIGHT))
 
-# These read the manual or build programs in other modules. Go rechecks only a test's own module, so
-# their results must not come from its cache.
-UNCACHED = $(call paths,cmd/redlock test/reclaim test/service test/gates test/bench/internal/table cmd/redlock/internal/ui)
+# These build programs, or read the manual from another module. Go rechecks only what a test imports, and
+# the files that it reads in its own module, so their results must not come from the cache.
+UNCACHED = $(call paths,cmd/redlock examples test/reclaim test/service test/gates test/bench/internal/table cmd/redlock/internal/ui)
 
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 ROUNDS = 5
@@ -78,8 +78,7 @@ CROSSVET = $(GO) run ./internal/tools/crossvet
 # The names that make suite accepts. Each has a rule at the end of this file.
 SUITES = compat crowd explore galera install newest oldest page partition threads
 
-# These targets are tuned for a short run. The benchmarks and the soak tests keep the defaults, because
-# they measure what users get.
+# These targets are tuned for a short run. The others, such as the benchmarks, show what users get.
 TUNED = quick test test-race flaky check compiled-race sim mutants chaos $(addprefix suite-,$(SUITES))
 
 # Compilers and tests are faster if they collect their garbage less often.
@@ -94,6 +93,9 @@ test test-race flaky chaos $(addprefix suite-,$(SUITES)): export TMPDIR := $(she
 # The race detector needs cgo, and would keep every process for a second at its end.
 test-race flaky compiled-race: export CGO_ENABLED = 1
 test-race flaky: export GORACE = atexit_sleep_ms=0
+
+# The tests read this, so that Go runs them again when scripts/install-servers.sh has changed a server.
+test-race: export OTHER_SERVERS = $(shell cksum bin/servers/*/bin/redis-server bin/servers/*/bin/kvrocks 2>/dev/null)
 
 # Users may build with cgo, which brings in more of the standard library.
 vulncheck: export CGO_ENABLED = 1
@@ -222,7 +224,7 @@ suite-compat: debian-deps mariadb
 	$(GO) test -count=1 -vet=off -timeout 15m ./test/compat
 
 suite-crowd: debian-deps
-	$(GO) test -vet=off -timeout 5m -run '^TestCrowdBesideLoad$$' ./cmd/redlock
+	$(GO) test -count=1 -vet=off -timeout 5m -run '^TestCrowdBesideLoad$$' ./cmd/redlock
 
 # .ci/run gives these two suites only idle processor time, so their time limits must cover the steps beside them.
 suite-explore:
@@ -258,7 +260,7 @@ suite-oldest: debian-deps
 suite-page: debian-deps
 	@command -v chromedriver >/dev/null || sh scripts/install-deps.sh chromium chromium-driver
 	@command -v promtool >/dev/null || sh scripts/install-deps.sh prometheus
-	$(GO) test -vet=off -timeout 5m -run '^TestPage$$' ./cmd/redlock -screenshots='$(abspath $(SCREENSHOTS))'
+	$(GO) test -count=1 -vet=off -timeout 5m -run '^TestPage$$' ./cmd/redlock -screenshots='$(abspath $(SCREENSHOTS))'
 
 suite-partition:
 	$(GO) test $(AS_ROOT) -count=1 -vet=off -timeout 10m ./test/partition

@@ -94,7 +94,7 @@ func TestDifferentialRealServer(t *testing.T) {
 func TestDifferentialOtherVersions(t *testing.T) {
 	testaid.Long(t, "it repeats the comparison on other versions")
 	t.Parallel()
-	programs, err := filepath.Glob("../../bin/servers/*/bin/redis-server")
+	programs, err := filepath.Glob(fixture.OtherServers() + "/*/bin/redis-server")
 	if err != nil || len(programs) == 0 {
 		t.Skip("none is installed", err)
 	}

@@ -163,9 +163,9 @@ func (rs *redisServers) sum(t *testing.T, command ...string) (sum int) {
 // otherServer returns the path of a server that scripts/install-servers.sh has installed.
 func otherServer(t *testing.T, folder string) string {
 	t.Helper()
-	program := "../../bin/servers/" + folder + "/bin/redis-server"
+	program := fixture.OtherServers() + "/" + folder + "/bin/redis-server"
 	if folder == "kvrocks" {
-		program = "../../bin/servers/kvrocks/bin/kvrocks"
+		program = fixture.OtherServers() + "/kvrocks/bin/kvrocks"
 	}
 	if _, err := os.Stat(program); err != nil {
 		t.Skip(err)
