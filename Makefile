@@ -34,8 +34,9 @@ QUICK = $(filter-out $(call paths,examples% internal/tools/% internal/testutil/%
 	backend/backendtest),$(shell $(GO) list -find ./...))
 
 # make test runs the tests of UNITS that need no server, the conformance suite in STORES, and the
-# command's MAIN_PATHS. It leaves out the simulator, and the packages that take longer to compile than to test.
-UNITS = $(filter-out $(call paths,test/% testkit/%server examples internal/redis/sim contrib/goredis \
+# command's MAIN_PATHS. It leaves out the simulator, UNCACHED, and the packages that take longer to compile
+# than to test.
+UNITS = $(filter-out $(UNCACHED) $(call paths,test/% testkit/%server internal/redis/sim contrib/goredis \
 	$(addprefix internal/tools/,crossvet install release rename)),$(LIGHT))
 STORES = $(call paths,test/integration postgres etcd zookeeper)
 MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCodes TestConfigFileInTheDirectory \
