@@ -54,7 +54,7 @@ RACE_TEST = $(GO) test -race -timeout 12m $(RACE_FLAGS)
 # These only read source files, so make test is enough for the first, and make check for the second.
 RACE_LIGHT = $(filter-out $(call paths,internal/tools/tidy internal/tools/crossvet),$(LIGHT))
 
-# These build programs, or read the manual from another module. Go rechecks only what a test imports, and
+# These build programs, or read files of another module. Go rechecks only what a test imports, and
 # the files that it reads in its own module, so their results must not come from the cache.
 UNCACHED = $(call paths,cmd/redlock examples test/reclaim test/service test/gates test/bench/internal/table cmd/redlock/internal/ui)
 
@@ -82,7 +82,7 @@ SUITES = compat crowd explore galera install newest oldest page partition thread
 # These targets are tuned for a short run. The others, such as the benchmarks, show what users get.
 TUNED = quick test test-race flaky check compiled-race sim mutants chaos $(addprefix suite-,$(SUITES))
 
-# Compilers and tests are faster if they collect their garbage less often.
+# The compiler is faster by about a sixth if it collects its garbage less often.
 $(TUNED): export GOGC = 400
 
 # Other people's Redis clients have thousands of methods, and the tests call only a few. Without
