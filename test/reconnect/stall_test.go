@@ -42,8 +42,8 @@ func (s site) holdThroughStallWhenFull(ctx context.Context) error {
 		for _, proxy := range network {
 			proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
 		}
-		// For the client, the stall lasts until the overdue answers arrive, and on a machine that is slower than
-		// this the try is inconclusive. Waiting hides no bug, because a closed connection never comes back.
+		// For the client, the stall lasts until the overdue answers arrive. If the machine holds them up for this
+		// long, the try is inconclusive. Waiting hides no bug, because a closed connection never comes back.
 		stage.Sleep(ctx, 2*memberSlack)
 		// A ZooKeeper session feels the heartbeats that it has missed only a few seconds later.
 		for begun := time.Now(); time.Since(begun) < 4*time.Second; stage.Sleep(ctx, 250*time.Millisecond) {
