@@ -51,15 +51,15 @@ func TestPingFailsWhileTheServerRefusesWrites(t *testing.T) {
 
 func TestPingStoresNothingOnANewServer(t *testing.T) {
 	t.Parallel()
-	rs := start(t, 1)
 	for bestEffort, want := range map[bool]error{false: redlock.ErrUndeclared, true: nil} {
-		lk := open(t, rs.URLs(), &redlock.Options{BestEffort: bestEffort})
+		rs := start(t, 1)
+		lk := openBlank(t, rs.URLs(), &redlock.Options{BestEffort: bestEffort, NodeTimeout: nodeTimeout})
 		if err := lk.Ping(t.Context()); !errors.Is(err, want) {
 			t.Errorf("BestEffort %v: Ping = %v, want %v", bestEffort, err, want)
 		}
 		closeLocker(t, lk)
-	}
-	if keys := rs.sum(t, "DBSIZE"); keys != 0 {
-		t.Errorf("the server has %d keys, want none", keys)
+		if keys := rs.sum(t, "DBSIZE"); keys != 0 {
+			t.Errorf("BestEffort %v: the server has %d keys, want none", bestEffort, keys)
+		}
 	}
 }
