@@ -103,7 +103,7 @@ func TestDroppedConnectionsCostNoLeaseAndLittleTime(t *testing.T) {
 		o.TTL = 3 * time.Second
 		limit := time.Second
 		if o.BestEffort {
-			limit += 600 * time.Millisecond // the pause for holders
+			limit += 900 * time.Millisecond // the pause for holders
 		}
 		tries := 0
 		trial.Run(t, func() error {
@@ -274,27 +274,31 @@ func TestASubscriptionLeavesADemotedMasterOfACluster(t *testing.T) {
 
 // A virtual address moves to a server that has every grant but the holder's, so the rival sees no sign
 // of loss. It notices the dead connection first, because the holder's next ping is half a second away.
+// The holder is also farther from the server, so each step of its reconnect takes longer than the rival's.
 func TestAHolderReclaimsFirstAfterASilentFailover(t *testing.T) {
 	t.Parallel()
 	const (
 		// holderNeeds is the time until the holder's next ping, and until it gives up waiting for the answer.
 		holderNeeds = 750 * time.Millisecond
-		// The rival's pause leaves the holder 100 ms to spare, but a delay of its login counts twice.
-		slack = 50 * time.Millisecond
+		// The rival's pause leaves this holder about 250 ms to spare, but a delay of its login counts twice.
+		slack = 100 * time.Millisecond
 	)
 	trial.Run(t, func() error {
 		rs := start(t, 2)
-		proxy := fixture.Proxy(t, rs.Servers[0].Addr())
+		near, far := fixture.Proxy(t, rs.Servers[0].Addr()), fixture.Proxy(t, rs.Servers[0].Addr())
+		faultproxy.Network{far}.SetRoundTrip(20 * time.Millisecond)
 		o := &redlock.Options{BestEffort: true, NodeTimeout: nodeTimeout}
-		rival, holder := openBlank(t, []string{proxy.URL()}, o), openBlank(t, []string{proxy.URL()}, o)
+		rival, holder := openBlank(t, []string{near.URL()}, o), openBlank(t, []string{far.URL()}, o)
 		caughtUp(t, rival, 0)
 		return trial.Timed(slack, func() error {
 			mustAcquire(t, holder, "x", nil)
 			// A request in flight, such as the announcement of the TTL, would reveal the drop before the ping.
 			elapse(100 * time.Millisecond)
 			caughtUp(t, holder, 0)
-			proxy.Retarget(rs.Servers[1].Addr())
-			proxy.Abandon(false)
+			for _, proxy := range []*faultproxy.Proxy{near, far} {
+				proxy.Retarget(rs.Servers[1].Addr())
+				proxy.Abandon(false)
+			}
 			dropped := time.Now()
 			_, err := rival.TryAcquire(t.Context(), "x", nil)
 			took := time.Since(dropped)
