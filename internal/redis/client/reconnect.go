@@ -28,9 +28,9 @@ const (
 	// reconnectPause is the pause after a quick reconnect without a sign of loss. It gives a holder time to redial.
 	reconnectPause = 100 * time.Millisecond
 	// dropPause replaces reconnectPause if the connection was dropped silently. The address may have
-	// moved to another server, and a holder finds that out only with its next ping. The rest is for a holder
-	// that is farther from the server than we are, because it needs several round trips to give up its
-	// connection and reclaim. The sum stays below LossPause, which would report a loss.
+	// moved to another server, and a holder finds that out only with its next ping. The other 400 ms let a
+	// distant holder replace its connection and reclaim, which takes about seven round trips. dropPause must
+	// stay below LossPause, because a pause of that length is treated as a sign of loss.
 	dropPause = pingInterval + 400*time.Millisecond
 )
 
