@@ -41,6 +41,12 @@ func before[Request any](hook func(*Request)) grpc.DialOption {
 	})
 }
 
+// The methods that are streams. The API of etcd 3.6 has no constants for them.
+const (
+	watchMethod     = "/etcdserverpb.Watch/Watch"
+	keepAliveMethod = "/etcdserverpb.Lease/LeaseKeepAlive"
+)
+
 // beforeStream calls hook before a stream of a method is opened. Its error refuses the stream.
 func beforeStream(of string, hook func() error) grpc.DialOption {
 	return grpc.WithChainStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
@@ -132,7 +138,7 @@ func TestCompactionHidesNoDelete(t *testing.T) {
 	need.Installed(t, need.Etcd)
 	// No watch begins before the deletes are compacted.
 	compacted, name := make(chan struct{}), t.Name()
-	lk := shared.locker(t, beforeStream(pb.Watch_Watch_FullMethodName, func() error {
+	lk := shared.locker(t, beforeStream(watchMethod, func() error {
 		<-compacted
 		return nil
 	}))

@@ -11,6 +11,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
@@ -21,6 +22,7 @@ import (
 type cluster struct {
 	target
 	members    []*member
+	dialer     driver.Dialer
 	lifeCtx    context.Context
 	end        context.CancelFunc
 	current    lazy[*link]
@@ -29,13 +31,16 @@ type cluster struct {
 
 // member is one server.
 type member struct {
-	addr string
+	endpoint
 	// connection is the current connection. Only a check by watchdog replaces it.
 	connection atomic.Pointer[connection]
 	watchdog   driver.Watchdog
 	// clusterID is the id that the server has reported last, or 0.
 	clusterID atomic.Uint64
 }
+
+// clientConn returns the current connection, for etcd's generated clients.
+func (m *member) clientConn() *grpc.ClientConn { return m.connection.Load().ClientConn }
 
 func (m *member) recordClusterID(h *pb.ResponseHeader) {
 	if id := h.GetClusterId(); id != 0 {
@@ -55,8 +60,8 @@ func newCluster(t target) (*cluster, error) {
 	c.current.open = c.connect
 	c.membership.verified = make(map[*member]bool)
 	c.membership.separate = make(map[*member]*separateError)
-	for _, addr := range t.addrs {
-		m := &member{addr: addr}
+	for _, e := range t.endpoints {
+		m := &member{endpoint: e}
 		conn, err := c.newConnection(m)
 		if err != nil {
 			c.close()
@@ -121,7 +126,7 @@ func (c *cluster) choose(ctx context.Context, lag time.Duration, prefer func(con
 // probe reads linearizably, which only a member with a majority behind it can.
 func (m *member) probe(ctx context.Context, prefix string) error {
 	for {
-		answer, err := pb.NewKVClient(m.connection.Load()).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
+		answer, err := pb.NewKVClient(m.clientConn()).Range(clientv3.WithRequireLeader(ctx), &pb.RangeRequest{Key: []byte(prefix + "probe")})
 		m.recordClusterID(answer.GetHeader())
 		err = translate(ctx, err)
 		if !errors.Is(err, rpctypes.ErrLeaderChanged) {
@@ -131,7 +136,7 @@ func (m *member) probe(ctx context.Context, prefix string) error {
 }
 
 func (m *member) status(ctx context.Context) (*pb.StatusResponse, error) {
-	return pb.NewMaintenanceClient(m.connection.Load()).Status(ctx, &pb.StatusRequest{})
+	return pb.NewMaintenanceClient(m.clientConn()).Status(ctx, &pb.StatusRequest{})
 }
 
 // isLeader is the preference for new links, because every other member would forward requests to the leader.

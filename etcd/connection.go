@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -31,7 +32,7 @@ type connection struct {
 // newConnection creates a connection to m without contacting it.
 func (c *cluster) newConnection(m *member) (conn *connection, err error) {
 	conn = &connection{cluster: c, member: m}
-	conn.ClientConn, err = c.dial(m.addr, func() { conn.received.Add(1) })
+	conn.ClientConn, err = c.dial(m.endpoint, conn.intercept, func() { conn.received.Add(1) })
 	if err != nil {
 		return nil, err
 	}
@@ -46,10 +47,17 @@ func (c *connection) close() {
 	_ = c.Close() // fails only the second time
 }
 
-// Invoke sends every request that is not a stream.
-func (c *connection) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
-	defer c.expectAnswer()()
-	err := c.ClientConn.Invoke(ctx, method, request, reply, options...)
+// unwatched marks a request that bypasses the watchdog.
+type unwatched struct{ grpc.EmptyCallOption }
+
+// intercept sends every request that is not a stream. It lifts gRPC's limit on the size of answers, because a queue can
+// be arbitrarily long.
+func (c *connection) intercept(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	if !slices.Contains(options, grpc.CallOption(unwatched{})) {
+		defer c.expectAnswer()()
+	}
+	err := invoke(ctx, method, request, reply, conn, append(slices.Clip(options), grpc.MaxCallRecvMsgSize(math.MaxInt32))...)
 	if cameFromServer(err) {
 		c.received.Add(1)
 	}
@@ -97,12 +105,8 @@ func (c *connection) Check(ctx context.Context, staysSilent func() bool) {
 	fresh.close()
 }
 
-// ping reports whether the member answers a request that needs no other member. It bypasses the watchdog.
+// ping reports whether the member answers a request that needs no other member.
 func (c *connection) ping(ctx context.Context) bool {
-	_, err := pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{})
-	if !cameFromServer(err) {
-		return false
-	}
-	c.received.Add(1)
-	return true
+	_, err := pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{}, unwatched{})
+	return cameFromServer(err)
 }

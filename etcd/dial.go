@@ -12,39 +12,34 @@ import (
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
-
-	"example.com/redlock/driver"
 )
 
-// dialFunc returns a connection to a member, and sends nothing. If it can, it makes the connection call
-// onRead whenever bytes arrive, so that a long answer is not mistaken for silence.
-type dialFunc func(addr string, onRead func()) (*grpc.ClientConn, error)
-
-// newDialFunc dials with gRPC directly, because clientv3.New would log in immediately.
-func newDialFunc(c driver.Config) dialFunc {
-	var dialer driver.Dialer
-	return func(addr string, onRead func()) (*grpc.ClientConn, error) {
-		transport := insecure.NewCredentials()
-		if c.TLS != nil {
-			transport = credentials.NewTLS(driver.TLSFor(addr, c.TLS))
-		}
-		const window = 1 << 20 // a fixed flow-control window saves a ping for each answer
-		options := []grpc.DialOption{
-			grpc.WithTransportCredentials(observedTransport{transport, onRead}),
-			grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
-			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
-			grpc.WithConnectParams(grpc.ConnectParams{
-				Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
-				MinConnectTimeout: 5 * time.Second,
-			}),
-		}
-		if !needsProxy(addr) { // gRPC ignores HTTPS_PROXY if it is given a dialer
-			options = append(options, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
-				return dialer.DialContext(ctx, "tcp", addr)
-			}))
-		}
-		return grpc.NewClient("passthrough:///"+url.PathEscape(addr), options...)
+// dial returns a connection to a member, and sends nothing. The connection passes its unary requests through intercept.
+// It calls onRead whenever bytes arrive, unless the target's options replace the transport.
+//
+// It uses gRPC directly, because the connections of clientv3 log in, retry and log on their own.
+func (c *cluster) dial(e endpoint, intercept grpc.UnaryClientInterceptor, onRead func()) (*grpc.ClientConn, error) {
+	transport := insecure.NewCredentials()
+	if e.tls != nil {
+		transport = credentials.NewTLS(e.tls)
 	}
+	const window = 1 << 20 // a fixed flow-control window saves a ping for each answer
+	options := []grpc.DialOption{
+		grpc.WithChainUnaryInterceptor(intercept),
+		grpc.WithTransportCredentials(observedTransport{transport, onRead}),
+		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 500 * time.Millisecond},
+			MinConnectTimeout: 5 * time.Second,
+		}),
+	}
+	if !e.unix && !needsProxy(e.dialAddr) { // gRPC ignores HTTPS_PROXY if it is given a dialer
+		options = append(options, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+			return c.dialer.DialContext(ctx, "tcp", e.dialAddr)
+		}))
+	}
+	return grpc.NewClient("passthrough:///"+url.PathEscape(e.dialAddr), append(options, c.dialOptions...)...)
 }
 
 // needsProxy reads the environment in the same way as gRPC, which also reports a bad setting.

@@ -63,9 +63,9 @@
 //
 // # Network trouble
 //
-// With Open, an unavailable first nameserver delays the first connection by a second, and an unresponsive
-// address of a host name delays it by 250 ms. New uses your client's dialer instead, and connections
-// through HTTPS_PROXY use gRPC's. Connecting and logging in may take up to 4 s.
+// An unavailable first nameserver delays the first connection by a second, and an unresponsive address of a
+// host name delays it by 250 ms, unless you use HTTPS_PROXY or give New a client with its own dialer.
+// Connecting and logging in may take up to 4 s.
 //
 // If a connection is silent for 300 ms after a request, the Locker pings the member on that connection and
 // on a new one. If only the new connection answers, requests and watches move to it, so acquiring the lock
@@ -99,7 +99,7 @@ package etcd
 // etcd lease, which a key is attached to.
 //
 //	The lock
-//	  etcd.go        Open, New and the driver.Store; url.go parses the URL
+//	  etcd.go        Open, New and the driver.Store
 //	  queue.go       what a key stores, and who holds a name, given its keys
 //	  claim.go       the driver.Claim: Try, Renew and Drop
 //	  enter.go       the first write of a claim's key; contenders.go paces it if many claims want one name
@@ -113,6 +113,7 @@ package etcd
 //	  renew.go       the renewal of holders, and why it can be trusted
 //	  waiters.go     the renewal of waiters
 //	Connections
+//	  target.go      the settings; url.go takes them from a URL, and client.go from a clientv3.Client
 //	  cluster.go     the choice of a member
 //	  link.go        requests to that member, the login, and failover
 //	  connection.go  the connection to a member, which is replaced if it is dead; dial.go makes it

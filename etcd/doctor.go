@@ -85,7 +85,7 @@ func (s *store) checkWrite(ctx context.Context) error {
 		_, err := s.doIf(ctx, clientv3.OpPut(key, ""), createdAt(key, -1))
 		return err
 	}
-	connecting := func(m *member) bool { return m.connection.Load().GetState() == connectivity.Connecting }
+	connecting := func(m *member) bool { return m.clientConn().GetState() == connectivity.Connecting }
 	err := write()
 	for !answered(err) && slices.ContainsFunc(s.members, connecting) && sleep(ctx, checkRetryDelay) {
 		if latest := write(); ctx.Err() == nil { // a timeout says less than the earlier error

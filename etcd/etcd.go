@@ -3,12 +3,10 @@ package etcd
 import (
 	"cmp"
 	"context"
-	"strings"
 	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -30,27 +28,20 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 		t, err := parseURL(url, c)
 		t.rotation = relogin.SourceOf(ctx).Login(url, func(text string) (relogin.Credentials, string, error) {
 			other, err := parseURL(text, c)
-			return other.credentials, other.name + " " + other.prefix, err
+			if err != nil {
+				return relogin.Credentials{}, "", err
+			}
+			return other.identity().Credentials, other.name + " " + other.prefix, nil
 		})
 		return t, err
 	})
 }
 
-// New is like [Open], but uses the endpoints, TLS settings, dial options and user of client. Keep the
-// client open until you have closed the Locker. The Locker makes its own connections, so wrappers around
-// client.KV, such as clientv3/namespace, have no effect.
-//
-// The Locker shares the client's login. On etcd 3.4.23, clientv3 cannot renew an expired login, whereas a
-// Locker from Open can.
+// New is like [Open], but uses the endpoints, TLS settings, dial options and user or token of client. The Locker makes
+// its own connections and logs in by itself, so it never writes to the client's logger, and wrappers around client.KV,
+// such as clientv3/namespace, have no effect.
 func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
-	return newLocker(o, func(c driver.Config) (target, error) {
-		if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil {
-			return target{}, backend.BadOption("etcd: New needs a client with endpoints, and Options.TLS must be nil because the client's TLS settings apply")
-		}
-		addrs := client.Endpoints()
-		dial := func(addr string, _ func()) (*grpc.ClientConn, error) { return client.Dial(addr) }
-		return target{name: strings.Join(addrs, ","), addrs: addrs, prefix: c.Namespace + "/", dial: dial}, nil
-	})
+	return newLocker(o, func(c driver.Config) (target, error) { return targetOf(client, c) })
 }
 
 func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*redlock.Locker, error) {

@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"errors"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +10,6 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
 	"example.com/redlock/internal/shared/relogin"
@@ -77,9 +75,13 @@ func (c *cluster) connect() (*link, error) {
 
 // authenticate returns the token of a new login, or "" if none is needed.
 func (c *cluster) authenticate(ctx context.Context, m *member) (token string, err error) {
+	id := c.identity()
+	if id.token != "" {
+		return id.token, nil
+	}
 	isRefusal := func(err error) bool { return errors.Is(err, rpctypes.ErrAuthFailed) }
 	// The members share their users, so they count as one server.
-	err = c.rotation.Do(c.name, c.credentials, isRefusal, func(as relogin.Credentials) (err error) {
+	err = c.rotation.Do(c.name, id.Credentials, isRefusal, func(as relogin.Credentials) (err error) {
 		token, err = m.authenticate(ctx, as)
 		return err
 	})
@@ -87,10 +89,10 @@ func (c *cluster) authenticate(ctx context.Context, m *member) (token string, er
 }
 
 func (m *member) authenticate(ctx context.Context, as relogin.Credentials) (string, error) {
-	if as.Password == "" {
+	if as.User == "" || as.Password == "" {
 		return "", nil
 	}
-	login, err := pb.NewAuthClient(m.connection.Load()).Authenticate(ctx, &pb.AuthenticateRequest{Name: as.User, Password: as.Password})
+	login, err := pb.NewAuthClient(m.clientConn()).Authenticate(ctx, &pb.AuthenticateRequest{Name: as.User, Password: as.Password})
 	err = translate(ctx, err)
 	if errors.Is(err, rpctypes.ErrAuthNotEnabled) {
 		return "", nil
@@ -105,8 +107,8 @@ func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
 		return nil, err
 	}
 	conn := m.connection.Load()
-	l := &link{member: m, conn: conn, token: token, leases: pb.NewLeaseClient(conn)}
-	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(unlimitedConn{conn}), nil)
+	l := &link{member: m, conn: conn, token: token, leases: pb.NewLeaseClient(conn.ClientConn)}
+	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(conn.ClientConn), nil)
 	l.lifeCtx, l.end = context.WithCancel(conn.lifeCtx)
 	l.watches.open = l.openWatches
 	go c.monitor(l)
@@ -124,13 +126,6 @@ func (c *cluster) monitor(l *link) {
 			return
 		}
 	}
-}
-
-// unlimitedConn lifts gRPC's limit on the size of answers, because a queue can be arbitrarily long.
-type unlimitedConn struct{ *connection }
-
-func (u unlimitedConn) Invoke(ctx context.Context, method string, request, reply any, _ ...grpc.CallOption) error {
-	return u.connection.Invoke(ctx, method, request, reply, grpc.MaxCallRecvMsgSize(math.MaxInt32))
 }
 
 // withToken adds a login to the requests under ctx.

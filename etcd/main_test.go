@@ -16,7 +16,6 @@ import (
 	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -98,13 +97,10 @@ func (s servers) store(t *testing.T, options ...grpc.DialOption) *store {
 	return storeAt(t, s.URL(), options...)
 }
 
-// storeAt returns a store whose connections have these options, if there are any.
+// storeAt returns a store whose connections have these options.
 func storeAt(t *testing.T, url string, options ...grpc.DialOption) *store {
 	target := must(parseURL(url, must(driver.Configure(nil))))
-	if len(options) > 0 {
-		options = append(options, grpc.WithTransportCredentials(insecure.NewCredentials()))
-		target.dial = func(addr string, _ func()) (*grpc.ClientConn, error) { return grpc.NewClient(addr, options...) }
-	}
+	target.dialOptions = options
 	st := must(newStore(target))
 	t.Cleanup(st.close)
 	return st

@@ -168,7 +168,7 @@ func (c *cluster) compareByLease(ctx context.Context, home *link, other *member)
 		return translate(ctx, err)
 	}
 	revoke := &pb.LeaseRevokeRequest{ID: id}
-	_, err = pb.NewLeaseClient(other.connection.Load()).LeaseRevoke(withToken(ctx, token), revoke)
+	_, err = pb.NewLeaseClient(other.clientConn()).LeaseRevoke(withToken(ctx, token), revoke)
 	err = translate(ctx, err)
 	if !errors.Is(err, errExpired) {
 		return err
@@ -218,7 +218,7 @@ func (c *cluster) verifyAddresses(ctx context.Context, home *link) error {
 // refuseStandalone fails if home is the only member of its cluster and a comparison is inconclusive, because the
 // other address then cannot be a member that is down.
 func (c *cluster) refuseStandalone(ctx context.Context, home *link, unverified []*comparison) error {
-	list, err := pb.NewClusterClient(home.conn).MemberList(home.withToken(ctx), &pb.MemberListRequest{})
+	list, err := pb.NewClusterClient(home.conn.ClientConn).MemberList(home.withToken(ctx), &pb.MemberListRequest{})
 	if err != nil {
 		return translate(ctx, err)
 	}

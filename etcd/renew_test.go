@@ -162,7 +162,7 @@ func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
 	const streams = 4
 	name := parallelLockName(t)
 	var opened atomic.Int32
-	s := shared.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
+	s := shared.store(t, beforeStream(keepAliveMethod, func() error {
 		opened.Add(1)
 		await.True(t, testTimeout, "the streams are opened side by side", func() bool { return opened.Load() == streams })
 		return nil
@@ -175,7 +175,7 @@ func TestSlowKeepAliveHoldsUpFewOthers(t *testing.T) {
 func TestWinnerWhoseLeaseExpiresUnnoticedStartsOver(t *testing.T) {
 	name := parallelLockName(t)
 	var doomed atomic.Int64
-	s := shared.store(t, beforeStream(pb.Lease_LeaseKeepAlive_FullMethodName, func() error {
+	s := shared.store(t, beforeStream(keepAliveMethod, func() error {
 		_, err := shared.client.Revoke(testContext(t), clientv3.LeaseID(doomed.Load()))
 		return err
 	}))
@@ -225,7 +225,7 @@ func TestKeepAliveEndsAsASuccess(t *testing.T) {
 	name, end := parallelLockName(t), make(chan error, 1)
 	s := shared.store(t, grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
 		stream, err := open(ctx, d, conn, method, o...)
-		if method == pb.Lease_LeaseKeepAlive_FullMethodName {
+		if method == keepAliveMethod {
 			stream = endingStream{stream, end}
 		}
 		return stream, err

@@ -32,7 +32,7 @@ type subscription struct {
 func (l *link) openWatches() (*watchStream, error) {
 	s := &watchStream{begins: make(chan *subscription), ends: make(chan *subscription)}
 	s.lifeCtx, s.end = context.WithCancelCause(clientv3.WithRequireLeader(l.withToken(l.lifeCtx))) // a member that is cut off ends it
-	wire, err := pb.NewWatchClient(l.conn).Watch(s.lifeCtx)
+	wire, err := pb.NewWatchClient(l.conn.ClientConn).Watch(s.lifeCtx)
 	if err != nil {
 		s.end(err)
 		return nil, err

@@ -14,15 +14,6 @@ import (
 	"example.com/redlock/internal/shared/relogin"
 )
 
-// target says where a cluster is, and where our keys are in it.
-type target struct {
-	name, prefix string
-	addrs        []string
-	credentials  relogin.Credentials // empty if there are none, or if dial logs in
-	rotation     *relogin.Login      // nil unless the credentials may change
-	dial         dialFunc
-}
-
 // parseURL never quotes an invalid URL in its errors, because any part of it may belong to a password.
 func parseURL(text string, c driver.Config) (t target, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
@@ -54,10 +45,18 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	} else if u.RawQuery != "" {
 		return t, backend.BadOption("etcd: the URL may have one parameter: prefix")
 	}
-	t.addrs, err = parseHosts(rest[begin:end])
-	t.name = scheme + "://" + strings.Join(t.addrs, ",")
-	t.credentials = relogin.Credentials{User: u.User.Username(), Password: password}
-	t.dial = newDialFunc(c)
+	addrs, err := parseHosts(rest[begin:end])
+	t.name = scheme + "://" + strings.Join(addrs, ",")
+	for _, addr := range addrs {
+		e := endpoint{addr: addr, dialAddr: addr}
+		if c.TLS != nil {
+			e.tls = driver.TLSFor(addr, c.TLS)
+		}
+		t.endpoints = append(t.endpoints, e)
+	}
+	t.identity = func() identity {
+		return identity{Credentials: relogin.Credentials{User: u.User.Username(), Password: password}}
+	}
 	return t, err
 }
 

@@ -8,13 +8,11 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/etcdserver"
 )
 
 func TestURLs(t *testing.T) {
@@ -26,7 +24,7 @@ func TestURLs(t *testing.T) {
 		"etcd://a?prefix=":               "etcd://a:2379  ",
 	} {
 		target, err := parseURL(url, c)
-		if got := target.name + " " + target.prefix + " " + target.credentials.Password; err != nil || got != want {
+		if got := target.name + " " + target.prefix + " " + target.identity().Password; err != nil || got != want {
 			t.Errorf("%s is %q, %v", url, got, err)
 		}
 	}
@@ -44,19 +42,22 @@ func TestURLs(t *testing.T) {
 	wantErr(t, err, backend.ErrBadOption)
 }
 
-// startSecureServer starts a server that wants TLS and a login. The user app has the rights of README.md.
+// startSecureServer starts a server that wants TLS and a login.
 func startSecureServer(t *testing.T) (addr string, trust *tls.Config, login func(user string) *clientv3.Client) {
-	ca, ctx := certs.New(t), testContext(t)
+	ca := certs.New(t)
 	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-	cluster := must(etcdserver.Start(ctx, 1, "--cert-file", pair.Cert, "--key-file", pair.Key))
-	t.Cleanup(func() { _ = cluster.Stop() })
+	cluster := startSingleMember(t, "--cert-file", pair.Cert, "--key-file", pair.Key)
 	trust = &tls.Config{RootCAs: ca.Pool(t)}
 	login = func(user string) *clientv3.Client {
-		c := must(clientv3.New(clientv3.Config{Endpoints: cluster.Addrs(), TLS: trust, Username: user, Password: "secret", Logger: zap.NewNop()}))
-		t.Cleanup(func() { _ = c.Close() })
-		return c
+		return newClient(t, clientv3.Config{Endpoints: cluster.Addrs(), TLS: trust, Username: user, Password: "secret"})
 	}
-	admin := login("")
+	enableUsers(t, login(""))
+	return cluster.Addrs()[0], trust, login
+}
+
+// enableUsers makes a login necessary. The users are root and app, which has the rights of README.md.
+func enableUsers(t *testing.T, admin *clientv3.Client) {
+	ctx := testContext(t)
 	for _, user := range []string{"root", "app"} {
 		must(admin.UserAdd(ctx, user, "secret"))
 		must(admin.RoleAdd(ctx, user))
@@ -64,7 +65,6 @@ func startSecureServer(t *testing.T) (addr string, trust *tls.Config, login func
 	}
 	must(admin.RoleGrantPermission(ctx, "app", "redlock/", "redlock0", clientv3.PermissionType(clientv3.PermReadWrite)))
 	must(admin.AuthEnable(ctx))
-	return cluster.Addrs()[0], trust, login
 }
 
 func TestTLSAndUsers(t *testing.T) {

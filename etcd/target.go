@@ -1,0 +1,36 @@
+package etcd
+
+import (
+	"crypto/tls"
+
+	"google.golang.org/grpc"
+
+	"example.com/redlock/internal/shared/relogin"
+)
+
+// target says where a cluster is, how to connect to it, and where our keys are in it. It is all that differs between
+// Open and New.
+type target struct {
+	name, prefix string
+	endpoints    []endpoint
+	// dialOptions override those of dial.
+	dialOptions []grpc.DialOption
+	// identity is called for each login.
+	identity func() identity
+	// rotation is nil unless the credentials come from a file that may change.
+	rotation *relogin.Login
+}
+
+// endpoint says how to reach one member.
+type endpoint struct {
+	// addr is the name in messages, and dialAddr is what gRPC's dialers accept.
+	addr, dialAddr string
+	unix           bool
+	tls            *tls.Config // nil without TLS
+}
+
+// identity is a user with a password, or a token that was issued elsewhere, or empty.
+type identity struct {
+	relogin.Credentials
+	token string
+}
