@@ -44,6 +44,16 @@ func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
 	return newLocker(o, func(c driver.Config) (target, error) { return targetOf(client, c) })
 }
 
+// NewWithPrefix is like [New], but all keys begin with prefix instead of the namespace and a slash, as with ?prefix= in
+// a URL. The lock NAME is then the same lock as concurrency.NewMutex(session, prefix+NAME). The prefix may be empty.
+func NewWithPrefix(client *clientv3.Client, prefix string, o *redlock.Options) (*redlock.Locker, error) {
+	return newLocker(o, func(c driver.Config) (target, error) {
+		t, err := targetOf(client, c)
+		t.prefix = prefix
+		return t, err
+	})
+}
+
 func newLocker(o *redlock.Options, find func(driver.Config) (target, error)) (*redlock.Locker, error) {
 	c, err := driver.Configure(o)
 	t, targetErr := find(c)

@@ -49,15 +49,15 @@ func TestEtcdctlSharesOurQueue(t *testing.T) {
 	}
 }
 
-func mutex(t testing.TB, name string) *concurrency.Mutex {
+func mutex(t testing.TB, key string) *concurrency.Mutex {
 	session := must(concurrency.NewSession(shared.client))
 	t.Cleanup(func() { _ = session.Close() })
-	return concurrency.NewMutex(session, "redlock/"+name)
+	return concurrency.NewMutex(session, key)
 }
 
 func TestMutexObeysReadersAndMinHolds(t *testing.T) {
 	name := parallelLockName(t)
-	lk, m := shared.locker(t), mutex(t, name)
+	lk, m := shared.locker(t), mutex(t, "redlock/"+name)
 	sharing := &redlock.AcquireOptions{Mode: redlock.Shared}
 	reader := must(lk.Acquire(testContext(t), name, sharing))
 	wantErr(t, m.TryLock(testContext(t)), concurrency.ErrLocked)
@@ -70,11 +70,26 @@ func TestMutexObeysReadersAndMinHolds(t *testing.T) {
 	wantErr(t, err, backend.ErrHeld)
 }
 
+func TestNewWithPrefixSharesTheKeysOfMutex(t *testing.T) {
+	name := parallelLockName(t)
+	for _, prefix := range []string{"/locks/", ""} {
+		lk := closing(t, must(NewWithPrefix(shared.client, prefix, &redlock.Options{Namespace: "unused", TTL: longTTL})))
+		m := mutex(t, prefix+name)
+		wantErr(t, m.Lock(testContext(t)), nil)
+		w := enqueue(t, lk, name)
+		wantErr(t, m.Unlock(testContext(t)), nil)
+		holder := w.wins(t)
+		wantErr(t, m.TryLock(testContext(t)), concurrency.ErrLocked)
+		release(t, holder)
+		wantErr(t, m.TryLock(testContext(t)), nil)
+	}
+}
+
 // BenchmarkCycle takes turns, so that a busy machine slows both alike.
 func BenchmarkCycle(b *testing.B) {
 	need.Installed(b, need.Etcd)
 	ctx := context.Background()
-	lk, m := closing(b, must(Open(ctx, shared.URL(), nil))), mutex(b, "theirs")
+	lk, m := closing(b, must(Open(ctx, shared.URL(), nil))), mutex(b, "redlock/theirs")
 	var ours time.Duration
 	for b.Loop() {
 		begun := time.Now()
