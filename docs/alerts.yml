@@ -34,9 +34,10 @@ groups:
           description: The holder may be stuck. Open the monitor at {{ $labels.instance }} to find the lock. If it belongs to a leader, exempt it with --long-lived.
 
       - alert: RedlockMonitorSilent
-        # The first half finds one monitor of several, for an hour. The second finds that there is none.
+        # The first half finds, for an hour, a job whose monitors have all gone. Give each store a job of its own.
+        # It ignores the instance, because that changes with every new pod. The second half finds that there is no monitor.
         expr: >-
-          (present_over_time(redlock_store_available[1h]) unless redlock_store_available)
+          (present_over_time(redlock_store_available[1h]) unless on (job) redlock_store_available)
           or absent_over_time(redlock_store_available[1h])
         for: 5m
         labels:

@@ -83,12 +83,24 @@ tests:
       - alertname: RedlockHeldTooLong
         eval_time: 21m
 
-  - name: one monitor of two ends
+  - name: a new pod replaces the monitor
     interval: 1m
     input_series:
-      - series: redlock_store_available{instance="a"}
+      - series: redlock_store_available{job="redlock", instance="a", pod="monitor-a"}
+        values: 1x10 stale
+      - series: redlock_store_available{job="redlock", instance="b", pod="monitor-b"}
+        values: _x11 1x70
+    promql_expr_test:
+      - expr: count_over_time(ALERTS{alertstate="firing"}[80m])
+        eval_time: 80m
+        exp_samples: []
+
+  - name: the monitor of one store of two ends
+    interval: 1m
+    input_series:
+      - series: redlock_store_available{job="shop", instance="a"}
         values: 1x10
-      - series: redlock_store_available{instance="b"}
+      - series: redlock_store_available{job="billing", instance="b"}
         values: 1 stale
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
