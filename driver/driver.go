@@ -68,7 +68,8 @@ type Turn struct {
 	Wait backend.Wait
 	// HeldSince is the Status.Since of the lock that the claim waits for, or zero if it is unknown.
 	HeldSince time.Time
-	// Again, if not 0, is how long to wait before the next Try if wake is not called.
+	// Again, if not 0, is how long to wait before the next Try if wake is not called. With 0, a claim with an
+	// OnWait tries every second until it is first in the queue.
 	Again time.Duration
 }
 

@@ -29,8 +29,12 @@ func (a *attempt) pollInterval() time.Duration {
 		// A caller that limits its tries expects them in short succession.
 		return min(backoff(a.tries), renewPlace)
 	}
-	suggested := max(cmp.Or(a.turn.Again, r.TTL), time.Millisecond)
-	return min(suggested, renewPlace)
+	unprompted := r.TTL
+	if r.OnWait != nil && a.turn.Wait.Position != 0 {
+		// A hand-over wakes only the first waiter. The others must ask, or OnWait would report an earlier holder.
+		unprompted = onWaitInterval
+	}
+	return min(max(cmp.Or(a.turn.Again, unprompted), time.Millisecond), renewPlace)
 }
 
 // waitForStore backs off after a try that has met an outage. Then it waits until the store is up,
