@@ -85,7 +85,8 @@ func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 type InitOptions = backend.InitOptions
 
 // Init prepares a new store, like the command "redlock init". The returned error joins the errors
-// of all nodes that do not vote.
+// of all nodes that do not vote. If a node is unreachable or a replica, Init first retries for
+// [Options.ConnectWait], unless [Options.FailFast] is set.
 //
 // On Redis, call Init only once, when you set up the servers, and never at program start-up. Init
 // stores this Locker's configuration on empty nodes and lets them vote immediately. A server that

@@ -56,10 +56,10 @@ type Options struct {
 	// On other stores the default is TTL/4, limited to between 1 s and 5 s.
 	NodeTimeout time.Duration
 	// ConnectWait is how long Acquire and Resume keep trying while too few nodes answer or the
-	// store is unavailable. The default is 10 s.
+	// store is unavailable, and how long Init waits for every node. The default is 10 s.
 	ConnectWait time.Duration
-	// FailFast stops calls that acquire or resume a lease from waiting for an outage or a
-	// quarantine to end. They return ErrNoQuorum or ErrQuarantined as soon as it is known that too
+	// FailFast stops Init, and calls that acquire or resume a lease, from waiting for an outage or
+	// a quarantine to end. They return ErrNoQuorum or ErrQuarantined as soon as it is known that too
 	// few servers can vote. Acquire still waits for a holder, and leases are renewed and released
 	// as usual.
 	//

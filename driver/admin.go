@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/peek"
 	"example.com/redlock/internal/shared/ping"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -139,14 +140,20 @@ func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 	return b.nodeStates(ctx, b.store.Nodes)
 }
 
-// Init implements backend.Backend. It refuses all options with ErrUnsupported, because they apply only to
-// Redis.
+// Init implements backend.Backend. It retries for ConnectWait while a node is unreachable or read-only, except with
+// FailFast. It refuses all options with ErrUnsupported, because they apply only to Redis.
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
 	if o != (backend.InitOptions{}) {
 		err := fmt.Errorf("%w: the options force, durable and forgetful are for Redis only", backend.ErrUnsupported)
 		return []backend.NodeState{{Node: b.store.Name(), Standing: "unfit", Err: err}}
 	}
-	return b.nodeStates(ctx, b.store.Init)
+	if b.cfg.failFast {
+		return b.nodeStates(ctx, b.store.Init)
+	}
+	waitCtx, cancel := context.WithCancel(b.closing)
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	return wait.Nodes(waitCtx, b.cfg.common.ConnectWait, b.cfg.Logger, func() []backend.NodeState { return b.nodeStates(ctx, b.store.Init) })
 }
 
 // nodeStates calls query, which is Store.Nodes or Store.Init, with a timeout. It fills in each

@@ -172,8 +172,8 @@ func (a *attempt) settleError(ctx context.Context) {
 		a.err = cmp.Or(a.backend.health.currentFailure(), a.err)
 	}
 	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
-	if demoted, ok := errors.AsType[demotedError](a.err); ok && waitedOut {
-		a.err = demoted.final()
+	if readOnly, ok := errors.AsType[readOnlyError](a.err); ok && waitedOut {
+		a.err = readOnly.final
 	}
 }
 

@@ -57,6 +57,7 @@ func New(s Store, c Config) *Backend {
 		report: report.New(c.Logger, c.observer),
 	}
 	b.readOnly.connectWait = c.common.ConnectWait
+	b.readOnly.failFast = c.failFast
 	b.uncount = b.report.CountLocker(s.Name())
 	b.health = newHealth(b.report, s.Name())
 	maxTries := max(c.MaxTries, 1)

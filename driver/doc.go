@@ -10,7 +10,7 @@
 //
 // An error that wraps backend.ErrLost, ErrNotPermitted, ErrUnfit, ErrMismatch, ErrForeignKey, ErrBadOption
 // or ErrUnsupported is final, and is returned to the caller. ErrOverloaded is also final if Try returns it.
-// A backend.UnfitReplica from a store that has worked is final only once it has lasted for ConnectWait.
+// A backend.UnfitReplica is final only once it has lasted for ConnectWait.
 // Any other error counts as an outage: the request may or may not have taken effect, and is retried. If the
 // outage continues, the caller gets ErrNoQuorum. Error messages must never contain a password.
 //

@@ -1,17 +1,17 @@
 package driver
 
 import (
-	"errors"
 	"sync"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // readOnlyWatch tells a failover from a wrong address. In a planned failover the address leads to a
-// replica for a moment, so a store that has worked and becomes read-only is first taken to be down.
+// replica for a moment, so a read-only store is first taken to be down.
 type readOnlyWatch struct {
 	connectWait time.Duration
+	failFast    bool
 
 	mu        sync.Mutex // guards the fields below
 	hasWorked bool
@@ -21,31 +21,34 @@ type readOnlyWatch struct {
 
 // judge takes the result of a claim's request, and returns the error that counts for it.
 func (w *readOnlyWatch) judge(err error) error {
-	unfit, isUnfit := errors.AsType[*backend.UnfitError](err)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil {
 		w.hasWorked = true
 		w.last = time.Time{}
 	}
-	if !w.hasWorked || !isUnfit || unfit.Reason != backend.UnfitReplica {
+	if !wait.IsReplica(err) || w.failFast && !w.hasWorked {
 		return err
 	}
 	if time.Since(w.last) > outageMemory {
 		w.since = time.Now()
 	}
 	w.last = time.Now()
-	if time.Since(w.since) >= w.connectWait {
-		return demotedError{err}.final()
+	final := err
+	if w.hasWorked {
+		final = noQuorumError{err}
 	}
-	return demotedError{err}
+	if time.Since(w.since) >= w.connectWait {
+		return final
+	}
+	return readOnlyError{final}
 }
 
-// demotedError is the outage of a store that has become read-only. It does not wrap the store's
-// error, which would make it final.
-type demotedError struct{ refusal error }
+// readOnlyError is the outage of a store that is read-only.
+type readOnlyError struct {
+	// final is the error once ConnectWait has passed. It matches ErrUnfit, and also ErrNoQuorum if the store has
+	// worked. Wrapping it would end the retries.
+	final error
+}
 
-func (e demotedError) Error() string { return e.refusal.Error() }
-
-// final returns the error once ConnectWait has passed. It matches both ErrNoQuorum and ErrUnfit.
-func (e demotedError) final() error { return noQuorumError{e.refusal} }
+func (e readOnlyError) Error() string { return e.final.Error() }

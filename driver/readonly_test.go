@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"example.com/redlock"
 	"example.com/redlock/backend"
 )
 
@@ -13,12 +14,22 @@ var errReplica = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the se
 
 const connectWait = 10 * time.Second
 
-func TestAReplicaIsRefusedAtFirstContact(t *testing.T) {
+func TestAReplicaAtFirstContactIsRefusedInTheEnd(t *testing.T) {
+	for failFast, want := range map[bool]time.Duration{false: connectWait, true: 0} {
+		run(t, func(f *fixture) {
+			f.useOptions(redlock.Options{FailFast: failFast})
+			f.next(always, "Try", fails(errReplica))
+			err := f.refused(f.Context(), backend.ErrUnfit)
+			f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
+			f.took(want, want+want/10)
+		})
+	}
+}
+
+func TestTheFirstCallOutlastsAFailover(t *testing.T) {
 	run(t, func(f *fixture) {
-		f.next(always, "Try", fails(errReplica))
-		err := f.refused(f.Context(), backend.ErrUnfit)
-		f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
-		f.took(0, 0)
+		f.next(10, "Try", fails(errReplica))
+		f.is(f.acquire().Release(f.Context()), nil)
 	})
 }
 

@@ -79,13 +79,17 @@ func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeSt
 
 // operator returns an admin.Operator for b's nodes.
 func (b *Backend) operator() *admin.Operator {
-	return &admin.Operator{
+	o := &admin.Operator{
 		Roster:      b.roster,
 		Client:      adminClient{b},
 		Clock:       b.clock,
 		Wall:        b.wall,
 		VoteTimeout: b.cfg.nodeTimeout(b.cfg.MaxTTL, client.DefaultTimeout),
 	}
+	if !b.cfg.FailFast {
+		o.ConnectWait = b.cfg.ConnectWait
+	}
+	return o
 }
 
 // adminClient implements admin.Client. Its methods are called without b.mu.

@@ -1,28 +1,25 @@
 package quorum
 
 import (
-	"errors"
 	"fmt"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/wait"
 )
 
-// isReplica reports whether err refuses a server because it is a replica.
-func isReplica(err error) bool {
-	unfit, ok := errors.AsType[*backend.UnfitError](err)
-	return ok && unfit.Reason == backend.UnfitReplica
-}
-
-// recordDemotion updates p.demotedAt after a hello that has failed with err. b.mu is held.
+// recordDemotion updates p.demotedAt after a hello that has failed with err. A client that starts during a failover
+// has never seen the node as a master, but waits all the same if it wants a lock and may wait. b.mu is held.
 func (p *peer) recordDemotion(err error) {
-	if p.demotedAt == 0 && p.wasAccepted && isReplica(err) {
-		p.demotedAt = p.backend.now
+	b := p.backend
+	expectsMaster := p.wasAccepted || b.askedForLock.Load() && !b.cfg.FailFast
+	if p.demotedAt == 0 && expectsMaster && wait.IsReplica(err) {
+		p.demotedAt = b.now
 	}
 }
 
-// isDemoted reports whether err refuses the node as a replica, although it was a master before. b.mu is held.
-func (p *peer) isDemoted(err error) bool { return p.demotedAt != 0 && isReplica(err) }
+// isDemoted reports whether err refuses the node as a replica, which it may be only for a moment. b.mu is held.
+func (p *peer) isDemoted(err error) bool { return p.demotedAt != 0 && wait.IsReplica(err) }
 
 // faultOf classifies why the node is blocked. During a planned failover an address briefly points to a replica, so a
 // demoted master counts as down at first, and as unfit only after ConnectWait. b.mu is held.

@@ -198,8 +198,12 @@ func TestFaultyNodesBlockNoCall(t *testing.T) {
 					ask(b, l)
 					asked := time.Now()
 					_ = b.Close(ctx)
-					if took, closed := asked.Sub(began), time.Since(asked); took > 5*requestTimeout || closed > 2*requestTimeout {
-						t.Errorf("%d nodes %s: %s took %v, Close then %v, want at most %v and %v", faulty, fault, name, took, closed, 5*requestTimeout, 2*requestTimeout)
+					limit := 5 * requestTimeout
+					if name == "init" || name == "change" {
+						limit += b.cfg.ConnectWait + requestTimeout
+					}
+					if took, closed := asked.Sub(began), time.Since(asked); took > limit || closed > 2*requestTimeout {
+						t.Errorf("%d nodes %s: %s took %v, Close then %v, want at most %v and %v", faulty, fault, name, took, closed, limit, 2*requestTimeout)
 					}
 				})
 			}

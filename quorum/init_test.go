@@ -58,8 +58,8 @@ func TestInitBesideANodeThatHangs(t *testing.T) {
 		ms[2].Freeze()
 		began := time.Now()
 		states := b.Init(t.Context(), backend.InitOptions{})
-		if took := time.Since(began); took > 2*requestTimeout {
-			t.Errorf("Init took %v, want at most two timeouts of %v each", took, requestTimeout)
+		if took := time.Since(began); took > b.cfg.ConnectWait+3*requestTimeout {
+			t.Errorf("Init took %v, want at most ConnectWait and three timeouts of %v each", took, requestTimeout)
 		}
 		if states[1].Standing != standingQuarantined || states[2].Standing != standingUnreachable {
 			t.Errorf("got %+v, want one quarantined and one unreachable node", states[1:])

@@ -304,7 +304,7 @@ func (w *waiter) verdictError(l *lease) *backend.QuorumError {
 func (w *waiter) finalError(l *lease) *backend.QuorumError {
 	b, err := l.backend, w.verdictError(l)
 	connectWaitOver := errors.Is(err, backend.ErrNoQuorum) && b.now.Sub(w.began) >= b.cfg.ConnectWait
-	if demotion := b.demotionError(); demotion != nil && (connectWaitOver || isReplica(err)) {
+	if demotion := b.demotionError(); demotion != nil && (connectWaitOver || wait.IsReplica(err)) {
 		err.Reasons = []error{demotion}
 	}
 	return err

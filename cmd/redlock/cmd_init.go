@@ -24,7 +24,8 @@ type initFlags struct {
 	printSQL    bool
 }
 
-const initHelp = `Prepare new servers for locking.
+const initHelp = `Prepare new servers for locking. If a server is unreachable or a replica, init retries for
+connect-wait, so you can start it together with the servers.
 
 On Redis, run init once, when the servers are new. It stores the list of nodes and the
 quorum, max-ttl and plain-keys settings on empty servers, which can then grant locks
@@ -162,9 +163,7 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 		return err
 	}
 	var nodes []redlock.NodeState
-	if c.Store() == store.Redis {
-		a.console.ShowLibraryLog() // the library logs what a change costs before it begins
-	}
+	a.console.ShowLibraryLog() // the library logs what it waits for, and what a change costs before it begins
 	if f.reconfigure {
 		nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
 		a.console.FlushWithin(time.Second)

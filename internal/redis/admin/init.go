@@ -56,6 +56,9 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
 		s := &states[i]
+		if ctx.Err() != nil && unusable(before[i]) {
+			*s = before[i] // it says why the wait took so long
+		}
 		if s.Standing == standingQuarantined {
 			if opts.Force {
 				*s = o.forceVote(ctx, m)
@@ -109,7 +112,7 @@ func (o *Operator) warnOfBestEffort() {
 // initBestEffort is Init with best effort, which stores nothing about the nodes.
 func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
 	if !opts.Durable && !opts.Forgetful {
-		return o.readStates(ctx)
+		return o.awaitStates(ctx)
 	}
 	return collect(o.Members, func(m *membership.Member) backend.NodeState {
 		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("best effort cannot set or remove a node's durable mark")}
@@ -126,18 +129,17 @@ const (
 // statesBeforeInit returns the states of the nodes. If only some are empty, another Init may be initialising them right
 // now, so it polls for a while before they are assumed to have lost their data.
 func (o *Operator) statesBeforeInit(ctx context.Context, opts backend.InitOptions) []backend.NodeState {
+	states := o.awaitStates(ctx)
 	until := o.Clock.Now().Add(initWait) // a deadline rather than a count, because a frozen node slows every poll
-	for {
-		states := o.readStates(ctx)
-		if opts.Force || o.Clock.Now() >= until || !someBlank(states) {
-			return states
-		}
+	for !opts.Force && o.Clock.Now() < until && someBlank(states) {
 		select {
 		case <-time.After(initPause):
 		case <-ctx.Done():
 			return states
 		}
+		states = o.readStates(ctx)
 	}
+	return states
 }
 
 // someBlank reports whether some nodes are initialised and others are not.

@@ -42,6 +42,13 @@ func (o *Operator) readStates(ctx context.Context) []backend.NodeState {
 	return states
 }
 
+// awaitStates is readStates, but waits for nodes that are starting or failing over.
+func (o *Operator) awaitStates(ctx context.Context) []backend.NodeState {
+	waitCtx, end := o.Client.Track(ctx)
+	defer end()
+	return wait.Nodes(waitCtx, o.ConnectWait, o.Logger, func() []backend.NodeState { return o.readStates(waitCtx) })
+}
+
 // helloAll sends each node a hello with its intent, concurrently. It returns their states and
 // replies.
 func (o *Operator) helloAll(ctx context.Context, intent func(i int) protocol.Intent) ([]backend.NodeState, []protocol.HelloReply) {

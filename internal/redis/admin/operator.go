@@ -42,6 +42,8 @@ type Operator struct {
 	Wall   func() time.Time
 	// VoteTimeout is the longest that the client waits for a vote.
 	VoteTimeout time.Duration
+	// ConnectWait is how long Init and Reconfigure wait for nodes that are unreachable or replicas.
+	ConnectWait time.Duration
 }
 
 // Client is what an Operator needs from the backend that takes locks. A node is a Member.Index.

@@ -27,6 +27,7 @@ func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]ba
 	if o.BestEffort {
 		return nil, backend.BadOption("with best effort the nodes store no configuration: turn off best effort to reconfigure them")
 	}
+	o.awaitStates(ctx) // the change itself reports the nodes that are still missing
 	c := o.newChange(old)
 	err := c.run(ctx)
 	states := o.Nodes(ctx)

@@ -1,0 +1,47 @@
+package wait
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"example.com/redlock/backend"
+)
+
+// nodesPause is the polling interval of Nodes.
+const nodesPause = 250 * time.Millisecond
+
+// Nodes lets Init wait through a restart or a failover. It calls read again while a node is unreachable or a
+// replica, until limit has passed or ctx ends, and returns the last states. A refused login ends the wait at once.
+func Nodes(ctx context.Context, limit time.Duration, logger *slog.Logger, read func() []backend.NodeState) []backend.NodeState {
+	end := time.Now().Add(limit)
+	for first := true; ; first = false {
+		states := read()
+		i := slices.IndexFunc(states, mayRecover)
+		left := time.Until(end)
+		if i < 0 || left <= 0 || ctx.Err() != nil || slices.ContainsFunc(states, refusesLogin) {
+			return states
+		}
+		if first {
+			logger.Warn("redlock: waiting for a node that is unavailable", "node", states[i].Node, "err", states[i].Err, "connect_wait", limit)
+		}
+		select {
+		case <-time.After(min(nodesPause, left)):
+		case <-ctx.Done():
+			return states
+		}
+	}
+}
+
+func mayRecover(s backend.NodeState) bool { return s.Standing == "unreachable" || IsReplica(s.Err) }
+
+func refusesLogin(s backend.NodeState) bool { return errors.Is(s.Err, backend.ErrNotPermitted) }
+
+// IsReplica reports whether err refuses a server because it is a replica. That is worth waiting for, because an
+// address leads to a replica for a moment in a planned failover.
+func IsReplica(err error) bool {
+	unfit, ok := errors.AsType[*backend.UnfitError](err)
+	return ok && unfit.Reason == backend.UnfitReplica
+}
