@@ -32,10 +32,11 @@ const (
 
 var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
 
-// link is one connection to one member. It stands under the client, and does four things that the
+// link is one connection to one member. It stands under the client, and does five things that the
 // client does not offer:
 //
 //   - It reads the session timeout that the server has chosen.
+//   - It reads the zxid of each reply: see hasLostDataOf.
 //   - It sends a create as create2, whose reply has the czxid. That saves a request for each lock.
 //   - It makes each Get of an entry a watch, of which only the event callback hears. The client's
 //     own watches cannot be called off, and it restores them after a reconnect with a data race.
@@ -43,6 +44,7 @@ var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port ne
 type link struct {
 	dialed
 	supervisor supervisor
+	lastZxid   *atomic.Int64 // the route's
 	// replacing is set while the supervisor looks for a better link.
 	replacing atomic.Bool
 	// received counts bytes, so that a long reply is not mistaken for silence.
@@ -68,9 +70,9 @@ type link struct {
 	stopWatching func()
 }
 
-func newLink(conn dialed, handshakeTimeout time.Duration, supervisor supervisor) *link {
+func newLink(conn dialed, handshakeTimeout time.Duration, supervisor supervisor, lastZxid *atomic.Int64) *link {
 	l := &link{
-		dialed: conn, supervisor: supervisor, creates: map[uint32]bool{}, czxids: map[string]int64{},
+		dialed: conn, supervisor: supervisor, lastZxid: lastZxid, creates: map[uint32]bool{}, czxids: map[string]int64{},
 		touches: touches{known: time.Now()},
 	}
 	l.in = bufio.NewReader(recordingReader{l})
@@ -196,8 +198,8 @@ func (l *link) readPacket() error {
 	return err
 }
 
-// recordReply records the session timeout from the reply to the handshake, and the czxid from the reply to a create.
-// mu is held.
+// recordReply records the session timeout from the reply to the handshake, the zxid of every other reply, and the
+// czxid from the reply to a create. mu is held.
 func (l *link) recordReply(p []byte) {
 	xid := binary.BigEndian.Uint32(p[4:])
 	if xid != eventXid {
@@ -207,7 +209,12 @@ func (l *link) recordReply(p []byte) {
 		l.established = true
 		l.handshake.Stop()
 		l.timeout = time.Duration(binary.BigEndian.Uint32(p[8:])) * time.Millisecond
-	} else if l.creates[xid] {
+		return
+	}
+	if zxid := int64(binary.BigEndian.Uint64(p[8:])); zxid > l.lastZxid.Load() {
+		l.lastZxid.Store(zxid)
+	}
+	if l.creates[xid] {
 		delete(l.creates, xid)
 		const pathAt, statSize = replyHeader + 4, 68 // the stat begins with the czxid
 		if statAt := len(p) - statSize; statAt > pathAt {

@@ -71,12 +71,18 @@ func (p *poolSupervisor) replace(l *link, candidates []string, needed func() boo
 
 // canWrite probes the members, and reports whether a new session at one of them can write.
 func (s *store) canWrite(ctx context.Context, members []string) bool {
+	_, err := s.probeWrite(ctx, members)
+	return err == nil
+}
+
+// probeWrite writes in a new session at one of the members, and returns the zxid of that write or a later one.
+func (s *store) probeWrite(ctx context.Context, members []string) (zxid int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_, err := withOwnSession(ctx, s, members, adminTTL, func(z *session) (any, error) {
-		return nil, ignore(z.catchUp(z.base), zk.ErrNoAuth)
+	return withOwnSession(ctx, s, members, adminTTL, func(z *session) (int64, error) {
+		err := ignore(z.catchUp(z.base), zk.ErrNoAuth)
+		return z.route.lastZxid.Load(), err
 	})
-	return err == nil
 }
 
 // watchedLink is a driver.Watched.

@@ -54,6 +54,7 @@ func (s *store) useSession(ttl time.Duration, size int, wake func()) (*sessionUs
 	user, err := s.startSession(s.members, ttl, &poolSupervisor{store: s}, size, wake)
 	if err == nil {
 		s.sessions = append(s.sessions, user.session)
+		s.running.Go(func() { s.watchForDataLoss(user.session) })
 	}
 	return user, err
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,6 +18,8 @@ type route struct {
 	// park signals that the session has ended, and that the client has no connection any more.
 	park       func()
 	supervisor supervisor
+	// lastZxid is the largest in any reply. Only the reader of the latest link changes it.
+	lastZxid atomic.Int64
 	// race, members, next and failures belong to the client's goroutine.
 	race     *dialRace // for the next link
 	members  []string
@@ -85,7 +88,7 @@ func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 		return nil, err
 	}
 	r.race = nil
-	r.link = newLink(conn, timeout, r.supervisor)
+	r.link = newLink(conn, timeout, r.supervisor, &r.lastZxid)
 	if r.lifeCtx.Err() != nil {
 		r.link.cut()
 	}
@@ -196,8 +199,8 @@ func (r *route) granted() time.Duration {
 	return r.timeout
 }
 
-// unreachableForLong reports whether no member has taken the session for long. An ensemble that has lost its
-// data never will, and does not say so.
+// unreachableForLong reports whether no member has taken the session for long. Its undeleted nodes would otherwise
+// keep it dialling for as long as the ensemble is gone.
 func (r *route) unreachableForLong() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

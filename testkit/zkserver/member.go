@@ -99,6 +99,14 @@ func (cfg Config) command(dir string) *exec.Cmd {
 	return cmd
 }
 
+// RestartEmpty kills the member, and starts it again without its data. Settings must not change dataDir.
+func (m *Member) RestartEmpty(ctx context.Context) error {
+	if err := errors.Join(m.Kill(), os.RemoveAll(filepath.Join(m.dir, "version-2"))); err != nil {
+		return err
+	}
+	return m.Restart(ctx)
+}
+
 // Epoch returns the epoch that a member of an ensemble has on its disk. It grows when the member joins a new leader.
 // It fails if Settings has changed dataDir.
 func (m *Member) Epoch() (int, error) {

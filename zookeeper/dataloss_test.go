@@ -1,0 +1,48 @@
+package zookeeper
+
+import (
+	"testing"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/zkserver"
+)
+
+func TestSessionEndsOnceTheServerHasLostItsData(t *testing.T) {
+	testaid.Long(t, "it starts a JVM twice")
+	s := parallelSetup(t)
+	server := s.start(zkserver.Config{})
+	c := s.open(server.URL()+s.base, redlock.Options{})
+	holder := s.hold(c, job(lasting))
+	// Once the new server has had as many writes as the old one, it says by itself that the session has expired.
+	for range 300 {
+		s.want(holder.Extend(s.ctx), nil)
+	}
+	waiter := s.enqueue(c, job(lasting))
+
+	s.want(server.Members[0].RestartEmpty(s.ctx), nil)
+	waiter(backend.ErrLost)
+	s.want(holder.Extend(s.ctx), backend.ErrLost)
+	s.hold(c, job(lasting))
+}
+
+// A member that hangs up on one session but serves a new one, as at maxClientCnxns, has lost nothing.
+func TestRefusedSessionKeepsItsLease(t *testing.T) {
+	s := parallelSetup(t)
+	c, proxy := s.proxied()
+	holder := s.hold(c, job(lasting))
+	z := c.session(lasting)
+	s.want(proxy.Refuse(true), nil)
+	refused := z.route.nextRefusal()
+	proxy.Cut()
+	<-refused
+	for _, member := range append(cluster.Addrs(), proxy.Addr()) {
+		if s.openAt(member).store.hasLostDataOf(z) {
+			t.Errorf("%s is said to have lost data", member)
+		}
+	}
+	s.want(proxy.Refuse(false), nil)
+	await.True(t, testTimeout, "the lease is extended", func() bool { return holder.Extend(s.ctx) == nil })
+}
