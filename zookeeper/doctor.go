@@ -182,9 +182,9 @@ func (e memberReport) findings() []backend.Finding {
 	if e.Err != nil {
 		member.Severity = backend.SeverityFailure
 		member.Text = e.Err.Error()
-		member.Remedy = "check the address and TLS, and that a majority of the members is running"
+		member.Remedy = "check the address and TLS, that a majority of the members is running, and that this host is below maxClientCnxns"
 		if errors.Is(e.Err, backend.ErrNotPermitted) {
-			member.Remedy = "check the password, and give the user the permissions cdrw on the base path"
+			member.Remedy = "check the password, and give the user the permissions cdrwa on the base path"
 		} else if errors.Is(e.Err, backend.ErrUnfit) {
 			member.Remedy = "change the server's settings"
 		}

@@ -2,10 +2,25 @@ package zookeeper
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/testkit/zkserver"
 )
+
+func TestDoctorNamesTheLimitOfConnections(t *testing.T) {
+	s := parallelSetup(t)
+	server := s.start(zkserver.Config{Settings: []string{"maxClientCnxns=1"}})
+	c := s.open(server.URL()+s.base, redlock.Options{})
+	s.hold(c, job(lasting))
+	findings, err := c.Doctor(s.ctx)
+	s.want(err, backend.ErrNoQuorum)
+	if !strings.Contains(findings[0].Remedy, "maxClientCnxns") {
+		t.Errorf("the doctor says %q, and advises %q", findings[0].Text, findings[0].Remedy)
+	}
+}
 
 func TestDoctorNamesVersionsThatLoseWrites(t *testing.T) {
 	for _, c := range []struct {
