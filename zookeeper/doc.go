@@ -21,6 +21,10 @@
 // after creating a parent leaves a container that never had a child, which the server keeps unless
 // znode.container.maxNeverUsedIntervalMs is set.
 //
+// The only persistent znodes are named %keep-acl-HASH, one for each user. They keep the ACL of the other
+// znodes in use: see "ZooKeeper's ACLs and snapshots" in docs/reference.md. A session checks its own with
+// three reads at its first lock, and then at most once a minute.
+//
 // # Sessions
 //
 // A lease belongs to a session whose timeout is 1.5 times the TTL, in whole seconds. The extra half is
@@ -63,6 +67,9 @@
 // exception is a session that has missed heartbeats and has less than 2 s of proven validity left, which
 // reconnects immediately to save its leases.
 //
+// While all members refuse a session, the Locker tries a write in a second session about once a second. If
+// that write's zxid shows that the ensemble has lost data, the first session's holders and waiters get ErrLost.
+//
 // # Requests
 //
 // Renewals and releases are sent in transactions of up to 128 operations and less than 512 KiB. A session
@@ -93,6 +100,7 @@ package zookeeper
 //	  names.go      the paths, names and data of nodes
 //	  validity.go   how long a session is known to live
 //	  janitor.go    the removal of leftover nodes and empty parents
+//	  anchor.go     the persistent node that keeps our ACL in use
 //	Sessions
 //	  pool.go       which session a claim gets
 //	  session.go    one session, from its start to its end
@@ -101,6 +109,7 @@ package zookeeper
 //	  dial.go       the dials of members, which may overlap
 //	  link.go       one connection, with the features that the client library lacks
 //	  overdue.go    when a silent link is replaced
+//	  dataloss.go   the end of a session whose ensemble has lost its data
 //	  verify.go     the check that all servers of the URL are one ensemble
 //	  batch.go      many operations in one transaction
 //	  parallel.go   many requests at a time

@@ -24,7 +24,7 @@ type ensemble struct {
 	tls      *tls.Config
 	login    relogin.Credentials // may be empty
 	rotation *relogin.Login      // nil unless the credentials may change
-	acl      []zk.ACL            // of all nodes that we create
+	acl      []zk.ACL            // of all nodes that we create: see anchor.go before you change it
 	base     string
 	dialect  *dialect
 	dialer   driver.Dialer

@@ -131,7 +131,7 @@ func (p *place) readOwnQueue() (queue, error) {
 
 func (p *place) create() error {
 	data := fmt.Appendf(nil, labelForm, p.request.TTL.Milliseconds(), p.request.Owner)
-	return p.route.write(func() error {
+	err := p.route.write(func() error {
 		created, err := p.conn.Create(p.dir+"/"+p.prefix, data, zk.FlagEphemeralSequential, p.acl)
 		if err != nil {
 			refusals := []error{zk.ErrNoNode, zk.ErrNoAuth, zk.ErrInvalidACL, zk.ErrNoChildrenForEphemerals}
@@ -144,6 +144,10 @@ func (p *place) create() error {
 		}
 		return nil
 	})
+	if err == nil {
+		p.anchorACL(p.path())
+	}
+	return err
 }
 
 // withParents runs create, which makes a child of dir. It makes the parents that are missing, and

@@ -51,6 +51,7 @@ type session struct {
 	size     int                              // of all users, at most sessionBytes
 	watchers map[string]map[*sessionUser]bool // by path
 	lastUsed time.Time
+	anchored time.Time // when anchorACL last ran
 }
 
 // newSession begins to connect. The caller must call run.

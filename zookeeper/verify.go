@@ -110,6 +110,7 @@ func (s *store) verifyAllServers(ctx context.Context) error {
 		if err != nil {
 			return nil, err
 		}
+		z.anchorACL(node)
 		return nil, s.verifyEnsemble(z, others, node, askOthersTimeout)
 	})
 	return err
