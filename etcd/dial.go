@@ -34,7 +34,7 @@ func (c *cluster) dial(e endpoint, intercept grpc.UnaryClientInterceptor, onRead
 			MinConnectTimeout: 5 * time.Second,
 		}),
 	}
-	if !e.unix && !needsProxy(e.dialAddr) { // gRPC ignores HTTPS_PROXY if it is given a dialer
+	if e.isDirect() { // gRPC ignores HTTPS_PROXY if it is given a dialer
 		options = append(options, grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return c.dialer.DialContext(ctx, "tcp", e.dialAddr)
 		}))
@@ -42,10 +42,11 @@ func (c *cluster) dial(e endpoint, intercept grpc.UnaryClientInterceptor, onRead
 	return grpc.NewClient("passthrough:///"+url.PathEscape(e.dialAddr), append(options, c.dialOptions...)...)
 }
 
-// needsProxy reads the environment in the same way as gRPC, which also reports a bad setting.
-func needsProxy(addr string) bool {
-	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: addr}})
-	return proxy != nil || err != nil
+// isDirect reports whether the member is reached by TCP, without a proxy. It reads the environment in the same way as
+// gRPC, which also reports a bad setting.
+func (e endpoint) isDirect() bool {
+	proxy, err := http.ProxyFromEnvironment(&http.Request{URL: &url.URL{Scheme: "https", Host: e.dialAddr}})
+	return !e.unix && proxy == nil && err == nil
 }
 
 // observedTransport makes each connection an observedConn. If the dialer did that, gRPC could not set

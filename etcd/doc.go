@@ -123,4 +123,4 @@ package etcd
 //	  lazy.go and parallel.go have small generic helpers
 //	Administration
 //	  admin.go       Inspect, List and Break
-//	  doctor.go      Nodes, Init and Doctor
+//	  doctor.go      Nodes, Init and Doctor; space.go checks the quota, and proxy.go a grpc-proxy

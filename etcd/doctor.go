@@ -116,15 +116,30 @@ func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 // Init has nothing to set up.
 func (s *store) Init(ctx context.Context) []backend.NodeState { return s.Nodes(ctx) }
 
-func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
+func (s *store) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	reports, err := s.checkMembers(ctx)
-	for _, e := range reports {
-		findings = append(findings, finding(e.addr, "member", "the member answers and can reach a majority", e.err))
-		if e.status != nil {
-			findings = append(findings, checkVersion(e.addr, e.status.Version))
-		}
+	byMember := make([][]backend.Finding, len(reports))
+	var all sync.WaitGroup
+	for i, e := range reports {
+		all.Go(func() { byMember[i] = s.examine(ctx, s.members[i], e) })
 	}
-	return append(findings, finding("", "locks", fmt.Sprintf("keys below %q can be read and written", s.prefix), err)), err
+	if err == nil {
+		err = s.checkProxy(ctx)
+	}
+	all.Wait()
+	return append(slices.Concat(byMember...), finding("", "locks", fmt.Sprintf("keys below %q can be read and written", s.prefix), err)), err
+}
+
+// examine returns the findings on one member.
+func (s *store) examine(ctx context.Context, m *member, e memberReport) []backend.Finding {
+	findings := []backend.Finding{finding(e.addr, "member", "the member answers and can reach a majority", e.err)}
+	if e.status != nil {
+		findings = append(findings, checkVersion(e.addr, e.status.Version))
+	}
+	if e.err == nil {
+		findings = append(findings, s.checkSpace(ctx, m, e.status))
+	}
+	return findings
 }
 
 func finding(node, check, okText string, err error) backend.Finding {
@@ -136,6 +151,8 @@ func finding(node, check, okText string, err error) backend.Finding {
 	switch {
 	case lone || isAny(err, backend.ErrMismatch):
 		remedy = "name only the members of one cluster: etcdctl member list"
+	case isAny(err, errProxyLogin):
+		remedy = "name the members of the cluster instead of the grpc-proxy"
 	case isAny(err, backend.ErrNotPermitted):
 		remedy = "check user and password, and run: etcdctl role grant-permission ROLE --prefix=true readwrite PREFIX"
 	case isAny(err, backend.ErrUnfit):

@@ -19,8 +19,8 @@ const (
 	silentAddressTimeout = 500 * time.Millisecond
 	// comparisonTimeout bounds the comparison of one address.
 	comparisonTimeout = 2 * time.Second
-	// comparisonLeaseTTL ends the lease of a comparison whose client has died.
-	comparisonLeaseTTL = 10 * time.Second
+	// probeLeaseTTL ends the lease of a check whose client has died.
+	probeLeaseTTL = 10 * time.Second
 )
 
 // membership knows which addresses lead to the cluster in use. Independent servers would each grant the same lock, so
@@ -163,7 +163,7 @@ func (c *cluster) compareByLease(ctx context.Context, home *link, other *member)
 		return err
 	}
 	id := 1 + rand.Int64N(math.MaxInt64) // two servers with the same settings might choose the same id
-	_, err = home.leases.LeaseGrant(home.withToken(ctx), &pb.LeaseGrantRequest{ID: id, TTL: int64(comparisonLeaseTTL / time.Second)})
+	_, err = home.leases.LeaseGrant(home.withToken(ctx), &pb.LeaseGrantRequest{ID: id, TTL: int64(probeLeaseTTL / time.Second)})
 	if err != nil {
 		return translate(ctx, err)
 	}
@@ -218,11 +218,11 @@ func (c *cluster) verifyAddresses(ctx context.Context, home *link) error {
 // refuseStandalone fails if home is the only member of its cluster and a comparison is inconclusive, because the
 // other address then cannot be a member that is down.
 func (c *cluster) refuseStandalone(ctx context.Context, home *link, unverified []*comparison) error {
-	list, err := pb.NewClusterClient(home.conn.ClientConn).MemberList(home.withToken(ctx), &pb.MemberListRequest{})
+	list, err := home.listMembers(home.withToken(ctx))
 	if err != nil {
 		return translate(ctx, err)
 	}
-	if len(list.Members) != 1 || list.Members[0].ID == 0 { // a grpc-proxy lists itself, without an id
+	if len(list.Members) != 1 || isProxy(list) {
 		return nil
 	}
 	for _, q := range unverified {
@@ -232,4 +232,8 @@ func (c *cluster) refuseStandalone(ctx context.Context, home *link, unverified [
 		}
 	}
 	return nil
+}
+
+func (l *link) listMembers(ctx context.Context) (*pb.MemberListResponse, error) {
+	return pb.NewClusterClient(l.conn.ClientConn).MemberList(ctx, &pb.MemberListRequest{})
 }

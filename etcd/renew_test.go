@@ -130,6 +130,13 @@ func (s forgedStream) RecvMsg(m any) error {
 	return err
 }
 
+func forgeKeepAlives(forge func(*pb.LeaseKeepAliveResponse)) grpc.DialOption {
+	return grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+		stream, err := open(ctx, d, conn, method, o...)
+		return forgedStream{stream, forge}, err
+	})
+}
+
 func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
 	name := parallelLockName(t)
 	for i, c := range []struct {
@@ -143,11 +150,7 @@ func TestRenewalCountsFromItsReadAndNeedsProof(t *testing.T) {
 		{func(a *pb.LeaseKeepAliveResponse) { a.TTL = 0 }, errExpired},
 	} {
 		var read atomic.Pointer[time.Time]
-		s := shared.store(t, before(func(*pb.TxnRequest) { read.Store(new(time.Now())) }),
-			grpc.WithStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
-				stream, err := open(ctx, d, conn, method, o...)
-				return forgedStream{stream, c.forge}, err
-			}))
+		s := shared.store(t, before(func(*pb.TxnRequest) { read.Store(new(time.Now())) }), forgeKeepAlives(c.forge))
 		won := claims(t, s, fmt.Sprint(name, i), 1, new(atomic.Int32))[0]
 		granted := won.lease.renewed
 		_, err := won.Renew(testContext(t))

@@ -43,10 +43,10 @@ func TestURLs(t *testing.T) {
 }
 
 // startSecureServer starts a server that wants TLS and a login.
-func startSecureServer(t *testing.T) (addr string, trust *tls.Config, login func(user string) *clientv3.Client) {
+func startSecureServer(t *testing.T, args ...string) (addr string, trust *tls.Config, login func(user string) *clientv3.Client) {
 	ca := certs.New(t)
 	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-	cluster := startSingleMember(t, "--cert-file", pair.Cert, "--key-file", pair.Key)
+	cluster := startSingleMember(t, append(args, "--cert-file", pair.Cert, "--key-file", pair.Key)...)
 	trust = &tls.Config{RootCAs: ca.Pool(t)}
 	login = func(user string) *clientv3.Client {
 		return newClient(t, clientv3.Config{Endpoints: cluster.Addrs(), TLS: trust, Username: user, Password: "secret"})
