@@ -179,13 +179,13 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Win
 tidy: ## go mod tidy in every module, after a dependency has changed in one
 	@$(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do $(GO) -C "$$dir" mod tidy || exit 1; done
 
-# Each module is checked with the versions of its own go.mod, because users get those. The modules
-# of OLDEST leave the version to the application, so they are checked with the versions of go.work.
+# Each module is checked with the versions of its own go.mod, because users get those. The
+# ADAPTERS leave the version to the application, so they are checked with the versions of go.work.
 vulncheck: ## known vulnerabilities in what each module calls, and in this Go; VULNDB=file:///folder names another database
-	@status=0; for module in $(filter-out $(call paths,$(OLDEST)),$(MODULES)); do \
+	@status=0; for module in $(filter-out $(call paths,$(ADAPTERS)),$(MODULES)); do \
 		echo "== $$module"; dir=$$($(GO) list -m -f '{{.Dir}}' $$module) && \
 		GOWORK=off $(GOVULNCHECK) -C "$$dir" ./... || status=1; done; \
-	echo "== $(OLDEST)"; $(GOVULNCHECK) $(OLDEST:%=./%/...) && exit $$status
+	echo "== $(ADAPTERS)"; $(GOVULNCHECK) $(ADAPTERS:%=./%/...) && exit $$status
 
 bench: debian-deps ## benchmarks against other locks; rewrites test/bench/README.md: about 60 minutes
 	$(GO) run ./test/bench -table test/bench/README.md
@@ -247,16 +247,22 @@ suite-galera: mariadb
 		sh scripts/install-deps.sh mariadb-server galera-4 rsync; }
 	MYSQLD= $(GO) test -count=1 -vet=off -timeout 15m -v -run '^TestGalera' ./test/gates -galera.tries=5000
 
-# These modules require the oldest versions of their libraries that work.
-OLDEST = contrib/goredis contrib/gocron contrib/prometheus
+# These modules require the oldest versions of their libraries that work. The stores require the oldest
+# without a known advisory.
+ADAPTERS = contrib/goredis contrib/gocron contrib/prometheus
 
-# go.work selects current libraries, so these modules get a workspace of their own. Compiling takes
-# most of the time, so code outside the standard library is not optimised. The standard library keeps
-# its usual flags, because it is in the cache.
+# test_oldest tests the modules $(1) with the flags $(2). go.work selects current libraries, so the modules get a
+# workspace of their own. Compiling takes most of the time, so code outside the standard library is not optimised.
+# The standard library keeps its usual flags, because it is in the cache.
+test_oldest = dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && trap 'exit 1' HUP INT TERM && export GOWORK="$$dir/go.work" && \
+	$(GO) work init $(foreach module,$(1),"$$PWD/$(module)") && \
+	$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=false $(2) $(call paths,$(1))
+
+# etcd runs all its tests, because its two ends differ in every message. It would raise the adapters' libraries.
 suite-oldest: debian-deps
-	dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && trap 'exit 1' HUP INT TERM && export GOWORK="$$dir/go.work" && \
-		$(GO) work init $(foreach module,$(OLDEST),"$$PWD/$(module)") && \
-		$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=false $(call paths,$(OLDEST))
+	$(call test_oldest,$(ADAPTERS))
+	$(call test_oldest,etcd,-short)
+	$(call test_oldest,postgres zookeeper,-short -run '^TestConformance$$')
 
 suite-page: debian-deps
 	@command -v chromedriver >/dev/null || sh scripts/install-deps.sh chromium chromium-driver

@@ -7,12 +7,9 @@ updates:
     directories:
       - /cmd/redlock
       - /contrib/cron
-      - /etcd
       - /internal/tools/crossvet
       - /internal/tools/release
-      - /postgres
       - /test
-      - /zookeeper
     schedule:
       interval: weekly
     allow:
@@ -29,16 +26,19 @@ updates:
     commit-message:
       prefix: all
 
-  # These modules get no updates, not even for security, so that the adapters keep their oldest
-  # versions. In the root, Dependabot would run go work sync, which raises them, and an update of
-  # testkit would leave the adapters untidy. /test requires current versions of the same libraries.
+  # These modules get no updates, not even for security, so that the adapters and stores keep their
+  # oldest versions. In the root, Dependabot would run go work sync, which raises them, and an update
+  # of testkit would leave them untidy. /test requires current versions of the same libraries.
   - package-ecosystem: gomod
     directories:
       - /
       - /contrib/gocron
       - /contrib/goredis
       - /contrib/prometheus
+      - /etcd
+      - /postgres
       - /testkit
+      - /zookeeper
     schedule:
       interval: weekly
     ignore:

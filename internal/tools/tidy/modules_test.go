@@ -109,6 +109,13 @@ func TestDependabotKnowsEveryModule(t *testing.T) {
 	}
 }
 
+// Client 3.7 would replace the embedded 3.6 server of an application. make suite NAME=oldest tests what is required here.
+func TestEtcdModuleRequiresClient36(t *testing.T) {
+	if !strings.Contains(readText(t, "etcd/go.mod"), "go.etcd.io/etcd/client/v3 v3.6.") {
+		t.Error("etcd/go.mod must require etcd's client 3.6 for as long as that is maintained")
+	}
+}
+
 func TestUnexpectedRequirementIsFound(t *testing.T) {
 	var mod goMod
 	text := `{"Require": [{"Path": "golang.org/x/sys"},
