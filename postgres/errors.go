@@ -3,7 +3,10 @@ package postgres
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock/backend"
 )
@@ -45,6 +48,17 @@ const (
 	queryCanceled         = "57014"
 )
 
+// PgBouncer's permanent errors can only be told by their text. The last line of each pattern has the errors of
+// the server's own login, which PgBouncer repeats without their code. "bouncer config error" is not among them,
+// because it also reports a connection that broke during auth_query.
+var (
+	bouncerDenies = regexp.MustCompile(`auth(entication)? failed|no such user|SSL required|login rejected|no authentication method|` +
+		`empty password|(username|password) too long|: not allowed|server login failed:|` +
+		`role ".*" (does not exist|is not permitted to log in)|pg_hba\.conf|permission denied for database`)
+	bouncerRefuses = regexp.MustCompile(`no such database|unsupported (options )?startup parameter|` +
+		`database ".*" does not exist`)
+)
+
 // sqlState returns the code of the server's error in err, or an empty string if there is none.
 func sqlState(err error) string {
 	serverErr, is := errors.AsType[serverError](err)
@@ -65,6 +79,7 @@ func classify(err error) error {
 		return outage{err}
 	}
 	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: serverErr}
+	unfit := fmt.Errorf("%w: %w", backend.ErrUnfit, serverErr)
 	switch serverErr.SQLState() {
 	case "3F000", "42P01", "42883": // no such schema, table, function
 		if strings.Contains(serverErr.Error(), schemaPrefix) {
@@ -74,14 +89,21 @@ func classify(err error) error {
 	case "0A000", "42601": // feature not supported, syntax error
 		return fmt.Errorf("%w: %w", errLacksFeature, serverErr)
 	case noSuchDatabase, "42703", "42704": // no such database, column, setting; or the schema refuses this client
-		return fmt.Errorf("%w: %w", backend.ErrUnfit, serverErr)
+		return unfit
 	case "25006":
 		return errReadOnly
 	case "28000", invalidPassword, insufficientPrivilege: // user, password, rights
 		return denied
 	case "08P01": // PgBouncer uses this code for all of its errors
-		if strings.Contains(serverErr.Error(), "authentication failed") {
+		if bouncerDenies.MatchString(serverErr.Error()) {
 			return denied
+		}
+		if bouncerRefuses.MatchString(serverErr.Error()) {
+			return unfit
+		}
+	case "22023", "55P02": // a parameter has an invalid value, or cannot be set
+		if errors.As(err, new(*pgconn.ConnectError)) {
+			return unfit
 		}
 	}
 	return outage{err}

@@ -146,7 +146,17 @@ func (s setup) onOwn(start func(context.Context) (*pgserver.Server, error)) (set
 
 func (s setup) bounced() setup {
 	need.Installed(s, need.PgBouncer)
-	url, stop, err := server.Bouncer(s.Context(), "postgres")
+	return s.behind(server.Bouncer(s.Context(), "postgres"))
+}
+
+// bouncedWith returns a setup for database, behind a PgBouncer that is configured as in pgserver.Server.BouncerWith.
+func (s setup) bouncedWith(database, databases string, settings ...string) setup {
+	need.Installed(s, need.PgBouncer)
+	return s.behind(server.BouncerWith(s.Context(), database, databases, settings...))
+}
+
+// behind returns a copy of s that uses a PgBouncer which has just been started.
+func (s setup) behind(url string, stop func() error, err error) setup {
 	s.must(err)
 	s.Cleanup(func() { s.must(stop()) })
 	return s.at(url)
