@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"example.com/redlock/backend"
 )
 
@@ -38,10 +40,14 @@ var (
 	anyKeyword = regexp.MustCompile(`(?s)[^=]+=\s*('(?:[^'\\]|\\.)*'|(?:[^\s\\]|\\.)*)`)
 	// runOn matches a value that has swallowed the next keyword, or the next entry of a list.
 	runOn = regexp.MustCompile(`=|://|,$`)
-	// knownKeyword matches the keywords that may follow an unquoted password. Any other word might be the
-	// rest of a password that contains a space.
+	// knownKeyword matches the keywords that may follow an unquoted password, as libpqParameters may. Any other
+	// word might be the rest of a password that contains a space.
 	knownKeyword = regexp.MustCompile(`(?i)^(host|port|user|dbname|database|password|passfile|service|servicefile|options|listen|` +
-		`ssl[a-z]+|pool_\w+|connect_timeout|target_session_attrs|channel_binding|require_auth|application_name|search_path|timezone)$`)
+		`ssl[a-z]+|pool_\w+|connect_timeout|target_session_attrs|channel_binding|require_auth|application_name|search_path|timezone|` +
+		`client_encoding|krbsrvname|m(in|ax)_protocol_version)$`)
+	// independentKeyword matches the keywords whose values pgx can check without the others.
+	independentKeyword = regexp.MustCompile(`^(ssl(mode|certmode|negotiation)|pool_\w+|connect_timeout|target_session_attrs|` +
+		`channel_binding|require_auth|m(in|ax)_protocol_version)$`)
 )
 
 func readDSN(text string) (dsn, error) {
@@ -100,8 +106,9 @@ func readKeywords(text string) (map[string]string, error) {
 		// A password or a URL may contain anything, if it follows its = directly.
 		freeForm := secret || key == "listen"
 		mayRunOn := gap != "" || !freeForm
+		_, ofLibpq := libpqParameters[key]
 		switch {
-		case afterPassword && !knownKeyword.MatchString(key):
+		case afterPassword && !ofLibpq && !knownKeyword.MatchString(key):
 			return nil, errPasswordEnd
 		case quoted:
 			value = value[1 : len(value)-1]
@@ -113,7 +120,7 @@ func readKeywords(text string) (map[string]string, error) {
 		afterPassword = secret && !quoted
 	}
 	// Require one of these keywords, so that an unrelated string does not select the default server.
-	for _, key := range []string{"host", "port", "user", "dbname", "database", "service"} {
+	for _, key := range []string{"host", "hostaddr", "port", "user", "dbname", "database", "service"} {
 		if params[key] != "" {
 			return params, nil
 		}
@@ -123,6 +130,16 @@ func readKeywords(text string) (map[string]string, error) {
 
 // invalid returns the error for a connection string that pgx rejects.
 func (d dsn) invalid() error {
+	accepts := func(params map[string]string) bool {
+		_, err := pgxpool.ParseConfig(dsn{text: "host=db"}.with(params))
+		return err == nil
+	}
+	for _, key := range slices.Sorted(maps.Keys(d.params)) {
+		// If pgx rejects even no parameters, a variable is to blame.
+		if independentKeyword.MatchString(key) && !accepts(map[string]string{key: d.params[key]}) && accepts(nil) {
+			return backend.BadOption("the parameter %s has an invalid value", key)
+		}
+	}
 	if d.isURL {
 		return errURL
 	}

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock/driver"
 )
@@ -24,7 +23,7 @@ type network struct{ dialer driver.Dialer }
 // login is a loginFunc. It begins with the address that answers first, and falls back to the other
 // addresses if that server is unsuitable, for example because target_session_attrs rules it out.
 func (n *network) login(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn, error) {
-	if kind, _ := pgconn.NetworkAddress(config.Host, config.Port); kind == "unix" {
+	if isSocket(config) {
 		return pgx.ConnectConfig(ctx, config)
 	}
 	ips, err := n.dialer.Lookup(ctx, config.Host) // here a slow lookup does not count toward ConnectTimeout

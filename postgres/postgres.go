@@ -15,8 +15,8 @@ import (
 // Open returns a Locker that manages its own connections to the database at url. Open does not contact the
 // server. o may be nil.
 //
-// The URL begins with postgres:// or postgresql://, and accepts the parameters of [pgxpool.ParseConfig] and
-// of Prisma. If it points to a pooler such as PgBouncer, set the parameter listen to a direct URL, so that
+// The URL begins with postgres:// or postgresql://, and accepts the parameters of [pgxpool.ParseConfig], of libpq
+// and of Prisma. If it points to a pooler such as PgBouncer, set the parameter listen to a direct URL, so that
 // waiters receive notifications. Options.TLS replaces the URL's TLS settings and forbids unencrypted
 // connections.
 //

@@ -66,7 +66,7 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := pgxpool.ParseConfig(d.with(translated))
+	config, err := d.parseAsLibpq(translated)
 	if file, is := errors.AsType[*fs.PathError](err); is {
 		return nil, backend.BadOption("%v", file)
 	} else if err != nil {
@@ -84,23 +84,33 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 		return nil, d.invalid()
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
-	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
 	if secure != nil {
-		err = requireTLS(c, secure)
+		if err := requireTLS(c, secure); err != nil {
+			return nil, err
+		}
 	}
-	return config, err
+	if err := d.applyLibpq(config.ConnConfig); err != nil {
+		return nil, err
+	}
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
+	return config, nil
 }
 
 // requireTLS makes c use the TLS configuration secure for every host, and removes its plaintext fallbacks.
 func requireTLS(c *pgconn.Config, secure *tls.Config) error {
-	if c.TLSConfig == nil {
+	if !forbidPlaintext(c) {
 		return backend.BadOption("TLS is configured, but the URL asks for a connection without it")
 	}
 	forHost := func(host string) *tls.Config { return driver.TLSFor(net.JoinHostPort(host, ""), secure) }
 	c.TLSConfig = forHost(c.Host)
-	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	for _, f := range c.Fallbacks {
 		f.TLSConfig = forHost(f.Host)
 	}
 	return nil
+}
+
+// forbidPlaintext removes the plaintext fallbacks of c. It returns false if the first attempt is in plaintext.
+func forbidPlaintext(c *pgconn.Config) bool {
+	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	return c.TLSConfig != nil
 }

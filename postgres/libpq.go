@@ -1,0 +1,182 @@
+package postgres
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"example.com/redlock/backend"
+)
+
+// libpqParameter is a parameter that libpq handles itself, but that pgx would send to the server.
+type libpqParameter struct {
+	// variable is the environment variable of a security setting, which pgx does not read.
+	variable string
+	// apply is called with a value that is not empty. It is nil if the parameter can be ignored. Its error
+	// must not quote the value.
+	apply func(c *pgx.ConnConfig, value string) error
+}
+
+var libpqParameters = map[string]libpqParameter{
+	// Redlock detects dead connections and chooses among the hosts by itself.
+	"keepalives": {}, "keepalives_idle": {}, "keepalives_interval": {}, "keepalives_count": {}, "tcp_user_timeout": {},
+	"load_balance_hosts": {},
+	// A connection is no less secure without these.
+	"sslcompression": {}, "sslkeylogfile": {}, "gsslib": {}, "gssdelegation": {},
+
+	"fallback_application_name": {apply: useFallbackName},
+	"hostaddr":                  {apply: useAddresses},
+
+	"gssencmode":               {"PGGSSENCMODE", refuseGSSEncryption},
+	"requirepeer":              {"PGREQUIREPEER", refusePeerCheck},
+	"requiressl":               {"PGREQUIRESSL", requireSSL},
+	"ssl_min_protocol_version": {"PGSSLMINPROTOCOLVERSION", limitTLS(raiseMinimum)},
+	"ssl_max_protocol_version": {apply: limitTLS(lowerMaximum)},
+	"sslcrl":                   {"PGSSLCRL", refuseFeature("revocation lists")},
+	"sslcrldir":                {"PGSSLCRLDIR", refuseFeature("revocation lists")},
+
+	"oauth_issuer":        {apply: refuseFeature("OAuth")},
+	"oauth_client_id":     {apply: refuseFeature("OAuth")},
+	"oauth_client_secret": {apply: refuseFeature("OAuth")},
+	"oauth_scope":         {apply: refuseFeature("OAuth")},
+	"scram_client_key":    {apply: refuseFeature("SCRAM keys in place of a password")},
+	"scram_server_key":    {apply: refuseFeature("SCRAM keys in place of a password")},
+}
+
+// parseAsLibpq parses d with the parameters in extra, to which it adds those that make pgx follow libpq.
+func (d dsn) parseAsLibpq(extra map[string]string) (*pgxpool.Config, error) {
+	if root := d.params["sslrootcert"]; d.params["sslmode"] == "disable" && root != "" && root != "system" {
+		extra["sslrootcert"] = "" // the file need not exist
+	}
+	config, err := pgxpool.ParseConfig(d.with(extra))
+	if err != nil {
+		return nil, err
+	}
+	if addresses := config.ConnConfig.RuntimeParams["hostaddr"]; addresses != "" && isSocket(config.ConnConfig) {
+		// Without a host name pgx has chosen a socket, and has therefore ignored sslmode.
+		extra["host"] = addresses
+		return pgxpool.ParseConfig(d.with(extra))
+	}
+	return config, nil
+}
+
+// applyLibpq takes libpq's own parameters out of those that c sends to the server, and applies them. It reads them from c,
+// because they may come from a service file.
+func (d dsn) applyLibpq(c *pgx.ConnConfig) error {
+	if c.RuntimeParams["client_encoding"] == "auto" { // libpq derives it from the locale
+		delete(c.RuntimeParams, "client_encoding")
+	}
+	for _, key := range slices.Sorted(maps.Keys(libpqParameters)) {
+		p, name := libpqParameters[key], key
+		value, given := c.RuntimeParams[key]
+		delete(c.RuntimeParams, key)
+		overridden := key == "requiressl" && (d.choosesTLS() || os.Getenv("PGSSLMODE") != "")
+		if !given && !overridden {
+			name, value = p.variable, os.Getenv(p.variable)
+		}
+		if value == "" || p.apply == nil {
+			continue
+		}
+		if err := p.apply(c, value); err != nil {
+			return backend.BadOption("%s: %v", name, err)
+		}
+	}
+	return nil
+}
+
+func useFallbackName(c *pgx.ConnConfig, name string) error {
+	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], name)
+	return nil
+}
+
+// useAddresses connects to an IP address in place of each host. Certificates are still checked against the host's name.
+func useAddresses(c *pgx.ConnConfig, list string) error {
+	hosts, addresses := split(c), strings.Split(list, ",")
+	if len(hosts) != len(addresses) {
+		return errors.New("give one address for each host")
+	}
+	for _, address := range addresses {
+		if _, err := netip.ParseAddr(address); err != nil && address != "" {
+			return errors.New("not an IP address")
+		}
+	}
+	replace := func(host string, port uint16) string {
+		i := slices.IndexFunc(hosts, func(h *pgx.ConnConfig) bool { return h.Host == host && h.Port == port })
+		return cmp.Or(addresses[i], host)
+	}
+	c.Host = replace(c.Host, c.Port)
+	for _, f := range c.Fallbacks {
+		f.Host = replace(f.Host, f.Port)
+	}
+	return nil
+}
+
+func refuseFeature(feature string) func(*pgx.ConnConfig, string) error {
+	return func(*pgx.ConnConfig, string) error { return errors.New("there is no support for " + feature) }
+}
+
+func refuseGSSEncryption(_ *pgx.ConnConfig, mode string) error {
+	if mode == "disable" || mode == "prefer" {
+		return nil
+	}
+	return errors.New("there is no support for GSSAPI encryption, so the mode must be disable or prefer; use sslmode=verify-full to encrypt")
+}
+
+// refusePeerCheck accepts TCP connections, for which libpq ignores requirepeer too.
+func refusePeerCheck(c *pgx.ConnConfig, _ string) error {
+	if slices.ContainsFunc(split(c), isSocket) {
+		return errors.New("the user of the server behind a socket cannot be checked")
+	}
+	return nil
+}
+
+func isSocket(c *pgx.ConnConfig) bool {
+	kind, _ := pgconn.NetworkAddress(c.Host, c.Port)
+	return kind == "unix"
+}
+
+// requireSSL applies the old spelling of sslmode=require.
+func requireSSL(c *pgx.ConnConfig, value string) error {
+	if !strings.HasPrefix(value, "1") || isSocket(c) && len(c.Fallbacks) == 0 || forbidPlaintext(&c.Config) {
+		return nil
+	}
+	return errors.New("the URL asks for a connection without TLS")
+}
+
+var tlsVersions = map[string]uint16{
+	"tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13,
+}
+
+// limitTLS returns a function that applies a version to the TLS configuration of every host.
+func limitTLS(limit func(*tls.Config, uint16)) func(*pgx.ConnConfig, string) error {
+	return func(c *pgx.ConnConfig, name string) error {
+		version, known := tlsVersions[strings.ToLower(name)]
+		if !known {
+			return errors.New("not a version like TLSv1.3")
+		}
+		for _, f := range append([]*pgconn.FallbackConfig{{TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
+			if f.TLSConfig != nil {
+				limit(f.TLSConfig, version)
+			}
+		}
+		return nil
+	}
+}
+
+// raiseMinimum never goes below Go's default of TLS 1.2.
+func raiseMinimum(c *tls.Config, version uint16) {
+	c.MinVersion = max(c.MinVersion, version, tls.VersionTLS12)
+}
+
+func lowerMaximum(c *tls.Config, version uint16) {
+	c.MaxVersion = min(cmp.Or(c.MaxVersion, version), version)
+}
