@@ -145,10 +145,11 @@ package postgres
 //	  wire.go          the simple query protocol
 //	  tasks.go         the goroutines that Close waits for
 //	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
+//	  libpq.go         the parameters of libpq that pgx does not know
 //	Administration
 //	  admin.go         Inspect, List and Break
 //	  pins.go          leases that an open transaction keeps
 //	  fitness.go       Nodes and Init
 //	  ping.go          the cheaper check behind Locker.Ping
 //	  revision.go      the comparison of the installed functions with schema.sql
-//	  doctor.go        Doctor
+//	  doctor.go        Doctor, with snapshots.go for old snapshots

@@ -24,7 +24,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(), f.catalog.checkRights(s.schema),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkStandbys(), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 	}
 	for i := range findings {
@@ -128,7 +128,15 @@ func (f facts) checkStandbys() backend.Finding {
 	return okFinding("standbys", "no standby is connected")
 }
 
+// notifyQueueFullSQL has the limit from which the SQL function wake sends no notifications.
+const notifyQueueFullSQL = "SELECT to_json(pg_notification_queue_usage() >= 0.9)"
+
 func (s *store) checkNotifications(ctx context.Context) backend.Finding {
+	var full bool
+	if err := s.queryJSON(ctx, notifyQueueFullSQL, &full); err == nil && full {
+		return warningFinding("notifications", "the server's NOTIFY queue is at least 90% full, so waiters poll",
+			"end the session that has run LISTEN and stays in a transaction; the server's log names it")
+	}
 	err := s.listener.check(ctx, notificationTimeout)
 	if err == nil {
 		return okFinding("notifications", "notifications arrive")

@@ -12,7 +12,7 @@ import (
 )
 
 // revision is the revision of schema.sql. The first schema had no revision number, and counts as 0.
-const revision = 2
+const revision = 3
 
 // formerRevisions says how each earlier revision differs from the next.
 var formerRevisions = [revision]struct {
@@ -43,6 +43,13 @@ var formerRevisions = [revision]struct {
 			"pin":     "22a97a0affc5ac43",
 			"reap":    "d1678be218b31a13",
 			"release": "977ec714d74b9ea5",
+		},
+	},
+	2: {
+		drawback: "a lock with waiters cannot be released while the server's NOTIFY queue is full",
+		digests: map[string]string{
+			"facts": "7b95c2f4319b7c2c",
+			"wake":  "6c18a72d8b27275e",
 		},
 	},
 }

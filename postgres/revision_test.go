@@ -43,9 +43,21 @@ func revision1Setup(t *testing.T) setup {
 	return s
 }
 
+// revision2SQL is schema.sql as it was released in fcf2b8a.
+//
+//go:embed testdata/revision2.sql
+var revision2SQL string
+
+func revision2Setup(t *testing.T) setup {
+	s := blankSetup(t)
+	s.sql(revision2SQL)
+	return s
+}
+
 func onFormerRevisions(t *testing.T, test func(s setup, former int)) {
 	t.Run("revision 0", func(t *testing.T) { test(revision0Setup(t), 0) })
 	t.Run("revision 1", func(t *testing.T) { test(revision1Setup(t), 1) })
+	t.Run("revision 2", func(t *testing.T) { test(revision2Setup(t), 2) })
 }
 
 func onEachRevision(t *testing.T, test func(setup)) {

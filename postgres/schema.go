@@ -21,9 +21,10 @@ var schemaSQL string
 // FUNCTION, and keeps all grants. It does not change a schema that has a later revision.
 //
 // Revision 1 lets waiters detect and end a holder that is frozen in Transact. Revision 2 adds an index for
-// long queues, speeds up List, and limits an idle Transact of older clients to the TTL as well.
+// long queues, speeds up List, and limits an idle Transact of older clients to the TTL as well. Revision 3 lets
+// a lock be released while the server's NOTIFY queue is full.
 //
-// Run the upgrade to revision 2 in its own transaction, because no lock can be acquired or renewed between
+// Run an upgrade from revision 0 or 1 in its own transaction, because no lock can be acquired or renewed between
 // building the index and the commit. The upgrade first waits for the table up to six times, delaying
 // clients by at most 200 ms each time. If the table stays busy, it fails and changes nothing. Afterwards,
 // requests may read the whole table until older write transactions have ended. To avoid all of this, build

@@ -18,7 +18,7 @@ PERFORM pg_advisory_xact_lock(hashtext('@'));
 
 -- Unlike prosrc, pg_get_functiondef is not bound to a snapshot from before the wait.
 IF EXISTS (SELECT FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname = 'facts'
-  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 2) THEN
+  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 3) THEN
   RAISE NOTICE '@ is of a later revision, and is left alone';
   RETURN;
 END IF;
@@ -119,6 +119,8 @@ DECLARE
   _first boolean := true;
 BEGIN
   FOR _waiter IN SELECT id, shared FROM @.line(_name, _now) ORDER BY place LOOP
+    -- A full queue of notifications would fail the commit, whereas a waiter that is not notified polls.
+    EXIT WHEN _first AND pg_notification_queue_usage() >= 0.9;
     IF _first OR _waiter.shared THEN
       PERFORM pg_notify(btrim('@', '"'), encode(substr(_waiter.id, 1, 16), 'escape'));
     END IF;
@@ -322,7 +324,7 @@ $$;
 -- facts describes the server and the schema, for Ping and Doctor.
 CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
   SELECT json_build_object(
-    'revision', 2,
+    'revision', 3,
     'lacksIndex', NOT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('@.leases_by_place') AND indisvalid),
     'version', split_part(current_setting('server_version'), ' ', 1),
     'readOnly', current_setting('transaction_read_only')::boolean,

@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -26,7 +27,7 @@ func (v versions) shareSchema(t *testing.T, r release) {
 
 // initUnderHolder has both versions run init, while the released one holds a lock and waits for it.
 func (v versions) initUnderHolder(t *testing.T, released int) {
-	const current = 2
+	const current = 3
 	severity := "ok"
 	if released < current {
 		severity = "hint"
@@ -40,7 +41,9 @@ func (v versions) initUnderHolder(t *testing.T, released int) {
 	v.second.Want(t, 0, "init")
 	v.first.Want(t, 0, "init")
 	says(t, v.second, exitNeedsRepair, fmt.Sprintf("ok, schema: revision %d", current), "doctor", "-v")
-	v.first.Want(t, exitNeedsRepair, "doctor")
+	if said := v.first.Want(t, exitNeedsRepair, "doctor"); strings.Contains(said, "functions differ") {
+		t.Errorf("the released doctor takes today's functions for modified ones:\n%s", said)
+	}
 	v.second.Want(t, exitHeld, "run", "-n", "job", "true")
 	holder.Signal(syscall.SIGTERM)
 	cliproc.WantGrowth(t, token, cliproc.Token(t, waiter.Line()))
