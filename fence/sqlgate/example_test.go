@@ -11,21 +11,24 @@ import (
 	"example.com/redlock/fence/sqlgate"
 )
 
-var (
-	db     *sql.DB         // from sql.Open
-	locker *redlock.Locker // from redlock.Open
-)
+var locker *redlock.Locker // from redlock.Open
 
 // This example sells three apples from a table in PostgreSQL. The function gets its transaction from the
 // gate, so it cannot read before the token has been checked.
 func ExampleGate_Do() {
 	ctx := context.Background()
+	// Without the timeout, a holder that freezes inside gate.Do would block all later holders.
+	db, err := sql.Open("pgx", "postgres://app@db/shop?idle_in_transaction_session_timeout=30s")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer db.Close()
 	if err := sqlgate.CreateTable(ctx, db); err != nil { // needed only once
 		log.Fatal(err)
 	}
 	gate := sqlgate.New(nil)
 
-	err := locker.Do(ctx, "stock/apples", nil, func(ctx context.Context, l *redlock.Lease) error {
+	err = locker.Do(ctx, "stock/apples", nil, func(ctx context.Context, l *redlock.Lease) error {
 		return gate.Do(ctx, db, l.Name(), l.Token(), func(tx *sql.Tx) error {
 			var left int
 			if err := tx.QueryRowContext(ctx, "SELECT count FROM stock WHERE item = $1", "apples").Scan(&left); err != nil {

@@ -6,7 +6,9 @@
 //
 // Only transactions that begin by opening the gate are protected. Opening the gate is a write, so it
 // fails in a read-only transaction. It also blocks all other transactions for that resource, including
-// readers, so keep transactions short.
+// readers, so keep transactions short. A holder that freezes in a transaction blocks them until the server
+// ends its session, so set idle_in_transaction_session_timeout on PostgreSQL, idle_transaction_timeout on
+// MariaDB, or wait_timeout on MySQL.
 //
 // Data that you have read remains valid after a commit, as long as the gate accepts your token. A
 // rollback may undo the opening, so read the data again afterwards, even if the transaction wrote

@@ -18,8 +18,13 @@ import (
 )
 
 // sellApples is the example in docs/gates.md.
-func sellApples(ctx context.Context, lk *redlock.Locker, db *sql.DB) error {
+func sellApples(ctx context.Context, lk *redlock.Locker, url string) error {
 	// docs begin
+	db, err := sql.Open("pgx", url+"?idle_in_transaction_session_timeout=30s") // ends a frozen holder
+	if err != nil {
+		return err
+	}
+	defer db.Close()
 	if err := sqlgate.CreateTable(ctx, db); err != nil { // safe at every start
 		return err
 	}
@@ -51,7 +56,7 @@ func TestManualShowsAWorkingSQLWrite(t *testing.T) {
 	_, err = db.ExecContext(ctx, "CREATE TABLE stock AS SELECT 'apples' AS item, 10 AS count")
 	fixture.Must(t, err)
 	lk, _ := locktest.New(t, 3, nil)
-	fixture.Must(t, sellApples(ctx, lk, db))
+	fixture.Must(t, sellApples(ctx, lk, urlOf(t, db)))
 	var left int
 	fixture.Must(t, db.QueryRowContext(ctx, "SELECT count FROM stock").Scan(&left))
 	if left != 7 {

@@ -69,6 +69,10 @@ func adapt(t *testing.T, server *sql.DB, parameters string) string {
 	if !has("transaction_isolation") { // MariaDB before 11.1
 		parameters = strings.ReplaceAll(parameters, "transaction_isolation", "tx_isolation")
 	}
+	const idleTransactions = "idle_transaction_timeout"
+	if strings.Contains(parameters, idleTransactions) && !has(idleTransactions) {
+		t.Skipf("this server has no %s", idleTransactions)
+	}
 	const snapshots = "innodb_snapshot_isolation"
 	switch wanted, exists := strings.Contains(parameters, snapshots), has(snapshots); {
 	case wanted && !exists:

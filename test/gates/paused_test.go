@@ -190,11 +190,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var dbname string
-	if err := db.QueryRow("SELECT current_database()").Scan(&dbname); err != nil {
-		t.Fatal(err)
-	}
-	p.dsn = databaseURL(dbname)
+	p.dsn = urlOf(t, db)
 	p.url = serveStock(t)
 	if err := os.WriteFile(p.path, []byte("10"), 0o600); err != nil {
 		t.Fatal(err)

@@ -49,6 +49,14 @@ func postgres(t *testing.T) *sql.DB {
 // databaseURL returns the address of a database on the shared server, which must be running.
 func databaseURL(name string) string { return strings.TrimSuffix(server.URLs[0], "postgres") + name }
 
+// urlOf returns the address of db, which is a database on the shared server.
+func urlOf(t *testing.T, db *sql.DB) string {
+	t.Helper()
+	var name string
+	fixture.Must(t, db.QueryRow("SELECT current_database()").Scan(&name))
+	return databaseURL(name)
+}
+
 func openDB(t *testing.T, driver, dsn string) *sql.DB {
 	t.Helper()
 	db, err := sql.Open(driver, dsn)

@@ -139,11 +139,7 @@ func TestTheTableOfAnother(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	var name string
-	if err := conn.QueryRowContext(ctx, "SELECT current_database()").Scan(&name); err != nil {
-		t.Fatal(err)
-	}
-	as := openDB(t, "pgx", databaseURL(name)+"?role="+user)
+	as := openDB(t, "pgx", urlOf(t, db)+"?role="+user)
 	if _, err := as.ExecContext(ctx, sqlgate.Schema); !hasCode(err, "42501") {
 		t.Errorf("it may create tables: %v", err)
 	}
