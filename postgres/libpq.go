@@ -6,7 +6,6 @@ import (
 	"errors"
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,39 +16,34 @@ import (
 	"example.com/redlock/backend"
 )
 
-// libpqParameter is a parameter that libpq handles itself, but that pgx would send to the server.
-type libpqParameter struct {
-	// variable is the environment variable of a security setting, which pgx does not read.
-	variable string
-	// apply is called with a value that is not empty. It is nil if the parameter can be ignored. Its error
-	// must not quote the value.
-	apply func(c *pgx.ConnConfig, value string) error
-}
+// applyFunc applies a parameter whose value is not empty. Its error must not quote the value.
+type applyFunc func(c *pgx.ConnConfig, value string) error
 
-var libpqParameters = map[string]libpqParameter{
+// libpqParameters are those that libpq handles itself, but that pgx would send to the server. Those with nil are ignored.
+var libpqParameters = map[string]applyFunc{
 	// Redlock detects dead connections and chooses among the hosts by itself.
-	"keepalives": {}, "keepalives_idle": {}, "keepalives_interval": {}, "keepalives_count": {}, "tcp_user_timeout": {},
-	"load_balance_hosts": {},
+	"keepalives": nil, "keepalives_idle": nil, "keepalives_interval": nil, "keepalives_count": nil, "tcp_user_timeout": nil,
+	"load_balance_hosts": nil,
 	// A connection is no less secure without these.
-	"sslcompression": {}, "sslkeylogfile": {}, "gsslib": {}, "gssdelegation": {},
+	"sslcompression": nil, "sslkeylogfile": nil, "gsslib": nil, "gssdelegation": nil,
 
-	"fallback_application_name": {apply: useFallbackName},
-	"hostaddr":                  {apply: useAddresses},
+	"fallback_application_name": useFallbackName,
+	"hostaddr":                  useAddresses,
 
-	"gssencmode":               {"PGGSSENCMODE", refuseGSSEncryption},
-	"requirepeer":              {"PGREQUIREPEER", refusePeerCheck},
-	"requiressl":               {"PGREQUIRESSL", requireSSL},
-	"ssl_min_protocol_version": {"PGSSLMINPROTOCOLVERSION", limitTLS(raiseMinimum)},
-	"ssl_max_protocol_version": {apply: limitTLS(lowerMaximum)},
-	"sslcrl":                   {"PGSSLCRL", refuseFeature("revocation lists")},
-	"sslcrldir":                {"PGSSLCRLDIR", refuseFeature("revocation lists")},
+	"gssencmode":               refuseGSSEncryption,
+	"requirepeer":              refusePeerCheck,
+	"requiressl":               requireSSL,
+	"ssl_min_protocol_version": limitTLS(raiseMinimum),
+	"ssl_max_protocol_version": limitTLS(lowerMaximum),
+	"sslcrl":                   refuseFeature("revocation lists"),
+	"sslcrldir":                refuseFeature("revocation lists"),
 
-	"oauth_issuer":        {apply: refuseFeature("OAuth")},
-	"oauth_client_id":     {apply: refuseFeature("OAuth")},
-	"oauth_client_secret": {apply: refuseFeature("OAuth")},
-	"oauth_scope":         {apply: refuseFeature("OAuth")},
-	"scram_client_key":    {apply: refuseFeature("SCRAM keys in place of a password")},
-	"scram_server_key":    {apply: refuseFeature("SCRAM keys in place of a password")},
+	"oauth_issuer":        refuseFeature("OAuth"),
+	"oauth_client_id":     refuseFeature("OAuth"),
+	"oauth_client_secret": refuseFeature("OAuth"),
+	"oauth_scope":         refuseFeature("OAuth"),
+	"scram_client_key":    refuseFeature("SCRAM keys in place of a password"),
+	"scram_server_key":    refuseFeature("SCRAM keys in place of a password"),
 }
 
 // parseAsLibpq parses d with the parameters in extra, to which it adds those that make pgx follow libpq.
@@ -71,23 +65,18 @@ func (d dsn) parseAsLibpq(extra map[string]string) (*pgxpool.Config, error) {
 
 // applyLibpq takes libpq's own parameters out of those that c sends to the server, and applies them. It reads them from c,
 // because they may come from a service file.
-func (d dsn) applyLibpq(c *pgx.ConnConfig) error {
+func applyLibpq(c *pgx.ConnConfig) error {
 	if c.RuntimeParams["client_encoding"] == "auto" { // libpq derives it from the locale
 		delete(c.RuntimeParams, "client_encoding")
 	}
 	for _, key := range slices.Sorted(maps.Keys(libpqParameters)) {
-		p, name := libpqParameters[key], key
-		value, given := c.RuntimeParams[key]
+		apply, value := libpqParameters[key], c.RuntimeParams[key]
 		delete(c.RuntimeParams, key)
-		overridden := key == "requiressl" && (d.choosesTLS() || os.Getenv("PGSSLMODE") != "")
-		if !given && !overridden {
-			name, value = p.variable, os.Getenv(p.variable)
-		}
-		if value == "" || p.apply == nil {
+		if value == "" || apply == nil {
 			continue
 		}
-		if err := p.apply(c, value); err != nil {
-			return backend.BadOption("%s: %v", name, err)
+		if err := apply(c, value); err != nil {
+			return backend.BadOption("%s: %v", key, err)
 		}
 	}
 	return nil
@@ -120,7 +109,7 @@ func useAddresses(c *pgx.ConnConfig, list string) error {
 	return nil
 }
 
-func refuseFeature(feature string) func(*pgx.ConnConfig, string) error {
+func refuseFeature(feature string) applyFunc {
 	return func(*pgx.ConnConfig, string) error { return errors.New("there is no support for " + feature) }
 }
 
@@ -157,7 +146,7 @@ var tlsVersions = map[string]uint16{
 }
 
 // limitTLS returns a function that applies a version to the TLS configuration of every host.
-func limitTLS(limit func(*tls.Config, uint16)) func(*pgx.ConnConfig, string) error {
+func limitTLS(limit func(*tls.Config, uint16)) applyFunc {
 	return func(c *pgx.ConnConfig, name string) error {
 		version, known := tlsVersions[strings.ToLower(name)]
 		if !known {

@@ -90,12 +90,4 @@ func TestSecuritySettingIsNeverDropped(t *testing.T) {
 		wantRefusal("postgres://app:hunter2@db/shop?"+parameters, name)
 	}
 	wantRefusal("host=db listen='host=direct gssencmode=require'", "gssencmode")
-
-	t.Setenv("PGREQUIRESSL", "1")
-	if len(mustParse(t, "host=db")[0].ConnConfig.Fallbacks) > 0 {
-		t.Error("PGREQUIRESSL allows a connection without TLS")
-	}
-	t.Setenv("PGGSSENCMODE", "require")
-	wantRefusal("host=db", "PGGSSENCMODE")
-	mustParse(t, "host=db gssencmode=disable sslmode=disable") // as in libpq, parameters override variables
 }

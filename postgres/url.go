@@ -89,7 +89,7 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 			return nil, err
 		}
 	}
-	if err := d.applyLibpq(config.ConnConfig); err != nil {
+	if err := applyLibpq(config.ConnConfig); err != nil {
 		return nil, err
 	}
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
