@@ -9,10 +9,9 @@ priority: optional
 suggests:
   - redis-server
 description: |
-  distributed lock over independent Redis servers
-  Runs a command under a lock that a majority of several independent Redis or
-  Valkey servers keeps: on many hosts, but never on two at once. The lock ends
-  by itself if its holder dies.
+  distributed lock on Redis, PostgreSQL, etcd or ZooKeeper
+  Runs a command on one host at a time, under a lock that is stored in Redis,
+  Valkey, PostgreSQL, etcd or ZooKeeper. The lock expires if its holder dies.
 
 # The modes are given, so that the umask does not matter. "type: tree" would take the files' times from the disk.
 contents:
