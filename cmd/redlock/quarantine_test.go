@@ -272,11 +272,11 @@ func TestInitForce(t *testing.T) {
 			t.Errorf("not said %q: %s", want, r.stderr)
 		}
 	}
-	f.run("init", "--config", config).want(t, 69, "") // one node is dead, and one stays out
+	f.run("init", "--config", config, "--connect-wait", "0.2").want(t, 69, "") // one node is dead, and one stays out
 	if f.votes(0) {
 		t.Error("init without --force ended the quarantine")
 	}
-	f.run("init", "--config", config, "--force").want(t, 69, "") // one is dead
+	f.run("init", "--config", config, "--connect-wait", "0.2", "--force").want(t, 69, "") // one is dead
 	if !f.votes(0) {
 		t.Error("init --force did not end the quarantine")
 	}

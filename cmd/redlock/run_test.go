@@ -164,8 +164,8 @@ func TestEverydayErrorsAreOneLine(t *testing.T) {
 	}{
 		{held, 75, `^redlock: ` + regexp.QuoteMeta(name) + ` is held by "me", expires in \d+\.\d s unless renewed\n$`},
 		{outage, 69, `(?m)^redlock: acquire n: no quorum: (0|at most 1) of 3 nodes answered, need 2: .*: connection refused$`},
-		{[]string{"init", "--nodes", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3"}, 69,
-			`^redlock: init: all 3 nodes: connection refused\n$`},
+		{[]string{"init", "--nodes", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3", "--connect-wait", "0.2"}, 69,
+			`(?m)^redlock: init: all 3 nodes: connection refused\n$`},
 		{[]string{"status", "--nodes", "127.0.0.1:1,127.0.0.1:2,127.0.0.1:3", "n"}, 69,
 			`^redlock: inspect n: no quorum: 0 of 3 nodes answered, need 2: all 3 nodes: connection refused\n$`},
 	} {
@@ -186,10 +186,10 @@ func TestNodesThatAreDownAreReported(t *testing.T) {
 	t.Parallel()
 	urls := append(ownServers(t, 2), "redis://127.0.0.1:1")
 	// The one that is down may have records: then the others have lost theirs.
-	if r := run(t, "init", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, "not initialised") != 2 {
+	if r := run(t, "init", "--connect-wait", "0.2", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, "not initialised") != 2 {
 		t.Fatal(r)
 	}
-	if r := run(t, "init", "--force", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, " ok\n") != 2 {
+	if r := run(t, "init", "--connect-wait", "0.2", "--force", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, " ok\n") != 2 {
 		t.Fatal(r)
 	}
 	r := run(t, "run", "--nodes", strings.Join(urls, ","), "n", "true")

@@ -25,7 +25,7 @@ func Nodes(ctx context.Context, limit time.Duration, logger *slog.Logger, read f
 			return states
 		}
 		if first {
-			logger.Warn("redlock: waiting for a node that is unavailable", "node", states[i].Node, "err", states[i].Err, "connect_wait", limit)
+			logger.Warn(waitMessage(states[i]), "node", states[i].Node, "connect_wait", limit)
 		}
 		select {
 		case <-time.After(min(nodesPause, left)):
@@ -33,6 +33,13 @@ func Nodes(ctx context.Context, limit time.Duration, logger *slog.Logger, read f
 			return states
 		}
 	}
+}
+
+func waitMessage(s backend.NodeState) string {
+	if IsReplica(s.Err) {
+		return "redlock: waiting for a node that is a replica"
+	}
+	return "redlock: waiting for a node that does not answer"
 }
 
 func mayRecover(s backend.NodeState) bool { return s.Standing == "unreachable" || IsReplica(s.Err) }
