@@ -23,13 +23,16 @@ const (
 
 // countSessionsSQL counts Redlock's sessions. It recognizes a request by its leading label, which also
 // works behind a pooler. If track_activities is off, it can only match application_name, and cannot tell
-// how long a session has waited.
-const countSessionsSQL = beginSQL + `SELECT json_build_object('pid', pg_backend_pid(), 'sessions', count(*),
+// how long a session has waited. The limits of the server, the role and the database each apply to
+// different sessions, and the share is that of the limit which is closest to being reached.
+const countSessionsSQL = beginSQL + `SELECT json_build_object('pid', pg_backend_pid(),
   'stuck', count(*) FILTER (WHERE wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
   'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE state = 'active'),
-  'allowed', least(current_setting('max_connections')::integer,
-    (SELECT nullif(rolconnlimit, -1) FROM pg_roles WHERE rolname = session_user),
-    (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())))
+  'share', greatest(count(*) / current_setting('max_connections')::float8,
+    count(*) FILTER (WHERE usename = session_user)
+      / (SELECT rolconnlimit::float8 FROM pg_roles WHERE rolname = session_user AND rolconnlimit > 0),
+    count(*) FILTER (WHERE datname = current_database())
+      / (SELECT datconnlimit::float8 FROM pg_database WHERE datname = current_database() AND datconnlimit > 0)))
 FROM pg_stat_activity WHERE application_name = 'redlock' OR query LIKE '/* redlock %'`
 
 var errOrphans = errors.New("the server is still working on abandoned requests, so no more are sent")
@@ -106,13 +109,13 @@ func (a *admission) countDue(l *link) ([]string, bool) {
 }
 
 // countSessions counts Redlock's sessions on the server, and forgets each of the given orphans that has
-// finished. It also finds out whether l goes through a pooler, and how many connections the server
-// allows.
+// finished. It also finds out whether l goes through a pooler, and how crowded the server is.
 func (a *admission) countSessions(ctx context.Context, l *link, orphans []string) error {
 	var found struct {
-		PID                      uint32
-		Sessions, Stuck, Allowed int
-		Running                  []string
+		PID     uint32
+		Stuck   int
+		Running []string
+		Share   float64
 	}
 	rows, err := a.pool.exchange(ctx, l, a.newLabel(), countSessionsSQL)
 	if sqlState(err) == insufficientPrivilege { // locking must work without access to pg_stat_activity
@@ -127,7 +130,10 @@ func (a *admission) countSessions(ctx context.Context, l *link, orphans []string
 	l.counted = true
 	if s, own := l.session.(*ownSession); own {
 		l.pooled = s.pid != found.PID
-		a.pool.usage.Store(&usage{sessions: found.Sessions, allowed: found.Allowed, pooled: l.pooled})
+		if l.pooled {
+			found.Share = 0
+		}
+		a.pool.usage.Store(&found.Share)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -48,8 +48,8 @@ type claim struct {
 	woken atomic.Bool
 	// unanswered is set once a request has gone unanswered. That request may still reach the server.
 	unanswered bool
-	// waiting is set while the claim is counted in demand.waiters.
-	waiting bool
+	// waitingSince is set while the claim is counted in demand.waiters.
+	waitingSince time.Time
 	// closed is set once the claim is no longer counted in demand.claims.
 	closed bool
 }
@@ -165,7 +165,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		HeldSince: s.Since,
 	}
 	if !c.request.NoWait {
-		c.startWaiting()
+		c.recordWait(a.Position)
 		c.store.listener.start(ctx)
 		turn.Again = c.nextPoll(turn.Wait)
 		c.peeks.pause.Store(int64(turn.Again))
@@ -196,19 +196,20 @@ func (c *claim) tryOperation() operation {
 	return o
 }
 
-func (c *claim) startWaiting() {
-	if !c.waiting {
-		c.waiting = true
-		c.store.demand.totalWaits.Add(1)
+// recordWait tells the pools that the claim waits at the given position.
+func (c *claim) recordWait(position int) {
+	if c.waitingSince.IsZero() {
+		c.waitingSince = time.Now()
 		c.store.demand.waiters.Add(1)
-		c.store.rebalance()
 	}
+	c.store.demand.expectedWait.Store(int64(time.Since(c.waitingSince) + time.Duration(position)*assumedPace))
+	c.store.rebalance()
 }
 
 func (c *claim) stopWaiting() {
 	c.store.listener.remove(c.id)
-	if c.waiting {
-		c.waiting = false
+	if !c.waitingSince.IsZero() {
+		c.waitingSince = time.Time{}
 		c.store.demand.waiters.Add(-1)
 		c.peeks.stop()
 		c.store.rebalance()

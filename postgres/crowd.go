@@ -8,38 +8,51 @@ import (
 	"example.com/redlock/driver"
 )
 
+// The fuller a crowded server is, the sooner a Locker that holds no lock gives up its connection. Idle Lockers and long
+// waits therefore make room for short waits, in which a login would delay the hand-over and cost the lock much of its
+// capacity.
 const (
-	// The server counts as crowded if Redlock's sessions use more than crowdShare of the allowed connections.
+	// The server is crowded if Redlock's sessions use more than crowdShare of the allowed connections. It has no room
+	// left once they leave only that share to other clients.
 	crowdShare = 0.25
-	// serviceShare replaces crowdShare for the waiters of a store that has waited before. Such a store most likely
-	// belongs to a service, whose lock loses much of its capacity if each hand-over needs a login. It still needs a
-	// limit, or hundreds of workers that take one lock in a loop would fill the server.
-	serviceShare = 0.5
+	// assumedPace is how long a waiter expects each waiter ahead of it to take. The measured pace would not do, because
+	// waiters that have to log in slow the queue down, which would make even more of them give up their connections.
+	assumedPace = 100 * time.Millisecond
+	// minIdleTimeout keeps a Locker that is in constant use from logging in for each call.
+	minIdleTimeout = time.Second
+	// crowdedShareWait is added to a request's wait for a busy connection if no room is left. During a spike, every
+	// Locker would otherwise open more connections. The value is half of the shortest default timeout.
+	crowdedShareWait = 500 * time.Millisecond
 	// crowdedIdleTimeout is how long a connection stays open after a try, if the pool saves connections.
 	crowdedIdleTimeout = 20 * time.Millisecond
 )
 
-// usage says how many sessions all clients of Redlock have, and how many the server allows.
-type usage struct {
-	sessions, allowed int
-	// pooled means that the sessions belong to a pooler, so closing a connection would free none.
-	pooled bool
-}
-
 // usesMoreThan reports whether Redlock had more than the given share of the allowed connections at the latest count.
-func (p *pool) usesMoreThan(share float64) bool {
-	u := p.usage.Load()
-	return u != nil && !u.pooled && float64(u.sessions) > share*float64(u.allowed)
+func (p *pool) usesMoreThan(share float64) bool { return p.usedShare() > share }
+
+// usedShare returns pool.usage, or 0 before the first count.
+func (p *pool) usedShare() float64 {
+	if share := p.usage.Load(); share != nil {
+		return *share
+	}
+	return 0
 }
 
-// savesConnections reports whether the store's only claim is a waiter, and the server has no connection to spare for
-// it. The pool then closes its connection between two tries.
-func (p *pool) savesConnections() bool {
-	share := crowdShare
-	if p.demand.totalWaits.Load() > 1 {
-		share = serviceShare
+// shorten scales d by the room that is left. It returns all of d unless the server is crowded, and 0 if it has no room.
+func (p *pool) shorten(d time.Duration) time.Duration {
+	room := (1 - crowdShare - p.usedShare()) / (1 - 2*crowdShare)
+	if room >= 1 {
+		return d
 	}
-	return p.usesMoreThan(share) && p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
+	return time.Duration(max(room, 0) * float64(d))
+}
+
+// savesConnections reports whether the store's only claim is a waiter, and its wait is longer than a crowded server
+// allows a connection to be idle. The pool then closes its connection between two tries.
+func (p *pool) savesConnections() bool {
+	alone := p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
+	long := time.Duration(p.demand.expectedWait.Load()) >= p.shorten(defaultIdleTimeout)
+	return alone && long && p.usesMoreThan(crowdShare)
 }
 
 // crowdedWaiter returns the store's only claim if it is waiting for name and reconnects for each try.

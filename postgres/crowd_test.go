@@ -6,30 +6,68 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"example.com/redlock/testkit/await"
 )
 
+// waitLong joins the queue, and tries again as if an hour had passed.
+func (c *caller) waitLong() {
+	c.try(false)
+	c.waitingSince = c.waitingSince.Add(-time.Hour)
+	c.try(false)
+}
+
+// idleStores leaves n stores with one idle connection each. params are the parameters of their URL.
+func (s setup) idleStores(n int, params string) {
+	for range n {
+		st, _ := s.at(s.url + "?" + params).store()
+		s.must(st.queryJSON(s.Context(), "SELECT 1", nil))
+	}
+}
+
 // Faults: F108.
-func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
-	s := newSetup(t)
-	lease := s.take(s.open())
-	user, role := s.limited(12)
-	var queue []*caller
-	for range 14 {
-		waiter := user.caller()
-		waiter.try(false)
-		queue = append(queue, waiter)
-		s.awaitSessions(role, 3)
-	}
-	s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // no waiter expires
-	if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
-		t.Errorf("the last waiter reconnects after %v, want at least %v", again, 10*shortLoginPoll)
-	}
-	s.must(lease.Release(t.Context()))
-	for _, waiter := range queue {
-		waiter.try(true)
-		s.must(errors.Join(waiter.Drop(t.Context()), waiter.store.Close(t.Context())))
+func TestWaitersLeaveConnectionsToTheApplication(t *testing.T) {
+	const limit = 12
+	join := func(c *caller) { c.try(false) }
+	for name, test := range map[string]struct {
+		ahead int
+		wait  func(*caller)
+		keep  int
+	}{
+		"long waits":              {wait: (*caller).waitLong, keep: limit / 4},
+		"the end of a long queue": {ahead: 100, wait: join, keep: limit / 4},
+		"short waits":             {wait: join, keep: limit * 3 / 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSetup(t)
+			lease := s.take(s.open())
+			const noneExpires = "UPDATE @.leases SET renewed = now() + interval '1 h'"
+			others, _ := s.store()
+			s.atOnce(test.ahead, func(int) error {
+				_, err := s.callerOn(others).Try(t.Context())
+				return err
+			})
+			s.sql(noneExpires)
+			user, role := s.limited(limit)
+			var queue []*caller
+			for range limit + 2 {
+				waiter := user.caller()
+				test.wait(waiter)
+				queue = append(queue, waiter)
+				s.awaitSessions(role, test.keep)
+			}
+			s.sql(noneExpires)
+			if again := queue[len(queue)-1].try(false).Again; again < 10*shortLoginPoll {
+				t.Errorf("the last waiter reconnects after %v, want at least %v", again, 10*shortLoginPoll)
+			}
+			s.sql(fmt.Sprintf("DELETE FROM @.leases WHERE ctid IN (SELECT ctid FROM @.leases WHERE state = 'waiting' ORDER BY place LIMIT %d)", test.ahead))
+			s.must(lease.Release(t.Context()))
+			for _, waiter := range queue {
+				waiter.try(true)
+				s.must(errors.Join(waiter.Drop(t.Context()), waiter.store.Close(t.Context())))
+			}
+		})
 	}
 }
 
@@ -37,18 +75,6 @@ func TestWaitersLeaveMostConnectionsToTheApplication(t *testing.T) {
 func (s setup) awaitSessions(role string, n int) {
 	s.Helper()
 	s.await(fmt.Sprintf("SELECT FROM pg_stat_activity WHERE usename = '%s' HAVING count(*) <= %d", role, n))
-}
-
-// secondWaiter returns a waiter whose store has had a waiter before.
-func (s setup) secondWaiter() *caller {
-	first := s.caller()
-	s.occupyWatchdog(first.store)
-	first.try(false)
-	s.must(first.Drop(s.Context()))
-	first.Close()
-	second := s.callerOn(first.store)
-	second.try(false)
-	return second
 }
 
 // awaitListening tries until the waiter's store listens.
@@ -63,25 +89,76 @@ func (c *caller) awaitListening() {
 	})
 }
 
-func TestServicesKeepUpToHalfOfTheConnections(t *testing.T) {
+// The replicas of a service have 60% of the connections, and most of them are idle.
+func TestHandOverBesideIdleLockersNeedsNoLogin(t *testing.T) {
 	s := newSetup(t)
-	s.take(s.open())
-	user, role := s.limited(24)
-	var early []*caller
-	for range 7 { // the sessions of the set-up count too
-		waiter := user.secondWaiter()
-		waiter.awaitListening()
-		early = append(early, waiter)
+	lease := s.take(s.open())
+	user, _ := s.limited(20)
+	through, proxy := user.proxied()
+	waiter := through.at(through.url + "?sslmode=disable").caller()
+	s.occupyWatchdog(waiter.store)
+	user.idleStores(11, "pool_min_conns=1")
+	waiter.try(false)
+	if !waiter.store.listener.isListening() {
+		t.Fatal("the first waiter does not listen")
 	}
-	for range 7 {
-		user.secondWaiter()
-		s.awaitSessions(role, 12)
+	s.must(lease.Release(t.Context()))
+	await.True(t, testTimeout, "the waiter is notified", waiter.woken.Load)
+	waiter.try(true)
+	if n := proxy.Stats().Accepted; n != 1 {
+		t.Errorf("the waiter logged in %d times, want 1", n)
 	}
-	for i, waiter := range early {
-		if !waiter.store.listener.isListening() {
-			t.Errorf("waiter %d has lost its connection", i)
+}
+
+func TestIdleLockerMakesRoomButAHolderKeepsItsConnection(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	user, role := s.limited(8)
+	user.idleStores(5, "pool_min_conns=1")
+	holder := user.caller()
+	holder.try(true)
+	user.idleStores(1, "pool_max_conn_idle_time=1h")
+	s.awaitSessions(role, 6)
+	s.fillServer(role)
+	s.renews(holder.claim)
+}
+
+func TestOnlyRenewalsGetASecondConnectionQuicklyOnACrowdedServer(t *testing.T) {
+	t.Parallel()
+	user, _ := newSetup(t).limited(8)
+	user.idleStores(5, "pool_min_conns=1")
+	holder := user.caller()
+	holder.try(true)
+	p := holder.store.route.pool
+	busy, err := p.borrow(t.Context(), false)
+	user.must(err)
+	defer p.put(busy, false)
+	if delay := p.growDelay(&linkRequest{renews: true}); delay != shareWait {
+		t.Errorf("a renewal waits for %v, want %v", delay, shareWait)
+	}
+	begun := time.Now()
+	user.must(holder.Drop(t.Context()))
+	if took := time.Since(begun); took < crowdedShareWait {
+		t.Errorf("a release opened a second connection after %v, want at least %v", took, crowdedShareWait)
+	}
+}
+
+func TestEachLimitCountsOnlyTheSessionsThatItAppliesTo(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t).on(server.Copy)
+	s.idleStores(5, "pool_min_conns=1")
+	wantCrowded := func(s setup, want bool, why string) {
+		t.Helper()
+		st, _ := s.store()
+		s.must(st.queryJSON(t.Context(), "SELECT 1", nil))
+		if p := st.route.pool; p.usesMoreThan(crowdShare) != want {
+			t.Errorf("%s: Redlock uses %.2f of the connections, want crowded: %v", why, p.usedShare(), want)
 		}
 	}
+	user, _ := s.limited(8)
+	wantCrowded(user, false, "sessions of another role")
+	s.sql("ALTER DATABASE postgres CONNECTION LIMIT 20")
+	wantCrowded(user, true, "the limit of the database")
 }
 
 func TestWaiterListensOnceConnectionsAreAvailableAgain(t *testing.T) {
@@ -89,7 +166,8 @@ func TestWaiterListensOnceConnectionsAreAvailableAgain(t *testing.T) {
 	s.take(s.open())
 	user, role := s.limited(3)
 	waiter := user.caller()
-	waiter.try(false)
+	waiter.waitLong()
+	s.awaitSessions(role, 0)
 	s.want(waiter.store.listener.check(t.Context(), testTimeout), errCrowded)
 	s.awaitSessions(role, 0)
 	s.sql("ALTER USER " + role + " CONNECTION LIMIT -1")

@@ -32,7 +32,8 @@
 //
 // A Locker from Open uses up to four connections, or pool_max_conns if that is lower, and leaves one of
 // them free for renewals. The listen parameter adds one connection. Idle connections close after 10 s, or
-// after pool_max_conn_idle_time, but one stays open while the Locker holds or waits for a lock.
+// after pool_max_conn_idle_time, but one stays open while the Locker holds or waits for a lock. See also
+// Crowded servers.
 //
 // A Locker logs in on one connection at a time, apart from the replacement of an old connection and the
 // check described under Network trouble. It retries a failed login within 0.3 s, or after about 1 s if the
@@ -43,19 +44,31 @@
 // logged in, so the Locker briefly has an extra connection. If that login fails, for example because the password
 // has expired or the server is full, the Locker tries again at intervals that grow from a second to a minute.
 //
-// Three more limits protect the server. They apply only if the user may read pg_stat_activity, and that
+// Two more limits protect the server. They apply only if the user may read pg_stat_activity, and that
 // view only shows the activity of the user's own role.
 //
-//   - Waiting redlock commands together keep at most a quarter of the connections allowed by
-//     max_connections, or by the limit of the role or database. Further waiters log in for each try, every
-//     25 ms to 3 s, and the first in the queue tries at least once a second. The same limit applies to any
-//     Locker whose only caller is waiting. If the Locker has waited before, the limit is half of the
-//     connections. Tries in progress, holders and idle Lockers are not limited, so use a pooler if you
-//     have many Lockers.
 //   - An abandoned request counts as a connection for as long as the server is working on it. The Locker
 //     uses one extra connection to find that out.
 //   - Once three Redlock sessions have waited a second for a synchronous standby, clients that connect stop
 //     writing. Inspect and List still work, but Break does not. The sessions end when the standby returns.
+//
+// # Crowded servers
+//
+// A server is crowded if Redlock uses more than a quarter of the connections allowed by max_connections, or
+// by the limit of the role or database. A Locker reads that from pg_stat_activity at each login, and once a
+// minute while it is in use. It then saves the connections that it opens itself, unless they go through a
+// pooler. The closer Redlock is to three quarters, the more it saves:
+//
+//   - Idle connections close sooner, after 5 s at half and after 1 s at three quarters. pool_min_conns still
+//     applies.
+//   - A command, or a Locker whose only caller is waiting, keeps its connection only for a short wait: 10 s
+//     just above a quarter, 5 s at half and none at three quarters, less 0.1 s for each waiter ahead. After
+//     that it logs in for each try, every 25 ms to 3 s, and at least once a second if it is first in the queue.
+//   - A request other than a renewal waits up to 0.5 s longer for a busy connection before the Locker
+//     opens another.
+//
+// Holders, Lockers in constant use and tries in progress can still fill the server, so use a pooler if you
+// have many Lockers.
 //
 // # Several hosts
 //
@@ -133,7 +146,7 @@ package postgres
 //	  pool.go          when connections are opened, lent and closed
 //	  route.go         one request on a borrowed connection
 //	  admission.go     the limit on requests that pile up on the server
-//	  crowd.go         when a waiter gives its connection back to a crowded server
+//	  crowd.go         how soon a crowded server gets its connections back
 //	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB
 //	  hosts.go         the search for the one primary among several hosts
 //	  connect2.go      the hosts and logins of pgxpool.New2 and stdlib.OpenDB2

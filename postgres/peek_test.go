@@ -60,7 +60,7 @@ func TestPeeksKeepNoConnectionOnACrowdedServer(t *testing.T) {
 	lease := s.take(s.open())
 	user, role := s.limited(3)
 	waiter := user.caller()
-	waiter.try(false)
+	waiter.waitLong()
 	if waiter.peeks.pause.Swap(int64(time.Hour)) == 0 {
 		t.Error("the pause between peeks is 0 after a try, want the waiter's polling interval")
 	}

@@ -13,7 +13,7 @@ import (
 
 const (
 	// shareWait is how long a request waits for a busy connection before another is opened, so that a few
-	// claims can share one connection. With manyClaims or more, a connection opens immediately.
+	// claims can share one connection. It does not apply with manyClaims or more.
 	shareWait  = 50 * time.Millisecond
 	manyClaims = 8
 	// The delay after a failed login doubles from minRedial to maxRedial.
@@ -29,16 +29,17 @@ const (
 
 // demand counts the claims of a store.
 type demand struct {
-	claims     atomic.Int64 // the open claims
-	waiters    atomic.Int64 // the open claims that wait for a lock
-	totalWaits atomic.Int64 // the claims that have ever waited
+	claims  atomic.Int64 // the open claims
+	waiters atomic.Int64 // the open claims that wait for a lock
+	// expectedWait is the estimated time.Duration of the whole wait, for the waiter that has tried last.
+	expectedWait atomic.Int64
 }
 
 // poolLimits say how many connections a pool has, and for how long.
 type poolLimits struct {
 	size int
 	// idleTimeout is how long a connection that the pool opened itself may be idle, if there are more than
-	// minConns.
+	// minConns. It is shorter on a crowded server.
 	idleTimeout time.Duration
 	minConns    int
 	// lifetime is the age at which a connection is replaced, or 0 for no limit.
@@ -58,8 +59,9 @@ type pool struct {
 	// lifeCtx and tasks are those of the poolSet.
 	lifeCtx context.Context
 	tasks   *tasks
-	// usage is the latest count of Redlock's connections. It is nil before the first count.
-	usage atomic.Pointer[usage]
+	// usage is the share of the allowed connections that all clients of Redlock had at the latest count. It is 0
+	// behind a pooler, where closing a connection would free no session.
+	usage atomic.Pointer[float64]
 	// watchdog may open one more connection, to check a link that is silent.
 	watchdog driver.Watchdog
 
@@ -292,8 +294,8 @@ func (p *pool) grow(now time.Time) time.Duration {
 		return never
 	}
 	wait := p.notBefore.Sub(now)
-	if !replaces && p.links > 0 && p.demand.claims.Load() < manyClaims {
-		wait = max(wait, shareWait-now.Sub(p.queue[i].since))
+	if !replaces && p.links > 0 {
+		wait = max(wait, p.growDelay(p.queue[i])-now.Sub(p.queue[i].since))
 	}
 	if wait > 0 {
 		return wait
@@ -308,6 +310,18 @@ func (p *pool) grow(now time.Time) time.Duration {
 		p.update(func() { p.opened(s, generation, err) })
 	})
 	return never
+}
+
+// growDelay returns how long t waits for a busy link before another is opened. A crowded server does not
+// delay renewals.
+func (p *pool) growDelay(t *linkRequest) (delay time.Duration) {
+	if p.demand.claims.Load() < manyClaims {
+		delay = shareWait
+	}
+	if !t.renews {
+		delay += crowdedShareWait - p.shorten(crowdedShareWait)
+	}
+	return delay
 }
 
 // opened records the result of a login that began in the given generation.
@@ -399,7 +413,7 @@ func (p *pool) maxIdle(l *link, idle int) time.Duration {
 	case needed || p.links <= p.minConns:
 		return never
 	}
-	return p.idleTimeout
+	return max(p.shorten(p.idleTimeout), min(p.idleTimeout, minIdleTimeout))
 }
 
 func (p *pool) end(l *link, discard bool) {

@@ -16,7 +16,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// noLimit keeps the sessions of other tests from making the server look crowded to a role.
+// noLimit keeps a role's few sessions from making the server look crowded.
 const noLimit = -1
 
 // fillServer refuses the role's further logins, as if another application took every connection that becomes free.
