@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	example.com/redlock v0.0.0
+	example.com/redlock/contrib/goredis v0.0.0
 	example.com/redlock/contrib/prometheus v0.0.0
 	example.com/redlock/etcd v0.0.0
 	example.com/redlock/postgres v0.0.0
@@ -16,6 +17,7 @@ require (
 	github.com/go-sql-driver/mysql v1.11.0
 	github.com/go-zookeeper/zk v1.0.4
 	github.com/jackc/pgx/v5 v5.14.1
+	github.com/lib/pq v1.12.3
 	github.com/prometheus/client_golang v1.25.0
 	github.com/redis/go-redis/v9 v9.24.1
 	github.com/redis/rueidis v1.0.80
@@ -68,6 +70,7 @@ require (
 
 replace (
 	example.com/redlock => ../
+	example.com/redlock/contrib/goredis => ../contrib/goredis
 	example.com/redlock/contrib/prometheus => ../contrib/prometheus
 	example.com/redlock/etcd => ../etcd
 	example.com/redlock/postgres => ../postgres

@@ -1,0 +1,68 @@
+//go:build linux
+
+package constructors
+
+import (
+	"context"
+	"errors"
+
+	"github.com/redis/go-redis/v9"
+
+	"example.com/redlock"
+	"example.com/redlock/contrib/goredis"
+	"example.com/redlock/testkit/redisserver"
+)
+
+func goredisClients(_ context.Context, a address) (connection, error) {
+	var clients []redis.UniversalClient
+	for _, host := range a.Hosts {
+		clients = append(clients, newRedisClient(host))
+	}
+	return goredisNew(false, clients...), nil
+}
+
+func goredisWrapper(_ context.Context, a address) (connection, error) {
+	return goredisNew(false, struct{ *redis.Client }{newRedisClient(a.Hosts[0])}), nil
+}
+
+func goredisClusterClient(_ context.Context, a address) (connection, error) {
+	return goredisNew(false, redis.NewClusterClient(&redis.ClusterOptions{Addrs: a.Hosts, Username: user, Password: password})), nil
+}
+
+// goredisFailoverClient uses the client first, because go-redis logs the master and the sentinels that it finds then.
+func goredisFailoverClient(ctx context.Context, a address) (connection, error) {
+	client := redis.NewFailoverClient(failoverOptions(a))
+	return goredisNew(true, client), client.Ping(ctx).Err()
+}
+
+func goredisNewFailover(_ context.Context, a address) (connection, error) {
+	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
+		return goredis.NewFailover(o, failoverOptions(a))
+	}}, nil
+}
+
+func goredisNew(bestEffort bool, clients ...redis.UniversalClient) connection {
+	return connection{
+		newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
+			o.BestEffort = bestEffort
+			return goredis.New(o, clients...)
+		},
+		close: func() (err error) {
+			for _, c := range clients {
+				err = errors.Join(err, c.Close())
+			}
+			return err
+		},
+	}
+}
+
+func newRedisClient(host string) *redis.Client {
+	return redis.NewClient(&redis.Options{Addr: host, Username: user, Password: password})
+}
+
+func failoverOptions(a address) *redis.FailoverOptions {
+	return &redis.FailoverOptions{
+		MasterName: redisserver.MasterName, SentinelAddrs: a.Hosts, SentinelPassword: sentinelPassword,
+		Username: user, Password: password,
+	}
+}
