@@ -1,6 +1,7 @@
 package zookeeper
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
+	"example.com/redlock/backend"
 	"example.com/redlock/testkit/await"
 )
 
@@ -53,7 +55,7 @@ func (s *aclSetup) acls(dir string) map[string][]zk.ACL {
 	found := map[string][]zk.ACL{}
 	for nodes := []string{dir}; len(nodes) > 0; nodes = nodes[1:] {
 		acl, _, err := s.admin.GetACL(nodes[0])
-		s.want(ignore(err, zk.ErrNoNode), nil)
+		s.want(ignore(ignore(err, zk.ErrNoNode), zk.ErrNoAuth), nil)
 		if err == nil {
 			found[nodes[0]] = acl
 		}
@@ -160,6 +162,31 @@ func TestBaseThatRedlockCreatedIsStillRemoved(t *testing.T) {
 		return err == nil && !slices.Contains(nodes, path.Base(path.Dir(s.base)))
 	})
 	s.lockAndKeepACLs(s.as("ann:old@"))
+}
+
+func TestTwoPasswordsKeepBothACLs(t *testing.T) {
+	s := newACLSetup(t, anyone)
+	for _, password := range []string{"old", "new"} {
+		c := s.as("ann:" + password + "@")
+		s.release(s.hold(c, backend.Request{Name: password, TTL: lasting}))
+	}
+	s.wantKept(map[string][]zk.ACL{"old": annsACL(zk.PermAll), "new": zk.DigestACL(zk.PermAll, "ann", "new")})
+}
+
+func TestAnchorsOfOneUserAreLimited(t *testing.T) {
+	s := newACLSetup(t, anyone)
+	for i := range maxAnchors + 1 {
+		c := s.as(fmt.Sprint("ann:", i, "@"))
+		s.release(s.hold(c, backend.Request{Name: fmt.Sprint("job", i), TTL: lasting}))
+		s.want(c.Close(s.ctx), nil)
+	}
+	s.want(s.admin.AddAuth("digest", fmt.Append(nil, "ann:", maxAnchors)), nil)
+	s.wantKept(map[string][]zk.ACL{"the latest lock": zk.DigestACL(zk.PermAll, "ann", fmt.Sprint(maxAnchors))})
+	nodes, _, err := s.admin.Children(s.base)
+	s.want(err, nil)
+	if anchors := slices.DeleteFunc(nodes, func(n string) bool { return !strings.HasPrefix(n, anchorPrefix) }); len(anchors) != maxAnchors {
+		t.Errorf("got the anchors %q, want %d", anchors, maxAnchors)
+	}
 }
 
 func TestLockNeedsNoAnchor(t *testing.T) {

@@ -21,9 +21,9 @@
 // after creating a parent leaves a container that never had a child, which the server keeps unless
 // znode.container.maxNeverUsedIntervalMs is set.
 //
-// The only persistent znodes are named %keep-acl-HASH, one for each user. They keep the ACL of the other
-// znodes in use: see "ZooKeeper's ACLs and snapshots" in docs/reference.md. A session checks its own with
-// three reads at its first lock, and then at most once a minute.
+// The only persistent znodes are named %keep-acl-HASH-N, up to eight for each user. They keep the ACL of the
+// other znodes in use: see "ZooKeeper's ACLs and snapshots" in docs/reference.md. A session checks its own in
+// two round trips at its first lock, and then at most once a minute.
 //
 // # Sessions
 //
@@ -67,7 +67,7 @@
 // exception is a session that has missed heartbeats and has less than 2 s of proven validity left, which
 // reconnects immediately to save its leases.
 //
-// While all members refuse a session, the Locker tries a write in a second session about once a second. If
+// While all members refuse a session, it tries a write in a second session about once a second. If
 // that write's zxid shows that the ensemble has lost data, the first session's holders and waiters get ErrLost.
 //
 // # Requests

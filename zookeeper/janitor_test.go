@@ -36,7 +36,7 @@ func TestEmptyParentsAreRemoved(t *testing.T) {
 	s.hold(c, backend.Request{Name: "held", TTL: lasting})
 	use(c, "theirs", "theirs/1", "held/1", "a/1", "a/2")
 	await.True(t, testTimeout, "only what is in use or not ours is left", func() bool {
-		return slices.Equal(children(""), []string{anchorName(anyone), "held", "theirs"}) && len(children("/held"))+len(children("/theirs")) == 1
+		return slices.Equal(children(""), []string{anchorName(anyone) + "-1", "held", "theirs"}) && len(children("/held"))+len(children("/theirs")) == 1
 	})
 
 	// A caller has given up between two parents. No server removes a container that has never had a child.
