@@ -71,11 +71,13 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 		promotedAfter time.Duration
 		want          error
 		takes         time.Duration
+		inspectsFirst bool
 	}{
-		{"promoted", Config{}, 8 * time.Second, nil, 8 * time.Second},
-		{"promoted, with best effort", Config{BestEffort: true}, 8 * time.Second, nil, 8 * time.Second},
-		{"never promoted", Config{}, time.Hour, backend.ErrUnfit, connectWait},
-		{"FailFast", Config{FailFast: true}, time.Hour, backend.ErrUnfit, 0},
+		{"promoted", Config{}, 8 * time.Second, nil, 8 * time.Second, false},
+		{"promoted, after Inspect", Config{}, 8 * time.Second, nil, 8 * time.Second, true},
+		{"promoted, with best effort", Config{BestEffort: true}, 8 * time.Second, nil, 8 * time.Second, false},
+		{"never promoted", Config{}, time.Hour, backend.ErrUnfit, connectWait, false},
+		{"FailFast", Config{FailFast: true}, time.Hour, backend.ErrUnfit, 0, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var role helloRewriter
@@ -83,7 +85,13 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 			defer time.AfterFunc(c.promotedAfter, func() { role.setRewrite(nil) }).Stop()
 			b := newMemCluster(t, 1).openWith(&c.config, func(_ int, n *memnode.Client) Node { return n.On(memnode.Hello, role.hello) })
 			began := time.Now()
+			if c.inspectsFirst {
+				_, _ = b.Inspect(t.Context(), "x") // leaves a refusal behind
+			}
 			_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second})
+			if errors.Is(err, backend.ErrNoQuorum) {
+				t.Errorf("%s: %v, which a program would retry for ever", c.name, err)
+			}
 			if took := time.Since(began); !errors.Is(err, c.want) || took < c.takes || took > c.takes+c.takes/5 {
 				t.Errorf("%s: %v after %v, want %v after %v", c.name, err, took, c.want, c.takes)
 			}

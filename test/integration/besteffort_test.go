@@ -82,8 +82,9 @@ func TestWhatBestEffortDoesNotCure(t *testing.T) {
 		backend.UnfitReplica:    serverURL("--replicaof", replicaOf(fixture.Deaf(t))),
 	} {
 		urls := []string{url(t)}
-		for _, o := range []*redlock.Options{{NodeTimeout: nodeTimeout}, bestEffort} {
-			_, err := openBlank(t, urls, o).Acquire(t.Context(), "x", nil)
+		for _, o := range []redlock.Options{{NodeTimeout: nodeTimeout}, *bestEffort} {
+			o.ConnectWait = connectWaitBeforeRefusal(string(reason))
+			_, err := openBlank(t, urls, &o).Acquire(t.Context(), "x", nil)
 			if unfitFor(err) != reason || strings.Contains(err.Error(), "--best-effort") {
 				t.Errorf("want %s, best effort %v: %v", reason, o.BestEffort, err)
 			}

@@ -63,7 +63,7 @@ func TestAnUnknownHostCostsOnlyItsVote(t *testing.T) {
 	var none atomic.Value
 	none.Store(netip.Addr{})
 	serveNames(t, &none)
-	lk := open(t, append(start(t, 2).URLs(), "redis://node.test"), nil)
+	lk := openBesideBadNode(t, append(start(t, 2).URLs(), "redis://node.test"), redlock.Options{})
 	worksWithoutTheThird(t, lk)
 	if s := lk.Nodes(t.Context())[2]; s.Standing != "unreachable" || !errors.Is(s.Err, redlock.ErrNoQuorum) {
 		t.Errorf("the third node: %+v", s)

@@ -144,6 +144,24 @@ func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 	return lk
 }
 
+// openBesideBadNode is open for nodes of which one is down or a replica, for which Init would wait.
+func openBesideBadNode(t testing.TB, urls []string, o redlock.Options) *redlock.Locker {
+	t.Helper()
+	o.NodeTimeout = nodeTimeout
+	operator := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout, FailFast: true})
+	declare(t, operator)
+	closeLocker(t, operator)
+	return openBlank(t, urls, &o)
+}
+
+// connectWaitBeforeRefusal is endless, so that a wait shows, unless the reason is a replica. That may be a failover.
+func connectWaitBeforeRefusal(reason string) time.Duration {
+	if reason == "replica" {
+		return loginTimeout
+	}
+	return endless
+}
+
 // declare declares those nodes that are new. Some may be made not to vote, or not to
 // answer: then it takes force.
 func declare(t testing.TB, lk *redlock.Locker) {

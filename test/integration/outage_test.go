@@ -90,7 +90,7 @@ func TestAMinorityThatCannotVote(t *testing.T) {
 			rs := start(t, 3)
 			var text testaid.Buffer
 			url := bad.url(t, rs)
-			lk := open(t, append(rs.URLs()[:2], url), &redlock.Options{
+			lk := openBesideBadNode(t, append(rs.URLs()[:2], url), redlock.Options{
 				Logger: slog.New(slog.NewTextHandler(&text, &slog.HandlerOptions{Level: slog.LevelDebug})),
 			})
 			worksWithoutTheThird(t, lk)
@@ -406,14 +406,14 @@ func TestUnfitServers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			rs := start(t, 1, tt.args...)
-			lk := rs.open(&redlock.Options{ConnectWait: endless})
+			lk := rs.open(&redlock.Options{ConnectWait: connectWaitBeforeRefusal(tt.reason)})
 			err := refusal(t, lk, "x")
 			wantErrors(t, err, []error{redlock.ErrUnfit}, redlock.ErrHeld)
 			if err != nil && !strings.Contains(err.Error(), tt.reason) {
 				t.Errorf("%v does not say %q", err, tt.reason)
 			}
 			good := start(t, 2)
-			lk = open(t, append(good.URLs(), rs.URLs()...), nil)
+			lk = openBesideBadNode(t, append(good.URLs(), rs.URLs()...), redlock.Options{})
 			warmUp(t, lk) // one that is unfit does not hinder the others
 		})
 	}

@@ -249,10 +249,12 @@ func TestCounterOnly(t *testing.T) {
 		return strings.Contains(said, "latest tokens") && strings.Contains(said, "CounterOnly")
 	})
 	logged(t, &text, "too few", "CounterOnly")
-	if states, err := initNodes(t, lk, nil); err == nil || states[0].Standing != "quarantined" {
+	o.FailFast = true // Init would wait for the dead node
+	operator := openBlank(t, rs.URLs(), o)
+	if states, err := initNodes(t, operator, nil); err == nil || states[0].Standing != "quarantined" {
 		t.Errorf("init without force: %+v, %v", states[0], err)
 	}
-	if states, _ := initNodes(t, lk, &redlock.InitOptions{Force: true}); states[0].Standing != "ok" || !states[0].ByClock {
+	if states, _ := initNodes(t, operator, &redlock.InitOptions{Force: true}); states[0].Standing != "ok" || !states[0].ByClock {
 		t.Errorf("init with force: %+v", states[0])
 	}
 	l := mustAcquire(t, lk, "x", nil)

@@ -92,11 +92,11 @@ func TestAServiceWorksOrIsRefusedAtTheStart(t *testing.T) {
 	t.Parallel()
 	for name, s := range services {
 		inBothModes(t, name, func(t *testing.T, bestEffort bool) {
-			o := &redlock.Options{BestEffort: bestEffort, ConnectWait: endless, TTL: longTTL, NodeTimeout: answerTime}
 			says := s.checked
 			if bestEffort {
 				says = s.bestEffort
 			}
+			o := &redlock.Options{BestEffort: bestEffort, ConnectWait: connectWaitBeforeRefusal(says), TTL: longTTL, NodeTimeout: answerTime}
 			if says == "" {
 				wantWorks(t, s.start(t), o)
 			} else {
