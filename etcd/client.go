@@ -67,7 +67,11 @@ func parseEndpoint(addr string, config *tls.Config) endpoint {
 		}
 		e.dialAddr, e.unix, serverName = "unix:"+rest, true, path.Base(rest)
 	} else if u, err := url.Parse(addr); err == nil && u.Host != "" {
-		scheme, e.dialAddr = u.Scheme, u.Host
+		if scheme = u.Scheme; scheme == "http" || scheme == "https" {
+			e.dialAddr = u.Host
+		} else { // only the client's own dialer understands the address
+			serverName = u.Hostname()
+		}
 	} else {
 		scheme = ""
 	}

@@ -183,7 +183,7 @@ func TestNewConnectsLikeTheClient(t *testing.T) {
 	pair, trust := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1", "localhost"), &tls.Config{RootCAs: ca.Pool(t)}
 	plain, secure := shared.Addrs()[0], startSingleMember(t, "--cert-file", pair.Cert, "--key-file", pair.Key).Addrs()[0]
 	dialer := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(addr, "via-"))
+		return new(net.Dialer).DialContext(ctx, "tcp", strings.TrimPrefix(strings.TrimPrefix(addr, "via-"), "tunnel://localhost/"))
 	})
 	for _, config := range []clientv3.Config{
 		{Endpoints: []string{"http://" + plain}, TLS: trust},
@@ -191,6 +191,7 @@ func TestNewConnectsLikeTheClient(t *testing.T) {
 		{Endpoints: []string{secure}, TLS: &tls.Config{RootCAs: trust.RootCAs, ServerName: "ignored"}},
 		{Endpoints: []string{secure}, TLS: trust, DialOptions: []grpc.DialOption{grpc.WithAuthority("localhost")}},
 		{Endpoints: []string{"http://via-" + plain}, DialOptions: []grpc.DialOption{dialer}},
+		{Endpoints: []string{"tunnel://localhost/" + secure}, TLS: trust, DialOptions: []grpc.DialOption{dialer}},
 		{Endpoints: []string{"unix://" + unixSocketOf(t, plain)}},
 		{Endpoints: []string{"unix:" + unixSocketOf(t, secure)}, TLS: trust},
 		{Endpoints: []string{"unixs://" + unixSocketOf(t, secure)}, TLS: trust},

@@ -40,7 +40,8 @@
 //
 // A waiter sends a keep-alive about once a second, batched with other waiters. It reads the whole queue
 // when it arrives, every third of its TTL to learn its position, and when it wins. In a queue of more than
-// 64, the waiters of one Locker share all of these reads except the last.
+// 64, the waiters of one Locker share all of these reads except the last. In a shorter queue, a waiter with an
+// OnWait reads it every second until it is first, so that it can report the current holder.
 //
 // # Members
 //

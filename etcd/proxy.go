@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"example.com/redlock/backend"
 )
@@ -13,8 +14,8 @@ import (
 // proxyRenewalTimeout bounds the keep-alive of checkProxy. A proxy takes up to half a second.
 const proxyRenewalTimeout = 2 * time.Second
 
-var errProxyLogin = fmt.Errorf("%w: a lease could not be renewed through the grpc-proxy, which does not pass logins on "+
-	"for keep-alives, although etcd requires that since 3.4.42, 3.5.28 and 3.6.9", backend.ErrUnfit)
+var errProxyLogin = fmt.Errorf("%w: a lease could not be renewed through the grpc-proxy, most likely because it does not pass logins on "+
+	"for keep-alives, which etcd requires since 3.4.42, 3.5.28 and 3.6.9", backend.ErrUnfit)
 
 // isProxy reports whether a list of members came from a grpc-proxy, which lists only proxies, without ids.
 func isProxy(list *pb.MemberListResponse) bool {
@@ -41,6 +42,9 @@ func (s *store) checkProxy(ctx context.Context) error {
 	answers, _ := s.keepAlive(bounded, []int64{probe.id})
 	if answer := answers[probe.id]; ctx.Err() != nil || answer != nil && keepAliveError(answer, probe.ttl) == nil {
 		return nil
+	}
+	if _, err := s.do(ctx, clientv3.OpGet(s.prefix+"probe")); err != nil {
+		return nil // etcd is unavailable, so the renewal proves nothing
 	}
 	return errProxyLogin
 }

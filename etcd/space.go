@@ -19,7 +19,7 @@ const (
 	// nearlyFull is the percentage of the quota from which Doctor warns.
 	nearlyFull = 75
 	// metricsTimeout bounds the request for a member's metrics.
-	metricsTimeout = time.Second
+	metricsTimeout = 3 * time.Second
 
 	sizeMetric  = "etcd_mvcc_db_total_size_in_bytes"
 	quotaMetric = "etcd_server_quota_backend_bytes"
