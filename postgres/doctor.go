@@ -134,7 +134,7 @@ const notifyQueueFullSQL = "SELECT to_json(pg_notification_queue_usage() >= 0.9)
 func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	var full bool
 	if err := s.queryJSON(ctx, notifyQueueFullSQL, &full); err == nil && full {
-		return warningFinding("notifications", "the server's NOTIFY queue is at least 90% full, so waiters poll",
+		return warningFinding("notifications", "the server's NOTIFY queue is at least 90% full, so waiters poll, and releases will fail before revision 3 of the schema",
 			"end the session that has run LISTEN and stays in a transaction; the server's log names it")
 	}
 	err := s.listener.check(ctx, notificationTimeout)

@@ -48,7 +48,7 @@ const (
 	queryCanceled         = "57014"
 )
 
-// PgBouncer's permanent errors can only be told by their text. The last line of each pattern has the errors of
+// PgBouncer's permanent errors can only be recognised by their text. The last line of each pattern has the errors of
 // the server's own login, which PgBouncer repeats without their code. "bouncer config error" is not among them,
 // because it also reports a connection that broke during auth_query.
 var (

@@ -91,7 +91,7 @@ func useFallbackName(c *pgx.ConnConfig, name string) error {
 func useAddresses(c *pgx.ConnConfig, list string) error {
 	hosts, addresses := split(c), strings.Split(list, ",")
 	if len(hosts) != len(addresses) {
-		return errors.New("give one address for each host")
+		return errors.New("give one address for each host, and name no host twice")
 	}
 	for _, address := range addresses {
 		if _, err := netip.ParseAddr(address); err != nil && address != "" {

@@ -54,7 +54,10 @@ func (s *store) checkSnapshots(ctx context.Context) backend.Finding {
 		err = s.queryJSON(ctx, oldestSnapshotSQL, &oldest)
 	}
 	if err == nil && oldest.Age >= oldSnapshotTransactions {
-		time.Sleep(paceInterval)
+		select {
+		case <-time.After(paceInterval):
+		case <-ctx.Done():
+		}
 		err = s.queryJSON(ctx, oldestSnapshotSQL, &later)
 	}
 	switch {

@@ -22,16 +22,16 @@ func TestBackupCommandsForPostgresRun(t *testing.T) {
 		t.Helper()
 		cmd := exec.Command("sh", "-ec", `sql() { psql -XqAt -v ON_ERROR_STOP=1 "$DATABASE_URL" "$@"; }`+"\n"+script)
 		cmd.Dir = dir
-		cmd.Env = command(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "DATABASE_URL=" + url, "REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=0"}).Env
+		cmd.Env = command(t, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "DATABASE_URL=" + url, "REDLOCK_NODES=", "REDLOCK_NODE_TIMEOUT=0"}).Env
 		p := startCommand(t, cmd)
 		p.WantExit(0)
 		return strings.TrimSpace(p.Rest())
 	}
-	const token = "redlock run job -- printenv REDLOCK_FENCE"
+	const token = "redlock run --nodes $DATABASE_URL job -- printenv REDLOCK_FENCE"
 	name := strings.ToLower(blankStore(t, "postgres").namespace)
 	shop, fresh := server+name, server+name+"_new"
 	sh(server+"postgres", "sql -c 'CREATE DATABASE "+name+"' -c 'CREATE DATABASE "+name+"_new' -c 'CREATE USER "+name+"'")
-	sh(shop, "sql -c 'CREATE TABLE orders AS SELECT 42 AS id; GRANT SELECT ON orders TO "+name+"'; redlock init")
+	sh(shop, "sql -c 'CREATE TABLE orders AS SELECT 42 AS id; GRANT SELECT ON orders TO "+name+"'; redlock init --nodes $DATABASE_URL")
 	sh(strings.Replace(shop, "test@", name+"@", 1), dump)
 	last := number(t, sh(shop, "sql -c 'DELETE FROM orders'; "+token))
 

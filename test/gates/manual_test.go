@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/stdlib"
+
 	"example.com/redlock"
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/sqlgate"
@@ -20,10 +23,12 @@ import (
 // sellApples is the example in docs/gates.md.
 func sellApples(ctx context.Context, lk *redlock.Locker, url string) error {
 	// docs begin
-	db, err := sql.Open("pgx", url+"?idle_in_transaction_session_timeout=30s") // ends a frozen holder
+	config, err := pgx.ParseConfig(url)
 	if err != nil {
 		return err
 	}
+	config.RuntimeParams["idle_in_transaction_session_timeout"] = "30s" // ends a frozen holder
+	db := stdlib.OpenDB(*config)
 	defer db.Close()
 	if err := sqlgate.CreateTable(ctx, db); err != nil { // safe at every start
 		return err
