@@ -258,7 +258,8 @@ test_oldest = dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && trap 'exit 1' HU
 	$(GO) work init $(foreach module,$(1),"$$PWD/$(module)") && \
 	$(GO) test -vet=off -timeout 5m -gcflags='all=-N -l -dwarf=false' -gcflags=std=-dwarf=false $(2) $(call paths,$(1))
 
-# etcd runs all its tests, because its two ends differ in every message. It would raise the adapters' libraries.
+# etcd gets its own workspace, because it would raise the adapters' libraries. It runs more than the conformance
+# suite, because clients 3.6 and 3.7 encode every message with different libraries.
 suite-oldest: debian-deps
 	$(call test_oldest,$(ADAPTERS))
 	$(call test_oldest,etcd,-short)

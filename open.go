@@ -127,6 +127,7 @@ func closeNodes(nodes []*redisnode.Node) error {
 // the new configuration wait until all old leases have expired, which takes at least 1.5 times the
 // larger MaxTTL.
 //
+// Like Init, it first waits for up to ConnectWait if a node of urls is unreachable or a replica.
 // If Reconfigure fails, call it again, and it continues where it stopped. Until it succeeds, the
 // new configuration grants no lock that the old configuration could grant. To reverse the change
 // instead, pass the previous urls and options, with the added nodes as oldURLs.

@@ -269,7 +269,8 @@ func (c *Candidate) IsLeader() bool {
 
 // Leader returns the owner label of the last known leader, without contacting the store. It returns ""
 // outside Run, during an outage and between two leaders. A waiting candidate learns of a new leader
-// within two seconds. On etcd and ZooKeeper, that takes up to a third of the TTL if there are 64 or more candidates.
+// within two seconds, or three on a crowded PostgreSQL server. With 64 or more candidates on etcd or
+// ZooKeeper, that takes up to a third of the TTL.
 func (c *Candidate) Leader() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

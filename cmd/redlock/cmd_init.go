@@ -24,8 +24,8 @@ type initFlags struct {
 	printSQL    bool
 }
 
-const initHelp = `Prepare new servers for locking. If a server is unreachable or a replica, init retries for
-connect-wait, so you can start it together with the servers.
+const initHelp = `Prepare new servers for locking. If a server is unreachable or a replica, init first retries
+for connect-wait.
 
 On Redis, run init once, when the servers are new. It stores the list of nodes and the
 quorum, max-ttl and plain-keys settings on empty servers, which can then grant locks

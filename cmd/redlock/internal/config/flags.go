@@ -27,7 +27,7 @@ func (f *Flags) Bind(flags *pflag.FlagSet) {
 		"use NAME itself as the Redis key, as other Redlock clients do; not on Redis Cluster")
 	flags.BoolVar(&f.values.BestEffort, "best-effort", false,
 		"use Redis without init or quarantine; two clients may hold a lock after Redis has lost keys")
-	flags.Var(&f.values.ConnectWait, "connect-wait", "how long to keep trying while too few nodes answer (default 10s)")
+	flags.Var(&f.values.ConnectWait, "connect-wait", "how long to keep trying during an outage (default 10s)")
 	flags.StringVar(&f.values.TLSCA, "tls-ca", "", "`file` with the CA that signed the nodes' certificates (default the system's CAs)")
 	flags.StringVar(&f.values.TLSCert, "tls-cert", "", "`file` with the client certificate, for servers that require one; needs --tls-key")
 	flags.StringVar(&f.values.TLSKey, "tls-key", "", "`file` with the private key for --tls-cert")
