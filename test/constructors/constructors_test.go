@@ -110,7 +110,8 @@ func watchLogins(t *testing.T, s store, before int) {
 		total += halves[i]
 	}
 	t.Logf("%d logins at the start, and then in each half of a TTL %v", first-before, halves)
-	if !slices.Contains(halves, 0) || total-first >= locks {
+	slices.Sort(halves)
+	if halves[1] > 0 || total-first >= locks { // two quiet halves, because a pool's spare connection can hide one login
 		t.Error("the logins grow with the renewals")
 	}
 }
