@@ -18,7 +18,7 @@ paths = $(addprefix $(firstword $(MODULES))/,$(1))
 
 # Each of these runs dozens of servers and processes. Beside other packages
 # they make leases of a few seconds expire, so they run alone.
-HEAVY = $(call paths,cmd/redlock test/integration test/reclaim test/reconnect)
+HEAVY = $(call paths,cmd/redlock test/constructors test/integration test/reclaim test/reconnect)
 
 # What takes longest begins first, or one processor would wait for it at the end.
 LONGEST = $(call paths,zookeeper postgres etcd quorum test/difftest)
