@@ -21,19 +21,24 @@ const (
 	shortCountMaxAge = 100 * time.Millisecond
 )
 
-// countSessionsSQL counts Redlock's sessions. It recognizes a request by its leading label, which also
-// works behind a pooler. If track_activities is off, it can only match application_name, and cannot tell
-// how long a session has waited. The limits of the server, the role and the database each apply to
-// different sessions, and the share is that of the limit which is closest to being reached.
+// countSessionsSQL counts the sessions of clients. It recognizes those of Redlock by a request's leading label,
+// which also works behind a pooler. If track_activities is off, it can only match application_name, and cannot
+// tell how long a session has waited. The backend_type of another role's session is hidden, so any session with
+// a user and a database counts as a client's.
 const countSessionsSQL = beginSQL + `SELECT json_build_object('pid', pg_backend_pid(),
-  'stuck', count(*) FILTER (WHERE wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
-  'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE state = 'active'),
-  'share', greatest(count(*) / current_setting('max_connections')::float8,
-    count(*) FILTER (WHERE usename = session_user)
-      / (SELECT rolconnlimit::float8 FROM pg_roles WHERE rolname = session_user AND rolconnlimit > 0),
-    count(*) FILTER (WHERE datname = current_database())
-      / (SELECT datconnlimit::float8 FROM pg_database WHERE datname = current_database() AND datconnlimit > 0)))
-FROM pg_stat_activity WHERE application_name = 'redlock' OR query LIKE '/* redlock %'`
+  'stuck', count(*) FILTER (WHERE ours AND wait_event = 'SyncRep' AND coalesce(query_start < now() - interval '1 s', true)),
+  'running', json_agg(substring(query FROM '^/[*] redlock [A-Z0-9 ]+ [*]/ ')) FILTER (WHERE ours AND state = 'active'),
+  'limits', json_build_array(
+    json_build_object('used', count(*), 'ours', count(*) FILTER (WHERE ours),
+      'allowed', current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
+        - coalesce(current_setting('reserved_connections', true)::integer, 0)),
+    json_build_object('used', count(*) FILTER (WHERE same_role), 'ours', count(*) FILTER (WHERE same_role AND ours),
+      'allowed', (SELECT rolconnlimit FROM pg_roles WHERE rolname = session_user)),
+    json_build_object('used', count(*) FILTER (WHERE same_database), 'ours', count(*) FILTER (WHERE same_database AND ours),
+      'allowed', (SELECT datconnlimit FROM pg_database WHERE datname = current_database()))))
+FROM (SELECT *, application_name = 'redlock' OR query LIKE '/* redlock %' AS ours,
+    usename = session_user AS same_role, datname = current_database() AS same_database
+  FROM pg_stat_activity WHERE usesysid IS NOT NULL AND datid IS NOT NULL) AS sessions`
 
 var errOrphans = errors.New("the server is still working on abandoned requests, so no more are sent")
 
@@ -115,7 +120,7 @@ func (a *admission) countSessions(ctx context.Context, l *link, orphans []string
 		PID     uint32
 		Stuck   int
 		Running []string
-		Share   float64
+		Limits  []connectionLimit
 	}
 	rows, err := a.pool.exchange(ctx, l, a.newLabel(), countSessionsSQL)
 	if sqlState(err) == insufficientPrivilege { // locking must work without access to pg_stat_activity
@@ -130,10 +135,13 @@ func (a *admission) countSessions(ctx context.Context, l *link, orphans []string
 	l.counted = true
 	if s, own := l.session.(*ownSession); own {
 		l.pooled = s.pid != found.PID
-		if l.pooled {
-			found.Share = 0
+		share := 0.0
+		if !l.pooled {
+			for _, limit := range found.Limits {
+				share = max(share, limit.usedShare())
+			}
 		}
-		a.pool.usage.Store(&found.Share)
+		a.pool.usage.Store(&share)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -12,9 +12,11 @@ import (
 // waits therefore make room for short waits, in which a login would delay the hand-over and cost the lock much of its
 // capacity.
 const (
-	// The server is crowded if Redlock's sessions use more than crowdShare of the allowed connections. It has no room
-	// left once they leave only that share to other clients.
+	// The server is crowded if Redlock uses more than crowdShare of the connections that other clients leave. It has no
+	// room left once only that share of them is free.
 	crowdShare = 0.25
+	// fewSessions is the most that one Locker has: a full pool, a listening connection and a replacement.
+	fewSessions = poolSize + 2
 	// assumedPace is how long a waiter expects each waiter ahead of it to take. The measured pace would not do, because
 	// waiters that have to log in slow the queue down, which would make even more of them give up their connections.
 	assumedPace = 100 * time.Millisecond
@@ -27,8 +29,29 @@ const (
 	crowdedIdleTimeout = 20 * time.Millisecond
 )
 
-// usesMoreThan reports whether Redlock had more than the given share of the allowed connections at the latest count.
-func (p *pool) usesMoreThan(share float64) bool { return p.usedShare() > share }
+// connectionLimit is the limit of the server, a role or a database, and the sessions that count against it.
+type connectionLimit struct {
+	// Allowed is negative if there is no limit.
+	Allowed int
+	// Used counts all sessions, and Ours those of Redlock.
+	Used, Ours int
+}
+
+// usedShare returns Redlock's share of the connections that other clients leave. It ignores those clients while
+// Redlock has few sessions: closing one would hardly help them, and a full server may never give it back.
+func (c connectionLimit) usedShare() float64 {
+	if c.Allowed <= 0 {
+		return 0
+	}
+	available := c.Allowed
+	if c.Ours > fewSessions {
+		available = c.Ours + max(c.Allowed-c.Used, 0)
+	}
+	return float64(c.Ours) / float64(available)
+}
+
+// isCrowded reports whether the server was crowded at the latest count.
+func (p *pool) isCrowded() bool { return p.usedShare() > crowdShare }
 
 // usedShare returns pool.usage, or 0 before the first count.
 func (p *pool) usedShare() float64 {
@@ -52,7 +75,7 @@ func (p *pool) shorten(d time.Duration) time.Duration {
 func (p *pool) savesConnections() bool {
 	alone := p.demand.claims.Load() == 1 && p.demand.waiters.Load() == 1
 	long := time.Duration(p.demand.expectedWait.Load()) >= p.shorten(defaultIdleTimeout)
-	return alone && long && p.usesMoreThan(crowdShare)
+	return alone && long && p.isCrowded()
 }
 
 // crowdedWaiter returns the store's only claim if it is waiting for name and reconnects for each try.

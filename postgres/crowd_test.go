@@ -11,6 +11,8 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
+const noneExpires = "UPDATE @.leases SET renewed = now() + interval '1 h'"
+
 // waitLong joins the queue, and tries again as if an hour had passed.
 func (c *caller) waitLong() {
 	c.try(false)
@@ -42,7 +44,6 @@ func TestWaitersLeaveConnectionsToTheApplication(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSetup(t)
 			lease := s.take(s.open())
-			const noneExpires = "UPDATE @.leases SET renewed = now() + interval '1 h'"
 			others, _ := s.store()
 			s.atOnce(test.ahead, func(int) error {
 				_, err := s.callerOn(others).Try(t.Context())
@@ -69,6 +70,63 @@ func TestWaitersLeaveConnectionsToTheApplication(t *testing.T) {
 			}
 		})
 	}
+}
+
+// occupy opens n sessions that belong to another application.
+func (s setup) occupy(n int) {
+	for range n {
+		conn := s.connect()
+		s.Cleanup(func() { hangUp(conn) })
+	}
+}
+
+// Faults: F108.
+func TestWaitersShareOnlyWhatTheApplicationLeaves(t *testing.T) {
+	t.Parallel()
+	const allowed, taken = 32, 20
+	for _, limit := range []string{"server", "database", "role"} {
+		t.Run(limit, func(t *testing.T) {
+			t.Parallel()
+			s, own := newSetup(t).onOwn(server.Copy)
+			user, role := s.limited(noLimit)
+			application, _ := s.limited(noLimit) // Redlock's user cannot see the activity of this role
+			switch limit {
+			case "server":
+				s.sql(fmt.Sprint("ALTER SYSTEM SET superuser_reserved_connections = ", 400-allowed)) // of max_connections
+				s.must(own.Restart(t.Context()))
+			case "database":
+				s.sql(fmt.Sprint("ALTER DATABASE postgres CONNECTION LIMIT ", allowed))
+			case "role":
+				s.sql(fmt.Sprint("ALTER USER ", role, " CONNECTION LIMIT ", allowed))
+				application = user
+			}
+			application.occupy(taken)
+			user.caller().try(true)
+			s.sql(noneExpires)
+			for range allowed - taken {
+				user.caller().try(false)
+				s.await(fmt.Sprintf("SELECT FROM pg_stat_activity WHERE application_name = 'redlock' HAVING count(*) <= %d", (allowed-taken)*3/4))
+			}
+			application.occupy(1)
+		})
+	}
+}
+
+func TestLoneWaiterKeepsItsConnectionToAFullServer(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	lease := s.take(s.open())
+	user, role := s.limited(8)
+	user.occupy(7)
+	waiter := user.caller()
+	waiter.waitLong()
+	if !waiter.store.listener.isListening() {
+		t.Fatal("the waiter does not listen")
+	}
+	s.fillServer(role)
+	s.must(lease.Release(t.Context()))
+	await.True(t, testTimeout, "the waiter is notified", waiter.woken.Load)
+	waiter.try(true)
 }
 
 // awaitSessions waits until role has at most n sessions.
@@ -110,17 +168,24 @@ func TestHandOverBesideIdleLockersNeedsNoLogin(t *testing.T) {
 	}
 }
 
-func TestIdleLockerMakesRoomButAHolderKeepsItsConnection(t *testing.T) {
+func TestIdleLockerMakesRoomUnlessItHoldsALockOrHasItsOwnTimeout(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
 	user, role := s.limited(8)
 	user.idleStores(5, "pool_min_conns=1")
 	holder := user.caller()
 	holder.try(true)
-	user.idleStores(1, "pool_max_conn_idle_time=1h")
-	s.awaitSessions(role, 6)
+	patient, _ := user.at(user.url + "?pool_max_conn_idle_time=1h").store()
+	s.must(patient.queryJSON(t.Context(), "SELECT 1", nil))
+	begun := time.Now()
+	user.idleStores(1, "")
+	s.awaitSessions(role, 7)
+	if took := time.Since(begun); took >= defaultIdleTimeout {
+		t.Errorf("an idle connection closed after %v, want less than %v", took, defaultIdleTimeout)
+	}
 	s.fillServer(role)
 	s.renews(holder.claim)
+	s.must(patient.queryJSON(t.Context(), "SELECT 1", nil))
 }
 
 func TestOnlyRenewalsGetASecondConnectionQuicklyOnACrowdedServer(t *testing.T) {
@@ -151,7 +216,7 @@ func TestEachLimitCountsOnlyTheSessionsThatItAppliesTo(t *testing.T) {
 		t.Helper()
 		st, _ := s.store()
 		s.must(st.queryJSON(t.Context(), "SELECT 1", nil))
-		if p := st.route.pool; p.usesMoreThan(crowdShare) != want {
+		if p := st.route.pool; p.isCrowded() != want {
 			t.Errorf("%s: Redlock uses %.2f of the connections, want crowded: %v", why, p.usedShare(), want)
 		}
 	}

@@ -54,13 +54,14 @@
 //
 // # Crowded servers
 //
-// A server is crowded if Redlock uses more than a quarter of the connections allowed by max_connections, or
-// by the limit of the role or database. A Locker reads that from pg_stat_activity at each login, and once a
-// minute while it is in use. It then saves the connections that it opens itself, unless they go through a
-// pooler. The closer Redlock is to three quarters, the more it saves:
+// A server is crowded if Redlock uses more than a quarter of the connections that other clients leave under
+// max_connections, less the reserved ones, or under the limit of the role or database. Other clients are
+// ignored while Redlock has at most six sessions. A Locker counts the sessions in pg_stat_activity at each
+// login, and once a minute while it is in use. It then saves the connections that it opens itself, unless they
+// go through a pooler. The closer Redlock is to three quarters, the more it saves:
 //
 //   - Idle connections close sooner, after 5 s at half and after 1 s at three quarters. pool_min_conns still
-//     applies.
+//     applies, and so does a pool_max_conn_idle_time other than 10 s.
 //   - A command, or a Locker whose only caller is waiting, keeps its connection only for a short wait: 10 s
 //     just above a quarter, 5 s at half and none at three quarters, less 0.1 s for each waiter ahead. After
 //     that it logs in for each try, every 25 ms to 3 s, and at least once a second if it is first in the queue.

@@ -44,7 +44,7 @@ func (r sentRequest) Received() uint64 { return r.session.received.Load() }
 // Check asks the server whether it has the request. An answer on a new connection proves nothing by
 // itself, because the request may be waiting for a lock, the disk or a standby.
 func (r sentRequest) Check(ctx context.Context, staysSilent func() bool) {
-	if r.pool.usesMoreThan(crowdShare) { // a second connection for each client might fill the server
+	if r.pool.isCrowded() { // a second connection for each client might fill the server
 		return
 	}
 	// Unlike ctx, lifeCtx lets the comparison of several hosts continue after the login.

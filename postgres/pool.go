@@ -39,7 +39,7 @@ type demand struct {
 type poolLimits struct {
 	size int
 	// idleTimeout is how long a connection that the pool opened itself may be idle, if there are more than
-	// minConns. It is shorter on a crowded server.
+	// minConns. A crowded server shortens only defaultIdleTimeout.
 	idleTimeout time.Duration
 	minConns    int
 	// lifetime is the age at which a connection is replaced, or 0 for no limit.
@@ -59,8 +59,8 @@ type pool struct {
 	// lifeCtx and tasks are those of the poolSet.
 	lifeCtx context.Context
 	tasks   *tasks
-	// usage is the share of the allowed connections that all clients of Redlock had at the latest count. It is 0
-	// behind a pooler, where closing a connection would free no session.
+	// usage is the highest connectionLimit.usedShare at the latest count. It is 0 behind a pooler, where closing a
+	// connection would free no session.
 	usage atomic.Pointer[float64]
 	// watchdog may open one more connection, to check a link that is silent.
 	watchdog driver.Watchdog
@@ -412,8 +412,10 @@ func (p *pool) maxIdle(l *link, idle int) time.Duration {
 		return crowdedIdleTimeout
 	case needed || p.links <= p.minConns:
 		return never
+	case p.idleTimeout != defaultIdleTimeout: // the user may have chosen it because a later login would fail
+		return p.idleTimeout
 	}
-	return max(p.shorten(p.idleTimeout), min(p.idleTimeout, minIdleTimeout))
+	return max(p.shorten(defaultIdleTimeout), minIdleTimeout)
 }
 
 func (p *pool) end(l *link, discard bool) {
