@@ -45,7 +45,8 @@ func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
 }
 
 // NewWithPrefix is like [New], but all keys begin with prefix instead of the namespace and a slash, as with ?prefix= in
-// a URL. The lock NAME is then the same lock as concurrency.NewMutex(session, prefix+NAME). The prefix may be empty.
+// a URL. The lock NAME is then the same lock as concurrency.NewMutex(session, prefix+NAME). The prefix may be empty,
+// and gets no slash.
 func NewWithPrefix(client *clientv3.Client, prefix string, o *redlock.Options) (*redlock.Locker, error) {
 	return newLocker(o, func(c driver.Config) (target, error) {
 		t, err := targetOf(client, c)
