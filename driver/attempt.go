@@ -172,9 +172,7 @@ func (a *attempt) settleError(ctx context.Context) {
 		a.err = cmp.Or(a.backend.health.currentFailure(), a.err)
 	}
 	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
-	if readOnly, ok := errors.AsType[readOnlyError](a.err); ok && waitedOut {
-		a.err = readOnly.final
-	}
+	a.err = settleReadOnly(a.err, waitedOut)
 }
 
 // run moves the attempt through its phases, and reports whether it has won.

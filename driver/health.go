@@ -196,7 +196,11 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 	}
 	if !h.outage.logged && !h.closed && time.Since(h.outage.start) >= confirmOutage {
 		h.outage.logged = true
-		h.reporter.Logger.Warn("redlock: node does not answer", "node", h.store, "err", rewordTimeout(err))
+		message := "redlock: node does not answer"
+		if errors.As(err, new(readOnlyError)) {
+			message = "redlock: node refuses requests"
+		}
+		h.reporter.Logger.Warn(message, "node", h.store, "err", rewordTimeout(err))
 	}
 }
 

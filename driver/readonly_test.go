@@ -1,6 +1,7 @@
 package driver_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,34 @@ func TestAReplicaAtFirstContactIsRefusedInTheEnd(t *testing.T) {
 			err := f.refused(f.Context(), backend.ErrUnfit)
 			f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
 			f.took(want, want+want/10)
+		})
+	}
+}
+
+func TestAReplicaAtFirstContactIsUnfitHoweverTheCallEnds(t *testing.T) {
+	for _, call := range []func(*fixture) error{
+		func(f *fixture) error { return f.refused(f.withDeadline(), context.DeadlineExceeded) },
+		func(f *fixture) error {
+			f.request.Wait = time.Second
+			return f.refused(f.Context(), backend.ErrUnfit)
+		},
+		func(f *fixture) error {
+			f.next(always, "Drop", func(ctx context.Context, _ func() error) error {
+				if time.Since(f.begun) > 4*time.Second { // the last request is cut short
+					return hangs(ctx, nil)
+				}
+				return errReplica
+			})
+			handle, err := backend.Handle{Name: name, ID: "id"}.Encode()
+			f.is(err, nil)
+			return f.b.ReleaseHandle(f.Context(), handle)
+		},
+	} {
+		run(t, func(f *fixture) {
+			f.next(always, "Try", fails(errReplica))
+			err := call(f)
+			f.is(err, backend.ErrUnfit)
+			f.equal("an outage", errors.Is(err, backend.ErrNoQuorum), false)
 		})
 	}
 }

@@ -118,7 +118,10 @@ func (b *Backend) throttleRelease(timeout time.Duration, request requestFunc) re
 				return lastErr // it says more than the end of ctx
 			}
 		}
-		lastErr = b.limiter.runWithTimeout(ctx, classRelease, timeout, request)
+		err := b.limiter.runWithTimeout(ctx, classRelease, timeout, request)
+		if cutShort := ctx.Err() != nil && isTimeout(err); lastErr == nil || !cutShort {
+			lastErr = err
+		}
 		return lastErr
 	}
 }
@@ -149,7 +152,7 @@ func (b *Backend) releaseError(ctx context.Context, name string, err error) erro
 	if err == nil {
 		return nil
 	}
-	failure := b.opError(ctx, "release", name, err)
+	failure := b.opError(ctx, "release", name, settleReadOnly(err, false))
 	failure.MayRemain = !errors.Is(err, backend.ErrLost)
 	return failure
 }

@@ -63,6 +63,23 @@ func TestCloseEndsTheWaitOfInit(t *testing.T) {
 	})
 }
 
+func TestAReplicaAtFirstContactIsUnfitAfterAShortWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var role helloRewriter
+		role.setRewrite(asReplica)
+		b := newMemCluster(t, 1).open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Hello, role.hello) })
+		_, err := b.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: time.Second})
+		if !errors.Is(err, backend.ErrUnfit) || errors.Is(err, backend.ErrNoQuorum) {
+			t.Errorf("got %v, want only ErrUnfit", err)
+		}
+	})
+}
+
+func asReplica(r *protocol.HelloReply) error {
+	r.Role, r.Master = "slave", "x:1"
+	return nil
+}
+
 func TestAReplicaAtFirstContact(t *testing.T) {
 	const connectWait = 10 * time.Second
 	for _, c := range []struct {
@@ -81,7 +98,7 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var role helloRewriter
-			role.setRewrite(func(r *protocol.HelloReply) error { r.Role, r.Master = "slave", "x:1"; return nil })
+			role.setRewrite(asReplica)
 			defer time.AfterFunc(c.promotedAfter, func() { role.setRewrite(nil) }).Stop()
 			b := newMemCluster(t, 1).openWith(&c.config, func(_ int, n *memnode.Client) Node { return n.On(memnode.Hello, role.hello) })
 			began := time.Now()

@@ -182,7 +182,10 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	undecided := verdict.Reason == client.ReasonUndecided
 	obstacle := reasonOf(verdict, votes)
 	ctxEnded := w.ctx.Err() != nil
+	demotion := b.demotionError()
 	switch {
+	case demotion != nil && !errors.Is(demotion, backend.ErrNoQuorum): // these nodes have never been masters
+		obstacle = demotion
 	case queued && undecided: // no node was asked
 		obstacle = backend.ErrOverloaded
 	case ctxEnded && b.knowsOutage(verdict.Outcomes): // the verdict may date from before the outage
