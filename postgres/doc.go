@@ -93,10 +93,10 @@
 // request is only slow, the delay before the next check doubles, up to 4.8 s. The check never interrupts a
 // connection that your application is using.
 //
-// The check is skipped if the user cannot see its own activity, or if Redlock already uses a quarter of the
-// allowed connections; New and NewDB describe how they differ. When the check is skipped, or outlasts the
-// request's timeout, a dead connection delays a lock by 3 s or more. With NewDB, that can also end a lease
-// with a short TTL.
+// The check is skipped if the user cannot see its own activity, or if Redlock already uses 40% of the
+// connections that other clients leave; New and NewDB describe how they differ. When the check is skipped, or
+// outlasts the request's timeout, a dead connection delays a lock by 3 s or more. With NewDB, that can also
+// end a lease with a short TTL.
 //
 // If a request is unanswered after a second and its caller has given up, the Locker also replaces its
 // connections, but only once it has a new one, because a full server would not give them back. It keeps them

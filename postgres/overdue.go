@@ -6,6 +6,9 @@ import (
 	"fmt"
 )
 
+// maxShareForCheck leaves room on the server even if a stall makes every client open a second connection.
+const maxShareForCheck = 0.4
+
 var errDeadConnection = errors.New("the connection is dead: the request has not reached the server")
 
 // neverArrivedSQL returns a row if no session's latest query starts with the given label. It also
@@ -44,7 +47,7 @@ func (r sentRequest) Received() uint64 { return r.session.received.Load() }
 // Check asks the server whether it has the request. An answer on a new connection proves nothing by
 // itself, because the request may be waiting for a lock, the disk or a standby.
 func (r sentRequest) Check(ctx context.Context, staysSilent func() bool) {
-	if r.pool.isCrowded() { // a second connection for each client might fill the server
+	if r.pool.usedShare() > maxShareForCheck {
 		return
 	}
 	// Unlike ctx, lifeCtx lets the comparison of several hosts continue after the login.

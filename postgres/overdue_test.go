@@ -28,6 +28,22 @@ func (s setup) occupyWatchdog(st *store) {
 	<-c.begun
 }
 
+func TestCheckLogsInOnlyIfEveryClientCould(t *testing.T) {
+	for ours, want := range map[int]bool{10: true, 20: false} {
+		share := connectionLimit{Allowed: 97, Used: 60 + ours, Ours: ours}.usedShare()
+		loggedIn := false
+		p := &pool{source: func(context.Context) (session, error) {
+			loggedIn = true
+			return nil, errCrowded
+		}}
+		p.usage.Store(&share)
+		sentRequest{pool: p}.Check(t.Context(), nil)
+		if loggedIn != want {
+			t.Errorf("with %d sessions beside 60 of an application, the check logs in: %v, want %v", ours, loggedIn, want)
+		}
+	}
+}
+
 // A new connection answers at once here, although the old one is not dead.
 func TestRequestThatTheServerWorksOnKeepsItsConnection(t *testing.T) {
 	t.Parallel()

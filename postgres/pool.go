@@ -39,7 +39,7 @@ type demand struct {
 type poolLimits struct {
 	size int
 	// idleTimeout is how long a connection that the pool opened itself may be idle, if there are more than
-	// minConns. A crowded server shortens only defaultIdleTimeout.
+	// minConns. A crowded server shortens only defaultIdleTimeout, except during a long wait.
 	idleTimeout time.Duration
 	minConns    int
 	// lifetime is the age at which a connection is replaced, or 0 for no limit.
