@@ -23,7 +23,7 @@
 //
 // The only persistent znodes are named %keep-acl-HASH-N, up to eight for each user. They keep the ACL of the
 // other znodes in use: see "ZooKeeper's ACLs and snapshots" in docs/reference.md. A session checks its own in
-// two round trips at its first lock, and then at most once a minute.
+// a few round trips at its first lock, and then at most once a minute.
 //
 // # Sessions
 //
