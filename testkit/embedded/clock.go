@@ -20,6 +20,13 @@ func (c *clock) tell(redis *miniredis.Miniredis) {
 	redis.SetTime(c.now())
 }
 
+// whileStill runs f while no other client can tell miniredis the time.
+func (c *clock) whileStill(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
 // set replaces the clock. Miniredis keeps a remaining time for each key where a
 // server keeps the time of day at which it expires. It counts a jump forward
 // against that; a jump back must be added here, after what has passed until now.

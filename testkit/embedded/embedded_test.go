@@ -56,6 +56,24 @@ func TestInfoIdentifiesTheServer(t *testing.T) {
 	}
 }
 
+// The race detector is the main check: miniredis reads its time for PXAT while another client's command sets it.
+func TestSetWithADeadlineBesideOtherClients(t *testing.T) {
+	s := start(t)
+	var clients sync.WaitGroup
+	for i := range 4 {
+		c, key := dial(t, s), fmt.Sprint("k", i)
+		clients.Go(func() {
+			for range 200 {
+				if got, err := c.Do("SET", key, "v", "PXAT", "4102444800000"); got != proto.Inline("OK") {
+					t.Errorf("SET answers %q, %v", got, err)
+					return
+				}
+			}
+		})
+	}
+	clients.Wait()
+}
+
 // Each of these is something that the node's scripts rely on.
 func TestScriptsFindWhatTheyNeed(t *testing.T) {
 	s := start(t)

@@ -17,10 +17,15 @@ type hook struct {
 	clock *clock
 	info  []section
 	peers sync.Map // *server.Peer of each client connection
+	// dispatching has the peers whose command the hook is passing to miniredis itself.
+	dispatching sync.Map
 }
 
 // run reports whether it has answered the command.
 func (h *hook) run(c *server.Peer, cmd string, args ...string) bool {
+	if _, again := h.dispatching.Load(c); again {
+		return false
+	}
 	// Miniredis is locked while a script runs: it must not be told the time by
 	// the script's own commands.
 	fromClient := h.fromClient(c)
@@ -31,6 +36,12 @@ func (h *hook) run(c *server.Peer, cmd string, args ...string) bool {
 	case !fromClient && (cmd == "INFO" || cmd == "ACL"):
 		// Managed services refuse these in scripts.
 		c.WriteError("ERR This Redis command is not allowed from script")
+		return true
+	case fromClient && cmd == "SET":
+		// Miniredis reads its time for PXAT before it takes its lock.
+		h.dispatching.Store(c, nil)
+		defer h.dispatching.Delete(c)
+		h.clock.whileStill(func() { h.redis.Server().Dispatch(c, append([]string{cmd}, args...)) })
 		return true
 	case cmd == "INFO":
 		return h.answerInfo(c, args)
