@@ -45,8 +45,8 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 // The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if the
 // pool has closed its own connections and cannot log in again.
 //
-// If a borrowed connection is silent, the Locker briefly opens another to check it, even if Redlock already
-// uses a quarter of the allowed connections. If the silent connection is dead, the Locker calls
+// If a borrowed connection is silent, the Locker briefly opens another to check it, however crowded the
+// server is. If the silent connection is dead, the Locker calls
 // [pgxpool.Pool.Reset], because the idle connections are probably dead too. The check is skipped while pgx
 // is pinging the only free connection of a full pool, because that looks the same as an exhausted pool.
 func New(pool *pgxpool.Pool, o *redlock.Options) (*redlock.Locker, error) {
