@@ -175,14 +175,13 @@ func TestAMasterThatBecomesAReplicaIsAnOutage(t *testing.T) {
 				t.Errorf("after ConnectWait: got %v, want ErrNoQuorum and ErrUnfit", err)
 			}
 		}
-		o.ConnectWait = time.Hour
 		newcomer, err := redlock.Open(t.Context(), redis.URLs(), &o)
 		fixture.Must(t, err)
 		defer newcomer.Close(t.Context())
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		defer cancel()
-		if err := newcomer.Do(ctx, "order/9", nil, doNothing); !errors.Is(err, redlock.ErrUnfit) || errors.Is(err, redlock.ErrNoQuorum) {
-			t.Errorf("at first contact: got %v, want only ErrUnfit", err)
+		began := time.Now()
+		err = newcomer.Do(t.Context(), "order/9", nil, doNothing)
+		if took := time.Since(began); !errors.Is(err, redlock.ErrUnfit) || errors.Is(err, redlock.ErrNoQuorum) || took < o.ConnectWait {
+			t.Errorf("at first contact: got %v after %v, want only ErrUnfit after ConnectWait", err, took)
 		}
 		redis.Text(0, "REPLICAOF", "NO", "ONE")
 		fixture.Must(t, <-result)
