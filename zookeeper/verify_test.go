@@ -49,7 +49,7 @@ func TestSeparateServersAreRefused(t *testing.T) {
 			}
 			return nil
 		})
-		c := s.openAt(members...)
+		c := s.open("zk://"+strings.Join(members, ",")+s.base, redlock.Options{FailFast: true}) // Init would wait for the server that is down
 		s.diagnosed(c, errSeparate.Error())
 		s.unlessSlow(askOthersTimeout, func() error {
 			states := c.Init(s.ctx, backend.InitOptions{})
