@@ -3,6 +3,8 @@
 package main
 
 import (
+	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
@@ -64,4 +66,32 @@ func TestScriptWithoutAnInterpreterLine(t *testing.T) {
 	}
 	env := []string{"PATH=" + filepath.Dir(path), "SHELL=/bin/false"}
 	runEnv(t, env, "run", lockName(t), "job", "a b").want(t, 3, path+" 1 a b\n")
+}
+
+// The manual's script takes the same lock however it is called, and takes it only once.
+func TestScriptThatLocksItself(t *testing.T) {
+	t.Parallel()
+	blocks := codeBlocks(t, "docs/command.md", "Replacing flock", "sh")
+	name, bin := lockName(t), t.TempDir()
+	guard := strings.ReplaceAll(blocks[len(blocks)-1], "report", name)
+	must(t, writeProgram(filepath.Join(bin, "job.sh"), []byte("#!/bin/sh -u\n"+guard+`echo "$REDLOCK_KEYS"; "$@"`), 0o755))
+	must(t, os.Symlink(binary, filepath.Join(bin, "redlock")))
+	const cron = `env -u REDLOCK_KEYS -u REDLOCK_KEY "$BIN/job.sh"`
+	for _, c := range []struct {
+		script, locks string
+		code          int
+	}{
+		{"./job.sh " + cron, "NAME\n", 75},
+		{"redlock run NAME-db ./job.sh " + cron, "NAME-db,NAME\n", 75},
+		{"./job.sh redlock run NAME-db ./job.sh sh -c 'exit 3'", "NAME\nNAME,NAME-db\n", 3},
+	} {
+		settings := command(t, []string{"BIN=" + bin, "PATH=" + bin + ":" + os.Getenv("PATH")})
+		must(t, os.Symlink(filepath.Join(bin, "job.sh"), filepath.Join(settings.Dir, "job.sh")))
+		sh := exec.Command("sh", "-c", strings.ReplaceAll(c.script, "NAME", name))
+		sh.Dir, sh.Env = settings.Dir, settings.Env
+		p := startCommand(t, sh)
+		if code, out := p.Wait(), p.Rest(); code != c.code || out != strings.ReplaceAll(c.locks, "NAME", name) {
+			t.Errorf("%s: exit %d, printed %q, said %s", c.script, code, out, p.Stderr)
+		}
+	}
 }
