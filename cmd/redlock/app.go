@@ -130,7 +130,7 @@ func (a *app) configure(given func(flag string) bool) (config.Config, error) {
 
 // loader returns the sources of the settings.
 func (a *app) loader() config.Loader {
-	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, Log: a.log}
+	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, OnIgnoredFile: a.console.IgnoredConfig, Log: a.log}
 }
 
 // advisor returns an Advisor for the nodes that were opened.

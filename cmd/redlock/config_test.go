@@ -4,6 +4,7 @@ package main
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -95,38 +96,43 @@ func TestNoNodesSaysWhatToDo(t *testing.T) {
 	}
 }
 
-// TestConfigOfOthersIsIgnored: whoever can write the file decides whom the lock
-// excludes.
+// Whoever can write the file decides whom the lock excludes, so only --config extends trust to other users.
 func TestConfigOfOthersIsIgnored(t *testing.T) {
 	t.Parallel()
 	const nobody = 65534
-	for name, spoil := range map[string]func(string) error{
-		"owner": func(p string) error { return os.Chown(p, nobody, nobody) },
-		"group": func(p string) error { return errors.Join(os.Chown(p, -1, nobody), os.Chmod(p, 0o664)) },
-		"world": func(p string) error { return os.Chmod(p, 0o606) },
+	for name, c := range map[string]struct {
+		spoil func(path string) error
+		// usable is true if --config accepts the file.
+		usable, needsRoot bool
+	}{
+		"owner":           {func(p string) error { return os.Chown(p, nobody, nobody) }, true, true},
+		"group":           {func(p string) error { return errors.Join(os.Chown(p, -1, nobody), os.Chmod(p, 0o664)) }, true, true},
+		"world":           {func(p string) error { return os.Chmod(p, 0o606) }, false, false},
+		"owner and world": {func(p string) error { return errors.Join(os.Chown(p, nobody, nobody), os.Chmod(p, 0o666)) }, false, true},
 	} {
-		if name != "world" && os.Geteuid() != 0 {
-			continue // only root can give a file away
+		if c.needsRoot && os.Geteuid() != 0 {
+			continue
 		}
-		path := writeConfig(t, "nodes: a:1\n")
-		if err := spoil(path); err != nil {
-			t.Fatal(err)
-		}
+		target, path := writeConfig(t, "nodes: a:1\n"), filepath.Join(t.TempDir(), "redlock.yaml")
+		must(t, c.spoil(target))
+		must(t, os.Symlink(target, path)) // as in a Kubernetes volume
 		good := writeConfig(t, "nodes: b:2\n")
-		c, said, err := configured(t, []string{path, good}, nil)
-		if err != nil || !reflect.DeepEqual(c.Nodes, store.List{"b:2"}) || !strings.Contains(said, path) {
-			t.Errorf("%s: %v, %v, said %q", name, c.Nodes, err, said)
+		got, said, err := configured(t, []string{path, good}, nil, "-q")
+		if err != nil || !reflect.DeepEqual(got.Nodes, store.List{"b:2"}) || !strings.Contains(said, path) || strings.Contains(said, "--config") != c.usable {
+			t.Errorf("%s: %v, %v, said %q", name, got.Nodes, err, said)
 		}
-		// A file named with --config is not silently skipped.
-		if _, _, err := configured(t, nil, nil, "--config", path); exit.Code(err) != 78 {
-			t.Errorf("%s by flag: %v", name, err)
+		// A file named with --config is never skipped.
+		switch got, said, err := configured(t, []string{good}, nil, "--config", path); {
+		case c.usable && (err != nil || said != "" || !reflect.DeepEqual(got.Nodes, store.List{"a:1"})),
+			!c.usable && (exit.Code(err) != 78 || !strings.Contains(err.Error(), "writable by others")):
+			t.Errorf("%s by flag: %v, %v, said %q", name, got.Nodes, err, said)
 		}
 		// The same by the binary, in its directory.
-		cmd := command(t, []string{"REDLOCK_NODES="}, "run", "n", "true")
+		cmd := command(t, []string{"REDLOCK_NODES="}, "run", "-q", "n", "true")
 		cmd.Dir = filepath.Dir(path)
 		p := startCommand(t, cmd)
 		p.WantExit(78)
-		if !strings.Contains(p.Stderr.String(), "redlock.yaml") || !strings.Contains(p.Stderr.String(), "ignored") {
+		if !strings.Contains(p.Stderr.String(), "configuration file ignored: "+path) {
 			t.Errorf("%s: not said: %s", name, p.Stderr)
 		}
 	}
@@ -139,6 +145,24 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		if c, _, err := configured(t, []string{path}, nil); err != nil || len(c.Nodes) != 1 {
 			t.Errorf("%v, %v", c.Nodes, err)
 		}
+	}
+}
+
+// The warning changes neither the results nor the exit code.
+func TestIgnoredConfigIsAnEvent(t *testing.T) {
+	t.Parallel()
+	cmd := command(t, []string{"REDLOCK_NODE_TIMEOUT=1s"}, "status", "--free", "-q", "--json", lockName(t))
+	path := filepath.Join(cmd.Dir, "redlock.yml")
+	must(t, os.Rename(filepath.Join(cmd.Dir, "redlock.yaml"), path))
+	p := startCommand(t, cmd)
+	p.WantExit(0)
+	var e struct{ Level, Event, File, Because, Remedy string }
+	must(t, json.Unmarshal([]byte(p.Stderr.String()), &e))
+	if e.Level != "warn" || e.Event != "configuration file ignored" || e.File != path || e.Because == "" || !strings.Contains(e.Remedy, "--config") {
+		t.Errorf("said %s", p.Stderr)
+	}
+	if out := p.Rest(); out != "" {
+		t.Errorf("printed %q", out)
 	}
 }
 
@@ -191,11 +215,11 @@ func TestUnreadableConfig(t *testing.T) {
 	if out := demo.Rest(); out != "ran\n" || strings.Contains(demo.Stderr.String(), "yaml") {
 		t.Errorf("%q, %s", out, demo.Stderr)
 	}
-	up := start(nil, "up", "--nodes", "1", "--port", cliproc.FreePorts(), "--engine", "embedded")
+	up := start(nil, "up", "-q", "--nodes", "1", "--port", cliproc.FreePorts(), "--engine", "embedded")
 	if line := up.Line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
 		t.Errorf("%q, %s", line, up.Stderr)
 	}
-	up.AwaitStderr("ignored (file=" + dir + "/redlock.yaml ")
+	up.AwaitStderr("ignored: " + dir + "/redlock.yaml ")
 	own := start(nil, "run", "n", "true") // which has REDLOCK_NODES
 	own.WantExit(78)
 	if said := own.Stderr.String(); !strings.Contains(said, "you may not read "+dir+"/redlock.yaml") || !strings.Contains(said, "--config") {
@@ -206,6 +230,26 @@ func TestUnreadableConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(nil, "run", "--config", file, lockName(t), "true").WantExit(0)
+}
+
+// Naming such a file is no remedy, and its owner is not the reason.
+func TestUnreadableConfigOfAnotherUser(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a file away")
+	}
+	dir, start := unreadable(t)
+	must(t, os.Chown(filepath.Join(dir, "redlock.yaml"), unusedID+1, unusedID+1))
+	found := start([]string{"REDLOCK_NODES="}, "status", "-q")
+	found.WantExit(78)
+	if said := found.Stderr.String(); !strings.Contains(said, "a file that you may read") {
+		t.Error(said)
+	}
+	named := start([]string{"REDLOCK_NODES="}, "status", "--config", "redlock.yaml")
+	named.WantExit(78)
+	if said := named.Stderr.String(); !strings.Contains(said, "redlock.yaml: permission denied") {
+		t.Error(said)
+	}
 }
 
 // The file's TTL is not validated if a flag overrides it.

@@ -16,7 +16,7 @@ import (
 // returns the path by which it has opened the file, or "" if there is none.
 func (l Loader) readConfig() (Config, string, error) {
 	if l.Flags.file != "" {
-		text, untrusted, err := readFile(l.Flags.file)
+		text, untrusted, err := readFile(l.Flags.file, l.trust())
 		switch {
 		case err != nil:
 			return Config{}, "", exit.Configf("%v", err)
@@ -31,16 +31,16 @@ func (l Loader) readConfig() (Config, string, error) {
 		if inInaccessibleDir(path) {
 			continue
 		}
-		text, untrusted, err := readFile(path) // use the relative path, because a parent directory may be inaccessible
+		text, untrusted, err := readFile(path, l.trust()) // use the relative path, because a parent directory may be inaccessible
 		if abs, err := filepath.Abs(path); err == nil {
 			path = abs // for messages: the user has not named the file
 		}
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
-			l.warnOfYML(path)
+			l.reportNearMisses(path)
 			continue
 		case errors.Is(err, fs.ErrPermission) && l.SkipUnreadable:
-			l.Log.Warn("configuration file ignored", "file", path, "because", "you may not read it")
+			l.ignore(path, "you may not read it")
 			continue
 		case errors.Is(err, fs.ErrPermission):
 			// The file may set the nodes or the namespace, so without it we might use different locks.
@@ -49,7 +49,7 @@ func (l Loader) readConfig() (Config, string, error) {
 		case err != nil:
 			return Config{}, "", exit.Configf("%v", err)
 		case untrusted != "":
-			l.Log.Warn("configuration file ignored", "file", path, "because", "it is "+untrusted)
+			l.ignore(path, "it is "+untrusted)
 			continue
 		}
 		c, err := parseConfig(path, text)
@@ -58,14 +58,34 @@ func (l Loader) readConfig() (Config, string, error) {
 	return Config{}, "", nil
 }
 
-// readFile reads a configuration file, unless another user could have written it. The file names the nodes, so its
-// author decides whom the lock excludes. untrusted says why the file was not read.
-func readFile(path string) (text []byte, untrusted string, err error) {
+// trust says who may be able to write a configuration file. The file names the nodes, so its author decides whom the
+// lock excludes. A file that everybody may write is never trusted.
+type trust int
+
+const (
+	// youOrRoot is for a file that we have found: anyone may have left it in the working directory.
+	youOrRoot trust = iota
+	// ownerAndGroup is for a file that the user has named. In a container it often belongs to another user, such as
+	// the developer on the host or an agent that writes secrets.
+	ownerAndGroup
+)
+
+// trust returns the rule for the file that l reads.
+func (l Loader) trust() trust {
+	if l.Flags.file != "" {
+		return ownerAndGroup
+	}
+	return youOrRoot
+}
+
+// readFile reads a configuration file, unless others than writers could have written it. untrusted says why the file
+// was not read.
+func readFile(path string, writers trust) (text []byte, untrusted string, err error) {
 	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrPermission) {
-		if info, statErr := os.Stat(path); statErr == nil && whyUntrusted(path, info) != "" {
-			return nil, whyUntrusted(path, info), nil
+		if info, statErr := os.Stat(path); statErr == nil && whyUntrusted(path, info, writers) != "" {
+			return nil, whyUntrusted(path, info, writers), nil
 		}
 	}
 	if err != nil {
@@ -80,7 +100,7 @@ func readFile(path string) (text []byte, untrusted string, err error) {
 		return nil, "not a regular file", nil
 	}
 	// Only Linux uses this path. It names the open file, even if that has just been replaced.
-	if why := whyUntrusted(fmt.Sprint("/proc/self/fd/", f.Fd()), info); why != "" {
+	if why := whyUntrusted(fmt.Sprint("/proc/self/fd/", f.Fd()), info, writers); why != "" {
 		return nil, why, nil
 	}
 	text, err = readAtMost(f, path, maxConfigBytes)
@@ -94,11 +114,26 @@ func inInaccessibleDir(path string) bool {
 	return errors.Is(err, fs.ErrPermission)
 }
 
-// warnOfYML warns of a .yml file in place of the missing path. That file is not read: it may belong
-// to another program.
-func (l Loader) warnOfYML(path string) {
+// reportNearMisses reports what may have been meant as the missing file at path. A .yml file is not read, because it
+// may belong to another program.
+func (l Loader) reportNearMisses(path string) {
+	if _, err := os.Lstat(path); err == nil {
+		l.ignore(path, "it is a broken symbolic link")
+	}
 	other := strings.TrimSuffix(path, ".yaml") + ".yml"
 	if _, err := os.Stat(other); err == nil {
-		l.Log.Warn("configuration file ignored", "file", other, "because", "its name must end in .yaml")
+		l.ignore(other, "its name must end in .yaml")
 	}
+}
+
+// ignore reports a file that was found but is not used. It suggests --config only where that would help.
+func (l Loader) ignore(path, because string) {
+	remedy := ""
+	switch _, untrusted, err := readFile(path, ownerAndGroup); {
+	case err == nil && untrusted == "":
+		remedy = "if you trust it, pass it with --config"
+	case errors.Is(err, fs.ErrPermission):
+		remedy = "pass a file that you may read with --config"
+	}
+	l.OnIgnoredFile(path, because, remedy)
 }

@@ -84,7 +84,7 @@ func TestGroupWritableFile(t *testing.T) {
 			case err != nil:
 				t.Fatal(err)
 			}
-			if text, why, err := readFile(path); err != nil || (why == "") != c.read || (len(text) > 0) != c.read {
+			if text, why, err := readFile(path, youOrRoot); err != nil || (why == "") != c.read || (len(text) > 0) != c.read {
 				t.Errorf("text %q, untrusted %q, error %v", text, why, err)
 			}
 		})

@@ -20,6 +20,8 @@ type Loader struct {
 	Paths []string
 	// SkipUnreadable ignores those of Paths that the user may not read.
 	SkipUnreadable bool
+	// OnIgnoredFile is called for each file that is found but not used. remedy is empty if --config is no help.
+	OnIgnoredFile func(path, because, remedy string)
 	// Log gets warnings about the settings that are ignored.
 	Log *slog.Logger
 }

@@ -4,6 +4,7 @@ package config
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,7 +34,7 @@ func configured(t *testing.T, paths, env []string, args ...string) (Config, stri
 	if err := flags.Parse(args); err != nil {
 		t.Fatal(err)
 	}
-	c, err := Loader{Flags: &f, Env: env, Paths: paths, Log: console.Start()}.Load(flags.Changed)
+	c, err := Loader{Flags: &f, Env: env, Paths: paths, OnIgnoredFile: console.IgnoredConfig, Log: console.Start()}.Load(flags.Changed)
 	console.Flush()
 	return c, stderr.String(), err
 }
@@ -205,14 +206,59 @@ func TestConfigThatIsNotARegularFile(t *testing.T) {
 	}
 }
 
-func TestYMLExtensionGetsAWarning(t *testing.T) {
+// A file that is not read may set the namespace, so -q does not hide the warning.
+func TestIgnoredFilesAreReported(t *testing.T) {
 	t.Parallel()
-	path := writeConfig(t, "namespace: other\n")
-	if err := os.Rename(path, filepath.Join(filepath.Dir(path), "redlock.yml")); err != nil {
-		t.Fatal(err)
+	yml := func(path string) string { return strings.TrimSuffix(path, "yaml") + "yml" }
+	for name, c := range map[string]struct {
+		spoil func(path string) error
+		says  string
+		// usable is true if --config accepts the file.
+		usable bool
+	}{
+		"yml":          {func(p string) error { return os.Rename(p, yml(p)) }, "redlock.yml", true},
+		"writable yml": {func(p string) error { return errors.Join(os.Chmod(p, 0o666), os.Rename(p, yml(p))) }, "redlock.yml", false},
+		"directory":    {func(p string) error { return errors.Join(os.Remove(p), os.Mkdir(p, 0o755)) }, "not a regular file", false},
+		"broken link":  {func(p string) error { return errors.Join(os.Remove(p), os.Symlink("gone", p)) }, "broken symbolic link", false},
+	} {
+		path := writeConfig(t, "namespace: other\n")
+		if err := c.spoil(path); err != nil {
+			t.Fatal(err)
+		}
+		got, said, err := configured(t, []string{path}, nil, "-q")
+		if err != nil || got.Namespace != "" || !strings.Contains(said, c.says) || strings.Contains(said, "--config") != c.usable {
+			t.Errorf("%s: namespace %q, %v, said %q", name, got.Namespace, err, said)
+		}
 	}
-	c, said, err := configured(t, []string{path}, nil)
-	if err != nil || c.Namespace != "" || !strings.Contains(said, "redlock.yml") {
-		t.Errorf("%+v, %v, said %q", c, err, said)
+	if _, said, err := configured(t, []string{filepath.Join(t.TempDir(), "redlock.yaml")}, nil); err != nil || said != "" {
+		t.Errorf("no file: %v, said %q", err, said)
+	}
+}
+
+// A secrets agent may replace the file with one of its own at any time.
+func TestRereadingFollowsTheRuleOfTheFirstRead(t *testing.T) {
+	t.Parallel()
+	if os.Geteuid() != 0 {
+		t.Skip("only root can give a file away")
+	}
+	for _, named := range []bool{false, true} {
+		path := writeConfig(t, "nodes: a:1\n")
+		l := Loader{Flags: &Flags{}, Paths: []string{path}}
+		if named {
+			l.Flags.file = path
+		}
+		_, source, err := l.LoadWithSource(func(string) bool { return false })
+		if err := errors.Join(err, os.Chown(path, 100, 1000), os.Chmod(path, 0o664)); err != nil {
+			t.Fatal(err)
+		}
+		if nodes, err := source.Read(); (err == nil) != named || (len(nodes) == 1) != named {
+			t.Errorf("named %v, another owner: %v, %v", named, nodes, err)
+		}
+		if err := os.Chmod(path, 0o666); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := source.Read(); err == nil {
+			t.Errorf("named %v: a file that everybody may write was read", named)
+		}
 	}
 }

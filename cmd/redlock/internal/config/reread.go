@@ -19,7 +19,7 @@ func (l Loader) credentialSource(c Config, path string, given func(flag string) 
 	connectWait := cmp.Or(time.Duration(c.ConnectWait), option.DefaultConnectWait)
 	return &relogin.Source{
 		File: path,
-		Read: func() ([]string, error) { return rereadNodes(path) },
+		Read: func() ([]string, error) { return rereadNodes(path, l.trust()) },
 		// The grace ends before a waiter gives up, so that its error has the server's own reason.
 		Grace: connectWait - min(connectWait/2, timeToSeeRefusal),
 		Log:   l.Log,
@@ -30,8 +30,8 @@ func (l Loader) credentialSource(c Config, path string, given func(flag string) 
 const timeToSeeRefusal = 2 * time.Second
 
 // rereadNodes returns the nodes in the file at path, which must pass the same checks as at the start.
-func rereadNodes(path string) ([]string, error) {
-	text, untrusted, err := readFile(path)
+func rereadNodes(path string, writers trust) ([]string, error) {
+	text, untrusted, err := readFile(path, writers)
 	switch {
 	case err != nil:
 		return nil, err

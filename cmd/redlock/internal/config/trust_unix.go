@@ -9,15 +9,17 @@ import (
 )
 
 // whyUntrusted says why a configuration file is not to be trusted, or "".
-func whyUntrusted(path string, info fs.FileInfo) string {
+func whyUntrusted(path string, info fs.FileInfo, writers trust) string {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	switch {
+	case info.Mode().Perm()&0o002 != 0:
+		return "writable by others (chmod go-w)"
+	case writers == ownerAndGroup:
+		return ""
 	case !ok:
 		return "of unknown ownership"
 	case st.Uid != 0 && int(st.Uid) != os.Geteuid():
 		return "owned by neither you nor root"
-	case info.Mode().Perm()&0o002 != 0:
-		return "writable by others (chmod go-w)"
 	case info.Mode().Perm()&0o020 != 0 && !hasPrivateGroup(path, st.Uid, st.Gid):
 		return "writable by a group that may include other users (chmod g-w)"
 	}
