@@ -3,6 +3,7 @@ package quorum
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,5 +78,34 @@ func TestAMinimumHoldOnAQuorumBlocksAcquire(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A reading of a node's clock is only as exact as the reply is fast. If that error went into Since, a slow client
+// would take an overdue run for the run of its own period, and skip the job without a report.
+func TestSlowRepliesDoNotChangeSince(t *testing.T) {
+	const latency = 200 * time.Millisecond
+	for _, skew := range []time.Duration{0, time.Hour, -time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newMemCluster(t, 3)
+			acquired := time.Now()
+			c.acquire(c.open(nil), backend.Request{Name: "x", TTL: 30 * time.Second})
+			time.Sleep(time.Second)
+			for _, node := range c.nodes {
+				node.DelayReplies(latency)
+			}
+			slow := c.open(nil)
+			slow.wall = func() time.Time { return time.Now().Add(skew) }
+			_, err := slow.Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, NoWait: true})
+			refusal, ok := errors.AsType[*backend.QuorumError](err)
+			if !ok || !errors.Is(err, backend.ErrHeld) {
+				t.Fatalf("skew %v: got %v, want ErrHeld", skew, err)
+			}
+			tolerance := min(skew.Abs(), latency) // a real skew can be measured only roughly
+			answered := slices.MaxFunc(refusal.Votes, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
+			if off := answered.Since.Sub(acquired.Add(skew)); off.Abs() > tolerance {
+				t.Errorf("skew %v: Since is off by %v, want at most %v", skew, off, tolerance)
+			}
+		})
 	}
 }

@@ -170,12 +170,11 @@ func (b *Backend) verdictVotes(v client.Verdict) []backend.Vote {
 // heldSince returns when the lease with this token was taken, or zero if that is unknown. It converts
 // the nodes' time to ours, because nodes need not have the right time. b.mu is held.
 func (b *Backend) heldSince(token uint64) time.Time {
-	nodesNow := int64(b.machine.NodesTime(b.now))
-	taken := admin.TakenAt(token, nodesNow)
+	taken := admin.TakenAt(token, int64(b.machine.NodesTime(b.now)))
 	if taken.IsZero() {
 		return taken
 	}
-	return time.Now().Add(taken.Sub(time.UnixMicro(nodesNow)))
+	return taken.Add(-b.machine.Skew(b.clock.Now())) // b.now is too old to compare with the wall clock
 }
 
 // reasonOf returns the public error for a verdict, which callers match with errors.Is.

@@ -58,6 +58,8 @@ type Link struct {
 	seen map[int]uint64
 	// offset is a low estimate of how far the node's clock is ahead of ours. Zero means unknown.
 	offset time.Duration
+	// maxOffset is a high estimate of the same.
+	maxOffset time.Duration
 	// generation grows each time that the answers in flight are discarded. An answer to a batch of
 	// an earlier generation fails with discardReason.
 	generation    int

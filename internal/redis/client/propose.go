@@ -7,12 +7,16 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// updateOffset moves the offset as little as is needed to lie within the reading.
+// updateOffset moves both estimates of the offset as little as is needed to lie within the reading.
 func (l *Link) updateOffset(r ClockReading) {
 	if l.offset == 0 || l.offset > r.Hi {
 		l.offset = r.Lo
 	}
 	l.offset = max(l.offset, r.Lo)
+	if l.maxOffset == 0 || l.maxOffset < r.Lo {
+		l.maxOffset = r.Hi
+	}
+	l.maxOffset = min(l.maxOffset, r.Hi)
 }
 
 // Time is what the node's clock shows at now, or a little less, in microseconds since 1970.
@@ -25,6 +29,7 @@ func (m *Machine) OwnClockMoved(now Instant, skipped time.Duration) {
 		l := &m.links[i]
 		if l.Clock.Suspect(now) > 0 { // its offset has followed the movement
 			l.offset -= skipped
+			l.maxOffset -= skipped
 		}
 		l.Clock.Forget()
 	}
@@ -56,18 +61,36 @@ func (m *Machine) NextTicket(now Instant) uint64 {
 // So all clients agree on it, whatever their own clocks show, and a minority cannot make tokens
 // jump. While fewer clocks are known, it is the earliest of them and ours.
 func (m *Machine) NodesTime(now Instant) uint64 {
+	at, known := m.majorityTime(now, func(l *Link) time.Duration { return l.offset })
+	if !known {
+		at = m.earliestClock(now)
+	}
+	return uint64(min(max(at, 1), protocol.MaxExact-1))
+}
+
+// Skew returns how far NodesTime is ahead of our wall clock, as far as the readings prove it. It is zero if the
+// clocks may agree, because a difference that slow replies can explain is more likely noise than skew.
+func (m *Machine) Skew(now Instant) time.Duration {
+	ours := m.host.Wall()
+	earliest := int64(m.NodesTime(now))
+	latest, _ := m.majorityTime(now, func(l *Link) time.Duration { return l.maxOffset })
+	return time.Duration(max(earliest, min(ours, latest))-ours) * time.Microsecond
+}
+
+// majorityTime returns the time that a majority of the nodes' clocks has reached, by the given estimate of their
+// offsets. It returns 0 and false unless a majority is ready.
+func (m *Machine) majorityTime(now Instant, estimate func(*Link) time.Duration) (micros int64, known bool) {
 	const unknown = math.MinInt64
 	offset := m.kthSmallest(m.cfg.Nodes-Majority(m.cfg.Nodes), func(l *Link) time.Duration {
 		if !l.ready {
 			return unknown
 		}
-		return l.offset
+		return estimate(l)
 	})
-	at := (now.Sub(0) + offset).Microseconds()
 	if offset == unknown {
-		at = m.earliestClock(now)
+		return 0, false
 	}
-	return uint64(min(max(at, 1), protocol.MaxExact-1))
+	return (now.Sub(0) + offset).Microseconds(), true
 }
 
 // earliestClock returns the earliest time that our clock or a ready node's clock shows.
