@@ -14,7 +14,8 @@ import (
 var ErrStillRunning = errors.New("the job is still running, so its outcome is unknown")
 
 // OverdueError means that the job was not started, because a run from an earlier period still blocks
-// the lock. It matches redlock.ErrHeld. Use errors.As to get the details.
+// the lock. It matches redlock.ErrHeld. Use errors.As to get the details. Options.OnOverdue also
+// receives one for a job that is due more often than its period allows.
 type OverdueError struct {
 	Name string
 	// Owner is the label of the holder, if it has one.
@@ -25,9 +26,11 @@ type OverdueError struct {
 	// Age is the time from Since until the job was refused, or 0 if Since is unknown.
 	Age time.Duration
 	// KeptUntil is the end of the earlier run's minimum hold, if that run has already finished. This
-	// happens after the schedule changes, or if two schedules share a lock.
+	// happens after the schedule changes, or if two schedules share a lock. Locker.Break ends the hold.
 	KeptUntil time.Time
 
+	// tooLong is the job's period if the job is due more often than that allows, and otherwise 0.
+	tooLong time.Duration
 	refusal error
 }
 
@@ -39,7 +42,21 @@ func newOverdueError(name string, h holder, refusal error) *OverdueError {
 	return e
 }
 
+func newTooOftenError(skip *SkipError, period time.Duration) *OverdueError {
+	e := newOverdueError(skip.Name, holder{owner: skip.Owner, since: skip.Since, keptUntil: skip.KeptUntil}, skip.refusal)
+	e.tooLong = period
+	return e
+}
+
+// isReservation reports whether only the earlier run's minimum hold is left.
+func (e *OverdueError) isReservation() bool { return !e.KeptUntil.IsZero() }
+
 func (e *OverdueError) Error() string {
+	const changed, remedy = "the schedule may have changed", "end the reservation with Locker.Break or 'redlock break'"
+	if e.tooLong > 0 {
+		return fmt.Sprintf("redlock: %q is due more often than its period of %v allows, so ticks are skipped; %s: "+
+			"set the period to the shortest time between two ticks, then %s", e.Name, e.tooLong, changed, remedy)
+	}
 	holder := "another client"
 	if e.Owner != "" {
 		holder = fmt.Sprintf("%q", e.Owner)
@@ -50,8 +67,8 @@ func (e *OverdueError) Error() string {
 		holder += fmt.Sprintf(" took the lock %v ago, in an earlier period,", e.Age.Round(time.Second))
 	}
 	state := "still holds it"
-	if !e.KeptUntil.IsZero() {
-		state = "keeps it until " + e.KeptUntil.Format(time.RFC3339)
+	if e.isReservation() {
+		state = fmt.Sprintf("keeps it until %s; %s: if so, %s", e.KeptUntil.Format(time.RFC3339), changed, remedy)
 	}
 	return fmt.Sprintf("redlock: %q is overdue and was not started: %s and %s", e.Name, holder, state)
 }
@@ -79,8 +96,8 @@ func (e *SkipError) Error() string { return e.refusal.Error() }
 func (e *SkipError) Unwrap() error { return e.refusal }
 
 // IsSkip reports whether an error from Start, StartSchedule or Acquire only means that another caller
-// is running or has run this period's job. It returns false for an OverdueError and for
-// ErrStillRunning.
+// is running or has run this period's job. It returns false for an OverdueError, which includes an
+// earlier period's minimum hold, and for ErrStillRunning.
 func IsSkip(err error) bool {
 	_, overdue := errors.AsType[*OverdueError](err)
 	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)

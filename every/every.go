@@ -14,7 +14,7 @@
 // once if the hosts start less than a third of the period apart. A later start may repeat the job and
 // cause the next period to be skipped. For periods below 6 s, the store must also answer each host
 // within a sixth of the period. For periods above two weeks, the hosts must start well within a week
-// of each other.
+// of each other. A period that does not match the job's ticks is reported: see [Options.OnOverdue].
 //
 // The store must support minimum holds, which excludes ZooKeeper, and Redis with plain keys. On etcd,
 // Locker.Close waits for holds of up to 1.3 s, because etcd cannot expire them so soon by
@@ -61,8 +61,16 @@ type Options struct {
 	// OnWait is called while the caller waits for the store, competing callers or an outcome. It must not
 	// block.
 	OnWait func(redlock.Wait)
-	// OnOverdue is called when Do skips because of an overdue run. The default logs a warning to
-	// slog.Default(). All other functions return the error instead.
+	// OnOverdue is called each time Do skips because an earlier period's run is still in progress. All
+	// other functions return that error instead.
+	//
+	// Do, Start and Acquire also call it if the period does not match the job. Either an earlier period's
+	// minimum hold blocks the lock, or three starts on this Locker were skipped because each came within
+	// about half a period of the previous one. Starts within half a second count as one, and with
+	// RetryFailed, those in the first third of the period do not count. These reports are repeated once
+	// an hour, or after a minute if the problem has ended and returned.
+	//
+	// The default logs a warning to slog.Default(), unless the function returns the error.
 	OnOverdue func(*OverdueError)
 }
 
@@ -82,16 +90,18 @@ func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule
 // to o.OnOverdue and skips the job instead of returning an error.
 func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
-	o = cmp.Or(o, &Options{})
-	ran, err = do(ctx, name, job, func() (*Run, error) { return Start(ctx, lk, name, period, o) })
+	options := *cmp.Or(o, &Options{})
+	skipsOverdue := options.Wait <= 0
+	if skipsOverdue {
+		options.OnOverdue = options.onOverdue(ctx)
+	}
+	ran, err = do(ctx, name, job, func() (*Run, error) { return Start(ctx, lk, name, period, &options) })
 	overdue, ok := errors.AsType[*OverdueError](err)
-	switch {
-	case ran || !ok || o.Wait > 0:
+	if ran || !ok || !skipsOverdue {
 		return ran, err
-	case o.OnOverdue != nil:
-		o.OnOverdue(overdue)
-	default:
-		slog.WarnContext(ctx, "redlock: skipped a period because of an overdue run", "name", name, "err", overdue)
+	}
+	if !overdue.isReservation() { // Start has reported a reservation
+		options.OnOverdue(overdue)
 	}
 	return false, nil
 }
@@ -132,7 +142,13 @@ func StartSchedule(ctx context.Context, lk *redlock.Locker, name string, s Sched
 // calls on this Locker. With redlock.Options.FailFast it does not wait, and reports a quarantine as
 // ErrQuarantined.
 func Start(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options) (*Run, error) {
-	return start(ctx, lk, name, fixed{period: period, began: time.Now(), maxKeep: lk.Limits().MaxKeep}, o)
+	o = cmp.Or(o, &Options{})
+	f := fixed{period: period, began: time.Now(), maxKeep: lk.Limits().MaxKeep}
+	run, err := start(ctx, lk, name, f, o)
+	if report := historyOf(lk).record(name, f, o.RetryFailed, err); report != nil && (o.OnOverdue != nil || IsSkip(err)) {
+		o.onOverdue(ctx)(report)
+	}
+	return run, err
 }
 
 // Acquire is like Start, but ignores o.RetryFailed and o.Wait, so the period is used up immediately.
@@ -171,6 +187,16 @@ func TTLLimit(period, wait time.Duration) time.Duration {
 		limit = min(limit, max(period/8, 2*time.Second))
 	}
 	return limit.Truncate(time.Millisecond)
+}
+
+// onOverdue returns o.OnOverdue, or its default.
+func (o *Options) onOverdue(ctx context.Context) func(*OverdueError) {
+	if o.OnOverdue != nil {
+		return o.OnOverdue
+	}
+	return func(e *OverdueError) {
+		slog.WarnContext(ctx, "redlock: skipped a period because of an overdue run", "name", e.Name, "err", e)
+	}
 }
 
 func (o *Options) check() error {

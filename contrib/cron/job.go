@@ -23,6 +23,9 @@ type Options struct {
 	// Logger receives an Error for an outage, an overdue run, a lost lease or an error from the job's
 	// function, and an Info when another instance has taken the tick. The default is cron.DefaultLogger,
 	// which prints only errors, to standard output.
+	//
+	// It also receives an Error, about once an hour, while the job is due more often than its period
+	// allows, or an earlier schedule's minimum hold blocks it.
 	Logger cron.Logger
 }
 

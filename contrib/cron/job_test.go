@@ -118,6 +118,22 @@ func TestWhenThreeInstancesRun(t *testing.T) {
 	}
 }
 
+func TestAPeriodThatDoesNotMatchIsLoggedOnce(t *testing.T) {
+	for want, period := range map[string]time.Duration{"more often than its period": 24 * time.Hour, "keeps it until": time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := locktest.New(t, 1, nil)
+			must(NewJob(t.Context(), lk, "report", 24*time.Hour, nil, doNothing)).Run()
+			o, out := logged()
+			start(t, "* * * * *", 0, must(NewJob(t.Context(), lk, "report", period, o, doNothing)))
+			time.Sleep(10 * time.Minute)
+			if strings.Count(out.String(), "error=") != 1 {
+				t.Errorf("want one error in the log, which is:\n%s", out)
+			}
+			wantLogged(t, out, want, "the schedule may have changed", "redlock break")
+		})
+	}
+}
+
 func TestBadJobsAreRefusedWhenTheyAreMade(t *testing.T) {
 	lk, _ := locktest.New(t, 1, nil)
 	plain, _ := locktest.New(t, 1, &redlock.Options{PlainKeys: true})

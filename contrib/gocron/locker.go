@@ -38,6 +38,9 @@ type Options struct {
 	// its lease. For example, it receives an *every.OverdueError when a tick is skipped because an earlier
 	// run is still in progress. It may be called concurrently. The default logs to slog.Default().
 	//
+	// It also receives an *every.OverdueError, about once an hour, while a job is due more often than the
+	// Locker's period allows, or an earlier schedule's minimum hold blocks it.
+	//
 	// OnError is not called when another instance has taken the tick. gocron's AfterLockError listener
 	// receives such skips as redlock.ErrHeld.
 	OnError func(job string, err error)
@@ -57,7 +60,8 @@ type Locker struct {
 // different period its own Locker, using gocron.WithDistributedJobLocker.
 //
 // Each lock has a minimum hold of half the period, so that an instance with a late clock does not
-// repeat a short job. RunNow is also skipped during that time.
+// repeat a short job. RunNow is also skipped during that time, and from the third such skip the job is
+// reported as due too often.
 //
 // A DurationJob counts from the start of each process, so an hourly job would run every 30 to 60
 // minutes. This option aligns the instances:
@@ -87,11 +91,16 @@ func NewLocker(lk *redlock.Locker, period time.Duration, o *Options) (*Locker, e
 // Errors come from [every.Acquire], so [every.IsSkip] reports whether another instance has taken the
 // tick.
 func (l *Locker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
-	lease, err := every.Acquire(ctx, l.locker, job, l.period, &every.Options{MaxHold: l.options.MaxHold})
+	lease, err := every.Acquire(ctx, l.locker, job, l.period, &every.Options{
+		MaxHold:   l.options.MaxHold,
+		OnOverdue: func(err *every.OverdueError) { l.options.OnError(job, err) },
+	})
 	if err != nil {
+		overdue, ok := errors.AsType[*every.OverdueError](err)
+		reserved := ok && !overdue.KeptUntil.IsZero() // OnOverdue reports this, but not at every tick
 		// gocron cancels ctx when the scheduler stops or the job is removed.
 		expected := every.IsSkip(err) || errors.Is(ctx.Err(), context.Canceled)
-		if !expected {
+		if !expected && !reserved {
 			l.options.OnError(job, err)
 		}
 		return nil, err

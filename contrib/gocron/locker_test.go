@@ -116,6 +116,21 @@ func TestWhenThreeInstancesRun(t *testing.T) {
 	}
 }
 
+func TestAPeriodThatDoesNotMatchIsReportedOnce(t *testing.T) {
+	for want, period := range map[string]time.Duration{"more often than its period": 24 * time.Hour, "keeps it until": time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, _ := locktest.New(t, 1, nil)
+			_ = must(must(NewLocker(lk, 24*time.Hour, nil)).Lock(t.Context(), "report")).Unlock(t.Context())
+			sharing, errs := reporting(t, lk, period, 0)
+			start(t, sharing, gocron.DurationJob(time.Minute), func(context.Context) { t.Error("the job ran") })
+			time.Sleep(10 * time.Minute)
+			if got := drain(errs); len(got) != 1 || !strings.Contains(got[0].Error(), want) {
+				t.Errorf("OnError got %v, want one error with %q", got, want)
+			}
+		})
+	}
+}
+
 func TestBadLockersAreRefusedWhenTheyAreMade(t *testing.T) {
 	lk, _ := locktest.New(t, 1, nil)
 	if _, err := NewLocker(lk, time.Millisecond, nil); !errors.Is(err, redlock.ErrBadOption) {
