@@ -160,7 +160,7 @@ func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err e
 		code = 0
 	}
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
-		a.console.Overdue(overdue)
+		a.console.Overdue(overdue, a.advisor().Break(name))
 	} else if skip, ok := errors.AsType[*every.SkipError](err); ok {
 		f.period.reportSkip(a, skip)
 	} else {

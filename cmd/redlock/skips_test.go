@@ -127,3 +127,39 @@ func TestASkipInATerminalSaysWhoUsedThePeriod(t *testing.T) {
 		t.Run(kind, func(t *testing.T) { newStore(t, kind).explainsASkipInATerminal(t) })
 	}
 }
+
+// reportsAnOldReservation follows the recipe "Changing a schedule".
+func (s testStore) reportsAnOldReservation(t *testing.T) {
+	name := lockName(t)
+	host := func(flags ...string) result {
+		return runEnv(t, s.env(), slices.Concat([]string{"run", "-q", "--namespace", s.namespace}, flags, []string{name, "echo", "ran"})...)
+	}
+	host("--every=24h", "--owner=ann").want(t, 0, "ran\n")
+	if r := host("--every=24h"); r != (result{}) {
+		t.Errorf("with the same period: %+v", r)
+	}
+	says := regexp.MustCompile(`^redlock: \S+ is overdue and was not started: "ann" reserved the lock in an earlier period, until \S+\n` +
+		`The schedule may have changed.* run: redlock break --namespace ` + s.namespace + " " + regexp.QuoteMeta(name) + "\n$")
+	for flags, code := range map[string]int{"--every=1s": 0, "--every=1s|-E9": 9, "--schedule=* * * * * *": 75} {
+		var r result
+		awaitByCommand(t, "the run's period is over", func() bool {
+			r = host(strings.Split(flags, "|")...)
+			return strings.Contains(r.stderr, "is overdue")
+		})
+		if r.code != code || r.stdout != "" || !says.MatchString(r.stderr) {
+			t.Errorf("%s: %+v", flags, r)
+		}
+	}
+	runEnv(t, s.env(), "break", name).mustSucceed(t)
+	host("--every=1m").want(t, 0, "ran\n")
+}
+
+func TestAnOldReservationIsReportedWithItsRemedy(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"redis", "postgres", "etcd"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			newStore(t, kind).reportsAnOldReservation(t)
+		})
+	}
+}

@@ -16,15 +16,19 @@ func (c *Console) Skipped(e *every.SkipError, howToBreak string) {
 	if c.JSON || !isTerminal(c.stderr) {
 		return
 	}
-	holder := "another client"
-	if e.Owner != "" {
-		holder = fmt.Sprintf("%q", e.Owner)
-	}
 	state, remedy := "has already used this period", "free the period"
 	if e.KeptUntil.IsZero() {
 		state, remedy = "is running it in this period", "stop that run and free the period"
 	}
-	c.log.Warn(fmt.Sprintf("%s was skipped, because %s %s; to %s, %s", Printable(e.Name), holder, state, remedy, howToBreak))
+	c.log.Warn(fmt.Sprintf("%s was skipped, because %s %s; to %s, %s", Printable(e.Name), holderText(e.Owner), state, remedy, howToBreak))
+}
+
+// holderText quotes the label of a lock's holder, which may have none.
+func holderText(owner string) string {
+	if owner == "" {
+		return "another client"
+	}
+	return fmt.Sprintf("%q", owner)
 }
 
 // OffSchedule says that a job was skipped although the scheduler may have started it for another period. The
@@ -61,16 +65,22 @@ func (c *Console) warnEvenIfQuiet(text, event string, attrs ...any) {
 	}
 }
 
-// Overdue says that a run from an earlier period still holds the lock. It does so even with -q, because the exit code
-// may be 0.
-func (c *Console) Overdue(e *every.OverdueError) {
-	if !c.JSON {
+// Overdue says that a run from an earlier period still holds or reserves the lock. It does so even with -q, because
+// the exit code may be 0. howToBreak ends with the command that ends a reservation.
+func (c *Console) Overdue(e *every.OverdueError, howToBreak string) {
+	switch {
+	case c.JSON:
+		c.log.Error("overdue", overdueAttrs(e)...)
+	case e.KeptUntil.IsZero():
 		c.log.Error(FullText(e))
-		if !e.KeptUntil.IsZero() {
-			c.Advise("Each schedule needs its own lock name. If you have changed the schedule, free the lock with 'redlock break'.")
-		}
-		return
+	default: // the text of e has advice for Go programs
+		c.log.Error(fmt.Sprintf("%q is overdue and was not started: %s reserved the lock in an earlier period, until %s",
+			e.Name, holderText(e.Owner), e.KeptUntil.Format(time.RFC3339)))
+		c.Advise("The schedule may have changed, or another job may use the same name. To end the reservation, " + howToBreak)
 	}
+}
+
+func overdueAttrs(e *every.OverdueError) []any {
 	attrs := []any{"name", e.Name, "owner", e.Owner}
 	if !e.Since.IsZero() {
 		attrs = append(attrs, "since", TimeText(e.Since), "age", e.Age)
@@ -78,5 +88,5 @@ func (c *Console) Overdue(e *every.OverdueError) {
 	if !e.KeptUntil.IsZero() {
 		attrs = append(attrs, "kept_until", TimeText(e.KeptUntil))
 	}
-	c.log.Error("overdue", attrs...)
+	return attrs
 }
