@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -39,6 +40,8 @@ type app struct {
 	// args are the arguments of the subcommand, without the flags.
 	args []string
 
+	// ignoredConfig is the first configuration file that was found but not used, if any.
+	ignoredConfig string
 	// opened is the configuration that open was called with. Before that it is zero.
 	opened config.Config
 }
@@ -130,7 +133,21 @@ func (a *app) configure(given func(flag string) bool) (config.Config, error) {
 
 // loader returns the sources of the settings.
 func (a *app) loader() config.Loader {
-	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, OnIgnoredFile: a.console.IgnoredConfig, Log: a.log}
+	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, OnIgnoredFile: a.onIgnoredConfig, Log: a.log}
+}
+
+func (a *app) onIgnoredConfig(path, because, remedy string) {
+	a.ignoredConfig = cmp.Or(a.ignoredConfig, path)
+	a.console.IgnoredConfig(path, because, remedy)
+}
+
+// noNodes is the error of a subcommand that needs nodes, but was given none.
+func (a *app) noNodes() error {
+	if a.ignoredConfig != "" {
+		return exit.Configf("no nodes: %s was ignored, and neither --nodes nor REDLOCK_NODES is set", a.ignoredConfig)
+	}
+	return exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
+		"('redlock up' starts local test nodes, and 'redlock run --demo' needs none)")
 }
 
 // advisor returns an Advisor for the nodes that were opened.

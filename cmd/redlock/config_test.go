@@ -132,7 +132,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		cmd.Dir = filepath.Dir(path)
 		p := startCommand(t, cmd)
 		p.WantExit(78)
-		if !strings.Contains(p.Stderr.String(), "configuration file ignored: "+path) {
+		if said := p.Stderr.String(); !strings.Contains(said, "file ignored: "+path) || !strings.Contains(said, "no nodes: "+path+" was ignored") {
 			t.Errorf("%s: not said: %s", name, p.Stderr)
 		}
 	}

@@ -106,8 +106,7 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 // open opens the nodes of c. An option that the library refuses is a configuration error here.
 func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error) {
 	if len(c.Nodes) == 0 {
-		return nil, exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
-			"('redlock up' starts local test nodes, and 'redlock run --demo' needs none)")
+		return nil, a.noNodes()
 	}
 	a.opened = c
 	o, err := c.Options(a.console.LibraryLogger())
