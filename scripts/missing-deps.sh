@@ -1,6 +1,6 @@
 #!/bin/sh
 # Prints the Debian packages that the tests need and the machine lacks, on one line: the servers
-# of the four stores, the clients that they are compared with, Python for a recipe, and a C
+# of the four stores, the clients that they are compared with, Python for a recipe, a pager, and a C
 # compiler for the clocks of testkit/clockshim. internal/testutil/need has the same names.
 #
 # Usage:    scripts/missing-deps.sh
@@ -20,6 +20,7 @@ find_missing() {
 	/usr/bin/python3 -c 'import kazoo' 2>/dev/null || echo python3-kazoo
 	[ -e /usr/share/java/curator-recipes.jar ] || echo libcurator-recipes-java
 	[ -x /usr/bin/python3 ] || echo python3
+	has less || echo less
 	# A compiler is of no use without the headers, which are a package of their own.
 	echo '#include <time.h>' | cc -E - >/dev/null 2>&1 || echo gcc libc6-dev
 }

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -44,6 +45,8 @@ type app struct {
 	ignoredConfig string
 	// opened is the configuration that open was called with. Before that it is zero.
 	opened config.Config
+	// keyboard is nil unless the subcommand runs a job and has a terminal.
+	keyboard *supervise.Keyboard
 }
 
 // main runs a command line and returns the exit code.

@@ -57,8 +57,8 @@ token.
 
 The servers enforce --min-hold even if redlock is killed, and 'redlock break' ends it early.
 With --plain-keys, with --shared, or after the first week, the minimum hold depends on this
-process staying alive. redlock waits for the hold to end even if you stop the command with a
-signal. A second signal, after the command has exited, ends that wait.
+process staying alive. redlock waits for the hold to end even if a signal stops the command,
+and a second signal ends that wait. After Ctrl-C it waits only if the hold depends on it.
 
 Flags go before NAME, which can be up to 512 bytes long (500 with --slots). A duration is a
 number of seconds, such as 30 or 0.5, or has units up to hours, such as 1m30s or 24h.

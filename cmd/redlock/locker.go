@@ -88,6 +88,10 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	if err != nil {
 		return err // fail before acquiring the lock
 	}
+	if a.ownsProcess {
+		a.keyboard = supervise.WatchKeyboard(len(environ.OuterLeases(a.env)) > 0)
+	}
+	j.Keyboard = a.keyboard
 	j.Signals = make(chan os.Signal, job.SignalBuffer)
 	signals.Notify(j.Signals, signals.Ending...)
 	defer signal.Stop(j.Signals)

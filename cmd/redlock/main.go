@@ -11,6 +11,7 @@ var systemConfig = "/etc/redlock.yaml"
 
 func main() {
 	supervise.RunGuardian(os.Args)
+	supervise.RunWitness(os.Args)
 	a := &app{
 		out:         os.Stdout,
 		err:         os.Stderr,
@@ -19,5 +20,7 @@ func main() {
 		configPaths: []string{"redlock.yaml", systemConfig},
 		ownsProcess: true,
 	}
-	os.Exit(a.main(os.Args[1:]))
+	code := a.main(os.Args[1:])
+	a.keyboard.Finish()
+	os.Exit(code)
 }

@@ -271,10 +271,11 @@ func TestTerminalWithoutJobControl(t *testing.T) {
 	if fg := c.foreground(); fg != pid {
 		t.Errorf("group %d has the terminal, not %d", fg, pid)
 	}
+	c.awaitWitness(pid)
 	c.send(ctrlC)
 	_ = c.cmd.Wait()
-	if code := c.cmd.ProcessState.ExitCode(); code != 130 {
-		t.Errorf("exit %d", code)
+	if status := c.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGINT {
+		t.Errorf("got %v, want death by INT", c.cmd.ProcessState)
 	}
 }
 

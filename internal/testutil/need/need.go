@@ -27,6 +27,7 @@ const (
 	Curator   Package = "libcurator-recipes-java"
 	CCompiler Package = "gcc" // for testkit/clockshim
 	Python    Package = "python3"
+	Less      Package = "less"
 )
 
 // Missing reports whether the tests that need p are to be left out. It is for a TestMain that starts

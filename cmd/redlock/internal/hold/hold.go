@@ -50,6 +50,8 @@ type Hold struct {
 	// Signals receives signals.Ending. Each ends the wait, unless IsReload is true of it.
 	Signals  <-chan os.Signal
 	IsReload func(os.Signal) bool
+	// Interrupted is true if the user has pressed Ctrl-C. Finish then waits only if the hold depends on this process.
+	Interrupted bool
 
 	Inspector inspect.Inspector
 	Log       *slog.Logger
@@ -106,7 +108,10 @@ func (h *Hold) finishInStore() error {
 	kept, end := context.WithCancelCause(context.Background())
 	defer end(nil)
 	go func() { end(h.watch(kept)) }()
-	result := h.wait(kept)
+	result := waitSignaled
+	if !h.Interrupted {
+		result = h.wait(kept)
+	}
 	switch result {
 	case waitSignaled:
 		log.Info("left", "remaining", max(h.left(), 0))

@@ -52,6 +52,7 @@ type Job struct {
 
 	// Signals must already receive signals.Ending.
 	Signals  chan os.Signal
+	Keyboard *supervise.Keyboard
 	Acquirer acquire.Acquirer
 	Log      *slog.Logger
 }
@@ -88,6 +89,7 @@ func (j *Job) start(lease *redlock.Lease, g environ.Grant, caught chan os.Signal
 		KillMixed:  j.KillMixed,
 		Signals:    caught,
 		IsReload:   j.isReload,
+		Keyboard:   j.Keyboard,
 		Log:        j.Log.With("name", g.Name),
 	}
 	if j.MaxHold > 0 {

@@ -59,14 +59,17 @@ func readStat(dir string, pid int) (p process, ok bool) {
 		flags   = 6
 		start   = 19
 		pending = 28
+		ignored = 30
 	)
-	if len(fields) <= pending {
+	if len(fields) <= ignored {
 		return p, false
 	}
 	p.state = fields[state][0]
 	p.parent, _ = strconv.Atoi(fields[parent])
 	p.group, _ = strconv.Atoi(fields[group])
 	p.exiting = isExiting(fields[flags], fields[pending])
+	ignores, _ := strconv.ParseUint(fields[ignored], 10, 64)
+	p.controlsJobs = ignores&maskOf(unix.SIGTSTP) != 0 && ignores&maskOf(unix.SIGTTOU) != 0
 	p.start, _ = strconv.ParseUint(fields[start], 10, 64)
 	return p, true
 }

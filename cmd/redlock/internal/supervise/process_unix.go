@@ -16,6 +16,8 @@ type process struct {
 	start uint64
 	// exiting is true once the process has begun to end. With a core dump that takes seconds.
 	exiting bool
+	// controlsJobs is true if the process ignores TSTP and TTOU, as an interactive shell does.
+	controlsJobs bool
 	// hidden is true if the process runs as another user, and /proc does not show it.
 	hidden bool
 	// groupInTree is true if its process group has no member outside the processTree.

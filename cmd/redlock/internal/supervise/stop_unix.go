@@ -127,6 +127,8 @@ func (s *Supervisor) awaitGone(limit func() time.Time) bool {
 		select {
 		case r := <-s.child.reports:
 			s.record(r)
+		case sig := <-s.relay.reports:
+			s.passUp(sig)
 		case sig := <-s.job.Signals:
 			if signals.IsEnding(sig) && !s.job.IsReload(sig) {
 				s.endRequested = true

@@ -9,12 +9,18 @@
 // It starts the command and adopts its orphans, so it knows when nothing is left. It kills all of
 // them if redlock dies, or if redlock is stopped or hangs until the lease ends.
 //
+// The command has a process group of its own, so a terminal's signals reach either the command or the script that
+// has called redlock. To make up for that, each of the two groups gets a witness process if there is a terminal.
+//
 //	supervise.go         the Job and its Lease
 //	command.go           finds a command as a shell would
 //	supervisor_unix.go   Start, and the loop that decides when the command must stop
 //	stop_unix.go         how it is stopped
 //	suspend_unix.go      ^Z, fg and bg: the command and redlock stop and continue together
 //	terminal_unix.go     lends the terminal to the command
+//	relay_unix.go        passes the terminal's signals from the command's group up to ours
+//	keyboard_unix.go     lets redlock itself die of ^C, and stop at ^Z
+//	witness_unix.go      the witness, and the link to it
 //	child_unix.go        redlock's end of the link to the guardian
 //	reap_unix.go         waits for the children of redlock, so that no zombies remain
 //	guardian_unix.go     the guardian
@@ -80,6 +86,8 @@ type Job struct {
 	Signals chan os.Signal
 	// IsReload reports whether a signal is for the command alone, and ends nothing else.
 	IsReload func(os.Signal) bool
+	// Keyboard is the result of WatchKeyboard, or nil to leave the caller unaware of keys.
+	Keyboard *Keyboard
 
 	Log *slog.Logger
 }

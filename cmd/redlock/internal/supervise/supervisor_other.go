@@ -29,5 +29,20 @@ func Exec(path string, args, env []string) error { return errors.ErrUnsupported 
 // RunGuardian returns at once: there are no guardians on this system.
 func RunGuardian([]string) {}
 
+// RunWitness returns at once: there are no witnesses on this system.
+func RunWitness([]string) {}
+
+// Keyboard does nothing on this system.
+type Keyboard struct{}
+
+// WatchKeyboard returns nil.
+func WatchKeyboard(nested bool) *Keyboard { return nil }
+
+// Interrupted reports false.
+func (*Keyboard) Interrupted() bool { return false }
+
+// Finish does nothing.
+func (*Keyboard) Finish() {}
+
 // ReapChildren does nothing: there are no zombies on this system.
 func ReapChildren() {}

@@ -21,6 +21,10 @@ const Available = true
 // jobControl are the signals that a running command gets from us, besides signals.Ending.
 var jobControl = []os.Signal{unix.SIGWINCH, unix.SIGTSTP, unix.SIGCONT}
 
+// repeatWindow is how soon a repeated signal still counts as the same request to end. timeout(1) signals both its
+// child and its group, and many tools abandon their clean-up at a second signal. A person does not type that fast.
+const repeatWindow = 100 * time.Millisecond
+
 var errNotExtended = fmt.Errorf("%w: it could not be renewed in time", redlock.ErrLost)
 
 // Supervisor lets one command run only as long as its lease lasts. It has no lock: only the
@@ -29,12 +33,15 @@ type Supervisor struct {
 	job   Job
 	child *child
 	tty   *terminal
+	relay relay
 
 	// status is how the command ended. It is nil while the command runs.
 	status *unix.WaitStatus
 	// over is true once nothing is left of the command and its descendants.
 	over bool
 
+	// forwardedAt is when each of signals.Ending was last passed on.
+	forwardedAt map[unix.Signal]time.Time
 	// termSent is true once a TERM has been passed on.
 	termSent bool
 	// termOverdue fires when the grace after the last such TERM is over.
@@ -62,18 +69,27 @@ func Start(job Job) (*Supervisor, error) {
 		// An earlier Start has done that. The command would inherit an ignored signal, but not a caught one.
 		signal.Notify(make(chan os.Signal, 1), unix.SIGTTOU)
 	}
+	job.Keyboard.beginSupervision()
 	request := startRequest{path: job.Path, args: job.Args, env: job.Env, foreground: tty.lendAtStart()}
+	s := &Supervisor{job: job, tty: tty, forwardedAt: map[unix.Signal]time.Time{}}
+	if request.foreground && job.Keyboard != nil {
+		s.relay = newRelay() // before the command, so that it is ready for the first key
+	}
 	child, err := startChild(request, job.Lease.Deadline)
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
 	if err != nil {
 		tty.takeBack(0) // from the process that was to become the command
 		tty.close()
+		s.relay.witness.dismiss()
+		job.Keyboard.endSupervision()
 		return nil, err
 	}
+	s.child = child
 	if child.pid != 0 {
+		s.beginRelay()
 		job.Log.Info("started", "pid", child.pid)
 	}
-	return &Supervisor{job: job, child: child, tty: tty}, nil
+	return s, nil
 }
 
 // Close frees the descriptors and the goroutine of the Supervisor.
@@ -89,6 +105,8 @@ func (s *Supervisor) AllGone() bool { return s.over }
 // Wait supervises the command until it is over. It returns the command's exit code as a shell
 // would, or why it had to stop the command.
 func (s *Supervisor) Wait() (code int, err error) {
+	defer s.job.Keyboard.endSupervision()
+	defer s.endRelay() // if the command has survived KILL
 	if err := s.run(); err != nil {
 		return 0, err
 	}
@@ -116,6 +134,8 @@ func (s *Supervisor) run() error {
 			if done {
 				return err
 			}
+		case sig := <-s.relay.reports:
+			s.passUp(sig)
 		case sig := <-s.job.Signals:
 			if err := s.handleSignal(sig.(unix.Signal)); err != nil {
 				return s.stop(err)
@@ -151,7 +171,6 @@ func (s *Supervisor) handleReport(r report) (done bool, err error) {
 		return true, s.stop(errGuardianKilled)
 	}
 	// The command has ended.
-	s.tty.takeBack(s.child.pid)
 	switch {
 	case r.Late:
 		return true, s.stop(errNotExtended)
@@ -174,9 +193,14 @@ func (s *Supervisor) record(r report) {
 		status := unix.WaitStatus(r.Status)
 		s.status = &status
 		s.over = !r.Left
+		s.tty.takeBack(s.child.pid)
+		s.endRelay()
+		s.job.Keyboard.commandEnded(status)
 	case reportAllGone:
 		s.over = true
+		s.tty.takeBack(s.child.pid)
 	case reportGuardianKilled:
+		s.endRelay()
 		s.child.root = os.Getpid() // the children of the guardian are ours now
 	}
 	if s.over {
@@ -200,15 +224,28 @@ func (s *Supervisor) handleSignal(sig unix.Signal) error {
 	case ended && ending:
 		return exit.Signaled(sig)
 	case ending:
-		if sig == unix.SIGTERM {
-			s.termSent = true
-			s.termOverdue = time.After(s.job.Grace)
-		}
-		s.askToEnd(sig, scopeGroup)
+		s.forward(sig)
 	default:
 		s.child.signal(sig, scopeGroup)
 	}
 	return nil
+}
+
+// forward passes one of signals.Ending on to the command.
+func (s *Supervisor) forward(sig unix.Signal) {
+	isMessage := sig == unix.SIGUSR1 || sig == unix.SIGUSR2 // each of these counts
+	if !isMessage && time.Since(s.forwardedAt[sig]) < repeatWindow {
+		return
+	}
+	if sig == unix.SIGTERM {
+		s.termSent = true
+		s.termOverdue = time.After(s.job.Grace)
+	}
+	if !s.job.KillMixed {
+		s.relay.expect(sig)
+	}
+	s.askToEnd(sig, scopeGroup)
+	s.forwardedAt[sig] = time.Now() // only now, because sending takes long on a busy machine
 }
 
 // askToEnd sends one of signals.Ending to a part of the tree, or with KillMixed to the command alone.

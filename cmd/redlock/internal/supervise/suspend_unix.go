@@ -18,7 +18,7 @@ func (s *Supervisor) handleStop(sig unix.Signal) {
 	byTerminal := sig == unix.SIGTSTP || sig == unix.SIGTTIN || sig == unix.SIGTTOU
 	if sig == unix.SIGTTIN || sig == unix.SIGTTOU {
 		s.wantsTerminal = true
-		if s.tty.give(s.child.pid) {
+		if s.lendTerminal() {
 			s.child.signal(unix.SIGCONT, scopeGroup)
 			return
 		}
@@ -122,7 +122,7 @@ func (s *Supervisor) resume() error {
 		return err
 	}
 	if s.wantsTerminal || s.tty.isExclusive() {
-		s.tty.give(s.child.pid) // after fg; after bg it is not ours to give
+		s.lendTerminal() // after fg; after bg it is not ours to give
 	}
 	s.child.guardUntil(s.job.Lease.Deadline())
 	s.continueTree()

@@ -4,6 +4,8 @@ package supervise
 
 import (
 	"os"
+	"os/signal"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -39,3 +41,12 @@ func readProcess(int) (process, bool) { return process{}, false }
 
 // stopSelf stops this process.
 func stopSelf() { _ = unix.Kill(unix.Getpid(), unix.SIGSTOP) }
+
+// dieOf ends this process if sig is INT. It returns for QUIT, which Go would answer with a stack trace.
+func dieOf(sig unix.Signal) {
+	if sig == unix.SIGINT {
+		signal.Reset(sig)
+		_ = unix.Kill(unix.Getpid(), sig)
+		time.Sleep(time.Second) // another thread may get the signal
+	}
+}

@@ -4,6 +4,8 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -34,10 +36,28 @@ func ownProgram() (string, error) {
 	return exec.LookPath(os.Args[0]) // a chroot without /proc
 }
 
-// stopSelf stops this process, and returns when it is continued. The signal goes to this thread.
-// A signal to the process may reach another thread, and the caller would run on for a while.
-func stopSelf() {
+// stopSelf stops this process, and returns when it is continued.
+func stopSelf() { raise(unix.SIGSTOP) }
+
+// raise sends sig to the calling thread, because a signal to the process may reach another thread, and the caller
+// would run on for a while.
+func raise(sig unix.Signal) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	_ = unix.Tgkill(unix.Getpid(), unix.Gettid(), unix.SIGSTOP)
+	_ = unix.Tgkill(unix.Getpid(), unix.Gettid(), sig)
+}
+
+// dieOf ends this process by the default action of sig. It returns in process 1, which is immune to that.
+// signal.Reset would not do, because Go answers QUIT with a stack trace and exit code 2.
+func dieOf(sig unix.Signal) {
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // our core would have passwords, and replace the command's
+	var defaultAction [8]uint64                      // a struct sigaction, whose layout varies, with SIG_DFL and no flags
+	maskSize := uintptr(8)
+	if strings.HasPrefix(runtime.GOARCH, "mips") {
+		maskSize = 16
+	}
+	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(sig), uintptr(unsafe.Pointer(&defaultAction)), 0, maskSize, 0, 0)
+	if errno == 0 {
+		raise(sig)
+	}
 }

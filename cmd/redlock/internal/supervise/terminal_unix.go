@@ -17,7 +17,8 @@ type terminal struct {
 	job int
 	// exclusive is true if standard input and output are both the terminal. The job is then not a pipeline, so the
 	// command may have the terminal from the start. In a pipeline another process may need it, such as a pager, and
-	// the command gets it only when it tries to use it.
+	// the command gets it only when it tries to use it. Taking it back when the pager needs it would be too late:
+	// by then the kernel has stopped our whole group, and a script or dash would report the job as stopped.
 	exclusive bool
 	// noJobControl is true if no shell with job control is above us, so a stopped job would never be continued.
 	noJobControl bool
@@ -31,14 +32,17 @@ func openTerminal() *terminal {
 		return nil
 	}
 	t := &terminal{file: file, fd: int(file.Fd()), job: unix.Getpgrp()}
-	_, inErr := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP)
-	_, outErr := unix.IoctlGetInt(unix.Stdout, unix.TIOCGPGRP)
-	t.exclusive = inErr == nil && outErr == nil
+	t.exclusive = isControllingTerminal(unix.Stdin) && isControllingTerminal(unix.Stdout)
 	if session, err := unix.Getsid(0); err == nil {
 		leaderGroup, err := unix.Getpgid(session)
 		t.noJobControl = err == nil && leaderGroup == t.job
 	}
 	return t
+}
+
+func isControllingTerminal(fd int) bool {
+	_, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
+	return err == nil
 }
 
 func (t *terminal) close() {
@@ -58,9 +62,12 @@ func (t *terminal) foreground(group int) bool {
 	return err == nil && pgrp == group
 }
 
+// isOurs reports whether our job has the terminal.
+func (t *terminal) isOurs() bool { return t != nil && t.foreground(t.job) }
+
 // lendAtStart reports whether the command is to start in the foreground, and records that.
 func (t *terminal) lendAtStart() bool {
-	if !t.isExclusive() || !t.foreground(t.job) {
+	if !t.isExclusive() || !t.isOurs() {
 		return false
 	}
 	t.lent = true
@@ -69,7 +76,7 @@ func (t *terminal) lendAtStart() bool {
 
 // give puts the group into the foreground if our job has the terminal. It reports whether it did.
 func (t *terminal) give(group int) bool {
-	if !t.foreground(t.job) {
+	if !t.isOurs() {
 		return false
 	}
 	if err := t.setForeground(group); err != nil {

@@ -1,0 +1,340 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"example.com/redlock/cmd/redlock/internal/proctest"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/testkit/await"
+)
+
+const (
+	ctrlBackslash = "\x1c"
+
+	underRun    = "$R run $N"
+	underLead   = "$R lead $N"
+	underNested = "$R run $N $R run $N.inner"
+)
+
+var keyNames = map[string]string{ctrlC: "C", ctrlBackslash: "backslash"}
+
+func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
+	t.Parallel()
+	callers := map[string]string{
+		"bash":   "bash roll.sh",
+		"sh":     "sh roll.sh",
+		"loop":   rolloutLoop,
+		"python": "/usr/bin/python3 roll.py",
+		"make":   "make -s",
+		// With these the command does not get the terminal.
+		"list": "bash list.sh",
+		"tee":  "bash roll.sh 2>&1 | tee -i log",
+	}
+	const usualCallers, allSteps = "bash sh loop python make", "dies cleans-up carries-on"
+	for _, c := range []struct{ name, lock, key, callers, steps string }{
+		{"run", underRun, ctrlC, usualCallers, allSteps},
+		{"run", underRun, ctrlC, "list tee", "dies cleans-up"},
+		{"run", underRun, ctrlBackslash, usualCallers, "dies"},
+		{"run", underRun, ctrlBackslash, "sh", "carries-on"},
+		{"lead", underLead, ctrlC, "bash", allSteps},
+		{"lead", underLead, ctrlBackslash, "sh", "dies"},
+		{"nested", underNested, ctrlC, "bash", "dies cleans-up"},
+		{"nested", underNested, ctrlC, "tee", "dies"},
+	} {
+		for caller := range strings.FieldsSeq(c.callers) {
+			for step := range strings.FieldsSeq(c.steps) {
+				t.Run(strings.Join([]string{c.name, keyNames[c.key], caller, step}, "-"), func(t *testing.T) {
+					t.Parallel()
+					if caller == "python" {
+						need.Installed(t, need.Python)
+					}
+					wantAsWithoutLock(t, c.lock, step, func(r rollout) outcome {
+						r.enter(callers[caller])
+						r.awaitStep()
+						if step == "dies" || caller == "loop" { // an interactive shell does not get the signal
+							r.send(c.key)
+						} else {
+							r.pressAndAwaitCaller(c.key)
+						}
+						got := r.finish()
+						if caller == "make" {
+							got.code = "" // 2 or 130, depending on whether make has just reaped its child
+						}
+						return got
+					})
+				})
+			}
+		}
+	}
+}
+
+// Ctrl-C also counts if the terminal is none of redlock's standard streams.
+func TestKeyWithAllStreamsRedirected(t *testing.T) {
+	t.Parallel()
+	wantAsWithoutLock(t, underRun, "dies", func(r rollout) outcome {
+		r.enter("bash quiet.sh")
+		await.True(t, patience, "the first step has begun", func() bool { return r.read("log") != "" })
+		r.send(ctrlC)
+		return r.finish()
+	})
+}
+
+// redlock releases the lock, and then dies of the signal. A shell's exit code would not tell that from exit 130.
+func TestKeyEndsRedlockByItsSignal(t *testing.T) {
+	t.Parallel()
+	for key, sig := range map[string]syscall.Signal{ctrlC: syscall.SIGINT, ctrlBackslash: syscall.SIGQUIT} {
+		name := lockName(t)
+		c := newConsole(t, command(t, nil, "run", name, "sh", "-c", `ulimit -c 0; echo "pid<$$>"; exec sleep 1000`))
+		c.awaitWitness(c.pid())
+		c.send(key)
+		_ = c.cmd.Wait()
+		if status := c.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != sig || status.CoreDump() {
+			t.Errorf("got %v, want death by %v without a core dump", c.cmd.ProcessState, sig)
+		}
+		if n := heldOn(t, sharedNodes(t), name); n > 2 {
+			t.Errorf("%v: %d nodes still have the lock", sig, n)
+		}
+	}
+}
+
+// idleStates are the ways in which redlock can wait without a command. Each returns a shell in which a roll-out has
+// reached that state.
+var idleStates = map[string]func(t *testing.T) rollout{
+	"waiting": func(t *testing.T) rollout { return behindHolder(t, "$R run --json $N") },
+	"standby": func(t *testing.T) rollout { return behindHolder(t, "$R lead --json $N") },
+	"minimum hold": func(t *testing.T) rollout {
+		r := newRollout(t, "$R run --json --min-hold 1000 $N", "ends")
+		r.enter("bash roll.sh")
+		r.expect(`"kept"`)
+		return r
+	},
+	"deposed leader": func(t *testing.T) rollout {
+		r := newRollout(t, "$R lead --json --ttl "+shortTTL+" $N", "dies")
+		r.enter("bash roll.sh")
+		r.awaitStep()
+		rival := start(t, "run", "--json", r.lockName(), "sleep", "1000")
+		rival.AwaitEvent("waiting")
+		run(t, "break", r.lockName()).mustSucceed(t)
+		r.expect(`"waiting"`)
+		return r
+	},
+}
+
+func behindHolder(t *testing.T, lock string) rollout {
+	r := newRollout(t, lock, "ends")
+	startHolder(t, r.lockName())
+	r.enter("bash roll.sh")
+	r.expect(`"waiting"`)
+	return r
+}
+
+// Without a command, redlock stops and dies like sleep(1).
+func TestKeysWhileNoCommandRuns(t *testing.T) {
+	t.Parallel()
+	story := func(r rollout) outcome {
+		r.t.Helper()
+		sleeper := proctest.Children(r.caller())[0]
+		r.send(ctrlZ)
+		r.expect("Stopped")
+		await.True(r.t, patience, "the script's child has stopped", func() bool { return stopped(sleeper) })
+		r.expect("ready> ")
+		r.enter("fg")
+		await.True(r.t, patience, "it continues", func() bool { return !stopped(sleeper) })
+		r.send(ctrlC)
+		return r.finish()
+	}
+	reference := newRollout(t, noLock, "dies")
+	reference.enter("bash roll.sh")
+	reference.awaitStep()
+	want := story(reference)
+	for name, reach := range idleStates {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			if got := story(reach(t)); got.code != want.code || strings.Contains(got.hosts, "2") {
+				t.Errorf("got %+v, but %+v without a lock", got, want)
+			}
+		})
+	}
+}
+
+// The store enforces the hold, so an interrupted script need not wait for it.
+func TestKeyDoesNotWaitForAMinimumHold(t *testing.T) {
+	t.Parallel()
+	wantAsWithoutLock(t, "$R run --min-hold 1000 $N", "dies", func(r rollout) outcome {
+		r.enter("bash roll.sh")
+		r.awaitStep()
+		r.send(ctrlC)
+		got := r.finish()
+		if r.locked {
+			wantKept(t, run(t, "run", "-n", r.lockName(), "true"))
+		}
+		return got
+	})
+}
+
+// A signal to redlock alone is not a key, even in the foreground of a terminal.
+func TestSignalFromAProgramGivesAnExitCode(t *testing.T) {
+	t.Parallel()
+	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGQUIT} {
+		name := lockName(t)
+		args := []string{"run", name, "sh", "-c", `ulimit -c 0; echo "pid<$$>"; exec sleep 1000`}
+		holder := newConsole(t, command(t, nil, args...))
+		holder.pid()
+		waiter := newConsole(t, command(t, nil, args...))
+		waiter.expect("waiting")
+		for _, c := range []*console{waiter, holder} {
+			must(t, c.cmd.Process.Signal(sig))
+			_ = c.cmd.Wait()
+			if code := c.cmd.ProcessState.ExitCode(); code != 128+int(sig) {
+				t.Errorf("got %v, want exit code %d", c.cmd.ProcessState, 128+sig)
+			}
+		}
+	}
+}
+
+func TestEachCtrlCReachesTheCommandOnce(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ lock, pipe string }{{underRun, ""}, {underLead, ""}, {underRun, " | tee -i log"}} {
+		sh := newRollout(t, c.lock, "counts")
+		sh.enter("$LOCK sh $STEP" + c.pipe)
+		pid := sh.awaitStep()
+		for n := range 2 {
+			sh.send(ctrlC)
+			sh.expect(fmt.Sprintf("got<%d>", n+1))
+			// redlock handles signals in turn, so it has dealt with the key once it has forwarded this one.
+			must(t, syscall.Kill(redlockOf(t, pid), syscall.SIGWINCH))
+			sh.expect("resized")
+			time.Sleep(150 * time.Millisecond) // as a person would
+		}
+		must(t, syscall.Kill(pid, syscall.SIGUSR1))
+		sh.expect("total<2>")
+	}
+}
+
+func TestCtrlZAndFgAsWithoutALock(t *testing.T) {
+	t.Parallel()
+	for name, lock := range map[string]string{"run": underRun, "lead": underLead, "nested": underNested} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantAsWithoutLock(t, lock, "dies", func(r rollout) outcome {
+				r.enter("bash roll.sh")
+				pid := r.awaitStep()
+				terminalOwner, script := r.foreground(), r.caller()
+				r.send(ctrlZ)
+				r.expect("Stopped")
+				r.expect("ready> ")
+				await.True(t, patience, "all have stopped", func() bool { return stopped(pid) && stopped(proctest.Children(script)[0]) })
+				r.enter("fg")
+				await.True(t, patience, "the step continues", func() bool { return !stopped(pid) && r.foreground() == terminalOwner })
+				r.send(ctrlC)
+				return r.finish()
+			})
+		})
+	}
+}
+
+// Under ssh -t no shell passes a hang-up on. The kernel signals only the session's leader and the foreground group.
+func TestHangUpStopsTheCallerAsWithoutALock(t *testing.T) {
+	t.Parallel()
+	for name, line := range map[string]string{"interactive": "bash roll.sh", "ssh": "exec sh -c 'bash roll.sh; exit'"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantAsWithoutLock(t, underRun, "cleans-up", func(r rollout) (hosts string) {
+				r.enter(line)
+				step := r.awaitStep()
+				if r.locked {
+					step = redlockOf(t, step)
+				}
+				script := parent(t, step)
+				r.pty.Close()
+				await.True(t, patience, "the script and its step have ended", func() bool { return !alive(script) && !alive(step) })
+				awaitNoLease(t, sharedNodes(t), r.lockName())
+				return r.read("touched")
+			})
+		})
+	}
+}
+
+// A pager after the pipe keeps the terminal while the command runs, whichever shell has started it.
+func TestPagerAsWithoutALock(t *testing.T) {
+	t.Parallel()
+	need.Installed(t, need.Less)
+	const pipeline = `$LOCK sh -c "seq 1001 1100; ` + whileBusy + `" | less`
+	for name, line := range map[string]string{"typed": pipeline, "in a script": "sh -c '" + pipeline + "'"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantAsWithoutLock(t, underRun, "ends", func(r rollout) outcome {
+				r.enter("stty rows 24 cols 200; " + line)
+				r.expect("1023")
+				r.send(" ")
+				r.expect("1046")
+				r.send("q")
+				return r.finish()
+			})
+		})
+	}
+}
+
+// The manual's way to keep a log: the whole pipeline runs in the foreground, where Ansible expects its prompts.
+func TestPipelineUnderTheLockIsInTheForeground(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t, underRun, "cleans-up")
+	r.enter(`$LOCK -c 'sh $STEP 1 | tee log'`)
+	group, err := syscall.Getpgid(r.pid())
+	if fg := r.foreground(); err != nil || fg != group {
+		t.Errorf("group %d has the terminal, not the command's %d (%v)", fg, group, err)
+	}
+}
+
+// An interactive shell keeps Ctrl-C to itself, because it normally moves into a process group of its own.
+func TestCtrlCAtThePromptOfAShellUnderTheLock(t *testing.T) {
+	t.Parallel()
+	wantAsWithoutLock(t, underRun, "ends", func(r rollout) outcome {
+		r.enter(`sh -c 'PS1="inner$((1))> " $LOCK bash --norc --noediting -i; sh ends 1'`)
+		r.expect("inner1> ")
+		r.enter(`echo "pid<$$>"`)
+		r.awaitStep()
+		r.expect("inner1> ")
+		r.send(ctrlC)
+		r.expect("inner1> ")
+		time.Sleep(200 * time.Millisecond) // for a wrong INT to reach the script
+		r.enter("exit 0")
+		return r.finish()
+	})
+}
+
+func TestCtrlCWhereNoShellIsInstalled(t *testing.T) {
+	t.Parallel()
+	if err := exec.Command("unshare", "--mount", "true").Run(); err != nil {
+		t.Skip("this user may not create a mount namespace:", err)
+	}
+	const hideShells = `for s in sh dash bash; do mount --bind /dev/null /bin/$s; done; /bin/sh -c "" && exit 9`
+	wantAsWithoutLock(t, underRun, "ends", func(r rollout) outcome {
+		r.enter(`unshare --mount bash -c '` + hideShells + `; for h in 1 2; do echo $h >>touched; $LOCK sed "s/.*/[&]/"; done'`)
+		r.enter("line")
+		r.expect("[line]")
+		if r.locked {
+			r.awaitWitness(r.foreground())
+		}
+		r.send(ctrlC)
+		return r.finish()
+	})
+}
+
+func TestNoWitnessWithoutATerminal(t *testing.T) {
+	t.Parallel()
+	cmd := command(t, nil, "run", lockName(t), "sh", "-c", "echo $PPID; exec sleep 1000")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	p := startCommand(t, cmd)
+	guardian := number(t, p.Line())
+	if children := proctest.Children(cmd.Process.Pid); len(children) != 1 || children[0] != guardian {
+		t.Errorf("redlock has the children %v, want only its guardian %d", children, guardian)
+	}
+}
