@@ -78,12 +78,17 @@ func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
 // Ctrl-C also counts if the terminal is none of redlock's standard streams.
 func TestKeyWithAllStreamsRedirected(t *testing.T) {
 	t.Parallel()
-	wantAsWithoutLock(t, underRun, "dies", func(r rollout) outcome {
-		r.enter("bash quiet.sh")
-		await.True(t, patience, "the first step has begun", func() bool { return r.read("log") != "" })
-		r.send(ctrlC)
-		return r.finish()
-	})
+	for _, state := range []string{"running", "waiting"} {
+		wantAsWithoutLock(t, underRun, "dies", func(r rollout) (code string) {
+			if state == "waiting" && r.locked {
+				startHolder(t, r.lockName())
+			}
+			r.enter("bash quiet.sh")
+			await.True(t, patience, "the first step is "+state, func() bool { return r.read("log") != "" })
+			r.send(ctrlC)
+			return r.finish().code
+		})
+	}
 }
 
 // redlock releases the lock, and then dies of the signal. A shell's exit code would not tell that from exit 130.
@@ -211,7 +216,8 @@ func TestEachCtrlCReachesTheCommandOnce(t *testing.T) {
 			// redlock handles signals in turn, so it has dealt with the key once it has forwarded this one.
 			must(t, syscall.Kill(redlockOf(t, pid), syscall.SIGWINCH))
 			sh.expect("resized")
-			time.Sleep(150 * time.Millisecond) // as a person would
+			forwarded := time.Now()
+			await.True(t, patience, "a key is no longer a repetition", func() bool { return time.Since(forwarded) > 100*time.Millisecond })
 		}
 		must(t, syscall.Kill(pid, syscall.SIGUSR1))
 		sh.expect("total<2>")
@@ -300,14 +306,25 @@ func TestCtrlCAtThePromptOfAShellUnderTheLock(t *testing.T) {
 		r.enter(`sh -c 'PS1="inner$((1))> " $LOCK bash --norc --noediting -i; sh ends 1'`)
 		r.expect("inner1> ")
 		r.enter(`echo "pid<$$>"`)
-		r.awaitStep()
+		shell := r.awaitStep()
 		r.expect("inner1> ")
 		r.send(ctrlC)
 		r.expect("inner1> ")
-		time.Sleep(200 * time.Millisecond) // for a wrong INT to reach the script
+		if r.locked { // a person would not exit before redlock has dealt with the key
+			redlock := redlockOf(t, shell)
+			awaitIdle(t, append(proctest.Children(redlock), redlock)...)
+		}
 		r.enter("exit 0")
 		return r.finish()
 	})
+}
+
+// awaitIdle waits until all threads of each process sleep, one process after the other.
+func awaitIdle(t *testing.T, pids ...int) {
+	t.Helper()
+	for _, pid := range pids {
+		await.True(t, patience, "the process is idle", func() bool { return strings.Trim(string(threadStates(t, pid)), "S") == "" })
+	}
 }
 
 func TestCtrlCWhereNoShellIsInstalled(t *testing.T) {

@@ -36,11 +36,22 @@ func WatchKeyboard(nested bool) *Keyboard {
 	}
 	k := &Keyboard{tty: tty, nested: nested, stops: make(chan os.Signal, 1)}
 	go k.obeyStops()
-	// A program may start many of us in its own terminal. These get a witness only once they have the lock.
-	if slices.ContainsFunc([]int{unix.Stdin, unix.Stdout, unix.Stderr}, isControllingTerminal) {
+	if !isCaptured() {
 		k.witness = startWitness(nil)
 	}
 	return k
+}
+
+// isCaptured reports whether our caller seems to be a program rather than a shell, because it reads each of our outputs
+// through a pipe and keeps the terminal's input to itself. Such a caller may start many waiting redlocks and handles
+// keys on its own, so the witness is not needed before the command starts.
+func isCaptured() bool {
+	stdout, outErr := os.Stdout.Stat()
+	stderr, errErr := os.Stderr.Stat()
+	if outErr != nil || errErr != nil || isControllingTerminal(unix.Stdin) {
+		return false
+	}
+	return stdout.Mode()&stderr.Mode()&os.ModeNamedPipe != 0 && !os.SameFile(stdout, stderr)
 }
 
 func (k *Keyboard) obeyStops() {
