@@ -15,7 +15,7 @@ var ErrStillRunning = errors.New("the job is still running, so its outcome is un
 
 // OverdueError means that the job was not started, because a run from an earlier period still blocks
 // the lock. It matches redlock.ErrHeld. Use errors.As to get the details. Options.OnOverdue also
-// receives one for a job that is due more often than its period allows.
+// receives one, with KeptUntil set, for a job that is due more often than its period allows.
 type OverdueError struct {
 	Name string
 	// Owner is the label of the holder, if it has one.
@@ -29,8 +29,8 @@ type OverdueError struct {
 	// happens after the schedule changes, or if two schedules share a lock. Locker.Break ends the hold.
 	KeptUntil time.Time
 
-	// tooLong is the job's period if the job is due more often than that allows, and otherwise 0.
-	tooLong time.Duration
+	// period is 0 unless the job is due more often than this period allows.
+	period  time.Duration
 	refusal error
 }
 
@@ -44,18 +44,18 @@ func newOverdueError(name string, h holder, refusal error) *OverdueError {
 
 func newTooOftenError(skip *SkipError, period time.Duration) *OverdueError {
 	e := newOverdueError(skip.Name, holder{owner: skip.Owner, since: skip.Since, keptUntil: skip.KeptUntil}, skip.refusal)
-	e.tooLong = period
+	e.period = period
 	return e
 }
 
-// isReservation reports whether only the earlier run's minimum hold is left.
+// isReservation reports whether only a reservation is left, which is the minimum hold of a finished run.
 func (e *OverdueError) isReservation() bool { return !e.KeptUntil.IsZero() }
 
 func (e *OverdueError) Error() string {
 	const changed, remedy = "the schedule may have changed", "end the reservation with Locker.Break or 'redlock break'"
-	if e.tooLong > 0 {
-		return fmt.Sprintf("redlock: %q is due more often than its period of %v allows, so ticks are skipped; %s: "+
-			"set the period to the shortest time between two ticks, then %s", e.Name, e.tooLong, changed, remedy)
+	if e.period > 0 {
+		return fmt.Sprintf("redlock: %q is started more often than its period of %v allows, so some starts are skipped; %s: "+
+			"if so, set the period to the shortest time between two ticks, then %s", e.Name, e.period, changed, remedy)
 	}
 	holder := "another client"
 	if e.Owner != "" {

@@ -65,10 +65,10 @@ type Options struct {
 	// other functions return that error instead.
 	//
 	// Do, Start and Acquire also call it if the period does not match the job. Either an earlier period's
-	// minimum hold blocks the lock, or three starts on this Locker were skipped because each came within
-	// about half a period of the previous one. Starts within half a second count as one, and with
-	// RetryFailed, those in the first third of the period do not count. These reports are repeated once
-	// an hour, or after a minute if the problem has ended and returned.
+	// minimum hold blocks the lock, or this period's hold has blocked three starts on this Locker that came
+	// within about half a period of the previous one. Starts within half a second count as one, and with
+	// RetryFailed, those in the first third of the period do not count. While the problem lasts, the
+	// report is repeated once an hour.
 	//
 	// The default logs a warning to slog.Default(), unless the function returns the error.
 	OnOverdue func(*OverdueError)
@@ -195,7 +195,11 @@ func (o *Options) onOverdue(ctx context.Context) func(*OverdueError) {
 		return o.OnOverdue
 	}
 	return func(e *OverdueError) {
-		slog.WarnContext(ctx, "redlock: skipped a period because of an overdue run", "name", e.Name, "err", e)
+		message := "redlock: skipped a period because of an overdue run"
+		if e.isReservation() {
+			message = "redlock: skipped a job whose schedule may have changed"
+		}
+		slog.WarnContext(ctx, message, "name", e.Name, "err", e)
 	}
 }
 

@@ -11,13 +11,11 @@ import (
 )
 
 const (
-	// A lasting problem is reported once per reminderInterval. If it ends and returns, the next report comes after
-	// minReportInterval, because hosts with two schedules can take turns at every tick.
-	reminderInterval  = time.Hour
-	minReportInterval = time.Minute
-	// earlySkipLimit is how many early starts must be skipped before the job counts as due too often. One or
+	// reminderInterval is how often a lasting problem is reported.
+	reminderInterval = time.Hour
+	// lostTickLimit is how many early starts must be skipped before the job counts as due too often. One or
 	// two may be a retry, or a run by hand.
-	earlySkipLimit = 3
+	lostTickLimit = 3
 	// maxTickSpread is how far apart the goroutines that start a job at one tick may call Start.
 	maxTickSpread = 500 * time.Millisecond
 	// maxJobs limits the size of a history, because a program can make up names without end.
@@ -49,7 +47,7 @@ func (h *history) record(name string, f fixed, retryFailed bool, err error) *Ove
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if overdue, ok := errors.AsType[*OverdueError](err); ok && overdue.isReservation() {
-		return h.job(name).unlessRepeated(overdue)
+		return h.job(name).blockedBy(overdue)
 	}
 	skip, skipped := errors.AsType[*SkipError](err)
 	if err != nil && !skipped { // a retry after an error is not another tick
@@ -57,19 +55,15 @@ func (h *history) record(name string, f fixed, retryFailed bool, err error) *Ove
 	}
 	j := h.job(name)
 	early := j.addStart(f)
-	// With RetryFailed, a job is meant to start again for as long as hosts may be late.
-	retry := skipped && retryFailed && (skip.Since.IsZero() || f.began.Sub(skip.Since) <= f.spread())
-	if early && skipped && !retry {
-		j.earlySkips++
-		j.lastEarlySkip = f.began
-		if j.earlySkips >= earlySkipLimit {
-			return j.unlessRepeated(newTooOftenError(skip, f.period))
-		}
+	switch {
+	case !early || !skipped:
+		return nil
+	case skip.KeptUntil.IsZero(): // a shorter period would not help, because runs never overlap
+		return nil
+	case retryFailed && f.began.Sub(skip.Since) <= f.spread(): // such a job is meant to be started again
+		return nil
 	}
-	if j.earlySkips < earlySkipLimit {
-		j.quietFor = min(j.quietFor, minReportInterval)
-	}
-	return nil
+	return j.lostTick(skip, f.period)
 }
 
 // job returns the history of the named job. To make room it forgets an arbitrary job, which at worst delays or
@@ -91,12 +85,11 @@ func (h *history) job(name string) *jobHistory {
 // jobHistory is what a history remembers of one job.
 type jobHistory struct {
 	lastTick time.Time
-	// earlySkips counts the skipped starts that came too soon after the previous one.
-	earlySkips    int
-	lastEarlySkip time.Time
-	// No report is made for quietFor after lastReport.
-	lastReport time.Time
-	quietFor   time.Duration
+	// lostTicks counts the early starts that were skipped since the last report of them.
+	lostTicks int
+	// reservedUntil identifies the reservation that was last reported.
+	reservedUntil time.Time
+	lastReport    time.Time
 }
 
 // addStart reports whether f is a new tick, and follows the previous one so soon that a minimum hold can block it.
@@ -106,17 +99,25 @@ func (j *jobHistory) addStart(f fixed) (early bool) {
 		return false
 	}
 	j.lastTick = f.began
-	if f.began.Sub(j.lastEarlySkip)-f.period > f.spread() { // a whole period has passed without one
-		j.earlySkips = 0
-	}
 	return gap < f.minHold()+f.minHold()/6 // the hold begins a little after its tick
 }
 
-// unlessRepeated returns report, or nil if it is too soon for another one.
-func (j *jobHistory) unlessRepeated(report *OverdueError) *OverdueError {
-	if time.Since(j.lastReport) < j.quietFor {
+// blockedBy returns the report of an old reservation, or nil if that reservation was reported recently.
+func (j *jobHistory) blockedBy(report *OverdueError) *OverdueError {
+	known := report.KeptUntil.Sub(j.reservedUntil).Abs() <= holdRounding
+	if known && time.Since(j.lastReport) < reminderInterval {
 		return nil
 	}
-	j.lastReport, j.quietFor = time.Now(), reminderInterval
+	j.reservedUntil, j.lastReport = report.KeptUntil, time.Now()
 	return report
+}
+
+// lostTick counts an early start that was skipped, and returns a report if one is due.
+func (j *jobHistory) lostTick(skip *SkipError, period time.Duration) *OverdueError {
+	j.lostTicks++
+	if j.lostTicks < lostTickLimit || time.Since(j.lastReport) < reminderInterval {
+		return nil
+	}
+	j.lostTicks, j.lastReport = 0, time.Now()
+	return newTooOftenError(skip, period)
 }

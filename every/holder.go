@@ -9,14 +9,6 @@ import (
 	"example.com/redlock/backend"
 )
 
-// These are the values of holder.sinceError. A refusal from Redis converts the time to this host's clock.
-// PostgreSQL and etcd give it by the server's or the holder's clock. A status from Redis has no limit, because the
-// nodes need not have the right time.
-const (
-	convertedError = time.Second
-	clockError     = time.Minute
-)
-
 // holder describes the client whose lease or minimum hold blocks the lock.
 type holder struct {
 	// id is the Vote.Holder. Only holderInRefusal sets it.
@@ -24,16 +16,11 @@ type holder struct {
 	owner string
 	// since is zero if the store cannot tell.
 	since time.Time
-	// sinceError is how wrong since may be, or 0 if there is no limit.
-	sinceError time.Duration
 	// keptUntil is the end of the minimum hold, or zero while the holder still has its lease.
 	keptUntil time.Time
 }
 
 func (h holder) isKept() bool { return !h.keptUntil.IsZero() }
-
-// isDated reports whether since is good enough to tell that a minimum hold is from an earlier period.
-func (h holder) isDated() bool { return !h.since.IsZero() && h.sinceError > 0 }
 
 // stillHolds reports whether st shows the lease of h, and no other.
 func (h holder) stillHolds(st redlock.Status) bool {
@@ -60,7 +47,7 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 			// Use the newest vote, because a node that missed a Break still has an earlier run's minimum hold.
 			v := slices.MaxFunc(sameHolder, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
 			h = newHolder(v.Owner, v.Since, v.Kept, v.Remaining)
-			h.id, h.sinceError = v.Holder, convertedError
+			h.id = v.Holder
 			return h, true
 		}
 	}

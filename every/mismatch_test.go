@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,8 +52,8 @@ func withMinHold(d time.Duration) starts {
 }
 
 // slowService returns three nodes with a round trip of 20 ms, and opens no Locker, which would check them for days.
-func slowService(t *testing.T, o *redlock.Options) *locktest.Service {
-	lk, service := locktest.New(t, 3, o)
+func slowService(t *testing.T) *locktest.Service {
+	lk, service := locktest.New(t, 3, nil)
 	_ = lk.Close(t.Context())
 	for _, node := range service.Nodes {
 		node.Delay(10 * time.Millisecond)
@@ -65,37 +66,32 @@ func TestATickThatAnEarlierReservationBlocksIsReported(t *testing.T) {
 	hourly, nightly := withSchedule(each(time.Hour)), withSchedule(each(day))
 	atNine := withSchedule(scheduleFunc(func(t time.Time) time.Time { return each(day)(t.Add(-9 * time.Hour)).Add(9 * time.Hour) }))
 	for name, c := range map[string]struct {
-		old, new    starts
-		after       time.Duration
-		counterOnly bool
-		silent      bool
+		old, new starts
+		after    time.Duration
+		silent   bool
 	}{
 		"a shorter period":                {old: withPeriod(day), new: withPeriod(time.Minute), after: time.Minute},
-		"the last seconds of a hold":      {old: withPeriod(day), new: withPeriod(time.Minute), after: 12*time.Hour - time.Second},
-		"a slightly longer hold":          {old: withPeriod(130 * time.Second), new: withPeriod(time.Minute), after: time.Minute},
+		"the last minute of a hold":       {old: withPeriod(day), new: withPeriod(time.Minute), after: 12*time.Hour - time.Minute},
+		"a slightly longer hold":          {old: withPeriod(200 * time.Second), new: withPeriod(time.Minute), after: time.Minute},
 		"a hold beyond the week's limit":  {old: withSchedule(each(1000 * day)), new: withPeriod(30 * day), after: 8 * day},
 		"a period after a schedule":       {old: nightly, new: withPeriod(time.Hour), after: 23 * time.Hour},
-		"a period after a minimum hold":   {old: withMinHold(90 * time.Minute), new: withPeriod(time.Hour), after: time.Hour},
-		"a hold of unknown age":           {old: withPeriod(day), new: withPeriod(time.Minute), after: time.Hour, counterOnly: true},
+		"a period after a minimum hold":   {old: withMinHold(100 * time.Minute), new: withPeriod(time.Hour), after: time.Hour},
 		"a more frequent schedule":        {old: nightly, new: hourly, after: time.Hour},
-		"schedules whose periods end too": {old: nightly, new: hourly, after: 23 * time.Hour},
 		"a moved schedule":                {old: nightly, new: atNine, after: 9 * time.Hour},
 		"a schedule after a period":       {old: withPeriod(day), new: withSchedule(minutely), after: 11 * time.Hour},
-		"a schedule after a minimum hold": {old: withMinHold(2*time.Hour - time.Minute), new: hourly, after: time.Hour},
+		"a schedule after a minimum hold": {old: withMinHold(90 * time.Minute), new: hourly, after: time.Hour},
 
 		// The job has run in the new period, so no tick is lost.
 		"a longer period":             {old: withPeriod(time.Hour), new: withPeriod(day), after: 20 * time.Minute, silent: true},
 		"a less frequent schedule":    {old: hourly, new: nightly, after: time.Minute, silent: true},
 		"a host with a schedule":      {old: hourly, new: withPeriod(time.Hour), after: 20 * time.Minute, silent: true},
 		"the end of the period's own": {old: withPeriod(time.Minute), new: withPeriod(time.Minute), after: 29900 * time.Millisecond, silent: true},
-		"a late host, unknown age":    {old: hourly, new: withPeriod(time.Hour), after: time.Second, counterOnly: true, silent: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				o := &redlock.Options{CounterOnly: c.counterOnly}
-				service, midnight := slowService(t, o), time.Now()
+				service, midnight := slowService(t), time.Now()
 				host := func(start starts) (ran, reported bool) {
-					lk := service.Open(t, o)
+					lk := service.Open(t, nil)
 					defer lk.Close(t.Context())
 					return start(t, lk)
 				}
@@ -115,13 +111,14 @@ func TestHostsWithinAThirdOfThePeriodReportNothing(t *testing.T) {
 	for _, period := range []time.Duration{time.Second, time.Minute} {
 		for _, retryFailed := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				service := slowService(t, nil)
+				service := slowService(t)
 				for i, node := range service.Nodes {
 					node.ShiftClock(time.Duration(i-1)*200*time.Millisecond - time.Hour)
 				}
 				o := &every.Options{RetryFailed: retryFailed, OnOverdue: func(e *every.OverdueError) { t.Errorf("period %v: %v", period, e) }}
 				first := time.Now().Add(time.Minute)
 				var wg sync.WaitGroup
+				var runs atomic.Int32
 				for host := range 3 {
 					lk := service.Open(t, &redlock.Options{Namespace: "shifted", BestEffort: true})
 					for range 3 { // goroutines that start the job at the same tick
@@ -129,14 +126,19 @@ func TestHostsWithinAThirdOfThePeriodReportNothing(t *testing.T) {
 							for i := range 8 {
 								late := period / 6 * time.Duration((host+i)%3)
 								time.Sleep(time.Until(first.Add(time.Duration(i)*period + late)))
-								if _, err := every.Do(t.Context(), lk, "x", period, o, succeed); err != nil {
+								if ran, err := every.Do(t.Context(), lk, "x", period, o, succeed); err != nil {
 									t.Errorf("period %v: %v", period, err)
+								} else if ran {
+									runs.Add(1)
 								}
 							}
 						})
 					}
 				}
 				wg.Wait()
+				if runs.Load() != 8 {
+					t.Errorf("period %v: %d runs in 8 periods", period, runs.Load())
+				}
 			})
 		}
 	}
@@ -164,6 +166,28 @@ func TestAWaiterSkipsSilentlyDespiteNodeClockSkew(t *testing.T) {
 			time.AfterFunc(400*time.Millisecond, func() { finish(t, first) })
 			if _, err := start(t, service.Open(t, shifted)); !every.IsSkip(err) {
 				t.Errorf("%s: got %v, want a skip", name, err)
+			}
+		})
+	}
+}
+
+// A token can come from a node whose clock is behind, so a hold's age alone does not show that it is an old one.
+func TestOneSlowClockCausesNoReport(t *testing.T) {
+	for name, start := range map[string]starts{"period": withPeriod(time.Minute), "schedule": withSchedule(minutely)} {
+		synctest.Test(t, func(t *testing.T) {
+			_, service := locktest.New(t, 3, nil)
+			service.Nodes[2].ShiftClock(-90 * time.Second)
+			shifted := &redlock.Options{Namespace: "shifted", BestEffort: true}
+			service.Nodes[0].Delay(2 * time.Second)
+			if ran, _ := start(t, service.Open(t, shifted)); !ran {
+				t.Fatalf("%s: the first run was skipped", name)
+			}
+			service.Nodes[0].Delay(0)
+			time.Sleep(5 * time.Second)
+			lk := service.Open(t, shifted)
+			_, _ = lk.Inspect(t.Context(), "x") // reads all clocks
+			if ran, reported := start(t, lk); ran || reported {
+				t.Errorf("%s: ran: %v, reported: %v; want a silent skip", name, ran, reported)
 			}
 		})
 	}
@@ -197,8 +221,8 @@ func TestAReservationIsReportedOnceAnHourAndWhenItIsNew(t *testing.T) {
 			withPeriod(50*time.Second)(t, lk)
 			reports += tick(3)
 		}
-		if reports != 3 {
-			t.Errorf("got %d reports for six new reservations in four minutes, want 3", reports)
+		if reports != 6 {
+			t.Errorf("got %d reports for six new reservations, want one each", reports)
 		}
 	})
 }
@@ -206,7 +230,7 @@ func TestAReservationIsReportedOnceAnHourAndWhenItIsNew(t *testing.T) {
 // On Redis, the key of one host's attempt can hide the reservation from another host.
 func TestHostsThatCompeteReportAReservationOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		service := slowService(t, nil)
+		service := slowService(t)
 		withPeriod(day)(t, service.Open(t, nil))
 		first := time.Now().Add(time.Second)
 		var wg sync.WaitGroup
@@ -254,6 +278,22 @@ func TestWhatACallerLearnsOfAReservation(t *testing.T) {
 	})
 }
 
+// A handler written for overdue runs may stop a holder that it is told about.
+func TestARunOfThisPeriodIsNeverReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		if _, err := every.Start(t.Context(), lk, "x", time.Hour, nil); err != nil {
+			t.Fatal(err)
+		}
+		for minute := range 5 {
+			time.Sleep(time.Minute)
+			if ran, reported := withPeriod(time.Hour)(t, lk); ran || reported {
+				t.Errorf("minute %d: ran: %v, reported: %v; want a silent skip", minute+1, ran, reported)
+			}
+		}
+	})
+}
+
 func TestAJobThatIsDueTooOftenIsReported(t *testing.T) {
 	const period = time.Hour
 	minutes := func(step, end int) (at []int) {
@@ -272,7 +312,8 @@ func TestAJobThatIsDueTooOftenIsReported(t *testing.T) {
 		"at uneven times":        {at: []int{0, 5, 60, 65, 120, 125}, want: []int{125}},
 		"at every other period":  {at: minutes(120, 600)},
 		"often, but never lost":  {at: minutes(40, 300)},
-		"now and then by hand":   {at: []int{0, 3, 7, 60, 120, 130, 180, 240, 245}},
+		"twice by hand":          {at: []int{0, 3, 7, 60, 120, 180}},
+		"in rare bursts":         {at: []int{0, 5, 180, 185, 360, 365}, want: []int{365}},
 		"retries of a success":   {at: []int{0, 5, 10, 15, 19, 60, 65, 70, 75}, retryFailed: true},
 		"retries without an end": {at: minutes(3, 30), want: []int{27}, retryFailed: true},
 	} {

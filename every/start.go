@@ -140,9 +140,6 @@ func (s *starter) classifyRefusal(ctx context.Context, refusal error) error {
 			h, found = holderInStatus(st)
 		}
 	}
-	if !isFromRedis(refusal) {
-		h.sinceError = clockError
-	}
 	if errors.Is(refusal, context.DeadlineExceeded) { // our own timeout must not look like the caller's deadline
 		refusal = &redlock.QuorumError{Op: "acquire", Name: s.name, Reasons: []error{redlock.ErrHeld}}
 	}
@@ -167,20 +164,18 @@ func (s *starter) classifyRefusal(ctx context.Context, refusal error) error {
 // mayBeRival reports whether h may be a competing caller whose own attempt is about to fail. On Redis,
 // such a caller's key exists for one round trip, and hides the previous period's minimum hold.
 func (s *starter) mayBeRival(h holder, refusal error) bool {
-	hasTime := time.Since(s.began) < min(s.timing.deadline().Sub(s.began)/4, rivalTimeout)
-	return isFromRedis(refusal) && !h.isKept() && time.Since(h.since) < rivalAge && hasTime
-}
-
-func isFromRedis(refusal error) bool {
 	e, ok := errors.AsType[*redlock.QuorumError](refusal)
-	return ok && e.Store == ""
+	onRedis := ok && e.Store == ""
+	hasTime := time.Since(s.began) < min(s.timing.deadline().Sub(s.began)/4, rivalTimeout)
+	return onRedis && !h.isKept() && time.Since(h.since) < rivalAge && hasTime
 }
 
 // mayEndBeforeDeadline reports whether h, which is not this period's run, may stop blocking the lock
 // soon enough that a retry is worthwhile.
 func (s *starter) mayEndBeforeDeadline(h holder) bool {
-	if h.isKept() {
-		return h.keptUntil.Sub(s.began) < min(s.timing.overlap(), s.timeout)
+	if h.isKept() { // the last period's hold overlaps this period a little
+		maxWait := min(maxMargin, s.timeout)
+		return h.keptUntil.Sub(s.began) < maxWait
 	}
 	// On etcd, the first waiter appears as a holder without an acquisition time until it takes over the
 	// lock. A waiter that has crashed never takes over, and its key expires.

@@ -12,8 +12,6 @@ type timing interface {
 	minHold() time.Duration
 	// keepUntil returns the end of the minimum hold for a run that acquired the lock at the given time.
 	keepUntil(acquired time.Time) (time.Time, error)
-	// overlap is how long to wait for the previous period's minimum hold to end.
-	overlap() time.Duration
 	// isCurrent reports whether h is the run of this period.
 	isCurrent(h holder) bool
 }
@@ -41,25 +39,17 @@ func (f fixed) keepUntil(acquired time.Time) (time.Time, error) {
 // spread is how far apart the hosts may start.
 func (f fixed) spread() time.Duration { return f.minHold() / 3 * 2 }
 
-// overlap is 0, because a host that mistook this period's hold for an earlier one would repeat the job.
-func (fixed) overlap() time.Duration { return 0 }
-
 // holdRounding is how much longer than requested a minimum hold can appear. etcd counts in whole seconds, and has
 // no lease below two.
 const holdRounding = 3 * time.Second
 
-// isCurrent accepts any minimum hold of a recent run, because a host that uses a Schedule sets a longer one.
+// isCurrent recognizes this period's hold by the time that is left, which does not depend on the store's clock.
+// However, a host that uses a Schedule sets a longer hold, which is recognized by its start.
 func (f fixed) isCurrent(h holder) bool {
-	switch {
-	case !h.isKept():
+	if !h.isKept() {
 		return h.since.After(f.began.Add(-f.period / 2))
-	case !h.isDated():
-		return time.Until(h.keptUntil)-holdRounding <= f.period
 	}
-	recent := f.began.Sub(h.since) <= f.minHold()
-	// This period's own hold can seem older than that, because it is stored after the lock is acquired.
-	hasOurLength := h.keptUntil.Sub(h.since) <= f.minHold()+max(f.minHold()/3, h.sinceError)
-	return recent || hasOurLength
+	return time.Until(h.keptUntil) <= f.minHold()+holdRounding || f.began.Sub(h.since) <= f.minHold()
 }
 
 // scheduled is the timing of a period of a Schedule.
@@ -73,8 +63,6 @@ func (s scheduled) length() time.Duration { return s.period.Next.Sub(s.period.Ti
 func (s scheduled) deadline() time.Time { return s.period.End }
 
 func (scheduled) minHold() time.Duration { return 0 }
-
-func (scheduled) overlap() time.Duration { return maxMargin }
 
 // keepUntil assigns a run to the period in which it acquired the lock, because other hosts cannot see
 // when it began trying.
@@ -92,12 +80,10 @@ func (s scheduled) isCurrent(h holder) bool {
 	if !h.isKept() {
 		return beganInPeriod
 	}
-	// This period's hold is recognized by its end, which does not depend on the store's clock, unless it is clearly
-	// older: a nightly hold ends together with the last hourly one. The hold of a host that uses a fixed period
-	// ends at a different time, so it is recognized by its start.
+	// Recognizing this period's hold by its end does not depend on the store's clock. However, the hold of a
+	// host that uses a fixed period ends at a different time, so it is recognized by its start.
 	endsWithPeriod := h.keptUntil.Sub(p.keepUntil()).Abs() <= 2*p.skew()
-	older := h.isDated() && p.Begin.Sub(h.since) > 2*p.skew()+h.sinceError
-	return endsWithPeriod && !older || beganInPeriod && h.keptUntil.After(p.Tick)
+	return endsWithPeriod || beganInPeriod && h.keptUntil.After(p.Tick)
 }
 
 // skew is the tolerated clock skew between two hosts, which is a quarter of the margin.
