@@ -150,6 +150,9 @@ func (s testStore) reportsAnOldReservation(t *testing.T) {
 			t.Errorf("%s: %+v", flags, r)
 		}
 	}
+	awaitByCommand(t, "the event has the remedy", func() bool { // a busy store may not answer within the period
+		return strings.Contains(host("--json", "--every=1s").stderr, `"remedy":"The schedule may have changed`)
+	})
 	runEnv(t, s.env(), "break", name).mustSucceed(t)
 	host("--every=1m").want(t, 0, "ran\n")
 }

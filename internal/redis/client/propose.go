@@ -70,6 +70,7 @@ func (m *Machine) NodesTime(now Instant) uint64 {
 
 // Skew returns how far NodesTime is ahead of our wall clock, as far as the readings prove it. It is zero if the
 // clocks may agree, because a difference that slow replies can explain is more likely noise than skew.
+// Unless a majority is ready, it is the whole difference.
 func (m *Machine) Skew(now Instant) time.Duration {
 	ours := m.host.Wall()
 	earliest := int64(m.NodesTime(now))

@@ -78,8 +78,8 @@ func (l Loader) trust() trust {
 	return youOrRoot
 }
 
-// readFile reads a configuration file, unless others than writers could have written it. untrusted says why the file
-// was not read.
+// readFile reads a configuration file, unless it is writable by users whom writers does not trust. untrusted says why
+// the file was not read.
 func readFile(path string, writers trust) (text []byte, untrusted string, err error) {
 	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)

@@ -68,25 +68,26 @@ func (c *Console) warnEvenIfQuiet(text, event string, attrs ...any) {
 // Overdue says that a run from an earlier period still holds or reserves the lock. It does so even with -q, because
 // the exit code may be 0. howToBreak ends with the command that ends a reservation.
 func (c *Console) Overdue(e *every.OverdueError, howToBreak string) {
+	remedy := "The schedule may have changed, or another job may use the same name. To end the reservation, " + howToBreak
 	switch {
 	case c.JSON:
-		c.log.Error("overdue", overdueAttrs(e)...)
+		c.log.Error("overdue", overdueAttrs(e, remedy)...)
 	case e.KeptUntil.IsZero():
 		c.log.Error(FullText(e))
 	default: // the text of e has advice for Go programs
 		c.log.Error(fmt.Sprintf("%q is overdue and was not started: %s reserved the lock in an earlier period, until %s",
 			e.Name, holderText(e.Owner), e.KeptUntil.Format(time.RFC3339)))
-		c.Advise("The schedule may have changed, or another job may use the same name. To end the reservation, " + howToBreak)
+		c.Advise(remedy)
 	}
 }
 
-func overdueAttrs(e *every.OverdueError) []any {
+func overdueAttrs(e *every.OverdueError, remedy string) []any {
 	attrs := []any{"name", e.Name, "owner", e.Owner}
 	if !e.Since.IsZero() {
 		attrs = append(attrs, "since", TimeText(e.Since), "age", e.Age)
 	}
 	if !e.KeptUntil.IsZero() {
-		attrs = append(attrs, "kept_until", TimeText(e.KeptUntil))
+		attrs = append(attrs, "kept_until", TimeText(e.KeptUntil), "remedy", remedy)
 	}
 	return attrs
 }
