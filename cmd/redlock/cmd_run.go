@@ -37,6 +37,9 @@ several commands under the lock:
   redlock run NAME a && b       # b runs without the lock
   redlock run NAME -c 'a && b'  # both run under the lock, in $SHELL or /bin/sh
 
+Also use -c for '| tee log' if the command asks for confirmation, because some tools skip
+their prompts when redlock is part of a pipeline.
+
 Use --schedule when cron starts the same job on several hosts. One host runs the job in each
 period of the schedule, and the others exit silently with 0. If a run from an earlier period
 still holds the lock, they report it as overdue and exit with 75. --every takes the length

@@ -29,8 +29,11 @@ var rolloutFiles = map[string]string{
 	"carries-on": firstHost + `trap 'over=1' INT QUIT; echo "pid<$$>"; until [ "$over" ]; do sleep 0.05; done; ` + whileBusy,
 	"ends":       `echo $1 >>touched`,
 
-	"counts": `trap 'n=$((n+1)); echo "got<$n>"' INT; trap 'echo resized' WINCH; trap 'echo "total<$n>"; exit' USR1
+	"counts": `trap 'n=$((n+1)); echo "got<$n>"' INT; trap 'echo "total<$n>"; exit' USR1
 echo "pid<$$>"; while :; do sleep 0.05; done`,
+
+	"raises": firstHost + `kill -INT $$`,
+	"asks":   firstHost + `echo "pid<$$>"; read x </dev/tty; echo "[$x]"`,
 
 	"busy": "",
 
@@ -38,6 +41,7 @@ echo "pid<$$>"; while :; do sleep 0.05; done`,
 	"quiet.sh": `for h in 1 2; do { $LOCK sh $STEP $h </dev/null 2>&1; } >>log; done`,
 	"hosts":    "1\n2\n",
 	"list.sh":  `while read h; do $LOCK sh $STEP $h; done <hosts`,
+	"logs.sh":  `exec > >(tee -i out) 2> >(tee -i err >&2); . ./list.sh`,
 	"Makefile": "all:\n\t$(LOCK) sh $(STEP) 1\n\t$(LOCK) sh $(STEP) 2\n",
 	"roll.py": `import os, subprocess
 for h in "12":
@@ -76,6 +80,14 @@ func newRollout(t *testing.T, lock, step string) rollout {
 	return r
 }
 
+// wait waits until the console's program has ended, and returns how.
+func (c *console) wait() syscall.WaitStatus {
+	c.t.Helper()
+	await.True(c.t, patience, "the program has ended", func() bool { return !alive(c.cmd.Process.Pid) })
+	_ = c.cmd.Wait()
+	return c.cmd.ProcessState.Sys().(syscall.WaitStatus)
+}
+
 func (c *console) enter(line string) {
 	c.t.Helper()
 	c.send(line + "\n")
@@ -98,7 +110,7 @@ func (r rollout) awaitStep() int {
 }
 
 // awaitWitness waits until redlock watches a command that has the terminal. That begins a moment after the command's
-// start, which is sooner than a person can type, but not sooner than a test.
+// start, and a test that reacts to the command's first output can hit that moment.
 func (c *console) awaitWitness(command int) {
 	c.t.Helper()
 	if c.foreground() != command {

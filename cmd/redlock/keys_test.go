@@ -64,6 +64,12 @@ func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
 							r.pressAndAwaitCaller(c.key)
 						}
 						got := r.finish()
+						if c.key == ctrlC && step == "dies" && got.hosts != "1" {
+							t.Errorf("with a lock: %v; the hosts %s were touched", r.locked, got.hosts)
+						}
+						if caller != "python" { // subprocess.run kills a child that takes a quarter of a second
+							awaitNoLease(t, sharedNodes(t), r.lockName())
+						}
 						if caller == "make" {
 							got.code = "" // 2 or 130, depending on whether make has just reaped its child
 						}
@@ -78,13 +84,13 @@ func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
 // Ctrl-C also counts if the terminal is none of redlock's standard streams.
 func TestKeyWithAllStreamsRedirected(t *testing.T) {
 	t.Parallel()
-	for _, state := range []string{"running", "waiting"} {
+	for _, c := range []struct{ script, state string }{{"quiet.sh", "running"}, {"quiet.sh", "waiting"}, {"logs.sh", "waiting"}} {
 		wantAsWithoutLock(t, underRun, "dies", func(r rollout) (code string) {
-			if state == "waiting" && r.locked {
+			if c.state == "waiting" && r.locked {
 				startHolder(t, r.lockName())
 			}
-			r.enter("bash quiet.sh")
-			await.True(t, patience, "the first step is "+state, func() bool { return r.read("log") != "" })
+			r.enter("bash " + c.script)
+			await.True(t, patience, "the first step is "+c.state, func() bool { return r.read("log")+r.read("out")+r.read("err") != "" })
 			r.send(ctrlC)
 			return r.finish().code
 		})
@@ -99,14 +105,83 @@ func TestKeyEndsRedlockByItsSignal(t *testing.T) {
 		c := newConsole(t, command(t, nil, "run", name, "sh", "-c", `ulimit -c 0; echo "pid<$$>"; exec sleep 1000`))
 		c.awaitWitness(c.pid())
 		c.send(key)
-		_ = c.cmd.Wait()
-		if status := c.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != sig || status.CoreDump() {
+		if status := c.wait(); status.Signal() != sig || status.CoreDump() {
 			t.Errorf("got %v, want death by %v without a core dump", c.cmd.ProcessState, sig)
 		}
 		if n := heldOn(t, sharedNodes(t), name); n > 2 {
 			t.Errorf("%v: %d nodes still have the lock", sig, n)
 		}
 	}
+}
+
+// The shell takes the terminal back when flock dies, which is before redlock has released the lock.
+func TestKeyStopsAScriptWhoseParentHasDied(t *testing.T) {
+	t.Parallel()
+	wantAsWithoutLock(t, underRun, "dies", func(r rollout) (hosts string) {
+		r.enter("flock hosts bash roll.sh")
+		r.awaitStep()
+		script := proctest.Children(r.caller())[0]
+		r.send(ctrlC)
+		await.True(t, patience, "the script has ended", func() bool { return !alive(script) })
+		return r.read("touched")
+	})
+}
+
+func TestSignalsThatTheCommandSendsItself(t *testing.T) {
+	t.Parallel()
+	for name, line := range map[string]string{
+		"to itself, in a typed loop": rolloutLoop,
+		"to itself, in a script":     "bash roll.sh",
+		"to the group of timeout":    `sh -c '$LOCK timeout -s INT 1 sleep 1000; echo $? >touched'`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wantAsWithoutLock(t, underRun, "raises", func(r rollout) outcome {
+				r.enter(line)
+				return r.finish()
+			})
+		})
+	}
+}
+
+// Without a lock, timeout would leave the script's group, and the key would reach only the script.
+func TestKeyStopsAScriptWhoseCommandIsTimeout(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t, underRun+" timeout 1000", "dies")
+	r.enter("sh roll.sh")
+	r.awaitWitness(parent(t, r.pid()))
+	r.send(ctrlC)
+	if got := r.finish(); got.hosts != "1" {
+		t.Errorf("got %+v, want only host 1", got)
+	}
+}
+
+// The command stops because it needs the terminal, and each level above it has to learn that.
+func TestPromptFromTheBackground(t *testing.T) {
+	t.Parallel()
+	t.Run("nested in a pipeline", func(t *testing.T) {
+		t.Parallel()
+		wantAsWithoutLock(t, underNested, "asks", func(r rollout) outcome {
+			r.enter("bash roll.sh | cat")
+			r.pid()
+			r.enter("yes")
+			r.expect("[yes]")
+			return r.finish()
+		})
+	})
+	t.Run("in a script", func(t *testing.T) {
+		t.Parallel()
+		wantAsWithoutLock(t, underRun, "asks", func(r rollout) outcome {
+			r.enter("bash roll.sh &")
+			pid := r.pid()
+			r.promptUntil("Stopped")
+			r.enter("fg")
+			await.True(t, patience, "the step continues", func() bool { return !stopped(pid) })
+			r.enter("yes")
+			r.expect("[yes]")
+			return r.finish()
+		})
+	})
 }
 
 // idleStates are the ways in which redlock can wait without a command. Each returns a shell in which a roll-out has
@@ -172,8 +247,8 @@ func TestKeysWhileNoCommandRuns(t *testing.T) {
 // The store enforces the hold, so an interrupted script need not wait for it.
 func TestKeyDoesNotWaitForAMinimumHold(t *testing.T) {
 	t.Parallel()
-	wantAsWithoutLock(t, "$R run --min-hold 1000 $N", "dies", func(r rollout) outcome {
-		r.enter("bash roll.sh")
+	wantAsWithoutLock(t, "$R run --min-hold 1000 $N", "cleans-up", func(r rollout) outcome {
+		r.enter("$LOCK sh $STEP 1")
 		r.awaitStep()
 		r.send(ctrlC)
 		got := r.finish()
@@ -196,8 +271,7 @@ func TestSignalFromAProgramGivesAnExitCode(t *testing.T) {
 		waiter.expect("waiting")
 		for _, c := range []*console{waiter, holder} {
 			must(t, c.cmd.Process.Signal(sig))
-			_ = c.cmd.Wait()
-			if code := c.cmd.ProcessState.ExitCode(); code != 128+int(sig) {
+			if c.wait().ExitStatus() != 128+int(sig) {
 				t.Errorf("got %v, want exit code %d", c.cmd.ProcessState, 128+sig)
 			}
 		}
@@ -213,9 +287,7 @@ func TestEachCtrlCReachesTheCommandOnce(t *testing.T) {
 		for n := range 2 {
 			sh.send(ctrlC)
 			sh.expect(fmt.Sprintf("got<%d>", n+1))
-			// redlock handles signals in turn, so it has dealt with the key once it has forwarded this one.
-			must(t, syscall.Kill(redlockOf(t, pid), syscall.SIGWINCH))
-			sh.expect("resized")
+			awaitIdle(t, redlockOf(t, pid))
 			forwarded := time.Now()
 			await.True(t, patience, "a key is no longer a repetition", func() bool { return time.Since(forwarded) > 100*time.Millisecond })
 		}
@@ -311,18 +383,17 @@ func TestCtrlCAtThePromptOfAShellUnderTheLock(t *testing.T) {
 		r.send(ctrlC)
 		r.expect("inner1> ")
 		if r.locked { // a person would not exit before redlock has dealt with the key
-			redlock := redlockOf(t, shell)
-			awaitIdle(t, append(proctest.Children(redlock), redlock)...)
+			awaitIdle(t, redlockOf(t, shell))
 		}
 		r.enter("exit 0")
 		return r.finish()
 	})
 }
 
-// awaitIdle waits until all threads of each process sleep, one process after the other.
-func awaitIdle(t *testing.T, pids ...int) {
+// awaitIdle waits until redlock has dealt with a key: first its witnesses sleep, and then redlock itself.
+func awaitIdle(t *testing.T, redlock int) {
 	t.Helper()
-	for _, pid := range pids {
+	for _, pid := range append(proctest.Children(redlock), redlock) {
 		await.True(t, patience, "the process is idle", func() bool { return strings.Trim(string(threadStates(t, pid)), "S") == "" })
 	}
 }

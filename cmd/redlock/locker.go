@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"example.com/redlock"
@@ -88,11 +89,12 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	if err != nil {
 		return err // fail before acquiring the lock
 	}
-	if a.ownsProcess {
-		a.keyboard = supervise.WatchKeyboard(len(environ.OuterLeases(a.env)) > 0)
-	}
-	j.Keyboard = a.keyboard
 	j.Signals = make(chan os.Signal, job.SignalBuffer)
+	if a.ownsProcess {
+		signals.Notify(j.Signals, syscall.SIGQUIT) // or Ctrl-\ would print a stack trace in the meantime
+		a.keyboard = supervise.WatchKeyboard(len(environ.OuterLeases(a.env)) > 0)
+		j.Keyboard = a.keyboard
+	}
 	signals.Notify(j.Signals, signals.Ending...)
 	defer signal.Stop(j.Signals)
 	signals.SurviveBrokenPipes()

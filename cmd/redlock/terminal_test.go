@@ -273,8 +273,7 @@ func TestTerminalWithoutJobControl(t *testing.T) {
 	}
 	c.awaitWitness(pid)
 	c.send(ctrlC)
-	_ = c.cmd.Wait()
-	if status := c.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signal() != syscall.SIGINT {
+	if c.wait().Signal() != syscall.SIGINT {
 		t.Errorf("got %v, want death by INT", c.cmd.ProcessState)
 	}
 }

@@ -109,7 +109,7 @@ func (j *Job) runUnder(ctx context.Context, held acquired) error {
 			j.Log.Error("unrecorded", "name", g.Name, "error", err)
 		}
 	}
-	h.Interrupted = j.Keyboard.Interrupted()
+	h.Interrupted = j.Keyboard.Pressed()
 	if err := h.Finish(); errors.Is(err, redlock.ErrLost) {
 		return err // others may have held the lock while the command ran
 	}

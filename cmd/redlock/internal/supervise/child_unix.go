@@ -22,6 +22,8 @@ type child struct {
 	processTree
 	guardian int      // its process id
 	link     *os.File // to the guardian
+	// ready is true once reportReady has been read.
+	ready bool
 	// reports receives all reports that follow the start of the command.
 	reports chan report
 	// closed is closed when reports no longer has a reader.
@@ -66,31 +68,30 @@ func (c *child) close() {
 	c.processTree.close()
 }
 
-// startChild starts a guardian, which starts the command. Nothing is started after the time that
-// deadline returns: this process may have been stopped since it acquired the lock.
-func startChild(request startRequest, deadline func() time.Time) (*child, error) {
-	c, err := newGuardian()
-	if err != nil {
-		return nil, fmt.Errorf("%w: its guardian: %w", exit.ErrCannotRun, err)
+// awaitReady waits until the guardian can take a request.
+func (c *child) awaitReady() error {
+	if c.ready {
+		return nil
 	}
-	if err := c.start(request, deadline); err != nil {
-		c.close()
-		return nil, err
-	}
-	return c, nil
-}
-
-// start sends the request to the guardian, and waits for the answer. If the guardian is killed before
-// it answers, the command may run. So start succeeds, the pid stays 0, and the first report is
-// reportGuardianKilled.
-func (c *child) start(request startRequest, deadline func() time.Time) error {
-	done := make(chan struct{})
-	defer close(done)
-	go c.keepAwake(done)
+	defer c.keepAwake()()
 	c.processTree = newProcessTree(c.guardian)
 	if _, err := c.read(); err != nil {
 		return errGuardianKilled
 	}
+	c.ready = true
+	return nil
+}
+
+// start has the guardian start the command, and waits for the answer. Nothing is started after the time that
+// deadline returns: this process may have been stopped since it acquired the lock.
+//
+// If the guardian is killed before it answers, the command may run. So start succeeds, the pid stays 0, and the
+// first report is reportGuardianKilled.
+func (c *child) start(request startRequest, deadline func() time.Time) error {
+	if err := c.awaitReady(); err != nil {
+		return err
+	}
+	defer c.keepAwake()()
 	request.deadline = guardTime(deadline()) // only now, as the lease may have been extended
 	if err := request.write(c.link); err != nil {
 		return errGuardianKilled
@@ -112,17 +113,21 @@ func (c *child) start(request startRequest, deadline func() time.Time) error {
 // command has ended.
 func (c *child) wakeGuardian() { _ = unix.Kill(c.guardian, unix.SIGCONT) }
 
-// keepAwake wakes the guardian periodically until done is closed. The start must not hang, because the lease is not
+// keepAwake wakes the guardian periodically until stop is called. The start must not hang, because the lease is not
 // watched in the meantime.
-func (c *child) keepAwake(done <-chan struct{}) {
-	for {
-		select {
-		case <-time.After(wakeInterval):
-			c.wakeGuardian()
-		case <-done:
-			return
+func (c *child) keepAwake() (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-time.After(wakeInterval):
+				c.wakeGuardian()
+			case <-done:
+				return
+			}
 		}
-	}
+	}()
+	return func() { close(done) }
 }
 
 var errGuardianKilled = errors.New("the guardian of the command was killed")

@@ -133,10 +133,12 @@ func (r startRequest) start() (int, error) {
 	sys := sysProcAttr()
 	sys.Setpgid = true
 	if r.foreground {
-		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR|unix.O_NOCTTY, 0); err == nil {
-			defer tty.Close()
+		tty := openTerminal()
+		defer tty.close()
+		// After a Ctrl-Z since the request was made, the terminal is no longer redlock's to lend.
+		if job, err := unix.Getpgid(unix.Getppid()); err == nil && tty.foreground(job) {
 			sys.Foreground = true
-			sys.Ctty = int(tty.Fd())
+			sys.Ctty = tty.fd
 		}
 	}
 	pid, err := fork(r.path, r.args, r.env, sys)

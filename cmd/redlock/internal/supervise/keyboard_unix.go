@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"cmp"
 	"os"
 	"os/signal"
 	"slices"
@@ -17,41 +18,46 @@ import (
 // use a Keyboard.
 type Keyboard struct {
 	tty *terminal
-	// nested is true under another redlock, which forwards keys to us when our group does not have the terminal.
-	nested bool
+	// getsKeys is true if our group began in the foreground, or under another redlock that forwards keys to it. Asking
+	// the terminal after a key is not enough, because the shell takes it back as soon as the job's first process dies.
+	getsKeys bool
 	// witness is in our own group. It tells a key from a signal that a program has sent to redlock alone.
 	witness *witness
-	// pressed has the signals of the keys that no command has handled.
-	pressed []unix.Signal
+	// pressed is true after any Ctrl-C or Ctrl-\.
+	pressed bool
+	// unhandled has the signals of the keys that no command has handled.
+	unhandled []unix.Signal
 	// stops receives TSTP between commands. Go cannot restore its default action once it has been caught.
 	stops chan os.Signal
 }
 
-// WatchKeyboard returns the Keyboard of this process. Call it before catching any signal, and call Finish last.
+// WatchKeyboard returns the Keyboard of this process. Call it before catching INT, and call Finish last.
 // nested says that this process was started under another redlock.
 func WatchKeyboard(nested bool) *Keyboard {
 	tty := openTerminal()
 	if tty == nil {
 		return nil
 	}
-	k := &Keyboard{tty: tty, nested: nested, stops: make(chan os.Signal, 1)}
+	k := &Keyboard{tty: tty, getsKeys: nested || tty.isOurs(), stops: make(chan os.Signal, 1)}
 	go k.obeyStops()
 	if !isCaptured() {
-		k.witness = startWitness(nil)
+		k.needWitness()
 	}
 	return k
 }
 
 // isCaptured reports whether our caller seems to be a program rather than a shell, because it reads each of our outputs
-// through a pipe and keeps the terminal's input to itself. Such a caller may start many waiting redlocks and handles
-// keys on its own, so the witness is not needed before the command starts.
+// through a pipe of its own and gives us no input. Such a caller may start many waiting redlocks and handles keys by
+// itself, so the witness is not needed before the command starts.
 func isCaptured() bool {
+	null, nullErr := os.Stat(os.DevNull)
+	stdin, inErr := os.Stdin.Stat()
 	stdout, outErr := os.Stdout.Stat()
 	stderr, errErr := os.Stderr.Stat()
-	if outErr != nil || errErr != nil || isControllingTerminal(unix.Stdin) {
+	if cmp.Or(nullErr, inErr, outErr, errErr) != nil {
 		return false
 	}
-	return stdout.Mode()&stderr.Mode()&os.ModeNamedPipe != 0 && !os.SameFile(stdout, stderr)
+	return os.SameFile(stdin, null) && stdout.Mode()&stderr.Mode()&os.ModeNamedPipe != 0 && !os.SameFile(stdout, stderr)
 }
 
 func (k *Keyboard) obeyStops() {
@@ -62,14 +68,17 @@ func (k *Keyboard) obeyStops() {
 	}
 }
 
+// needWitness starts the witness, unless it has been started.
+func (k *Keyboard) needWitness() {
+	if k != nil && k.witness == nil {
+		k.witness = startWitness()
+	}
+}
+
 // beginSupervision leaves TSTP to a Supervisor, which must catch it already.
 func (k *Keyboard) beginSupervision() {
-	if k == nil {
-		return
-	}
-	signal.Stop(k.stops)
-	if k.witness == nil {
-		k.witness = startWitness(nil)
+	if k != nil {
+		signal.Stop(k.stops)
 	}
 }
 
@@ -80,42 +89,70 @@ func (k *Keyboard) endSupervision() {
 	}
 }
 
-// commandEnded forgets the keys that the command has survived or handled. Its exit code is the answer to those.
-func (k *Keyboard) commandEnded(status unix.WaitStatus) {
+// commandEnded forgets the keys that the command has survived or handled, because its exit code is the answer to
+// those. forwarded says whether the signal that has ended the command, if any, has come from us.
+func (k *Keyboard) commandEnded(status unix.WaitStatus, forwarded bool) {
 	if k == nil {
 		return
 	}
 	k.collect()
-	k.pressed = slices.DeleteFunc(k.pressed, func(sig unix.Signal) bool { return !status.Signaled() || sig != status.Signal() })
+	sig := status.Signal() // -1 after an exit
+	// A program that reads Ctrl-C as input, such as sudo, raises the signal itself. That only matters to an interactive
+	// shell, which gives the same exit code either way.
+	raised := !forwarded && k.tty.job == unix.Getpid() && !k.tty.noJobControl
+	if raised {
+		k.record(sig)
+	}
+	k.unhandled = slices.DeleteFunc(k.unhandled, func(key unix.Signal) bool { return key != sig })
 }
 
 func (k *Keyboard) collect() {
 	for _, sig := range k.witness.collect() {
-		if sig != unix.SIGHUP && !signal.Ignored(sig) {
-			k.pressed = append(k.pressed, sig)
-		}
+		k.record(sig)
 	}
 }
 
-// Interrupted reports whether Ctrl-C or Ctrl-\ has ended the command, or was pressed while no command ran.
-func (k *Keyboard) Interrupted() bool {
+// record notes sig if a key can have caused it. A signal to a job in the background comes from a program, which
+// expects an exit code.
+func (k *Keyboard) record(sig unix.Signal) {
+	isKey := sig == unix.SIGINT || sig == unix.SIGQUIT
+	if isKey && !signal.Ignored(sig) && (k.getsKeys || k.tty.isOurs()) {
+		k.pressed = true
+		k.unhandled = append(k.unhandled, sig)
+	}
+}
+
+// unhandledKey returns the signal of a key that has ended the command, or was pressed while none ran. It returns 0 if
+// there is no such key.
+func (k *Keyboard) unhandledKey() unix.Signal {
+	if k == nil {
+		return 0
+	}
+	k.collect()
+	if len(k.unhandled) == 0 {
+		return 0
+	}
+	return slices.Min(k.unhandled) // INT goes before QUIT, because more callers stop for it
+}
+
+// Pressed reports whether the user has pressed Ctrl-C or Ctrl-\, even if the command has handled it.
+func (k *Keyboard) Pressed() bool {
 	if k == nil {
 		return false
 	}
 	k.collect()
-	// A signal to a group in the background comes from a program, which expects an exit code.
-	return len(k.pressed) > 0 && (k.nested || k.tty.isOurs())
+	return k.pressed
 }
 
-// Finish ends this process by the key's signal if it was Interrupted. Otherwise, or where a process cannot do that,
-// Finish returns and the caller should exit.
+// Finish ends this process by the signal of a key that no command has handled. If there is none, or where a process
+// cannot do that, Finish returns and the caller should exit.
 func (k *Keyboard) Finish() {
 	if k == nil {
 		return
 	}
-	interrupted := k.Interrupted()
+	key := k.unhandledKey()
 	k.witness.dismiss()
-	if interrupted {
-		dieOf(slices.Min(k.pressed)) // INT goes before QUIT, because more callers stop for it
+	if key != 0 {
+		dieOf(key)
 	}
 }

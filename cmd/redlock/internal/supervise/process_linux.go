@@ -68,8 +68,7 @@ func readStat(dir string, pid int) (p process, ok bool) {
 	p.parent, _ = strconv.Atoi(fields[parent])
 	p.group, _ = strconv.Atoi(fields[group])
 	p.exiting = isExiting(fields[flags], fields[pending])
-	ignores, _ := strconv.ParseUint(fields[ignored], 10, 64)
-	p.controlsJobs = ignores&maskOf(unix.SIGTSTP) != 0 && ignores&maskOf(unix.SIGTTOU) != 0
+	p.ignored, _ = strconv.ParseUint(fields[ignored], 10, 64)
 	p.start, _ = strconv.ParseUint(fields[start], 10, 64)
 	return p, true
 }
@@ -106,8 +105,6 @@ func isExiting(flags, pending string) bool {
 	signals, _ := strconv.ParseUint(pending, 10, 64)
 	return bits&(exiting|signaled) != 0 || signals&maskOf(unix.SIGKILL) != 0
 }
-
-func maskOf(sig unix.Signal) uint64 { return 1 << (sig - 1) }
 
 // signal sends sig to p, unless its id has passed to another process.
 func (p process) signal(sig unix.Signal) error {

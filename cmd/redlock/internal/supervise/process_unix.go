@@ -16,13 +16,15 @@ type process struct {
 	start uint64
 	// exiting is true once the process has begun to end. With a core dump that takes seconds.
 	exiting bool
-	// controlsJobs is true if the process ignores TSTP and TTOU, as an interactive shell does.
-	controlsJobs bool
+	// ignored has the signals that the process ignores, as a union of maskOf.
+	ignored uint64
 	// hidden is true if the process runs as another user, and /proc does not show it.
 	hidden bool
 	// groupInTree is true if its process group has no member outside the processTree.
 	groupInTree bool
 }
+
+func maskOf(sig unix.Signal) uint64 { return 1 << (sig - 1) }
 
 // stopped reports whether a signal or a debugger has stopped p.
 func (p process) stopped() bool { return p.state == 'T' || p.state == 't' }

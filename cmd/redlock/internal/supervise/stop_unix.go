@@ -128,7 +128,7 @@ func (s *Supervisor) awaitGone(limit func() time.Time) bool {
 		case r := <-s.child.reports:
 			s.record(r)
 		case sig := <-s.relay.reports:
-			s.passUp(sig)
+			s.handleWitnessed(sig)
 		case sig := <-s.job.Signals:
 			if signals.IsEnding(sig) && !s.job.IsReload(sig) {
 				s.endRequested = true

@@ -27,6 +27,7 @@
 //	messages_unix.go     the messages on that link
 //	tree_unix.go         signals the command and its descendants; tree_linux.go lists them
 //	process_unix.go      one process; process_linux.go reads it from /proc
+//	ignored_unix.go      the signals that a process ignores; ignored_darwin.go has them for macOS
 //	system_linux.go      system calls that differ; system_bsd.go has them for other Unix systems
 //	supervisor_other.go  systems on which no command can be supervised
 package supervise

@@ -38,8 +38,8 @@ type Keyboard struct{}
 // WatchKeyboard returns nil.
 func WatchKeyboard(nested bool) *Keyboard { return nil }
 
-// Interrupted reports false.
-func (*Keyboard) Interrupted() bool { return false }
+// Pressed reports false.
+func (*Keyboard) Pressed() bool { return false }
 
 // Finish does nothing.
 func (*Keyboard) Finish() {}

@@ -63,33 +63,50 @@ type Supervisor struct {
 // Start affects the whole process: from now on it waits for all children, and ignores TTOU.
 // It may be called again after Close.
 func Start(job Job) (*Supervisor, error) {
-	tty := openTerminal()
-	signals.Notify(job.Signals, jobControl...) // from now on these are for the command
 	if signal.Ignored(unix.SIGTTOU) {
 		// An earlier Start has done that. The command would inherit an ignored signal, but not a caught one.
 		signal.Notify(make(chan os.Signal, 1), unix.SIGTTOU)
 	}
-	job.Keyboard.beginSupervision()
-	request := startRequest{path: job.Path, args: job.Args, env: job.Env, foreground: tty.lendAtStart()}
-	s := &Supervisor{job: job, tty: tty, forwardedAt: map[unix.Signal]time.Time{}}
-	if request.foreground && job.Keyboard != nil {
-		s.relay = newRelay() // before the command, so that it is ready for the first key
+	child, err := newGuardian()
+	if err != nil {
+		return nil, fmt.Errorf("%w: its guardian: %w", exit.ErrCannotRun, err)
 	}
-	child, err := startChild(request, job.Lease.Deadline)
+	s := &Supervisor{job: job, child: child, tty: openTerminal(), forwardedAt: map[unix.Signal]time.Time{}}
+	err = s.startCommand()
 	signal.Ignore(unix.SIGTTOU) // we may have to handle the terminal from the background
 	if err != nil {
-		tty.takeBack(0) // from the process that was to become the command
-		tty.close()
-		s.relay.witness.dismiss()
+		s.tty.takeBack(0) // from the process that was to become the command
+		s.endRelay()
 		job.Keyboard.endSupervision()
+		s.Close()
 		return nil, err
 	}
-	s.child = child
 	if child.pid != 0 {
 		s.beginRelay()
 		job.Log.Info("started", "pid", child.pid)
 	}
 	return s, nil
+}
+
+// startCommand waits for the helper processes, and has the guardian start the command. The helpers take a while to
+// start, and a key that is pressed in that time is still meant for redlock.
+func (s *Supervisor) startCommand() error {
+	job := s.job
+	request := startRequest{path: job.Path, args: job.Args, env: job.Env, foreground: s.tty.lendAtStart()}
+	job.Keyboard.needWitness()
+	if request.foreground && job.Keyboard != nil {
+		s.relay = newRelay()
+	}
+	err := s.child.awaitReady()
+	signals.Notify(job.Signals, jobControl...) // from now on these are for the command
+	job.Keyboard.beginSupervision()
+	if key := job.Keyboard.unhandledKey(); key != 0 {
+		return exit.Signaled(key)
+	}
+	if err != nil {
+		return err
+	}
+	return s.child.start(request, job.Lease.Deadline)
 }
 
 // Close frees the descriptors and the goroutine of the Supervisor.
@@ -135,7 +152,9 @@ func (s *Supervisor) run() error {
 				return err
 			}
 		case sig := <-s.relay.reports:
-			s.passUp(sig)
+			s.handleWitnessed(sig)
+		case <-s.relay.inspections:
+			s.relay.inspect(s.child.pid)
 		case sig := <-s.job.Signals:
 			if err := s.handleSignal(sig.(unix.Signal)); err != nil {
 				return s.stop(err)
@@ -195,7 +214,7 @@ func (s *Supervisor) record(r report) {
 		s.over = !r.Left
 		s.tty.takeBack(s.child.pid)
 		s.endRelay()
-		s.job.Keyboard.commandEnded(status)
+		s.job.Keyboard.commandEnded(status, !s.forwardedAt[status.Signal()].IsZero())
 	case reportAllGone:
 		s.over = true
 		s.tty.takeBack(s.child.pid)
@@ -220,7 +239,7 @@ func (s *Supervisor) handleSignal(sig unix.Signal) error {
 			s.logRefused(sig, s.child.signalMain(sig))
 		}
 	case ended && sig == unix.SIGTSTP:
-		s.suspend()
+		s.suspend(false)
 	case ended && ending:
 		return exit.Signaled(sig)
 	case ending:

@@ -5,6 +5,7 @@ package supervise
 import (
 	"context"
 	"errors"
+	"os"
 	"os/signal"
 	"slices"
 	"time"
@@ -15,26 +16,26 @@ import (
 
 // handleStop handles the report that sig has stopped the command.
 func (s *Supervisor) handleStop(sig unix.Signal) {
-	byTerminal := sig == unix.SIGTSTP || sig == unix.SIGTTIN || sig == unix.SIGTTOU
-	if sig == unix.SIGTTIN || sig == unix.SIGTTOU {
+	forTerminal := sig == unix.SIGTTIN || sig == unix.SIGTTOU
+	if forTerminal {
 		s.wantsTerminal = true
 		if s.lendTerminal() {
 			s.child.signal(unix.SIGCONT, scopeGroup)
 			return
 		}
 	}
-	if byTerminal && s.tty != nil && s.tty.noJobControl {
+	if (forTerminal || sig == unix.SIGTSTP) && s.tty != nil && s.tty.noJobControl {
 		// The kernel does not let a terminal stop a job that no shell could continue. Without us in between, it would
 		// not have stopped the command.
 		s.child.signal(unix.SIGCONT, scopeGroup)
 		return
 	}
-	s.suspend()
+	s.suspend(forTerminal && s.tty != nil)
 }
 
 // suspend stops the whole tree, and then this process. The lease is not renewed while we are stopped, so if one
-// process cannot be stopped, all are continued.
-func (s *Supervisor) suspend() {
+// process cannot be stopped, all are continued. forTerminal says that the command needs a terminal that our job lacks.
+func (s *Supervisor) suspend(forTerminal bool) {
 	if !s.suspended { // else the command has stopped again before we have continued the rest
 		s.recordStoppedByOthers()
 	}
@@ -60,7 +61,27 @@ func (s *Supervisor) suspend() {
 		signal.Notify(s.job.Signals, unix.SIGTSTP)
 	}
 	s.child.send(controlSuspended) // a stopped command does no harm, so it needs no deadline
-	stopSelf()
+	if !forTerminal || !stopJobForTerminal() {
+		stopSelf()
+	}
+}
+
+// stopJobForTerminal stops our whole group, as the kernel would if the command were part of it. That is how a shell, or
+// another redlock above us, learns that the job needs the terminal. It reports whether we have been continued since,
+// which does not happen in an orphaned group, where the kernel discards the signal.
+func stopJobForTerminal() bool {
+	continued := make(chan os.Signal, 1)
+	signal.Notify(continued, unix.SIGCONT)
+	defer signal.Stop(continued)
+	_ = unix.Kill(0, unix.SIGTTIN)
+	for range 10 { // a single timer would run out while we are stopped
+		select {
+		case <-continued:
+			return true
+		case <-time.After(wakeInterval):
+		}
+	}
+	return false
 }
 
 // recordStoppedByOthers records the processes outside the command's group that are stopped already.

@@ -36,10 +36,11 @@ func RunWitness(args []string) {
 	if len(args) != 1 || args[0] != witnessName {
 		return
 	}
-	// The kernel prefers the main thread for signals, so their handlers run before a read on this thread returns.
+	// main starts on the thread that the kernel prefers for signals. By staying there, it reads a request only after
+	// the handlers of earlier signals have run.
 	runtime.LockOSThread()
 	nameProcess(witnessName)
-	signal.Ignore(unix.SIGTERM, unix.SIGUSR1, unix.SIGUSR2, unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
+	signal.Ignore(unix.SIGTSTP, unix.SIGTTIN, unix.SIGTTOU)
 	caught := make(chan os.Signal, 16)
 	signal.Notify(caught, terminalSignals...)
 	go func() {
@@ -53,6 +54,9 @@ func RunWitness(args []string) {
 			os.Exit(0)
 		}
 		if group != 0 {
+			// A key can follow the TERM that redlock forwards. In redlock's own group, TERM must end the witness,
+			// which passes for a leftover of the command if the guardian is killed.
+			signal.Ignore(unix.SIGTERM)
 			_ = unix.Setpgid(0, int(group)) // fails if the command has ended already
 		}
 		flushSignals()
@@ -76,9 +80,9 @@ type witness struct {
 	reports chan unix.Signal
 }
 
-// startWitness starts a witness, by default in our own group, and waits until it catches signals. It returns nil if
+// startWitness starts a witness in our own group, and waits until it catches signals. It returns nil if
 // that fails, because a command is better run without a witness than not at all.
-func startWitness(sys *syscall.SysProcAttr) *witness {
+func startWitness() *witness {
 	program, err := ownProgram()
 	if err != nil {
 		return nil
@@ -96,7 +100,7 @@ func startWitness(sys *syscall.SysProcAttr) *witness {
 	defer output.Close()
 	// Its standard error cannot be written, so that an early QUIT prints no stack trace.
 	streams := []uintptr{input.Fd(), output.Fd(), input.Fd()}
-	pid, err := syscall.ForkExec(program, []string{witnessName}, &syscall.ProcAttr{Env: os.Environ(), Files: streams, Sys: sys})
+	pid, err := syscall.ForkExec(program, []string{witnessName}, &syscall.ProcAttr{Env: os.Environ(), Files: streams})
 	if err != nil {
 		requests.Close()
 		reports.Close()
