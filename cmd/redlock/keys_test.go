@@ -416,6 +416,16 @@ func TestCtrlCWhereNoShellIsInstalled(t *testing.T) {
 	})
 }
 
+// redlock and its helpers ignore several signals for their own purposes.
+func TestCommandInATerminalIgnoresNoMoreSignals(t *testing.T) {
+	t.Parallel()
+	wantAsWithoutLock(t, underRun, "ends", func(r rollout) string {
+		r.enter("$LOCK sed -n 's/^SigIgn://w ignored' /proc/self/status")
+		r.finish()
+		return r.read("ignored")
+	})
+}
+
 func TestNoWitnessWithoutATerminal(t *testing.T) {
 	t.Parallel()
 	cmd := command(t, nil, "run", lockName(t), "sh", "-c", "echo $PPID; exec sleep 1000")

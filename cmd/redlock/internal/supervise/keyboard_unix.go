@@ -75,15 +75,22 @@ func (k *Keyboard) needWitness() {
 	}
 }
 
-// beginSupervision leaves TSTP to a Supervisor, which must catch it already.
-func (k *Keyboard) beginSupervision() {
+// ignoreStops ignores TSTP until catchStops is called.
+func (k *Keyboard) ignoreStops() {
+	if k != nil {
+		signal.Ignore(unix.SIGTSTP)
+	}
+}
+
+// leaveStops leaves TSTP to a Supervisor, which must catch it already.
+func (k *Keyboard) leaveStops() {
 	if k != nil {
 		signal.Stop(k.stops)
 	}
 }
 
-// endSupervision takes TSTP over from a Supervisor.
-func (k *Keyboard) endSupervision() {
+// catchStops makes TSTP stop this process.
+func (k *Keyboard) catchStops() {
 	if k != nil {
 		signal.Notify(k.stops, unix.SIGTSTP)
 	}

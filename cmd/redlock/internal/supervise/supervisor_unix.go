@@ -67,7 +67,10 @@ func Start(job Job) (*Supervisor, error) {
 		// An earlier Start has done that. The command would inherit an ignored signal, but not a caught one.
 		signal.Notify(make(chan os.Signal, 1), unix.SIGTTOU)
 	}
+	// A child that is stopped on its way out of our group would miss the CONT of fg, and the fork would never return.
+	job.Keyboard.ignoreStops()
 	child, err := newGuardian()
+	job.Keyboard.catchStops()
 	if err != nil {
 		return nil, fmt.Errorf("%w: its guardian: %w", exit.ErrCannotRun, err)
 	}
@@ -77,7 +80,7 @@ func Start(job Job) (*Supervisor, error) {
 	if err != nil {
 		s.tty.takeBack(0) // from the process that was to become the command
 		s.endRelay()
-		job.Keyboard.endSupervision()
+		job.Keyboard.catchStops()
 		s.Close()
 		return nil, err
 	}
@@ -99,7 +102,7 @@ func (s *Supervisor) startCommand() error {
 	}
 	err := s.child.awaitReady()
 	signals.Notify(job.Signals, jobControl...) // from now on these are for the command
-	job.Keyboard.beginSupervision()
+	job.Keyboard.leaveStops()
 	if key := job.Keyboard.unhandledKey(); key != 0 {
 		return exit.Signaled(key)
 	}
@@ -122,7 +125,7 @@ func (s *Supervisor) AllGone() bool { return s.over }
 // Wait supervises the command until it is over. It returns the command's exit code as a shell
 // would, or why it had to stop the command.
 func (s *Supervisor) Wait() (code int, err error) {
-	defer s.job.Keyboard.endSupervision()
+	defer s.job.Keyboard.catchStops()
 	defer s.endRelay() // if the command has survived KILL
 	if err := s.run(); err != nil {
 		return 0, err
