@@ -68,7 +68,7 @@ type Options struct {
 	// minimum hold blocks the lock, or this period's hold has blocked three starts on this Locker that came
 	// within about half a period of the previous one. Starts within half a second count as one, and with
 	// RetryFailed, those in the first third of the period do not count. While the problem lasts, the
-	// report is repeated once an hour.
+	// report is repeated once an hour, or after a minute for another minimum hold.
 	//
 	// The default logs a warning to slog.Default(), unless the function returns the error.
 	OnOverdue func(*OverdueError)

@@ -13,6 +13,8 @@ import (
 const (
 	// reminderInterval is how often a lasting problem is reported.
 	reminderInterval = time.Hour
+	// minReportInterval limits the reports of new reservations, which a host with the old period makes at each tick.
+	minReportInterval = time.Minute
 	// lostTickLimit is how many early starts must be skipped before the job counts as due too often. One or
 	// two may be a retry, or a run by hand.
 	lostTickLimit = 3
@@ -60,7 +62,7 @@ func (h *history) record(name string, f fixed, retryFailed bool, err error) *Ove
 		return nil
 	case skip.KeptUntil.IsZero(): // a shorter period would not help, because runs never overlap
 		return nil
-	case retryFailed && f.began.Sub(skip.Since) <= f.spread(): // such a job is meant to be started again
+	case retryFailed && (skip.Since.IsZero() || f.began.Sub(skip.Since) <= f.spread()): // such a job is meant to be started again
 		return nil
 	}
 	return j.lostTick(skip, f.period)
@@ -102,10 +104,13 @@ func (j *jobHistory) addStart(f fixed) (early bool) {
 	return gap < f.minHold()+f.minHold()/6 // the hold begins a little after its tick
 }
 
-// blockedBy returns the report of an old reservation, or nil if that reservation was reported recently.
+// blockedBy returns the report of an old reservation, or nil if it is too soon for another report.
 func (j *jobHistory) blockedBy(report *OverdueError) *OverdueError {
-	known := report.KeptUntil.Sub(j.reservedUntil).Abs() <= holdRounding
-	if known && time.Since(j.lastReport) < reminderInterval {
+	interval := minReportInterval
+	if report.KeptUntil.Sub(j.reservedUntil).Abs() <= holdRounding {
+		interval = reminderInterval
+	}
+	if time.Since(j.lastReport) < interval {
 		return nil
 	}
 	j.reservedUntil, j.lastReport = report.KeptUntil, time.Now()
