@@ -29,7 +29,7 @@ var rolloutFiles = map[string]string{
 	"carries-on": firstHost + `trap 'over=1' INT QUIT; echo "pid<$$>"; until [ "$over" ]; do sleep 0.05; done; ` + whileBusy,
 	"ends":       `echo $1 >>touched`,
 
-	"counts": `trap 'n=$((n+1)); echo "got<$n>"' INT; trap 'echo "total<$n>"; exit' USR1
+	"counts": `trap 'n=$((n+1)); echo "got<$n>"' INT; trap 'echo resized' WINCH; trap 'echo "total<$n>"; exit' USR1
 echo "pid<$$>"; while :; do sleep 0.05; done`,
 
 	"raises": firstHost + `kill -INT $$`,
@@ -161,6 +161,12 @@ func timesAsleep(pid int) string {
 		return string(m[1])
 	}
 	return ""
+}
+
+// awaitRelease waits until no majority has the lock, which is sooner than its lease could expire.
+func (r rollout) awaitRelease() {
+	r.t.Helper()
+	await.True(r.t, patience, "the lock is free", func() bool { return heldOn(r.t, sharedNodes(r.t), r.lockName()) <= 2 })
 }
 
 // read returns the words in a file of the roll-out.

@@ -36,11 +36,14 @@ func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
 		// With these the command does not get the terminal.
 		"list": "bash list.sh",
 		"tee":  "bash roll.sh 2>&1 | tee -i log",
+		// tmux leaves these signals ignored.
+		"tmux": `sh -c 'trap "" TTIN TTOU; . ./roll.sh'`,
 	}
 	const usualCallers, allSteps = "bash sh loop python make", "dies cleans-up carries-on"
 	for _, c := range []struct{ name, lock, key, callers, steps string }{
 		{"run", underRun, ctrlC, usualCallers, allSteps},
 		{"run", underRun, ctrlC, "list tee", "dies cleans-up"},
+		{"run", underRun, ctrlC, "tmux", "carries-on"},
 		{"run", underRun, ctrlBackslash, usualCallers, "dies"},
 		{"run", underRun, ctrlBackslash, "sh", "carries-on"},
 		{"lead", underLead, ctrlC, "bash", allSteps},
@@ -68,7 +71,7 @@ func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
 							t.Errorf("with a lock: %v; the hosts %s were touched", r.locked, got.hosts)
 						}
 						if caller != "python" { // subprocess.run kills a child that takes a quarter of a second
-							awaitNoLease(t, sharedNodes(t), r.lockName())
+							r.awaitRelease()
 						}
 						if caller == "make" {
 							got.code = "" // 2 or 130, depending on whether make has just reaped its child
@@ -132,7 +135,7 @@ func TestSignalsThatTheCommandSendsItself(t *testing.T) {
 	for name, line := range map[string]string{
 		"to itself, in a typed loop": rolloutLoop,
 		"to itself, in a script":     "bash roll.sh",
-		"to the group of timeout":    `sh -c '$LOCK timeout -s INT 1 sleep 1000; echo $? >touched'`,
+		"to the group of timeout":    `sh -c '$LOCK timeout -s INT 3 sleep 1000; echo $? >touched'`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -147,13 +150,30 @@ func TestSignalsThatTheCommandSendsItself(t *testing.T) {
 // Without a lock, timeout would leave the script's group, and the key would reach only the script.
 func TestKeyStopsAScriptWhoseCommandIsTimeout(t *testing.T) {
 	t.Parallel()
-	r := newRollout(t, underRun+" timeout 1000", "dies")
-	r.enter("sh roll.sh")
-	r.awaitWitness(parent(t, r.pid()))
-	r.send(ctrlC)
-	if got := r.finish(); got.hosts != "1" {
-		t.Errorf("got %+v, want only host 1", got)
+	for _, step := range []string{"dies", "cleans-up"} {
+		r := newRollout(t, underRun+" timeout 1000", step)
+		r.enter("sh roll.sh")
+		timeout := parent(t, r.pid())
+		r.awaitWitness(timeout)
+		await.True(t, patience, "timeout waits for its child", func() bool { return timesAsleep(timeout) != "" })
+		r.send(ctrlC)
+		if got := r.finish(); got.hosts != "1" {
+			t.Errorf("%s: got %+v, want only host 1", step, got)
+		}
 	}
+}
+
+// One redlock has lent the terminal. If the other stopped the whole job to get it, the first could not renew its lease.
+func TestPromptDoesNotStopASiblingRedlock(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t, underRun, "carries-on")
+	r.enter(`bash -c '(until [ -e go ]; do sleep 0.05; done; $LOCK.other sh asks 1) & $LOCK sh $STEP 1; exit'`)
+	sibling := redlockOf(t, r.awaitStep())
+	touch(t, r.cmd.Dir+"/go")
+	asker := redlockOf(t, r.pid())
+	t.Cleanup(func() { _ = syscall.Kill(asker, syscall.SIGKILL) })
+	await.True(t, patience, "the redlock that needs the terminal has stopped", func() bool { return stopped(asker) })
+	awaitIdle(t, sibling)
 }
 
 // The command stops because it needs the terminal, and each level above it has to learn that.
@@ -288,6 +308,9 @@ func TestEachCtrlCReachesTheCommandOnce(t *testing.T) {
 			sh.send(ctrlC)
 			sh.expect(fmt.Sprintf("got<%d>", n+1))
 			awaitIdle(t, redlockOf(t, pid))
+			// redlock handles its signals in turn, so it has finished with INT once it has forwarded this one.
+			must(t, syscall.Kill(redlockOf(t, pid), syscall.SIGWINCH))
+			sh.expect("resized")
 			forwarded := time.Now()
 			await.True(t, patience, "a key is no longer a repetition", func() bool { return time.Since(forwarded) > 100*time.Millisecond })
 		}
@@ -333,7 +356,7 @@ func TestHangUpStopsTheCallerAsWithoutALock(t *testing.T) {
 				script := parent(t, step)
 				r.pty.Close()
 				await.True(t, patience, "the script and its step have ended", func() bool { return !alive(script) && !alive(step) })
-				awaitNoLease(t, sharedNodes(t), r.lockName())
+				r.awaitRelease()
 				return r.read("touched")
 			})
 		})

@@ -119,8 +119,8 @@ func (k *Keyboard) collect() {
 	}
 }
 
-// record notes sig if a key can have caused it. A signal to a job in the background comes from a program, which
-// expects an exit code.
+// record notes sig if a key can have caused it. If our job was started in the background and is still there, the
+// signal comes from a program, which expects an exit code.
 func (k *Keyboard) record(sig unix.Signal) {
 	isKey := sig == unix.SIGINT || sig == unix.SIGQUIT
 	if isKey && !signal.Ignored(sig) && (k.getsKeys || k.tty.isOurs()) {

@@ -5,7 +5,6 @@ package supervise
 import (
 	"os"
 	"os/signal"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -20,14 +19,28 @@ type relay struct {
 	// forwarded counts the signals that we have sent to the group ourselves, and that are not yet reported.
 	forwarded map[unix.Signal]int
 
-	// ownsGroup is true if the command would have left its caller's process group, as an interactive shell and
-	// timeout(1) do. The signals in its group are then its own business, unless it dies of one.
-	ownsGroup bool
-	// inspections fires when ownsGroup is to be updated. A command may have ended by the time of its last signal.
+	kind commandKind
+	// inspections fires when kind is to be updated. A command may have ended by the time of its last signal.
 	inspections <-chan time.Time
-	// withheld are the signals that were not passed up because of ownsGroup.
-	withheld []unix.Signal
+	// withheld is the last signal in the group of a likeTimeout command, or 0.
+	withheld unix.Signal
 }
+
+// commandKind singles out the programs that would have left their caller's process group without us. The command
+// leads a group already, so their setpgid has no visible effect. However, they also ignore the signals that could
+// stop them in the background.
+type commandKind int
+
+const (
+	ordinary commandKind = iota
+	// interactiveShell keeps the keys to itself.
+	interactiveShell
+	// likeTimeout may signal its own group, so only its end shows whether a signal came from a key.
+	likeTimeout
+)
+
+// timeoutCodes is the first of the exit codes that timeout(1) uses for itself and for signals.
+const timeoutCodes = 124
 
 // ownCopyTimeout bounds the wait for a signal that we have sent to our own group.
 const ownCopyTimeout = 5 * time.Second
@@ -50,12 +63,29 @@ func (r *relay) expect(sig unix.Signal) {
 	}
 }
 
-// inspect updates ownsGroup. The command leads a group already, so its own setpgid has no visible effect. However, a
-// program that changes its group also ignores the signals that could stop it in the background.
+// inspect updates r.kind while the command lives.
 func (r *relay) inspect(command int) {
-	if ignored, ok := ignoredSignals(command); ok {
-		r.ownsGroup = ignored&maskOf(unix.SIGTTOU) != 0 && ignored&(maskOf(unix.SIGTSTP)|maskOf(unix.SIGTTIN)) != 0
+	ignored, ok := ignoredSignals(command)
+	if !ok {
+		return
 	}
+	ours, _ := ignoredSignals(os.Getpid())
+	inherited := ours & maskOf(unix.SIGTTIN) // under tmux, for example
+	ignores := func(sig unix.Signal) bool { return ignored&^inherited&maskOf(sig) != 0 }
+	switch {
+	case ignores(unix.SIGTTOU) && ignores(unix.SIGTSTP):
+		r.kind = interactiveShell
+	case ignores(unix.SIGTTOU) && ignores(unix.SIGTTIN):
+		r.kind = likeTimeout
+	default:
+		r.kind = ordinary
+	}
+}
+
+// wasInterrupted reports whether a likeTimeout command has failed because of r.withheld, rather than timed out.
+func (r *relay) wasInterrupted(status unix.WaitStatus) bool {
+	failed := status.ExitStatus() > 0 && status.ExitStatus() < timeoutCodes
+	return r.withheld != 0 && (failed || status.Signal() == r.withheld)
 }
 
 // lendTerminal gives the command the terminal if our job has it, and reports whether it did.
@@ -83,8 +113,8 @@ func (s *Supervisor) endRelay() {
 	for _, sig := range s.relay.witness.dismiss() {
 		s.handleWitnessed(sig)
 	}
-	if s.status != nil && s.status.Signaled() && slices.Contains(s.relay.withheld, s.status.Signal()) {
-		s.passUp(s.status.Signal())
+	if s.status != nil && s.relay.wasInterrupted(*s.status) {
+		s.passUp(s.relay.withheld)
 	}
 	s.relay = relay{}
 }
@@ -99,9 +129,9 @@ func (s *Supervisor) handleWitnessed(sig unix.Signal) {
 	case r.forwarded[sig] > 0:
 		r.forwarded[sig]--
 	case sig == unix.SIGHUP && isControllingTerminal(s.tty.fd): // no hang-up, so probably a request to reload
-	case r.ownsGroup:
-		r.withheld = append(r.withheld, sig)
-	default:
+	case r.kind == likeTimeout:
+		r.withheld = sig
+	case r.kind == ordinary:
 		s.passUp(sig)
 	}
 }

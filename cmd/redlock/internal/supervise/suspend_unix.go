@@ -30,7 +30,7 @@ func (s *Supervisor) handleStop(sig unix.Signal) {
 		s.child.signal(unix.SIGCONT, scopeGroup)
 		return
 	}
-	s.suspend(forTerminal && s.tty != nil)
+	s.suspend(forTerminal && s.tty != nil && !s.tty.lentBySibling())
 }
 
 // suspend stops the whole tree, and then this process. The lease is not renewed while we are stopped, so if one

@@ -65,6 +65,15 @@ func (t *terminal) foreground(group int) bool {
 // isOurs reports whether our job has the terminal.
 func (t *terminal) isOurs() bool { return t != nil && t.foreground(t.job) }
 
+// lentBySibling reports whether another redlock in our job has lent the terminal to its command, as under make -j.
+func (t *terminal) lentBySibling() bool {
+	group, _ := unix.IoctlGetInt(t.fd, unix.TIOCGPGRP)
+	command, _ := readProcess(group)
+	guardian, _ := readProcess(command.parent)
+	redlock, ok := readProcess(guardian.parent)
+	return ok && guardian.name == guardianName && redlock.group == t.job
+}
+
 // lendAtStart reports whether the command is to start in the foreground, and records that.
 func (t *terminal) lendAtStart() bool {
 	if !t.isExclusive() || !t.isOurs() {
