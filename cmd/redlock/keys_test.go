@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
 	"strings"
 	"syscall"
@@ -128,6 +129,23 @@ func TestKeyStopsAScriptWhoseParentHasDied(t *testing.T) {
 		await.True(t, patience, "the script has ended", func() bool { return !alive(script) })
 		return r.read("touched")
 	})
+}
+
+// When the caller dies, the user's shell takes the terminal. If redlock took it back from the command at the same
+// moment, the shell could lose it and exit. So a command gets some time to die before the caller learns of the key.
+func TestCallerGetsAKeyLaterThanTheCommand(t *testing.T) {
+	t.Parallel()
+	r := newRollout(t, underRun, "carries-on")
+	r.enter("sh roll.sh")
+	r.awaitStep()
+	pressed := time.Now()
+	r.send(ctrlBackslash) // sh dies of this one without waiting for its child
+	r.expect("ready> ")
+	if took := time.Since(pressed); took < 70*time.Millisecond {
+		t.Errorf("the caller died after %v, while the command still had the terminal", took)
+	}
+	must(t, os.Remove(r.cmd.Dir+"/busy"))
+	r.awaitRelease()
 }
 
 func TestSignalsThatTheCommandSendsItself(t *testing.T) {

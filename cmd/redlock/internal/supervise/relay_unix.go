@@ -19,6 +19,10 @@ type relay struct {
 	// forwarded counts the signals that we have sent to the group ourselves, and that are not yet reported.
 	forwarded map[unix.Signal]int
 
+	// pending are the signals to pass up when due fires, or when the command ends.
+	pending []unix.Signal
+	due     <-chan time.Time
+
 	kind commandKind
 	// inspections fires when kind is to be updated. A command may have ended by the time of its last signal.
 	inspections <-chan time.Time
@@ -41,6 +45,11 @@ const (
 
 // timeoutCodes is the first of the exit codes that timeout(1) uses for itself and for signals.
 const timeoutCodes = 124
+
+// passUpDelay gives the command time to die of a signal, so that we have taken the terminal back before our caller dies
+// too. The user's shell then takes the terminal, and exits if we take it away again. Checking first is not enough,
+// because the check and the change are two system calls.
+const passUpDelay = 70 * time.Millisecond
 
 // ownCopyTimeout bounds the wait for a signal that we have sent to our own group.
 const ownCopyTimeout = 5 * time.Second
@@ -114,8 +123,9 @@ func (s *Supervisor) endRelay() {
 		s.handleWitnessed(sig)
 	}
 	if s.status != nil && s.relay.wasInterrupted(*s.status) {
-		s.passUp(s.relay.withheld)
+		s.relay.pending = append(s.relay.pending, s.relay.withheld)
 	}
+	s.passUp()
 	s.relay = relay{}
 }
 
@@ -132,16 +142,22 @@ func (s *Supervisor) handleWitnessed(sig unix.Signal) {
 	case r.kind == likeTimeout:
 		r.withheld = sig
 	case r.kind == ordinary:
-		s.passUp(sig)
+		r.pending = append(r.pending, sig)
+		if r.due == nil {
+			r.due = time.After(passUpDelay)
+		}
 	}
 }
 
-// passUp sends sig to our own group.
-func (s *Supervisor) passUp(sig unix.Signal) {
-	_ = unix.Kill(0, sig)
-	if !signal.Ignored(sig) {
-		s.dropOwnCopy(sig)
+// passUp sends the pending signals to our own group.
+func (s *Supervisor) passUp() {
+	for _, sig := range s.relay.pending {
+		_ = unix.Kill(0, sig)
+		if !signal.Ignored(sig) {
+			s.dropOwnCopy(sig)
+		}
 	}
+	s.relay.pending, s.relay.due = nil, nil
 }
 
 // dropOwnCopy takes sig out of the Job's signals, because the command has received it already.

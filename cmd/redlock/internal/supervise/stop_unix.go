@@ -129,6 +129,8 @@ func (s *Supervisor) awaitGone(limit func() time.Time) bool {
 			s.record(r)
 		case sig := <-s.relay.reports:
 			s.handleWitnessed(sig)
+		case <-s.relay.due:
+			s.passUp()
 		case sig := <-s.job.Signals:
 			if signals.IsEnding(sig) && !s.job.IsReload(sig) {
 				s.endRequested = true

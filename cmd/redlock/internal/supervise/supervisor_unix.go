@@ -156,6 +156,8 @@ func (s *Supervisor) run() error {
 			}
 		case sig := <-s.relay.reports:
 			s.handleWitnessed(sig)
+		case <-s.relay.due:
+			s.passUp()
 		case <-s.relay.inspections:
 			s.relay.inspect(s.child.pid)
 		case sig := <-s.job.Signals:
