@@ -12,5 +12,5 @@ elif grep -qs '^NoNewPrivs:.1' /proc/self/status; then
 	echo "LEFT OUT: the tests with a setuid program. To get them, run make test-race without no_new_privs."
 fi
 if ! unshare --pid --mount-proc --kill-child true 2>/dev/null; then
-	echo "LEFT OUT: the tests of redlock as process 1. To get them, run make test-race on Linux with the right to create PID namespaces."
+	echo "LEFT OUT: the tests of redlock as process 1 and without a shell. To get them, run make test-race on Linux with the right to create PID and mount namespaces."
 fi
