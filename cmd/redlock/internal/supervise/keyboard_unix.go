@@ -104,8 +104,8 @@ func (k *Keyboard) commandEnded(status unix.WaitStatus, forwarded bool) {
 	}
 	k.collect()
 	sig := status.Signal() // -1 after an exit
-	// A program that reads Ctrl-C as input, such as sudo, raises the signal itself. That only matters to an interactive
-	// shell, which gives the same exit code either way.
+	// A program that reads Ctrl-C as input may raise the signal itself, and no witness sees that. An interactive shell
+	// ends its loop only if we die of it too. It reports the same exit code either way.
 	raised := !forwarded && k.tty.job == unix.Getpid() && !k.tty.noJobControl
 	if raised {
 		k.record(sig)

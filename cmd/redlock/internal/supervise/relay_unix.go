@@ -30,9 +30,9 @@ type relay struct {
 	withheld unix.Signal
 }
 
-// commandKind singles out the programs that would have left their caller's process group without us. The command
-// leads a group already, so their setpgid has no visible effect. However, they also ignore the signals that could
-// stop them in the background.
+// commandKind identifies the programs that normally move into a process group of their own, where signals do not reach
+// their caller. We cannot see that move, because the command leads a group already. Instead we recognise them by the
+// job-control signals that they ignore.
 type commandKind int
 
 const (
@@ -43,12 +43,12 @@ const (
 	likeTimeout
 )
 
-// timeoutCodes is the first of the exit codes that timeout(1) uses for itself and for signals.
-const timeoutCodes = 124
+// firstTimeoutCode is the lowest of the exit codes that timeout(1) uses for itself and for signals.
+const firstTimeoutCode = 124
 
-// passUpDelay gives the command time to die of a signal, so that we have taken the terminal back before our caller dies
-// too. The user's shell then takes the terminal, and exits if we take it away again. Checking first is not enough,
-// because the check and the change are two system calls.
+// passUpDelay gives the command time to die of a signal, so that we take the terminal back before our caller gets the
+// signal. When the caller dies, the user's shell takes the terminal. If we took it back just after that, the shell
+// could not read its input and would exit. takeBack's check does not prevent this, because it is not atomic.
 const passUpDelay = 70 * time.Millisecond
 
 // ownCopyTimeout bounds the wait for a signal that we have sent to our own group.
@@ -93,7 +93,7 @@ func (r *relay) inspect(command int) {
 
 // wasInterrupted reports whether a likeTimeout command has failed because of r.withheld, rather than timed out.
 func (r *relay) wasInterrupted(status unix.WaitStatus) bool {
-	failed := status.ExitStatus() > 0 && status.ExitStatus() < timeoutCodes
+	failed := status.ExitStatus() > 0 && status.ExitStatus() < firstTimeoutCode
 	return r.withheld != 0 && (failed || status.Signal() == r.withheld)
 }
 
