@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +16,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/locktest"
 	"example.com/redlock/memnode"
+	"example.com/redlock/quorum"
 )
 
 // storedOn returns the keys of all nodes, and their values.
@@ -68,14 +69,9 @@ func comparePingWithAcquire(t *testing.T, bestEffort bool, faults ...func(*memno
 		fault(s.Nodes[i])
 	}
 	lk := s.Open(t, &redlock.Options{BestEffort: bestEffort, FailFast: true})
-	before := storedOn(s)
 	probe, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer cancel()
 	pingErr := lk.Ping(probe)
-	time.Sleep(time.Hour)
-	if after := storedOn(s); !maps.Equal(before, after) {
-		t.Errorf("Ping changed the nodes from %q to %q", before, after)
-	}
 	_, acquireErr := lk.TryAcquire(t.Context(), "job", nil)
 	for _, kind := range []error{nil, redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrUndeclared} {
 		if errors.Is(pingErr, kind) != errors.Is(acquireErr, kind) {
@@ -84,41 +80,214 @@ func comparePingWithAcquire(t *testing.T, bestEffort bool, faults ...func(*memno
 	}
 }
 
-func TestPingThroughAQuarantine(t *testing.T) {
-	for _, keepData := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			_, s := locktest.New(t, 1, nil)
-			lk := s.Open(t, nil)
-			wantPing(t, lk, nil)
-			synctest.Wait()
-			s.Nodes[0].Restart(keepData)
-			wantNotBegun := func(want bool) {
-				t.Helper()
-				err := lk.Ping(t.Context())
-				if !errors.Is(err, redlock.ErrQuarantined) || strings.Contains(err.Error(), "may not begin until a client asks for a lock") != want {
-					t.Fatalf("Ping = %v, want ErrQuarantined; not begun: %v", err, want)
+// A prober returns the function with which a service checks its connection.
+type prober func(*testing.T, *locktest.Service) func() error
+
+// longLived pings through one Locker.
+func longLived(t *testing.T, s *locktest.Service) func() error {
+	lk := s.Open(t, nil)
+	return func() error { return lk.Ping(t.Context()) }
+}
+
+// shortLived pings in a new process each time, which exits without Close, as after log.Fatal.
+func shortLived(t *testing.T, s *locktest.Service) func() error {
+	return func() error {
+		var clients []quorum.Node
+		for _, n := range s.Nodes {
+			clients = append(clients, n.Client())
+		}
+		b, err := quorum.New(clients, &quorum.Config{Logger: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lk, err := redlock.New(b, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		err = lk.Ping(t.Context())
+		for _, c := range clients {
+			_ = c.Close()
+		}
+		_ = lk.Close(t.Context()) // it only ends the goroutines, because no node can be reached
+		return err
+	}
+}
+
+// quarantineTime is a little longer than a quarantine with the default settings.
+const quarantineTime = 47 * time.Second
+
+// wantReadyAfterQuarantine probes at the given interval. The first probe must begin the quarantine, and the
+// first probe after its end must succeed.
+func wantReadyAfterQuarantine(t *testing.T, probe func() error, interval time.Duration) {
+	t.Helper()
+	began := time.Now()
+	for {
+		sent := time.Since(began)
+		err := probe()
+		if err == nil && time.Since(began) > 45*time.Second {
+			return
+		}
+		if !errors.Is(err, redlock.ErrQuarantined) || sent > quarantineTime {
+			t.Fatalf("after %v, Ping = %v", sent, err)
+		}
+		time.Sleep(interval)
+	}
+}
+
+// inEachStyleOfProbing runs test on a fake clock, for each kind of prober and interval.
+func inEachStyleOfProbing(t *testing.T, test func(*testing.T, prober, time.Duration)) {
+	for name, p := range map[string]prober{"longLived": longLived, "shortLived": shortLived} {
+		for _, interval := range []time.Duration{4 * time.Second, time.Minute} {
+			t.Run(fmt.Sprint(name, ",every=", interval), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) { test(t, p, interval) })
+			})
+		}
+	}
+}
+
+// wantLockNow checks that a client that has not pinged gets a lock without waiting.
+func wantLockNow(t *testing.T, s *locktest.Service) {
+	t.Helper()
+	if _, err := s.Open(t, &redlock.Options{FailFast: true}).TryAcquire(t.Context(), "job", nil); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestPingBecomesReadyAfterARestart(t *testing.T) {
+	for _, c := range []struct{ restarted, nodes int }{{1, 1}, {2, 3}, {3, 3}} {
+		for _, keepData := range []bool{false, true} {
+			t.Run(fmt.Sprint(c.restarted, "of", c.nodes, ",keepData=", keepData), func(t *testing.T) {
+				inEachStyleOfProbing(t, func(t *testing.T, newProbe prober, interval time.Duration) {
+					operator, s := locktest.New(t, c.nodes, nil)
+					_ = operator.Close(t.Context())
+					probe := newProbe(t, s)
+					for range 2 {
+						if err := probe(); err != nil {
+							t.Fatal(err)
+						}
+						time.Sleep(time.Minute)
+						for _, n := range s.Nodes[:c.restarted] {
+							n.Delay(5 * time.Millisecond)
+							n.Restart(keepData)
+						}
+						wantReadyAfterQuarantine(t, probe, interval)
+					}
+					wantLockNow(t, s)
+				})
+			})
+		}
+	}
+}
+
+func TestPingBecomesReadyWithoutInit(t *testing.T) {
+	inEachStyleOfProbing(t, func(t *testing.T, newProbe prober, interval time.Duration) {
+		s := &locktest.Service{Nodes: []*memnode.Node{memnode.New("new")}}
+		wantReadyAfterQuarantine(t, newProbe(t, s), interval)
+		wantLockNow(t, s)
+	})
+}
+
+// The quarantine of a minority must pass too, or the next restart would stop all locks.
+func TestPingStaysReadyThroughARollingRestart(t *testing.T) {
+	inEachStyleOfProbing(t, func(t *testing.T, newProbe prober, interval time.Duration) {
+		operator, s := locktest.New(t, 3, nil)
+		_ = operator.Close(t.Context())
+		probe := newProbe(t, s)
+		for _, n := range s.Nodes {
+			n.Restart(false)
+			for began := time.Now(); time.Since(began) < quarantineTime+interval; time.Sleep(interval) {
+				if err := probe(); err != nil {
+					t.Fatalf("%v after the restart of %s: %v", time.Since(began), n.Name(), err)
 				}
 			}
-			wantNotBegun(true)
-			time.Sleep(time.Hour)
-			wantNotBegun(true)
+		}
+		wantLockNow(t, s)
+	})
+}
 
-			// A short-lived client begins the quarantine, and is gone when its time is over.
-			job := s.Open(t, &redlock.Options{FailFast: true})
-			_, err := job.TryAcquire(t.Context(), "job", nil)
-			if err = errors.Join(err, job.Close(t.Context())); !errors.Is(err, redlock.ErrQuarantined) {
-				t.Fatalf("TryAcquire = %v, want ErrQuarantined", err)
+func TestPingTakesOneRoundTripExceptAtTheEndsOfAQuarantine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 10 * time.Millisecond
+		_, s := locktest.New(t, 1, nil)
+		s.Nodes[0].Delay(roundTrip)
+		lk := s.Open(t, nil)
+		for _, want := range []error{nil, redlock.ErrQuarantined} {
+			wantPing(t, lk, want)
+			began := time.Now()
+			wantPing(t, lk, want)
+			if took := time.Since(began); took != roundTrip {
+				t.Errorf("Ping took %v to return %v, want %v", took, want, roundTrip)
 			}
-			time.Sleep(40 * time.Second)
-			wantNotBegun(false)
-			time.Sleep(10 * time.Second)
-			wantPing(t, s.Open(t, &redlock.Options{CounterOnly: true}), redlock.ErrQuarantined)
-			wantPing(t, lk, nil)
-			if _, err := lk.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: time.Second}); err != nil {
-				t.Fatal(err)
+			s.Nodes[0].Restart(true)
+		}
+	})
+}
+
+func TestPingFailsIfTheQuarantineCannotEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		operator, s := locktest.New(t, 1, nil)
+		_ = operator.Close(t.Context())
+		s.Nodes[0].Restart(false)
+		lk := s.Open(t, &redlock.Options{CounterOnly: true})
+		for range 3 {
+			wantPing(t, lk, redlock.ErrQuarantined)
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestPingWithWrongSettingsConfiguresNoNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		operator, s := locktest.New(t, 3, nil)
+		_ = operator.Close(t.Context())
+		s.Nodes[0].Restart(false)
+		wrong := s.Open(t, &redlock.Options{MaxTTL: 10 * time.Second})
+		for range 3 {
+			wantPing(t, wrong, redlock.ErrMismatch)
+			time.Sleep(time.Minute)
+		}
+		wantPing(t, s.Open(t, nil), nil)
+		s.Nodes[1].Down(true)
+		wantLockNow(t, s)
+	})
+}
+
+func TestInspectingBeginsNoQuarantine(t *testing.T) {
+	for _, keepData := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			operator, s := locktest.New(t, 1, nil)
+			_ = operator.Close(t.Context())
+			pinged := s.Open(t, nil)
+			wantPing(t, pinged, nil)
+			s.Nodes[0].Restart(keepData)
+			before := storedOn(s)
+			for _, lk := range []*redlock.Locker{pinged, s.Open(t, nil)} {
+				lk.Nodes(t.Context())
+				lk.Doctor(t.Context())
+			}
+			if !keepData { // Inspect does check a node that shows the client's own configuration
+				_, _ = s.Open(t, nil).Inspect(t.Context(), "job")
+			}
+			time.Sleep(time.Hour)
+			if after := storedOn(s); !maps.Equal(before, after) {
+				t.Errorf("the nodes have changed from %q to %q", before, after)
 			}
 		})
 	}
+}
+
+func TestPingWithBestEffortIsReadyAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &locktest.Service{Nodes: []*memnode.Node{memnode.New("new")}}
+		lk := s.Open(t, &redlock.Options{BestEffort: true})
+		for _, keepData := range []bool{false, true, false} {
+			wantPing(t, lk, nil)
+			if stored := storedOn(s); len(stored) > 0 {
+				t.Errorf("Ping has stored %q, want nothing", stored)
+			}
+			s.Nodes[0].Restart(keepData)
+		}
+	})
 }
 
 func TestPingAfterADurableNodeRestarts(t *testing.T) {

@@ -59,6 +59,8 @@ type helloState struct {
 	lastSent monotime.Instant
 	// firstDone is closed when the first hello has ended, with or without a reply.
 	firstDone chan struct{}
+	// nextDone, unless nil, is closed when the next hello to start has ended.
+	nextDone chan struct{}
 
 	// failures counts the hellos in a row that have found the node down or read-only.
 	failures int
@@ -98,7 +100,14 @@ func (p *peer) startHello() {
 	state.inFlight = true
 	state.repeat = false
 	state.newRecord = ""
-	go p.runHello(h)
+	done := state.nextDone
+	state.nextDone = nil
+	go func() {
+		p.runHello(h)
+		if done != nil {
+			close(done)
+		}
+	}()
 }
 
 // startHelloIfDue sends a hello to a node that is about to be used, if the link is not ready or

@@ -95,10 +95,11 @@ func TestPingCountsAServerOnce(t *testing.T) {
 		}
 		synctest.Wait()
 		c.nodes[0].Restart(false)
-		_ = b.ping(t.Context())
-		time.Sleep(time.Minute)
-		if keys := c.nodes[0].Keys(); len(keys) > 0 {
-			t.Errorf("ping has stored %q, want nothing", keys)
+		for range 2 { // at the beginning of the quarantine, and after its time
+			if err := b.ping(t.Context()); err == nil {
+				t.Error("ping has succeeded with one server of three")
+			}
+			time.Sleep(time.Minute)
 		}
 	})
 }

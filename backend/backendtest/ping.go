@@ -73,18 +73,13 @@ func pingSilent(f *fixture) {
 	f.awaitPing(lk)
 }
 
-// pingRefused checks that Ping predicts each refusal, and leaves new nodes new.
+// pingRefused checks that Ping predicts each refusal.
 func pingRefused(f *fixture) {
 	f.need("Harness.Refusals", len(f.harness.Refusals) > 0)
 	for _, reason := range slices.Sorted(maps.Keys(f.harness.Refusals)) {
 		b, want := f.harness.Refusals[reason](f.T)
 		b = f.adopt(b)
-		before := b.Nodes(f.Context())
 		f.wantErr(reason+": Ping", f.locker(b).Ping(f.Context()), want)
-		after := b.Nodes(f.Context())
-		if slices.ContainsFunc(before, isNew) && !slices.ContainsFunc(after, isNew) {
-			f.Errorf("%s: Ping changed the nodes from %+v to %+v", reason, before, after)
-		}
 		r := f.try()
 		r.MaxAttempts = 1
 		f.eventually(reason+": Acquire fails in the same way", func() bool {
@@ -96,5 +91,3 @@ func pingRefused(f *fixture) {
 		})
 	}
 }
-
-func isNew(s backend.NodeState) bool { return s.Standing == "new" }

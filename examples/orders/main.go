@@ -55,13 +55,15 @@ func open(redis string, bestEffort bool) (*redlock.Locker, error) {
 	return redlock.Open(context.Background(), []string{redis}, &redlock.Options{BestEffort: bestEffort})
 }
 
-// checkConnection exits if the store is unusable. It tolerates a quarantine, which may not end unless a
-// client asks for a lock.
+// checkConnection waits for the end of a quarantine, and exits if the store is unusable for another reason.
 func checkConnection(lk *redlock.Locker) {
 	ctx := context.Background() // Ping gives up by itself after a few seconds
-	if err := lk.Ping(ctx); errors.Is(err, redlock.ErrQuarantined) {
-		log.Print(err)
-	} else if err != nil {
+	err := lk.Ping(ctx)
+	for errors.Is(err, redlock.ErrQuarantined) { // the Locker logs why, and for how long
+		time.Sleep(time.Second)
+		err = lk.Ping(ctx)
+	}
+	if err != nil {
 		log.Fatal(err)
 	}
 }

@@ -49,7 +49,7 @@ func TestPingFailsWhileTheServerRefusesWrites(t *testing.T) {
 	}
 }
 
-func TestPingStoresNothingOnANewServer(t *testing.T) {
+func TestPingBeginsAQuarantineOnlyInTheCheckedMode(t *testing.T) {
 	t.Parallel()
 	for bestEffort, want := range map[bool]error{false: redlock.ErrUndeclared, true: nil} {
 		rs := start(t, 1)
@@ -57,9 +57,8 @@ func TestPingStoresNothingOnANewServer(t *testing.T) {
 		if err := lk.Ping(t.Context()); !errors.Is(err, want) {
 			t.Errorf("BestEffort %v: Ping = %v, want %v", bestEffort, err, want)
 		}
-		closeLocker(t, lk)
-		if keys := rs.sum(t, "DBSIZE"); keys != 0 {
-			t.Errorf("BestEffort %v: the server has %d keys, want none", bestEffort, keys)
+		if keys := rs.sum(t, "DBSIZE"); (keys == 0) != bestEffort {
+			t.Errorf("BestEffort %v: the server has %d keys", bestEffort, keys)
 		}
 	}
 }

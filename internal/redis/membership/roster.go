@@ -10,7 +10,7 @@
 //	fitness.go           the server's version, role and settings
 //	epoch.go             its configuration; upgrade.go recognises the form that protocol 1 stored
 //	durable.go           the hello itself, which verifies a node that is marked as durable
-//	predict.go           what a hello would find, without changing the node
+//	ping.go              the read-only hello behind Locker.Ping
 //
 // Its quarantine:
 //
