@@ -43,7 +43,7 @@ type Backend interface {
 	// Nodes returns the state of every node, including whether it accepts this client's
 	// configuration. It changes nothing in the store. Locker.Ping calls it too, and succeeds if most
 	// nodes have no error. Redlock's own backends answer a Ping through ctx and return no states, so
-	// a wrapper must pass ctx on.
+	// a wrapper must pass ctx on. Only such a call can begin a quarantine.
 	Nodes(ctx context.Context) []NodeState
 	// Doctor checks every node and suggests a fix for each problem. Except on Redis,
 	// it also takes and releases a test lock. The findings come in the order of the

@@ -5,8 +5,8 @@ import "example.com/redlock/internal/redis/protocol"
 // A hello may begin a quarantine, and the client that ends the quarantine of a blank node stores its own
 // configuration there. An operator who only inspects a lock may well have the wrong settings. So a backend
 // that has never been asked for a lock sends a read-only hello instead, unless the nodes have shown that its
-// settings are right. A read-only hello gives the node no vote, but inspections,
-// breaks and releases need none.
+// settings are right. A read-only hello gives the node no vote, but inspections, breaks and releases need none.
+// A ping that finds a quarantine counts as a request for a lock.
 
 // onlyInspects reports whether the backend sends only read-only hellos. A best-effort backend sends regular hellos,
 // because in that mode they store nothing.
