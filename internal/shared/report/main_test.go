@@ -35,6 +35,8 @@ var errDown = errors.New("down")
 type fixture struct {
 	*testing.T
 	lk *redlock.Locker
+	// log is what lk has logged.
+	log testaid.Buffer
 	// rival uses the same store, and has no Observer.
 	rival *redlock.Locker
 	// nodes is nil on the driver engine.
@@ -59,7 +61,7 @@ func onQuorum(t *testing.T, test func(*fixture)) {
 		rival, service := locktest.New(t, 3, nil)
 		f.rival = rival
 		f.nodes = service.Nodes
-		f.lk = service.Open(t, &redlock.Options{Observer: f.observe})
+		f.lk = service.Open(t, f.options())
 		test(f)
 	})
 }
@@ -68,14 +70,18 @@ func onDriver(t *testing.T, test func(*fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{T: t}
 		service := &memstore.Service{}
-		f.rival = f.openDriver(service, nil)
-		f.lk = f.openDriver(service, f.observe)
+		f.rival = f.openDriver(service, &redlock.Options{})
+		f.lk = f.openDriver(service, f.options())
 		test(f)
 	})
 }
 
-func (f *fixture) openDriver(service *memstore.Service, observer redlock.Observer) *redlock.Locker {
-	config, err := driver.Configure(&redlock.Options{Observer: observer})
+func (f *fixture) options() *redlock.Options {
+	return &redlock.Options{Observer: f.observe, Logger: slog.New(slog.NewTextHandler(&f.log, nil))}
+}
+
+func (f *fixture) openDriver(service *memstore.Service, o *redlock.Options) *redlock.Locker {
+	config, err := driver.Configure(o)
 	f.is(err, nil)
 	lk, err := driver.NewLocker(&memstore.Client{Service: service, Way: f.intercept}, config)
 	f.is(err, nil)

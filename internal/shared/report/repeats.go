@@ -3,6 +3,7 @@ package report
 import (
 	"log/slog"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -10,7 +11,7 @@ import (
 const (
 	// checkInterval is how often a topic is checked. A topic ends if it has had no record since the last check.
 	checkInterval = 10 * time.Second
-	// While a topic is active, its repeats are summarized in reminders. The interval between reminders
+	// While a topic is active, some of its repeats are written as reminders. The interval between reminders
 	// doubles from the minimum to the maximum.
 	minReminderInterval = time.Minute
 	maxReminderInterval = 10 * time.Minute
@@ -24,11 +25,14 @@ const (
 )
 
 // repeatFilter suppresses repeated log messages, so that the log's volume does not grow with the number
-// of callers and locks. It writes the first record with a given message immediately. When the topic ends
-// or a reminder is due, it writes the latest repeat together with the number of repeats.
+// of callers and locks. It writes the first record with a given message immediately, and likewise the first
+// one after a reminder is due. When the topic ends, it writes the latest repeat. Each line counts the repeats
+// that it stands for.
 //
-// All records about a node form one topic, whose repeats stay in order, so that the last line about a
-// flapping node shows its final state. Every other message is a separate topic.
+// A line that is written late may describe a trouble that is over, so its message begins with "earlier". The
+// exception is a node's state, whose every change is logged. All records about a node form one topic, whose
+// repeats stay in order, so that the last line about a flapping node shows its final state. Every other
+// message is a separate topic.
 type repeatFilter struct {
 	write func(slog.Record)
 
@@ -77,6 +81,30 @@ type repeat struct {
 	count  int
 }
 
+// record returns the latest repeat, with the count if it stands for several.
+func (e repeat) record() slog.Record {
+	if e.count > 1 {
+		e.latest.AddAttrs(slog.Int("repeats", e.count))
+	}
+	return e.latest
+}
+
+// isNodeState reports whether r says how a node is from now on, such as "node does not answer" or "node votes again".
+func isNodeState(r slog.Record) bool { return strings.HasPrefix(r.Message, "redlock: node ") }
+
+// isRecovery reports whether r says that a node's trouble is over.
+func isRecovery(r slog.Record) bool { return isNodeState(r) && strings.HasSuffix(r.Message, " again") }
+
+// markedLate returns r as it is written after having been held back. The time is an attribute, because the default
+// logger ignores that of the record.
+func markedLate(r slog.Record) slog.Record {
+	if !isNodeState(r) {
+		r.Message = "redlock: earlier: " + strings.TrimPrefix(r.Message, "redlock: ")
+	}
+	r.AddAttrs(slog.Time("at", r.Time))
+	return r
+}
+
 func topicOf(r slog.Record) topicKey {
 	key := topicKey{message: r.Message}
 	r.Attrs(func(a slog.Attr) bool {
@@ -104,23 +132,37 @@ func (f *repeatFilter) add(r slog.Record) {
 	} else {
 		t.active = true
 	}
-	history := t.messages[r.Message]
-	if history.shouldWrite(key) {
-		t.messages[r.Message] = messageHistory{history.written + 1, time.Now()}
-		f.writeRepeats(t)
-		f.write(r)
-		return
-	}
-	t.messages[r.Message] = messageHistory{history.written, time.Now()}
 	next := repeat{latest: r, count: 1}
 	if i := slices.IndexFunc(t.repeats, func(e repeat) bool { return e.latest.Message == r.Message }); i >= 0 {
 		next.count += t.repeats[i].count
 		t.repeats = slices.Delete(t.repeats, i, i+1)
 	}
-	t.repeats = append(t.repeats, next)
+	if t.admit(key, r.Message) {
+		f.writeRepeats(t)
+		f.writeInOrder(next.record())
+	} else {
+		t.repeats = append(t.repeats, next)
+	}
 }
 
-// check ends t if it has been idle, and otherwise writes a reminder if one is due. It runs every checkInterval.
+// admit notes a record with this message, and reports whether it is written now, as news or as a reminder.
+func (t *topic) admit(key topicKey, message string) bool {
+	now := time.Now()
+	history := t.messages[message]
+	if history.shouldWrite(key) {
+		t.messages[message] = messageHistory{history.written + 1, now}
+		return true
+	}
+	t.messages[message] = messageHistory{history.written, now}
+	if now.Before(t.nextReminder) {
+		return false
+	}
+	t.reminderInterval = min(2*t.reminderInterval, maxReminderInterval)
+	t.nextReminder = now.Add(t.reminderInterval)
+	return true
+}
+
+// check ends t if it has been idle. It runs every checkInterval.
 func (f *repeatFilter) check(key topicKey, t *topic) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -133,11 +175,6 @@ func (f *repeatFilter) check(key topicKey, t *topic) {
 	}
 	t.active = false
 	t.timer.Reset(checkInterval)
-	if now := time.Now(); !now.Before(t.nextReminder) {
-		f.writeRepeats(t)
-		t.reminderInterval = min(2*t.reminderInterval, maxReminderInterval)
-		t.nextReminder = now.Add(t.reminderInterval)
-	}
 }
 
 // flush ends all topics.
@@ -157,10 +194,20 @@ func (f *repeatFilter) end(key topicKey, t *topic) {
 
 func (f *repeatFilter) writeRepeats(t *topic) {
 	for _, e := range t.repeats {
-		if e.count > 1 {
-			e.latest.AddAttrs(slog.Int("repeats", e.count))
-		}
-		f.write(e.latest)
+		f.writeInOrder(markedLate(e.record()))
 	}
 	t.repeats = nil
+}
+
+// writeInOrder writes r. A node's recovery must come after the troubles that it ends, so the repeats that are about
+// no node, such as callers' waits, are written first.
+func (f *repeatFilter) writeInOrder(r slog.Record) {
+	if isRecovery(r) {
+		for key, t := range f.topics {
+			if key.node == "" {
+				f.writeRepeats(t)
+			}
+		}
+	}
+	f.write(r)
 }
