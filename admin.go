@@ -85,7 +85,7 @@ func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 type InitOptions = backend.InitOptions
 
 // Init prepares a new store, like the command "redlock init". The returned error joins the errors
-// of all nodes that do not vote. If a node is unreachable or a replica, Init first retries for
+// of all nodes. If a node is unreachable or a replica, Init first retries for
 // [Options.ConnectWait], unless [Options.FailFast] is set.
 //
 // On Redis, call Init only once, when you set up the servers, and never at program start-up. Init
@@ -93,9 +93,11 @@ type InitOptions = backend.InitOptions
 // restarted without its data also looks empty, and initialising it would let it grant a lock that
 // another client still holds.
 //
-// Init detects only some of these cases. An empty node has lost its data if other nodes are in use,
-// and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and the
-// node votes when the quarantine ends.
+// Init detects only some of these cases. If a Locker that knew the node before has already noticed the loss,
+// Init stores the configuration and leaves the quarantine running. That is not an error: the node's state
+// is "quarantined", and Left says when it votes. Otherwise an empty node has lost its data if other nodes are
+// in use, and may have lost it if other nodes do not answer. Init then puts the node in quarantine, and
+// returns [ErrQuarantined].
 //
 // After Init, clients with [Options.BestEffort] must match the configuration too. If that would shut out
 // clients that have used the nodes, Init changes nothing and returns [ErrMismatch], unless Force is set.

@@ -86,7 +86,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
 		return &protocol.CallError{Misplaced: errOnlyBestEffort.Error(), Err: errOnlyBestEffort}
 	case n.sentinels != nil:
 		n.sentinels.adjustPollInterval(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
-	case h.Intent == protocol.IntentDeclareNew:
+	case h.Intent == protocol.IntentDeclareNew, h.Intent == protocol.IntentRestore:
 		if err := n.checkOneServer(ctx); err != nil {
 			return n.explainMode(ctx, callError(notSent(err)))
 		}

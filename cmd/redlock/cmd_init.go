@@ -37,13 +37,14 @@ clients that do not, it changes nothing and exits with 78. Use --force once thos
 have stopped.
 
 Do not run init on Redis from a start-up script. Servers that restarted without their data
-look new, so init would let them grant a lock that another client still holds. Without init,
-they wait until such locks have expired. This wait is called the quarantine.
+look new until a running client notices the loss, so init would let them grant a lock that
+another client still holds. Without init, they wait until such locks have expired. This wait
+is called the quarantine.
 
-If a node is empty while others are in use or unreachable, init assumes that the node has
-lost its data and puts it in quarantine. The node starts voting automatically afterwards.
-Use --force to skip the wait only if you are sure that no client holds a lock that the node
-granted.
+Once a client has noticed the loss, init stores the configuration, leaves the quarantine
+running and exits with 0. An empty node is also put in quarantine if others are in use or
+unreachable. It starts voting automatically afterwards. Use --force to skip the wait only if
+you are sure that no client holds a lock that the node granted.
 
 --durable marks the nodes as keeping all their data, so that they vote immediately after a
 restart. They need appendonly yes, appendfsync always and no-appendfsync-on-rewrite no.
@@ -178,6 +179,9 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 		return printErr
 	}
 	if a.wantsAdvice() {
+		if !f.reconfigure {
+			a.console.Advise(a.advisor().AfterLoss(nodes, a.inspector(lk).Needed(len(nodes))))
+		}
 		a.console.Advise(a.advisor().AfterInit())
 	}
 	return nil

@@ -337,7 +337,7 @@ var usualConf = protocol.Conf{Epoch: 1, Protocol: protocol.Version, N: 3, Q: 2, 
 // hello introduces the client with a conf that usually is the last one.
 func (c *comparison) hello() {
 	c.keys.Namespace = "redlock"
-	c.introduce(pick(c.rnd, protocol.IntentCheck, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentDeclareNew, protocol.IntentDeclareNew, protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentConfirmDurable, protocol.IntentMarkDurable, protocol.IntentMarkDurable, protocol.IntentUnmarkDurable, protocol.IntentUpgrade))
+	c.introduce(pick(c.rnd, protocol.IntentCheck, protocol.IntentCheck, protocol.IntentReadOnly, protocol.IntentDeclareNew, protocol.IntentDeclareNew, protocol.IntentDataLost, protocol.IntentClockJumped, protocol.IntentConfirmDurable, protocol.IntentMarkDurable, protocol.IntentMarkDurable, protocol.IntentUnmarkDurable, protocol.IntentUpgrade, protocol.IntentRestore))
 }
 
 func (c *comparison) introduce(intent protocol.Intent) {
@@ -347,6 +347,9 @@ func (c *comparison) introduce(intent protocol.Intent) {
 	h := protocol.Hello{
 		Keys: c.keys, Conf: conf, Nonce: pick(c.rnd, nonces...), Intent: intent, Suspect: pick(c.rnd, c.shown, c.shown, c.shown, "x"),
 		Record: pick(c.rnd, "", "", records[0], records[1]), OldRecord: pick(c.rnd, append(records, "", "")...),
+	}
+	if intent != protocol.IntentDeclareNew && c.rnd.IntN(4) == 0 {
+		h.LostTTL, h.Need = pick[int64](c.rnd, maxTTL, 2*maxTTL), pick[int64](c.rnd, 0, 3*maxTTL)
 	}
 	got, err := c.node.Hello(c.t.Context(), h)
 	if err != nil && c.restarted { // the end of a connection may be noticed while in use

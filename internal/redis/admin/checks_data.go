@@ -83,7 +83,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 			return inUseFinding(inUse, inUse)
 		}
 		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: f.quarantineTime(n, f.othersConfigured(n))}
-		if f.othersConfigured(n) {
+		if f.othersConfigured(n) || f.lossKnown() {
 			e.Why = membership.WhyLost
 		}
 		return failed(e, f.blankRemedy(n))
@@ -112,6 +112,11 @@ func (f *facts) othersConfigured(n *nodeFacts) bool {
 	})
 }
 
+// lossKnown reports whether a client has seen some node lose its configuration, so that the nodes are not new.
+func (f *facts) lossKnown() bool {
+	return slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return n.last.reply.LostTTL > 0 })
+}
+
 const (
 	remedyWait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " +
 		"if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
@@ -125,6 +130,9 @@ const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run r
 func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.othersConfigured(n) {
 		return "other nodes are in use, so this node has lost its data or was added later: " + remedyWait
+	}
+	if f.lossKnown() {
+		return remedyWait
 	}
 	return remedyDeclare + "; if it has lost its data, acquire any lock, which waits until the quarantine ends"
 }

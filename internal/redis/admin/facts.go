@@ -113,7 +113,7 @@ func (o *Operator) firstProbe(ctx context.Context, n *nodeFacts) {
 // probe sends the node a hello that changes nothing, and times it.
 func (o *Operator) probe(ctx context.Context, m *membership.Member) probe {
 	l := probe{wall: o.Wall(), sent: o.Clock.Now()}
-	l.reply, l.err = wait.Within(ctx, membership.Timeout(m.Node), m.Node.Hello, o.NewHello(protocol.IntentReadOnly))
+	l.reply, l.err = m.SayHello(ctx, o.NewHello(protocol.IntentReadOnly))
 	l.received = o.Clock.Now()
 	return l
 }

@@ -16,7 +16,8 @@ import (
 
 // Init marks nodes as new, so that they vote immediately. That is safe only if no node has ever held a lease. Init
 // therefore reads all nodes first, and marks none if any node has records or cannot be asked. An empty node then
-// begins a quarantine, because it may have lost its data.
+// begins a quarantine, because it may have lost its data. If a client has recorded such a loss, Init also stores the
+// configuration, and the quarantine continues without being an error.
 //
 // Init binds clients with best effort to the configuration, even if a client has stored that by itself. Unless it is
 // forced, it changes nothing if that would shut them out, and binds either all self-stored nodes or none.
@@ -52,6 +53,10 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 		return protocol.IntentDeclareNew
 	})
+	if lostTTL := largestLostTTL(replies); lostTTL > 0 && !opts.Force && !slices.ContainsFunc(states, unusable) {
+		// An unusable node may have the configuration that the others have lost, which need not be ours.
+		states, replies = o.sendAll(ctx, func(i int) protocol.Hello { return o.NewRestoreHello(replies[i], lostTTL) })
+	}
 	binds := opts.Force || !slices.ContainsFunc(states, unusable) // an unusable node may know of more needs, and would stay unbound
 	setsMark := opts.Durable || opts.Forgetful
 	for i, m := range o.Members {
@@ -62,6 +67,8 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		if s.Standing == standingQuarantined {
 			if opts.Force {
 				*s = o.forceVote(ctx, m)
+			} else if isRestored(replies[i]) {
+				s.Err = nil
 			} else if !records && len(silent) > 0 {
 				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", namesWithVerb(silent), s.Err)
 			}
@@ -74,8 +81,25 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		} else if opts.Forgetful && hasRemovableMark(replies[i]) {
 			*s, _ = o.helloAs(ctx, m, protocol.IntentUnmarkDurable)
 		}
+		if s.Standing == standingQuarantined && s.Err == nil {
+			o.Logger.Warn("redlock: node has lost its data, so init leaves its quarantine running", "node", s.Node, "votes_in", s.Left)
+		}
 	}
 	return states
+}
+
+// largestLostTTL returns the largest MaxTTL that any node has recorded as lost, or 0. It applies to all blank nodes,
+// because the client that noticed the loss may have reached only some.
+func largestLostTTL(replies []protocol.HelloReply) (largest int64) {
+	for _, r := range replies {
+		largest = max(largest, r.LostTTL)
+	}
+	return largest
+}
+
+// isRestored reports whether an init has stored our configuration after a loss, and only the quarantine remains.
+func isRestored(r protocol.HelloReply) bool {
+	return r.Standing == protocol.StandingQuarantined && r.LostTTL > 0 && r.Binding()
 }
 
 // bestEffortUseError means that Init or Reconfigure changed nothing because best-effort clients use the nodes. It is an ErrMismatch.
@@ -205,7 +229,11 @@ func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backe
 		}
 	}
 	previous := s.Standing
-	s, _ = o.helloAs(ctx, m, intent)
+	s, r = o.helloAs(ctx, m, intent)
+	if s.Standing == standingQuarantined && isRestored(r) {
+		s.Err = nil
+		return s
+	}
 	if s.Err == nil {
 		s.Standing = previous // "new" tells the operator more than "ok"
 	}

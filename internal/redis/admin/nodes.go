@@ -52,12 +52,17 @@ func (o *Operator) awaitStates(ctx context.Context) []backend.NodeState {
 // helloAll sends each node a hello with its intent, concurrently. It returns their states and
 // replies.
 func (o *Operator) helloAll(ctx context.Context, intent func(i int) protocol.Intent) ([]backend.NodeState, []protocol.HelloReply) {
+	return o.sendAll(ctx, func(i int) protocol.Hello { return o.NewHello(intent(i)) })
+}
+
+// sendAll is helloAll for hellos that differ in more than their intent.
+func (o *Operator) sendAll(ctx context.Context, hello func(i int) protocol.Hello) ([]backend.NodeState, []protocol.HelloReply) {
 	type result struct {
 		state backend.NodeState
 		reply protocol.HelloReply
 	}
 	all := wait.Map(o.Members, func(m *membership.Member) (r result) {
-		r.state, r.reply = o.helloAs(ctx, m, intent(m.Index))
+		r.state, r.reply = o.send(ctx, m, hello(m.Index))
 		return r
 	})
 	replies := collect(all, func(r result) protocol.HelloReply { return r.reply })
@@ -83,8 +88,13 @@ const (
 
 // helloAs sends the node a hello with this intent, and returns its state and its reply.
 func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent protocol.Intent) (backend.NodeState, protocol.HelloReply) {
+	return o.send(ctx, m, o.NewHello(intent))
+}
+
+// send is helloAs for any hello.
+func (o *Operator) send(ctx context.Context, m *membership.Member, h protocol.Hello) (backend.NodeState, protocol.HelloReply) {
 	s := backend.NodeState{Node: m.Node.Name()}
-	reply, err := m.SayHello(ctx, o.NewHello(intent))
+	reply, err := m.SayHello(ctx, h)
 	if err == nil {
 		s.Standing = string(reply.Standing)
 		s.RunID = reply.RunID
@@ -92,8 +102,8 @@ func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent pro
 		s.ByClock = reply.ByClock
 		s.Durable = reply.Durable
 		shown, _ := protocol.ParseGuard(reply.Guard)
-		justDeclared := intent == protocol.IntentDeclareNew && reply.Changed
-		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared
+		justDeclared := h.Intent == protocol.IntentDeclareNew && reply.Changed
+		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared || reply.LostTTL > 0
 		err = m.Judge(reply)
 	}
 	if err == nil && reply.Standing == protocol.StandingQuarantined {

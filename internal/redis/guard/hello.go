@@ -2,6 +2,7 @@ package guard
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -56,10 +57,11 @@ func prepare(s Store, h protocol.Hello) (err error) {
 }
 
 // setDurable sets or deletes the mark of a durable node, and reports whether that was allowed. The node
-// must be voting, and must have a log that records the change.
+// must have a log that records the change. It must also be voting, or init must have restored its configuration.
 func (n *Node) setDurable(conf protocol.Conf, durable bool) bool {
 	v := n.view()
-	allowed := v.dataIntact && n.standing(conf, v.Guard) == protocol.StandingOK && n.logComplete()
+	restored := n.lostTTL(v.Nonce) > 0 && conf.Accepts(v.Conf)
+	allowed := v.dataIntact && (n.standing(conf, v.Guard) == protocol.StandingOK || restored) && n.logComplete()
 	if allowed {
 		n.Durable = formatFlag(durable)
 	}
@@ -76,6 +78,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
 	r.Needs, r.LegacyNeeds = n.needs(v)
+	r.LostTTL = n.knownLostTTL(h, v)
 	next, unchanged := n.nextGuard(h, v, log)
 	if unchanged != "" {
 		r.Standing = unchanged
@@ -92,6 +95,13 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	if h.Intent == protocol.IntentBind && h.Conf.Accepts(next.Conf) {
 		next.Conf = strings.TrimPrefix(next.Conf, protocol.SelfStoredPrefix)
 	}
+	if h.Intent == protocol.IntentRestore && v.blank() && h.LostTTL >= r.LostTTL {
+		next.Conf = h.Conf.String()
+		if h.Need > 0 {
+			n.Quarantine.Need = strconv.FormatInt(h.Need, 10)
+		}
+	}
+	n.recordLoss(next.Nonce, r.LostTTL)
 	n.setGuard(next, log)
 	r.Guard = n.Guard
 	r.Record = n.Record
@@ -146,7 +156,7 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 
 	distrusts := h.Intent == protocol.IntentDataLost || h.Intent == protocol.IntentClockJumped
 	switch {
-	case h.Intent == protocol.IntentDeclareNew && v.Conf == protocol.NoConf:
+	case h.Intent == protocol.IntentDeclareNew && v.Conf == protocol.NoConf && n.knownLostTTL(h, v) == 0:
 		next.Nonce = ""
 		next.Conf = h.Conf.String()
 	case !v.dataIntact, named && distrusts:

@@ -67,7 +67,9 @@ type State struct {
 	// Adopted is the largest token whose lease scripts do not shorten: see binding.go.
 	Adopted string
 	// Stamp is the nonce of a quarantine, a space, and the clock readings taken during that quarantine.
-	Stamp      string
+	Stamp string
+	// Loss is the nonce of a quarantine, a space, and the MaxTTL of the configuration that was lost: see loss.go.
+	Loss       string
 	Quarantine Quarantine
 	CountersV1 CountersV1
 }
@@ -104,7 +106,7 @@ func (s *State) Strings(k protocol.Keyspace) []Slot {
 		{k.Guard(), &s.Guard}, {k.Durable(), &s.Durable}, {k.ByClock(), &s.ByClock},
 		{k.Clock(), &s.Record}, {k.Process(), &s.Note}, {k.Evictions(), &s.Evictions}, {k.Stamp(), &s.Stamp},
 		{k.Term(), &s.Term}, {k.History(), &s.History}, {k.LegacyNeeds(), &s.LegacyNeeds}, {k.Adopted(), &s.Adopted},
-		{k.Needs(), &s.Needs},
+		{k.Needs(), &s.Needs}, {k.Loss(), &s.Loss},
 	}
 }
 
@@ -194,6 +196,9 @@ func (n *Node) setGuard(g protocol.Guard, log logState) {
 	}
 	if n.stamp(g.Nonce) == "" {
 		n.Stamp = ""
+	}
+	if n.lostTTL(g.Nonce) == 0 {
+		n.Loss = ""
 	}
 	n.Guard = g.String()
 	n.Note = n.Process.note(log).String()

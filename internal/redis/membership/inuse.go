@@ -152,6 +152,7 @@ func (m *Member) recordUse(r protocol.HelloReply) {
 	case r.Standing == protocol.StandingMismatch:
 		m.shown.Store(&shownUse{otherConf: conf})
 	default:
+		m.hadOwnConf.Store(true)
 		m.shown.Store(&shownUse{ownConf: true, selfStored: r.SelfStored(), needs: r.Needs})
 	}
 }

@@ -52,6 +52,8 @@ type Quarantine struct {
 
 	// adoptErr is why the last Lift did not give the blank node our configuration.
 	adoptErr atomic.Pointer[error]
+	// lost backs Lost. The record may appear after the quarantine was found, so ReportCredit sets it too.
+	lost atomic.Bool
 	// nodeTime is the node's clock in its latest answer, in microseconds.
 	nodeTime atomic.Int64
 	// lifting is a semaphore that Lift holds. It guards restoreWarned.
@@ -81,6 +83,7 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 		StampDone:      ro.CounterOnly || fenced,
 		lifting:        make(chan struct{}, 1),
 	}
+	q.lost.Store(r.LostTTL > 0)
 	q.nodeTime.Store(r.Time)
 	q.Quarantine = client.NewQuarantine(ro.QuarantineTime(q))
 	q.RecordCredit(awake, time.Duration(r.Credit)*time.Millisecond)
@@ -101,11 +104,16 @@ func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
 // QuarantineTimeOf returns how long a node is in quarantine if it may have forgotten leases. clusterTimeout
 // is as in protocol.HelloReply.
 func (ro *Roster) QuarantineTimeOf(placement protocol.Placement, clusterTimeout int64, maxTTLKnown bool) time.Duration {
+	return ro.quarantineTimeFor(ro.MaxTTL, placement, clusterTimeout, maxTTLKnown)
+}
+
+// quarantineTimeFor is QuarantineTimeOf for any MaxTTL.
+func (ro *Roster) quarantineTimeFor(maxTTL time.Duration, placement protocol.Placement, clusterTimeout int64, maxTTLKnown bool) time.Duration {
 	if placement != protocol.InCluster {
-		return client.QuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown)
+		return client.QuarantineTime(maxTTL, ro.DriftRate, maxTTLKnown)
 	}
 	timeout := cmp.Or(time.Duration(clusterTimeout)*time.Millisecond, client.DefaultClusterTimeout)
-	return client.SlotQuarantineTime(ro.MaxTTL, ro.DriftRate, maxTTLKnown, timeout)
+	return client.SlotQuarantineTime(maxTTL, ro.DriftRate, maxTTLKnown, timeout)
 }
 
 // WhyQuarantined returns the error for a node in q: the cause, and how much longer it lasts. It reports the
@@ -136,8 +144,9 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 		e.Why = inUse.Error()
 		e.upperBound = true
 		e.cause = inUse
-	case q.Blank && ro.SawConf(): // it has no configuration, but ours was seen on a node
+	case q.Lost(), q.Blank && ro.SawConf(): // a configuration was seen on this node or on another
 		e.Why = WhyLost
+		e.upperBound = q.Blank && !ro.SawConf()
 	case q.Blank: // the namespace may be new, or mistyped
 		e.Why = WhyBlank
 		e.upperBound = true
@@ -151,11 +160,11 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 }
 
 // QuarantineRecord returns the message and the attributes with which the node's quarantine q is
-// logged. why is the result of WhyQuarantined. It advises init only if all nodes are known to be blank.
-func (m *Member) QuarantineRecord(q *Quarantine, why error, allBlank bool) (message string, attrs []any) {
+// logged. why is the result of WhyQuarantined. It advises init only if all nodes look new.
+func (m *Member) QuarantineRecord(q *Quarantine, why error, allLookNew bool) (message string, attrs []any) {
 	attrs = []any{"node", m.Node.Name()}
 	e, ok := errors.AsType[*QuarantinedError](why)
-	if ok && allBlank && e.undeclared != nil && e.Left > 0 {
+	if ok && allLookNew && e.undeclared != nil && e.Left > 0 {
 		return undeclaredError{m.roster}.logMessage(e.Left), append(attrs, "reason", undeclaredReason{})
 	}
 	if ok && m.roster.Single() && !m.roster.CounterOnly && e.Left > 0 && (e.Why == WhyRestarted || e.Why == WhyLost) {

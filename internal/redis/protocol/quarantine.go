@@ -30,6 +30,8 @@ type WatchReply struct {
 	// until it was lifted; if not, nothing was done.
 	Known  bool
 	Lifted bool
+	// Lost is true if the node has a HelloReply.LostTTL.
+	Lost bool
 	// Credit that the quarantine has now. Added is how much of it comes from this report.
 	Credit, Added int64
 }

@@ -44,6 +44,9 @@ var libraryVariants = []struct {
 	{"checked-beside-best-effort", 20, runCheckedBesideBestEffort, []string{
 		"bystander: granted", "granted after the heal", "quarantine: begun after restart",
 	}},
+	{"init-after-loss", 6, runInitAfterLoss, []string{
+		"loss: noticed", "loss: a newcomer came first", "init: leaves the quarantine running", "granted after the heal",
+	}},
 	{"idle", 60, runIdle, []string{
 		"idle: hangup", "idle: restart", "idle: down", "idle: partition", "reconnected",
 		"quarantine: begun after restart", "granted: with best effort", "granted: checked",

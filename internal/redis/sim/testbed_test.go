@@ -27,6 +27,8 @@ type testbed struct {
 	highestToken uint64
 	// floorByClock is set once a node has been sent a floor that rests on a clock.
 	floorByClock bool
+	// lossNoticed is set once a Locker has found a node blank on which it had seen a configuration.
+	lossNoticed bool
 }
 
 // testbedNode is a node and what has happened to it. testbed.mu guards the fields other than Node.

@@ -1,6 +1,6 @@
 // Package advice tells people what to do about an error, often as a line to paste into a shell.
 //
-//	advice.go       chooses the advice for an error, and the one after init
+//	advice.go       chooses the advice for an error, and what follows init
 //	commandline.go  writes a command line with the user's flags, and without passwords
 //	keys.go         advice on keys that block a lock
 package advice
@@ -118,6 +118,27 @@ func (a Advisor) AfterInit() string {
 		return ""
 	}
 	return "Now set " + strings.Join(settings, " ") + " for all clients, or add these settings to their configuration files."
+}
+
+// AfterLoss says when locks resume after a successful init that has left quarantines running. need is the quorum.
+// It returns "" if enough nodes vote already.
+func (a Advisor) AfterLoss(nodes []redlock.NodeState, need int) string {
+	var waits []time.Duration
+	for _, n := range nodes {
+		if n.Standing == "quarantined" {
+			waits = append(waits, n.Left)
+		}
+	}
+	missing := min(need-(len(nodes)-len(waits)), len(waits))
+	if missing <= 0 {
+		return ""
+	}
+	slices.Sort(waits)
+	seconds := max(waits[missing-1].Seconds(), 1)
+	if a.Config.CounterOnly { // too few nodes vote to recover the tokens
+		return fmt.Sprintf("Locks from before the loss end in %.0f s. Because counter-only is set, locks resume only if you then run init --force.", seconds)
+	}
+	return fmt.Sprintf("Locks resume in %.0f s, when those from before the loss have expired.", seconds)
 }
 
 // nodeRemedy returns the first remedy that err or one of its nodes carries, or "".

@@ -10,10 +10,10 @@
 
 local KEY_GUARD = 1
 local KEY_DURABLE = 2
-local KEY_LAST_STRING = 12
-local KEY_QUARANTINE = 13
-local KEY_COUNTERS = 14
-local KEY_COUNTERS_V1 = 15 -- those of protocol 1
+local KEY_LAST_STRING = 13
+local KEY_QUARANTINE = 14
+local KEY_COUNTERS = 15
+local KEY_COUNTERS_V1 = 16 -- those of protocol 1
 
 local ARG_MAX_COUNTER = 1 -- the largest counter that counts
 local ARG_FIRST_FIELD = 2 -- the names of the quarantine's fields

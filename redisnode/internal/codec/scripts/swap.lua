@@ -5,14 +5,14 @@
 --        fields and their values follow, nonce and credit first. An empty value means none.
 -- REPLY  1 if done, else 0
 
-local STRING_COUNT = 12
-local KEY_QUARANTINE = 13
-local KEY_FIRST_TO_DELETE = 14
+local STRING_COUNT = 13
+local KEY_QUARANTINE = 14
+local KEY_FIRST_TO_DELETE = 15
 
-local ARG_NONCE_FIELD = 25 -- the first field of the quarantine
-local ARG_NONCE = 26
-local ARG_CREDIT_FIELD = 27
-local ARG_CREDIT = 28
+local ARG_NONCE_FIELD = 27 -- the first field of the quarantine
+local ARG_NONCE = 28
+local ARG_CREDIT_FIELD = 29
+local ARG_CREDIT = 30
 
 local call = redis.call
 local quarantineKey = KEYS[KEY_QUARANTINE]

@@ -1,0 +1,43 @@
+//go:build linux
+
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/testkit/await"
+)
+
+// The only server restarts empty under a running job. No command then suggests init, and only a forced one lets the
+// server vote.
+func TestInitAfterARestart(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, 1)[0]
+	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_NODE_TIMEOUT=2s"}}
+	c.Want(t, 0, "init")
+	c.Hold(t, "job")
+	must(t, server.Kill())
+	must(t, server.Restart(t.Context()))
+	await.True(t, time.Minute, "the job has noticed the restart", func() bool { return redisDo(t, server.URL(), "EXISTS", "redlock:node") == ":1" })
+
+	for _, args := range [][]string{{"run", "-w", "0.2", "job", "true"}, {"status"}, {"doctor"}} {
+		r := runEnv(t, c.Env, args...)
+		said := strings.ReplaceAll(r.stdout+r.stderr, "init --force", "")
+		if r.code != 69 || !strings.Contains(said, "lost its data") || strings.Contains(said, "redlock init") {
+			t.Errorf("%s: %+v", args[0], r)
+		}
+	}
+	if r := runEnv(t, c.Env, "init"); r.code != 0 || !regexp.MustCompile(`Locks resume in [89]\d\d s`).MatchString(r.stderr) {
+		t.Errorf("init: %+v", r)
+	}
+	if out := c.Want(t, 0, "init", "--json"); !regexp.MustCompile(`"standing":"quarantined".*"quarantine_ms":[89]\d{5}\b`).MatchString(out) {
+		t.Errorf("the second init prints %s", out)
+	}
+	c.Want(t, 69, "run", "-w", "0.2", "job", "true")
+	c.Want(t, 0, "init", "--force")
+	c.Want(t, 0, "run", "job", "true")
+}
