@@ -28,7 +28,7 @@ func (n *Node) adopt(g protocol.Guard) {
 		n.Adopted = spareAll
 		n.LegacyNeeds = ""
 	case g.Conf != protocol.NoConf && (n.view().unbound() || n.Adopted == spareAll): // an earlier version's reconfiguration leaves spareAll
-		n.Adopted = strconv.FormatUint(max(n.Counter, uint64(n.Time))+maxSwapDelay, 10)
+		n.Adopted = strconv.FormatUint(min(max(n.Counter, uint64(n.Time))+maxSwapDelay, MaxCounter), 10)
 		n.Needs = ""
 		n.LegacyNeeds = ""
 	}
