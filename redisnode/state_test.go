@@ -31,7 +31,7 @@ const processInfo = "run_id:r\r\nmaxmemory:0\r\n"
 const guardOfA = "a:0|c"
 
 func stateOfA() []any {
-	return []any{guardOfA, "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "1", "70", "", "", ""}
+	return []any{guardOfA, "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "", "1", "70", "", "", ""}
 }
 
 func askTokens(t *testing.T, replIDs string, state any) (protocol.TokensReply, error) {
@@ -53,7 +53,7 @@ func TestRestartDuringARead(t *testing.T) {
 
 func TestMalformedState(t *testing.T) {
 	states := []any{nil, "OK", stateOfA()[1:]}
-	for i, odd := range map[int]any{0: int64(1), 17: "x", 18: "-1", 19: "9007199254740992"} {
+	for i, odd := range map[int]any{0: int64(1), 18: "x", 19: "-1", 20: "9007199254740992"} {
 		states = append(states, slices.Replace(stateOfA(), i, i+1, odd))
 	}
 	for _, state := range states {
