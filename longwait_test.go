@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
+	"example.com/redlock/memnode"
 )
 
 // waitsIn returns what the log says of waits.
@@ -49,8 +50,8 @@ func TestALongWaitIsInTheLog(t *testing.T) {
 			return err
 		}, want: []string{"name=x", "held_by=me"}},
 		"new nodes": {wait: acquire(redlock.AcquireOptions{}), before: func(s *locktest.Service) {
-			for _, n := range s.Nodes {
-				n.Wipe()
+			for i, n := range s.Nodes {
+				s.Nodes[i] = memnode.New(n.Name())
 			}
 		}, want: []string{"name=x", "if these servers have never held locks, run: redlock init"}},
 		"Resume": {wait: func(ctx context.Context, lk *redlock.Locker, s *locktest.Service) error {
