@@ -155,10 +155,10 @@ func TestNeverMoreThanNUnderALoadWithFaults(t *testing.T) {
 	})
 }
 
-// halfBroken is a store whose grants hang, or whose looks fail.
+// halfBroken is a store whose grants hang, or whose peeks fail.
 type halfBroken struct {
 	backend.Backend
-	grantsHang, looksFail bool
+	grantsHang, peeksFail bool
 }
 
 func (b halfBroken) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
@@ -169,7 +169,7 @@ func (b halfBroken) Acquire(ctx context.Context, r backend.Request) (backend.Lea
 }
 
 func (b halfBroken) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	if b.looksFail {
+	if b.peeksFail {
 		return backend.Status{}, backend.ErrNoQuorum
 	}
 	return b.Backend.Inspect(ctx, name)
@@ -194,10 +194,10 @@ func TestTriesThatHangDoNotMakeASemaphoreFull(t *testing.T) {
 	})
 }
 
-func TestAWaiterDoesWithoutLooks(t *testing.T) {
+func TestAWaiterDoesWithoutPeeks(t *testing.T) {
 	onBothEngines(t, func(t *testing.T, connect connectFunc) {
 		var cost costs
-		lk := newLocker(t, countingBackend{halfBroken{Backend: connect(redlock.Options{}, new(atomic.Bool)), looksFail: true}, &cost})
+		lk := newLocker(t, countingBackend{halfBroken{Backend: connect(redlock.Options{}, new(atomic.Bool)), peeksFail: true}, &cost})
 		first, err := lk.Acquire(t.Context(), "x#entrance", nil)
 		must(t, err)
 		waiter := queueUp(t, mustNew(t, lk, 2))

@@ -94,7 +94,7 @@ func (w *deadlockWatch) run(ctx context.Context) (*redlock.Lease, error) {
 
 // isIdle reports whether it is known that no caller holds the lock name or waits for it.
 func (w *deadlockWatch) isIdle(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	st, err := w.locker.Inspect(ctx, name)
 	return err == nil && !st.Held && !st.Partial && st.Waiting == 0

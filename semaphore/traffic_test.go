@@ -67,7 +67,7 @@ type outcome struct {
 	// share is what has finished, as a share of the arrivals.
 	share      float64
 	medianWait time.Duration
-	// storeCalls is the number of lock calls and looks for each request.
+	// storeCalls is the number of lock calls and peeks for each request.
 	storeCalls float64
 }
 

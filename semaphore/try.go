@@ -12,33 +12,33 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// exactLooks is for how many looks a try insists on finding all slots taken at the same moment. Otherwise a
+// exactPeeks is for how many peeks a try insists on finding all slots taken at the same moment. Otherwise a
 // single rival that moves from slot to slot could make the semaphore seem full.
-const exactLooks = 6
+const exactPeeks = 6
 
-// try takes a slot without waiting for a holder. It fails with ErrHeld if a look finds no free slot. If rivals keep
+// try takes a slot without waiting for a holder. It fails with ErrHeld if a peek finds no free slot. If rivals keep
 // winning the slots that it finds, it is enough that each slot has been taken at some time during the call.
 //
 // The tries are made one by one, because a caller that won two slots at once could make another caller fail.
 func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	taken := make([]bool, c.n)
 	mayBeFree := true
-	for looks := 0; ; looks++ {
+	for peeks := 0; ; peeks++ {
 		if slot, ok := c.pool.Pick(taken); ok {
 			if lease, err := c.tryPicked(ctx, slot, onWait); !isRefusal(ctx, err) {
 				return lease, err
 			}
 			taken[slot] = true
-		} else if looks >= 2*exactLooks || !mayBeFree {
+		} else if peeks >= 2*exactPeeks || !mayBeFree {
 			break
 		}
-		view, ok := c.pool.NextLook().Wait(ctx)
+		view, ok := c.pool.NextPeek().Wait(ctx)
 		if !ok {
 			return c.tryBlindly(ctx, c.candidates, onWait)
 		}
 		mayBeFree = false
 		for slot, state := range view.Slots {
-			taken[slot] = state == peek.Taken || taken[slot] && looks >= exactLooks
+			taken[slot] = state == peek.Taken || taken[slot] && peeks >= exactPeeks
 			mayBeFree = mayBeFree || state == peek.Free && !taken[slot]
 		}
 	}
@@ -51,7 +51,7 @@ func (c *call) tryPicked(ctx context.Context, slot int, onWait func(redlock.Wait
 	return c.acquireSlot(ctx, slot, redlock.NoWait, onWait)
 }
 
-// tryBlindly tries slots about which looks say nothing. The first is tried alone, because it may meet an outage.
+// tryBlindly tries slots about which peeks say nothing. The first is tried alone, because it may meet an outage.
 // The others are not, because while a Redis node is out, a refusal takes half a second.
 func (c *call) tryBlindly(ctx context.Context, slots []int, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	if len(slots) == 0 {

@@ -10,23 +10,23 @@ import (
 	"example.com/redlock/semaphore/internal/pool"
 )
 
-// lookTimeout bounds a look. Callers can do without one, by asking for the locks themselves.
-const lookTimeout = time.Second
+// peekTimeout bounds a peek. Callers can do without one, by asking for the locks themselves.
+const peekTimeout = time.Second
 
 // usePool returns what the Locker knows about the semaphore, and keeps it until done is called.
 func (c *call) usePool() (_ *pool.Pool, done func()) {
 	s := c.Semaphore
 	return pool.Use(pool.Key{Locker: s.locker, Name: s.name, N: s.n}, func() *pool.Pool {
 		ttl := option.RoundTTL(cmp.Or(c.options.TTL, s.locker.TTL()))
-		return pool.New(s.n, func() (peek.View, error) { return s.look(ttl) })
+		return pool.New(s.n, func() (peek.View, error) { return s.peek(ttl) })
 	})
 }
 
-// look reads the slots and the queue, in one request if the store can do that. ttl is for peek.Request.
-func (s *Semaphore) look(ttl time.Duration) (peek.View, error) {
+// peek reads the slots and the queue, in one request if the store can do that. ttl is for peek.Request.
+func (s *Semaphore) peek(ttl time.Duration) (peek.View, error) {
 	ctx, done := untilClose(s.locker, context.Background())
 	defer done()
-	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
 	call := &peek.Call{Request: peek.Request{Entrance: s.entranceName(), Slots: s.slotNames(), TTL: ttl}}
 	entrance, err := s.locker.Inspect(call.Context(ctx), call.Entrance)

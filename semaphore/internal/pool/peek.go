@@ -1,0 +1,157 @@
+package pool
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"example.com/redlock/internal/shared/peek"
+)
+
+// Peek is one request for the state of the slots and the queue.
+type Peek struct {
+	// done is closed when view and err are set.
+	done chan struct{}
+	view peek.View
+	err  error
+
+	// Pool.mu guards the fields below.
+
+	began time.Time
+	// changes is the value of slots.changes at that time.
+	changes uint64
+	// placed has the waiters whose places it may see.
+	placed []*Waiter
+}
+
+// Wait returns what the peek has seen. It returns false if the peek fails or ctx ends.
+func (k *Peek) Wait(ctx context.Context) (peek.View, bool) {
+	select {
+	case <-k.done:
+		return k.view, k.err == nil
+	case <-ctx.Done():
+		return peek.View{}, false
+	}
+}
+
+// NextPeek returns a peek that has not begun yet.
+func (p *Pool) NextPeek() *Peek {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.requestPeek()
+}
+
+// earliestPeek returns the peek that ends next. p.mu is held.
+func (p *Pool) earliestPeek() *Peek {
+	if p.running != nil {
+		return p.running
+	}
+	return p.requestPeek()
+}
+
+// requestPeek returns the next peek, which begins without a pause. p.mu is held.
+func (p *Pool) requestPeek() *Peek {
+	if p.requested == nil {
+		p.requested = &Peek{done: make(chan struct{})}
+		p.interruptPause()
+		p.startPeeking()
+	}
+	return p.requested
+}
+
+// hurry records that a peek is likely to find a slot. p.mu is held.
+func (p *Pool) hurry() { p.peekWithin(shortestPause) }
+
+// peekWithin shortens the pause before the next peek to d, in case a waiter needs one. p.mu is held.
+func (p *Pool) peekWithin(d time.Duration) {
+	p.pace.prolong()
+	if p.pace.pause > d {
+		p.pace.pause = d
+		p.interruptPause()
+	}
+}
+
+func (p *Pool) interruptPause() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// startPeeking makes sure that keepPeeking runs. p.mu is held.
+func (p *Pool) startPeeking() {
+	if !p.peeking {
+		p.peeking = true
+		go p.keepPeeking()
+	}
+}
+
+// keepPeeking makes one peek after the other, for as long as callers need them.
+func (p *Pool) keepPeeking() {
+	for {
+		switch k, pause := p.beginPeek(); {
+		case k != nil:
+			k.view, k.err = p.peek()
+			p.endPeek(k)
+		case pause > 0:
+			select {
+			case <-time.After(pause):
+			case <-p.wake:
+			}
+		default:
+			return
+		}
+	}
+}
+
+// beginPeek returns the peek that is due, or the time until then. It returns neither if peeking has stopped.
+func (p *Pool) beginPeek() (_ *Peek, pause time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.requested == nil {
+		pause, due := p.pace.untilNext()
+		if !due || p.firstIdle() == nil {
+			p.peeking = false
+			return nil, 0
+		}
+		if pause > 0 {
+			return nil, pause
+		}
+	}
+	k := p.requestPeek()
+	p.running, p.requested = k, nil
+	k.began, k.changes, k.placed = time.Now(), p.slots.changes, slices.Clone(p.placed)
+	return k, 0
+}
+
+// endPeek records what k has seen.
+func (p *Pool) endPeek(k *Peek) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	defer close(k.done)
+	p.running = nil
+	if k.err != nil {
+		p.fail()
+		return
+	}
+	p.failed, p.seenAt = false, time.Now()
+	p.slots.update(k.view.Slots, k.changes)
+	p.updatePositions(k)
+	p.match()
+	p.pace.peeked(p.shortfall(), time.Since(k.began))
+	if k.view.Queued == 0 {
+		p.backlog = backlog{}
+		p.bid()
+	} else {
+		p.backlog.observe(p.others+p.waiters.Len(), time.Since(p.slots.wonAt) < longestBrief)
+	}
+}
+
+// shortfall returns how many more slots must become free before the next waiter gets one. p.mu is held.
+func (p *Pool) shortfall() int {
+	w := p.firstIdle()
+	if w == nil {
+		return 1
+	}
+	return max(p.aheadOf(w)+1-p.slots.count(slot.available), 1)
+}
