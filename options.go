@@ -114,8 +114,9 @@ type Options struct {
 	// A call without OnWait that has waited for five seconds also logs the reason, once for each
 	// lock. TryAcquire logs the reason as soon as it waits for the servers.
 	//
-	// A message that keeps recurring, as in an outage, is logged once and then summed up, with the
-	// attribute "repeats": after a minute, at growing intervals, and when it has stopped.
+	// A message that keeps recurring, as in an outage, is logged once, and then after a minute and at
+	// growing intervals, with the attribute "repeats". The remaining repeats are summed up in a late
+	// line, with their last time in "at". That line begins with "earlier:", unless it gives a node's state.
 	Logger *slog.Logger
 	// Observer, if not nil, is called for every event.
 	Observer Observer

@@ -29,3 +29,11 @@ func TestRewordedMessagesAreStillLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestALateEventKeepsItsName(t *testing.T) {
+	for _, message := range []string{"This Redis server restarted, so locks are paused", "waiting until locks are available"} {
+		if late, want := eventName("redlock: earlier: "+message), eventName("redlock: "+message); late != want {
+			t.Errorf("got %q, want %q", late, want)
+		}
+	}
+}
