@@ -204,6 +204,68 @@ func TestASetThatStepsBackKeepsItsPlace(t *testing.T) {
 	})
 }
 
+func TestASetKeepsItsTurnWhileASmallerLockIsHeldBriefly(t *testing.T) {
+	withSets(t, nearby, func(f *setFixture) {
+		f.block("c", 2*time.Second)
+		result := f.start(&redlock.AcquireOptions{Wait: 3 * time.Second}, "a", "b", "c", "d")
+		time.Sleep(1900 * time.Millisecond)
+		f.block("a", 200*time.Millisecond)
+		f.block("b", 400*time.Millisecond)
+		f.block("c", 5*time.Second) // waits behind the set
+		f.is(<-result, nil)
+	})
+}
+
+func TestASetGivesItsTurnAwayButKeepsItsPlaceForTheSmallerLock(t *testing.T) {
+	withSets(t, nearby, func(f *setFixture) {
+		f.block("b", time.Minute)
+		result := f.start(&redlock.AcquireOptions{Wait: 70 * time.Second}, "a", "b")
+		time.Sleep(59 * time.Second)
+		f.block("a", 5*time.Second)
+		time.Sleep(3100 * time.Millisecond)
+		f.wantFree("b")
+		f.block("a", 20*time.Second) // waits behind the set
+		f.is(<-result, nil)
+	})
+}
+
+// The time runs out at each step after a wait, although the locks are free by then.
+func TestASetThatRunsOutOfTimeBehindAHolderSaysSo(t *testing.T) {
+	for _, busy := range []string{"a", "c"} {
+		withSets(t, nearby, func(f *setFixture) {
+			const held = 300 * time.Millisecond
+			for limit := held; limit < held+8*nearby; limit += nearby / 3 {
+				for _, o := range []redlock.AcquireOptions{{}, {Wait: limit}, {MinHold: time.Millisecond}} {
+					f.block(busy, held)
+					timeout := limit
+					if o.Wait > 0 {
+						timeout = time.Minute
+					}
+					ctx, cancel := context.WithTimeout(f.Context(), timeout)
+					set, err := f.lk.AcquireAll(ctx, []string{"a", "b", "c", "d"}, &o)
+					cancel()
+					if err == nil {
+						f.is(set.Release(f.Context()), nil)
+					} else if !errors.Is(err, redlock.ErrHeld) || errors.Is(err, redlock.ErrNoQuorum) {
+						f.Errorf("%s busy, limit %v, %+v: %v", busy, limit, o, err)
+					}
+					time.Sleep(time.Second)
+				}
+			}
+		})
+	}
+}
+
+func TestASetOfFreeLocksThatRunsOutOfTimeBlamesNoHolder(t *testing.T) {
+	withSets(t, nearby, func(f *setFixture) {
+		ctx, cancel := context.WithTimeout(f.Context(), 3*nearby/2)
+		defer cancel()
+		if _, err := f.lk.AcquireAll(ctx, []string{"a", "b", "c"}, nil); !errors.Is(err, ctx.Err()) || errors.Is(err, redlock.ErrHeld) {
+			f.Errorf("got %v, want only the context's error", err)
+		}
+	})
+}
+
 func TestASetOfLocksWithStandingQueuesIsAcquired(t *testing.T) {
 	withSets(t, nearby, func(f *setFixture) {
 		names := numberedNames(5)

@@ -4,6 +4,7 @@ package wait
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -64,4 +65,10 @@ func Reasons(ctx context.Context) []error {
 		return []error{cause}
 	}
 	return []error{err, cause}
+}
+
+// NamesObstacle reports whether err says what has kept a caller from a lock, and not only that its context has ended.
+func NamesObstacle(err error) bool {
+	obstacles := []error{backend.ErrHeld, backend.ErrClosed, backend.ErrNoQuorum, backend.ErrQuarantined}
+	return slices.ContainsFunc(obstacles, func(obstacle error) bool { return errors.Is(err, obstacle) })
 }
