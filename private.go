@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"errors"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
@@ -42,6 +43,8 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 		caller.WaitEnded(err)
 		if err == nil {
 			chosen.setCaller(caller)
+		} else if errors.Is(context.Cause(ctx), ErrClosed) && !errors.Is(err, ErrClosed) { // Close has ended its clean-up
+			err = acquireError(name, err, ErrClosed)
 		}
 		return chosen, err
 	})

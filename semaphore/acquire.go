@@ -152,7 +152,8 @@ func (c *call) failure(reasons ...error) error {
 	return &redlock.QuorumError{Op: "acquire", Name: c.name, Reasons: reasons, MayRemain: c.mayRemain.Load()}
 }
 
-// releaseWait is how long a caller waits for the release of a lock that it does not need.
+// releaseWait is how long a caller waits for the release of a lock that it does not need. It is a round trip to
+// any continent.
 const releaseWait = 500 * time.Millisecond
 
 // discard releases a lease, which may be nil. A release that is slow continues in the background, so that

@@ -207,3 +207,23 @@ func TestAWaiterDoesWithoutPeeks(t *testing.T) {
 		}
 	})
 }
+
+func TestCloseDuringAnOutage(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		other, _ := connect.open(t, redlock.Options{})
+		fill(t, mustNew(t, other, 2), 2)
+		for _, wait := range []time.Duration{redlock.NoWait, 0, 300 * ms, time.Minute} {
+			for _, cutAfter := range []time.Duration{0, 100 * ms, time.Second} {
+				for _, outage := range []time.Duration{10 * ms, 300 * ms, 800 * ms, 1500 * ms, 3 * time.Second} {
+					lk, cut := connect.open(t, redlock.Options{})
+					time.AfterFunc(cutAfter, func() { cut.Store(true) })
+					closing := time.AfterFunc(cutAfter+outage, func() { _ = lk.Close(t.Context()) })
+					_, err := mustNew(t, lk, 2).Acquire(t.Context(), &semaphore.Options{Wait: wait})
+					if closed := !closing.Stop(); closed && (!errors.Is(err, redlock.ErrClosed) || errors.Is(err, context.Canceled)) {
+						t.Errorf("Wait %v, cut off after %v, closed %v later: %v", wait, cutAfter, outage, err)
+					}
+				}
+			}
+		}
+	})
+}

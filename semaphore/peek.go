@@ -10,7 +10,8 @@ import (
 	"example.com/redlock/semaphore/internal/pool"
 )
 
-// peekTimeout bounds a peek. Callers can do without one, by asking for the locks themselves.
+// peekTimeout bounds a peek, at several round trips to another continent. Callers can do without a peek, by
+// asking for the locks themselves.
 const peekTimeout = time.Second
 
 // usePool returns what the Locker knows about the semaphore, and keeps it until done is called.

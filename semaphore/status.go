@@ -32,7 +32,7 @@ func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
 	return st, err
 }
 
-// inspectWorkers bounds how many locks are inspected at the same time.
+// inspectWorkers bounds how many locks are inspected at the same time. MaxSlots then take eight round trips.
 const inspectWorkers = 32
 
 // inspectAll inspects the locks side by side, and returns a status for each. It stops at the first

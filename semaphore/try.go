@@ -13,7 +13,8 @@ import (
 )
 
 // exactPeeks is for how many peeks a try insists on finding all slots taken at the same moment. Otherwise a
-// single rival that moves from slot to slot could make the semaphore seem full.
+// single rival that moves from slot to slot could make the semaphore seem full. Each peek roughly halves
+// that chance.
 const exactPeeks = 6
 
 // try takes a slot without waiting for a holder. It fails with ErrHeld if a peek finds no free slot. If rivals keep

@@ -4,13 +4,13 @@ import "time"
 
 const (
 	// A backlog is growing if it has gained minGrowth waiters, although it has been served for growthTime.
+	// Both are large enough that a burst of jobs, which drains by itself, keeps its order.
 	minGrowth  = 32
 	growthTime = 3 * time.Second
-	// A slot was held briefly if that took less than briefTrips round trips, and less than longestBrief.
+	// A slot was held briefly if that took less than briefTrips round trips, and less than longestBrief. Order
+	// costs a few round trips for each call, which is less than a tenth of longer work.
 	briefTrips   = 50
 	longestBrief = time.Second
-	// maxPassed is how far from the front a waiter may be served out of turn.
-	maxPassed = 64
 )
 
 // backlog notices that the store's queue cannot keep up. Strict order leaves a slot idle for several round
@@ -40,7 +40,7 @@ func (p *Pool) passOn(slot int, held time.Duration) {
 	if !p.backlog.growing || !brief || !p.slots.all[slot].available() {
 		return
 	}
-	if w := p.firstIdle(); w != nil && p.aheadOf(w) < maxPassed {
+	if w := p.firstIdle(); w != nil {
 		p.slots.all[slot].inTry = true
 		w.offer(Offer{Slot: slot})
 	}

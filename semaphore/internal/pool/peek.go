@@ -144,6 +144,7 @@ func (p *Pool) endPeek(k *Peek) {
 		p.bid()
 	} else {
 		p.backlog.observe(p.others+p.waiters.Len(), time.Since(p.slots.wonAt) < longestBrief)
+		p.fillPlaces()
 	}
 }
 

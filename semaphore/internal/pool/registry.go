@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// keptFor is how long an unused Pool is remembered at least. It is forgotten within twice that time.
+// keptFor is how long an unused Pool is remembered at least, and it is forgotten within twice that time. A
+// semaphore that is used less often can afford a peek for each call.
 const keptFor = time.Second
 
 // Key identifies a Pool, so that callers share it even if each has a Semaphore of its own.
