@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"time"
 
 	"example.com/redlock"
@@ -15,10 +16,10 @@ const hot = "hot"
 // lockFunc runs work under the lock. wait is AcquireOptions.Wait.
 type lockFunc func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error
 
-func withDo(mode redlock.Mode) lockFunc {
+func withDo(name string, mode redlock.Mode) lockFunc {
 	return func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
 		o := &redlock.AcquireOptions{Mode: mode, Wait: wait}
-		return lk.Do(ctx, hot, o, func(ctx context.Context, _ *redlock.Lease) error { return work(ctx) })
+		return lk.Do(ctx, name, o, func(ctx context.Context, _ *redlock.Lease) error { return work(ctx) })
 	}
 }
 
@@ -41,7 +42,8 @@ type class struct {
 	// workers that call in a loop.
 	load    float64
 	workers int
-	work    time.Duration
+	// The work of a call differs from work by up to spread. A worker pauses between two calls.
+	work, spread, pause time.Duration
 	// Each of these may be 0. After hangUp, the context is cancelled.
 	deadline, wait, hangUp time.Duration
 	// earlyHangUps is the share of arrivals that hang up at a random time instead.
@@ -53,8 +55,16 @@ func (c class) String() string {
 		c.name, c.lockers, c.load, c.workers, c.work, c.deadline, c.wait, c.hangUp, c.earlyHangUps)
 }
 
-// cost is how long one call takes on a free lock.
-func (c class) cost() time.Duration { return c.work + overhead }
+// cost is how long one call takes on a free lock, which it has to acquire and release.
+func (c class) cost(roundTrip time.Duration) time.Duration { return c.work + 2*roundTrip }
+
+// draw returns c with the work of one call.
+func (c class) draw(random *rand.Rand) class {
+	if c.spread > 0 {
+		c.work += time.Duration(random.Int64N(int64(2*c.spread))) - c.spread
+	}
+	return c
+}
 
 // patience is the longest time that a caller waits.
 func (c class) patience() time.Duration {

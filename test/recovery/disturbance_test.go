@@ -2,6 +2,7 @@ package recovery_test
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"example.com/redlock"
@@ -58,3 +59,31 @@ func deadLocker(r *run) {
 	pass(ttl)
 	r.callers.Go(func() { _ = lk.Close(r.ctx) })
 }
+
+// The disturbances below are for play.
+
+var undisturbed = warmUpFor(0)
+
+func warmUpFor(d time.Duration) disturbance {
+	return disturbance{"no disturbance", func(*run) { pass(d) }}
+}
+
+// slowHolders wait for their slots like any other caller.
+func slowHolders(n int) disturbance {
+	return disturbance{"slow holders", func(r *run) {
+		pass(time.Second)
+		var holders sync.WaitGroup
+		for range n {
+			holders.Go(func() { r.call(class{lock: r.mix.classes[0].lock, work: disturbanceLasts}, 0, new(tally)) })
+		}
+		holders.Wait()
+		pass(recoveryTime)
+	}}
+}
+
+// briefStall is long enough for requests to Redis to fail.
+var briefStall = disturbance{"a brief stall", func(r *run) {
+	pass(time.Second / 2)
+	r.store.stall(400 * ms)
+	pass(3 * time.Second)
+}}

@@ -23,27 +23,34 @@ type kind struct {
 
 var (
 	plainLock  = kind{name: "lock", slots: 1, queuedAfter: 10 * roundTrip}
-	otherKinds = []kind{{"semaphore", semaphoreSlots, time.Second, withSemaphore}, {"set", 1, 10 * roundTrip, withSet}}
+	otherKinds = []kind{semaphoreOf(3), {"set", 1, 10 * roundTrip, withColdAndHot}}
 )
 
-const semaphoreSlots = 3
-
-func withSemaphore(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
-	s, err := semaphore.New(lk, hot, semaphoreSlots)
-	if err != nil {
-		return err
+func semaphoreOf(n int) kind {
+	lock := func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+		s, err := semaphore.New(lk, hot, n)
+		if err != nil {
+			return err
+		}
+		return s.Do(ctx, &semaphore.Options{Wait: wait}, func(ctx context.Context, _ *semaphore.Slot) error { return work(ctx) })
 	}
-	return s.Do(ctx, &semaphore.Options{Wait: wait}, func(ctx context.Context, _ *semaphore.Slot) error { return work(ctx) })
+	return kind{"semaphore", n, time.Second, lock}
 }
 
-// withSet acquires the hot lock after a quiet one, which it has to give back during a long wait.
-func withSet(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
-	set, err := lk.AcquireAll(ctx, []string{fmt.Sprint("cold/", rand.N(1000)), hot}, &redlock.AcquireOptions{Wait: wait})
-	if err != nil {
-		return err
+func withSet(names ...string) lockFunc {
+	return func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+		set, err := lk.AcquireAll(ctx, names, &redlock.AcquireOptions{Wait: wait})
+		if err != nil {
+			return err
+		}
+		defer set.Release(ctx)
+		return work(ctx)
 	}
-	defer set.Release(ctx)
-	return work(ctx)
+}
+
+// withColdAndHot acquires the hot lock after a quiet one, which it has to give back during a long wait.
+func withColdAndHot(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
+	return withSet(fmt.Sprint("cold/", rand.N(1000)), hot)(ctx, lk, wait, work)
 }
 
 // occupy acquires everything that callers compete for, and returns what releases it.

@@ -3,6 +3,9 @@
 //
 // To add a kind of caller, write a lockFunc in caller_test.go and a class for it in mix_test.go. The same mixes
 // also run on a semaphore and on sets of locks: see kind_test.go.
+//
+// That cannot show a fault which the plain queue shares. So slotmix_test.go, slots_test.go and sets_test.go compare
+// semaphores and sets with the references in reference_test.go.
 package recovery_test
 
 import (

@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,23 +12,35 @@ import (
 
 const ms = time.Millisecond
 
-// mix is a load on one lock or semaphore, and what disturbs it.
+// mix is a load on locks or a semaphore, and what disturbs it.
 type mix struct {
 	seed    uint64
 	kind    kind
+	setup   setup
 	lockers int
-	// classes begins with callers that arrive at random and have little patience.
+	// period is the time after which the random arrivals repeat.
+	period time.Duration
+	// classes begins with the callers whose service matters most.
 	classes     []class
 	disturbance disturbance
 }
 
 func (m mix) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s, under:", m.disturbance.name)
+	fmt.Fprintf(&b, "mix %d, %s (%d slots), %+v, with %s, under:", m.seed, m.kind.name, m.kind.slots, m.setup, m.disturbance.name)
 	for _, c := range m.classes {
 		fmt.Fprintf(&b, "\n%v", c)
 	}
 	return b.String()
+}
+
+// with returns m with lock in place of the lockFunc of every class.
+func (m mix) with(lock lockFunc) mix {
+	m.classes = slices.Clone(m.classes)
+	for i := range m.classes {
+		m.classes[i].lock = lock
+	}
+	return m
 }
 
 // isTrueOverload reports whether callers ask for more than the lock can serve, while the work of one caller from
@@ -54,19 +67,17 @@ func pick[T any](g generator, among ...T) T { return among[g.IntN(len(among))] }
 func (g generator) between(low, high float64) float64 { return low + (high-low)*g.Float64() }
 
 // newMix returns the mix of a seed. Any fifteen consecutive seeds combine each disturbance with each kind of load.
-func newMix(seed uint64, kind kind) mix {
+func newMix(seed uint64, kind kind, setup setup) mix {
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0)), kind: kind}
 	g.lockers = pick(g, 1, 2, 3, 5, 10)
 	loads := []func() []class{g.belowCapacity, g.besideWorkers, g.aboveCapacity}
 	m := mix{
-		seed: seed, kind: kind, lockers: g.lockers,
+		seed: seed, kind: kind, setup: setup, lockers: g.lockers, period: period,
 		classes:     loads[seed%uint64(len(loads))](),
 		disturbance: disturbances[seed%uint64(len(disturbances))],
 	}
 	if kind.lock != nil {
-		for i := range m.classes {
-			m.classes[i].lock = kind.lock
-		}
+		return m.with(kind.lock)
 	}
 	return m
 }
@@ -85,7 +96,7 @@ func (g generator) belowCapacity() []class {
 func (g generator) besideWorkers() []class {
 	requests, workers := g.requests(g.between(0.05, 0.5)), g.workers()
 	ahead := float64(requests.patience()) * g.between(0.2, 0.9) * (1 - requests.load) * float64(g.kind.slots)
-	workers.workers = max(int(ahead/float64(workers.cost())), 1)
+	workers.workers = max(int(ahead/float64(workers.cost(roundTrip))), 1)
 	return []class{requests, workers}
 }
 
@@ -104,8 +115,10 @@ func (g generator) others(load float64) []class {
 
 func (g generator) class(name string, load float64) class {
 	return class{
-		name: name, load: load, lock: pick(g, withDo(redlock.Exclusive), withAcquire),
+		name: name, load: load, lock: pick(g, withDo(hot, redlock.Exclusive), withAcquire),
 		lockers: g.Perm(g.lockers)[:pick(g, g.lockers, 1+g.IntN(g.lockers))], work: pick(g, 10*ms, 20*ms, 50*ms),
+		// Slots that are released in step would share their requests, until a disturbance.
+		spread: time.Duration(g.kind.slots-1) * ms / 8,
 	}
 }
 
@@ -129,7 +142,7 @@ func (g generator) jobs(load float64) class {
 
 func (g generator) readers(load float64) class {
 	c := g.class("readers", load)
-	c.lock = withDo(redlock.Shared)
+	c.lock = withDo(hot, redlock.Shared)
 	c.deadline = pick(g, 500*ms, 5*time.Second)
 	return c
 }

@@ -14,6 +14,8 @@ import (
 var mixes = flag.Uint64("mixes", 30, "the number of mixes on a plain lock; each other kind gets a fifth as many")
 
 const (
+	// The arrivals repeat after a period, so that measurements of whole periods see the same load.
+	period = 10 * time.Second
 	warmUp = 4 * time.Second
 	// recoveryTime is how long after a disturbance callers may still be served worse than in the plain queue.
 	recoveryTime = 6 * time.Second
@@ -35,21 +37,21 @@ func runMixes(t *testing.T, kind kind, n uint64) {
 		n = min(1+n/30, 2)
 	}
 	for seed := range n {
-		for _, engine := range engines {
-			t.Run(fmt.Sprintf("%d-%s", seed, engine.name), func(t *testing.T) {
+		for _, setup := range engines {
+			t.Run(fmt.Sprintf("%d-%s", seed, setup.engine()), func(t *testing.T) {
 				t.Parallel()
-				checkRecovery(t, newMix(seed, kind), engine.newStore)
+				checkRecovery(t, newMix(seed, kind, setup))
 			})
 		}
 	}
 }
 
-func checkRecovery(t *testing.T, m mix, newStore func() store) {
+func checkRecovery(t *testing.T, m mix) {
 	t.Log(m)
 	var plain measurement
-	synctest.Test(t, func(t *testing.T) { _, plain = start(t, m, newStore(), plainQueue).disturb() })
+	synctest.Test(t, func(t *testing.T) { _, plain = start(t, m, plainQueue).disturb() })
 	synctest.Test(t, func(t *testing.T) {
-		r := start(t, m, newStore(), adaptiveLimit)
+		r := start(t, m, adaptiveLimit)
 		before, after := r.disturb()
 		r.wantClassesServed(after, plain)
 		r.wantCapacityUsed(after)
@@ -76,7 +78,7 @@ func (r *run) wantClassesServed(got, plain measurement) {
 		share := float64(got.tallies[i].finished) / float64(want.finished)
 		// In a small class, a few calls that end just outside the measurement make all the difference.
 		onlyLate := want.finished-got.tallies[i].finished <= 2 && got.tallies[i].failed <= want.failed
-		r.want(share >= 0.9 || onlyLate, "class %d finishes %.2f of its calls in the plain queue: %+v and %+v", i, share, got.tallies[i], want)
+		r.want(share >= 0.9 || onlyLate, "class %d finishes %.2f of its calls in the plain queue: %v and %v", i, share, got.tallies[i], want)
 	}
 }
 

@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -12,9 +13,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/internal/testutil/memstore"
 )
-
-// period is the time after which the random arrivals repeat, so that measurements of whole periods see the same load.
-const period = 10 * time.Second
 
 // run is a mix whose callers are running on a store, in a bubble of testing/synctest.
 type run struct {
@@ -36,11 +34,26 @@ type run struct {
 }
 
 // tally counts the calls of a class.
-type tally struct{ finished, failed int }
+type tally struct {
+	finished, failed int
+	// waits has the wait of each call that has finished.
+	waits []time.Duration
+}
+
+func (t tally) medianWait() time.Duration {
+	if t.finished == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(t.waits))[(t.finished-1)/2]
+}
+
+func (t tally) String() string {
+	return fmt.Sprintf("%d of %d (median wait %v)", t.finished, t.finished+t.failed, t.medianWait().Round(ms/10))
+}
 
 // start starts the callers of m, which run until the test ends.
-func start(t *testing.T, m mix, s store, order order) *run {
-	r := &run{t: t, ctx: t.Context(), mix: m, order: order, store: s, tallies: make([]tally, len(m.classes))}
+func start(t *testing.T, m mix, order order) *run {
+	r := &run{t: t, ctx: t.Context(), mix: m, order: order, store: m.setup.newStore(), tallies: make([]tally, len(m.classes))}
 	for range m.lockers {
 		r.lockers = append(r.lockers, r.open(&r.link))
 	}
@@ -50,7 +63,7 @@ func start(t *testing.T, m mix, s store, order order) *run {
 			r.callers.Go(func() { r.arrive(r.ctx, c, r.random(i), &r.tallies[i]) })
 		}
 		for w := range c.workers {
-			r.callers.Go(func() { r.loop(c, c.lockers[w%len(c.lockers)], &r.tallies[i]) })
+			r.callers.Go(func() { r.loop(c, c.lockers[w%len(c.lockers)], r.random(100*(w+1)+i), &r.tallies[i]) })
 		}
 	}
 	return r
@@ -65,8 +78,10 @@ func (r *run) open(l *link) *redlock.Locker {
 	return lk
 }
 
-// random returns the source of the arrivals of a class.
-func (r *run) random(class int) *rand.Rand { return rand.New(rand.NewPCG(r.mix.seed, uint64(1+class))) }
+// random returns one of the mix's independent sources. The arrivals of a class use the one with its index.
+func (r *run) random(source int) *rand.Rand {
+	return rand.New(rand.NewPCG(r.mix.seed, uint64(1+source)))
+}
 
 // arrival is a caller that arrives in each period.
 type arrival struct {
@@ -78,15 +93,15 @@ type arrival struct {
 // arrive starts callers of c until ctx ends.
 func (r *run) arrive(ctx context.Context, c class, random *rand.Rand, tally *tally) {
 	upTo := func(d time.Duration) time.Duration { return 1 + time.Duration(random.Int64N(int64(d))) }
-	arrivals := make([]arrival, max(int(c.load*float64(r.mix.kind.slots)*float64(period/c.cost())), 1))
+	arrivals := make([]arrival, max(int(c.load*float64(r.mix.kind.slots)*float64(r.mix.period/c.cost(r.mix.setup.roundTrip))), 1))
 	for i := range arrivals {
-		arrivals[i] = arrival{c, upTo(period), c.lockers[random.IntN(len(c.lockers))]}
+		arrivals[i] = arrival{c.draw(random), upTo(r.mix.period), c.lockers[random.IntN(len(c.lockers))]}
 		if random.Float64() < c.earlyHangUps {
 			arrivals[i].hangUp = upTo(c.patience())
 		}
 	}
 	slices.SortFunc(arrivals, func(a, b arrival) int { return cmp.Compare(a.offset, b.offset) })
-	for began := time.Now(); ; began = began.Add(period) {
+	for began := time.Now(); ; began = began.Add(r.mix.period) {
 		for _, a := range arrivals {
 			if memstore.Delay(ctx, time.Until(began.Add(a.offset))) != nil {
 				return
@@ -97,16 +112,20 @@ func (r *run) arrive(ctx context.Context, c class, random *rand.Rand, tally *tal
 }
 
 // loop is one worker of c.
-func (r *run) loop(c class, locker int, tally *tally) {
+func (r *run) loop(c class, locker int, random *rand.Rand, tally *tally) {
 	for r.ctx.Err() == nil {
-		r.call(c, locker, tally)
+		r.call(c.draw(random), locker, tally)
+		if c.pause > 0 {
+			_ = memstore.Delay(r.ctx, c.pause)
+		}
 	}
 }
 
 func (r *run) call(c class, locker int, tally *tally) {
+	began, waited := time.Now(), time.Duration(0)
 	err := c.call(r.ctx, r.lockers[locker], r.order, func(ctx context.Context) error {
-		// Slots that are released in step would share their requests, until a disturbance.
-		err := memstore.Delay(ctx, c.work+rand.N(time.Duration(r.mix.kind.slots-1)*ms/4+1))
+		waited = time.Since(began)
+		err := memstore.Delay(ctx, c.work)
 		if err == nil {
 			r.recordWork(c)
 		}
@@ -116,6 +135,7 @@ func (r *run) call(c class, locker int, tally *tally) {
 	defer r.mu.Unlock()
 	if err == nil {
 		tally.finished++
+		tally.waits = append(tally.waits, waited)
 	} else {
 		tally.failed++
 	}
@@ -128,7 +148,7 @@ func (r *run) recordWork(c class) {
 	if gap := time.Since(r.usefulUntil); gap < c.work && r.mix.kind.slots == 1 {
 		r.useful += gap
 	} else {
-		r.useful += c.cost()
+		r.useful += c.cost(r.mix.setup.roundTrip)
 	}
 	r.usefulUntil = time.Now()
 }

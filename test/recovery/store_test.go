@@ -3,7 +3,9 @@ package recovery_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,8 +18,6 @@ import (
 
 const (
 	roundTrip = 2 * ms
-	// overhead is the time that it takes to acquire and release a free lock.
-	overhead = 2 * roundTrip
 	// ttl is also max-ttl. It is short, so that little time is spent in quarantines.
 	ttl = 3 * time.Second
 	// restartLasts is how long a store is down when it restarts.
@@ -38,12 +38,46 @@ type store interface {
 	restart()
 }
 
-var engines = []struct {
-	name     string
-	newStore func() store
-}{
-	{"quorum", newRedisStore},
-	{"driver", func() store { return &driverStore{service: memstore.Service{WakeFront: true}} }},
+// setup describes a store.
+type setup struct {
+	// nodes is the number of Redis nodes, or 0 for the engine of the other stores.
+	nodes     int
+	roundTrip time.Duration
+	// perRequest is how long a server spends on one request after the other. With 0, its capacity is unlimited.
+	perRequest time.Duration
+}
+
+var engines = []setup{{nodes: 1, roundTrip: roundTrip}, {roundTrip: roundTrip}}
+
+func (s setup) engine() string {
+	if s.nodes > 0 {
+		return "quorum"
+	}
+	return "driver"
+}
+
+func (s setup) newStore() store {
+	if s.nodes > 0 {
+		return newRedisStore(s)
+	}
+	return &driverStore{service: memstore.Service{WakeFront: true}, roundTrip: s.roundTrip, server: server{perRequest: s.perRequest}}
+}
+
+// server serves one request after the other.
+type server struct {
+	perRequest time.Duration
+
+	mu        sync.Mutex // guards busyUntil
+	busyUntil time.Time
+}
+
+// enqueue returns the time until a request that arrives now has been served.
+func (s *server) enqueue() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delay := max(time.Until(s.busyUntil), 0) + s.perRequest
+	s.busyUntil = time.Now().Add(delay)
+	return delay
 }
 
 // link is the network between Lockers and their store.
@@ -58,23 +92,38 @@ func (l *link) send() bool {
 	return !l.cut.Load()
 }
 
-// redisStore is a single Redis node without persistence.
-type redisStore struct{ node *memnode.Node }
+// redisStore is a group of Redis nodes without persistence. Disturbances strike all of them.
+type redisStore []*redisNode
 
-func newRedisStore() store {
-	node := memnode.New("node")
-	node.Delay(roundTrip / 2)
-	node.DelayReplies(roundTrip / 2)
-	return redisStore{node}
+type redisNode struct {
+	*memnode.Node
+	server
+}
+
+func newRedisStore(s setup) (nodes redisStore) {
+	for i := range s.nodes {
+		node := &redisNode{memnode.New(fmt.Sprint("node", i)), server{perRequest: s.perRequest}}
+		node.Delay(s.roundTrip/2 + time.Duration(i)*s.roundTrip/20) // so that rivals can split the votes
+		node.DelayReplies(s.roundTrip / 2)
+		nodes = append(nodes, node)
+	}
+	return nodes
 }
 
 func (s redisStore) open(l *link) (*redlock.Locker, error) {
-	node := s.node.Client().On(memnode.Any, func(r memnode.Request) {
-		if l.send() {
-			r.Pass()
-		}
-	})
-	b, err := quorum.New([]quorum.Node{node}, &quorum.Config{MaxTTL: ttl, Logger: noLog})
+	var clients []quorum.Node
+	for _, node := range s {
+		clients = append(clients, node.Client().On(memnode.Any, func(r memnode.Request) {
+			switch {
+			case !l.send():
+			case node.perRequest > 0:
+				time.AfterFunc(node.enqueue(), r.Pass)
+			default:
+				r.Pass()
+			}
+		}))
+	}
+	b, err := quorum.New(clients, &quorum.Config{MaxTTL: ttl, Logger: noLog})
 	if err != nil {
 		return nil, err
 	}
@@ -82,21 +131,29 @@ func (s redisStore) open(l *link) (*redlock.Locker, error) {
 }
 
 func (s redisStore) stall(d time.Duration) {
-	s.node.Freeze()
+	for _, node := range s {
+		node.Freeze()
+		defer node.Thaw()
+	}
 	pass(d)
-	s.node.Thaw()
 }
 
 func (s redisStore) restart() {
-	s.node.Down(true)
+	for _, node := range s {
+		node.Down(true)
+	}
 	pass(restartLasts)
-	s.node.Restart(false)
-	s.node.Down(false)
+	for _, node := range s {
+		node.Restart(false)
+		node.Down(false)
+	}
 }
 
 // driverStore keeps its data when it restarts, as PostgreSQL, etcd and ZooKeeper do.
 type driverStore struct {
 	service      memstore.Service
+	roundTrip    time.Duration
+	server       server
 	down         atomic.Bool
 	stalledUntil atomic.Pointer[time.Time]
 }
@@ -107,12 +164,17 @@ func (s *driverStore) open(l *link) (*redlock.Locker, error) {
 		return nil, err
 	}
 	way := func(ctx context.Context, _ string, arrive func() error) error {
-		return memstore.RoundTrip(ctx, roundTrip, func() error {
+		return memstore.RoundTrip(ctx, s.roundTrip, func() error {
 			if !l.send() || s.down.Load() {
 				return errUnreachable
 			}
 			if end := s.stalledUntil.Load(); end != nil {
 				if err := memstore.Delay(ctx, time.Until(*end)); err != nil {
+					return err
+				}
+			}
+			if s.server.perRequest > 0 {
+				if err := memstore.Delay(ctx, s.server.enqueue()); err != nil {
 					return err
 				}
 			}
