@@ -1,7 +1,9 @@
 package quorum
 
 import (
+	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,4 +39,56 @@ func TestPingVerifiesADurableNode(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Ping returns before the slowest node has answered, but must still get that node to vote again.
+func TestPingEndsTheQuarantineOfASlowNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		_ = c.openAndInit("abc", Config{}).Close(t.Context())
+		c.at["c"].Delay(2 * pingObjectionWait)
+		c.restartEmpty("c")
+		b := c.open("abc", Config{})
+		for range 2 { // the second ping must not cut off the first
+			if err := b.ping(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute)
+		c.wantStandings(b, "ok ok ok")
+	})
+}
+
+// silentNode answers no hello, and counts those that are waiting.
+type silentNode struct {
+	Node
+	waiting atomic.Int64
+}
+
+func (n *silentNode) Hello(ctx context.Context, _ protocol.Hello) (protocol.HelloReply, error) {
+	n.waiting.Add(1)
+	defer n.waiting.Add(-1)
+	<-ctx.Done()
+	time.Sleep(time.Millisecond) // so that a Close that does not wait returns first
+	return protocol.HelloReply{}, &protocol.CallError{Err: ctx.Err()}
+}
+
+func TestPingsDoNotPileUpAtASilentNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		_ = c.openAndInit("abc", Config{}).Close(t.Context())
+		silent := &silentNode{Node: c.at["c"].Client()}
+		b := c.openNodes(append(c.nodes("ab"), silent), Config{})
+		for range 10 {
+			if err := b.ping(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(pingObjectionWait)
+		before := silent.waiting.Load()
+		_ = b.Close(t.Context())
+		if after := silent.waiting.Load(); before != 1 || after != 0 {
+			t.Errorf("%d hellos were waiting before Close and %d after it, want 1 and 0", before, after)
+		}
+	})
 }
