@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"syscall"
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
@@ -19,6 +20,7 @@ func flushUnderAHolder(t *testing.T, s servers, current cliproc.Client, name str
 	await.True(t, patience, "the holder has recorded the loss", func() bool {
 		return len(do(t, s.masters[0], "KEYS", "redlock:*lost").([]any)) > 0
 	})
+	holder.Signal(syscall.SIGTERM)
 	holder.Wait()
 }
 
@@ -36,7 +38,7 @@ func TestLossUnderBothVersions(t *testing.T) {
 		current.Want(t, 0, "init")
 		old.Want(t, exitUnavailable, "init")
 		old.Want(t, exitUnavailable, "run", "-w", "0.1", "job", "true")
-		do(t, s.masters[0], "HSET", "redlock:quarantine", "credit", "60000")
+		creditQuarantines(t, s)
 		current.TakesAfter(t, old.TakesAfter(t, token, "job"), "job")
 		if left := do(t, s.masters[0], "KEYS", "redlock:lost").([]any); len(left) > 0 {
 			t.Error("the record has outlasted its quarantine")
@@ -56,6 +58,7 @@ func TestLossOfNodesThatMove(t *testing.T) {
 			flushUnderAHolder(t, s, current, "held")
 			current.Want(t, 0, "init")
 			current.Want(t, exitUnavailable, "run", "-w", "0.1", "job", "true")
+			creditQuarantines(t, s) // so that skipQuarantine needs only one round
 			skipQuarantine(t, s, current)
 			current.Want(t, 0, "run", "job", "true")
 		})

@@ -17,13 +17,18 @@ import (
 func skipQuarantine(t *testing.T, s servers, checked cliproc.Client) {
 	await.True(t, patience, "all nodes vote", func() bool {
 		checked.Start(t, "run", "-w", "1", "job", "true").Wait()
-		for _, master := range s.masters {
-			for _, key := range do(t, master, "KEYS", "redlock:*quarantine").([]any) {
-				do(t, master, "HSET", key.(string), "credit", "60000")
-			}
-		}
+		creditQuarantines(t, s)
 		return strings.Count(checked.Start(t, "status").Rest(), " ok") == len(s.masters)
 	})
+}
+
+// creditQuarantines makes the quarantines that have begun look a minute old.
+func creditQuarantines(t *testing.T, s servers) {
+	for _, master := range s.masters {
+		for _, key := range do(t, master, "KEYS", "redlock:*quarantine").([]any) {
+			do(t, master, "HSET", key.(string), "credit", "60000")
+		}
+	}
 }
 
 // TestSelfStoredConfigurationEverywhere has a client store its configuration on each kind of deployment. Neither it
