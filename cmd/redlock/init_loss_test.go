@@ -3,11 +3,15 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/testkit/await"
 )
@@ -40,4 +44,27 @@ func TestInitAfterARestart(t *testing.T) {
 	c.Want(t, 69, "run", "-w", "0.2", "job", "true")
 	c.Want(t, 0, "init", "--force")
 	c.Want(t, 0, "run", "job", "true")
+}
+
+// A client from an earlier run of up reaches the new nodes before up has initialised them.
+func TestUpUnderARunningClient(t *testing.T) {
+	t.Parallel()
+	url := startRedis(t, 1)[0].URL()
+	a := &app{console: ui.NewConsole(io.Discard, "")}
+	a.log = a.console.Start()
+	settings, err := a.loader().Load(func(string) bool { return false })
+	must(t, err)
+	settings = settings.WithLocalNodes([]string{url})
+	client, err := a.openAndInit(t.Context(), settings)
+	must(t, err)
+	defer a.close(client)
+	redisDo(t, url, "FLUSHALL")
+	if err := client.Ping(t.Context()); !errors.Is(err, redlock.ErrQuarantined) {
+		t.Fatalf("got %v, want ErrQuarantined", err)
+	}
+
+	lk, err := a.openAndInit(t.Context(), settings)
+	must(t, err)
+	defer a.close(lk)
+	must(t, lk.Ping(t.Context()))
 }

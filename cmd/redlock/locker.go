@@ -126,13 +126,14 @@ func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error
 	return lk, err
 }
 
-// openAndInit opens nodes that this process has just started, and initialises them.
+// openAndInit opens nodes that this process has just started, and initialises them. It uses force, because a
+// client of earlier nodes on the same ports may already have recorded that they lost their data.
 func (a *app) openAndInit(ctx context.Context, c config.Config) (*redlock.Locker, error) {
 	lk, err := a.open(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := lk.Init(ctx, nil); err != nil {
+	if _, err := lk.Init(ctx, &redlock.InitOptions{Force: true}); err != nil {
 		a.close(lk)
 		return nil, err
 	}
