@@ -93,11 +93,11 @@ type InitOptions = backend.InitOptions
 // restarted without its data also looks empty, and initialising it would let it grant a lock that
 // another client still holds.
 //
-// Init detects only some of these cases. If a Locker that knew the node before has already noticed the loss,
-// Init stores the configuration and leaves the quarantine running. That is not an error: the node's state
-// is "quarantined", and Left says when it votes. Otherwise an empty node has lost its data if other nodes are
-// in use, and may have lost it if other nodes do not answer. Init then puts the node in quarantine, and
-// returns [ErrQuarantined].
+// Init detects only some of these cases. An empty node has lost its data if other nodes are in use,
+// and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and returns
+// [ErrQuarantined]. If all nodes are empty and a Locker that knew them has already noticed the loss, Init
+// stores the configuration and leaves the quarantine running. That is not an error, unless
+// [Options.CounterOnly] is set: each node's state is "quarantined", and Left says when it votes.
 //
 // After Init, clients with [Options.BestEffort] must match the configuration too. If that would shut out
 // clients that have used the nodes, Init changes nothing and returns [ErrMismatch], unless Force is set.

@@ -54,7 +54,7 @@ type Backend interface {
 	Doctor(ctx context.Context) ([]Finding, error)
 	// Init stores this client's configuration on empty nodes, so that they can vote. If other nodes
 	// are already in use, an empty node is put in quarantine instead. If a client has recorded a
-	// loss of data, the node gets the configuration but stays in quarantine, and its Err is nil.
+	// loss and all nodes are empty, they get the configuration but stay in quarantine, and Err is nil.
 	Init(ctx context.Context, o InitOptions) []NodeState
 	// CheckName returns ErrBadOption if name is not a valid name for a lock.
 	CheckName(name string) error

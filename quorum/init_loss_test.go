@@ -205,7 +205,7 @@ func TestOneRecordOfALossCoversAllNodes(t *testing.T) {
 	})
 }
 
-// One of three nodes has lost its data. Only the configuration of the others may be stored on it.
+// One of three nodes has lost its data. Init fails there, and leaves the node to the clients of the others.
 func TestInitAfterTheLossOfOneNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
@@ -214,7 +214,7 @@ func TestInitAfterTheLossOfOneNode(t *testing.T) {
 		c.restartEmpty("c")
 		time.Sleep(time.Second)
 		c.open("abc", Config{Quorum: 3}).Init(t.Context(), backend.InitOptions{})
-		c.wantRestored(c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})[2:], defaultQuarantine)
+		c.wantNotRestored(c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})[2])
 		c.settle(b)
 		c.wantStandings(b, "ok ok ok")
 	})
@@ -266,14 +266,13 @@ func TestInitMarksANodeAsDurableAfterALoss(t *testing.T) {
 	})
 }
 
-func TestReconfigureAfterARestoredLoss(t *testing.T) {
+func TestReconfigureAfterARecordedLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
 		b := c.openAndInit("abc", Config{})
 		c.acquireAndRelease(b, "x")
 		c.restartEmpty("c")
 		time.Sleep(time.Second)
-		c.openAndInit("abc", Config{})
 		after := c.open("abc", Config{MaxTTL: 2 * time.Second})
 		c.reconfigure(after, "")
 		c.wantLockAfter(after, time.Now(), defaultQuarantine)
@@ -323,12 +322,146 @@ func TestALossIsRecordedDuringInit(t *testing.T) {
 func TestTheRecordOfAnEarlierLossDoesNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newLetteredCluster(t)
-		c.at["a"].Set("redlock:lost", "5f 30000", 0)
+		c.at["a"].Set("redlock:lost", "5f 30000 0", 0)
 		b := c.open("a", Config{})
 		if err := c.tryOnce(b); !errors.Is(err, backend.ErrUndeclared) {
 			t.Errorf("got %v, want ErrUndeclared", err)
 		}
 		c.openAndInit("a", Config{})
 		c.wantStandings(b, "ok")
+	})
+}
+
+// Leases from before a change of max-ttl may still be held when the node loses its data. The client that knows this
+// notices the loss before Init, or after an Init that followed the record of a client that does not know it.
+func TestInitKeepsTheQuarantineOfAReconfiguration(t *testing.T) {
+	short := Config{MaxTTL: 2 * time.Second}
+	for _, witnessIsLate := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newLetteredCluster(t)
+			_ = c.openAndInit("a", Config{MaxTTL: time.Minute}).Close(t.Context())
+			witness := c.open("a", short)
+			c.reconfigure(c.open("a", short), "")
+			witness.Nodes(t.Context())
+			c.restartEmpty("a")
+			lost := time.Now()
+			if witnessIsLate {
+				c.noticeLossAndExit(c.noticedLoss("a", short))
+				c.openAndInit("a", short)
+			}
+			c.noticeLossAndExit(witness)
+			after := c.open("a", short)
+			c.wantRestored(after.Init(t.Context(), backend.InitOptions{}), 2*defaultQuarantine)
+			c.wantLockAfter(after, lost, 2*defaultQuarantine)
+		})
+	}
+}
+
+// noticeLossAndExit has b record the loss on the nodes that it reaches, and closes b.
+func (c *letteredCluster) noticeLossAndExit(b *Backend) {
+	_ = c.tryOnce(b)
+	_ = b.Close(c.t.Context())
+}
+
+// A new client has another max-ttl than the one that was lost. It waits for the longer, without Init, even if the
+// record appears late or on only one node.
+func TestANewClientRespectsTheRecordOfALoss(t *testing.T) {
+	for _, test := range []struct {
+		name          string
+		lostTTL       time.Duration
+		delay, length time.Duration
+		unreached     []string
+	}{
+		{name: "at once", lostTTL: time.Minute, length: 2 * defaultQuarantine},
+		{name: "late", lostTTL: time.Minute, delay: 44 * time.Second, length: 2 * defaultQuarantine},
+		{name: "late on one node", lostTTL: time.Minute, delay: 44 * time.Second, length: 2 * defaultQuarantine, unreached: []string{"b", "c"}},
+		{name: "shorter than the default", lostTTL: 10 * time.Second, length: defaultQuarantine / 3},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newLetteredCluster(t)
+				witness := c.openAndInit("abc", Config{MaxTTL: test.lostTTL})
+				newcomer := c.open("abc", Config{MaxTTL: 2 * time.Second})
+				c.restartEmpty("abc")
+				lost := time.Now()
+				_ = newcomer.ping(t.Context())
+				time.Sleep(test.delay)
+				for _, p := range witness.peers {
+					if !slices.Contains(test.unreached, p.node.Name()) {
+						_, _ = p.SayHello(t.Context(), witness.roster.NewHello(protocol.IntentCheck))
+					}
+				}
+				time.Sleep(test.length - test.delay - 2*time.Second)
+				c.wantStandings(newcomer, "quarantined quarantined quarantined")
+				c.wantLockAfter(newcomer, lost, test.length)
+			})
+		})
+	}
+}
+
+// Node c has missed the change that replaced it, and the other nodes of its configuration lose their data.
+func TestInitDoesNotReviveAReplacedConfiguration(t *testing.T) {
+	for _, emptied := range []string{"ab", "abc"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newLetteredCluster(t)
+			old := c.openAndInit("abc", Config{})
+			c.at["c"].Down(true)
+			current := c.open("abd", Config{})
+			c.reconfigure(current, "c")
+			c.settle(current)
+			if emptied == "abc" {
+				old.Nodes(t.Context()) // only its memory of the newer configuration can then stop it
+			} else {
+				old = c.open("abc", Config{})
+			}
+			c.restartEmpty(emptied)
+			c.noticeLossAndExit(current)
+			c.at["c"].Down(false)
+			for _, s := range old.Init(t.Context(), backend.InitOptions{})[:2] {
+				c.wantNotRestored(s)
+			}
+		})
+	}
+}
+
+// wantNotRestored checks that Init has failed, and left the node in quarantine without a configuration.
+func (c *letteredCluster) wantNotRestored(s backend.NodeState) {
+	c.t.Helper()
+	guard, _, _ := c.at[s.Node].Get("redlock:node")
+	if !errors.Is(s.Err, backend.ErrQuarantined) || protocol.Heeded(guard).Conf != protocol.NoConf {
+		c.t.Errorf("Init returned %+v and left the guard %q, want ErrQuarantined and no configuration", s, guard)
+	}
+}
+
+// Waiting does not end this quarantine, because no node knows the tokens.
+func TestInitFailsAfterALossWithCounterOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		c.noticedLoss("a", Config{CounterOnly: true})
+		c.wantNotRestored(c.open("a", Config{CounterOnly: true}).Init(t.Context(), backend.InitOptions{})[0])
+	})
+}
+
+func TestTheQuarantineAfterInitElapsesUnwatched(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		b := c.openAndInit("abc", Config{})
+		c.restartEmpty("abc")
+		c.wantRestored(b.Init(t.Context(), backend.InitOptions{}), defaultQuarantine)
+		_ = b.Close(t.Context())
+		lost := time.Now()
+		time.Sleep(30 * time.Second)
+		c.wantLockAfter(c.open("abc", Config{}), lost, defaultQuarantine)
+	})
+}
+
+// An Init has restored only one node before it was interrupted.
+func TestInitCompletesAnInterruptedRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newLetteredCluster(t)
+		c.noticedLoss("abc", Config{})
+		c.openAndInit("abc", Config{})
+		c.restartEmpty("bc")
+		c.wantRestored(c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{}), defaultQuarantine)
 	})
 }

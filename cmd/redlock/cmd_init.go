@@ -41,10 +41,13 @@ look new until a running client notices the loss, so init would let them grant a
 another client still holds. Without init, they wait until such locks have expired. This wait
 is called the quarantine.
 
-Once a client has noticed the loss, init stores the configuration, leaves the quarantine
-running and exits with 0. An empty node is also put in quarantine if others are in use or
-unreachable. It starts voting automatically afterwards. Use --force to skip the wait only if
-you are sure that no client holds a lock that the node granted.
+If all nodes are empty and a client has noticed the loss, init stores the configuration,
+leaves the quarantine running and exits with 0, or with 69 if counter-only is set.
+
+If a node is empty while others are in use or unreachable, init assumes that the node has
+lost its data, puts it in quarantine and exits with 69. The node starts voting automatically
+afterwards. Use --force to skip a quarantine only if you are sure that no client holds a
+lock that the node granted.
 
 --durable marks the nodes as keeping all their data, so that they vote immediately after a
 restart. They need appendonly yes, appendfsync always and no-appendfsync-on-rewrite no.

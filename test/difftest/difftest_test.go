@@ -349,7 +349,8 @@ func (c *comparison) introduce(intent protocol.Intent) {
 		Record: pick(c.rnd, "", "", records[0], records[1]), OldRecord: pick(c.rnd, append(records, "", "")...),
 	}
 	if intent != protocol.IntentDeclareNew && c.rnd.IntN(4) == 0 {
-		h.LostTTL, h.Need = pick[int64](c.rnd, maxTTL, 2*maxTTL), pick[int64](c.rnd, 0, 3*maxTTL)
+		h.Need = pick[int64](c.rnd, 0, 3*maxTTL)
+		h.Loss = protocol.Loss{MaxTTL: pick[int64](c.rnd, maxTTL, 2*maxTTL), Need: h.Need}
 	}
 	got, err := c.node.Hello(c.t.Context(), h)
 	if err != nil && c.restarted { // the end of a connection may be noticed while in use

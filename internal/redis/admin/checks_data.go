@@ -114,7 +114,7 @@ func (f *facts) othersConfigured(n *nodeFacts) bool {
 
 // lossKnown reports whether a client has seen some node lose its configuration, so that the nodes are not new.
 func (f *facts) lossKnown() bool {
-	return slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return n.last.reply.LostTTL > 0 })
+	return slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return n.last.reply.Loss.Known() })
 }
 
 const (

@@ -16,8 +16,8 @@ import (
 
 // Init marks nodes as new, so that they vote immediately. That is safe only if no node has ever held a lease. Init
 // therefore reads all nodes first, and marks none if any node has records or cannot be asked. An empty node then
-// begins a quarantine, because it may have lost its data. If a client has recorded such a loss, Init also stores the
-// configuration, and the quarantine continues without being an error.
+// begins a quarantine, because it may have lost its data. If all nodes are empty and a client has recorded the
+// loss, Init stores the configuration, and the quarantine continues without being an error.
 //
 // Init binds clients with best effort to the configuration, even if a client has stored that by itself. Unless it is
 // forced, it changes nothing if that would shut them out, and binds either all self-stored nodes or none.
@@ -53,9 +53,11 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 		return protocol.IntentDeclareNew
 	})
-	if lostTTL := largestLostTTL(replies); lostTTL > 0 && !opts.Force && !slices.ContainsFunc(states, unusable) {
-		// An unusable node may have the configuration that the others have lost, which need not be ours.
-		states, replies = o.sendAll(ctx, func(i int) protocol.Hello { return o.NewRestoreHello(replies[i], lostTTL) })
+	loss := lossOfAllNodes(replies)
+	// An unusable node may have the configuration that the others have lost, which need not be ours.
+	restores := loss.Known() && !opts.Force && !slices.ContainsFunc(states, unusable) && o.MayRestore()
+	if restores {
+		states, replies = o.restore(ctx, replies, loss)
 	}
 	binds := opts.Force || !slices.ContainsFunc(states, unusable) // an unusable node may know of more needs, and would stay unbound
 	setsMark := opts.Durable || opts.Forgetful
@@ -67,7 +69,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		if s.Standing == standingQuarantined {
 			if opts.Force {
 				*s = o.forceVote(ctx, m)
-			} else if isRestored(replies[i]) {
+			} else if restores && isRestored(replies[i]) {
 				s.Err = nil
 			} else if !records && len(silent) > 0 {
 				s.Err = fmt.Errorf("not initialised: start all nodes first, because it is not known whether %s new (or use force): %w", namesWithVerb(silent), s.Err)
@@ -86,20 +88,6 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 	}
 	return states
-}
-
-// largestLostTTL returns the largest MaxTTL that any node has recorded as lost, or 0. It applies to all blank nodes,
-// because the client that noticed the loss may have reached only some.
-func largestLostTTL(replies []protocol.HelloReply) (largest int64) {
-	for _, r := range replies {
-		largest = max(largest, r.LostTTL)
-	}
-	return largest
-}
-
-// isRestored reports whether an init has stored our configuration after a loss, and only the quarantine remains.
-func isRestored(r protocol.HelloReply) bool {
-	return r.Standing == protocol.StandingQuarantined && r.LostTTL > 0 && r.Binding()
 }
 
 // bestEffortUseError means that Init or Reconfigure changed nothing because best-effort clients use the nodes. It is an ErrMismatch.

@@ -103,7 +103,7 @@ func (o *Operator) send(ctx context.Context, m *membership.Member, h protocol.He
 		s.Durable = reply.Durable
 		shown, _ := protocol.ParseGuard(reply.Guard)
 		justDeclared := h.Intent == protocol.IntentDeclareNew && reply.Changed
-		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared || reply.LostTTL > 0
+		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared || reply.Loss.Known()
 		err = m.Judge(reply)
 	}
 	if err == nil && reply.Standing == protocol.StandingQuarantined {

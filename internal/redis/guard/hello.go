@@ -60,7 +60,7 @@ func prepare(s Store, h protocol.Hello) (err error) {
 // must have a log that records the change. It must also be voting, or init must have restored its configuration.
 func (n *Node) setDurable(conf protocol.Conf, durable bool) bool {
 	v := n.view()
-	restored := n.lostTTL(v.Nonce) > 0 && conf.Accepts(v.Conf)
+	restored := n.recordedLoss(v.Nonce).Known() && conf.Accepts(v.Conf)
 	allowed := v.dataIntact && (n.standing(conf, v.Guard) == protocol.StandingOK || restored) && n.logComplete()
 	if allowed {
 		n.Durable = formatFlag(durable)
@@ -78,7 +78,7 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	v, log := n.view(), n.logState()
 	r := n.describe(v, log)
 	r.Needs, r.LegacyNeeds = n.needs(v)
-	r.LostTTL = n.knownLostTTL(h, v)
+	r.Loss = n.knownLoss(h, v)
 	next, unchanged := n.nextGuard(h, v, log)
 	if unchanged != "" {
 		r.Standing = unchanged
@@ -95,13 +95,13 @@ func (n *Node) hello(h protocol.Hello) protocol.HelloReply {
 	if h.Intent == protocol.IntentBind && h.Conf.Accepts(next.Conf) {
 		next.Conf = strings.TrimPrefix(next.Conf, protocol.SelfStoredPrefix)
 	}
-	if h.Intent == protocol.IntentRestore && v.blank() && h.LostTTL >= r.LostTTL {
+	if h.Intent == protocol.IntentRestore && v.blank() && h.Loss == r.Loss {
 		next.Conf = h.Conf.String()
 		if h.Need > 0 {
 			n.Quarantine.Need = strconv.FormatInt(h.Need, 10)
 		}
 	}
-	n.recordLoss(next.Nonce, r.LostTTL)
+	n.recordLoss(next.Nonce, r.Loss)
 	n.setGuard(next, log)
 	r.Guard = n.Guard
 	r.Record = n.Record
@@ -156,7 +156,7 @@ func (n *Node) nextGuard(h protocol.Hello, v view, log logState) (next protocol.
 
 	distrusts := h.Intent == protocol.IntentDataLost || h.Intent == protocol.IntentClockJumped
 	switch {
-	case h.Intent == protocol.IntentDeclareNew && v.Conf == protocol.NoConf && n.knownLostTTL(h, v) == 0:
+	case h.Intent == protocol.IntentDeclareNew && v.Conf == protocol.NoConf && !n.knownLoss(h, v).Known():
 		next.Nonce = ""
 		next.Conf = h.Conf.String()
 	case !v.dataIntact, named && distrusts:

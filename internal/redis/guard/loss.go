@@ -1,36 +1,37 @@
 package guard
 
 import (
-	"strconv"
+	"fmt"
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
 )
 
 // A node that has lost all its data looks new. Only a client that saw a configuration there before can tell the
-// difference, so it records the loss for init. The record names its quarantine and counts only while that lasts,
-// because clients of earlier versions do not delete it.
+// difference, so it records the loss for init and for new clients. The record names its quarantine and counts only
+// while that lasts, because clients of earlier versions do not delete it.
 
-// lostTTL returns the MaxTTL that is recorded as lost for the quarantine with this nonce, or 0.
-func (n *Node) lostTTL(nonce string) int64 {
-	if storedNonce, millis, _ := strings.Cut(n.Loss, " "); nonce != "" && storedNonce == nonce {
-		return parseMillis(millis)
+// recordedLoss returns the loss that is recorded for the quarantine with this nonce, if any.
+func (n *Node) recordedLoss(nonce string) protocol.Loss {
+	if words := strings.Split(n.Loss, " "); nonce != "" && len(words) == 3 && words[0] == nonce {
+		return protocol.Loss{MaxTTL: parseMillis(words[1]), Need: parseMillis(words[2])}
 	}
-	return 0
+	return protocol.Loss{}
 }
 
-// knownLostTTL is lostTTL for the node's present guard, together with what the sender of h knows.
-func (n *Node) knownLostTTL(h protocol.Hello, v view) int64 {
-	recorded := n.lostTTL(v.Nonce)
-	if v.blank() {
-		return max(recorded, h.LostTTL)
+// knownLoss is recordedLoss for the node's present guard, together with what the sender of h knows. The sender
+// may know of longer leases than the client whose record init has already acted on.
+func (n *Node) knownLoss(h protocol.Hello, v view) protocol.Loss {
+	recorded := n.recordedLoss(v.Nonce)
+	if v.blank() || recorded.Known() {
+		return recorded.With(h.Loss)
 	}
 	return recorded
 }
 
 // recordLoss stores the record for the quarantine with this nonce, if there is both a quarantine and a loss.
-func (n *Node) recordLoss(nonce string, lostTTL int64) {
-	if nonce != "" && lostTTL > 0 {
-		n.Loss = nonce + " " + strconv.FormatInt(lostTTL, 10)
+func (n *Node) recordLoss(nonce string, loss protocol.Loss) {
+	if nonce != "" && loss.Known() {
+		n.Loss = fmt.Sprintf("%s %d %d", nonce, loss.MaxTTL, loss.Need)
 	}
 }

@@ -68,7 +68,7 @@ type State struct {
 	Adopted string
 	// Stamp is the nonce of a quarantine, a space, and the clock readings taken during that quarantine.
 	Stamp string
-	// Loss is the nonce of a quarantine, a space, and the MaxTTL of the configuration that was lost: see loss.go.
+	// Loss is the nonce of a quarantine and the two numbers of a protocol.Loss, separated by spaces: see loss.go.
 	Loss       string
 	Quarantine Quarantine
 	CountersV1 CountersV1
@@ -197,7 +197,7 @@ func (n *Node) setGuard(g protocol.Guard, log logState) {
 	if n.stamp(g.Nonce) == "" {
 		n.Stamp = ""
 	}
-	if n.lostTTL(g.Nonce) == 0 {
+	if !n.recordedLoss(g.Nonce).Known() {
 		n.Loss = ""
 	}
 	n.Guard = g.String()

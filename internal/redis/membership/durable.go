@@ -14,7 +14,7 @@ import (
 // SayHello sends h to the node, with what the client remembers of it. If the node is marked as durable, it also
 // verifies that mark, and may send a second hello to act on the result. It returns the last reply.
 func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	h.LostTTL = max(h.LostTTL, m.rememberedTTL())
+	h.Loss = h.Loss.With(m.rememberedLoss())
 	reply, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, h)
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err

@@ -143,8 +143,9 @@ func (ro *Roster) recordedNeeds() (current, legacy []protocol.Conf) {
 	return current, legacy
 }
 
-// recordUse sets m.shown from a reply.
+// recordUse sets m.shown and m.loss from a reply.
 func (m *Member) recordUse(r protocol.HelloReply) {
+	m.loss.Store(new(r.Loss))
 	guard, known := protocol.ParseGuard(r.Guard)
 	switch conf := ConfOf(guard.Conf); {
 	case conf == nil, !known:

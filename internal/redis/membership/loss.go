@@ -6,28 +6,47 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// rememberedTTL returns the Hello.LostTTL for the node. A client whose configuration may have been replaced
-// reports nothing, because its MaxTTL could make init prolong the quarantine of the current clients.
-func (m *Member) rememberedTTL() int64 {
+// rememberedLoss returns the Hello.Loss for the node. A client whose configuration may have been replaced
+// reports nothing, because its MaxTTL could prolong the quarantine of the current clients.
+func (m *Member) rememberedLoss() protocol.Loss {
 	if m.hadOwnConf.Load() && m.roster.ConfIsCurrent() {
-		return m.roster.Conf.MaxTTL
+		return protocol.Loss{MaxTTL: m.roster.Conf.MaxTTL, Need: m.roster.longestNeed.Load()}
 	}
-	return 0
+	return protocol.Loss{}
 }
 
-// NewRestoreHello returns the hello with which init configures a node after a loss. r is the node's last reply,
-// and lostTTL is the largest that any node has recorded.
+// recordedLoss covers the records in the last replies of all nodes. It applies to every node that has lost its
+// configuration, because the client that noticed the loss may have reached only some.
+func (ro *Roster) recordedLoss() (all protocol.Loss) {
+	for _, m := range ro.Members {
+		if loss := m.loss.Load(); loss != nil {
+			all = all.With(*loss)
+		}
+	}
+	return all
+}
+
+// quarantineTimeAfter returns how long a quarantine must last to cover loss, and any change of configuration that
+// this client has seen.
+func (ro *Roster) quarantineTimeAfter(loss protocol.Loss, placement protocol.Placement, clusterTimeout int64) time.Duration {
+	need := time.Duration(max(loss.Need, ro.longestNeed.Load())) * time.Millisecond
+	return max(need, ro.quarantineTimeFor(time.Duration(loss.MaxTTL)*time.Millisecond, placement, clusterTimeout, true))
+}
+
+// MayRestore reports whether init may give our configuration to nodes that have all lost theirs. With CounterOnly
+// that would be useless, because no node knows the tokens and so the quarantine does not end.
+func (ro *Roster) MayRestore() bool { return !ro.CounterOnly && ro.whyNotAdopt(nil) == nil }
+
+// NewRestoreHello returns the hello with which init configures a node after a loss. r is the node's last reply.
 //
-// Clients derive the length of a configured node's quarantine from its MaxTTL. If leases from before the
-// loss can last longer, the hello therefore sets the length, as a change of configuration would.
-func (ro *Roster) NewRestoreHello(r protocol.HelloReply, lostTTL int64) protocol.Hello {
+// Earlier versions do not read the record, and derive the length of a configured node's quarantine from its MaxTTL.
+// If leases from before the loss can last longer, the hello therefore sets the length, as a change of configuration would.
+func (ro *Roster) NewRestoreHello(r protocol.HelloReply, loss protocol.Loss) protocol.Hello {
 	h := ro.NewHello(protocol.IntentRestore)
 	h.Conf = ro.currentConf()
-	h.LostTTL = lostTTL
-	length := func(maxTTL int64) int64 {
-		return ro.quarantineTimeFor(time.Duration(maxTTL)*time.Millisecond, r.Placement, r.ClusterTimeout, true).Milliseconds()
-	}
-	if need := max(length(lostTTL), ro.longestNeed.Load()); need > length(ro.Conf.MaxTTL) {
+	h.Loss = loss
+	need := ro.quarantineTimeAfter(loss, r.Placement, r.ClusterTimeout).Milliseconds()
+	if need > ro.QuarantineTimeOf(r.Placement, r.ClusterTimeout, true).Milliseconds() {
 		h.Need = need
 	}
 	return h

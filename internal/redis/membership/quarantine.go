@@ -83,22 +83,23 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 		StampDone:      ro.CounterOnly || fenced,
 		lifting:        make(chan struct{}, 1),
 	}
-	q.lost.Store(r.LostTTL > 0)
+	q.lost.Store(r.Loss.Known())
 	q.nodeTime.Store(r.Time)
 	q.Quarantine = client.NewQuarantine(ro.QuarantineTime(q))
 	q.RecordCredit(awake, time.Duration(r.Credit)*time.Millisecond)
 	return q
 }
 
-// QuarantineTime returns how long q has to last. A blank node does not say which configuration it
-// had. If other nodes show ours, it had ours, too, and was part of any change that they wait for.
+// QuarantineTime returns how long q has to last. A blank node says which configuration it had only if
+// a client has recorded the loss. If other nodes show ours, it had ours, too, and was part of any change that
+// they wait for.
 func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
-	confNeed := q.confNeed
-	if q.Blank {
-		confNeed = max(confNeed, time.Duration(ro.longestNeed.Load())*time.Millisecond)
+	need, loss := q.confNeed, ro.recordedLoss()
+	if q.Blank || q.Lost() {
+		need = max(need, ro.quarantineTimeAfter(loss, q.placement, q.clusterTimeout))
 	}
-	maxTTLKnown := !q.Blank || ro.SawConf()
-	return max(ro.QuarantineTimeOf(q.placement, q.clusterTimeout, maxTTLKnown), confNeed)
+	maxTTLKnown := !q.Blank || ro.SawConf() || loss.Known()
+	return max(ro.QuarantineTimeOf(q.placement, q.clusterTimeout, maxTTLKnown), need)
 }
 
 // QuarantineTimeOf returns how long a node is in quarantine if it may have forgotten leases. clusterTimeout

@@ -17,7 +17,7 @@
 //	quarantine.go        why and for how long; quarantine_error.go words that for the user
 //	inuse.go             the clients with best effort that a configuration would shut out
 //	undeclared.go        what a user is told who has not run init
-//	loss.go              tells init that a blank node is not new
+//	loss.go              tells init and new clients what a blank node has lost
 //	stamp.go             the time that has passed while no client was running
 //	lift.go              ends it; restore.go first copies the kept names back
 package membership
@@ -82,6 +82,8 @@ type Member struct {
 	shown atomic.Pointer[shownUse]
 	// hadOwnConf is set once a hello has found our configuration on the node.
 	hadOwnConf atomic.Bool
+	// loss is the record in the node's last reply, or nil before the first.
+	loss atomic.Pointer[protocol.Loss]
 	// voter identifies the server behind the node's address. It is empty if that is not known.
 	voter string
 	// admittedAs is the server whose votes the client counts at this address, or empty.

@@ -14,7 +14,7 @@ const (
 	IntentReadOnly
 	// IntentDeclareNew makes a blank node, or one whose quarantine knows no
 	// configuration, vote at once: an operator says that it is new. If a loss is known
-	// (HelloReply.LostTTL), it is IntentCheck.
+	// (HelloReply.Loss), it is IntentCheck.
 	IntentDeclareNew
 	// IntentDataLost begins a quarantine where the node still shows Hello.Suspect: its
 	// data went back in time under it, or may have.
@@ -39,7 +39,7 @@ const (
 	// The MaxTTL of Hello.Conf is the longest TTL that the client has been granted.
 	IntentAnnounce
 	// IntentRestore is IntentCheck, but also gives the configuration to a blank node, whose quarantine
-	// continues. It does so only if Hello.LostTTL covers the loss that the node has recorded.
+	// continues. It does so only if Hello.Loss covers the loss that the node has recorded.
 	IntentRestore
 )
 
@@ -66,9 +66,9 @@ type Hello struct {
 	// which the client has read before. The node does not interpret the record, and deletes it
 	// when a quarantine begins.
 	Record, OldRecord string
-	// LostTTL, unless 0, is the MaxTTL in milliseconds of a configuration that the node is known to have had.
-	// A blank node records it as lost, for as long as its quarantine lasts.
-	LostTTL int64
+	// Loss describes a configuration that the node is known to have had. A blank node records it as
+	// lost, for as long as its quarantine lasts.
+	Loss Loss
 	// Need (IntentRestore), unless 0, becomes HelloReply.Need.
 	Need int64
 }
@@ -113,8 +113,8 @@ type HelloReply struct {
 	Eviction Eviction
 	// Moved (StandingQuarantined) is true if the migration of a hash slot is known to be the cause.
 	Moved bool
-	// LostTTL, unless 0, says that the node has lost a configuration with this MaxTTL, and has not voted since.
-	LostTTL int64
+	// Loss is known if the node has lost a configuration, and has not voted since.
+	Loss Loss
 	// Whole is true if the node is in quarantine, even under another configuration,
 	// and still has its counters: it was reconfigured, or its clock moved, and it has
 	// forgotten nothing.

@@ -30,8 +30,8 @@ type WatchReply struct {
 	// until it was lifted; if not, nothing was done.
 	Known  bool
 	Lifted bool
-	// Lost is true if the node has a HelloReply.LostTTL.
-	Lost bool
+	// Loss is as in HelloReply.
+	Loss Loss
 	// Credit that the quarantine has now. Added is how much of it comes from this report.
 	Credit, Added int64
 }

@@ -135,9 +135,6 @@ func (a Advisor) AfterLoss(nodes []redlock.NodeState, need int) string {
 	}
 	slices.Sort(waits)
 	seconds := max(waits[missing-1].Seconds(), 1)
-	if a.Config.CounterOnly { // too few nodes vote to recover the tokens
-		return fmt.Sprintf("Locks from before the loss end in %.0f s. Because counter-only is set, locks resume only if you then run init --force.", seconds)
-	}
 	return fmt.Sprintf("Locks resume in %.0f s, when those from before the loss have expired.", seconds)
 }
 

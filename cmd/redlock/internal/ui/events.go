@@ -8,7 +8,7 @@ import (
 // eventName returns the value of the JSON field "event" for a log message.
 func eventName(message string) string {
 	message = strings.TrimPrefix(message, "redlock: ")
-	message = strings.TrimPrefix(message, "earlier: ") // the field "at" marks a late event
+	message = strings.TrimPrefix(message, "earlier: ")             // the field "at" marks a late event
 	if strings.HasPrefix(message, "This Redis server restarted") { // the rest varies
 		return quarantineEvent
 	}
