@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
@@ -56,6 +57,36 @@ func TestNewcomersLeaveASlotForTheWaiterOfAnotherLocker(t *testing.T) {
 		s := mustNew(t, lk, 2)
 		if first, second := queueUp(t, s), queueUp(t, s); len(first) != 1 || len(second) != 0 {
 			t.Errorf("%d and %d were served", len(first), len(second))
+		}
+	})
+}
+
+// Order costs little here, so it must hold however fast the queue grows.
+func TestAGrowingQueueOfLongJobsKeepsItsOrder(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const n = 8
+		s := newService(t, newConsistent(t, nearby), 3, n, 0)
+		s.block(2 * time.Second)
+		random := rand.New(rand.NewPCG(1, 2))
+		ctx, stop := context.WithCancel(t.Context())
+		var jobs sync.WaitGroup
+		defer jobs.Wait()
+		defer stop()
+		var finished atomic.Int64
+		for i := range 190 {
+			sem := s.semaphores[random.IntN(3)]
+			jobs.Go(func() {
+				_ = sem.Do(ctx, nil, func(context.Context, *semaphore.Slot) error {
+					if freed := n + int(finished.Load()); i >= freed && ctx.Err() == nil {
+						t.Errorf("the job with %d ahead got one of the first %d slots", i, freed)
+					}
+					<-time.After(800 * ms)
+					finished.Add(1)
+					return nil
+				})
+			})
+			<-time.After(40 * ms)
 		}
 	})
 }

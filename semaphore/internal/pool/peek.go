@@ -60,15 +60,9 @@ func (p *Pool) requestPeek() *Peek {
 }
 
 // hurry records that a peek is likely to find a slot. p.mu is held.
-func (p *Pool) hurry() { p.peekWithin(shortestPause) }
-
-// peekWithin shortens the pause before the next peek to d, in case a waiter needs one. p.mu is held.
-func (p *Pool) peekWithin(d time.Duration) {
-	p.pace.prolong()
-	if p.pace.pause > d {
-		p.pace.pause = d
-		p.interruptPause()
-	}
+func (p *Pool) hurry() {
+	p.pace.pause = shortestPause
+	p.interruptPause()
 }
 
 func (p *Pool) interruptPause() {
