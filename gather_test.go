@@ -231,23 +231,26 @@ func TestASetGivesItsTurnAwayButKeepsItsPlaceForTheSmallerLock(t *testing.T) {
 
 // The time runs out at each step after a wait, although the locks are free by then.
 func TestASetThatRunsOutOfTimeBehindAHolderSaysSo(t *testing.T) {
-	for _, busy := range []string{"a", "c"} {
+	for _, c := range []struct {
+		busy  string
+		names []string
+	}{{"a", []string{"a"}}, {"a", []string{"a", "b", "c", "d"}}, {"c", []string{"a", "b", "c", "d"}}} {
 		withSets(t, nearby, func(f *setFixture) {
 			const held = 300 * time.Millisecond
 			for limit := held; limit < held+8*nearby; limit += nearby / 3 {
 				for _, o := range []redlock.AcquireOptions{{}, {Wait: limit}, {MinHold: time.Millisecond}} {
-					f.block(busy, held)
+					f.block(c.busy, held)
 					timeout := limit
 					if o.Wait > 0 {
 						timeout = time.Minute
 					}
 					ctx, cancel := context.WithTimeout(f.Context(), timeout)
-					set, err := f.lk.AcquireAll(ctx, []string{"a", "b", "c", "d"}, &o)
+					set, err := f.lk.AcquireAll(ctx, c.names, &o)
 					cancel()
 					if err == nil {
 						f.is(set.Release(f.Context()), nil)
 					} else if !errors.Is(err, redlock.ErrHeld) || errors.Is(err, redlock.ErrNoQuorum) {
-						f.Errorf("%s busy, limit %v, %+v: %v", busy, limit, o, err)
+						f.Errorf("%v, limit %v, %+v: %v", c, limit, o, err)
 					}
 					time.Sleep(time.Second)
 				}
@@ -262,6 +265,25 @@ func TestASetOfFreeLocksThatRunsOutOfTimeBlamesNoHolder(t *testing.T) {
 		defer cancel()
 		if _, err := f.lk.AcquireAll(ctx, []string{"a", "b", "c"}, nil); !errors.Is(err, ctx.Err()) || errors.Is(err, redlock.ErrHeld) {
 			f.Errorf("got %v, want only the context's error", err)
+		}
+	})
+}
+
+func TestAStoreThatFallsSilentAfterABriefWaitIsNotAHolder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rival, s := locktest.New(t, 1, nil)
+		lk := s.Open(t, &redlock.Options{Logger: slog.New(slog.DiscardHandler), Observer: func(e redlock.Event) {
+			if e.Kind == redlock.EventAcquired {
+				s.Nodes[0].Freeze()
+			}
+		}})
+		defer s.Nodes[0].Thaw()
+		l := acquire(t, rival, "a", nil)
+		time.AfterFunc(10*time.Millisecond, func() { _ = l.Release(context.Background()) })
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if _, err := lk.AcquireAll(ctx, []string{"a", "b", "c"}, nil); !errors.Is(err, ctx.Err()) || errors.Is(err, redlock.ErrHeld) {
+			t.Errorf("got %v, want the context's error without ErrHeld", err)
 		}
 	})
 }
