@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/semaphore/internal/pool"
 )
 
-// peekTimeout bounds a peek, at several round trips to another continent. Callers can do without a peek, by
+// peekTimeout bounds a peek, at two round trips to any continent. Callers can do without a peek, by
 // asking for the locks themselves.
 const peekTimeout = time.Second
 

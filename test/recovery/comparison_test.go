@@ -10,6 +10,8 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 )
 
+const tooSlowWithRace = "it takes too long with the race detector, so make suite NAME=threads runs it"
+
 // comparison has a mix and its reference, in which the same callers use other lockFuncs.
 type comparison struct {
 	mix, reference mix
@@ -44,28 +46,39 @@ func (c comparison) wantNoMiss(t *testing.T) {
 	}
 }
 
-// wantFewMisses runs a comparison for each of n seeds, of which percent in a hundred may miss. The library's own choices
-// are not seeded, so a small sample gets some more.
-func wantFewMisses(t *testing.T, n uint64, percent int, newComparison func(seed uint64) comparison) {
+// score counts random mixes, and those that miss their reference.
+type score struct{ mixes, misses atomic.Int64 }
+
+// newScore returns a score that fails t if more than percent in a hundred mixes miss. The library's own choices are
+// not seeded, so a small sample may have a few more.
+func newScore(t *testing.T, percent int64) *score {
+	s := new(score)
+	t.Cleanup(func() { // after the subtests
+		if allowed := s.mixes.Load()*percent/100 + 3; s.misses.Load() > allowed {
+			t.Errorf("%d mixes miss their reference, but at most %d may", s.misses.Load(), allowed)
+		}
+	})
+	return s
+}
+
+// add runs a comparison for each of n seeds, and logs how many miss.
+func (s *score) add(t *testing.T, n uint64, newComparison func(seed uint64) comparison) {
 	if testaid.RaceDetector {
-		n = 1
+		t.Skip(tooSlowWithRace)
 	}
-	var missed atomic.Int64
+	var misses atomic.Int64
+	t.Cleanup(func() { t.Logf("%d of %d mixes miss their reference", misses.Load(), n) })
 	for seed := range n {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
+			s.mixes.Add(1)
 			if report := newComparison(seed).miss(t); report != "" {
-				missed.Add(1)
+				misses.Add(1)
+				s.misses.Add(1)
 				t.Log(report)
 			}
 		})
 	}
-	t.Cleanup(func() { // after the subtests
-		t.Logf("%d of %d mixes miss the reference", missed.Load(), n)
-		if allowed := int64(n)*int64(percent)/100 + 2; missed.Load() > allowed {
-			t.Errorf("at most %d may miss it", allowed)
-		}
-	})
 }
 
 // onBothEngines runs test with the mix m on each engine.
@@ -78,6 +91,13 @@ func onBothEngines(t *testing.T, m mix, test func(*testing.T, mix)) {
 			t.Parallel()
 			test(t, m)
 		})
+	}
+}
+
+// wantFirstClassServed allows the first class of m one failed call.
+func wantFirstClassServed(t *testing.T, m mix) {
+	if got := play(t, m).tallies[0]; got.failed > 1 {
+		t.Errorf("the %s finish %v", m.classes[0].name, got)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSetMixes(t *testing.T) {
-	wantFewMisses(t, *mixes/5, 12, func(seed uint64) comparison {
+	newScore(t, 12).add(t, *mixes/5, func(seed uint64) comparison {
 		return generator{Rand: rand.New(rand.NewPCG(seed, 0))}.setMix(seed)
 	})
 }
@@ -93,9 +93,5 @@ func TestASetKeepsItsTurn(t *testing.T) {
 	l.add(class{name: "jobs", workers: 1, work: 100 * ms, pause: 2 * time.Second, wait: 7 * time.Second}, "a", "b")
 	l.add(class{name: "workers", workers: 2, work: 2 * time.Second}, "b")
 	l.add(class{name: "requests", load: 0.4, work: 100 * ms}, "a")
-	onBothEngines(t, l.mix, func(t *testing.T, m mix) {
-		if got := play(t, m).tallies[0]; got.failed > 1 {
-			t.Errorf("the jobs finish %v", got)
-		}
-	})
+	onBothEngines(t, l.mix, wantFirstClassServed)
 }

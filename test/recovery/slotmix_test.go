@@ -12,24 +12,23 @@ import (
 
 // variation changes a random mix on a semaphore.
 type variation struct {
-	name string
-	// percent is how many mixes in a hundred may miss the reference.
-	percent int
-	apply   func(generator, *mix)
+	name  string
+	apply func(generator, *mix)
 }
 
 var variations = []variation{
-	{"plain", 4, func(generator, *mix) {}},
-	{"tries", 4, addTries},
-	{"hang-ups", 4, addHangUps},
-	{"three-nodes", 4, func(_ generator, m *mix) { m.setup.nodes = 3 }},
-	{"limited-store", 4, limitStore},
+	{"plain", func(generator, *mix) {}},
+	{"tries", addTries},
+	{"hang-ups", addHangUps},
+	{"three-nodes", func(_ generator, m *mix) { m.setup.nodes = 3 }},
+	{"limited-store", limitStore},
 }
 
 func TestSlotMixes(t *testing.T) {
+	score := newScore(t, 4)
 	for i, v := range variations {
 		t.Run(v.name, func(t *testing.T) {
-			wantFewMisses(t, *mixes/5, v.percent, func(seed uint64) comparison {
+			score.add(t, *mixes/5, func(seed uint64) comparison {
 				g := generator{Rand: rand.New(rand.NewPCG(seed, uint64(i)))}
 				m := g.slotMix(seed)
 				v.apply(g, &m)

@@ -12,7 +12,7 @@ import (
 // slotLoad returns a mix on n slots, whose classes use all Lockers unless they name some.
 func slotLoad(t *testing.T, n, lockers int, d disturbance, period time.Duration, classes ...class) mix {
 	if testaid.RaceDetector {
-		t.Skip("it takes too long with the race detector, so make suite NAME=threads runs it")
+		t.Skip(tooSlowWithRace)
 	}
 	for i, c := range classes {
 		classes[i].spread = c.work / 4
@@ -41,11 +41,16 @@ func TestRareRequestsGetSlotsBesideLongJobs(t *testing.T) {
 		class{name: "long jobs", lockers: []int{0}, workers: 28, work: time.Hour},
 		class{name: "workers", lockers: []int{0}, workers: 3, work: 100 * ms},
 	)
-	onBothEngines(t, m, func(t *testing.T, m mix) {
-		if got := play(t, m).tallies[0]; got.failed > 1 {
-			t.Errorf("the requests finish %v", got)
-		}
-	})
+	onBothEngines(t, m, wantFirstClassServed)
+}
+
+// The queue's length varies, and the requests' Locker last saw it during the previous request.
+func TestImpatientRequestsJoinAStandingQueue(t *testing.T) {
+	m := slotLoad(t, 2, 5, warmUpFor(3*time.Second), 30*time.Second,
+		class{name: "requests", lockers: []int{0}, workers: 1, pause: 900 * ms, work: 10 * ms, deadline: 700 * ms},
+		class{name: "workers", lockers: []int{1, 2, 3, 4}, workers: 18, work: 100 * ms},
+	)
+	onBothEngines(t, m, wantFirstClassServed)
 }
 
 // In strict order, a slot that a peek finds late is idle meanwhile.
