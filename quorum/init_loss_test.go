@@ -357,6 +357,24 @@ func TestInitKeepsTheQuarantineOfAReconfiguration(t *testing.T) {
 	}
 }
 
+// A client that has seen max-ttl lowered long ago must not impose the old length on the others.
+func TestTheQuarantineOfAReconfigurationIsNotInherited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		short := Config{MaxTTL: 2 * time.Second}
+		c := newLetteredCluster(t)
+		_ = c.openAndInit("a", Config{MaxTTL: time.Minute}).Close(t.Context())
+		witness := c.open("a", short)
+		c.reconfigure(c.open("a", short), "")
+		c.wantLockAfter(witness, time.Now(), 2*defaultQuarantine)
+		time.Sleep(3 * defaultQuarantine)
+		c.restartEmpty("a")
+		lost := time.Now()
+		c.noticeLossAndExit(witness)
+		after := c.openAndInit("a", short)
+		c.wantLockAfter(after, lost, 3*time.Second)
+	})
+}
+
 // noticeLossAndExit has b record the loss on the nodes that it reaches, and closes b.
 func (c *letteredCluster) noticeLossAndExit(b *Backend) {
 	_ = c.tryOnce(b)
@@ -375,7 +393,7 @@ func TestANewClientRespectsTheRecordOfALoss(t *testing.T) {
 		{name: "at once", lostTTL: time.Minute, length: 2 * defaultQuarantine},
 		{name: "late", lostTTL: time.Minute, delay: 44 * time.Second, length: 2 * defaultQuarantine},
 		{name: "late on one node", lostTTL: time.Minute, delay: 44 * time.Second, length: 2 * defaultQuarantine, unreached: []string{"b", "c"}},
-		{name: "shorter than the default", lostTTL: 10 * time.Second, length: defaultQuarantine / 3},
+		{name: "shorter than the default", lostTTL: 10 * time.Second, length: defaultQuarantine},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
@@ -109,6 +110,9 @@ func (ro *Roster) recordOwnConf(r protocol.HelloReply) {
 	conf := confInForce(r)
 	if r.Standing == protocol.StandingMismatch || conf == nil {
 		return
+	}
+	if r.Need > 0 {
+		ro.needSeen.Store(new(time.Now()))
 	}
 	for {
 		need := ro.longestNeed.Load()

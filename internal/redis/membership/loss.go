@@ -10,9 +10,19 @@ import (
 // reports nothing, because its MaxTTL could prolong the quarantine of the current clients.
 func (m *Member) rememberedLoss() protocol.Loss {
 	if m.hadOwnConf.Load() && m.roster.ConfIsCurrent() {
-		return protocol.Loss{MaxTTL: m.roster.Conf.MaxTTL, Need: m.roster.longestNeed.Load()}
+		return protocol.Loss{MaxTTL: m.roster.Conf.MaxTTL, Need: m.roster.pendingNeed()}
 	}
 	return protocol.Loss{}
+}
+
+// pendingNeed returns longestNeed until that time has passed, and then 0. Other clients would otherwise inherit it at
+// every later loss.
+func (ro *Roster) pendingNeed() int64 {
+	need := ro.longestNeed.Load()
+	if seen := ro.needSeen.Load(); seen != nil && time.Since(*seen) > time.Duration(need)*time.Millisecond {
+		return 0
+	}
+	return need
 }
 
 // recordedLoss covers the records in the last replies of all nodes. It applies to every node that has lost its
@@ -26,10 +36,10 @@ func (ro *Roster) recordedLoss() (all protocol.Loss) {
 	return all
 }
 
-// quarantineTimeAfter returns how long a quarantine must last to cover loss, and any change of configuration that
-// this client has seen.
+// quarantineTimeAfter returns how long a quarantine must last to cover loss, and any recent change of configuration
+// that this client has seen.
 func (ro *Roster) quarantineTimeAfter(loss protocol.Loss, placement protocol.Placement, clusterTimeout int64) time.Duration {
-	need := time.Duration(max(loss.Need, ro.longestNeed.Load())) * time.Millisecond
+	need := time.Duration(max(loss.Need, ro.pendingNeed())) * time.Millisecond
 	return max(need, ro.quarantineTimeFor(time.Duration(loss.MaxTTL)*time.Millisecond, placement, clusterTimeout, true))
 }
 

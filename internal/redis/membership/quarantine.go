@@ -90,15 +90,18 @@ func (ro *Roster) NewQuarantine(r protocol.HelloReply, awake monotime.Instant) *
 	return q
 }
 
-// QuarantineTime returns how long q has to last. A blank node says which configuration it had only if
-// a client has recorded the loss. If other nodes show ours, it had ours, too, and was part of any change that
-// they wait for.
+// QuarantineTime returns how long q has to last. A blank node does not say which configuration it had. If
+// other nodes show ours, it had ours, too, and was part of any change that they wait for. The record of a loss
+// can only lengthen q, because its writer may have missed a change of configuration.
 func (ro *Roster) QuarantineTime(q *Quarantine) time.Duration {
-	need, loss := q.confNeed, ro.recordedLoss()
-	if q.Blank || q.Lost() {
-		need = max(need, ro.quarantineTimeAfter(loss, q.placement, q.clusterTimeout))
+	need := q.confNeed
+	if q.Blank {
+		need = max(need, time.Duration(ro.longestNeed.Load())*time.Millisecond)
 	}
-	maxTTLKnown := !q.Blank || ro.SawConf() || loss.Known()
+	if q.Blank || q.Lost() {
+		need = max(need, ro.quarantineTimeAfter(ro.recordedLoss(), q.placement, q.clusterTimeout))
+	}
+	maxTTLKnown := !q.Blank || ro.SawConf()
 	return max(ro.QuarantineTimeOf(q.placement, q.clusterTimeout, maxTTLKnown), need)
 }
 
@@ -135,7 +138,7 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	case q.Stuck && e.Left == 0:
 		e.Why = whyStuck
 		e.Stuck = true
-	case q.confNeed > 0:
+	case q.confNeed > 0 && !q.Lost():
 		e.Why = whyConf
 	case q.evicted:
 		e.Why = whyEvicted
@@ -182,7 +185,7 @@ func (q *Quarantine) logReason() string {
 	switch {
 	case q.Fenced:
 		return "because its configuration is being changed"
-	case q.confNeed > 0:
+	case q.confNeed > 0 && !q.Lost():
 		return "because leases of another configuration may still be held"
 	case q.Whole:
 		return "because leases may have ended early on it"

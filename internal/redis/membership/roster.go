@@ -55,9 +55,10 @@ type Roster struct {
 
 	Members []*Member
 
-	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration has
-	// imposed on one of our nodes.
+	// longestNeed is the longest quarantine, in milliseconds, that a change of configuration or an init after
+	// a loss has imposed on one of our nodes. needSeen is when a node last showed such a quarantine, or nil.
 	longestNeed atomic.Int64
+	needSeen    atomic.Pointer[time.Time]
 	// ownConf is our configuration with the highest epoch that a node has shown, or nil if no node
 	// has shown ours.
 	ownConf atomic.Pointer[protocol.Conf]

@@ -32,7 +32,7 @@ import (
 //	quarantine  hash: "nonce"; "credit" in ms; "kept" if the counters are intact; "need", the minimum
 //	            length after a reconfiguration; and "was", the previous conf of a fenced node
 //	stamp       a quarantine's nonce and credit, the client's clock, and "<run_id>=<µs>" for each node
-//	lost        a quarantine's nonce, and the MaxTTL of the conf that a client saw before the node became blank
+//	lost        a quarantine's nonce, and the MaxTTL and "need" that a client saw before the node became blank
 //	byclock     exists if the floor depends on the node's clock
 //	durable     exists if the node is durable
 //	clock       the lower and upper bound of the clock's offset from the reference in µs, and when it was read
