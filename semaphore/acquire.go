@@ -43,12 +43,11 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	return &Slot{Lease: lease, Index: s.slotIndex(lease.Name())}, nil
 }
 
-// TryAcquire acquires a free slot that no other caller is waiting for, or returns ErrHeld if there is
-// none. It ignores o.Wait. A refusal rests on a request that was sent after the call began, and that
-// concurrent calls share.
+// TryAcquire acquires a free slot, or returns ErrHeld if there is none. It ignores o.Wait. A refusal
+// rests on a request that was sent after the call began, and that concurrent calls share.
 //
-// Because TryAcquire does not check the queue, it can get a slot that the first waiter has not yet
-// requested.
+// TryAcquire does not check the semaphore's queue, so it can get a slot that the first waiter has not
+// yet requested.
 func (s *Semaphore) TryAcquire(ctx context.Context, o *Options) (*Slot, error) {
 	try := *cmp.Or(o, &Options{})
 	try.Wait = redlock.NoWait

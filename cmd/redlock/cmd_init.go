@@ -34,15 +34,15 @@ configuration is an error, with exit code 78.
 
 After init, clients with best effort must match the stored settings too. If init knows of
 clients that do not, it changes nothing and exits with 78. Use --force once those clients
-have stopped.
+have stopped and no lock is held.
 
 Do not run init on Redis from a start-up script. Servers that restarted without their data
-look new until a running client notices the loss, so init would let them grant a lock that
-another client still holds. Without init, they wait until such locks have expired. This wait
-is called the quarantine.
+look new, so init would let them grant a lock that another client still holds. Without init,
+they wait until such locks have expired. This wait is called the quarantine.
 
-If all nodes are empty and a client has noticed the loss, init stores the configuration,
-leaves the quarantine running and exits with 0, or with 69 if counter-only is set.
+Only a client that used the servers before the restart can tell that they are not new. If one
+has reconnected and all nodes are empty, init stores the configuration, leaves the quarantine
+running and exits with 0. With counter-only, it stores nothing and exits with 69.
 
 If a node is empty while others are in use or unreachable, init assumes that the node has
 lost its data, puts it in quarantine and exits with 69. The node starts voting automatically

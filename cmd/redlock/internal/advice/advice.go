@@ -135,7 +135,7 @@ func (a Advisor) AfterLoss(nodes []redlock.NodeState, need int) string {
 	}
 	slices.Sort(waits)
 	seconds := max(waits[missing-1].Seconds(), 1)
-	return fmt.Sprintf("Locks resume in %.0f s, when those from before the loss have expired.", seconds)
+	return fmt.Sprintf("The configuration is stored, but Redis has lost its data. Locks resume in %.0f s, when earlier locks have expired.", seconds)
 }
 
 // nodeRemedy returns the first remedy that err or one of its nodes carries, or "".
