@@ -1,10 +1,12 @@
 package ui
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // If a message were reworded again without its entry, its event would silently get a new name.
@@ -27,6 +29,15 @@ func TestRewordedMessagesAreStillLogged(t *testing.T) {
 		if !strings.Contains(sources.String(), asInSource.Replace(message)+`"`) {
 			t.Errorf("nothing logs %q", message)
 		}
+	}
+}
+
+func TestALateLineShowsItsTimeLikeOtherOutput(t *testing.T) {
+	var line strings.Builder
+	at := time.Now()
+	newLogger(&line, false, slog.LevelInfo).Warn("redlock: earlier: waiting", "at", at)
+	if !strings.Contains(line.String(), TimeText(at)) {
+		t.Errorf("%q lacks %s", &line, TimeText(at))
 	}
 }
 

@@ -75,6 +75,8 @@ func (h *textHandler) field(a slog.Attr) string {
 	v := a.Value.Resolve()
 	if v.Kind() == slog.KindDuration {
 		v = slog.StringValue(v.Duration().Round(time.Millisecond).String())
+	} else if v.Kind() == slog.KindTime {
+		v = slog.StringValue(TimeText(v.Time()))
 	}
 	s := v.String()
 	if err, ok := v.Any().(error); ok && h.level > slog.LevelDebug {
