@@ -11,7 +11,7 @@ import (
 )
 
 func TestSetMixes(t *testing.T) {
-	newScore(t, 12).add(t, *mixes/5, func(seed uint64) comparison {
+	newScore(t, 4).add(t, *mixes/5, func(seed uint64) comparison {
 		return generator{Rand: rand.New(rand.NewPCG(seed, 0))}.setMix(seed)
 	})
 }
@@ -85,6 +85,16 @@ func (g generator) setMix(seed uint64) comparison {
 		}
 	}
 	return l.withOrderedSets()
+}
+
+// A set that holds a while it waits for b blocks the set ahead of it, which has given a back.
+func TestEqualSetsDoNotBlockEachOther(t *testing.T) {
+	l := &setLoad{mix: mix{kind: kind{name: "sets", slots: 1}, lockers: 3, period: 30 * time.Second, disturbance: undisturbed}}
+	l.add(class{name: "jobs", load: 0.025, work: 10 * ms}, "a", "b")
+	l.add(class{name: "workers", workers: 3, work: 100 * ms}, "b")
+	l.add(class{name: "requests", load: 0.3, work: 60 * ms}, "a")
+	l.setup = engines[0]
+	l.withOrderedSets().wantNoMiss(t)
 }
 
 // One pass through the queue of b fits into the jobs' Wait, but two may not.
