@@ -80,7 +80,7 @@ func embeddedState(db *miniredis.RedisDB) map[string]stored {
 func (c *comparison) modelState() map[string]stored {
 	all := map[string]stored{}
 	for _, key := range c.model.Keys(c.now) {
-		s, end := stored{kind: "hash", left: -1, fields: c.model.Fields(key)}, c.model.End(key)
+		s, end := stored{kind: "hash", left: -1, fields: c.model.Fields(key)}, c.model.Expiry(key)
 		if v, ok := c.model.Get(key, c.now); ok {
 			s.kind, s.fields, end = "string", map[string]string{"": v.Text}, v.Expires
 		} else if s.fields == nil {
@@ -160,7 +160,7 @@ func (c *comparison) setHash(key, field, text string) {
 	c.do("HSET", key, field, text)
 	c.do("PEXPIRE", key, "300")
 	c.model.SetField(key, field, text)
-	c.model.SetEnd(key, c.now/1000+300)
+	c.model.SetExpiry(key, c.now/1000+300)
 }
 
 func (c *comparison) setScore(key, member string, score uint64) {

@@ -7,8 +7,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Apply carries out a whole call at now, the node's clock in microseconds since 1970. A real
-// server lets commands of others come between: Do and Trailer are the pieces for that.
+// Apply carries out a whole call at now, the node's clock in microseconds since 1970. A real server
+// can interleave other clients' commands; use Do and Trailer to model that.
 func (n *Node) Apply(c *protocol.Call, now int64) protocol.Reply {
 	reply := protocol.Reply{Answers: make([]protocol.Answer, len(c.Ops))}
 	for i, op := range c.Ops {
@@ -18,8 +18,8 @@ func (n *Node) Apply(c *protocol.Call, now int64) protocol.Reply {
 	return reply
 }
 
-// Plain reports whether op is made of plain commands: FrameSet, then FrameCount. Any other
-// operation is one step.
+// Plain reports whether op is made of plain commands: FrameSet, then FrameCount. Every other
+// operation is atomic.
 func Plain(op protocol.Op) bool { return op.Kind == protocol.Acquire && op.Mode == protocol.Exclusive }
 
 // Do carries out one operation of c.
@@ -30,7 +30,7 @@ func (n *Node) Do(c *protocol.Call, op protocol.Op, now int64) protocol.Answer {
 	return n.begin(c, op, now).script()
 }
 
-// FrameSet is the SET of an exclusive frame. Its answer is for FrameCount to complete.
+// FrameSet runs the SET of an exclusive acquisition. Pass its answer to FrameCount.
 func (n *Node) FrameSet(c *protocol.Call, op protocol.Op, now int64) protocol.Answer {
 	r := n.begin(c, op, now)
 	switch {
@@ -44,15 +44,15 @@ func (n *Node) FrameSet(c *protocol.Call, op protocol.Op, now int64) protocol.An
 	return protocol.Answer{Code: protocol.Granted}
 }
 
-// FrameCount is the rest of an exclusive frame, whose SET was answered with set.
+// FrameCount runs the remaining commands of an exclusive acquisition, whose SET answered set.
 func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer, now int64) protocol.Answer {
 	r := n.begin(c, op, now)
-	_, sound := r.counter()
+	_, valid := r.counter()
 	a := r.count(set.Code)
 	switch {
 	case set.Code == protocol.Failed:
 		return set
-	case !sound:
+	case !valid:
 		return failed("bad counter")
 	}
 	if value, _ := r.value(); a.Code == protocol.Granted && !strings.HasPrefix(value.Text, op.ID) {
@@ -63,13 +63,13 @@ func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer,
 	return a
 }
 
-// Trailer returns the node's trailer behind the operations of c.
+// Trailer returns what the node reports about itself after the operations of c.
 func (n *Node) Trailer(c *protocol.Call, now int64) protocol.Trailer {
 	if !c.Trailed() {
 		return protocol.Trailer{}
 	}
-	shown, _ := n.get(c.Keys.Guard(), now)
-	t := protocol.Trailer{Time: now, Guard: shown.Text, Term: n.process.term}
+	stored, _ := n.get(c.Keys.Guard(), now)
+	t := protocol.Trailer{Time: now, Guard: stored.Text, Term: n.process.term}
 	logMissing := c.Durable && !n.Logs()
 	if !c.BestEffort && !logMissing {
 		t.Incarnation = n.Incarnation()
@@ -87,7 +87,7 @@ type run struct {
 	op   protocol.Op
 	key  string // of the lease
 	now  int64
-	// dropped is true if the operation has dropped a place from the queue.
+	// dropped is true if the operation has removed a dead entry from the queue.
 	dropped bool
 }
 
@@ -101,15 +101,15 @@ func (r *run) ms() int64 { return r.now / 1000 }
 // value is the string under the key of the lease.
 func (r *run) value() (Value, bool) { return r.node.get(r.key, r.now) }
 
-// shown is the guard that the node shows.
-func (r *run) shown() string {
+// storedGuard returns the guard that the node stores.
+func (r *run) storedGuard() string {
 	guard, _ := r.node.get(r.call.Keys.Guard(), r.now)
 	return guard.Text
 }
 
-// serves reports whether the stored guard will do for the operation.
-func (r *run) serves() bool {
-	shown, known := protocol.ParseGuard(r.shown())
+// guardServes reports whether the stored guard permits the operation.
+func (r *run) guardServes() bool {
+	stored, known := protocol.ParseGuard(r.storedGuard())
 	expected, named := protocol.ParseGuard(r.call.Guard)
 	if !named {
 		return false
@@ -117,27 +117,27 @@ func (r *run) serves() bool {
 	if expected.Incarnation == protocol.AnyIncarnation {
 		return true
 	}
-	return known && shown.Serves(expected, r.op.Kind)
+	return known && stored.Serves(expected, r.op.Kind)
 }
 
-// script carries out an operation that is one step.
+// script carries out an atomic operation, which a real server runs as a Lua script.
 func (r *run) script() protocol.Answer {
 	kind := r.op.Kind
 	switch {
-	case kind.Guarded() && kind != protocol.Acquire && !r.serves():
+	case kind.Guarded() && kind != protocol.Acquire && !r.guardServes():
 		return protocol.Answer{Code: protocol.NoGuard}
 	case r.revives():
 		return protocol.Answer{Code: protocol.Barred}
 	case kind.Stores() && r.ms() > r.op.Expires:
 		return protocol.Answer{Code: protocol.Stale}
 	case kind.Counts(), kind == protocol.Reclaim:
-		if _, sound := r.counter(); !sound {
+		if _, valid := r.counter(); !valid {
 			return failed("bad counter")
 		}
 	}
 	switch kind {
 	case protocol.Acquire:
-		return r.share()
+		return r.acquireShared()
 	case protocol.Extend:
 		return r.extend()
 	case protocol.Join:
@@ -172,8 +172,8 @@ func (r *run) script() protocol.Answer {
 
 func (r *run) shard() string { return strconv.Itoa(protocol.Shard(r.op.Name)) }
 
-// counter reads the counter of the name's shard. One that is not sound reads as 0.
-func (r *run) counter() (number uint64, sound bool) {
+// counter reads the counter of the name's shard. An invalid counter reads as 0.
+func (r *run) counter() (number uint64, valid bool) {
 	key := r.call.Keys.Counters()
 	number = r.node.members(key, r.now)[r.shard()]
 	if number >= protocol.MaxExact-1 || !r.node.fitsZset(key, r.now) {
@@ -182,7 +182,7 @@ func (r *run) counter() (number uint64, sound bool) {
 	return number, true
 }
 
-// count raises the counter to the operation's token, and answers with the counter from before.
+// count raises the counter to the operation's token, and answers with its previous value.
 func (r *run) count(code protocol.Code) protocol.Answer {
 	key, shard := r.call.Keys.Counters(), r.shard()
 	before := r.node.Score(key, shard)
@@ -192,8 +192,8 @@ func (r *run) count(code protocol.Code) protocol.Answer {
 	return protocol.Answer{Code: code, Counter: before}
 }
 
-// share is the frame of a reader.
-func (r *run) share() protocol.Answer {
+// acquireShared acquires the name for a reader.
+func (r *run) acquireShared() protocol.Answer {
 	a := r.count(protocol.Refused)
 	a.Queued = r.writerAhead()
 	a.Kept = r.kept()
@@ -235,8 +235,8 @@ func (r *run) barred(holder string) bool {
 	return r.node.exists(r.call.Keys.Barred(r.op.Name, holder), r.now)
 }
 
-// revives reports whether the operation would let a broken lease go on. One that is stored as
-// broken cannot, and says so itself.
+// revives reports whether the operation would extend or restore a broken lease. A lease that is
+// stored as broken needs no check here, because the operation itself answers Broken.
 func (r *run) revives() bool {
 	kind := r.op.Kind
 	prolongs := kind == protocol.Extend || kind == protocol.Join || kind == protocol.Reclaim || kind == protocol.Replace
@@ -267,7 +267,7 @@ func (r *run) replace() protocol.Answer {
 	if !r.owns(id) {
 		return r.found()
 	}
-	value := r.cut()
+	value := r.cutToMaxTTL()
 	mode := protocol.Exclusive
 	end := max(value.Expires, r.op.Expires)
 	if readers := r.readersKey(value); readers != "" {
@@ -275,7 +275,7 @@ func (r *run) replace() protocol.Answer {
 		end = max(int64(r.node.Score(readers, id)), r.op.Expires)
 		r.node.deleteMember(readers, id)
 	} else if value.Expires == 0 {
-		end = 0 // only cut gives an end to a key that has none
+		end = 0 // only cutToMaxTTL adds an expiry to a key that has none
 	}
 	r.store(r.op.NewID, mode, end)
 	return r.count(protocol.Granted)

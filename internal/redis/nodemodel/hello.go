@@ -5,7 +5,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Hello introduces a client at now, the node's clock in microseconds since 1970.
+// Hello answers a client's handshake at now, the node's clock in microseconds since 1970.
 func (n *Node) Hello(h protocol.Hello, now int64) protocol.HelloReply {
 	reply, _ := guard.Hello(n.Store(h.Keys, now), h)
 	return reply
@@ -17,13 +17,13 @@ func (n *Node) Watch(w protocol.Watch, now int64) protocol.WatchReply {
 	return reply
 }
 
-// Tokens returns the largest number given out under any name.
+// Tokens returns the largest number issued for any name.
 func (n *Node) Tokens(t protocol.Tokens, now int64) protocol.TokensReply {
 	reply, _ := guard.Tokens(n.Store(t.Keys, now), t)
 	return reply
 }
 
-// Configure gives the node another configuration, under which it is in quarantine.
+// Configure changes the node's configuration, which starts a quarantine.
 func (n *Node) Configure(c protocol.Configure, now int64) protocol.ConfigureReply {
 	reply, _ := guard.Configure(n.Store(c.Keys, now), c)
 	return reply
@@ -32,7 +32,7 @@ func (n *Node) Configure(c protocol.Configure, now int64) protocol.ConfigureRepl
 // Store returns the node at now as package guard uses it. The store never fails.
 func (n *Node) Store(keys protocol.Keyspace, now int64) guard.Store { return guardStore{n, keys, now} }
 
-// guardStore is the twin of state.lua and swap.lua.
+// guardStore mirrors state.lua and swap.lua.
 type guardStore struct {
 	node *Node
 	keys protocol.Keyspace

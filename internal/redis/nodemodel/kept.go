@@ -6,12 +6,12 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// tidyAtOnce is how many names whose time is over one write takes out of the index.
-const tidyAtOnce = 16
+// maxPrunedPerWrite is how many expired names one write removes from the index.
+const maxPrunedPerWrite = 16
 
 func (r *run) kept() bool { return r.node.exists(r.call.Keys.Kept(r.op.Name), r.now) }
 
-// record reads a record or a mark.
+// record reads the record of a kept name, or the mark of a freed one.
 func (n *Node) record(key string, now int64) (protocol.Record, bool) {
 	if !n.exists(key, now) {
 		return protocol.Record{}, false
@@ -33,7 +33,7 @@ func (r *run) keep() protocol.Answer {
 	if !r.owns(r.op.ID) {
 		return r.found()
 	}
-	// The lease stands, so a larger token is from before tokens went back with a clock.
+	// The lease is still held, so a larger token must predate a backward clock jump.
 	for _, key := range []string{r.call.Keys.Kept(r.op.Name), r.call.Keys.Freed(r.op.Name)} {
 		if record, _ := r.node.record(key, r.now); record.Token > r.op.Token {
 			r.node.Delete(key)
@@ -65,15 +65,15 @@ func (r *run) free() protocol.Answer {
 	return r.write(freed, protocol.Record{Token: max(mark.Token, r.op.Token), Left: max(mark.Left, r.op.TTL)})
 }
 
-// write stores a record or a mark, and lists the name in the index for as long.
+// write stores a record or a mark, and lists the name in the index until that expires.
 func (r *run) write(key string, record protocol.Record) protocol.Answer {
 	n, index, end := r.node, r.call.Keys.KeptIndex(), r.ms()+record.Left
 	if !n.fitsZset(index, r.now) {
 		return failed("bad index")
 	}
 	n.SetScore(index, r.op.Name, max(n.Score(index, r.op.Name), uint64(end)))
-	n.SetEnd(index, max(n.End(index), end))
-	for range min(n.rank(index, "", uint64(r.ms())), tidyAtOnce) {
+	n.SetExpiry(index, max(n.Expiry(index), end))
+	for range min(n.rank(index, "", uint64(r.ms())), maxPrunedPerWrite) {
 		n.deleteMember(index, n.ordered(index)[0])
 	}
 	n.Set(key, Value{Text: record.Value(), Expires: end})
@@ -85,15 +85,15 @@ func (n *Node) scanKept(s protocol.Scan, now int64) protocol.ScanReply {
 	guard, _ := n.get(s.Keys.Guard(), now)
 	reply := protocol.ScanReply{Guard: guard.Text}
 	index := s.Keys.KeptIndex()
-	ends := n.members(index, now)
+	expiries := n.members(index, now)
 	from, _ := strconv.ParseUint(s.Cursor, 10, 64)
 	names := n.ordered(index)[n.rank(index, "", max(from, uint64(now/1000))):]
 	for i, name := range names {
-		if i >= s.Count && ends[name] > ends[names[i-1]] {
+		if i >= s.Count && expiries[name] > expiries[names[i-1]] {
 			break
 		}
 		if i == s.Count-1 {
-			reply.Next = format(ends[name] + 1)
+			reply.Next = format(expiries[name] + 1)
 		}
 		for _, key := range []string{s.Keys.Kept(name), s.Keys.Freed(name)} {
 			if record, ok := n.record(key, now); ok {

@@ -9,12 +9,12 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// owns reports whether the lease id has the name, and is not broken.
+// owns reports whether the lease id holds the name, and is not broken.
 func (r *run) owns(id string) bool {
 	value, _ := r.value()
 	if value.Text == protocol.SharedHolder {
-		end, reads := r.node.members(r.readersKey(value), r.now)[id]
-		return reads && int64(end) >= r.ms()
+		end, isReader := r.node.members(r.readersKey(value), r.now)[id]
+		return isReader && int64(end) >= r.ms()
 	}
 	l, ours := parseLease(value.Text)
 	return ours && l.id == id && !l.broken
@@ -28,7 +28,7 @@ func (r *run) vacant(mode protocol.Mode) bool {
 	return !r.mistyped() && hasRoom
 }
 
-// mistyped reports whether the key of the lease, or that of its readers, has another type.
+// mistyped reports whether the key of the lease, or that of its readers, has the wrong Redis type.
 func (r *run) mistyped() bool {
 	value, held := r.value()
 	if !held {
@@ -47,7 +47,7 @@ func (r *run) store(id string, mode protocol.Mode, end int64) {
 	r.node.Set(r.key, Value{Text: leaseText(id, r.op.Token, r.op.Owner), Expires: end})
 }
 
-// prolong makes a lease that the caller owns last until end at least.
+// prolong extends a lease that the caller owns, so that it lasts at least until end.
 func (r *run) prolong(id string, end int64) {
 	value, _ := r.value()
 	switch {
@@ -71,7 +71,7 @@ func (r *run) remove(id string) bool {
 	return true
 }
 
-// found says what the key holds.
+// found returns an answer that describes what the key holds.
 func (r *run) found() protocol.Answer {
 	value, held := r.value()
 	switch {
@@ -86,7 +86,7 @@ func (r *run) found() protocol.Answer {
 	} else if !ours {
 		return protocol.Answer{Code: protocol.Foreign, Holder: HolderOf(value.Text), Remaining: value.left(r.now)}
 	}
-	a := protocol.Answer{Code: protocol.Held, Holder: l.id, Token: l.number, Owner: l.owner, Remaining: r.cut().left(r.now)}
+	a := protocol.Answer{Code: protocol.Held, Holder: l.id, Token: l.number, Owner: l.owner, Remaining: r.cutToMaxTTL().left(r.now)}
 	if l.broken {
 		a.Code = protocol.Broken
 	}
@@ -96,7 +96,7 @@ func (r *run) found() protocol.Answer {
 	return a
 }
 
-// holder is found, except that a kept name counts as held.
+// holder is like found, except that a kept name counts as held.
 func (r *run) holder() protocol.Answer {
 	a := r.found()
 	if a.Code == protocol.Absent {
@@ -108,7 +108,7 @@ func (r *run) holder() protocol.Answer {
 // mayExceedMaxTTL reports whether the lease may have been granted under another limit than the caller's
 // MaxTTL. lease.lua has the reasons.
 func (r *run) mayExceedMaxTTL(value Value) bool {
-	if protocol.Heeded(r.call.Guard).Conf == protocol.NoConf || r.shown() != r.call.Guard || r.call.Keys.Plain {
+	if protocol.Heeded(r.call.Guard).Conf == protocol.NoConf || r.storedGuard() != r.call.Guard || r.call.Keys.Plain {
 		return true
 	}
 	stored, _ := r.node.get(r.call.Keys.Adopted(), r.now)
@@ -123,8 +123,8 @@ func (r *run) mayExceedMaxTTL(value Value) bool {
 	return l.number <= adopted
 }
 
-// cut shortens a lease of ours that has more time than it was given, and returns its value.
-func (r *run) cut() Value {
+// cutToMaxTTL shortens a lease that has more than MaxTTL left, and returns the key's value.
+func (r *run) cutToMaxTTL() Value {
 	value, _ := r.value()
 	most := r.ms() + r.call.MaxTTL
 	withinLimit := value.Expires != 0 && value.Expires <= most+protocol.ClockSlack
@@ -148,7 +148,7 @@ func leaseText(id string, number uint64, owner string) string {
 
 const brokenPrefix = "~broken "
 
-// lease is a value of our own, taken apart.
+// lease is the parsed value of a lock's key.
 type lease struct {
 	id     string
 	number uint64
@@ -156,7 +156,7 @@ type lease struct {
 	broken bool
 }
 
-// parseLease takes a value apart; false if it is not ours.
+// parseLease parses the value of a key. It returns false if Redlock did not write the value.
 func parseLease(text string) (lease, bool) {
 	text, broken := strings.CutPrefix(text, brokenPrefix)
 	id, rest, _ := strings.Cut(text, ":")
@@ -171,8 +171,8 @@ func parseLease(text string) (lease, bool) {
 	return lease{id: id, number: number, owner: strings.TrimPrefix(owner, " "), broken: broken}, true
 }
 
-// HolderOf stands for the SHA-1 that a server computes of a foreign value: as
-// long and as good a name, without a SHA-1 of our own.
+// HolderOf stands in for the SHA-1 that a server computes of a foreign value. It truncates a
+// SHA-256 to the same length, so that we need not import SHA-1.
 func HolderOf(value string) string {
 	sum := sha256.Sum256([]byte(value))
 	return hex.EncodeToString(sum[:20])

@@ -6,19 +6,19 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// queueKey is the key of the name's queue, which is gone if it has expired.
+// queueKey returns the key of the name's queue, after deleting the queue if it has expired.
 func (r *run) queueKey() string {
 	key := r.call.Keys.Queue(r.op.Name)
 	r.node.expire(key, r.now)
 	return key
 }
 
-// open reports whether the name is free, or for a reader shared. A kept name is neither.
-func (r *run) open(mode protocol.Mode) bool { return r.vacant(mode) && !r.kept() }
+// isOpen reports whether a lease of the mode can be granted: the key has room and is not kept.
+func (r *run) isOpen(mode protocol.Mode) bool { return r.vacant(mode) && !r.kept() }
 
-// living takes a member of a queue apart, and reports whether it is the place of a living client.
-// An entry that lies too far ahead is from before the clock went back.
-func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protocol.Place, bool) {
+// parseLiveEntry parses a queue entry, and reports whether its client is still registered. A
+// registration that expires too far in the future predates a backward clock jump, and is ignored.
+func (n *Node) parseLiveEntry(keys protocol.Keyspace, member string, now int64) (protocol.Place, bool) {
 	p, ok := protocol.ParsePlace(member)
 	until, known := n.members(keys.Clients(), now)[p.Client]
 	left := int64(until) - now/1000
@@ -27,31 +27,31 @@ func (n *Node) living(keys protocol.Keyspace, member string, now int64) (protoco
 
 func (r *run) enter() protocol.Answer {
 	queue := r.queueKey()
-	place, lived := r.node.living(r.call.Keys, r.op.Place, r.now)
+	place, registered := r.node.parseLiveEntry(r.call.Keys, r.op.Place, r.now)
 	if place.Client == "" {
 		return failed("bad place")
 	}
-	renewed := r.renew(place.Client, lived)
+	renewed := r.renew(place.Client, registered)
 	if !renewed || !r.node.fitsZset(queue, r.now) {
 		return protocol.Answer{Code: protocol.WrongType}
 	}
-	_, stood := r.position(r.op.Place)
+	_, wasQueued := r.position(r.op.Place)
 	r.node.SetScore(queue, r.op.Place, r.op.Ticket)
-	r.node.SetEnd(queue, r.ms()+protocol.QueueTTL)
+	r.node.SetExpiry(queue, r.ms()+protocol.QueueTTL)
 
-	_, first := r.next(0)
+	_, first := r.firstLive(0)
 	if first.Mode == protocol.Shared || place.Mode == protocol.Shared {
-		r.firstWriter() // a dead writer holds up the readers behind it
+		r.firstWriter() // removes dead writers, which would block the readers behind them
 	}
 	if r.vacant(protocol.Exclusive) || r.dropped {
 		r.wake(r.op.Place)
 	}
 
 	a := r.holder()
-	// The place is gone if its own client turned out not to listen.
-	ahead, stands := r.position(r.op.Place)
+	// wake may have removed this entry too, if its client is not subscribed.
+	ahead, queued := r.position(r.op.Place)
 	switch {
-	case stands && r.hasTurn(place.Mode, ahead):
+	case queued && r.hasTurn(place.Mode, ahead):
 		a = protocol.Answer{Code: protocol.Turn}
 	case a.Code == protocol.Absent:
 		a.Code = protocol.Waiting
@@ -59,15 +59,15 @@ func (r *run) enter() protocol.Answer {
 		ahead--
 	}
 	a.Ahead = ahead
-	a.Lapsed = !lived
-	a.Added = !stood
+	a.Lapsed = !registered
+	a.Added = !wasQueued
 	a.Counter, _ = r.counter()
 	return a
 }
 
-// hasTurn reports whether the operation's place, with so many ahead of it, may acquire the name now.
+// hasTurn reports whether the caller may acquire the name now, given how many waiters are ahead.
 func (r *run) hasTurn(mode protocol.Mode, ahead int) bool {
-	if !r.open(mode) {
+	if !r.isOpen(mode) {
 		return false
 	}
 	onlyReadersAhead := mode == protocol.Shared && !r.writerAhead()
@@ -76,11 +76,11 @@ func (r *run) hasTurn(mode protocol.Mode, ahead int) bool {
 
 func (r *run) probe() protocol.Answer {
 	a := r.holder()
-	if !r.open(r.op.Mode) {
+	if !r.isOpen(r.op.Mode) {
 		return a
 	}
 	switch {
-	case !r.awaited():
+	case !r.hasWaiterAhead():
 		a = protocol.Answer{Code: protocol.Turn}
 	case a.Code == protocol.Absent:
 		a.Code = protocol.Waiting
@@ -91,45 +91,45 @@ func (r *run) probe() protocol.Answer {
 	return a
 }
 
-// awaited reports whether a waiter that listens comes before a newcomer.
-func (r *run) awaited() bool {
+// hasWaiterAhead reports whether a new caller would have to queue behind a subscribed waiter.
+func (r *run) hasWaiterAhead() bool {
 	if r.op.Mode == protocol.Shared {
 		_, found := r.firstWriter()
 		return found
 	}
 	for {
-		member, p := r.next(0)
+		member, p := r.firstLive(0)
 		if member == "" || r.listens(p.Client) {
 			return member != ""
 		}
 	}
 }
 
-// position returns how many stand before a member of the queue, and whether it is one.
-func (r *run) position(member string) (ahead int, stands bool) {
+// position returns how many entries precede member, and whether member is in the queue.
+func (r *run) position(member string) (ahead int, queued bool) {
 	queue := r.queueKey()
-	if ticket, stands := r.node.members(queue, r.now)[member]; stands {
+	if ticket, queued := r.node.members(queue, r.now)[member]; queued {
 		return r.node.rank(queue, member, ticket), true
 	}
 	return 0, false
 }
 
-// renew lets the client live for QueueTTL, and reports whether the key allows that. The set grows
-// only by a client that did not live, so that one removes the clients whose time is over.
-func (r *run) renew(client string, lived bool) bool {
+// renew registers the client for QueueTTL, and returns false if the key has the wrong type. Adding
+// a client also removes the expired ones.
+func (r *run) renew(client string, registered bool) bool {
 	clients, until := r.call.Keys.Clients(), r.ms()+protocol.QueueTTL
 	if !r.node.fitsZset(clients, r.now) {
 		return false
 	}
 	r.node.SetScore(clients, client, uint64(until))
-	r.node.SetEnd(clients, until)
-	if !lived {
+	r.node.SetExpiry(clients, until)
+	if !registered {
 		r.node.deleteBelow(clients, uint64(r.ms()))
 	}
 	return true
 }
 
-// leave removes the operation's place. It reports whether that was there, and a writer's.
+// leave removes the caller's queue entry, and reports whether it existed and was a writer's.
 func (r *run) leave() (left, writer bool) {
 	if r.op.Place == "" || !r.node.deleteMember(r.queueKey(), r.op.Place) {
 		return false, false
@@ -138,11 +138,11 @@ func (r *run) leave() (left, writer bool) {
 	return true, ok && p.Mode == protocol.Exclusive
 }
 
-// next returns the first living place from a rank on, or no member. It drops the others on its way.
-func (r *run) next(rank int) (member string, p protocol.Place) {
+// firstLive returns the first live entry at or after rank, or "". It removes the dead ones it passes.
+func (r *run) firstLive(rank int) (member string, p protocol.Place) {
 	for queue := r.queueKey(); rank < len(r.node.ordered(queue)); {
 		member := r.node.ordered(queue)[rank]
-		if p, lives := r.node.living(r.call.Keys, member, r.now); lives {
+		if p, live := r.node.parseLiveEntry(r.call.Keys, member, r.now); live {
 			return member, p
 		}
 		r.dropped = r.node.deleteMember(queue, member)
@@ -150,15 +150,15 @@ func (r *run) next(rank int) (member string, p protocol.Place) {
 	return "", protocol.Place{}
 }
 
-// firstWriter returns the rank of the first writer that listens. It drops the dead writers before it.
+// firstWriter returns the rank of the first subscribed writer, and removes dead writers before it.
 func (r *run) firstWriter() (rank int, found bool) {
 	for queue := r.queueKey(); rank < len(r.node.ordered(queue)); {
 		member := r.node.ordered(queue)[rank]
-		p, lives := r.node.living(r.call.Keys, member, r.now)
+		p, live := r.node.parseLiveEntry(r.call.Keys, member, r.now)
 		switch {
 		case p.Client == "" || p.Mode == protocol.Shared:
 			rank++
-		case lives && r.listens(p.Client):
+		case live && r.listens(p.Client):
 			return rank, true
 		default:
 			r.dropped = r.node.deleteMember(queue, member)
@@ -167,29 +167,29 @@ func (r *run) firstWriter() (rank int, found bool) {
 	return 0, false
 }
 
-// writerAhead reports whether a writer of a living client stands before the operation's place.
+// writerAhead reports whether a live writer is ahead of the caller in the queue.
 func (r *run) writerAhead() bool {
 	writer, found := r.firstWriter()
-	ahead, stands := r.position(r.op.Place)
+	ahead, queued := r.position(r.op.Place)
 	if !found {
 		return false
 	}
-	return !stands || writer < ahead
+	return !queued || writer < ahead
 }
 
-// wake wakes the first writer, or the readers that lead, and reports whether there was one. The
-// place except needs no message.
+// wake notifies the writer or the readers at the front of the queue, and reports whether there were
+// any. The entry except counts as notified without a message.
 func (r *run) wake(except string) bool {
 	for woken := 0; ; {
-		member, p := r.next(woken)
+		member, p := r.firstLive(woken)
 		writer := p.Mode == protocol.Exclusive
 		writerBehindReaders := writer && woken > 0
-		if member == "" || !r.open(p.Mode) || writerBehindReaders {
+		if member == "" || !r.isOpen(p.Mode) || writerBehindReaders {
 			return woken > 0
 		}
 		heard := member == except || r.publish(member, p)
 		if !heard {
-			continue // next drops the place
+			continue // firstLive removes the entry
 		}
 		if writer {
 			return true
@@ -198,7 +198,7 @@ func (r *run) wake(except string) bool {
 	}
 }
 
-// listens reports whether a client does. If not, it is dead from then on.
+// listens reports whether the client is subscribed. If it is not, its registration is removed.
 func (r *run) listens(client string) bool {
 	if !r.node.listening[client] {
 		r.node.deleteMember(r.call.Keys.Clients(), client)
@@ -206,7 +206,7 @@ func (r *run) listens(client string) bool {
 	return r.node.listening[client]
 }
 
-// publish wakes a place, and reports whether its client listens.
+// publish sends a wake-up message to a waiter, and reports whether its client is subscribed.
 func (r *run) publish(member string, p protocol.Place) bool {
 	if !r.listens(p.Client) {
 		return false
@@ -216,7 +216,7 @@ func (r *run) publish(member string, p protocol.Place) bool {
 	return true
 }
 
-// Line lists who waits for a name at now, in microseconds since 1970.
+// Line lists the waiters for a name at now, in microseconds since 1970.
 func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
 	if l.Peek != nil {
 		return protocol.LineReply{Peek: n.peek(l, now)}
@@ -225,7 +225,7 @@ func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
 	tickets := n.members(queue, now)
 	reply := protocol.LineReply{Waiting: len(tickets)}
 	for _, member := range n.ordered(queue)[:max(0, min(l.Most, len(tickets)))] {
-		if p, lives := n.living(l.Keys, member, now); lives {
+		if p, live := n.parseLiveEntry(l.Keys, member, now); live {
 			reply.First = append(reply.First, protocol.Entry{Place: p, Ticket: tickets[member]})
 		} else {
 			reply.Waiting--

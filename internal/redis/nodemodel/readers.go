@@ -7,10 +7,10 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// A shared name stores SharedHolder in place of a lease, until the last of its readers ends.
-// The readers are in a sorted set, by the end of their leases.
+// The key of a shared lock holds SharedHolder instead of a lease, until its last reader expires.
+// The readers are in a sorted set, scored by the expiry of their leases.
 
-// readersKey is the key of the readers that a value stands for, or empty.
+// readersKey returns the key of the readers' set, or "" if value is not that of a shared lock.
 func (r *run) readersKey(value Value) string {
 	switch strings.TrimPrefix(value.Text, brokenPrefix) {
 	case protocol.SharedHolder:
@@ -21,29 +21,29 @@ func (r *run) readersKey(value Value) string {
 	return ""
 }
 
-// addReader lets id share the name until end at least.
+// addReader adds the reader id, or extends its lease, so that it lasts at least until end.
 func (r *run) addReader(id string, end int64) {
 	readers := r.call.Keys.Readers(r.op.Name)
 	if _, held := r.value(); !held {
-		r.node.Delete(readers) // they lost the name with its key
+		r.node.Delete(readers) // earlier readers lost the lock when its key disappeared
 		r.node.Set(r.key, Value{Text: protocol.SharedHolder})
 	}
 	r.node.SetScore(readers, id, max(r.node.Score(readers, id), uint64(end)))
-	r.fitShared(readers)
+	r.expireWithLastReader(readers)
 }
 
 // removeReader reports whether id was among the readers.
 func (r *run) removeReader(readers, id string) bool {
 	r.node.expire(readers, r.now)
-	reads := r.node.deleteMember(readers, id)
-	if reads {
-		r.fitShared(readers)
+	isReader := r.node.deleteMember(readers, id)
+	if isReader {
+		r.expireWithLastReader(readers)
 	}
-	return reads
+	return isReader
 }
 
-// fitShared drops the readers that have expired, and makes the name end with the last one.
-func (r *run) fitShared(readers string) {
+// expireWithLastReader removes expired readers, and makes the lock expire with the last reader.
+func (r *run) expireWithLastReader(readers string) {
 	r.node.deleteBelow(readers, uint64(r.ms()))
 	ids := r.node.ordered(readers)
 	if len(ids) == 0 {
@@ -51,13 +51,13 @@ func (r *run) fitShared(readers string) {
 		return
 	}
 	value, _ := r.value()
-	// A server deletes a key at once that is told to expire in this millisecond.
+	// A server immediately deletes a key whose expiry is set to the current millisecond.
 	value.Expires = max(int64(r.node.Score(readers, ids[len(ids)-1])), r.ms()+1)
 	r.node.Set(r.key, value)
-	r.node.SetEnd(readers, value.Expires)
+	r.node.SetExpiry(readers, value.Expires)
 }
 
-// countReaders is how many readers have not expired.
+// countReaders returns how many readers have not expired.
 func (r *run) countReaders(readers string) int {
 	return len(r.node.ordered(readers)) - r.node.rank(readers, "", uint64(r.ms()))
 }
@@ -67,5 +67,5 @@ func (r *run) cutReaders(readers string, end int64) {
 	for _, id := range slices.Clone(r.node.ordered(readers)) {
 		r.node.SetScore(readers, id, min(r.node.Score(readers, id), uint64(end)))
 	}
-	r.node.SetEnd(readers, end)
+	r.node.SetExpiry(readers, end)
 }

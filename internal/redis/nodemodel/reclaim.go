@@ -30,8 +30,8 @@ func (r *run) hasOutdatedLease() bool {
 	return exclusive && l.id != r.op.ID && l.number < r.op.Token
 }
 
-// hasOutdatedReaders is the same for readers that are in a writer's way. Their tokens are not
-// stored, but the counter covers them.
+// hasOutdatedReaders is like hasOutdatedLease for readers that block a writer. Their tokens are not
+// stored, but the counter is an upper bound for them.
 func (r *run) hasOutdatedReaders(counter uint64) bool {
 	value, _ := r.value()
 	inTheWay := r.op.Mode == protocol.Exclusive && r.readersKey(value) != "" && !r.mistyped()

@@ -16,7 +16,7 @@ func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
 		return n.scanKept(s, now)
 	}
 	keys := slices.Collect(maps.Keys(n.hashes))
-	if s.Keys.Plain { // no lease of ours is a hash
+	if s.Keys.Plain { // Redlock never stores a lease as a hash
 		keys = nil
 	}
 	keys = slices.AppendSeq(keys, maps.Keys(n.strings))
@@ -49,8 +49,7 @@ func (n *Node) mayBeLease(keys protocol.Keyspace, key string, now int64) bool {
 	return ok && beginsAsLease(value.Text)
 }
 
-// beginsAsLease looks at the beginning only, because a value of an application
-// may be long: see leases.lua.
+// beginsAsLease checks only a prefix, because an application's value may be long: see leases.lua.
 func beginsAsLease(text string) bool {
 	text = strings.TrimPrefix(text, brokenPrefix)
 	if text == protocol.SharedHolder || text == protocol.SharedHolderV1 {

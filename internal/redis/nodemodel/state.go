@@ -1,6 +1,6 @@
-// Package nodemodel is what one node does, as a pure function of its state,
-// the call and the time: the twin of the Lua scripts in redisnode. A test
-// keeps the two equal; whatever is changed here is changed there.
+// Package nodemodel models one Redis server as a pure function of its state, the call and the time.
+// It mirrors the Lua scripts in redisnode, and a test compares the two, so every change must be
+// made in both.
 //
 // It has no clock, randomness or I/O of its own. A Node is not safe for
 // concurrent use.
@@ -18,23 +18,21 @@ import (
 // Value is a string as a server stores it.
 type Value struct {
 	Text string
-	// Expires is the millisecond since 1970 after which the value is gone; 0
-	// for never.
+	// Expires is the Unix time in milliseconds after which the value expires, or 0 for never.
 	Expires int64
 }
 
-// Node is a server process and its data. The zero value has no run id and
-// cannot be introduced; use New.
+// Node is a server process and its data. Use New, because the zero value has no run id.
 type Node struct {
-	process process
-	strings map[string]Value
-	hashes  map[string]map[string]string
-	zsets   map[string]map[string]uint64
-	ends    map[string]int64 // as Value.Expires, of hashes and zsets that have an end
-	// orders has the members of those sorted sets whose order was asked for.
+	process  process
+	strings  map[string]Value
+	hashes   map[string]map[string]string
+	zsets    map[string]map[string]uint64
+	expiries map[string]int64 // as Value.Expires, for the hashes and zsets that expire
+	// orders caches the members of sorted sets in order. It is filled on demand.
 	orders map[string][]string
-	// listening are the clients that hear what is published to them, and wakes what
-	// was published since TakeWakes.
+	// listening holds the subscribed clients, and wakes the messages that were published since the
+	// last TakeWakes.
 	listening map[string]bool
 	wakes     []protocol.Wake
 }
@@ -43,7 +41,7 @@ type Node struct {
 func New(runID string) *Node {
 	return &Node{
 		process: process{runID: runID, replID: runID}, strings: map[string]Value{}, hashes: map[string]map[string]string{},
-		zsets: map[string]map[string]uint64{}, ends: map[string]int64{}, listening: map[string]bool{},
+		zsets: map[string]map[string]uint64{}, expiries: map[string]int64{}, listening: map[string]bool{},
 	}
 }
 
@@ -52,7 +50,7 @@ func (n *Node) Clone() *Node {
 	c := &Node{
 		process: n.process, strings: maps.Clone(n.strings),
 		hashes: make(map[string]map[string]string, len(n.hashes)), zsets: make(map[string]map[string]uint64, len(n.zsets)),
-		ends: maps.Clone(n.ends), listening: maps.Clone(n.listening), wakes: slices.Clone(n.wakes),
+		expiries: maps.Clone(n.expiries), listening: maps.Clone(n.listening), wakes: slices.Clone(n.wakes),
 	}
 	for key, fields := range n.hashes {
 		c.hashes[key] = maps.Clone(fields)
@@ -63,14 +61,13 @@ func (n *Node) Clone() *Node {
 	return c
 }
 
-// AppendState appends the state at now, in microseconds since 1970, to b.
-// Two nodes that append the same bytes behave alike from their nows on, as
-// far as their clocks' absolute values do not matter.
+// AppendState appends the state at now, in microseconds since 1970, to b. Two nodes that append the
+// same bytes behave alike from then on, except where the absolute time matters.
 func (n *Node) AppendState(b []byte, now int64) []byte {
 	b = appendText(b, n.Incarnation())
 	for _, key := range slices.Sorted(maps.Keys(n.strings)) {
 		v := n.strings[key]
-		if v.over(now) {
+		if v.expired(now) {
 			continue
 		}
 		b = appendText(append(b, 's'), key)
@@ -79,14 +76,14 @@ func (n *Node) AppendState(b []byte, now int64) []byte {
 	}
 	n.sweepSets(now)
 	for _, key := range slices.Sorted(maps.Keys(n.hashes)) {
-		b = n.appendEnd(appendText(append(b, 'h'), key), key, now)
+		b = n.appendTTL(appendText(append(b, 'h'), key), key, now)
 		for _, field := range slices.Sorted(maps.Keys(n.hashes[key])) {
 			b = appendText(append(b, 'f'), field)
 			b = appendText(b, n.hashes[key][field])
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.zsets)) {
-		b = n.appendEnd(appendText(append(b, 'z'), key), key, now)
+		b = n.appendTTL(appendText(append(b, 'z'), key), key, now)
 		for _, member := range slices.Sorted(maps.Keys(n.zsets[key])) {
 			b = appendText(append(b, 'm'), member)
 			b = strconv.AppendUint(b, n.zsets[key][member], 10)
@@ -95,21 +92,21 @@ func (n *Node) AppendState(b []byte, now int64) []byte {
 	return b
 }
 
-// appendEnd appends the time that the hash or zset has left.
-func (n *Node) appendEnd(b []byte, key string, now int64) []byte {
+// appendTTL appends the remaining time of a hash or zset.
+func (n *Node) appendTTL(b []byte, key string, now int64) []byte {
 	return strconv.AppendInt(b, n.left(key, now), 10)
 }
 
 // sweepSets deletes the hashes and zsets that have expired.
 func (n *Node) sweepSets(now int64) {
-	for key := range n.ends {
+	for key := range n.expiries {
 		n.expire(key, now)
 	}
 }
 
 // expire deletes a hash or zset if it has expired.
 func (n *Node) expire(key string, now int64) {
-	if (Value{Expires: n.ends[key]}).over(now) {
+	if (Value{Expires: n.expiries[key]}).expired(now) {
 		n.Delete(key)
 	}
 }
@@ -119,9 +116,9 @@ func appendText(b []byte, s string) []byte {
 	return append(append(b, ':'), s...)
 }
 
-func (v Value) over(now int64) bool { return v.Expires != 0 && now/1000 > v.Expires }
+func (v Value) expired(now int64) bool { return v.Expires != 0 && now/1000 > v.Expires }
 
-// left is the remaining time in milliseconds, -1 for no end.
+// left is the remaining time in milliseconds, or -1 if the value never expires.
 func (v Value) left(now int64) int64 {
 	if v.Expires == 0 {
 		return -1
@@ -129,18 +126,18 @@ func (v Value) left(now int64) int64 {
 	return v.Expires - now/1000
 }
 
-// get reads a string as a server does: what has expired is deleted, so that
-// it stays away even if the clock then goes back.
+// get reads a string. Like a server, it deletes an expired value, which therefore does not reappear
+// if the clock goes back.
 func (n *Node) get(key string, now int64) (Value, bool) {
 	v, ok := n.strings[key]
-	if ok && v.over(now) {
+	if ok && v.expired(now) {
 		delete(n.strings, key)
 		return Value{}, false
 	}
 	return v, ok
 }
 
-// holdsSet reports whether the key holds something that is no string.
+// holdsSet reports whether the key holds a hash or a sorted set.
 func (n *Node) holdsSet(key string) bool { return len(n.hashes[key]) > 0 || len(n.zsets[key]) > 0 }
 
 // exists reports whether anything is stored under key.
@@ -152,10 +149,10 @@ func (n *Node) exists(key string, now int64) bool {
 
 // left is the remaining time of a key of any type, as Value.left.
 func (n *Node) left(key string, now int64) int64 {
-	return Value{Expires: max(n.strings[key].Expires, n.ends[key])}.left(now)
+	return Value{Expires: max(n.strings[key].Expires, n.expiries[key])}.left(now)
 }
 
-// fitsZset reports whether nothing but a sorted set is stored under key.
+// fitsZset reports whether the key is absent or holds a sorted set.
 func (n *Node) fitsZset(key string, now int64) bool {
 	return !n.exists(key, now) || len(n.zsets[key]) > 0
 }
@@ -190,22 +187,20 @@ func (n *Node) Fields(key string) map[string]string { return maps.Clone(n.hashes
 // Scores returns the sorted set stored under key.
 func (n *Node) Scores(key string) map[string]uint64 { return maps.Clone(n.zsets[key]) }
 
-// End returns the millisecond since 1970 after which a hash or sorted set is gone; 0
-// for never.
-func (n *Node) End(key string) int64 { return n.ends[key] }
+// Expiry works like PEXPIRETIME for a hash or sorted set, but returns 0 if the key never expires.
+func (n *Node) Expiry(key string) int64 { return n.expiries[key] }
 
-// SetEnd has a hash or sorted set that exists end after the given millisecond since
-// 1970.
-func (n *Node) SetEnd(key string, ms int64) {
+// SetExpiry works like PEXPIREAT for a hash or sorted set.
+func (n *Node) SetExpiry(key string, ms int64) {
 	if n.holdsSet(key) {
-		n.ends[key] = ms
+		n.expiries[key] = ms
 	}
 }
 
-// Score is the score of a member of the sorted set stored under key, 0 if it is none.
+// Score returns the score of a member of a sorted set, or 0 if there is no such member.
 func (n *Node) Score(key, member string) uint64 { return n.zsets[key][member] }
 
-// members reads a sorted set as a server does. The caller must not change it.
+// members returns a sorted set, unless it has expired. The caller must not change it.
 func (n *Node) members(key string, now int64) map[string]uint64 {
 	n.expire(key, now)
 	return n.zsets[key]
@@ -218,19 +213,18 @@ func (n *Node) SetScore(key, member string, score uint64) {
 		n.zsets[key] = map[string]uint64{}
 	}
 	if n.orders[key] != nil {
-		n.unorder(key, member)
+		n.removeFromOrder(key, member)
 		n.orders[key] = slices.Insert(n.orders[key], n.rank(key, member, score), member)
 	}
 	n.zsets[key][member] = score
 }
 
-// deleteMember removes a member of a sorted set, and with the last one the set. It reports
-// whether the member was there.
+// deleteMember works like ZREM, and reports whether the member existed.
 func (n *Node) deleteMember(key, member string) bool {
-	if _, among := n.zsets[key][member]; !among {
+	if _, ok := n.zsets[key][member]; !ok {
 		return false
 	}
-	n.unorder(key, member)
+	n.removeFromOrder(key, member)
 	delete(n.zsets[key], member)
 	if len(n.zsets[key]) == 0 {
 		n.Delete(key)
@@ -245,15 +239,15 @@ func (n *Node) deleteBelow(key string, score uint64) {
 	}
 }
 
-// unorder takes a member out of the order of its set.
-func (n *Node) unorder(key, member string) {
-	if score, among := n.zsets[key][member]; among && n.orders[key] != nil {
+// removeFromOrder removes a member from the cached order of its set.
+func (n *Node) removeFromOrder(key, member string) {
+	if score, ok := n.zsets[key][member]; ok && n.orders[key] != nil {
 		i := n.rank(key, member, score)
 		n.orders[key] = slices.Delete(n.orders[key], i, i+1)
 	}
 }
 
-// ordered are the members of a sorted set, in order. The slice is good until the set changes.
+// ordered returns the members of a sorted set in order. The slice is valid until the set changes.
 func (n *Node) ordered(key string) []string {
 	if scores := n.zsets[key]; len(scores) > 0 && n.orders[key] == nil {
 		if n.orders == nil {
@@ -266,7 +260,7 @@ func (n *Node) ordered(key string) []string {
 	return n.orders[key]
 }
 
-// rank is how many members of a sorted set come before one with that score.
+// rank returns how many members of a sorted set sort before the given member and score.
 func (n *Node) rank(key, member string, score uint64) int {
 	scores := n.zsets[key]
 	i, _ := slices.BinarySearchFunc(n.ordered(key), member, func(other, member string) int {
@@ -279,7 +273,7 @@ func compareMembers(a string, scoreA uint64, b string, scoreB uint64) int {
 	return cmp.Or(cmp.Compare(scoreA, scoreB), cmp.Compare(a, b))
 }
 
-// Listen says whether the client hears what is published to it.
+// Listen subscribes the client to its wake-up messages, or unsubscribes it.
 func (n *Node) Listen(client string, on bool) {
 	if on {
 		n.listening[client] = true
@@ -288,14 +282,14 @@ func (n *Node) Listen(client string, on bool) {
 	}
 }
 
-// TakeWakes returns what was published since it was called last.
+// TakeWakes returns the messages that were published since the previous call.
 func (n *Node) TakeWakes() []protocol.Wake {
 	wakes := n.wakes
 	n.wakes = nil
 	return wakes
 }
 
-// Keys are the keys that are stored at now, in microseconds since 1970, in order.
+// Keys returns the keys that exist at now, in microseconds since 1970, in order.
 func (n *Node) Keys(now int64) []string {
 	n.Sweep(now)
 	keys := slices.Collect(maps.Keys(n.strings))
@@ -310,27 +304,26 @@ func (n *Node) Delete(key string) {
 	delete(n.strings, key)
 	delete(n.hashes, key)
 	delete(n.zsets, key)
-	delete(n.ends, key)
+	delete(n.expiries, key)
 	delete(n.orders, key)
 }
 
-// Flush removes all data; the process goes on.
+// Flush removes all data; the process keeps running.
 func (n *Node) Flush() {
 	clear(n.strings)
 	clear(n.hashes)
 	clear(n.zsets)
-	clear(n.ends)
+	clear(n.expiries)
 	clear(n.orders)
 }
 
-// Restore puts the data of was, an earlier state, in place of what the process
-// has.
+// Restore replaces the node's data with the data of was, an earlier state.
 func (n *Node) Restore(was *Node) {
 	c := was.Clone()
 	n.strings = c.strings
 	n.hashes = c.hashes
 	n.zsets = c.zsets
-	n.ends = c.ends
+	n.expiries = c.expiries
 	clear(n.orders)
 }
 
@@ -338,6 +331,6 @@ func (n *Node) Restore(was *Node) {
 // server does in the background. It matters where the clock goes back
 // afterwards.
 func (n *Node) Sweep(now int64) {
-	maps.DeleteFunc(n.strings, func(_ string, v Value) bool { return v.over(now) })
+	maps.DeleteFunc(n.strings, func(_ string, v Value) bool { return v.expired(now) })
 	n.sweepSets(now)
 }
