@@ -131,10 +131,8 @@ func (s *Leases) Release(ctx context.Context) error {
 
 // each calls f for all leases in parallel, and returns the failures in the order of leases.
 func each(leases []*Lease, f func(*Lease) error) []NameError {
-	errs := make([]error, len(leases))
-	wait.Parallel(len(leases), func(i int) { errs[i] = f(leases[i]) })
 	var failed []NameError
-	for i, err := range errs {
+	for i, err := range wait.Map(leases, f) {
 		if err != nil {
 			failed = append(failed, NameError{Name: leases[i].name, Err: err})
 		}

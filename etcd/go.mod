@@ -9,6 +9,7 @@ require (
 	go.etcd.io/etcd/client/v3 v3.6.15
 	go.uber.org/goleak v1.3.0
 	go.uber.org/zap v1.27.0
+	golang.org/x/sync v0.22.0
 	google.golang.org/grpc v1.83.2
 )
 

@@ -1,11 +1,11 @@
 package semaphore
 
 import (
-	"cmp"
 	"context"
-	"sync"
+	"sync/atomic"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Status describes the holders and waiters of a semaphore.
@@ -41,27 +41,19 @@ func (s *Semaphore) inspectAll(ctx context.Context, names []string) ([]redlock.S
 	found := make([]redlock.Status, len(names))
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var (
-		wg       sync.WaitGroup
-		workers  = make(chan struct{}, inspectWorkers)
-		failOnce sync.Once
-		failure  error
-	)
-	for i, name := range names {
-		workers <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-workers }()
-			st, err := s.locker.Inspect(ctx, name)
-			found[i] = st
-			if err != nil {
-				failOnce.Do(func() { failure = err })
-				cancel()
-			}
-		})
-		if ctx.Err() != nil {
-			break
+	var failure atomic.Pointer[error]
+	wait.Parallel(len(names), inspectWorkers, func(i int) {
+		if failure.Load() != nil {
+			return
 		}
+		var err error
+		if found[i], err = s.locker.Inspect(ctx, names[i]); err != nil {
+			failure.CompareAndSwap(nil, &err)
+			cancel()
+		}
+	})
+	if err := failure.Load(); err != nil {
+		return found, *err
 	}
-	wg.Wait()
-	return found, cmp.Or(failure, context.Cause(ctx))
+	return found, nil
 }

@@ -5,18 +5,35 @@ import (
 	"time"
 )
 
-// Parallel calls work for 0 to n-1 in parallel, and waits for all calls. If one of them panics or ends its
-// goroutine, as a user's callback may, the same then happens to the caller.
-func Parallel(n int, work func(i int)) {
+// Parallel calls work for 0 to n-1, at most width at a time, and waits for all calls. If one of them panics or
+// ends its goroutine, as a user's callback may, the same then happens to the caller.
+func Parallel(n, width int, work func(i int)) {
 	outcomes := make([]outcome[struct{}], n)
+	running := make(chan struct{}, width)
 	var calls sync.WaitGroup
 	for i := range n {
-		calls.Go(func() { outcomes[i].record(func() { work(i) }) })
+		running <- struct{}{}
+		calls.Go(func() {
+			defer func() { <-running }()
+			outcomes[i].record(func() { work(i) })
+		})
 	}
 	calls.Wait()
 	for _, o := range outcomes {
 		o.replay()
 	}
+}
+
+// Each is Parallel for all items at once.
+func Each[T any](items []T, do func(T)) {
+	Parallel(len(items), len(items), func(i int) { do(items[i]) })
+}
+
+// Map is Each with results, which are in the order of the items.
+func Map[T, R any](items []T, do func(T) R) []R {
+	results := make([]R, len(items))
+	Parallel(len(items), len(items), func(i int) { results[i] = do(items[i]) })
+	return results
 }
 
 // AfterFunc is like time.AfterFunc, but stop waits for work if that has begun. If work panics or ends its

@@ -26,25 +26,6 @@ func Group(ctx context.Context, wg *sync.WaitGroup) bool {
 	}
 }
 
-// Each calls do for all items side by side, and waits for every call.
-func Each[T any](items []T, do func(T)) {
-	Map(items, func(item T) struct{} {
-		do(item)
-		return struct{}{}
-	})
-}
-
-// Map is Each with results, which are in the order of the items.
-func Map[T, R any](items []T, do func(T) R) []R {
-	results := make([]R, len(items))
-	var wg sync.WaitGroup
-	for i, item := range items {
-		wg.Go(func() { results[i] = do(item) })
-	}
-	wg.Wait()
-	return results
-}
-
 // Within gives one request a deadline of its own. Under a shared one, a node that is far
 // away would never get to the last of several steps.
 func Within[Q, R any](ctx context.Context, limit time.Duration, ask func(context.Context, Q) (R, error), request Q) (R, error) {
