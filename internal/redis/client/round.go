@@ -2,6 +2,19 @@ package client
 
 import "example.com/redlock/internal/redis/protocol"
 
+// This file is the Redlock algorithm. A round is one pass through its five steps:
+//
+//  1. Note the time: Machine.startBatch (batch.go) does so for each node, just before sending.
+//  2. Ask all nodes at once to SET the key NX, with a random id and an expiry: startRound. The
+//     commands are written by Encoder.frames (redisnode/internal/codec/frames.go).
+//  3. Win only if a majority has granted the lock, and enough of the TTL is left: decideRound.
+//  4. Compute the validity, which is the TTL minus the elapsed time and a margin for clock drift:
+//     ack does so for each node, and quorumValidity for the majority (both in validity.go).
+//  5. If the round is lost, release the key on every node that may have it: undoRound.
+//
+// testdata/round_won_at_once.txt shows a whole round, and docs/protocol.md explains what we add to
+// these steps, such as fencing tokens and the queue.
+
 // begin requests the first round. If others are known to wait, that round would be lost, so the caller
 // enters the queue instead. A reader skips the rejoin shortcut (see handover.go), because its frame
 // takes nothing from a waiter, and it may be able to share the lock immediately.
