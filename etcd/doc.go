@@ -19,8 +19,8 @@
 // Resume rewrites the key in the same way. If the new holder dies, the lease lasts for the new TTL or for
 // the rest of the old TTL, whichever is longer.
 //
-// Waiters running Redlock 0.2 do not write when they win. A winner recognises their keys by the value
-// and rewrites them too, so that their tokens are larger than its own.
+// If a waiter's value does not announce that write, the winner rewrites that waiter's key too, so
+// that the waiter's token is larger than its own.
 //
 // # Minimum holds
 //
