@@ -14,10 +14,11 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// A server numbers the ACLs that are in use, and forgets an ACL with its last node. A snapshot has the table of
-// numbers first and the nodes after it. If an ACL gets a new number in between, the server cannot start from
-// that snapshot (ZOOKEEPER-4846). All our nodes come and go, so a persistent node, the anchor, keeps their ACL in use.
-// That also protects the nodes of earlier versions, as long as we use the same ACL as they do.
+// A server numbers the ACLs that are in use, and forgets an ACL with its last node. A snapshot has
+// the table of numbers first and the nodes after it. If an ACL gets a new number in between, the
+// server cannot start from that snapshot (ZOOKEEPER-4846). All our other nodes are temporary, so a
+// persistent node, the anchor, keeps their ACL in use. That also protects the nodes of earlier
+// versions, as long as we use the same ACL as they do.
 const (
 	// anchorPrefix is not a valid escape, so no lock has such a name.
 	anchorPrefix = "%keep-acl-"
@@ -25,7 +26,7 @@ const (
 	// anchorInterval is how often a session that creates nodes checks the anchor. An administrator may have changed
 	// it, or the session may have gained a login.
 	anchorInterval = time.Minute
-	// maxAnchors limits the anchors of one user, each of which has another password.
+	// maxAnchors limits the anchors of one user, each of which is for a different password.
 	maxAnchors = 8
 )
 
@@ -48,8 +49,9 @@ func (s *session) anchorACL(node string) {
 	}
 }
 
-// writeAnchor creates an anchor unless one has the ACL of node, which keeps that ACL in use meanwhile. Another password
-// of the same user may still need its own anchor, so only the last of maxAnchors is ever replaced.
+// writeAnchor creates an anchor unless one already has the ACL of node. Until then, node keeps that
+// ACL in use. Another password of the same user may still need its own anchor, so only the last of
+// maxAnchors is ever replaced.
 func (s *session) writeAnchor(node string) error {
 	var dir string
 	var dirErr error

@@ -13,15 +13,15 @@ import (
 const (
 	// batchSize keeps a transaction below 512 KiB, whatever the paths: see longestBase.
 	batchSize = 128
-	// checksAtOnce and deletesAtOnce are how many batches of a session are in flight at most,
-	// beside an operation that came alone.
+	// checksAtOnce and deletesAtOnce limit a session's batches in flight. One unbatched operation
+	// may be in flight as well.
 	checksAtOnce  = 4
 	deletesAtOnce = 1
 )
 
 var errBatchFailed = errors.New("an operation of the batch has failed")
 
-// batch lets operations that have nothing to do with each other share a transaction.
+// batch lets unrelated operations share a transaction.
 type batch[Op any] struct {
 	lifeCtx context.Context // the session's
 	send    func(ops ...Op) error
@@ -35,9 +35,9 @@ func newBatch[Op any](lifeCtx context.Context, atOnce int, send func(ops ...Op) 
 	return &batch[Op]{lifeCtx: lifeCtx, send: send, batcher: driver.NewBatcher(batchSize, atOnce, together)}
 }
 
-// do blocks as a request of the client does. A transaction ends at its first failure and says
-// nothing about the rest, so each operation goes alone then. That takes one more round trip, however
-// many fail.
+// do sends op and blocks, like any request of the client. A transaction stops at its first failure
+// and reports nothing about the rest, so each operation is then retried individually. That takes
+// one more round trip, however many fail.
 func (b *batch[Op]) do(op Op) error {
 	defer b.callers.Add(-1)
 	callers := b.callers.Add(1)
@@ -78,13 +78,13 @@ func (s *session) sendDeletes(ops ...*zk.DeleteRequest) error {
 
 const anyVersion = -1
 
-// check fails unless the node exists and has the version. It passes the leader and a quorum.
+// check fails unless the node exists and has the version. It goes through the leader and a quorum.
 func (s *session) check(path string, version int32) error {
 	return s.checks.do(&zk.CheckVersionRequest{Path: path, Version: version})
 }
 
-// catchUp makes the member learn of all writes so far, also those whose reply was lost. It goes alone,
-// because dir is often missing.
+// catchUp brings the member up to date with all earlier writes, including those whose reply was
+// lost. It is not batched, because dir is often missing, which would fail the batch.
 func (s *session) catchUp(dir string) error {
 	return ignore(s.sendChecks(&zk.CheckVersionRequest{Path: dir, Version: anyVersion}), zk.ErrNoNode)
 }

@@ -10,7 +10,8 @@ import (
 	"example.com/redlock/driver"
 )
 
-// claim is a driver.Claim. It bounds the requests of a place, and ties the place to a session.
+// claim is a driver.Claim. It applies contexts to the blocking requests of a place, and ties the
+// place to a session.
 type claim struct {
 	store   *store
 	request backend.Request
@@ -22,7 +23,7 @@ type claim struct {
 	watch *time.Timer
 }
 
-// briefHold is how long a holder does without the watch on its node, which a Renew sets.
+// briefHold is how long a holder waits before its first Renew, which sets the watch on its node.
 const briefHold = 500 * time.Millisecond
 
 // Claim implements driver.Store.
@@ -87,8 +88,8 @@ func (c *claim) Drop(ctx context.Context) error {
 	return err
 }
 
-// Close implements driver.Claim. A node lasts as long as its session, which others keep alive. So
-// the janitor goes on dropping it.
+// Close implements driver.Claim. A node lasts as long as its session, which others keep alive. The
+// janitor therefore keeps trying to delete it.
 func (c *claim) Close() {
 	if c.watch != nil {
 		c.watch.Stop()
@@ -99,14 +100,14 @@ func (c *claim) Close() {
 	}
 }
 
-// forget gives up a place that has no node any more. The next Try makes a new one.
+// forget discards a place whose node is gone. The next Try makes a new one.
 func (c *claim) forget() {
 	c.store.ownPrefixes.Delete(c.place.prefix)
 	c.store.janitor.finish(c.place)
 	c.place = nil
 }
 
-// drop is remove within ctx.
+// drop calls remove, and waits for it until ctx ends.
 func (p *place) drop(ctx context.Context) error {
 	if !p.mayExist() {
 		return errGone

@@ -36,8 +36,8 @@ type dialed struct {
 	dialTook time.Duration
 }
 
-// dialRace is the dials for one link. A frozen member and a slow handshake look the same at first, so
-// a dial continues while the next member has its turn, and the first to succeed wins.
+// dialRace runs overlapping dials for one link. A frozen member and a slow handshake look the same
+// at first, so a dial continues while the next member is dialed, and the first to succeed wins.
 type dialRace struct {
 	ensemble *ensemble
 	// lifeCtx ends when there is a winner.
@@ -52,7 +52,7 @@ func (e *ensemble) newDialRace(ctx context.Context) *dialRace {
 	return r
 }
 
-// add dials a member, and waits for the length of its turn until this dial or an earlier one succeeds.
+// add dials a member, and waits up to turn for this dial or an earlier one to succeed.
 func (r *dialRace) add(member string, turn time.Duration) (dialed, error) {
 	failed := make(chan error, 1)
 	go func() {

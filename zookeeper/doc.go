@@ -98,7 +98,7 @@ package zookeeper
 //	  place.go      the lock recipe: create a node, wait, win, renew, delete
 //	  queue.go      the order of a lock's nodes, and which of them hold it
 //	  names.go      the paths, names and data of nodes
-//	  validity.go   how long a session is known to live
+//	  validity.go   how long a session is certain to be alive
 //	  janitor.go    the removal of leftover nodes and empty parents
 //	  anchor.go     the persistent node that keeps our ACL in use
 //	Sessions

@@ -13,7 +13,7 @@ import (
 var errLocalSession = fmt.Errorf(
 	"%w: the server has local sessions, which cannot have ephemeral nodes: set localSessionsUpgradingEnabled=true", backend.ErrUnfit)
 
-// unnamed has errors for the codes of ZooKeeper that the client has no errors for.
+// unnamed maps the ZooKeeper error codes that the client library does not know to errors.
 var unnamed = map[zk.ErrCode]error{
 	-6:   fmt.Errorf("%w: the server does not support a request: Redlock needs ZooKeeper 3.5 or later", backend.ErrUnfit),
 	-120: errLocalSession,
@@ -31,7 +31,8 @@ func nameCode(err error) error {
 	return unnamed[code]
 }
 
-// translate turns an error of the client into one for package driver, and acts on those about the session.
+// translate turns an error of the client into one for package driver, and ends or reconnects the
+// session if the error calls for it.
 func (s *session) translate(err error) error {
 	switch {
 	case err == nil:
@@ -42,7 +43,7 @@ func (s *session) translate(err error) error {
 		return fmt.Errorf("%w: %v", backend.ErrForeignKey, err)
 	case errors.Is(err, zk.ErrSessionExpired):
 		s.end(errExpired)
-	case errors.Is(err, zk.ErrSessionMoved): // a member that was frozen has taken an old handshake
+	case errors.Is(err, zk.ErrSessionMoved): // a member has unfrozen and processed an old handshake
 		s.route.cut()
 	}
 	if s.ended() {

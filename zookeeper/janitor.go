@@ -14,29 +14,29 @@ import (
 const (
 	// passInterval is the pause between two passes of the janitor.
 	passInterval = time.Second
-	// linger is how long an empty parent is kept, so that a name in use does not make it again and again.
+	// linger is how long an empty parent is kept, so that a busy lock does not keep recreating it.
 	linger = 2 * time.Second
 	// passTimeout is how long a pass waits for one session.
 	passTimeout = 5 * time.Second
 	// lastPassTimeout is how long Close waits for the last pass.
 	lastPassTimeout = 2 * time.Second
-	// parentMark is the data of the parents that we make. ZooKeeper does not tell a container from a
-	// node that somebody has made to stay.
+	// parentMark is the data of the parents that we create. A client cannot otherwise distinguish a
+	// container from a persistent node that must stay.
 	parentMark = "redlock: removed when empty"
 )
 
 // janitor removes what claims leave behind. The server removes only 10,000 empty containers a
-// minute, and no node of a session that lives. A janitor has a goroutine only while it has work.
+// minute, and never a node of a live session. A janitor has a goroutine only while it has work.
 type janitor struct {
 	store *store
-	// removing is a lock that removeParents holds, so that Close does not cut a removal short.
+	// removing is a lock that removeParents holds, so that Close does not interrupt a removal.
 	removing chan struct{}
 
 	mu      sync.Mutex // guards what follows. store.mu is taken under it.
 	working bool
 	// orphans are the places of closed claims, which may still have a node.
 	orphans map[*session][]*place
-	// parents says when each was last left.
+	// parents records when a claim last left each parent.
 	parents map[string]time.Time
 }
 
@@ -52,7 +52,7 @@ func (j *janitor) addOrphan(p *place) {
 	j.start()
 }
 
-// finish takes a place that has no node any more out of its session, and marks its parent.
+// finish removes a place whose node is gone from its session, and marks its parent.
 func (j *janitor) finish(p *place) {
 	p.leave()
 	j.markParent(p.dir)
@@ -93,8 +93,8 @@ func (j *janitor) stopIfIdle() bool {
 	return !j.working
 }
 
-// dropOrphans deletes the nodes of the orphans, and queues those again that fail. It costs nothing for a
-// session without a link.
+// dropOrphans deletes the orphans' nodes, and requeues the failures. It skips disconnected
+// sessions.
 func (j *janitor) dropOrphans(ctx context.Context) {
 	for z, places := range j.takeOrphans() {
 		bounded, cancel := context.WithTimeout(ctx, passTimeout)
@@ -111,7 +111,7 @@ func (j *janitor) dropOrphans(ctx context.Context) {
 	}
 }
 
-// takeOrphans returns those that can be dropped now, and forgets those whose session has ended.
+// takeOrphans returns the orphans that can be dropped now, and forgets those whose session has ended.
 func (j *janitor) takeOrphans() map[*session][]*place {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -127,8 +127,8 @@ func (j *janitor) takeOrphans() map[*session][]*place {
 	return due
 }
 
-// removeParents removes the parents that have been left for a time, and reports whether there were any.
-// Each gets one try, and none without a link: the server removes the rest in the end.
+// removeParents removes the parents that have been unused for idle, and reports whether there were any.
+// It tries each once, and only while connected, because the server eventually removes the rest.
 func (j *janitor) removeParents(ctx context.Context, idle time.Duration) bool {
 	select {
 	case j.removing <- struct{}{}:
@@ -172,7 +172,7 @@ func (j *janitor) takeParents(idle time.Duration) (dirs []string) {
 	return dirs
 }
 
-// lastPass removes all parents that wait for it, level by level.
+// lastPass removes all marked parents, level by level.
 func (j *janitor) lastPass(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lastPassTimeout)
 	defer cancel()
@@ -185,17 +185,17 @@ func (j *janitor) lastPass(ctx context.Context) {
 }
 
 // removeParent removes dir if it is ours and empty, and reports whether it is gone. The server
-// refuses the delete if a child has come meanwhile.
+// refuses the delete if a child has been created meanwhile.
 func (s *session) removeParent(dir string) bool {
 	data, stat, err := s.conn.Get(dir)
-	if errors.Is(err, zk.ErrNoNode) { // the one above may never have had a child, and no server removes it then
+	if errors.Is(err, zk.ErrNoNode) { // its own parent may never have had a child, and the server would keep that
 		return true
 	}
 	if err != nil || string(data) != parentMark || stat.NumChildren > 0 {
 		return false
 	}
-	// A Lock of kazoo fails once a parent that it has seen is gone. It has not stood in the queue of
-	// one whose only child was ours: the version counts each create and each delete.
+	// A kazoo Lock fails if a parent that it has used disappears. Cversion counts the creates and
+	// deletes of children, so up to 2, our node was the only child and kazoo has not queued here.
 	if s.dialect == kazoo && stat.Cversion > 2 {
 		return false
 	}

@@ -20,7 +20,7 @@ const (
 	opCreate2      = 15
 )
 
-// eventXid marks the event of a watch, which answers no request. It is -1.
+// eventXid marks the event of a watch, which is not a reply to a request. It is -1.
 const eventXid = 1<<32 - 1
 
 // Each packet begins with its length, which these sizes include.
@@ -32,14 +32,14 @@ const (
 
 var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
 
-// link is one connection to one member. It stands under the client, and does five things that the
-// client does not offer:
+// link is one connection to one member. It wraps the client library's socket, and adds five things
+// that the library lacks:
 //
 //   - It reads the session timeout that the server has chosen.
 //   - It reads the zxid of each reply: see hasLostDataOf.
 //   - It sends a create as create2, whose reply has the czxid. That saves a request for each lock.
-//   - It makes each Get of an entry a watch, of which only the event callback hears. The client's
-//     own watches cannot be called off, and it restores them after a reconnect with a data race.
+//   - It sets a watch with each Get of an entry, which only the event callback sees. The client's
+//     own watches cannot be cancelled, and it restores them after a reconnect with a data race.
 //   - It tells when a request has been sent: see pipelined.
 type link struct {
 	dialed
@@ -49,7 +49,7 @@ type link struct {
 	replacing atomic.Bool
 	// received counts bytes, so that a long reply is not mistaken for silence.
 	received atomic.Uint64
-	// handshake cuts a link whose member does not give it a session in time.
+	// handshake closes the link if its member does not establish the session in time.
 	handshake *time.Timer
 	// in, packet and unread belong to the client's reader.
 	in             *bufio.Reader
@@ -65,7 +65,7 @@ type link struct {
 	czxids      map[string]int64 // by path, until czxid is called
 	touches     touches
 	pipelined   []*pipelined
-	// owed counts the requests without a reply. The link is watched while there are any.
+	// owed counts the unanswered requests. The link is watched while there are any.
 	owed         int
 	stopWatching func()
 }
@@ -95,7 +95,8 @@ func (r recordingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// setOwed records how many replies are owed, and starts or stops watching. A link that has ended owes none. mu is held.
+// setOwed sets the number of unanswered requests, and starts or stops watching. A closed link has
+// none. mu is held.
 func (l *link) setOwed(n int) {
 	if l.closed || n < 0 {
 		n = 0
@@ -109,7 +110,7 @@ func (l *link) setOwed(n int) {
 	l.owed = n
 }
 
-// Close is called by the client whenever it leaves the link.
+// Close is called by the client whenever it abandons the connection.
 func (l *link) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -118,7 +119,7 @@ func (l *link) Close() error {
 	return l.Conn.Close()
 }
 
-// cut makes the client go to the next member. The session lives on.
+// cut makes the client reconnect to the next member. The session survives.
 func (l *link) cut() { _ = l.Close() }
 
 func (l *link) isClosed() bool {
@@ -223,7 +224,7 @@ func (l *link) recordReply(p []byte) {
 	}
 }
 
-// czxid returns, once, the czxid of a node that was created over this link, and otherwise 0.
+// czxid returns and forgets the czxid of a node that was created over this link, or returns 0.
 func (l *link) czxid(path string) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,14 +21,15 @@ type dialect struct {
 }
 
 var (
-	// Curator's InterProcessMutex has no readers. It waits for ours, because their mark ends as its own.
+	// Curator's InterProcessMutex has no readers. It waits for ours, because "read-lock-" ends in
+	// "lock-".
 	curator = &dialect{"curator", "_c_%x-%x-%x-%x-%x-", "lock-", "read-lock-"}
 	kazoo   = &dialect{"kazoo", "%x%x%x%x%x", "__lock__", "__rlock__"}
-	// The third is only recognised, to be refused.
+	// The third dialect is recognised only so that it can be refused.
 	dialects = []*dialect{curator, kazoo, {"Curator's read-write lock", "", "__WRIT__", "__READ__"}}
 )
 
-// newPrefix returns a node's name up to the sequence number. No other node has it.
+// newPrefix returns a node's name up to the sequence number. The prefix is unique.
 func (d *dialect) newPrefix(mode backend.Mode) string {
 	var id [16]byte
 	rand.Read(id[:])
@@ -39,7 +40,7 @@ func (d *dialect) newPrefix(mode backend.Mode) string {
 	return fmt.Sprintf(d.id, id[:4], id[4:6], id[6:8], id[8:10], id[10:]) + mark
 }
 
-// parseNode reads the name of a child, and reports whether it stands in a queue.
+// parseNode reads the name of a child, and reports whether it is a queue entry.
 func parseNode(node string) (entry, bool) {
 	for _, d := range dialects {
 		for width := 10; width <= min(11, len(node)); width++ { // a minus may come before ten digits
@@ -58,10 +59,10 @@ func parseNode(node string) (entry, bool) {
 	return entry{}, false
 }
 
-// emptyPart stands for the nothing between two slashes.
+// emptyPart encodes an empty part of a name, as in "a//b".
 const emptyPart = "%"
 
-// pathOf returns the node of a lock. No two names have the same.
+// pathOf returns the path of a lock's node. Different names have different paths.
 func pathOf(base, name string) string {
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
@@ -70,7 +71,7 @@ func pathOf(base, name string) string {
 	return base + "/" + strings.Join(parts, "/")
 }
 
-// escape writes %XX for what ZooKeeper forbids, and for what would pass for an entry of a queue.
+// escape writes %XX for what ZooKeeper forbids, and for what could be mistaken for a queue entry.
 func escape(part string) string {
 	if part == "" {
 		return emptyPart
@@ -98,7 +99,7 @@ func isForbidden(r rune) bool {
 	return unicode.IsControl(r) || surrogateOrPrivate || r >= 0xfff0
 }
 
-// unescape undoes escape, and reports whether escape can have made node.
+// unescape undoes escape, and reports whether node is a possible result of escape.
 func unescape(node string) (string, bool) {
 	part, _ := url.PathUnescape(node) // empty for emptyPart
 	return part, escape(part) == node
@@ -107,7 +108,7 @@ func unescape(node string) (string, bool) {
 // labelForm is the data of our nodes: the TTL in milliseconds and the owner. kazoo needs UTF-8 there.
 const labelForm = "redlock %d %q"
 
-// label is what the data of a node says.
+// label is the parsed data of a node.
 type label struct {
 	owner   string
 	ttl     time.Duration

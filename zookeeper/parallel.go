@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// fanOut bounds the requests that a session has in flight for long lists of them. A server
-// slows all its clients down when it has 1,000.
+// fanOut limits the concurrent requests of a session's bulk operations. A server throttles all its
+// clients once it has 1,000 outstanding requests.
 const fanOut = 128
 
 // parallel runs do for 0 to n-1, and returns the first of their errors. Calls may nest: one that

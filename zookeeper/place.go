@@ -24,13 +24,14 @@ var (
 	errUnproven = errors.New("cannot confirm that the leader has extended the session")
 )
 
-// briefWait is how long a waiter makes only the requests that a hand-over needs.
+// briefWait is how long a new waiter watches only its blocker, which saves requests in short waits.
 const briefWait = 500 * time.Millisecond
 
-// longQueue is the length from which waiters avoid reading the queue each on its own.
+// longQueue is the queue length from which waiters avoid separate reads of the queue.
 const longQueue = 64
 
-// place is the recipe: one node in one queue. Its methods block, and sessionUser.busy guards its fields.
+// place implements the lock recipe for one node in one queue. Its methods block, and
+// sessionUser.busy guards its fields.
 type place struct {
 	*sessionUser
 	request     *backend.Request
@@ -50,7 +51,7 @@ func (p *place) path() string { return p.dir + "/" + p.node }
 
 func (p *place) owns(e entry) bool { return strings.HasPrefix(e.node, p.prefix) }
 
-// mayExist reports whether there may be a node, now or later. It does not block.
+// mayExist reports whether the node may exist, or may still be created. It does not block.
 func (p *place) mayExist() bool {
 	select {
 	case p.busy <- struct{}{}:
@@ -61,8 +62,8 @@ func (p *place) mayExist() bool {
 	}
 }
 
-// try enters the queue if need be, and then wins or sets the watches for a wait. It reads the queue
-// again if that changes meanwhile.
+// try enters the queue if necessary, and then wins or sets the watches for a wait. It reads the
+// queue again if that changes meanwhile.
 func (p *place) try() (driver.Turn, error) {
 	begun := time.Now()
 	for {
@@ -88,10 +89,10 @@ func (p *place) try() (driver.Turn, error) {
 	}
 }
 
-// fullValidity returns the validity that a renewal proves when all is well.
+// fullValidity returns the validity that a renewal proves under normal conditions.
 func (p *place) fullValidity() time.Duration { return min(p.request.TTL, reliable(p.route.granted())) }
 
-// checkTimeout refuses a request that the servers' longest session is too short for.
+// checkTimeout refuses a request if the servers' maximum session timeout is too short for it.
 func (p *place) checkTimeout() error {
 	r, timeout := p.request, p.route.granted()
 	if timeout < r.TTL || p.fullValidity() <= r.MinValidity {
@@ -101,7 +102,7 @@ func (p *place) checkTimeout() error {
 	return nil
 }
 
-// enter returns the queue, after creating the node if there has been none.
+// enter returns the queue, after creating the node if that has not happened yet.
 func (p *place) enter() (q queue, err error) {
 	if p.node != "" {
 		return p.readOwnQueue()
@@ -112,7 +113,7 @@ func (p *place) enter() (q queue, err error) {
 			return q, err
 		}
 	}
-	// The read nearly always leaves behind the create, and shares its round trip.
+	// The read is nearly always sent after the create, and shares its round trip.
 	var read sync.WaitGroup
 	read.Go(func() { q, _ = p.readOwnQueue() })
 	err = p.withParents(p.dir, p.create)
@@ -150,8 +151,9 @@ func (p *place) create() error {
 	return err
 }
 
-// withParents runs create, which makes a child of dir. It makes the parents that are missing, and
-// needs no right on the others. They are containers: servers and janitors remove empty ones at any time.
+// withParents runs create, which creates a child of dir. It creates missing parents, and needs no
+// permission on existing ones. It loops because servers and janitors may remove an empty parent at
+// any time.
 func (s *session) withParents(dir string, create func() error) error {
 	for {
 		if err := create(); !errors.Is(err, zk.ErrNoNode) {
@@ -187,8 +189,8 @@ func (p *place) win(begun time.Time) (turn driver.Turn, err error) {
 	return turn, err
 }
 
-// wait watches the entry that is in the way of the one at i. Unless the wait is brief it also
-// watches the place's own, and asks who holds. It fails with zk.ErrNoNode if q is out of date.
+// wait watches the entry that blocks q[i]. Unless the wait is brief, it also watches the place's
+// own node and reads the holder's label. It fails with zk.ErrNoNode if q is out of date.
 func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 	turn.Wait = backend.Wait{Position: i - q.holders(), Readers: q.readers()}
 	holder, blocker := p.dir+"/"+q[0].node, p.dir+"/"+q.blocker(i).node
@@ -222,7 +224,7 @@ func (p *place) wait(q queue, i int) (turn driver.Turn, err error) {
 	return turn, nil
 }
 
-// renew watches the node, and proves that it lasts. Break raises the node's version.
+// renew watches the node, and returns how long it is certain to exist. Break raises the node's version.
 func (p *place) renew() (time.Duration, error) {
 	begun := time.Now()
 	l := p.route.current()
@@ -257,7 +259,8 @@ func (p *place) watch() error {
 	return err
 }
 
-// remove deletes the place's node, also one whose create was not answered. It returns errGone if there was none.
+// remove deletes the place's node, even if its create was not answered. It returns errGone if there
+// was none.
 func (p *place) remove() (err error) {
 	q := queue{{node: p.node}}
 	if p.createUnanswered {

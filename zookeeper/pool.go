@@ -10,15 +10,15 @@ import (
 )
 
 const (
-	// sessionBytes bounds the paths of a session's nodes. The end of a session is one record of the
-	// log with all of them. A server that cannot read such a record back never starts again, and its
-	// limit is jute.maxbuffer, by default 1 MiB, plus 1 KiB at least.
+	// sessionBytes bounds the paths of a session's nodes. The server logs the end of a session as
+	// one record that lists them all. A server that cannot read such a record back never starts
+	// again, and its limit is jute.maxbuffer, by default 1 MiB, plus 1 KiB at least.
 	sessionBytes = 512 << 10
-	// maxSessions bounds the sessions of a store. A server takes 60 from one host by default.
+	// maxSessions bounds the sessions of a store. A server accepts 60 from one host by default.
 	maxSessions = 16
-	// fewSessions is how many are kept although they are idle, and how many TTLs get their own.
+	// fewSessions is how many sessions are kept even if idle, and how many TTLs get their own session.
 	fewSessions = 8
-	// adminTTL chooses the session of requests that hold nothing, if there is no other.
+	// adminTTL is the TTL of a session that is started for requests that hold no lock.
 	adminTTL = 10 * time.Second
 )
 
@@ -74,14 +74,14 @@ func (s *store) useAnySession(ttl time.Duration) (*sessionUser, error) {
 	return user, err
 }
 
-// borrowSession adds a user that reserves no room to a running session that suits, or returns nil.
+// borrowSession adds a user to a suitable running session without reserving room, or returns nil.
 func (s *store) borrowSession(suits func(*session) bool) *sessionUser {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.addUserWhere(0, func() {}, suits)
 }
 
-// addUserWhere adds a user to the first session that suits and has room, or returns nil. mu is held.
+// addUserWhere adds a user to the first suitable session that has room, or returns nil. mu is held.
 func (s *store) addUserWhere(size int, wake func(), suits func(*session) bool) *sessionUser {
 	for _, z := range s.sessions {
 		if !suits(z) {

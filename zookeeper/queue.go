@@ -53,8 +53,8 @@ func (s *session) queueOf(l listing) (q queue, err error) {
 			q = append(q, e)
 		}
 	}
-	// The counter sticks at its largest value, and creates that overlap get negative numbers. Old
-	// servers go on with negative ones. Either way the numbers tell no order any more.
+	// The sequence counter stops at its maximum, and concurrent creates then get negative numbers. Old
+	// servers wrap around to negative numbers. Either way, the sequence numbers are no longer ordered.
 	if slices.ContainsFunc(q, func(e entry) bool { return e.rank < 0 || e.rank == math.MaxInt32 }) {
 		q, err = s.rankByCreation(l.dir, q)
 	}
@@ -70,7 +70,7 @@ func (s *session) readLatestQueue(dir string) (queue, error) {
 	return s.readQueue(dir)
 }
 
-// rankByCreation changes q, and leaves out the entries that are gone.
+// rankByCreation ranks q by czxid, in place, and removes the entries that are gone.
 func (s *session) rankByCreation(dir string, q queue) (queue, error) {
 	err := s.parallel(len(q), func(i int) error {
 		exists, stat, err := s.conn.Exists(dir + "/" + q[i].node)
@@ -87,7 +87,7 @@ func (s *session) rankByCreation(dir string, q queue) (queue, error) {
 	return slices.DeleteFunc(q, func(e entry) bool { return e.node == "" }), nil
 }
 
-// readers is how many hold the lock together.
+// readers returns how many readers hold the lock together.
 func (q queue) readers() (n int) {
 	for n < len(q) && q[n].mode == backend.Shared {
 		n++
@@ -95,10 +95,10 @@ func (q queue) readers() (n int) {
 	return n
 }
 
-// holders is how many entries do not wait.
+// holders returns how many entries hold the lock.
 func (q queue) holders() int { return min(max(q.readers(), 1), len(q)) }
 
-// blocker returns the nearest entry that the waiter at i cannot hold the lock with.
+// blocker returns the nearest earlier entry that conflicts with the waiter at i.
 func (q queue) blocker(i int) entry {
 	before := i - 1
 	for q[i].mode == backend.Shared && q[before].mode == backend.Shared {
@@ -107,8 +107,8 @@ func (q queue) blocker(i int) entry {
 	return q[before]
 }
 
-// checkDialect refuses a mixed queue. An entry behind ours counts too: it does not see ours, and
-// takes the lock.
+// checkDialect refuses a queue with mixed dialects. An entry behind ours counts too, because its
+// client does not recognise our node and would take the lock.
 func (q queue) checkDialect(ours *dialect) error {
 	for _, e := range q {
 		if e.dialect != ours {

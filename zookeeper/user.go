@@ -15,8 +15,8 @@ type sessionUser struct {
 	// room is the part of sessionBytes that is reserved for the user's node, from before its create until it
 	// is known to be gone.
 	room int
-	// busy is a lock that is held while requests are in flight, also when their caller has given up. So a
-	// create that waits in the client cannot overtake its undo.
+	// busy is a lock that is held while requests are in flight, even if their caller has given up.
+	// So a create that waits in the client cannot overtake its undo.
 	busy    chan struct{}
 	watched []string
 }
@@ -68,10 +68,10 @@ func (s *sessionUser) listen(paths ...string) {
 	}
 }
 
-// frozenAfter is how long a member must have been silent for a caller that gives up to look for another.
+// frozenAfter is how long a member must be silent before a caller's timeout starts a search for another.
 const frozenAfter = 900 * time.Millisecond
 
-// call runs requests of the client, which knows no context, and waits for them until ctx ends.
+// call runs requests of the client, which does not support contexts, and waits for them until ctx ends.
 func call[T any](ctx context.Context, s *sessionUser, requests func() (T, error)) (none T, _ error) {
 	if err := s.route.await(ctx); err != nil {
 		return none, s.translate(err)
@@ -94,7 +94,7 @@ func call[T any](ctx context.Context, s *sessionUser, requests func() (T, error)
 			}()
 		case err := <-done:
 			return result, s.translate(err)
-		case <-refused: // a request that has just missed the link waits in the client until there is another
+		case <-refused: // the client would hold a request made just after a disconnect until it reconnects
 			return none, s.translate(cmp.Or(s.route.refusal(), zk.ErrConnectionClosed))
 		case <-ctx.Done():
 			if time.Since(begun) >= frozenAfter {

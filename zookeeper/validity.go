@@ -8,28 +8,28 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// The leader ends a session one timeout after it has last heard of it. No answer tells when that
+// The leader expires a session one timeout after it last heard of it, and no reply says when that
 // was. A follower answers reads without the leader, and a deposed leader answers a sync. A write
-// passes the leader and a quorum, but does not prolong the session there: a follower reports its
-// sessions only when the leader pings it, twice a tick.
+// goes through the leader and a quorum, but does not extend the session there, because a follower
+// reports its sessions only when the leader pings it, twice a tick.
 //
-// A timeout has two ticks at least. So a write proves that the leader knows of the requests that
-// the same member had answered a quarter of the timeout before. A heartbeat in each twelfth of the
-// timeout makes such requests. That leaves two thirds of the timeout to rely on.
+// A timeout is at least two ticks. So a write proves that the leader knows of the requests that the
+// same member answered a quarter of the timeout earlier. We send such a request, a heartbeat, every
+// twelfth of the timeout. That leaves two thirds of the timeout to rely on.
 const (
 	reportsPerTimeout    = 4
 	heartbeatsPerTimeout = 12
 )
 
-// timeoutFor returns the session timeout of which ttl can be relied on.
+// timeoutFor returns the session timeout that guarantees a validity of ttl.
 func timeoutFor(ttl time.Duration) time.Duration { return ttl * 3 / 2 }
 
-// reliable undoes timeoutFor.
+// reliable is the inverse of timeoutFor.
 func reliable(timeout time.Duration) time.Duration { return timeout * 2 / 3 }
 
-// touches records when one member has heard of a session.
+// touches records when a member has received requests of a session.
 type touches struct {
-	// known is a time at or after which the leader has heard of it. A handshake reaches the leader at once.
+	// known is a lower bound on when the leader last heard of it. A handshake reaches the leader at once.
 	known      time.Time
 	heartbeats []heartbeat // the latest, oldest first
 }
@@ -41,7 +41,7 @@ func (t *touches) add(b heartbeat, timeout time.Duration) {
 	t.heartbeats = slices.DeleteFunc(append(t.heartbeats, b), func(old heartbeat) bool { return b.sent.Sub(old.sent) > timeout })
 }
 
-// prove returns until when the session lives at least, given a write that was sent at a time.
+// prove returns the earliest time at which the session can expire, given a successful write's send time.
 func (t *touches) prove(sent time.Time, timeout time.Duration) time.Time {
 	for len(t.heartbeats) > 0 && sent.Sub(t.heartbeats[0].answered) >= timeout/reportsPerTimeout {
 		t.known = t.heartbeats[0].sent
@@ -65,7 +65,7 @@ func (r *route) timed(request func() error, then func(l *link, sent time.Time)) 
 	return err
 }
 
-// sendHeartbeat touches the session. It also finds out that a member is frozen.
+// sendHeartbeat keeps the session alive, and detects a frozen member.
 func (s *session) sendHeartbeat() {
 	ctx, cancel := context.WithTimeout(s.lifeCtx, max(s.route.granted()/6, time.Second))
 	defer cancel()
@@ -77,8 +77,8 @@ func (s *session) sendHeartbeat() {
 	})
 }
 
-// minTimeToProbe is the validity below which waiting for a second session on a busy server is more likely to cost the
-// leases than giving up the connection is.
+// minTimeToProbe is the validity below which we reconnect without testing a second session first.
+// On a busy server, waiting for that test is then the greater risk to the leases.
 const minTimeToProbe = 2 * time.Second
 
 // makeUpForHeartbeats replaces a link that has missed heartbeats, as in a stall or a pause of the process, because
@@ -96,15 +96,16 @@ func (s *session) makeUpForHeartbeats(l *link) {
 	s.route.supervisor.replace(l, s.members, func() bool { return time.Now().Before(proven) })
 }
 
-// write runs a request that passes the leader and a quorum, and records the validity that this proves.
+// write runs a request that goes through the leader and a quorum, and records the validity that
+// this proves.
 func (r *route) write(request func() error) error {
 	return r.timed(request, func(l *link, sent time.Time) { r.aliveUntil = l.touches.prove(sent, l.timeout) })
 }
 
-// lasts returns for how long from a time on the session is known to live.
+// lasts returns how long after from the session is certain to be alive.
 func (r *route) lasts(from time.Time) time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	// Only the wall clock goes on while the machine is suspended.
+	// Only the wall clock advances while the machine is suspended.
 	return min(r.aliveUntil.Sub(from), r.aliveUntil.Round(0).Sub(from))
 }

@@ -14,17 +14,17 @@ import (
 	"example.com/redlock/backend"
 )
 
-// The servers of a URL must be one ensemble, or each gives the lock to another client. Nothing that
-// they say of themselves proves that: an ensemble has no id, and its members may spell one
-// configuration in different ways. So a session asks the other servers for one of its nodes.
-// A session never gets into another ensemble, so once is enough.
+// The servers of a URL must be one ensemble, or each could grant the lock to a different client.
+// Their own reports cannot prove that, because an ensemble has no id, and its members may spell one
+// configuration in different ways. So a session asks the other servers for one of its nodes. A
+// session never moves to another ensemble, so once is enough.
 const (
 	// askOthersTimeout is how long the other servers have to answer, beyond the time that the session's own dial took.
 	askOthersTimeout = 2 * time.Second
 	// stragglerTimeout is how long a lock waits for the rest, once most servers of the URL have the
-	// node. No client of the same URL finds most of them elsewhere.
+	// node. No other client of the same URL can then find a majority in another ensemble.
 	stragglerTimeout = 100 * time.Millisecond
-	// refusalMaxAge is how long a session that was refused does not ask again.
+	// refusalMaxAge is how long a session remembers a failed check before it checks again.
 	refusalMaxAge = 5 * time.Second
 )
 
@@ -35,7 +35,7 @@ var (
 
 // verification is the result of the check that the servers are one ensemble, for one session.
 type verification struct {
-	mu     sync.Mutex // guards what follows, and is held while they are asked
+	mu     sync.Mutex // guards what follows, and is held during the check
 	passed bool
 	// refusal is the last errSeparate, and refused its time.
 	refusal error
@@ -66,8 +66,8 @@ func (m memberSessions) end() {
 	}
 }
 
-// verifyOnce runs verifyEnsemble with the node of p, unless the session has passed that check. It blocks, as a
-// request of the client does.
+// verifyOnce runs verifyEnsemble with the node of p, unless the session has passed that check. It
+// blocks, like any request of the client.
 func (s *store) verifyOnce(p *place) error {
 	u := &p.verification
 	u.mu.Lock()
@@ -116,8 +116,8 @@ func (s *store) verifyAllServers(ctx context.Context) error {
 	return err
 }
 
-// verifyEnsemble fails with errSeparate if a server does not have a node of z. One that gives no answer
-// may be a member that is down, but only if z is at a server that is known not to be standalone.
+// verifyEnsemble fails with errSeparate if a server does not have a node of z. A silent server counts as
+// a member that is down, but only if z is connected to a server that is known not to be standalone.
 func (s *store) verifyEnsemble(z *session, others memberSessions, node string, stragglers time.Duration) error {
 	l := z.route.current()
 	if l == nil {
@@ -167,7 +167,7 @@ func (s *store) askOthers(ctx context.Context, others memberSessions, home, node
 	for _, member := range silent {
 		z := others[member]
 		go func() {
-			// A check is a write, so it is the leader who answers, and no follower that lags.
+			// A check is a write, so the answer comes from the leader, never from a lagging follower.
 			_, err := call(ctx, z, func() (any, error) {
 				return nil, ignore(z.check(node, anyVersion), zk.ErrNoAuth) // only a node that exists has an ACL
 			})
