@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// watchInterval is the pause before each round of a deadlockWatch. Shorter waits, which are most, cost nothing.
+	// watchInterval is the pause before each round of a deadlockWatch. Most waits are shorter, and
+	// cost nothing.
 	watchInterval = 500 * time.Millisecond
 	// deadlockAfter is how long the same markers must be seen. By then the marker of a dead caller has
 	// expired, which takes ZooKeeper up to 8.5 s by default.
 	deadlockAfter = 3 * entranceTTL
 )
 
-// waitNested is wait for a caller that may hold slots, and whose wait has no bound.
+// waitNested is like wait, for a caller that may already hold slots and has no time limit.
 func (c *call) waitNested(ctx context.Context) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	var (
@@ -78,7 +79,7 @@ func (w *deadlockWatch) run(ctx context.Context) (*redlock.Lease, error) {
 			return nil, w.nestedError()
 		}
 		slots := w.outlivedSlots(ctx)
-		if holdsAny { // its turn never comes if the first waiter has a smaller n, and waits for the caller's slot
+		if holdsAny { // the queue would never serve it if the first waiter has a smaller n, and waits for the caller's slot
 			slots = append(slots, w.candidates[round%len(w.candidates)])
 		}
 		for _, i := range slots {
@@ -101,7 +102,7 @@ func (w *deadlockWatch) isIdle(ctx context.Context, name string) bool {
 }
 
 // outlivedSlots returns the slots that the caller has stopped holding since it began to wait. Its wait
-// does not cover them, so at the front of the queue it would block the others beside a free slot.
+// does not include them, so at the front of the queue it would block the others although a slot is free.
 func (w *deadlockWatch) outlivedSlots(ctx context.Context) []int {
 	return slices.DeleteFunc(w.slotsToAsk(ctx), func(i int) bool { return slices.Contains(w.candidates, i) })
 }

@@ -8,9 +8,9 @@ import (
 	"example.com/redlock"
 )
 
-// search asks for several slots at once, each in a goroutine of its own. It begins with one, and asks
-// for two more whenever one turns out to be taken. So it reaches all n after log n round trips, and
-// wins few that it has to give back.
+// search asks for several slots at once, each in a goroutine of its own. It begins with one, and
+// asks for two more whenever one turns out to be taken. So it reaches all n after log n round
+// trips, and rarely wins extra slots that it must release.
 //
 // Only the caller's goroutine writes the fields.
 type search struct {
@@ -29,18 +29,18 @@ type search struct {
 	taken chan struct{}
 	// results receives once for each slot that was asked for. It has room for all.
 	results chan result
-	// waits has the reports for onWait. One that finds no room is dropped.
+	// waits has the reports for onWait. A report is dropped if the channel is full.
 	waits chan redlock.Wait
 }
 
-// result is the end of the wait for one slot: lease or err is nil.
+// result is the outcome of the wait for one slot: lease or err is nil.
 type result struct {
 	lease *redlock.Lease
 	err   error
 }
 
 // firstOf returns the first of these slots that it wins. It has left the queues of the others by
-// then, so that it is not in the next caller's way.
+// then, so that it does not block the next caller.
 func (c *call) firstOf(ctx context.Context, slots []int, wait func() time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &search{
@@ -93,7 +93,7 @@ func (s *search) acquire(i int) result {
 	lease, err := s.call.acquireSlot(s.ctx, s.slots[i], s.wait(), func(w redlock.Wait) {
 		foundTaken()
 		if i < len(s.slots)-1 {
-			return // the last slot speaks for all: it is asked for only if most are taken
+			return // only the last slot reports, because it is requested only if most are taken
 		}
 		select {
 		case s.waits <- w:
@@ -103,8 +103,7 @@ func (s *search) acquire(i int) result {
 	return result{lease, err}
 }
 
-// releaseRest waits for the slots that are still asked for, and releases those that were won.
-// s.ctx has ended.
+// releaseRest waits for the pending requests, and releases those that were won. s.ctx has ended.
 func (s *search) releaseRest() {
 	var wg sync.WaitGroup
 	for range s.pending {

@@ -7,15 +7,15 @@ const (
 	// Both are large enough that a burst of jobs, which drains by itself, keeps its order.
 	minGrowth  = 32
 	growthTime = 3 * time.Second
-	// A slot was held briefly if that took less than briefTrips round trips, and less than longestBrief. Order
-	// costs a few round trips for each call, which is less than a tenth of longer work.
+	// A slot was held briefly if that took less than briefTrips round trips, and less than longestBrief.
+	// Strict order costs a few round trips per call, which is less than a tenth of any longer hold.
 	briefTrips   = 50
 	longestBrief = time.Second
 )
 
-// backlog notices that the store's queue cannot keep up. Strict order leaves a slot idle for several round
-// trips whenever it passes to another Locker. With brief work, a load that the slots carried before a spike could
-// therefore keep the queue growing for ever. Pool.mu guards it.
+// backlog notices that the store's queue cannot keep up. Strict order leaves a slot idle for
+// several round trips whenever it passes to another Locker. With brief work, a load that the slots
+// could handle before a spike could therefore keep the queue growing for ever. Pool.mu guards it.
 type backlog struct {
 	// least is the smallest size since servedSince.
 	least       int
@@ -33,8 +33,8 @@ func (b *backlog) observe(size int, served bool) {
 	b.growing = b.growing || size >= b.least+minGrowth && time.Since(b.servedSince) >= growthTime
 }
 
-// passOn offers a slot that the Locker has just released to its next waiter out of turn, if order costs too
-// much. p.mu is held.
+// passOn offers a slot that the Locker has just released to its next waiter out of turn, if strict
+// order costs too much. p.mu is held.
 func (p *Pool) passOn(slot int, held time.Duration) {
 	brief := held < min(briefTrips*max(p.pace.fastest, shortestPause), longestBrief)
 	if !p.backlog.growing || !brief || !p.slots.all[slot].available() {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// keptFor is how long an unused Pool is remembered at least, and it is forgotten within twice that time. A
-// semaphore that is used less often can afford a peek for each call.
+// An unused Pool is kept for between keptFor and twice that time. A semaphore that is used less
+// often can afford a peek for each call.
 const keptFor = time.Second
 
 // Key identifies a Pool, so that callers share it even if each has a Semaphore of its own.
@@ -18,8 +18,9 @@ type Key struct {
 	N      int
 }
 
-// registry has the pools of one Locker. They share a timer, because thousands of timers would start as many
-// goroutines. Lockers do not, because a timer cannot leave its bubble of testing/synctest.
+// registry has the pools of one Locker. They share a timer, because thousands of timers would start
+// as many goroutines. Each Locker has its own, because a timer cannot be shared between
+// testing/synctest bubbles.
 type registry struct {
 	entries map[Key]*entry
 	// sweepPlanned is set while a timer for sweep runs.
