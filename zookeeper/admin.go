@@ -12,7 +12,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// waitersShown is how many waiters Inspect names.
+// waitersShown is how many waiters Inspect lists.
 const waitersShown = 16
 
 // query runs requests that belong to no claim.
@@ -57,7 +57,7 @@ func (s *session) readDetails(dir string, q queue) ([]details, error) {
 	})
 }
 
-// status describes the holders, and so many waiters. It skips entries that go meanwhile.
+// status describes the holders and the first few waiters. It skips entries that disappear meanwhile.
 func (s *session) status(l listing, waiters int) (st backend.Status, err error) {
 	q, err := s.queueOf(l)
 	var read []details
@@ -101,7 +101,7 @@ func (s *session) status(l listing, waiters int) (st backend.Status, err error) 
 	return st, err
 }
 
-// heldSince is zero if the queue has changed since the holder came, because the holder may have waited.
+// heldSince is zero if the queue has changed since the holder joined it, because the holder may have waited.
 func (l listing) heldSince(holder *zk.Stat) time.Time {
 	if l.changed != holder.Czxid {
 		return time.Time{}
@@ -114,7 +114,7 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 	dir := pathOf(s.base, name)
 	_, err := query(ctx, s, func(s *session) (any, error) {
 		q, err := s.readLatestQueue(dir)
-		if err := cmp.Or(ctx.Err(), err); err != nil { // the holder may be a later one than the caller meant
+		if err := cmp.Or(ctx.Err(), err); err != nil { // by now the lock may have a different holder
 			return nil, err
 		}
 		return nil, s.parallel(q.holders(), func(i int) error { return ignore(s.breakNode(dir+"/"+q[i].node, now), zk.ErrNoNode) })

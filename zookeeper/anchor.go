@@ -14,11 +14,10 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// A server numbers the ACLs that are in use, and forgets an ACL with its last node. A snapshot has
-// the table of numbers first and the nodes after it. If an ACL gets a new number in between, the
-// server cannot start from that snapshot (ZOOKEEPER-4846). All our other nodes are temporary, so a
-// persistent node, the anchor, keeps their ACL in use. That also protects the nodes of earlier
-// versions, as long as we use the same ACL as they do.
+// A server numbers the ACLs that are in use, and forgets an ACL with its last node. A snapshot has the table of
+// numbers first and the nodes after it. If an ACL gets a new number in between, the server cannot start from that
+// snapshot (ZOOKEEPER-4846). All our other nodes are temporary, so a persistent node, the anchor, keeps their ACL
+// in use. That also protects the nodes of earlier versions, as long as we use the same ACL as they do.
 const (
 	// anchorPrefix is not a valid escape, so no lock has such a name.
 	anchorPrefix = "%keep-acl-"
@@ -49,9 +48,8 @@ func (s *session) anchorACL(node string) {
 	}
 }
 
-// writeAnchor creates an anchor unless one already has the ACL of node. Until then, node keeps that
-// ACL in use. Another password of the same user may still need its own anchor, so only the last of
-// maxAnchors is ever replaced.
+// writeAnchor creates an anchor unless one already has the ACL of node. Until then, node keeps that ACL in use.
+// Another password of the same user may still need its own anchor, so only the last of maxAnchors is ever replaced.
 func (s *session) writeAnchor(node string) error {
 	var dir string
 	var dirErr error

@@ -52,7 +52,7 @@ func (s *store) checkMember(ctx context.Context, member string) (e memberReport)
 	e.longest, e.Err = s.probe(ctx, member)
 	if e.Err == nil {
 		describing.Wait()
-		e.HasRecords = true // there is nothing to declare
+		e.HasRecords = true // ZooKeeper needs no Init
 		e.Version, e.mode = version, mode
 	}
 	return e
@@ -66,8 +66,8 @@ func (s *store) probe(ctx context.Context, member string) (time.Duration, error)
 	})
 }
 
-// dryRun creates an ephemeral node in a transaction that is bound to fail after that. So it tries
-// the rights, the kind of session and the quorum, and changes nothing.
+// dryRun creates an ephemeral node in a transaction whose next operation always fails. That tests the
+// permissions, the kind of session and the quorum without changing anything.
 func (s *session) dryRun(dir string) error {
 	node := path.Join(dir, s.dialect.newPrefix(backend.Exclusive))
 	create := &zk.CreateRequest{Path: node, Acl: s.acl, Flags: zk.FlagEphemeral}
@@ -75,7 +75,7 @@ func (s *session) dryRun(dir string) error {
 	if errors.Is(err, zk.ErrNoNode) && dir != "/" {
 		return s.dryRun(path.Dir(dir))
 	}
-	// Within a transaction, the leader calls a follower's local session expired. Other writes still pass.
+	// Within a transaction, the leader reports a follower's local session as expired. Other writes succeed.
 	if errors.Is(err, zk.ErrSessionExpired) {
 		return cmp.Or(s.catchUp(dir), errLocalSession)
 	}
@@ -108,7 +108,7 @@ func (s *store) describe(ctx context.Context, member string) (version, mode stri
 	return "", ""
 }
 
-// checkAll runs checkMembers and verifyAllServers at the same time: a frozen member takes all the time there is.
+// checkAll runs checkMembers and verifyAllServers at the same time: a frozen member uses up the timeout.
 func (s *store) checkAll(ctx context.Context) (reports []memberReport, ensembleErr error) {
 	var wg sync.WaitGroup
 	wg.Go(func() { reports = s.checkMembers(ctx, func() {}) })
@@ -134,7 +134,7 @@ func (s *store) Nodes(ctx context.Context) (states []backend.NodeState) {
 	return states
 }
 
-// Init implements driver.Store. Each lock makes the nodes that it needs, so Init only checks.
+// Init implements driver.Store. Each lock creates the nodes that it needs, so Init only checks.
 func (s *store) Init(ctx context.Context) (states []backend.NodeState) {
 	reports, ensembleErr := s.checkAll(ctx)
 	for _, e := range reports {

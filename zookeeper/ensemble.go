@@ -30,13 +30,13 @@ type ensemble struct {
 	dialer   driver.Dialer
 }
 
-// Package url takes no list of hosts, and its errors quote passwords.
+// We use regular expressions because net/url accepts no list of hosts, and its errors quote passwords.
 var (
 	urlForm    = regexp.MustCompile(`^(zks?)://(?:([^/?#]*)@)?([^/?#@]+)(/[^?#@]*)?(?:\?names=(curator|kazoo))?$`)
 	memberForm = regexp.MustCompile(`^([\w.-]+|\[[[:xdigit:]:.]+\])(?::(\d+))?$`)
 )
 
-// longestBase keeps a path below 4 KiB, also if each byte of the name is escaped.
+// longestBase keeps a path below 4 KiB, even if every byte of the name is escaped.
 const longestBase = 2048
 
 func badURL(why string) error {

@@ -93,8 +93,7 @@ func (j *janitor) stopIfIdle() bool {
 	return !j.working
 }
 
-// dropOrphans deletes the orphans' nodes, and requeues the failures. It skips disconnected
-// sessions.
+// dropOrphans deletes the orphans' nodes, and requeues the failures. It skips disconnected sessions.
 func (j *janitor) dropOrphans(ctx context.Context) {
 	for z, places := range j.takeOrphans() {
 		bounded, cancel := context.WithTimeout(ctx, passTimeout)

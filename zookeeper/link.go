@@ -95,8 +95,7 @@ func (r recordingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// setOwed sets the number of unanswered requests, and starts or stops watching. A closed link has
-// none. mu is held.
+// setOwed sets the number of unanswered requests, and starts or stops watching. A closed link has none. mu is held.
 func (l *link) setOwed(n int) {
 	if l.closed || n < 0 {
 		n = 0

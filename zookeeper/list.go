@@ -27,7 +27,7 @@ func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.St
 	})
 }
 
-// walk is one List. It goes on past what it may not read, and stops at any other error.
+// walk is one call of List. It skips nodes that it may not read, and stops at any other error.
 type walk struct {
 	*session
 	ctx  context.Context

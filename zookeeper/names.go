@@ -21,8 +21,7 @@ type dialect struct {
 }
 
 var (
-	// Curator's InterProcessMutex has no readers. It waits for ours, because "read-lock-" ends in
-	// "lock-".
+	// Curator's InterProcessMutex has no readers. It waits for ours, because "read-lock-" ends in "lock-".
 	curator = &dialect{"curator", "_c_%x-%x-%x-%x-%x-", "lock-", "read-lock-"}
 	kazoo   = &dialect{"kazoo", "%x%x%x%x%x", "__lock__", "__rlock__"}
 	// The third dialect is recognised only so that it can be refused.

@@ -19,10 +19,10 @@ const (
 
 // supervisor decides when a session gives up its link.
 type supervisor interface {
-	// watch watches a link that owes answers, until stop is called.
+	// watch watches a link that has unanswered requests, until stop is called.
 	watch(*link) (stop func())
-	// replace asks for a new link in place of l, for as long as needed returns true. candidates are the members
-	// that are likely to give one. It does not block.
+	// replace asks for a new link in place of l, for as long as needed returns true. candidates are the
+	// members that are likely to accept a connection. It does not block.
 	replace(l *link, candidates []string, needed func() bool)
 }
 
@@ -101,14 +101,14 @@ func (w watchedLink) Check(ctx context.Context, staysSilent func() bool) {
 	}
 }
 
-// leaveIfSilent moves the session to another member if nothing has come from its own since a time.
+// leaveIfSilent moves the session to another member if its own has been silent since the given time.
 func (s *session) leaveIfSilent(since time.Time) {
 	l := s.route.current()
 	if l == nil {
 		return
 	}
 	others := without(s.members, l.member)
-	if len(others) == 0 { // the one name may stand for several members
+	if len(others) == 0 { // a single host name may resolve to several members
 		others = s.members
 	}
 	s.route.supervisor.replace(l, others, func() bool { return l.silentSince(since) })

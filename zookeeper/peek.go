@@ -56,7 +56,7 @@ func (s *session) readSemaphore(r peek.Request) (q queue, slots []peek.State, er
 	if reading.mayBeOvertaken() {
 		slots, err = s.readSlots(r.Slots)
 	}
-	if s.route.current() != l { // the next member has not had the sync
+	if s.route.current() != l { // the next member has not received the sync
 		return nil, nil, zk.ErrConnectionClosed
 	}
 	return q, slots, err

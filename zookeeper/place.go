@@ -151,9 +151,8 @@ func (p *place) create() error {
 	return err
 }
 
-// withParents runs create, which creates a child of dir. It creates missing parents, and needs no
-// permission on existing ones. It loops because servers and janitors may remove an empty parent at
-// any time.
+// withParents runs create, which creates a child of dir. It creates missing parents, and needs no permission
+// on existing ones. It loops because servers and janitors may remove an empty parent at any time.
 func (s *session) withParents(dir string, create func() error) error {
 	for {
 		if err := create(); !errors.Is(err, zk.ErrNoNode) {
@@ -259,8 +258,7 @@ func (p *place) watch() error {
 	return err
 }
 
-// remove deletes the place's node, even if its create was not answered. It returns errGone if there
-// was none.
+// remove deletes the place's node, even if its create was not answered. It returns errGone if there was none.
 func (p *place) remove() (err error) {
 	q := queue{{node: p.node}}
 	if p.createUnanswered {

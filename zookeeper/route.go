@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// route leads a session from member to member. It is the client's host provider and dialer.
+// route chooses the member that a session connects to. It is the client's host provider and dialer.
 type route struct {
 	ensemble *ensemble
 	lifeCtx  context.Context // the session's
@@ -37,7 +37,7 @@ type route struct {
 	lastUp  time.Time
 	// timeout is the one that was asked for, until a server has chosen one.
 	timeout time.Duration
-	// aliveUntil is until when the session is known to live.
+	// aliveUntil is the earliest time at which the session can expire.
 	aliveUntil time.Time
 }
 
@@ -54,7 +54,7 @@ func (r *route) Len() int { return len(r.members) }
 // longer than an election. So Next backs off by itself. But the client checks only during that sleep
 // whether it is closed, so retryStart is set once the session has ended.
 func (r *route) Next() (member string, retryStart bool) {
-	if r.next > 0 && r.failures%r.Len() == 0 { // also after a link, since a member may end each at once
+	if r.next > 0 && r.failures%r.Len() == 0 { // also after a success, since a member may drop every connection
 		sleep(r.lifeCtx, 25*time.Millisecond<<min(r.failures/r.Len(), 4))
 	}
 	retryStart = r.lifeCtx.Err() != nil
@@ -65,7 +65,7 @@ func (r *route) Next() (member string, retryStart bool) {
 	return r.members[r.next%r.Len()], retryStart
 }
 
-// sleep reports whether d was over before ctx ended.
+// sleep waits for d, and returns false if ctx has ended.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -74,7 +74,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// dial fails once the session has ended, so that the client cannot begin another one unnoticed.
+// dial fails once the session has ended, so that the client cannot silently start a new session.
 func (r *route) dial(_, member string, _ time.Duration) (net.Conn, error) {
 	timeout := time.Second << min(r.failures/r.Len(), 2)
 	if r.race == nil {
@@ -145,15 +145,15 @@ func (r *route) settle(down error) {
 	}
 }
 
-// nextRefusal is closed when every member has failed, and not by slowness.
+// nextRefusal returns a channel that is closed when every member has failed, other than by a timeout.
 func (r *route) nextRefusal() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.refused
 }
 
-// await waits for a link, or until every member has failed. A member that is merely slow gets a
-// longer timeout the next time, so the caller goes on then.
+// await waits for a link, or until every member has failed. A member that is merely slow gets a longer
+// timeout the next time, so a timeout is not returned as an error.
 func (r *route) await(ctx context.Context) error {
 	r.mu.Lock()
 	settled := r.settled
@@ -166,7 +166,7 @@ func (r *route) await(ctx context.Context) error {
 	return cmp.Or(r.lifeCtx.Err(), ctx.Err(), r.refusal())
 }
 
-// refusal returns why no member is reached, unless that is slowness.
+// refusal returns why no member can be reached, or nil if the cause is only a timeout.
 func (r *route) refusal() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,7 +183,7 @@ func (r *route) current() *link {
 	return r.link
 }
 
-// cut ends the link, up or not.
+// cut closes the link, even during its handshake.
 func (r *route) cut() {
 	r.mu.Lock()
 	l := r.link
@@ -199,8 +199,8 @@ func (r *route) granted() time.Duration {
 	return r.timeout
 }
 
-// unreachableForLong reports whether no member has taken the session for long. Its undeleted nodes would otherwise
-// keep it dialling for as long as the ensemble is gone.
+// unreachableForLong reports whether no member has accepted the session for a long time. Its undeleted nodes
+// would otherwise keep it dialling for as long as the ensemble is gone.
 func (r *route) unreachableForLong() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

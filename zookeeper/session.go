@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// idleTimeout is how long a session that nobody uses is kept.
+	// idleTimeout is how long an unused session is kept.
 	idleTimeout = 30 * time.Second
 	// closeSessionTimeout is how long a member has to confirm the end of a session.
 	closeSessionTimeout = 250 * time.Millisecond
@@ -25,10 +25,10 @@ const (
 
 var errExpired = errors.New("the session has expired")
 
-// session is one session of ZooKeeper, and never a second. So a node that it has created is its own.
+// session is exactly one ZooKeeper session, and is never re-established. So it owns every node that it created.
 type session struct {
 	*ensemble
-	ttl           time.Duration // the longest that it is meant for
+	ttl           time.Duration // the longest lease TTL that it serves
 	conn          *zk.Conn
 	events        <-chan zk.Event // closed when the client's goroutines have ended
 	route         *route
@@ -77,13 +77,13 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 
 // run keeps the session until it ends, and then closes the client.
 func (s *session) run() {
-	_ = s.route.await(s.lifeCtx) // the pace depends on the server's timeout
+	_ = s.route.await(s.lifeCtx) // the heartbeat interval depends on the server's timeout
 	for sleep(s.lifeCtx, min(s.route.granted()/heartbeatsPerTimeout, idleTimeout)) {
 		s.sendHeartbeat()
 		s.endIfUnused(idleTimeout)
 	}
-	// An orderly close removes the session's nodes at once, while their holders may still act. So a
-	// session that has users is only cut off, and left to expire.
+	// An orderly close removes the session's nodes at once, while their holders may still act. So a session
+	// that has users is only disconnected, and left to expire.
 	users := s.wake("")
 	if users == 0 && s.connected() {
 		defer time.AfterFunc(closeSessionTimeout, s.route.cut).Stop()
@@ -106,7 +106,7 @@ func (s *session) idle() bool {
 	return len(s.users) == 0
 }
 
-// endIfUnused ends a session that has been idle for a time, or that no member takes.
+// endIfUnused ends a session that has been unused for idle, or that no member accepts any more.
 func (s *session) endIfUnused(idle time.Duration) {
 	unreachable := s.route.unreachableForLong()
 	s.mu.Lock()

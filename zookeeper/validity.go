@@ -96,8 +96,7 @@ func (s *session) makeUpForHeartbeats(l *link) {
 	s.route.supervisor.replace(l, s.members, func() bool { return time.Now().Before(proven) })
 }
 
-// write runs a request that goes through the leader and a quorum, and records the validity that
-// this proves.
+// write runs a request that goes through the leader and a quorum, and records the validity that this proves.
 func (r *route) write(request func() error) error {
 	return r.timed(request, func(l *link, sent time.Time) { r.aliveUntil = l.touches.prove(sent, l.timeout) })
 }

@@ -65,7 +65,7 @@ func newStore(url string, o *redlock.Options) (*store, driver.Config, error) {
 // Name implements driver.Store.
 func (s *store) Name() string { return s.name }
 
-// Limits implements driver.Store. Only a session reveals the servers' own limit.
+// Limits implements driver.Store. The servers' own limit is known only once a session exists.
 func (s *store) Limits() backend.Limits {
 	return backend.Limits{MinTTL: time.Second, MaxTTL: 24 * time.Hour, SessionPerTTL: true}
 }
