@@ -43,8 +43,8 @@ func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	return &Slot{Lease: lease, Index: s.slotIndex(lease.Name())}, nil
 }
 
-// TryAcquire acquires a free slot, or returns ErrHeld if there is none. It ignores o.Wait. A refusal
-// rests on a request that was sent after the call began, and that concurrent calls share.
+// TryAcquire acquires a free slot, or returns ErrHeld if there is none. It ignores o.Wait. A refusal is based
+// on a request that was sent after the call began, which concurrent calls may share.
 //
 // TryAcquire does not check the semaphore's queue, so it can get a slot that the first waiter has not
 // yet requested.
@@ -74,7 +74,7 @@ type call struct {
 	callerCtx context.Context
 	// acquire takes the inner locks, which the Observer does not see.
 	acquire redlock.AcquireFunc
-	// onWait leads to Options.OnWait and to the overload rule. It may be nil.
+	// onWait notifies Options.OnWait and the overload rule. It may be nil.
 	onWait func(redlock.Wait)
 	pool   *pool.Pool
 	// candidates is the result of slotsToAsk.
@@ -151,8 +151,8 @@ func (c *call) failure(reasons ...error) error {
 	return &redlock.QuorumError{Op: "acquire", Name: c.name, Reasons: reasons, MayRemain: c.mayRemain.Load()}
 }
 
-// releaseWait is how long a caller waits for the release of a lock that it does not need. It is a round trip to
-// any continent.
+// releaseWait is how long a caller waits for the release of a lock that it does not need. It allows for an
+// intercontinental round trip.
 const releaseWait = 500 * time.Millisecond
 
 // discard releases a lease, which may be nil. A release that is slow continues in the background, so that
@@ -194,7 +194,7 @@ func (c *call) report(w redlock.Wait) {
 	}
 }
 
-// anonymousOnWait returns a function that calls OnWait without what is known of the holder of one lock, or nil.
+// anonymousOnWait wraps OnWait to hide the details of any one slot's holder. It returns nil if OnWait is nil.
 func (o *Options) anonymousOnWait() func(redlock.Wait) {
 	if o.OnWait == nil {
 		return nil

@@ -10,8 +10,8 @@ import (
 	"example.com/redlock/semaphore/internal/pool"
 )
 
-// peekTimeout bounds a peek, at two round trips to any continent. Callers can do without a peek, by
-// asking for the locks themselves.
+// peekTimeout allows a peek two intercontinental round trips. If a peek fails, callers try the slots
+// directly.
 const peekTimeout = time.Second
 
 // usePool returns what the Locker knows about the semaphore, and keeps it until done is called.

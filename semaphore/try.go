@@ -12,9 +12,9 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// exactPeeks is for how many peeks a try insists on finding all slots taken at the same moment. Otherwise a
-// single rival that moves from slot to slot could make the semaphore seem full. Each peek roughly halves
-// that chance.
+// exactPeeks is how many peeks a try spends looking for a moment at which all slots are taken. Otherwise a
+// single rival that moves from slot to slot could make the semaphore seem full. Each further peek makes that
+// less likely.
 const exactPeeks = 6
 
 // try takes a slot without waiting for a holder. It fails with ErrHeld if a peek finds no free slot. If rivals keep
@@ -52,8 +52,8 @@ func (c *call) tryPicked(ctx context.Context, slot int, onWait func(redlock.Wait
 	return c.acquireSlot(ctx, slot, redlock.NoWait, onWait)
 }
 
-// tryBlindly tries slots about which peeks say nothing. The first is tried alone, because it may meet an outage.
-// The others are not, because while a Redis node is out, a refusal takes half a second.
+// tryBlindly tries slots whose state the peeks could not determine. The first is tried alone, in case the store is
+// down. The rest are tried concurrently, because a refusal takes half a second while a Redis node is down.
 func (c *call) tryBlindly(ctx context.Context, slots []int, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	if len(slots) == 0 {
 		return nil, c.fullError()

@@ -18,9 +18,8 @@ type Key struct {
 	N      int
 }
 
-// registry has the pools of one Locker. They share a timer, because thousands of timers would start
-// as many goroutines. Each Locker has its own, because a timer cannot be shared between
-// testing/synctest bubbles.
+// registry has the pools of one Locker. They share a timer, because thousands of timers would start as many
+// goroutines. Each Locker has its own, because a timer cannot be shared between testing/synctest bubbles.
 type registry struct {
 	entries map[Key]*entry
 	// sweepPlanned is set while a timer for sweep runs.
