@@ -13,8 +13,7 @@ import (
 const (
 	// batchSize keeps a transaction below 512 KiB, whatever the paths: see longestBase.
 	batchSize = 128
-	// checksAtOnce and deletesAtOnce limit a session's batches in flight. One unbatched operation
-	// may be in flight as well.
+	// These limit a session's batches in flight, not counting one unbatched operation.
 	checksAtOnce  = 4
 	deletesAtOnce = 1
 )

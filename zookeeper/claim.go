@@ -10,8 +10,7 @@ import (
 	"example.com/redlock/driver"
 )
 
-// claim is a driver.Claim. It applies contexts to the blocking requests of a place, and ties the
-// place to a session.
+// claim is a driver.Claim. It ties a place to a session, and makes its blocking requests cancellable.
 type claim struct {
 	store   *store
 	request backend.Request

@@ -32,8 +32,7 @@ const (
 
 var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
 
-// link is one connection to one member. It wraps the client library's socket, and adds five things
-// that the library lacks:
+// link is one connection to one member. It adds five things that the client library lacks:
 //
 //   - It reads the session timeout that the server has chosen.
 //   - It reads the zxid of each reply: see hasLostDataOf.

@@ -49,8 +49,7 @@ func (p *poolSupervisor) watch(l *link) (stop func()) {
 	return p.watchdog.Watch(p.store.lifeCtx, watchedLink{p.store, l})
 }
 
-// replace also stops when the link ends. The client closes a link that is silent for two thirds of the
-// session timeout.
+// replace also stops when the client closes the link, after a silence of two thirds of the session timeout.
 func (p *poolSupervisor) replace(l *link, candidates []string, needed func() bool) {
 	if !needed() || !l.replacing.CompareAndSwap(false, true) {
 		return

@@ -132,8 +132,7 @@ func (r *route) failed(err error) {
 	}
 }
 
-// settle lets await return. down is nil if the link is up, and otherwise says why no member was reached. mu is
-// held.
+// settle lets await return. down is why no member was reached, or nil if the link is up. mu is held.
 func (r *route) settle(down error) {
 	if r.down == nil {
 		close(r.settled)

@@ -12,8 +12,7 @@ import (
 type sessionUser struct {
 	*session
 	notify func()
-	// room is the part of sessionBytes that is reserved for the user's node, from before its create until it
-	// is known to be gone.
+	// room is the part of sessionBytes that is reserved for the user's node for as long as it may exist.
 	room int
 	// busy is a lock that is held while requests are in flight, even if their caller has given up.
 	// So a create that waits in the client cannot overtake its undo.

@@ -50,8 +50,7 @@ func (t *touches) prove(sent time.Time, timeout time.Duration) time.Time {
 	return t.known.Add(timeout)
 }
 
-// timed runs request. If that has succeeded without a change of link, it calls then, with route.mu and link.mu
-// held.
+// timed runs request. If it succeeds on the same link, timed calls then with route.mu and link.mu held.
 func (r *route) timed(request func() error, then func(l *link, sent time.Time)) error {
 	l, sent := r.current(), time.Now()
 	err := request()

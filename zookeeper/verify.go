@@ -89,8 +89,8 @@ func (s *store) verifyOnce(p *place) error {
 	return err
 }
 
-// verifyAllServers is verifyEnsemble for Init and Doctor, which wait for all servers. Its node ends with its
-// session.
+// verifyAllServers runs verifyEnsemble with a temporary node, and waits for all servers. Init and Doctor use
+// it.
 func (s *store) verifyAllServers(ctx context.Context) error {
 	if len(s.members) == 1 {
 		return nil
@@ -153,8 +153,7 @@ func (s *store) verifyEnsemble(z *session, others memberSessions, node string, s
 	return z.lifeCtx.Err()
 }
 
-// askOthers asks all servers but home for a node. It returns one that does not have it, if any, and those
-// that have not answered.
+// askOthers asks all servers but home for a node. It returns a server that lacks it, or the silent servers.
 func (s *store) askOthers(ctx context.Context, others memberSessions, home, node string, stragglers time.Duration) (outsider string, silent []string) {
 	type answer struct {
 		member string
