@@ -10,8 +10,7 @@ import (
 	"example.com/redlock/semaphore/internal/pool"
 )
 
-// peekTimeout allows a peek two intercontinental round trips. If a peek fails, callers try the slots
-// directly.
+// peekTimeout allows for two intercontinental round trips. After that, callers try the slots directly.
 const peekTimeout = time.Second
 
 // usePool returns what the Locker knows about the semaphore, and keeps it until done is called.

@@ -12,9 +12,9 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// exactPeeks is how many peeks a try spends looking for a moment at which all slots are taken. Otherwise a
-// single rival that moves from slot to slot could make the semaphore seem full. Each further peek makes that
-// less likely.
+// For its first exactPeeks peeks, a try gives up only if all slots are taken at the same moment. Otherwise a
+// single rival that moves from slot to slot could make the semaphore seem full. Each peek makes that less
+// likely.
 const exactPeeks = 6
 
 // try takes a slot without waiting for a holder. It fails with ErrHeld if a peek finds no free slot. If rivals keep
