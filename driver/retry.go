@@ -2,8 +2,9 @@ package driver
 
 import (
 	"context"
-	"math/rand/v2"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // gracePeriod is how long a caller that gives up still waits for its request in flight, and then
@@ -15,8 +16,7 @@ type requestFunc func(context.Context) error
 
 // backoff returns a random delay that doubles with n: 8 to 16 ms for 0, and 256 to 512 ms from 5 on.
 func backoff(n int) time.Duration {
-	d := 8 * time.Millisecond << min(n, 5)
-	return d + rand.N(d)
+	return wait.Jitter(wait.Backoff(n, 16*time.Millisecond, 512*time.Millisecond))
 }
 
 // retry calls request until its result is no outage, ctx ends or timeout is over. It backs off

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"time"
 
 	"example.com/redlock"
@@ -71,7 +70,7 @@ func start(ctx context.Context, lk *redlock.Locker, name string, t timing, o *Op
 func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 	limited, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	for pause := minPause; ; pause = min(2*pause, maxPause) {
+	for retries := 0; ; retries++ {
 		lease, err := s.try(limited)
 		switch {
 		case err == nil, ctx.Err() != nil:
@@ -84,7 +83,7 @@ func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 			return nil, err
 		}
 		select {
-		case <-time.After(pause/2 + rand.N(pause/2)):
+		case <-time.After(wait.Jitter(wait.Backoff(retries, minPause, maxPause))):
 		case <-limited.Done():
 			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.timeout, err))
 		}

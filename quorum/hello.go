@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -24,14 +25,9 @@ const (
 	maxFastRedials = 100
 )
 
-// downBackoff returns the pause before the next try to reach a node. It doubles with each failure, up to limit.
-func downBackoff(failures int, limit time.Duration) time.Duration {
-	return min(minDownBackoff<<min(failures, 10), limit)
-}
-
 // outageBackoff returns the pause after a hello that has found the node down or read-only. b.mu is held.
 func (p *peer) outageBackoff(err error) time.Duration {
-	backoff := downBackoff(p.hello.failures, maxDownBackoff)
+	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxDownBackoff)
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
 		return maxDownBackoff

@@ -5,6 +5,7 @@ import (
 
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // A restart is followed by a pause or a quarantine, which begins only when a client notices it. If that were
@@ -67,7 +68,7 @@ func (p *peer) handleClosed(c protocol.Connection) {
 func (p *peer) redialWhenIdle() {
 	p.idle.lastDue = 0
 	p.idle.spacing = 0
-	backoff := downBackoff(p.hello.failures, maxIdleRedial)
+	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxIdleRedial)
 	p.helloWhenIdle(time.Duration(float64(backoff) * p.backend.redialFactor))
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -102,7 +103,7 @@ func (p *peer) keepListening(ctx context.Context) {
 		timeout.Stop()
 		endTry() // the timer may have fired already
 		p.handleUnsubscribed(ctx, err, retries)
-		pause := downBackoff(retries, maxDownBackoff)
+		pause := wait.Backoff(retries, minDownBackoff, maxDownBackoff)
 		if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.Denied && retries > 0 && b.cfg.BestEffort {
 			pause = refusedSubscribeBackoff
 		} else if isThrottled(err) { // leave the limited logins to holders, because waiters can poll

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"time"
 
 	"example.com/redlock/internal/redis/guard"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
@@ -192,18 +192,17 @@ func (s *guardStore) Swap(old, next guard.State) (bool, error) {
 	return runQuery(s.ctx, s.node, codec.SwapState(s.keys, old, next))
 }
 
-// The longest pause after a lost swap doubles from firstSwapPause, up to maxSwapDoublings times.
+// The longest pause after a lost swap doubles from firstSwapPause to maxSwapPause.
 const (
-	firstSwapPause   = 20 * time.Millisecond
-	maxSwapDoublings = 4
+	firstSwapPause = 20 * time.Millisecond
+	maxSwapPause   = 320 * time.Millisecond
 )
 
 // BackOff pauses for a random time, so that the clients that have lost together do not retry together. If the
 // request's context ends meanwhile, the next Read reports that.
 func (s *guardStore) BackOff(lost int) {
-	longest := firstSwapPause << min(lost-1, maxSwapDoublings)
 	select {
-	case <-time.After(longest - rand.N(longest/2)):
+	case <-time.After(wait.Jitter(wait.Backoff(lost-1, firstSwapPause, maxSwapPause))):
 	case <-s.ctx.Done():
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/shared/wait"
 	"golang.org/x/sys/unix"
 )
 
@@ -172,14 +173,12 @@ func (c *child) watchOrphans() {
 		return
 	}
 	const maxInterval = 100 * time.Millisecond // reading /proc takes milliseconds
-	interval := pollInterval
-	for orphans.hasGroup() || len(orphans.membersTwice()) > 0 {
+	for polls := 0; orphans.hasGroup() || len(orphans.membersTwice()) > 0; polls++ {
 		select {
-		case <-time.After(interval):
+		case <-time.After(wait.Backoff(polls, pollInterval, maxInterval)):
 		case <-c.closed:
 			return
 		}
-		interval = min(2*interval, maxInterval)
 	}
 	c.deliver(report{Kind: reportAllGone})
 }
