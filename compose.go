@@ -1,11 +1,11 @@
 package redlock
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -20,12 +20,9 @@ type reporting interface {
 // part is one of the acquisitions that make up a call of Compose.
 type part struct {
 	report.Part
-	// caller is shared by all parts of the call. It is set by the first one that the overload rule applies to.
-	// It is nil if the rule applies to no part.
-	caller *atomic.Pointer[overload.Caller]
-	// hasDeadline is set if the part's context has one. The rule ignores the success of other calls.
-	hasDeadline bool
-	afterEnd    atomic.Pointer[func()]
+	// inTurn is set if the overload rule applies to the whole call instead of its parts.
+	inTurn   bool
+	afterEnd atomic.Pointer[func()]
 }
 
 // Context returns the context for the backend's Acquire. A part without a name stays visible to the backend's
@@ -43,7 +40,7 @@ func (p *part) Context(ctx context.Context) context.Context {
 // resulting leases or an error, and release all other leases.
 //
 // The Observer and the Logger see a single wait for name, followed by the chosen lease under that
-// name.
+// name. Event.Context comes from the first call of acquire.
 func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire AcquireFunc) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {
@@ -52,51 +49,46 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 	if choose == nil {
 		return nil, backend.BadOption("the function that chooses a lease for %q is nil", name)
 	}
-	if _, ok := lk.backend.(reporting); !ok {
+	if lk.reporting == nil {
 		return choose(lk.Acquire)
 	}
-	var caller atomic.Pointer[overload.Caller]
-	return lk.compose(whole, &caller, func(acquire AcquireFunc) (*Lease, error) {
-		l, err := choose(acquire)
-		caller.Load().WaitEnded(err)
-		if err != nil {
-			return nil, err
-		}
-		if l == nil || l.part == nil || l.locker != lk {
+	var firstCtx atomic.Pointer[context.Context]
+	callerCtx := func() context.Context { return *cmp.Or(firstCtx.Load(), new(context.Background())) }
+	return lk.compose(callerCtx, whole, false, func(acquire AcquireFunc) (*Lease, error) {
+		l, err := choose(func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
+			firstCtx.CompareAndSwap(nil, &ctx)
+			return acquire(ctx, name, o)
+		})
+		if err == nil && (l == nil || l.part == nil || l.locker != lk) {
 			return nil, backend.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
 		}
-		if c := caller.Load(); c != nil {
-			l.setCaller(c)
-		} else if l.part.hasDeadline {
-			lk.overload.Served(overload.Key{Name: name, Composed: true})
-		}
-		return l, nil
+		return l, err
 	})
 }
 
-// compose calls choose, and reports its parts as the single call whole. caller is for part.caller.
-func (lk *Locker) compose(whole backend.Request, caller *atomic.Pointer[overload.Caller],
+// compose calls choose, and reports its parts as the single call whole, with the context that callerCtx returns.
+func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool,
 	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
-	b, reports := lk.backend.(reporting)
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
-		p := &part{caller: caller}
-		_, p.hasDeadline = ctx.Deadline()
-		if reports {
+		p := &part{inTurn: inTurn}
+		if lk.reporting != nil {
 			// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
 			isTry := o != nil && o.Wait == NoWait
 			p.Part = report.Part{Of: whole.Name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}
 		}
 		return lk.acquire(ctx, name, o, false, p)
 	}
-	if !reports {
+	if lk.reporting == nil {
 		return choose(acquirePart)
 	}
-	reporter, clock := b.Reporter()
-	err = reporter.Compose(whole.Name, clock, func() (backend.Lease, *report.Part, error) {
-		if chosen, err = choose(acquirePart); err != nil {
+	reporter, clock := lk.reporting.Reporter()
+	err = reporter.Compose(callerCtx, whole.Name, clock, func() (backend.Lease, *report.Part, error) {
+		l, err := choose(acquirePart)
+		if err != nil {
 			return nil, nil, err
 		}
-		return chosen.held, &chosen.part.Part, nil
+		chosen = l
+		return l.held, &l.part.Part, nil
 	})
 	return chosen, err
 }

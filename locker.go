@@ -11,17 +11,19 @@ import (
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/unwrap"
 )
 
 // Locker acquires locks in one store and renews their leases. It is safe for concurrent use, so a
 // process needs only one Locker for each store. Call [Locker.Close] when you no longer need it.
 type Locker struct {
-	backend  backend.Backend
-	ttl      time.Duration
-	owner    string
-	logger   *slog.Logger
-	overload *overload.Rule
-	cleanup  func() // may be nil: see afterClose
+	backend   backend.Backend
+	reporting reporting // nil with a backend of the user's own
+	ttl       time.Duration
+	owner     string
+	logger    *slog.Logger
+	overload  *overload.Rule
+	cleanup   func() // may be nil: see afterClose
 
 	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
 	ping    *pingCheck                         // nil unless one is running
@@ -59,24 +61,21 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
-	reporter := reporterOf(b)
+	reporting, ok := unwrap.Find[reporting](b)
+	var reporter *report.Reporter
+	if ok {
+		reporter, _ = reporting.Reporter()
+	} else {
+		reporter = report.New(nil, nil)
+	}
 	lk := &Locker{
-		backend: b, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, outageCheckOf(b)),
+		backend: b, reporting: reporting, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, outageCheckOf(b)),
 		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]*holding),
 	}
 	if lk.owner == "" { // the look-up of the user may ask a server
 		lk.owner = defaultOwner()
 	}
 	return lk, nil
-}
-
-// reporterOf returns the Reporter of b. A backend of the user's own gets one with the default Logger.
-func reporterOf(b backend.Backend) *report.Reporter {
-	if b, ok := b.(reporting); ok {
-		reporter, _ := b.Reporter()
-		return reporter
-	}
-	return report.New(nil, nil)
 }
 
 // TTL returns the default TTL, which applies when [AcquireOptions.TTL] is not set.

@@ -2,15 +2,14 @@ package redlock
 
 import "example.com/redlock/backend"
 
-// Observer is a function that receives a Locker's events, for example to update metrics. It must
+// Observer is a function that receives a Locker's events, for example for metrics or traces. It must
 // not block or call the Locker, and it must be safe for concurrent use.
 //
 // EventAcquiring, EventAttemptLost, EventAcquired, EventAcquireFailed, EventReleased and EventMoved
-// are delivered on the goroutine that made the call. A call with a deadline, such as Do, releases on
-// a goroutine of its own, so that it can return on time, and so does a set of locks. All other events
+// are delivered on the goroutine that made the call. EventReleased may come from another goroutine if
+// the lease belongs to a set, or if Do releases it and its context has a deadline. All other events
 // are delivered in order on a single goroutine. If too many of these are pending, they are dropped,
-// except for EventLost, EventNodeVoting, EventNodeNotVoting, EventOverloadBegan and
-// EventOverloadEnded.
+// except for EventLost, EventNodeVoting, EventNodeNotVoting, EventOverloadBegan and EventOverloadEnded.
 //
 // Every wait and every lease has exactly one start event and one end event, so you can use them to
 // maintain a gauge (see [backend.EventKind]). If Close does not release a lease, its end event
@@ -23,14 +22,16 @@ type Observer func(Event)
 //
 // It is an alias of [backend.Event], which has these fields:
 //
-//	Kind  EventKind     // what happened
-//	Name  string        // the name of the lock
-//	Node  string        // the node that the event concerns
-//	Token fence.Token   // the lease's fencing token
-//	Took  time.Duration // depends on Kind, for example how long Acquire took
-//	Err   error         // the reason for a failure, or further details
-//	Held  time.Duration // how long the lease lasted
-//	Loss  LossReason    // why the lease was lost
+//	Kind    EventKind       // what happened
+//	Name    string          // the name of the lock
+//	Node    string          // the node that the event concerns
+//	Token   fence.Token     // the lease's fencing token
+//	Took    time.Duration   // depends on Kind, for example how long Acquire took
+//	Err     error           // the reason for a failure, or further details
+//	Held    time.Duration   // how long the lease lasted
+//	Loss    LossReason      // why the lease was lost
+//	Context context.Context // the caller's values, at the end of a wait or a lease
+//	Time    time.Time       // when the wait or the lease ended
 type Event = backend.Event
 
 // EventKind identifies the kind of an [Event], such as [EventAcquired] or [EventLost]. It is an

@@ -371,11 +371,11 @@ func (b *nodesOnly) locker(t *testing.T) *redlock.Locker {
 	return lk
 }
 
-func TestPingOfAUsersBackendNeedsAMajority(t *testing.T) {
+func TestPingOfAUsersBackendJudgesItsNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		down := errors.New("down")
-		wantPing(t, (&nodesOnly{errs: []error{nil, down, nil}}).locker(t), nil)
-		wantPing(t, (&nodesOnly{errs: []error{nil, down}}).locker(t), redlock.ErrNoQuorum)
+		wantPing(t, (&nodesOnly{errs: []error{nil, nil}}).locker(t), nil)
+		wantPing(t, (&nodesOnly{errs: []error{down, down}}).locker(t), redlock.ErrNoQuorum)
 		wantPing(t, (&nodesOnly{errs: []error{redlock.ErrNotPermitted}}).locker(t), redlock.ErrNotPermitted)
 		wantPing(t, (&nodesOnly{}).locker(t), redlock.ErrNoQuorum)
 	})

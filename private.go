@@ -7,15 +7,23 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/private"
+	"example.com/redlock/internal/shared/unwrap"
 )
 
 func init() {
-	private.ComposeInTurn = (*Locker).composeInTurn
-	private.UntilClose = (*Locker).untilClose
+	private.Set(private.Methods[Locker, Lease, AcquireOptions, AcquireFunc]{
+		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
+		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
+	})
 	private.AfterClose = (*Locker).afterClose
-	private.AfterEnd = (*Lease).afterEnd
-	private.LiveLeases = (*Locker).liveLeases
-	private.DelayRelease = (*Lease).delayRelease
+}
+
+// peek returns ErrUnsupported if the backend is no Peeker.
+func (lk *Locker) peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+	if b, ok := unwrap.Find[backend.Peeker](lk.backend); ok {
+		return b.Peek(ctx, r)
+	}
+	return backend.PeekResult{}, ErrUnsupported
 }
 
 // composeInTurn is Compose for a call that also waits inside the process. The overload rule therefore applies
@@ -27,7 +35,7 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 	if err != nil {
 		return nil, err
 	}
-	return lk.compose(whole, nil, func(acquire AcquireFunc) (chosen *Lease, err error) {
+	return lk.compose(func() context.Context { return ctx }, whole, true, func(acquire AcquireFunc) (chosen *Lease, err error) {
 		caller := lk.overload.Begin(ctx, overload.Key{Name: name, Composed: true}, whole)
 		ctx, done := lk.untilClose(ctx)
 		defer done()

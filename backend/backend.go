@@ -11,7 +11,8 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Backend acquires, renews and releases leases. It must be safe for concurrent use.
+// Backend acquires, renews and releases leases. It must be safe for concurrent use. It may also
+// implement [Pinger], [Peeker] and [Wrapper].
 type Backend interface {
 	// Acquire acquires the lock r.Name, and returns either a lease or an error, never both or
 	// neither. ctx limits only the wait, and has no effect on a lease that has been returned. After
@@ -41,9 +42,7 @@ type Backend interface {
 	// working. In both cases any minimum hold ends.
 	Break(ctx context.Context, name string, now bool) error
 	// Nodes returns the state of every node, including whether it accepts this client's
-	// configuration. It changes nothing in the store. Locker.Ping calls it too, and succeeds if most
-	// nodes have no error. Redlock's own backends answer a Ping through ctx and return no states, so
-	// a wrapper must pass ctx on. Only such a call can begin a quarantine.
+	// configuration. It changes nothing in the store. Locker.Ping calls it unless there is a Pinger.
 	Nodes(ctx context.Context) []NodeState
 	// Doctor checks every node and suggests a fix for each problem. Except on Redis,
 	// it also takes and releases a test lock. The findings come in the order of the

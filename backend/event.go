@@ -1,6 +1,7 @@
 package backend
 
 import (
+	"context"
 	"time"
 
 	"example.com/redlock/fence"
@@ -114,4 +115,9 @@ type Event struct {
 	Held time.Duration
 	// Loss says why a lease was lost.
 	Loss LossReason
+	// Context and Time are set in the event that ends a wait or a lease, so that it can be added to the
+	// caller's trace. Context has the values of the context that was passed to the acquiring call, and
+	// may be done. The wait began Took before Time, and the lease began Took plus Held before Time.
+	Context context.Context `json:"-"`
+	Time    time.Time
 }

@@ -11,8 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/glob"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/internal/shared/peek"
-	"example.com/redlock/internal/shared/ping"
+	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -33,19 +32,11 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	if err := b.checkNameAndOpen(name); err != nil {
 		return s, err
 	}
-	timeout := min(adminTimeout, max(b.cfg.common.ConnectWait, time.Second))
-	inspect := func(ctx context.Context) (err error) {
-		s, err = b.inspectOrPeek(ctx, name)
+	failure := b.query(ctx, name, func(ctx context.Context) (err error) {
+		s, err = b.store.Inspect(ctx, name)
 		return err
-	}
-	err = b.stillDown(ctx, name)
-	if err == nil {
-		err = b.retryOrFailFast(ctx, timeout, func(ctx context.Context) error {
-			return b.limiter.runWithTimeout(ctx, classQuery, adminTimeout/2, inspect)
-		})
-	}
-	if err != nil {
-		failure := b.opError(ctx, "inspect", name, err)
+	})
+	if failure != nil {
 		return backend.Status{Name: name, Votes: failure.Votes}, failure
 	}
 	s.Name = name
@@ -53,18 +44,38 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	return s, nil
 }
 
-// inspectOrPeek sends the request of Inspect.
-func (b *Backend) inspectOrPeek(ctx context.Context, name string) (backend.Status, error) {
-	call := peek.CallOf(ctx, name)
-	store, canPeek := b.store.(peek.Store)
-	if call == nil || !canPeek {
-		return b.store.Inspect(ctx, name)
+// Peek implements backend.Peeker. It returns ErrUnsupported unless the store does so too.
+func (b *Backend) Peek(ctx context.Context, r backend.PeekRequest) (result backend.PeekResult, err error) {
+	store, ok := b.store.(backend.Peeker)
+	if !ok {
+		return result, backend.ErrUnsupported
 	}
-	view, err := store.Peek(ctx, call.Request)
+	if err := cmp.Or(option.CheckPeek(r, b.CheckName), b.checkNameAndOpen(r.Entrance)); err != nil {
+		return result, err
+	}
+	failure := b.query(ctx, r.Entrance, func(ctx context.Context) (err error) {
+		result, err = store.Peek(ctx, r)
+		return err
+	})
+	if failure != nil {
+		return backend.PeekResult{}, failure
+	}
+	return result, nil
+}
+
+// query sends a request that only reads the lock name, and retries it during a short outage.
+func (b *Backend) query(ctx context.Context, name string, request requestFunc) *backend.QuorumError {
+	err := b.stillDown(ctx, name)
 	if err == nil {
-		call.View = &view
+		timeout := min(adminTimeout, max(b.cfg.common.ConnectWait, time.Second))
+		err = b.retryOrFailFast(ctx, timeout, func(ctx context.Context) error {
+			return b.limiter.runWithTimeout(ctx, classQuery, adminTimeout/2, request)
+		})
 	}
-	return backend.Status{}, err
+	if err != nil {
+		return b.opError(ctx, "inspect", name, err)
+	}
+	return nil
 }
 
 // statusVotes returns the Votes for a status that the store has reported.
@@ -134,9 +145,6 @@ func (b *Backend) sendOnce(ctx context.Context, class requestClass, timeout time
 
 // Nodes implements backend.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
-	if ping.Answer(ctx, b.ping) {
-		return nil
-	}
 	return b.nodeStates(ctx, b.store.Nodes)
 }
 

@@ -104,7 +104,7 @@ func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease
 	if a.quiet {
 		return a.awaitLease(ctx, r)
 	}
-	return b.report.Acquire(r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+	return b.report.Acquire(ctx, r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		a.trace = trace
 		return a.awaitLease(ctx, r)
 	})

@@ -55,6 +55,6 @@ package driver
 //	queuereader.go  QueueReader, for use by stores
 //	dial.go     Dialer, for use by stores
 //	watchdog.go Watchdog, with which stores find dead connections
-//	admin.go    Inspect, List, Break, Nodes and Init
+//	admin.go    Inspect, Peek, List, Break, Nodes and Init
 //	ping.go     the check behind Locker.Ping
 //	doctor.go   Doctor and its test lock

@@ -7,15 +7,17 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/ping"
 )
 
 var errNoMembers = errors.New("the store reports no members")
 
-// ping returns nil if the store could grant a lock now. Like a call with FailFast, it retries just long enough
+// Ping implements backend.Pinger. Like a call with FailFast, it retries just long enough
 // to tell an outage from one broken connection. It skips the limiter, because a Locker sends one ping at a time,
 // and a queue of callers says nothing about the store.
-func (b *Backend) ping(ctx context.Context) error {
+func (b *Backend) Ping(ctx context.Context) error {
+	if err := context.Cause(b.closing); err != nil {
+		return b.opError(ctx, "ping", "", err)
+	}
 	retryCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	var firstFailure time.Time
@@ -29,13 +31,13 @@ func (b *Backend) ping(ctx context.Context) error {
 		}
 		return err
 	})
-	// ctx is not the caller's, so its error must not appear among the reasons.
-	return b.opErrorOrNil(context.Background(), ping.Op, "", err)
+	// A Locker's ctx is not its caller's, so its error must not appear among the reasons.
+	return b.opErrorOrNil(context.Background(), "ping", "", err)
 }
 
-// pingStore sends the request of ping. The store provides its own consistency, so one working member is enough.
+// pingStore sends the request of Ping. The store provides its own consistency, so one working member is enough.
 func (b *Backend) pingStore(ctx context.Context) error {
-	if store, ok := b.store.(ping.Store); ok {
+	if store, ok := b.store.(backend.Pinger); ok {
 		return store.Ping(ctx)
 	}
 	states := b.store.Nodes(ctx)

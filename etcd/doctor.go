@@ -16,7 +16,6 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/ping"
 )
 
 const (
@@ -95,7 +94,7 @@ func (s *store) checkWrite(ctx context.Context) error {
 	return err
 }
 
-var _ ping.Store = (*store)(nil)
+var _ backend.Pinger = (*store)(nil)
 
 // Ping uses one member, as a lock does, so it need not wait for a silent one.
 func (s *store) Ping(ctx context.Context) error { return s.checkWrite(ctx) }

@@ -6,26 +6,26 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/backend"
 )
 
-var _ peek.Store = (*store)(nil)
+var _ backend.Peeker = (*store)(nil)
 
 // keysPerSlot is how many keys of a slot Peek reads. One is not enough, because it may belong to a nested lock name.
 const keysPerSlot = 4
 
-// Peek implements peek.Store. It reads values too, because only its value tells a minimum hold from a claim.
-func (s *store) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
+// Peek implements backend.Peeker. It reads values too, because only its value tells a minimum hold from a claim.
+func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	gets := []clientv3.Op{getAll(s.dir(r.Entrance))}
 	for _, name := range r.Slots {
 		gets = append(gets, clientv3.OpGet(s.dir(name), clientv3.WithPrefix(), clientv3.WithLimit(keysPerSlot)))
 	}
 	results, err := s.readFirstBeforeRest(ctx, gets)
 	if err != nil {
-		return peek.View{}, err
+		return backend.PeekResult{}, err
 	}
 	entrance := newQueue(s.dir(r.Entrance), results[0].GetResponseRange().GetKvs())
-	found := peek.View{Slots: make([]peek.State, len(r.Slots)), Queued: len(entrance.claims)}
+	found := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: len(entrance.claims)}
 	for position, e := range entrance.claims {
 		if _, own := s.ownKeys.Load(e.key); own {
 			found.Own = append(found.Own, position)
@@ -37,12 +37,12 @@ func (s *store) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
 	return found, nil
 }
 
-func (q queue) slotState() peek.State {
+func (q queue) slotState() backend.SlotState {
 	kept := q.kept != nil && !q.hasEndedHold()
 	if kept || len(q.claims) > 0 {
-		return peek.Taken
+		return backend.SlotTaken
 	}
-	return peek.Free
+	return backend.SlotFree
 }
 
 // readFirstBeforeRest returns results of which none is older than the first. It sends all batches at once, and

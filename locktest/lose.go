@@ -16,10 +16,7 @@ import (
 	"example.com/redlock/internal/shared/private"
 )
 
-var (
-	liveLeases   = private.LiveLeases.(func(*redlock.Locker) []*redlock.Lease)
-	delayRelease = private.DelayRelease.(func(*redlock.Lease, <-chan struct{}))
-)
+var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // Lose makes every holder of the named lock lose it immediately, on all Lockers of the Service. The
 // name may also be the name of an election, of a semaphore (for all of its slots, which are the locks
@@ -56,7 +53,7 @@ func (s *Service) holdersOf(name string) (holders []holder, others []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.clients {
-		for _, l := range liveLeases(c.locker) {
+		for _, l := range hidden.LiveLeases(c.locker) {
 			if l.Name() == name || isSlotOf(name, l.Name()) {
 				holders = append(holders, holder{c, l})
 			} else {
@@ -81,7 +78,7 @@ func (s *Service) lose(t testing.TB, holders []holder) error {
 	done := make(chan struct{})
 	defer close(done)
 	for _, h := range holders {
-		delayRelease(h.lease, done)
+		hidden.DelayRelease(h.lease, done)
 	}
 	if err := s.breakLocks(t, holders, nil); err != nil {
 		return err

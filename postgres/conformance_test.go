@@ -109,3 +109,5 @@ func TestContentionOutlastsRestartCrashAndFreeze(t *testing.T) {
 		s.want(context.Cause(lease.Context()), redlock.ErrLost)
 	})
 }
+
+func (b withoutFsync) Unwrap() backend.Backend { return b.Backend }

@@ -5,10 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/backend"
 )
 
-var _ peek.Store = (*store)(nil)
+var _ backend.Peeker = (*store)(nil)
 
 // semaphoreRows is the result of semaphoreSQL.
 type semaphoreRows struct {
@@ -22,7 +22,7 @@ type semaphoreRows struct {
 // semaphoreSQL returns a single statement, so that the queue and the slots come from one snapshot. It finds holders
 // by the primary key, which is the only index that all revisions have. It ignores pins, because finding them takes
 // a statement that writes.
-func semaphoreSQL(r peek.Request) string {
+func semaphoreSQL(r backend.PeekRequest) string {
 	slots := make([]hexText, len(r.Slots))
 	for i, name := range r.Slots {
 		slots[i] = hexText(name)
@@ -40,22 +40,22 @@ SELECT json_build_object(
 		r.Entrance, tagBytes, r.Depth(), list)
 }
 
-// Peek implements peek.Store.
-func (s *store) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
+// Peek implements backend.Peeker.
+func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	if waiter := s.crowdedWaiter(r.Entrance); waiter != nil {
 		waiter.peeks.wait(ctx)
 		defer waiter.peeks.done()
 	}
 	var rows semaphoreRows
 	if err := s.queryJSON(ctx, indexScansSQL+semaphoreSQL(r), &rows); err != nil {
-		return peek.View{}, err
+		return backend.PeekResult{}, err
 	}
-	view := peek.View{Slots: make([]peek.State, len(r.Slots)), Queued: rows.Queued}
+	view := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: rows.Queued}
 	for i := range view.Slots {
-		view.Slots[i] = peek.Free
+		view.Slots[i] = backend.SlotFree
 	}
 	for _, i := range rows.Taken {
-		view.Slots[i] = peek.Taken
+		view.Slots[i] = backend.SlotTaken
 	}
 	for position, tag := range rows.Front {
 		if _, own := s.openClaims.Load(tag); own {

@@ -9,13 +9,13 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/backend"
 )
 
 // jobPeek uses the name of the tests' callers both as the entrance and as a slot.
-var jobPeek = peek.Request{Entrance: "job", Slots: []string{"unused", "job"}}
+var jobPeek = backend.PeekRequest{Entrance: "job", Slots: []string{"unused", "job"}}
 
-func (s setup) wantView(st *store, want peek.View) {
+func (s setup) wantView(st *store, want backend.PeekResult) {
 	s.Helper()
 	got, err := st.Peek(s.Context(), jobPeek)
 	s.must(err)
@@ -32,9 +32,9 @@ func TestPeekSkipsExpiredRowsOnEachRevision(t *testing.T) {
 		waiter := user.caller()
 		waiter.try(false)
 		s.sql("UPDATE @.leases SET renewed = now() + interval '1 h'") // the waiter is not skipped
-		s.wantView(waiter.store, peek.View{Slots: []peek.State{peek.Free, peek.Taken}, Queued: 2, Own: []int{1}})
+		s.wantView(waiter.store, backend.PeekResult{Slots: []backend.SlotState{backend.SlotFree, backend.SlotTaken}, Queued: 2, Own: []int{1}})
 		s.sql("UPDATE @.leases SET expires = now()")
-		s.wantView(waiter.store, peek.View{Slots: []peek.State{peek.Free, peek.Free}})
+		s.wantView(waiter.store, backend.PeekResult{Slots: []backend.SlotState{backend.SlotFree, backend.SlotFree}})
 	})
 }
 
@@ -43,7 +43,7 @@ func TestPeekOnADatabase(t *testing.T) {
 		s.initOn(s.database(driverName))
 		holder := s.callerOn(s.storeOn(s.database(driverName)))
 		holder.try(true)
-		s.wantView(holder.store, peek.View{Slots: []peek.State{peek.Free, peek.Taken}, Queued: 1, Own: []int{0}})
+		s.wantView(holder.store, backend.PeekResult{Slots: []backend.SlotState{backend.SlotFree, backend.SlotTaken}, Queued: 1, Own: []int{0}})
 	})
 }
 

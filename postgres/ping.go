@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync"
 
-	"example.com/redlock/internal/shared/ping"
+	"example.com/redlock/backend"
 )
 
 // canLockSQL returns true if the user has the functions and the rights that a lock needs. The DELETE changes nothing,
@@ -24,7 +24,7 @@ var canLockSQL = sync.OnceValue(func() string {
 		len(required), strings.Join(required, ","))
 })
 
-var _ ping.Store = (*store)(nil)
+var _ backend.Pinger = (*store)(nil)
 
 // Ping calls checkFitness only to explain a problem, because that downloads the source of every function.
 func (s *store) Ping(ctx context.Context) error {

@@ -42,7 +42,7 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, han
 		return nil, err
 	}
 	part := report.PartOf(ctx)
-	return b.reporter.Acquire(r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+	return b.reporter.Acquire(ctx, r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}
 		w.logName = part.LogName(r)
 		return b.awaitLease(w, r, handleID)

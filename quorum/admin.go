@@ -7,15 +7,10 @@ import (
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
-	"example.com/redlock/internal/shared/peek"
-	"example.com/redlock/internal/shared/ping"
 )
 
 // Inspect implements backend.Backend.
 func (b *Backend) Inspect(ctx context.Context, name string) (backend.Status, error) {
-	if call := peek.CallOf(ctx, name); call != nil {
-		return backend.Status{}, b.answerPeek(ctx, call)
-	}
 	return b.operator().Inspect(ctx, name)
 }
 
@@ -31,9 +26,6 @@ func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 
 // Nodes implements backend.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
-	if ping.Answer(ctx, b.ping) {
-		return nil
-	}
 	states := b.operator().Nodes(ctx)
 	b.recheckAfterDataLoss(states)
 	return states

@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/internal/shared/option"
 )
 
 // minPeekGrace is the shortest wait for the remaining nodes after a quorum has disagreed about a slot.
@@ -34,15 +34,15 @@ type peekResult struct {
 	err     error
 }
 
-// answerPeek sets call.View.
-func (b *Backend) answerPeek(ctx context.Context, call *peek.Call) error {
-	if err := b.CheckName(call.Entrance); err != nil {
-		return err
+// Peek implements backend.Peeker.
+func (b *Backend) Peek(ctx context.Context, req backend.PeekRequest) (backend.PeekResult, error) {
+	if err := option.CheckPeek(req, b.CheckName); err != nil {
+		return backend.PeekResult{}, err
 	}
-	slots := slices.Clone(call.Slots) // the request to a slow node outlasts the call
+	slots := slices.Clone(req.Slots) // the request to a slow node outlasts the call
 	r := &peekRound{
 		backend: b,
-		request: protocol.Line{Keys: b.keys, Name: call.Entrance, Most: call.Depth(), Peek: &protocol.Peek{Slots: slots, Client: b.id}},
+		request: protocol.Line{Keys: b.keys, Name: req.Entrance, Most: req.Depth(), Peek: &protocol.Peek{Slots: slots, Client: b.id}},
 		nodes:   make([]peekResult, len(b.peers)),
 		changed: make(chan struct{}, len(b.peers)),
 	}
@@ -50,15 +50,14 @@ func (b *Backend) answerPeek(ctx context.Context, call *peek.Call) error {
 	defer b.flushAndUnlock()
 	defer r.end()
 	began := b.now
-	if !r.awaitQuorum(ctx, cmp.Or(call.TTL, b.cfg.MaxTTL)) {
-		return r.failure(ctx)
+	if !r.awaitQuorum(ctx, cmp.Or(req.TTL, b.cfg.MaxTTL)) {
+		return backend.PeekResult{}, r.failure(ctx)
 	}
 	r.await(ctx, max(b.now.Sub(began), minPeekGrace), func() bool {
 		_, pending := r.count()
-		return pending == 0 || !slices.Contains(r.slots(), peek.Unsure)
+		return pending == 0 || !slices.Contains(r.slots(), backend.SlotUnsure)
 	})
-	call.View = r.view()
-	return nil
+	return r.view(), nil
 }
 
 // awaitQuorum asks the nodes, and reports whether a quorum has answered. Nodes that have been failing or slow
@@ -130,10 +129,10 @@ func (r *peekRound) hasQuorum() bool {
 // slots returns the state of each slot according to the replies so far. A slot is free if a quorum has
 // neither a lease nor a minimum hold for it, and taken if too few nodes are left for such a quorum.
 // Otherwise only a round can tell.
-func (r *peekRound) slots() []peek.State {
+func (r *peekRound) slots() []backend.SlotState {
 	quorum := r.backend.cfg.Quorum
 	answered, _ := r.count()
-	states := make([]peek.State, len(r.request.Peek.Slots))
+	states := make([]backend.SlotState, len(r.request.Peek.Slots))
 	for i := range states {
 		taken := 0
 		for _, n := range r.nodes {
@@ -143,18 +142,18 @@ func (r *peekRound) slots() []peek.State {
 		}
 		switch {
 		case answered-taken >= quorum:
-			states[i] = peek.Free
+			states[i] = backend.SlotFree
 		case taken > len(r.nodes)-quorum:
-			states[i] = peek.Taken
+			states[i] = backend.SlotTaken
 		default:
-			states[i] = peek.Unsure
+			states[i] = backend.SlotUnsure
 		}
 	}
 	return states
 }
 
 // view combines the replies. It uses the longest queue, because a node may have missed or lost places.
-func (r *peekRound) view() *peek.View {
+func (r *peekRound) view() backend.PeekResult {
 	var longest protocol.PeekReply
 	for _, n := range r.nodes {
 		if n.reply != nil && n.reply.Queued > longest.Queued {
@@ -165,7 +164,7 @@ func (r *peekRound) view() *peek.View {
 	if r.backend.machine.HasAttempt(longest.Holder) && !slices.Contains(own, 0) { // a stored lease does not identify its client
 		own = append([]int{0}, own...)
 	}
-	return &peek.View{Slots: r.slots(), Queued: longest.Queued, Own: own}
+	return backend.PeekResult{Slots: r.slots(), Queued: longest.Queued, Own: own}
 }
 
 // failure returns the error of a peek that no quorum has answered.

@@ -14,19 +14,17 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/peek"
 	"example.com/redlock/memnode"
 )
 
 // timePeek peeks at a semaphore with one slot, whose entrance is the lock of request10s.
-func timePeek(ctx context.Context, b *Backend) (*peek.View, time.Duration, error) {
-	call := peek.Call{Request: peek.Request{Entrance: request10s.Name, Slots: []string{"slot"}, TTL: request10s.TTL}}
+func timePeek(ctx context.Context, b *Backend) (backend.PeekResult, time.Duration, error) {
 	began := time.Now()
-	_, err := b.Inspect(call.Context(ctx), call.Entrance)
-	return call.View, time.Since(began), err
+	view, err := b.Peek(ctx, backend.PeekRequest{Entrance: request10s.Name, Slots: []string{"slot"}, TTL: request10s.TTL})
+	return view, time.Since(began), err
 }
 
-func (c *memCluster) wantPeek(b *Backend, state peek.State, within time.Duration) {
+func (c *memCluster) wantPeek(b *Backend, state backend.SlotState, within time.Duration) {
 	c.t.Helper()
 	if view, took, err := timePeek(c.t.Context(), b); err != nil || view.Slots[0] != state || took > within {
 		c.t.Errorf("got %+v, %v after %v, want the state %d within %v", view, err, took, state, within)
@@ -51,13 +49,13 @@ func TestPeekWaitsBrieflyWhenNodesDisagree(t *testing.T) {
 	for name, test := range map[string]struct {
 		takenOn         []int
 		lastDelay, took time.Duration
-		want            peek.State
+		want            backend.SlotState
 	}{
-		"free on the first two":  {[]int{2}, far, near, peek.Free},
-		"taken on the first two": {[]int{0, 1}, far, near, peek.Taken},
-		"free on the last":       {[]int{0}, far, far, peek.Free},
-		"taken on the last":      {[]int{0, 2}, far, far, peek.Taken},
-		"the last is too slow":   {[]int{0}, time.Second, 2 * near, peek.Unsure},
+		"free on the first two":  {[]int{2}, far, near, backend.SlotFree},
+		"taken on the first two": {[]int{0, 1}, far, near, backend.SlotTaken},
+		"free on the last":       {[]int{0}, far, far, backend.SlotFree},
+		"taken on the last":      {[]int{0, 2}, far, far, backend.SlotTaken},
+		"the last is too slow":   {[]int{0}, time.Second, 2 * near, backend.SlotUnsure},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -114,7 +112,7 @@ func TestPeeksAvoidAnUnavailableMinority(t *testing.T) {
 				c.delay(5 * time.Millisecond)
 				fail(c.nodes[0])
 				for range 1000 {
-					c.wantPeek(b, peek.Free, 5*time.Millisecond)
+					c.wantPeek(b, backend.SlotFree, 5*time.Millisecond)
 				}
 				if got := requests.Load(); got > 25 {
 					t.Errorf("the node got %d requests in 5 s, want at most 25", got)
@@ -123,7 +121,7 @@ func TestPeeksAvoidAnUnavailableMinority(t *testing.T) {
 				c.nodes[0].Thaw()
 				c.nodes[0].Down(false)
 				fail(c.nodes[1])
-				c.wantPeek(b, peek.Free, 2*client.DefaultTimeout)
+				c.wantPeek(b, backend.SlotFree, 2*client.DefaultTimeout)
 			})
 		})
 	}
@@ -148,7 +146,7 @@ func TestPeekWithoutAQuorum(t *testing.T) {
 				c.nodes[0].Thaw()
 				c.nodes[0].Down(false)
 				time.Sleep(maxDownBackoff)
-				c.wantPeek(b, peek.Free, 0)
+				c.wantPeek(b, backend.SlotFree, 0)
 			})
 		})
 	}
@@ -157,7 +155,7 @@ func TestPeekWithoutAQuorum(t *testing.T) {
 func TestPeekSurvivesABrokenConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
-		c.wantPeek(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Line, once(loseReply)) }), peek.Free, 0)
+		c.wantPeek(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Line, once(loseReply)) }), backend.SlotFree, 0)
 	})
 }
 
@@ -169,7 +167,7 @@ func TestFirstPeeksTakeOneRoundTripAndStoreNothing(t *testing.T) {
 		b := c.open(nil)
 		var wg sync.WaitGroup
 		for range 100 {
-			wg.Go(func() { c.wantPeek(b, peek.Free, far) })
+			wg.Go(func() { c.wantPeek(b, backend.SlotFree, far) })
 		}
 		wg.Wait()
 		time.Sleep(time.Minute)

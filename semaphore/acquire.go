@@ -15,13 +15,7 @@ import (
 	"example.com/redlock/semaphore/internal/pool"
 )
 
-type chooseFunc = func(context.Context, redlock.AcquireFunc, func(redlock.Wait)) (*redlock.Lease, error)
-
-var (
-	composeInTurn = private.ComposeInTurn.(func(*redlock.Locker, context.Context, string, *redlock.AcquireOptions, chooseFunc) (*redlock.Lease, error))
-	untilClose    = private.UntilClose.(func(*redlock.Locker, context.Context) (context.Context, func()))
-	afterEnd      = private.AfterEnd.(func(*redlock.Lease, func()))
-)
+var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // Acquire acquires a slot, and waits if none is free. A sole caller gets slot 0, unless its Locker
 // reuses the slot that it has just released. The caller must release the slot.
@@ -36,7 +30,7 @@ var (
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = new(*cmp.Or(o, &Options{})) // the clean-up may outlast the call
 	c := &call{Semaphore: s, options: o, began: time.Now(), callerCtx: ctx}
-	lease, err := composeInTurn(s.locker, ctx, s.name, o.forSlot(o.Wait, o.anonymousOnWait()), c.run)
+	lease, err := hidden.ComposeInTurn(s.locker, ctx, s.name, o.forSlot(o.Wait, o.anonymousOnWait()), c.run)
 	if err != nil {
 		return nil, err
 	}
@@ -129,7 +123,7 @@ func (c *call) acquireSlot(ctx context.Context, slot int, wait time.Duration, on
 	} else if err == nil {
 		p, done := c.usePool()
 		released := p.Won(slot)
-		afterEnd(lease, func() {
+		hidden.AfterEnd(lease, func() {
 			released()
 			done()
 		})

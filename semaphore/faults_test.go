@@ -168,11 +168,11 @@ func (b halfBroken) Acquire(ctx context.Context, r backend.Request) (backend.Lea
 	return b.Backend.Acquire(ctx, r)
 }
 
-func (b halfBroken) Inspect(ctx context.Context, name string) (backend.Status, error) {
+func (b halfBroken) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	if b.peeksFail {
-		return backend.Status{}, backend.ErrNoQuorum
+		return backend.PeekResult{}, backend.ErrNoQuorum
 	}
-	return b.Backend.Inspect(ctx, name)
+	return b.Backend.(backend.Peeker).Peek(ctx, r)
 }
 
 func TestTriesThatHangDoNotMakeASemaphoreFull(t *testing.T) {

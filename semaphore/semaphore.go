@@ -30,8 +30,8 @@ import (
 )
 
 const (
-	// MaxSlots is the largest number of slots that a semaphore can have.
-	MaxSlots = 256
+	// MaxSlots is the largest number of slots that a semaphore can have, which is 256.
+	MaxSlots = option.MaxSlots
 	// maxNameBytes leaves room for the suffixes in the name of a lock.
 	maxNameBytes = 500
 )

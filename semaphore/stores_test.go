@@ -114,6 +114,13 @@ func (b countingBackend) Acquire(ctx context.Context, r backend.Request) (backen
 	return b.Backend.Acquire(ctx, r)
 }
 
+func (b countingBackend) Unwrap() backend.Backend { return b.Backend }
+
+func (b countingBackend) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+	b.inspections.Add(1)
+	return b.Backend.(backend.Peeker).Peek(ctx, r)
+}
+
 func (b countingBackend) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	b.inspections.Add(1)
 	return b.Backend.Inspect(ctx, name)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -39,8 +39,8 @@ func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lea
 		}
 		mayBeFree = false
 		for slot, state := range view.Slots {
-			taken[slot] = state == peek.Taken || taken[slot] && peeks >= exactPeeks
-			mayBeFree = mayBeFree || state == peek.Free && !taken[slot]
+			taken[slot] = state == backend.SlotTaken || taken[slot] && peeks >= exactPeeks
+			mayBeFree = mayBeFree || state == backend.SlotFree && !taken[slot]
 		}
 	}
 	// The nodes disagree about the remaining slots, or other callers' tries of them have had no answer.

@@ -15,7 +15,6 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/ping"
 )
 
 // memberReport is the result of the check of one member.
@@ -82,7 +81,7 @@ func (s *session) dryRun(dir string) error {
 	return ignore(err, zk.ErrBadVersion)
 }
 
-var _ ping.Store = (*store)(nil)
+var _ backend.Pinger = (*store)(nil)
 
 // Ping uses a session of the pool, whereas Nodes opens one at every member.
 func (s *store) Ping(ctx context.Context) error {

@@ -7,21 +7,21 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/backend"
 )
 
-var _ peek.Store = (*store)(nil)
+var _ backend.Peeker = (*store)(nil)
 
-// Peek implements peek.Store.
-func (s *store) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
+// Peek implements backend.Peeker.
+func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	user, err := s.useAnySession(cmp.Or(r.TTL, adminTTL))
 	if err != nil {
-		return peek.View{}, err
+		return backend.PeekResult{}, err
 	}
 	defer user.leave()
-	return call(ctx, user, func() (peek.View, error) {
+	return call(ctx, user, func() (backend.PeekResult, error) {
 		q, slots, err := user.readSemaphore(r)
-		view := peek.View{Slots: slots, Queued: len(q)}
+		view := backend.PeekResult{Slots: slots, Queued: len(q)}
 		for position, e := range q {
 			if _, own := s.ownPrefixes.Load(e.prefix); own {
 				view.Own = append(view.Own, position)
@@ -34,7 +34,7 @@ func (s *store) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
 // readSemaphore sends a sync, the read of the queue and the reads of the slots in that order, without waiting for
 // replies in between. Unlike catchUp, a sync adds nothing to the servers' logs. It proves no quorum, which a peek
 // does not need.
-func (s *session) readSemaphore(r peek.Request) (q queue, slots []peek.State, err error) {
+func (s *session) readSemaphore(r backend.PeekRequest) (q queue, slots []backend.SlotState, err error) {
 	l := s.route.current()
 	if l == nil {
 		return nil, nil, zk.ErrConnectionClosed
@@ -63,12 +63,12 @@ func (s *session) readSemaphore(r peek.Request) (q queue, slots []peek.State, er
 }
 
 // readSlots lists the children of each slot. Their number is not enough, because nested lock names are children too.
-func (s *session) readSlots(names []string) ([]peek.State, error) {
-	states := slices.Repeat([]peek.State{peek.Free}, len(names))
+func (s *session) readSlots(names []string) ([]backend.SlotState, error) {
+	states := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(names))
 	return states, s.parallel(len(names), func(i int) error {
 		l, err := s.list(pathOf(s.base, names[i]))
 		if slices.ContainsFunc(l.nodes, func(node string) bool { return isEntry([]byte(node)) }) {
-			states[i] = peek.Taken
+			states[i] = backend.SlotTaken
 		}
 		return err
 	})

@@ -3,13 +3,13 @@ package zookeeper
 import (
 	"testing"
 
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/backend"
 )
 
 func TestPeekAndAcquireShareASession(t *testing.T) {
 	s := parallelSetup(t)
 	c := s.client()
-	_, err := c.store.Peek(s.ctx, peek.Request{Entrance: "entrance", Slots: []string{"job"}, TTL: lasting})
+	_, err := c.store.Peek(s.ctx, backend.PeekRequest{Entrance: "entrance", Slots: []string{"job"}, TTL: lasting})
 	s.want(err, nil)
 	s.release(s.hold(c, job(lasting)))
 	if n := len(c.store.sessions); n != 1 {

@@ -36,8 +36,9 @@
 // # Optional features
 //
 // A store may return backend.ErrUnsupported for shared leases, for handles, and for a Break with now
-// set to false. Limits.MaxKeep may be 0, and Open is the only required field of a [Harness]. [Run]
-// skips the cases that need a missing feature, and lists those features in the output of go test -v.
+// set to false. It need not be a backend.Pinger or a backend.Peeker, Limits.MaxKeep may be 0, and Open is
+// the only required field of a [Harness]. [Run] skips the cases that need a missing feature, and lists
+// those features in the output of go test -v.
 //
 // Each run uses unique lock names, and leaves some locks under a minimum hold of ten minutes.
 package backendtest
@@ -192,6 +193,7 @@ var cases = []struct {
 	{"KeepTooLate", keepTooLate},
 	{"Inspect", inspect},
 	{"Peek", peekAtSemaphore},
+	{"Wrapped", wrapped},
 	{"List", list},
 	{"Nodes", nodes},
 	{"Doctor", doctor},

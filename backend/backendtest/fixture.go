@@ -266,6 +266,8 @@ type checked struct {
 	t *testing.T
 }
 
+func (c checked) Unwrap() backend.Backend { return c.Backend }
+
 func (c checked) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	l, err := c.Backend.Acquire(ctx, r)
 	return c.check("Acquire", l, err)

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/unwrap"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
@@ -36,9 +37,9 @@ func (f *fixture) startService(o redlock.Options) service {
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
 	b, network := f.harness.Connect(f.T, o)
 	s := service{remote: f.adoptRemote(b, network), log: log}
-	_, s.sharesLogger = b.(interface {
+	_, s.sharesLogger = unwrap.Find[interface {
 		Reporter() (*report.Reporter, report.Clock)
-	})
+	}](b)
 	lk, err := redlock.New(b, nil)
 	if err == nil {
 		err = lk.Do(f.Context(), f.name+"/first", nil, doNothing)

@@ -25,6 +25,8 @@ type remote struct {
 	f *fixture
 }
 
+func (r remote) Unwrap() backend.Backend { return r.Backend }
+
 // dial connects a client whose network and Observer belong to the case. observer may be nil.
 func (f *fixture) dial(observer func(backend.Event)) remote {
 	f.Helper()

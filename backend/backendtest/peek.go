@@ -1,11 +1,12 @@
 package backendtest
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/peek"
+	"example.com/redlock/internal/shared/unwrap"
 )
 
 // peekAtSemaphore checks the request with which package semaphore reads all slots and the queue.
@@ -21,37 +22,40 @@ func peekAtSemaphore(f *fixture) {
 		{"many", 256, []int{1, 25, 98, 99, 100, 128, 255}},
 		{"\x00\xff'\"\\@%/{é} *", 3, []int{1}},
 	} {
-		r := peek.Request{Entrance: base + c.suffix + "#entrance", TTL: f.lasting()}
+		r := backend.PeekRequest{Entrance: base + c.suffix + "#entrance", TTL: f.lasting()}
 		for i := range c.slots {
 			r.Slots = append(r.Slots, fmt.Sprint(base, c.suffix, "#", i))
 		}
 		f.checkPeekedSlots(a, b, r, c.taken)
 		f.checkPeekedQueue(a, b, r)
 	}
+	peeker, _ := unwrap.Find[backend.Peeker](a)
+	_, err := peeker.Peek(f.Context(), backend.PeekRequest{Entrance: base, Slots: []string{""}})
+	f.wantErr("Peek at a slot without a name", err, backend.ErrBadOption)
 }
 
-func (f *fixture) mustPeek(b backend.Backend, r peek.Request) peek.View {
+func (f *fixture) mustPeek(b backend.Backend, r backend.PeekRequest) backend.PeekResult {
 	f.Helper()
-	call := peek.Call{Request: r}
-	if _, err := b.Inspect(call.Context(f.Context()), r.Entrance); err != nil {
+	peeker, ok := unwrap.Find[backend.Peeker](b)
+	f.need("Peek", ok)
+	result, err := peeker.Peek(f.Context(), r)
+	f.need("Peek", !errors.Is(err, backend.ErrUnsupported))
+	if err != nil {
 		f.Fatalf("peek at %q: %v", r.Entrance, err)
 	}
-	if call.View == nil { // it is not listed as a missing feature, because only Redlock's own stores can have it
-		f.Skip("the store does not read a semaphore in one request")
-	}
-	return *call.View
+	return result
 }
 
 // checkPeekedSlots has a acquire and release the slots in taken, while both clients peek.
-func (f *fixture) checkPeekedSlots(a, b backend.Backend, r peek.Request, taken []int) {
-	want := slices.Repeat([]peek.State{peek.Free}, len(r.Slots))
+func (f *fixture) checkPeekedSlots(a, b backend.Backend, r backend.PeekRequest, taken []int) {
+	want := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(r.Slots))
 	check := func() {
 		f.Helper()
 		for _, client := range []backend.Backend{b, a} {
-			var got peek.View
+			var got backend.PeekResult
 			f.eventually("the nodes agree on all slots", func() bool {
 				got = f.mustPeek(client, r)
-				return !slices.Contains(got.Slots, peek.Unsure)
+				return !slices.Contains(got.Slots, backend.SlotUnsure)
 			})
 			if !slices.Equal(got.Slots, want) || got.Queued != 0 || len(got.Own) != 0 {
 				f.Fatalf("peek at %q: got %+v, want the slots %v and no queue", r.Entrance, got, want)
@@ -68,18 +72,18 @@ func (f *fixture) checkPeekedSlots(a, b backend.Backend, r peek.Request, taken [
 	for _, i := range taken {
 		f.name = r.Slots[i]
 		held = append(held, f.must(a, f.try()))
-		want[i] = peek.Taken
+		want[i] = backend.SlotTaken
 	}
 	check()
 	for n, i := range taken {
 		f.mustRelease(held[n])
-		want[i] = peek.Free
+		want[i] = backend.SlotFree
 	}
 	check()
 }
 
 // checkPeekedQueue has both clients join the entrance's queue, and pass through it.
-func (f *fixture) checkPeekedQueue(a, b backend.Backend, r peek.Request) {
+func (f *fixture) checkPeekedQueue(a, b backend.Backend, r backend.PeekRequest) {
 	if f.harness.Entries == nil { // the store promises no order
 		return
 	}
@@ -107,7 +111,7 @@ func (f *fixture) checkPeekedQueue(a, b backend.Backend, r peek.Request) {
 }
 
 // wantPlaces waits until b sees its own places in a queue of the given length. The nodes of a quorum may lag.
-func (f *fixture) wantPlaces(b backend.Backend, r peek.Request, queued int, own []int) {
+func (f *fixture) wantPlaces(b backend.Backend, r backend.PeekRequest, queued int, own []int) {
 	f.Helper()
 	f.eventually(fmt.Sprintf("a peek at %q has Queued %d and Own %v", r.Entrance, queued, own), func() bool {
 		got := f.mustPeek(b, r)

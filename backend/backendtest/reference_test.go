@@ -13,7 +13,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/testutil/memstore"
 )
 
@@ -157,9 +156,7 @@ type flawed struct {
 	mistake memstore.Mistake
 }
 
-func (b flawed) Reporter() (*report.Reporter, report.Clock) {
-	return b.Backend.(*driver.Backend).Reporter()
-}
+func (b flawed) Unwrap() backend.Backend { return b.Backend }
 
 func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	heard, lost := ctx, r.Lost

@@ -122,3 +122,18 @@ func (e longTTLError) Remedy() string {
 		"namespace of its own (with plain keys also to another name): set REDLOCK_NAMESPACE=ttl%[1]g REDLOCK_MAX_TTL=%[1]gs, and run "+
 		"redlock init once. On other stores you only need to raise max-ttl", e.ttl.Seconds())
 }
+
+// MaxSlots bounds the size of a semaphore.
+const MaxSlots = 256
+
+// CheckPeek returns ErrBadOption unless r has a valid number of slots, and checkName accepts all its names.
+func CheckPeek(r backend.PeekRequest, checkName func(string) error) error {
+	if len(r.Slots) == 0 || len(r.Slots) > MaxSlots {
+		return backend.BadOption("%d slots are not between 1 and %d", len(r.Slots), MaxSlots)
+	}
+	err := checkName(r.Entrance)
+	for _, name := range r.Slots {
+		err = cmp.Or(err, checkName(name))
+	}
+	return err
+}

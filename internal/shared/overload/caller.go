@@ -21,10 +21,8 @@ const (
 // Caller is one call that waits for an exclusive lease and has a deadline, from its beginning until
 // the end of its lease. A nil Caller stands for any other call, which the rule ignores.
 type Caller struct {
-	rule *Rule
-	key  Key
-	// name is the lock that the caller asks the store for. It differs from key.Name in a call of Compose.
-	name  string
+	rule  *Rule
+	key   Key
 	ctx   context.Context
 	began time.Time
 	// deadline is when ctx expires. waitEnd is the same, or earlier because of Request.Wait.
@@ -50,8 +48,6 @@ type Caller struct {
 	queued time.Time
 	// acquired is when the caller got its lease.
 	acquired time.Time
-	// ctxEndedWithWait is set if ctx limited only the wait, as an inner context in a call of Compose does.
-	ctxEndedWithWait bool
 	// released is set once the end of the lease has been recorded.
 	released bool
 }
@@ -65,7 +61,7 @@ func (r *Rule) Begin(ctx context.Context, key Key, req backend.Request) *Caller 
 	}
 	now := time.Now()
 	c := &Caller{
-		rule: r, key: key, name: req.Name, ctx: ctx,
+		rule: r, key: key, ctx: ctx,
 		began: now, queued: now, deadline: deadline, waitEnd: deadline, index: notParked,
 	}
 	if req.Wait > 0 && req.Wait < deadline.Sub(c.began) {
@@ -93,7 +89,6 @@ func (c *Caller) WaitEnded(err error) {
 	switch {
 	case err == nil:
 		c.acquired = now
-		c.ctxEndedWithWait = c.ctx.Err() != nil
 		c.watchForHangUp()
 	case outage:
 		c.rule.recordOutage(c.key)
@@ -145,10 +140,9 @@ func (c *Caller) Released(releaseCtx context.Context) {
 }
 
 // isAtDeadline reports whether it is about the time of the caller's deadline. Work takes a moment to stop, and a
-// remote client with the same deadline may cancel the context just before. Rule.mu is held.
+// remote client with the same deadline may cancel the context just before.
 func (c *Caller) isAtDeadline() bool {
-	left := time.Until(c.deadline)
-	return left.Abs() <= slack(c.deadline.Sub(c.began)) && (left <= 0 || !c.ctxEndedWithWait)
+	return time.Until(c.deadline).Abs() <= slack(c.deadline.Sub(c.began))
 }
 
 func isOutage(err error) bool {

@@ -204,44 +204,6 @@ func TestASetThatFinishesJustInTimeIsNoMiss(t *testing.T) {
 	})
 }
 
-// The function passed to Compose may cancel its context after the wait.
-func TestAComposedCallIsNoMissUnlessItReachesItsDeadline(t *testing.T) {
-	for lasts, overloads := range map[time.Duration]int{timeout * 19 / 20: 0, timeout: 1} {
-		onBothEngines(t, func(f *fixture) {
-			for range 3 {
-				time.AfterFunc(timeout/2, f.block())
-				over := time.After(lasts)
-				l, err := f.compose(hot)
-				must(f.T, err)
-				<-over
-				must(f.T, l.Release(f.Context()))
-			}
-			f.wantOverloads(overloads, 0)
-		})
-	}
-}
-
-func TestAComposedCallThatDidNotWaitInterruptsTheMisses(t *testing.T) {
-	onBothEngines(t, func(f *fixture) {
-		compose := func(wait time.Duration) (*redlock.Lease, error) {
-			return f.lk.Compose(hot, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-				return acquire(f.within(timeout), hot, &redlock.AcquireOptions{Wait: wait})
-			})
-		}
-		for range 3 {
-			unblock := f.block()
-			_, err := compose(0)
-			f.wantErr(err, redlock.ErrHeld)
-			unblock()
-			pass(work)
-			l, err := compose(redlock.NoWait)
-			must(f.T, err)
-			must(f.T, l.Release(f.Context()))
-		}
-		f.wantOverloads(0, 0)
-	})
-}
-
 // These callers get a slot in time, and only their work is cut short.
 func TestTheHoldersOfASemaphoreCanRunOutOfTime(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {

@@ -307,7 +307,7 @@ func TestParkedCallersProceedWhenAStuckHolderIsBroken(t *testing.T) {
 	})
 }
 
-func TestComposedCallsTakeTurnsOnlyForTheBusyLock(t *testing.T) {
+func TestThePartsOfAComposedCallAreLimitedLikeOrdinaryLocks(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		f.block()
 		var calls sync.WaitGroup

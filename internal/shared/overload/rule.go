@@ -77,18 +77,6 @@ func (r *Rule) Close() {
 	}
 }
 
-// Served records that a call with a deadline has succeeded without waiting, and so without a Caller. It
-// counts as a success for callers with any timeout.
-func (r *Rule) Served(key Key) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.forget(key, func(w *window) bool {
-		w.limit.interruptMisses()
-		w.raise(success{})
-		return !w.isNeeded()
-	})
-}
-
 // windowOf returns the window that c belongs to, or nil. r.mu is held.
 func (r *Rule) windowOf(c *Caller) *window {
 	if l := r.locks[c.key]; l != nil {
@@ -109,7 +97,7 @@ func (r *Rule) addWindow(c *Caller) *window {
 		r.locks[c.key] = l
 		r.peak = max(r.peak, len(r.locks))
 	}
-	w := &window{name: c.name, timeout: c.timeout()}
+	w := &window{timeout: c.timeout()}
 	l.windows = append(l.windows, w)
 	return w
 }

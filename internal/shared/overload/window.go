@@ -17,8 +17,7 @@ const (
 // window applies a limit to the callers of one lock that have similar timeouts. Other callers have windows of
 // their own, so that neither kind can starve the other inside the process. Rule.mu guards it.
 type window struct {
-	// name and timeout are those of the first caller that missed.
-	name    string
+	// timeout is that of the first caller that missed.
 	timeout time.Duration
 	limit   limit
 	// lastUsed is when a caller last missed or left.
@@ -38,7 +37,7 @@ type window struct {
 // covers reports whether c belongs to the window.
 func (w *window) covers(c *Caller) bool {
 	ratio := float64(c.timeout()) / float64(w.timeout)
-	return c.name == w.name && 1/similarTimeouts <= ratio && ratio <= similarTimeouts
+	return 1/similarTimeouts <= ratio && ratio <= similarTimeouts
 }
 
 // expires returns when the window is forgotten, unless it is used again.

@@ -1,20 +1,37 @@
-// Package private shares functions that are not part of the API between our public packages.
-// Each variable is set when its function's package is initialized. Their types would need an import cycle.
+// Package private gives packages semaphore and locktest those methods of package redlock that are not part of
+// the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
 package private
 
+import (
+	"context"
+
+	"example.com/redlock/backend"
+)
+
+// Methods has the unexported methods of the same names, which private.go in the root package describes.
+type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
+	ComposeInTurn func(*Locker, context.Context, string, *AcquireOptions,
+		func(context.Context, AcquireFunc, func(backend.Wait)) (*Lease, error)) (*Lease, error)
+	Peek         func(*Locker, context.Context, backend.PeekRequest) (backend.PeekResult, error)
+	UntilClose   func(*Locker, context.Context) (context.Context, func())
+	LiveLeases   func(*Locker) []*Lease
+	AfterEnd     func(*Lease, func())
+	DelayRelease func(*Lease, <-chan struct{})
+}
+
+var methods any
+
+// Set is called when package redlock is initialized.
+func Set[Locker, Lease, O, F any](m Methods[Locker, Lease, O, F]) { methods = m }
+
+// Get returns the argument of Set.
+func Get[Locker, Lease, O, F any]() Methods[Locker, Lease, O, F] {
+	return methods.(Methods[Locker, Lease, O, F])
+}
+
 var (
-	// ComposeInTurn is (*redlock.Locker).composeInTurn.
-	ComposeInTurn any
 	// AfterClose is (*redlock.Locker).afterClose. Released versions of contrib/goredis rely on its type.
 	AfterClose any
-	// UntilClose is (*redlock.Locker).untilClose.
-	UntilClose any
-	// AfterEnd is (*redlock.Lease).afterEnd.
-	AfterEnd any
-	// LiveLeases is (*redlock.Locker).liveLeases.
-	LiveLeases any
-	// DelayRelease is (*redlock.Lease).delayRelease.
-	DelayRelease any
 	// OpenRedisNodes is redisnode.openAll.
 	OpenRedisNodes any
 )

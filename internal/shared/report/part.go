@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 
 	"example.com/redlock/backend"
@@ -49,15 +50,16 @@ func (p *Part) LogName(r backend.Request) string {
 
 // Delayed is like Acquire, for a call that may wait before it reaches the backend. acquire passes the
 // Part to the backend, which then continues the same wait instead of reporting a second one.
-func (r *Reporter) Delayed(req backend.Request, clock Clock, acquire func(*Part) (backend.Lease, error)) (backend.Lease, error) {
-	return r.Acquire(req.Name, nil, clock, func(t *Trace) (backend.Lease, error) {
+func (r *Reporter) Delayed(ctx context.Context, req backend.Request, clock Clock,
+	acquire func(*Part) (backend.Lease, error)) (backend.Lease, error) {
+	return r.Acquire(ctx, req.Name, nil, clock, func(t *Trace) (backend.Lease, error) {
 		return acquire(&Part{Of: req.Name, LogWait: req.OnWait == nil, trace: t})
 	})
 }
 
 // Compose is like Acquire, for a call that consists of parts. acquire returns the lease that the user
-// gets, and the part that acquired it.
-func (r *Reporter) Compose(name string, clock Clock, acquire func() (backend.Lease, *Part, error)) error {
+// gets, and the part that acquired it. callerCtx is called afterwards, because only the parts may have a context.
+func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock Clock, acquire func() (backend.Lease, *Part, error)) error {
 	if r.observer == nil {
 		_, _, err := acquire()
 		return err
@@ -66,11 +68,14 @@ func (r *Reporter) Compose(name string, clock Clock, acquire func() (backend.Lea
 	began := clock.Now()
 	var winner *Part
 	lease, err := whole.wait(began, func(*Trace) (lease backend.Lease, err error) {
+		defer func() { whole.ctx = callerCtx() }()
 		lease, winner, err = acquire()
 		return lease, err
 	})
 	if err == nil {
-		winner.trace.announce(began, lease)
+		t := cmp.Or(winner.trace, whole) // a wrapper may have kept the Part from the backend
+		t.ctx = whole.ctx
+		t.announce(began, lease)
 	}
 	return err
 }

@@ -27,7 +27,8 @@ type Trace struct {
 	name     string
 	// isPart is set for the Trace of a Part, which reports nothing until it is announced.
 	isPart bool
-	// token and acquiredAt are set before announced, and do not change.
+	// ctx, token and acquiredAt are set before announced, and do not change. ctx is the caller's.
+	ctx        context.Context
 	token      fence.Token
 	acquiredAt monotime.Instant
 
@@ -44,17 +45,18 @@ type Trace struct {
 //
 // The end of the wait is reported even if OnWait or the Observer panics or calls runtime.Goexit. If the
 // lease was already acquired by then, it is released, because the caller never receives it.
-func (r *Reporter) Acquire(name string, part *Part, clock Clock, acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
+func (r *Reporter) Acquire(ctx context.Context, name string, part *Part, clock Clock,
+	acquire func(*Trace) (backend.Lease, error)) (backend.Lease, error) {
 	if r.observer == nil {
 		return acquire(nil)
 	}
 	if part != nil && !part.whole {
 		if part.trace == nil {
-			part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true}
+			part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true, ctx: ctx}
 		}
 		return acquire(part.trace)
 	}
-	t := &Trace{reporter: r, clock: clock, name: name}
+	t := &Trace{reporter: r, clock: clock, name: name, ctx: ctx}
 	began := clock.Now()
 	lease, err := t.wait(began, acquire)
 	if err != nil {
@@ -69,7 +71,7 @@ func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease
 	err = errAborted
 	defer func() {
 		if err != nil {
-			t.reporter.observer(backend.Event{Kind: backend.EventAcquireFailed, Name: t.name, Took: t.clock.Now().Sub(began), Err: err})
+			t.reporter.observer(t.describe(backend.Event{Kind: backend.EventAcquireFailed, Took: t.clock.Now().Sub(began), Err: err}))
 		}
 	}()
 	t.reporter.observer(backend.Event{Kind: backend.EventAcquiring, Name: t.name})
@@ -87,7 +89,7 @@ func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
 			_ = lease.Release(context.Background()) // EventReleased has the error
 		}
 	}()
-	t.reporter.observer(backend.Event{Kind: backend.EventAcquired, Name: t.name, Token: t.token, Took: t.acquiredAt.Sub(began)})
+	t.reporter.observer(t.describe(backend.Event{Kind: backend.EventAcquired, Took: t.acquiredAt.Sub(began)}))
 	returned = true
 }
 
@@ -158,11 +160,15 @@ func (t *Trace) end(e backend.Event, deliver func(backend.Event)) {
 	}
 }
 
-// describeEnd sets Name, Token and Held in a lease's final event. Held excludes the time that the release took.
+// describeEnd completes a lease's final event. Held excludes the time that the release took.
 func (t *Trace) describeEnd(e backend.Event) backend.Event {
-	e.Name = t.name
-	e.Token = t.token
 	e.Held = max(t.clock.Now().Sub(t.acquiredAt)-e.Took, 0)
+	return t.describe(e)
+}
+
+// describe completes the event of a wait or a lease that has just ended.
+func (t *Trace) describe(e backend.Event) backend.Event {
+	e.Name, e.Token, e.Context, e.Time = t.name, t.token, t.ctx, time.Now()
 	return e
 }
 

@@ -279,7 +279,7 @@ func TestAFullQueueStillDeliversLostAndVotingEvents(t *testing.T) {
 			counts[e.Kind]++
 		})
 		var trace *report.Trace
-		_, _ = reporter.Acquire("x", nil, hostclock.New(), func(t *report.Trace) (backend.Lease, error) {
+		_, _ = reporter.Acquire(context.Background(), "x", nil, hostclock.New(), func(t *report.Trace) (backend.Lease, error) {
 			trace = t
 			return tokenOnly{}, nil
 		})

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/peek"
 )
 
 // Client is a driver.Store and a driver.Mover.
@@ -61,10 +60,10 @@ func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, erro
 	})
 }
 
-// Peek implements peek.Store.
-func (c *Client) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
-	return query(ctx, c, "Peek", r.Entrance, func(entrance *lock) (peek.View, error) {
-		view := peek.View{Slots: make([]peek.State, len(r.Slots)), Queued: len(entrance.queue)}
+// Peek implements backend.Peeker.
+func (c *Client) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
+	return query(ctx, c, "Peek", r.Entrance, func(entrance *lock) (backend.PeekResult, error) {
+		view := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: len(entrance.queue)}
 		for i, e := range entrance.queue[:min(r.Depth(), view.Queued)] {
 			if e.maker == c {
 				view.Own = append(view.Own, i)
@@ -73,7 +72,7 @@ func (c *Client) Peek(ctx context.Context, r peek.Request) (peek.View, error) {
 		alive := func(e *entry) bool { return e.remaining() > 0 }
 		for i, name := range r.Slots {
 			if l := c.locks[name]; l == nil || !slices.ContainsFunc(l.queue, alive) {
-				view.Slots[i] = peek.Free
+				view.Slots[i] = backend.SlotFree
 			}
 		}
 		return view, nil

@@ -1,6 +1,7 @@
 package tidy
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +19,7 @@ var mayImport = map[string][]string{
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
 	"backend":             {"fence", "internal/shared/nodetext"},
-	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/peek", "internal/shared/report", "internal/testutil/testaid", "internal/testutil/trial"},
+	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/shared/unwrap", "internal/testutil/testaid", "internal/testutil/trial"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/option", "internal/shared/private"},
 
@@ -29,7 +30,7 @@ var mayImport = map[string][]string{
 
 	// A semaphore also waits inside the process, for which it needs more of the Locker.
 	"semaphore":               {".", "backend", "internal/shared/...", "semaphore/internal/pool"},
-	"semaphore/internal/pool": {"internal/shared/peek"},
+	"semaphore/internal/pool": {"backend"},
 
 	// What both engines share knows neither of them.
 	"internal/monotime":           {},
@@ -63,7 +64,7 @@ var mayImport = map[string][]string{
 
 	"internal/testutil/failfast":  {".", "backend/backendtest"},
 	"internal/testutil/gatemodel": {"fence"},
-	"internal/testutil/memstore":  {"backend", "driver", "fence", "internal/shared/peek"},
+	"internal/testutil/memstore":  {"backend", "driver", "fence"},
 	"internal/testutil/cliproc":   {"internal/testutil/testaid"},
 	"internal/testutil/mutant":    {"internal/testutil/testaid"},
 	"internal/testutil/...":       {},
@@ -103,7 +104,7 @@ var public = []string{
 }
 
 // store is what the modules of the stores may import. Packages peek, ping and relogin are not part of the API.
-var store = append([]string{"internal/shared/peek", "internal/shared/ping", "internal/shared/relogin"}, public...)
+var store = append([]string{"internal/shared/relogin"}, public...)
 
 func TestImportDirections(t *testing.T) {
 	module := modulePath(t)
@@ -114,6 +115,24 @@ func TestImportDirections(t *testing.T) {
 		}
 	}
 }
+
+// Users may upgrade one module alone, and no test keeps an internal package compatible. The command is exempt,
+// because go install builds it with the versions in its own go.mod.
+func TestStoresAndAdaptersImportNoInternalPackageOfAnotherModule(t *testing.T) {
+	module := modulePath(t)
+	for _, f := range nonTestFiles(t) {
+		own := importedModule.FindString(f.path)
+		for _, p := range f.imports() {
+			dir, ours := within(module, p)
+			if own != "" && ours && slices.Contains(strings.Split(dir, "/"), "internal") && !strings.HasPrefix(dir, own) {
+				t.Errorf("%s imports %s, which is internal to another module", f.path, dir)
+			}
+		}
+	}
+}
+
+// importedModule matches the folder of a module that users import, other than the root.
+var importedModule = regexp.MustCompile(`^(postgres|etcd|zookeeper|testkit|contrib/[^/]+)/`)
 
 func importDirections(module string, list []*file) (violations []string) {
 	for _, f := range list {
