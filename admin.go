@@ -13,7 +13,7 @@ import (
 // It is an alias of [backend.NodeState], which has these fields:
 //
 //	Node       string        // the node's address, without credentials
-//	Standing   string        // whether the node votes; see below
+//	Standing   string        // whether the node votes, such as StandingOK
 //	Left       time.Duration // the rest of the quarantine
 //	Durable    bool          // the node votes immediately after a restart
 //	HasRecords bool          // the node had already been initialised
@@ -21,17 +21,20 @@ import (
 //	RunID      string        // identifies the server's process
 //	Version    string        // identifies the server's software
 //	Err        error         // why the node does not vote
-//
-// Standing is one of these values:
-//   - "ok": the node votes.
-//   - "new": the node is empty, or was empty until this call.
-//   - "durable": the node has restarted and is marked as durable. It votes once a client with
-//     permission to run CONFIG GET has used it.
-//   - "quarantined": the node may have lost leases, and does not vote for the time in Left.
-//   - "fenced": the node does not vote until a change of configuration is complete.
-//   - "outdated": the node missed a change of configuration.
-//   - "mismatch", "unfit" or "unreachable": see Err for details.
 type NodeState = backend.NodeState
+
+// These are the values of NodeState.Standing. See [backend.StandingOK] for their meanings.
+const (
+	StandingOK          = backend.StandingOK
+	StandingNew         = backend.StandingNew
+	StandingDurable     = backend.StandingDurable
+	StandingQuarantined = backend.StandingQuarantined
+	StandingFenced      = backend.StandingFenced
+	StandingOutdated    = backend.StandingOutdated
+	StandingMismatch    = backend.StandingMismatch
+	StandingUnfit       = backend.StandingUnfit
+	StandingUnreachable = backend.StandingUnreachable
+)
 
 // Nodes returns the state of every node, including whether it accepts this client's configuration.
 // It changes nothing in the store.
@@ -97,7 +100,7 @@ type InitOptions = backend.InitOptions
 // and may have lost it if other nodes do not answer. Init puts such a node in quarantine, and returns
 // [ErrQuarantined]. If all nodes are empty and a Locker that knew them has already noticed the loss, Init
 // stores the configuration and leaves the quarantine running. That is not an error, unless
-// [Options.CounterOnly] is set: each node's state is "quarantined", and Left says when it votes.
+// [Options.CounterOnly] is set: each node has StandingQuarantined, and Left says when it votes.
 //
 // After Init, clients with [Options.BestEffort] must match the configuration too. If that would shut out
 // clients that have used the nodes, Init changes nothing and returns [ErrMismatch], unless Force is set.

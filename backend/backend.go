@@ -232,15 +232,7 @@ type InitOptions struct {
 type NodeState struct {
 	// Node is the node's address, without credentials.
 	Node string
-	// Standing is one of these values:
-	//   - "ok": the node votes.
-	//   - "new": the node is empty, or was empty until this call.
-	//   - "durable": the node has restarted and is marked as durable. It votes once a client with
-	//     permission to run CONFIG GET has used it.
-	//   - "quarantined": the node may have lost leases, and does not vote for the time in Left.
-	//   - "fenced": the node does not vote until a change of configuration is complete.
-	//   - "outdated": the node missed a change of configuration.
-	//   - "mismatch", "unfit" or "unreachable": see Err for details.
+	// Standing says whether the node votes, and is one of the Standing constants.
 	Standing string
 	// Left is the remaining time of the quarantine.
 	Left time.Duration
@@ -256,3 +248,18 @@ type NodeState struct {
 	// Err explains why the node does not vote.
 	Err error
 }
+
+// These are the values of NodeState.Standing. NodeState.Err has the details of the last three.
+const (
+	StandingOK  = "ok"  // the node votes
+	StandingNew = "new" // it is empty, or was empty until this call
+	// StandingDurable is for a node that has restarted and is marked as durable. It votes once a client
+	// with permission to run CONFIG GET has used it.
+	StandingDurable     = "durable"
+	StandingQuarantined = "quarantined" // it may have lost leases, and does not vote for NodeState.Left
+	StandingFenced      = "fenced"      // it does not vote until a change of configuration is complete
+	StandingOutdated    = "outdated"    // it has missed a change of configuration
+	StandingMismatch    = "mismatch"
+	StandingUnfit       = "unfit"
+	StandingUnreachable = "unreachable"
+)

@@ -153,7 +153,7 @@ func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
 	if o != (backend.InitOptions{}) {
 		err := fmt.Errorf("%w: the options force, durable and forgetful are for Redis only", backend.ErrUnsupported)
-		return []backend.NodeState{{Node: b.store.Name(), Standing: "unfit", Err: err}}
+		return []backend.NodeState{{Node: b.store.Name(), Standing: backend.StandingUnfit, Err: err}}
 	}
 	if b.cfg.failFast {
 		return b.nodeStates(ctx, b.store.Init)
@@ -168,7 +168,7 @@ func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.Nod
 // Standing that the store has left empty.
 func (b *Backend) nodeStates(ctx context.Context, query func(context.Context) []backend.NodeState) []backend.NodeState {
 	if err := context.Cause(b.closing); err != nil {
-		return []backend.NodeState{{Node: b.store.Name(), Standing: "unreachable", Err: err}}
+		return []backend.NodeState{{Node: b.store.Name(), Standing: backend.StandingUnreachable, Err: err}}
 	}
 	bounded := b.health.withTimeout(ctx, adminTimeout)
 	defer bounded.stop()
@@ -185,12 +185,12 @@ func (b *Backend) nodeStates(ctx context.Context, query func(context.Context) []
 func deriveStanding(s *backend.NodeState) {
 	switch {
 	case s.Err == nil:
-		s.Standing = "ok"
+		s.Standing = backend.StandingOK
 	case isOutage(s.Err):
-		s.Standing = "unreachable"
+		s.Standing = backend.StandingUnreachable
 		// Only the text is passed on, so that errors.Is does not take our timeout for the caller's.
 		s.Err = noQuorumError{errors.New(rewordTimeout(s.Err).Error())}
 	default:
-		s.Standing = "unfit"
+		s.Standing = backend.StandingUnfit
 	}
 }

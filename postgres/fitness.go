@@ -110,7 +110,7 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 		if state.Err != nil {
 			state.Err = cmp.Or(s.explainInstall(failure), state.Err)
 		} else if missing && failure == nil {
-			state.Standing = "new"
+			state.Standing = backend.StandingNew
 			state.HasRecords = false
 		}
 	}

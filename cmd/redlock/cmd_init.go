@@ -195,7 +195,7 @@ func declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions
 	nodes, err := lk.Init(ctx, &o)
 	for i := range nodes {
 		// "new" would suggest that the node is still uninitialised.
-		if nodes[i].Standing == "new" {
+		if nodes[i].Standing == redlock.StandingNew {
 			nodes[i].Standing = "declared"
 		}
 	}

@@ -211,7 +211,7 @@ func (r *run) checkVotes(ctx context.Context, n *setup.Node) error {
 	defer cancel()
 	for i, state := range r.operator.Nodes(ctx) {
 		concerned := n == nil || r.replicated() || r.Nodes[i] == n
-		if concerned && state.Standing != "ok" {
+		if concerned && state.Standing != redlock.StandingOK {
 			return fmt.Errorf("%s is %s: %w", state.Node, state.Standing, state.Err)
 		}
 	}

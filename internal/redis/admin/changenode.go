@@ -186,11 +186,11 @@ func (s *changeNode) state() backend.NodeState {
 		HasRecords: s.storedConf != nil,
 	}
 	if s.fenced || s.reply.Done {
-		state.Standing = standingFenced
+		state.Standing = backend.StandingFenced
 	}
 	describeError(&state, s.err)
 	if errors.Is(s.err, backend.ErrNoQuorum) {
-		state.Standing = standingUnreachable
+		state.Standing = backend.StandingUnreachable
 	}
 	return state
 }

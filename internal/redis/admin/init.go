@@ -39,11 +39,11 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 	var silent []string
 	for _, s := range before {
 		records = records || s.HasRecords
-		if s.Standing == standingUnreachable || errors.Is(s.Err, backend.ErrNotPermitted) {
+		if s.Standing == backend.StandingUnreachable || errors.Is(s.Err, backend.ErrNotPermitted) {
 			silent = append(silent, s.Node)
 		}
 	}
-	unusable := func(s backend.NodeState) bool { return s.Err != nil && s.Standing != standingQuarantined }
+	unusable := func(s backend.NodeState) bool { return s.Err != nil && s.Standing != backend.StandingQuarantined }
 	states, replies := o.helloAll(ctx, func(i int) protocol.Intent {
 		switch {
 		case unusable(before[i]):
@@ -66,7 +66,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		if ctx.Err() != nil && unusable(before[i]) {
 			*s = before[i] // it says why the wait took so long
 		}
-		if s.Standing == standingQuarantined {
+		if s.Standing == backend.StandingQuarantined {
 			if opts.Force {
 				*s = o.forceVote(ctx, m)
 			} else if restores && isRestored(replies[i]) {
@@ -83,7 +83,7 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		} else if opts.Forgetful && hasRemovableMark(replies[i]) {
 			*s, _ = o.helloAs(ctx, m, protocol.IntentUnmarkDurable)
 		}
-		if s.Standing == standingQuarantined && s.Err == nil {
+		if s.Standing == backend.StandingQuarantined && s.Err == nil {
 			o.Logger.Warn("redlock: node has lost its data, so init leaves its quarantine running", "node", s.Node, "votes_in", s.Left)
 		}
 	}
@@ -159,7 +159,7 @@ func someBlank(states []backend.NodeState) bool {
 	blank, records := false, false
 	for _, s := range states {
 		records = records || s.HasRecords
-		newOrQuarantined := s.Standing == string(protocol.StandingNew) || s.Standing == standingQuarantined
+		newOrQuarantined := s.Standing == backend.StandingNew || s.Standing == backend.StandingQuarantined
 		if newOrQuarantined && !s.HasRecords {
 			blank = true
 		}
@@ -218,7 +218,7 @@ func (o *Operator) setDurable(ctx context.Context, m *membership.Member, s backe
 	}
 	previous := s.Standing
 	s, r = o.helloAs(ctx, m, intent)
-	if s.Standing == standingQuarantined && isRestored(r) {
+	if s.Standing == backend.StandingQuarantined && isRestored(r) {
 		s.Err = nil
 		return s
 	}

@@ -18,11 +18,11 @@ func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 	inUse := o.InUse()
 	for i := range states {
 		s := &states[i]
-		if s.Standing == string(protocol.StandingNew) && s.Err == nil && inUse != nil {
+		if s.Standing == backend.StandingNew && s.Err == nil && inUse != nil {
 			s.Err = inUse
 		}
 		if out := o.Client.ClockQuarantine(i); s.Err == nil && out != nil {
-			s.Standing = standingQuarantined
+			s.Standing = backend.StandingQuarantined
 			s.Left = out.Left
 			s.Err = out
 		}
@@ -32,8 +32,7 @@ func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 
 // ShowsLoss reports whether the node has restarted or lost data, and does not vote again yet.
 func ShowsLoss(s backend.NodeState) bool {
-	standing := protocol.Standing(s.Standing)
-	return standing == protocol.StandingNew || standing == protocol.StandingQuarantined || standing == protocol.StandingDurable
+	return s.Standing == backend.StandingNew || s.Standing == backend.StandingQuarantined || s.Standing == backend.StandingDurable
 }
 
 // readStates returns the states of all nodes, and changes nothing on them.
@@ -69,22 +68,13 @@ func (o *Operator) sendAll(ctx context.Context, hello func(i int) protocol.Hello
 	clocks := membership.StampOf(replies, o.Wall())
 	states := collect(all, func(r result) backend.NodeState { // now that the others have answered, too
 		describeError(&r.state, o.Reassess(r.state.Err))
-		if r.state.Standing == standingQuarantined && !o.BestEffort {
+		if r.state.Standing == backend.StandingQuarantined && !o.BestEffort {
 			o.describeQuarantine(&r.state, r.reply, clocks)
 		}
 		return r.state
 	})
 	return states, replies
 }
-
-// Values of NodeState.Standing, in addition to those in package protocol.
-const (
-	standingQuarantined = string(protocol.StandingQuarantined)
-	standingUnfit       = "unfit"
-	standingOutdated    = "outdated"
-	standingFenced      = "fenced"
-	standingUnreachable = "unreachable"
-)
 
 // helloAs sends the node a hello with this intent, and returns its state and its reply.
 func (o *Operator) helloAs(ctx context.Context, m *membership.Member, intent protocol.Intent) (backend.NodeState, protocol.HelloReply) {
@@ -121,7 +111,7 @@ func (o *Operator) describeQuarantine(s *backend.NodeState, r protocol.HelloRepl
 	s.Left = q.Left(now)
 	s.Err = o.WhyQuarantined(q, now)
 	if q.Fenced {
-		s.Standing = standingFenced
+		s.Standing = backend.StandingFenced
 		s.Left = 0
 	}
 }
@@ -134,14 +124,14 @@ func describeError(s *backend.NodeState, err error) {
 	}
 	switch {
 	case errors.Is(err, backend.ErrMismatch):
-		s.Standing = string(protocol.StandingMismatch)
+		s.Standing = backend.StandingMismatch
 	case errors.Is(err, backend.ErrUnfit):
-		s.Standing = standingUnfit
+		s.Standing = backend.StandingUnfit
 	case membership.IsOutdated(err):
-		s.Standing = standingOutdated
+		s.Standing = backend.StandingOutdated
 		s.Err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, err)
 	default:
-		s.Standing = standingUnreachable
+		s.Standing = backend.StandingUnreachable
 		s.Err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, err)
 	}
 }

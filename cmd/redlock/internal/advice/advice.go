@@ -125,7 +125,7 @@ func (a Advisor) AfterInit() string {
 func (a Advisor) AfterLoss(nodes []redlock.NodeState, need int) string {
 	var waits []time.Duration
 	for _, n := range nodes {
-		if n.Standing == "quarantined" {
+		if n.Standing == redlock.StandingQuarantined {
 			waits = append(waits, n.Left)
 		}
 	}
