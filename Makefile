@@ -249,7 +249,7 @@ suite-galera: mariadb
 
 # These modules require the oldest versions of their libraries that work. The stores require the oldest
 # without a known advisory.
-ADAPTERS = contrib/goredis contrib/gocron contrib/prometheus
+ADAPTERS = contrib/goredis contrib/gocron contrib/prometheus contrib/otel
 
 # test_oldest tests the modules $(1) with the flags $(2). go.work selects current libraries, so the modules get a
 # workspace of their own. Compiling takes most of the time, so code outside the standard library is not optimised.

@@ -59,6 +59,7 @@
 // Separate modules connect Redlock to other software:
 //   - [example.com/redlock/contrib/goredis] creates a Locker from your go-redis client.
 //   - [example.com/redlock/contrib/prometheus] exports metrics.
+//   - [example.com/redlock/contrib/otel] adds waits and holds to OpenTelemetry traces.
 //   - [example.com/redlock/contrib/cron] runs each tick of a robfig/cron job on one instance.
 //   - [example.com/redlock/contrib/gocron] does the same for gocron.
 //   - [example.com/redlock/cmd/redlock] is the command, for shell scripts and operators.

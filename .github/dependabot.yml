@@ -34,6 +34,7 @@ updates:
       - /
       - /contrib/gocron
       - /contrib/goredis
+      - /contrib/otel
       - /contrib/prometheus
       - /etcd
       - /postgres

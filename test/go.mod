@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	example.com/redlock v0.0.0
 	example.com/redlock/contrib/goredis v0.0.0
+	example.com/redlock/contrib/otel v0.0.0
 	example.com/redlock/contrib/prometheus v0.0.0
 	example.com/redlock/etcd v0.0.0
 	example.com/redlock/postgres v0.0.0
@@ -23,6 +24,9 @@ require (
 	github.com/redis/rueidis v1.0.80
 	go.etcd.io/etcd/api/v3 v3.7.5
 	go.etcd.io/etcd/client/v3 v3.7.5
+	go.opentelemetry.io/otel v1.47.0
+	go.opentelemetry.io/otel/sdk v1.47.0
+	go.opentelemetry.io/otel/trace v1.47.0
 	go.uber.org/goleak v1.3.0
 	go.uber.org/zap v1.28.0
 	golang.org/x/sync v0.25.0
@@ -37,6 +41,8 @@ require (
 	github.com/coreos/go-semver v0.3.1 // indirect
 	github.com/coreos/go-systemd/v22 v22.8.0 // indirect
 	github.com/dustin/go-humanize v1.1.0 // indirect
+	github.com/go-logr/logr v1.4.4 // indirect
+	github.com/go-logr/stdr v1.2.2 // indirect
 	github.com/golang/protobuf v1.5.4 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/grpc-ecosystem/grpc-gateway/v2 v2.35.0 // indirect
@@ -55,6 +61,9 @@ require (
 	github.com/robfig/cron/v3 v3.0.1 // indirect
 	github.com/yuin/gopher-lua v1.1.2 // indirect
 	go.etcd.io/etcd/client/pkg/v3 v3.7.5 // indirect
+	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
+	go.opentelemetry.io/otel/log v1.47.0 // indirect
+	go.opentelemetry.io/otel/metric v1.47.0 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
@@ -71,6 +80,7 @@ require (
 replace (
 	example.com/redlock => ../
 	example.com/redlock/contrib/goredis => ../contrib/goredis
+	example.com/redlock/contrib/otel => ../contrib/otel
 	example.com/redlock/contrib/prometheus => ../contrib/prometheus
 	example.com/redlock/etcd => ../etcd
 	example.com/redlock/postgres => ../postgres

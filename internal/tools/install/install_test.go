@@ -77,7 +77,7 @@ func TestInstall(t *testing.T) {
 
 	// The other platforms differ in nothing but the time that they take.
 	release := []string{"--silent", "release", "VERSION=v0.1.0", "PLATFORMS=linux/" + runtime.GOARCH}
-	if out := must(t, repo, asReleased, "make", release...); !strings.Contains(out, "git push --atomic origin v0.1.0 testkit/v0.1.0 postgres/v0.1.0 etcd/v0.1.0 zookeeper/v0.1.0 contrib/goredis/v0.1.0 contrib/prometheus/v0.1.0 contrib/cron/v0.1.0 contrib/gocron/v0.1.0 cmd/redlock/v0.1.0") {
+	if out := must(t, repo, asReleased, "make", release...); !strings.Contains(out, "git push --atomic origin v0.1.0 testkit/v0.1.0 postgres/v0.1.0 etcd/v0.1.0 zookeeper/v0.1.0 contrib/goredis/v0.1.0 contrib/prometheus/v0.1.0 contrib/otel/v0.1.0 contrib/cron/v0.1.0 contrib/gocron/v0.1.0 cmd/redlock/v0.1.0") {
 		t.Errorf("it does not say how to publish the release:\n%s", out)
 	}
 	if now := must(t, repo, nil, "git", "for-each-ref", "refs/heads"); now != branches {
@@ -114,7 +114,7 @@ func TestInstall(t *testing.T) {
 	if got := must(t, program, settings, "go", "run", "."); got != "holds invoice/42" {
 		t.Errorf("the program printed %q", got)
 	}
-	for _, adapter := range []string{"goredis", "cron", "gocron", "prometheus"} {
+	for _, adapter := range []string{"goredis", "cron", "gocron", "prometheus", "otel"} {
 		must(t, program, settings, "go", "get", modulePath+"/contrib/"+adapter+"@latest")
 		must(t, program, settings, "go", "list", "-deps", modulePath+"/contrib/"+adapter)
 	}

@@ -79,6 +79,7 @@ var mayImport = map[string][]string{
 	"contrib/goredis": append([]string{"internal/shared/private"}, public...), // to unsubscribe at Close
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
+	"contrib/otel":    public,
 	"test/...":        append([]string{"test/...", "internal/testutil/need", "internal/testutil/testaid", "testkit/...", "contrib/prometheus", "postgres", "etcd", "zookeeper"}, public...),
 
 	"contrib/prometheus": public,

@@ -8,4 +8,5 @@ import (
 	_ "github.com/go-co-op/gocron/v2"                  // for contrib/gocron
 	_ "github.com/prometheus/client_golang/prometheus" // for contrib/prometheus
 	_ "github.com/redis/go-redis/v9"                   // for contrib/goredis
+	_ "go.opentelemetry.io/otel"                       // for contrib/otel
 )
