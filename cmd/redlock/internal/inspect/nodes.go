@@ -15,16 +15,14 @@ import (
 
 // CheckUsable returns an error if no lock could be acquired. nodes are those of in.Locker.
 func (in Inspector) CheckUsable(ctx context.Context, nodes []redlock.NodeState) error {
-	if in.Store == store.Redis {
+	if in.Store == store.Redis { // Ping would begin the quarantine of a new server, and we must store nothing
 		return checkQuorum(nodes, in.Needed(len(nodes)))
 	}
 	failed, err := joinErrors(nodes, func(err error) bool { return err != nil })
 	if failed == len(nodes) {
 		return ui.Reword("no lock can be acquired on "+in.Store.String(), err)
 	}
-	// Only the store knows how many of its members it needs, so we ask it about some name.
-	_, err = in.Locker.Inspect(ctx, "status")
-	return err
+	return in.Locker.Ping(ctx) // only the store knows how many of its members it needs
 }
 
 // checkQuorum returns an error if fewer than need nodes vote. Its short text leaves out the errors of
