@@ -35,7 +35,7 @@ type child struct {
 
 // newGuardian starts a guardian. Its first report will be reportReady.
 func newGuardian() (*child, error) {
-	adoptOrphans() // we become their parent if the guardian is killed
+	adoptOrphans() // we inherit the command's processes if the guardian is killed
 	program, err := ownProgram()
 	if err != nil {
 		return nil, err
@@ -60,8 +60,8 @@ func newGuardian() (*child, error) {
 	return &child{guardian: pid, link: link, reports: make(chan report), closed: make(chan struct{})}, nil
 }
 
-// close frees the descriptors and the goroutine of c. A guardian that was not dismissed takes that
-// for the death of redlock, and kills what is left.
+// close frees the descriptors and the goroutine of c. A guardian that was not dismissed then
+// assumes that redlock has died, and kills the remaining processes.
 func (c *child) close() {
 	close(c.closed)
 	c.link.Close()

@@ -225,10 +225,10 @@ func (g *guardian) readControl() int64 {
 }
 
 // checkSuspended continues redlock if one of the suspended processes runs again, or if nothing is
-// left. redlock then renews the lease, stops a command that has none, or exits. The result is the
-// list to check next time.
+// left. redlock then renews the lease, stops the command if the lease is lost, or exits. The result is
+// the list to check next time.
 func (g *guardian) checkSuspended(suspended []process) []process {
-	if slices.ContainsFunc(suspended, process.gone) { // it may have left its work to a child
+	if slices.ContainsFunc(suspended, process.gone) { // it may have forked before it exited
 		suspended = g.command.membersTwice()
 	}
 	if g.over.Load() || slices.ContainsFunc(suspended, continued) {

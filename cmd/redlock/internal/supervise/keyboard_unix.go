@@ -21,7 +21,7 @@ type Keyboard struct {
 	// getsKeys is true if our group began in the foreground, or under another redlock that forwards keys to it. Asking
 	// the terminal after a key is not enough, because the shell takes it back as soon as the job's first process dies.
 	getsKeys bool
-	// witness is in our own group. It tells a key from a signal that a program has sent to redlock alone.
+	// witness is in our own group. It distinguishes a key press from a signal that was sent to redlock alone.
 	witness *witness
 	// pressed is true after any Ctrl-C or Ctrl-\.
 	pressed bool
@@ -96,8 +96,8 @@ func (k *Keyboard) catchStops() {
 	}
 }
 
-// commandEnded forgets the keys that the command has survived or handled, because its exit code is the answer to
-// those. forwarded says whether the signal that has ended the command, if any, has come from us.
+// commandEnded forgets the keys that the command has survived or handled, because its exit code already
+// reflects them. forwarded says whether the signal that has ended the command, if any, has come from us.
 func (k *Keyboard) commandEnded(status unix.WaitStatus, forwarded bool) {
 	if k == nil {
 		return
@@ -139,7 +139,7 @@ func (k *Keyboard) unhandledKey() unix.Signal {
 	if len(k.unhandled) == 0 {
 		return 0
 	}
-	return slices.Min(k.unhandled) // INT goes before QUIT, because more callers stop for it
+	return slices.Min(k.unhandled) // prefer INT to QUIT, because more callers abort on INT
 }
 
 // Pressed reports whether the user has pressed Ctrl-C or Ctrl-\, even if the command has handled it.

@@ -106,7 +106,7 @@ func isExiting(flags, pending string) bool {
 	return bits&(exiting|signaled) != 0 || signals&maskOf(unix.SIGKILL) != 0
 }
 
-// signal sends sig to p, unless its id has passed to another process.
+// signal sends sig to p, unless its id has been reused by another process.
 func (p process) signal(sig unix.Signal) error {
 	fd, openErr := unix.PidfdOpen(p.pid, 0)
 	if openErr == nil {

@@ -32,7 +32,7 @@ func (p process) stopped() bool { return p.state == 'T' || p.state == 't' }
 // ended reports whether p has ended, and its parent has not yet waited for it.
 func (p process) ended() bool { return p.state == 'Z' || p.state == 'X' }
 
-// reread returns p as it is now. It reports false if its id is free, or another process's.
+// reread returns p as it is now. It reports false if its id is unused or has been reused.
 func (p process) reread() (process, bool) {
 	now, ok := readProcess(p.pid)
 	return now, ok && now.start == p.start

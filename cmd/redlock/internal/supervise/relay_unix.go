@@ -37,9 +37,9 @@ type commandKind int
 
 const (
 	ordinary commandKind = iota
-	// interactiveShell keeps the keys to itself.
+	// interactiveShell handles Ctrl-C itself, so its signals are not passed up.
 	interactiveShell
-	// likeTimeout may signal its own group, so only its end shows whether a signal came from a key.
+	// likeTimeout may signal its own group, so only its exit status shows whether a signal came from a key.
 	likeTimeout
 )
 

@@ -21,7 +21,7 @@ const (
 )
 
 // killTimeout is how long KILL may take. It works at once, unless a process is blocked in the kernel,
-// or forks and ends so fast that it is seldom seen. Until this timeout KILL is repeated often.
+// or forks faster than we can list it. Until this timeout, KILL is repeated every pollInterval.
 const killTimeout = 5 * time.Second
 
 // killMargin is how long before the end of the lease KILL is sent.
@@ -83,7 +83,7 @@ func (s *Supervisor) stop(cause error) error {
 	return cause
 }
 
-// reason returns cause without the answers of the nodes.
+// reason shortens cause for the log, by leaving out each node's error.
 func reason(cause error) error {
 	for _, why := range []error{redlock.ErrMaxHold, redlock.ErrLost} {
 		if errors.Is(cause, why) {
@@ -101,7 +101,7 @@ func (s *Supervisor) killTime(cause error) func() time.Time {
 		return earlier(afterGrace, s.job.Lease.Deadline().Add(-killMargin(s.job.Grace)))
 	}
 	if errors.Is(cause, redlock.ErrLost) {
-		// An extension that succeeds after all comes too late for the command.
+		// The command is stopped for good, so a late extension does not postpone KILL.
 		fixed := inTime()
 		return func() time.Time { return fixed }
 	}

@@ -64,10 +64,10 @@ type Supervisor struct {
 // It may be called again after Close.
 func Start(job Job) (*Supervisor, error) {
 	if signal.Ignored(unix.SIGTTOU) {
-		// An earlier Start has done that. The command would inherit an ignored signal, but not a caught one.
+		// An earlier Start has ignored it. Catch it instead, because the command would inherit an ignored signal.
 		signal.Notify(make(chan os.Signal, 1), unix.SIGTTOU)
 	}
-	// A child that is stopped on its way out of our group would miss the CONT of fg, and the fork would never return.
+	// If Ctrl-Z stopped the child just as it left our group, fg would not continue it, and the fork would never return.
 	job.Keyboard.ignoreStops()
 	child, err := newGuardian()
 	job.Keyboard.catchStops()
@@ -234,7 +234,7 @@ func (s *Supervisor) record(r report) {
 
 // handleSignal passes a signal on. An error means that the command must be stopped.
 func (s *Supervisor) handleSignal(sig unix.Signal) error {
-	ended := s.status != nil // and we wait for its background processes
+	ended := s.status != nil // if so, we are waiting for its background processes
 	ending := signals.IsEnding(sig)
 	switch {
 	case sig == unix.SIGCONT:
@@ -257,7 +257,7 @@ func (s *Supervisor) handleSignal(sig unix.Signal) error {
 
 // forward passes one of signals.Ending on to the command.
 func (s *Supervisor) forward(sig unix.Signal) {
-	isMessage := sig == unix.SIGUSR1 || sig == unix.SIGUSR2 // each of these counts
+	isMessage := sig == unix.SIGUSR1 || sig == unix.SIGUSR2 // so a repeat is forwarded too
 	if !isMessage && time.Since(s.forwardedAt[sig]) < repeatWindow {
 		return
 	}

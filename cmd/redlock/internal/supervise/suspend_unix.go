@@ -74,7 +74,7 @@ func stopJobForTerminal() bool {
 	signal.Notify(continued, unix.SIGCONT)
 	defer signal.Stop(continued)
 	_ = unix.Kill(0, unix.SIGTTIN)
-	for range 10 { // a single timer would run out while we are stopped
+	for range 10 { // count short waits, because one long timer could expire while we are stopped
 		select {
 		case <-continued:
 			return true
@@ -100,8 +100,8 @@ func (s *Supervisor) commandStopped() bool {
 	if p, ok := readProcess(s.child.pid); ok {
 		return p.stopped()
 	}
-	// /proc does not show it. Either we know of its end, and only its background processes are to
-	// stop, or it still exists and the guardian's report counts.
+	// /proc does not show it. If it has exited, only its background processes have to be
+	// stopped. If it still exists, we trust the guardian's report that it has stopped.
 	return s.status != nil || s.child.hasGroup()
 }
 
@@ -143,7 +143,7 @@ func (s *Supervisor) resume() error {
 		return err
 	}
 	if s.wantsTerminal || s.tty.isExclusive() {
-		s.lendTerminal() // after fg; after bg it is not ours to give
+		s.lendTerminal() // does nothing after bg, because our job lacks the terminal
 	}
 	s.child.guardUntil(s.job.Lease.Deadline())
 	s.continueTree()
@@ -151,7 +151,7 @@ func (s *Supervisor) resume() error {
 }
 
 // checkLease extends the lease, because it may have been broken meanwhile. If the nodes do not
-// answer, the rest of its validity counts.
+// answer, the lease stays valid until its current deadline.
 func (s *Supervisor) checkLease() error {
 	ctx, cancel := context.WithDeadline(s.job.Lease.Context(), s.stopTime())
 	defer cancel()

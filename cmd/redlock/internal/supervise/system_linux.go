@@ -50,7 +50,7 @@ func raise(sig unix.Signal) {
 // dieOf ends this process by the default action of sig. It returns in process 1, which is immune to that.
 // signal.Reset would not do, because Go answers QUIT with a stack trace and exit code 2.
 func dieOf(sig unix.Signal) {
-	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // our core would have passwords, and replace the command's
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // our core dump would hold passwords, and overwrite the command's
 	var defaultAction [8]uint64                      // a struct sigaction, whose layout varies, with SIG_DFL and no flags
 	maskSize := uintptr(8)
 	if strings.HasPrefix(runtime.GOARCH, "mips") {

@@ -13,7 +13,7 @@ import (
 type terminal struct {
 	file *os.File
 	fd   int
-	// job is our process group, which the shell above takes for the whole job.
+	// job is our process group, which the calling shell regards as the whole job.
 	job int
 	// exclusive is true if standard input and output are both the terminal. The job is then not a pipeline, so the
 	// command may have the terminal from the start. In a pipeline another process may need it, such as a pager, and
@@ -96,7 +96,7 @@ func (t *terminal) give(group int) bool {
 }
 
 // takeBack puts our job back into the foreground, and reports whether it did. It does so only if
-// group has the terminal, or a group that is gone, which was one of the command's own jobs.
+// the terminal belongs to group, or to a group that no longer exists, such as one of the command's own jobs.
 func (t *terminal) takeBack(group int) bool {
 	if t == nil || !t.lent {
 		return false

@@ -25,7 +25,7 @@ func (t *processTree) members() []process {
 		return nil
 	}
 	if root, ok := readProcess(t.root); !ok || root.start > t.since {
-		return nil // the guardian has ended, and its id may be another process's
+		return nil // the guardian has ended, and its id may have been reused
 	}
 	children := map[int][]process{}
 	outsiders := map[int]int{} // by process group, the members not found in the tree

@@ -36,8 +36,8 @@ func (t *processTree) setCommand(pid int) {
 	t.hasGroup, t.close = watchGroup(pid)
 }
 
-// membersTwice lists the members two times over. One list misses a process whose parent ends while
-// the list is made.
+// membersTwice combines two scans of the tree, because a single scan misses a process whose parent
+// exits during it.
 func (t *processTree) membersTwice() []process { return slices.Concat(t.members(), t.members()) }
 
 // scope is the part of a tree that a signal goes to.
@@ -118,7 +118,7 @@ func signalMember(p process, sig unix.Signal, sentToGroup bool) error {
 // signalMain is signal for the command alone.
 func (t *processTree) signalMain(sig unix.Signal) (refused []process) {
 	if !t.hasGroup() {
-		return nil // its id may be another process's by now
+		return nil // its id may have been reused
 	}
 	err := unix.Kill(t.pid, sig)
 	if err != unix.EPERM {

@@ -54,8 +54,8 @@ func RunWitness(args []string) {
 			os.Exit(0)
 		}
 		if group != 0 {
-			// A key can follow the TERM that redlock forwards. In redlock's own group, TERM must end the witness,
-			// which passes for a leftover of the command if the guardian is killed.
+			// Survive a TERM that redlock forwards, because Ctrl-C may follow it. In redlock's own group TERM
+			// must still work: if the guardian is killed, that witness is mistaken for one of the command's processes.
 			signal.Ignore(unix.SIGTERM)
 			_ = unix.Setpgid(0, int(group)) // fails if the command has ended already
 		}
