@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/internal/shared/wait"
 	"golang.org/x/sys/unix"
 )
 
@@ -173,12 +172,14 @@ func (c *child) watchOrphans() {
 		return
 	}
 	const maxInterval = 100 * time.Millisecond // reading /proc takes milliseconds
-	for polls := 0; orphans.hasGroup() || len(orphans.membersTwice()) > 0; polls++ {
+	interval := pollInterval
+	for orphans.hasGroup() || len(orphans.membersTwice()) > 0 {
 		select {
-		case <-time.After(wait.Backoff(polls, pollInterval, maxInterval)):
+		case <-time.After(interval):
 		case <-c.closed:
 			return
 		}
+		interval = min(2*interval, maxInterval)
 	}
 	c.deliver(report{Kind: reportAllGone})
 }
