@@ -42,7 +42,9 @@ func waitMessage(s backend.NodeState) string {
 	return "redlock: waiting for a node that does not answer"
 }
 
-func mayRecover(s backend.NodeState) bool { return s.Standing == backend.StandingUnreachable || IsReplica(s.Err) }
+func mayRecover(s backend.NodeState) bool {
+	return s.Standing == backend.StandingUnreachable || IsReplica(s.Err)
+}
 
 func refusesLogin(s backend.NodeState) bool { return errors.Is(s.Err, backend.ErrNotPermitted) }
 
