@@ -11,21 +11,22 @@ import (
 //
 // It is an alias of [backend.Status], which has these fields:
 //
-//	Name      string        // the name of the lock
-//	Held      bool          // one holder has a quorum
-//	Partial   bool          // some nodes have the lock, but no holder has a quorum
-//	Foreign   bool          // the holder does not use this library
-//	Broken    bool          // the lease can no longer be renewed
-//	Kept      bool          // only a minimum hold remains
-//	Owner     string        // the holder's owner label
-//	Readers   int           // the number of shared holders
-//	Token     fence.Token   // the holder's fencing token, or 0 if unknown
-//	Since     time.Time     // roughly when the lock was acquired, if known
-//	Remaining time.Duration // the time until the lock is free unless renewed; -1 for never
-//	NoTTL     bool          // the key never expires on some node
-//	Line      []Waiter      // the first waiters in the queue (Inspect only)
-//	Waiting   int           // the length of the queue (Inspect only)
-//	Votes     []Vote        // each node's answer
+//	Name         string        // the name of the lock
+//	Held         bool          // one holder has a quorum
+//	Partial      bool          // some nodes have the lock, but no holder has a quorum
+//	Foreign      bool          // the holder does not use this library
+//	Broken       bool          // the lease can no longer be renewed
+//	Kept         bool          // only a minimum hold remains
+//	Owner        string        // the holder's owner label
+//	Readers      int           // the number of shared holders
+//	ReaderOwners []string      // the owner labels of up to 16 readers, oldest first; "" if unknown
+//	Token        fence.Token   // the holder's fencing token, or 0 if unknown
+//	Since        time.Time     // roughly when the lock was acquired, if known
+//	Remaining    time.Duration // the time until the lock is free unless renewed; -1 for never
+//	NoTTL        bool          // the key never expires on some node
+//	Line         []Waiter      // the first waiters in the queue (Inspect only)
+//	Waiting      int           // the length of the queue (Inspect only)
+//	Votes        []Vote        // each node's answer
 type Status = backend.Status
 
 // Waiter describes a client in a lock's queue.

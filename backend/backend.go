@@ -158,6 +158,9 @@ type Limits struct {
 	SessionPerTTL bool
 }
 
+// MaxReaderOwners is the largest number of readers that a [Status] names.
+const MaxReaderOwners = 16
+
 // Status describes a lock's holder and its queue.
 type Status struct {
 	Name string
@@ -180,6 +183,10 @@ type Status struct {
 	// exclusive. Owner, Token and Since are empty when there are readers, because each reader has
 	// its own values.
 	Readers int
+	// ReaderOwners has the owner label of each reader, up to MaxReaderOwners, beginning with the
+	// reader that has held the lock longest. A label is empty if it is unknown, as on Redis for a
+	// reader of version 0.6 or earlier. A backend that does not know the labels leaves the list empty.
+	ReaderOwners []string
 	// Token is the holder's fencing token. It is 0 if the holder is foreign or has no token yet, or
 	// if only some nodes store the agreed token.
 	Token fence.Token

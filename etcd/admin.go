@@ -38,8 +38,11 @@ func (s *store) describe(ctx context.Context, queues ...queue) ([]backend.Status
 	statuses := make([]backend.Status, len(queues))
 	for i, q := range queues {
 		statuses[i] = q.status()
-		for _, e := range q.occupants() {
+		for k, e := range q.occupants() {
 			occupants = append(occupants, occupant{queue: i, key: e})
+			if e.kind == kindShared && k < backend.MaxReaderOwners {
+				statuses[i].ReaderOwners = append(statuses[i].ReaderOwners, e.record().Owner)
+			}
 		}
 	}
 	err := parallel(ctx, len(occupants), fanOut, func(ctx context.Context, i int) (err error) {

@@ -2,7 +2,9 @@ package postgres
 
 import (
 	"context"
+	"encoding/hex"
 	"encoding/json"
+	"strconv"
 	"time"
 
 	"example.com/redlock/backend"
@@ -36,17 +38,42 @@ func (h *holder) status() backend.Status {
 	return s
 }
 
+// readerOwners has the owner labels of the oldest readers of each lock, by its name in hexadecimal.
+type readerOwners map[string][][]byte
+
+// readerOwnersSQL returns an SQL expression that decodes into readerOwners, for the rows that meet condition.
+// It is not a function of the schema, so that it also works on schemas that earlier versions have installed.
+func readerOwnersSQL(condition string) string {
+	return "(SELECT json_object_agg(encode(name, 'hex'), owners[1:" + strconv.Itoa(backend.MaxReaderOwners) + "]) FROM (" +
+		"SELECT name, array_agg(encode(owner, 'base64') ORDER BY token) AS owners FROM @.leases " +
+		"WHERE shared AND token > 0 AND expires > now() AND " + condition + " GROUP BY name) AS readers)"
+}
+
+// addTo returns s with the labels of its readers. Those of expired but pinned readers are unknown.
+func (r readerOwners) addTo(s backend.Status) backend.Status {
+	if s.Readers == 0 {
+		return s
+	}
+	s.ReaderOwners = make([]string, min(s.Readers, backend.MaxReaderOwners))
+	known := r[hex.EncodeToString([]byte(s.Name))]
+	for i := range min(len(known), len(s.ReaderOwners)) {
+		s.ReaderOwners[i] = string(known[i])
+	}
+	return s
+}
+
 // peeked is the result of a read-only SQL function, and whether any of the rows concerned may be pinned.
 // Finding pins takes a second statement that writes, so it is only sent if MayHavePins is set.
 type peeked[T any] struct {
-	Result      T    `json:"said"`
-	MayHavePins bool `json:"doubt"`
+	Result       T            `json:"said"`
+	MayHavePins  bool         `json:"doubt"`
+	ReaderOwners readerOwners `json:"readers"`
 }
 
 // peekSQL returns an SQL expression that decodes into a peeked. It calls function, and looks for
-// possible pins among the rows that meet condition.
+// readers and possible pins among the rows that meet condition.
 func peekSQL(function, condition string) string {
-	return "json_build_object('said', " + function + ", " +
+	return "json_build_object('said', " + function + ", 'readers', " + readerOwnersSQL(condition) + ", " +
 		"'doubt', (SELECT true FROM @.leases WHERE " + maybePinned + " AND " + condition + " LIMIT 1))"
 }
 
@@ -80,7 +107,7 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 			found.Holder = &pins[0]
 		}
 	}
-	status := found.Holder.status()
+	status := read.ReaderOwners.addTo(found.Holder.status())
 	status.Waiting = found.Waiting
 	for _, row := range found.Line {
 		waiter := backend.Waiter{Owner: string(row.Owner), Since: row.Since}
@@ -105,7 +132,7 @@ func (s *store) List(ctx context.Context, match func(string) bool) (found []back
 	for _, h := range holders {
 		if name := string(h.Name); !listed[name] && match(name) {
 			listed[name] = true
-			found = append(found, h.status())
+			found = append(found, read.ReaderOwners.addTo(h.status()))
 		}
 	}
 	return found, err

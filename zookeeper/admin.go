@@ -84,6 +84,9 @@ func (s *session) status(l listing, waiters int) (st backend.Status, err error) 
 			continue
 		case e.mode == backend.Shared:
 			st.Readers++
+			if st.Readers <= backend.MaxReaderOwners {
+				st.ReaderOwners = append(st.ReaderOwners, d.owner)
+			}
 		case d.foreign:
 			st.Owner = d.owner
 			st.Since = l.heldSince(d.stat)

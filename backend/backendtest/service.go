@@ -174,6 +174,7 @@ func sharedOrUnsupported(f *fixture) {
 	f.wantHeld(a)
 	f.mustRelease(second)
 	f.mustRelease(f.must(a, f.try()))
+	readersAreNamed(f, a, b)
 }
 
 func (f *fixture) mustBreak(b backend.Backend, now bool) {

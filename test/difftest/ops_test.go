@@ -100,6 +100,7 @@ func (c *comparison) op() protocol.Op {
 		TTL:     pick[int64](c.rnd, 1, 30, 60, 500, 1000, maxTTL),
 		Expires: c.now/1000 + pick[int64](c.rnd, -1, 1, 30, 60, 60, 500, 1000, maxTTL, maxTTL+protocol.ClockSlack+1),
 	}
+	op.NameReaders = c.rnd.IntN(4) > 0
 	if c.rnd.IntN(8) == 0 {
 		op.Kind = pick(c.rnd, protocol.Keep, protocol.Keep, protocol.Copy, protocol.Free, protocol.Free, protocol.Recall)
 	}
@@ -153,6 +154,7 @@ func (c *comparison) noteBranches(op protocol.Op, a protocol.Answer) {
 	c.note("the turn of a reader behind another", a.Ahead > 0 && a.Code == protocol.Turn)
 	c.note("a client that had lapsed", a.Lapsed)
 	c.note("several readers", a.Readers > 1)
+	c.note("readers named", a.Holder == protocol.SharedHolder && a.Owner != "")
 	c.note("a reader behind a writer", frame && op.Mode == protocol.Shared && a.Queued)
 	c.note("a frame that finds a queue", frame && op.Mode == protocol.Exclusive && a.Queued)
 	c.note("a frame for a kept name", a.Kept)

@@ -26,7 +26,7 @@ func (o *Operator) Inspect(ctx context.Context, name string) (backend.Status, er
 
 // Holder returns the holder of a name. It fails unless a quorum of nodes answers.
 func (o *Operator) Holder(ctx context.Context, name string) (backend.Status, error) {
-	views := o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name}))
+	views := o.Client.Execute(ctx, Everywhere(protocol.Op{Kind: protocol.Inspect, Name: name, NameReaders: true}))
 	s, answered := o.status(name, views)
 	if answered < o.Conf.Q {
 		return s, o.Failure("inspect", name, s.Votes, append(wait.Reasons(ctx), backend.ErrNoQuorum)...)

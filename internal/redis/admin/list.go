@@ -144,7 +144,7 @@ func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match
 func (l *listing) inspectBatch(ctx context.Context, names []string, found []backend.Status) []backend.Status {
 	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL}
 	for _, name := range names {
-		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name})
+		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name, NameReaders: true})
 	}
 	sent := l.Clock.Now()
 	l.forEachNode(func(s *listedNode) (err error) {

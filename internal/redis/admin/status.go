@@ -16,7 +16,10 @@ import (
 func (o *Operator) status(name string, views []View) (s backend.Status, answered int) {
 	s = backend.Status{Name: name, Votes: Votes(views)}
 	holders := make(map[string][]View)
-	for _, v := range views {
+	for i, v := range views {
+		if v.Holder == protocol.SharedHolder {
+			s.Votes[i].Owner = "" // it is the list of the readers' labels
+		}
 		switch v.Code {
 		case protocol.Absent:
 			answered++
@@ -44,7 +47,11 @@ func (o *Operator) status(name string, views []View) (s backend.Status, answered
 // describe fills in s for the holder that all of views show. n is the number of all nodes.
 func (o *Operator) describe(s *backend.Status, views []View, n int) {
 	first := slices.MaxFunc(views, func(x, y View) int { return cmp.Compare(x.Token, y.Token) }) // a node may keep an older record
-	s.Owner = first.Owner
+	if first.Holder == protocol.SharedHolder {
+		s.ReaderOwners = readerOwners(views)
+	} else {
+		s.Owner = first.Owner
+	}
 	s.Kept = first.Holder == protocol.KeptHolder
 	s.Foreign = first.Code == protocol.Foreign || first.Code == protocol.WrongType
 	ends := make([]time.Duration, 0, len(views))
@@ -73,6 +80,17 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 	if len(ends) >= blockers {
 		s.Remaining = ends[len(ends)-blockers]
 	}
+}
+
+// readerOwners returns the labels from the node with the most readers, so that they agree with
+// Status.Readers. Unknown labels come last, because the age of those readers is unknown too.
+func readerOwners(views []View) []string {
+	fullest := slices.MaxFunc(views, func(x, y View) int {
+		return cmp.Or(cmp.Compare(x.Readers, y.Readers), cmp.Compare(len(x.Owner), len(y.Owner)))
+	})
+	owners := make([]string, min(client.Readers(&fullest.Answer), backend.MaxReaderOwners))
+	copy(owners, protocol.ParseReaderOwners(fullest.Owner))
+	return owners
 }
 
 const (

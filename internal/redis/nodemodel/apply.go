@@ -151,7 +151,7 @@ func (r *run) script() protocol.Answer {
 	case protocol.Break:
 		return r.breakLease()
 	case protocol.Inspect:
-		return r.holder()
+		return r.inspect()
 	case protocol.Enter:
 		return r.enter()
 	case protocol.Keep:
@@ -198,7 +198,7 @@ func (r *run) acquireShared() protocol.Answer {
 	a.Queued = r.writerAhead()
 	a.Kept = r.kept()
 	if !a.Queued && r.vacant(protocol.Shared) {
-		r.addReader(r.op.ID, r.op.Expires)
+		r.addReader(r.op.ID, r.op.Expires, r.op.Owner)
 		a.Code = protocol.Granted
 	}
 	writerMayGo := a.Queued && r.vacant(protocol.Exclusive)
@@ -268,16 +268,17 @@ func (r *run) replace() protocol.Answer {
 		return r.found()
 	}
 	value := r.cutToMaxTTL()
-	mode := protocol.Exclusive
-	end := max(value.Expires, r.op.Expires)
-	if readers := r.readersKey(value); readers != "" {
-		mode = protocol.Shared
-		end = max(int64(r.node.Score(readers, id)), r.op.Expires)
-		r.node.deleteMember(readers, id)
-	} else if value.Expires == 0 {
-		end = 0 // only cutToMaxTTL adds an expiry to a key that has none
+	switch readers := r.readersKey(value); {
+	case readers != "":
+		r.store(r.op.NewID, protocol.Shared, max(int64(r.node.Score(readers, id)), r.op.Expires))
+		if id != r.op.NewID {
+			r.removeReader(readers, id)
+		}
+	case value.Expires == 0: // only cutToMaxTTL adds an expiry to a key that has none
+		r.store(r.op.NewID, protocol.Exclusive, 0)
+	default:
+		r.store(r.op.NewID, protocol.Exclusive, max(value.Expires, r.op.Expires))
 	}
-	r.store(r.op.NewID, mode, end)
 	return r.count(protocol.Granted)
 }
 
@@ -307,6 +308,7 @@ func (r *run) breakLease() protocol.Answer {
 	switch {
 	case r.op.Now:
 		r.node.Delete(r.key)
+		r.node.Delete(r.ownersKey())
 		if readers := r.readersKey(value); readers != "" {
 			r.node.Delete(readers)
 		}

@@ -41,7 +41,7 @@ func (r *run) mistyped() bool {
 // store writes the lease id, with the operation's token and owner.
 func (r *run) store(id string, mode protocol.Mode, end int64) {
 	if mode == protocol.Shared {
-		r.addReader(id, end)
+		r.addReader(id, end, r.op.Owner)
 		return
 	}
 	r.node.Set(r.key, Value{Text: leaseText(id, r.op.Token, r.op.Owner), Expires: end})
@@ -52,7 +52,7 @@ func (r *run) prolong(id string, end int64) {
 	value, _ := r.value()
 	switch {
 	case value.Text == protocol.SharedHolder:
-		r.addReader(id, end)
+		r.addReader(id, end, "")
 	case value.Expires != 0 && end > value.Expires:
 		r.node.Set(r.key, Value{Text: value.Text, Expires: end})
 	}

@@ -21,14 +21,19 @@ func (r *run) readersKey(value Value) string {
 	return ""
 }
 
-// addReader adds the reader id, or extends its lease, so that it lasts at least until end.
-func (r *run) addReader(id string, end int64) {
+// addReader adds the reader id, or extends its lease, so that it lasts at least until end. It stores
+// owner unless that is empty.
+func (r *run) addReader(id string, end int64, owner string) {
 	readers := r.call.Keys.Readers(r.op.Name)
 	if _, held := r.value(); !held {
 		r.node.Delete(readers) // earlier readers lost the lock when its key disappeared
+		r.node.Delete(r.ownersKey())
 		r.node.Set(r.key, Value{Text: protocol.SharedHolder})
 	}
 	r.node.SetScore(readers, id, max(r.node.Score(readers, id), uint64(end)))
+	if owner != "" {
+		r.storeOwner(readers, id, owner)
+	}
 	r.expireWithLastReader(readers)
 }
 
@@ -37,6 +42,7 @@ func (r *run) removeReader(readers, id string) bool {
 	r.node.expire(readers, r.now)
 	isReader := r.node.deleteMember(readers, id)
 	if isReader {
+		r.forgetOwner(id)
 		r.expireWithLastReader(readers)
 	}
 	return isReader
@@ -44,10 +50,14 @@ func (r *run) removeReader(readers, id string) bool {
 
 // expireWithLastReader removes expired readers, and makes the lock expire with the last reader.
 func (r *run) expireWithLastReader(readers string) {
+	for _, expired := range r.node.ordered(readers)[:r.node.rank(readers, "", uint64(r.ms()))] {
+		r.forgetOwner(expired)
+	}
 	r.node.deleteBelow(readers, uint64(r.ms()))
 	ids := r.node.ordered(readers)
 	if len(ids) == 0 {
 		r.node.Delete(r.key)
+		r.node.Delete(r.ownersKey())
 		return
 	}
 	value, _ := r.value()
@@ -55,6 +65,7 @@ func (r *run) expireWithLastReader(readers string) {
 	value.Expires = max(int64(r.node.Score(readers, ids[len(ids)-1])), r.ms()+1)
 	r.node.Set(r.key, value)
 	r.node.SetExpiry(readers, value.Expires)
+	r.node.SetExpiry(r.ownersKey(), value.Expires)
 }
 
 // countReaders returns how many readers have not expired.
@@ -68,4 +79,5 @@ func (r *run) cutReaders(readers string, end int64) {
 		r.node.SetScore(readers, id, min(r.node.Score(readers, id), uint64(end)))
 	}
 	r.node.SetExpiry(readers, end)
+	r.node.SetExpiry(r.ownersKey(), end)
 }

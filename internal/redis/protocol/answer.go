@@ -91,7 +91,8 @@ type Answer struct {
 
 	// Holder (Held, Broken) is the id of the lease, or (Foreign) the SHA-1 of the value.
 	Holder string
-	// Owner and Token (Held, Broken) are what the lease has stored.
+	// Owner and Token (Held, Broken) are what the lease has stored. Readers have neither, but with
+	// Op.NameReaders, Owner lists their labels. A separate field would enlarge every answer.
 	Owner string
 	Token uint64
 	// Remaining (Held, Broken, Foreign) is in milliseconds, -1 if the key never expires.

@@ -14,6 +14,8 @@ import (
 //	{n}              expiring string: the lease, "[~broken ]<id>:<token>[ <owner>]", or "~readers" until
 //	                 the last shared lease ends. A value in any other format is never changed.
 //	{n}:shared       zset: the shared leases, by expiry in ms
+//	{n}:owners       hash: "<token> <owner>" by the id of a shared lease; expires with the last of these leases.
+//	                 Versions up to 0.6 ignore it, so it may lack readers, or have some that are gone.
 //	{n}:queue        zset: "<waiter> <client> <x or s>[ <owner>]", by ticket; expires 3 s after the last Enter
 //	{n}:writers      zset: a copy of the writers' places, which keeps scripts fast in a long queue
 //	{n}:woken        string, for 250 ms: how far readers have been woken, for the same reason
@@ -159,6 +161,9 @@ func (k Keyspace) KeptIndex() string { return k.prefix() + "kept" }
 // Readers is the key of the sorted set of the leases that share a name, by the node's time in
 // milliseconds at which they end.
 func (k Keyspace) Readers(name string) string { return k.base(name) + ":shared" }
+
+// ReaderOwners is the key of the hash that has the owner labels of the leases that share a name.
+func (k Keyspace) ReaderOwners(name string) string { return k.base(name) + ":owners" }
 
 // ReadersV1 is what Readers was in protocol 1.
 func (k Keyspace) ReadersV1(name string) string { return k.base(name) + ":readers" }

@@ -137,6 +137,8 @@ type Op struct {
 	Mode Mode
 	// Now (Break) frees the name at once.
 	Now bool
+	// NameReaders (Inspect) asks for the owner labels of the readers: see ParseReaderOwners.
+	NameReaders bool
 	// Name is the lock's name, any bytes.
 	Name string
 	// ID names a lease: 32 lower-case hexadecimal digits. NewID (Replace) is its successor.

@@ -115,6 +115,9 @@ func (l *lock) status() backend.Status {
 		case e.mode == backend.Shared:
 			s.Held = true
 			s.Readers++
+			if s.Readers <= backend.MaxReaderOwners {
+				s.ReaderOwners = append(s.ReaderOwners, e.owner)
+			}
 			s.Remaining = max(s.Remaining, e.remaining())
 		default:
 			setHolder(e)

@@ -65,7 +65,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"OP_BREAK": opBreak, "OP_BREAK_NOW": opBreakNow, "OP_INSPECT": opInspect, "OP_RECALL": opRecall,
 		"OP_PROBE": opProbe, "OP_PROBE_SHARED": opProbeShared, "OP_ENTER": opEnter, "OP_RAISE": opRaise,
 		"OP_ACQUIRE": opAcquire, "OP_ACQUIRE_SHARED": opAcquireShared, "OP_JOIN": opJoin, "OP_JOIN_SHARED": opJoinShared,
-		"OP_RECLAIM": opReclaim, "OP_RECLAIM_SHARED": opReclaimShared,
+		"OP_RECLAIM": opReclaim, "OP_RECLAIM_SHARED": opReclaimShared, "OP_INSPECT_READERS": opInspectReaders,
 		"OP_REPLACE": opReplace, "OP_KEEP": opKeep, "OP_COPY": opCopy, "OP_FREE": opFree, "OP_TRAILER": opTrailer,
 		"KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged,
 
@@ -83,6 +83,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "WAITER_DIGITS": protocol.WaiterDigits, "ANY_INCARNATION": protocol.AnyIncarnation,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(strconv.FormatInt(protocol.MaxExact, 10)),
 		"CLOCK_SLACK": protocol.ClockSlack, "LONGEST_TTL": protocol.LongestTTL, "QUEUE_TTL": protocol.QueueTTL,
+		"MAX_READER_OWNERS": protocol.MaxReaderOwners, "MAX_READERS_EXAMINED": protocol.MaxReadersExamined,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,
 	}
 	got := assemble("constants").constants

@@ -11,6 +11,7 @@ const (
 	opBreak           = 'b'
 	opBreakNow        = 'B'
 	opInspect         = 'i'
+	opInspectReaders  = 'I'
 	opRecall          = 'q'
 	opProbe           = 'o'
 	opProbeShared     = 'O'
@@ -66,6 +67,8 @@ func letter(op *protocol.Op) byte {
 		return opReleaseAndLeave
 	case op.Kind == protocol.Break && op.Now:
 		return opBreakNow
+	case op.Kind == protocol.Inspect && op.NameReaders:
+		return opInspectReaders
 	}
 	return kindLetters[op.Kind]
 }
@@ -102,7 +105,10 @@ func (e *Encoder) arguments(op *protocol.Op) {
 		e.number(int64(op.Token))
 		e.number(op.TTL)
 		e.word(protocol.Record{Token: op.Token, Owner: op.Owner}.Value())
-	case opAcquireShared, opReleaseAndLeave:
+	case opAcquireShared:
+		e.word(op.Place)
+		e.word(op.Owner)
+	case opReleaseAndLeave:
 		e.word(op.Place)
 	}
 }

@@ -10,13 +10,14 @@ local OP_RELEASE_AND_LEAVE = 'D' -- shard, id, place
 local OP_BREAK = 'b'             -- shard, id
 local OP_BREAK_NOW = 'B'         -- shard, id
 local OP_INSPECT = 'i'           -- shard, id
+local OP_INSPECT_READERS = 'I'   -- shard, id
 local OP_RECALL = 'q'            -- shard, id
 local OP_PROBE = 'o'             -- shard, id
 local OP_PROBE_SHARED = 'O'      -- shard, id
 local OP_ENTER = 'e'             -- shard, place, ticket
 local OP_RAISE = 'r'             -- shard, id, token
 local OP_ACQUIRE = 'a'           -- shard, id, token, expires, value of the lease
-local OP_ACQUIRE_SHARED = 'A'    -- shard, id, token, expires, place
+local OP_ACQUIRE_SHARED = 'A'    -- shard, id, token, expires, place, owner
 local OP_JOIN = 'j'              -- shard, id, token, expires, value of the lease
 local OP_JOIN_SHARED = 'J'       -- shard, id, token, expires, value of the lease
 local OP_RECLAIM = 'l'           -- shard, id, below, expires, value of the lease
@@ -77,6 +78,9 @@ local MAX_DIGITS = 16              -- the length of MAX_EXACT
 local CLOCK_SLACK = 250            -- ms
 local LONGEST_TTL = 86400000       -- ms
 local QUEUE_TTL = 3000             -- ms
+
+local MAX_READER_OWNERS = 16      -- how many readers an answer names
+local MAX_READERS_EXAMINED = 1000 -- among how many it chooses them
 
 -- The key of the guard is "<namespace>:node". string.sub up to here leaves "<namespace>:".
 local END_OF_NAMESPACE = -5

@@ -27,14 +27,14 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
     return CODE_GRANTED, flags
   end
 
-  local function acquireShared(id, expires, place)
+  local function acquireShared(id, expires, place, value)
     if hasWriterAhead(place) then
       return CODE_REFUSED, FLAG_QUEUED
     end
     if not hasRoomForReader() then
       return CODE_REFUSED, NO_FLAGS
     end
-    addReader(id, expires)
+    addReader(id, expires, value)
     return CODE_GRANTED, NO_FLAGS
   end
 
@@ -61,9 +61,10 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
     cutToMaxTTL()
     if readersKey then
       local oldEnd = call('ZSCORE', readersKey, id) + 0
-      addReader(newID, digits(math.max(oldEnd, expires + 0)))
+      addReader(newID, digits(math.max(oldEnd, expires + 0)), value)
       if id ~= newID then
         call('ZREM', readersKey, id)
+        tryCall('HDEL', keyPrefix .. 'owners', id)
       end
     else
       rewriteLease(value)
@@ -78,7 +79,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
     elseif isReader and isBarred(HOLDER_READERS) then
       return CODE_BARRED
     elseif isReader and hasRoomForReader() then
-      addReader(id, expires)
+      addReader(id, expires, value)
     elseif leaseState == CODE_ABSENT then
       call('SET', leaseKey, value, 'PXAT', expires)
     else
@@ -87,7 +88,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
     return CODE_DONE, NO_FLAGS
   end
 
-  function countingOperation(op, id, token, expires, valueOrPlace)
+  function countingOperation(op, id, token, expires, valueOrPlace, readerOwner)
     -- OP_ACQUIRE must act like plain commands, which check nothing first. OP_RAISE has no expiry.
     if op ~= OP_ACQUIRE and op ~= OP_RAISE and now > tonumber(expires) then
       return CODE_STALE
@@ -101,7 +102,7 @@ if find(ops, '[' .. COUNTING_OPS .. ']') then -- other calls save the time to ma
     if op == OP_ACQUIRE then
       answer, flags = acquire(expires, valueOrPlace)
     elseif op == OP_ACQUIRE_SHARED then
-      answer, flags = acquireShared(id, expires, valueOrPlace)
+      answer, flags = acquireShared(id, expires, valueOrPlace, id .. ':' .. token .. ' ' .. readerOwner)
     elseif op == OP_RAISE then
       answer, flags = raise(id, token)
     elseif op == OP_REPLACE then

@@ -5,8 +5,8 @@
 local GUARDED_OPS = OP_EXTEND .. OP_ENTER .. OP_RAISE .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_KEEP .. OP_RECLAIM .. OP_RECLAIM_SHARED
 -- These would let a broken lease continue.
 local BARRABLE_OPS = OP_EXTEND .. OP_JOIN .. OP_JOIN_SHARED .. OP_REPLACE .. OP_RECLAIM .. OP_RECLAIM_SHARED
--- All operations that these two do not list have five arguments.
-local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED
+-- OP_ACQUIRE_SHARED has six arguments, and all other operations that these two do not list have five.
+local OPS_WITH_TWO_ARGS = OP_EXTEND .. OP_RELEASE .. OP_BREAK .. OP_BREAK_NOW .. OP_INSPECT .. OP_INSPECT_READERS .. OP_RECALL .. OP_PROBE .. OP_PROBE_SHARED
 local OPS_WITH_THREE_ARGS = OP_RELEASE_AND_LEAVE .. OP_ENTER .. OP_RAISE
 
 -- Returns the incarnation and the configuration that a guard names, in quarantine or not. Returns nil if
@@ -78,6 +78,8 @@ local function carryOut(op, key, shardOrTTL, ...)
     return probe(op == OP_PROBE_SHARED)
   elseif op == OP_INSPECT then
     return holderAnswer(OR_KEPT, WITHOUT_CUT)
+  elseif op == OP_INSPECT_READERS then
+    return inspectReaders()
   elseif op == OP_RECALL then
     leaseState = CODE_ABSENT -- a recall looks past the lease
     return holderAnswer(OR_KEPT, WITHOUT_CUT)
@@ -97,6 +99,8 @@ for i = #reply + 1, #KEYS - KEY_GUARD do
     argCount = 3
   elseif find(OPS_WITH_TWO_ARGS, op, 1, true) then
     argCount = 2
+  elseif op == OP_ACQUIRE_SHARED then
+    argCount = 6
   end
   -- An operation that fails, fails alone. Its error is a table on some servers, and a string on others.
   local ok, result = pcall(carryOut, op, KEYS[KEY_GUARD + i], unpack(ARGV, firstArg, firstArg + argCount - 1))

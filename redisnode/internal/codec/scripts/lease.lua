@@ -5,6 +5,10 @@
 -- last reader ends, and the readers are in a sorted set by their ends. BROKEN_PREFIX goes before
 -- either.
 --
+-- The hash "owners" has "<token> <owner>" for the id of each reader. It is only for display, so an
+-- error in it never fails an operation. Earlier versions count every member of the sorted set as a
+-- reader, which is why the labels need a key of their own.
+--
 -- The scripts turn text into a number with "+ 0". Some servers write a score with an exponent,
 -- and "+ 0" reads that on all of them, unlike tonumber.
 
@@ -119,37 +123,64 @@ local function owns(id)
   return expires + 0 >= now
 end
 
--- Removes the members of a sorted set whose time is over.
+-- Removes the members of a sorted set whose time is over, and returns them.
 local function removeExpired(key)
-  for _, member in ipairs(call('ZRANGEBYSCORE', key, '-inf', digits(now - 1))) do
+  local expired = call('ZRANGEBYSCORE', key, '-inf', digits(now - 1))
+  for _, member in ipairs(expired) do
     call('ZREM', key, member)
   end
+  return expired
 end
 
 -- Makes a shared name expire with its last reader. Without a reader it is free at once.
 local function expireWithLastReader()
-  removeExpired(readersKey)
+  local ownersKey = keyPrefix .. 'owners'
+  for _, id in ipairs(removeExpired(readersKey)) do
+    tryCall('HDEL', ownersKey, id)
+  end
   local lastEnd = call('ZRANGE', readersKey, '-1', '-1', 'WITHSCORES')[2]
   if lastEnd then
     local left = digits(math.max(lastEnd - now, 1))
     call('PEXPIRE', leaseKey, left)
     call('PEXPIRE', readersKey, left)
+    tryCall('PEXPIRE', ownersKey, left)
   else
-    call('DEL', leaseKey)
+    call('DEL', leaseKey, ownersKey)
     leaseState = CODE_ABSENT
   end
 end
 
--- Lets id share the name until expires at least.
-local function addReader(id, expires)
+-- Stores the entry of a reader in "owners". Earlier versions remove readers but not their entries, so
+-- it deletes such leftovers once there are enough to pay for reading the whole hash.
+local function storeOwner(id, entry)
+  local ownersKey = keyPrefix .. 'owners'
+  local entries = call('HLEN', ownersKey)
+  if entries > 0 and entries >= 2 * call('ZCARD', readersKey) then
+    local fields = call('HGETALL', ownersKey)
+    for i = 1, #fields, 2 do
+      if not call('ZSCORE', readersKey, fields[i]) then
+        call('HDEL', ownersKey, fields[i])
+      end
+    end
+  end
+  call('HSET', ownersKey, id, entry)
+end
+
+-- Lets id share the name until expires at least. value has the form of an exclusive lease, and supplies
+-- the owner. It is nil for an extension.
+local function addReader(id, expires, value)
   if leaseState == CODE_ABSENT then
     call('SET', leaseKey, HOLDER_READERS, 'PXAT', digits(expires + 1))
     leaseState = CODE_HELD
     holder = HOLDER_READERS
     readersKey = keyPrefix .. 'shared'
-    call('DEL', readersKey) -- earlier readers lost the name with its key
+    call('DEL', readersKey, keyPrefix .. 'owners') -- earlier readers lost the name with its key
   end
   call('ZADD', readersKey, 'GT', expires, id)
+  local entry = value and match(value, '^[^:]*:(%d+ .+)')
+  if entry then
+    pcall(storeOwner, id, entry)
+  end
   expireWithLastReader()
 end
 
@@ -188,6 +219,7 @@ local function cutToMaxTTL()
       call('ZADD', readersKey, expires, id)
     end
     call('PEXPIRE', readersKey, ARGV[ARG_MAX_TTL])
+    tryCall('PEXPIRE', keyPrefix .. 'owners', ARGV[ARG_MAX_TTL])
   end
   return maxTTL
 end

@@ -7,6 +7,31 @@ local function holderAnswer(orKept, withoutCut)
   return code .. NUMBERS_NONE .. details
 end
 
+-- An inspection whose answer ends with the owners of the oldest readers: see protocol.ParseReaderOwners.
+local function inspectReaders()
+  local answer = holderAnswer(OR_KEPT, WITHOUT_CUT)
+  if holder ~= HOLDER_READERS then
+    return answer
+  end
+  local ids = call('ZRANGEBYSCORE', readersKey, digits(now), '+inf', 'LIMIT', '0', digits(MAX_READERS_EXAMINED))
+  local entries = #ids > 0 and tryCall('HMGET', keyPrefix .. 'owners', unpack(ids)) or {} -- an error has no entries
+  local readers = {}
+  for i, id in ipairs(ids) do
+    local token, owner = match(entries[i] or '', '^(%d+) (.+)')
+    if token then
+      readers[#readers + 1] = {token = token + 0, id = id, owner = owner}
+    end
+  end
+  table.sort(readers, function(a, b)
+    return a.token < b.token or a.token == b.token and a.id < b.id
+  end)
+  local list = ''
+  for i = 1, math.min(#readers, MAX_READER_OWNERS) do
+    list = list .. #readers[i].owner .. ' ' .. readers[i].owner
+  end
+  return answer .. ' ' .. list
+end
+
 -- Makes a lease that id owns last until expires at least.
 local function extendUntil(id, expires)
   if readersKey then
@@ -44,6 +69,7 @@ local function release(id, place)
   local clearedFrom
   local wasReader = readersKey and call('ZREM', readersKey, id) == 1
   if wasReader then
+    tryCall('HDEL', keyPrefix .. 'owners', id)
     expireWithLastReader()
     if leaseState == CODE_ABSENT and leaseValue == HOLDER_READERS then
       clearedFrom = CLEARED_FOR_NONE -- the name was open to readers before
@@ -103,7 +129,7 @@ local function breakLease(id, atOnce)
   end
   cutToMaxTTL()
   if atOnce then
-    call('DEL', leaseKey, readersKey or leaseKey)
+    call('DEL', leaseKey, readersKey or leaseKey, keyPrefix .. 'owners')
     leaseState = CODE_ABSENT
     pcall(wake, CLEARED_FOR_ALL)
   elseif leaseState == CODE_HELD then

@@ -37,7 +37,7 @@ if find(ops, '[' .. RECLAIM_OPS .. ']') then -- other calls save the time to mak
       readLease()
     end
     if isReader and hasRoomForReader() then
-      addReader(id, expires)
+      addReader(id, expires, value)
     elseif leaseState == CODE_ABSENT then
       call('SET', leaseKey, value, 'PXAT', expires)
     else
