@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
 	"time"
 
 	"example.com/redlock"
@@ -184,6 +185,11 @@ func (a *app) printStatus(st inspect.Lock) error {
 	}
 	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st)); err != nil {
 		return err
+	}
+	for _, reader := range inspect.ReaderNames(st.Status, strconv.Quote) {
+		if _, err := fmt.Fprintf(a.out, "  reader: %s\n", reader); err != nil {
+			return err
+		}
 	}
 	if err := a.printWaiters(st.Line, st.Waiting); err != nil {
 		return err

@@ -27,6 +27,8 @@ type statusLine struct {
 	RemainingMS int64      `json:"remaining_ms"`
 	NoTTL       bool       `json:"no_ttl"`
 	Nodes       []voteLine `json:"nodes"`
+	// ReaderOwners is set only for a shared lock.
+	ReaderOwners []string `json:"reader_owners,omitempty"`
 	// Waiting is the number of waiters, and Line is the front of the queue. list omits both.
 	Waiting *int         `json:"waiting,omitempty"`
 	Line    []waiterLine `json:"line,omitempty"`
@@ -81,6 +83,7 @@ func statusOf(st redlock.Status) statusLine {
 	if st.Kept && st.Held {
 		line.KeptUntil = ui.TimeText(ui.FromNow(st.Remaining))
 	}
+	line.ReaderOwners = st.ReaderOwners
 	line.Since = ui.TimeText(st.Since)
 	for _, v := range st.Votes {
 		line.Nodes = append(line.Nodes, voteLine{

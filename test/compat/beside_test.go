@@ -134,6 +134,15 @@ func (v versions) share(t *testing.T) {
 	if readers := status(t, v.second, "report").Readers; readers != 2 {
 		t.Errorf("%d readers", readers)
 	}
+
+	// Only Redis lacks the owner of the earlier version's reader.
+	want := []string{"ann", "ann"}
+	if strings.HasPrefix(v.url, "redis") {
+		want[1] = ""
+	}
+	if got := status(t, v.client(today(t), v.namespace), "report").ReaderOwners; !slices.Equal(got, want) {
+		t.Errorf("the readers are %q, want %q", got, want)
+	}
 }
 
 func (v versions) passHandles(t *testing.T) {

@@ -31,8 +31,9 @@ type handleJSON struct {
 // statusJSON is what status NAME prints.
 type statusJSON struct {
 	cliproc.Lock
-	RemainingMS int64 `json:"remaining_ms"`
-	Queue       []struct {
+	RemainingMS  int64    `json:"remaining_ms"`
+	ReaderOwners []string `json:"reader_owners"`
+	Queue        []struct {
 		Owner string `json:"owner"`
 	} `json:"line"`
 	Slots []cliproc.Lock `json:"slots"`

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -75,4 +76,20 @@ func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
 		return "lost its data; its quarantine begins when a client next requests a lock"
 	}
 	return "it has no redlock data"
+}
+
+// ReaderNames returns a text for each reader that st names, followed by the number of other readers.
+// escape makes an owner label safe to show.
+func ReaderNames(st redlock.Status, escape func(string) string) (names []string) {
+	for _, owner := range st.ReaderOwners {
+		if owner == "" {
+			names = append(names, "unknown")
+		} else {
+			names = append(names, escape(owner))
+		}
+	}
+	if more := st.Readers - len(names); more > 0 {
+		names = append(names, fmt.Sprintf("and %d more", more))
+	}
+	return names
 }

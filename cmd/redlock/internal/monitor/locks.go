@@ -68,11 +68,12 @@ type lock struct {
 	// searchText has all that the filter searches, in lower case.
 	searchText string
 
-	Name   string
-	Holder string
-	Token  string
-	State  string
-	Notes  []string
+	Name    string
+	Holder  string
+	Readers []string
+	Token   string
+	State   string
+	Notes   []string
 }
 
 // matches reports whether the lock passes filter, which is in lower case.
@@ -142,6 +143,7 @@ func (m *Monitor) describe(st inspect.Lock) *lock {
 		subject: subjectOf(st.Status),
 		Name:    ui.Printable(st.Name),
 		Holder:  ui.HolderName(ui.Escape(st.Owner), st.Readers),
+		Readers: inspect.ReaderNames(st.Status, ui.Escape),
 	}
 	l.longLived = m.longLived.matches(l.name) || m.longLived.matches(l.subject.name)
 	l.State = l.kind.text()
@@ -149,7 +151,7 @@ func (m *Monitor) describe(st inspect.Lock) *lock {
 	if st.Token != 0 {
 		l.Token = st.Token.String()
 	}
-	l.searchText = strings.ToLower(strings.Join([]string{l.name, l.Name, l.Holder, l.Token, l.State}, "\n"))
+	l.searchText = strings.ToLower(strings.Join(append([]string{l.name, l.Name, l.Holder, l.Token, l.State}, l.Readers...), "\n"))
 	return l
 }
 
