@@ -152,7 +152,7 @@ func TestMonitorCountsMembers(t *testing.T) {
 	c, err := etcdserver.Start(t.Context(), 3)
 	stopAtEnd(t, c, err)
 	m := startMonitor(t, testStore{url: c.URL()}.env())
-	m.await("", "Locks can be acquired. 1 more member may fail.")
+	m.await("", "Locks can be acquired. The store tolerates 1 member failure.")
 	leader, err := c.Leader(t.Context())
 	must(t, err)
 	must(t, c.Members[(leader+1)%3].Kill())
@@ -198,7 +198,7 @@ func TestMonitorKnowsBestEffort(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
 	startMonitor(t, env).await("", "No lock can be acquired.", "redlock init")
-	startMonitor(t, env, "--best-effort").await("", "Locks can be acquired. 1 more node may fail.", "This is best effort", examined)
+	startMonitor(t, env, "--best-effort").await("", "Locks can be acquired. The store tolerates 1 node failure.", "This is best effort", examined)
 }
 
 func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {

@@ -79,7 +79,7 @@ func pageOfNamesAndNodes(t *testing.T) {
 	b := startBrowser(t)
 	b.emulate(1200, "light")
 	b.open(m.url)
-	b.awaitText("h1", "Locks can be acquired. 1 more node may fail.")
+	b.awaitText("h1", "Locks can be acquired. The store tolerates 1 node failure.")
 
 	w.acquire(t, markup+"later", "erin") // a refresh brings this one
 	for _, text := range []string{markup + "later", "<b>ann</b>", "<i>dora</i>", `"bell\a\u202egpj.exe\xff"`} {

@@ -124,7 +124,7 @@ func TestASlowListIsRare(t *testing.T) {
 			f.want("/", "There is no node to spare.")
 			f.Nodes[0].Down(false)
 			time.Sleep(soon)
-			f.want("/", "1 more node may fail.")
+			f.want("/", "The store tolerates 1 node failure.")
 		}
 		f.want("/", "Reading it took 10s")
 		most := int64(time.Since(began)/(10*scan)) + 2 // the first slow list may have been a stall

@@ -125,7 +125,7 @@ func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
 	if m.advisor.Config.BestEffort {
 		v.Details = append(v.Details, "This is best effort: a node votes even if it has forgotten locks.")
 	}
-	v.Headline = outageText(len(working), all, "nodes") + spareText(v.spare, all, noun)
+	v.Headline = outageText(len(working), all, "nodes") + spareText(v.spare, len(working), all, noun)
 	return v
 }
 
@@ -164,7 +164,7 @@ func (m *Monitor) ensembleMargin(working, named int) verdict {
 	case named > 1:
 		v.Details = append(v.Details, "The count assumes that these are exactly the voting members of "+m.inspector.Store.String()+".")
 	}
-	v.Headline = outageText(working, named, "members") + spareText(v.spare, named, "member")
+	v.Headline = outageText(working, named, "members") + spareText(v.spare, working, named, "member")
 	return v
 }
 
@@ -180,16 +180,20 @@ func outageText(working, all int, nouns string) string {
 	}
 }
 
-func spareText(spare, all int, noun string) string {
+func spareText(spare, working, all int, noun string) string {
+	failure := noun + " failure"
+	if working < all {
+		failure = "more " + failure
+	}
 	switch {
 	case spare == spareUnknown:
-		return "It is not known how many more " + noun + "s may fail."
+		return "It is not known how many " + failure + "s the store tolerates."
 	case all == 1:
 		return "They depend on a single server."
 	case spare == 0:
 		return "There is no " + noun + " to spare."
 	case spare == 1:
-		return "1 more " + noun + " may fail."
+		return "The store tolerates 1 " + failure + "."
 	}
-	return fmt.Sprintf("%d more %ss may fail.", spare, noun)
+	return fmt.Sprintf("The store tolerates %d %ss.", spare, failure)
 }

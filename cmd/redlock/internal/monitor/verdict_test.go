@@ -27,8 +27,8 @@ func TestVerdictFollowsTheNodes(t *testing.T) {
 		f.want("/metrics", "-redlock_store_available")
 		f.start()
 		for i, headline := range []string{
-			"2 more nodes may fail.",
-			"1 of 5 nodes is unavailable. 1 more node may fail.",
+			"The store tolerates 2 node failures.",
+			"1 of 5 nodes is unavailable. The store tolerates 1 more node failure.",
 			"2 of 5 nodes are unavailable. There is no node to spare.",
 		} {
 			time.Sleep(soon)
@@ -52,7 +52,7 @@ func TestVerdictReflectsARaisedQuorum(t *testing.T) {
 		f := newFixture(t, 5, redlock.Options{Quorum: 4})
 		f.start()
 		time.Sleep(soon)
-		f.want("/", "1 more node may fail.")
+		f.want("/", "The store tolerates 1 node failure.")
 		f.Nodes[0].Down(true)
 		f.Nodes[1].Down(true)
 		time.Sleep(soon)
@@ -158,13 +158,13 @@ func TestMargins(t *testing.T) {
 		headline string
 	}{
 		{store.Redis, "a", "They depend on a single server."},
-		{store.Redis, "abc", "1 more master may fail."},
+		{store.Redis, "abc", "The store tolerates 1 master failure."},
 		{store.Redis, "abb", "There is no master to spare."},
 		{store.Redis, "ab-", "1 of 3 nodes is unavailable. There is no master to spare."},
-		{store.Redis, "???", "It is not known how many more masters may fail."},
-		{store.Etcd, "abcde", "2 more members may fail."},
-		{store.ZooKeeper, "abcd", "1 more member may fail."},
-		{store.ZooKeeper, "a--", "2 of 3 members are unavailable. It is not known how many more members may fail."},
+		{store.Redis, "???", "It is not known how many master failures the store tolerates."},
+		{store.Etcd, "abcde", "The store tolerates 2 member failures."},
+		{store.ZooKeeper, "abcd", "The store tolerates 1 member failure."},
+		{store.ZooKeeper, "a--", "2 of 3 members are unavailable. It is not known how many more member failures the store tolerates."},
 	} {
 		h := health{run: runSince(time.Now())}
 		for _, server := range strings.Split(c.servers, "") {
