@@ -40,8 +40,9 @@ type Waiter = backend.Waiter
 
 // Inspect returns the holder and the queue of the named lock, as far as a quorum of nodes can tell.
 //
-// On Redis, a Locker that only inspects stores nothing until it has found its own configuration on a node.
-// From then on it starts and ends quarantines like any other client, unless it finds a different one.
+// On Redis, Inspect does not configure new servers, so inspecting with the wrong options does no harm.
+// If the servers already use this Locker's configuration, Inspect may start or end a node's quarantine,
+// as Acquire does.
 func (lk *Locker) Inspect(ctx context.Context, name string) (Status, error) {
 	if err := lk.checkNameOpen(name); err != nil {
 		return Status{}, err
