@@ -64,7 +64,7 @@ func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock 
 		_, _, err := acquire()
 		return err
 	}
-	whole := &Trace{reporter: r, clock: clock, name: name}
+	whole := r.newTrace(context.Background(), name, clock)
 	began := clock.Now()
 	var winner *Part
 	lease, err := whole.wait(began, func(*Trace) (lease backend.Lease, err error) {

@@ -24,7 +24,9 @@ type Clock interface {
 type Trace struct {
 	reporter *Reporter
 	clock    Clock
-	name     string
+	// origin is the time at which clock read zero. Times are derived from it, so that they agree with the durations.
+	origin time.Time
+	name   string
 	// isPart is set for the Trace of a Part, which reports nothing until it is announced.
 	isPart bool
 	// ctx, token and acquiredAt are set before announced, and do not change. ctx is the caller's.
@@ -40,6 +42,10 @@ type Trace struct {
 	earlyEnd *backend.Event
 }
 
+func (r *Reporter) newTrace(ctx context.Context, name string, clock Clock) *Trace {
+	return &Trace{reporter: r, clock: clock, origin: time.Now().Add(-clock.Now().Sub(0)), name: name, ctx: ctx}
+}
+
 // Acquire calls acquire, and tells the Observer when that begins and how it ends. Without an
 // Observer acquire gets a nil Trace. The Observer is not told of a part, unless that comes from Whole.
 //
@@ -52,11 +58,12 @@ func (r *Reporter) Acquire(ctx context.Context, name string, part *Part, clock C
 	}
 	if part != nil && !part.whole {
 		if part.trace == nil {
-			part.trace = &Trace{reporter: r, clock: clock, name: part.Of, isPart: true, ctx: ctx}
+			part.trace = r.newTrace(ctx, part.Of, clock)
+			part.trace.isPart = true
 		}
 		return acquire(part.trace)
 	}
-	t := &Trace{reporter: r, clock: clock, name: name, ctx: ctx}
+	t := r.newTrace(ctx, name, clock)
 	began := clock.Now()
 	lease, err := t.wait(began, acquire)
 	if err != nil {
@@ -71,7 +78,8 @@ func (t *Trace) wait(began monotime.Instant, acquire func(*Trace) (backend.Lease
 	err = errAborted
 	defer func() {
 		if err != nil {
-			t.reporter.observer(t.describe(backend.Event{Kind: backend.EventAcquireFailed, Took: t.clock.Now().Sub(began), Err: err}))
+			now := t.clock.Now()
+			t.reporter.observer(t.describe(backend.Event{Kind: backend.EventAcquireFailed, Took: now.Sub(began), Err: err}, now))
 		}
 	}()
 	t.reporter.observer(backend.Event{Kind: backend.EventAcquiring, Name: t.name})
@@ -89,7 +97,7 @@ func (t *Trace) announce(began monotime.Instant, lease backend.Lease) {
 			_ = lease.Release(context.Background()) // EventReleased has the error
 		}
 	}()
-	t.reporter.observer(t.describe(backend.Event{Kind: backend.EventAcquired, Took: t.acquiredAt.Sub(began)}))
+	t.reporter.observer(t.describe(backend.Event{Kind: backend.EventAcquired, Took: t.acquiredAt.Sub(began)}, t.acquiredAt))
 	returned = true
 }
 
@@ -162,13 +170,14 @@ func (t *Trace) end(e backend.Event, deliver func(backend.Event)) {
 
 // describeEnd completes a lease's final event. Held excludes the time that the release took.
 func (t *Trace) describeEnd(e backend.Event) backend.Event {
-	e.Held = max(t.clock.Now().Sub(t.acquiredAt)-e.Took, 0)
-	return t.describe(e)
+	now := t.clock.Now()
+	e.Held = max(now.Sub(t.acquiredAt)-e.Took, 0)
+	return t.describe(e, now)
 }
 
-// describe completes the event of a wait or a lease that has just ended.
-func (t *Trace) describe(e backend.Event) backend.Event {
-	e.Name, e.Token, e.Context, e.Time = t.name, t.token, t.ctx, time.Now()
+// describe completes the event of a wait or a lease that has ended at the given time.
+func (t *Trace) describe(e backend.Event, at monotime.Instant) backend.Event {
+	e.Name, e.Token, e.Context, e.Time = t.name, t.token, t.ctx, t.origin.Add(at.Sub(0))
 	return e
 }
 
