@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -96,30 +98,17 @@ const closeWorkers = 1024
 
 // releaseAll releases the leases that no running body may rely on. It stops releasing when ctx is done.
 func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context.Context]bool) error {
-	work := make(chan *Lease, len(leases))
-	for l := range leases {
-		if holdingOf(l.ctx).within(running) {
+	list := slices.Collect(maps.Keys(leases))
+	errs := make(chan error, len(list))
+	release := func(i int) {
+		if l := list[i]; ctx.Err() != nil || holdingOf(l.ctx).within(running) {
 			l.held.StopRenewal()
-			continue
+		} else if err := l.Release(ctx); err != nil && !errors.Is(err, ErrLost) {
+			errs <- err
 		}
-		work <- l
 	}
-	close(work)
-	errs := make(chan error, len(work))
 	var wg sync.WaitGroup
-	for range min(closeWorkers, len(work)) {
-		wg.Go(func() {
-			for l := range work {
-				if ctx.Err() != nil {
-					l.held.StopRenewal()
-					continue
-				}
-				if err := l.Release(ctx); err != nil && !errors.Is(err, ErrLost) {
-					errs <- err
-				}
-			}
-		})
-	}
+	wg.Go(func() { wait.Parallel(len(list), closeWorkers, release) })
 	var unfinished error
 	if !wait.Group(ctx, &wg) {
 		unfinished = fmt.Errorf("redlock: close: releases are still in progress: %w", ctx.Err())
