@@ -23,9 +23,6 @@ import (
 // after the TTL. Other leases that the function may rely on are left to expire too: those that it has
 // acquired with its context, and those under whose context Do was called.
 func (lk *Locker) Close(ctx context.Context) error {
-	if lk.cleanup != nil {
-		defer lk.cleanup()
-	}
 	lk.mu.Lock()
 	leases, waits := lk.leases, lk.waits
 	lk.leases = nil

@@ -23,7 +23,6 @@ type Locker struct {
 	owner     string
 	logger    *slog.Logger
 	overload  *overload.Rule
-	cleanup   func() // may be nil: see afterClose
 
 	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
 	ping    *pingCheck                         // nil unless one is running
@@ -41,7 +40,7 @@ func New(b backend.Backend, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	if o.Logger != nil || o.Observer != nil || o.hasBackendField() {
+	if o.Logger != nil || o.Observer != nil || o.Authenticator != nil || o.hasBackendField() {
 		return nil, backend.BadOption("New takes only TTL and Owner: the other options belong to the backend")
 	}
 	return newLocker(b, o)

@@ -3,11 +3,10 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/internal/shared/private"
-	"example.com/redlock/internal/shared/relogin"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 )
@@ -31,23 +30,41 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	nodes, err := openList(ctx, urls, o)
+	shared := &sharedAuthenticator{Authenticator: o.Authenticator}
+	nodes, err := openEach(urls, shared, o.nodeOptions)
 	if err != nil {
 		return nil, err
 	}
-	return newOverNodes(nodes, o)
+	lk, err := newOverNodes(nodes, o)
+	if err == nil {
+		shared.owners.Store(int32(len(urls)))
+	}
+	return lk, err
+}
+
+// sharedAuthenticator is given to the nodes of several URLs, and passes on only the last Close.
+type sharedAuthenticator struct {
+	Authenticator
+	// owners counts the URLs whose nodes are open. If it is never set, the caller keeps the Authenticator.
+	owners atomic.Int32
+}
+
+func (s *sharedAuthenticator) Close() {
+	if s.owners.Add(-1) == 0 {
+		s.Authenticator.Close()
+	}
 }
 
 // OpenNodes is like [Open] for nodes that you have opened yourself, for example with a custom
-// dialer or rotating credentials (see [redisnode.Hooks]). The Locker takes ownership of the nodes,
-// and OpenNodes closes them if it fails. Configure TLS on the nodes, because setting o.TLS causes
-// [ErrBadOption].
+// dialer (see [redisnode.Hooks]). The Locker takes ownership of the nodes, and OpenNodes closes
+// them if it fails. Configure TLS and the Authenticator on the nodes, because setting either in o
+// causes [ErrBadOption].
 func OpenNodes(nodes []*redisnode.Node, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	if o.TLS != nil {
-		return nil, oneline.Join(backend.BadOption("TLS cannot be set here, because the nodes are already open"), closeNodes(nodes))
+	if o.TLS != nil || o.Authenticator != nil {
+		return nil, oneline.Join(backend.BadOption("TLS and Authenticator cannot be set here, because the nodes are already open"), closeNodes(nodes))
 	}
 	return newOverNodes(nodes, o)
 }
@@ -78,16 +95,19 @@ func newBackend(nodes []*redisnode.Node, o *Options) (*quorum.Backend, error) {
 	return b, nil
 }
 
-func openList(ctx context.Context, urls []string, o *Options) ([]*redisnode.Node, error) {
-	return openEach(ctx, urls, func(string) *redisnode.Options { return &redisnode.Options{TLS: o.TLS, BestEffort: o.BestEffort} })
+func (o *Options) nodeOptions(string) redisnode.Options {
+	return redisnode.Options{TLS: o.TLS, BestEffort: o.BestEffort}
 }
 
 // openEach opens the nodes at each URL, with the options for it.
-func openEach(ctx context.Context, urls []string, options func(url string) *redisnode.Options) ([]*redisnode.Node, error) {
-	openAll := private.OpenRedisNodes.(func(string, *redisnode.Options, *relogin.Source) ([]*redisnode.Node, error))
+func openEach(urls []string, shared *sharedAuthenticator, options func(url string) redisnode.Options) ([]*redisnode.Node, error) {
 	var all []*redisnode.Node
 	for i, url := range urls {
-		nodes, err := openAll(url, options(url), relogin.SourceOf(ctx))
+		o := options(url)
+		if shared.Authenticator != nil {
+			o.Authenticator = shared
+		}
+		nodes, err := redisnode.OpenAll(url, &o)
 		if err != nil {
 			return nil, oneline.Join(backend.BadOption("node %d: %v", i+1, err), closeNodes(all))
 		}
@@ -135,16 +155,17 @@ func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []strin
 	if o == nil {
 		o = &Options{}
 	}
-	old, err := openEach(ctx, oldURLs, func(url string) *redisnode.Options {
+	shared := &sharedAuthenticator{Authenticator: o.Authenticator}
+	old, err := openEach(oldURLs, shared, func(url string) redisnode.Options {
 		if redisnode.UsesTLS(url) {
-			return &redisnode.Options{TLS: o.TLS}
+			return redisnode.Options{TLS: o.TLS}
 		}
-		return nil // the change may be the one to TLS
+		return redisnode.Options{} // the change may be the one to TLS
 	})
 	if err != nil {
 		return nil, err
 	}
-	nodes, err := openList(ctx, urls, o)
+	nodes, err := openEach(urls, shared, o.nodeOptions)
 	if err != nil {
 		return nil, oneline.Join(err, closeNodes(old))
 	}

@@ -86,13 +86,15 @@ type Options struct {
 	// The Locker needs no Init and does not send INFO.
 	//
 	// After a restart or a failover, running clients pause for a second (two behind Sentinel) so
-	// that holders can reclaim their locks. Two clients may still hold the same lock for up to one
-	// TTL, for example after a flush or an eviction. The cases are listed in
+	// that holders can reclaim their locks. Two clients may still hold the same lock: for up to a
+	// TTL after a flush or an eviction, and for the whole of a partition that cuts a holder off
+	// together with an old master. The cases are listed in
 	// docs/redis.md#when-best-effort-allows-two-holders. Lease.TokenByClock is always true.
 	//
 	// Any TTL up to 24 h is allowed, unless MaxTTL is set or the nodes were initialised with a
-	// MaxTTL. The Locker records its settings and longest TTL on nodes that were not, so that Init
-	// can refuse to shut it out. Combining BestEffort with CounterOnly causes ErrBadOption.
+	// MaxTTL. On uninitialised nodes, the Locker stores a note of its settings and of the longest TTL
+	// that it uses. A later Init reads the note, and refuses a configuration under which this Locker
+	// could no longer lock. Combining BestEffort with CounterOnly causes ErrBadOption.
 	BestEffort bool
 	// TLS configures the connections to all servers. By default the system's root certificates are
 	// trusted, and no client certificate is sent.
@@ -109,6 +111,9 @@ type Options struct {
 	// host. GetClientCertificate and VerifyConnection are called for each new connection, and
 	// VerifyConnection receives the name being verified.
 	TLS *tls.Config
+	// Authenticator, if not nil, supplies the credentials for each login, in place of those in the
+	// URLs. Setting it for nodes, a pool or a client that you opened yourself causes ErrBadOption.
+	Authenticator Authenticator
 	// Logger receives messages for operators. The default is slog.Default().
 	//
 	// A call without OnWait that has waited for five seconds also logs the reason, once for each
@@ -121,6 +126,32 @@ type Options struct {
 	// Observer, if not nil, is called for every event.
 	Observer Observer
 }
+
+// Authenticator supplies the credentials for each login, and learns of refusals and of Close.
+//
+// It is an alias of [backend.Authenticator], which describes these methods:
+//
+//	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
+//	Close()
+type Authenticator = backend.Authenticator
+
+// Login describes one login to an [Authenticator].
+//
+// It is an alias of [backend.Login], which has these fields:
+//
+//	URL           string      // as given to the Locker, including any password
+//	Address       string      // the server
+//	Sentinel      bool        // the server is a Redis sentinel
+//	Credentials   Credentials // those of the URL
+//	Unverified    bool        // the server will not verify the credentials now
+//	CredentialsIn func(url string) (Credentials, bool)
+type Login = backend.Login
+
+// Credentials is an alias of [backend.Credentials], which has these fields:
+//
+//	User     string
+//	Password string
+type Credentials = backend.Credentials
 
 // Mode selects whether a lease is [Exclusive] or [Shared]. It is an alias of [backend.Mode].
 type Mode = backend.Mode

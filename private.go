@@ -15,7 +15,6 @@ func init() {
 		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
 		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
 	})
-	private.AfterClose = (*Locker).afterClose
 }
 
 // peek returns ErrUnsupported if the backend is no Peeker.
@@ -63,10 +62,6 @@ func (lk *Locker) untilClose(ctx context.Context) (_ context.Context, done func(
 	ctx, pending := lk.beginWait(ctx, new(Lease))
 	return ctx, func() { lk.endWait(pending) }
 }
-
-// afterClose makes f the last step of each Close, because the releases may still need to log in. It must be
-// called before lk is shared.
-func (lk *Locker) afterClose(f func()) { lk.cleanup = f }
 
 // afterEnd calls f once, when l is no longer held in the store as far as this process is concerned. The context
 // of l ends earlier, before the release is sent. l must be a part of a composed call, and f must not block.

@@ -73,6 +73,7 @@ func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 	b := New(s, c)
 	lk, err := redlock.New(b, &redlock.Options{TTL: c.ttl, Owner: c.owner})
 	if err != nil {
+		b.cfg.Authenticator = nil // the caller keeps it
 		return nil, oneline.Join(err, b.Close(context.Background()))
 	}
 	return lk, nil
@@ -132,6 +133,9 @@ func (b *Backend) Close(ctx context.Context) error {
 	}
 	b.markClosed(backend.ErrClosed)
 	err = oneline.Join(err, b.store.Close(ctx))
+	if b.cfg.Authenticator != nil {
+		b.cfg.Authenticator.Close()
+	}
 	b.health.close()
 	b.report.Flush(ctx)
 	return err

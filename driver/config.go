@@ -2,7 +2,9 @@ package driver
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
@@ -11,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/tlshost"
@@ -24,6 +27,9 @@ type Config struct {
 	MaxTTL time.Duration
 	TLS    *tls.Config
 	Logger *slog.Logger
+	// Authenticator may be nil. A store either uses it through [Config.LogIn], or returns ErrBadOption if it is set.
+	// The Backend closes it.
+	Authenticator backend.Authenticator
 	// MaxTries limits how many first tries run at once, and defaults to 64. The same limit applies separately
 	// to retries after an outage, to Inspect and Break together, and to List. Waiters' tries and releases each
 	// have four times the limit, and renewals are unlimited. A store may set MaxTries before it calls New.
@@ -67,6 +73,8 @@ func Configure(o *redlock.Options) (Config, error) {
 		owner:     o.Owner,
 		failFast:  o.FailFast,
 		observer:  o.Observer,
+
+		Authenticator: o.Authenticator,
 	}
 	switch {
 	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly || o.BestEffort:
@@ -77,6 +85,14 @@ func Configure(o *redlock.Options) (Config, error) {
 		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
 	}
 	return c, err
+}
+
+// LogIn calls try with the credentials of the Authenticator, or with l.Credentials if there is none. isRefusal
+// reports whether an error of try means that the server has refused them. LogIn returns nil once a try has
+// succeeded. Otherwise it returns the error of a try unchanged, or an outage if the Authenticator has failed.
+func (c Config) LogIn(ctx context.Context, l backend.Login, isRefusal func(error) bool, try func(backend.Credentials) error) error {
+	// Only the text is kept, because the Authenticator's error may wrap one that seems to come from the store.
+	return login.Run(ctx, c.Authenticator, l, try, isRefusal, func(err error) error { return errors.New(err.Error()) })
 }
 
 // TLSFor returns a copy of config, which may be nil, for the server at host:port. The copy passes the host

@@ -14,7 +14,6 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // targetOf returns the cluster of a client, with the client's settings.
@@ -22,8 +21,8 @@ import (
 // Client.Dial would apply those too, but its connections log in for every stream, at any member, and log a warning for
 // every cancelled request. In clientv3 3.6 it also blocks on a member that is down, if the options include WithBlock.
 func targetOf(client *clientv3.Client, c driver.Config) (t target, err error) {
-	if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil {
-		return t, backend.BadOption("etcd: New needs a client with endpoints, and Options.TLS must be nil because the client's TLS settings apply")
+	if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil || c.Authenticator != nil {
+		return t, backend.BadOption("etcd: New needs a client with endpoints, and Options.TLS and Options.Authenticator must be nil because the client's settings apply")
 	}
 	config, found := fieldOf[clientv3.Config](client, "cfg")
 	if !found {
@@ -42,7 +41,7 @@ func targetOf(client *clientv3.Client, c driver.Config) (t target, err error) {
 	t.dialOptions = append(t.dialOptions, config.DialOptions...)
 	t.identity = func() identity { // like clientv3, it follows changes to these fields
 		token, _ := fieldOf[string](client, "Token") // new in 3.7
-		return identity{relogin.Credentials{User: client.Username, Password: client.Password}, token}
+		return identity{backend.Credentials{User: client.Username, Password: client.Password}, token}
 	}
 	return t, nil
 }

@@ -11,7 +11,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // MinTTL is the shortest supported TTL, because etcd grants no shorter lease by default.
@@ -24,17 +23,7 @@ const MinTTL = 2 * time.Second
 // Use etcds:// for TLS, with Options.TLS or the system's root certificates. All keys begin with the prefix,
 // which defaults to the namespace and a slash.
 func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
-	return newLocker(o, func(c driver.Config) (target, error) {
-		t, err := parseURL(url, c)
-		t.rotation = relogin.SourceOf(ctx).Login(url, func(text string) (relogin.Credentials, string, error) {
-			other, err := parseURL(text, c)
-			if err != nil {
-				return relogin.Credentials{}, "", err
-			}
-			return other.identity().Credentials, other.name + " " + other.prefix, nil
-		})
-		return t, err
-	})
+	return newLocker(o, func(c driver.Config) (target, error) { return parseURL(url, c) })
 }
 
 // New is like [Open], but uses the endpoints, TLS settings, dial options and user or token of client. The Locker makes

@@ -12,7 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/metadata"
 
-	"example.com/redlock/internal/shared/relogin"
+	"example.com/redlock/backend"
 )
 
 const (
@@ -80,15 +80,16 @@ func (c *cluster) authenticate(ctx context.Context, m *member) (token string, er
 		return id.token, nil
 	}
 	isRefusal := func(err error) bool { return errors.Is(err, rpctypes.ErrAuthFailed) }
-	// The members share their users, so they count as one server.
-	err = c.rotation.Do(c.name, id.Credentials, isRefusal, func(as relogin.Credentials) (err error) {
+	login := c.target.login
+	login.Credentials = id.Credentials
+	err = c.config.LogIn(ctx, login, isRefusal, func(as backend.Credentials) (err error) {
 		token, err = m.authenticate(ctx, as)
 		return err
 	})
 	return token, err
 }
 
-func (m *member) authenticate(ctx context.Context, as relogin.Credentials) (string, error) {
+func (m *member) authenticate(ctx context.Context, as backend.Credentials) (string, error) {
 	if as.User == "" || as.Password == "" {
 		return "", nil
 	}

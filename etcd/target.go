@@ -5,7 +5,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"example.com/redlock/internal/shared/relogin"
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
 )
 
 // target says where a cluster is, how to connect to it, and where our keys are in it. It is all that differs between
@@ -17,8 +18,9 @@ type target struct {
 	dialOptions []grpc.DialOption
 	// identity is called for each login.
 	identity func() identity
-	// rotation is nil unless the credentials come from a file that may change.
-	rotation *relogin.Login
+	// config has the Authenticator, and login is what that is told, apart from the credentials.
+	config driver.Config
+	login  backend.Login
 }
 
 // endpoint says how to reach one member.
@@ -31,6 +33,6 @@ type endpoint struct {
 
 // identity is a user with a password, or a token that was issued elsewhere, or empty.
 type identity struct {
-	relogin.Credentials
+	backend.Credentials
 	token string
 }

@@ -11,13 +11,13 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // parseURL never quotes an invalid URL in its errors, because any part of it may belong to a password.
 func parseURL(text string, c driver.Config) (t target, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	scheme = strings.ToLower(scheme)
+	t.config = c
 	switch {
 	case scheme == "etcds":
 		c.TLS = cmp.Or(c.TLS, &tls.Config{})
@@ -55,9 +55,19 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 		t.endpoints = append(t.endpoints, e)
 	}
 	t.identity = func() identity {
-		return identity{Credentials: relogin.Credentials{User: u.User.Username(), Password: password}}
+		return identity{Credentials: backend.Credentials{User: u.User.Username(), Password: password}}
 	}
+	// The members share their users, so they count as one server.
+	t.login = backend.Login{URL: text, Address: strings.Join(addrs, ","), CredentialsIn: t.credentialsIn}
 	return t, err
+}
+
+func (t target) credentialsIn(text string) (backend.Credentials, bool) {
+	other, err := parseURL(text, t.config)
+	if err != nil {
+		return backend.Credentials{}, false
+	}
+	return other.identity().Credentials, other.name == t.name && other.prefix == t.prefix
 }
 
 func parseHosts(list string) (addrs []string, err error) {

@@ -152,7 +152,7 @@ package postgres
 //	  hosts.go         the search for the one primary among several hosts
 //	  connect2.go      the hosts and logins of pgxpool.New2 and stdlib.OpenDB2
 //	  login.go         the choice among the addresses of one host
-//	  relogin.go       new credentials from the configuration file of the command
+//	  authenticator.go the use of Options.Authenticator
 //	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
 //	  suspicion.go     overdue connections, which stay until there is a new one
 //	  aging.go         old connections, which also stay until there is a new one

@@ -185,7 +185,7 @@ func (s setup) open() *redlock.Locker {
 func (s setup) store() (*store, driver.Config) {
 	cfg, err := driver.Configure(&s.options)
 	s.must(err)
-	st, err := openStore(s.url, cfg, nil)
+	st, err := openStore(s.url, cfg)
 	s.must(err)
 	s.Cleanup(func() { s.must(st.Close(context.Background())) })
 	return st, withStoreSettings(cfg)

@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 const (
@@ -23,17 +22,17 @@ const (
 // extraPoolLimits configures the single-connection pools that some stores use for renewals or LISTEN.
 var extraPoolLimits = poolLimits{size: 1, idleTimeout: defaultIdleTimeout}
 
-// openStore returns a store that makes its own connections. file may be nil.
-func openStore(url string, cfg driver.Config, file *relogin.Source) (*store, error) {
+// openStore returns a store that makes its own connections.
+func openStore(url string, cfg driver.Config) (*store, error) {
 	configs, err := parseURLs(url, cfg.TLS)
 	if err != nil {
 		return nil, err
 	}
 	s := newPoolSet()
-	main := s.newURLRoute(configs[0], file.Login(url, credentialsAt(0, cfg.TLS)), poolLimitsOf(configs[0]))
+	main := s.newURLRoute(configs[0], newAuthenticator(cfg, url, configs, 0), poolLimitsOf(configs[0]))
 	r := routes{main: main, renewals: main, direct: main, separateDirect: len(configs) > 1}
 	if r.separateDirect {
-		r.direct = s.newURLRoute(configs[1], file.Login(url, credentialsAt(1, cfg.TLS)), extraPoolLimits)
+		r.direct = s.newURLRoute(configs[1], newAuthenticator(cfg, configs[1].ConnString(), configs, 1), extraPoolLimits)
 	}
 	return newStore(nameOf(configs[0]), cfg, s, r), nil
 }

@@ -9,7 +9,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // Open returns a Locker that manages its own connections to the database at url. Open does not contact the
@@ -28,7 +27,7 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 	if err != nil {
 		return nil, err
 	}
-	s, err := openStore(url, cfg, relogin.SourceOf(ctx))
+	s, err := openStore(url, cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +61,8 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 		return nil, err
 	case pool == nil || direct == nil:
 		return nil, backend.BadOption("the pool is nil")
-	case cfg.TLS != nil:
-		return nil, backend.BadOption("configure TLS on the pool, not in Options.TLS")
+	case cfg.TLS != nil || cfg.Authenticator != nil:
+		return nil, backend.BadOption("configure TLS and credentials on the pool, not in Options.TLS or Options.Authenticator")
 	}
 	return newLocker(poolStore(pool, direct, cfg), cfg)
 }
@@ -91,8 +90,8 @@ func NewDB(db *sql.DB, o *redlock.Options) (*redlock.Locker, error) {
 		return nil, err
 	case db == nil:
 		return nil, backend.BadOption("the database is nil")
-	case cfg.TLS != nil:
-		return nil, backend.BadOption("configure TLS on the sql.DB, not in Options.TLS")
+	case cfg.TLS != nil || cfg.Authenticator != nil:
+		return nil, backend.BadOption("configure TLS and credentials on the sql.DB, not in Options.TLS or Options.Authenticator")
 	}
 	s, err := dbStore(db, cfg)
 	if err != nil {

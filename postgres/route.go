@@ -5,8 +5,6 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // requestKind is what a request is for.
@@ -29,7 +27,7 @@ const answerWait = time.Second
 type route struct {
 	pool      *pool
 	admission *admission
-	login     *relogin.Login // nil unless the credentials may change
+	auth      *authenticator // nil without Options.Authenticator
 }
 
 // request returns the first value of each row that sql returns.
@@ -39,7 +37,7 @@ func (r route) request(ctx context.Context, k requestKind, sql string) ([][]byte
 
 // use is like request, for a statement that depends on the link. Its errors have been through classify.
 func (r route) use(ctx context.Context, k requestKind, statement func(*link) (string, error)) (rows [][]byte, err error) {
-	err = r.login.Request(mayBeDroppedRole, r.pool.invalidate, func() (err error) {
+	err = r.auth.request(ctx, r.pool.invalidate, func() (err error) {
 		rows, err = r.useOnce(ctx, k, statement)
 		return err
 	})

@@ -9,15 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-const (
-	// loginTimeout bounds the login, and the first answer.
-	loginTimeout = time.Second
-	// credentialsTimeout bounds the user's function, which may ask a service for a token.
-	credentialsTimeout = 10 * time.Second
-)
+// loginTimeout bounds the login, and the first answer.
+const loginTimeout = time.Second
 
 // connection is a socket to a server that has accepted the login.
 type connection struct {
@@ -44,18 +41,14 @@ func (c *connection) Close() error {
 }
 
 // connectOnce makes a connection to t and logs in.
-func connectOnce(ctx context.Context, t target) (*connection, error) {
-	current, err := t.withCredentials(ctx)
-	if err != nil {
-		return nil, err
-	}
+func connectOnce(ctx context.Context, t target, as backend.Credentials) (*connection, error) {
 	made := t.dialer.dial(ctx, t)
 	if made.err != nil {
 		return nil, made.handshake.advise(t, made.err)
 	}
 	c := &connection{Conn: made.conn, r: bufio.NewReader(made.conn), address: t.Address, target: t}
 	began := time.Now()
-	if err := c.logIn(ctx, current); err != nil {
+	if err := c.logIn(ctx, t, as); err != nil {
 		c.Close()
 		return nil, made.handshake.advise(t, err)
 	}

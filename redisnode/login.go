@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
@@ -15,19 +16,19 @@ import (
 
 // logIn authenticates, selects the database and asks for the server's run_id. It always waits for a
 // reply, because only a reply proves that the server is reading.
-func (c *connection) logIn(ctx context.Context, t target) error {
-	if t.Password == "" {
+func (c *connection) logIn(ctx context.Context, t target, as backend.Credentials) error {
+	if as.Password == "" {
 		return c.logInWith(ctx, t)
 	}
-	user := cmp.Or(t.User, "default")
+	user := cmp.Or(as.User, "default")
 	if !t.withoutACL || user != "default" {
 		// Unlike AUTH without a user, this also works if the default user needs no password.
-		err := c.logInWith(ctx, t, []string{"AUTH", user, t.Password})
+		err := c.logInWith(ctx, t, []string{"AUTH", user, as.Password})
 		if !errors.Is(err, errLoginRefused) || user != "default" {
 			return err
 		}
 	}
-	return c.logInWith(ctx, t, []string{"AUTH", t.Password})
+	return c.logInWith(ctx, t, []string{"AUTH", as.Password})
 }
 
 func (c *connection) logInWith(ctx context.Context, t target, commands ...[]string) error {

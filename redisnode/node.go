@@ -46,6 +46,8 @@ type Node struct {
 	// Either slot or sentinels finds the server. Both are nil for a server at a fixed address.
 	slot      *slot
 	sentinels *sentinels
+	// closed, unless nil, is the last step of Close.
+	closed func()
 }
 
 // New returns a node that uses conn and takes ownership of it. The name appears in messages and in
@@ -140,6 +142,9 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 
 // Close closes the connection. Calls in flight fail.
 func (n *Node) Close() error {
+	if n.closed != nil {
+		defer n.closed()
+	}
 	if c, ours := n.conn.(*reconn); ours {
 		defer c.target.dialer.cancelOverdue()
 	}

@@ -7,7 +7,7 @@ import (
 	"net"
 	"strconv"
 
-	"example.com/redlock/internal/shared/relogin"
+	"example.com/redlock/backend"
 	"example.com/redlock/redisnode/internal/redisurl"
 )
 
@@ -21,6 +21,9 @@ type Options struct {
 	// BestEffort opens the node for a best-effort client, and a client in checked mode rejects such
 	// a node. New connections then send no INFO and do not need a majority of the sentinels.
 	BestEffort bool
+	// Authenticator, if not nil, supplies the credentials for each login. It is closed with the node,
+	// or with the last of a Cluster's nodes. It cannot be combined with Hooks.Credentials.
+	Authenticator backend.Authenticator
 }
 
 // Hooks holds functions that are called for each new connection, from any goroutine. They are in a
@@ -72,21 +75,29 @@ func Open(rawURL string, o *Options) (*Node, error) {
 // nodes, each on its own hash slot:
 //
 //	redis+cluster://user:password@h1:6379,h2?slots=1000,8500,15500
-func OpenAll(rawURL string, o *Options) ([]*Node, error) { return openAll(rawURL, o, nil) }
-
-// openAll is OpenAll with a source of new credentials, which may be nil.
-func openAll(rawURL string, o *Options, source *relogin.Source) ([]*Node, error) {
+func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	if o == nil {
 		o = &Options{}
+	}
+	if o.Authenticator != nil && o.Hooks != nil && o.Hooks.Credentials != nil {
+		return nil, backend.BadOption("set either Authenticator or Hooks.Credentials")
 	}
 	u, err := redisurl.Parse(rawURL, o.TLS)
 	if err != nil {
 		return nil, err
 	}
 	t := newTarget(u, o)
-	t.follow(source, rawURL, o.TLS)
+	t.login.URL = rawURL
+	nodes := nodesOf(t)
+	if o.Authenticator != nil {
+		closeWithLast(o.Authenticator, nodes)
+	}
+	return nodes, nil
+}
+
+func nodesOf(t target) []*Node {
 	if t.Slots == nil {
-		return []*Node{openServer(t)}, nil
+		return []*Node{openServer(t)}
 	}
 	var nodes []*Node
 	for _, s := range slotsOf(t) {
@@ -97,7 +108,7 @@ func openAll(rawURL string, o *Options, source *relogin.Source) ([]*Node, error)
 		n.slot = s
 		nodes = append(nodes, n)
 	}
-	return nodes, nil
+	return nodes
 }
 
 func openServer(t target) *Node {

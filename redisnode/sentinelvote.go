@@ -37,10 +37,7 @@ type sentinel struct {
 
 func newSentinel(t target) *sentinel {
 	s := &sentinel{bestEffort: t.bestEffort}
-	t.User = t.SentinelUser
-	t.Password = t.SentinelPassword
-	t.login = t.sentinelLogin
-	t.credentials = nil
+	t.login.Sentinel = true
 	t.DB = 0
 	t.bestEffort = true // the login needs no INFO
 	t.urgent = nil      // the other sentinels answer for one that is down

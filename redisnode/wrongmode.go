@@ -22,7 +22,7 @@ func wrongModeError(mode, text string) *protocol.CallError {
 // lack their TLS or credentials. A word follows the URL, so that a colon after the text does not look
 // like part of it.
 func (t target) advice(kind redisurl.Kind, url string) string {
-	if t.dial == nil && t.credentials == nil {
+	if !t.hasHooks {
 		return "so write " + url + " instead"
 	}
 	return "so give it as " + map[redisurl.Kind]string{redisurl.Server: "one server", redisurl.Sentinel: "a sentinel", redisurl.Cluster: "a cluster"}[kind] +

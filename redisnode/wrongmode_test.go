@@ -11,7 +11,7 @@ import (
 
 // The hook may speak TLS, and log in. A URL without both would send the password in plain text.
 func TestAdviceContainsNoURLWithHooks(t *testing.T) {
-	hooked := target{credentials: func(context.Context) (string, string, error) { return "", "", nil }}
+	hooked := newTarget(redisurl.URL{}, &Options{Hooks: &Hooks{Credentials: func(context.Context) (string, string, error) { return "", "", nil }}})
 	if advice := hooked.advice(redisurl.Cluster, hooked.Suggest(redisurl.Cluster, "h:1")); strings.Contains(advice, "://") {
 		t.Error(advice)
 	}

@@ -104,6 +104,7 @@ package zookeeper
 //	Sessions
 //	  pool.go       which session a claim gets
 //	  session.go    one session, from its start to its end
+//	  login.go      the credentials of a session
 //	  user.go       one user of a session; requests with a context
 //	  route.go      the choice of the next member
 //	  dial.go       the dials of members, which may overlap

@@ -9,25 +9,27 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // ensemble has the settings from the URL and the options.
 type ensemble struct {
-	name     string   // without credentials
-	members  []string // host:port
-	tls      *tls.Config
-	login    relogin.Credentials // may be empty
-	rotation *relogin.Login      // nil unless the credentials may change
-	acl      []zk.ACL            // of all nodes that we create: see anchor.go before you change it
-	base     string
-	dialect  *dialect
-	dialer   driver.Dialer
+	name    string   // without credentials
+	members []string // host:port
+	tls     *tls.Config
+	config  driver.Config // for its Authenticator
+	login   backend.Login // its credentials may be empty
+	acl     []zk.ACL      // of all nodes that we create: see anchor.go before you change it
+	base    string
+	dialect *dialect
+	dialer  driver.Dialer
+	// verified is set once the Authenticator has seen its credentials work, until a request is refused.
+	verified atomic.Bool
 }
 
 // We use regular expressions because net/url accepts no list of hosts, and its errors quote passwords.
@@ -49,7 +51,7 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 		return nil, badURL("is not zk[s]://host[:port],...[/base][?names=curator|kazoo]")
 	}
 	scheme, login, hosts, base, names := parts[1], parts[2], parts[3], parts[4], parts[5]
-	e = &ensemble{acl: zk.WorldACL(zk.PermAll), dialect: curator}
+	e = &ensemble{config: cfg, acl: zk.WorldACL(zk.PermAll), dialect: curator}
 	if names == kazoo.name {
 		e.dialect = kazoo
 	}
@@ -63,7 +65,7 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 		if err != nil || strings.Index(login, ":") < 1 {
 			return nil, badURL("needs a percent-encoded user:password before the @")
 		}
-		e.login.User, e.login.Password, _ = strings.Cut(decoded, ":")
+		e.login.Credentials.User, e.login.Credentials.Password, _ = strings.Cut(decoded, ":")
 		e.acl = zk.AuthACL(zk.PermAll)
 	}
 	e.members, err = parseMembers(hosts)
@@ -71,6 +73,9 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 		return nil, err
 	}
 	e.name = strings.Join(e.members, ",")
+	e.login.URL = text
+	e.login.Address = e.name
+	e.login.CredentialsIn = e.credentialsIn
 	e.base, err = url.PathUnescape(strings.TrimSuffix(base, "/"))
 	if e.base == "" || cfg.Namespace != "redlock" {
 		e.base += "/" + cfg.Namespace
@@ -84,16 +89,18 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 	return e, nil
 }
 
-// credentialsParser returns the parser for a rotation. A URL cannot gain a login that way, because the nodes that we
+// credentialsIn is Login.CredentialsIn. A URL that has gained a login does not match, because the nodes that we
 // create would stay open to all clients.
-func credentialsParser(cfg driver.Config) relogin.ParseFunc {
-	return func(text string) (relogin.Credentials, string, error) {
-		e, err := parseURL(text, cfg)
-		if err != nil {
-			return relogin.Credentials{}, "", err
-		}
-		return e.login, fmt.Sprintln(e.name, e.base, e.dialect.name, e.tls != nil, e.acl), nil
+func (e *ensemble) credentialsIn(text string) (backend.Credentials, bool) {
+	other, err := parseURL(text, e.config)
+	if err != nil {
+		return backend.Credentials{}, false
 	}
+	return other.login.Credentials, other.destination() == e.destination()
+}
+
+func (e *ensemble) destination() string {
+	return fmt.Sprintln(e.name, e.base, e.dialect.name, e.tls != nil, e.acl)
 }
 
 func parseMembers(hosts string) (members []string, err error) {

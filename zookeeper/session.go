@@ -13,7 +13,6 @@ import (
 	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 const (
@@ -43,8 +42,9 @@ type session struct {
 
 	verification verification
 
-	loginMu  sync.Mutex // guards loggedIn, and is held during the login
-	loggedIn []relogin.Credentials
+	identities identities
+	// acl replaces that of the ensemble, because the first login may come from an Authenticator.
+	acl []zk.ACL
 
 	mu       sync.Mutex // guards what follows, and sessionUser.watched
 	users    map[*sessionUser]bool
@@ -58,7 +58,7 @@ type session struct {
 func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Duration, supervisor supervisor) (s *session, err error) {
 	timeout := timeoutFor(ttl)
 	s = &session{
-		ensemble: e, ttl: ttl, parked: make(chan struct{}), users: map[*sessionUser]bool{}, watchers: map[string]map[*sessionUser]bool{},
+		ensemble: e, acl: e.acl, ttl: ttl, parked: make(chan struct{}), users: map[*sessionUser]bool{}, watchers: map[string]map[*sessionUser]bool{},
 		workers: make(chan struct{}, fanOut), lastUsed: time.Now(),
 	}
 	s.lifeCtx, s.end = context.WithCancelCause(ctx)
@@ -145,30 +145,4 @@ func (s *session) wake(path string) int {
 		user.notify()
 	}
 	return len(users)
-}
-
-// withLogin runs requests after the login. ZooKeeper accepts any password, so a wrong one shows only when an ACL
-// refuses a request. The requests may then run again with new credentials.
-func (s *session) withLogin(requests func() error) error {
-	isRefusal := func(err error) bool { return errors.Is(err, zk.ErrNoAuth) }
-	return s.rotation.Try(s.name, s.login, isRefusal, func(c relogin.Credentials) error {
-		if err := s.logIn(c); err != nil {
-			return err
-		}
-		return requests()
-	})
-}
-
-// logIn adds c to the session's identities, once. The client repeats them on each new link.
-func (s *session) logIn(c relogin.Credentials) error {
-	s.loginMu.Lock()
-	defer s.loginMu.Unlock()
-	if c.User == "" || slices.Contains(s.loggedIn, c) {
-		return nil
-	}
-	err := s.conn.AddAuth("digest", []byte(c.User+":"+c.Password))
-	if err == nil {
-		s.loggedIn = append(s.loggedIn, c)
-	}
-	return err
 }

@@ -8,7 +8,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // Open returns a Locker for the ensemble at url. Open does not contact the ensemble. o may be nil.
@@ -21,12 +20,13 @@ import (
 // The base is the znode that contains all locks, and its path may have up to 2,048 bytes. It defaults to a
 // slash and the namespace. If you set both a base and a non-default namespace, the namespace is nested
 // inside the base, so its lock "job" is the same lock as "NAMESPACE/job" in the default namespace.
+//
+// The znodes of a session admit only its users, unless the session began without a login.
 func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker, error) {
 	s, cfg, err := newStore(url, o)
 	if err != nil {
 		return nil, err
 	}
-	s.rotation = relogin.SourceOf(ctx).Login(url, credentialsParser(cfg))
 	return driver.NewLocker(s, cfg)
 }
 

@@ -8,7 +8,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/monitor"
-	"example.com/redlock/internal/shared/relogin"
 	"github.com/spf13/cobra"
 )
 
@@ -51,7 +50,7 @@ func (a *app) monitorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return a.withLockerFor(relogin.WithSource(cmd.Context(), source), c, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
+			return a.withLockerFor(cmd.Context(), c, source, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				return a.monitor(ctx, lk, address, longLived)
 			})
 		},

@@ -18,11 +18,11 @@ import (
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/job"
 	"example.com/redlock/cmd/redlock/internal/localnodes"
+	"example.com/redlock/cmd/redlock/internal/relogin"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/etcd"
-	"example.com/redlock/internal/shared/relogin"
 	"example.com/redlock/postgres"
 	"example.com/redlock/zookeeper"
 	"github.com/spf13/cobra"
@@ -34,15 +34,16 @@ func (a *app) withLocker(cmd *cobra.Command, fn func(context.Context, *redlock.L
 	if err != nil {
 		return err
 	}
-	return a.withLockerFor(cmd.Context(), c, fn)
+	return a.withLockerFor(cmd.Context(), c, nil, fn)
 }
 
-// withLockerFor is withLocker for settings that have been loaded.
-func (a *app) withLockerFor(ctx context.Context, c config.Config, fn func(context.Context, *redlock.Locker, config.Config) error) error {
+// withLockerFor is withLocker for settings that have been loaded. source may be nil.
+func (a *app) withLockerFor(ctx context.Context, c config.Config, source *relogin.Source,
+	fn func(context.Context, *redlock.Locker, config.Config) error) error {
 	a.reapZombies()
 	ctx, stop := signals.Context(ctx)
 	defer stop()
-	lk, err := a.open(ctx, c)
+	lk, err := a.open(ctx, c, source)
 	if err != nil {
 		return err
 	}
@@ -100,7 +101,7 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	signals.SurviveBrokenPipes()
 	a.reapZombies()
 
-	lk, done, err := a.jobLocker(relogin.WithSource(cmd.Context(), source), c, f.isDemo())
+	lk, done, err := a.jobLocker(cmd.Context(), c, source, f.isDemo())
 	if err != nil {
 		return err
 	}
@@ -109,8 +110,8 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	return fn(j, cmd.Context())
 }
 
-// open opens the nodes of c. An option that the library refuses is a configuration error here.
-func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error) {
+// open opens the nodes of c. source may be nil. An option that the library refuses is a configuration error here.
+func (a *app) open(ctx context.Context, c config.Config, source *relogin.Source) (*redlock.Locker, error) {
 	if len(c.Nodes) == 0 {
 		return nil, a.noNodes()
 	}
@@ -118,6 +119,9 @@ func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error
 	o, err := c.Options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err
+	}
+	if source != nil {
+		o.Authenticator = source
 	}
 	lk, err := openURLs(ctx, c.Nodes, o)
 	if errors.Is(err, redlock.ErrBadOption) {
@@ -129,7 +133,7 @@ func (a *app) open(ctx context.Context, c config.Config) (*redlock.Locker, error
 // openAndInit opens nodes that this process has just started, and initialises them. It uses force, because a
 // client of earlier nodes on the same ports may already have recorded that they lost their data.
 func (a *app) openAndInit(ctx context.Context, c config.Config) (*redlock.Locker, error) {
-	lk, err := a.open(ctx, c)
+	lk, err := a.open(ctx, c, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -184,11 +188,11 @@ func (a *app) acquirer(lk *redlock.Locker) acquire.Acquirer {
 }
 
 // jobLocker returns the Locker to use, and a function that closes it.
-func (a *app) jobLocker(ctx context.Context, c config.Config, demo bool) (*redlock.Locker, func(), error) {
+func (a *app) jobLocker(ctx context.Context, c config.Config, source *relogin.Source, demo bool) (*redlock.Locker, func(), error) {
 	if demo {
 		return a.demoLocker(ctx, c)
 	}
-	lk, err := a.open(ctx, c)
+	lk, err := a.open(ctx, c, source)
 	if err != nil {
 		return nil, nil, err
 	}

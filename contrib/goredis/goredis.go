@@ -6,14 +6,11 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/redisnode"
 )
 
-var afterClose = private.AfterClose.(func(*redlock.Locker, func()))
-
 // New returns a Locker for the clients' servers, without contacting them. The options may be nil. Leave
-// o.TLS unset, because TLS settings come from the clients.
+// o.TLS and o.Authenticator unset, because TLS settings and credentials come from the clients.
 //
 //   - A client from redis.NewClient is one node, like a redis:// URL. If you pass several, they must
 //     connect to independent servers.
@@ -49,8 +46,10 @@ func openLocker[T any](o *redlock.Options, given []T, read func(T) (source, erro
 	if o.TLS != nil {
 		return nil, fmt.Errorf("redlock: %w: TLS comes from go-redis: set TLSConfig there, and leave Options.TLS nil", redlock.ErrBadOption)
 	}
+	if o.Authenticator != nil {
+		return nil, fmt.Errorf("redlock: %w: credentials come from go-redis: set a provider there, and leave Options.Authenticator nil", redlock.ErrBadOption)
+	}
 	var all []*redisnode.Node
-	var streams []*stream
 	for i, one := range given {
 		var nodes []*redisnode.Node
 		s, err := read(one)
@@ -61,18 +60,6 @@ func openLocker[T any](o *redlock.Options, given []T, read func(T) (source, erro
 			return nil, fmt.Errorf("redlock: %w: go-redis client %d: %w", redlock.ErrBadOption, i+1, err)
 		}
 		all = append(all, nodes...)
-		if s.login.streaming != nil {
-			streams = append(streams, s.login.streaming)
-		}
 	}
-	lk, err := redlock.OpenNodes(all, o)
-	if err != nil {
-		return nil, err
-	}
-	afterClose(lk, func() {
-		for _, s := range streams {
-			s.close()
-		}
-	})
-	return lk, nil
+	return redlock.OpenNodes(all, o)
 }

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+
+	"example.com/redlock"
 )
 
 const defaultUser = "default"
@@ -22,7 +25,7 @@ func (a account) check() error {
 	return nil
 }
 
-// login has the places where go-redis looks for credentials, in its order.
+// login has the places where go-redis looks for credentials, in its order. It is a redlock.Authenticator.
 type login struct {
 	streaming   *stream
 	withContext func(context.Context) (user, password string, err error)
@@ -30,18 +33,29 @@ type login struct {
 	fixed       account
 }
 
-// reader returns the redisnode.Hooks.Credentials of l.
-func (l login) reader() (func(context.Context) (user, password string, err error), error) {
-	if l.streaming == nil && l.withContext == nil && l.provider == nil {
-		err := l.fixed.check()
-		if err != nil {
-			return nil, err
-		}
+// check checks the fixed account, if that is the one in use.
+func (l login) check() error {
+	if l.streaming != nil || l.withContext != nil || l.provider != nil {
+		return nil
 	}
-	return func(ctx context.Context) (string, string, error) {
-		a, err := untilDone(ctx, l.current, func(account) {})
-		return a.user, a.password, cmp.Or(err, a.check())
-	}, nil
+	return l.fixed.check()
+}
+
+func (l login) LogIn(ctx context.Context, server redlock.Login, try func(redlock.Credentials) error) error {
+	if server.Sentinel {
+		return try(server.Credentials)
+	}
+	a, err := untilDone(ctx, l.current, func(account) {})
+	if err := cmp.Or(err, a.check()); err != nil {
+		return fmt.Errorf("goredis: credentials: %w", err)
+	}
+	return try(redlock.Credentials{User: a.user, Password: a.password})
+}
+
+func (l login) Close() {
+	if l.streaming != nil {
+		l.streaming.close()
+	}
 }
 
 func (l login) current(ctx context.Context) (a account, err error) {

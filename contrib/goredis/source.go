@@ -108,11 +108,10 @@ func (s source) open(bestEffort bool) ([]*redisnode.Node, error) {
 	if s.onConnect {
 		return nil, errOnConnect
 	}
-	credentials, err := s.login.reader()
-	if err != nil {
+	if err := s.login.check(); err != nil {
 		return nil, err
 	}
-	o := &redisnode.Options{Hooks: &redisnode.Hooks{Credentials: credentials}, BestEffort: bestEffort}
+	o := &redisnode.Options{Hooks: &redisnode.Hooks{}, Authenticator: s.login, BestEffort: bestEffort}
 	url := s.url
 	switch {
 	case s.dial != nil: // as in go-redis, TLS is its job

@@ -74,6 +74,7 @@ func TestEveryConstructorIsAGoodGuest(t *testing.T) {
 	testaid.Long(t, "holds locks for several TTLs")
 	sideBySide(t, sites, nil, func(t *testing.T, name string, meet func()) {
 		s := sites[name].start(t)
+		t.Run("Authenticator", func(t *testing.T) { checkAuthenticators(t, name, s) })
 		meet() // servers that are starting would starve the holders
 		t.Run("healthy", func(t *testing.T) { holdWhileHealthy(t, name, s) })
 		if s.victim != nil {

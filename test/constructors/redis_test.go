@@ -119,6 +119,6 @@ func redisNew(_ context.Context, a address) (connection, error) {
 		if err != nil {
 			return nil, err
 		}
-		return redlock.New(b, &redlock.Options{TTL: o.TTL})
+		return redlock.New(b, &redlock.Options{TTL: o.TTL, Authenticator: o.Authenticator})
 	}}, nil
 }

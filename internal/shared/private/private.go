@@ -28,10 +28,3 @@ func Set[Locker, Lease, O, F any](m Methods[Locker, Lease, O, F]) { methods = m 
 func Get[Locker, Lease, O, F any]() Methods[Locker, Lease, O, F] {
 	return methods.(Methods[Locker, Lease, O, F])
 }
-
-var (
-	// AfterClose is (*redlock.Locker).afterClose. Released versions of contrib/goredis rely on its type.
-	AfterClose any
-	// OpenRedisNodes is redisnode.openAll.
-	OpenRedisNodes any
-)

@@ -72,11 +72,11 @@ var mayImport = map[string][]string{
 
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
-	"etcd":            store,
-	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/option", "internal/shared/relogin", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
-	"zookeeper":       store,
-	"postgres":        store,
-	"contrib/goredis": append([]string{"internal/shared/private"}, public...), // to unsubscribe at Close
+	"etcd":            public,
+	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/option", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+	"zookeeper":       public,
+	"postgres":        public,
+	"contrib/goredis": public,
 	"contrib/cron":    public,
 	"contrib/gocron":  public,
 	"contrib/otel":    public,
@@ -103,9 +103,6 @@ var public = []string{
 	"backend", "backend/backendtest", "quorum", "redisnode", "memnode", "locktest", "driver",
 	"elect", "semaphore", "every",
 }
-
-// store is what the modules of the stores may import. Packages peek, ping and relogin are not part of the API.
-var store = append([]string{"internal/shared/relogin"}, public...)
 
 func TestImportDirections(t *testing.T) {
 	module := modulePath(t)

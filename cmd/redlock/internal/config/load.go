@@ -6,8 +6,8 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/relogin"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // Loader puts a Config together from its three sources.

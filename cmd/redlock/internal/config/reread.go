@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/environ"
+	"example.com/redlock/cmd/redlock/internal/relogin"
 	"example.com/redlock/internal/shared/option"
-	"example.com/redlock/internal/shared/relogin"
 )
 
 // credentialSource returns the source for c, which was loaded from the file at path. It returns nil unless the nodes

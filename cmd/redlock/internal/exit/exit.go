@@ -14,7 +14,7 @@ import (
 	"syscall"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/relogin"
+	"example.com/redlock/cmd/redlock/internal/relogin"
 )
 
 // These errors originate in the command rather than the library. Test for them with errors.Is.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
-	"example.com/redlock/internal/shared/relogin"
+	"example.com/redlock/cmd/redlock/internal/relogin"
 )
 
 func TestExitCodeOfEveryReason(t *testing.T) {

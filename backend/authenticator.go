@@ -1,0 +1,44 @@
+package backend
+
+import "context"
+
+// Credentials are a user and a password. Either may be empty.
+type Credentials struct{ User, Password string }
+
+// Authenticator supplies the credentials for each login, for example from a secrets manager. It must be safe
+// for concurrent use.
+type Authenticator interface {
+	// LogIn calls try with the credentials for login, and returns its error. If the server refuses them, that
+	// error matches ErrNotPermitted, and LogIn may call try again with others. The calls of try must not overlap
+	// or outlast LogIn. Hold no mutex during try, because it can be slow and can cause other logins.
+	//
+	// An error of LogIn's own counts as an outage, so the Locker retries. It must not contain a secret.
+	// LogIn must return when ctx is done, which takes at most 10 s.
+	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
+	// Close is called once, at the end of the first Locker.Close, after the releases, which may still log in.
+	// It is not called if the Locker cannot be created, or by Reconfigure. An Authenticator that several
+	// Lockers share is closed by each of them.
+	Close()
+}
+
+// Login describes one login to an [Authenticator].
+type Login struct {
+	// URL is the URL that the Locker was given for the server, including any password. For PostgreSQL's
+	// notifications it is derived from the parameter listen, if that is set.
+	URL string
+	// Address is the server's host:port or socket. On etcd and ZooKeeper, whose members share their users, it
+	// lists all members, separated by commas.
+	Address string
+	// Sentinel is set if the server is a Redis sentinel, which has credentials of its own.
+	Sentinel bool
+	// Credentials are the ones that the Locker would use without an Authenticator.
+	Credentials Credentials
+	// Unverified is set if try does not ask the server to verify the credentials, so that its success proves
+	// nothing. This applies to a new ZooKeeper session, and when PostgreSQL has denied a request and the Locker
+	// checks whether the session's credentials are out of date.
+	Unverified bool
+	// CredentialsIn returns the credentials that another URL has for this login. It returns false unless that URL
+	// leads to the same servers in the same way, so that a changed file cannot send a password to the wrong
+	// server. It may be nil if the store has no URLs.
+	CredentialsIn func(url string) (Credentials, bool)
+}

@@ -1,0 +1,80 @@
+package zookeeper
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock/backend"
+)
+
+// identities has the logins of a session. ZooKeeper accepts any password, so a wrong one shows only when an ACL
+// refuses a request.
+type identities struct {
+	// started is set by the first login, which may be anonymous.
+	started atomic.Bool
+
+	mu    sync.Mutex // guards added, and is held during a login
+	added []backend.Credentials
+}
+
+func isRefusal(err error) bool { return errors.Is(err, zk.ErrNoAuth) }
+
+// withLogin runs requests after the login. If they are refused, the Authenticator may run them again.
+func (s *session) withLogin(requests func() error) error {
+	if !s.identities.started.Load() {
+		first := s.login
+		first.Unverified = true
+		if err := s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn); err != nil {
+			return err
+		}
+	}
+	if err := requests(); !isRefusal(err) || s.config.Authenticator == nil {
+		return err
+	}
+	s.verified.Store(false)
+	return s.verifyLogin(requests)
+}
+
+// withVerifiedLogin is withLogin for requests whose success shows that the credentials can lock.
+func (s *session) withVerifiedLogin(requests func() error) error {
+	if s.verified.Load() {
+		return s.withLogin(requests)
+	}
+	return s.verifyLogin(requests)
+}
+
+// verifyLogin runs requests as part of a login, so that the Authenticator learns their result.
+func (s *session) verifyLogin(requests func() error) error {
+	err := s.config.LogIn(s.lifeCtx, s.login, isRefusal, func(c backend.Credentials) error {
+		if err := s.logIn(c); err != nil {
+			return err
+		}
+		return requests()
+	})
+	if err == nil {
+		s.verified.Store(true)
+	}
+	return err
+}
+
+// logIn adds c to the session's identities, once. The client repeats them on each new link.
+func (s *session) logIn(c backend.Credentials) error {
+	ids := &s.identities
+	ids.mu.Lock()
+	defer ids.mu.Unlock()
+	if c.User != "" && !slices.Contains(ids.added, c) {
+		if err := s.conn.AddAuth("digest", []byte(c.User+":"+c.Password)); err != nil {
+			return err
+		}
+		ids.added = append(ids.added, c)
+		if !ids.started.Load() { // no request can be reading the ACL yet
+			s.acl = zk.AuthACL(zk.PermAll)
+		}
+	}
+	ids.started.Store(true)
+	return nil
+}
