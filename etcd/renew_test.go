@@ -14,6 +14,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
 	"example.com/redlock/backend"
@@ -87,9 +88,13 @@ func TestRenewalsAndDropsShareRequests(t *testing.T) {
 	})
 }
 
-// countLeases returns how many of the leases etcd has.
+// countLeases returns how many of the leases etcd has. A member lists them without asking the leader, so a
+// linearizable read first makes that member catch up.
 func (s servers) countLeases(t *testing.T, ids ...int64) (n int) {
-	for _, l := range must(s.client.Leases(testContext(t))).Leases {
+	member := must(clientv3.New(clientv3.Config{Endpoints: s.Addrs()[:1], Logger: zap.NewNop()}))
+	defer member.Close()
+	must(member.Get(testContext(t), "any"))
+	for _, l := range must(member.Leases(testContext(t))).Leases {
 		if slices.Contains(ids, int64(l.ID)) {
 			n++
 		}
