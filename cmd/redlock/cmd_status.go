@@ -186,8 +186,11 @@ func (a *app) printStatus(st inspect.Lock) error {
 	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st)); err != nil {
 		return err
 	}
-	for _, reader := range inspect.ReaderNames(st.Status, strconv.Quote) {
-		if _, err := fmt.Fprintf(a.out, "  reader: %s\n", reader); err != nil {
+	for i, text := range inspect.ReaderNames(st.Status, strconv.Quote) {
+		if i < len(st.ReaderOwners) {
+			text = "reader: " + text
+		}
+		if _, err := fmt.Fprintf(a.out, "  %s\n", text); err != nil {
 			return err
 		}
 	}
