@@ -15,7 +15,7 @@ import (
 func reader(kind protocol.Kind, n int) protocol.Op {
 	return protocol.Op{
 		Kind: kind, Mode: protocol.Shared, Name: "x", ID: fmt.Sprintf("%032x", n), Owner: fmt.Sprint("reader ", n),
-		Token: uint64(n), TTL: maxTTL, Below: maxExact - 1,
+		Token: uint64(n), TTL: time.Minute.Milliseconds(), Below: maxExact - 1,
 	}
 }
 
