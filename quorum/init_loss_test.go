@@ -402,7 +402,7 @@ func TestANewClientRespectsTheRecordOfALoss(t *testing.T) {
 				newcomer := c.open("abc", Config{MaxTTL: 2 * time.Second})
 				c.restartEmpty("abc")
 				lost := time.Now()
-				_ = newcomer.ping(t.Context())
+				_ = newcomer.Ping(t.Context())
 				time.Sleep(test.delay)
 				for _, p := range witness.peers {
 					if !slices.Contains(test.unreached, p.node.Name()) {

@@ -32,7 +32,7 @@ func TestPingVerifiesADurableNode(t *testing.T) {
 			node.Restart(true)
 			b := cluster.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Examine, alter(c.change)) })
 			for _, want := range []error{c.first, c.later} {
-				if err := b.ping(t.Context()); !errors.Is(err, want) {
+				if err := b.Ping(t.Context()); !errors.Is(err, want) {
 					t.Errorf("%s: ping = %v, want %v", name, err, want)
 				}
 				time.Sleep(time.Minute)
@@ -50,7 +50,7 @@ func TestPingEndsTheQuarantineOfASlowNode(t *testing.T) {
 		c.restartEmpty("c")
 		b := c.open("abc", Config{})
 		for range 2 { // the second ping must not cut off the first
-			if err := b.ping(t.Context()); err != nil {
+			if err := b.Ping(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -80,7 +80,7 @@ func TestPingsDoNotPileUpAtASilentNode(t *testing.T) {
 		silent := &silentNode{Node: c.at["c"].Client()}
 		b := c.openNodes(append(c.nodes("ab"), silent), Config{})
 		for range 10 {
-			if err := b.ping(t.Context()); err != nil {
+			if err := b.Ping(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -47,7 +47,7 @@ func (c *memCluster) openMovable() (*Backend, []*movableAddress) {
 // Two addresses swap their servers, the client inspects them, and one swaps back. Both now lead to one server.
 func TestAnInspectionGivesNoServerTwoVotes(t *testing.T) {
 	for name, inspect := range map[string]func(context.Context, *Backend){
-		"Ping":  func(ctx context.Context, b *Backend) { _ = b.ping(ctx) },
+		"Ping":  func(ctx context.Context, b *Backend) { _ = b.Ping(ctx) },
 		"Nodes": func(ctx context.Context, b *Backend) { b.Nodes(ctx) },
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -90,13 +90,13 @@ func TestPingCountsAServerOnce(t *testing.T) {
 		b, addresses := c.openMovable()
 		addresses[1].pointAt(c.nodes[0])
 		c.nodes[2].Down(true)
-		if err := b.ping(t.Context()); !errors.Is(err, backend.ErrNoQuorum) {
+		if err := b.Ping(t.Context()); !errors.Is(err, backend.ErrNoQuorum) {
 			t.Errorf("ping = %v, want ErrNoQuorum", err)
 		}
 		synctest.Wait()
 		c.nodes[0].Restart(false)
 		for range 2 { // at the beginning of the quarantine, and after its time
-			if err := b.ping(t.Context()); err == nil {
+			if err := b.Ping(t.Context()); err == nil {
 				t.Error("ping has succeeded with one server of three")
 			}
 			time.Sleep(time.Minute)
