@@ -330,7 +330,7 @@ func (a *app) printNodes(nodes []redlock.NodeState) error {
 // nodeText describes the state of n, which is one of nodes, in a single line.
 func nodeText(n redlock.NodeState, nodes []redlock.NodeState) string {
 	text := n.Node + " "
-	if n.Durable && n.Standing != "durable" {
+	if n.Durable && n.Standing != redlock.StandingDurable {
 		text += "(durable) "
 	}
 	text += n.Standing // last on the line unless there is a fault, so that scripts can grep for it

@@ -33,7 +33,7 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 		switch {
 		case n.Err != nil:
 			reasons = append(reasons, n.Err)
-		case n.Standing == "new": // the first client to use it puts it in quarantine
+		case n.Standing == redlock.StandingNew: // the first client to use it puts it in quarantine
 			reasons = append(reasons, redlock.ErrQuarantined)
 		}
 	}
@@ -94,7 +94,7 @@ func joinErrors(nodes []redlock.NodeState, match func(error) bool) (int, error) 
 }
 
 // Votes reports whether the node votes. Such a node has forgotten nothing, as far as is known.
-func Votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != "new" }
+func Votes(n redlock.NodeState) bool { return n.Err == nil && n.Standing != redlock.StandingNew }
 
 // UsedWithBestEffort reports whether the node does not vote for us because it serves clients with best effort.
 func UsedWithBestEffort(n redlock.NodeState) bool { return ui.IsBestEffortUse(n.Err) }
@@ -104,5 +104,5 @@ func isEmpty(n redlock.NodeState) bool {
 	if n.HasRecords {
 		return false
 	}
-	return n.Standing == "new" || n.Standing == "quarantined"
+	return n.Standing == redlock.StandingNew || n.Standing == redlock.StandingQuarantined
 }

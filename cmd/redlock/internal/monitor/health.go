@@ -62,7 +62,7 @@ func (m *Monitor) pollHealth(ctx context.Context, before state) {
 // the Locker has seen on the nodes was its own.
 func (m *Monitor) watchQuarantines(ctx context.Context, h health) {
 	restarted := func(n redlock.NodeState) bool {
-		return slices.Contains([]string{"new", "quarantined", "durable", standingReady}, n.Standing)
+		return slices.Contains([]string{redlock.StandingNew, redlock.StandingQuarantined, redlock.StandingDurable, standingReady}, n.Standing)
 	}
 	if m.inspector.Store == store.Redis && slices.ContainsFunc(h.nodes, restarted) {
 		_, _ = m.inspector.Locker.Inspect(ctx, "monitor") // the next poll shows any failure
@@ -79,7 +79,7 @@ func (m *Monitor) quarantineExpired(n redlock.NodeState) bool {
 	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
 	var inUse interface{ Refuses() bool }
 	givesWay := errors.As(n.Err, &inUse) && inUse.Refuses() // to best-effort clients of version 0.5
-	return n.Standing == "quarantined" && n.Left == 0 && timeSuffices && !givesWay
+	return n.Standing == redlock.StandingQuarantined && n.Left == 0 && timeSuffices && !givesWay
 }
 
 // noteChanges fills in the times of changes, from the health of the poll before.
