@@ -1,10 +1,12 @@
 package redlock_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/redisnode"
 )
 
 // keptOpen is an Authenticator that must not be closed.
@@ -18,6 +20,13 @@ func (k keptOpen) Close() { k.t.Error("the Authenticator was closed") }
 func TestReconfigureLeavesTheAuthenticatorOpen(t *testing.T) {
 	o := &redlock.Options{Authenticator: keptOpen{t: t}, Quorum: 2} // fails after the nodes have been opened
 	if _, err := redlock.Reconfigure(t.Context(), []string{"127.0.0.1:1"}, o, []string{"127.0.0.1:2"}); !errors.Is(err, redlock.ErrBadOption) {
+		t.Errorf("got error %v, want ErrBadOption", err)
+	}
+}
+
+func TestNodeRefusesTwoSourcesOfCredentials(t *testing.T) {
+	hooks := &redisnode.Hooks{Credentials: func(context.Context) (string, string, error) { return "", "", nil }}
+	if _, err := redisnode.Open("127.0.0.1:1", &redisnode.Options{Hooks: hooks, Authenticator: keptOpen{t: t}}); !errors.Is(err, redlock.ErrBadOption) {
 		t.Errorf("got error %v, want ErrBadOption", err)
 	}
 }

@@ -20,11 +20,13 @@ type vault struct {
 	passwords []string
 	onClose   func() // may be nil
 	sealed    atomic.Bool
+	logins    atomic.Int32
 	refusals  atomic.Int32
 	closes    atomic.Int32
 }
 
 func (v *vault) LogIn(_ context.Context, login redlock.Login, try func(redlock.Credentials) error) (err error) {
+	v.logins.Add(1)
 	switch {
 	case login.Sentinel:
 		return try(login.Credentials)
@@ -97,6 +99,16 @@ func checkAuthenticator(t *testing.T, c connection) {
 	fixture.Must(t, err)
 	if rotated.refusals.Load() == 0 {
 		t.Error("the Authenticator has not learnt of the refusal")
+	}
+
+	// A secrets manager is not asked for each request.
+	const cycles = 20
+	before := rotated.logins.Load()
+	for range cycles {
+		fixture.Must(t, holder.Do(ctx, "brief", nil, func(context.Context, *redlock.Lease) error { return nil }))
+	}
+	if n := rotated.logins.Load() - before; n >= cycles {
+		t.Errorf("%d calls of LogIn for %d cycles", n, cycles)
 	}
 
 	stranger := open(&vault{passwords: []string{"wrong"}}, redlock.Options{})
