@@ -65,7 +65,7 @@
 //   - [example.com/redlock/cmd/redlock] is the command, for shell scripts and operators.
 //
 // Most applications do not import the remaining packages:
-//   - [example.com/redlock/redisnode] connects to Redis, with a custom dialer or rotating credentials.
+//   - [example.com/redlock/redisnode] connects to Redis, for example with a custom dialer.
 //   - [example.com/redlock/quorum] implements locks on those Redis nodes.
 //   - [example.com/redlock/driver] helps you add another store.
 //   - [example.com/redlock/backend] defines the interface to a store, and the types that
