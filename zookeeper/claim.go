@@ -42,7 +42,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 		c.store.ownPrefixes.Store(prefix, nil)
 	}
 	p := c.place
-	turn, err := callWith(ctx, p.sessionUser, p.withVerifiedLogin, func() (driver.Turn, error) {
+	turn, err := call(ctx, p.sessionUser, func() (driver.Turn, error) {
 		turn, err := p.try()
 		if err == nil {
 			err = c.store.verifyOnce(p)
@@ -54,6 +54,7 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	})
 	if err == nil {
 		c.queued = true
+		p.confirmLogin()
 	}
 	if !c.queued && errors.Is(err, errExpired) {
 		c.forget()
@@ -67,7 +68,10 @@ func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 
 // Renew implements driver.Claim.
 func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
-	lasts, err := callWith(ctx, c.place.sessionUser, c.place.withVerifiedLogin, c.place.renew)
+	lasts, err := call(ctx, c.place.sessionUser, c.place.renew)
+	if err == nil {
+		c.place.confirmLogin()
+	}
 	return lasts, lostIfExpired(err)
 }
 

@@ -28,8 +28,11 @@ type ensemble struct {
 	base    string
 	dialect *dialect
 	dialer  driver.Dialer
-	// verified is set once the Authenticator has seen its credentials work, until a request is refused.
-	verified atomic.Bool
+	// accepted are the credentials that have last overcome a refusal, or nil. Every session adds them, so
+	// that its new nodes admit them.
+	accepted atomic.Pointer[backend.Credentials]
+	// confirmed is set by confirmLogin, until a request is refused.
+	confirmed atomic.Bool
 }
 
 // We use regular expressions because net/url accepts no list of hosts, and its errors quote passwords.

@@ -32,33 +32,33 @@ func (s *session) withLogin(requests func() error) error {
 			return err
 		}
 	}
+	if c := s.accepted.Load(); c != nil {
+		if err := s.logIn(*c); err != nil {
+			return err
+		}
+	}
 	if err := requests(); !isRefusal(err) || s.config.Authenticator == nil {
 		return err
 	}
-	s.verified.Store(false)
-	return s.verifyLogin(requests)
-}
-
-// withVerifiedLogin is withLogin for requests whose success shows that the credentials can lock.
-func (s *session) withVerifiedLogin(requests func() error) error {
-	if s.verified.Load() {
-		return s.withLogin(requests)
-	}
-	return s.verifyLogin(requests)
-}
-
-// verifyLogin runs requests as part of a login, so that the Authenticator learns their result.
-func (s *session) verifyLogin(requests func() error) error {
-	err := s.config.LogIn(s.lifeCtx, s.login, isRefusal, func(c backend.Credentials) error {
-		if err := s.logIn(c); err != nil {
-			return err
+	s.confirmed.Store(false)
+	return s.config.LogIn(s.lifeCtx, s.login, isRefusal, func(c backend.Credentials) error {
+		err := s.logIn(c)
+		if err == nil {
+			err = requests()
 		}
-		return requests()
+		if err == nil {
+			s.accepted.Store(&c)
+		}
+		return err
 	})
-	if err == nil {
-		s.verified.Store(true)
+}
+
+// confirmLogin lets the Authenticator know that the session can lock, unless it has been told since the last
+// refusal. It does not wait, because a lease must not depend on the Authenticator.
+func (s *session) confirmLogin() {
+	if s.config.Authenticator != nil && s.confirmed.CompareAndSwap(false, true) {
+		go s.config.LogIn(s.lifeCtx, s.login, isRefusal, s.logIn)
 	}
-	return err
 }
 
 // logIn adds c to the session's identities, once. The client repeats them on each new link.

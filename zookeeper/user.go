@@ -71,12 +71,7 @@ func (s *sessionUser) listen(paths ...string) {
 const frozenAfter = 900 * time.Millisecond
 
 // call runs requests of the client, which does not support contexts, and waits for them until ctx ends.
-func call[T any](ctx context.Context, s *sessionUser, requests func() (T, error)) (T, error) {
-	return callWith(ctx, s, s.withLogin, requests)
-}
-
-// callWith is call with a choice of how to log in.
-func callWith[T any](ctx context.Context, s *sessionUser, withLogin func(func() error) error, requests func() (T, error)) (none T, _ error) {
+func call[T any](ctx context.Context, s *sessionUser, requests func() (T, error)) (none T, _ error) {
 	if err := s.route.await(ctx); err != nil {
 		return none, s.translate(err)
 	}
@@ -89,7 +84,7 @@ func callWith[T any](ctx context.Context, s *sessionUser, withLogin func(func() 
 		case busy <- struct{}{}:
 			busy = nil // the requests run only once
 			go func() {
-				err := withLogin(func() (err error) {
+				err := s.withLogin(func() (err error) {
 					result, err = requests()
 					return err
 				})

@@ -1,0 +1,53 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/go-zookeeper/zk"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+)
+
+// vault offers ann's old password, and then her new one.
+type vault struct{ sealed atomic.Bool }
+
+func (v *vault) LogIn(_ context.Context, _ backend.Login, try func(backend.Credentials) error) error {
+	if v.sealed.Load() {
+		return errors.New("the vault is sealed")
+	}
+	if err := try(backend.Credentials{User: "ann", Password: "old"}); !errors.Is(err, backend.ErrNotPermitted) {
+		return err
+	}
+	return try(backend.Credentials{User: "ann", Password: "new"})
+}
+
+func (*vault) Close() {}
+
+// newVaultSetup returns a client that holds a lease. The lock "rotated" admits only ann's new password.
+func newVaultSetup(t *testing.T) (*aclSetup, *vault, client, backend.Lease) {
+	s, v := newACLSetup(t, anyone), new(vault)
+	_, err := s.admin.Create(s.base+"/rotated", nil, 0, zk.DigestACL(zk.PermAll, "ann", "new"))
+	s.want(err, nil)
+	c := s.open(cluster.URL()+s.base, redlock.Options{Authenticator: v})
+	return s, v, c, s.hold(c, job(lasting))
+}
+
+func TestRenewalsNeedNoAuthenticatorAfterAnUnrelatedRefusal(t *testing.T) {
+	s, v, c, lease := newVaultSetup(t)
+	v.sealed.Store(true)
+	if err := c.Break(s.ctx, "rotated", true); err == nil {
+		t.Fatal("the old password was not refused")
+	}
+	s.want(lease.Extend(s.ctx), nil)
+}
+
+func TestAllSessionsGetANewPassword(t *testing.T) {
+	s, _, c, _ := newVaultSetup(t)
+	s.hold(c, backend.Request{Name: "rotated", TTL: lasting / 2})
+	s.hold(c, backend.Request{Name: "later", TTL: lasting})
+	s.refused(s.as("ann:new@"), backend.Request{Name: "later", TTL: lasting}, backend.ErrHeld)
+}
