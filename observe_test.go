@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -56,6 +57,9 @@ func TestEventsPlaceWaitsAndLeasesInTheCallersTrace(t *testing.T) {
 					lk := s.Open(t, &redlock.Options{Observer: func(e redlock.Event) {
 						mu.Lock()
 						defer mu.Unlock()
+						if text := fmt.Sprintf("%+v", e); strings.Contains(text, "request") {
+							t.Errorf("printing the event shows the context's value: %s", text)
+						}
 						if e.Context != nil {
 							end := e.Time.Sub(began)
 							got = append(got, fmt.Sprintf("%v: %s %v-%v", e.Context.Value(requestKey{}), e.Kind, end-e.Took-e.Held, end))

@@ -68,7 +68,7 @@ func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock 
 	began := clock.Now()
 	var winner *Part
 	lease, err := whole.wait(began, func(*Trace) (lease backend.Lease, err error) {
-		defer func() { whole.ctx = callerCtx() }()
+		defer func() { whole.ctx.Context = callerCtx() }()
 		lease, winner, err = acquire()
 		return lease, err
 	})

@@ -29,8 +29,8 @@ type Trace struct {
 	name   string
 	// isPart is set for the Trace of a Part, which reports nothing until it is announced.
 	isPart bool
-	// ctx, token and acquiredAt are set before announced, and do not change. ctx is the caller's.
-	ctx        context.Context
+	// ctx, token and acquiredAt are set before announced, and do not change.
+	ctx        callerContext
 	token      fence.Token
 	acquiredAt monotime.Instant
 
@@ -42,8 +42,13 @@ type Trace struct {
 	earlyEnd *backend.Event
 }
 
+// callerContext hides its values from an Observer that prints its events, because they may be secret.
+type callerContext struct{ context.Context }
+
+func (*callerContext) String() string { return "the caller's context" }
+
 func (r *Reporter) newTrace(ctx context.Context, name string, clock Clock) *Trace {
-	return &Trace{reporter: r, clock: clock, origin: time.Now().Add(-clock.Now().Sub(0)), name: name, ctx: ctx}
+	return &Trace{reporter: r, clock: clock, origin: time.Now().Add(-clock.Now().Sub(0)), name: name, ctx: callerContext{ctx}}
 }
 
 // Acquire calls acquire, and tells the Observer when that begins and how it ends. Without an
@@ -177,7 +182,7 @@ func (t *Trace) describeEnd(e backend.Event) backend.Event {
 
 // describe completes the event of a wait or a lease that has ended at the given time.
 func (t *Trace) describe(e backend.Event, at monotime.Instant) backend.Event {
-	e.Name, e.Token, e.Context, e.Time = t.name, t.token, t.ctx, t.origin.Add(at.Sub(0))
+	e.Name, e.Token, e.Context, e.Time = t.name, t.token, &t.ctx, t.origin.Add(at.Sub(0))
 	return e
 }
 
