@@ -77,5 +77,17 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	return lk, nil
 }
 
+// optional is unwrap.Find for a Pinger or a Peeker. It ignores a wrapper without Unwrap that embeds one of our
+// own backends, because that inherits their methods even if it renames locks or was written before they existed.
+func optional[T any](b backend.Backend) (T, bool) {
+	found, ok := unwrap.Find[T](b)
+	_, unwraps := any(found).(backend.Wrapper)
+	if ours, isOurs := any(found).(reporting); isOurs && !unwraps {
+		reporter, _ := ours.Reporter()
+		ok = any(reporter.Backend) == any(found)
+	}
+	return found, ok
+}
+
 // TTL returns the default TTL, which applies when [AcquireOptions.TTL] is not set.
 func (lk *Locker) TTL() time.Duration { return lk.ttl }

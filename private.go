@@ -7,7 +7,6 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/private"
-	"example.com/redlock/internal/shared/unwrap"
 )
 
 func init() {
@@ -17,10 +16,12 @@ func init() {
 	})
 }
 
-// peek returns ErrUnsupported if the backend is no Peeker.
+// peek returns ErrUnsupported if the backend is no Peeker, or if its result is of no use.
 func (lk *Locker) peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
-	if b, ok := unwrap.Find[backend.Peeker](lk.backend); ok {
-		return b.Peek(ctx, r)
+	if b, ok := optional[backend.Peeker](lk.backend); ok {
+		if result, err := b.Peek(ctx, r); err != nil || len(result.Slots) == len(r.Slots) {
+			return result, err
+		}
 	}
 	return backend.PeekResult{}, ErrUnsupported
 }

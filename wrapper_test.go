@@ -169,3 +169,43 @@ func TestPingThroughAWrapperKnowsTheQuorum(t *testing.T) {
 		})
 	}
 }
+
+// tenant renames locks. It inherits the Peek of the concrete backend, which knows nothing of that.
+type tenant struct{ *quorum.Backend }
+
+func (b tenant) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
+	r.Name = "tenant/" + r.Name
+	return b.Backend.Acquire(ctx, r)
+}
+
+func (b tenant) Inspect(ctx context.Context, name string) (backend.Status, error) {
+	return b.Backend.Inspect(ctx, "tenant/"+name)
+}
+
+// blind is a faulty Peeker.
+type blind struct{ backend.Backend }
+
+func (blind) Peek(context.Context, backend.PeekRequest) (backend.PeekResult, error) {
+	return backend.PeekResult{}, nil
+}
+
+func TestASemaphoreIgnoresAPeekThatCannotBeRight(t *testing.T) {
+	for _, c := range []struct {
+		held []string
+		wrap func(backend.Backend) backend.Backend
+	}{
+		{[]string{"tenant/pool#0", "pool#0", "pool#1"}, func(b backend.Backend) backend.Backend { return tenant{b.(*quorum.Backend)} }},
+		{[]string{"pool#0"}, func(b backend.Backend) backend.Backend { return blind{b} }},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			rival, s := locktest.New(t, 1, nil)
+			if _, err := rival.AcquireAll(t.Context(), c.held, nil); err != nil {
+				t.Fatal(err)
+			}
+			pool, _ := semaphore.New(openWrapped(t, s, quorum.Config{}, c.wrap), "pool", 2)
+			if slot, err := pool.TryAcquire(t.Context(), nil); err != nil || slot.Index != 1 {
+				t.Errorf("beside %q: got %+v and %v, want slot 1", c.held, slot, err)
+			}
+		})
+	}
+}

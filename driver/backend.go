@@ -56,6 +56,7 @@ func New(s Store, c Config) *Backend {
 		clock:  hostclock.New(),
 		report: report.New(c.Logger, c.observer),
 	}
+	b.report.Backend = b
 	b.readOnly.connectWait = c.common.ConnectWait
 	b.readOnly.failFast = c.failFast
 	b.uncount = b.report.CountLocker(s.Name())
