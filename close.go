@@ -20,8 +20,8 @@ import (
 // ctx limits how long Close takes. However, it is often already done during a shutdown, so the
 // functions always get one second to return, and the releases get another. If a function is still
 // running after that, Close returns the context's error. It leaves the function's lease to expire
-// after the TTL. Other leases that the function may rely on are left to expire too: those that it has
-// acquired with its context, and those under whose context Do was called.
+// after the TTL. It does the same with leases that the function may rely on: any that it has acquired
+// with its context, and the outer lease if Do was called with a lease's context.
 func (lk *Locker) Close(ctx context.Context) error {
 	lk.mu.Lock()
 	leases, waits := lk.leases, lk.waits

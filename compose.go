@@ -40,7 +40,8 @@ func (p *part) Context(ctx context.Context) context.Context {
 // resulting leases or an error, and release all other leases.
 //
 // The Observer and the Logger see a single wait for name, followed by the chosen lease under that
-// name. Event.Context comes from the first call of acquire.
+// name. Event.Context comes from the first call of acquire. Only an overload is reported for the
+// individual lock, because the overload rule treats each as an ordinary lock.
 func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire AcquireFunc) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {

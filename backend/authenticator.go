@@ -13,11 +13,11 @@ type Authenticator interface {
 	// or outlast LogIn. Hold no mutex during try, because it can be slow and can cause other logins.
 	//
 	// An error of LogIn's own counts as an outage, so the Locker retries. It must not contain a secret.
-	// LogIn must return when ctx is done, which takes at most 10 s.
+	// Apart from try, LogIn must stop waiting when ctx is done, which takes at most 10 s.
 	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
 	// Close is called once, at the end of the first Locker.Close, after the releases, which may still log in.
-	// It is not called if the Locker cannot be created, or by Reconfigure. An Authenticator that several
-	// Lockers share is closed by each of them.
+	// A cancelled LogIn may still be running. Close is not called if Open fails, or by Reconfigure. An
+	// Authenticator that several Lockers share is closed by each of them.
 	Close()
 }
 

@@ -184,8 +184,8 @@ type Status struct {
 	// its own values.
 	Readers int
 	// ReaderOwners has the owner label of each reader, up to MaxReaderOwners, beginning with the
-	// reader that has held the lock longest. A label is empty if it is unknown, as on Redis for a
-	// reader of version 0.6 or earlier. A backend that does not know the labels leaves the list empty.
+	// reader that has held the lock longest. Redis chooses among at most 1,000 readers, and lists those
+	// of version 0.6 or earlier last, with an empty label. Other backends may leave the list empty.
 	ReaderOwners []string
 	// Token is the holder's fencing token. It is 0 if the holder is foreign or has no token yet, or
 	// if only some nodes store the agreed token.

@@ -36,8 +36,8 @@ type Options struct {
 //
 // The job never waits for a holder. It skips the tick if another instance has taken it, or if an
 // earlier run is still in progress. During an outage it retries for ConnectWait (10 s by default, less
-// with a short period) and then skips the tick. A tick is not repeated if work fails or the process is
-// killed.
+// with a short period) and then reports an error and misses the tick. A tick is not repeated if work
+// fails or the process is killed.
 //
 // The context passed to work is cancelled when the lease is lost or ctx ends, so ctx must last as long
 // as the scheduler. Stopping the scheduler does not interrupt a run: to do that, cancel ctx or close

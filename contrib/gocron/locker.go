@@ -86,7 +86,7 @@ func NewLocker(lk *redlock.Locker, period time.Duration, o *Options) (*Locker, e
 
 // Lock implements gocron.Locker. It never waits for a holder, because the tick would then run twice.
 // During an outage it retries for ConnectWait (10 s by default, less with a short period) before it
-// fails and gocron skips the tick.
+// fails and gocron misses the tick.
 //
 // Errors come from [every.Acquire], so [every.IsSkip] reports whether another instance has taken the
 // tick.
