@@ -53,6 +53,7 @@
 package locktest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -115,22 +116,16 @@ func NewLease(t testing.TB, name string) (*redlock.Lease, *Service) {
 // Open returns another Locker that uses the same nodes. The Locker is closed when the test ends.
 func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	t.Helper()
-	if o == nil {
-		o = &redlock.Options{}
-	}
+	o = cmp.Or(o, &redlock.Options{})
 	nodes := make([]quorum.Node, len(s.Nodes))
 	for i, n := range s.Nodes {
 		nodes[i] = n.Client()
-	}
-	logger := o.Logger
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
 	}
 	b, err := quorum.New(nodes, &quorum.Config{
 		Namespace: o.Namespace, Cluster: o.Cluster, PlainKeys: o.PlainKeys, MaxTTL: o.MaxTTL,
 		Quorum: o.Quorum, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait, FailFast: o.FailFast,
 		DriftRate: o.DriftRate, DriftFloor: o.DriftFloor, CounterOnly: o.CounterOnly, BestEffort: o.BestEffort,
-		Logger: logger, Observer: o.Observer,
+		Logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), Observer: o.Observer,
 	})
 	if err != nil {
 		t.Fatal(err)

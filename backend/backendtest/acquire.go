@@ -270,11 +270,9 @@ func (w *waiter) holder(f *fixture) *holder {
 // result waits for the Acquire to return.
 func (w *waiter) result(f *fixture) outcome {
 	f.Helper()
-	give := time.NewTimer(eventuallyTimeout)
-	defer give.Stop()
 	select {
 	case <-w.done:
-	case <-give.C:
+	case <-time.After(eventuallyTimeout):
 		f.Fatalf("Acquire did not return within %v", eventuallyTimeout)
 	}
 	return w.outcome

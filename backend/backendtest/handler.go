@@ -40,14 +40,10 @@ func (f *fixture) startService(o redlock.Options) service {
 	_, s.sharesLogger = unwrap.Find[interface {
 		Reporter() (*report.Reporter, report.Clock)
 	}](b)
-	lk, err := redlock.New(b, nil)
-	if err == nil {
-		err = lk.Do(f.Context(), f.name+"/first", nil, doNothing)
-	}
-	if err != nil {
+	s.Locker = f.locker(b)
+	if err := s.Do(f.Context(), f.name+"/first", nil, doNothing); err != nil {
 		f.Fatalf("the first lock: %v", err)
 	}
-	s.Locker = lk
 	return s
 }
 
@@ -198,7 +194,7 @@ func overloadedLock(f *fixture) {
 	call := func(timeout time.Duration, onWait func(redlock.Wait)) error {
 		ctx, cancel := context.WithTimeout(f.Context(), timeout)
 		defer cancel()
-		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, func(context.Context, *redlock.Lease) error { return nil })
+		return s.Do(ctx, f.name, &redlock.AcquireOptions{OnWait: onWait}, doNothing)
 	}
 	const timeout = 4 * time.Second
 	for range 3 {

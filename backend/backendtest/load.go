@@ -1,6 +1,7 @@
 package backendtest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,21 +10,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/wait"
 )
-
-// parallel runs do for 0 to n-1, on so many goroutines at most.
-func parallel(n, goroutines int, do func(int)) {
-	var next atomic.Int64
-	var all sync.WaitGroup
-	for range min(n, goroutines) {
-		all.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-				do(i)
-			}
-		})
-	}
-	all.Wait()
-}
 
 // leaseGroup is many leases of one client.
 type leaseGroup struct {
@@ -54,7 +42,7 @@ func (f *fixture) holdMany(b backend.Backend, n int, ttl time.Duration) *leaseGr
 func (h *leaseGroup) each(what string, goroutines int, call func(int) error) {
 	h.f.Helper()
 	var first atomic.Pointer[error]
-	parallel(len(h.leases), goroutines, func(i int) {
+	wait.Parallel(len(h.leases), goroutines, func(i int) {
 		if first.Load() != nil {
 			return
 		}
@@ -72,9 +60,7 @@ func (h *leaseGroup) lose(i int, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.lostAt[i] = now
-	if h.why == nil {
-		h.why = err
-	}
+	h.why = cmp.Or(h.why, err)
 }
 
 func (h *leaseGroup) losses() (n int, why error) {
@@ -120,7 +106,7 @@ func (f *fixture) crowd(b backend.Backend, callers int, lasts time.Duration) (lo
 	ctx, cancel := context.WithTimeout(f.Context(), lasts)
 	defer cancel()
 	var had, failed atomic.Int64
-	parallel(callers, callers, func(caller int) {
+	wait.Parallel(callers, callers, func(caller int) {
 		for i := 0; ctx.Err() == nil; i++ {
 			r := f.request(f.within(10 * time.Second))
 			r.Name = fmt.Sprint(f.name, "/caller/", caller, "/", i)

@@ -19,7 +19,7 @@ var mayImport = map[string][]string{
 	"fence/redisgate":     {"fence"},
 	"fence/filegate":      {"fence", "internal/shared/oneline"},
 	"backend":             {"fence", "internal/shared/nodetext"},
-	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/shared/unwrap", "internal/testutil/testaid", "internal/testutil/trial"},
+	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/shared/unwrap", "internal/shared/wait", "internal/testutil/testaid", "internal/testutil/trial"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
 	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/option", "internal/shared/private"},
 
@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
 	"etcd":            public,
-	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/option", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/option", "internal/shared/wait", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 	"zookeeper":       public,
 	"postgres":        public,
 	"contrib/goredis": public,
