@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"example.com/redlock/backend"
 )
@@ -50,10 +51,7 @@ func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekRe
 	if err := s.queryJSON(ctx, indexScansSQL+semaphoreSQL(r), &rows); err != nil {
 		return backend.PeekResult{}, err
 	}
-	view := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: rows.Queued}
-	for i := range view.Slots {
-		view.Slots[i] = backend.SlotFree
-	}
+	view := backend.PeekResult{Slots: slices.Repeat([]backend.SlotState{backend.SlotFree}, len(r.Slots)), Queued: rows.Queued}
 	for _, i := range rows.Taken {
 		view.Slots[i] = backend.SlotTaken
 	}

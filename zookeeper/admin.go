@@ -15,9 +15,9 @@ import (
 // waitersShown is how many waiters Inspect lists.
 const waitersShown = 16
 
-// query runs requests that belong to no claim.
-func query[T any](ctx context.Context, s *store, requests func(*session) (T, error)) (none T, _ error) {
-	user, err := s.useAnySession(adminTTL)
+// query runs requests that belong to no claim. If it has to start a session, that serves ttl.
+func query[T any](ctx context.Context, s *store, ttl time.Duration, requests func(*session) (T, error)) (none T, _ error) {
+	user, err := s.useAnySession(ttl)
 	if err != nil {
 		return none, err
 	}
@@ -28,7 +28,7 @@ func query[T any](ctx context.Context, s *store, requests func(*session) (T, err
 // Inspect implements driver.Store.
 func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	dir := pathOf(s.base, name)
-	return query(ctx, s, func(s *session) (backend.Status, error) {
+	return query(ctx, s, adminTTL, func(s *session) (backend.Status, error) {
 		if err := s.catchUp(dir); err != nil {
 			return backend.Status{}, err
 		}
@@ -115,7 +115,7 @@ func (l listing) heldSince(holder *zk.Stat) time.Time {
 // Break implements driver.Store.
 func (s *store) Break(ctx context.Context, name string, now bool) error {
 	dir := pathOf(s.base, name)
-	_, err := query(ctx, s, func(s *session) (any, error) {
+	_, err := query(ctx, s, adminTTL, func(s *session) (any, error) {
 		q, err := s.readLatestQueue(dir)
 		if err := cmp.Or(ctx.Err(), err); err != nil { // by now the lock may have a different holder
 			return nil, err

@@ -22,7 +22,7 @@ func (s *setup) harness() backendtest.Harness {
 	// meddle repeats do until it gets through.
 	meddle := func(t *testing.T, name string, do func(z *session, dir string, q queue) error) (entries int) {
 		await.True(t, testTimeout, "the ensemble answers", func() bool {
-			q, err := query(t.Context(), c.store, func(z *session) (queue, error) {
+			q, err := query(t.Context(), c.store, adminTTL, func(z *session) (queue, error) {
 				q, err := z.readLatestQueue(pathOf(s.base, name))
 				if err == nil && do != nil {
 					err = do(z, pathOf(s.base, name), q)

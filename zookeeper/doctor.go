@@ -85,7 +85,7 @@ var _ backend.Pinger = (*store)(nil)
 
 // Ping uses a session of the pool, whereas Nodes opens one at every member.
 func (s *store) Ping(ctx context.Context) error {
-	_, err := query(ctx, s, func(z *session) (any, error) { return nil, z.dryRun(s.base) })
+	_, err := query(ctx, s, adminTTL, func(z *session) (any, error) { return nil, z.dryRun(s.base) })
 	return err
 }
 

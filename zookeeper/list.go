@@ -12,7 +12,7 @@ import (
 
 // List implements driver.Store.
 func (s *store) List(ctx context.Context, match func(string) bool) ([]backend.Status, error) {
-	return query(ctx, s, func(s *session) ([]backend.Status, error) {
+	return query(ctx, s, adminTTL, func(s *session) ([]backend.Status, error) {
 		if err := s.catchUp(s.base); err != nil {
 			return nil, err
 		}

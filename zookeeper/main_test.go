@@ -210,7 +210,7 @@ func (s *setup) entries(c client, n int) (q queue) {
 	s.Helper()
 	await.True(s, testTimeout, "the queue has its length", func() bool {
 		var err error
-		q, err = query(s.ctx, c.store, func(z *session) (queue, error) { return z.readLatestQueue(s.base + "/job") })
+		q, err = query(s.ctx, c.store, adminTTL, func(z *session) (queue, error) { return z.readLatestQueue(s.base + "/job") })
 		return err == nil && len(q) == n
 	})
 	return q

@@ -14,13 +14,8 @@ var _ backend.Peeker = (*store)(nil)
 
 // Peek implements backend.Peeker.
 func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
-	user, err := s.useAnySession(cmp.Or(r.TTL, adminTTL))
-	if err != nil {
-		return backend.PeekResult{}, err
-	}
-	defer user.leave()
-	return call(ctx, user, func() (backend.PeekResult, error) {
-		q, slots, err := user.readSemaphore(r)
+	return query(ctx, s, cmp.Or(r.TTL, adminTTL), func(z *session) (backend.PeekResult, error) {
+		q, slots, err := z.readSemaphore(r)
 		view := backend.PeekResult{Slots: slots, Queued: len(q)}
 		for position, e := range q {
 			if _, own := s.ownPrefixes.Load(e.prefix); own {

@@ -124,7 +124,7 @@ func TestRequestThatMissedTheLinkFailsWithTheOthers(t *testing.T) {
 	s := parallelSetup(t)
 	c, proxy := s.proxied()
 	s.inspect(c)
-	_, err := query(s.ctx, c.store, func(z *session) (listing, error) {
+	_, err := query(s.ctx, c.store, adminTTL, func(z *session) (listing, error) {
 		refused := z.route.nextRefusal()
 		_ = proxy.Refuse(true)
 		proxy.Cut()
