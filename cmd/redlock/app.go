@@ -126,8 +126,14 @@ func (a *app) addCommands(root *cobra.Command) {
 	root.SetHelpFunc(func(cmd *cobra.Command, _ []string) { fmt.Fprint(a.out, a.helpText(cmd, groups)) })
 }
 
-// emit writes one JSON object to stdout.
-func (a *app) emit(v any) error { return ui.WriteJSON(a.out, v) }
+// print writes a result to stdout: line as one JSON object with --json, and otherwise text.
+func (a *app) print(line any, text string) error {
+	if a.console.JSON {
+		return ui.WriteJSON(a.out, line)
+	}
+	_, err := io.WriteString(a.out, text)
+	return err
+}
 
 // configure returns the settings. given reports whether a flag was given.
 func (a *app) configure(given func(flag string) bool) (config.Config, error) {

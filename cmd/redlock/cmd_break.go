@@ -18,11 +18,7 @@ type breakLine struct {
 	Held  bool   `json:"held"`
 	Owner string `json:"owner"`
 	Kept  bool   `json:"kept"`
-}
-
-// breakSlotsLine adds the slots in use of a semaphore with the same name, which were not broken.
-type breakSlotsLine struct {
-	breakLine
+	// Slots are the slots in use of a semaphore with the same name, which were not broken.
 	Slots []slotLine `json:"slots,omitempty"`
 }
 
@@ -74,26 +70,21 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 		a.log.Warn("the lock is free, but its previous holder may keep running for a while", "name", name)
 	}
 	sem, slotsKnown := a.findSlots(ctx, lk, st)
-	if a.console.JSON {
-		return a.emit(breakLineOf(st, sem))
+	text := fmt.Sprintf("%s: %s\n", ui.Escape(name), breakText(st, now))
+	unused := !st.Held && !hasLeftoverKeys(st)
+	switch {
+	case unused && sem.InUse():
+		text = a.unbrokenSlotsText("nothing was broken", sem)
+	case unused && !slotsKnown:
+		text = ui.Escape(name) + ": no lock to break, but its slots could not be read\n"
+	case sem.InUse():
+		text += a.unbrokenSlotsText("no slot was broken", sem)
 	}
-	text := breakText(st, now)
-	if !st.Held && !hasLeftoverKeys(st) {
-		switch {
-		case sem.InUse():
-			return a.printUnbrokenSlots("nothing was broken", sem)
-		case !slotsKnown:
-			text = "no lock to break, but its slots could not be read"
-		}
-	}
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(name), text); err != nil || !sem.InUse() {
-		return err
-	}
-	return a.printUnbrokenSlots("no slot was broken", sem)
+	return a.print(breakLineOf(st, sem), text)
 }
 
-func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakSlotsLine {
-	line := breakSlotsLine{breakLine: breakLine{Name: st.Name, Held: st.Held}}
+func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakLine {
+	line := breakLine{Name: st.Name, Held: st.Held}
 	if st.Held {
 		line.Owner = st.Owner
 		line.Kept = st.Kept
@@ -104,14 +95,14 @@ func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakSlotsLine {
 	return line
 }
 
-// printUnbrokenSlots prints the slots in use, and how to break one. They are not broken along with their
+// unbrokenSlotsText lists the slots in use, and how to break one. They are not broken along with their
 // name, because "pr#12" may just as well be a plain lock that has nothing to do with "pr".
-func (a *app) printUnbrokenSlots(outcome string, sem inspect.Semaphore) error {
-	err := a.printSlots(ui.SlotsText(sem.Taken())+" taken; "+outcome, sem, slotInUse)
-	if i := slices.IndexFunc(sem.Slots, slotInUse); i >= 0 && err == nil {
-		_, err = fmt.Fprintf(a.out, "To break a slot, use its own name, such as %s.\n", ui.ShellWord(sem.Slots[i].Name))
+func (a *app) unbrokenSlotsText(outcome string, sem inspect.Semaphore) string {
+	text := a.slotsText(ui.SlotsText(sem.Taken())+" taken; "+outcome, sem, slotInUse)
+	if i := slices.IndexFunc(sem.Slots, slotInUse); i >= 0 {
+		text += fmt.Sprintf("To break a slot, use its own name, such as %s.\n", ui.ShellWord(sem.Slots[i].Name))
 	}
-	return err
+	return text
 }
 
 // hasLeftoverKeys reports whether any node has a holder. Keys on too few nodes do not make a lock, but they can still

@@ -93,7 +93,7 @@ func doctorResult(findings []redlock.Finding, err error) error {
 func (a *app) printFindings(findings []redlock.Finding) error {
 	if a.console.JSON {
 		for _, f := range findings {
-			if err := a.emit(findingLine{f.Node, f.Check, string(f.Severity), f.Text, f.Remedy}); err != nil {
+			if err := ui.WriteJSON(a.out, findingLine{f.Node, f.Check, string(f.Severity), f.Text, f.Remedy}); err != nil {
 				return err
 			}
 		}

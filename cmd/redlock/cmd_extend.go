@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -39,10 +40,7 @@ func (a *app) extendCommand() *cobra.Command {
 				return err
 			}
 			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
-				o := &redlock.AcquireOptions{TTL: time.Duration(ttl), Owner: owner, NoRenew: true, MaxHold: -1}
-				if o.TTL == 0 {
-					o.TTL = c.LeaseTTL()
-				}
+				o := &redlock.AcquireOptions{TTL: cmp.Or(time.Duration(ttl), c.LeaseTTL()), Owner: owner, NoRenew: true, MaxHold: -1}
 				lease, err := lk.Resume(ctx, handle, o)
 				if err != nil {
 					return explainLostHandle(asExtend(err))

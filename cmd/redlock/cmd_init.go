@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -127,14 +127,10 @@ func (a *app) printSQL(cmd *cobra.Command) error {
 		return exit.Usagef("--print-sql is for PostgreSQL, but a different store is configured")
 	}
 	sql, err := postgres.Schema(c.Namespace)
-	switch {
-	case err != nil:
+	if err != nil {
 		return exit.Configf("%s", ui.FullText(err))
-	case a.console.JSON:
-		return a.emit(sqlLine{sql})
 	}
-	_, err = fmt.Fprintln(a.out, strings.TrimSpace(sql))
-	return err
+	return a.print(sqlLine{sql}, strings.TrimSpace(sql)+"\n")
 }
 
 // validate checks the flags, and returns the nodes to remove.
@@ -175,11 +171,8 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 		nodes, err = declareNodes(ctx, lk, f.InitOptions)
 	}
 	printErr := a.printNodes(nodes) // even after an error, to show how far init got
-	if err != nil {
+	if err := cmp.Or(err, printErr); err != nil {
 		return err
-	}
-	if printErr != nil {
-		return printErr
 	}
 	if a.wantsAdvice() {
 		if !f.reconfigure {

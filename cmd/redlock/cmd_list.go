@@ -81,14 +81,8 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	if err := a.printList(found); err != nil {
 		return err
 	}
-	if a.opened.Store() != store.Redis {
-		return err
-	}
-	nodes := lk.Nodes(ctx)
-	if err := cmp.Or(inspect.CheckMismatch(nodes), inspect.CheckSupported(nodes)); err != nil {
-		return err
-	}
-	if err != nil {
+	nodes, nodesErr := a.inspector(lk).CheckedNodes(ctx)
+	if err := cmp.Or(nodesErr, err); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -102,7 +96,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 func (a *app) printList(found []redlock.Status) error {
 	if a.console.JSON {
 		for _, st := range found {
-			if err := a.emit(statusOf(st)); err != nil {
+			if err := ui.WriteJSON(a.out, statusOf(st)); err != nil {
 				return err
 			}
 		}
@@ -110,30 +104,18 @@ func (a *app) printList(found []redlock.Status) error {
 	}
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\tNODES\tNOTE") // Flush has the error
+	var votes strings.Builder
 	for _, st := range found {
 		fmt.Fprintln(w, strings.Join(listRow(st, a.opened.Store()), "\t"))
+		if a.console.Verbose {
+			fmt.Fprintf(&votes, "\n%s:\n%s", ui.Printable(st.Name), a.votesText("  ", st.Votes))
+		}
 	}
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	if a.console.Verbose {
-		if err := a.printVotesOfEach(found); err != nil {
-			return err
-		}
-	}
-	return a.printKeysWithoutTTL(found)
-}
-
-func (a *app) printVotesOfEach(found []redlock.Status) error {
-	for _, st := range found {
-		if _, err := fmt.Fprintf(a.out, "\n%s:\n", ui.Printable(st.Name)); err != nil {
-			return err
-		}
-		if err := a.printVotes("  ", st.Votes); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := io.WriteString(a.out, votes.String()+a.keysWithoutTTLText(found))
+	return err
 }
 
 // listRow returns one row of the table. A dash stands for a value that is missing or not known.
@@ -160,8 +142,8 @@ func listRow(st redlock.Status, kind store.Kind) []string {
 	return columns
 }
 
-// printKeysWithoutTTL says what to do about keys that never expire.
-func (a *app) printKeysWithoutTTL(found []redlock.Status) error {
+// keysWithoutTTLText says what to do about keys that never expire.
+func (a *app) keysWithoutTTLText(found []redlock.Status) string {
 	var text strings.Builder
 	for _, st := range found {
 		if !st.NoTTL {
@@ -178,6 +160,5 @@ func (a *app) printKeysWithoutTTL(found []redlock.Status) error {
 		}
 		fmt.Fprintf(&text, "  %s (on %s)\n", a.advisor().ForKeyWithoutTTL(st), ui.Escape(strings.Join(at, ", ")))
 	}
-	_, err := io.WriteString(a.out, text.String())
-	return err
+	return text.String()
 }

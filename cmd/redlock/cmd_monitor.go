@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
@@ -73,12 +72,7 @@ func (a *app) monitor(ctx context.Context, lk *redlock.Locker, address string, l
 	if !l.IsLoopback() {
 		a.log.Warn("there is no access control: any client that can reach this address sees all locks and nodes", "address", address)
 	}
-	if a.console.JSON {
-		err = a.emit(monitorLine{l.URL()})
-	} else {
-		_, err = fmt.Fprintln(a.out, l.URL())
-	}
-	if err != nil {
+	if err := a.print(monitorLine{l.URL()}, l.URL()+"\n"); err != nil {
 		return err
 	}
 	return monitor.New(a.inspector(lk), a.advisor(), longLived).Serve(ctx, l, a.log)

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
 )
 
@@ -59,5 +60,5 @@ func (a *app) releaseHandle(ctx context.Context, lk *redlock.Locker, handle stri
 	if err != nil {
 		return err
 	}
-	return a.emit(releaseLine{name})
+	return ui.WriteJSON(a.out, releaseLine{name})
 }

@@ -109,11 +109,9 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 		return err
 	}
 	return a.showAndCheckFree(free, sem.CheckFree(), func() error {
-		if a.console.JSON {
-			line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
-			return a.emit(withSlots(line, sem, everySlot))
-		}
-		return a.printSlots(fmt.Sprintf("%d of %s taken", sem.Taken(), ui.SlotsText(n)), sem, everySlot)
+		line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
+		summary := fmt.Sprintf("%d of %s taken", sem.Taken(), ui.SlotsText(n))
+		return a.print(withSlots(line, sem, everySlot), a.slotsText(summary, sem, everySlot))
 	})
 }
 
@@ -140,10 +138,9 @@ func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspe
 		return context.Cause(ctx)
 	case !sem.InUse():
 		return a.printStatus(st)
-	case a.console.JSON:
-		return a.emit(withSlots(statusOf(st.Status), sem, slotInUse))
 	}
-	return a.printSlots(ui.SlotsText(sem.Taken())+" taken", sem, slotInUse)
+	summary := ui.SlotsText(sem.Taken()) + " taken"
+	return a.print(withSlots(statusOf(st.Status), sem, slotInUse), a.slotsText(summary, sem, slotInUse))
 }
 
 // findSlots returns the semaphore with the name of st, and whether it could be read. A failure is only
@@ -160,65 +157,47 @@ func everySlot(inspect.Lock) bool { return true }
 
 func slotInUse(slot inspect.Lock) bool { return slot.Held || slot.Partial }
 
-// printSlots prints a summary, each slot for which shown is true, and who waits.
-func (a *app) printSlots(summary string, sem inspect.Semaphore, shown func(inspect.Lock) bool) error {
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(sem.Name), summary); err != nil {
-		return err
-	}
+// slotsText returns lines with a summary, each slot for which shown is true, and who waits.
+func (a *app) slotsText(summary string, sem inspect.Semaphore, shown func(inspect.Lock) bool) string {
+	text := fmt.Sprintf("%s: %s\n", ui.Escape(sem.Name), summary)
 	for i, slot := range sem.Slots {
-		if !shown(slot) {
-			continue
-		}
-		if _, err := fmt.Fprintf(a.out, "  slot %d: %s\n", i, holderText(slot)); err != nil {
-			return err
-		}
-		if err := a.printVotes("    ", slot.Votes); err != nil {
-			return err
+		if shown(slot) {
+			text += fmt.Sprintf("  slot %d: %s\n", i, holderText(slot))
+			text += a.votesText("    ", slot.Votes)
 		}
 	}
-	return a.printWaiters(sem.Queue, sem.Waiting)
+	return text + waitersText(sem.Queue, sem.Waiting)
 }
 
 func (a *app) printStatus(st inspect.Lock) error {
-	if a.console.JSON {
-		return a.emit(withWaiters(statusOf(st.Status), st.Line, st.Waiting))
-	}
-	if _, err := fmt.Fprintf(a.out, "%s: %s\n", ui.Escape(st.Name), holderText(st)); err != nil {
-		return err
-	}
-	for i, text := range inspect.ReaderNames(st.Status, strconv.Quote) {
+	text := fmt.Sprintf("%s: %s\n", ui.Escape(st.Name), holderText(st))
+	for i, reader := range inspect.ReaderNames(st.Status, strconv.Quote) {
 		if i < len(st.ReaderOwners) {
-			text = "reader: " + text
+			reader = "reader: " + reader
 		}
-		if _, err := fmt.Fprintf(a.out, "  %s\n", text); err != nil {
-			return err
-		}
+		text += "  " + reader + "\n"
 	}
-	if err := a.printWaiters(st.Line, st.Waiting); err != nil {
-		return err
-	}
-	return a.printVotes("  ", st.Votes)
+	text += waitersText(st.Line, st.Waiting)
+	text += a.votesText("  ", st.Votes)
+	return a.print(withWaiters(statusOf(st.Status), st.Line, st.Waiting), text)
 }
 
-// printWaiters prints one line for each waiter.
-func (a *app) printWaiters(first []redlock.Waiter, waiting int) error {
+// waitersText returns one line for each waiter.
+func waitersText(first []redlock.Waiter, waiting int) (text string) {
 	for i, w := range first {
-		text := fmt.Sprintf("%q", w.Owner)
+		text += fmt.Sprintf("  %d. in line: %q", i+1, w.Owner)
 		if w.Mode == redlock.Shared {
 			text += ", shared"
 		}
 		if !w.Since.IsZero() {
 			text += fmt.Sprintf(", for %v", max(time.Since(w.Since), 0).Round(time.Second))
 		}
-		if _, err := fmt.Fprintf(a.out, "  %d. in line: %s\n", i+1, text); err != nil {
-			return err
-		}
+		text += "\n"
 	}
 	if more := waiting - len(first); more > 0 {
-		_, err := fmt.Fprintf(a.out, "  and %d more\n", more)
-		return err
+		text += fmt.Sprintf("  and %d more\n", more)
 	}
-	return nil
+	return text
 }
 
 // holderText describes the holder of a lock.
@@ -260,17 +239,15 @@ func holderText(st inspect.Lock) string {
 	return text
 }
 
-// printVotes prints the holder on each node, if -v was given.
-func (a *app) printVotes(indent string, votes []redlock.Vote) error {
+// votesText returns a line with the holder on each node, if -v was given.
+func (a *app) votesText(indent string, votes []redlock.Vote) (text string) {
 	if !a.console.Verbose {
-		return nil
+		return ""
 	}
 	for _, v := range votes {
-		if _, err := fmt.Fprintf(a.out, "%s%s\n", indent, ui.Escape(voteText(v))); err != nil {
-			return err
-		}
+		text += indent + ui.Escape(voteText(v)) + "\n"
 	}
-	return nil
+	return text
 }
 
 // voteText describes the holder on one node. The outcome of the vote does not show that: it is "refused" for every
@@ -314,13 +291,8 @@ type nodeLine struct {
 // printNodes prints a line for each node, for status and for init.
 func (a *app) printNodes(nodes []redlock.NodeState) error {
 	for _, n := range nodes {
-		var err error
-		if a.console.JSON {
-			err = a.emit(nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)})
-		} else {
-			_, err = fmt.Fprintln(a.out, ui.Escape(nodeText(n, nodes)))
-		}
-		if err != nil {
+		line := nodeLine{n.Node, n.Standing, n.RunID, n.Version, n.Left.Milliseconds(), n.Durable, errorText(n.Err)}
+		if err := a.print(line, ui.Escape(nodeText(n, nodes))+"\n"); err != nil {
 			return err
 		}
 	}

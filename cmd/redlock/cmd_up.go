@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -87,12 +86,7 @@ func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
 	}
 	a.console.ShowLibraryLog()
 	a.close(lk)
-	if a.console.JSON {
-		err = a.emit(upLine{nodes.URLs, engine})
-	} else {
-		_, err = fmt.Fprintf(a.out, "REDLOCK_NODES=%s\n", strings.Join(nodes.URLs, ","))
-	}
-	if err != nil {
+	if err := a.print(upLine{nodes.URLs, engine}, "REDLOCK_NODES="+strings.Join(nodes.URLs, ",")+"\n"); err != nil {
 		return err
 	}
 	a.log.Info("up", "engine", engine, "nodes", n)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"runtime"
 	"runtime/debug"
 
@@ -21,11 +20,7 @@ func (a *app) versionCommand() *cobra.Command {
 		Example: "  redlock version",
 		Args:    exactArgs(),
 		RunE: func(*cobra.Command, []string) error {
-			if a.console.JSON {
-				return a.emit(versionLine{version(), runtime.Version()})
-			}
-			_, err := fmt.Fprintln(a.out, "redlock", version())
-			return err
+			return a.print(versionLine{version(), runtime.Version()}, "redlock "+version()+"\n")
 		},
 	}
 }

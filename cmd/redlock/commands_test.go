@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"reflect"
 	"slices"
 	"strings"
 	"syscall"
@@ -183,11 +184,11 @@ func TestBreakSaysWhoWasBroken(t *testing.T) {
 	if r.stderr != "" {
 		t.Errorf("a warning about a holder that is not there: %s", r.stderr)
 	}
-	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); got != (breakLine{Name: name}) {
+	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); !reflect.DeepEqual(got, breakLine{Name: name}) {
 		t.Errorf("%+v", got)
 	}
 	run(t, "acquire", "--owner", "me", name)
-	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); got != (breakLine{Name: name, Held: true, Owner: "me"}) {
+	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); !reflect.DeepEqual(got, breakLine{Name: name, Held: true, Owner: "me"}) {
 		t.Errorf("%+v", got)
 	}
 	run(t, "break", name).want(t, 0, name+": broken, was held by \"me\"; free at the latest when its TTL expires\n")

@@ -99,13 +99,8 @@ func (a *app) printHandle(lk *redlock.Locker, lease *redlock.Lease, o *redlock.A
 	}
 	line.Handle = handle
 	signals.SurviveBrokenPipes()
-	if a.console.JSON {
-		err = a.emit(line)
-	} else {
-		_, err = fmt.Fprintln(a.out, handle)
+	if err := a.print(line, handle+"\n"); err != nil {
+		return errors.Join(fmt.Errorf("print the handle: %w", err), lk.ReleaseHandle(context.Background(), handle))
 	}
-	if err == nil {
-		return nil
-	}
-	return errors.Join(fmt.Errorf("print the handle: %w", err), lk.ReleaseHandle(context.Background(), handle))
+	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -191,7 +192,7 @@ func TestBreakEndsAMinHold(t *testing.T) {
 		p, name := startKept(t, "1h")
 		p.Signal(syscall.SIGSTOP)
 		r := run(t, "break", "--json", fmt.Sprint("--now=", again), name)
-		if decode[breakLine](t, r.stdout) != (breakLine{Name: name, Held: true, Owner: "me", Kept: true}) || r.stderr != "" {
+		if !reflect.DeepEqual(decode[breakLine](t, r.stdout), breakLine{Name: name, Held: true, Owner: "me", Kept: true}) || r.stderr != "" {
 			t.Error(r)
 		}
 		run(t, "run", "-n", name, "true").want(t, 0, "")

@@ -28,7 +28,7 @@ func TestBreakLeavesTheSlotsOfItsNameAlone(t *testing.T) {
 	s.hold(t, "import#9")
 	s.hold(t, "import")
 	s.want(t, 0, "import: broken, was held by \"ann\"\nimport: 1 slot taken; no slot was broken", "break", "--now", "import")
-	line := decode[breakSlotsLine](t, s.want(t, 0, "", "break", "--json", "import"))
+	line := decode[breakLine](t, s.want(t, 0, "", "break", "--json", "import"))
 	if line.Held || len(line.Slots) != 1 || line.Slots[0].Slot != 9 || line.Slots[0].Broken {
 		t.Errorf("%+v", line)
 	}

@@ -17,16 +17,8 @@ func Variable(key string) string {
 	return "REDLOCK_" + strings.ToUpper(strings.ReplaceAll(key, "-", "_"))
 }
 
-// keys calls f with each key of the configuration file and a pointer to its value in c.
-func (c *Config) keys(f func(key string, value any) error) error {
-	fields := reflect.ValueOf(c).Elem()
-	for i := range fields.NumField() {
-		if err := f(fields.Type().Field(i).Tag.Get("yaml"), fields.Field(i).Addr().Interface()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// field returns the field of c for configKeys()[i].
+func (c *Config) field(i int) reflect.Value { return reflect.ValueOf(c).Elem().Field(i) }
 
 // configKeys returns the keys of the configuration file.
 func configKeys() []string {
@@ -39,16 +31,16 @@ func configKeys() []string {
 
 // readEnv reads from env the settings for which no flag was given. An empty variable counts as unset.
 func (c *Config) readEnv(env []string, given func(flag string) bool) error {
-	return c.keys(func(key string, value any) error {
+	for i, key := range configKeys() {
 		text := environ.Get(env, Variable(key))
 		if text == "" || given(key) {
-			return nil
+			continue
 		}
-		if problem := setValue(value, text); problem != "" {
+		if problem := setValue(c.field(i).Addr().Interface(), text); problem != "" {
 			return exit.Configf("%s %s", Variable(key), problem)
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // setValue parses text into the value of a key. The problem that it returns does not quote text,

@@ -43,24 +43,16 @@ func (l Loader) LoadWithSource(given func(flag string) bool) (Config, *relogin.S
 		return Config{}, nil, err
 	}
 	l.warnOfVariables(given)
+	for i, key := range configKeys() {
+		if given(key) { // this clears the TTL, because each subcommand has a --ttl of its own
+			c.field(i).Set(l.Flags.values.field(i))
+		}
+	}
 	if given("nodes") {
 		if err := l.readNodesFlag(&c.Nodes); err != nil {
 			return Config{}, nil, err
 		}
 	}
-	f := l.Flags.values
-	override(given("namespace"), &c.Namespace, f.Namespace)
-	override(given("cluster"), &c.Cluster, f.Cluster)
-	override(given("quorum"), &c.Quorum, f.Quorum)
-	override(given("max-ttl"), &c.MaxTTL, f.MaxTTL)
-	override(given("ttl"), &c.TTL, 0) // each subcommand has a --ttl of its own
-	override(given("plain-keys"), &c.PlainKeys, f.PlainKeys)
-	override(given("best-effort"), &c.BestEffort, f.BestEffort)
-	override(given("connect-wait"), &c.ConnectWait, f.ConnectWait)
-	override(given("tls-ca"), &c.TLSCA, f.TLSCA)
-	override(given("tls-cert"), &c.TLSCert, f.TLSCert)
-	override(given("tls-key"), &c.TLSKey, f.TLSKey)
-	override(given("tls-insecure"), &c.TLSInsecure, f.TLSInsecure)
 	return c, l.credentialSource(c, path, given), nil
 }
 
@@ -89,10 +81,4 @@ func (l Loader) readNodesFlag(nodes *store.List) error {
 		return exit.Configf("--nodes: %v", err)
 	}
 	return nil
-}
-
-func override[T any](given bool, dst *T, v T) {
-	if given {
-		*dst = v
-	}
 }

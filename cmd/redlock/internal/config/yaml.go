@@ -41,14 +41,14 @@ func (c *Config) readYAML(text []byte) error {
 			return unknownKey(key)
 		}
 	}
-	return c.keys(func(key string, value any) error {
+	for i, key := range configKeys() {
 		node := settings[key]
-		problem := setFromNode(value, cmp.Or(node.Alias, &node))
+		problem := setFromNode(c.field(i).Addr().Interface(), cmp.Or(node.Alias, &node))
 		if problem != "" {
 			return valueError(fmt.Sprintf("line %d: %s %s", node.Line, key, problem))
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // decodeSettings returns the values of the one document in text, by key.

@@ -13,7 +13,11 @@ func TestNamesSurviveTheEnvironment(t *testing.T) {
 		all[i] = byte(i + 1)
 	}
 	names := []string{"plain", "a,b", "100%", "%2C", string(all), "x y", "\xff\xfe", "ü"}
-	list := encodeNames(names)
+	var env []string
+	for _, name := range names {
+		env = Grant{Name: name}.ChildEnv(env)
+	}
+	list := Get(env, "REDLOCK_KEYS")
 	got := func(list string) (names []string) {
 		for _, o := range OuterLeases([]string{"REDLOCK_KEYS=" + list}) {
 			names = append(names, o.Name)

@@ -33,7 +33,7 @@ var LeaseVariables = []string{
 func (g Grant) ChildEnv(env []string) []string {
 	var names, tokens []string
 	for _, o := range append(OuterLeases(env), OuterLease{g.Name, g.Token, g.Shared}) {
-		names = append(names, o.Name)
+		names = append(names, encodeName(o.Name))
 		tokens = append(tokens, o.tokenText())
 	}
 	child := slices.DeleteFunc(slices.Clone(env), func(kv string) bool {
@@ -49,25 +49,20 @@ func (g Grant) ChildEnv(env []string) []string {
 		"REDLOCK_FENCE="+g.Token.String(),
 		"REDLOCK_OWNER="+g.Owner,
 		fmt.Sprintf("REDLOCK_TTL_MS=%d", g.TTL.Milliseconds()),
-		"REDLOCK_KEYS="+encodeNames(names),
+		"REDLOCK_KEYS="+strings.Join(names, ","),
 		"REDLOCK_FENCES="+strings.Join(tokens, ","),
 	)
 }
 
-// encodeNames makes one printable word of names that may hold any bytes. It joins them with commas.
+// encodeName makes one printable word of a name that may hold any bytes.
 // Commas, percent signs and all bytes but visible ASCII are percent-encoded (RFC 3986).
-func encodeNames(names []string) string {
+func encodeName(name string) string {
 	var b strings.Builder
-	for i, name := range names {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		for _, c := range []byte(name) {
-			if c <= ' ' || c > '~' || c == ',' || c == '%' {
-				fmt.Fprintf(&b, "%%%02X", c)
-			} else {
-				b.WriteByte(c)
-			}
+	for _, c := range []byte(name) {
+		if c <= ' ' || c > '~' || c == ',' || c == '%' {
+			fmt.Fprintf(&b, "%%%02X", c)
+		} else {
+			b.WriteByte(c)
 		}
 	}
 	return b.String()

@@ -37,7 +37,7 @@ func IsPinned(kind store.Kind, st redlock.Status) bool {
 // Lock asks who holds a lock. Nodes with another configuration are an error: they keep locks under other keys, and
 // would report a held lock as free.
 func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
-	nodes, err := in.checkedNodes(ctx)
+	nodes, err := in.CheckedNodes(ctx)
 	if err != nil {
 		return Lock{}, err
 	}
@@ -45,9 +45,9 @@ func (in Inspector) Lock(ctx context.Context, name string) (Lock, error) {
 	return in.Judge(st, nodes), err
 }
 
-// checkedNodes returns the Redis nodes, if their answers can be believed. For another store it returns nil, because
+// CheckedNodes returns the Redis nodes, if their answers can be believed. For another store it returns nil, because
 // such a store answers for all its members.
-func (in Inspector) checkedNodes(ctx context.Context) ([]redlock.NodeState, error) {
+func (in Inspector) CheckedNodes(ctx context.Context) ([]redlock.NodeState, error) {
 	if in.Store != store.Redis {
 		return nil, nil
 	}

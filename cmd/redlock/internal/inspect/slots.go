@@ -27,7 +27,7 @@ func (in Inspector) Slots(ctx context.Context, name string, n int) (Semaphore, e
 	if _, err := semaphore.New(in.Locker, name, n); err != nil {
 		return Semaphore{}, err // before the nodes are asked
 	}
-	nodes, err := in.checkedNodes(ctx)
+	nodes, err := in.CheckedNodes(ctx)
 	if err != nil {
 		return Semaphore{}, err
 	}
@@ -44,7 +44,7 @@ func (in Inspector) FindSlots(ctx context.Context, l Lock) (Semaphore, error) {
 	return sem, err
 }
 
-// slots is Slots for nodes that checkedNodes has returned.
+// slots is Slots for nodes that CheckedNodes has returned.
 func (in Inspector) slots(ctx context.Context, name string, n int, nodes []redlock.NodeState) (Semaphore, error) {
 	sem, err := semaphore.New(in.Locker, name, n)
 	if err != nil {

@@ -44,8 +44,12 @@ func (out scrape) set(g gauge, value float64, labelValue ...string) {
 	out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, labelValue...)
 }
 
-// collect leaves out what is not known. A stale value would keep an alert quiet.
-func (m *Monitor) collect(metrics chan<- prometheus.Metric) {
+// Describe describes nothing in advance, because the metrics come and go. In the terms of client_golang, the
+// Monitor is an unchecked collector.
+func (*Monitor) Describe(chan<- *prometheus.Desc) {}
+
+// Collect leaves out what is not known. A stale value would keep an alert quiet.
+func (m *Monitor) Collect(metrics chan<- prometheus.Metric) {
 	s := m.snapshot()
 	out := scrape(metrics)
 	for name, r := range map[string]run{"nodes": s.health.run, "doctor": s.doctor.run, "locks": s.listing.run, "waiters": s.queues.run} {
@@ -122,11 +126,3 @@ func oneIf(b bool) float64 {
 	}
 	return 0
 }
-
-// collector is unchecked in the terms of client_golang: it describes nothing in advance, because its
-// metrics come and go.
-type collector struct{ monitor *Monitor }
-
-func (collector) Describe(chan<- *prometheus.Desc) {}
-
-func (c collector) Collect(metrics chan<- prometheus.Metric) { c.monitor.collect(metrics) }

@@ -70,7 +70,7 @@ func guard(l Listener, next http.Handler) http.Handler {
 func (m *Monitor) routes() http.Handler {
 	layout := template.Must(template.ParseFS(web, "web/page.html"))
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(collector{m})
+	registry.MustRegister(m)
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {

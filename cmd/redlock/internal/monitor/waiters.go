@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/semaphore"
 )
 
@@ -98,24 +98,19 @@ func nextNames(all []subject, bySubject map[subject]queue) []subject {
 // It reports whether there was any answer.
 func (m *Monitor) readQueues(ctx context.Context, names []subject, into queues) bool {
 	var answered atomic.Bool
-	updated := make([]queue, len(names))
-	var asking sync.WaitGroup
-	for i, name := range names {
-		asking.Go(func() {
-			q := into.bySubject[name]
-			first, waiting, err := m.readQueue(ctx, name)
-			q.lastTurn = into.runs
-			if err == nil {
-				answered.Store(true)
-				q.read = time.Now()
-				q.first = first
-				q.waiting = waiting
-				q.used = q.used || waiting > 0
-			}
-			updated[i] = q
-		})
-	}
-	asking.Wait()
+	updated := wait.Map(names, func(name subject) queue {
+		q := into.bySubject[name]
+		first, waiting, err := m.readQueue(ctx, name)
+		q.lastTurn = into.runs
+		if err == nil {
+			answered.Store(true)
+			q.read = time.Now()
+			q.first = first
+			q.waiting = waiting
+			q.used = q.used || waiting > 0
+		}
+		return q
+	})
 	for i, name := range names {
 		into.bySubject[name] = updated[i]
 	}

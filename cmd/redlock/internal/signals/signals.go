@@ -20,17 +20,15 @@ func Context(parent context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	caught := make(chan os.Signal, 1)
 	Notify(caught, Ending...)
-	stopped := make(chan struct{})
 	go func() {
 		select {
 		case sig := <-caught:
 			cancel(exit.Signaled(sig.(syscall.Signal)))
-		case <-stopped:
+		case <-ctx.Done():
 		}
 	}()
 	return ctx, func() {
 		signal.Stop(caught)
-		close(stopped)
 		cancel(nil)
 	}
 }

@@ -1,7 +1,6 @@
 package ui
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +19,7 @@ func newLogger(w io.Writer, asJSON bool, level slog.Level) *slog.Logger {
 	if asJSON {
 		return slog.New(slog.NewJSONHandler(jsonEscaper{w}, &slog.HandlerOptions{Level: level, ReplaceAttr: jsonAttr}))
 	}
-	return slog.New(&textHandler{mu: new(sync.Mutex), w: w, level: level})
+	return slog.New(&textHandler{w: w, level: level})
 }
 
 // jsonAttr gives the fields the names and units that docs/json.md promises.
@@ -44,8 +43,7 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 
 // textHandler writes lines for people: "redlock: waiting (name=x owner=y)".
 type textHandler struct {
-	mu    *sync.Mutex // guards w
-	w     io.Writer
+	w     io.Writer // must be safe for concurrent use, as a statusWriter is
 	level slog.Level
 	attrs []string
 	group string
@@ -55,19 +53,14 @@ func (h *textHandler) Enabled(_ context.Context, l slog.Level) bool { return l >
 
 func (h *textHandler) Handle(_ context.Context, r slog.Record) error {
 	fields := slices.Clip(h.attrs)
-	r.Attrs(func(a slog.Attr) bool {
+	for a := range r.Attrs {
 		fields = append(fields, h.field(a))
-		return true
-	})
-	var line bytes.Buffer
-	line.WriteString("redlock: " + Escape(strings.TrimPrefix(r.Message, "redlock: ")))
-	if len(fields) > 0 {
-		fmt.Fprintf(&line, " (%s)", strings.Join(fields, " "))
 	}
-	line.WriteByte('\n')
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	_, err := h.w.Write(line.Bytes())
+	line := "redlock: " + Escape(strings.TrimPrefix(r.Message, "redlock: "))
+	if len(fields) > 0 {
+		line += " (" + strings.Join(fields, " ") + ")"
+	}
+	_, err := io.WriteString(h.w, line+"\n")
 	return err
 }
 
