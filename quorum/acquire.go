@@ -38,7 +38,7 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 // acquire acquires a new lease or, if handleID is set, takes over the lease with that ID. op names the call in
 // errors.
 func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, handleID string) (backend.Lease, error) {
-	if err := b.checkRequest(r); err != nil {
+	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.drift())); err != nil {
 		return nil, err
 	}
 	part := report.PartOf(ctx)
@@ -74,11 +74,6 @@ func (b *Backend) awaitLease(w *waiter, r backend.Request, handleID string) (bac
 			return l, nil
 		}
 	}
-}
-
-// checkRequest validates the lock name and the durations in r.
-func (b *Backend) checkRequest(r backend.Request) error {
-	return cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.drift()))
 }
 
 // newLease returns a lease for w to wait for. Its attempt has not begun.

@@ -7,6 +7,7 @@ import (
 	"example.com/redlock/internal/redis/admin"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // Inspect implements backend.Backend.
@@ -62,11 +63,7 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 // Nodes with data from an earlier version are upgraded first. If only the version differs, nothing
 // else changes, and nodes that were voting continue to vote.
 func (b *Backend) Reconfigure(ctx context.Context, old []Node) ([]backend.NodeState, error) {
-	nodes := make([]membership.Node, len(old))
-	for i, n := range old {
-		nodes[i] = n
-	}
-	return b.operator().Reconfigure(ctx, nodes)
+	return b.operator().Reconfigure(ctx, lists.Map(old, func(n Node) membership.Node { return n }))
 }
 
 // operator returns an admin.Operator for b's nodes.

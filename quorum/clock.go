@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -136,10 +137,7 @@ func (b *Backend) checkClocksIfInDoubt() *clockCheck {
 // compareClocks returns a verdict on each node's clock, based on the latest readings and their clock records. It has
 // no side effects. b.mu is held.
 func (b *Backend) compareClocks() []client.ClockVerdict {
-	readings := make([]client.ClockReading, len(b.peers))
-	for i, p := range b.peers {
-		readings[i] = p.reading.ClockReading
-	}
+	readings := lists.Map(b.peers, func(p *peer) client.ClockReading { return p.reading.ClockReading })
 	return client.CompareClocks(b.now, readings, b.cfg.Quorum, b.cfg.MaxTTL, b.cfg.DriftRate)
 }
 

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -122,7 +123,7 @@ func (p *peer) sampleClock(ctx context.Context) clockSample {
 // earlier readings are kept, so a clock that was in doubt stays in doubt. b.mu is held.
 func (b *Backend) applySamples(samples []clockSample) (decided bool) {
 	var verdicts []client.ClockVerdict
-	decided = countUsable(samples) >= b.cfg.Quorum
+	decided = lists.Count(samples, clockSample.usable) >= b.cfg.Quorum
 	if decided {
 		for i, p := range b.peers {
 			p.reading = samples[i].reading
@@ -143,17 +144,6 @@ func (b *Backend) applySamples(samples []clockSample) (decided bool) {
 	}
 	b.storeClockRecords(verdicts)
 	return decided
-}
-
-// countUsable returns the number of samples that have a reading.
-func countUsable(samples []clockSample) int {
-	n := 0
-	for _, s := range samples {
-		if s.usable() {
-			n++
-		}
-	}
-	return n
 }
 
 // ownClockMove reports whether it was our clock that moved, and returns the smallest amount by which the

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 )
@@ -91,14 +92,7 @@ func (c *Config) check(n int) error {
 // conf returns the settings that all clients of the nodes must agree on. Nodes store it in their
 // guards. The list of nodes is identified by Config.Cluster, or else by a hash of their addresses.
 func (c *Config) conf(nodes []Node) protocol.Conf {
-	members := c.Cluster
-	if members == "" {
-		names := make([]string, len(nodes))
-		for i, n := range nodes {
-			names[i] = n.Name()
-		}
-		members = protocol.MembersHash(names)
-	}
+	members := cmp.Or(c.Cluster, protocol.MembersHash(lists.Map(nodes, Node.Name)))
 	return protocol.Conf{
 		Epoch: 1, Protocol: protocol.Version, N: len(nodes), Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Plain: c.PlainKeys, Members: members,

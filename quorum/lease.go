@@ -247,7 +247,9 @@ func (l *lease) handleEffect(e client.Effect) {
 		b.cfg.Logger.Warn("redlock: a node lost a lease before it expired", "name", l.name(), "node", node)
 		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
 	case client.EffectReclaimed:
-		b.peers[e.Msg.Node].reportReclaimed(l)
+		node := b.peers[e.Msg.Node].node.Name()
+		l.emit(backend.Event{Kind: backend.EventVanished, Node: node})
+		b.cfg.Logger.Warn("redlock: reclaimed a lock that the server had lost", "name", l.name(), "node", node)
 	case client.EffectLost:
 		l.handleLost()
 	case client.EffectReleased:

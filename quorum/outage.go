@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // knowsOutage reports whether too many nodes are known to be down, as opposed to not having answered
@@ -21,13 +22,7 @@ func (b *Backend) knowsOutage(outcomes []client.Outcome) bool {
 // lacksQuorumWithout reports whether fewer than a quorum of nodes remain after excluding the unavailable ones.
 // b.mu is held.
 func (b *Backend) lacksQuorumWithout(unavailable func(*peer) bool) bool {
-	available := 0
-	for _, p := range b.peers {
-		if !unavailable(p) {
-			available++
-		}
-	}
-	return available < b.cfg.Quorum
+	return len(b.peers)-lists.Count(b.peers, unavailable) < b.cfg.Quorum
 }
 
 // whyDown returns the failure of the node's last hello or batch, or nil if the node has recovered since.

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -134,12 +135,7 @@ func (r *peekRound) slots() []backend.SlotState {
 	answered, _ := r.count()
 	states := make([]backend.SlotState, len(r.request.Peek.Slots))
 	for i := range states {
-		taken := 0
-		for _, n := range r.nodes {
-			if n.reply != nil && n.reply.Taken[i] {
-				taken++
-			}
-		}
+		taken := lists.Count(r.nodes, func(n peekResult) bool { return n.reply != nil && n.reply.Taken[i] })
 		switch {
 		case answered-taken >= quorum:
 			states[i] = backend.SlotFree

@@ -72,9 +72,3 @@ func refusesWrites(r protocol.HelloReply) error {
 	}
 	return fmt.Errorf("%w: %s", errRefusesWrites, r.WriteRefusal)
 }
-
-// reportReclaimed tells the Observer and the Logger that the node had lost l. b.mu is held.
-func (p *peer) reportReclaimed(l *lease) {
-	l.emit(backend.Event{Kind: backend.EventVanished, Node: p.node.Name()})
-	p.backend.cfg.Logger.Warn("redlock: reclaimed a lock that the server had lost", "name", l.name(), "node", p.node.Name())
-}

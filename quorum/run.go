@@ -3,11 +3,13 @@ package quorum
 import (
 	"errors"
 	"runtime"
+	"slices"
 	"time"
 
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -64,23 +66,12 @@ func (b *Backend) applyEffects() {
 
 // hasBatch reports whether a batch is ready to be written to some node. b.mu is held.
 func (b *Backend) hasBatch() bool {
-	for _, p := range b.peers {
-		if p.link.HasBatch() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.peers, func(p *peer) bool { return p.link.HasBatch() })
 }
 
 // quorumIdle reports whether a quorum of nodes has no batch in flight. b.mu is held.
 func (b *Backend) quorumIdle() bool {
-	idle := 0
-	for _, p := range b.peers {
-		if p.link.Idle() {
-			idle++
-		}
-	}
-	return idle >= b.cfg.Quorum
+	return lists.Count(b.peers, func(p *peer) bool { return p.link.Idle() }) >= b.cfg.Quorum
 }
 
 // writeAndUnlock sends each node its next batch, and releases b.mu. Only the writer calls it. It

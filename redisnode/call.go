@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode/internal/codec"
 )
 
@@ -122,10 +123,7 @@ func (x *exchange) fail(err error) {
 // overtaken them, so any release of what they store is repeated after them.
 func (x *exchange) retryRequest(inFlight []pendingRequest) request {
 	again := *x.call
-	again.Ops = nil
-	for _, i := range x.Skipped {
-		again.Ops = append(again.Ops, x.call.Ops[i])
-	}
+	again.Ops = lists.Map(x.Skipped, func(i int) protocol.Op { return x.call.Ops[i] })
 	for _, i := range x.Skipped {
 		op := &x.call.Ops[i]
 		if !op.Kind.Stores() && op.Kind != protocol.Enter {

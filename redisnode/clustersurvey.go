@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // A survey asks all hosts of the URL at once, to decide which cluster the URL means.
@@ -121,12 +122,7 @@ func (c *cluster) askHost(ctx context.Context, host string) searchResult {
 // mostCommonCluster returns a view of the cluster that most views describe, and the number of those views.
 func mostCommonCluster(views []*clusterView) (view *clusterView, count int) {
 	for _, v := range views {
-		same := 0
-		for _, other := range views {
-			if v == other || v.sameCluster(other) {
-				same++
-			}
-		}
+		same := lists.Count(views, func(other *clusterView) bool { return v == other || v.sameCluster(other) })
 		if same > count {
 			view = v
 			count = same
@@ -136,10 +132,7 @@ func mostCommonCluster(views []*clusterView) (view *clusterView, count int) {
 }
 
 func errDifferentClusters(views []*clusterView) error {
-	var hosts []string
-	for _, v := range views {
-		hosts = append(hosts, v.address)
-	}
+	hosts := lists.Map(views, func(v *clusterView) string { return v.address })
 	slices.Sort(hosts)
 	return fmt.Errorf("the hosts %s belong to different clusters: list only the members of one", strings.Join(hosts, ", "))
 }

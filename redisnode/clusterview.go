@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/redisurl"
 	"example.com/redlock/redisnode/internal/resp"
@@ -57,10 +58,7 @@ func (c *cluster) visit(ctx context.Context, address string) (*connection, *clus
 // front of shards may accept such keys in EXISTS, but not in a script.
 func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView, error) {
 	keys := c.unusedKeys()
-	var commands [][]string
-	for _, key := range keys {
-		commands = append(commands, []string{"EXISTS", key})
-	}
+	commands := lists.Map(keys, func(key string) []string { return []string{"EXISTS", key} })
 	commands = append(commands, []string{"CLUSTER", "SLOTS"}, []string{"EXISTS", keys[0], keys[1]}, []string{"EVALSHA", anySHA, "2", keys[0], keys[1]})
 	replies, err := conn.roundTrip(ctx, commands...)
 	if err != nil {
@@ -89,11 +87,7 @@ func (c *cluster) readView(ctx context.Context, conn *connection) (*clusterView,
 func (c *cluster) unusedKeys() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var keys []string
-	for _, tag := range c.tags {
-		keys = append(keys, protocol.Keyspace{Namespace: c.namespace, Tag: tag}.Nothing())
-	}
-	return keys
+	return lists.Map(c.tags, func(tag string) string { return protocol.Keyspace{Namespace: c.namespace, Tag: tag}.Nothing() })
 }
 
 // decodeNodeIDs reads the reply to CLUSTER SLOTS. A range is its first and last slot, and then the

@@ -100,34 +100,33 @@ func (c *reconn) openPipe() *pipe {
 	return c.pipe
 }
 
+// lastPipe returns the newest pipe, even if it has ended, or nil.
+func (c *reconn) lastPipe() *pipe {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.pipe
+}
+
 // hangUp makes the next request dial again. Requests in flight get their answers.
 func (c *reconn) hangUp() {
-	c.mu.Lock()
-	p := c.pipe
-	c.mu.Unlock()
-	if p != nil {
+	if p := c.lastPipe(); p != nil {
 		p.retire()
 	}
 }
 
 // address returns the address of the server that commands were last sent to, or "".
 func (c *reconn) address() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.pipe == nil {
-		return ""
+	if p := c.lastPipe(); p != nil {
+		return p.conn.address
 	}
-	return c.pipe.conn.address
+	return ""
 }
 
 // remote is the IP address and port that commands went to last, or the zero value.
-func (c *reconn) remote() netip.AddrPort {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.pipe == nil {
-		return netip.AddrPort{}
+func (c *reconn) remote() (remote netip.AddrPort) {
+	if p := c.lastPipe(); p != nil {
+		remote, _ = netip.ParseAddrPort(p.conn.RemoteAddr().String())
 	}
-	remote, _ := netip.ParseAddrPort(c.pipe.conn.RemoteAddr().String())
 	return remote
 }
 

@@ -7,6 +7,8 @@ import (
 	"net"
 	"slices"
 	"sync"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // errSeveralServers reports, for example, a service in front of several pods, a name with several
@@ -62,15 +64,6 @@ func (s *connSet) add(c *connection) {
 // keepOnly ends the connections to any other address.
 func (s *connSet) keepOnly(address string) {
 	s.endIf(errWrongServer, func(c *connection) bool { return c.address != address })
-}
-
-// keepOnlyProcess ends the connections to a server with any other run_id.
-func (s *connSet) keepOnlyProcess(runID string) {
-	s.endIf(errWrongServer, func(c *connection) bool { return c.runID != runID })
-}
-
-func (s *connSet) endAll(why error) {
-	s.endIf(why, func(*connection) bool { return true })
 }
 
 func (s *connSet) endIf(why error, chosen func(*connection) bool) {
@@ -150,15 +143,9 @@ func (n *Node) checkOneServer(ctx context.Context) error {
 // checkOneServer makes some connections at once, to see whether all reach the same server. It fails unless
 // all of them could be made.
 func (c *reconn) checkOneServer(ctx context.Context) error {
-	var (
-		servers [checkConnections]string
-		errs    [checkConnections]error
-		wg      sync.WaitGroup
-	)
-	for i := range checkConnections {
-		wg.Go(func() { servers[i], errs[i] = c.identify(ctx) })
-	}
-	wg.Wait()
+	var servers [checkConnections]string
+	var errs [checkConnections]error
+	wait.Parallel(checkConnections, checkConnections, func(i int) { servers[i], errs[i] = c.identify(ctx) })
 	if !slices.Contains(errs[:], nil) {
 		return errs[0]
 	}

@@ -3,8 +3,10 @@ package redisnode
 import (
 	"context"
 	"crypto/tls"
+	"maps"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -134,10 +136,7 @@ func (d *dialer) allowance() time.Duration {
 	if len(d.took) == 0 {
 		return firstDialLimit
 	}
-	var slowest time.Duration
-	for _, took := range d.took {
-		slowest = max(slowest, took)
-	}
+	slowest := slices.Max(slices.Collect(maps.Values(d.took)))
 	return min(2*slowest, maxDialLimit)
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode/internal/codec"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
@@ -68,7 +69,10 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.Address = c.address()
 		r.Unverified = c.unverified()
 	}
-	return r, contextError(ctx)
+	if ctx.Err() != nil {
+		return r, callError(ctx.Err())
+	}
+	return r, nil
 }
 
 // settings returns the server settings that the checks need, or nil if the server refuses CONFIG.
@@ -78,10 +82,8 @@ func (n *Node) settings(ctx context.Context) map[string]string {
 	if err == nil || rediserr.IsCommandUnavailable(err) {
 		return resp.Pairs(reply)
 	}
-	var commands [][]string // Redis 6.2 takes one name at a time
-	for _, name := range names {
-		commands = append(commands, []string{"CONFIG", "GET", name})
-	}
+	// Redis 6.2 takes one name at a time.
+	commands := lists.Map(names, func(name string) []string { return []string{"CONFIG", "GET", name} })
 	replies, errs := n.doAll(ctx, commands...)
 	if cmp.Or(errs...) != nil {
 		return nil
@@ -120,14 +122,6 @@ func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamR
 			r.WrongType = append(r.WrongType, own[i][1])
 		}
 	}
-}
-
-// contextError is the error of an exam that ran out of time.
-func contextError(ctx context.Context) error {
-	if ctx.Err() != nil {
-		return callError(ctx.Err())
-	}
-	return nil
 }
 
 // denialOf reports whether err means that a command is forbidden. A refused login and a refusal by the

@@ -21,9 +21,7 @@ func (c *reconn) unverified() protocol.Unverified {
 // lacksVerifiedChain reports whether the newest connection uses TLS with InsecureSkipVerify. When
 // Hooks.Dial sets up TLS, as go-redis's dialer does, only the connection can show this.
 func (c *reconn) lacksVerifiedChain() bool {
-	c.mu.Lock()
-	p := c.pipe
-	c.mu.Unlock()
+	p := c.lastPipe()
 	if p == nil {
 		return false
 	}

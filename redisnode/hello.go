@@ -17,16 +17,14 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 		return protocol.HelloReply{}, err
 	}
 	c, ours := n.conn.(*reconn)
+	var idle *pipe
 	if ours {
 		c.unusedKey.Store(new(n.keyspace(h.Keys).Nothing()))
+		idle = c.openPipe()
 	}
 	if ours && h.Urgent {
 		c.target.urgent.Add(1)
 		defer c.target.urgent.Add(-1)
-	}
-	var idle *pipe
-	if ours {
-		idle = c.openPipe()
 	}
 	r, err := n.hello(ctx, h)
 	// An idle connection may have been reset, or may lead to a master that has become a replica. Try a new

@@ -61,10 +61,7 @@ func interruptible(conn net.Conn) bool {
 // woken by another goroutine. It returns within a few milliseconds, with or without the reply.
 func (n *Node) ExpectReply() (read func()) {
 	if c, ours := n.conn.(*reconn); ours {
-		c.mu.Lock()
-		p := c.pipe
-		c.mu.Unlock()
-		if p != nil && p.borrow() {
+		if p := c.lastPipe(); p != nil && p.borrow() {
 			return p.readAndGiveBack
 		}
 	}

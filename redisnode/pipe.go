@@ -110,11 +110,11 @@ func newPipe(conn *connection) *pipe {
 func (p *pipe) start(requests []request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sendAll(requests)
+	p.sendAll(requests...)
 }
 
 // sendAll sends requests in one write. p.mu is held.
-func (p *pipe) sendAll(requests []request) {
+func (p *pipe) sendAll(requests ...request) {
 	for _, r := range requests {
 		p.add(r)
 	}
@@ -144,10 +144,7 @@ func (p *pipe) sendAfterPending(build func(inFlight []pendingRequest) request) {
 func (p *pipe) sendAndUnlock(r request) {
 	err := p.refusal()
 	if err == nil {
-		p.add(r)
-		if !p.writing {
-			p.write(true)
-		}
+		p.sendAll(r)
 	}
 	p.mu.Unlock()
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode/internal/rediserr"
 )
 
@@ -73,11 +74,7 @@ func hsetProbe(k protocol.Keyspace) probe {
 }
 
 func wordsOf(probes []probe) [][]string {
-	commands := make([][]string, len(probes))
-	for i, p := range probes {
-		commands[i] = slices.Clone(p.words)
-	}
-	return commands
+	return lists.Map(probes, func(p probe) []string { return slices.Clone(p.words) })
 }
 
 // tryListening subscribes for a moment. It cannot be an ordinary probe, because a connection that has

@@ -44,8 +44,7 @@ func (c *reconn) connectByRoute(ctx context.Context) (*connection, error) {
 // subscription does not end the connection for commands, because its address may be just another name
 // for the same server.
 func (c *reconn) useForCommands(conn *connection) {
-	c.conns.keepOnly(conn.address)
-	c.conns.keepOnlyProcess(conn.runID)
+	c.conns.endIf(errWrongServer, func(other *connection) bool { return other.address != conn.address || other.runID != conn.runID })
 	if c.route.monitor != nil {
 		c.goroutines.Go(func() { c.route.monitor(conn.lifetime) })
 	}

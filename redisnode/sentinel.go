@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
@@ -56,11 +57,8 @@ type sentinels struct {
 type masterTerm struct{ address, term string }
 
 func newSentinels(t target, s *connSet) *sentinels {
-	all := &sentinels{target: t, conns: s, clock: hostclock.New(), pollInterval: sentinelPollInterval}
-	for _, host := range t.Hosts {
-		all.listed = append(all.listed, newSentinel(t.at(host)))
-	}
-	return all
+	listed := lists.Map(t.Hosts, func(host string) *sentinel { return newSentinel(t.at(host)) })
+	return &sentinels{target: t, listed: listed, conns: s, clock: hostclock.New(), pollInterval: sentinelPollInterval}
 }
 
 func (s *sentinels) close() {
@@ -74,7 +72,7 @@ func (s *sentinels) close() {
 // probably dropped these too, and detecting that would double the delay.
 func (s *sentinels) reconnect() {
 	for _, one := range slices.Concat(s.listed, s.discovered.all()) {
-		one.conn.conns.endAll(errDropped)
+		one.conn.conns.endIf(errDropped, func(*connection) bool { return true })
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/redisnode/internal/rediserr"
 )
@@ -90,10 +91,7 @@ func summarize(namings []protocol.Naming) string {
 		text := nodetext.WithoutOwnAddress(n.Sentinel, n.Err.Error(), n.Err)
 		answers.Add(n.Sentinel, strings.TrimPrefix(text, ErrNotSent.Error()+": "))
 	}
-	said := make([]string, len(answers))
-	for i, a := range answers {
-		said[i] = a.Names(len(namings)) + ": " + a.Text
-	}
+	said := lists.Map(answers, func(a nodetext.Group) string { return a.Names(len(namings)) + ": " + a.Text })
 	return strings.Join(said, "; ")
 }
 
@@ -158,12 +156,9 @@ func isLater(term, than string) bool {
 // lostTogether returns the size of the largest group of peers that fell silent within two pings.
 func lostTogether(peers []sentinelPeer) (most int) {
 	for _, first := range peers {
-		group := 0
-		for _, peer := range peers {
-			if first.lostFor > 0 && peer.lostFor >= first.lostFor && peer.lostFor-first.lostFor < 2*time.Second {
-				group++
-			}
-		}
+		group := lists.Count(peers, func(peer sentinelPeer) bool {
+			return first.lostFor > 0 && peer.lostFor >= first.lostFor && peer.lostFor-first.lostFor < 2*time.Second
+		})
 		most = max(most, group)
 	}
 	return most

@@ -135,10 +135,7 @@ const (
 
 // decodePeers reads the reply to SENTINEL SENTINELS.
 func decodePeers(reply any) []sentinelPeer {
-	list, ok := reply.([]any)
-	if !ok {
-		return nil
-	}
+	list, _ := reply.([]any)
 	peers := make([]sentinelPeer, len(list))
 	for i, each := range list {
 		fields := resp.Pairs(each)

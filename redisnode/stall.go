@@ -86,7 +86,7 @@ func (c *reconn) returnTo(p *pipe) bool {
 	if !p.isOpen() {
 		return false
 	}
-	p.sendAll(c.awaitingDial)
+	p.sendAll(c.awaitingDial...)
 	c.dialing = false
 	c.awaitingDial = nil
 	return true
@@ -98,9 +98,7 @@ func (p *pipe) hasSocket() bool { return p != nil && p.conn.lifetime.Err() == ni
 // watchCommands returns a function that reports whether the connection for commands awaits a reply, and has
 // received nothing since this call.
 func (c *reconn) watchCommands() (silent func() bool) {
-	c.mu.Lock()
-	p := c.pipe
-	c.mu.Unlock()
+	p := c.lastPipe()
 	if p == nil {
 		return func() bool { return false }
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/redisurl"
 	"example.com/redlock/redisnode/internal/resp"
@@ -97,9 +98,5 @@ func (c *connection) sentinelList(ctx context.Context, args ...string) []map[str
 		return nil
 	}
 	list, _ := replies[0].([]any)
-	all := make([]map[string]string, len(list))
-	for i, entry := range list {
-		all[i] = resp.Pairs(entry)
-	}
-	return all
+	return lists.Map(list, resp.Pairs)
 }

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // catchUp configures the nodes that an earlier run has missed. The others continue to vote.
@@ -82,12 +83,11 @@ func (c *change) fence(ctx context.Context) error {
 // readFloor sets c.floor from the nodes that vote under the new configuration.
 func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
 	forEachNode(ctx, voting, func(ctx context.Context, s *changeNode) { s.report = s.member.TokenReport(ctx) })
-	upToDate := 0
 	for _, s := range voting {
 		c.floor = max(c.floor, s.report.Highest)
 		c.byClock = c.byClock || s.report.ByClock
-		upToDate += oneIf(s.report.Voting)
 	}
+	upToDate := lists.Count(voting, func(s *changeNode) bool { return s.report.Voting })
 	if need := c.target.N - c.target.Q + 1; upToDate < need {
 		return fmt.Errorf("%w: %d nodes with the new configuration know the latest tokens, need %d: run it again", backend.ErrNoQuorum, upToDate, need)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -24,7 +25,7 @@ func (o *Operator) Break(ctx context.Context, name string, now bool) error {
 	seen := wait.Map([]protocol.Kind{protocol.Inspect, protocol.Recall}, readAll)
 	leases := seen[0]
 	records := seen[1]
-	latest := slices.Max(collect(slices.Concat(seen...), func(v View) uint64 { return v.Token }))
+	latest := slices.Max(lists.Map(slices.Concat(seen...), func(v View) uint64 { return v.Token }))
 	held := slices.ContainsFunc(leases, View.breakable)
 	if err := o.breakLease(ctx, name, now, leases); err != nil {
 		return err
@@ -65,15 +66,15 @@ func (o *Operator) breakLease(ctx context.Context, name string, now bool, seen [
 // breakResult returns nil if enough nodes have taken part in a break, and otherwise its error.
 // newHolders is the number of nodes that show a holder that was not broken.
 func (o *Operator) breakResult(ctx context.Context, name string, seen []View, votes []backend.Vote, newHolders int) error {
-	var answered, mayHaveForgotten, foreign int
+	answered := lists.Count(seen, View.answered)
+	foreign := lists.Count(seen, func(v View) bool { return v.Code == protocol.Foreign || v.Code == protocol.WrongType })
+	mayHaveForgotten := 0
 	for node, v := range seen {
-		answered += oneIf(v.answered())
 		if v.answered() && !v.breakable() && v.Quarantined {
 			mayHaveForgotten++
 			votes[node].Outcome = backend.OutcomeQuarantined
 			votes[node].Err = backend.ErrQuarantined
 		}
-		foreign += oneIf(v.Code == protocol.Foreign || v.Code == protocol.WrongType)
 	}
 	spare := len(seen) - o.Conf.Q // a quorum can do without this many nodes
 	switch {

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // checkMode checks that the server runs in the mode that its URL says.
@@ -55,7 +56,7 @@ func checkSentinels(f *facts, n *nodeFacts) backend.Finding {
 		return withSeverity(v, backend.SeverityWarning, "let clients reach all sentinels, because a client that is cut off "+
 			"with the old master may otherwise continue to acquire locks")
 	case differ:
-		v := passed("%s", strings.Join(collect(all, protocol.Naming.String), "; "))
+		v := passed("%s", strings.Join(lists.Map(all, protocol.Naming.String), "; "))
 		return withSeverity(v, backend.SeverityWarning, "unless a failover is under way, repair the sentinels: clients in "+
 			"checked mode need a majority of them")
 	case known > len(all) && !f.BestEffort:

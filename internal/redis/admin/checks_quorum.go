@@ -2,11 +2,13 @@ package admin
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // checkNodes says how many nodes may fail, with a hint if more could.
@@ -40,10 +42,7 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 	const shown = 3
 	switch {
 	case len(f.withoutTTL) > 0:
-		var names []string
-		for _, name := range f.withoutTTL[:min(len(f.withoutTTL), shown)] {
-			names = append(names, fmt.Sprintf("%q", name))
-		}
+		names := lists.Map(f.withoutTTL[:min(len(f.withoutTTL), shown)], strconv.Quote)
 		if more := len(f.withoutTTL) - shown; more > 0 {
 			names = append(names, fmt.Sprintf("%d more", more))
 		}

@@ -85,19 +85,15 @@ func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
 
 // checkWrites checks that the server accepts writes.
 func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
+	setDenied := slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return d.Command == "SET" })
 	switch {
-	case n.examErr != nil, !n.isMaster(), deniedCommand(n, "SET"):
+	case n.examErr != nil, !n.isMaster(), setDenied:
 		return unknown
 	case n.exam.NoWrites != "":
 		return failed(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites),
 			"OOM: free memory or raise maxmemory; MISCONF: repair the disk; NOREPLICAS: lower min-replicas-to-write")
 	}
 	return passed("the server accepts writes")
-}
-
-// deniedCommand reports whether the exam has found that the user may not run command.
-func deniedCommand(n *nodeFacts, command string) bool {
-	return slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return d.Command == command })
 }
 
 // checkPersistence says what a restart of the node costs. It also checks the settings of a durable

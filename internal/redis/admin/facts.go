@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -82,7 +83,7 @@ func (o *Operator) gather(ctx context.Context) *facts {
 			n.member.RecordConf(n.last.reply)
 		}
 	}
-	clocks := membership.StampOf(collect(f.nodes, func(n *nodeFacts) protocol.HelloReply { return n.last.reply }), o.Wall())
+	clocks := membership.StampOf(lists.Map(f.nodes, func(n *nodeFacts) protocol.HelloReply { return n.last.reply }), o.Wall())
 	for _, n := range f.nodes { // a separate loop, because this needs the configurations of all nodes
 		n.predictQuarantine(o, clocks)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // group is a configuration that some node mentions, with the nodes that are known to belong to it.
@@ -75,7 +76,7 @@ func (g *group) listedAmong(nodes []*changeNode) []*changeNode {
 			}
 		}
 	}
-	return collect(namesWithHash(names, g.conf.N, g.conf.Members), func(name string) *changeNode { return byName[name] })
+	return lists.Map(namesWithHash(names, g.conf.N, g.conf.Members), func(name string) *changeNode { return byName[name] })
 }
 
 // maxListsTried bounds the search of namesWithHash. It covers every choice among 18 names.
@@ -110,11 +111,11 @@ func (g *group) size() int { return max(g.conf.N, len(g.members)) }
 func (g *group) need() int { return g.size() - g.conf.Q + 1 }
 
 // stoppable reports whether enough members answer that the others cannot form a quorum.
-func (g *group) stoppable() bool { return len(filter(g.members, (*changeNode).answers)) >= g.need() }
+func (g *group) stoppable() bool { return lists.Count(g.members, (*changeNode).answers) >= g.need() }
 
 // hasQuorum reports whether a quorum of the voters was unfenced when the nodes were read.
 func (g *group) hasQuorum() bool {
-	return len(filter(g.voters, func(s *changeNode) bool { return !s.fenced })) >= g.conf.Q
+	return lists.Count(g.voters, func(s *changeNode) bool { return !s.fenced }) >= g.conf.Q
 }
 
 // joinedLaterConf reports whether a member has taken its counters into a later configuration.

@@ -6,6 +6,7 @@ import (
 
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // historyLimit is how many configurations each list of a history keeps.
@@ -51,4 +52,4 @@ func (l confList) with(conf protocol.Conf) confList {
 }
 
 // parse returns the configurations. An entry that cannot be read is nil.
-func (l confList) parse() []*protocol.Conf { return collect(l, membership.ConfOf) }
+func (l confList) parse() []*protocol.Conf { return lists.Map(l, membership.ConfOf) }

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // Init marks nodes as new, so that they vote immediately. That is safe only if no node has ever held a lease. Init
@@ -126,7 +127,7 @@ func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions)
 	if !opts.Durable && !opts.Forgetful {
 		return o.awaitStates(ctx)
 	}
-	return collect(o.Members, func(m *membership.Member) backend.NodeState {
+	return lists.Map(o.Members, func(m *membership.Member) backend.NodeState {
 		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("best effort cannot set or remove a node's durable mark")}
 	})
 }
@@ -156,15 +157,10 @@ func (o *Operator) statesBeforeInit(ctx context.Context, opts backend.InitOption
 
 // someBlank reports whether some nodes are initialised and others are not.
 func someBlank(states []backend.NodeState) bool {
-	blank, records := false, false
-	for _, s := range states {
-		records = records || s.HasRecords
-		newOrQuarantined := s.Standing == backend.StandingNew || s.Standing == backend.StandingQuarantined
-		if newOrQuarantined && !s.HasRecords {
-			blank = true
-		}
+	isBlank := func(s backend.NodeState) bool {
+		return !s.HasRecords && (s.Standing == backend.StandingNew || s.Standing == backend.StandingQuarantined)
 	}
-	return blank && records
+	return slices.ContainsFunc(states, isBlank) && slices.ContainsFunc(states, func(s backend.NodeState) bool { return s.HasRecords })
 }
 
 // namesWithVerb returns the nodes as the subject of a sentence: "a is", or "a, b are".

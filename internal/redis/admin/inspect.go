@@ -3,12 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -49,7 +51,7 @@ func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []
 		}
 		return reply
 	})
-	lengths := collect(replies, func(r protocol.LineReply) int { return r.Waiting })
+	lengths := lists.Map(replies, func(r protocol.LineReply) int { return r.Waiting })
 	slices.Sort(lengths)
 	// A quorum of nodes has at least this many waiters, presumably the same ones.
 	waiting = lengths[len(lengths)-o.Conf.Q]
@@ -73,12 +75,7 @@ func (o *Operator) commonQueue(replies []protocol.LineReply) []protocol.Entry {
 			entries[e.Waiter] = e
 		}
 	}
-	var queue []protocol.Entry
-	for waiter, e := range entries {
-		if places[waiter] >= o.Conf.Q {
-			queue = append(queue, e)
-		}
-	}
+	queue := filter(slices.Collect(maps.Values(entries)), func(e protocol.Entry) bool { return places[e.Waiter] >= o.Conf.Q })
 	slices.SortFunc(queue, func(x, y protocol.Entry) int {
 		return cmp.Or(cmp.Compare(x.Ticket, y.Ticket), cmp.Compare(x.Waiter, y.Waiter))
 	})

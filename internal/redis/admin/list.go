@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/glob"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -36,7 +37,7 @@ type listing struct {
 }
 
 func (o *Operator) newListing() *listing {
-	return &listing{Operator: o, nodes: collect(o.Members, func(m *membership.Member) *listedNode { return &listedNode{node: m.Node} })}
+	return &listing{Operator: o, nodes: lists.Map(o.Members, func(m *membership.Member) *listedNode { return &listedNode{node: m.Node} })}
 }
 
 // listedNode is one node in a listing.
@@ -86,7 +87,7 @@ func (o *Operator) sampleLeases(ctx context.Context) (found []backend.Status, tr
 
 // inspectAll returns the holders of the names that the scans have found, sorted by name.
 func (l *listing) inspectAll(ctx context.Context) []backend.Status {
-	all := slices.Concat(collect(l.nodes, func(s *listedNode) []string { return s.names })...)
+	all := slices.Concat(lists.Map(l.nodes, func(s *listedNode) []string { return s.names })...)
 	slices.Sort(all)
 	var found []backend.Status
 	for names := range slices.Chunk(slices.Compact(all), inspectBatch) {
@@ -142,10 +143,10 @@ func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match
 
 // inspectBatch asks all nodes for the holders of names, and appends each lock that exists on some node to found.
 func (l *listing) inspectBatch(ctx context.Context, names []string, found []backend.Status) []backend.Status {
-	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL}
-	for _, name := range names {
-		call.Ops = append(call.Ops, protocol.Op{Kind: protocol.Inspect, Name: name, NameReaders: true})
-	}
+	ops := lists.Map(names, func(name string) protocol.Op {
+		return protocol.Op{Kind: protocol.Inspect, Name: name, NameReaders: true}
+	})
+	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL, Ops: ops}
 	sent := l.Clock.Now()
 	l.forEachNode(func(s *listedNode) (err error) {
 		s.reply, err = wait.Within(ctx, membership.Timeout(s.node), s.node.Call, call)
@@ -156,7 +157,7 @@ func (l *listing) inspectBatch(ctx context.Context, names []string, found []back
 		return firstFailure(s.reply.Answers)
 	})
 	for k, name := range names {
-		views := collect(l.nodes, func(s *listedNode) View { return s.viewOf(k) })
+		views := lists.Map(l.nodes, func(s *listedNode) View { return s.viewOf(k) })
 		s, _ := l.status(name, views)
 		taken := s.Held || s.Partial
 		applicationKey := l.Keys.Plain && !slices.ContainsFunc(views, View.ours)
@@ -202,7 +203,7 @@ func (s *listedNode) vote() backend.Vote {
 // err returns an error if fewer than a quorum of nodes were read in full. The list may then lack
 // names that are held.
 func (l *listing) err(ctx context.Context, pattern string) error {
-	votes := collect(l.nodes, (*listedNode).vote)
+	votes := lists.Map(l.nodes, (*listedNode).vote)
 	reasons := append(wait.Reasons(ctx), backend.ErrNoQuorum)
 	for _, v := range votes {
 		for _, reason := range []error{backend.ErrUnfit, backend.ErrNotPermitted} {

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/minhold"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -16,10 +17,10 @@ import (
 // that Break has seen. A hold with a larger token belongs to a later holder, and is left alone.
 func (o *Operator) breakMinHold(ctx context.Context, name string, views []View, latest uint64) error {
 	mark := protocol.Record{Name: name, Freed: true}
-	var answered, mayHaveForgotten, withHold int
+	answered := lists.Count(views, func(v View) bool { return v.Code == protocol.Held || v.Code == protocol.Absent })
+	mayHaveForgotten := lists.Count(views, func(v View) bool { return v.Code == protocol.Absent && v.Quarantined })
+	withHold := 0
 	for _, v := range views {
-		answered += oneIf(v.Code == protocol.Held || v.Code == protocol.Absent)
-		mayHaveForgotten += oneIf(v.Code == protocol.Absent && v.Quarantined)
 		if v.Code == protocol.Held && v.Token <= latest {
 			withHold++
 			mark.Token = max(mark.Token, v.Token)

@@ -56,23 +56,17 @@ func (o *Operator) helloAll(ctx context.Context, intent func(i int) protocol.Int
 
 // sendAll is helloAll for hellos that differ in more than their intent.
 func (o *Operator) sendAll(ctx context.Context, hello func(i int) protocol.Hello) ([]backend.NodeState, []protocol.HelloReply) {
-	type result struct {
-		state backend.NodeState
-		reply protocol.HelloReply
-	}
-	all := wait.Map(o.Members, func(m *membership.Member) (r result) {
-		r.state, r.reply = o.send(ctx, m, hello(m.Index))
-		return r
-	})
-	replies := collect(all, func(r result) protocol.HelloReply { return r.reply })
+	states := make([]backend.NodeState, len(o.Members))
+	replies := make([]protocol.HelloReply, len(o.Members))
+	wait.Each(o.Members, func(m *membership.Member) { states[m.Index], replies[m.Index] = o.send(ctx, m, hello(m.Index)) })
 	clocks := membership.StampOf(replies, o.Wall())
-	states := collect(all, func(r result) backend.NodeState { // now that the others have answered, too
-		describeError(&r.state, o.Reassess(r.state.Err))
-		if r.state.Standing == backend.StandingQuarantined && !o.BestEffort {
-			o.describeQuarantine(&r.state, r.reply, clocks)
+	for i := range states { // now that the others have answered, too
+		s := &states[i]
+		describeError(s, o.Reassess(s.Err))
+		if s.Standing == backend.StandingQuarantined && !o.BestEffort {
+			o.describeQuarantine(s, replies[i], clocks)
 		}
-		return r.state
-	})
+	}
 	return states, replies
 }
 

@@ -31,6 +31,7 @@ import (
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // Operator runs the commands of this package on the nodes of one client. It keeps no state between
@@ -79,36 +80,13 @@ type View struct {
 
 // Votes returns the vote of each view.
 func Votes(views []View) []backend.Vote {
-	return collect(views, func(v View) backend.Vote { return v.Vote })
+	return lists.Map(views, func(v View) backend.Vote { return v.Vote })
 }
 
 // Granted returns how many nodes have carried out their operation.
 func Granted(views []View) int { return countOutcome(Votes(views), backend.OutcomeGranted) }
 
-// collect returns the result of part for each item.
-func collect[T, R any](items []T, part func(T) R) []R {
-	parts := make([]R, len(items))
-	for i, item := range items {
-		parts[i] = part(item)
-	}
-	return parts
-}
-
 // countOutcome returns the number of votes with the outcome o.
 func countOutcome(votes []backend.Vote, o backend.Outcome) int {
-	count := 0
-	for _, v := range votes {
-		if v.Outcome == o {
-			count++
-		}
-	}
-	return count
-}
-
-// oneIf returns 1 for true and 0 for false, for counting.
-func oneIf(is bool) int {
-	if is {
-		return 1
-	}
-	return 0
+	return lists.Count(votes, func(v backend.Vote) bool { return v.Outcome == o })
 }

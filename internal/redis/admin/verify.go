@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // verify returns an error unless fencing the nodes that answer stops every configuration in use, and
@@ -24,7 +25,7 @@ import (
 func (c *change) verify() error {
 	c.byClock = false
 	for _, g := range c.unreplaced() {
-		if known := len(filter(g.members, g.knowsTokens)); known < g.need() && !c.resumesEarlierRun(g) {
+		if known := lists.Count(g.members, g.knowsTokens); known < g.need() && !c.resumesEarlierRun(g) {
 			return tokenQuorumError(g, known)
 		}
 		c.byClock = c.byClock || slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.hasCounters() && s.byClock })
@@ -66,7 +67,7 @@ func (c *change) replaced(g *group) bool {
 			return true
 		}
 	}
-	return len(filter(g.members, g.joinedLaterConf)) >= g.need()
+	return lists.Count(g.members, g.joinedLaterConf) >= g.need()
 }
 
 // resumesEarlierRun reports whether g comes from an earlier run of this change, which configured less than a
@@ -98,7 +99,7 @@ func (c *change) verifySuccessors() error {
 		stoppedForNext := func(g *group) bool {
 			return !g.hasQuorum() && slices.ContainsFunc(g.voters, func(s *changeNode) bool { return s.fencedFor(next.conf) })
 		}
-		found := len(filter(next.members, (*changeNode).answers)) + len(standIns)
+		found := lists.Count(next.members, (*changeNode).answers) + len(standIns)
 		if found < next.need() && slices.ContainsFunc(c.unreplaced(), stoppedForNext) {
 			return fmt.Errorf("%w: an earlier change led to nodes that may be granting locks (found %d of %d, need %d): name "+
 				"them all with --old; only if a node is permanently switched off, name an empty server instead (at its address, if "+
@@ -156,5 +157,5 @@ func (c *change) warnOfUnfenced() {
 
 // nameList returns the names of the nodes for a message.
 func nameList(nodes []*changeNode) string {
-	return strings.Join(collect(nodes, func(s *changeNode) string { return s.node.Name() }), ", ")
+	return strings.Join(lists.Map(nodes, func(s *changeNode) string { return s.node.Name() }), ", ")
 }
