@@ -12,6 +12,7 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -200,10 +201,8 @@ var finalErrors = []error{
 
 // isFinal reports whether an error from Acquire is permanent, so that Run should not retry.
 func (c *Candidate) isFinal(err error) bool {
-	for _, final := range finalErrors {
-		if errors.Is(err, final) {
-			return true
-		}
+	if slices.ContainsFunc(finalErrors, func(final error) bool { return errors.Is(err, final) }) {
+		return true
 	}
 	if c.sawLeader {
 		// The store and the credentials have worked before, so an operator will probably repair them. If all

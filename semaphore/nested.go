@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -126,11 +127,7 @@ func (w *deadlockWatch) markOwnSlots(ctx context.Context) (holdsAny bool) {
 }
 
 func (w *deadlockWatch) unmarkAll() {
-	var wg sync.WaitGroup
-	for _, marker := range w.markers {
-		wg.Go(func() { w.discard(marker) })
-	}
-	wg.Wait()
+	wait.Each(w.markers, w.discard)
 }
 
 // isDeadlocked reports whether the same waits have blocked all slots for deadlockAfter.

@@ -33,8 +33,6 @@ func lock(ctx context.Context, path string) (unlock func(), err error) {
 }
 
 func flock(ctx context.Context, fd int) error {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -43,9 +41,8 @@ func flock(ctx context.Context, fd int) error {
 		if !errors.Is(err, syscall.EWOULDBLOCK) && !errors.Is(err, syscall.EINTR) {
 			return err
 		}
-		timer.Reset(pause)
 		select {
-		case <-timer.C:
+		case <-time.After(pause):
 		case <-ctx.Done():
 		}
 	}

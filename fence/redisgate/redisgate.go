@@ -186,10 +186,7 @@ func (a access) unexpectedReply(reply any) error {
 // token returns 0 if v is missing or invalid, which means that the gate has no token of that kind.
 func token(v any) fence.Token {
 	s, _ := v.(string)
-	t, err := fence.ParseToken(s)
-	if err != nil {
-		return 0
-	}
+	t, _ := fence.ParseToken(s) // 0 with an error
 	return t
 }
 

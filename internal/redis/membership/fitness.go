@@ -13,14 +13,12 @@ import (
 // Unfit returns the first reason in a hello's reply why the server cannot be a node, or nil. Each
 // of the checks below returns nil for a server that passes.
 func (ro *Roster) Unfit(r protocol.HelloReply) error {
-	objections := []*backend.UnfitError{Misplaced(r), ro.Replica(r), Evicts(r), NotAsMarked(r)}
-	if ro.BestEffort { // its hello reads only the server's role
-		objections = []*backend.UnfitError{ro.Replica(r)}
+	e := ro.Replica(r)
+	if !ro.BestEffort { // a hello with best effort reads only the server's role
+		e = cmp.Or(Misplaced(r), e, Evicts(r), NotAsMarked(r))
 	}
-	for _, e := range objections {
-		if e != nil {
-			return e
-		}
+	if e != nil {
+		return e
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (n *Node) Trailer(c *protocol.Call, now int64) protocol.Trailer {
 	if !c.Trailed() {
 		return protocol.Trailer{}
 	}
-	stored, _ := n.get(c.Keys.Guard(), now)
+	stored, _ := n.Get(c.Keys.Guard(), now)
 	t := protocol.Trailer{Time: now, Guard: stored.Text, Term: n.process.term}
 	logMissing := c.Durable && !n.Logs()
 	if !c.BestEffort && !logMissing {
@@ -99,11 +99,11 @@ func (n *Node) begin(c *protocol.Call, op protocol.Op, now int64) *run {
 func (r *run) ms() int64 { return r.now / 1000 }
 
 // value is the string under the key of the lease.
-func (r *run) value() (Value, bool) { return r.node.get(r.key, r.now) }
+func (r *run) value() (Value, bool) { return r.node.Get(r.key, r.now) }
 
 // storedGuard returns the guard that the node stores.
 func (r *run) storedGuard() string {
-	guard, _ := r.node.get(r.call.Keys.Guard(), r.now)
+	guard, _ := r.node.Get(r.call.Keys.Guard(), r.now)
 	return guard.Text
 }
 

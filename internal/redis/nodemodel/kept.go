@@ -82,7 +82,7 @@ func (r *run) write(key string, record protocol.Record) protocol.Answer {
 
 // scanKept returns a page of the index. The cursor is the score at which the next page begins.
 func (n *Node) scanKept(s protocol.Scan, now int64) protocol.ScanReply {
-	guard, _ := n.get(s.Keys.Guard(), now)
+	guard, _ := n.Get(s.Keys.Guard(), now)
 	reply := protocol.ScanReply{Guard: guard.Text}
 	index := s.Keys.KeptIndex()
 	expiries := n.members(index, now)

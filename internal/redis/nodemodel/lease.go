@@ -111,7 +111,7 @@ func (r *run) mayExceedMaxTTL(value Value) bool {
 	if protocol.Heeded(r.call.Guard).Conf == protocol.NoConf || r.storedGuard() != r.call.Guard || r.call.Keys.Plain {
 		return true
 	}
-	stored, _ := r.node.get(r.call.Keys.Adopted(), r.now)
+	stored, _ := r.node.Get(r.call.Keys.Adopted(), r.now)
 	adopted, ok := protocol.ParseNumber(stored.Text)
 	if !ok || value.Expires == 0 {
 		return false

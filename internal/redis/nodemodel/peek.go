@@ -10,7 +10,7 @@ import (
 // peek answers a Line that has a Peek.
 func (n *Node) peek(l protocol.Line, now int64) *protocol.PeekReply {
 	r := &protocol.PeekReply{Taken: n.takenSlots(l.Keys, l.Peek.Slots, now)}
-	if lease, held := n.get(l.Keys.Lease(l.Name), now); held {
+	if lease, held := n.Get(l.Keys.Lease(l.Name), now); held {
 		id := strings.TrimPrefix(lease.Text, brokenPrefix)
 		r.Holder = id[:min(len(id), protocol.WaiterDigits)]
 		r.Queued = 1

@@ -42,7 +42,7 @@ func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
 }
 
 func (n *Node) mayBeLease(keys protocol.Keyspace, key string, now int64) bool {
-	value, ok := n.get(key, now)
+	value, ok := n.Get(key, now)
 	if !keys.Plain {
 		return ok || n.holdsSet(key)
 	}

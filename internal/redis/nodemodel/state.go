@@ -76,25 +76,20 @@ func (n *Node) AppendState(b []byte, now int64) []byte {
 	}
 	n.sweepSets(now)
 	for _, key := range slices.Sorted(maps.Keys(n.hashes)) {
-		b = n.appendTTL(appendText(append(b, 'h'), key), key, now)
+		b = strconv.AppendInt(appendText(append(b, 'h'), key), n.left(key, now), 10)
 		for _, field := range slices.Sorted(maps.Keys(n.hashes[key])) {
 			b = appendText(append(b, 'f'), field)
 			b = appendText(b, n.hashes[key][field])
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.zsets)) {
-		b = n.appendTTL(appendText(append(b, 'z'), key), key, now)
+		b = strconv.AppendInt(appendText(append(b, 'z'), key), n.left(key, now), 10)
 		for _, member := range slices.Sorted(maps.Keys(n.zsets[key])) {
 			b = appendText(append(b, 'm'), member)
 			b = strconv.AppendUint(b, n.zsets[key][member], 10)
 		}
 	}
 	return b
-}
-
-// appendTTL appends the remaining time of a hash or zset.
-func (n *Node) appendTTL(b []byte, key string, now int64) []byte {
-	return strconv.AppendInt(b, n.left(key, now), 10)
 }
 
 // sweepSets deletes the hashes and zsets that have expired.
@@ -126,9 +121,9 @@ func (v Value) left(now int64) int64 {
 	return v.Expires - now/1000
 }
 
-// get reads a string. Like a server, it deletes an expired value, which therefore does not reappear
-// if the clock goes back.
-func (n *Node) get(key string, now int64) (Value, bool) {
+// Get returns the string stored under key at now, in microseconds since 1970. Like a server, it deletes an
+// expired value, which therefore does not reappear if the clock goes back.
+func (n *Node) Get(key string, now int64) (Value, bool) {
 	v, ok := n.strings[key]
 	if ok && v.expired(now) {
 		delete(n.strings, key)
@@ -143,7 +138,7 @@ func (n *Node) holdsSet(key string) bool { return len(n.hashes[key]) > 0 || len(
 // exists reports whether anything is stored under key.
 func (n *Node) exists(key string, now int64) bool {
 	n.expire(key, now)
-	_, isString := n.get(key, now)
+	_, isString := n.Get(key, now)
 	return isString || n.holdsSet(key)
 }
 
@@ -155,15 +150,6 @@ func (n *Node) left(key string, now int64) int64 {
 // fitsZset reports whether the key is absent or holds a sorted set.
 func (n *Node) fitsZset(key string, now int64) bool {
 	return !n.exists(key, now) || len(n.zsets[key]) > 0
-}
-
-// Get returns the string stored under key at now, in microseconds since 1970.
-func (n *Node) Get(key string, now int64) (Value, bool) { return n.get(key, now) }
-
-// Field returns a field of the hash stored under key.
-func (n *Node) Field(key, field string) (string, bool) {
-	text, ok := n.hashes[key][field]
-	return text, ok
 }
 
 // Set stores a string, as any client of the server can.

@@ -4,7 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"sort"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -104,7 +104,7 @@ func MembersHash(addrs []string) string {
 	for i, a := range addrs {
 		sorted[i] = strings.ToLower(a)
 	}
-	sort.Strings(sorted)
+	slices.Sort(sorted)
 	sum := sha256.Sum256([]byte(strings.Join(sorted, "\n")))
 	return hex.EncodeToString(sum[:8])
 }

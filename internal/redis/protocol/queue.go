@@ -100,7 +100,7 @@ type Entry struct {
 
 // ParseNumber reads a number of the protocol: digits only, below MaxExact.
 func ParseNumber(s string) (uint64, bool) {
-	if s == "" || len(s) > 16 || strings.Trim(s, "0123456789") != "" {
+	if len(s) > 16 || !isDigits(s) {
 		return 0, false
 	}
 	n, err := strconv.ParseUint(s, 10, 64)
