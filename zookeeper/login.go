@@ -14,8 +14,9 @@ import (
 // identities has the logins of a session. ZooKeeper accepts any password, so a wrong one shows only when an ACL
 // refuses a request.
 type identities struct {
-	// started is set by the first login, which may be anonymous.
-	started atomic.Bool
+	// started is set by the first login, which may be anonymous. starting is held during that login.
+	started  atomic.Bool
+	starting sync.Mutex
 
 	mu    sync.Mutex // guards added, and is held during a login
 	added []backend.Credentials
@@ -25,12 +26,8 @@ func isRefusal(err error) bool { return errors.Is(err, zk.ErrNoAuth) }
 
 // withLogin runs requests after the login. If they are refused, the Authenticator may run them again.
 func (s *session) withLogin(requests func() error) error {
-	if !s.identities.started.Load() {
-		first := s.login
-		first.Unverified = true
-		if err := s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn); err != nil {
-			return err
-		}
+	if err := s.logInFirst(); err != nil {
+		return err
 	}
 	if c := s.accepted.Load(); c != nil {
 		if err := s.logIn(*c); err != nil {
@@ -51,6 +48,18 @@ func (s *session) withLogin(requests func() error) error {
 		}
 		return err
 	})
+}
+
+// logInFirst makes the first login. Concurrent requests wait for it, so that they do not all ask the Authenticator.
+func (s *session) logInFirst() error {
+	s.identities.starting.Lock()
+	defer s.identities.starting.Unlock()
+	if s.identities.started.Load() {
+		return nil
+	}
+	first := s.login
+	first.Unverified = true
+	return s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn)
 }
 
 // confirmLogin lets the Authenticator know that the session can lock, unless it has been told since the last

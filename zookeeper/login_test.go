@@ -3,6 +3,8 @@ package zookeeper
 import (
 	"context"
 	"errors"
+	"fmt"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -13,9 +15,13 @@ import (
 )
 
 // vault offers ann's old password, and then her new one.
-type vault struct{ sealed atomic.Bool }
+type vault struct {
+	sealed atomic.Bool
+	logins atomic.Int32
+}
 
 func (v *vault) LogIn(_ context.Context, _ backend.Login, try func(backend.Credentials) error) error {
+	v.logins.Add(1)
 	if v.sealed.Load() {
 		return errors.New("the vault is sealed")
 	}
@@ -43,6 +49,23 @@ func TestRenewalsNeedNoAuthenticatorAfterAnUnrelatedRefusal(t *testing.T) {
 		t.Fatal("the old password was not refused")
 	}
 	s.want(lease.Extend(s.ctx), nil)
+}
+
+func TestConcurrentCallersShareTheFirstLogin(t *testing.T) {
+	s, v := newACLSetup(t, anyone), new(vault)
+	c := s.open(cluster.URL()+s.base, redlock.Options{Authenticator: v})
+	var callers sync.WaitGroup
+	for i := range 30 {
+		callers.Go(func() {
+			if _, err := c.Acquire(s.ctx, backend.Request{Name: fmt.Sprint(i), TTL: lasting}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	callers.Wait()
+	if n := v.logins.Load(); n > 5 { // the first lock also opens a session to verify the servers
+		t.Errorf("%d calls of LogIn for 30 callers", n)
+	}
 }
 
 func TestAllSessionsGetANewPassword(t *testing.T) {
