@@ -170,6 +170,17 @@ func TestPingThroughAWrapperKnowsTheQuorum(t *testing.T) {
 	}
 }
 
+// A loop that retries ErrNoQuorum at start-up must not retry this.
+func TestPingThroughAWrapperTellsARefusalFromAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, s := locktest.New(t, 1, nil)
+		err := openWrapped(t, s, quorum.Config{MaxTTL: time.Minute}, opaque).Ping(t.Context())
+		if !errors.Is(err, redlock.ErrMismatch) || errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("Ping = %v, want only ErrMismatch", err)
+		}
+	})
+}
+
 // tenant renames locks. It inherits the Peek of the concrete backend, which knows nothing of that.
 type tenant struct{ *quorum.Backend }
 
