@@ -12,7 +12,8 @@ type Authenticator interface {
 	// error matches ErrNotPermitted, and LogIn may call try again with others. The calls of try must not overlap
 	// or outlast LogIn. Hold no mutex during try, because it can be slow and can cause other logins.
 	//
-	// An error of LogIn's own counts as an outage, so the Locker retries. It must not contain a secret.
+	// A refusal that LogIn returns fails the calls that wait for a lock. An error of its own counts as an outage,
+	// so the Locker retries, often many times a second. That error must not contain a secret.
 	// Apart from try, LogIn must stop waiting when ctx is done, which takes at most 10 s.
 	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
 	// Close is called once, at the end of the first Locker.Close, after the releases, which may still log in.
