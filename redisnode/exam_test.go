@@ -94,7 +94,8 @@ func TestEveryCommandIsProbed(t *testing.T) {
 			runs[m[1]] = true
 		}
 	}
-	delete(runs, "HGETALL") // for nodes of protocol 1 only
+	delete(runs, "HGETALL") // for nodes of protocol 1, and like HLEN
+	delete(runs, "HLEN")    // only for the names of readers, without which a lock still succeeds
 	delete(runs, "MGET")    // used only if permitted
 	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{}).command()}
 	for _, probe := range lockProbes(protocol.Keyspace{}) {
