@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -62,11 +63,7 @@ func (s *Leases) stopRenewal() {
 
 // Names returns the names of the locks, sorted and without duplicates.
 func (s *Leases) Names() []string {
-	names := make([]string, len(s.members))
-	for i, l := range s.members {
-		names[i] = l.name
-	}
-	return names
+	return lists.Map(s.members, (*Lease).Name)
 }
 
 // Context returns a context that is cancelled as soon as any of the leases ends, before another

@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/keep"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -173,10 +174,7 @@ func (lk *Locker) keepOne(ctx context.Context, l *Lease, r backend.Request, d ti
 	if failed == nil {
 		return l, nil
 	}
-	var errs []error
-	for _, f := range failed {
-		errs = append(errs, f.Err)
-	}
+	errs := lists.Map(failed, func(f NameError) error { return f.Err })
 	if err := l.releaseOnTime(ctx); MayBeHeld(err) {
 		errs = append(errs, err)
 	}

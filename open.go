@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
@@ -117,19 +118,11 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 }
 
 func asQuorum(nodes []*redisnode.Node) []quorum.Node {
-	all := make([]quorum.Node, len(nodes))
-	for i, n := range nodes {
-		all[i] = n
-	}
-	return all
+	return lists.Map(nodes, func(n *redisnode.Node) quorum.Node { return n })
 }
 
 func closeNodes(nodes []*redisnode.Node) error {
-	var errs []error
-	for _, n := range nodes {
-		errs = append(errs, n.Close())
-	}
-	return oneline.Join(errs...)
+	return oneline.Join(lists.Map(nodes, (*redisnode.Node).Close)...)
 }
 
 // Reconfigure changes the configuration stored on Redis nodes: the list of nodes, the quorum,

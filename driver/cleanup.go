@@ -2,7 +2,8 @@ package driver
 
 import (
 	"context"
-	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // cleanup is a release that no caller waits for. It takes turns with the others in the worker pool, one
@@ -50,10 +51,7 @@ func (c *cleanup) takeTurn() {
 		c.finish()
 		return
 	}
-	select {
-	case <-time.After(backoff(c.failures)):
-	case <-c.ctx.Done():
-	}
+	wait.Sleep(c.ctx, backoff(c.failures))
 	c.inOutage = true
 	c.failures++
 	b.cleanups.add(c.ctx, atBack, c.takeTurn)

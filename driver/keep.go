@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/keep"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Keep implements backend.Keeper.
@@ -76,9 +77,7 @@ func (l *lease) cancelWhenIdle(callerCtx, ctx context.Context, cancel func()) {
 // cancelAtDeadline calls cancel at the lease's deadline, which renewals move. It returns early if ctx ends.
 func (l *lease) cancelAtDeadline(ctx context.Context, cancel func()) {
 	for time.Now().Before(l.Deadline()) {
-		select {
-		case <-time.After(time.Until(l.Deadline())):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, time.Until(l.Deadline())) {
 			return
 		}
 	}

@@ -33,9 +33,7 @@ func (h *health) retry(ctx context.Context, timeout time.Duration, request reque
 		if delay >= time.Until(t.due()) {
 			return err
 		}
-		select {
-		case <-time.After(delay):
-		case <-t.Done():
+		if !wait.Sleep(t, delay) {
 			return err
 		}
 	}

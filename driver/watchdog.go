@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
@@ -124,10 +126,8 @@ func runCheck(lifeCtx context.Context, c Watched, received uint64) (dead bool) {
 		if c.Received() != received {
 			return false
 		}
-		select {
-		case <-time.After(min(max(time.Since(begun), minLastChance), maxLastChance)):
+		if wait.Sleep(lifeCtx, min(max(time.Since(begun), minLastChance), maxLastChance)) {
 			dead = c.Received() == received
-		case <-lifeCtx.Done():
 		}
 		return dead
 	})

@@ -82,9 +82,7 @@ func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 		case !errors.Is(err, context.DeadlineExceeded):
 			return nil, err
 		}
-		select {
-		case <-time.After(wait.Jitter(wait.Backoff(retries, minPause, maxPause))):
-		case <-limited.Done():
+		if !wait.Sleep(limited, wait.Jitter(wait.Backoff(retries, minPause, maxPause))) {
 			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.timeout, err))
 		}
 	}

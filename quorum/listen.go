@@ -109,10 +109,7 @@ func (p *peer) keepListening(ctx context.Context) {
 		} else if isThrottled(err) { // leave the limited logins to holders, because waiters can poll
 			pause = refusedBackoff
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, pause)
 	}
 }
 

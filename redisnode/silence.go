@@ -5,6 +5,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"example.com/redlock/internal/shared/wait"
 )
 
 // A NAT or a firewall may drop a connection without telling either end. That looks like a slow server,
@@ -157,11 +159,9 @@ func (c *reconn) replaceIfDropped(p *pipe, received int64) {
 	if err != nil {
 		return
 	}
-	select {
-	case <-time.After(replaceGrace + p.conn.loginTook):
+	if wait.Sleep(ctx, replaceGrace+p.conn.loginTook) {
 		if p.endIfSilentSince(received, errDropped) {
 			c.lastReplaced = time.Now()
 		}
-	case <-ctx.Done():
 	}
 }

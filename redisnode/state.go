@@ -201,8 +201,5 @@ const (
 // BackOff pauses for a random time, so that the clients that have lost together do not retry together. If the
 // request's context ends meanwhile, the next Read reports that.
 func (s *guardStore) BackOff(lost int) {
-	select {
-	case <-time.After(wait.Jitter(wait.Backoff(lost-1, firstSwapPause, maxSwapPause))):
-	case <-s.ctx.Done():
-	}
+	wait.Sleep(s.ctx, wait.Jitter(wait.Backoff(lost-1, firstSwapPause, maxSwapPause)))
 }

@@ -69,9 +69,7 @@ type deadlockWatch struct {
 // run returns a slot or ErrNested. It returns neither if ctx ends first.
 func (w *deadlockWatch) run(ctx context.Context) (*redlock.Lease, error) {
 	for round := 0; ; round++ {
-		select {
-		case <-time.After(watchInterval):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, watchInterval) {
 			return nil, nil
 		}
 		holdsAny := w.markOwnSlots(ctx)

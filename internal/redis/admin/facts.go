@@ -73,10 +73,7 @@ func (o *Operator) gather(ctx context.Context) *facts {
 	}
 	wg.Go(func() { f.findWithoutTTL(ctx) })
 	wg.Wait()
-	select {
-	case <-time.After(clockSpan):
-	case <-ctx.Done():
-	}
+	wait.Sleep(ctx, clockSpan)
 	wait.Each(f.nodes, func(n *nodeFacts) { n.last = o.probe(ctx, n.member) })
 	for _, n := range f.nodes {
 		if n.answered() {

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Init marks nodes as new, so that they vote immediately. That is safe only if no node has ever held a lease. Init
@@ -145,9 +146,7 @@ func (o *Operator) statesBeforeInit(ctx context.Context, opts backend.InitOption
 	states := o.awaitStates(ctx)
 	until := o.Clock.Now().Add(initWait) // a deadline rather than a count, because a frozen node slows every poll
 	for !opts.Force && o.Clock.Now() < until && someBlank(states) {
-		select {
-		case <-time.After(initPause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, initPause) {
 			return states
 		}
 		states = o.readStates(ctx)

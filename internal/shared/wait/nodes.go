@@ -27,9 +27,7 @@ func Nodes(ctx context.Context, limit time.Duration, logger *slog.Logger, read f
 		if first {
 			logger.Warn(waitMessage(states[i]), "node", states[i].Node, "connect_wait", limit)
 		}
-		select {
-		case <-time.After(min(nodesPause, left)):
-		case <-ctx.Done():
+		if !Sleep(ctx, min(nodesPause, left)) {
 			return states
 		}
 	}

@@ -26,6 +26,16 @@ func Group(ctx context.Context, wg *sync.WaitGroup) bool {
 	}
 }
 
+// Sleep waits for d, and returns false if ctx ends first.
+func Sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // Within gives one request a deadline of its own. Under a shared one, a node that is far
 // away would never get to the last of several steps.
 func Within[Q, R any](ctx context.Context, limit time.Duration, ask func(context.Context, Q) (R, error), request Q) (R, error) {

@@ -18,6 +18,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // InStore returns how much of minHold the store is asked to keep. This process keeps the rest by
@@ -161,10 +162,8 @@ var errNotKept = fmt.Errorf("%w: the minimum hold was broken, or the store has l
 func (h *Hold) watch(ctx context.Context) error {
 	var before redlock.Status
 	for {
-		select {
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, h.TTL/3) {
 			return ctx.Err()
-		case <-time.After(h.TTL / 3):
 		}
 		st, err := h.Inspector.Lock(ctx, h.Lease.Name())
 		if err == nil && holdIsGone(h.Lease.Token(), before, st.Status) && !st.Unknown() && h.left() > headStart {

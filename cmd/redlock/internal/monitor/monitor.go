@@ -22,6 +22,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // Monitor watches one store.
@@ -80,10 +81,7 @@ func (m *Monitor) repeat(ctx context.Context, due func(state) bool, poll func(co
 		if s := m.snapshot(); due(s) {
 			poll(ctx, s)
 		}
-		select {
-		case <-time.After(tick):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, tick)
 	}
 }
 
