@@ -14,10 +14,10 @@ type Authenticator interface {
 	//
 	// A refusal that LogIn returns fails the calls that wait for a lock. An error of its own counts as an outage,
 	// so the Locker retries, often many times a second. That error must not contain a secret.
-	// Apart from try, LogIn must stop waiting when ctx is done, which takes at most 10 s.
+	// Apart from try, LogIn must stop waiting when ctx is done. Its deadline is at most 10 s away.
 	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
 	// Close is called once, at the end of the first Locker.Close, after the releases, which may still log in.
-	// A cancelled LogIn may still be running. Close is not called if Open fails, or by Reconfigure. An
+	// Only a LogIn whose ctx is done may overlap it. Close is not called if Open fails, or by Reconfigure. An
 	// Authenticator that several Lockers share is closed by each of them.
 	Close()
 }
@@ -36,7 +36,8 @@ type Login struct {
 	Credentials Credentials
 	// Unverified is set if try does not ask the server to verify the credentials, so that its success proves
 	// nothing. This applies to a new ZooKeeper session, and when PostgreSQL has denied a request and the Locker
-	// checks whether the session's credentials are out of date.
+	// checks whether the session's credentials are out of date. (A ZooKeeper session keeps all its
+	// credentials, so any later success may also be due to earlier ones.)
 	Unverified bool
 	// CredentialsIn returns the credentials that another URL has for this login. It returns false unless that URL
 	// leads to the same servers in the same way, so that a changed file cannot send a password to the wrong

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -14,12 +15,21 @@ import (
 // identities has the logins of a session. ZooKeeper accepts any password, so a wrong one shows only when an ACL
 // refuses a request.
 type identities struct {
-	// started is set by the first login, which may be anonymous. starting is held during that login.
-	started  atomic.Bool
-	starting sync.Mutex
+	// started is set by the first login, which may be anonymous.
+	started atomic.Bool
+
+	starting sync.Mutex // is held during an attempt at that login, and guards its result and the time of that
+	firstErr error
+	firstAt  time.Time
 
 	mu    sync.Mutex // guards added, and is held during a login
 	added []backend.Credentials
+}
+
+func (ids *identities) isNewest(c backend.Credentials) bool {
+	ids.mu.Lock()
+	defer ids.mu.Unlock()
+	return slices.Index(ids.added, c) == len(ids.added)-1
 }
 
 func isRefusal(err error) bool { return errors.Is(err, zk.ErrNoAuth) }
@@ -39,34 +49,38 @@ func (s *session) withLogin(requests func() error) error {
 	}
 	s.confirmed.Store(false)
 	return s.config.LogIn(s.lifeCtx, s.login, isRefusal, func(c backend.Credentials) error {
-		err := s.logIn(c)
-		if err == nil {
-			err = requests()
+		if err := s.logIn(c); err != nil {
+			return err
 		}
-		if err == nil {
+		err := requests()
+		if err == nil && s.identities.isNewest(c) { // otherwise a newer identity may have been the one that worked
 			s.accepted.Store(&c)
 		}
 		return err
 	})
 }
 
-// logInFirst makes the first login. Concurrent requests wait for it, so that they do not all ask the Authenticator.
+// logInFirst makes the first login. Concurrent requests share its result, so that they do not all ask the Authenticator.
 func (s *session) logInFirst() error {
-	s.identities.starting.Lock()
-	defer s.identities.starting.Unlock()
-	if s.identities.started.Load() {
-		return nil
+	ids, began := &s.identities, time.Now()
+	ids.starting.Lock()
+	defer ids.starting.Unlock()
+	if !ids.started.Load() && ids.firstAt.Before(began) {
+		first := s.login
+		first.Unverified = true
+		ids.firstErr = s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn)
+		ids.firstAt = time.Now()
 	}
-	first := s.login
-	first.Unverified = true
-	return s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn)
+	return ids.firstErr
 }
 
 // confirmLogin lets the Authenticator know that the session can lock, unless it has been told since the last
 // refusal. It does not wait, because a lease must not depend on the Authenticator.
 func (s *session) confirmLogin() {
 	if s.config.Authenticator != nil && s.confirmed.CompareAndSwap(false, true) {
-		go s.config.LogIn(s.lifeCtx, s.login, isRefusal, s.logIn)
+		go func() {
+			s.confirmed.CompareAndSwap(true, s.config.LogIn(s.lifeCtx, s.login, isRefusal, s.logIn) == nil)
+		}()
 	}
 }
 

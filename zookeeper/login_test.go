@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -18,10 +19,12 @@ import (
 type vault struct {
 	sealed atomic.Bool
 	logins atomic.Int32
+	delay  time.Duration
 }
 
 func (v *vault) LogIn(_ context.Context, _ backend.Login, try func(backend.Credentials) error) error {
 	v.logins.Add(1)
+	<-time.After(v.delay)
 	if v.sealed.Load() {
 		return errors.New("the vault is sealed")
 	}
@@ -65,6 +68,40 @@ func TestConcurrentCallersShareTheFirstLogin(t *testing.T) {
 	callers.Wait()
 	if n := v.logins.Load(); n > 5 { // the first lock also opens a session to verify the servers
 		t.Errorf("%d calls of LogIn for 30 callers", n)
+	}
+}
+
+func TestConcurrentCallersShareAFailedLogin(t *testing.T) {
+	s, v := newACLSetup(t, anyone), &vault{delay: 200 * time.Millisecond}
+	v.sealed.Store(true)
+	c := s.open(cluster.URL()+s.base, redlock.Options{Authenticator: v})
+	user, err := c.store.useAnySession(lasting)
+	s.want(err, nil)
+	defer user.leave()
+	const n = 30
+	var callers sync.WaitGroup
+	for range n {
+		callers.Go(func() { _ = user.logInFirst() })
+	}
+	callers.Wait()
+	if logins := v.logins.Load(); logins >= n/2 {
+		t.Errorf("%d calls of LogIn for %d callers", logins, n)
+	}
+	v.sealed.Store(false)
+	s.hold(c, job(lasting))
+}
+
+// The session has both passwords, so a slow caller succeeds with the first that it tries.
+func TestTheOldPasswordDoesNotReplaceTheNewOne(t *testing.T) {
+	s, _, c, _ := newVaultSetup(t)
+	s.hold(c, backend.Request{Name: "rotated", TTL: lasting})
+	answer := zk.ErrNoAuth
+	s.want(c.session(lasting).withLogin(func() (err error) {
+		err, answer = answer, nil
+		return err
+	}), nil)
+	if accepted := c.store.accepted.Load(); accepted.Password != "new" {
+		t.Errorf("the other sessions would add the password %q", accepted.Password)
 	}
 }
 

@@ -219,7 +219,7 @@ func (s *setup) entries(c client, n int) (q queue) {
 // plant has another client create a node and its parents.
 func (s *setup) plant(node string, flags int32) (remove func()) {
 	s.Helper()
-	z := &session{ensemble: &ensemble{acl: anyone}, conn: s.raw()}
+	z := &session{ensemble: new(ensemble), acl: anyone, conn: s.raw()}
 	var created string
 	s.want(z.withParents(path.Dir(node), func() (err error) {
 		created, err = z.conn.Create(node, []byte("theirs"), flags, anyone)
