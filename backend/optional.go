@@ -7,8 +7,8 @@ import (
 
 // Wrapper is a [Backend] that wraps another, for example to log its calls.
 //
-// Without Unwrap, a Locker does not reach past the wrapper. Ping and semaphores then need more
-// requests, and the Observer may see the individual locks of a semaphore.
+// Without Unwrap, Ping and semaphores need more requests, and the Observer may see the individual locks of a
+// semaphore. If such a wrapper has a Ping or Peek of its own, it must embed Backend instead of a concrete type.
 type Wrapper interface {
 	// Unwrap returns the inner backend, whose optional interfaces a Locker uses unless the wrapper
 	// implements them too. A wrapper must not offer Unwrap if it renames locks, or if it does not pass
