@@ -16,8 +16,8 @@ import "example.com/redlock/internal/redis/protocol"
 // these steps, such as fencing tokens and the queue.
 
 // begin requests the first round. If others are known to wait, that round would be lost, so the caller
-// enters the queue instead. A reader skips the rejoin shortcut (see handover.go), because its frame
-// takes nothing from a waiter, and it may be able to share the lock immediately.
+// enters the queue instead. A reader skips the rejoin shortcut (see handover.go), because its request
+// takes no vote from a waiter, and it may be able to share the lock immediately.
 func (a *Attempt) begin(now Instant, ev *Event) {
 	switch {
 	case ev.LocalWaiters && a.canUseQueue(now):
