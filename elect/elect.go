@@ -20,6 +20,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/wait"
 )
 
 // ErrSteppedDown is the context.Cause of a term that was ended by StepDown.
@@ -243,10 +244,7 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 	if refused {
 		pause = minRefusedPause
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(pause + rand.N(pause)):
-	}
+	wait.Sleep(ctx, pause+rand.N(pause))
 }
 
 // StepDown cancels the current term's context with ErrSteppedDown and returns immediately. Once the

@@ -62,6 +62,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )
@@ -117,10 +118,7 @@ func NewLease(t testing.TB, name string) (*redlock.Lease, *Service) {
 func (s *Service) Open(t testing.TB, o *redlock.Options) *redlock.Locker {
 	t.Helper()
 	o = cmp.Or(o, &redlock.Options{})
-	nodes := make([]quorum.Node, len(s.Nodes))
-	for i, n := range s.Nodes {
-		nodes[i] = n.Client()
-	}
+	nodes := lists.Map(s.Nodes, func(n *memnode.Node) quorum.Node { return n.Client() })
 	b, err := quorum.New(nodes, &quorum.Config{
 		Namespace: o.Namespace, Cluster: o.Cluster, PlainKeys: o.PlainKeys, MaxTTL: o.MaxTTL,
 		Quorum: o.Quorum, NodeTimeout: o.NodeTimeout, ConnectWait: o.ConnectWait, FailFast: o.FailFast,

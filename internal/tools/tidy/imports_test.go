@@ -21,10 +21,10 @@ var mayImport = map[string][]string{
 	"backend":             {"fence", "internal/shared/nodetext"},
 	"backend/backendtest": {".", "backend", "fence", "semaphore", "internal/shared/report", "internal/shared/unwrap", "internal/shared/wait", "internal/testutil/testaid", "internal/testutil/trial"},
 	".":                   {"fence", "backend", "quorum", "redisnode", "internal/shared/..."},
-	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/option", "internal/shared/private"},
+	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/lists", "internal/shared/option", "internal/shared/private"},
 
 	// Recipes stand on the public API, so they are the same on every store.
-	"elect":        {".", "backend", "fence", "internal/shared/oneline"},
+	"elect":        {".", "backend", "fence", "internal/shared/oneline", "internal/shared/wait"},
 	"every":        {".", "backend", "internal/shared/oneline", "internal/shared/wait"},
 	"examples/...": public,
 
@@ -73,7 +73,7 @@ var mayImport = map[string][]string{
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
 	"etcd":            public,
-	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/option", "internal/shared/wait", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/lists", "internal/shared/option", "internal/shared/wait", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 	"zookeeper":       public,
 	"postgres":        public,
 	"contrib/goredis": public,

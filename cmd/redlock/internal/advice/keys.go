@@ -8,6 +8,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode"
 )
 
@@ -59,9 +60,5 @@ func hashTags(c config.Config) []string {
 	if err != nil || nodes[0].HashTag() == "" {
 		return []string{""}
 	}
-	var tags []string
-	for _, n := range nodes {
-		tags = append(tags, n.HashTag()+":")
-	}
-	return tags
+	return lists.Map(nodes, func(n *redisnode.Node) string { return n.HashTag() + ":" })
 }

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/shared/lists"
 )
 
 // quorumText returns the short text of e, which does not list the votes.
@@ -52,10 +53,7 @@ func withEachVote(e *redlock.QuorumError) string {
 	if len(e.Votes) <= 1 || hadQuorum {
 		return e.Error()
 	}
-	votes := make([]string, len(e.Votes))
-	for i, v := range e.Votes {
-		votes[i] = v.String()
-	}
+	votes := lists.Map(e.Votes, redlock.Vote.String)
 	reasons := &redlock.QuorumError{Op: e.Op, Name: e.Name, Reasons: e.Reasons}
 	return fmt.Sprintf("%v: %d of %d nodes granted, need %d (%s)", reasons, granted, len(votes), e.Need, strings.Join(votes, "; "))
 }
