@@ -48,9 +48,10 @@ func withSet(names ...string) lockFunc {
 	}
 }
 
-// withColdAndHot acquires the hot lock after a quiet one, which it has to give back during a long wait.
+// withColdAndHot acquires the hot lock after a quiet one, which it has to give back during a long wait. No two
+// calls share a quiet lock, because such chance collisions cost up to a tenth of the work. TestSetMixes has them.
 func withColdAndHot(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
-	return withSet(fmt.Sprint("cold/", rand.N(1000)), hot)(ctx, lk, wait, work)
+	return withSet(fmt.Sprint("cold/", rand.Uint64()), hot)(ctx, lk, wait, work)
 }
 
 // occupy acquires everything that callers compete for, and returns what releases it.
