@@ -14,6 +14,7 @@
 //     or error, as in [example.com/redlock/contrib/prometheus]. For a hold it is released, moved
 //     (by Handle) or lost, or else one of the words above for a release that failed.
 //   - redlock.loss says why a lease was lost: expired, removed, not_renewed or closed.
+//   - error.type is set only on a failed span. It is timeout, quarantined, no_quorum, lost or _OTHER.
 //
 // # Failed spans
 //

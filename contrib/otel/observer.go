@@ -50,6 +50,7 @@ func record(tracer trace.Tracer, name string, e redlock.Event, outcomeOf func(re
 		outcome, failed := outcomeOf(e)
 		span.SetAttributes(attributes(e, outcome)...)
 		if failed {
+			span.SetAttributes(attribute.String("error.type", errorType(outcome, e.Err)))
 			span.SetStatus(codes.Error, description(e.Err))
 		}
 	}

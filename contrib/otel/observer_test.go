@@ -53,7 +53,9 @@ func (t *tracer) Start(ctx context.Context, name string, options ...trace.SpanSt
 func (s *span) IsRecording() bool { return !s.dropped }
 
 func (s *span) SetAttributes(list ...attribute.KeyValue) {
-	s.attributes = map[string]string{}
+	if s.attributes == nil {
+		s.attributes = map[string]string{}
+	}
 	for _, a := range list {
 		s.attributes[string(a.Key)] = a.Value.AsString()
 	}
@@ -113,30 +115,35 @@ func TestOutcomes(t *testing.T) {
 	for _, c := range []struct {
 		event   redlock.Event
 		outcome string
-		code    codes.Code
+		// errorType is empty unless the span has failed.
+		errorType string
 	}{
-		{redlock.Event{Kind: redlock.EventAcquired}, "acquired", codes.Unset},
-		{failedWait(redlock.ErrHeld), "held", codes.Unset},
-		{failedWait(&redlock.KeptError{}), "held", codes.Unset},
-		{failedWait(redlock.ErrHeld, redlock.ErrNoQuorum), "held", codes.Error},
-		{failedWait(context.Canceled, redlock.ErrHeld), "canceled", codes.Unset},
-		{failedWait(context.Canceled, redlock.ErrNoQuorum), "canceled", codes.Error},
-		{failedWait(context.Canceled, redlock.ErrQuarantined), "canceled", codes.Error},
-		{failedWait(context.Canceled, redlock.ErrUnfit), "canceled", codes.Error},
-		{failedWait(context.DeadlineExceeded, redlock.ErrHeld), "timeout", codes.Error},
-		{failedWait(context.Canceled, redlock.ErrClosed), "closed", codes.Unset},
-		{failedWait(redlock.ErrQuarantined, redlock.ErrNoQuorum), "quarantined", codes.Error},
-		{failedWait(redlock.ErrNoQuorum), "no_quorum", codes.Error},
-		{failedWait(redlock.ErrNotPermitted), "error", codes.Error},
-		{redlock.Event{Kind: redlock.EventReleased}, "released", codes.Unset},
-		{redlock.Event{Kind: redlock.EventMoved}, "moved", codes.Unset},
-		{redlock.Event{Kind: redlock.EventReleased, Err: redlock.ErrNoQuorum}, "no_quorum", codes.Error},
-		{redlock.Event{Kind: redlock.EventReleased, Err: redlock.ErrClosed}, "closed", codes.Error},
-		{redlock.Event{Kind: redlock.EventReleased, Err: redlock.ErrLost, Loss: redlock.LossRemoved}, "lost", codes.Error},
-		{redlock.Event{Kind: redlock.EventLost, Err: redlock.ErrLost, Loss: redlock.LossNotRenewed}, "lost", codes.Error},
+		{redlock.Event{Kind: redlock.EventAcquired}, "acquired", ""},
+		{failedWait(redlock.ErrHeld), "held", ""},
+		{failedWait(&redlock.KeptError{}), "held", ""},
+		{failedWait(redlock.ErrHeld, redlock.ErrNoQuorum), "held", "no_quorum"},
+		{failedWait(context.Canceled, redlock.ErrHeld), "canceled", ""},
+		{failedWait(context.Canceled, redlock.ErrNoQuorum), "canceled", "no_quorum"},
+		{failedWait(context.Canceled, redlock.ErrQuarantined), "canceled", "quarantined"},
+		{failedWait(context.Canceled, redlock.ErrUnfit), "canceled", "_OTHER"},
+		{failedWait(context.DeadlineExceeded, redlock.ErrHeld), "timeout", "timeout"},
+		{failedWait(context.Canceled, redlock.ErrClosed), "closed", ""},
+		{failedWait(redlock.ErrQuarantined, redlock.ErrNoQuorum), "quarantined", "quarantined"},
+		{failedWait(redlock.ErrNoQuorum), "no_quorum", "no_quorum"},
+		{failedWait(redlock.ErrNotPermitted), "error", "_OTHER"},
+		{redlock.Event{Kind: redlock.EventReleased}, "released", ""},
+		{redlock.Event{Kind: redlock.EventMoved}, "moved", ""},
+		{redlock.Event{Kind: redlock.EventReleased, Err: redlock.ErrNoQuorum}, "no_quorum", "no_quorum"},
+		{redlock.Event{Kind: redlock.EventReleased, Err: redlock.ErrClosed}, "closed", "_OTHER"},
+		{redlock.Event{Kind: redlock.EventReleased, Err: redlock.ErrLost, Loss: redlock.LossRemoved}, "lost", "lost"},
+		{redlock.Event{Kind: redlock.EventLost, Err: redlock.ErrLost, Loss: redlock.LossNotRenewed}, "lost", "lost"},
 	} {
-		if s := spanOf(c.event); s.attributes["redlock.outcome"] != c.outcome || s.code != c.code {
-			t.Errorf("%s (%v): got %v with %v, want %s with %v", c.event.Kind, c.event.Err, s.attributes, s.code, c.outcome, c.code)
+		code := codes.Error
+		if c.errorType == "" {
+			code = codes.Unset
+		}
+		if s := spanOf(c.event); s.attributes["redlock.outcome"] != c.outcome || s.attributes["error.type"] != c.errorType || s.code != code {
+			t.Errorf("%s (%v): got %v with %v, want %s and %q with %v", c.event.Kind, c.event.Err, s.attributes, s.code, c.outcome, c.errorType, code)
 		}
 	}
 }
@@ -147,6 +154,7 @@ func TestTextsAreValidAndTokensExact(t *testing.T) {
 	})
 	want := map[string]string{
 		"redlock.name": "a\uFFFDb", "redlock.outcome": "lost", "redlock.token": "18446744073709551615", "redlock.loss": "not_renewed",
+		"error.type": "lost",
 	}
 	if !maps.Equal(s.attributes, want) || s.description != "c\uFFFDd" {
 		t.Errorf("got %q and %q", s.attributes, s.description)

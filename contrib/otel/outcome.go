@@ -60,3 +60,17 @@ func holdOutcome(e redlock.Event) (outcome string, failed bool) {
 	}
 	return "released", false
 }
+
+// errorType returns the error.type of a failed span. It skips an ordinary outcome, because that is not why the
+// span has failed.
+func errorType(outcome string, err error) string {
+	if outcome == "lost" {
+		return outcome
+	}
+	for _, f := range failures {
+		if !f.ordinary && errors.Is(err, f.err) {
+			return f.outcome
+		}
+	}
+	return "_OTHER" // OpenTelemetry's name for an error without a class
+}
