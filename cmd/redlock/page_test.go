@@ -26,6 +26,7 @@ func TestPage(t *testing.T) {
 	testaid.OptIn(t, "make suite NAME=page")
 	for name, test := range map[string]func(*testing.T){
 		"names stay text, and a node goes down": pageOfNamesAndNodes,
+		"many readers":                          pageOfManyReaders,
 		"10,000 locks":                          pageOfManyLocks,
 		"a refresh disturbs nothing":            pageAcrossRefreshes,
 		"the monitor hangs, and ends":           pageWithoutMonitor,
@@ -107,6 +108,33 @@ func pageOfNamesAndNodes(t *testing.T) {
 	b.awaitText("table", "<b>ann</b>")
 	b.want("document.title", "No lock can be acquired. · Redlock")
 	b.screenshot("no-quorum")
+}
+
+func pageOfManyReaders(t *testing.T) {
+	w := startMonitoredNodes(t)
+	w.acquire(t, "deploy", "ann@web1:25717")
+	for i := range 18 {
+		o := &redlock.AcquireOptions{Mode: redlock.Shared, Owner: fmt.Sprintf("app@checkout-api-7d9f8b6c5d-x2k%02d:1", i), NoRenew: true}
+		_, err := w.locker.Acquire(t.Context(), "catalogue", o)
+		must(t, err)
+	}
+	m := startMonitor(t, w.env)
+	b := startBrowser(t)
+	b.emulate(1280, "light")
+	b.open(m.url)
+	b.awaitText("td summary", "15 more")
+	b.want(`$("tr[data-key=catalogue]").offsetHeight < 160`, "true")
+	b.screenshot("readers")
+
+	b.eval(`$("td summary").click()`)
+	w.acquire(t, "later", "bob") // a refresh leaves the list open
+	b.awaitText("table", "later")
+	b.awaitText("td details", "x2k15:1")
+	b.want(`[...document.querySelectorAll("td li bdi")].every((name) => name.getClientRects().length === 1)`, "true")
+	b.screenshot("readers-unfolded")
+	b.emulate(360, "light")
+	b.want(`document.documentElement.scrollWidth <= innerWidth`, "true")
+	b.screenshot("readers-narrow")
 }
 
 func pageOfManyLocks(t *testing.T) {

@@ -68,12 +68,15 @@ type lock struct {
 	// searchText has all that the filter searches, in lower case.
 	searchText string
 
-	Name    string
-	Holder  string
-	Readers []string
-	Token   string
-	State   string
-	Notes   []string
+	Name   string
+	Holder string
+	// Readers are the oldest readers. FoldedReaders are shown only on request, and stand for MoreReaders readers.
+	Readers       []string
+	FoldedReaders []string
+	MoreReaders   int
+	Token         string
+	State         string
+	Notes         []string
 }
 
 // matches reports whether the lock passes filter, which is in lower case.
@@ -134,6 +137,9 @@ func (s state) listWarning() string {
 	return ""
 }
 
+// unfoldedReaders keeps one lock with many readers from filling the screen.
+const unfoldedReaders = 3
+
 // describe converts a lock's status for display.
 func (m *Monitor) describe(st inspect.Lock) *lock {
 	l := &lock{
@@ -152,6 +158,10 @@ func (m *Monitor) describe(st inspect.Lock) *lock {
 		l.Token = st.Token.String()
 	}
 	l.searchText = strings.ToLower(strings.Join(append([]string{l.name, l.Name, l.Holder, l.Token, l.State}, l.Readers...), "\n"))
+	if len(l.Readers) > unfoldedReaders+1 { // folding one name would save no line
+		l.Readers, l.FoldedReaders = l.Readers[:unfoldedReaders], l.Readers[unfoldedReaders:]
+		l.MoreReaders = st.Readers - unfoldedReaders
+	}
 	return l
 }
 

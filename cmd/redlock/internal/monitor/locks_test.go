@@ -10,6 +10,21 @@ import (
 	"example.com/redlock"
 )
 
+func TestManyReadersAreFolded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 1, redlock.Options{})
+		for name, readers := range map[string]int{"few": 4, "many": 18} {
+			for i := range readers {
+				f.acquire(name, redlock.AcquireOptions{Mode: redlock.Shared, Owner: fmt.Sprintf("%s-%02d", name, i)})
+			}
+		}
+		f.start()
+		time.Sleep(soon)
+		f.want("/?q=few", "<li><bdi>few-03</bdi></li></ul></td>")
+		f.want("/?q=many-15", "1 of 2 locks", "many-02</bdi></li></ul><details>", ">15 more</summary>", "and 2 more")
+	})
+}
+
 func TestEachKindOfLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		skipTo2026()
