@@ -477,3 +477,24 @@ func TestNoWitnessWithoutATerminal(t *testing.T) {
 		t.Errorf("redlock has the children %v, want only its guardian %d", children, guardian)
 	}
 }
+
+// xargs dies of Ctrl-C at once. Its tool has received the key and needs no TERM, unlike a background process.
+func TestCtrlCDoesNotCutACleanUpShort(t *testing.T) {
+	t.Parallel()
+	const tool = `trap 'until [ -e terminated ]; do sleep 0.02; done; sleep 0.2; echo "cleaned<>"; exit' INT
+sh -c 'trap ": >terminated; exit" TERM; echo "pid<$$>"; while :; do sleep 0.02; done' &
+while :; do sleep 0.02; done`
+	for _, from := range []string{"the terminal", "redlock"} {
+		cmd := command(t, nil, "run", "--ttl", "30", "--grace", "10", lockName(t), "xargs", "-a", "/dev/null", "sh", "-c", tool)
+		cmd.Dir = t.TempDir()
+		c := newConsole(t, cmd)
+		c.awaitWitness(parent(t, parent(t, c.pid())))
+		if from == "redlock" {
+			must(t, cmd.Process.Signal(syscall.SIGINT))
+		} else {
+			c.send(ctrlC)
+		}
+		c.expect("cleaned<>")
+		c.wait()
+	}
+}

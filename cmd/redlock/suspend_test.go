@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/proctest"
 	"example.com/redlock/testkit/await"
+	"golang.org/x/sys/unix"
 )
 
 // threadStates has the state of each thread of a process that has not ended.
@@ -112,4 +113,23 @@ func TestWorkersContinueAfterASecondStop(t *testing.T) {
 			return !stopped(command) && !stopped(worker)
 		})
 	}
+}
+
+// sudo runs its job in another session, and stops again if it is continued and finds that job still stopped.
+func TestChildrenAreContinuedBeforeTheirParents(t *testing.T) {
+	t.Parallel()
+	const wrapper = `trap 'read -r _ _ state _ </proc/$!/stat; echo "$state"' CONT; setsid sleep 1000 & echo $!; while :; do wait; done`
+	p := start(t, "run", lockName(t), "sh", "-c", wrapper)
+	job := number(t, p.Line())
+	await.True(t, patience, "the job has its own session", func() bool { sid, _ := unix.Getsid(job); return sid == job })
+	for range 5 {
+		p.Signal(syscall.SIGTSTP)
+		await.True(t, patience, "all have stopped", func() bool { return stopped(job) && stopped(p.Cmd.Process.Pid) })
+		p.Signal(syscall.SIGCONT)
+		if state := p.Line(); state == "T" {
+			t.Fatal("the wrapper was continued while its job was stopped")
+		}
+	}
+	p.Signal(syscall.SIGTERM)
+	p.WantExit(143)
 }

@@ -133,6 +133,7 @@ func (s *Supervisor) endRelay() {
 func (s *Supervisor) handleWitnessed(sig unix.Signal) {
 	r := &s.relay
 	r.inspect(s.child.pid)
+	s.noteGroupSignal(sig)
 	switch {
 	case sig == 0: // the witness has ended
 		r.reports = nil

@@ -68,8 +68,8 @@ func (s *Supervisor) stop(cause error) error {
 	s.child.wakeGuardian()
 	if grace > 0 {
 		to := scopeAll
-		if cause == errLeftBehind && s.termSent {
-			to = scopeOthers // some programs abort their clean-up at a second TERM
+		if cause == errLeftBehind {
+			to = s.notAskedToEnd()
 		}
 		s.askToEnd(unix.SIGTERM, to)
 		s.child.signal(unix.SIGCONT, scopeAll) // a stopped process would not notice
@@ -81,6 +81,18 @@ func (s *Supervisor) stop(cause error) error {
 	}
 	s.tty.takeBack(s.child.pid)
 	return cause
+}
+
+// notAskedToEnd returns the processes that have not just received TERM or INT. The others may be cleaning up, and many
+// programs abandon that at a second signal.
+func (s *Supervisor) notAskedToEnd() scope {
+	switch {
+	case s.termSent:
+		return scopeOthers
+	case time.Since(s.interruptedAt) < s.job.Grace && len(s.child.members()) > 0: // without a list, only the whole group can be reached
+		return scopeNotInterrupted
+	}
+	return scopeAll
 }
 
 // reason shortens cause for the log, by leaving out each node's error.

@@ -46,6 +46,8 @@ type Supervisor struct {
 	termSent bool
 	// termOverdue fires when the grace after the last such TERM is over.
 	termOverdue <-chan time.Time
+	// interruptedAt is when the command's group last received INT, from the terminal or from us.
+	interruptedAt time.Time
 	// endRequested is true if a signal has asked redlock to end while it waited for survivors.
 	endRequested bool
 
@@ -267,9 +269,17 @@ func (s *Supervisor) forward(sig unix.Signal) {
 	}
 	if !s.job.KillMixed {
 		s.relay.expect(sig)
+		s.noteGroupSignal(sig)
 	}
 	s.askToEnd(sig, scopeGroup)
 	s.forwardedAt[sig] = time.Now() // only now, because sending takes long on a busy machine
+}
+
+// noteGroupSignal records that sig has been sent to the command's whole group.
+func (s *Supervisor) noteGroupSignal(sig unix.Signal) {
+	if sig == unix.SIGINT {
+		s.interruptedAt = time.Now()
+	}
 }
 
 // askToEnd sends one of signals.Ending to a part of the tree, or with KillMixed to the command alone.

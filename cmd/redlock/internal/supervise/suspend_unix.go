@@ -125,15 +125,16 @@ func awaitStopped(refused []process, limit time.Time) bool {
 	return true
 }
 
-// continueTree continues the tree, except for the processes that others had stopped.
+// continueTree continues the tree, except for the processes that others had stopped. Children come before their
+// parents, because a parent such as sudo stops itself again if it finds its child stopped.
 func (s *Supervisor) continueTree() {
 	s.suspended = false
-	s.child.signal(unix.SIGCONT, scopeGroup)
-	for _, p := range s.child.members() {
+	for _, p := range slices.Backward(s.child.members()) {
 		if p.group != s.child.pid && !slices.Contains(s.stoppedByOthers, p.pid) {
 			_ = p.signal(unix.SIGCONT)
 		}
 	}
+	s.child.signal(unix.SIGCONT, scopeGroup)
 }
 
 // resume handles CONT, which follows a stop of the whole tree or of this process alone. It continues

@@ -18,7 +18,7 @@ func watchGroup(pid int) (exists func() bool, stop func()) {
 	return func() bool { return unix.PidfdSendSignal(fd, 0, nil, 0) != unix.ESRCH }, func() { unix.Close(fd) }
 }
 
-// members lists the tree as /proc shows it, without the processes that have ended.
+// members lists the tree as /proc shows it, without the processes that have ended. Parents come before their children.
 func (t *processTree) members() []process {
 	// A /proc of another PID namespace has other ids.
 	if self, err := os.Readlink("/proc/self"); err != nil || self != strconv.Itoa(os.Getpid()) {

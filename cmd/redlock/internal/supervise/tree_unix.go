@@ -46,6 +46,9 @@ type scope int
 const (
 	scopeGroup  scope = iota // the command and its process group, as with a signal from a terminal
 	scopeOthers              // the processes that have moved to other groups
+	// scopeNotInterrupted is the processes that an INT for the group misses: those in other groups, and those that
+	// ignore INT, as the background processes of a script do.
+	scopeNotInterrupted
 	scopeAll
 )
 
@@ -57,6 +60,8 @@ func (t *processTree) inScope(p process, to scope) bool {
 		return ofCommand
 	case scopeOthers:
 		return !ofCommand
+	case scopeNotInterrupted:
+		return !ofCommand || p.ignored&maskOf(unix.SIGINT) != 0
 	}
 	return true
 }
@@ -64,9 +69,9 @@ func (t *processTree) inScope(p process, to scope) bool {
 // signal sends sig to a part of the tree. It returns the processes that we may not signal.
 func (t *processTree) signal(sig unix.Signal, to scope) (refused []process) {
 	// One call reaches the whole group, including processes that are being forked.
-	hasGroup := t.hasGroup()
+	toGroup := t.hasGroup() && (to == scopeGroup || to == scopeAll)
 	var groupErr error
-	if hasGroup && to != scopeOthers {
+	if toGroup {
 		groupErr = unix.Kill(-t.pid, sig)
 	}
 	var seen []int
@@ -81,7 +86,7 @@ func (t *processTree) signal(sig unix.Signal, to scope) (refused []process) {
 			if !t.inScope(p, to) {
 				continue
 			}
-			sentToGroup := hasGroup && p.group == t.pid
+			sentToGroup := toGroup && p.group == t.pid
 			if err := signalMember(p, sig, sentToGroup); err == unix.EPERM {
 				refused = append(refused, p)
 			}
