@@ -15,8 +15,8 @@ import (
 // Lease is one client's time-limited hold on a lock. Each acquisition returns a new Lease. It is
 // safe for concurrent use, and any goroutine may release it.
 //
-// A nil or zero Lease is not usable, and its methods may panic. If a mock in your tests has to
-// return a Lease, get one from [example.com/redlock/locktest.NewLease].
+// A nil or zero Lease is not usable, and its methods may panic, except for Release on nil. If a mock
+// in your tests has to return a Lease, get one from [example.com/redlock/locktest.NewLease].
 type Lease struct {
 	locker *Locker
 	name   string
@@ -127,12 +127,18 @@ func (l *Lease) endIfLost(err error) error {
 // for each other.
 //
 // If the lease had already been lost, Release returns [ErrLost]. If too few nodes confirmed, it
-// returns a [*QuorumError] that matches [ErrNoQuorum], and for which [MayBeHeld] is true.
+// returns a [*QuorumError] that matches [ErrNoQuorum], and for which [MayBeHeld] is true. If l is
+// nil, as after a failed Acquire, it returns [ErrBadOption].
 func (l *Lease) Release(ctx context.Context) error {
+	if l == nil {
+		return errNothingToRelease
+	}
 	l.stop(ctx)
 	defer l.locker.forget(l)
 	return l.held.Release(ctx)
 }
+
+var errNothingToRelease = backend.BadOption("cannot release a nil lease or set: no lock was acquired")
 
 // releaseOnTime is Release for a call that has failed, and must not outlast the deadline of ctx.
 func (l *Lease) releaseOnTime(ctx context.Context) error {

@@ -573,3 +573,18 @@ func TestBreak(t *testing.T) {
 		<-l.Context().Done()
 	})
 }
+
+// Users of redsync and redislock may defer the release before they check the error.
+func TestReleaseAfterAFailedAcquireIsAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		acquire(t, lk, "busy", nil)
+		lease, _ := lk.TryAcquire(t.Context(), "busy", nil)
+		set, _ := lk.AcquireAll(t.Context(), []string{"busy"}, &redlock.AcquireOptions{Wait: redlock.NoWait})
+		for _, err := range []error{lease.Release(t.Context()), set.Release(t.Context())} {
+			if !errors.Is(err, redlock.ErrBadOption) || redlock.MayBeHeld(err) {
+				t.Errorf("got error %v, want ErrBadOption", err)
+			}
+		}
+	})
+}

@@ -122,7 +122,11 @@ func (s *Leases) Extend(ctx context.Context) error {
 //
 // The error is a [*LeasesError]. It lists the leases that had already been lost ([ErrLost]), and
 // the releases that too few nodes confirmed ([ErrNoQuorum], for which [MayBeHeld] is true).
+// If s is nil, as after a failed AcquireAll, Release returns [ErrBadOption].
 func (s *Leases) Release(ctx context.Context) error {
+	if s == nil {
+		return errNothingToRelease
+	}
 	return leasesError("release", each(s.members, func(l *Lease) error { return l.Release(ctx) }))
 }
 

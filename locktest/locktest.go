@@ -21,7 +21,7 @@
 // # Mocks
 //
 // The Locker from New usually makes a mock unnecessary. If you do mock an interface of your own, a
-// nil or zero [redlock.Lease] panics, so get a real one from [NewLease] for each call. A mock of
+// nil or zero [redlock.Lease] is unusable, so get a real one from [NewLease] for each call. A mock of
 // Acquire returns that lease, and a mock of Do runs the function under it:
 //
 //	lease, _ := locktest.NewLease(m.t, name)
