@@ -643,8 +643,9 @@ func TestLossWhenTheLastIsTaken(t *testing.T) {
 				if name != "b" {
 					return
 				}
+				time.Sleep(time.Millisecond) // a is acquired meanwhile
 				deleteEverywhere(s, "a")
-				if err := b.leases[0].Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
+				if err := b.lease(0).Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
 					t.Errorf("Extend of what is gone: %v", err)
 				}
 				if cancelled {
@@ -757,6 +758,12 @@ func (s *spy) Acquire(ctx context.Context, r backend.Request) (backend.Lease, er
 	return l, err
 }
 
+func (s *spy) lease(i int) backend.Lease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.leases[i]
+}
+
 // openSpy returns a Locker over s, with the quorum behind it.
 func openSpy(t *testing.T, service *locktest.Service, s *spy) *redlock.Locker {
 	var nodes []quorum.Node
@@ -780,7 +787,7 @@ func openSpy(t *testing.T, service *locktest.Service, s *spy) *redlock.Locker {
 	return lk
 }
 
-// TestASetAsksForEachName: in order, with what the options say.
+// A set asks for each name with what the options say. It waits only for the first, and tries the others.
 func TestASetAsksForEachName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, s := locktest.New(t, 3, nil)
@@ -788,9 +795,11 @@ func TestASetAsksForEachName(t *testing.T) {
 		lk := openSpy(t, s, b)
 		o := &redlock.AcquireOptions{Mode: redlock.Shared, Owner: "host a", TTL: 3 * time.Second, MaxAttempts: 7}
 		set := acquireAll(t, lk, o, "b", "a")
-		for i, name := range []string{"a", "b"} {
+		slices.SortFunc(b.asked, func(x, y backend.Request) int { return strings.Compare(x.Name, y.Name) })
+		for i, want := range []backend.Request{{Name: "a", MaxAttempts: 7}, {Name: "b", MaxAttempts: 1, NoWait: true}} {
 			r := b.asked[i]
-			if r.Name != name || r.Mode != backend.Shared || r.Owner != o.Owner || r.TTL != o.TTL || r.MaxAttempts != 7 || r.NoWait {
+			if r.Name != want.Name || r.Mode != backend.Shared || r.Owner != o.Owner || r.TTL != o.TTL ||
+				r.MaxAttempts != want.MaxAttempts || r.NoWait != want.NoWait {
 				t.Errorf("asked for %+v", r)
 			}
 		}

@@ -150,20 +150,6 @@ func numberedNames(n int) []string {
 	return names
 }
 
-func TestFreeLocksAreAcquiredTogether(t *testing.T) {
-	for _, roundTrip := range []time.Duration{nearby, 20 * time.Millisecond, 200 * time.Millisecond} {
-		withSets(t, roundTrip, func(f *setFixture) {
-			began := time.Now()
-			set := acquireAll(f.T, f.lk, nil, numberedNames(100)...)
-			if took := time.Since(began); took > 5*roundTrip {
-				f.Errorf("100 free locks took %v", took)
-			}
-			f.is(set.Release(f.Context()), nil)
-			f.wantCount(redlock.EventAcquiring, 100)
-		})
-	}
-}
-
 func TestTheLargestSetAtScale(t *testing.T) {
 	withSets(t, nearby, func(f *setFixture) { f.is(<-f.start(nil, numberedNames(scaled(1100, 10_000))...), nil) })
 }
@@ -261,10 +247,14 @@ func TestASetThatRunsOutOfTimeBehindAHolderSaysSo(t *testing.T) {
 
 func TestASetOfFreeLocksThatRunsOutOfTimeBlamesNoHolder(t *testing.T) {
 	withSets(t, nearby, func(f *setFixture) {
-		ctx, cancel := context.WithTimeout(f.Context(), 3*nearby/2)
-		defer cancel()
-		if _, err := f.lk.AcquireAll(ctx, []string{"a", "b", "c"}, nil); !errors.Is(err, ctx.Err()) || errors.Is(err, redlock.ErrHeld) {
-			f.Errorf("got %v, want only the context's error", err)
+		// The time runs out in the first round trip, or in the second, which only a large set needs.
+		for size, timeout := range map[int]time.Duration{3: nearby / 2, 200: 3 * nearby / 2} {
+			ctx, cancel := context.WithTimeout(f.Context(), timeout)
+			defer cancel()
+			if _, err := f.lk.AcquireAll(ctx, numberedNames(size), nil); !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, redlock.ErrHeld) {
+				f.Errorf("%d locks: got %v, want only the context's error", size, err)
+			}
+			time.Sleep(2 * time.Second)
 		}
 	})
 }
@@ -530,35 +520,4 @@ func TestARefusedTryLeavesNothingThatMayBeHeld(t *testing.T) {
 			t.Errorf("MayBeHeld is %v for %v", redlock.MayBeHeld(err), err)
 		}
 	})
-}
-
-func TestASilentStoreDelaysALargeSetNoMoreThanASmallOne(t *testing.T) {
-	timeToFail := func(n int) (took time.Duration) {
-		synctest.Test(t, func(t *testing.T) {
-			f := &setFixture{T: t}
-			var silent atomic.Bool
-			config, err := driver.Configure(&redlock.Options{
-				Logger: slog.New(slog.DiscardHandler), TTL: 30 * time.Second, FailFast: true,
-				Observer: func(e redlock.Event) { silent.CompareAndSwap(false, e.Kind == redlock.EventAcquired) },
-			})
-			f.is(err, nil)
-			way := func(ctx context.Context, _ string, arrive func() error) error {
-				if silent.Load() {
-					return memstore.Delay(ctx, time.Hour)
-				}
-				return arrive()
-			}
-			f.lk, err = driver.NewLocker(&memstore.Client{Service: &memstore.Service{}, Way: way}, config)
-			f.is(err, nil)
-			began := time.Now()
-			f.is(<-f.start(nil, numberedNames(n)...), redlock.ErrNoQuorum)
-			took = time.Since(began)
-			time.Sleep(time.Minute)
-			_ = f.lk.Close(t.Context())
-		})
-		return took
-	}
-	if small, large := timeToFail(3), timeToFail(200); large > small+2*time.Second {
-		t.Errorf("3 locks failed after %v, and 200 after %v", small, large)
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
@@ -23,6 +24,8 @@ type Locker struct {
 	owner     string
 	logger    *slog.Logger
 	overload  *overload.Rule
+	// setHinderedAt is when a call of AcquireAll last failed to get a lock at once, or nil.
+	setHinderedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
 	ping    *pingCheck                         // nil unless one is running

@@ -2,6 +2,7 @@ package redlock
 
 import (
 	"context"
+	"errors"
 	"sync"
 )
 
@@ -57,10 +58,13 @@ func (m *member) detach(ctx context.Context) bool {
 }
 
 // giveBack releases the lease of a detached member. No work was done under it, so the overload rule
-// counts neither a success nor a miss.
+// counts neither a success nor a miss. It returns an error only if the lock may remain in the store.
 func (m *member) giveBack(ctx context.Context) error {
 	m.lease.setCaller(nil)
-	return m.lease.releaseOnTime(ctx)
+	if err := m.lease.releaseOnTime(ctx); MayBeHeld(err) && !errors.Is(err, ErrLost) {
+		return err
+	}
+	return nil
 }
 
 // leasesOf returns the leases of those members that are not nil.

@@ -36,12 +36,30 @@ func Map[T, R any](items []T, do func(T) R) []R {
 	return results
 }
 
-// AfterFunc is like time.AfterFunc, but stop waits for work if that has begun. If work panics or ends its
-// goroutine, abort is called at once, and the same happens later to the caller of stop. Call stop exactly once.
+// Go calls work on another goroutine, and join waits for it. If work panics or ends its goroutine, abort is called
+// at once, and the same happens later to the caller of join.
+func Go(work, abort func()) (join func()) {
+	run, join := joinable(work, abort)
+	go run()
+	return join
+}
+
+// AfterFunc is like Go, but calls work after d. stop cancels that, or waits for work if it has begun. Call stop
+// exactly once.
 func AfterFunc(d time.Duration, work, abort func()) (stop func()) {
+	run, join := joinable(work, abort)
+	timer := time.AfterFunc(d, run)
+	return func() {
+		if !timer.Stop() {
+			join()
+		}
+	}
+}
+
+func joinable(work, abort func()) (run, join func()) {
 	var o outcome[struct{}]
 	done := make(chan struct{})
-	timer := time.AfterFunc(d, func() {
+	run = func() {
 		defer func() {
 			if !o.returned {
 				abort()
@@ -49,12 +67,10 @@ func AfterFunc(d time.Duration, work, abort func()) (stop func()) {
 			close(done)
 		}()
 		o.record(work)
-	})
-	return func() {
-		if !timer.Stop() {
-			<-done
-			o.replay()
-		}
+	}
+	return run, func() {
+		<-done
+		o.replay()
 	}
 }
 
