@@ -11,7 +11,7 @@ import (
 
 // keptOpen is an Authenticator that must not be closed.
 type keptOpen struct {
-	secrets
+	redlock.Authenticator
 	t *testing.T
 }
 

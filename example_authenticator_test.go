@@ -2,35 +2,26 @@ package redlock_test
 
 import (
 	"context"
+	"fmt"
 	"log"
+	"os"
+	"strings"
 
 	"example.com/redlock"
 )
 
-// secrets is an Authenticator that asks a secrets manager at each login.
-type secrets struct {
-	read func(ctx context.Context) (redlock.Credentials, error)
-}
-
-func (s secrets) LogIn(ctx context.Context, login redlock.Login, try func(redlock.Credentials) error) error {
-	if login.Sentinel {
-		return try(login.Credentials)
-	}
-	c, err := s.read(ctx)
-	if err != nil {
-		return err // the Locker retries, as in an outage
-	}
-	return try(c)
-}
-
-func (secrets) Close() {}
-
-func ExampleAuthenticator() {
-	fromVault := func(context.Context) (redlock.Credentials, error) {
-		return redlock.Credentials{User: "app", Password: "ask your secrets manager here"}, nil
-	}
+// This example reads the password from a file that a secrets manager keeps up to date. The function could
+// also call the secrets manager itself.
+func ExampleNewAuthenticator() {
+	secrets := redlock.NewAuthenticator(func(ctx context.Context) (redlock.Credentials, error) {
+		password, err := os.ReadFile("/run/secrets/redis-password")
+		if err != nil {
+			return redlock.Credentials{}, fmt.Errorf("read the Redis password: %w", err)
+		}
+		return redlock.Credentials{User: "app", Password: strings.TrimSpace(string(password))}, nil
+	})
 	ctx := context.Background()
-	locker, err := redlock.Open(ctx, []string{"redis://localhost"}, &redlock.Options{Authenticator: secrets{fromVault}})
+	locker, err := redlock.Open(ctx, []string{"redis://localhost"}, &redlock.Options{Authenticator: secrets})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
@@ -31,7 +33,7 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
 	}
-	shared := &sharedAuthenticator{Authenticator: o.Authenticator}
+	shared := &sharedAuthenticator{Authenticator: o.Authenticator, connectWait: o.ConnectWait}
 	nodes, err := openEach(urls, shared, o.nodeOptions)
 	if err != nil {
 		return nil, err
@@ -46,8 +48,13 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 // sharedAuthenticator is given to the nodes of several URLs, and passes on only the last Close.
 type sharedAuthenticator struct {
 	Authenticator
+	connectWait time.Duration
 	// owners counts the URLs whose nodes are open. If it is never set, the caller keeps the Authenticator.
 	owners atomic.Int32
+}
+
+func (s *sharedAuthenticator) LogIn(ctx context.Context, l Login, try func(Credentials) error) error {
+	return s.Authenticator.LogIn(login.WithConnectWait(ctx, s.connectWait), l, try)
 }
 
 func (s *sharedAuthenticator) Close() {
@@ -148,7 +155,7 @@ func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []strin
 	if o == nil {
 		o = &Options{}
 	}
-	shared := &sharedAuthenticator{Authenticator: o.Authenticator}
+	shared := &sharedAuthenticator{Authenticator: o.Authenticator, connectWait: o.ConnectWait}
 	old, err := openEach(oldURLs, shared, func(url string) redisnode.Options {
 		if redisnode.UsesTLS(url) {
 			return redisnode.Options{TLS: o.TLS}

@@ -112,7 +112,8 @@ type Options struct {
 	// VerifyConnection receives the name being verified.
 	TLS *tls.Config
 	// Authenticator, if not nil, supplies the credentials for each login, in place of those in the
-	// URLs. Setting it for nodes, a pool or a client that you opened yourself causes ErrBadOption.
+	// URLs, which may then name a user without a password. [NewAuthenticator] makes one from a
+	// function. Setting it for nodes, a pool or a client that you opened yourself causes ErrBadOption.
 	Authenticator Authenticator
 	// Logger receives messages for operators. The default is slog.Default().
 	//
@@ -126,32 +127,6 @@ type Options struct {
 	// Observer, if not nil, is called for every event.
 	Observer Observer
 }
-
-// Authenticator supplies the credentials for each login, and learns of refusals and of Close.
-//
-// It is an alias of [backend.Authenticator], which describes these methods:
-//
-//	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
-//	Close()
-type Authenticator = backend.Authenticator
-
-// Login describes one login to an [Authenticator].
-//
-// It is an alias of [backend.Login], which has these fields:
-//
-//	URL           string      // as given to the Locker, including any password
-//	Address       string      // the server
-//	Sentinel      bool        // the server is a Redis sentinel
-//	Credentials   Credentials // those of the URL
-//	Unverified    bool        // the server will not verify the credentials now
-//	CredentialsIn func(url string) (Credentials, bool)
-type Login = backend.Login
-
-// Credentials is an alias of [backend.Credentials], which has these fields:
-//
-//	User     string
-//	Password string
-type Credentials = backend.Credentials
 
 // Mode selects whether a lease is [Exclusive] or [Shared]. It is an alias of [backend.Mode].
 type Mode = backend.Mode

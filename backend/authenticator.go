@@ -2,18 +2,20 @@ package backend
 
 import "context"
 
-// Credentials are a user and a password. Either may be empty.
+// Credentials are a user and a password. Either may be empty, and neither is then taken from the URL. An empty
+// user means Redis's default user, is refused by PostgreSQL, and means no login on etcd and ZooKeeper.
 type Credentials struct{ User, Password string }
 
 // Authenticator supplies the credentials for each login, for example from a secrets manager. It must be safe
-// for concurrent use.
+// for concurrent use. Most programs get one from redlock.NewAuthenticator.
 type Authenticator interface {
 	// LogIn calls try with the credentials for login, and returns its error. If the server refuses them, that
 	// error matches ErrNotPermitted, and LogIn may call try again with others. The calls of try must not overlap
 	// or outlast LogIn. Hold no mutex during try, because it can be slow and can cause other logins.
 	//
 	// A refusal that LogIn returns fails the calls that wait for a lock. An error of its own counts as an outage,
-	// so the Locker retries, often many times a second. That error must not contain a secret.
+	// and must not contain a secret. After either, the Locker pauses its logins to that server. The pause grows from
+	// 100 ms to 2 s while the trouble lasts.
 	// Apart from try, LogIn must stop waiting when ctx is done. Its deadline is at most 10 s away.
 	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
 	// Close is called once, at the end of the first Locker.Close, after the releases, which may still log in.
@@ -32,7 +34,7 @@ type Login struct {
 	Address string
 	// Sentinel is set if the server is a Redis sentinel, which has credentials of its own.
 	Sentinel bool
-	// Credentials are the ones that the Locker would use without an Authenticator.
+	// Credentials are the ones that the Locker would use without an Authenticator. The URL may have only a user.
 	Credentials Credentials
 	// Unverified is set if try does not ask the server to verify the credentials, so that its success proves
 	// nothing. This applies to a new ZooKeeper session, and when PostgreSQL has denied a request and the Locker

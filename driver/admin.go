@@ -175,21 +175,21 @@ func (b *Backend) nodeStates(ctx context.Context, query func(context.Context) []
 	states := query(bounded)
 	for i := range states {
 		if states[i].Standing == "" {
-			deriveStanding(&states[i])
+			b.deriveStanding(&states[i])
 		}
 	}
 	return states
 }
 
 // deriveStanding sets s.Standing according to s.Err.
-func deriveStanding(s *backend.NodeState) {
+func (b *Backend) deriveStanding(s *backend.NodeState) {
 	switch {
 	case s.Err == nil:
 		s.Standing = backend.StandingOK
 	case isOutage(s.Err):
 		s.Standing = backend.StandingUnreachable
 		// Only the text is passed on, so that errors.Is does not take our timeout for the caller's.
-		s.Err = noQuorumError{errors.New(rewordTimeout(s.Err).Error())}
+		s.Err = noQuorumError{errors.New(rewordTimeout(s.Err, b.cfg.logins).Error())}
 	default:
 		s.Standing = backend.StandingUnfit
 	}

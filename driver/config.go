@@ -39,6 +39,7 @@ type Config struct {
 
 	// common has the timeouts and the clock drift, which both engines resolve alike.
 	common option.Common
+	logins *login.Caller
 	// The rest are Options.TTL, Owner, FailFast and Observer, without defaults.
 	ttl      time.Duration
 	owner    string
@@ -69,6 +70,7 @@ func Configure(o *redlock.Options) (Config, error) {
 		MaxTries:  defaultMaxTries,
 		Kind:      "the store",
 		common:    common,
+		logins:    new(login.Caller),
 		ttl:       option.RoundTTL(o.TTL),
 		owner:     o.Owner,
 		failFast:  o.FailFast,
@@ -90,9 +92,17 @@ func Configure(o *redlock.Options) (Config, error) {
 // LogIn calls try with the credentials of the Authenticator, or with l.Credentials if there is none. isRefusal
 // reports whether an error of try means that the server has refused them. LogIn returns nil once a try has
 // succeeded. Otherwise it returns the error of a try unchanged, or an outage if the Authenticator has failed.
+// For up to two seconds after such a failure or a refusal, it repeats that error without asking again.
+//
+// The Authenticator may take ten seconds, so put a shorter timeout inside try, and not on ctx.
 func (c Config) LogIn(ctx context.Context, l backend.Login, isRefusal func(error) bool, try func(backend.Credentials) error) error {
-	// Only the text is kept, because the Authenticator's error may wrap one that seems to come from the store.
-	return login.Run(ctx, c.Authenticator, l, try, isRefusal, func(err error) error { return errors.New(err.Error()) })
+	ctx = login.WithConnectWait(ctx, c.common.ConnectWait)
+	return cmp.Or(c.logins, new(login.Caller)).Run(ctx, c.Authenticator, l, try, isRefusal, func(err error) error {
+		if err == login.ErrStalled {
+			return err
+		}
+		return errors.New(err.Error()) // the Authenticator's error may wrap one that seems to come from the store
+	})
 }
 
 // TLSFor returns a copy of config, which may be nil, for the server at host:port. The copy passes the host

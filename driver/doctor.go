@@ -95,5 +95,5 @@ func testLockError(step string, err error) error {
 	if len(failure.Votes) > 0 && failure.Votes[0].Err != nil {
 		cause = failure.Votes[0].Err
 	}
-	return fmt.Errorf("cannot %s a lock: %w", step, rewordTimeout(cause))
+	return fmt.Errorf("cannot %s a lock: %w", step, rewordTimeout(cause, nil))
 }

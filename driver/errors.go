@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -66,21 +68,25 @@ func isTimeout(err error) bool {
 	return errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
 }
 
-// rewordTimeout wraps a timeout in a timeoutError, and returns any other error as it is.
-func rewordTimeout(err error) error {
-	if isTimeout(err) {
-		return timeoutError{err}
+// rewordTimeout says who has caused a timeout: the store or the Authenticator. It returns any other error as it is.
+// logins may be nil.
+func rewordTimeout(err error, logins *login.Caller) error {
+	switch {
+	case !isTimeout(err):
+		return err
+	case logins.Stalled():
+		return login.ErrStalled
 	}
-	return err
+	return timeoutError{err}
 }
 
 // expiredError returns the ErrLost of a lease whose validity has passed. extendErr is the error of
 // its last extension, or nil. It is quoted in the text, but not wrapped.
-func expiredError(extendErr error) error {
+func (b *Backend) expiredError(extendErr error) error {
 	if extendErr == nil {
 		return errExpired
 	}
-	return fmt.Errorf("%w: %v", errExpired, rewordTimeout(extendErr))
+	return fmt.Errorf("%w: %v", errExpired, rewordTimeout(extendErr, b.cfg.logins))
 }
 
 // heldError returns the ErrHeld of a try that has to wait for w. It is a KeptError if the name is kept.
@@ -99,11 +105,15 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 		return new(*failure) // a copy, because the caller may set fields
 	}
 	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: wait.Reasons(ctx)}
+	cause := rewordTimeout(cmp.Or(err, ctx.Err()), b.cfg.logins)
 	switch {
+	case (err == nil || isOutage(err)) && errors.Is(cause, login.ErrStalled):
+		e.Votes = []backend.Vote{{Node: b.store.Name(), Outcome: backend.OutcomeUnasked}}
+		e.Reasons = append(e.Reasons, noQuorumError{login.ErrStalled})
 	case isOutage(err) && !errors.Is(err, backend.ErrOverloaded):
 		// err goes into the vote and not among the reasons. Otherwise errors.Is would take the
 		// timeout of one request for the caller's own DeadlineExceeded.
-		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: rewordTimeout(err)}
+		vote := backend.Vote{Node: b.store.Name(), Outcome: backend.OutcomeFailed, Err: cause}
 		if isTimeout(err) {
 			vote.Outcome = backend.OutcomeSilent
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -33,6 +34,8 @@ type health struct {
 	// reporter is told whether the store votes, as the one node that has the name store.
 	reporter *report.Reporter
 	store    string
+	// logins explains timeouts, and may be nil.
+	logins *login.Caller
 
 	mu     sync.Mutex // guards the fields below
 	counts requestCounts
@@ -200,7 +203,7 @@ func (h *health) record(ctx context.Context, before requestCounts, err error) {
 		if errors.As(err, new(readOnlyError)) {
 			message = "redlock: node refuses requests"
 		}
-		h.reporter.Logger.Warn(message, "node", h.store, "err", rewordTimeout(err))
+		h.reporter.Logger.Warn(message, "node", h.store, "err", rewordTimeout(err, h.logins))
 	}
 }
 

@@ -114,7 +114,7 @@ func (l *lease) checkHeld() error {
 // A lease whose validity has passed is lost here, so that nothing depends on a punctual timer.
 func (l *lease) checkHeldLocked() error {
 	if l.state == leaseHeld && l.backend.now() >= l.validUntil {
-		l.loseLocked(expiredError(l.extendErr))
+		l.loseLocked(l.backend.expiredError(l.extendErr))
 	}
 	return l.endErr
 }

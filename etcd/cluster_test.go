@@ -119,7 +119,7 @@ func (s servers) silentWatch(t *testing.T) {
 	// The store is to begin with a follower.
 	st.current.open = func() (*link, error) {
 		st.current.open = st.connect
-		return st.login(testContext(t), st.members[slices.Index(s.Members, members[1])])
+		return st.login(st.members[slices.Index(s.Members, members[1])])
 	}
 	holder, w := acquire(t, other, "silent"), enqueue(t, lockerOf(t, st), "silent")
 	wantErr(t, members[1].Freeze(), nil)

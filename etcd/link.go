@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// connectTimeout bounds the search for a member, and the login.
+	// connectTimeout bounds each step of connecting: the search for a member, one login, and the comparison of addresses.
 	connectTimeout = 4 * time.Second
 	// leaderLag is how much later than another member the leader may answer, and still be chosen.
 	leaderLag = 50 * time.Millisecond
@@ -39,6 +39,8 @@ type link struct {
 	conn    *connection
 	lifeCtx context.Context
 	end     context.CancelFunc
+	// as is the identity that the member has accepted, and token is the result.
+	as      identity
 	token   string
 	kv      clientv3.KV
 	leases  pb.LeaseClient
@@ -62,10 +64,12 @@ func (c *cluster) connect() (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := c.login(ctx, m)
+	l, err := c.login(m)
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel = context.WithTimeout(c.lifeCtx, connectTimeout) // the Authenticator may have taken long
+	defer cancel()
 	if err := c.verifyAddresses(ctx, l); err != nil {
 		l.end()
 		return nil, err
@@ -74,24 +78,9 @@ func (c *cluster) connect() (*link, error) {
 }
 
 // authenticate returns the token of a new login, or "" if none is needed.
-func (c *cluster) authenticate(ctx context.Context, m *member) (token string, err error) {
-	id := c.identity()
-	if id.token != "" {
-		return id.token, nil
-	}
-	isRefusal := func(err error) bool { return errors.Is(err, rpctypes.ErrAuthFailed) }
-	login := c.target.login
-	login.Credentials = id.Credentials
-	err = c.config.LogIn(ctx, login, isRefusal, func(as backend.Credentials) (err error) {
-		token, err = m.authenticate(ctx, as)
-		return err
-	})
-	return token, err
-}
-
-func (m *member) authenticate(ctx context.Context, as backend.Credentials) (string, error) {
-	if as.User == "" || as.Password == "" {
-		return "", nil
+func (m *member) authenticate(ctx context.Context, as identity) (string, error) {
+	if as.token != "" || as.User == "" || as.Password == "" {
+		return as.token, nil
 	}
 	login, err := pb.NewAuthClient(m.clientConn()).Authenticate(ctx, &pb.AuthenticateRequest{Name: as.User, Password: as.Password})
 	err = translate(ctx, err)
@@ -102,13 +91,24 @@ func (m *member) authenticate(ctx context.Context, as backend.Credentials) (stri
 	return login.GetToken(), err
 }
 
-func (c *cluster) login(ctx context.Context, m *member) (*link, error) {
-	token, err := c.authenticate(ctx, m)
+func isRefusal(err error) bool { return errors.Is(err, rpctypes.ErrAuthFailed) }
+
+func (c *cluster) login(m *member) (*link, error) {
+	as, login := c.identity(), c.target.login
+	login.Credentials = as.Credentials
+	var token string
+	err := c.config.LogIn(c.lifeCtx, login, isRefusal, func(credentials backend.Credentials) (err error) {
+		ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)
+		defer cancel()
+		as.Credentials = credentials
+		token, err = m.authenticate(ctx, as)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
 	conn := m.connection.Load()
-	l := &link{member: m, conn: conn, token: token, leases: pb.NewLeaseClient(conn.ClientConn)}
+	l := &link{member: m, conn: conn, as: as, token: token, leases: pb.NewLeaseClient(conn.ClientConn)}
 	l.kv = clientv3.NewKVFromKVClient(pb.NewKVClient(conn.ClientConn), nil)
 	l.lifeCtx, l.end = context.WithCancel(conn.lifeCtx)
 	l.watches.open = l.openWatches

@@ -158,7 +158,7 @@ func (c *cluster) compare(home *link, q *comparison) error {
 // compareByLease lets one member grant a lease, and the other revoke it. That works only within one cluster. Equal
 // cluster ids prove nothing, because they are derived from the peer URLs, which are the same by default.
 func (c *cluster) compareByLease(ctx context.Context, home *link, other *member) error {
-	token, err := c.authenticate(ctx, other)
+	token, err := other.authenticate(ctx, home.as) // the members share their users
 	if err != nil {
 		return err
 	}

@@ -33,8 +33,9 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 	if err != nil || len(u.Path) > 1 || u.Fragment != "" {
 		return t, backend.BadOption("etcd: the URL must look like etcd://host:port,host:port; use ?prefix= instead of a path, and write special characters as %%XX")
 	}
-	password, _ := u.User.Password()
-	incomplete := password == "" || u.User.Username() == ""
+	password, hasColon := u.User.Password()
+	needsPassword := hasColon || c.Authenticator == nil
+	incomplete := needsPassword && password == "" || u.User.Username() == ""
 	if u.User != nil && incomplete {
 		return t, backend.BadOption("etcd: the URL needs both a user and a password, or neither")
 	}

@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/redisnode/internal/redisurl"
 )
 
@@ -27,8 +26,14 @@ func connect(ctx context.Context, t target) (conn *connection, err error) {
 		return err
 	}
 	isRefusal := func(err error) bool { return callError(err).Denied }
-	err = login.Run(ctx, t.authenticator, l, try, isRefusal, outageError)
+	err = t.logins.Run(ctx, t.authenticator, l, try, isRefusal, outageError)
 	return conn, err
+}
+
+// AwaitsAuthenticator reports whether a login is waiting for the Authenticator. It is meant for package quorum.
+func (n *Node) AwaitsAuthenticator() bool {
+	c, ours := n.conn.(*reconn)
+	return ours && c.target.logins.Stalled()
 }
 
 func credentialsOf(u redisurl.URL, sentinel bool) backend.Credentials {

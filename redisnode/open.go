@@ -57,6 +57,7 @@ type Hooks struct {
 // synonyms for redis and rediss. The user and password may contain any character, and are
 // percent-decoded where the encoding is valid. A colon in the user name must be encoded. You can
 // also give the credentials and the database as parameters, as in ?username=u&password=p&db=1.
+// A user needs a password, unless there is an Authenticator.
 //
 // Tuning parameters of other Redis clients are ignored. Security parameters are either honoured or
 // rejected, and unknown parameters are rejected. See docs/reference.md#other-redis-urls.
@@ -82,7 +83,11 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	if o.Authenticator != nil && o.Hooks != nil && o.Hooks.Credentials != nil {
 		return nil, backend.BadOption("set either Authenticator or Hooks.Credentials")
 	}
-	u, err := redisurl.Parse(rawURL, o.TLS)
+	parse := redisurl.Parse
+	if o.Authenticator != nil {
+		parse = redisurl.ParseForAuthenticator
+	}
+	u, err := parse(rawURL, o.TLS)
 	if err != nil {
 		return nil, err
 	}

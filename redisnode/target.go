@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/tlshost"
 	"example.com/redlock/redisnode/internal/redisurl"
 )
@@ -24,8 +25,9 @@ type target struct {
 	// detectsProxy makes the login find out whether the connection leads to a proxy. wasTwemproxy saves
 	// the connections of isTwemproxy.
 	detectsProxy, wasTwemproxy bool
-	// dialer is shared by the copies, too.
+	// dialer and logins are shared by the copies, too.
 	dialer *dialer
+	logins *login.Caller
 	// login has the URL and Sentinel of each login, and parseSame serves its CredentialsIn.
 	login     backend.Login
 	parseSame func(rawURL string) (redisurl.URL, bool)
@@ -34,7 +36,7 @@ type target struct {
 func newTarget(u redisurl.URL, o *Options) target {
 	t := target{
 		URL: u, authenticator: o.Authenticator, bestEffort: o.BestEffort, hasHooks: o.Hooks != nil,
-		urgent: new(atomic.Int32), dialer: newDialer(), parseSame: sameAs(u, o.TLS),
+		urgent: new(atomic.Int32), dialer: newDialer(), logins: new(login.Caller), parseSame: sameAs(u, o.TLS),
 	}
 	if t.hasHooks {
 		t.dial = o.Hooks.Dial

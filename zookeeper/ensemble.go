@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/go-zookeeper/zk"
@@ -31,6 +32,8 @@ type ensemble struct {
 	// accepted are the credentials that have last overcome a refusal, or nil. Every session adds them, so
 	// that its new nodes admit them.
 	accepted atomic.Pointer[backend.Credentials]
+	// refused is held while a refused request asks the Authenticator, so that the others can share the result.
+	refused sync.Mutex
 	// confirmed is set by confirmLogin, until a request is refused.
 	confirmed atomic.Bool
 }
@@ -65,7 +68,8 @@ func parseURL(text string, cfg driver.Config) (e *ensemble, err error) {
 	}
 	if login != "" {
 		decoded, err := url.PathUnescape(login)
-		if err != nil || strings.Index(login, ":") < 1 {
+		colon := strings.Index(login, ":")
+		if err != nil || colon == 0 || colon < 0 && cfg.Authenticator == nil {
 			return nil, badURL("needs a percent-encoded user:password before the @")
 		}
 		e.login.Credentials.User, e.login.Credentials.Password, _ = strings.Cut(decoded, ":")

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/go-zookeeper/zk"
 
@@ -16,11 +15,8 @@ import (
 // refuses a request.
 type identities struct {
 	// started is set by the first login, which may be anonymous.
-	started atomic.Bool
-
-	starting sync.Mutex // is held during an attempt at that login, and guards its result and the time of that
-	firstErr error
-	firstAt  time.Time
+	started  atomic.Bool
+	starting sync.Mutex // is held during an attempt at that login
 
 	mu    sync.Mutex // guards added, and is held during a login
 	added []backend.Credentials
@@ -39,8 +35,9 @@ func (s *session) withLogin(requests func() error) error {
 	if err := s.logInFirst(); err != nil {
 		return err
 	}
-	if c := s.accepted.Load(); c != nil {
-		if err := s.logIn(*c); err != nil {
+	accepted := s.accepted.Load()
+	if accepted != nil {
+		if err := s.logIn(*accepted); err != nil {
 			return err
 		}
 	}
@@ -48,6 +45,12 @@ func (s *session) withLogin(requests func() error) error {
 		return err
 	}
 	s.confirmed.Store(false)
+	s.refused.Lock()
+	if s.accepted.Load() != accepted {
+		s.refused.Unlock()
+		return s.withLogin(requests)
+	}
+	defer s.refused.Unlock()
 	return s.config.LogIn(s.lifeCtx, s.login, isRefusal, func(c backend.Credentials) error {
 		if err := s.logIn(c); err != nil {
 			return err
@@ -60,18 +63,17 @@ func (s *session) withLogin(requests func() error) error {
 	})
 }
 
-// logInFirst makes the first login. Concurrent requests share its result, so that they do not all ask the Authenticator.
+// logInFirst makes the first login. Concurrent requests wait for it, so that they do not all ask the Authenticator.
 func (s *session) logInFirst() error {
-	ids, began := &s.identities, time.Now()
+	ids := &s.identities
 	ids.starting.Lock()
 	defer ids.starting.Unlock()
-	if !ids.started.Load() && ids.firstAt.Before(began) {
-		first := s.login
-		first.Unverified = true
-		ids.firstErr = s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn)
-		ids.firstAt = time.Now()
+	if ids.started.Load() {
+		return nil
 	}
-	return ids.firstErr
+	first := s.login
+	first.Unverified = true
+	return s.config.LogIn(s.lifeCtx, first, isRefusal, s.logIn)
 }
 
 // confirmLogin lets the Authenticator know that the session can lock, unless it has been told since the last

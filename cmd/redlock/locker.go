@@ -120,10 +120,13 @@ func (a *app) open(ctx context.Context, c config.Config, source *relogin.Source)
 	if err != nil {
 		return nil, err
 	}
-	if source != nil {
-		o.Authenticator = source
-	}
 	lk, err := openURLs(ctx, c.Nodes, o)
+	if err == nil && source != nil {
+		// Only without an Authenticator does the library refuse a URL that has a user but no password.
+		a.close(lk)
+		o.Authenticator = source
+		lk, err = openURLs(ctx, c.Nodes, o)
+	}
 	if errors.Is(err, redlock.ErrBadOption) {
 		return nil, exit.Configf("%s", strings.TrimPrefix(err.Error(), "redlock: "))
 	}

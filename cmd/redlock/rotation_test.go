@@ -158,3 +158,13 @@ func TestFileDoesNotOverrideRefusedNodes(t *testing.T) {
 	c.env = append(c.env, "REDLOCK_NODES="+wrong)
 	c.start("run", "job", "true").WantExit(77)
 }
+
+// The library accepts such a URL beside an Authenticator. The command would then lock as Redis's default user.
+func TestFileNeedsAPasswordForAUser(t *testing.T) {
+	t.Parallel()
+	c := mountedConfig{t, filepath.Join(t.TempDir(), "redlock.yaml"), []string{"REDLOCK_NODES="}}
+	for _, scheme := range []string{"redis", "etcd", "zk"} {
+		c.rewrite("nodes: " + scheme + "://ann@127.0.0.1:1\n")
+		c.start("run", "job", "true").WantExit(78)
+	}
+}

@@ -67,6 +67,7 @@ func checkAuthenticators(t *testing.T, site string, s store) {
 			o := &redlock.Options{Authenticator: v}
 			if strings.HasSuffix(name, ".Open") {
 				checkAuthenticator(t, c)
+				checkSecretsManager(t, connect, s)
 				o.TTL = -1 // fails as late as possible
 			}
 			if _, err := c.newLocker(o); !errors.Is(err, redlock.ErrBadOption) || v.closes.Load() != 0 {

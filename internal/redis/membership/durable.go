@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -16,6 +17,9 @@ import (
 func (m *Member) SayHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	h.Loss = h.Loss.With(m.rememberedLoss())
 	reply, err := wait.Within(ctx, Timeout(m.Node), m.Node.Hello, h)
+	if errors.Is(err, context.DeadlineExceeded) && awaitsAuthenticator(m.Node) {
+		return reply, &protocol.CallError{Err: login.ErrStalled}
+	}
 	if err != nil || !reply.Durable || reply.Unlogged {
 		return reply, err
 	}

@@ -1,12 +1,15 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/login"
 )
 
 // Why a node gave no vote.
@@ -18,7 +21,37 @@ var (
 
 // Failure returns the error of an operation that has not succeeded on a quorum of nodes.
 func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...error) error {
-	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: votes, Reasons: reasons}
+	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: ro.blameAuthenticator(votes), Reasons: reasons}
+}
+
+// blameAuthenticator returns votes, which may be nil, with login.ErrStalled for each node that has not answered
+// because it could not be asked.
+func (ro *Roster) blameAuthenticator(votes []backend.Vote) []backend.Vote {
+	for _, m := range ro.Members {
+		if !awaitsAuthenticator(m.Node) {
+			continue
+		}
+		stalled := backend.Vote{Node: m.Node.Name(), Outcome: backend.OutcomeFailed, Err: login.ErrStalled}
+		if votes == nil {
+			votes = lists.Map(ro.Members, func(m *Member) backend.Vote {
+				return backend.Vote{Node: m.Node.Name(), Outcome: backend.OutcomeUnasked}
+			})
+		}
+		votes = lists.Map(votes, func(v backend.Vote) backend.Vote {
+			if v.Node == stalled.Node && isUnanswered(v) {
+				return stalled
+			}
+			return v
+		})
+	}
+	return votes
+}
+
+func isUnanswered(v backend.Vote) bool {
+	if v.Err != nil {
+		return v.Err == ErrSilent || errors.Is(v.Err, context.DeadlineExceeded) || errors.Is(v.Err, context.Canceled)
+	}
+	return v.Outcome == backend.OutcomeSilent || v.Outcome == backend.OutcomeOpen || v.Outcome == backend.OutcomeUnasked
 }
 
 // WithHolder returns v as a refusal that names the holder in a node's answer. If the answer is an

@@ -39,3 +39,9 @@ func Timeout(n Node) time.Duration {
 	}
 	return RequestTimeout
 }
+
+// awaitsAuthenticator reports whether n cannot connect because its Authenticator has not returned yet.
+func awaitsAuthenticator(n Node) bool {
+	node, ok := n.(interface{ AwaitsAuthenticator() bool })
+	return ok && node.AwaitsAuthenticator()
+}

@@ -40,7 +40,7 @@ func TestResultFollowsTheServer(t *testing.T) {
 			}
 			return nil
 		}
-		err := Run(t.Context(), c.logIn, backend.Login{}, try, func(error) bool { return true }, func(error) error { return errOutage })
+		err := new(Caller).Run(t.Context(), c.logIn, backend.Login{}, try, func(error) bool { return true }, func(error) error { return errOutage })
 		if err != c.want || tries != c.tries {
 			t.Errorf("%s: got error %v after %d tries, want %v after %d", name, err, tries, c.want, c.tries)
 		}

@@ -11,8 +11,16 @@ import (
 // login is a user and a password. The user may be empty.
 type login struct{ user, password string }
 
+// passwordRule says whether a URL that names a user must also have a password.
+type passwordRule bool
+
+const (
+	passwordRequired passwordRule = true
+	passwordOptional passwordRule = false
+)
+
 // cutLogin takes the credentials off the part of a URL that follows the scheme.
-func cutLogin(s string, kind Kind) (l login, rest string, err error) {
+func cutLogin(s string, kind Kind, rule passwordRule) (l login, rest string, err error) {
 	// The last @ ends the credentials: a host has none.
 	at := strings.LastIndexByte(s, '@')
 	if kind == unixSocket {
@@ -28,16 +36,18 @@ func cutLogin(s string, kind Kind) (l login, rest string, err error) {
 	if at < 0 {
 		return login{}, s, nil
 	}
-	l, err = parseLogin(s[:at])
+	l, err = parseLogin(s[:at], rule)
 	return l, s[at+1:], err
 }
 
-func parseLogin(s string) (login, error) {
+func parseLogin(s string, rule passwordRule) (login, error) {
 	user, password, found := strings.Cut(s, ":")
 	switch {
 	case endsInQuery(s):
 		return login{}, errors.New("an @ follows a parameter, so the host is ambiguous: in a parameter, write @ as %40; in a " +
 			"password before the host, write ? as %3F")
+	case !found && rule == passwordOptional && user != "" && !strings.ContainsAny(user, "/?#,"):
+		// It is a user, and not a mistyped address.
 	case !found:
 		// Other clients take user@host for a user, for a password, or for both.
 		return login{}, errors.New("credentials without a password: write user:password@ or :password@")
@@ -66,7 +76,7 @@ func endsInQuery(credentials string) bool {
 }
 
 // with completes l from the two named query parameters.
-func (l login) with(q urlQuery, userName, passwordName string) (login, error) {
+func (l login) with(q urlQuery, userName, passwordName string, rule passwordRule) (login, error) {
 	user, err := q.merge(userName, l.user)
 	if err != nil {
 		return login{}, err
@@ -77,7 +87,7 @@ func (l login) with(q urlQuery, userName, passwordName string) (login, error) {
 		return login{}, err
 	case password == "" && q.has(passwordName):
 		return login{}, fmt.Errorf("the parameter %s is empty: fill it in, or leave it out", passwordName)
-	case password == "" && user != "":
+	case password == "" && user != "" && rule == passwordRequired:
 		return login{}, fmt.Errorf("the parameter %s needs %s", userName, passwordName)
 	}
 	return login{user: user, password: password}, nil

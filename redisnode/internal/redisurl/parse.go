@@ -44,6 +44,7 @@ type urlParts struct {
 	location string // the hosts, or the path of a socket
 	path     string // what follows the hosts and their slash
 	query    urlQuery
+	rule     passwordRule
 }
 
 // UsesTLS reports whether the scheme of rawURL asks for TLS, as rediss does.
@@ -64,6 +65,15 @@ func cutScheme(raw string) (scheme, rest string) {
 // configuration, or nil. Parse avoids net/url, which would reject common unescaped passwords and quote
 // them in its errors.
 func Parse(raw string, config *tls.Config) (URL, error) {
+	return parseWith(raw, config, passwordRequired)
+}
+
+// ParseForAuthenticator is like Parse, but accepts a user without a password.
+func ParseForAuthenticator(raw string, config *tls.Config) (URL, error) {
+	return parseWith(raw, config, passwordOptional)
+}
+
+func parseWith(raw string, config *tls.Config, rule passwordRule) (URL, error) {
 	if raw == "" {
 		return URL{}, errors.New("redisnode: bad node URL: it is empty")
 	}
@@ -76,15 +86,15 @@ func Parse(raw string, config *tls.Config) (URL, error) {
 	if secondURL().MatchString(raw) { // for the same reason
 		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", errSemicolon)
 	}
-	parsed, err := parse(raw, config)
+	parsed, err := parse(raw, config, rule)
 	if err != nil {
 		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", explainList(raw, err))
 	}
 	return parsed, nil
 }
 
-func parse(raw string, config *tls.Config) (URL, error) {
-	u, err := cutURL(raw)
+func parse(raw string, config *tls.Config, rule passwordRule) (URL, error) {
+	u, err := cutURL(raw, rule)
 	if err != nil {
 		return URL{}, err
 	}
@@ -109,7 +119,7 @@ func parse(raw string, config *tls.Config) (URL, error) {
 	return parsed, nil
 }
 
-func cutURL(raw string) (urlParts, error) {
+func cutURL(raw string, rule passwordRule) (urlParts, error) {
 	name, rest := cutScheme(raw)
 	scheme, known := urlSchemes[name]
 	if !known {
@@ -123,9 +133,9 @@ func cutURL(raw string) (urlParts, error) {
 	if manyHosts && secondLogin().MatchString(rest) {
 		return urlParts{}, errors.New("it has credentials before more than one host: write them once, before the first (in a password, write @ as %40)")
 	}
-	u := urlParts{urlScheme: scheme}
+	u := urlParts{urlScheme: scheme, rule: rule}
 	var err error
-	u.login, rest, err = cutLogin(rest, scheme.kind)
+	u.login, rest, err = cutLogin(rest, scheme.kind, rule)
 	if err != nil {
 		return urlParts{}, err
 	}
@@ -201,7 +211,7 @@ func (u urlParts) at(network, address string) (URL, error) {
 
 // session returns a URL with only the credentials and the database, which may also come from the query.
 func (u urlParts) session(l login, db string) (URL, error) {
-	l, err := l.with(u.query, "username", "password")
+	l, err := l.with(u.query, "username", "password", u.rule)
 	if err != nil {
 		return URL{}, err
 	}

@@ -30,7 +30,7 @@ func (u urlParts) sentinel() (URL, error) {
 	} else {
 		ofMaster = u.login
 	}
-	ofSentinels, err = ofSentinels.with(u.query, "sentinel_username", "sentinel_password")
+	ofSentinels, err = ofSentinels.with(u.query, "sentinel_username", "sentinel_password", passwordRequired)
 	if err != nil {
 		return URL{}, err
 	}

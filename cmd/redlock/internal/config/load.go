@@ -53,7 +53,7 @@ func (l Loader) LoadWithSource(given func(flag string) bool) (Config, *relogin.S
 			return Config{}, nil, err
 		}
 	}
-	return c, l.credentialSource(c, path, given), nil
+	return c, l.credentialSource(path, given), nil
 }
 
 // warnOfVariables warns of variables that are probably mistakes.

@@ -1,33 +1,20 @@
 package config
 
 import (
-	"cmp"
 	"errors"
-	"time"
 
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/relogin"
-	"example.com/redlock/internal/shared/option"
 )
 
-// credentialSource returns the source for c, which was loaded from the file at path. It returns nil unless the nodes
-// come from that file.
-func (l Loader) credentialSource(c Config, path string, given func(flag string) bool) *relogin.Source {
+// credentialSource returns the configuration file at path as a source. It returns nil unless the nodes come from
+// that file.
+func (l Loader) credentialSource(path string, given func(flag string) bool) *relogin.Source {
 	if path == "" || given("nodes") || environ.Get(l.Env, Variable("nodes")) != "" {
 		return nil
 	}
-	connectWait := cmp.Or(time.Duration(c.ConnectWait), option.DefaultConnectWait)
-	return &relogin.Source{
-		File: path,
-		Read: func() ([]string, error) { return rereadNodes(path, l.trust()) },
-		// The grace ends before a waiter gives up, so that its error has the server's own reason.
-		Grace: connectWait - min(connectWait/2, timeToSeeRefusal),
-		Log:   l.Log,
-	}
+	return &relogin.Source{File: path, Read: func() ([]string, error) { return rereadNodes(path, l.trust()) }, Log: l.Log}
 }
-
-// timeToSeeRefusal is longer than any store's pause between two logins.
-const timeToSeeRefusal = 2 * time.Second
 
 // rereadNodes returns the nodes in the file at path, which must pass the same checks as at the start.
 func rereadNodes(path string, writers trust) ([]string, error) {

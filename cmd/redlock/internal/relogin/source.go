@@ -1,7 +1,4 @@
 // Package relogin reads new credentials from the configuration file once a server refuses the old ones.
-//
-//	source.go  where new credentials come from
-//	login.go   when they are tried, and how long a refusal counts as an outage
 package relogin
 
 import (
@@ -9,10 +6,13 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
-	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/login"
 )
+
+// ErrPending is login.ErrPending in the words of the command.
+var ErrPending = errors.New("the login was refused, and the configuration file has no working credentials yet")
 
 // Source is a file with the URLs of a Locker. It is a redlock.Authenticator.
 type Source struct {
@@ -20,13 +20,11 @@ type Source struct {
 	File string
 	// Read returns the URLs that the file has now. Its error is logged, so it must not contain a secret.
 	Read func() ([]string, error)
-	// Grace is how long the refusal of a login that has worked counts as an outage.
-	Grace time.Duration
-	Log   *slog.Logger
+	Log  *slog.Logger
 
 	// logged has the problems of the file that were logged since the last rotation as its keys.
 	logged sync.Map
-	// accounts has an *account for each accountKey.
+	// accounts has a *login.Account for each accountKey.
 	accounts sync.Map
 }
 
@@ -37,10 +35,29 @@ type accountKey struct {
 }
 
 // LogIn implements redlock.Authenticator.
-func (s *Source) LogIn(_ context.Context, l redlock.Login, try func(redlock.Credentials) error) error {
-	first := &account{source: s, credentialsIn: l.CredentialsIn, latest: l.Credentials, servers: make(map[string]*server)}
-	a, _ := s.accounts.LoadOrStore(accountKey{l.URL, l.Sentinel}, first)
-	return a.(*account).logIn(l, try)
+func (s *Source) LogIn(ctx context.Context, l redlock.Login, try func(redlock.Credentials) error) error {
+	a, _ := s.accounts.LoadOrStore(accountKey{l.URL, l.Sentinel}, login.NewAccount(l.Credentials, s.logRotation))
+	err := a.(*login.Account).LogIn(ctx, l, try, func(refused redlock.Credentials) (redlock.Credentials, error) {
+		return s.reread(l, refused), nil
+	})
+	if err == login.ErrPending {
+		return ErrPending
+	}
+	return err
+}
+
+// reread returns the credentials that the file has for l, or old if the file is of no use.
+func (s *Source) reread(l redlock.Login, old redlock.Credentials) redlock.Credentials {
+	fresh, err := s.find(l.CredentialsIn)
+	if err == nil && fresh.Password == "" && old.Password != "" {
+		// The file may be half-written, and the server might accept us as its default user.
+		err = errors.New("a node in it no longer has a password")
+	}
+	if err != nil {
+		s.logProblem(err)
+		return old
+	}
+	return fresh
 }
 
 // Close does nothing, because the file is not kept open.

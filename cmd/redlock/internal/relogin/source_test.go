@@ -5,8 +5,6 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"example.com/redlock"
 )
@@ -23,7 +21,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, file: "old@here"}
-	f.source = &Source{Read: func() ([]string, error) { return strings.Fields(f.file), nil }, Grace: time.Minute, Log: slog.New(slog.DiscardHandler)}
+	f.source = &Source{Read: func() ([]string, error) { return strings.Fields(f.file), nil }, Log: slog.New(slog.DiscardHandler)}
 	f.login = redlock.Login{URL: f.file, Credentials: redlock.Credentials{Password: "old"}}
 	f.login.CredentialsIn = func(url string) (redlock.Credentials, bool) {
 		password, destination, _ := strings.Cut(url, "@")
@@ -60,42 +58,6 @@ func TestEachServerKeepsWhatItHasAccepted(t *testing.T) {
 	f.logIn("b", "newer", "new,ne", ErrPending)
 	f.file = "@here"
 	f.logIn("b", "", "new", ErrPending)
-}
-
-func TestGraceBeginsAfterALoginAndEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		for range 2 {
-			f.logIn("a", "new", "old", errRefused)
-			f.logIn("a", "old", "old", nil)
-			for range 2 {
-				f.logIn("a", "new", "old", ErrPending)
-				time.Sleep(time.Minute / 2)
-			}
-		}
-	})
-}
-
-func TestUnverifiedLoginChangesNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := newFixture(t)
-		unverified := func(accepted, wantSent string, want error) {
-			f.login.Unverified = true
-			f.logIn("a", accepted, wantSent, want)
-			f.login.Unverified = false
-		}
-		unverified("old", "old", nil)
-		f.logIn("a", "new", "old", errRefused) // not confirmed
-
-		f.logIn("a", "old", "old", nil)
-		unverified("new", "old", errRefused)
-		time.Sleep(time.Hour)
-		f.logIn("a", "new", "old", ErrPending) // the grace had not begun
-
-		f.file = "new@here"
-		unverified("new", "old,new", nil)
-		f.logIn("a", "old", "old", nil) // not adopted
-	})
 }
 
 func TestSentinelsAndOtherURLsNeverGetANewPassword(t *testing.T) {

@@ -1,0 +1,49 @@
+package redlock
+
+import (
+	"context"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/login"
+)
+
+// NewAuthenticator returns an [Authenticator] for credentials that rotate, such as those in a secrets manager.
+// It calls fetch for the first login, and then only when a server refuses the credentials. Calls of fetch do not
+// overlap. Each has up to 10 s, and must return when its context is done. An error from fetch counts as an outage,
+// and must not contain a secret.
+//
+// The secret may change a little later than the server's password. So when a server refuses credentials that it
+// has accepted before, that also counts as an outage at first, and waiters keep their places. Calls fail with
+// [ErrNotPermitted] once that has lasted for almost [Options.ConnectWait], which means 7 s by default.
+//
+// Return the user as well as the password, because an empty user does not stand for the user in the URL. Redis
+// sentinels get the credentials that the URL has for them. Several Lockers may share the Authenticator.
+func NewAuthenticator(fetch func(ctx context.Context) (Credentials, error)) Authenticator {
+	return login.NewFetcher(fetch)
+}
+
+// Authenticator supplies the credentials for each login, and learns of refusals and of Close.
+//
+// It is an alias of [backend.Authenticator], which describes these methods:
+//
+//	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
+//	Close()
+type Authenticator = backend.Authenticator
+
+// Login describes one login to an [Authenticator].
+//
+// It is an alias of [backend.Login], which has these fields:
+//
+//	URL           string      // as given to the Locker, including any password
+//	Address       string      // the server
+//	Sentinel      bool        // the server is a Redis sentinel
+//	Credentials   Credentials // those of the URL
+//	Unverified    bool        // the server will not verify the credentials now
+//	CredentialsIn func(url string) (Credentials, bool)
+type Login = backend.Login
+
+// Credentials is an alias of [backend.Credentials], which has these fields:
+//
+//	User     string
+//	Password string
+type Credentials = backend.Credentials
