@@ -1,6 +1,7 @@
 package wait
 
 import (
+	"runtime"
 	"sync"
 	"time"
 )
@@ -15,6 +16,7 @@ func Parallel(n, width int, work func(i int)) {
 		running <- struct{}{}
 		calls.Go(func() {
 			defer func() { <-running }()
+			growStack()
 			outcomes[i].record(func() { work(i) })
 		})
 	}
@@ -22,6 +24,15 @@ func Parallel(n, width int, work func(i int)) {
 	for _, o := range outcomes {
 		o.replay()
 	}
+}
+
+// growStack gives a new goroutine enough stack for an acquisition or a release. Growing a stack copies all its frames,
+// so growing it step by step during those calls would take a fifth of the CPU time of a large set.
+//
+//go:noinline
+func growStack() {
+	var frame [6 << 10]byte
+	runtime.KeepAlive(&frame)
 }
 
 // Each is Parallel for all items at once.

@@ -20,6 +20,7 @@ func setSections(d time.Duration) []section {
 	bystanders := setRequests(100, 1, 3, 100)
 	bystanders.LongHolder, bystanders.Settle = true, load.BlockedFor
 	return []section{{title: "one Redis", rows: []row{
+		besideOneLock(d/8, "two free locks", load.Config{Workload: load.Solo, Batch: 2}, redislock),
 		besideOneLock(d/8, "100 free locks", load.Config{Workload: load.Solo, Batch: 100}, redislock),
 		on(d, "bystanders, 100 a second", bystanders, ours, redislock),
 		on(d, "transfers, 200 a second", setRequests(200, 3, 2, 20), ours, redislock),
