@@ -36,6 +36,7 @@ var mayImport = map[string][]string{
 	"internal/monotime":           {},
 	"internal/monotime/hostclock": {"internal/monotime"},
 	"internal/shared/...":         {"backend", "fence", "internal/monotime"},
+	"internal/shared/login":       {"backend", "internal/shared/option"},
 	"internal/shared/overload":    {"backend", "internal/shared/report"},
 
 	// The engine of consistent stores imports nothing of the Redis engine. It imports the API
@@ -73,7 +74,7 @@ var mayImport = map[string][]string{
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),
 	"etcd":            public,
-	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/lists", "internal/shared/option", "internal/shared/wait", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
+	"cmd/redlock/...": append([]string{"cmd/redlock/...", "internal/shared/lists", "internal/shared/login", "internal/shared/option", "internal/shared/wait", "testkit/...", "postgres", "etcd", "zookeeper"}, public...),
 	"zookeeper":       public,
 	"postgres":        public,
 	"contrib/goredis": public,
