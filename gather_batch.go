@@ -25,6 +25,8 @@ const (
 	// The locks that were tried beside the first wait for it as long again as they have taken, within these bounds.
 	minSlack = 5 * time.Millisecond
 	maxSlack = minPatience
+	// A Wait below shortWait may end before another client has given back the locks that it tried beside its first.
+	shortWait = time.Second
 )
 
 // batch is consecutive locks of a set that are tried together. It shares no state with its gathering.
@@ -55,11 +57,14 @@ type try struct {
 // noteSetHindered makes the sets of lk cautious.
 func (lk *Locker) noteSetHindered() { lk.setHinderedAt.Store(new(time.Now())) }
 
-// expectsFreeLocks reports whether to try the other locks without waiting for the first. With NoWait the
-// first lock always goes alone, so that one of two equal calls succeeds.
+// expectsFreeLocks reports whether to try the other locks without waiting for the first. With NoWait or a short Wait
+// the first lock always goes alone, so that one of two equal calls succeeds.
 func (g *gathering) expectsFreeLocks() bool {
+	if r := g.requests[0]; len(g.requests) == 1 || r.NoWait || 0 < r.Wait && r.Wait < shortWait {
+		return false
+	}
 	hinderedAt := g.set.locker.setHinderedAt.Load()
-	return len(g.requests) > 1 && !g.requests[0].NoWait && (hinderedAt == nil || time.Since(*hinderedAt) > cautionTime)
+	return hinderedAt == nil || time.Since(*hinderedAt) > cautionTime
 }
 
 // waitForFirst is waitForNext for the first lock, and meanwhile sends b, which has the locks that follow. It gives

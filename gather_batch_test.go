@@ -54,14 +54,30 @@ func TestSetsAreCautiousForASecondAfterABusyLock(t *testing.T) {
 	}
 }
 
-func TestOneOfTwoEqualSetsThatDoNotWaitSucceeds(t *testing.T) {
-	withSets(t, nearby, func(f *setFixture) {
-		f.block("a", time.Second)
-		result := f.start(&redlock.AcquireOptions{Wait: redlock.NoWait}, "a", "b")
-		time.Sleep(nearby / 4)
-		f.is(f.rival.Do(f.Context(), "b", &redlock.AcquireOptions{Wait: redlock.NoWait}, func(context.Context, *redlock.Lease) error { return nil }), nil)
-		f.is(<-result, redlock.ErrHeld)
+func TestTheLargestSetInOneRoundTripOnRedis(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &setFixture{T: t}
+		f.lk = quorumEngine(f, nearby)(nil)
+		f.is(<-f.start(nil, "connect"), nil)
+		if n := f.roundTrips(nearby, nil, numberedNames(128)...); n != 1 {
+			t.Errorf("128 free locks took %d round trips", n)
+		}
 	})
+}
+
+// The rival is an equal set that has won a and is about to ask for b. If the set took b, both could fail.
+func TestASetThatHardlyWaitsLeavesTheRestToTheWinnerOfItsFirstLock(t *testing.T) {
+	for _, wait := range []time.Duration{redlock.NoWait, 2 * nearby} {
+		withSets(t, nearby, func(f *setFixture) {
+			f.is(<-f.start(nil, "connect"), nil)
+			f.block("a", time.Second)
+			result := f.start(&redlock.AcquireOptions{Wait: wait}, "a", "b")
+			time.Sleep(nearby / 4)
+			_, err := f.rival.TryAcquire(f.Context(), "b", &redlock.AcquireOptions{MaxAttempts: 1})
+			f.is(err, nil)
+			f.is(<-result, redlock.ErrHeld)
+		})
+	}
 }
 
 // The rival holds a and waits for b, as a set of any version may.
