@@ -7,16 +7,17 @@ import (
 	"example.com/redlock/internal/shared/login"
 )
 
-// NewAuthenticator returns an [Authenticator] for credentials that rotate, such as those in a secrets manager.
+// NewAuthenticator returns an [Authenticator] for a password that rotates, such as one in a secrets manager.
 // It calls fetch for the first login, and then only when a server refuses the credentials. Calls of fetch do not
-// overlap. Each has up to 10 s, and must return when its context is done. An error from fetch counts as an outage,
-// and must not contain a secret.
+// overlap. Each has up to 10 s, and must return when its context is done. An error from fetch or an empty password
+// counts as an outage. The error must not contain a secret.
 //
 // The secret may change a little later than the server's password. So when a server refuses credentials that it
-// has accepted before, that also counts as an outage at first, and waiters keep their places. Calls fail with
-// [ErrNotPermitted] once that has lasted for almost [Options.ConnectWait], which means 7 s by default.
+// has accepted before, that also counts as an outage at first: waiters keep their places, and holders retry for as
+// long as their leases allow. Calls fail with [ErrNotPermitted] once that has lasted for almost
+// [Options.ConnectWait]. That means 7 s by default, and always 7 s on nodes from redisnode.Open.
 //
-// Return the user as well as the password, because an empty user does not stand for the user in the URL. Redis
+// Return the user as well as the password, because an empty user is not replaced by the user in the URL. Redis
 // sentinels get the credentials that the URL has for them. Several Lockers may share the Authenticator.
 func NewAuthenticator(fetch func(ctx context.Context) (Credentials, error)) Authenticator {
 	return login.NewFetcher(fetch)

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"example.com/redlock"
+	"example.com/redlock/driver"
 	"example.com/redlock/redisnode"
 )
 
@@ -28,5 +29,17 @@ func TestNodeRefusesTwoSourcesOfCredentials(t *testing.T) {
 	hooks := &redisnode.Hooks{Credentials: func(context.Context) (string, string, error) { return "", "", nil }}
 	if _, err := redisnode.Open("127.0.0.1:1", &redisnode.Options{Hooks: hooks, Authenticator: keptOpen{t: t}}); !errors.Is(err, redlock.ErrBadOption) {
 		t.Errorf("got error %v, want ErrBadOption", err)
+	}
+}
+
+func TestAnAuthenticatorNeedsAFunction(t *testing.T) {
+	a := redlock.NewAuthenticator(nil)
+	_, ofOpen := redlock.Open(t.Context(), []string{"127.0.0.1:1"}, &redlock.Options{Authenticator: a})
+	_, ofNode := redisnode.Open("127.0.0.1:1", &redisnode.Options{Authenticator: a})
+	_, ofDriver := driver.Configure(&redlock.Options{Authenticator: a})
+	for i, err := range []error{ofOpen, ofNode, ofDriver} {
+		if !errors.Is(err, redlock.ErrBadOption) {
+			t.Errorf("constructor %d: got error %v, want ErrBadOption", i, err)
+		}
 	}
 }

@@ -109,6 +109,9 @@ func (o *Options) nodeOptions(string) redisnode.Options {
 
 // openEach opens the nodes at each URL, with the options for it.
 func openEach(urls []string, shared *sharedAuthenticator, options func(url string) redisnode.Options) ([]*redisnode.Node, error) {
+	if err := login.Check(shared.Authenticator); err != nil {
+		return nil, err
+	}
 	var all []*redisnode.Node
 	for i, url := range urls {
 		o := options(url)

@@ -86,7 +86,7 @@ func Configure(o *redlock.Options) (Config, error) {
 	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
 		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
 	}
-	return c, err
+	return c, cmp.Or(err, login.Check(c.Authenticator))
 }
 
 // LogIn calls try with the credentials of the Authenticator, or with l.Credentials if there is none. isRefusal

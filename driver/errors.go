@@ -107,7 +107,9 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: wait.Reasons(ctx)}
 	cause := rewordTimeout(cmp.Or(err, ctx.Err()), b.cfg.logins)
 	switch {
-	case (err == nil || isOutage(err)) && errors.Is(cause, login.ErrStalled):
+	case err == nil && cause == login.ErrStalled: // no outage is known, and the login may be a spare one
+		e.Reasons = append(e.Reasons, cause)
+	case isOutage(err) && errors.Is(cause, login.ErrStalled):
 		e.Votes = []backend.Vote{{Node: b.store.Name(), Outcome: backend.OutcomeUnasked}}
 		e.Reasons = append(e.Reasons, noQuorumError{login.ErrStalled})
 	case isOutage(err) && !errors.Is(err, backend.ErrOverloaded):

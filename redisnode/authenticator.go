@@ -46,7 +46,7 @@ func credentialsOf(u redisurl.URL, sentinel bool) backend.Credentials {
 // sameAs returns a parser that accepts only URLs with the destination of u, which was parsed with secure.
 func sameAs(u redisurl.URL, secure *tls.Config) func(rawURL string) (redisurl.URL, bool) {
 	return func(rawURL string) (redisurl.URL, bool) {
-		other, err := redisurl.Parse(rawURL, secure)
+		other, err := redisurl.ParseForAuthenticator(rawURL, secure)
 		return other, err == nil && destinationOf(other) == destinationOf(u)
 	}
 }

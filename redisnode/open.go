@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/redisnode/internal/redisurl"
 )
 
@@ -82,6 +83,9 @@ func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	}
 	if o.Authenticator != nil && o.Hooks != nil && o.Hooks.Credentials != nil {
 		return nil, backend.BadOption("set either Authenticator or Hooks.Credentials")
+	}
+	if err := login.Check(o.Authenticator); err != nil {
+		return nil, err
 	}
 	parse := redisurl.Parse
 	if o.Authenticator != nil {

@@ -53,7 +53,8 @@ type server struct {
 	accepted bool
 	// refusedAt is the last refusal of credentials, or zero.
 	refusedAt time.Time
-	graceEnds time.Time
+	// graceBegan is when the last grace period began, or zero. Its length depends on the Locker that asks.
+	graceBegan time.Time
 }
 
 // NewAccount returns an Account that starts with first. onRotation may be nil.
@@ -127,11 +128,11 @@ func (a *Account) refuse(address string, c backend.Credentials, grace time.Durat
 	defer a.mu.Unlock()
 	s, now := a.serverLocked(address), time.Now()
 	if c != s.credentials { // another login has replaced them meanwhile
-		return s.graceEnds
+		return s.graceBegan.Add(grace)
 	}
 	if s.accepted && now.Sub(s.refusedAt) > grace {
-		s.graceEnds = now.Add(grace)
+		s.graceBegan = now
 	}
 	s.accepted, s.refusedAt = false, now
-	return s.graceEnds
+	return s.graceBegan.Add(grace)
 }

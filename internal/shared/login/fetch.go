@@ -3,14 +3,16 @@ package login
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock/backend"
 )
 
-// errNoPassword guards against a secret that is half-written, because Redis might accept us as its default user.
-var errNoPassword = errors.New("the login was refused, and the new credentials have no password")
+// errNoPassword guards against a secret that is half-written. Without a password there may be no login, and so no
+// refusal that would replace the secret.
+var errNoPassword = errors.New("the password is empty")
 
 // fetcher is an Authenticator that fills an Account from a function.
 type fetcher struct {
@@ -30,11 +32,16 @@ func NewFetcher(fetch func(context.Context) (backend.Credentials, error)) backen
 	return &fetcher{fetch: fetch, fetching: make(chan struct{}, 1)}
 }
 
-func (f *fetcher) LogIn(ctx context.Context, l backend.Login, try func(backend.Credentials) error) error {
-	switch {
-	case f.fetch == nil:
+// Check returns ErrBadOption if a has come from NewFetcher(nil).
+func Check(a backend.Authenticator) error {
+	if f, ok := a.(*fetcher); ok && f.fetch == nil {
 		return backend.BadOption("NewAuthenticator needs a function, but got nil")
-	case l.Sentinel:
+	}
+	return nil
+}
+
+func (f *fetcher) LogIn(ctx context.Context, l backend.Login, try func(backend.Credentials) error) error {
+	if l.Sentinel {
 		return try(l.Credentials)
 	}
 	began := time.Now()
@@ -45,13 +52,7 @@ func (f *fetcher) LogIn(ctx context.Context, l backend.Login, try func(backend.C
 		}
 		f.account.CompareAndSwap(nil, NewAccount(first, nil))
 	}
-	return f.account.Load().LogIn(ctx, l, try, func(refused backend.Credentials) (backend.Credentials, error) {
-		fresh, err := f.since(ctx, began)
-		if err == nil && fresh.Password == "" && refused.Password != "" {
-			err = errNoPassword
-		}
-		return fresh, err
-	})
+	return f.account.Load().LogIn(ctx, l, try, func(backend.Credentials) (backend.Credentials, error) { return f.since(ctx, began) })
 }
 
 // since returns the result of a fetch that has not ended before began, so that concurrent logins share one.
@@ -66,6 +67,12 @@ func (f *fetcher) since(ctx context.Context, began time.Time) (backend.Credentia
 		c, err := f.fetch(ctx)
 		if err != nil && ctx.Err() != nil { // the others may have more time
 			return c, err
+		}
+		if err == nil && c.Password == "" {
+			err = errNoPassword
+		}
+		if err != nil {
+			err = fmt.Errorf("fetch credentials: %w", err)
 		}
 		f.fetched, f.err, f.fetchedAt = c, err, time.Now()
 	}

@@ -188,8 +188,26 @@ func TestSentinelsNeverGetTheSecret(t *testing.T) {
 	})
 }
 
-func TestANilFunctionIsNamed(t *testing.T) {
-	if err := NewFetcher(nil).LogIn(t.Context(), backend.Login{}, nil); !errors.Is(err, backend.ErrBadOption) {
-		t.Errorf("got error %v, want ErrBadOption", err)
-	}
+func TestAnEmptyPasswordIsNeverKept(t *testing.T) {
+	withManager(t, func(m *manager) {
+		m.password = ""
+		m.logIn("a", "", "", errNoPassword)
+		m.password = "old"
+		m.logIn("a", "old", "old", nil)
+	})
+}
+
+func TestEachLockerHasItsOwnGrace(t *testing.T) {
+	withManager(t, func(m *manager) {
+		m.logIn("a", "old", "old", nil)
+		impatient := WithConnectWait(m.t.Context(), time.Second)
+		for _, want := range []error{ErrPending, errRefused} {
+			err := m.authenticator.LogIn(impatient, backend.Login{Address: "a"}, func(backend.Credentials) error { return errRefused })
+			if err != want {
+				m.t.Errorf("got error %v, want %v", err, want)
+			}
+			time.Sleep(time.Second)
+			m.logIn("a", "new", "old", ErrPending)
+		}
+	})
 }

@@ -19,7 +19,8 @@ const (
 	// timeout bounds the Authenticator, which may ask a service for a token.
 	timeout = 10 * time.Second
 	// minStall keeps an Authenticator that has only just been called from being blamed for a server's silence.
-	minStall = 50 * time.Millisecond
+	// It is below the shortest default timeout of a request, so that the first failure already names the cause.
+	minStall = 20 * time.Millisecond
 )
 
 // ErrStalled replaces a timeout that the Authenticator has caused, which would look like a silent server.

@@ -76,30 +76,6 @@ func TestBadURLsDoNotQuoteSecrets(t *testing.T) {
 }
 
 // A list of URLs is cut at commas: each half of one says what was wrong with the password.
-func TestOnlyAnAuthenticatorMakesThePasswordOptional(t *testing.T) {
-	for raw, accepted := range map[string]bool{
-		"redis://app@host":                    true,
-		"redis://host?username=app":           true,
-		"unix://app@/run/redis.sock":          true,
-		"redis+cluster://app@a,b":             true,
-		"redis+sentinel://app@a,b/mymaster":   true,
-		"redis://app@a?master_name=mymaster":  false, // this user is the sentinels'
-		"redis://app:@host":                   false,
-		"redis://@host":                       false,
-		"redis://host/0@other":                false,
-		"redis+cluster://first,app@second":    false,
-		"redis://host?password=top@otherhost": false,
-	} {
-		if _, err := Parse(raw, nil); err == nil {
-			t.Errorf("%s was accepted without an Authenticator", raw)
-		}
-		u, err := ParseForAuthenticator(raw, nil)
-		if (err == nil) != accepted || accepted && (u.User != "app" || u.Password != "") {
-			t.Errorf("%s: got user %q, password %q and error %v", raw, u.User, u.Password, err)
-		}
-	}
-}
-
 func TestACommaInAPassword(t *testing.T) {
 	for _, list := range []string{"redis://:pass,word@host:1", "rediss://bob:1,2@host", "redis://:1,2@host", "unix://u:a,b@/run/redis.sock"} {
 		var said []string
@@ -179,4 +155,28 @@ func FuzzParseURL(f *testing.F) {
 			t.Errorf("%q: the name %q is read as %q, %v", url, got.Name, again.Name, err)
 		}
 	})
+}
+
+func TestOnlyAnAuthenticatorMakesThePasswordOptional(t *testing.T) {
+	for raw, accepted := range map[string]bool{
+		"redis://app@host":                    true,
+		"redis://host?username=app":           true,
+		"unix://app@/run/redis.sock":          true,
+		"redis+cluster://app@a,b":             true,
+		"redis+sentinel://app@a,b/mymaster":   true,
+		"redis://app@a?master_name=mymaster":  false, // this user is the sentinels'
+		"redis://app:@host":                   false,
+		"redis://@host":                       false,
+		"redis://host/0@other":                false,
+		"redis+cluster://first,app@second":    false,
+		"redis://host?password=top@otherhost": false,
+	} {
+		if _, err := Parse(raw, nil); err == nil {
+			t.Errorf("%s was accepted without an Authenticator", raw)
+		}
+		u, err := ParseForAuthenticator(raw, nil)
+		if (err == nil) != accepted || accepted && (u.User != "app" || u.Password != "") {
+			t.Errorf("%s: got user %q, password %q and error %v", raw, u.User, u.Password, err)
+		}
+	}
 }
