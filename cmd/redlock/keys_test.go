@@ -498,3 +498,13 @@ while :; do sleep 0.02; done`
 		c.wait()
 	}
 }
+
+func TestAProcessThatSurvivesCtrlCGetsTermBeforeKill(t *testing.T) {
+	t.Parallel()
+	const tool = `trap : INT; trap 'echo "terminated<>"; exit' TERM; echo "pid<$$>"; while :; do sleep 0.02; done`
+	c := newConsole(t, command(t, nil, "run", "--ttl", "30", "--grace", "2", lockName(t), "xargs", "-a", "/dev/null", "sh", "-c", tool))
+	c.awaitWitness(parent(t, c.pid()))
+	c.send(ctrlC)
+	c.expect("terminated<>")
+	c.wait()
+}

@@ -42,13 +42,28 @@ var errLeftBehind = errors.New("the command has ended and left processes behind"
 func (s *Supervisor) stopLeftovers() error {
 	// Most of them have received the same signal, or EOF on their input, and will exit shortly.
 	soon := earlier(time.Now().Add(maxKillMargin), s.stopTime())
-	if s.awaitGone(func() time.Time { return soon }) {
+	if s.awaitGone(func() time.Time { return soon }) || s.awaitInterrupted() {
 		return nil
 	}
 	if err := s.stop(errLeftBehind); err != errLeftBehind {
 		return err
 	}
 	return nil
+}
+
+// awaitInterrupted gives the processes that have just received INT the grace to clean up, because many abandon that
+// at a second signal. The others get TERM at once. It reports whether all are gone.
+func (s *Supervisor) awaitInterrupted() bool {
+	graceEnd := s.interruptedAt.Add(s.job.Grace)
+	limit := func() time.Time { return earlier(graceEnd, s.stopTime()) }
+	// Without a list of the processes, we could not single out those that INT has missed.
+	if time.Until(limit()) <= 0 || s.termSent || s.job.KillMixed || len(s.child.members()) == 0 {
+		return false
+	}
+	s.child.wakeGuardian()
+	s.askToEnd(unix.SIGTERM, scopeNotInterrupted)
+	s.child.signal(unix.SIGCONT, scopeAll)
+	return s.awaitGone(limit)
 }
 
 // stop ends all that is left of the command: first TERM, and KILL after the grace. It returns cause,
@@ -68,8 +83,8 @@ func (s *Supervisor) stop(cause error) error {
 	s.child.wakeGuardian()
 	if grace > 0 {
 		to := scopeAll
-		if cause == errLeftBehind {
-			to = s.notAskedToEnd()
+		if cause == errLeftBehind && s.termSent {
+			to = scopeOthers // some programs abort their clean-up at a second TERM
 		}
 		s.askToEnd(unix.SIGTERM, to)
 		s.child.signal(unix.SIGCONT, scopeAll) // a stopped process would not notice
@@ -81,18 +96,6 @@ func (s *Supervisor) stop(cause error) error {
 	}
 	s.tty.takeBack(s.child.pid)
 	return cause
-}
-
-// notAskedToEnd returns the processes that have not just received TERM or INT. The others may be cleaning up, and many
-// programs abandon that at a second signal.
-func (s *Supervisor) notAskedToEnd() scope {
-	switch {
-	case s.termSent:
-		return scopeOthers
-	case time.Since(s.interruptedAt) < s.job.Grace && len(s.child.members()) > 0: // without a list, only the whole group can be reached
-		return scopeNotInterrupted
-	}
-	return scopeAll
 }
 
 // reason shortens cause for the log, by leaving out each node's error.
