@@ -346,7 +346,7 @@ func (l *lease) failure(op string, votes []backend.Vote, reasons ...error) *back
 		Op:        op,
 		Name:      l.name(),
 		Need:      l.backend.cfg.Quorum,
-		Votes:     votes,
+		Votes:     l.backend.roster.BlameAuthenticator(votes),
 		Reasons:   reasons,
 		MayRemain: l.attempt.MayRemain(l.backend.now),
 	}

@@ -108,7 +108,7 @@ func checkHungManager(t *testing.T, open opener) {
 		<-ctx.Done()
 		return "", ctx.Err()
 	}))
-	// The first call ends before any request has timed out, and the second afterwards.
+	// The first call is cancelled before any request has timed out.
 	ctx, cancel := context.WithCancel(bounded(t))
 	defer cancel()
 	go func() {
@@ -119,8 +119,9 @@ func checkHungManager(t *testing.T, open opener) {
 		}
 	}()
 	_, early := lk.Acquire(ctx, t.Name(), nil)
-	_, late := lk.Acquire(bounded(t), t.Name(), &redlock.AcquireOptions{MaxAttempts: 1})
-	for _, err := range []error{early, late} {
+	_, waited := lk.Acquire(bounded(t), t.Name(), &redlock.AcquireOptions{TTL: 4 * time.Second, Wait: 2 * time.Second})
+	_, late := lk.Acquire(bounded(t), t.Name(), &redlock.AcquireOptions{TTL: 4 * time.Second, MaxAttempts: 1})
+	for _, err := range []error{early, waited, late} {
 		if text := fmt.Sprint(err); !strings.Contains(text, "Authenticator") || strings.Contains(text, "unavailable") {
 			t.Errorf("got error %v, want one that names the Authenticator instead of the store", err)
 		}

@@ -21,12 +21,12 @@ var (
 
 // Failure returns the error of an operation that has not succeeded on a quorum of nodes.
 func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...error) error {
-	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: ro.blameAuthenticator(votes), Reasons: reasons}
+	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: ro.BlameAuthenticator(votes), Reasons: reasons}
 }
 
-// blameAuthenticator returns votes, which may be nil, with login.ErrStalled for each node that has not answered
+// BlameAuthenticator returns votes, which may be nil, with login.ErrStalled for each node that has not answered
 // because it could not be asked.
-func (ro *Roster) blameAuthenticator(votes []backend.Vote) []backend.Vote {
+func (ro *Roster) BlameAuthenticator(votes []backend.Vote) []backend.Vote {
 	for _, m := range ro.Members {
 		if !awaitsAuthenticator(m.Node) {
 			continue
