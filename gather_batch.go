@@ -23,6 +23,7 @@ const (
 	// callers with equal sets would otherwise each win a part.
 	cautionTime = time.Second
 	// The locks that were tried beside the first wait for it as long again as they have taken, within these bounds.
+	// This limit prevents deadlocks even if the backend does not report that the first lock is busy.
 	minSlack = 5 * time.Millisecond
 	maxSlack = minPatience
 	// A Wait below shortWait may end before another client has given back the locks that it tried beside its first.
@@ -68,7 +69,7 @@ func (g *gathering) expectsFreeLocks() bool {
 }
 
 // waitForFirst is waitForNext for the first lock, and meanwhile sends b, which has the locks that follow. It gives
-// those back if the first lock takes longer.
+// those back if the first lock is busy or takes longer.
 //
 // The first lock is not a part of the batch, so that it keeps its place in the queue, and reports an outage as
 // soon as a single lock would.
@@ -80,10 +81,12 @@ func (g *gathering) waitForFirst(ctx, waitCtx context.Context, b *batch) error {
 		b.send(tryCtx)
 		select {
 		case <-waitEnded:
+			return
+		case <-g.waited:
 		case <-time.After(min(max(b.ended.Sub(b.began), minSlack), maxSlack)):
 			g.set.locker.noteSetHindered()
-			b.giveBack(ctx)
 		}
+		b.giveBack(ctx)
 	}, func() { g.set.cancel(nil) })
 	defer g.adopt(b) // even after a panic, so that its locks are released
 	defer func() {

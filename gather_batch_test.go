@@ -42,8 +42,10 @@ func TestFreeLocksTakeOneRoundTrip(t *testing.T) {
 func TestSetsAreCautiousForASecondAfterABusyLock(t *testing.T) {
 	for _, busy := range []string{"a", "b"} {
 		withSets(t, nearby, func(f *setFixture) {
-			f.block(busy, 50*time.Millisecond)
-			f.is(<-f.start(nil, "a", "b"), nil)
+			for _, held := range []time.Duration{50 * time.Millisecond, 3 * time.Second} { // the second set is cautious already
+				f.block(busy, held)
+				f.is(<-f.start(nil, "a", "b"), nil)
+			}
 			for _, want := range []int{2, 1} {
 				if n := f.roundTrips(nearby, nil, "x", "y"); n != want {
 					f.Errorf("%d round trips after %s was busy, want %d", n, busy, want)
@@ -87,13 +89,29 @@ func TestLocksThatWereTriedBesideABusyOneAreGivenBackUnseen(t *testing.T) {
 			f.is(<-f.start(nil, "connect"), nil)
 			a := acquire(f.T, f.rival, "a", nil)
 			result := f.start(nil, "a", "b", "c")
-			time.Sleep(5*time.Millisecond + 3*roundTrip)
+			time.Sleep(3 * roundTrip)
 			f.wantFree("b", "c")
 			f.is(a.Release(f.Context()), nil)
 			f.is(<-result, nil)
 			f.wantCount(redlock.EventAcquired, 1+3)
 		})
 	}
+}
+
+// This backend of a user's own neither answers nor reports a wait.
+func TestLocksThatWereTriedBesideASilentOneAreGivenBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rival, s := locktest.New(t, 1, nil)
+		lk := openSpy(t, s, &spy{before: func(name string) {
+			if name == "a" {
+				time.Sleep(time.Second)
+				if _, err := rival.TryAcquire(t.Context(), "b", &redlock.AcquireOptions{NoRenew: true, TTL: time.Second}); err != nil {
+					t.Error(err)
+				}
+			}
+		}})
+		acquireAll(t, lk, nil, "a", "b")
+	})
 }
 
 func TestAPanicInTheFirstWaitLeavesNoLock(t *testing.T) {

@@ -24,8 +24,7 @@ type Locker struct {
 	owner     string
 	logger    *slog.Logger
 	overload  *overload.Rule
-	// setHinderedAt is when a call of AcquireAll last noticed a busy lock or an outage, or nil. A wait for
-	// the first lock may go unnoticed, because only an OnWait would reveal it.
+	// setHinderedAt is when a call of AcquireAll last met a busy lock or an outage, or nil.
 	setHinderedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun

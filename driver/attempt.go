@@ -78,6 +78,8 @@ type attempt struct {
 	// err is the result of the last try: nil if it won, an ErrHeld if the claim has to wait.
 	err error
 
+	// part is nil for an ordinary call.
+	part *report.Part
 	// logName is the name under which a long wait is logged, or empty if it is not logged.
 	logName string
 	// longWait logs a wait that takes long. It is nil unless the caller waits and has a logName.
@@ -99,12 +101,12 @@ func (a *attempt) acquire(ctx context.Context, r backend.Request) (backend.Lease
 	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.common.Drift)); err != nil {
 		return nil, err
 	}
-	part := report.PartOf(ctx)
-	a.logName = part.LogName(r)
+	a.part = report.PartOf(ctx)
+	a.logName = a.part.LogName(r)
 	if a.quiet {
 		return a.awaitLease(ctx, r)
 	}
-	return b.report.Acquire(ctx, r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
+	return b.report.Acquire(ctx, r.Name, a.part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		a.trace = trace
 		return a.awaitLease(ctx, r)
 	})

@@ -89,6 +89,7 @@ func (a *attempt) reportWait() {
 	if a.inOutage() {
 		w = backend.Wait{Position: -1} // neither the holder nor the position is known now
 	}
+	a.part.Waiting()
 	if r.OnWait != nil {
 		w.Attempts = a.tries
 		w.Err = a.currentError(context.Background())

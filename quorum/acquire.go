@@ -44,7 +44,7 @@ func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, han
 	part := report.PartOf(ctx)
 	return b.reporter.Acquire(ctx, r.Name, part, b.clock, func(trace *report.Trace) (backend.Lease, error) {
 		w := &waiter{op: op, ctx: ctx, waitCtx: ctx, onWait: r.OnWait, trace: trace, began: b.clock.Now(), changed: make(chan struct{}, 1)}
-		w.logName = part.LogName(r)
+		w.part, w.logName = part, part.LogName(r)
 		return b.awaitLease(w, r, handleID)
 	})
 }

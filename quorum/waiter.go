@@ -28,6 +28,8 @@ type waiter struct {
 	onWait  func(backend.Wait)
 	trace   *report.Trace
 	began   monotime.Instant
+	// part is nil for an ordinary call.
+	part *report.Part
 	// logName is the name under which a long wait is logged, or empty if it is not logged.
 	logName string
 	// changed signals the caller's goroutine to look at the attempt and at the fields below.
@@ -265,6 +267,7 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 			w.signal()
 		}
 	case client.EffectWaiting:
+		w.part.Waiting()
 		if w.logName != "" {
 			w.watchLongWait(l)
 		}

@@ -17,6 +17,9 @@ type Part struct {
 	// LogWait says whether a long wait is logged. That normally depends on whether the user has set OnWait,
 	// but a part's request may have an internal OnWait instead.
 	LogWait bool
+	// OnWaiting, unless nil, is called at least once if the call has to wait, and must not block. Unlike an
+	// OnWait, it does not make the waiter poll the store for its position.
+	OnWaiting func()
 
 	// whole is set if the function Whole created this Part.
 	whole bool
@@ -46,6 +49,13 @@ func (p *Part) LogName(r backend.Request) string {
 		return p.Of
 	}
 	return ""
+}
+
+// Waiting calls OnWaiting. p may be nil.
+func (p *Part) Waiting() {
+	if p != nil && p.OnWaiting != nil {
+		p.OnWaiting()
+	}
 }
 
 // Delayed is like Acquire, for a call that may wait before it reaches the backend. acquire passes the
