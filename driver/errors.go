@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,10 +104,8 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 		return new(*failure) // a copy, because the caller may set fields
 	}
 	e := &backend.QuorumError{Op: op, Name: name, Need: 1, Store: b.cfg.Kind, Reasons: wait.Reasons(ctx)}
-	cause := rewordTimeout(cmp.Or(err, ctx.Err()), b.cfg.logins)
+	cause := rewordTimeout(err, b.cfg.logins)
 	switch {
-	case err == nil && cause == login.ErrStalled: // no outage is known, and the login may be a spare one
-		e.Reasons = append(e.Reasons, cause)
 	case isOutage(err) && errors.Is(cause, login.ErrStalled):
 		e.Votes = []backend.Vote{{Node: b.store.Name(), Outcome: backend.OutcomeUnasked}}
 		e.Reasons = append(e.Reasons, noQuorumError{login.ErrStalled})
@@ -123,6 +120,10 @@ func (b *Backend) opError(ctx context.Context, op, name string, err error) *back
 		e.Reasons = append(e.Reasons, backend.ErrNoQuorum)
 	case err != nil && !slices.Contains(e.Reasons, err):
 		e.Reasons = append(e.Reasons, err)
+	}
+	// No request of this call has failed, so it does not know of an outage.
+	if gaveUpEarly := err == nil || errors.Is(err, backend.ErrOverloaded); gaveUpEarly && b.cfg.logins.Stalled() {
+		e.Reasons = append(e.Reasons, login.ErrStalled)
 	}
 	return e
 }
