@@ -16,6 +16,7 @@ type Authenticator interface {
 	// A refusal that LogIn returns fails the calls that wait for a lock. An error of its own counts as an outage,
 	// and must not contain a secret. After either, the Locker pauses its logins to that server. The pause grows from
 	// 100 ms to 2 s while the trouble lasts.
+	//
 	// Apart from try, LogIn must stop waiting when ctx is done. Its deadline is at most 10 s away.
 	LogIn(ctx context.Context, login Login, try func(Credentials) error) error
 	// Close is called once, at the end of the first Locker.Close, after the releases, which may still log in.
