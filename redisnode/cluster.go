@@ -57,7 +57,7 @@ type finishedSearch struct {
 func slotsOf(t target) []*slot {
 	t.detectsProxy = t.bestEffort
 	c := &cluster{target: t, surveying: make(chan struct{}, 1)}
-	c.identity = clusterIdentity{listed: t.Hosts, bestEffort: t.bestEffort, masters: make(map[int]*clusterView)}
+	c.identity = clusterIdentity{listed: t.Hosts, masters: make(map[int]*clusterView)}
 	slots := make([]*slot, len(t.Slots))
 	for i, number := range t.Slots {
 		slots[i] = &slot{cluster: c, number: number, tag: tagOf(number)}

@@ -164,3 +164,17 @@ func TestASubscriptionEndsNoConnectionForCommands(t *testing.T) {
 		}
 	})
 }
+
+// A second connection must not make a proxy such as Envoy look like another cluster, because that outage would hide
+// the advice to use best effort.
+func TestAServerWithoutAnyIDIsAdmittedAgain(t *testing.T) {
+	for runID, want := range map[string]bool{"": true, "before a restart": false} {
+		s := fakeSlot(t, saysAbsent, saysAbsent, saysAbsent)
+		first := &clusterView{address: "a:6379", runID: runID}
+		s.identity.adopt(first)
+		s.identity.recordMaster(s.number, first)
+		if got := s.identity.admit(s.number, &clusterView{address: "a:6379"}, nil); got != want {
+			t.Errorf("after a server with the run_id %q: admitted is %v, want %v", runID, got, want)
+		}
+	}
+}

@@ -13,8 +13,7 @@ var errOtherCluster = errors.New("is not a member of the cluster that this clien
 // clusterIdentity distinguishes the members of one cluster from other servers. An address proves
 // nothing, because a server of another cluster may have inherited it.
 type clusterIdentity struct {
-	listed     []string // the hosts of the URL
-	bestEffort bool
+	listed []string // the hosts of the URL
 	// connections has the connections of each slot.
 	connections []*connSet
 
@@ -54,7 +53,7 @@ func (id *clusterIdentity) isLikelyMember(slot int, view, referrer *clusterView)
 	switch {
 	case view.nodeIDs != nil && id.latest.nodeIDs != nil:
 		return false
-	case id.bestEffort: // there is not even a run_id to compare
+	case view.runID == "" && id.latest.runID == "": // only best effort lets such a server vote
 		return true
 	case referrer != nil:
 		return referrer.sameCluster(view) || referrer.describes(view)
