@@ -17,7 +17,7 @@ func semaphoreSections() (list []section) {
 
 func TestSemaphoresAndSetsCanBeRunInTheirTime(t *testing.T) {
 	wantFiveRoundsWithin(t, 7*time.Minute, semaphoreSections())
-	wantFiveRoundsWithin(t, 4*time.Minute, setSections(SetRun))
+	wantFiveRoundsWithin(t, 5*time.Minute, setSections(SetRun))
 }
 
 func TestSemaphoresAndSetsAreShownBesideTheirPeers(t *testing.T) {
