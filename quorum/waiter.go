@@ -175,7 +175,7 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	verdict := a.Verdict()
 	votes := b.verdictVotes(verdict)
 	inQueue := a.InQueue()
-	queued := a.Queued() // the next round is delayed, because the process has too many rounds in flight
+	delayed := a.AwaitsRound() // the process has too many rounds in flight
 	b.machine.Do(b.now, a, client.EventCancel)
 	if inQueue {
 		w.awaitLeftQueue(l)
@@ -188,7 +188,7 @@ func (w *waiter) cancelAttempt(l *lease) error {
 	switch {
 	case demotion != nil && !errors.Is(demotion, backend.ErrNoQuorum): // these nodes have never been masters
 		obstacle = demotion
-	case queued && undecided: // no node was asked
+	case delayed && undecided: // no node was asked
 		obstacle = backend.ErrOverloaded
 	case ctxEnded && b.knowsOutage(verdict.Outcomes): // the verdict may date from before the outage
 		obstacle = backend.ErrNoQuorum
@@ -197,7 +197,7 @@ func (w *waiter) cancelAttempt(l *lease) error {
 		obstacle = nil
 	}
 	reasons := b.stopReasons(w.ctx, obstacle)
-	if queued && !undecided && !b.isClosed() {
+	if delayed && !undecided && !b.isClosed() {
 		reasons = append(reasons, backend.ErrOverloaded)
 	}
 	return l.failure(w.op, votes, reasons...)

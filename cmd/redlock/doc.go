@@ -33,5 +33,6 @@ package main
 //	localnodes  the servers of up and --demo
 //	monitor     the page and the metrics of monitor
 //	proctest    helpers for tests of processes
+//	relogin     new credentials from the file, after a refused login
 //	signals     the signals that end a process
 //	store       addresses of nodes, and their passwords

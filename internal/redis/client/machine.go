@@ -295,7 +295,7 @@ func (m *Machine) drain(now Instant) {
 			return
 		}
 		a := m.ready.pop()
-		if a.Queued() { // it may have been cancelled meanwhile
+		if a.AwaitsRound() { // it may have been cancelled meanwhile
 			m.offerRound(now, a)
 		}
 	}

@@ -30,11 +30,11 @@ func TestRoundsAreBounded(t *testing.T) {
 		h.begin(strconv.Itoa(i))
 	}
 	next, last := h.begin("next"), h.begin("last")
-	if !next.Queued() {
+	if !next.AwaitsRound() {
 		t.Error("a round too many has begun")
 	}
-	if h.answer(batch); next.Queued() || !last.Queued() {
-		t.Errorf("after one round has ended: next is queued %t, last %t", next.Queued(), last.Queued())
+	if h.answer(batch); next.AwaitsRound() || !last.AwaitsRound() {
+		t.Errorf("after one round has ended: next awaits a round %t, last %t", next.AwaitsRound(), last.AwaitsRound())
 	}
 }
 

@@ -110,8 +110,8 @@ func (a *Attempt) ended() bool { return a.phase == phaseDone || a.phase == phase
 // Held reports whether the lease was held at the last step, and is not being handed over.
 func (a *Attempt) Held() bool { return a.phase == phaseHolding }
 
-// Queued reports whether the attempt waits for EventStartRound.
-func (a *Attempt) Queued() bool { return a.phase == phaseReady }
+// AwaitsRound reports whether the attempt is ready for a round, and waits for EventStartRound.
+func (a *Attempt) AwaitsRound() bool { return a.phase == phaseReady }
 
 // finishIfIdle ends the phases that last until every message has an outcome.
 func (a *Attempt) finishIfIdle(now Instant) {

@@ -165,7 +165,7 @@ const minContendedWait = time.Second
 // then asks again, until the result is zero. Without overtime a very short wait would look like an
 // outage, or all competing callers would give up on a free lock.
 func (a *Attempt) Overtime(waited time.Duration) time.Duration {
-	if a.Queued() {
+	if a.AwaitsRound() {
 		return 0
 	}
 	reason := a.Verdict().Reason
