@@ -2,7 +2,6 @@ package redlock_test
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -37,19 +36,5 @@ func TestReadmeShowsExampleOpen(t *testing.T) {
 	example = strings.ReplaceAll(example, "\n\t", "\n")
 	if shown := textsBetween(t, readText(t, "README.md"), "```go\n", "\n```\n")[0]; shown != example {
 		t.Errorf("the README shows\n%s\nbut ExampleOpen is\n%s", shown, example)
-	}
-}
-
-// Each Go block of docs/recipes.md is part of a program that the test in examples runs.
-func TestRecipesShowCodeThatRuns(t *testing.T) {
-	var examples string
-	files, _ := filepath.Glob("examples/*/main.go")
-	for _, file := range files {
-		examples += strings.ReplaceAll(readText(t, file), "\t", "")
-	}
-	for _, shown := range textsBetween(t, readText(t, "docs/recipes.md"), "```go\n", "```\n") {
-		if !strings.Contains(examples, strings.ReplaceAll(shown, "\t", "")) {
-			t.Errorf("no example has\n%s", shown)
-		}
 	}
 }

@@ -61,7 +61,7 @@ type Hooks struct {
 // A user needs a password, unless there is an Authenticator.
 //
 // Tuning parameters of other Redis clients are ignored. Security parameters are either honoured or
-// rejected, and unknown parameters are rejected. See docs/reference.md#other-redis-urls.
+// rejected, and unknown parameters are rejected. See docs/redis.md#urls-written-for-other-clients.
 func Open(rawURL string, o *Options) (*Node, error) {
 	nodes, err := OpenAll(rawURL, o)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -20,10 +21,10 @@ func TestReadmeSession(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)
 	term := newReaderTerminal(t, strings.NewReplacer("redis://localhost:6379", urls[0], "go run ./cmd/redlock", "redlock"))
-	demo, _, _ := strings.Cut(codeBlocks(t, "README.md", "Install", "sh")[0], "\n")
-	term.play(exchange{demo + " 2>/dev/null", "held with token TOKEN"})
+	demo := regexp.MustCompile(`(?m)^go run [^#]*`).FindString(codeBlocks(t, "README.md", "Redlock", "sh")[0])
+	term.play(exchange{demo + "2>/dev/null", "locked"})
 
-	for _, e := range transcript(t, "README.md", "Redlock") {
+	for _, e := range transcript(t, "README.md", "Examples") {
 		term.play(e)
 		if strings.HasSuffix(e.command, "&") { // a reader types more slowly than the test
 			awaitByCommand(t, "the background job holds the lock", func() bool { return heldOn(t, urls, "deploy") == 1 })
@@ -36,7 +37,7 @@ func TestReadmeSession(t *testing.T) {
 // The server is new and has had no init. A quarantine would outlast the program's timer.
 func TestReadmeGoExampleLocksAtOnce(t *testing.T) {
 	t.Parallel()
-	example := strings.Replace(codeBlocks(t, "README.md", "Redlock", "go")[0], "redis://localhost:6379", ownServers(t, 1)[0], 1)
+	example := strings.Replace(codeBlocks(t, "README.md", "Examples", "go")[0], "redis://localhost:6379", ownServers(t, 1)[0], 1)
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(`package main
 import ("context"; "fmt"; "log"; "time"; "example.com/redlock")

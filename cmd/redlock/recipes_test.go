@@ -48,7 +48,8 @@ pool.terminate()
 `
 	for _, c := range []struct{ script, output string }{
 		{"unset REDLOCK_NODES; cat >>redlock.yaml <<'EOF'\n" + config + "EOF\n" + cron + cron, `backup\n`},
-		{recipeBlocks(t, "A nightly job", "sh"), `backup --incremental\nbackup --full\n`},
+		{recipeBlocks(t, "A nightly job", "sh"), `backup --incremental\nbackup --full\nbackup acme\nbackup globex\n`},
+		{strings.Replace(recipeBlocks(t, "Skip work if the lock is held", "sh"), "./cleanup", "backup", 1), `backup\n`},
 		{recipeBlocks(t, "A fenced write", "sh"), `curl .* -H Redlock-Fence: \d+ .*\n`},
 		{recipeBlocks(t, "A lock across CI steps", "sh") + "redlock run -n deploy echo free", `free\n`},
 		{"/usr/bin/python3 <<'EOF'\n" + python + "EOF", `token \d+\n`},

@@ -2,10 +2,6 @@ package gocronlock_test
 
 import (
 	"context"
-	"errors"
-	"os"
-	"regexp"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -63,17 +59,5 @@ func TestADeployLosesOnlyATickThatFallsIntoTheHandOver(t *testing.T) {
 				t.Errorf("stopped %v before a tick: %d of 10 ticks ran, want %d", beforeTick, got, want)
 			}
 		})
-	}
-}
-
-func TestTheREADMEShowsTheShutdownThatIsTested(t *testing.T) {
-	readme, readmeErr := os.ReadFile("README.md")
-	example, exampleErr := os.ReadFile("example_elector_test.go")
-	if err := errors.Join(readmeErr, exampleErr); err != nil {
-		t.Fatal(err)
-	}
-	function := regexp.MustCompile(`(?s)func runScheduler.*?\n}`).FindString(string(example))
-	if function == "" || !strings.Contains(string(readme), function) {
-		t.Errorf("README.md lacks this function:\n%s", function)
 	}
 }

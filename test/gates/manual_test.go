@@ -22,7 +22,6 @@ import (
 
 // sellApples is the example in docs/gates.md.
 func sellApples(ctx context.Context, lk *redlock.Locker, url string) error {
-	// docs begin
 	config, err := pgx.ParseConfig(url)
 	if err != nil {
 		return err
@@ -45,20 +44,13 @@ func sellApples(ctx context.Context, lk *redlock.Locker, url string) error {
 			return err
 		})
 	})
-	// docs end
 }
 
 func TestManualShowsAWorkingSQLWrite(t *testing.T) {
 	t.Parallel()
-	source, err := os.ReadFile("manual_test.go")
-	fixture.Must(t, err)
-	_, code, _ := strings.Cut(strings.ReplaceAll(string(source), "\n\t", "\n"), "// docs begin\n")
-	code, _, _ = strings.Cut(code, "// docs end\n")
-	wantInManual(t, "```go\n"+code+"```\n")
-
 	db := postgres(t)
 	ctx := bounded(t)
-	_, err = db.ExecContext(ctx, "CREATE TABLE stock AS SELECT 'apples' AS item, 10 AS count")
+	_, err := db.ExecContext(ctx, "CREATE TABLE stock AS SELECT 'apples' AS item, 10 AS count")
 	fixture.Must(t, err)
 	lk, _ := locktest.New(t, 3, nil)
 	fixture.Must(t, sellApples(ctx, lk, urlOf(t, db)))
@@ -67,6 +59,14 @@ func TestManualShowsAWorkingSQLWrite(t *testing.T) {
 	if left != 7 {
 		t.Errorf("%d apples are left, want 7", left)
 	}
+}
+
+func TestManualShowsTheOptionForOtherDatabases(t *testing.T) {
+	t.Parallel()
+	db, ctx := defaultMySQL.open(t), bounded(t)
+	fixture.Must(t, sqlgate.CreateTable(ctx, db))
+	gate := sqlgate.New(&sqlgate.Options{Placeholders: sqlgate.Question})
+	fixture.Must(t, gate.Do(ctx, db, "apples", 1, func(*sql.Tx) error { return nil }))
 }
 
 func TestManualShowsTheErrorOfALateWrite(t *testing.T) {

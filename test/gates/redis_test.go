@@ -376,7 +376,7 @@ func lastingGates(t *testing.T, c conn, db *sql.DB, path string) map[string]func
 	}
 }
 
-// TestTooLargeTokenIsTakenBack: what docs/reference.md#resetting-a-gate tells an operator to do.
+// TestTooLargeTokenIsTakenBack: what docs/gates.md#resetting-a-gate tells an operator to do.
 // Late holders stay out, and the next one gets in.
 func TestTooLargeTokenIsTakenBack(t *testing.T) {
 	t.Parallel()

@@ -10,12 +10,9 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// docs begin
 func lockerFor(lockers []*redlock.Locker, name string) *redlock.Locker {
 	return lockers[crc32.ChecksumIEEE([]byte(name))%uint32(len(lockers))]
 }
-
-// docs end
 
 // slotsOnSixShards put two Lockers on different masters of a cluster with six even shards.
 var slotsOnSixShards = []string{"?slots=1000,6500,12000", "?slots=4000,9500,15000"}

@@ -48,6 +48,36 @@ func TestInternalInExampleIsFound(t *testing.T) {
 	wantViolations(t, internalInExample(parse(t, "a/a_test.go", imports+"func TestA() {}\n")))
 }
 
+// TestGoInTheManualIsCompiled requires each Go block of a page to be part of a Go file, which CI compiles.
+func TestGoInTheManualIsCompiled(t *testing.T) {
+	var code strings.Builder
+	for _, f := range goFiles(t) {
+		code.WriteString(unindented(f.text))
+	}
+	for _, page := range findFiles(t, os.DirFS(root), isPage) {
+		report(t, uncompiled(page, readText(t, page), code.String()))
+	}
+}
+
+var goBlock = regexp.MustCompile("(?s)```go\n(.*?)```")
+
+func unindented(code string) string { return strings.ReplaceAll(code, "\t", "") }
+
+// uncompiled finds the Go blocks of a page that code lacks. The command's tests run the block that is a whole program.
+func uncompiled(page, text, code string) (violations []string) {
+	for _, m := range goBlock.FindAllStringSubmatch(text, -1) {
+		isProgram := page == "docs/getting-started.md" && strings.HasPrefix(m[1], "package main\n")
+		if !isProgram && !strings.Contains(code, "\n"+unindented(m[1])) {
+			violations = append(violations, page+": no Go file has this example:\n"+m[1])
+		}
+	}
+	return violations
+}
+
+func TestUncompiledExampleIsFound(t *testing.T) {
+	wantViolations(t, uncompiled("a.md", "```go\n\tone()\n```\n```go\ntwo()\n```\n", "\none()\n// two()\n"), "two()")
+}
+
 // TestSentinelsAreExplained keeps docs/errors.md complete.
 func TestSentinelsAreExplained(t *testing.T) {
 	table := readText(t, "docs/errors.md")
@@ -96,19 +126,14 @@ func TestMissingFileIsFound(t *testing.T) {
 	wantViolations(t, missingFiles("`internal/tools/tidy`, `internal/lost`, `README.md`, `gone.go`"), "lost", "gone.go")
 }
 
-// This test is not in test/integration, whose cached result would outlast a change in the manual.
-func TestManualShowsHowToSpreadNames(t *testing.T) {
-	source := readText(t, "test/integration/lockers_test.go")
-	_, code, _ := strings.Cut(source, "// docs begin\n")
-	code, rest, _ := strings.Cut(code, "\n// docs end\n")
-	slots := regexp.MustCompile(`\?slots=[\d,]+`).FindAllString(rest, -1)
+func TestManualShowsTheSlotsThatAreTested(t *testing.T) {
+	slots := regexp.MustCompile(`\?slots=[\d,]+`).FindAllString(readText(t, "test/integration/lockers_test.go"), -1)
 	if len(slots) == 0 {
 		t.Fatal("the test names no slots")
 	}
-	page := readText(t, "docs/benchmarks.md")
-	for _, text := range append(slots, "```go\n"+code+"```\n") {
-		if !strings.Contains(page, text) {
-			t.Errorf("docs/benchmarks.md does not show:\n%s", text)
+	for _, text := range slots {
+		if !strings.Contains(readText(t, "docs/benchmarks.md"), text) {
+			t.Errorf("docs/benchmarks.md does not show %s", text)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package config
 
 import (
+	"os"
 	"reflect"
 	"strings"
 	"testing"
@@ -31,6 +32,24 @@ func TestSpellingsOfSettings(t *testing.T) {
 	_, _, err = configured(t, nil, []string{`REDLOCK_TTL="20s"`})
 	if err == nil || !strings.Contains(err.Error(), "quotes") {
 		t.Errorf("quotes in the environment: %v", err)
+	}
+}
+
+func TestTheManualsFileHasEverySetting(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile("../../../../docs/command.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, text, _ := strings.Cut(string(page), "```yaml")
+	text, _, _ = strings.Cut(text, "```")
+	if _, err := parseConfig("f", []byte(text)); err != nil {
+		t.Error(err)
+	}
+	for _, key := range configKeys() {
+		if !strings.Contains(text, "\n"+key+":") {
+			t.Errorf("the file in docs/command.md lacks %s", key)
+		}
 	}
 }
 

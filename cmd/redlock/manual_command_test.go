@@ -1,0 +1,61 @@
+//go:build linux
+
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// These tests produce the situations that docs/command.md describes, and run its examples.
+
+const commandPage = "docs/command.md"
+
+func TestTheManualShowsWhyALockIsNotFree(t *testing.T) {
+	t.Parallel()
+	urls := ownServers(t, 3)
+	env := []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	runEnv(t, env, "init", "--force")
+	// occupy leaves a run that holds or waits for the lock, and whose owner appears in its status.
+	occupy := func(name, owner string, flags ...string) {
+		startEnv(t, env, append(append([]string{"run", "--owner", owner}, flags...), name, "--", "sleep", "1000")...)
+		awaitByCommand(t, owner+" has arrived", func() bool { return strings.Contains(runEnv(t, env, "status", name).stdout, owner) })
+	}
+	occupy("deploy", "ann@web1:1")
+	occupy("deploy", "bob@web2:2")
+	for _, owner := range []string{"ann@web1:3", "bob@web2:4", "eve@web3:5"} {
+		occupy("import", owner, "--slots", "2")
+	}
+	runEnv(t, env, "run", "--schedule", farSchedule(), "nightly", "--", "true").want(t, 0, "")
+	for _, url := range urls {
+		redisDo(t, url, "SET", "redlock:{cache}", "x")
+	}
+
+	term := newReaderTerminal(t, strings.NewReplacer(), env...)
+	exchanges := transcript(t, commandPage, "Why a lock is not free")
+	ofLocks, ofNodes := exchanges[:len(exchanges)-1], exchanges[len(exchanges)-1]
+	for _, e := range ofLocks {
+		if strings.HasSuffix(e.command, " part") { // nothing renews this lease
+			runEnv(t, env, "acquire", "part")
+			awaitByCommand(t, "all nodes have the lease", func() bool { return heldOn(t, urls, "part") == 3 })
+			redisDo(t, urls[0], "DEL", "redlock:{part}")
+			redisDo(t, urls[1], "DEL", "redlock:{part}")
+		}
+		term.play(e)
+	}
+
+	urls = ownServers(t, 3)
+	env = []string{"REDLOCK_NODES=" + strings.Join(urls, ",")}
+	runEnv(t, env, "init", "--force")
+	redisDo(t, urls[0], "FLUSHALL")
+	redisDo(t, urls[1], "FLUSHALL")
+	addresses := strings.NewReplacer("127.0.0.1:7101", urls[0], "127.0.0.1:7102", urls[1], "127.0.0.1:7103", urls[2])
+	ofNodes.output = strings.ReplaceAll(addresses.Replace(ofNodes.output), "redis://", "")
+	newReaderTerminal(t, strings.NewReplacer(), env...).play(ofNodes)
+}
+
+func TestTheManualsHandlesWork(t *testing.T) {
+	t.Parallel()
+	script := strings.ReplaceAll(codeBlocks(t, commandPage, "Handles", "sh")[0], "deploy", lockName(t))
+	shell(t, t.TempDir(), script, "REDLOCK_NODES="+strings.Join(sharedNodes(t), ","), "REDLOCK_NODE_TIMEOUT=2").WantExit(0)
+}

@@ -1,0 +1,48 @@
+// Command skip does some work only if no other process is doing it.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+
+	"example.com/redlock"
+	"example.com/redlock/locktest"
+)
+
+func main() {
+	ctx := context.Background()
+	lk := locktest.InMemory() // a service calls redlock.Open
+	defer lk.Close(ctx)
+
+	rival, err := lk.Acquire(ctx, "cleanup", nil) // as another process would
+	must(err)
+	must(cleanUpUnlessBusy(ctx, lk))
+	must(rival.Release(ctx))
+	must(cleanUpUnlessBusy(ctx, lk))
+}
+
+func must(err error) {
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func cleanUpUnlessBusy(ctx context.Context, lk *redlock.Locker) error {
+	lease, err := lk.TryAcquire(ctx, "cleanup", nil)
+	if errors.Is(err, redlock.ErrHeld) {
+		fmt.Println("skipped: another process is cleaning up")
+		return nil
+	}
+	if err != nil {
+		return err // for example an outage, which is no reason to skip silently
+	}
+	defer lease.Release(ctx)
+	return cleanUp(lease.Context()) // that context is cancelled if the lock is lost
+}
+
+func cleanUp(context.Context) error {
+	fmt.Println("cleaning up")
+	return nil
+}
