@@ -7,7 +7,6 @@ updates:
     directories:
       - /cmd/redlock
       - /contrib/cron
-      - /internal/tools/crossvet
       - /internal/tools/release
       - /test
     schedule:

@@ -1,20 +1,18 @@
 #!/bin/sh
-# Installs the servers and tools that the tests need.
+# Installs servers and tools for the tests.
 #
-# Usage:    scripts/install-deps.sh [PACKAGE...]     without packages: those of missing-deps.sh
-# Changes:  nothing if none is missing. Otherwise it names the missing ones and installs them from
-#           Debian's (or Ubuntu's) packages, as root or through sudo. The services that come with
-#           them are neither started nor enabled: the tests start servers of their own.
+# Usage:    scripts/install-deps.sh [PACKAGE...]
+# Changes:  nothing without packages. Otherwise it installs them from Debian's (or Ubuntu's)
+#           packages, as root or through sudo. The services that come with them are neither
+#           started nor enabled: the tests start servers of their own.
 # Exit:     0 when all are there; 1, with a message, when one cannot be installed. A user
 #           without sudo is told the one line that root has to run.
 set -eu
 
 has() { command -v "$1" >/dev/null 2>&1; }
 
-missing=${*:-$(sh "$(dirname "$0")/missing-deps.sh")}
-if [ -z "$missing" ]; then
-	exit 0
-fi
+missing=$*
+[ -n "$missing" ] || exit 0
 
 fail() {
 	echo "install-deps: $*" >&2

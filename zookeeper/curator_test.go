@@ -27,7 +27,7 @@ func (s *setup) curator() curatorClient {
 	for _, name := range []string{"curator-recipes", "curator-framework", "curator-client", "guava", "zookeeper", "slf4j-nop"} {
 		jar := "/usr/share/java/" + name + ".jar"
 		if _, err := os.Stat(jar); err != nil {
-			s.Fatalf("%v: see scripts/install-deps.sh", err)
+			s.Fatalf("%v: make deps installs Curator", err)
 		}
 		jars = append(jars, jar)
 	}

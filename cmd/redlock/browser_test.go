@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 )
 
@@ -32,9 +33,7 @@ type object = map[string]any
 
 func startBrowser(t *testing.T) *browser {
 	t.Helper()
-	if _, err := exec.LookPath("chromedriver"); err != nil {
-		t.Fatal(err, "(`make suite NAME=page` installs it)")
-	}
+	need.Installed(t, need.Chromium)
 	// With port 0 ChromeDriver picks a port that is free for IPv6, and exits if it is taken for IPv4.
 	cmd := exec.Command("chromedriver", "--port="+cliproc.FreePorts())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/redisserver"
 )
@@ -228,6 +229,7 @@ func pageWithoutMonitor(t *testing.T) {
 }
 
 func checkWithPromtool(t *testing.T) {
+	need.Installed(t, need.Prometheus)
 	const rules = "../../docs/alerts.yml"
 	m := startMonitor(t, startMonitoredNodes(t).env)
 	m.await("metrics", "redlock_store_findings")
@@ -238,7 +240,7 @@ func checkWithPromtool(t *testing.T) {
 		cmd := exec.Command("promtool", args...)
 		cmd.Stdin = strings.NewReader(metrics)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v (`make suite NAME=page` installs it)\n%s", args, err, out)
+			t.Errorf("promtool %s: %v\n%s", args, err, out)
 		}
 	}
 	metricName := regexp.MustCompile(`redlock_\w+`)

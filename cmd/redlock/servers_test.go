@@ -17,7 +17,7 @@ func TestOtherVersions(t *testing.T) {
 	t.Parallel()
 	programs, _ := filepath.Glob("../../bin/servers/*/bin/redis-server") // the pattern is valid
 	if len(programs) == 0 {
-		t.Skip("make test-race installs them where micromamba is")
+		t.Skip("this test needs other versions of Redis, which make deps installs with micromamba")
 	}
 	for _, program := range programs {
 		t.Run(program, func(t *testing.T) {

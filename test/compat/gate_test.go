@@ -12,6 +12,7 @@ import (
 	_ "github.com/go-sql-driver/mysql"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/mysqlserver"
@@ -106,6 +107,7 @@ func shareGate(t *testing.T, server *mysqlserver.Server, kind string, first, sec
 }
 
 func startMySQL(t *testing.T) *mysqlserver.Server {
+	need.Installed(t, need.MariaDB)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
 	defer cancel()
 	server, err := mysqlserver.Start(ctx)

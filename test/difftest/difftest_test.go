@@ -95,9 +95,9 @@ func TestDifferentialRealServer(t *testing.T) {
 func TestDifferentialOtherVersions(t *testing.T) {
 	testaid.Long(t, "it repeats the comparison on other versions")
 	t.Parallel()
-	programs, err := filepath.Glob(fixture.OtherServers() + "/*/bin/redis-server")
+	programs, err := filepath.Glob(fixture.OtherServers + "/*/bin/redis-server")
 	if err != nil || len(programs) == 0 {
-		t.Skip("none is installed", err)
+		t.Skip("this test needs other versions of Redis, which make deps installs with micromamba")
 	}
 	for _, program := range programs {
 		t.Run(program, func(t *testing.T) {

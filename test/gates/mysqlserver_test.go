@@ -13,6 +13,7 @@ import (
 	"github.com/go-sql-driver/mysql"
 
 	"example.com/redlock/fence/sqlgate"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/mysqlserver"
 )
@@ -85,6 +86,7 @@ func adapt(t *testing.T, server *sql.DB, parameters string) string {
 
 func mysqlSocket(t *testing.T) string {
 	t.Helper()
+	need.Installed(t, need.MariaDB)
 	mysqlServer.Lock()
 	defer mysqlServer.Unlock()
 	if mysqlServer.Server == nil {

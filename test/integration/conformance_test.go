@@ -192,12 +192,12 @@ func (rs *redisServers) sum(t *testing.T, command ...string) (sum int) {
 // otherServer returns the path of a server that scripts/install-servers.sh has installed.
 func otherServer(t *testing.T, folder string) string {
 	t.Helper()
-	program := fixture.OtherServers() + "/" + folder + "/bin/redis-server"
+	program := fixture.OtherServers + "/" + folder + "/bin/redis-server"
 	if folder == "kvrocks" {
-		program = fixture.OtherServers() + "/kvrocks/bin/kvrocks"
+		program = fixture.OtherServers + "/kvrocks/bin/kvrocks"
 	}
 	if _, err := os.Stat(program); err != nil {
-		t.Skip(err)
+		t.Skipf("this test needs %s, which make deps installs with micromamba", folder)
 	}
 	return program
 }

@@ -12,10 +12,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"example.com/redlock/internal/testutil/need"
 )
 
 // packages is the folder with the npm packages at the versions in
@@ -28,11 +29,6 @@ const installWithin = 2 * time.Minute
 
 // installPackages runs none of the packages' own install scripts.
 func installPackages() (string, error) {
-	for _, tool := range []string{"node", "npm"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			return "", fmt.Errorf("%s is not on PATH (`make test-race` installs nodejs and npm): %w", tool, err)
-		}
-	}
 	dir, err := os.MkdirTemp("", "redlock-interop-")
 	if err != nil {
 		return "", err
@@ -224,6 +220,7 @@ func openNode(t *testing.T, addrs []string) client {
 
 func openNodeIn(t *testing.T, process func() (*nodeProcess, error), addrs []string) *nodeClient {
 	t.Helper()
+	need.Installed(t, need.Node, need.NPM)
 	p, err := process()
 	if err != nil {
 		t.Fatal(err)
@@ -276,13 +273,6 @@ func (h *nodeLock) extend() error {
 func (h *nodeLock) release() (instant, error) {
 	r, err := h.c.ask(context.Background(), request{Op: "release", Handle: h.handle})
 	return r.At, err
-}
-
-func TestMissingNodeIsAFailureThatSaysWhatToDo(t *testing.T) {
-	t.Setenv("PATH", t.TempDir())
-	if _, err := installPackages(); err == nil || !strings.Contains(err.Error(), "`make test-race` installs nodejs and npm") {
-		t.Errorf("without node: %v", err)
-	}
 }
 
 // TestPackagesArePinned: every machine gets the same packages, byte by byte, from

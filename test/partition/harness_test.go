@@ -7,11 +7,14 @@ package partition
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/client"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/history"
@@ -45,6 +48,7 @@ type site struct {
 // overlap and for tokens out of order.
 func newSite[O any](t *testing.T, start func(context.Context, O) (*setup.Setup, error), options O) *site {
 	t.Helper()
+	needNamespaces(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testLimit)
 	t.Cleanup(cancel)
@@ -56,6 +60,18 @@ func newSite[O any](t *testing.T, start func(context.Context, O) (*setup.Setup, 
 	s := &site{st, t, ctx}
 	t.Cleanup(s.checkHistory)
 	return s
+}
+
+// needNamespaces skips the test unless this user can build a network of namespaces.
+func needNamespaces(t *testing.T) {
+	t.Helper()
+	need.Installed(t, need.Redis, need.IPRoute, need.NFTables)
+	network, err := netns.New()
+	if errors.Is(err, os.ErrPermission) {
+		need.Skip(t, fmt.Sprint(err, ": make suite NAME=partition uses sudo"))
+	}
+	fixture.Must(t, err)
+	fixture.Must(t, network.Close())
 }
 
 func (s *site) checkHistory() {

@@ -15,7 +15,7 @@ import (
 )
 
 // ErrNotInstalled is returned if etcd is not on PATH.
-var ErrNotInstalled = errors.New("etcdserver: etcd is not installed: see scripts/install-deps.sh")
+var ErrNotInstalled = errors.New("etcdserver: etcd is not installed: run make deps")
 
 // Cluster is a set of members. Their data is kept until Stop.
 type Cluster struct {

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrNotInstalled is returned if PostgreSQL is neither on PATH nor in Debian's default location.
-var ErrNotInstalled = errors.New("pgserver: postgres is not installed: see scripts/install-deps.sh")
+var ErrNotInstalled = errors.New("pgserver: postgres is not installed: run make deps")
 
 // superuser needs no password.
 const superuser = "test"

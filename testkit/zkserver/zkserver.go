@@ -20,7 +20,7 @@ import (
 )
 
 // ErrNotInstalled is returned if ZooKeeper is not in Debian's default location.
-var ErrNotInstalled = errors.New("zkserver: zookeeper is not installed: see scripts/install-deps.sh")
+var ErrNotInstalled = errors.New("zkserver: zookeeper is not installed: run make deps")
 
 // Config customises an ensemble. The zero value gives the defaults that Start uses.
 type Config struct {

@@ -1,39 +1,102 @@
-// Package need skips the tests whose servers or tools `make test` does without.
+// Package need knows which servers and tools the tests need, and skips a test if one of them is missing.
 //
-// A test is skipped only if REDLOCK_TEST_WITHOUT names what it needs. make test names what it could
-// not install, and says so when it ends. For its unit tests it names all servers. Under a plain go test
-// a missing server fails the test, so that a run which checked nothing never looks like a pass.
+// With CI=true, as in .ci/run, the test fails instead, so that a run which checked nothing never looks like a pass.
 package need
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
-	"strings"
+	"sync"
 	"testing"
 )
 
-// Package is a Debian package, as scripts/missing-deps.sh prints it.
+// Package is the name of a Debian package.
 type Package string
 
 // The packages that tests need.
 const (
-	Redis     Package = "redis-server"
-	Postgres  Package = "postgresql"
-	PgBouncer Package = "pgbouncer"
-	Etcd      Package = "etcd-server"
-	Etcdctl   Package = "etcd-client"
-	ZooKeeper Package = "zookeeper"
-	Kazoo     Package = "python3-kazoo"
-	Curator   Package = "libcurator-recipes-java"
-	CCompiler Package = "gcc" // for testkit/clockshim
-	Python    Package = "python3"
-	Less      Package = "less"
+	Redis      Package = "redis-server"
+	Postgres   Package = "postgresql"
+	PgBouncer  Package = "pgbouncer"
+	Etcd       Package = "etcd-server"
+	Etcdctl    Package = "etcd-client"
+	ZooKeeper  Package = "zookeeper"
+	Kazoo      Package = "python3-kazoo"
+	Curator    Package = "libcurator-recipes-java"
+	MariaDB    Package = "mariadb-server-core"
+	HAProxy    Package = "haproxy"
+	Twemproxy  Package = "nutcracker"
+	CCompiler  Package = "gcc"
+	CHeaders   Package = "libc6-dev"
+	Python     Package = "python3"
+	Less       Package = "less"
+	Node       Package = "nodejs"
+	NPM        Package = "npm"
+	Chromium   Package = "chromium-driver"
+	Prometheus Package = "prometheus"
+	IPRoute    Package = "iproute2"
+	NFTables   Package = "nftables"
 )
 
-// Missing reports whether the tests that need p are to be left out. It is for a TestMain that starts
-// a shared server. The tests that use the server still call Installed.
+// probes look for the programs instead of asking dpkg, because a server from any other source is just as good.
+var probes = map[Package]func() bool{
+	Redis:     program("redis-server", "valkey-server"),
+	Postgres:  func() bool { return program("postgres")() || exists("/usr/lib/postgresql/*/bin/postgres") },
+	PgBouncer: program("pgbouncer"),
+	Etcd:      program("etcd"),
+	Etcdctl:   program("etcdctl"),
+	ZooKeeper: func() bool { return program("java")() && exists("/usr/share/java/zookeeper.jar") },
+	Kazoo:     succeeds("/usr/bin/python3", "-c", "import kazoo"),
+	Curator:   func() bool { return exists("/usr/share/java/curator-recipes.jar") },
+	// The package would replace an installed MySQL, so the tests use that instead.
+	MariaDB:    func() bool { return os.Getenv("MYSQLD") != "" || program("mariadbd", "mysqld")() },
+	HAProxy:    program("haproxy"),
+	Twemproxy:  program("nutcracker"),
+	CCompiler:  canCompileC,
+	CHeaders:   canCompileC,
+	Python:     program("/usr/bin/python3"),
+	Less:       program("less"),
+	Node:       program("node"),
+	NPM:        program("npm"),
+	Chromium:   program("chromedriver"),
+	Prometheus: program("promtool"),
+	IPRoute:    program("ip"),
+	NFTables:   program("nft"),
+}
+
+// A compiler is of no use without the headers, which are a package of their own.
+var canCompileC = succeeds("cc", "-E", "-include", "time.h", "-x", "c", os.DevNull)
+
+// program returns a probe for any of the programs. It also looks in /usr/sbin, which only root has on PATH.
+func program(names ...string) func() bool {
+	return func() bool {
+		return slices.ContainsFunc(names, func(name string) bool {
+			_, err := exec.LookPath(name)
+			return err == nil || exists("/usr/sbin/"+name)
+		})
+	}
+}
+
+func succeeds(name string, args ...string) func() bool {
+	return sync.OnceValue(func() bool { return exec.Command(name, args...).Run() == nil })
+}
+
+func exists(pattern string) bool {
+	found, _ := filepath.Glob(pattern) // fails only for a malformed pattern
+	return len(found) > 0
+}
+
+// Missing reports whether the machine lacks p. It is for a TestMain that starts a shared server. The tests that use
+// the server still call Installed.
 func Missing(p Package) bool {
-	return slices.Contains(strings.Fields(os.Getenv("REDLOCK_TEST_WITHOUT")), string(p))
+	probe, known := probes[p]
+	if !known {
+		panic("need: unknown package " + p)
+	}
+	return !probe()
 }
 
 // Installed skips the test if one of the packages is missing.
@@ -41,7 +104,17 @@ func Installed(t testing.TB, packages ...Package) {
 	t.Helper()
 	for _, p := range packages {
 		if Missing(p) {
-			t.Skipf("REDLOCK_TEST_WITHOUT names %s", p)
+			Skip(t, fmt.Sprintf("this test needs the Debian package %s: run sh scripts/install-deps.sh %[1]s", p))
 		}
 	}
+}
+
+// Skip skips a test because the machine lacks something, or fails it in CI. The reason says how to provide it.
+func Skip(t testing.TB, reason string) {
+	t.Helper()
+	stop := t.Skip
+	if os.Getenv("CI") == "true" {
+		stop = t.Fatal
+	}
+	stop(reason)
 }

@@ -57,7 +57,7 @@ func main() {
 
 // asReleased compiles as the release and the Makefile do, so that the tools, the release and its users
 // find the standard library and the dependencies in the build cache. A higher GOGC makes the compiler faster.
-var asReleased = []string{"GOFLAGS=-trimpath -gcflags=all=-dwarf=false -ldflags=-s -modcacherw", "CGO_ENABLED=0", "GOGC=400"}
+var asReleased = []string{"GOFLAGS=-trimpath -ldflags=-s -modcacherw", "CGO_ENABLED=0", "GOGC=400"}
 
 // TestInstall makes a release of the work tree, and then installs and uses it as
 // others will: with an empty module cache, by `go install` and `go get`.
@@ -140,7 +140,7 @@ func checkFiles(t *testing.T, dist string) {
 		t.Errorf("%s is\n%s", deb, got)
 	}
 	must(t, dist, nil, "dpkg-deb", "--extract", deb, content)
-	for _, name := range []string{"copyright", "changelog.gz", "README.md", "docs/operations.md", "docs/alerts.yml"} {
+	for _, name := range []string{"copyright", "changelog.gz", "README.md", "docs/operations.md", "docs/alerts.yml", "docs/pictures/lease.svg"} {
 		if info, err := os.Stat(filepath.Join(content, "usr/share/doc/redlock", name)); err != nil || info.Size() == 0 {
 			t.Errorf("%s in the package: %v", name, err)
 		}

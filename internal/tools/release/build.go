@@ -73,7 +73,7 @@ func (b builder) build(p platform, to string, flags ...string) error {
 	cmd := exec.Command("go", append([]string{"build", "-o", to}, flags...)...)
 	cmd.Dir = filepath.Join(b.clone, "cmd", "redlock")
 	cmd.Env = append(os.Environ(), "GOOS="+p.os, "GOARCH="+p.arch, "CGO_ENABLED=0", "GOAMD64=v1", "GOARM64=v8.0",
-		"GOFLAGS=-trimpath -gcflags=all=-dwarf=false -ldflags=-s -buildvcs=true -modcacherw", "GOWORK=off", "GOMODCACHE="+b.modules,
+		"GOFLAGS=-trimpath -ldflags=-s -buildvcs=true -modcacherw", "GOWORK=off", "GOMODCACHE="+b.modules,
 		"GONOPROXY=none", "GOPROXY="+b.proxies)
 	if _, err := output(cmd); err != nil {
 		return err

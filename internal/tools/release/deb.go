@@ -67,7 +67,7 @@ func documents(b builder, native string, licences []byte) ([]entry, error) {
 		}
 		list = append(list, entry{c.name, []byte(script + "\n")})
 	}
-	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "docs/*.yml", "docs/*.png", "docs/scenarios/*.svg", "cmd/redlock/*.md", "postgres/*.md", "etcd/*.md", "zookeeper/*.md", "contrib/*/*.md",
+	texts, err := readMatches(b.clone, "*.md", "docs/*.md", "docs/*.yml", "docs/*.png", "docs/*/*.svg", "cmd/redlock/*.md", "postgres/*.md", "etcd/*.md", "zookeeper/*.md", "contrib/*/*.md",
 		"test/*.md", "test/*/*.md")
 	if err != nil {
 		return nil, err
@@ -115,8 +115,7 @@ func writePackage(b builder, to, arch string, shared []entry) error {
 	}
 	// nfpm runs for only a second, so compiling it with optimisations would waste time. The standard library
 	// keeps its usual flags, because it is already in the build cache.
-	cmd := exec.Command("go", "run", "-gcflags=all=-N -l -dwarf=false", "-gcflags=std=-dwarf=false", nfpm,
-		"package", "--packager=deb", "--target="+to)
+	cmd := exec.Command("go", "run", "-gcflags=all=-N -l", "-gcflags=std=", nfpm, "package", "--packager=deb", "--target="+to)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "VERSION="+debianVersion(b.version), "ARCH="+arch, "MAINTAINER="+maintainer, sourceDate(date))
 	_, err = output(cmd)

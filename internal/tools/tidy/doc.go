@@ -5,12 +5,12 @@
 //	modules_test.go        what the root module may require
 //	code_test.go           clocks in pure code, multi-line errors, sleeps and unprotected bubbles in tests
 //	faults_test.go         test/faults.md matches the tests, and a soak run selects every long test
-//	docs_test.go           examples compile elsewhere, errors are documented, and cited files exist
+//	docs_test.go           examples compile, also elsewhere, errors are documented, and cited files exist
 //	reference_test.go      public comments introduce each package, mention nothing private, and mark plumbing
 //	aliases_test.go        the comments of aliases match the types in package backend
 //	links_test.go          links and cited pages exist
 //	scripts_test.go        shell scripts stop on errors, and Lua scripts avoid INFO and ACL
 //	scripts_linux_test.go  the behaviour of the build and test scripts
-//	ci_linux_test.go       CI runs every test in full
+//	ci_linux_test.go       the steps of CI select the tests that a plain run skips
 //	repo_test.go           reads and parses the repository for the other files
 package tidy

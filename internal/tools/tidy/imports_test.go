@@ -69,7 +69,7 @@ var mayImport = map[string][]string{
 	"internal/testutil/cliproc":   {"internal/testutil/testaid"},
 	"internal/testutil/mutant":    {"internal/testutil/testaid"},
 	"internal/testutil/...":       {},
-	"internal/tools/...":          {},
+	"internal/tools/...":          {"internal/testutil/need"},
 
 	// Modules of their own stand on what is public.
 	"testkit/...":     append([]string{"testkit/..."}, public...),

@@ -2,7 +2,6 @@ package tidy
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -41,8 +40,8 @@ func copyOf(t *testing.T, script string) string {
 }
 
 func TestAUserWithoutSudoIsToldOneLine(t *testing.T) {
-	user := map[string]string{"id": "echo 1000", "cc": "exit 1", "sudo": "exit 1", "apt-get": "exit 1"}
-	out, code := runShell(t, `sh "`+copyOf(t, "install-deps.sh")+`"`, user)
+	user := map[string]string{"id": "echo 1000", "sudo": "exit 1", "apt-get": "exit 1"}
+	out, code := runShell(t, `sh "`+copyOf(t, "install-deps.sh")+`" gcc libc6-dev`, user)
 	if code != 1 || !strings.Contains(out, "Have root run this line") {
 		t.Fatalf("exit %d:\n%s", code, out)
 	}
@@ -58,46 +57,6 @@ func TestAUserWithoutSudoIsToldOneLine(t *testing.T) {
 	}
 }
 
-// withoutCompiler is a machine that lacks one package and cannot install it. Its go test prints
-// what it is told to leave out, and exits with its first flag.
-var withoutCompiler = map[string]string{
-	"id": "echo 1000", "cc": "exit 1", "sudo": "exit 1", "apt-get": "exit 1",
-	"go": `echo "tested without $REDLOCK_TEST_WITHOUT"; exit "$2"`,
-}
-
-func TestMakeTestRunsWhatItCanAndListsTheRest(t *testing.T) {
-	for _, status := range []int{0, 3} {
-		out, code := runShell(t, fmt.Sprintf(`STRICT= sh "%s" units stores TestMainPath %d`, copyOf(t, "test.sh"), status), withoutCompiler)
-		_, rest, _ := strings.Cut(out, "tested without ")
-		without, report, _ := strings.Cut(rest, "\n")
-		listed := strings.Contains(report, "LEFT OUT") && strings.Contains(report, "  gcc: the tests of ")
-		if code != status || !strings.Contains(without, "gcc") || !listed || !strings.Contains(report, "install-deps.sh' "+without) {
-			t.Errorf("exit %d, want %d:\n%s", code, status, out)
-		}
-	}
-}
-
-func TestMakeTestFailsIfAnyOfItsPartsFails(t *testing.T) {
-	for _, part := range []string{"units", "stores", "./cmd/redlock"} {
-		fakes := maps.Clone(withoutCompiler)
-		fakes["go"] = `case "$*" in test*" ` + part + `") exit 3 ;; esac`
-		out, code := runShell(t, `STRICT= sh "`+copyOf(t, "test.sh")+`" units stores TestMainPath`, fakes)
-		if code != 3 || !strings.Contains(out, "test: FAILED") {
-			t.Errorf("%s fails: exit %d:\n%s", part, code, out)
-		}
-	}
-}
-
-func TestStrictMakeTestFailsIfSomethingIsLeftOut(t *testing.T) {
-	out, code := runShell(t, `STRICT=1 sh "`+copyOf(t, "test.sh")+`" units stores TestMainPath 0`, withoutCompiler)
-	if code != 1 || !strings.Contains(out, "LEFT OUT") {
-		t.Errorf("exit %d:\n%s", code, out)
-	}
-	if !strings.Contains(readText(t, ".ci/run"), " make test STRICT=1\n") {
-		t.Error(".ci/run passes although make test has left a store out")
-	}
-}
-
 func TestPartitionTestsRunThroughSudoOrFail(t *testing.T) {
 	for _, tt := range []struct {
 		sudo, unshare, want string
@@ -108,8 +67,7 @@ func TestPartitionTestsRunThroughSudoOrFail(t *testing.T) {
 		{"exit 1", "", "need root or sudo", 1},
 	} {
 		fakes := map[string]string{
-			"id": "echo 1000", "sudo": tt.sudo, "unshare": tt.unshare, "redis-server": "", "ip": "", "nft": "",
-			"suite": `echo "ran as $AS"; exit 3`,
+			"id": "echo 1000", "sudo": tt.sudo, "unshare": tt.unshare, "suite": `echo "ran as $AS"; exit 3`,
 		}
 		out, code := runShell(t, `sh "`+copyOf(t, "as-root.sh")+`" suite`, fakes)
 		if code != tt.code || !strings.Contains(out, tt.want) {
