@@ -12,10 +12,6 @@ import (
 
 // TestExplore visits every state of small configurations.
 func TestExplore(t *testing.T) {
-	testaid.Long(t, "it visits every state")
-	if testaid.RaceDetector {
-		t.Skip("it takes too long with the race detector: make suite NAME=explore runs it")
-	}
 	visit(t, small)
 }
 
