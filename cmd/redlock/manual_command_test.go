@@ -49,6 +49,10 @@ func TestTheManualShowsWhyALockIsNotFree(t *testing.T) {
 	runEnv(t, env, "init", "--force")
 	redisDo(t, urls[0], "FLUSHALL")
 	redisDo(t, urls[1], "FLUSHALL")
+	awaitByCommand(t, "a request has begun both quarantines", func() bool {
+		runEnv(t, env, "run", "-w", "1", "deploy", "--", "true")
+		return strings.Count(runEnv(t, env, "status").stdout, "quarantined") == 2
+	})
 	addresses := strings.NewReplacer("127.0.0.1:7101", urls[0], "127.0.0.1:7102", urls[1], "127.0.0.1:7103", urls[2])
 	ofNodes.output = strings.ReplaceAll(addresses.Replace(ofNodes.output), "redis://", "")
 	newReaderTerminal(t, strings.NewReplacer(), env...).play(ofNodes)
