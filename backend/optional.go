@@ -26,9 +26,10 @@ type Pinger interface {
 // Peeker is a [Backend] or a driver.Store that can read a semaphore in one request, instead of one
 // Inspect for each slot. The result only tells callers which slot to try, so safety does not depend on it.
 type Peeker interface {
-	// Peek sees everything that was acquired or released before the call, and changes nothing. It must
-	// not read the slots before the queue, because a caller that moved from the queue to a slot in
-	// between would be missing from both. After ErrUnsupported, the semaphore uses Inspect.
+	// Peek changes nothing, and sees everything that this client acquired or released before the call.
+	// It may briefly miss another client's latest change. It must not read the slots before the queue,
+	// because a caller that moved from the queue to a slot in between would be missing from both. After
+	// ErrUnsupported, the semaphore uses Inspect.
 	Peek(ctx context.Context, r PeekRequest) (PeekResult, error)
 }
 

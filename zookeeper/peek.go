@@ -27,8 +27,8 @@ func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekRe
 }
 
 // readSemaphore sends a sync, the read of the queue and the reads of the slots in that order, without waiting for
-// replies in between. Unlike catchUp, a sync adds nothing to the servers' logs. It proves no quorum, which a peek
-// does not need.
+// replies in between. Unlike catchUp, a sync adds nothing to the servers' logs. It proves no quorum, and the
+// leader answers it without first applying its own commits. A peek needs neither.
 func (s *session) readSemaphore(r backend.PeekRequest) (q queue, slots []backend.SlotState, err error) {
 	l := s.route.current()
 	if l == nil {

@@ -51,16 +51,20 @@ func (f *fixture) checkPeekedSlots(a, b backend.Backend, r backend.PeekRequest, 
 	want := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(r.Slots))
 	check := func() {
 		f.Helper()
-		for _, client := range []backend.Backend{b, a} {
-			var got backend.PeekResult
-			f.eventually("the nodes agree on all slots", func() bool {
-				got = f.mustPeek(client, r)
-				return !slices.Contains(got.Slots, backend.SlotUnsure)
-			})
-			if !slices.Equal(got.Slots, want) || got.Queued != 0 || len(got.Own) != 0 {
-				f.Fatalf("peek at %q: got %+v, want the slots %v and no queue", r.Entrance, got, want)
-			}
+		isWanted := func(got backend.PeekResult) bool {
+			return slices.Equal(got.Slots, want) && got.Queued == 0 && len(got.Own) == 0
 		}
+		var got backend.PeekResult
+		f.eventually("the nodes agree on all slots", func() bool {
+			got = f.mustPeek(a, r)
+			return !slices.Contains(got.Slots, backend.SlotUnsure)
+		})
+		if !isWanted(got) {
+			f.Fatalf("peek at %q: got %+v, want the slots %v and no queue", r.Entrance, got, want)
+		}
+		f.eventually(fmt.Sprintf("another client's peek at %q has the slots %v and no queue", r.Entrance, want), func() bool {
+			return isWanted(f.mustPeek(b, r))
+		})
 	}
 	check()
 	// Some stores keep these unrelated locks below the slot and the entrance.
