@@ -34,7 +34,8 @@ HEAVY = ./cmd/redlock ./test/constructors ./test/integration ./test/reclaim ./te
 # All other packages run side by side, except compat and partition, which are suites of their own.
 LIGHT = $(filter-out $(HEAVY:.%=\%%) %/test/compat %/test/partition,$(shell $(GO) list -find work))
 
-# The tests of the command that make test runs. make test-race runs all of them.
+# With real servers, make test runs only the conformance suite of these stores, and these tests of the command.
+STORES = ./test/integration ./postgres ./etcd ./zookeeper
 MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCodes TestConfigFileInTheDirectory \
 	TestSecondWaitsForTheFirst TestWaitIsBounded TestLockOutlastsItsTTL TestChildEnvironment TestSignalsAreForwarded \
 	TestTerminalJobControl TestBreakStopsTheCommand TestPartitionStopsTheCommandInTime \
@@ -60,10 +61,11 @@ help: ## print this
 quick: ## the library's short tests, which need no servers: about a minute
 	$(GO) test -vet=off -short ./...
 
-test: ## the short tests of the library and its stores, and the command's main paths; installs the servers if it can
+test: ## the library's short tests, conformance on all four stores, and the command's main paths; installs the servers if it can
 	-@$(call install,$(SERVERS))
-	$(TEST) -short ./... ./postgres/... ./etcd/... ./zookeeper/... ./cmd/redlock/internal/...
-	$(TEST) -short -run '^TestConformance$$' ./test/integration
+	$(TEST) -short ./... ./cmd/redlock/internal/...
+	$(call compile,$(STORES))
+	$(TEST) -short -p 1 -run '^TestConformance$$' $(STORES)
 	$(TEST) -short -run '^($(subst $(eval) ,|,$(MAIN_PATHS)))$$' ./cmd/redlock
 	@left=$$($(call missing,$(SERVERS))) && echo "test: passed$${left:+, but SKIPPED the tests that need $$left}"
 

@@ -48,7 +48,7 @@ func TestOtherVersions(t *testing.T) {
 
 func TestAServerThatLacksACommandIsAConfigurationError(t *testing.T) {
 	t.Parallel()
-	url := redisserver.StartWith(t, redisserver.Options{Args: []string{"--rename-command", "PEXPIRE", ""}}).URL()
+	url := startRedis(t, 1, "--rename-command", "PEXPIRE", "")[0].URL()
 	for _, args := range [][]string{
 		{"run", "-n", "x", "true"}, {"run", "--best-effort", "x", "true"}, {"acquire", "x"}, {"init"}, {"init", "--reconfigure"},
 		{"status"}, {"doctor"}, {"status", "x"}, {"status", "--free", "x"}, {"break", "x"}, {"list"},
