@@ -65,7 +65,7 @@ test: ## the library's short tests, conformance on all four stores, and the comm
 	-@$(call install,$(SERVERS))
 	$(TEST) -short ./... ./cmd/redlock/internal/...
 	$(call compile,$(STORES))
-	$(TEST) -short -p 1 -run '^TestConformance$$' $(STORES)
+	$(TEST) -short -run '^TestConformance$$' $(STORES)
 	$(TEST) -short -run '^($(subst $(eval) ,|,$(MAIN_PATHS)))$$' ./cmd/redlock
 	@left=$$($(call missing,$(SERVERS))) && echo "test: passed$${left:+, but SKIPPED the tests that need $$left}"
 

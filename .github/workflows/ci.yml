@@ -31,9 +31,6 @@ jobs:
 
       - run: make quick
 
-      # make quick leaves out the simulator, the examples and the conformance suite.
-      - run: go test -vet=off -short -skip 'AtScale$' ./...
-
   ci:
     strategy:
       fail-fast: false
