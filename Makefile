@@ -20,22 +20,30 @@ test-race flaky: export GORACE = atexit_sleep_ms=0
 # Users may build with cgo, which brings in more of the standard library.
 vulncheck: export CGO_ENABLED = 1
 
-# The Debian packages that make test installs. missing prints those of the packages $(1) that the machine lacks,
-# and install installs them.
+# The Debian packages that make test installs.
 SERVERS = redis-server postgresql pgbouncer etcd-server etcd-client zookeeper python3-kazoo libcurator-recipes-java \
 	python3 less gcc libc6-dev
+
+# $(call missing,PACKAGES) prints the Debian packages that the machine lacks, and $(call install,PACKAGES) installs them.
 missing = $(GO) run ./internal/tools/missing $(1)
 install = packages=$$($(call missing,$(1))) && sh scripts/install-deps.sh $$packages
+
+# $(call except,FOLDERS,PATHS) removes from a list of import paths those of folders such as ./etcd.
+except = $(filter-out $(addprefix %,$(patsubst ./%,/%,$(1))),$(2))
+
+# $(call nonempty,LIST) keeps a derived list from being empty, because go test would then pass with only the root package.
+nonempty = $(or $(1),$(error $@ found no packages))
 
 # Each of these runs dozens of servers and processes. Beside other packages they make leases of a few seconds
 # expire, so they run one at a time.
 HEAVY = ./cmd/redlock ./test/constructors ./test/integration ./test/reclaim ./test/reconnect
 
 # All other packages run side by side, except compat and partition, which are suites of their own.
-LIGHT = $(filter-out $(HEAVY:.%=\%%) %/test/compat %/test/partition,$(shell $(GO) list -find work))
+LIGHT = $(call nonempty,$(call except,$(HEAVY) ./test/compat ./test/partition,$(shell $(GO) list -find work)))
 
-# With real servers, make test runs only the conformance suite of these stores, and these tests of the command.
-STORES = ./test/integration ./postgres ./etcd ./zookeeper
+# With real servers, make test runs only the conformance suite on Redis and these stores, and these tests of the
+# command.
+STORES = ./postgres ./etcd ./zookeeper
 MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCodes TestConfigFileInTheDirectory \
 	TestSecondWaitsForTheFirst TestWaitIsBounded TestLockOutlastsItsTTL TestChildEnvironment TestSignalsAreForwarded \
 	TestTerminalJobControl TestBreakStopsTheCommand TestPartitionStopsTheCommandInTime \
@@ -47,7 +55,7 @@ MAIN_PATHS = TestReadmeSession TestDemo TestEveryStore TestArguments TestExitCod
 # programs that tests build.
 TEST = $(GO) test -vet=off -count=1
 
-# compile builds the packages $(1) and their tests beforehand, so that the compiler does not starve a server.
+# $(call compile,PACKAGES) builds packages and their tests beforehand, so that the compiler does not starve a server.
 compile = $(GO) list -export -test $(1) >/dev/null
 
 AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
@@ -65,9 +73,11 @@ test: ## the library's short tests, conformance on all four stores, and the comm
 	-@$(call install,$(SERVERS))
 	$(TEST) -short ./... ./cmd/redlock/internal/...
 	$(call compile,$(STORES))
+	$(TEST) -short -run '^TestConformance$$' ./test/integration
 	$(TEST) -short -run '^TestConformance$$' $(STORES)
-	$(TEST) -short -run '^($(subst $(eval) ,|,$(MAIN_PATHS)))$$' ./cmd/redlock
-	@left=$$($(call missing,$(SERVERS))) && echo "test: passed$${left:+, but SKIPPED the tests that need $$left}"
+	$(TEST) -short -run "^($$(echo $(MAIN_PATHS) | tr ' ' '|'))$$" ./cmd/redlock
+	@left=$$($(call missing,$(SERVERS))) && \
+		echo "test: passed$${left:+, but SKIPPED the tests whose servers are missing. To get them, have root run: sh scripts/install-deps.sh $$left}"
 
 test-race: deps compiled-race ## nearly all tests, including the long ones, with real servers and the race detector
 	$(TEST) -race -timeout 12m -p 1 $(HEAVY)
@@ -82,8 +92,10 @@ CHOSEN_SEEDS = -v -run '^TestSim$$' -sim.seed="$(or $(SEED),0)" -sim.seeds="$(or
 sim: ## every simulator test with all its fixed seeds; or only TestSim with SEED=17, SEEDS=100 or SEED=17 SCRIPT='freeze(n1)@1s'
 	$(TEST) ./internal/redis/sim -timeout 1h $(if $(SEED)$(SEEDS)$(SCRIPT),$(CHOSEN_SEEDS))
 
+WITH_MUTANTS = $(patsubst %/testdata/mutants,%,$(shell find . -name bin -prune -o -path '*/testdata/mutants' -print))
+
 mutants: servers ## planted mistakes, each of which a test, the simulator, the explorer or chaos must catch
-	$(TEST) -timeout 15m -v -run '^TestMutants$$' $$(find . -path '*/testdata/mutants' | sed 's|/testdata/mutants||')
+	$(TEST) -timeout 15m -v -run '^TestMutants$$' $(call nonempty,$(WITH_MUTANTS))
 
 CHAOS_FLAGS = $(if $(SETUP),-setup='$(SETUP)') $(if $(SEED),-seed='$(SEED)') \
 	$(if $(TIME),-time='$(TIME)') $(if $(PARALLEL),-parallel='$(PARALLEL)')
@@ -117,11 +129,11 @@ STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
 ACTIONLINT = github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes=
 GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VULNDB)')
 
-# in_each_module runs the command $(1) in the folder of each module.
+# $(call in_each_module,COMMAND) runs a command in the folder of each module.
 in_each_module = $(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do (cd "$$dir" && $(1)) || exit; done
 
-# vet and staticcheck share the race detector's build, which is the only one of all packages. On Windows we
-# support the library, its stores and the command.
+# vet and staticcheck share the race detector's build, the only build that covers all packages. On Windows
+# we support the library, its stores and the command.
 check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Windows, lint of the GitHub workflow
 	@$(call install,gcc libc6-dev)
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "not formatted with gofmt:" $$unformatted >&2; exit 1; }
@@ -141,7 +153,7 @@ ADAPTERS = ./contrib/goredis ./contrib/gocron ./contrib/prometheus ./contrib/ote
 # The adapters are checked with the versions of go.work, and each other module with those of its own go.mod, because
 # users get those.
 vulncheck: ## known vulnerabilities in what each module calls, and in this Go; VULNDB=file:///folder names another database
-	@status=0; for module in $(filter-out $(ADAPTERS:.%=\%%),$(shell $(GO) list -m)); do \
+	@status=0; for module in $(call except,$(ADAPTERS),$(shell $(GO) list -m)); do \
 		echo "== $$module"; dir=$$($(GO) list -m -f '{{.Dir}}' $$module) && \
 		GOWORK=off $(GO) run $(GOVULNCHECK) -C "$$dir" ./... || status=1; done; \
 	echo "== $(ADAPTERS)"; $(GO) run $(GOVULNCHECK) $(ADAPTERS:=/...) && exit $$status
@@ -161,6 +173,7 @@ deps: ## install the servers of make test, other versions of Redis, two proxies,
 	sh scripts/install-servers.sh
 
 SUITES = compat crowd explore galera install newest oldest page partition releases threads
+.PHONY: $(addprefix suite-,$(SUITES))
 
 suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, install, newest, oldest, page, partition, releases or threads
 	$(if $(filter-out $(SUITES),$(or $(NAME),none)),$(error NAME must be one of: $(SUITES)))
@@ -198,8 +211,7 @@ suite-galera:
 		sh scripts/install-deps.sh mariadb-server galera-4 rsync; }
 	MYSQLD= $(TEST) -timeout 15m -v -run '^TestGalera' ./test/gates -galera.tries=5000
 
-# test_oldest tests the modules $(1) with the flags $(2). go.work selects current libraries, so the modules get a
-# workspace of their own.
+# $(call test_oldest,MODULES,FLAGS) gives the modules a workspace of their own, because go.work selects current libraries.
 test_oldest = dir=$$(mktemp -d) && trap 'rm -r "$$dir"' EXIT && trap 'exit 1' HUP INT TERM && export GOWORK="$$dir/go.work" && \
 	$(GO) work init $(foreach module,$(1),"$$PWD/$(module)") && $(TEST) -timeout 5m $(2) $(1)
 
@@ -221,6 +233,7 @@ suite-partition:
 
 # With the race detector, the packages that use testing/synctest get one thread, and some of them a smaller load:
 # internal/testutil/testaid/bubbles.go says why. This suite runs them in full, except the simulator, which make sim runs.
+WITH_SYNCTEST = $(shell $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' work | grep testing/synctest | cut -d' ' -f1)
+
 suite-threads: servers
-	$(TEST) -timeout 10m $$($(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' work | \
-		awk '/testing\/synctest/ && $$1 !~ /\/sim$$/ { print $$1 }')
+	@$(TEST) -timeout 10m $(call nonempty,$(call except,./internal/redis/sim,$(WITH_SYNCTEST)))

@@ -22,5 +22,5 @@ fi
 PATH=$PATH:/usr/sbin:/sbin
 $sudo unshare --net true || fail "root may not create network namespaces; a container needs --privileged"
 
-# sudo would replace both variables.
-exec $sudo env PATH="$PATH" TMPDIR="${TMPDIR:-/tmp}" "$@"
+# sudo would replace PATH and TMPDIR. With CI=true a test fails instead of skipping, because it was asked for.
+exec $sudo env CI=true PATH="$PATH" TMPDIR="${TMPDIR:-/tmp}" "$@"

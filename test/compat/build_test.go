@@ -4,6 +4,7 @@ package compat
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 )
 
@@ -115,11 +117,11 @@ func (r release) source(t *testing.T) string {
 	t.Helper()
 	commit := readLines(t, r.path("commit"))[0]
 	if _, err := output(root, "git", "cat-file", "-e", commit+"^{commit}"); err != nil {
-		stop := t.Skipf
-		if os.Getenv("CI") == "true" || *allClients {
-			stop = t.Fatalf
+		reason := fmt.Sprintf("this test needs the released commit %s: use a full clone, or run git fetch --unshallow\n%v", r.name, err)
+		if *allClients {
+			t.Fatal(reason)
 		}
-		stop("this test needs the released commit %s: use a full clone, or run git fetch --unshallow\n%v", r.name, err)
+		need.Skip(t, reason)
 	}
 	return built(t, r.name, func(dir string) error {
 		if _, err := output(root, "git", "archive", "--prefix", r.name+"/", "-o", dir+".tar", commit); err != nil {

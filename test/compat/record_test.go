@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/clockshim"
@@ -101,6 +102,7 @@ func inTheYear2100(t *testing.T) {
 
 // clockAt returns a clock for servers, which runs from start.
 func clockAt(t *testing.T, start time.Time) *clockshim.Clock {
+	need.Installed(t, need.CCompiler)
 	// PostgreSQL runs as another user if the test runs as root, so t.TempDir would be out of its reach.
 	dir, err := os.MkdirTemp("", "redlock-clock-")
 	fixture.Must(t, err)

@@ -45,16 +45,16 @@ const (
 var probes = map[Package]func() bool{
 	Redis:     program("redis-server", "valkey-server"),
 	Postgres:  func() bool { return program("postgres")() || exists("/usr/lib/postgresql/*/bin/postgres") },
-	PgBouncer: program("pgbouncer"),
+	PgBouncer: daemon("pgbouncer"),
 	Etcd:      program("etcd"),
 	Etcdctl:   program("etcdctl"),
 	ZooKeeper: func() bool { return program("java")() && exists("/usr/share/java/zookeeper.jar") },
 	Kazoo:     succeeds("/usr/bin/python3", "-c", "import kazoo"),
 	Curator:   func() bool { return exists("/usr/share/java/curator-recipes.jar") },
 	// The package would replace an installed MySQL, so the tests use that instead.
-	MariaDB:    func() bool { return os.Getenv("MYSQLD") != "" || program("mariadbd", "mysqld")() },
-	HAProxy:    program("haproxy"),
-	Twemproxy:  program("nutcracker"),
+	MariaDB:    func() bool { return os.Getenv("MYSQLD") != "" || daemon("mariadbd")() || daemon("mysqld")() },
+	HAProxy:    daemon("haproxy"),
+	Twemproxy:  daemon("nutcracker"),
 	CCompiler:  canCompileC,
 	CHeaders:   canCompileC,
 	Python:     program("/usr/bin/python3"),
@@ -63,22 +63,25 @@ var probes = map[Package]func() bool{
 	NPM:        program("npm"),
 	Chromium:   program("chromedriver"),
 	Prometheus: program("promtool"),
-	IPRoute:    program("ip"),
-	NFTables:   program("nft"),
+	IPRoute:    daemon("ip"),
+	NFTables:   daemon("nft"),
 }
 
 // A compiler is of no use without the headers, which are a package of their own.
 var canCompileC = succeeds("cc", "-E", "-include", "time.h", "-x", "c", os.DevNull)
 
-// program returns a probe for any of the programs. It also looks in /usr/sbin, which only root has on PATH.
+// program returns a probe for any of the programs, which are paths or names on PATH.
 func program(names ...string) func() bool {
 	return func() bool {
 		return slices.ContainsFunc(names, func(name string) bool {
 			_, err := exec.LookPath(name)
-			return err == nil || exists("/usr/sbin/"+name)
+			return err == nil
 		})
 	}
 }
+
+// daemon is program for what Debian installs in /usr/sbin, which only root has on PATH.
+func daemon(name string) func() bool { return program(name, "/usr/sbin/"+name) }
 
 func succeeds(name string, args ...string) func() bool {
 	return sync.OnceValue(func() bool { return exec.Command(name, args...).Run() == nil })

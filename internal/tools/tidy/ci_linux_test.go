@@ -16,7 +16,7 @@ func TestTestsThatOptOutHaveAStep(t *testing.T) {
 }
 
 var (
-	optsIn      = regexp.MustCompile(`\ttestaid\.OptIn\(`)
+	optsIn      = regexp.MustCompile(`\t(testaid\.OptIn\(|mutant\.Suite\{)`)
 	skipsInRace = regexp.MustCompile(`testaid\.RaceDetector.*\{\s+t\.Skip`)
 )
 
@@ -40,20 +40,44 @@ func TestTestWithoutAStepIsFound(t *testing.T) {
 	wantViolations(t, withoutStep([]*file{f}, "go test -run '^TestAB$$'"), "TestA", "TestSlow")
 }
 
-// TestMainPathsExist is needed because go test ignores a name that matches no test.
-func TestMainPathsExist(t *testing.T) {
-	var tests []string
-	for _, f := range files(t, func(f *file) bool { return f.isTest() && f.pkg() == "cmd/redlock" }) {
-		for _, fn := range f.funcs("Test") {
-			tests = append(tests, fn.Name.Name)
+// listIn returns the words of a variable of the Makefile.
+func listIn(t *testing.T, variable string) []string {
+	t.Helper()
+	m := regexp.MustCompile(`(?m)^` + variable + ` = ((.*\\\n)*.+)`).FindStringSubmatch(readText(t, "Makefile"))
+	if m == nil {
+		t.Fatalf("the Makefile has no %s", variable)
+	}
+	return strings.Fields(strings.ReplaceAll(m[1], `\`, ""))
+}
+
+func TestEverySuiteIsRun(t *testing.T) {
+	steps := readText(t, ".ci/run") + readText(t, ".github/workflows/weekly.yml")
+	targets := []string{"test", "test-race", "sim", "mutants"}
+	for _, name := range listIn(t, "SUITES") {
+		targets = append(targets, "suite NAME="+name)
+	}
+	for _, target := range targets {
+		if !strings.Contains(steps, " make "+target+"\n") {
+			t.Errorf("neither .ci/run nor the weekly workflow runs make %s", target)
 		}
 	}
-	list := regexp.MustCompile(`MAIN_PATHS = (.*\\\n)*.*`).FindString(readText(t, "Makefile"))
-	if list == "" {
-		t.Fatal("the Makefile has no MAIN_PATHS")
+}
+
+// TestMakeTestNamesRealTests is needed because go test ignores a name that matches no test.
+func TestMakeTestNamesRealTests(t *testing.T) {
+	tests := map[string]bool{}
+	for _, f := range files(t, (*file).isTest) {
+		for _, fn := range f.funcs("Test") {
+			tests["./"+f.pkg()+" "+fn.Name.Name] = true
+		}
 	}
-	for _, name := range regexp.MustCompile(`Test\w+`).FindAllString(list, -1) {
-		if !slices.Contains(tests, name) {
+	for _, store := range append(listIn(t, "STORES"), "./test/integration") {
+		if !tests[store+" TestConformance"] {
+			t.Errorf("%s has no TestConformance for make test", store)
+		}
+	}
+	for _, name := range listIn(t, "MAIN_PATHS") {
+		if !tests["./cmd/redlock "+name] {
 			t.Errorf("MAIN_PATHS in the Makefile names %s, which the command does not have", name)
 		}
 	}

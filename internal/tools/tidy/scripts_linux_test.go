@@ -62,12 +62,12 @@ func TestPartitionTestsRunThroughSudoOrFail(t *testing.T) {
 		sudo, unshare, want string
 		code                int
 	}{
-		{`AS=root exec "$@"`, "", "ran as root", 3},
+		{`CI= AS=root exec "$@"`, "", "ran as root, CI=true", 3},
 		{`exec "$@"`, "exit 1", "may not create network namespaces", 1},
 		{"exit 1", "", "need root or sudo", 1},
 	} {
 		fakes := map[string]string{
-			"id": "echo 1000", "sudo": tt.sudo, "unshare": tt.unshare, "suite": `echo "ran as $AS"; exit 3`,
+			"id": "echo 1000", "sudo": tt.sudo, "unshare": tt.unshare, "suite": `echo "ran as $AS, CI=$CI"; exit 3`,
 		}
 		out, code := runShell(t, `sh "`+copyOf(t, "as-root.sh")+`" suite`, fakes)
 		if code != tt.code || !strings.Contains(out, tt.want) {
