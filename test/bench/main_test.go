@@ -209,14 +209,21 @@ func TestADeadlineCancelsTheWorkAndIsNoError(t *testing.T) {
 }
 
 func TestEachCallOfAProgramIsTimed(t *testing.T) {
-	t.Parallel()
+	// This test is not parallel, because the compiler would starve the servers of the others.
+	built, err := load.BuildRedlock(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	paths := map[string]string{load.Redlock: built, load.Etcdctl: load.Etcdctl, load.Flock: load.Flock}
 	for p, packages := range map[load.Program][]need.Package{
 		{Name: load.Flock}: nil,
-		{Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}: {need.Etcd, need.Etcdctl},
+		{Name: load.Etcdctl, Store: stores.Etcd, Servers: 1}:  {need.Etcd, need.Etcdctl},
+		{Name: load.Redlock, Store: stores.Etcd, Servers: 1}:  {need.Etcd},
+		{Name: load.Redlock, Store: stores.Redis, Servers: 1}: {need.Redis},
 	} {
-		t.Run(p.Name, func(t *testing.T) {
+		t.Run(p.Name+" "+p.Store, func(t *testing.T) {
 			need.Installed(t, packages...)
-			took, err := p.Time(t.Context(), p.Name, 2)
+			took, err := p.Time(t.Context(), paths[p.Name], 2)
 			if err != nil || len(took) != 2 || slices.Min(took) <= 0 {
 				t.Errorf("%v, %v", took, err)
 			}

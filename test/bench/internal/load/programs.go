@@ -63,7 +63,7 @@ func (p Program) Time(ctx context.Context, path string, calls int) (took []time.
 		if err := os.WriteFile(filepath.Join(dir, "redlock.yaml"), []byte(settings), 0o600); err != nil {
 			return nil, err
 		}
-		if err := runToEnd(command("init", "--force")); err != nil {
+		if err := runToEnd(command("init")); err != nil {
 			return nil, err
 		}
 	}
