@@ -132,6 +132,10 @@ GOVULNCHECK = golang.org/x/vuln/cmd/govulncheck@v1.11.0 $(if $(VULNDB),-db '$(VU
 # $(call in_each_module,COMMAND) runs a command in the folder of each module.
 in_each_module = $(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do (cd "$$dir" && $(1)) || exit; done
 
+# For another system, vet compiles every dependency again. Nothing runs that code, and it compiles nearly a third
+# faster without optimisation.
+UNOPTIMISED = -gcflags='all=-N -l'
+
 # vet and staticcheck share the race detector's build, the only build that covers all packages. On Windows
 # we support the library, its stores and the command.
 check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Windows, lint of the GitHub workflow
@@ -140,8 +144,8 @@ check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Win
 	CGO_ENABLED=1 $(GO) vet -race -tags manpage work
 	$(GO) run -exec "env CGO_ENABLED=1 'GOFLAGS=$$GOFLAGS -race'" $(STATICCHECK) -tags manpage work
 	$(call in_each_module,$(GO) mod tidy -diff)
-	GOOS=darwin GOARCH=arm64 $(GO) vet work
-	GOOS=windows GOARCH=amd64 $(GO) vet ./... ./postgres/... ./etcd/... ./zookeeper/... ./cmd/redlock/...
+	GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMISED) work
+	GOOS=windows GOARCH=amd64 $(GO) vet $(UNOPTIMISED) ./... ./postgres/... ./etcd/... ./zookeeper/... ./cmd/redlock/...
 	$(GO) run $(ACTIONLINT) .github/workflows/*.yml
 
 tidy: ## go mod tidy in every module, after a dependency has changed in one
