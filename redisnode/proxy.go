@@ -51,7 +51,17 @@ func (c *reconn) proxy() proxyKind {
 	return noProxy
 }
 
-func isHangUp(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) }
+// Windows never returns syscall.ECONNRESET. It reports a reset with one of these codes, and uses the second if we have
+// written to a connection that the other end had already closed.
+const (
+	wsaConnReset   syscall.Errno = 10054
+	wsaConnAborted syscall.Errno = 10053
+)
+
+func isHangUp(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return errors.Is(err, io.EOF) || errno == syscall.ECONNRESET || errno == wsaConnReset || errno == wsaConnAborted
+}
 
 // isTwemproxy reports whether t answers PING, but closes the connection at proxyProbe. It tries twice, because a
 // failing network can do the same. It sends two pings, because a full server answers one before it hangs up.
