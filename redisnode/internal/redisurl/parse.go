@@ -4,7 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"path/filepath"
+	"path"
 	"strconv"
 	"strings"
 
@@ -190,11 +190,11 @@ func (u urlParts) server() (URL, error) {
 }
 
 func (u urlParts) socket() (URL, error) {
-	path := filepath.Clean(u.location)
-	if path == string(filepath.Separator) {
+	socket := path.Clean(u.location)
+	if socket == "/" {
 		return URL{}, errors.New("the socket path is missing")
 	}
-	return u.at("unix", path)
+	return u.at("unix", socket)
 }
 
 // at interprets u as the URL of a server at one address.
