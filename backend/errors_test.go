@@ -64,6 +64,7 @@ func TestAnErrorDropsOnlyAddressesThatTheNodesNameRepeats(t *testing.T) {
 		return &net.OpError{Op: "dial", Net: "tcp", Err: &net.DNSError{Name: host, Server: "10.96.0.10:53", Err: "no such host"}}
 	}
 	server := &net.TCPAddr{IP: net.IPv4(10, 0, 0, 5), Port: 6379}
+	onWindows := &net.OpError{Op: "dial", Net: "tcp", Addr: server, Err: errors.New("connectex: No connection could be made")}
 	socket := &net.UnixAddr{Net: "unix", Name: "/run/redis.sock"}
 	for want, atNodes := range map[string]map[string]error{
 		"(all 2 nodes failed, connection refused)":               {"a:6379/0": refused(server), "/run/redis.sock/0": refused(socket)},
@@ -71,6 +72,7 @@ func TestAnErrorDropsOnlyAddressesThatTheNodesNameRepeats(t *testing.T) {
 		"(mymaster/0 failed, 10.0.0.5:6379: connection refused)": {"mymaster/0": refused(server)},
 		"(slot:1000 failed, 10.0.0.5:6379: connection refused)":  {"slot:1000": refused(server)},
 		"(redis/0 failed, lookup redis: no such host)":           {"redis/0": unknown("redis")},
+		"(a:6379/0 failed, No connection could be made)":         {"a:6379/0": onWindows},
 	} {
 		err := &backend.QuorumError{Op: "acquire", Need: len(atNodes), Reasons: []error{backend.ErrNoQuorum}}
 		for node, cause := range atNodes {

@@ -67,8 +67,8 @@ func WithoutOwnAddress(node, text string, err error) string {
 	if !ok || op.Err == nil {
 		return text
 	}
-	// "dial tcp 10.0.0.1:6379: connect: connection refused" says one thing three times.
-	cause := strings.TrimPrefix(op.Err.Error(), "connect: ")
+	// "dial tcp 10.0.0.1:6379: connect: connection refused" says one thing three times. Windows says "connectex".
+	cause := strings.TrimPrefix(strings.TrimPrefix(op.Err.Error(), "connect: "), "connectex: ")
 	lookup, _ := errors.AsType[*net.DNSError](op)
 	switch {
 	case lookup != nil && strings.HasPrefix(node, lookup.Name+":"):

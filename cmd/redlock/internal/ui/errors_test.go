@@ -3,6 +3,8 @@ package ui
 import (
 	"errors"
 	"fmt"
+	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -53,6 +55,15 @@ func TestShortTextSaysEachThingOnce(t *testing.T) {
 	} {
 		if got := maskPasswords(c.err, ShortText(c.err)); got != c.want {
 			t.Errorf("%v\nis said as %q\nwant       %q", c.err, got, c.want)
+		}
+	}
+}
+
+func TestFaultTextLeavesOutTheSystemCallOfADial(t *testing.T) {
+	for _, call := range []string{"connect", "connectex"} {
+		err := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{Port: 6379}, Err: os.NewSyscallError(call, errors.New("refused"))}
+		if got := FaultText(err); got != "refused" {
+			t.Errorf("%s: got %q", call, got)
 		}
 	}
 }

@@ -76,8 +76,10 @@ func FaultText(err error) string {
 		if op.Addr != nil {
 			text = strings.ReplaceAll(text, " "+where+op.Addr.String(), "")
 		}
-		// "dial tcp: connect: connection refused" says one thing three times.
-		text = strings.TrimPrefix(strings.TrimPrefix(text, op.Op+" "+op.Net+": "), "connect: ")
+		// "dial tcp: connect: connection refused" says one thing three times. Windows says "connectex".
+		for _, prefix := range []string{op.Op + " " + op.Net + ": ", "connect: ", "connectex: "} {
+			text = strings.TrimPrefix(text, prefix)
+		}
 	}
 	return text
 }
