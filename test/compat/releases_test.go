@@ -34,6 +34,7 @@ const (
 	v05
 	v06
 	v07
+	v08
 	unreleased // today's code
 )
 
@@ -45,6 +46,7 @@ var releases = []release{
 	{name: "cac064ac", version: v05, revision: 2, scriptArgs: urlArgs},
 	{name: "713a95c8", version: v06, revision: 2, scriptArgs: urlArgs},
 	{name: "46203c6e", version: v07, revision: 3, scriptArgs: urlArgs},
+	{name: "562a3e02", version: v08, revision: 3, scriptArgs: urlArgs},
 }
 
 // releasesSince returns the release with version v and all later ones.
