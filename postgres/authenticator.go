@@ -82,8 +82,8 @@ func destinationOf(c *pgx.ConnConfig) (string, error) {
 }
 
 // newURLRoute returns a route that makes its own connections. auth may be nil.
-func (s *poolSet) newURLRoute(config *pgxpool.Config, auth *authenticator, limits poolLimits) route {
-	r := s.newRoute(dialer{config, s.newHosts(auth.wrap(new(network).login))}.dial, limits)
+func (s *poolSet) newURLRoute(config *pgxpool.Config, login loginFunc, auth *authenticator, limits poolLimits) route {
+	r := s.newRoute(dialer{config, s.newHosts(auth.wrap(login))}.dial, limits)
 	r.auth = auth
 	return r
 }
@@ -181,5 +181,5 @@ func (r route) markDroppedRole(ctx context.Context, l *link, err error) error {
 
 // serverAnswered reports whether a login with this result has reached a server.
 func serverAnswered(err error) bool {
-	return err == nil || sqlState(err) != "" || errors.As(err, new(replacedRefusal))
+	return err == nil || errors.As(err, new(serverError)) || errors.As(err, new(replacedRefusal))
 }

@@ -152,6 +152,7 @@ package postgres
 //	  hosts.go         the search for the one primary among several hosts
 //	  connect2.go      the hosts and logins of pgxpool.New2 and stdlib.OpenDB2
 //	  login.go         the choice among the addresses of one host
+//	  attempts.go      which attempt of a failed login, with TLS or without, says why it has failed
 //	  authenticator.go the use of Options.Authenticator
 //	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
 //	  suspicion.go     overdue connections, which stay until there is a new one
@@ -160,6 +161,8 @@ package postgres
 //	  tasks.go         the goroutines that Close waits for
 //	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
 //	  libpq.go         the parameters of libpq that pgx does not know
+//	  settings.go      where pgx finds a setting; badsetting.go names the one that pgx has rejected
+//	  tls.go           Options.TLS; verification.go keeps the password from a less verified listen URL
 //	Administration
 //	  admin.go         Inspect, List and Break
 //	  pins.go          leases that an open transaction keeps

@@ -70,7 +70,7 @@ func (s *store) diagnose(err error) backend.Finding {
 			"SELECT, INSERT, UPDATE, DELETE on its tables, and EXECUTE on its functions")
 	default:
 		f.Check = "reachable"
-		f.Remedy = "check the URL, and that the server is running"
+		f.Remedy = "check the URL and the TLS settings, and that the server is running"
 	}
 	return f
 }

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"example.com/redlock/backend"
 )
 
@@ -45,9 +43,6 @@ var (
 	knownKeyword = regexp.MustCompile(`(?i)^(host|port|user|dbname|database|password|passfile|service|servicefile|options|listen|` +
 		`ssl[a-z]+|pool_\w+|connect_timeout|target_session_attrs|channel_binding|require_auth|application_name|search_path|timezone|` +
 		`client_encoding|krbsrvname|m(in|ax)_protocol_version)$`)
-	// independentKeyword matches the keywords whose values pgx can check without the others.
-	independentKeyword = regexp.MustCompile(`^(ssl(mode|certmode|negotiation)|pool_\w+|connect_timeout|target_session_attrs|` +
-		`channel_binding|require_auth|m(in|ax)_protocol_version)$`)
 )
 
 func readDSN(text string) (dsn, error) {
@@ -128,22 +123,19 @@ func readKeywords(text string) (map[string]string, error) {
 	return nil, errKeywords
 }
 
-// invalid returns the error for a connection string that pgx rejects.
-func (d dsn) invalid() error {
-	accepts := func(params map[string]string) bool {
-		_, err := pgxpool.ParseConfig(dsn{text: "host=db"}.with(params))
-		return err == nil
-	}
-	for _, key := range slices.Sorted(maps.Keys(d.params)) {
-		// If pgx rejects even no parameters, a variable is to blame.
-		if independentKeyword.MatchString(key) && !accepts(map[string]string{key: d.params[key]}) && accepts(nil) {
-			return backend.BadOption("the parameter %s has an invalid value", key)
-		}
-	}
+// malformed returns the error for a connection string that is itself to blame.
+func (d dsn) malformed() error {
 	if d.isURL {
 		return errURL
 	}
 	return errKeywords
+}
+
+// overridden returns d with params in place of its own.
+func (d dsn) overridden(params map[string]string) dsn {
+	merged := maps.Clone(d.params)
+	maps.Copy(merged, params)
+	return dsn{d.with(params), d.isURL, merged}
 }
 
 // with returns the connection string with params appended. They override existing parameters.

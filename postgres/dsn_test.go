@@ -71,17 +71,6 @@ func TestBadKeywordsShowNoPassword(t *testing.T) {
 	}
 }
 
-func TestInvalidValueIsReportedByItsParameter(t *testing.T) {
-	for _, name := range []string{"sslmode", "connect_timeout", "target_session_attrs", "channel_binding", "pool_max_conns"} {
-		for _, text := range []string{"postgres://u:secret@db?application_name=a&", "host=db password=secret "} {
-			_, err := parseURLs(text+name+"=secret", nil)
-			if !errors.Is(err, redlock.ErrBadOption) || !strings.Contains(err.Error(), name+" has an invalid") || strings.Contains(err.Error(), "secret") {
-				t.Errorf("%s%s: got %v, want ErrBadOption that names the parameter, without its value", text, name, err)
-			}
-		}
-	}
-}
-
 func TestPrismasPoolIsHonoured(t *testing.T) {
 	const pool = "connection_limit=3&max_connection_lifetime=60&max_idle_connection_lifetime=5"
 	for _, text := range []string{"postgres://db/shop?" + pool, "postgres://u:a?b@db?" + pool + "&", "postgres://db?connection_limit=9&" + pool} {

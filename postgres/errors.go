@@ -42,10 +42,12 @@ type serverError interface {
 // These are the SQLSTATE codes that affect how connections and requests are handled.
 const (
 	insufficientPrivilege = "42501"
+	invalidAuthorization  = "28000"
 	invalidPassword       = "28P01"
 	noSuchDatabase        = "3D000"
 	tooManyConnections    = "53300"
 	queryCanceled         = "57014"
+	bouncerError          = "08P01" // PgBouncer uses this code for all of its errors
 )
 
 // PgBouncer's permanent errors can only be recognised by their text. The last line of each pattern has the errors of
@@ -59,10 +61,13 @@ var (
 		`database ".*" does not exist`)
 )
 
-// sqlState returns the code of the server's error in err, or an empty string if there is none.
+// bouncerRefusesConnection matches PgBouncer's errors for a connection that is not secured as it demands.
+var bouncerRefusesConnection = regexp.MustCompile(`SSL required|login rejected|no authentication method`)
+
+// sqlState returns the code of the server's error that err comes down to, or an empty string if there is none.
 func sqlState(err error) string {
-	serverErr, is := errors.AsType[serverError](err)
-	if !is {
+	serverErr, _ := decisiveError(err)
+	if serverErr == nil {
 		return ""
 	}
 	return serverErr.SQLState()
@@ -74,12 +79,12 @@ func classify(err error) error {
 	if err == nil {
 		return nil
 	}
-	serverErr, is := errors.AsType[serverError](err)
-	if !is {
+	serverErr, cause := decisiveError(err)
+	if serverErr == nil {
 		return outage{err}
 	}
-	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: serverErr}
-	unfit := fmt.Errorf("%w: %w", backend.ErrUnfit, serverErr)
+	denied := &backend.UnfitError{Reason: backend.UnfitPermission, Err: cause}
+	unfit := fmt.Errorf("%w: %w", backend.ErrUnfit, cause)
 	switch serverErr.SQLState() {
 	case "3F000", "42P01", "42883": // no such schema, table, function
 		if strings.Contains(serverErr.Error(), schemaPrefix) {
@@ -92,9 +97,9 @@ func classify(err error) error {
 		return unfit
 	case "25006":
 		return errReadOnly
-	case "28000", invalidPassword, insufficientPrivilege: // user, password, rights
+	case invalidAuthorization, invalidPassword, insufficientPrivilege: // user, password, rights
 		return denied
-	case "08P01": // PgBouncer uses this code for all of its errors
+	case bouncerError:
 		if bouncerDenies.MatchString(serverErr.Error()) {
 			return denied
 		}

@@ -29,6 +29,11 @@ func verdict(err error) error {
 func (s setup) wantRefusal(text string, want error) {
 	s.Helper()
 	st, _ := s.store()
+	s.wantFirstError(st, text, want)
+}
+
+func (s setup) wantFirstError(st *store, text string, want error) {
+	s.Helper()
 	if err := st.Ping(s.Context()); err == nil || !strings.Contains(err.Error(), text) || verdict(err) != want {
 		s.Errorf("%s: got %v, want an error with %q and the verdict %v", s.url, err, text, want)
 	}
@@ -59,6 +64,8 @@ asking = SERVER dbname=postgres auth_user=test`)
 	b = s.bouncedWith("postgres", "postgres = SERVER", settings...)
 	database("postgres?sslmode=disable").wantRefusal("SSL required", redlock.ErrNotPermitted)
 	database("shpo").wantRefusal("no such database", redlock.ErrUnfit)
+	database("shpo?sslmode=allow").wantRefusal("no such database", redlock.ErrUnfit)
+	database("postgres?target_session_attrs=standby").wantRefusal("not in hot standby", nil)
 }
 
 func TestFullPgBouncerIsAnOutage(t *testing.T) {

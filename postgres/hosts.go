@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"example.com/redlock/backend"
 )
@@ -77,19 +76,19 @@ type probeResult struct {
 	took time.Duration
 }
 
-// split returns a configuration for each address in config, in their order.
+// split returns a configuration for each address in config, in their order. They share its maps and TLS settings.
 func split(config *pgx.ConnConfig) (each []*pgx.ConnConfig) {
 	if usesConnect2(config) {
 		return splitConnect2(config)
 	}
-	main := &pgconn.FallbackConfig{Host: config.Host, Port: config.Port, TLSConfig: config.TLSConfig}
-	for _, f := range append([]*pgconn.FallbackConfig{main}, config.Fallbacks...) {
+	for _, f := range attemptsOf(&config.Config) {
 		i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return c.Host == f.Host && c.Port == f.Port })
 		if i >= 0 { // the same host with different TLS settings
 			each[i].Fallbacks = append(each[i].Fallbacks, f)
 			continue
 		}
-		c := config.Copy()
+		// pgx finds a client certificate by the pointer to its TLS settings, and config.Copy would know only new pointers.
+		c := new(*config)
 		c.Host = f.Host
 		c.Port = f.Port
 		c.TLSConfig = f.TLSConfig

@@ -7,8 +7,6 @@ import (
 	"maps"
 	"net/netip"
 	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -163,11 +161,8 @@ func (d dsn) refuseDefaultRevocationList(c *pgx.ConnConfig) error {
 	if !hasRoots || cmp.Or(d.params["sslrootcert"], os.Getenv("PGSSLROOTCERT")) == "system" {
 		return nil
 	}
-	list := filepath.Join(os.Getenv("HOME"), ".postgresql", "root.crl")
-	if runtime.GOOS == "windows" {
-		list = filepath.Join(os.Getenv("APPDATA"), "postgresql", "root.crl")
-	}
-	if _, err := os.Stat(list); err != nil {
+	list := defaultFile("root.crl")
+	if !exists(list) {
 		return nil
 	}
 	return backend.BadOption("%s: %v", list, errRevocationList)
@@ -214,7 +209,7 @@ func limitTLS(limit func(*tls.Config, uint16)) applyFunc {
 
 // tlsConfigs returns the TLS configurations of all hosts that have one.
 func tlsConfigs(c *pgx.ConnConfig) (configs []*tls.Config) {
-	for _, f := range append([]*pgconn.FallbackConfig{{TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
+	for _, f := range attemptsOf(&c.Config) {
 		if f.TLSConfig != nil {
 			configs = append(configs, f.TLSConfig)
 		}

@@ -57,6 +57,8 @@ func (n *network) login(ctx context.Context, config *pgx.ConnConfig) (*pgx.Conn,
 // that accepted the TCP connection, even if the login then failed.
 func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host string) (*pgx.Conn, netip.Addr, error) {
 	var reached atomic.Pointer[net.TCPAddr]
+	var loggedIn atomic.Bool
+	defer loggedIn.Store(true)
 	config = config.Copy()
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{host}, nil }
 	config.DialFunc = func(ctx context.Context, kind, address string) (net.Conn, error) {
@@ -64,12 +66,29 @@ func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host stri
 			address = same.String()
 		}
 		conn, err := n.dialer.DialContext(ctx, kind, address)
-		if err == nil {
-			remote, _ := conn.RemoteAddr().(*net.TCPAddr)
-			reached.Store(remote)
+		if err != nil {
+			return nil, err
 		}
-		return conn, err
+		remote, _ := conn.RemoteAddr().(*net.TCPAddr)
+		reached.Store(remote)
+		return loginConn{conn, &loggedIn}, nil
 	}
 	conn, err := pgx.ConnectConfig(ctx, config)
 	return conn, reached.Load().AddrPort().Addr().Unmap(), err
+}
+
+// loginConn hides a failed write during the login, so that the read which follows says why the server has hung up.
+// With TLS 1.3, a server rejects a client's certificate only after the client has finished its handshake. Its alert
+// and its reset then race with the client's first message.
+type loginConn struct {
+	net.Conn
+	loggedIn *atomic.Bool
+}
+
+func (c loginConn) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if err != nil && !c.loggedIn.Load() {
+		return len(p), nil
+	}
+	return n, err
 }

@@ -17,7 +17,7 @@ import (
 // The URL begins with postgres:// or postgresql://, and accepts the parameters of [pgxpool.ParseConfig], of libpq
 // and of Prisma. If it points to a pooler such as PgBouncer, set the parameter listen to a direct URL, so that
 // waiters receive notifications. Options.TLS replaces the URL's TLS settings and forbids unencrypted
-// connections.
+// connections. If it has no client certificate, the one from sslcert or libpq's other sources still applies.
 //
 // Instead of a URL you can pass keywords, for example "host=db user=app dbname=shop". They must include a
 // host, port, user, database or service. Put single quotes around a value that is empty or contains a space
@@ -39,10 +39,12 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 //
 // The Locker borrows up to three connections, each for one round trip. For renewals and notifications it
 // opens one more connection outside the pool, with the pool's configuration and hooks. If other work
-// exhausts the pool, new callers therefore wait, but held leases are still renewed. While the server
-// refuses the extra connection, or BeforeConnect or PasswordProvider fails, renewals borrow from the pool too.
-// The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if the
-// pool has closed its own connections and cannot log in again.
+// exhausts the pool, new callers therefore wait, but held leases are still renewed. A caller that is already
+// in a lock's queue needs the pool to keep its place, and fails with ErrLost if the pool stays full for its TTL.
+//
+// While the server refuses the extra connection, or BeforeConnect or PasswordProvider fails, renewals borrow from
+// the pool too. The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if
+// the pool has closed its own connections and cannot log in again.
 //
 // If a borrowed connection is silent, the Locker briefly opens another to check it, however crowded the
 // server is. If the silent connection is dead, the Locker calls

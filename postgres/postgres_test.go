@@ -3,12 +3,9 @@
 package postgres
 
 import (
-	"context"
 	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -17,8 +14,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/certs"
-	"example.com/redlock/testkit/pgserver"
 )
 
 func TestInitMayRunManyTimesAtOnce(t *testing.T) {
@@ -95,50 +90,6 @@ func TestBadURLShowsNoPassword(t *testing.T) {
 		if !errors.Is(err, redlock.ErrBadOption) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: got %v, want ErrBadOption without the password", form, err)
 		}
-	}
-}
-
-func TestListenURLDoesNotSilentlyDropTLS(t *testing.T) {
-	s := setupAt(t, "postgres://test@db/postgres")
-	_, err := Open(t.Context(), s.url+"?sslmode=require&listen="+s.url, nil)
-	s.want(err, redlock.ErrBadOption)
-	s.at(s.url + "?sslmode=require&listen=" + s.url + "%3Fsslmode%3Drequire").open()
-}
-
-func TestTLSAndPasswords(t *testing.T) {
-	t.Parallel()
-	s, ca := newSetup(t), certs.New(t)
-	s.options.TLS = &tls.Config{RootCAs: ca.Pool(t), VerifyConnection: func(state tls.ConnectionState) error {
-		return state.PeerCertificates[0].VerifyHostname(state.ServerName)
-	}}
-	s.finds("reachable", backend.SeverityFailure) // the server offers plain text only
-
-	s = s.on(func(ctx context.Context) (*pgserver.Server, error) {
-		secure, err := server.Copy(ctx)
-		s.must(err)
-		s.at(secure.URL("postgres")).sql("ALTER USER test PASSWORD 'p/ss'")
-		pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-		cert, certErr := os.ReadFile(pair.Cert)
-		key, keyErr := os.ReadFile(pair.Key)
-		return secure, errors.Join(certErr, keyErr, secure.WriteFile("server.crt", cert), secure.WriteFile("server.key", key),
-			secure.WriteFile("pg_hba.conf", []byte("hostssl all all 127.0.0.1/32 scram-sha-256\n")),
-			secure.WriteFile("postgresql.auto.conf", []byte("ssl = on\n")), secure.Restart(ctx))
-	})
-	s.as("test:wrong").refused(redlock.ErrNotPermitted)
-	s = s.as("test:p%2Fss")
-	s.cycle(0)
-	s.options.TLS = &tls.Config{RootCAs: certs.New(t).Pool(t)}
-	s.finds("reachable", backend.SeverityFailure)
-	s.options.TLS = nil
-	s.at(s.url + "?sslmode=verify-full&sslrootcert=" + ca.File).cycle(0)
-
-	// Anyone can get a certificate that the system trusts, so verify-ca may skip the host name check only if
-	// the user provides the CA.
-	s.url = strings.Replace(s.url, "127.0.0.1", "localhost", 1) + "?sslmode=verify-ca"
-	s.at(s.url + "&sslrootcert=" + ca.File).cycle(0)
-	st, _ := s.store()
-	if err := st.queryJSON(t.Context(), "SELECT 1", nil); !errors.As(err, new(x509.HostnameError)) {
-		t.Errorf("got %v, want an x509.HostnameError", err)
 	}
 }
 

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"os"
 	"strconv"
 	"strings"
 
@@ -75,7 +74,7 @@ func (d dsn) prismaTLS() map[string]string {
 // certIsCA reports whether sslcert is the server's CA, as in Prisma. To pgx it is the client's
 // certificate, whose key may also come from a variable, a service or the home directory.
 func (d dsn) certIsCA() bool {
-	if d.params["sslcert"] == "" || d.params["sslkey"]+d.params["sslrootcert"]+os.Getenv("PGSSLKEY") != "" {
+	if d.params["sslcert"] == "" || d.params["sslrootcert"] != "" || d.find("sslkey").value != "" {
 		return false
 	}
 	_, err := pgconn.ParseConfig(d.text)

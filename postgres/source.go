@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"sync/atomic"
 	"time"
 
@@ -112,19 +113,28 @@ func (d dialer) borrowFrom(lifeCtx context.Context, pool *pgxpool.Pool) source {
 }
 
 // or returns a source that falls back to other for fullRedial if a login through s is refused or lacks
-// credentials. That happens, for example, if the server or pooler is full, or the password has expired.
+// credentials. That happens, for example, if the server or pooler is full, or the password or the certificate has expired.
 func (s source) or(other source) source {
 	var refusedAt atomic.Pointer[time.Time]
 	return func(lifeCtx context.Context) (session, error) {
 		if at := refusedAt.Load(); at == nil || time.Since(*at) > fullRedial {
 			got, err := s(lifeCtx)
-			if sqlState(err) == "" && !lacksCredentials(err) {
+			if !isTurnedAway(err) && !lacksCredentials(err) {
 				return got, err
 			}
 			refusedAt.Store(new(time.Now()))
 		}
 		return other(lifeCtx)
 	}
+}
+
+// isTurnedAway reports whether a server has ended a login with an error, or has rejected the client's certificate.
+// The second shows as a TLS alert, or as a failed write if the server's reset has overtaken the client's first message.
+func isTurnedAway(err error) bool {
+	if op, is := errors.AsType[*net.OpError](err); is && (op.Op == "remote error" || op.Op == "write" && !op.Timeout()) {
+		return true
+	}
+	return errors.As(err, new(serverError))
 }
 
 // pooledSession is borrowed from a pgx pool.

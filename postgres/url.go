@@ -3,18 +3,12 @@ package postgres
 import (
 	"cmp"
 	"crypto/tls"
-	"errors"
-	"io/fs"
-	"net"
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/driver"
 )
 
 // connectTimeout is the default connect_timeout. It limits how long an unresponsive host can delay a login.
@@ -38,8 +32,7 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 	if secure == nil && source.choosesTLS() && !second.choosesTLS() {
 		return nil, backend.BadOption("the URL has an sslmode, or Prisma's settings for TLS, so the URL in listen needs an sslmode, too")
 	}
-	hasUserinfo := second.isURL && strings.Contains(listen, "@")
-	if !hasUserinfo && second.params["user"] == "" {
+	if !second.hasLogin() {
 		direct.ConnConfig.User = first.ConnConfig.User
 		direct.ConnConfig.Password = first.ConnConfig.Password
 	}
@@ -50,6 +43,11 @@ func parseURLs(url string, secure *tls.Config) ([]*pgxpool.Config, error) {
 func (d dsn) choosesTLS() bool {
 	_, hasMode := d.params["sslmode"]
 	return hasMode || d.prismaTLS()["sslmode"] != ""
+}
+
+// hasLogin reports whether d itself names a user or has credentials.
+func (d dsn) hasLogin() bool {
+	return d.isURL && strings.Contains(d.text, "@") || d.params["user"] != ""
 }
 
 func parseURL(url string, secure *tls.Config) (dsn, *pgxpool.Config, error) {
@@ -67,10 +65,8 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 		return nil, err
 	}
 	config, err := d.parseAsLibpq(translated)
-	if file, is := errors.AsType[*fs.PathError](err); is {
-		return nil, backend.BadOption("%v", file)
-	} else if err != nil {
-		return nil, d.invalid()
+	if err != nil {
+		return nil, d.overridden(translated).explain(err)
 	}
 	for _, key := range prismaKeys {
 		delete(config.ConnConfig.RuntimeParams, key)
@@ -81,11 +77,11 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 		shown += f.Host
 	}
 	if strings.Contains(shown, "@") || strings.Contains(c.User, "?") { // part of a password may be in a field that errors print
-		return nil, d.invalid()
+		return nil, d.malformed()
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
 	if secure != nil {
-		err = requireTLS(c, secure)
+		err = requireTLS(c, secure, d.overridden(translated).hasClientCertificate())
 	} else {
 		err = d.refuseDefaultRevocationList(config.ConnConfig)
 	}
@@ -97,23 +93,4 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	}
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
 	return config, nil
-}
-
-// requireTLS makes c use the TLS configuration secure for every host, and removes its plaintext fallbacks.
-func requireTLS(c *pgconn.Config, secure *tls.Config) error {
-	if !forbidPlaintext(c) {
-		return backend.BadOption("TLS is configured, but the URL asks for a connection without it")
-	}
-	forHost := func(host string) *tls.Config { return driver.TLSFor(net.JoinHostPort(host, ""), secure) }
-	c.TLSConfig = forHost(c.Host)
-	for _, f := range c.Fallbacks {
-		f.TLSConfig = forHost(f.Host)
-	}
-	return nil
-}
-
-// forbidPlaintext removes the plaintext fallbacks of c. It returns false if the first attempt is in plaintext.
-func forbidPlaintext(c *pgconn.Config) bool {
-	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
-	return c.TLSConfig != nil
 }
