@@ -29,7 +29,7 @@ func targetOf(client *clientv3.Client, c driver.Config) (t target, err error) {
 		return t, backend.BadOption("etcd: New cannot read the settings of this version of clientv3; upgrade Redlock, or use Open")
 	}
 	addrs := client.Endpoints()
-	t = target{name: strings.Join(addrs, ","), prefix: c.Namespace + "/"}
+	t = target{name: strings.Join(addrs, ","), prefix: c.Namespace + "/", advice: adviceForClient}
 	for _, addr := range addrs {
 		t.endpoints = append(t.endpoints, parseEndpoint(addr, config.TLS))
 	}

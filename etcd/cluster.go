@@ -37,6 +37,8 @@ type member struct {
 	watchdog   driver.Watchdog
 	// clusterID is the id that the server has reported last, or 0.
 	clusterID atomic.Uint64
+	// hasAnswered is set by the first answer on any connection, which proves that both sides agree about TLS.
+	hasAnswered atomic.Bool
 }
 
 // clientConn returns the current connection, for etcd's generated clients.

@@ -58,9 +58,11 @@ func (c *connection) intercept(ctx context.Context, method string, request, repl
 		defer c.expectAnswer()()
 	}
 	err := invoke(ctx, method, request, reply, conn, append(slices.Clip(options), grpc.MaxCallRecvMsgSize(math.MaxInt32))...)
-	if cameFromServer(err) {
-		c.received.Add(1)
+	if !cameFromServer(err) {
+		return c.hintAtScheme(err)
 	}
+	c.received.Add(1)
+	c.member.hasAnswered.Store(true)
 	return err
 }
 

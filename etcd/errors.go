@@ -40,11 +40,16 @@ func translate(ctx context.Context, err error) error {
 	case isAny(err, rpctypes.ErrNoSpace, rpctypes.ErrCorrupt):
 		return fmt.Errorf("%w: %w", backend.ErrUnfit, err)
 	}
-	return cmp.Or(ctx.Err(), withoutWrapping(err))
+	if failed, is := asConnectionError(err); is {
+		err = failed
+	}
+	return cmp.Or(ctx.Err(), err)
 }
 
-// grpcWrapping is the text that gRPC puts around the cause of a failed connection.
-var grpcWrapping = regexp.MustCompile(`^rpc error: code = Unavailable desc = connection error: desc = "(?:transport: )?(?:Error while dialing: )?(.*)"$`)
+// grpcWrapping is the text that gRPC puts around the cause of a failed connection. It has a shorter form if the
+// client's first frames could not be written.
+var grpcWrapping = regexp.MustCompile(
+	`^rpc error: code = Unavailable desc = (?:connection error: desc = "(?:transport: )?(?:Error while dialing: )?(.*)"|(write .*))$`)
 
 // connectionError is a failed connection, with only its cause as the text.
 type connectionError struct {
@@ -55,13 +60,13 @@ type connectionError struct {
 func (e connectionError) Error() string { return e.cause }
 func (e connectionError) Unwrap() error { return e.err }
 
-// withoutWrapping shortens the text of a failed connection, and returns any other error as it is.
-func withoutWrapping(err error) error {
+// asConnectionError shortens the text of err, if that is gRPC's error for a failed connection.
+func asConnectionError(err error) (connectionError, bool) {
 	parts := grpcWrapping.FindStringSubmatch(err.Error())
 	if parts == nil {
-		return err
+		return connectionError{}, false
 	}
-	return connectionError{strings.ReplaceAll(parts[1], `\"`, `"`), err}
+	return connectionError{strings.ReplaceAll(cmp.Or(parts[1], parts[2]), `\"`, `"`), err}, true
 }
 
 // answered reports whether a request with this outcome has reached a member that works.

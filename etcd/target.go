@@ -14,6 +14,7 @@ import (
 type target struct {
 	name, prefix string
 	endpoints    []endpoint
+	advice       schemeAdvice
 	// dialOptions override those of dial.
 	dialOptions []grpc.DialOption
 	// identity is called for each login.

@@ -17,7 +17,7 @@ import (
 func parseURL(text string, c driver.Config) (t target, err error) {
 	scheme, rest, _ := strings.Cut(text, "://")
 	scheme = strings.ToLower(scheme)
-	t.config = c
+	t.config, t.advice = c, adviceForURL
 	switch {
 	case scheme == "etcds":
 		c.TLS = cmp.Or(c.TLS, &tls.Config{})
