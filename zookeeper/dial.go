@@ -24,7 +24,7 @@ func (e *ensemble) connect(ctx context.Context, member string) (net.Conn, error)
 	secure := tls.Client(conn, driver.TLSFor(member, e.tls))
 	if err := secure.HandshakeContext(ctx); err != nil {
 		_ = conn.Close()
-		return nil, err
+		return nil, handshakeError(secure, err)
 	}
 	return secure, nil
 }

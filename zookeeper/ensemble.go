@@ -29,6 +29,8 @@ type ensemble struct {
 	base    string
 	dialect *dialect
 	dialer  driver.Dialer
+	// answered has each member that has ever granted a session as a key.
+	answered sync.Map
 	// accepted are the credentials that have last overcome a refusal, or nil. Every session adds them, so
 	// that its new nodes admit them.
 	accepted atomic.Pointer[backend.Credentials]

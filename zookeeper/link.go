@@ -30,7 +30,7 @@ const (
 	largestReply  = 64 << 20
 )
 
-var errNoZooKeeper = errors.New("the answer is not ZooKeeper's: does the port need zks://?")
+var errNoZooKeeper = errors.New("the answer is not ZooKeeper's")
 
 // link is one connection to one member. It adds five things that the client library lacks:
 //

@@ -100,6 +100,7 @@ func (r *route) Connected() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.timeout, _ = r.link.outcome()
+	r.ensemble.answered.Store(r.link.member, true)
 	r.up = true
 	r.failures = 0
 	r.settle(nil)
@@ -128,7 +129,7 @@ func (r *route) disconnected() (wasUp bool) {
 func (r *route) failed(err error) {
 	r.failures++
 	if r.failures >= r.Len() {
-		r.settle(err)
+		r.settle(r.hintAtScheme(err))
 	}
 }
 
