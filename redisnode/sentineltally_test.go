@@ -99,6 +99,17 @@ func TestWhichPeersAreReachable(t *testing.T) {
 	}
 }
 
+// After 25 days, an age in milliseconds no longer fits into 32 bits.
+func TestAPeerThatWasLostLongAgo(t *testing.T) {
+	const day = 24 * time.Hour
+	for ping, want := range map[string]time.Duration{"2591999000": 30 * day, "2592000000": 0} {
+		reply := []any{[]any{"flags", "s_down,sentinel", "last-ping-sent", ping, "last-ok-ping-reply", "2592000000"}}
+		if got := decodePeers(reply)[0].lostFor; got != want {
+			t.Errorf("with a ping %s ms ago it is lost for %v, want %v", ping, got, want)
+		}
+	}
+}
+
 func TestPeersThatWereLostTogether(t *testing.T) {
 	for want, seconds := range [][]time.Duration{{0, 0}, {0, 1, 30, 60}, {0, 30, 31, 60}, {61, 5, 60, 60}} {
 		var peers []sentinelPeer

@@ -151,9 +151,9 @@ func decodePeers(reply any) []sentinelPeer {
 	peers := make([]sentinelPeer, len(list))
 	for i, each := range list {
 		fields := resp.Pairs(each)
-		pingAge, _ := strconv.Atoi(fields["last-ping-sent"]) // 0 once it is answered
-		pongAge, _ := strconv.Atoi(fields["last-ok-ping-reply"])
-		helloAge, _ := strconv.Atoi(fields["last-hello-message"])
+		pingAge, _ := strconv.ParseInt(fields["last-ping-sent"], 10, 64) // 0 once it is answered
+		pongAge, _ := strconv.ParseInt(fields["last-ok-ping-reply"], 10, 64)
+		helloAge, _ := strconv.ParseInt(fields["last-hello-message"], 10, 64)
 		// A sentinel that has just started counts all three ages from its start, as if each peer had just answered.
 		neverAnswered := pingAge > 0 && pongAge <= pingAge+1
 		down := strings.Contains(fields["flags"], "s_down")
