@@ -208,7 +208,7 @@ func TestProposalsAreAboveWhatWasSeen(t *testing.T) {
 	h.answer(h.wantBatch(0, "acquire"), func(r *protocol.Reply) { r.Answers[0].Counter = high })
 	h.answer(h.wantBatch(0, "raise"))
 	if same, other := h.hold("a", 0).Token(), h.hold("b", 0).Token(); same != high+2 || other >= high {
-		t.Errorf("after token %d the name has %d, and one of another shard %d", high+1, same, other)
+		t.Errorf("after token %d the name has %d, and one of another shard %d", uint64(high+1), same, other)
 	}
 	for _, floor := range []uint64{high + 5, protocol.MaxExact - 1} {
 		h.Admit(h.now, 0, NodeInfo{Guard: protocol.Guard{Incarnation: "life", Floor: floor, Conf: "conf"}.String()})

@@ -174,7 +174,9 @@ func (n *newcomers) intN(k int) int {
 func (n *newcomers) oneIn(k int) bool { return n.intN(k) == 0 }
 
 func (n *newcomers) upTo(d time.Duration) time.Duration {
-	return time.Duration(n.intN(int(d))) + 1
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Duration(n.rnd.Int64N(int64(d))) + 1
 }
 
 func (n *newcomers) count(what string) {
