@@ -27,8 +27,12 @@ type app struct {
 	env []string
 	// configPaths are the files to look for without --config. The first that exists is used.
 	configPaths []string
+	// untrustedPaths are never used without --config. They only cause a warning.
+	untrustedPaths []string
 	// ownsProcess is true if the app has its process to itself, and so may wait for all its children.
 	ownsProcess bool
+	// cannotSupervise is true on a system other than Unix, which lacks run, lead and delay-start.
+	cannotSupervise bool
 
 	// rootCommand sets these.
 	console *ui.Console
@@ -73,6 +77,8 @@ func (a *app) rootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "redlock",
 		Short: "Run commands under a distributed lock on Redis, PostgreSQL, etcd or ZooKeeper",
+		Long: `redlock holds a distributed lock while a command runs, or across several commands. run, lead
+and delay-start need Unix. On Windows, use acquire, extend and release.`,
 		Example: `  redlock run --demo hello -- sh -c 'echo "$REDLOCK_FENCE"'   # try it without a server
   redlock up                             # start five test nodes, in another terminal
   export REDLOCK_NODES=redis://...       # the URLs that up prints, or your own servers
@@ -142,7 +148,10 @@ func (a *app) configure(given func(flag string) bool) (config.Config, error) {
 
 // loader returns the sources of the settings.
 func (a *app) loader() config.Loader {
-	return config.Loader{Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, OnIgnoredFile: a.onIgnoredConfig, Log: a.log}
+	return config.Loader{
+		Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, UntrustedPaths: a.untrustedPaths,
+		OnIgnoredFile: a.onIgnoredConfig, Log: a.log,
+	}
 }
 
 func (a *app) onIgnoredConfig(path, because, remedy string) {
@@ -155,8 +164,11 @@ func (a *app) noNodes() error {
 	if a.ignoredConfig != "" {
 		return exit.Configf("no nodes: %s was ignored, and neither --nodes nor REDLOCK_NODES is set", a.ignoredConfig)
 	}
-	return exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml " +
-		"('redlock up' starts local test nodes, and 'redlock run --demo' needs none)")
+	hint := "'redlock up' starts local test nodes"
+	if !a.cannotSupervise {
+		hint += ", and 'redlock run --demo' needs none"
+	}
+	return exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml (%s)", hint)
 }
 
 // advisor returns an Advisor for the nodes that were opened.

@@ -100,7 +100,7 @@ func startDelay(c config.Config) (delay, error) {
 // delayStart waits, and then replaces this process with the server, which therefore keeps the process id that our
 // parent knows. delayStart returns only if the server was not started.
 func (a *app) delayStart(d delay, argv []string) error {
-	if !supervise.Available {
+	if a.cannotSupervise {
 		// Without exec, our parent would monitor and stop this process instead of the server.
 		return unavailable("delay-start")
 	}

@@ -6,7 +6,8 @@ import (
 )
 
 const leadHelp = `Keep COMMAND running on one host at a time. Start the same command line on several hosts:
-one acquires the lock NAME and becomes the leader, and the others wait as standbys.
+one acquires the lock NAME and becomes the leader, and the others wait as standbys. This
+needs Unix; on Windows, see 'redlock help acquire'.
 
 The leader runs COMMAND as 'redlock run' does, with the fencing token of its term in
 REDLOCK_FENCE. If the leader cannot renew the lock, it stops the command and all its

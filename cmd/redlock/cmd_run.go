@@ -23,7 +23,7 @@ type runFlags struct {
 }
 
 const runHelp = `Acquire the lock NAME, run COMMAND, and release the lock when the command exits. If another
-client holds the lock, wait for it.
+client holds the lock, wait for it. This needs Unix; on Windows, see 'redlock help acquire'.
 
 The lock is held as a lease, which expires after --ttl unless it is renewed. redlock renews
 the lease while the command runs. If the lease cannot be renewed in time, redlock stops the

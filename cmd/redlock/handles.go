@@ -31,11 +31,18 @@ type handleLine struct {
 	RemainingMS int64  `json:"remaining_ms"`
 }
 
+// insteadOfJobsAndHandles is the advice where the system lacks run and the store lacks handles.
+const insteadOfJobsAndHandles = "use the Go library, another store or a Unix machine"
+
 // withHandles is withLocker for the subcommands that need handles. It refuses a store that has none.
 func (a *app) withHandles(cmd *cobra.Command, fn func(context.Context, *redlock.Locker, config.Config) error) error {
 	return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 		if !c.Store().HasHandles() {
-			return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: use 'redlock run'", c.Store())
+			instead := "use 'redlock run'"
+			if a.cannotSupervise {
+				instead = insteadOfJobsAndHandles
+			}
+			return exit.Usagef("on %s a lock cannot outlive its process, so there are no handles: %s", c.Store(), instead)
 		}
 		return fn(ctx, lk, c)
 	})

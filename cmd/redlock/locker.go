@@ -72,7 +72,7 @@ type planner interface {
 // handles the signals itself.
 func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.Context) error) error {
 	if f.isDemo() {
-		a.configPaths = nil // the files describe real nodes, not the demo's
+		a.configPaths, a.untrustedPaths = nil, nil // the files describe real nodes, not the demo's
 	}
 	c, source, err := a.loader().LoadWithSource(cmd.Flags().Changed)
 	if err != nil {
@@ -83,8 +83,8 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	if err != nil {
 		return err
 	}
-	if !supervise.Available {
-		return unavailable(cmd.Name())
+	if a.cannotSupervise {
+		return fmt.Errorf("%w; %s", unavailable(cmd.Name()), insteadOfJob(c.Store(), f.isDemo()))
 	}
 	j.Path, err = supervise.FindCommand(j.Args[0])
 	if err != nil {
@@ -108,6 +108,18 @@ func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.C
 	defer done()
 	j.Acquirer = a.acquirer(lk)
 	return fn(j, cmd.Context())
+}
+
+// insteadOfJob says what works on a system that lacks run and lead.
+func insteadOfJob(kind store.Kind, demo bool) string {
+	const handles = "hold a lock with 'redlock acquire', 'redlock extend' and 'redlock release'"
+	switch {
+	case demo:
+		return "start test nodes with 'redlock up', and " + handles
+	case kind.HasHandles():
+		return handles + ", or use the Go library"
+	}
+	return fmt.Sprintf("%s has no handles either, so %s", kind, insteadOfJobsAndHandles)
 }
 
 // open opens the nodes of c. source may be nil. An option that the library refuses is a configuration error here.

@@ -2,7 +2,9 @@ package main
 
 import (
 	"os"
+	"runtime"
 
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/supervise"
 )
 
@@ -12,15 +14,28 @@ var systemConfig = "/etc/redlock.yaml"
 func main() {
 	supervise.RunGuardian(os.Args)
 	supervise.RunWitness(os.Args)
-	a := &app{
-		out:         os.Stdout,
-		err:         os.Stderr,
-		in:          os.Stdin,
-		env:         os.Environ(),
-		configPaths: []string{"redlock.yaml", systemConfig},
-		ownsProcess: true,
-	}
+	a := newApp(runtime.GOOS, os.Environ(), systemConfig)
 	code := a.main(os.Args[1:])
 	a.keyboard.Finish()
 	os.Exit(code)
+}
+
+// newApp returns the app of this process, which runs on the system goos.
+func newApp(goos string, env []string, systemConfig string) *app {
+	a := &app{
+		out:             os.Stdout,
+		err:             os.Stderr,
+		in:              os.Stdin,
+		env:             env,
+		configPaths:     []string{"redlock.yaml"},
+		ownsProcess:     true,
+		cannotSupervise: !supervise.Available,
+	}
+	if goos == "windows" {
+		a.env = environ.IgnoringCase(env)
+		a.untrustedPaths = []string{systemConfig} // it lies on the current drive, where any user may create \etc
+	} else {
+		a.configPaths = append(a.configPaths, systemConfig)
+	}
+	return a
 }

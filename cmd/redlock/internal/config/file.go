@@ -32,9 +32,7 @@ func (l Loader) readConfig() (Config, string, error) {
 			continue
 		}
 		text, untrusted, err := readFile(path, l.trust()) // use the relative path, because a parent directory may be inaccessible
-		if abs, err := filepath.Abs(path); err == nil {
-			path = abs // for messages: the user has not named the file
-		}
+		path = forMessages(path)
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			l.reportNearMisses(path)
@@ -55,7 +53,20 @@ func (l Loader) readConfig() (Config, string, error) {
 		c, err := parseConfig(path, text)
 		return c, l.Paths[i], err
 	}
+	for _, path := range l.UntrustedPaths {
+		if _, err := os.Stat(path); err == nil {
+			l.ignore(forMessages(path), "any user of this machine may have created it")
+		}
+	}
 	return Config{}, "", nil
+}
+
+// forMessages returns the absolute path of a file that the user has not named.
+func forMessages(path string) string {
+	if abs, err := filepath.Abs(path); err == nil {
+		return abs
+	}
+	return path
 }
 
 // trust says who may be able to write a configuration file. The file names the nodes, so its author decides whom the

@@ -18,6 +18,8 @@ type Loader struct {
 	Env  []string
 	// Paths are the files to look for without --config. The first that can be trusted is used.
 	Paths []string
+	// UntrustedPaths are files that any user may have created. They are only reported, if none of Paths is used.
+	UntrustedPaths []string
 	// SkipUnreadable ignores those of Paths that the user may not read.
 	SkipUnreadable bool
 	// OnIgnoredFile is called for each file that is found but not used. remedy is empty if --config is no help.

@@ -19,3 +19,14 @@ func Get(env []string, key string) string {
 	}
 	return ""
 }
+
+// IgnoringCase returns env as Windows reads it, with the names in capitals. If two names differ only in case,
+// Windows finds the first. The order is therefore reversed, so that Get finds the same one.
+func IgnoringCase(env []string) []string {
+	folded := make([]string, 0, len(env))
+	for _, kv := range slices.Backward(env) {
+		name, value, _ := strings.Cut(kv, "=")
+		folded = append(folded, strings.ToUpper(name)+"="+value)
+	}
+	return folded
+}
