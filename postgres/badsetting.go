@@ -101,7 +101,7 @@ func (s setting) file() string {
 	if strings.Contains(path, "-----BEGIN") {
 		path = "with PEM text in place of a path"
 	}
-	if s.origin == "" {
+	if s.origin == "" || s.isParameter { // Prisma has another name for the parameter
 		return path
 	}
 	return path + " (from " + s.origin + ")"

@@ -94,7 +94,7 @@ func TestABadFileIsNamed(t *testing.T) {
 	wantBlame(t, withKey+"/missing", "key /missing", "no such file")
 	wantBlame(t, goodURL+"sslcert=/missing&sslkey="+pair.Key, "certificate /missing", "no such file")
 	wantBlame(t, goodURL+"sslkey="+pair.Key, pair.Key, "set sslcert")
-	wantBlame(t, "host=db sslcert="+pair.Cert+" sslkey='-----BEGIN PRIVATE KEY-----\nsecret'", "sslkey", "in place of a path")
+	wantBlame(t, "host=db sslcert="+pair.Cert+" sslkey='-----BEGIN PRIVATE KEY-----\nsecret'", "the key with PEM text in place of a path")
 	wantBlame(t, goodURL+"sslcert="+pair.Cert+"&service=shop&servicefile="+writeFile(t, "[shop]\nsslkey="+other.Key), `sslkey in the service "shop"`, "does not match")
 	wantBlame(t, goodURL+"sslmode=verify-full&sslrootcert="+pair.Key, "CA file "+pair.Key, "no certificate")
 	wantBlame(t, goodURL+"sslrootcert=/missing", "CA file /missing", "no such file")

@@ -26,6 +26,8 @@ type setting struct {
 	value string
 	// origin says for a message where the user has set the value. It is empty for a default.
 	origin string
+	// isParameter is set if the value is in the connection string.
+	isParameter bool
 }
 
 // find returns a parameter from the connection string, its service or the environment, in pgx's order. pgx does
@@ -34,7 +36,7 @@ func (d dsn) find(key string) setting {
 	if _, given := d.params[key]; !given {
 		if service, _ := d.service(); service != nil { // explain reports a bad service
 			if value, given := service.Settings[key]; given {
-				return setting{value, fmt.Sprintf("%s in the service %q", key, service.Name)}
+				return setting{value: value, origin: fmt.Sprintf("%s in the service %q", key, service.Name)}
 			}
 		}
 	}
@@ -43,11 +45,11 @@ func (d dsn) find(key string) setting {
 
 func (d dsn) findOutsideService(key string) setting {
 	if value, given := d.params[key]; given {
-		return setting{value, "the parameter " + key}
+		return setting{value: value, origin: "the parameter " + key, isParameter: true}
 	}
 	// pgx ignores all empty variables but this one.
 	if value, given := os.LookupEnv(pgxVariables[key]); value != "" || given && key == "sslcertmode" {
-		return setting{value, pgxVariables[key]}
+		return setting{value: value, origin: pgxVariables[key]}
 	}
 	return setting{}
 }
