@@ -1,5 +1,5 @@
-# Runs the checks whose result depends on what others have published, and the slow tests on Galera and with
-# the clients of every release. make check lints this file.
+# Runs the checks whose result depends on what others have published, the slow tests on Galera and with the
+# clients of every release, and the short tests on 386 and Windows. make check lints this file.
 name: Weekly
 
 on:
@@ -53,6 +53,41 @@ jobs:
       - run: sh scripts/install-deps.sh mariadb-server-core
 
       - run: make suite NAME=releases
+
+  linux-386:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+
+      - uses: actions/setup-go@v7
+        with:
+          go-version-file: go.work
+          cache: false
+
+      - run: go test -vet=off -short ./... ./cmd/redlock/internal/...
+        env:
+          GOARCH: "386"
+
+  windows:
+    runs-on: windows-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+
+      - uses: actions/setup-go@v7
+        with:
+          go-version-file: go.work
+          cache: false
+
+      # This is make quick. The Makefile needs a Unix shell.
+      - run: go test -vet=off -short ./...
+        env:
+          CGO_ENABLED: "0"
 
   vulncheck:
     runs-on: ubuntu-24.04
