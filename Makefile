@@ -66,6 +66,7 @@ AS_ROOT = -exec "sh \"$$PWD/scripts/as-root.sh\""
 help: ## print this
 	@sed -n 's/^\([a-z-]*\):.*## /\1	/p' Makefile | expand -t 11
 
+# The weekly workflow repeats this command for Windows.
 quick: ## the library's short tests, which need no servers: about a minute
 	$(GO) test -vet=off -short ./...
 
@@ -137,7 +138,7 @@ in_each_module = $(GO) list -m -f '{{.Dir}}' | while IFS= read -r dir; do (cd "$
 UNOPTIMISED = -gcflags='all=-N -l'
 
 # vet and staticcheck share the race detector's build, the only build that covers all packages. On Windows
-# we support the library, its stores and the command.
+# we support the library, its stores, and the command except run, lead and delay-start.
 check: ## formatting, vet, staticcheck, tidy go.mod files, vet for macOS and Windows, lint of the GitHub workflow
 	@$(call install,gcc libc6-dev)
 	@unformatted=$$(gofmt -l .); [ -z "$$unformatted" ] || { echo "not formatted with gofmt:" $$unformatted >&2; exit 1; }
@@ -166,13 +167,13 @@ bench: servers ## benchmarks against other locks; rewrites test/bench/README.md:
 	for part in table services overloads semaphores sets capacity stores recipes bursts restarts; do \
 		$(GO) run ./test/bench -$$part test/bench/README.md || exit; done
 
-release: ## tag a version and build what users download: make release VERSION=v0.8.0; it publishes nothing
+release: ## tag a version and build what users download: make release VERSION=v0.9.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
 servers:
 	@$(call install,$(SERVERS))
 
-deps: ## install the servers of make test, other versions of Redis, two proxies, MariaDB for sqlgate, and Node.js for test/interop
+deps: ## install the servers of make test, other versions of Redis and PostgreSQL, two proxies, MariaDB for sqlgate, and Node.js for test/interop
 	@$(call install,$(SERVERS) mariadb-server-core haproxy nutcracker nodejs npm)
 	sh scripts/install-servers.sh
 

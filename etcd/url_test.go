@@ -67,11 +67,11 @@ func enableUsers(t *testing.T, admin *clientv3.Client) {
 	must(admin.AuthEnable(ctx))
 }
 
-func TestTLSAndUsers(t *testing.T) {
+// TestWaysIntoEtcd, in test/constructors, tries each way to log in, but only with the calls that a lock needs.
+func TestEveryCallUsesTheLogin(t *testing.T) {
 	name := parallelLockName(t)
 	addr, trust, login := startSecureServer(t)
-	o := &redlock.Options{TLS: trust.Clone(), TTL: longTTL}
-	o.TLS.VerifyConnection = func(s tls.ConnectionState) error { return s.PeerCertificates[0].VerifyHostname(s.ServerName) }
+	o := &redlock.Options{TLS: trust, TTL: longTTL}
 	use := func(lk *redlock.Locker) {
 		holder, w := acquire(t, lk, name), enqueue(t, lk, name)
 		wantErr(t, holder.Extend(testContext(t)), nil)
@@ -101,10 +101,5 @@ func TestTLSAndUsers(t *testing.T) {
 		_, err = lk.Doctor(testContext(t))
 		wantErr(t, err, backend.ErrNotPermitted)
 		wantErr(t, lk.Ping(testContext(t)), backend.ErrNotPermitted)
-	}
-	o.TLS = &tls.Config{RootCAs: certs.New(t).Pool(t)}
-	_, err := closing(t, must(Open(t.Context(), "etcds://"+addr, o))).Acquire(testContext(t), name, &redlock.AcquireOptions{MaxAttempts: 1})
-	if wantErr(t, err, backend.ErrNoQuorum); !strings.Contains(err.Error(), "certificate") {
-		t.Errorf("the reason is not in %v", err)
 	}
 }

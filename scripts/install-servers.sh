@@ -1,6 +1,7 @@
 #!/bin/sh
 # Installs other servers than that on PATH, for the tests: the newest Redis and the
-# newest Valkey, Redis 6.2, which is the oldest that conda-forge has, and Kvrocks.
+# newest Valkey, Redis 6.2, which is the oldest that conda-forge has, Kvrocks, and
+# PostgreSQL 18, because Debian 12's version has no direct TLS.
 #
 # Usage:    scripts/install-servers.sh
 # Changes:  installs them from conda-forge into bin/servers/, with micromamba, and
@@ -17,13 +18,14 @@ servers=bin/servers
 program() {
 	case $1 in
 	kvrocks) echo "$servers/$1/bin/kvrocks" ;;
+	postgres-18) echo "$servers/$1/bin/postgres" ;;
 	*) echo "$servers/$1/bin/redis-server" ;;
 	esac
 }
 
 left_out() {
 	echo "install-servers: $*"
-	for dir in newest-redis newest-valkey redis-6.2 kvrocks; do
+	for dir in newest-redis newest-valkey redis-6.2 kvrocks postgres-18; do
 		[ -x "$(program "$dir")" ] || echo "install-servers: LEFT OUT of the tests: $dir"
 	done
 	exit 0
@@ -48,3 +50,4 @@ install newest-redis redis-server
 install newest-valkey valkey-server
 [ -x "$(program redis-6.2)" ] || install redis-6.2 redis-server=6.2.6
 [ -x "$(program kvrocks)" ] || install kvrocks kvrocks
+[ -x "$(program postgres-18)" ] || install postgres-18 postgresql=18

@@ -1,9 +1,7 @@
 package zookeeper
 
 import (
-	"crypto/tls"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -13,7 +11,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/zkserver"
 )
 
@@ -46,28 +43,6 @@ func TestUsers(t *testing.T) {
 	}
 	ann.session(lasting).route.cut()
 	s.handOver(holder, s.enqueue(ann, job(lasting)))
-}
-
-func TestTLS(t *testing.T) {
-	s := parallelSetup(t)
-	ca := certs.New(t)
-	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-	cert, err := os.ReadFile(pair.Cert)
-	s.want(err, nil)
-	key, err := os.ReadFile(pair.Key)
-	s.want(err, nil)
-	s.want(os.WriteFile(pair.Key, append(key, cert...), 0o600), nil)
-	server := s.start(zkserver.Config{Settings: []string{
-		"serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory", "client.portUnification=true",
-		"ssl.keyStore.location=" + pair.Key, "ssl.trustStore.location=" + ca.File, "ssl.clientAuth=none",
-	}})
-
-	url := "zks://" + server.Addrs()[0]
-	s.release(s.hold(s.open(url, redlock.Options{TLS: &tls.Config{
-		RootCAs:          ca.Pool(t),
-		VerifyConnection: func(c tls.ConnectionState) error { return c.PeerCertificates[0].VerifyHostname(c.ServerName) },
-	}}), job(lasting)))
-	s.diagnosed(s.open(url, redlock.Options{}), "unknown authority")
 }
 
 // diagnosed checks the doctor's verdict on all members.

@@ -58,7 +58,7 @@ jobs:
             internal/tools/release/deb.go
             bin/part
 
-      # Without micromamba, scripts/install-servers.sh leaves out Valkey and the other versions of Redis.
+      # Without micromamba, scripts/install-servers.sh leaves out Valkey and the other versions of Redis and PostgreSQL.
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
           init-shell: none

@@ -2,6 +2,8 @@
 
 // Package constructors puts every way of creating a Locker through the same scenario, with a login and with
 // the loggers that an application has by default. To cover a new constructor, add it to the table of sites.
+//
+// The files *_ways_test.go try each way to secure a connection and log in, against a server that demands it.
 package constructors
 
 import (
@@ -67,7 +69,7 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	fixture.Main(m, 1, stopPostgres)
+	fixture.Main(m, 3, stopPostgres)
 }
 
 func TestEveryConstructorIsAGoodGuest(t *testing.T) {

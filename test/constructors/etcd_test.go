@@ -20,7 +20,12 @@ import (
 	"example.com/redlock/testkit/etcdserver"
 )
 
-const etcdPrefix = "redlock/"
+const (
+	etcdPrefix = "redlock/"
+	// certifiedUser is the common name in every certificate from package certs.
+	certifiedUser   = "redlock"
+	certifiedPrefix = "certified/"
+)
 
 // startEtcd freezes the leader, because that is the member which a Locker chooses.
 func startEtcd(t *testing.T) store {
@@ -30,9 +35,9 @@ func startEtcd(t *testing.T) store {
 	t.Cleanup(func() { fixture.Must(t, cluster.Stop()) })
 	t.Cleanup(func() { logElections(t, cluster) })
 	hosts := cluster.Addrs()
-	enableEtcdLogins(t, hosts)
+	enableEtcdLogins(t, address{Hosts: hosts})
 	return store{
-		address: address{[]string{urlOf("etcd", hosts...)}, hosts},
+		address: address{URLs: []string{urlOf("etcd", hosts...)}, Hosts: hosts},
 		logins: func() (n int) {
 			for _, host := range hosts {
 				n += sumOf(`grpc_server_started_total\{grpc_method="Authenticate".* (\d+)`, etcdMetrics(t, host))
@@ -60,9 +65,10 @@ func logElections(t *testing.T, cluster *etcdserver.Cluster) {
 	}
 }
 
-// enableEtcdLogins gives the application the permission that the README asks for.
-func enableEtcdLogins(t *testing.T, hosts []string) {
-	admin, err := clientv3.New(clientv3.Config{Endpoints: hosts, Logger: zap.NewNop()})
+// enableEtcdLogins gives the application the permission that the README asks for. The user that a client
+// certificate names gets another prefix, so that a test can tell which of the two has logged in.
+func enableEtcdLogins(t *testing.T, a address) {
+	admin, err := clientv3.New(clientv3.Config{Endpoints: a.Hosts, TLS: a.TLS, Logger: zap.NewNop()})
 	fixture.Must(t, err)
 	defer admin.Close()
 	ctx := bounded(t)
@@ -70,12 +76,14 @@ func enableEtcdLogins(t *testing.T, hosts []string) {
 		t.Helper()
 		fixture.Must(t, err)
 	}
-	for _, name := range []string{"root", user} {
+	for _, name := range []string{"root", user, certifiedUser} {
 		must(admin.RoleAdd(ctx, name))
 		must(admin.UserAdd(ctx, name, password))
 		must(admin.UserGrantRole(ctx, name, name))
 	}
-	must(admin.RoleGrantPermission(ctx, user, etcdPrefix, clientv3.GetPrefixRangeEnd(etcdPrefix), clientv3.PermissionType(clientv3.PermReadWrite)))
+	for role, prefix := range map[string]string{user: etcdPrefix, certifiedUser: certifiedPrefix} {
+		must(admin.RoleGrantPermission(ctx, role, prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite)))
+	}
 	must(admin.AuthEnable(ctx))
 }
 
@@ -103,7 +111,7 @@ func etcdNewWithPrefix(_ context.Context, a address) (connection, error) {
 
 // withEtcdClient sets no Logger, so clientv3 logs to standard error.
 func withEtcdClient(a address, newLocker func(*clientv3.Client, *redlock.Options) (*redlock.Locker, error)) (connection, error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: a.Hosts, Username: user, Password: password})
+	client, err := clientv3.New(clientv3.Config{Endpoints: a.Hosts, Username: user, Password: password, TLS: a.TLS})
 	return connection{
 		newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return newLocker(client, o) },
 		close:     client.Close,

@@ -4,6 +4,7 @@ package constructors
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 
 	"github.com/redis/go-redis/v9"
@@ -16,17 +17,17 @@ import (
 func goredisClients(_ context.Context, a address) (connection, error) {
 	var clients []redis.UniversalClient
 	for _, host := range a.Hosts {
-		clients = append(clients, newRedisClient(host))
+		clients = append(clients, newRedisClient(host, a.TLS))
 	}
 	return goredisNew(false, clients...), nil
 }
 
 func goredisWrapper(_ context.Context, a address) (connection, error) {
-	return goredisNew(false, struct{ *redis.Client }{newRedisClient(a.Hosts[0])}), nil
+	return goredisNew(false, struct{ *redis.Client }{newRedisClient(a.Hosts[0], a.TLS)}), nil
 }
 
 func goredisClusterClient(_ context.Context, a address) (connection, error) {
-	return goredisNew(false, redis.NewClusterClient(&redis.ClusterOptions{Addrs: a.Hosts, Username: user, Password: password})), nil
+	return goredisNew(false, redis.NewClusterClient(&redis.ClusterOptions{Addrs: a.Hosts, Username: user, Password: password, TLSConfig: a.TLS})), nil
 }
 
 // goredisFailoverClient uses the client first, because go-redis logs the master and the sentinels that it finds then.
@@ -56,13 +57,13 @@ func goredisNew(bestEffort bool, clients ...redis.UniversalClient) connection {
 	}
 }
 
-func newRedisClient(host string) *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: host, Username: user, Password: password})
+func newRedisClient(host string, config *tls.Config) *redis.Client {
+	return redis.NewClient(&redis.Options{Addr: host, Username: user, Password: password, TLSConfig: config})
 }
 
 func failoverOptions(a address) *redis.FailoverOptions {
 	return &redis.FailoverOptions{
 		MasterName: redisserver.MasterName, SentinelAddrs: a.Hosts, SentinelPassword: sentinelPassword,
-		Username: user, Password: password,
+		Username: user, Password: password, TLSConfig: a.TLS,
 	}
 }

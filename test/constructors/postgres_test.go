@@ -14,7 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
-	_ "github.com/jackc/pgx/v5/stdlib"
+	"github.com/jackc/pgx/v5/stdlib"
 	_ "github.com/lib/pq"
 
 	"example.com/redlock"
@@ -87,10 +87,19 @@ func postgresOpen(ctx context.Context, a address) (connection, error) {
 
 func postgresNew(ctx context.Context, a address) (connection, error) {
 	pool, err := pgxpool.New(ctx, a.URLs[0])
+	return onPool(pool), err
+}
+
+func postgresNew2(ctx context.Context, a address) (connection, error) {
+	pool, err := pgxpool.New2(ctx, a.URLs[0], pgxpool.Options{})
+	return onPool(pool), err
+}
+
+func onPool(pool *pgxpool.Pool) connection {
 	return connection{
 		newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return postgres.New(pool, o) },
 		close:     func() error { pool.Close(); return nil },
-	}, err
+	}
 }
 
 func postgresNewListening(ctx context.Context, a address) (connection, error) {
@@ -105,9 +114,14 @@ func postgresNewListening(ctx context.Context, a address) (connection, error) {
 func postgresNewDB(driver string) func(context.Context, address) (connection, error) {
 	return func(_ context.Context, a address) (connection, error) {
 		db, err := sql.Open(driver, a.URLs[0])
-		return connection{
-			newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return postgres.NewDB(db, o) },
-			close:     db.Close,
-		}, err
+		return onDB(db), err
 	}
+}
+
+func postgresOpenDB2(_ context.Context, a address) (connection, error) {
+	return onDB(stdlib.OpenDB2(a.URLs[0], stdlib.Options2{})), nil
+}
+
+func onDB(db *sql.DB) connection {
+	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return postgres.NewDB(db, o) }, close: db.Close}
 }

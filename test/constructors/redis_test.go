@@ -16,11 +16,14 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-const sentinelPassword = "of-the-sentinels"
+const (
+	operatorPassword = "of-the-operator"
+	sentinelPassword = "of-the-sentinels"
+)
 
 // redisUsers gives the application a user, and keeps it from using the default user.
 func redisUsers() []string {
-	return []string{"--requirepass", "of-the-operator", "--user", user, "on", ">" + password, "~*", "&*", "+@all"}
+	return []string{"--requirepass", operatorPassword, "--user", user, "on", ">" + password, "~*", "&*", "+@all"}
 }
 
 func startRedis(n int) func(*testing.T) store {
@@ -47,7 +50,7 @@ func startSentinel(t *testing.T) store {
 	urls := []string{urlOf("redis+sentinel", hosts...) + "/" + redisserver.MasterName + "?sentinel_password=" + sentinelPassword}
 	initialize(t, setup.Redis, urls)
 	return store{
-		address: address{urls, hosts},
+		address: address{URLs: urls, Hosts: hosts},
 		logins:  redisLogins(t, group.Servers(), group.Sentinels()),
 		victim:  func() setup.Server { return group.Sentinels()[0] },
 	}
@@ -61,7 +64,7 @@ func startCluster(t *testing.T) store {
 	urls := []string{urlOf("redis+cluster", hosts...)}
 	initialize(t, setup.Redis, urls)
 	return store{
-		address: address{urls, hosts},
+		address: address{URLs: urls, Hosts: hosts},
 		logins:  redisLogins(t, masters, nil),
 		victim:  func() setup.Server { return masters[0] },
 	}
@@ -101,7 +104,7 @@ func redisOpen(ctx context.Context, a address) (connection, error) {
 func redisOpenNodes(_ context.Context, a address) (connection, error) {
 	hooks := &redisnode.Hooks{Credentials: func(context.Context) (string, string, error) { return user, password, nil }}
 	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
-		node, err := redisnode.Open(a.Hosts[0], &redisnode.Options{Hooks: hooks})
+		node, err := redisnode.Open(a.Hosts[0], &redisnode.Options{Hooks: hooks, TLS: a.TLS})
 		if err != nil {
 			return nil, err
 		}

@@ -4,6 +4,7 @@ package constructors
 
 import (
 	"context"
+	"crypto/tls"
 	"regexp"
 	"strconv"
 	"strings"
@@ -37,12 +38,19 @@ type address struct {
 	URLs []string
 	// Hosts has the host:port of each server, or of each sentinel.
 	Hosts []string
+	// TLS is for the constructors that do not accept Options.TLS, and may be nil.
+	TLS *tls.Config `json:"-"`
 }
 
 // initialize prepares a new store, as its operator would. Without Force, a Redis that was too slow for one Init
 // would stay in quarantine.
 func initialize(t *testing.T, kind setup.Store, urls []string) {
-	lk, err := client.Target{Store: kind, URLs: urls}.Open(t.Context(), redlock.Options{NodeTimeout: generous})
+	initializeWith(t, kind, urls, redlock.Options{})
+}
+
+func initializeWith(t *testing.T, kind setup.Store, urls []string, o redlock.Options) {
+	o.NodeTimeout = generous
+	lk, err := client.Target{Store: kind, URLs: urls}.Open(t.Context(), o)
 	fixture.Must(t, err)
 	defer lk.Close(t.Context())
 	await.Success(t, fixture.Patience, redlock.ErrNoQuorum, func() error {

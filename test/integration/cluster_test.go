@@ -1,11 +1,9 @@
 package integration
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -75,49 +73,20 @@ func TestClusterOfOtherVersions(t *testing.T) {
 func TestClusterOfOneShardOverTLS(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	t.Parallel()
-	c, config := startSecuredCluster(t, 1, "127.0.0.1")
+	c, config := startSecuredShard(t)
 	c.conforms(t, c.URL(), "redlock", redisnode.Options{TLS: config})
 }
 
-// TestClusterWithACertificateForItsName, which the URL has, while MOVED gives IP addresses.
-func TestClusterWithACertificateForItsName(t *testing.T) {
-	t.Parallel()
-	const name = "cluster.test"
-	c, config := startSecuredCluster(t, 3, name)
-	byAddress := "rediss+cluster://" + c.Servers()[0].Addr()
-	slots, err := redisnode.OpenAll(strings.Replace(byAddress, "127.0.0.1", name, 1), &redisnode.Options{
-		TLS: config,
-		Hooks: &redisnode.Hooks{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, network, strings.Replace(address, name, "127.0.0.1", 1))
-		}},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	lk, err := redlock.OpenNodes(slots, &redlock.Options{BestEffort: true, Quorum: 3, Logger: quiet})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer closeLocker(t, lk)
-	warmUp(t, lk)
-
-	for _, s := range openBlank(t, []string{byAddress}, &redlock.Options{BestEffort: true, TLS: config}).Nodes(t.Context()) {
-		if s.Err == nil {
-			t.Errorf("%s takes a certificate for a name that is not in the URL", s.Node)
-		}
-	}
-}
-
-// startSecuredCluster starts a cluster whose certificate is for host, and returns what its clients need.
-func startSecuredCluster(t *testing.T, shards int, host string) (realCluster, *tls.Config) {
+// startSecuredShard starts a cluster of one shard with TLS, and returns what its clients need.
+func startSecuredShard(t *testing.T) (realCluster, *tls.Config) {
 	ca := certs.New(t)
-	pair := ca.Issue(t, time.Now().Add(time.Hour), host)
+	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	files := &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}
-	c := startCluster(t, redisserver.ClusterOptions{Shards: shards, NodeTimeout: calmTimeout, TLS: files})
+	c := startCluster(t, redisserver.ClusterOptions{Shards: 1, NodeTimeout: calmTimeout, TLS: files})
 	// The default key exchange takes several times as long, and the suite makes hundreds.
 	return c, &tls.Config{RootCAs: ca.Pool(t), Certificates: []tls.Certificate{cert}, CurvePreferences: []tls.CurveID{tls.X25519}}
 }

@@ -2,7 +2,6 @@ package integration
 
 import (
 	"context"
-	"crypto/tls"
 	"log/slog"
 	"net"
 	"strings"
@@ -26,7 +25,6 @@ const (
 // sentinelSetUp is a master, a replica and three sentinels. Tests that share it have a namespace each.
 type sentinelSetUp struct {
 	*redisserver.Sentinel
-	tls *tls.Config // for its clients
 }
 
 func sentinelStart(t *testing.T, o redisserver.SentinelOptions) *sentinelSetUp {
@@ -90,7 +88,6 @@ func (s *sentinelSetUp) openBlank(t *testing.T, url string, o redlock.Options) *
 			t.Log("a client has logged:\n", c.lines.String())
 		}
 	})
-	o.TLS = s.tls
 	c.Locker = dialOpen(t, url, &redisnode.Hooks{Dial: c.net.dial}, o)
 	return c
 }

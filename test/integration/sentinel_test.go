@@ -3,7 +3,6 @@ package integration
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"fmt"
 	"runtime/pprof"
 	"slices"
@@ -16,7 +15,6 @@ import (
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
 )
 
@@ -249,27 +247,4 @@ func (s *sentinelSetUp) testClose(t *testing.T) {
 		t.Errorf("connections are left to %v", left)
 	}
 	await.True(t, patience, "no goroutine is left", func() bool { return !running() })
-}
-
-// The certificate has a name only, while the sentinels know all members by their IP address.
-func TestSentinelWithTLS(t *testing.T) {
-	t.Parallel()
-	ca := certs.New(t)
-	pair := ca.Issue(t, time.Now().Add(time.Hour), "localhost")
-	s := sentinelStart(t, redisserver.SentinelOptions{
-		TLS: &redisserver.TLS{Cert: pair.Cert, Key: pair.Key, CA: ca.File}, DownAfter: sentinelsStay,
-	})
-	own, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
-	fixture.Must(t, err)
-	s.tls = &tls.Config{RootCAs: ca.Pool(t), Certificates: []tls.Certificate{own}}
-	byName := s.changed("127.0.0.1", "localhost")
-	c := s.open(t, byName, redlock.Options{})
-	held := mustAcquire(t, c.Locker, "x", nil)
-	w := enqueue(t, c.Locker, "x", redlock.AcquireOptions{})
-	release(t, held)
-	release(t, w.want(t))
-
-	plain := "rediss://localhost:" + sentinelPort(s.Sentinels()[0])
-	_, err = openBlank(t, []string{plain}, &redlock.Options{TLS: s.tls}).Acquire(t.Context(), "x", nil)
-	wantWrongMode(t, err, "so write rediss+sentinel://localhost:")
 }
