@@ -64,10 +64,18 @@ func (s *store) diagnose(err error) backend.Finding {
 	case errors.Is(err, errSeparate):
 		f.Check = "hosts"
 		f.Remedy = "name only one primary and its standbys in the URL"
+	case errors.Is(err, backend.ErrNotPermitted) && sqlState(err) == invalidAuthorization:
+		f.Check = "permissions"
+		f.Remedy = "check the user and its line in pg_hba.conf; if that demands a client certificate, set sslcert and sslkey " +
+			"to one for this user, from a CA that the server trusts"
 	case errors.Is(err, backend.ErrNotPermitted):
 		f.Check = "permissions"
 		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, " +
 			"SELECT, INSERT, UPDATE, DELETE on its tables, and EXECUTE on its functions")
+	case isTLSAlert(err):
+		f.Check = "reachable"
+		f.Remedy = "the server has rejected TLS: check the client certificate, which may also come from PGSSLCERT, a service or " +
+			defaultFile("postgresql.crt")
 	default:
 		f.Check = "reachable"
 		f.Remedy = "check the URL and the TLS settings, and that the server is running"

@@ -131,10 +131,10 @@ func (s source) or(other source) source {
 // isTurnedAway reports whether a server has ended a login with an error, or has rejected the client's certificate.
 // The second shows as a TLS alert, or as a failed write if the server's reset has overtaken the client's first message.
 func isTurnedAway(err error) bool {
-	if op, is := errors.AsType[*net.OpError](err); is && (op.Op == "remote error" || op.Op == "write" && !op.Timeout()) {
+	if op, is := errors.AsType[*net.OpError](err); is && op.Op == "write" && !op.Timeout() {
 		return true
 	}
-	return errors.As(err, new(serverError))
+	return isTLSAlert(err) || errors.As(err, new(serverError))
 }
 
 // pooledSession is borrowed from a pgx pool.

@@ -2,6 +2,7 @@ package postgres
 
 import (
 	"crypto/tls"
+	"errors"
 	"net"
 	"slices"
 
@@ -40,6 +41,12 @@ func requireTLS(c *pgconn.Config, secure *tls.Config, hasCertificate bool) error
 func forbidPlaintext(c *pgconn.Config) bool {
 	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	return c.TLSConfig != nil
+}
+
+// isTLSAlert reports whether the server has ended a connection with a TLS alert.
+func isTLSAlert(err error) bool {
+	op, is := errors.AsType[*net.OpError](err)
+	return is && op.Op == "remote error"
 }
 
 // attemptsOf lists the hosts and TLS settings that c tries, in their order.

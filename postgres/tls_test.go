@@ -103,3 +103,20 @@ func TestOwnTLSSettingsKeepTheProtocolOfDirectTLS(t *testing.T) {
 		t.Errorf("the two hosts and the caller's settings have the protocols %q, want %q", got, want)
 	}
 }
+
+func TestDoctorPointsToTheClientCertificate(t *testing.T) {
+	t.Parallel()
+	ca := certs.New(t)
+	s, _ := newSetup(t).secured(ca, "hostssl all all 127.0.0.1/32 cert")
+	for name, parameters := range map[string]string{
+		"none":         "",
+		"expired":      parametersOf(ca.Issue(t, time.Now().Add(-time.Hour))),
+		"another CA":   parametersOf(certs.New(t).Issue(t, time.Now().Add(time.Hour))),
+		"another user": parametersOf(ca.Issue(t, time.Now().Add(time.Hour))),
+	} {
+		findings, _ := s.at(s.url + "?" + parameters).open().Doctor(t.Context())
+		if f := findings[0]; !strings.Contains(f.Remedy, "client certificate") {
+			t.Errorf("%s: the remedy for %q is %q", name, f.Text, f.Remedy)
+		}
+	}
+}
