@@ -1,8 +1,11 @@
 package postgres
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"slices"
 	"strings"
 
@@ -82,8 +85,29 @@ func (a failedAttempt) isRefused() bool {
 	if a.answer == nil {
 		return false
 	}
+	// These functions of PostgreSQL report a failed authentication, for example by LDAP, and a user who may not log in.
+	if answer, is := a.answer.(*pgconn.PgError); is && (answer.Routine == "auth_failed" || answer.Routine == "InitializeSessionUserId") {
+		return false
+	}
 	code := a.answer.SQLState()
 	return code == invalidAuthorization || code == bouncerError && bouncerRefusesConnection.MatchString(a.answer.Error())
+}
+
+// gotAlert reports whether the server has ended the attempt with a TLS alert, as it does for a bad client certificate.
+func (a failedAttempt) gotAlert() bool {
+	op, is := errors.AsType[*net.OpError](a.err)
+	return is && op.Op == "remote error"
+}
+
+// reachedServer reports whether the attempt has failed although the network works. pgx has no type for a client
+// certificate that it cannot read, so this rules out the network's errors.
+func (a failedAttempt) reachedServer() bool {
+	if op, is := errors.AsType[*net.OpError](a.err); is {
+		// A write fails if the reset that follows an alert has overtaken the client's first message.
+		return a.gotAlert() || op.Op == "write" && !op.Timeout()
+	}
+	return !slices.ContainsFunc([]error{io.EOF, io.ErrUnexpectedEOF, context.Canceled, context.DeadlineExceeded},
+		func(silence error) bool { return errors.Is(a.err, silence) })
 }
 
 func (a failedAttempt) reason() string {

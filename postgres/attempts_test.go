@@ -4,6 +4,7 @@ package postgres
 
 import (
 	"crypto/tls"
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +19,11 @@ func TestARefusedAttemptHidesNoOtherFailure(t *testing.T) {
 	t.Parallel()
 	ca := certs.New(t)
 	plain := newSetup(t)
+	_, port, _ := net.SplitHostPort(server.Addr())
+	failingLDAP := `ldap ldapserver=127.0.0.1 ldapprefix="cn=" ldapport=` + port // PostgreSQL hangs up on LDAP
 	s, admin := plain.secured(ca, "hostssl all owner 127.0.0.1/32 cert", "hostnossl all plain 127.0.0.1/32 trust",
-		"host all either 127.0.0.1/32 scram-sha-256", "hostssl all test 127.0.0.1/32 scram-sha-256", "hostssl all reader,limited,absent 127.0.0.1/32 trust")
+		"host all either 127.0.0.1/32 scram-sha-256", "host all unknown 127.0.0.1/32 trust", "host all stranger 127.0.0.1/32 "+failingLDAP,
+		"hostssl all test 127.0.0.1/32 scram-sha-256", "hostssl all reader,limited,absent 127.0.0.1/32 trust")
 	admin.sql(`CREATE USER owner; CREATE USER plain; CREATE USER reader; CREATE USER limited CONNECTION LIMIT 0;
 		ALTER USER reader SET default_transaction_read_only = on; ALTER USER plain SET default_transaction_read_only = on`)
 	valid, expired := parametersOf(ca.Issue(t, time.Now().Add(time.Hour))), parametersOf(ca.Issue(t, time.Now().Add(-time.Hour)))
@@ -54,9 +58,10 @@ func TestARefusedAttemptHidesNoOtherFailure(t *testing.T) {
 		}
 	}
 
-	// Repeating a wrong password may lock the account, so it stays final.
-	either := s.as("either:wrong")
-	either.at(either.url+"?"+expired).wantRefusal("expired certificate", redlock.ErrNotPermitted)
+	// A failed authentication stays final, because repeating it may lock the account. So does an unknown user.
+	for _, login := range []string{"either:wrong", "stranger:wrong", "unknown"} {
+		s.at(s.as(login).url+"?"+expired).wantRefusal("expired certificate", redlock.ErrNotPermitted)
+	}
 
 	// Neither a server without TLS nor the failure of another host excuses a refusal.
 	plain.as("absent").wantRefusal("does not exist", redlock.ErrNotPermitted)

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -21,6 +21,7 @@ import (
 var validValues = map[string]string{
 	"port": "", "connect_timeout": "0", "target_session_attrs": "any", "sslmode": "disable", "sslcertmode": "disable",
 	"channel_binding": "", "require_auth": "", "min_protocol_version": "", "max_protocol_version": "",
+	"default_query_exec_mode": "exec", "statement_cache_capacity": "0", "description_cache_capacity": "0",
 	"pool_max_conns": "1", "pool_min_conns": "0", "pool_min_idle_conns": "0", "pool_max_conn_lifetime": "0",
 	"pool_max_conn_lifetime_jitter": "0", "pool_max_conn_idle_time": "0", "pool_health_check_period": "0", "pool_ping_timeout": "0",
 }
@@ -95,12 +96,21 @@ func (d dsn) explainClientCertificate(cause error) error {
 	return backend.BadOption("the client certificate %s cannot be used with the key %s: %v", cert.file(), key.file(), cause)
 }
 
-// file describes a setting that names a file. It hides a key that was pasted in place of a path.
-func (s setting) file() string {
-	path := s.value
-	if strings.Contains(path, "-----BEGIN") {
-		path = "with PEM text in place of a path"
+// misplacedSecret matches what users put in place of a name or a path: a key in PEM or its base64, a URL, or
+// further settings with a password.
+var misplacedSecret = regexp.MustCompile(`-----BEGIN|LS0tLS1CRUdJT|://|:[^/\\]*@|(?i:password\s*=)`)
+
+// shown returns a name or a path for a message.
+func shown(value string) string {
+	if misplacedSecret.MatchString(value) {
+		return "(not shown, because it may contain a password or a key)"
 	}
+	return value
+}
+
+// file describes a setting that names a file.
+func (s setting) file() string {
+	path := shown(s.value)
 	if s.origin == "" || s.isParameter { // Prisma has another name for the parameter
 		return path
 	}

@@ -5,6 +5,7 @@ package postgres
 import (
 	"crypto/rand"
 	"crypto/x509"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"os"
@@ -37,7 +38,7 @@ func TestABadValueIsNamedWhereverItIsSet(t *testing.T) {
 	for key := range validValues {
 		t.Run(key, func(t *testing.T) {
 			wantBlame(t, goodURL+key+"=secret", "the parameter "+key+" has an invalid")
-			wantBlame(t, "host=db password=secret "+key+"=secret", "the parameter "+key+" has an invalid")
+			wantBlame(t, "host=db "+key+"=secret password=secret", "the parameter "+key+" has an invalid")
 			wantBlame(t, goodURL+"service=shop&servicefile="+writeFile(t, "[shop]\n"+key+"=secret"), key+` in the service "shop" has an invalid`)
 			if variable := pgxVariables[key]; variable != "" {
 				t.Setenv(variable, "secret")
@@ -60,6 +61,12 @@ func TestABadServiceIsNamed(t *testing.T) {
 	t.Setenv("PGSERVICEFILE", services)
 	t.Setenv("PGSERVICE", "shoq")
 	wantBlame(t, goodURL, "PGSERVICE", `"shoq"`, services)
+
+	for _, service := range []string{"postgres://app:secret@db/shop", "app:secret@db", "shop password=secret", "shop&PASSWORD = secret"} {
+		t.Setenv("PGSERVICE", service)
+		wantBlame(t, goodURL, "PGSERVICE", "not shown")
+		wantBlame(t, "host=db service=shop servicefile='"+service+"'", `"shop"`, "not shown")
+	}
 
 	// With a mistake in the syntax, any value may be a part of the password.
 	for _, text := range []string{"postgres://db?service=shop;password=secret", "postgres://db?sslrootcert=ca?password=secret"} {
@@ -94,7 +101,9 @@ func TestABadFileIsNamed(t *testing.T) {
 	wantBlame(t, withKey+"/missing", "key /missing", "no such file")
 	wantBlame(t, goodURL+"sslcert=/missing&sslkey="+pair.Key, "certificate /missing", "no such file")
 	wantBlame(t, goodURL+"sslkey="+pair.Key, pair.Key, "set sslcert")
-	wantBlame(t, "host=db sslcert="+pair.Cert+" sslkey='-----BEGIN PRIVATE KEY-----\nsecret'", "the key with PEM text in place of a path")
+	wantBlame(t, "host=db sslcert="+pair.Cert+" sslkey='-----BEGIN PRIVATE KEY-----\nsecret'", "the key (not shown")
+	wantBlame(t, "host=db sslcert="+pair.Cert+" sslkey='"+base64.StdEncoding.EncodeToString(keyText)+"'", "the key (not shown")
+	wantBlame(t, goodURL+"sslcert="+pair.Cert+"&service=shop&servicefile="+writeFile(t, "[shop]\nsslkey=app.key sslpassword=secret"), `sslkey in the service "shop"`)
 	wantBlame(t, goodURL+"sslcert="+pair.Cert+"&service=shop&servicefile="+writeFile(t, "[shop]\nsslkey="+other.Key), `sslkey in the service "shop"`, "does not match")
 	wantBlame(t, goodURL+"sslmode=verify-full&sslrootcert="+pair.Key, "CA file "+pair.Key, "no certificate")
 	wantBlame(t, goodURL+"sslrootcert=/missing", "CA file /missing", "no such file")

@@ -162,7 +162,7 @@ package postgres
 //	  url.go           from a URL to pgx's configuration, with dsn.go for the syntax and prisma.go for Prisma's
 //	  libpq.go         the parameters of libpq that pgx does not know
 //	  settings.go      where pgx finds a setting; badsetting.go names the one that pgx has rejected
-//	  tls.go           Options.TLS; verification.go keeps the password from a less verified listen URL
+//	  tls.go           Options.TLS and client certificates; verification.go keeps the password from a less verified listen URL
 //	Administration
 //	  admin.go         Inspect, List and Break
 //	  pins.go          leases that an open transaction keeps

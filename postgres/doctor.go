@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -72,7 +73,7 @@ func (s *store) diagnose(err error) backend.Finding {
 		f.Check = "permissions"
 		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, " +
 			"SELECT, INSERT, UPDATE, DELETE on its tables, and EXECUTE on its functions")
-	case isTLSAlert(err):
+	case slices.ContainsFunc(failedAttempts(err), failedAttempt.gotAlert):
 		f.Check = "reachable"
 		f.Remedy = "the server has rejected TLS: check the client certificate, which may also come from PGSSLCERT, a service or " +
 			defaultFile("postgresql.crt")
@@ -151,6 +152,9 @@ func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	}
 	f := warningFinding("notifications", fmt.Sprintf("no notifications arrive, so waiters poll: %v", classify(err)),
 		"for a faster hand-over, set the URL parameter listen to a direct URL of the same database")
+	if errors.Is(err, errListenLessVerified) {
+		f.Remedy = "for a faster hand-over, verify the URL in listen as strictly as the main one"
+	}
 	if !s.listener.separateDirect { // the user has not configured a connection for notifications
 		f.Severity = backend.SeverityHint
 	}

@@ -63,11 +63,11 @@ func (d dsn) service() (*pgservicefile.Service, error) {
 	path := cmp.Or(d.findOutsideService("servicefile").value, defaultServiceFile())
 	file, err := pgservicefile.ReadServicefile(path)
 	if err != nil { // it gives only the number of a bad line
-		return nil, backend.BadOption("%s names the service %q, but the service file %s cannot be read: %v", name.origin, name.value, path, withoutPath(err))
+		return nil, backend.BadOption("%s names the service %q, but the service file %s cannot be read: %v", name.origin, shown(name.value), shown(path), withoutPath(err))
 	}
 	service, err := file.GetService(name.value)
 	if err != nil {
-		return nil, backend.BadOption("%s names the service %q, which is not in %s", name.origin, name.value, path)
+		return nil, backend.BadOption("%s names the service %q, which is not in %s", name.origin, shown(name.value), path)
 	}
 	return service, nil
 }

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -113,7 +113,8 @@ func (d dialer) borrowFrom(lifeCtx context.Context, pool *pgxpool.Pool) source {
 }
 
 // or returns a source that falls back to other for fullRedial if a login through s is refused or lacks
-// credentials. That happens, for example, if the server or pooler is full, or the password or the certificate has expired.
+// credentials. That happens, for example, if the server or pooler is full, the password has expired,
+// or the certificate is being replaced.
 func (s source) or(other source) source {
 	var refusedAt atomic.Pointer[time.Time]
 	return func(lifeCtx context.Context) (session, error) {
@@ -128,13 +129,9 @@ func (s source) or(other source) source {
 	}
 }
 
-// isTurnedAway reports whether a server has ended a login with an error, or has rejected the client's certificate.
-// The second shows as a TLS alert, or as a failed write if the server's reset has overtaken the client's first message.
+// isTurnedAway reports whether a login has failed at a server that can be reached.
 func isTurnedAway(err error) bool {
-	if op, is := errors.AsType[*net.OpError](err); is && op.Op == "write" && !op.Timeout() {
-		return true
-	}
-	return isTLSAlert(err) || errors.As(err, new(serverError))
+	return errors.As(err, new(serverError)) || slices.ContainsFunc(failedAttempts(err), failedAttempt.reachedServer)
 }
 
 // pooledSession is borrowed from a pgx pool.

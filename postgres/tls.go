@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"crypto/tls"
-	"errors"
 	"net"
 	"slices"
 
@@ -13,40 +12,51 @@ import (
 )
 
 // requireTLS makes c use the TLS configuration secure for every host, and removes its plaintext fallbacks.
-// hasCertificate says whether c has a client certificate, which it keeps unless secure has its own.
-func requireTLS(c *pgconn.Config, secure *tls.Config, hasCertificate bool) error {
+// c keeps its client certificate unless secure has one.
+func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 	if !forbidPlaintext(c) {
 		return backend.BadOption("TLS is configured, but the URL asks for a connection without it")
 	}
-	keepsCertificate := hasCertificate && secure.Certificates == nil && secure.GetClientCertificate == nil
-	var attempts []*pgconn.FallbackConfig
 	for _, f := range attemptsOf(c) {
 		own := driver.TLSFor(net.JoinHostPort(f.Host, ""), secure)
 		if c.SSLNegotiation == "direct" { // the server then insists on the name of its protocol
 			own.NextProtos = f.TLSConfig.NextProtos
 		}
+		if !hasCertificate(own) {
+			own.Certificates = nil // pgx takes an empty list for a certificate
+		}
 		*f.TLSConfig = *own.Clone() // pgx finds the client certificate by this pointer
+	}
+	return nil
+}
+
+func hasCertificate(c *tls.Config) bool {
+	return len(c.Certificates) > 0 || c.GetClientCertificate != nil
+}
+
+// retryWithoutCertificate follows each TLS attempt of c with one that lacks the client certificate from libpq's
+// settings, because a server rejects an expired certificate even if it needs none. That must not make c fall back to
+// plain text, or stop a program that gives us its own TLS settings and has a forgotten certificate in ~/.postgresql.
+// Otherwise c fails, as psql does.
+func retryWithoutCertificate(c *pgconn.Config, secure *tls.Config) {
+	mayUsePlaintext := slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
+	if !mayUsePlaintext && (secure == nil || hasCertificate(secure)) {
+		return
+	}
+	var attempts []*pgconn.FallbackConfig
+	for _, f := range attemptsOf(c) {
 		attempts = append(attempts, f)
-		if keepsCertificate {
-			// A server rejects an expired certificate even if it needs none, and programs that give us
-			// their own TLS settings rely on a forgotten one in ~/.postgresql doing no harm.
-			attempts = append(attempts, &pgconn.FallbackConfig{Host: f.Host, Port: f.Port, TLSConfig: own})
+		if f.TLSConfig != nil { // pgx has no certificate for a new pointer
+			attempts = append(attempts, &pgconn.FallbackConfig{Host: f.Host, Port: f.Port, TLSConfig: f.TLSConfig.Clone()})
 		}
 	}
 	c.Fallbacks = attempts[1:]
-	return nil
 }
 
 // forbidPlaintext removes the plaintext fallbacks of c. It returns false if the first attempt is in plaintext.
 func forbidPlaintext(c *pgconn.Config) bool {
 	c.Fallbacks = slices.DeleteFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	return c.TLSConfig != nil
-}
-
-// isTLSAlert reports whether the server has ended a connection with a TLS alert.
-func isTLSAlert(err error) bool {
-	op, is := errors.AsType[*net.OpError](err)
-	return is && op.Op == "remote error"
 }
 
 // attemptsOf lists the hosts and TLS settings that c tries, in their order.

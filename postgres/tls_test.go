@@ -70,11 +70,12 @@ func TestRenewalsWithAClientCertificate(t *testing.T) {
 	t.Parallel()
 	ca := certs.New(t)
 	s, _ := newSetup(t).secured(ca, "hostssl all all 127.0.0.1/32 trust clientcert=verify-ca")
-	pair := ca.Issue(t, time.Now().Add(time.Hour))
-	s.url += "?sslmode=require&pool_max_conns=1&" + parametersOf(pair)
-	pool := s.pool()
+	withCertificate := func(pair certs.Pair) setup {
+		return s.at(s.url + "?sslmode=require&pool_max_conns=1&" + parametersOf(pair))
+	}
 
 	// The pool is full, so only the Locker's own connection can renew.
+	pool := withCertificate(ca.Issue(t, time.Now().Add(time.Hour))).pool()
 	lease := s.take(s.lockerOnPool(pool))
 	busy, err := pool.Acquire(t.Context())
 	s.must(err)
@@ -82,10 +83,50 @@ func TestRenewalsWithAClientCertificate(t *testing.T) {
 	busy.Release()
 	s.must(errors.Join(err, lease.Release(t.Context())))
 
-	// The certificate has expired, so only the pool's connection can renew.
-	expired := ca.Issue(t, time.Now().Add(-time.Hour))
-	s.must(errors.Join(os.Rename(expired.Cert, pair.Cert), os.Rename(expired.Key, pair.Key)))
-	s.must(s.take(s.lockerOnPool(pool)).Extend(t.Context()))
+	// A new login fails, so only the pool's connection can renew.
+	for name, spoil := range map[string]func(own, expired certs.Pair) error{
+		"expired": func(own, expired certs.Pair) error {
+			return errors.Join(os.Rename(expired.Cert, own.Cert), os.Rename(expired.Key, own.Key))
+		},
+		"half renewed": func(own, other certs.Pair) error { return os.Rename(other.Cert, own.Cert) },
+		"removed":      func(own, _ certs.Pair) error { return os.Remove(own.Key) },
+	} {
+		for _, deadHost := range []string{"", strings.ReplaceAll(scratch+"/missing", "/", "%2F") + ","} {
+			pair := ca.Issue(t, time.Now().Add(time.Hour))
+			s := withCertificate(pair)
+			s.url = strings.Replace(s.url, "@", "@"+deadHost, 1)
+			lk := s.lockerOnPool(s.pool())
+			lease := s.take(lk)
+			s.must(spoil(pair, ca.Issue(t, time.Now().Add(-time.Hour))))
+			if err := lease.Extend(t.Context()); err != nil {
+				t.Errorf("%s, with the dead host %q: %v", name, deadHost, err)
+			}
+			s.must(lk.Close(t.Context()))
+		}
+	}
+}
+
+func TestANeedlessExpiredCertificateDoesNotTurnTLSOff(t *testing.T) {
+	t.Parallel()
+	ca := certs.New(t)
+	s, _ := newSetup(t).secured(ca, "host all all 127.0.0.1/32 trust")
+	st, _ := s.at(s.url + "?" + parametersOf(ca.Issue(t, time.Now().Add(-time.Hour)))).store()
+	var encrypted bool
+	s.must(st.queryJSON(t.Context(), "SELECT to_json(ssl) FROM pg_stat_ssl WHERE pid = pg_backend_pid()", &encrypted))
+	if !encrypted {
+		t.Error("the connection is in plain text")
+	}
+}
+
+func TestOwnTLSSettingsWithoutACertificateKeepSSLCert(t *testing.T) {
+	t.Parallel()
+	ca := certs.New(t)
+	s, _ := newSetup(t).secured(ca, "hostssl all all 127.0.0.1/32 trust clientcert=verify-ca")
+	s.url += "?" + parametersOf(ca.Issue(t, time.Now().Add(time.Hour)))
+	for _, none := range [][]tls.Certificate{nil, {}} {
+		s.options.TLS = &tls.Config{RootCAs: ca.Pool(t), Certificates: none}
+		s.cycle(0)
+	}
 }
 
 // TestDirectTLSToPostgres in test/constructors shows this on a server, where PostgreSQL 18 is installed.

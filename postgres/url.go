@@ -72,16 +72,16 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 		delete(config.ConnConfig.RuntimeParams, key)
 	}
 	c := &config.ConnConfig.Config
-	shown := c.Host + c.Database
+	printed := c.Host + c.Database
 	for _, f := range c.Fallbacks {
-		shown += f.Host
+		printed += f.Host
 	}
-	if strings.Contains(shown, "@") || strings.Contains(c.User, "?") { // part of a password may be in a field that errors print
+	if strings.Contains(printed, "@") || strings.Contains(c.User, "?") { // part of a password may be in a field that errors print
 		return nil, d.malformed()
 	}
 	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, connectTimeout)
 	if secure != nil {
-		err = requireTLS(c, secure, d.overridden(translated).hasClientCertificate())
+		err = requireTLS(c, secure)
 	} else {
 		err = d.refuseDefaultRevocationList(config.ConnConfig)
 	}
@@ -90,6 +90,9 @@ func (d dsn) configure(secure *tls.Config) (*pgxpool.Config, error) {
 	}
 	if err := d.applyLibpq(config.ConnConfig); err != nil {
 		return nil, err
+	}
+	if d.overridden(translated).hasClientCertificate() {
+		retryWithoutCertificate(c, secure)
 	}
 	c.RuntimeParams["application_name"] = cmp.Or(c.RuntimeParams["application_name"], "redlock")
 	return config, nil

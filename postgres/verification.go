@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"regexp"
 	"sync"
 
 	"github.com/jackc/pgx/v5"
@@ -25,14 +26,14 @@ const (
 )
 
 var errListenLessVerified = errors.New("the URL in listen is less verified than the main one, so it does not inherit the password: " +
-	"give it the same sslmode, channel_binding and require_auth, or a login of its own")
+	"give it the same sslmode, channel_binding and require_auth, or its own user and password")
 
 // guardInheritedPassword returns the login for direct, which is the URL in listen. It sends no password that direct has
 // inherited from a better verified main URL. That costs only the notifications, so it is no reason to refuse locks.
 //
 // The check is made at each login, because an Authenticator supplies the password only then.
 func guardInheritedPassword(login loginFunc, main, direct *pgx.ConnConfig, logger *slog.Logger) loginFunc {
-	if d, err := readDSN(direct.ConnString()); err == nil && d.hasLogin() || !isLessVerified(direct, main) {
+	if hasOwnPassword(direct, main) || !isLessVerified(direct, main) {
 		return login
 	}
 	warn := sync.OnceFunc(func() { logger.Warn("redlock: waiters poll instead of listening", "error", errListenLessVerified) })
@@ -43,6 +44,19 @@ func guardInheritedPassword(login loginFunc, main, direct *pgx.ConnConfig, logge
 		}
 		return login(ctx, config)
 	}
+}
+
+// passwordInURL matches a URL that has a password before its host.
+var passwordInURL = regexp.MustCompile(`^[^/]*//[^/@:]*:[^/@]+@`)
+
+// hasOwnPassword reports whether the password of direct is meant for it. A user of its own does not show that, because
+// PGPASSWORD, .pgpass, a service or an Authenticator may give both URLs the same password.
+func hasOwnPassword(direct, main *pgx.ConnConfig) bool {
+	d, err := readDSN(direct.ConnString())
+	if err != nil || !d.hasLogin() || direct.Password == "" {
+		return false
+	}
+	return direct.Password != main.Password || d.params["password"] != "" || d.isURL && passwordInURL.MatchString(d.text)
 }
 
 // isLessVerified reports whether c could give a password to a server that main would reject.

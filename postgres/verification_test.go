@@ -52,7 +52,12 @@ func TestWhichListenURLsInheritThePassword(t *testing.T) {
 		{main: "channel_binding=require require_auth=scram-sha-256", listen: "sslmode=verify-full", inherits: true},
 		{variable: "PGSSLMODE=verify-full", inherits: true},
 		{main: "sslmode=verify-full", own: &tls.Config{}, inherits: true},
+		{main: "service=strict", listen: "user=ann password=secret", inherits: true},
+		{variable: "PGPASSWORD=other", main: "service=strict", listen: "user=bob", inherits: true},
 
+		{variable: "PGPASSWORD=secret", main: "service=strict", listen: "user=ann"},
+		{variable: "PGPASSWORD=secret", main: "service=strict", listen: "user=bob"},
+		{main: "service=strict", listen: "password=ignored"},
 		{main: "service=strict"},
 		{main: "service=strict", listen: "host=/run/postgresql,b"},
 		{main: "service=strict", listen: "sslmode=require"},
@@ -109,21 +114,23 @@ func TestALessVerifiedListenURLCostsOnlyTheNotifications(t *testing.T) {
 	s.options.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	supplied := with("test", unverified)
 	supplied.options.Authenticator = fixedPassword("secret")
-	for _, s := range []setup{with("test:secret", unverified), supplied} {
+	named := with("test", strings.Replace(unverified, "localhost", "test@localhost", 1))
+	named.options.Authenticator = supplied.options.Authenticator
+	for _, s := range []setup{with("test:secret", unverified), supplied, named} {
 		s.cycle(0)
 		st, _ := s.store()
 		for range 2 {
 			s.want(st.listener.check(t.Context(), testTimeout), errListenLessVerified)
 		}
 	}
-	if n := strings.Count(log.String(), "does not inherit the password"); n != 2 {
-		t.Errorf("two stores have logged %d warnings, want one each:\n%s", n, &log)
+	if n := strings.Count(log.String(), "does not inherit the password"); n != 3 {
+		t.Errorf("three stores have logged %d warnings, want one each:\n%s", n, &log)
 	}
 	if admin.sql("SELECT FROM pg_stat_activity WHERE application_name = 'listener'") > 0 {
 		t.Error("a listener has logged in")
 	}
 
-	ownLogin := strings.Replace(unverified, "localhost", "test:other@localhost", 1)
+	ownLogin := strings.Replace(unverified, "localhost", "test:secret@localhost", 1)
 	for _, s := range []setup{with("test", unverified), with("test:secret", ownLogin)} {
 		st, _ := s.store()
 		s.must(st.listener.check(t.Context(), testTimeout))

@@ -109,6 +109,8 @@ func TestTLSInsecureIsRefusedIfAnythingAsksForVerification(t *testing.T) {
 		{postgres + "?sslmode=require&sslrootcert=" + ca, []string{insecure}, "ask for verification"},
 		{postgres + "?sslaccept=strict", []string{insecure}, "ask for verification"},
 		{postgres + "?sslcert=" + ca, []string{insecure}, "ask for verification"},
+		{postgres + "?sslcert=" + ca + "&sslkey=/missing", []string{insecure}, "the key /missing cannot be read"},
+		{postgres + "?sslcert=" + ca, []string{insecure, "PGSSLKEY=/missing"}, "PGSSLKEY"},
 		{postgres, []string{insecure, "PGSSLMODE=verify-ca"}, "ask for verification"},
 		{keywords + " listen='" + keywords + " sslmode=verify-full'", []string{insecure}, "ask for verification"},
 	} {

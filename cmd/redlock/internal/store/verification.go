@@ -2,11 +2,15 @@ package store
 
 import (
 	"crypto/tls"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
+
+var keyParameter = regexp.MustCompile(`[?&\s]sslkey=[^&\s]`)
 
 // PostgresVerifies reports whether address names PostgreSQL, and asks for the server's certificate to
 // be verified. It lets pgx read the address, because PG variables and service files count too.
@@ -18,7 +22,7 @@ func PostgresVerifies(address string) bool {
 	if err != nil {
 		// pgx refuses an sslcert without a key, which package postgres takes for the CA, as Prisma does.
 		// Package postgres reports any other mistake.
-		return strings.Contains(address, "sslcert")
+		return strings.Contains(address, "sslcert") && !keyParameter.MatchString(address) && os.Getenv("PGSSLKEY") == ""
 	}
 	return verifies(c.TLSConfig) ||
 		slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return verifies(f.TLSConfig) }) ||
