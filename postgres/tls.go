@@ -19,8 +19,9 @@ func requireTLS(c *pgconn.Config, secure *tls.Config) error {
 	}
 	for _, f := range attemptsOf(c) {
 		own := driver.TLSFor(net.JoinHostPort(f.Host, ""), secure)
-		if c.SSLNegotiation == "direct" { // the server then insists on the name of its protocol
-			own.NextProtos = f.TLSConfig.NextProtos
+		if c.SSLNegotiation == "direct" {
+			// The server then insists on the name of its protocol, and a proxy may route by the caller's.
+			own.NextProtos = slices.Concat(own.NextProtos, f.TLSConfig.NextProtos)
 		}
 		if !hasCertificate(own) {
 			own.Certificates = nil // pgx takes an empty list for a certificate

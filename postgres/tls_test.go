@@ -130,7 +130,7 @@ func TestOwnTLSSettingsWithoutACertificateKeepSSLCert(t *testing.T) {
 }
 
 // TestDirectTLSToPostgres in test/constructors shows this on a server, where PostgreSQL 18 is installed.
-func TestOwnTLSSettingsKeepTheProtocolOfDirectTLS(t *testing.T) {
+func TestDirectTLSAddsItsProtocolToTheCallersOwn(t *testing.T) {
 	secure := &tls.Config{NextProtos: []string{"h2"}}
 	configs, err := parseURLs("host=a,b sslnegotiation=direct", secure)
 	if err != nil {
@@ -140,7 +140,7 @@ func TestOwnTLSSettingsKeepTheProtocolOfDirectTLS(t *testing.T) {
 	for _, c := range append(tlsConfigs(configs[0].ConnConfig), secure) {
 		got = append(got, c.NextProtos...)
 	}
-	if want := []string{"postgresql", "postgresql", "h2"}; !slices.Equal(got, want) {
+	if want := []string{"h2", "postgresql", "h2", "postgresql", "h2"}; !slices.Equal(got, want) {
 		t.Errorf("the two hosts and the caller's settings have the protocols %q, want %q", got, want)
 	}
 }

@@ -156,11 +156,13 @@ func TestDirectTLSToPostgres(t *testing.T) {
 	const direct = "sslnegotiation=direct"
 	login, pair := user+":"+password, s.issue(t, s.ca, time.Hour)
 	own := redlock.Options{TLS: &tls.Config{RootCAs: s.ca.Pool(t)}}
+	shared := redlock.Options{TLS: &tls.Config{RootCAs: s.ca.Pool(t), NextProtos: []string{"h2"}}}
 	s.tryAll(t, []way{
 		{name: "sslrootcert", address: s.at(login, direct, "sslmode=verify-full&sslrootcert="+s.ca.File)},
 		{name: "Options.TLS", address: s.at(login, direct), options: own},
 		{name: "Options.TLS and a variable", address: s.at(login), options: own, env: map[string]string{"PGSSLNEGOTIATION": "direct"}},
 		{name: "Options.TLS and sslcert", address: s.at(certUser, direct, parametersOf(pair)), options: own},
+		{name: "Options.TLS with another protocol", address: s.at(login, direct), options: shared},
 		{name: "unverified", address: s.at(login, direct), options: redlock.Options{TLS: &tls.Config{InsecureSkipVerify: true}}},
 	})
 }

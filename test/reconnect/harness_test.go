@@ -72,7 +72,8 @@ func (s site) slowTLSTarget(handshake time.Duration) (client.Target, redlock.Opt
 	pair := ca.Issue(s.t, time.Now().Add(time.Hour), "127.0.0.1")
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	fixture.Must(s.t, err)
-	config := &tls.Config{NextProtos: []string{"h2"}, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	protocols := []string{"h2", "postgresql"} // of etcd, and of PostgreSQL's direct TLS
+	config := &tls.Config{NextProtos: protocols, GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		stage.Sleep(s.t.Context(), handshake)
 		return &cert, nil
 	}}
