@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"net"
 	"strings"
 	"testing"
@@ -16,43 +15,13 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 )
 
 // anyHint is in every hint at the wrong scheme.
 const anyHint = "TLS on this port"
-
-// serve returns an address that calls answer for each connection, once the client has sent something.
-func serve(t *testing.T, answer func(*net.TCPConn)) string {
-	listener := must(net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
-	t.Cleanup(func() { _ = listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.AcceptTCP()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				_, _ = conn.Read(make([]byte, 1))
-				answer(conn)
-			}()
-		}
-	}()
-	return listener.Addr().String()
-}
-
-// saying sends text and then ends the stream, without a reset.
-func saying(text string) func(*net.TCPConn) {
-	return func(conn *net.TCPConn) {
-		_, _ = io.WriteString(conn, text)
-		_ = conn.CloseWrite()
-		_, _ = io.Copy(io.Discard, conn)
-	}
-}
-
-func resetting(conn *net.TCPConn) { _ = conn.SetLinger(0) }
 
 // outage returns the text of the error of one attempt to lock, which must count as an outage.
 func outage(t *testing.T, lk *redlock.Locker) string {
@@ -76,14 +45,14 @@ func TestTheWrongSchemeIsPointedOut(t *testing.T) {
 			t.Errorf("got error %q, want one with %q and without gRPC's wrapping", text, hint)
 		}
 	}
-	hangUp, reset := serve(t, saying("")), serve(t, resetting)
+	hangUp, reset := testaid.ServeText(t, ""), testaid.ServeReset(t)
 
 	for name, addr := range map[string]string{
 		"etcd":    startSingleMember(t, "--cert-file", pair.Cert, "--key-file", pair.Key).Addrs()[0],
 		"hang-up": hangUp,
 		"reset":   reset,
-		"alert":   serve(t, saying("\x15\x03\x03\x00\x02\x02\x46")),
-		"HTTP":    serve(t, saying("HTTP/1.1 400 Bad Request\r\n\r\n")),
+		"alert":   testaid.ServeText(t, "\x15\x03\x03\x00\x02\x02\x46"),
+		"HTTP":    testaid.ServeText(t, "HTTP/1.1 400 Bad Request\r\n\r\n"),
 	} {
 		t.Run("without TLS/"+name, func(t *testing.T) {
 			const hint = "if the server uses TLS on this port, "
@@ -98,7 +67,7 @@ func TestTheWrongSchemeIsPointedOut(t *testing.T) {
 		"etcd":    shared.Addrs(),
 		"hang-up": {hangUp},
 		"reset":   {reset},
-		"HTTP/2":  {serve(t, saying("\x00\x00\x00\x04\x00\x00\x00\x00\x00"))},
+		"HTTP/2":  {testaid.ServeText(t, "\x00\x00\x00\x04\x00\x00\x00\x00\x00")},
 	} {
 		t.Run("with TLS/"+name, func(t *testing.T) {
 			const hint = "if the server does not use TLS on this port, "
@@ -154,7 +123,7 @@ func TestOtherFailuresDoNotBlameTheScheme(t *testing.T) {
 		"refused with TLS":      lockerWithTLS(t, "etcds://"+down.Addr(), trust),
 		"unknown CA":            lockerWithTLS(t, "etcds://"+secure, &tls.Config{RootCAs: certs.New(t).Pool(t)}),
 		"no client certificate": lockerWithTLS(t, "etcds://"+secure, trust),
-		"half a handshake":      lockerWithTLS(t, "etcds://"+serve(t, saying("\x16\x03\x03\x00\x7a\x02")), trust),
+		"half a handshake":      lockerWithTLS(t, "etcds://"+testaid.ServeText(t, "\x16\x03\x03\x00\x7a\x02"), trust),
 	} {
 		if text := outage(t, lk); strings.Contains(text, anyHint) {
 			t.Errorf("%s: got error %q, want no hint", name, text)
@@ -162,7 +131,7 @@ func TestOtherFailuresDoNotBlameTheScheme(t *testing.T) {
 	}
 
 	// A load balancer hangs up like this when its server is gone.
-	hangUp := serve(t, saying(""))
+	hangUp := testaid.ServeText(t, "")
 	for scheme, server := range map[string]struct {
 		addr   string
 		config *tls.Config

@@ -10,44 +10,10 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
 )
-
-// serve returns an address that calls answer for each connection.
-func (s *setup) serve(answer func(*net.TCPConn)) string {
-	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	s.want(err, nil)
-	s.Cleanup(func() { _ = listener.Close() })
-	go func() {
-		for {
-			conn, err := listener.AcceptTCP()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				answer(conn)
-			}()
-		}
-	}()
-	return listener.Addr().String()
-}
-
-// saying sends text and then ends the stream, without a reset.
-func saying(text string) func(*net.TCPConn) {
-	return func(conn *net.TCPConn) {
-		_, _ = io.WriteString(conn, text)
-		_ = conn.CloseWrite()
-		_, _ = io.Copy(io.Discard, conn)
-	}
-}
-
-// resetting resets the connection once the client has sent something.
-func resetting(conn *net.TCPConn) {
-	_, _ = conn.Read(make([]byte, 1))
-	_ = conn.SetLinger(0)
-}
 
 // serveTLS returns an address that passes on what it has decrypted to upstream, and the settings that trust it.
 func (s *setup) serveTLS(upstream string) (string, *tls.Config) {
@@ -55,7 +21,7 @@ func (s *setup) serveTLS(upstream string) (string, *tls.Config) {
 	pair := ca.Issue(s, time.Now().Add(time.Hour), "127.0.0.1")
 	cert, err := tls.LoadX509KeyPair(pair.Cert, pair.Key)
 	s.want(err, nil)
-	return s.serve(func(conn *net.TCPConn) {
+	return testaid.Serve(s, func(conn net.Conn) {
 		near := tls.Server(conn, &tls.Config{Certificates: []tls.Certificate{cert}})
 		if near.Handshake() != nil {
 			return
@@ -86,9 +52,9 @@ func (s *setup) outage(c client) string {
 func TestTheWrongSchemeIsPointedOut(t *testing.T) {
 	s := parallelSetup(t)
 	secure, trust := s.serveTLS(cluster.Addrs()[0])
-	hangUp, reset := s.serve(saying("")), s.serve(resetting)
+	hangUp, reset := testaid.ServeText(t, ""), testaid.ServeReset(t)
 	for name, addr := range map[string]string{
-		"a TLS proxy": secure, "a hang-up": hangUp, "a reset": reset, "an alert": s.serve(saying("\x15\x03\x03\x00\x02\x02\x46")),
+		"a TLS proxy": secure, "a hang-up": hangUp, "a reset": reset, "an alert": testaid.ServeText(t, "\x15\x03\x03\x00\x02\x02\x46"),
 	} {
 		const hint = "if the server uses TLS on this port, write zks://"
 		if text := s.outage(s.open("zk://"+addr, redlock.Options{})); !strings.Contains(text, hint) {
@@ -96,7 +62,7 @@ func TestTheWrongSchemeIsPointedOut(t *testing.T) {
 		}
 	}
 	for name, addrs := range map[string]string{
-		"ZooKeeper": strings.Join(cluster.Addrs(), ","), "a hang-up": hangUp, "a reset": reset, "text": s.serve(saying("Zookeeper version")),
+		"ZooKeeper": strings.Join(cluster.Addrs(), ","), "a hang-up": hangUp, "a reset": reset, "text": testaid.ServeText(t, "Zookeeper version"),
 	} {
 		const hint = "if the server does not use TLS on this port, write zk://"
 		if text := s.outage(s.open("zks://"+addrs, redlock.Options{TLS: trust})); !strings.Contains(text, hint) {
@@ -117,16 +83,16 @@ func TestOtherFailuresDoNotBlameTheScheme(t *testing.T) {
 		return s.open("zks://"+addr+s.base, redlock.Options{TLS: config})
 	}
 	secure, trust := s.serveTLS(cluster.Addrs()[0])
-	hangUp := s.serve(saying(""))
+	hangUp := testaid.ServeText(t, "")
 	refused, down := s.proxied()
 	s.want(down.Refuse(true), nil)
 	for name, c := range map[string]client{
 		"refused":              refused,
 		"refused with TLS":     withTLS(down.Addr(), trust),
 		"unknown CA":           withTLS(secure, &tls.Config{RootCAs: certs.New(t).Pool(t)}),
-		"an alert":             withTLS(s.serve(saying("\x15\x03\x03\x00\x02\x02\x46")), trust),
+		"an alert":             withTLS(testaid.ServeText(t, "\x15\x03\x03\x00\x02\x02\x46"), trust),
 		"a hang-up within TLS": withTLS(s.serveTLS(hangUp)),
-		"text within TLS":      withTLS(s.serveTLS(s.serve(saying("HTTP/1.1 400 Bad Request")))),
+		"text within TLS":      withTLS(s.serveTLS(testaid.ServeText(t, "HTTP/1.1 400 Bad Request"))),
 	} {
 		wantNoHint(name, s.outage(c))
 	}

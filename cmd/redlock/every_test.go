@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 )
 
@@ -214,7 +214,7 @@ func TestASmallPeriodWithoutAUnitGetsAWarning(t *testing.T) {
 
 func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 	t.Parallel()
-	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
+	proxy := startProxy(t, testaid.Serve(t, func(net.Conn) {}))
 	for args, says := range map[string]string{
 		"run --slots 0 n true":                      "must be from 1 to 256",
 		"run --slots -1 n true":                     "must be from 1 to 256",

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // Nothing is sent, and no password is shown. An underscore is a space that the shell has left alone.
 func TestKeywordsInTheWrongPlaceAreRefused(t *testing.T) {
 	t.Parallel()
-	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
+	proxy := startProxy(t, testaid.Serve(t, func(net.Conn) {}))
 	host, port, _ := net.SplitHostPort(proxy.Addr())
 	fill := strings.NewReplacer("HOST", "host="+host+" port="+port, "ADDR", proxy.Addr(), "_", " ")
 	for line, code := range map[string]int{

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/etcdserver"
 	"example.com/redlock/testkit/redisserver"
@@ -231,7 +231,7 @@ func TestMonitorStartsWhileTheStoreIsDown(t *testing.T) {
 	for _, form := range []string{"redis://u:secret@ADDR", "postgres://u:secret@ADDR/db", "etcd://u:secret@ADDR", "zk://u:secret@ADDR"} {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
-			closed := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
+			closed := startProxy(t, testaid.Serve(t, func(net.Conn) {}))
 			must(t, closed.Refuse(true))
 			m := startMonitor(t, testStore{url: strings.Replace(form, "ADDR", closed.Addr(), 1)}.env(), "-v")
 			m.await("", "No lock can be acquired.", "To do:")

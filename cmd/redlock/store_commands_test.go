@@ -15,7 +15,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/faultproxy"
@@ -179,7 +179,7 @@ func (s testStore) endsAnExpiredWait(t *testing.T) {
 }
 
 func (s testStore) isUnavailable(t *testing.T) {
-	addr := cliproc.Serve(t, func(net.Conn) {})
+	addr := testaid.Serve(t, func(net.Conn) {})
 	gone := testStore{url: store.Scheme(s.url) + "://user:secret@" + addr}
 	var all sync.WaitGroup
 	defer all.Wait()

@@ -7,14 +7,14 @@ import (
 	"strings"
 	"testing"
 
-	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/postgres"
 )
 
 // Nothing is sent, and no password is shown.
 func TestWhatDoesNotFitAStoreIsRefused(t *testing.T) {
 	t.Parallel()
-	proxy := startProxy(t, cliproc.Serve(t, func(net.Conn) {}))
+	proxy := startProxy(t, testaid.Serve(t, func(net.Conn) {}))
 	fill := strings.NewReplacer("//H", "//u:secret@"+proxy.Addr(), ",H", ","+proxy.Addr(), "HANDLE", "rl1.eyJuIjoiZUE9PSIsImkiOiJpIn0")
 	for _, c := range []struct {
 		args string

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/testkit/certs"
 	"example.com/redlock/testkit/redisserver"
@@ -92,7 +92,7 @@ func TestAURLSkipsVerificationOfItsOwnServers(t *testing.T) {
 func TestTLSInsecureIsRefusedIfAnythingAsksForVerification(t *testing.T) {
 	t.Parallel()
 	ca := certs.New(t).File
-	addr := cliproc.Serve(t, func(net.Conn) { t.Error("a connection was made") })
+	addr := testaid.Serve(t, func(net.Conn) { t.Error("a connection was made") })
 	redis, postgres := "rediss://"+addr, "postgres://u:s3cret@"+addr+"/db"
 	keywords := "host=" + strings.Replace(addr, ":", " port=", 1)
 	const insecure = "REDLOCK_TLS_INSECURE=true"

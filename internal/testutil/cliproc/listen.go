@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"example.com/redlock/internal/testutil/testaid"
 )
 
 // portsTried keeps two tests from choosing the same ports.
@@ -35,29 +37,6 @@ func FreePorts() string {
 	}
 }
 
-// Serve starts a server that calls talk for each connection, and returns its address.
-func Serve(t *testing.T, talk func(net.Conn)) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				talk(conn)
-			}()
-		}
-	}()
-	return l.Addr().String()
-}
-
 // BehindTLS puts a TLS port in front of the server at addr, whose URL is url, and returns the URL
 // and the address of that port. It shows the given certificate, and demands one of clientCAs.
 func BehindTLS(t *testing.T, url, addr, certFile, keyFile string, clientCAs *x509.CertPool) (frontURL, frontAddr string) {
@@ -70,7 +49,7 @@ func BehindTLS(t *testing.T, url, addr, certFile, keyFile string, clientCAs *x50
 		Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: clientCAs,
 		NextProtos: []string{"h2", "postgresql"},
 	}
-	frontAddr = Serve(t, func(conn net.Conn) {
+	frontAddr = testaid.Serve(t, func(conn net.Conn) {
 		if strings.HasPrefix(url, "postgres") { // its client asks first whether there is TLS
 			_, _ = io.CopyN(io.Discard, conn, 8)
 			_, _ = io.WriteString(conn, "S")
