@@ -21,9 +21,7 @@ import (
 )
 
 const (
-	etcdPrefix = "redlock/"
-	// certifiedUser is the common name in every certificate from package certs.
-	certifiedUser   = "redlock"
+	etcdPrefix      = "redlock/"
 	certifiedPrefix = "certified/"
 )
 
@@ -76,12 +74,12 @@ func enableEtcdLogins(t *testing.T, a address) {
 		t.Helper()
 		fixture.Must(t, err)
 	}
-	for _, name := range []string{"root", user, certifiedUser} {
+	for _, name := range []string{"root", user, certUser} {
 		must(admin.RoleAdd(ctx, name))
 		must(admin.UserAdd(ctx, name, password))
 		must(admin.UserGrantRole(ctx, name, name))
 	}
-	for role, prefix := range map[string]string{user: etcdPrefix, certifiedUser: certifiedPrefix} {
+	for role, prefix := range map[string]string{user: etcdPrefix, certUser: certifiedPrefix} {
 		must(admin.RoleGrantPermission(ctx, role, prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite)))
 	}
 	must(admin.AuthEnable(ctx))

@@ -23,9 +23,6 @@ import (
 	"example.com/redlock/testkit/pgserver"
 )
 
-// certUser is the name in every certificate of package certs.
-const certUser = "redlock"
-
 // postgresDemands is pg_hba.conf. Each user has one way in.
 const postgresDemands = `
 host      all test      127.0.0.1/32 trust
@@ -68,7 +65,7 @@ func startSecurePostgres(t *testing.T) (s securePostgres) {
 	t.Cleanup(func() { fixture.Must(t, s.Stop()) })
 
 	s.ca, s.nextCA = certs.New(t), certs.New(t)
-	pair := s.issue(t, s.ca, time.Hour, "127.0.0.1", "localhost")
+	pair := issue(t, s.ca, time.Hour, "127.0.0.1", "localhost")
 	read := func(path string) string {
 		text, err := os.ReadFile(path)
 		fixture.Must(t, err)
@@ -101,17 +98,17 @@ func usePostgres18(t *testing.T) {
 		probe.Dir, probe.SysProcAttr = "/", &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
 	}
 	if err := probe.Run(); err != nil {
-		t.Skipf("this test needs PostgreSQL 18, which make deps installs with micromamba: %v", err)
+		t.Skipf("this test needs PostgreSQL 18, which make deps installs with micromamba, in a folder that the server's user can enter: %v", err)
 	}
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 }
 
-func (securePostgres) issue(t *testing.T, ca *certs.Authority, validFor time.Duration, hosts ...string) certs.Pair {
+func issue(t *testing.T, ca *certs.Authority, validFor time.Duration, hosts ...string) certs.Pair {
 	return ca.Issue(t, time.Now().Add(validFor), hosts...)
 }
 
 func (s securePostgres) at(login string, parameters ...string) address {
-	return address{URLs: []string{"postgres://" + login + "@" + s.Addr() + "/postgres?" + strings.Join(parameters, "&")}}
+	return atURL("postgres://" + login + "@" + s.Addr() + "/postgres?" + strings.Join(parameters, "&"))
 }
 
 // tryAll tries ways of postgres.Open.

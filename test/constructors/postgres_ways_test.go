@@ -3,7 +3,6 @@
 package constructors
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"maps"
@@ -24,7 +23,7 @@ import (
 func TestWaysIntoPostgres(t *testing.T) {
 	s := startSecurePostgres(t)
 	_, port, _ := net.SplitHostPort(s.Addr())
-	pair, expired := s.issue(t, s.ca, time.Hour), s.issue(t, s.ca, -time.Hour)
+	pair, expired := issue(t, s.ca, time.Hour), issue(t, s.ca, -time.Hour)
 	verified, certificate := "sslmode=verify-full&sslrootcert="+s.ca.File, parametersOf(pair)
 	own := redlock.Options{TLS: &tls.Config{RootCAs: s.ca.Pool(t)}}
 	ownPair := redlock.Options{TLS: own.TLS.Clone()}
@@ -34,7 +33,7 @@ func TestWaysIntoPostgres(t *testing.T) {
 	const withPassword = ":" + password
 	pgpass := writeFile(t, "pgpass", "127.0.0.1:"+port+":*:"+user+withPassword+"\n")
 	services := writeFile(t, "services", "[shop]\nuser="+user+"\npassword="+password+"\n"+strings.ReplaceAll(verified, "&", "\n"))
-	keywords := func(text string) address { return address{URLs: []string{"dbname=postgres port=" + port + " " + text}} }
+	keywords := func(text string) address { return atURL("dbname=postgres port=" + port + " " + text) }
 	byName := strings.Replace(s.at(user+withPassword, verified).URLs[0], "127.0.0.1", "localhost", 1)
 
 	s.tryAll(t, []way{
@@ -43,7 +42,7 @@ func TestWaysIntoPostgres(t *testing.T) {
 		{name: "disable", address: s.at("plain"+withPassword, "sslmode=disable")},
 		{name: "require with TLS 1.2", address: s.at(user+withPassword, "sslmode=require&ssl_max_protocol_version=TLSv1.2")},
 		{name: "verify-ca", address: s.at(user+withPassword, "sslmode=verify-ca&sslrootcert="+s.ca.File)},
-		{name: "verify-full with hostaddr", address: address{URLs: []string{byName + "&hostaddr=127.0.0.1"}}},
+		{name: "verify-full with hostaddr", address: atURL(byName + "&hostaddr=127.0.0.1")},
 		{name: "Prisma's CA", address: s.at(user+withPassword, "sslcert="+s.ca.File)},
 		{name: "channel binding", address: s.at(user+withPassword, "channel_binding=require&require_auth=scram-sha-256")},
 		{name: "MD5", address: s.at("legacy" + withPassword)},
@@ -55,9 +54,7 @@ func TestWaysIntoPostgres(t *testing.T) {
 		{name: "socket", address: keywords("host=" + s.sockets + " user=" + user + " password=" + password)},
 		{name: "peer", address: keywords("host=" + s.sockets + " user=neighbour")},
 		{name: "Authenticator", address: s.at(user), options: redlock.Options{Authenticator: &vault{passwords: []string{password}}}},
-		{name: "Authenticator and certificate", address: s.at("twofold", certificate), options: redlock.Options{
-			Authenticator: uncached(func(context.Context) (string, error) { return password, nil }),
-		}},
+		{name: "Authenticator and certificate", address: s.at("twofold", certificate), options: optionsWithSecret(nil)},
 		{name: "password and certificate", address: s.at("twofold"+withPassword, verified, certificate)},
 		{name: "listen", address: s.at("twofold"+withPassword, verified, certificate, listenAt(s.Addr(), verified, certificate))},
 		{name: "Options.TLS", address: s.at(user + withPassword), options: own},
@@ -72,7 +69,7 @@ func TestWaysIntoPostgres(t *testing.T) {
 		{name: "no TLS", address: s.at(user+withPassword, "sslmode=disable"), refusal: "no encryption"},
 		{name: "unwanted TLS", address: s.at("plain"+withPassword, "sslmode=require"), refusal: "SSL encryption"},
 		{name: "another CA", address: s.at(user+withPassword, "sslmode=verify-ca&sslrootcert="+s.nextCA.File), refusal: "unknown authority"},
-		{name: "another name", address: address{URLs: []string{strings.Replace(byName, "localhost", "db.test", 1) + "&hostaddr=127.0.0.1"}}, refusal: "not db.test"},
+		{name: "another name", address: atURL(strings.Replace(byName, "localhost", "db.test", 1) + "&hostaddr=127.0.0.1"), refusal: "not db.test"},
 		{name: "no channel binding", address: s.at("legacy"+withPassword, "channel_binding=require"), refusal: "channel binding"},
 		{name: "another method", address: s.at("clear"+withPassword, "require_auth=scram-sha-256"), refusal: "require_auth"},
 	})
@@ -101,9 +98,8 @@ func TestPostgresGetsTheClientCertificate(t *testing.T) {
 			return way{address: s.at(certUser, verified), env: map[string]string{"HOME": home}}
 		},
 		"several hosts": func(_ *testing.T, p certs.Pair) way {
-			_, port, _ := net.SplitHostPort(s.Addr())
 			a := s.at(certUser, verified, parametersOf(p))
-			return way{address: address{URLs: []string{strings.Replace(a.URLs[0], s.Addr(), "localhost:"+port+","+s.Addr(), 1)}}}
+			return way{address: atURL(strings.Replace(a.URLs[0], s.Addr(), onHost("localhost", s.Addr())+","+s.Addr(), 1))}
 		},
 	}
 	all := constructors{
@@ -118,7 +114,7 @@ func TestPostgresGetsTheClientCertificate(t *testing.T) {
 				continue
 			}
 			t.Run(constructor+"/"+source, func(t *testing.T) {
-				pair := s.issue(t, s.ca, time.Hour)
+				pair := issue(t, s.ca, time.Hour)
 				w := sources[source](t, pair)
 				w.connect = all[constructor]
 				if strings.HasSuffix(constructor, "Options.TLS") {
@@ -134,7 +130,7 @@ func TestPostgresGetsTheClientCertificate(t *testing.T) {
 func (s securePostgres) tryRenewing(t *testing.T, w way, pair certs.Pair) {
 	var renewedAt time.Time
 	s.try(t, w, func(t *testing.T) {
-		next := s.issue(t, s.nextCA, time.Hour)
+		next := issue(t, s.nextCA, time.Hour)
 		fixture.Must(t, os.Rename(next.Cert, pair.Cert))
 		fixture.Must(t, os.Rename(next.Key, pair.Key))
 		renewedAt = time.Now()
@@ -154,7 +150,7 @@ func TestDirectTLSToPostgres(t *testing.T) {
 	usePostgres18(t)
 	s := startSecurePostgres(t)
 	const direct = "sslnegotiation=direct"
-	login, pair := user+":"+password, s.issue(t, s.ca, time.Hour)
+	login, pair := user+":"+password, issue(t, s.ca, time.Hour)
 	own := redlock.Options{TLS: &tls.Config{RootCAs: s.ca.Pool(t)}}
 	shared := redlock.Options{TLS: &tls.Config{RootCAs: s.ca.Pool(t), NextProtos: []string{"h2"}}}
 	s.tryAll(t, []way{

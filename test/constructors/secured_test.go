@@ -20,6 +20,9 @@ import (
 // serverName is in the servers' certificates, but no nameserver knows it.
 const serverName = "store.test"
 
+// certUser is the common name in every certificate from package certs.
+const certUser = "redlock"
+
 // authority is a private CA, with a certificate for the servers and the settings of their clients.
 type authority struct {
 	*certs.Authority
