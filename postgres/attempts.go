@@ -12,8 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// failedAttempt is one attempt of a failed login. pgx makes two at each address with sslmode=prefer or allow, and a
-// server that accepts only one kind refuses the other, whatever else is wrong.
+// failedAttempt is one attempt of a failed login. With sslmode=prefer or allow, pgx tries each address both with TLS
+// and without. A server that accepts only one kind refuses the other, whatever else is wrong.
 type failedAttempt struct {
 	address string
 	err     error

@@ -36,9 +36,12 @@ func hasCertificate(c *tls.Config) bool {
 }
 
 // retryWithoutCertificate follows each TLS attempt of c with one that lacks the client certificate from libpq's
-// settings, because a server rejects an expired certificate even if it needs none. That must not make c fall back to
-// plain text, or stop a program that gives us its own TLS settings and has a forgotten certificate in ~/.postgresql.
-// Otherwise c fails, as psql does.
+// settings, because a server rejects an expired certificate even if it needs none. It does so in two cases:
+//
+//   - c allows plain text, and would otherwise fall back to it.
+//   - The caller's own TLS settings have no certificate, so a forgotten one in ~/.postgresql must not stop the program.
+//
+// In all other cases, a rejected certificate fails the login, as it does in psql.
 func retryWithoutCertificate(c *pgconn.Config, secure *tls.Config) {
 	mayUsePlaintext := slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.TLSConfig == nil })
 	if !mayUsePlaintext && (secure == nil || hasCertificate(secure)) {
