@@ -139,6 +139,7 @@ func openAsIs(t testing.TB, urls []string, o *redlock.Options) *redlock.Locker {
 	lk := openBlank(t, urls, o)
 	conf := fmt.Sprint(t.Name(), urls, o.Namespace, o.Cluster, o.PlainKeys, o.MaxTTL, o.Quorum)
 	if _, known := declared.LoadOrStore(conf, true); !known {
+		t.Cleanup(func() { declared.Delete(conf) }) // with -count, a new server may get the same port
 		declare(t, lk)
 	}
 	return lk
