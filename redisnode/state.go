@@ -25,8 +25,9 @@ type guardStore struct {
 	bestEffort bool
 	// check goes with the first read.
 	check *commandCheck
-	// writeRefusal is protocol.HelloReply.WriteRefusal, by the last read.
-	writeRefusal string
+	// probedRole and writeRefusal are what the probes of check have found. A read after a lost swap has no probes, and
+	// keeps both. writeRefusal is protocol.HelloReply.WriteRefusal.
+	probedRole, writeRefusal string
 }
 
 // readTries bounds the reads of a server whose replication ID changes during every read.
@@ -193,12 +194,13 @@ func (s *guardStore) decode(q codec.Query[codec.State], reply any, p guard.Proce
 	s.node.mayMerge.Store(state.MayMerge)
 	if len(s.check.inScript) > 0 {
 		s.node.scripted.Store(!s.check.framesWork(state))
+		s.probedRole = roleOf(state.ProbeErrors)
+		if s.bestEffort || s.check.checksWrites || s.node.oneInfoSection.Load() { // see needsPlainWrite
+			s.writeRefusal = s.check.writeRefusal(state.ProbeErrors)
+		}
 	}
 	if s.bestEffort {
-		p.Role = roleOf(state.ProbeErrors)
-	}
-	if s.bestEffort || s.check.checksWrites || s.node.oneInfoSection.Load() { // see needsPlainWrite
-		s.writeRefusal = s.check.writeRefusal(state.ProbeErrors)
+		p.Role = s.probedRole
 	}
 	state.Node.Process = p
 	return state.Node, s.check.result(s.ctx, state.ProbeErrors)
