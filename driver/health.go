@@ -127,10 +127,26 @@ func (h *health) currentFailure() error {
 func (h *health) lastProgress(start time.Time) time.Time {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.failedAt.After(start) && h.failedAt.After(h.servedAt) {
+	if h.isFailingLocked(start) {
 		return h.servedAt
 	}
 	return h.answeredAt
+}
+
+// stalledSince returns for how much of the time since start the limiter's requests have not been served. It returns 0
+// unless they are failing, because the store may only be slow.
+func (h *health) stalledSince(start time.Time) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.isFailingLocked(start) {
+		return 0
+	}
+	return min(time.Since(start), time.Since(h.servedAt))
+}
+
+// isFailingLocked reports whether a request of the limiter has failed since start, and none was served after it.
+func (h *health) isFailingLocked(start time.Time) bool {
+	return h.failedAt.After(start) && h.failedAt.After(h.servedAt)
 }
 
 // recordProgress notes for lastProgress that a request of the limiter has ended with err. Unlike record it

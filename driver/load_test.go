@@ -224,6 +224,41 @@ func TestACrowdHearsOfASilentStoreInTime(t *testing.T) {
 	})
 }
 
+// A caller gets its slot when the request ahead of it times out, whenever it has joined the queue.
+func TestAQueuedCallerHearsOfASilentStoreAsSoonAsTheFirst(t *testing.T) {
+	for _, behind := range []time.Duration{time.Millisecond, time.Second, 2 * time.Second} {
+		run(t, func(f *fixture) {
+			f.boundTries(1)
+			f.next(always, "Try", hangs)
+			f.request.MaxAttempts = 1
+			first := make(chan time.Duration)
+			go func() {
+				_, _ = f.b.Acquire(f.Context(), f.request)
+				first <- time.Since(f.begun)
+			}()
+			time.Sleep(behind)
+			f.refused(f.Context(), backend.ErrNoQuorum)
+			f.took(behind, behind+<-first)
+		})
+	}
+}
+
+// Each try that is sent must also be undone.
+func TestCallersThatKeepArrivingSendFewTriesToASilentStore(t *testing.T) {
+	run(t, func(f *fixture) {
+		const timeout, lasts = ttl / 4, time.Minute
+		f.boundTries(1)
+		f.next(always, "Try", hangs)
+		f.request.MaxAttempts = 1
+		var all sync.WaitGroup
+		for ; time.Since(f.begun) < lasts; time.Sleep(70 * time.Millisecond) {
+			all.Go(func() { _, _ = f.b.Acquire(f.Context(), f.request) })
+		}
+		all.Wait()
+		f.between("tries", f.sent("Try"), int(lasts/timeout), 2*int(lasts/timeout)+1)
+	})
+}
+
 func TestTheConnectWaitBoundsACrowd(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.next(always, "Try", hangs)

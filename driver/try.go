@@ -1,6 +1,7 @@
 package driver
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -34,7 +35,7 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 
 	a.tries++
 	a.tryStart = start
-	pending := &pendingTry{turn: a.turn}
+	pending := &pendingTry{start: start, turn: a.turn}
 	a.sending.Add(1)
 	err, ended := wait.OnTime(ctx, func() error {
 		defer a.sending.Done()
@@ -67,7 +68,8 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 // pendingTry is the state of one try. The try may outlast its caller, so it writes here and not to
 // a.turn or a.err. Until it has ended, the caller may only call mostlyQueued.
 type pendingTry struct {
-	turn Turn
+	start time.Time
+	turn  Turn
 	// cancelled is set if the grace period ended before the request did.
 	cancelled bool
 	// timeout is nil while the try waits in the limiter.
@@ -82,9 +84,16 @@ func (p *pendingTry) mostlyQueued() bool {
 
 // sendWithTimeout is the part of try that runs once the limiter has let it through.
 func (a *attempt) sendWithTimeout(waitCtx context.Context, timeout time.Duration, pending *pendingTry) error {
+	// A try that takes the slot of one that has timed out must not wait for the silent store all over again. With
+	// little time left it is not sent, or every queued try would be sent for a moment, and would have to be undone.
+	h := a.backend.health
+	stalled := h.stalledSince(pending.start)
+	if stalled > timeout/2 {
+		return unsentError{cmp.Or(h.currentFailure(), context.DeadlineExceeded)}
+	}
 	ctx, cancel := withGracePeriod(waitCtx)
 	defer cancel()
-	t := a.backend.health.withTimeout(ctx, timeout)
+	t := h.withTimeout(ctx, timeout-stalled)
 	defer t.stop()
 	pending.timeout.Store(t)
 	err := t.blame(a.sendTry(t, &pending.turn))
