@@ -794,9 +794,9 @@ func TestASetAsksForEachName(t *testing.T) {
 		b := &spy{plainErrors: true}
 		lk := openSpy(t, s, b)
 		o := &redlock.AcquireOptions{Mode: redlock.Shared, Owner: "host a", TTL: 3 * time.Second, MaxAttempts: 7}
-		set := acquireAll(t, lk, o, "b", "a")
+		set := acquireAll(t, lk, o, "c", "b", "a")
 		slices.SortFunc(b.asked, func(x, y backend.Request) int { return strings.Compare(x.Name, y.Name) })
-		for i, want := range []backend.Request{{Name: "a", MaxAttempts: 7}, {Name: "b", MaxAttempts: 1, NoWait: true}} {
+		for i, want := range []backend.Request{{Name: "a", MaxAttempts: 7}, {Name: "b", MaxAttempts: 1, NoWait: true}, {Name: "c", MaxAttempts: 1, NoWait: true}} {
 			r := b.asked[i]
 			if r.Name != want.Name || r.Mode != backend.Shared || r.Owner != o.Owner || r.TTL != o.TTL ||
 				r.MaxAttempts != want.MaxAttempts || r.NoWait != want.NoWait {
@@ -805,10 +805,7 @@ func TestASetAsksForEachName(t *testing.T) {
 		}
 		for range 50 { // each is renewed at times of its own
 			time.Sleep(700 * time.Millisecond)
-			first, second := b.leases[0].Deadline(), b.leases[1].Deadline()
-			if second.Before(first) {
-				first = second
-			}
+			first := slices.MinFunc(b.leases, func(x, y backend.Lease) int { return x.Deadline().Compare(y.Deadline()) }).Deadline()
 			if got := set.Deadline(); !got.Equal(first) {
 				t.Errorf("deadline %v, want the earliest, %v", got, first)
 			}

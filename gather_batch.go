@@ -58,10 +58,12 @@ type try struct {
 // noteSetHindered makes the sets of lk cautious.
 func (lk *Locker) noteSetHindered() { lk.setHinderedAt.Store(new(time.Now())) }
 
-// expectsFreeLocks reports whether to try the other locks without waiting for the first. With NoWait or a short Wait
-// the first lock always goes alone, so that one of two equal calls succeeds.
+// expectsFreeLocks reports whether to try the other locks without waiting for the first. A call that may soon give
+// up always acquires its first lock alone, so that one of two equal calls succeeds.
 func (g *gathering) expectsFreeLocks() bool {
-	if r := g.requests[0]; len(g.requests) == 1 || r.NoWait || 0 < r.Wait && r.Wait < shortWait {
+	r := g.requests[0]
+	givesUpSoon := r.NoWait || r.MaxAttempts > 0 || 0 < r.Wait && r.Wait < shortWait
+	if len(g.requests) == 1 || givesUpSoon {
 		return false
 	}
 	hinderedAt := g.set.locker.setHinderedAt.Load()

@@ -69,11 +69,11 @@ func TestTheLargestSetInOneRoundTripOnRedis(t *testing.T) {
 
 // The rival is an equal set that has won a and is about to ask for b. If the set took b, both could fail.
 func TestASetThatHardlyWaitsLeavesTheRestToTheWinnerOfItsFirstLock(t *testing.T) {
-	for _, wait := range []time.Duration{redlock.NoWait, 2 * nearby} {
+	for _, o := range []redlock.AcquireOptions{{Wait: redlock.NoWait}, {Wait: 2 * nearby}, {MaxAttempts: 1}, {MaxAttempts: 2}} {
 		withSets(t, nearby, func(f *setFixture) {
 			f.is(<-f.start(nil, "connect"), nil)
 			f.block("a", time.Second)
-			result := f.start(&redlock.AcquireOptions{Wait: wait}, "a", "b")
+			result := f.start(&o, "a", "b")
 			time.Sleep(nearby / 4)
 			_, err := f.rival.TryAcquire(f.Context(), "b", &redlock.AcquireOptions{MaxAttempts: 1})
 			f.is(err, nil)
