@@ -13,6 +13,7 @@ func init() {
 	private.Set(private.Methods[Locker, Lease, AcquireOptions, AcquireFunc]{
 		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
 		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
+		OwnerLabel: (*Locker).ownerLabel,
 	})
 }
 
@@ -94,6 +95,9 @@ func (lk *Locker) liveLeases() (live []*Lease) {
 	}
 	return live
 }
+
+// ownerLabel returns the label of the leases whose AcquireOptions have no Owner.
+func (lk *Locker) ownerLabel() string { return lk.owner }
 
 // delayRelease makes Release wait until done is closed. It keeps the function that BeforeRelease has registered.
 func (l *Lease) delayRelease(done <-chan struct{}) {

@@ -8,6 +8,7 @@
 package elect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,8 +21,11 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/shared/oneline"
+	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/wait"
 )
+
+var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
 
 // ErrSteppedDown is the context.Cause of a term that was ended by StepDown.
 var ErrSteppedDown = errors.New("stepped down")
@@ -33,6 +37,9 @@ type Options struct {
 	TTL time.Duration
 	// Owner identifies this candidate to the others, for example by its address. It may have up to 128
 	// bytes of printable UTF-8. The default is the Locker's owner, normally user@host:pid.
+	//
+	// Give each candidate of an election its own label, even within one process. Candidates with equal
+	// labels still lead one at a time, but Candidate.Leader returns "" on those that wait while one leads.
 	Owner string
 	// OnLeader is called when the result of Candidate.Leader changes, including to "". The end of this
 	// candidate's own term is reported only after the work function has returned.
@@ -178,7 +185,8 @@ func (c *Candidate) follow(w redlock.Wait) {
 	if errors.Is(w.Err, redlock.ErrHeld) {
 		c.markLeaderSeen()
 	}
-	if w.Kept {
+	// A waiting candidate does not lead. A lease with its label is usually left from an earlier term or process.
+	if w.Kept || w.Owner == cmp.Or(c.options.Owner, hidden.OwnerLabel(c.locker)) {
 		c.setLeader("")
 	} else {
 		c.setLeader(w.Owner)
@@ -268,6 +276,9 @@ func (c *Candidate) IsLeader() bool {
 // outside Run, during an outage and between two leaders. A waiting candidate learns of a new leader
 // within two seconds, or three on a crowded PostgreSQL server. With 64 or more candidates on etcd or
 // ZooKeeper, that takes up to a third of the TTL.
+//
+// Leader returns this candidate's own label only while this candidate leads. If another holder has the
+// same label, such as the lease that this process left behind before a restart, Leader returns "".
 func (c *Candidate) Leader() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -193,6 +193,60 @@ func TestOnLeaderIsCalledOncePerChange(t *testing.T) {
 	})
 }
 
+// The lease that a crashed process has left behind has the label of its successor.
+func TestACandidateNamesItselfOnlyWhileItLeads(t *testing.T) {
+	for source, c := range map[string]struct {
+		locker    redlock.Options
+		candidate elect.Options
+	}{
+		"candidate": {redlock.Options{Owner: "unused"}, elect.Options{Owner: "a"}},
+		"Locker":    {locker: redlock.Options{Owner: "a"}},
+		"default":   {},
+	} {
+		t.Run(source, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				crashed, service := locktest.New(t, 3, &c.locker)
+				left, err := crashed.Acquire(t.Context(), "x", &redlock.AcquireOptions{Owner: c.candidate.Owner, NoRenew: true})
+				if err != nil {
+					t.Fatal(err)
+				}
+				var candidate *elect.Candidate
+				var leaders []string
+				c.candidate.OnLeader = func(owner string) {
+					leaders = append(leaders, owner)
+					if owner != "" && !candidate.IsLeader() {
+						t.Errorf("OnLeader got %q from a candidate that does not lead", owner)
+					}
+				}
+				candidate = elect.New(service.Open(t, &c.locker), "x", &c.candidate)
+				time.AfterFunc(3*time.Second, func() {
+					if got := candidate.Leader(); got != "" {
+						t.Errorf("Leader = %q while the candidate waits, want none", got)
+					}
+				})
+				err = candidate.Run(t.Context(), func(context.Context, *redlock.Lease) error { return nil })
+				if want := []string{left.Owner(), ""}; err != nil || !slices.Equal(leaders, want) {
+					t.Errorf("Run = %v with leaders %q, want nil with %q", err, leaders, want)
+				}
+			})
+		})
+	}
+}
+
+func TestCandidatesOfOneLockerNameEachOtherOnlyByDifferentLabels(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 3, &redlock.Options{Owner: "a"})
+		for _, c := range []struct{ owner, want string }{{"", "a"}, {"", ""}, {"b", "a"}} {
+			candidate := elect.New(lk, "x", &elect.Options{Owner: c.owner})
+			go candidate.Run(t.Context(), untilTermEnds)
+			time.Sleep(time.Second)
+			if got := candidate.Leader(); got != c.want {
+				t.Errorf("Owner %q, IsLeader %v: Leader = %q, want %q", c.owner, candidate.IsLeader(), got, c.want)
+			}
+		}
+	})
+}
+
 func TestALeaderStaysForLongerThanADay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 1, &redlock.Options{MaxTTL: time.Hour, TTL: time.Hour})

@@ -1,5 +1,5 @@
-// Package private gives packages semaphore and locktest those methods of package redlock that are not part of
-// the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
+// Package private gives packages elect, semaphore and locktest those methods of package redlock that are not
+// part of the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
 package private
 
 import (
@@ -15,6 +15,7 @@ type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
 	Peek         func(*Locker, context.Context, backend.PeekRequest) (backend.PeekResult, error)
 	UntilClose   func(*Locker, context.Context) (context.Context, func())
 	LiveLeases   func(*Locker) []*Lease
+	OwnerLabel   func(*Locker) string
 	AfterEnd     func(*Lease, func())
 	DelayRelease func(*Lease, <-chan struct{})
 }

@@ -24,7 +24,7 @@ var mayImport = map[string][]string{
 	"locktest":            {".", "backend", "quorum", "memnode", "fence", "internal/shared/lists", "internal/shared/option", "internal/shared/private"},
 
 	// Recipes stand on the public API, so they are the same on every store.
-	"elect":        {".", "backend", "fence", "internal/shared/oneline", "internal/shared/wait"},
+	"elect":        {".", "backend", "fence", "internal/shared/oneline", "internal/shared/private", "internal/shared/wait"},
 	"every":        {".", "backend", "internal/shared/oneline", "internal/shared/wait"},
 	"examples/...": public,
 
