@@ -86,12 +86,22 @@ func (t *term) isActive() bool {
 	return t.ctx.Err() == nil && t.lease.Context().Err() == nil && time.Now().Before(t.lease.Deadline())
 }
 
-// isContextError reports whether err matches the error or the cause of the term's cancelled context.
+// isContextError reports whether err is the error or the cause of the term's cancelled context. It may be wrapped,
+// but not joined with any other error.
 func (t *term) isContextError(err error) bool {
-	if t.ctx.Err() == nil {
+	cause := context.Cause(t.ctx)
+	if cause == nil || !errors.Is(err, t.ctx.Err()) && !errors.Is(err, cause) {
 		return false
 	}
-	return errors.Is(err, t.ctx.Err()) || errors.Is(err, context.Cause(t.ctx))
+	for ; err != nil && !errors.Is(cause, err); err = errors.Unwrap(err) { // the cause may itself be a joined error
+		switch joined := err.(type) {
+		case *redlock.QuorumError:
+			return true // one cancelled call, whose other reasons only say what it was waiting for
+		case interface{ Unwrap() []error }:
+			return !slices.ContainsFunc(joined.Unwrap(), func(part error) bool { return !t.isContextError(part) })
+		}
+	}
+	return true
 }
 
 // New returns a candidate for the named lock without contacting the store. Run validates name and o.
@@ -118,6 +128,10 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 //     ErrMismatch or ErrForeignKey. It also returns ErrNotPermitted and ErrUnfit, but only if it has
 //     not yet led or seen a leader. It always retries if a node is a replica or evicts keys.
 //
+// After its term has ended, work may return its context's error or cause, also wrapped, and that is not
+// reported. If work joins another error to it, for example with errors.Join, the whole error is passed to
+// Options.OnError, or returned if ctx has ended.
+//
 // Run returns ErrBadOption if work is nil or the candidate is already running.
 func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *redlock.Lease) error) error {
 	if work == nil {
@@ -131,6 +145,8 @@ func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *r
 	for ctx.Err() == nil {
 		again, err := c.campaign(ctx, work)
 		switch {
+		case ctx.Err() != nil && errors.Is(err, ctx.Err()):
+			return err
 		case ctx.Err() != nil && err != nil:
 			return oneline.Join(ctx.Err(), err)
 		case !again:

@@ -300,6 +300,52 @@ func TestAnErrorAtShutdownIsNotLost(t *testing.T) {
 	})
 }
 
+// The first term ends with StepDown, and the second with a shutdown whose cause is itself a joined error.
+func TestOnlyTheErrorsOfTheContextAreSilent(t *testing.T) {
+	errSave := errors.New("not saved")
+	for name, c := range map[string]struct {
+		result func(err, cause error) error
+		silent bool
+	}{
+		"joined":             {result: func(err, _ error) error { return errors.Join(err, errSave) }},
+		"joined to cause":    {result: func(_, cause error) error { return errors.Join(errSave, cause) }},
+		"wrapped together":   {result: func(err, _ error) error { return fmt.Errorf("%w after %w", errSave, err) }},
+		"joined and wrapped": {result: func(err, _ error) error { return fmt.Errorf("work: %w", errors.Join(err, errSave)) }},
+		"joined twice":       {result: func(err, cause error) error { return errors.Join(cause, errors.Join(err, errSave)) }},
+
+		"wrapped":       {func(err, _ error) error { return fmt.Errorf("work: %w", err) }, true},
+		"wrapped cause": {func(_, cause error) error { return fmt.Errorf("work: %w", cause) }, true},
+		"joined to nil": {func(err, _ error) error { return errors.Join(err, nil) }, true},
+		"both":          {func(err, cause error) error { return errors.Join(fmt.Errorf("work: %w", err), cause) }, true},
+		"cancelled wait": {func(err, _ error) error {
+			return &redlock.QuorumError{Op: "acquire", Name: "y", Reasons: []error{err, redlock.ErrHeld}}
+		}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				lk, _ := locktest.New(t, 1, nil)
+				var reported error
+				candidate := elect.New(lk, "x", &elect.Options{OnError: func(err error) { reported = err }})
+				ctx, stop := context.WithCancelCause(t.Context())
+				time.AfterFunc(time.Second, candidate.StepDown)
+				time.AfterFunc(3*time.Second, func() { stop(errors.Join(io.EOF, io.ErrClosedPipe)) })
+				err := candidate.Run(ctx, func(ctx context.Context, _ *redlock.Lease) error {
+					<-ctx.Done()
+					return c.result(ctx.Err(), context.Cause(ctx))
+				})
+				switch {
+				case c.silent && (reported != nil || err != context.Canceled):
+					t.Errorf("OnError got %q and Run = %q, want nothing and context.Canceled", reported, err)
+				case !c.silent && (!errors.Is(reported, errSave) || !errors.Is(err, errSave) || !errors.Is(err, context.Canceled)):
+					t.Errorf("OnError got %q and Run = %q, want the work's error in both, and context.Canceled from Run", reported, err)
+				case strings.Count(err.Error(), "canceled") != 1:
+					t.Errorf("Run = %q, want the cancellation once", err)
+				}
+			})
+		})
+	}
+}
+
 func TestCloseEndsLeaderAndFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := newElection(t)
