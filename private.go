@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"errors"
+	"log/slog"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/overload"
@@ -13,7 +14,7 @@ func init() {
 	private.Set(private.Methods[Locker, Lease, AcquireOptions, AcquireFunc]{
 		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
 		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
-		OwnerLabel: (*Locker).ownerLabel,
+		OwnerLabel: (*Locker).ownerLabel, Log: (*Locker).log,
 	})
 }
 
@@ -98,6 +99,9 @@ func (lk *Locker) liveLeases() (live []*Lease) {
 
 // ownerLabel returns the label of the leases whose AcquireOptions have no Owner.
 func (lk *Locker) ownerLabel() string { return lk.owner }
+
+// log returns the logger that writes to Options.Logger.
+func (lk *Locker) log() *slog.Logger { return lk.logger }
 
 // delayRelease makes Release wait until done is closed. It keeps the function that BeforeRelease has registered.
 func (l *Lease) delayRelease(done <-chan struct{}) {

@@ -64,6 +64,8 @@ type Candidate struct {
 	// refusalLogged is set if ErrNotPermitted was logged since a leader was last seen. Only Run's goroutine
 	// uses it.
 	refusalLogged bool
+	// releaseLogged is set once a work function that released its lease was logged. Only Run's goroutine uses it.
+	releaseLogged bool
 
 	mu      sync.Mutex // guards what follows
 	running bool
@@ -84,6 +86,11 @@ type term struct {
 // contexts may not have been cancelled yet when a paused process resumes.
 func (t *term) isActive() bool {
 	return t.ctx.Err() == nil && t.lease.Context().Err() == nil && time.Now().Before(t.lease.Deadline())
+}
+
+// endedByRelease reports whether the work function has released the lease without a call of StepDown.
+func (t *term) endedByRelease() bool {
+	return errors.Is(context.Cause(t.lease.Context()), redlock.ErrReleased) && !errors.Is(context.Cause(t.ctx), ErrSteppedDown)
 }
 
 // isContextError reports whether err is the error or the cause of the term's cancelled context. It may be wrapped,
@@ -118,6 +125,10 @@ func New(lk *redlock.Locker, name string, o *Options) *Candidate {
 // gives the reason. The function must then return. Only afterwards does Run release the lock and
 // rejoin the queue. A lease that was lost cannot be renewed meanwhile, so a slow return may then
 // overlap with the next leader.
+//
+// Do not release the lease in work, for example with a deferred Release. That ends the term as StepDown
+// does, so Run calls work again as soon as it can, even if work has returned nil. The first time this
+// happens, Run logs a warning to the Locker's Logger.
 //
 // Run leaves the election and returns in three cases:
 //   - When ctx ends, Run returns ctx.Err(), joined with any other error from work, or with the
@@ -177,18 +188,31 @@ func (c *Candidate) campaign(ctx context.Context, work func(context.Context, *re
 	}
 	c.markLeaderSeen()
 	finished := false
-	err = lease.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error {
-		t := c.beginTerm(ctx, lease)
+	err = lease.Do(ctx, func(held context.Context, _ *redlock.Lease) error {
+		t := c.beginTerm(held, lease)
 		defer c.endTerm(t)
 		c.setLeader(lease.Owner())
 		err := work(t.ctx, lease)
 		finished = t.isActive() && !isLoss(err)
+		if t.endedByRelease() && !isLoss(err) && ctx.Err() == nil {
+			c.warnOfRelease()
+		}
 		if t.isContextError(err) {
 			return nil
 		}
 		return err
 	})
 	return !finished, err
+}
+
+// warnOfRelease logs once that work has released its lease, because a job that was meant to finish would
+// otherwise be repeated without a trace.
+func (c *Candidate) warnOfRelease() {
+	if !c.releaseLogged {
+		c.releaseLogged = true
+		hidden.Log(c.locker).Warn("redlock: the leader's work released its own lease, so it will run again; "+
+			"return without Release to finish, or call StepDown to resign", "name", c.name)
+	}
 }
 
 // isLoss reports whether an error from the work function means that another candidate may be the leader by now.

@@ -4,6 +4,7 @@ package private
 
 import (
 	"context"
+	"log/slog"
 
 	"example.com/redlock/backend"
 )
@@ -16,6 +17,7 @@ type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
 	UntilClose   func(*Locker, context.Context) (context.Context, func())
 	LiveLeases   func(*Locker) []*Lease
 	OwnerLabel   func(*Locker) string
+	Log          func(*Locker) *slog.Logger
 	AfterEnd     func(*Lease, func())
 	DelayRelease func(*Lease, <-chan struct{})
 }
