@@ -28,6 +28,12 @@ func TestWorkStops(t *testing.T) {
 	})
 }
 
+// An example gets no testing.T, so it cannot run its test itself.
+func TestTheTestsOfTheExamplesPass(t *testing.T) {
+	t.Run("loss in an outage", testLossInAnOutage)
+	t.Run("restart", testRestart)
+}
+
 // The function stands for one of your tests.
 func Example() {
 	_ = func(t *testing.T) {

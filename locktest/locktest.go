@@ -18,6 +18,15 @@
 //	}
 //	err := bill(t.Context(), lk, charge) // err matches redlock.ErrLost
 //
+// Lose also ends a minimum hold, which an outage does not. The example LossInAnOutage shows how to test a
+// loss that leaves the hold in place.
+//
+// # Restarting a node
+//
+// [memnode.Node.Down] is a network fault, so the node votes as soon as it is back. A Redis server that
+// was stopped is quarantined instead, by default for 45 s. To test that, call [memnode.Node.Restart], as
+// in the example Restart.
+//
 // # Mocks
 //
 // The Locker from New usually makes a mock unnecessary. If you do mock an interface of your own, a

@@ -23,9 +23,13 @@ var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, 
 // name#0 to name#255), or of one slot. Any goroutine may call Lose.
 //
 // When Lose returns, the holders' contexts have been cancelled with a cause that matches
-// [redlock.ErrLost], and the lock is free or has passed to a waiter. The loss is real, because Lose
-// calls [redlock.Locker.Break]. Do, Extend and Release therefore return ErrLost, and the Observer
-// receives [redlock.EventLost], possibly just after Lose has returned.
+// [redlock.ErrLost], and the lock is free or has passed to a waiter. Lose calls
+// [redlock.Locker.Break], so Do, Extend and Release return ErrLost, and the Observer receives
+// [redlock.EventLost], possibly just after Lose has returned.
+//
+// Like Break, Lose also ends a minimum hold, although the hold survives a lease that expires in an outage.
+// After Lose, another host therefore repeats a job of package every that it would skip in production. To
+// test that, make the nodes unreachable until the lease has expired, as the package's example LossInAnOutage does.
 //
 // Lose does not wait for the lock to be acquired. It calls t.Error if no Locker holds the lock, or if
 // too few nodes are available to break it. While a node is down or frozen, Lose takes about a second,

@@ -36,9 +36,12 @@ func (n *Node) DelayReplies(d time.Duration) {
 	n.replyDelay = d
 }
 
-// Down stops the node, or starts it again with its data if down is false. Stopping the node
-// discards the calls that it has not executed, and fails all unanswered calls with [ErrReset].
+// Down makes the node unreachable, as a network fault does, or reachable again if down is false. Going
+// down discards the calls that the node has not executed, and fails all unanswered calls with [ErrReset].
 // While it is down, new calls fail with [ErrDown].
+//
+// Down is not a restart: the node votes as soon as it is reachable, whereas a Redis server that was stopped
+// normally comes back in quarantine, even with its data. To test that, also call [Node.Restart].
 func (n *Node) Down(down bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -77,7 +80,8 @@ func (n *Node) CutListeners() {
 }
 
 // Restart simulates a server restart. The node gets a new run_id, is no longer frozen, and retains
-// its data only if keep is true. Unanswered calls fail with [ErrReset].
+// its data only if keep is true. Unanswered calls fail with [ErrReset]. As with Redis, clients in the
+// checked mode then quarantine the node, unless it is marked as durable and has kept its data.
 func (n *Node) Restart(keep bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -24,7 +24,7 @@ import (
 
 // These errors are returned for calls that the node does not answer.
 var (
-	// ErrDown means that the node is down, like a server that refuses connections.
+	// ErrDown means that the node is unreachable, like a server whose port refuses connections.
 	ErrDown = errors.New("memnode: down")
 	// ErrReset means that the node went down or restarted before it answered.
 	ErrReset = errors.New("memnode: connection reset")
