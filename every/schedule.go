@@ -12,7 +12,8 @@ import (
 //
 // The implementation decides the syntax and how to handle daylight saving time, so both can differ
 // from the command's --schedule. In particular, robfig/cron has no tick in an hour that daylight
-// saving time skips, so use it only if your scheduler also skips those runs.
+// saving time skips, and two in an hour that it repeats. A job that is due at 02:30 in Berlin therefore
+// misses a night in spring, and can run twice in a night in autumn. Use UTC or another hour to avoid that.
 type Schedule interface {
 	// Next returns the first tick after t. All hosts must get the same ticks whenever they ask, so a
 	// schedule that counts from t, such as "@every 1h", does not work.
