@@ -65,6 +65,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	r.Placement = n.placement()
 	r.Tag = store.keys.Tag
 	r.WriteRefusal = store.writeRefusal
+	r.ServerIDDenied = store.serverIDDenied
 	if c, ours := n.conn.(*reconn); ours && r.Role != "master" { // its address may lead to the new master by now
 		c.hangUp()
 	}

@@ -28,6 +28,8 @@ type guardStore struct {
 	// probedRole and writeRefusal are what the probes of check have found. A read after a lost swap has no probes, and
 	// keeps both. writeRefusal is protocol.HelloReply.WriteRefusal.
 	probedRole, writeRefusal string
+	// serverIDDenied is protocol.HelloReply.ServerIDDenied.
+	serverIDDenied bool
 }
 
 // readTries bounds the reads of a server whose replication ID changes during every read.
@@ -138,12 +140,14 @@ func (s *guardStore) fetchBestEffort(q codec.Query[codec.State]) (info map[strin
 		commands = append(commands, codec.ReadRunID(s.keys.Guard()))
 	}
 	replies, errs := s.check.doWithProbes(s.ctx, s.node, s.keys, commands...)
+	mayEval := errs[script] == nil // otherwise the permission for INFO would not be enough
 	if errs[script] != nil && rediserr.IsCommandUnavailable(errs[script]) {
 		replies[script], errs[script] = s.node.runScript(s.ctx, q.Eval)
 	}
 	if errs[script] == nil && len(replies) > id {
 		info = map[string]string{"run_id": s.node.serverID(replies[id], errs[id])}
 	}
+	s.serverIDDenied = mayEval && (s.node.infoDenied.Load() || len(replies) > id && replies[id] == codec.RunIDDenied)
 	return info, replies[script], s.explainScriptError(errs[script])
 }
 

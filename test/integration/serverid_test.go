@@ -2,6 +2,7 @@ package integration
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,9 +42,10 @@ func TestTheServerIDIsTheRunIDEvenBehindAProxy(t *testing.T) {
 	}
 }
 
+var noInfoInScripts = service{rules: []replay.Rule{replay.InScripts(`if c[1] == 'INFO' then return 'ERR not allowed from script' end`)}}
+
 func TestAServerNeedNotHaveAnID(t *testing.T) {
 	t.Parallel()
-	noInfoInScripts := service{rules: []replay.Rule{replay.InScripts(`if c[1] == 'INFO' then return 'ERR not allowed from script' end`)}}
 	for name, url := range map[string]func(*testing.T) string{
 		"miniredis":      func(t *testing.T) string { return miniredis.RunT(t).Addr() },
 		"no permission":  userURL("-info"),
@@ -89,6 +91,58 @@ func TestBestEffortWithoutINFOSparesTheACLLog(t *testing.T) {
 			}
 			if denials > most {
 				t.Errorf("the ACL log has %d denials, want at most %d: %v", denials, most, entries)
+			}
+		})
+	}
+}
+
+func TestDoctorAdvisesINFOOnlyWhereItHelps(t *testing.T) {
+	t.Parallel()
+	other := func(program string, rights ...string) func(*testing.T) string {
+		return func(t *testing.T) string {
+			rs := start(t, 0)
+			rs.Add(redisserver.Options{Program: otherServer(t, program)})
+			if len(rights) > 0 {
+				rs.Text(0, append([]string{"ACL", "SETUSER", "default"}, rights...)...)
+			}
+			return rs.URLs()[0]
+		}
+	}
+	withoutINFO := func(s service) func(*testing.T) string {
+		return func(t *testing.T) string {
+			rs, addr := s.startServers(t)
+			rs.Text(0, "ACL", "SETUSER", "default", "-info")
+			return s.urlOf(addr)
+		}
+	}
+	for name, c := range map[string]struct {
+		url     func(*testing.T) string
+		advised bool
+	}{
+		"a hosted role":             {userURL("-@dangerous"), true},
+		"a hosted role with +info":  {userURL("-@dangerous", "+info"), false},
+		"Redis 6":                   {other("redis-6.2", "-@dangerous"), true},
+		"Redis 6 with +info":        {other("redis-6.2", "-@dangerous", "+info"), false},
+		"a sharded hosted database": {withoutINFO(services["Redis Cloud, sharded"]), true},
+		"Kvrocks":                   {other("kvrocks"), false},
+		"twemproxy":                 {withoutINFO(services["twemproxy"]), false},
+		"no EVAL":                   {userURL("-eval"), false},
+		"INFO renamed":              {serverURL("--rename-command", "INFO", ""), false},
+		"INFO not in scripts":       {func(t *testing.T) string { return noInfoInScripts.start(t)[0] }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			findings, err := doctor(t, openBlank(t, []string{c.url(t)}, bestEffort), 0)
+			fixture.Must(t, err)
+			i := slices.IndexFunc(findings, func(f redlock.Finding) bool { return strings.Contains(f.Remedy, "+info") })
+			if (i >= 0) != c.advised {
+				t.Fatalf("+info is advised: %v, want %v; findings: %+v", i >= 0, c.advised, findings)
+			}
+			if !c.advised {
+				return
+			}
+			if f := findings[i]; f.Severity != redlock.SeverityHint || f.Err != nil || !strings.Contains(f.Text, "0.9 s") || !strings.Contains(f.Text, "failover") {
+				t.Errorf("got %+v, want a hint that names the pause and the failover", f)
 			}
 		})
 	}

@@ -92,8 +92,14 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 	return v
 }
 
-// checkIdentity checks that the client can tell the members of its cluster from those of any other.
+// checkIdentity checks that the client can recognise its server after a reconnect, and can tell the members of its
+// cluster from those of any other.
 func checkIdentity(_ *facts, n *nodeFacts) backend.Finding {
+	if n.last.reply.ServerIDDenied && n.examErr == nil && !n.exam.Proxied { // a proxy hides its own reconnects anyway
+		v := passed("INFO is refused, so clients cannot recognise the server: a reset connection pauses locks for 0.9 s, " +
+			"and a quick failover at the same address can allow two holders")
+		return withSeverity(v, backend.SeverityHint, "give the user +info, which cures both")
+	}
 	if n.last.reply.Placement != protocol.InCluster || n.examErr != nil {
 		return unknown
 	}

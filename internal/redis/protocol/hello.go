@@ -146,6 +146,8 @@ type HelloReply struct {
 	// ServerID (best effort) takes the place of RunID, and is empty if the server does not show one that is random.
 	// It only decides the pause after a reconnect.
 	ServerID string
+	// ServerIDDenied (best effort) is true if ServerID is empty because the user may not run INFO.
+	ServerIDDenied bool
 	// JustStarted is true if the server reports an uptime below StartupPeriod.
 	JustStarted bool
 	// Version of the server, "7.0.15".

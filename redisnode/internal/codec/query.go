@@ -24,11 +24,14 @@ return type(reply) == 'table' and reply.err and {err = string.match(reply.err, '
 	return append([]string{"EVAL", script, "1", key}, command...)
 }
 
-// ReadRunID returns a command whose reply is the run_id of the server that has key, or nil or an error. It is a script
-// because twemproxy closes the connection at INFO, other proxies answer INFO themselves, and from Redis 7 on a script
-// can ask for a permission without an entry in the ACL log.
+// RunIDDenied is the reply to ReadRunID if the user may not run INFO. Before Redis 7 that reply is an error.
+const RunIDDenied = "denied"
+
+// ReadRunID returns a command whose reply is the run_id of the server that has key, or RunIDDenied, nil or an error. It
+// is a script because twemproxy closes the connection at INFO, other proxies answer INFO themselves, and from Redis 7 on
+// a script can ask for a permission without an entry in the ACL log.
 func ReadRunID(key string) []string {
-	const script = `if redis.acl_check_cmd and not redis.acl_check_cmd('INFO', 'server') then return false end
+	const script = `if redis.acl_check_cmd and not redis.acl_check_cmd('INFO', 'server') then return '` + RunIDDenied + `' end
 local info = redis.pcall('INFO', 'server')
 if type(info) == 'string' then return string.match(info, '\nrun_id:(%w+)') or false end
 return {err = 'ERR ' .. tostring(info.err)}`
