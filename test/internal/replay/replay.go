@@ -54,12 +54,12 @@ func serve(client net.Conn, address string, rules []Rule) {
 			request += bulk(word)
 		}
 		_, _ = io.WriteString(server, request) // the read fails too
-		reply, _ := read(replies)
+		reply, _ := Read(replies)
 		return reply
 	}
 	handle = chain(rules, handle)
 	for {
-		_, command := read(requests)
+		_, command := Read(requests)
 		if len(command) == 0 {
 			return
 		}
@@ -84,8 +84,8 @@ func chain(rules []Rule, handle Handler) Handler {
 	return handle
 }
 
-// read returns one value as it was sent, and the strings in it. After an error both are empty.
-func read(r *bufio.Reader) (raw string, texts []string) {
+// Read returns one RESP value as it was sent, and the strings in it. After an error both are empty.
+func Read(r *bufio.Reader) (raw string, texts []string) {
 	raw, err := r.ReadString('\n')
 	if err != nil {
 		return "", nil
@@ -100,7 +100,7 @@ func read(r *bufio.Reader) (raw string, texts []string) {
 		return raw + string(body), []string{string(body[:size])}
 	case raw[0] == '*':
 		for range size {
-			entry, inner := read(r)
+			entry, inner := Read(r)
 			if entry == "" {
 				return "", nil
 			}
