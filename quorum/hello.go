@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	// minDownBackoff and maxDownBackoff bound the pause between two tries to reach a node.
+	// minDownBackoff and maxDownBackoff bound the pause between two tries to reach a node, until lastingPause is longer.
 	minDownBackoff = 10 * time.Millisecond
 	maxDownBackoff = 250 * time.Millisecond
 	// refusedBackoff is the interval between hellos to a node that answers but is not allowed to vote. It is also
 	// the interval between attempts to subscribe at a node that throttles logins.
 	refusedBackoff = time.Second
 	// maxFastRedials is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
-	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff,
-	// which is still much shorter than the pause that other clients observe after a reconnect.
+	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff. If the
+	// leases depend on that server, this is still much shorter than the pause that other clients observe after a reconnect.
 	maxFastRedials = 100
 )
 
@@ -30,13 +30,32 @@ func (p *peer) outageBackoff(err error) time.Duration {
 	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxDownBackoff)
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
-		return maxDownBackoff
+		backoff = maxDownBackoff
 	case isThrottled(err): // a longer backoff could keep a holder from reclaiming within client.LossPause
-		return maxDownBackoff
+		backoff = maxDownBackoff
 	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // the holder must reclaim before other clients end their pause
 		return min(backoff, client.RedialInterval)
 	}
-	return backoff
+	return max(backoff, p.lastingPause())
+}
+
+// lastingPause returns the shortest pause after a hello that has failed, given how long hellos have been failing.
+// b.mu is held.
+func (p *peer) lastingPause() time.Duration {
+	if p.leasesDependOnIt() {
+		return 0
+	}
+	return wait.LastingPause(p.backend.now.Sub(p.hello.failingSince))
+}
+
+// leasesDependOnIt reports whether leases are held, and the other nodes are too few to keep them. Only then must a
+// holder be among the first to reach the node: rivals need a quorum too, and init takes servers for new only if all are
+// empty. The hurry ends with the leases, which expire unless a quorum returns. b.mu is held.
+func (p *peer) leasesDependOnIt() bool {
+	b := p.backend
+	return b.machine.HoldsLeases() && b.lacksQuorumWithout(func(other *peer) bool {
+		return other == p || !other.link.Votes(b.now) || other.idle.isPending()
+	})
 }
 
 // isThrottled reports whether each retry counts against the server's limit on logins.
@@ -60,6 +79,8 @@ type helloState struct {
 
 	// failures counts the hellos in a row that have found the node down or read-only.
 	failures int
+	// failingSince is when hellos began to fail for any reason, or zero if the last has succeeded.
+	failingSince monotime.Instant
 	// notBefore is the end of the backoff after a hello that failed, or after a holder's reconnect.
 	notBefore monotime.Instant
 	// timer starts a hello at notBefore. It is nil unless one is scheduled.
@@ -86,7 +107,7 @@ func (p *peer) startHello() {
 	}
 	stopTimer(&state.timer)
 	h := p.backend.roster.NewHello(protocol.IntentCheck)
-	h.Urgent = p.backend.machine.HoldsLeases()
+	h.Urgent = p.leasesDependOnIt()
 	h.Record = state.newRecord
 	h.OldRecord = state.oldRecord
 	if state.suspectGuard != "" {

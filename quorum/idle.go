@@ -20,8 +20,8 @@ const (
 	// doubles from minIdleSpacing to maxIdleSpacing, until a connection stays open for long enough or a hello fails.
 	minIdleSpacing = time.Second
 	maxIdleSpacing = time.Minute
-	// holderRedial overrides both while leases are held. If the server returns empty, a holder must record that loss
-	// during the second for which init waits, because init would otherwise declare the server new.
+	// holderRedial overrides both while leases depend on the node. If the server returns empty, a holder must record
+	// that loss during the second for which init waits, because init would otherwise declare the server new.
 	holderRedial = 250 * time.Millisecond
 )
 
@@ -39,6 +39,9 @@ type idleState struct {
 	lastDue monotime.Instant
 	spacing time.Duration
 }
+
+// isPending reports whether a hello is scheduled or in flight, because the connection has ended or the node is down.
+func (s *idleState) isPending() bool { return s.timer != nil || s.inFlight }
 
 // watchConnection arranges for a hello to be sent when c closes. c has carried an accepted hello, and is nil if the
 // Node does not expose its connections. b.mu is held.
@@ -73,13 +76,17 @@ func (p *peer) redialWhenIdle() {
 	p.idle.lastDue = 0
 	p.idle.spacing = 0
 	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxIdleRedial)
+	if !p.idle.inFlight { // calls are probing the node, and a background hello between theirs would double the cost
+		backoff += p.lastingPause()
+	}
 	p.helloWhenIdle(time.Duration(float64(backoff) * p.backend.redialFactor))
 }
 
-// retryRefusalAsHolder schedules the next hello to a node that has refused a reconnect, if leases are held. A restarted
-// server may lack our user for a moment. The pace is slower than holderRedial, because servers log refusals. b.mu is held.
+// retryRefusalAsHolder schedules the next hello to a node that has refused a reconnect, if leases depend on it. A
+// restarted server may lack our user for a moment. The pace is slower than holderRedial, because servers log refusals.
+// b.mu is held.
 func (p *peer) retryRefusalAsHolder() {
-	if b := p.backend; b.machine.HoldsLeases() && p.wasAccepted && p.idle.watched == nil {
+	if b := p.backend; p.wasAccepted && p.idle.watched == nil && p.leasesDependOnIt() {
 		p.hello.notBefore = b.now.Add(2 * holderRedial)
 		p.helloWhenIdle(0)
 	}
@@ -95,11 +102,19 @@ func (p *peer) helloWhenIdle(d time.Duration) {
 	}
 }
 
-// hurryIdleHello brings a scheduled hello forward if leases are held. It follows every input, because a lease may be
-// acquired after the hello was scheduled, over a connection that nothing watches yet. b.mu is held.
+// hurryIdleHello brings a scheduled hello forward if leases depend on the node. It follows every input, because another
+// node may fail after the hello was scheduled, or a lease may be acquired over a connection that nothing watches yet.
+// b.mu is held.
 func (p *peer) hurryIdleHello() {
 	b, idle := p.backend, &p.idle
-	if idle.timer != nil && b.machine.HoldsLeases() && idle.due > max(b.now.Add(holderRedial), p.hello.notBefore) {
+	soon := b.now.Add(holderRedial)
+	if idle.timer == nil || idle.due <= soon || !p.leasesDependOnIt() {
+		return
+	}
+	if p.hello.failures > 0 { // the backoff may include a lastingPause
+		p.hello.notBefore = min(p.hello.notBefore, soon)
+	}
+	if idle.due > p.hello.notBefore {
 		p.helloWhenIdle(time.Duration(float64(holderRedial) * b.redialFactor))
 		idle.lastDue = min(idle.lastDue, idle.due)
 	}

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -89,10 +90,17 @@ func (b *Backend) stopListening() {
 }
 
 // keepListening keeps a subscription at the node until ctx ends. It subscribes again, with
-// backoff, whenever one fails or is cut.
+// backoff, whenever one fails or is cut. While the node's hellos fail, it leaves the dialling to them.
 func (p *peer) keepListening(ctx context.Context) {
 	b := p.backend
+	failingSince := time.Now()
 	for retries := 0; ctx.Err() == nil; retries++ {
+		if err := p.lastHelloFailure(); err != nil {
+			p.handleUnsubscribed(ctx, err, retries)
+			wait.Sleep(ctx, wait.Backoff(retries, minDownBackoff, maxDownBackoff))
+			failingSince = time.Now()
+			continue
+		}
 		tryCtx, endTry := context.WithCancel(ctx)
 		timeout := time.AfterFunc(subscribeTimeout, func() { p.handleSubscribeTimeout(tryCtx) })
 		ready := func() {
@@ -103,14 +111,27 @@ func (p *peer) keepListening(ctx context.Context) {
 		timeout.Stop()
 		endTry() // the timer may have fired already
 		p.handleUnsubscribed(ctx, err, retries)
+		if retries == 0 {
+			failingSince = time.Now()
+		}
 		pause := wait.Backoff(retries, minDownBackoff, maxDownBackoff)
 		if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.Denied && retries > 0 && b.cfg.BestEffort {
 			pause = refusedSubscribeBackoff
 		} else if isThrottled(err) { // leave the limited logins to holders, because waiters can poll
 			pause = refusedBackoff
 		}
-		wait.Sleep(ctx, pause)
+		wait.Sleep(ctx, max(pause, wait.LastingPause(time.Since(failingSince))))
 	}
+}
+
+// lastHelloFailure returns why the node's last hello has failed, or nil. b.mu is not held.
+func (p *peer) lastHelloFailure() error {
+	p.backend.mu.Lock()
+	defer p.backend.mu.Unlock()
+	if p.hello.failingSince == 0 {
+		return nil
+	}
+	return cmp.Or(p.refusal, p.lastErr)
 }
 
 // handleSubscribed tells the machine that the node's wake-up messages arrive from now on. Like the two

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/memnode"
 )
 
@@ -38,14 +39,48 @@ func TestHolderSlowsDownInALongOutage(t *testing.T) {
 		hellos[0].Store(0)
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if got := hellos[0].Load(); got > 41 {
-			t.Errorf("%d hellos in 10 s, want at most 41", got)
+		most, reclaimedWithin := int64(41), 300*time.Millisecond
+		if len(c.nodes) > 1 { // the others keep the lease
+			most, reclaimedWithin = 12, wait.MaxLastingPause
+		}
+		if got := hellos[0].Load(); got > most {
+			t.Errorf("%d hellos in 10 s, want at most %d", got, most)
 		}
 		c.nodes[0].Restart(false)
 		c.nodes[0].Down(false)
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(reclaimedWithin)
 		c.wantStored(keyOfX, true)
 	})
+}
+
+// A rolling restart stops the next server as soon as the previous one is back, which the holder may not know yet.
+func TestHolderHurriesOnceItsLeaseDependsOnANode(t *testing.T) {
+	for _, bestEffort := range []bool{false, true} {
+		for outage := time.Minute; outage < time.Minute+wait.MaxLastingPause; outage += holderRedial {
+			synctest.Test(t, func(t *testing.T) {
+				c := newMemCluster(t, 3)
+				var hellos atomic.Int64
+				b := c.openWith(&Config{BestEffort: bestEffort}, func(i int, n *memnode.Client) Node {
+					if i > 0 {
+						return n
+					}
+					return helloCountingNode{n, &hellos}
+				})
+				c.acquire(b, request10s)
+				c.nodes[0].Down(true)
+				time.Sleep(outage)
+				synctest.Wait()
+				hellos.Store(0)
+				c.nodes[0].Down(false)
+				c.nodes[1].Down(true)
+				time.Sleep(holderRedial)
+				synctest.Wait()
+				if hellos.Load() == 0 {
+					t.Errorf("best effort %v, outage of %v: no hello within %v", bestEffort, outage, holderRedial)
+				}
+			})
+		}
+	}
 }
 
 // The timers of all nodes are due together, and the first one starts the hellos to all nodes. The other
@@ -123,8 +158,8 @@ func TestThrottledLoginsAreRetriedSlowly(t *testing.T) {
 		throttled.Store(true)
 		c.nodes[0].Restart(false)
 		time.Sleep(2 * time.Second)
-		if h, s := hellos.Load(), subscriptions.Load(); h == 0 || h > 9 || s == 0 || s > 3 {
-			t.Errorf("%d hellos and %d subscriptions in 2 s, want 1 to 9 and 1 to 3", h, s)
+		if h, s := hellos.Load(), subscriptions.Load(); h == 0 || h > 9 || s > 3 {
+			t.Errorf("%d hellos and %d subscriptions in 2 s, want 1 to 9 and at most 3", h, s)
 		}
 		throttled.Store(false)
 		time.Sleep(client.LossPause / 2)

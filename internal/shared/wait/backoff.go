@@ -13,5 +13,13 @@ func Backoff(n int, first, limit time.Duration) time.Duration {
 	return first << n
 }
 
+// MaxLastingPause is the longest result of LastingPause.
+const MaxLastingPause = 3 * time.Second
+
+// LastingPause returns the shortest pause before the next try at a server that has been failing for so long. It is too
+// short to matter in a brief outage, and prolongs none by more than a tenth. In a long outage it keeps hundreds of
+// clients within the budget that test/budget checks.
+func LastingPause(failingFor time.Duration) time.Duration { return min(failingFor/10, MaxLastingPause) }
+
 // Jitter returns a random pause between half of d and d, so that clients that failed together do not retry together.
 func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2) }
