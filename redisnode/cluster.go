@@ -38,6 +38,17 @@ type cluster struct {
 	mu sync.Mutex // guards what follows
 	// namespace is a namespace whose keys the user may read. A member replies MOVED only to a command with a key.
 	namespace string
+	// breakers has one for each address that was visited.
+	breakers map[string]*breaker
+}
+
+func (c *cluster) breakerOf(address string) *breaker {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.breakers[address] == nil {
+		c.breakers[address] = new(breaker)
+	}
+	return c.breakers[address]
 }
 
 // slot is the route of a node that is a hash slot.
@@ -56,7 +67,7 @@ type finishedSearch struct {
 
 func slotsOf(t target) []*slot {
 	t.detectsProxy = t.bestEffort
-	c := &cluster{target: t, surveying: make(chan struct{}, 1)}
+	c := &cluster{target: t, surveying: make(chan struct{}, 1), breakers: make(map[string]*breaker)}
 	c.identity = clusterIdentity{listed: t.Hosts, masters: make(map[int]*clusterView)}
 	slots := make([]*slot, len(t.Slots))
 	for i, number := range t.Slots {

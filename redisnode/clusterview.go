@@ -41,7 +41,12 @@ func (p slotLocation) here() bool {
 
 // visit connects to a server, and reads its view.
 func (c *cluster) visit(ctx context.Context, address string) (*connection, *clusterView, error) {
+	breaker := c.breakerOf(address)
+	if err := breaker.admit(); err != nil && !c.target.isUrgent() {
+		return nil, nil, err
+	}
 	conn, err := connectNamed(ctx, c.target, address)
+	breaker.record(ctx, err)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -61,6 +61,6 @@ package redisnode
 //
 // Finding the master:
 //
-//	route.go        what both kinds of route have in common
+//	route.go        what both kinds of route have in common; breaker.go spares a server that keeps failing
 //	sentinel*.go    the master that a majority of the sentinels names
 //	cluster*.go     the master of a hash slot; hashslot.go has the slot's tag

@@ -13,6 +13,8 @@ import (
 type features struct {
 	// probed is true once a hello has passed the probes that are not repeated.
 	probed atomic.Bool
+	// helloFailed is true if the last hello has ended with an error.
+	helloFailed atomic.Bool
 	// hasPassed is true if any hello has passed its probes.
 	hasPassed atomic.Bool
 	// notSharded is true once checkNotSharded has passed.

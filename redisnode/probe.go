@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
@@ -101,7 +102,8 @@ type commandCheck struct {
 	plainReplies  []any
 	plainFailures []string
 	took          time.Duration
-	// listened delivers the outcome of SUBSCRIBE. It is nil if that is not tried.
+	// listen tries SUBSCRIBE at its first call, and listened delivers the outcome. Both are nil if that is not tried.
+	listen   func()
 	listened chan error
 }
 
@@ -123,7 +125,10 @@ func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestE
 	}
 	c.inScript = append(c.inScript, hsetProbe(k))
 	c.listened = make(chan error, 1)
-	go func() { c.listened <- n.tryListening(ctx, k) }()
+	c.listen = sync.OnceFunc(func() { go func() { c.listened <- n.tryListening(ctx, k) }() })
+	if !n.helloFailed.Load() { // otherwise it waits for the other replies, so that an outage costs no second connection
+		c.listen()
+	}
 	return c
 }
 
@@ -261,6 +266,7 @@ func (c *commandCheck) awaitListening() (refusal error) {
 	} else if c.listened == nil {
 		return nil
 	}
+	c.listen()
 	var timeout <-chan time.Time
 	if !c.node.subscribeWasRefused.Load() {
 		timeout = time.After(subscribeTimeout)

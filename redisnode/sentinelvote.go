@@ -34,6 +34,7 @@ type sentinel struct {
 	// hidesPeers is true if it has refused SENTINEL SENTINELS. It is not asked again, because it logs each refusal.
 	hidesPeers atomic.Bool
 	aliases    aliasCache
+	breaker    breaker
 }
 
 func newSentinel(t target) *sentinel {
@@ -74,6 +75,9 @@ func (v vote) names(master masterTerm) bool {
 func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
 
 func (s *sentinel) ask(ctx context.Context) vote {
+	if err := s.breaker.admit(); err != nil {
+		return vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: err}, from: s}
+	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout+s.conn.target.dialer.allowance())
 	defer cancel()
 	name := s.conn.target.Master
@@ -87,6 +91,7 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		replies, errs = s.conn.doAll(ctx, "", commands)
 	}
 	s.silent.Store(errs[0] != nil)
+	s.breaker.record(ctx, errs[0])
 	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: errs[0]}, from: s}
 	v.isOld = !s.bestEffort && rediserr.IsPermanent(errs[1]) && v.Err == nil && !rediserr.IsDenied(errs[1].Error())
 	if v.isOld { // all commands are repeated, because a new connection might reach another sentinel
