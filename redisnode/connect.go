@@ -31,6 +31,8 @@ type connection struct {
 	cancel    context.CancelCauseFunc // ends lifetime, with the reason
 	// subscribes is set if the connection carries a subscription, and inUse once it has carried a hello.
 	subscribes, inUse atomic.Bool
+	// metReplica is set once a later connection has reached a replica. connSet.mu guards it.
+	metReplica bool
 }
 
 // Close closes the socket immediately. Closing the TLS connection would first send an alert, which

@@ -21,8 +21,8 @@ var errSeveralServers = errors.New("redisnode: the address leads to several serv
 // after a restart or a move. Only checkOneServer can tell whether there are several servers.
 var errServerChanged = errors.New("redisnode: the address leads to another server now")
 
-// errAlsoReplica refuses a new connection that has reached a replica while another server is in use. A
-// balancer includes replicas until its first health checks, and that must not end the connections of holders.
+// errAlsoReplica ends a connection to a replica if another connection has reached a master. A balancer includes
+// replicas until its first health checks, or always if it has none, and that must not end the connections of holders.
 var errAlsoReplica = errors.New("redisnode: the address also leads to a replica")
 
 // checkConnections is how many connections checkOneServer makes. If each reaches one of two servers at
@@ -44,11 +44,20 @@ func (s *connSet) addIfSameServer(c *connection) error {
 	defer s.mu.Unlock()
 	for other := range s.live {
 		bothKnown := other.runID != "" && c.runID != ""
-		if bothKnown && other.runID != c.runID {
-			s.several = true // even after a replica, because there may also be a second master
-			if c.isReplica && other.inUse.Load() {
-				return errAlsoReplica
+		switch {
+		case !bothKnown, other.runID == c.runID, other.isReplica && c.isReplica:
+		case c.isReplica:
+			// There may also be a second master. Each connection in use checks that once, because the replica may stay.
+			if other.inUse.Load() && !other.metReplica {
+				other.metReplica = true
+				s.several = true
 			}
+			return errAlsoReplica
+		case other.isReplica && !other.inUse.Load(): // otherwise it may have been promoted since its login
+			other.cancel(errAlsoReplica)
+			delete(s.live, other)
+		default:
+			s.several = true
 		}
 	}
 	if !s.several {

@@ -13,7 +13,8 @@ import (
 //
 // This method is for package quorum, not for applications.
 func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
-	if err := n.prepare(ctx, h); err != nil {
+	alsoReplica, err := n.prepare(ctx, h)
+	if err != nil {
 		return protocol.HelloReply{}, err
 	}
 	c, ours := n.conn.(*reconn)
@@ -42,6 +43,7 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	if ours && err == nil {
 		r.Connection, err = c.pin(n.keyspace(h.Keys))
 	}
+	r.AlsoReplica = alsoReplica
 	return r, err
 }
 
@@ -58,6 +60,7 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 		store.check.addWriteProbe()
 	}
 	r, err := guard.Hello(store, h)
+	n.helloFailed.Store(err != nil)
 	if err != nil {
 		return r, err
 	}
@@ -81,19 +84,21 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 }
 
 // prepare rejects a checked client on a best-effort node, and takes the steps that come before a hello.
-func (n *Node) prepare(ctx context.Context, h protocol.Hello) error {
+func (n *Node) prepare(ctx context.Context, h protocol.Hello) (alsoReplica bool, err error) {
 	c, ours := n.conn.(*reconn)
+	declares := h.Intent == protocol.IntentDeclareNew || h.Intent == protocol.IntentRestore
 	switch {
 	case ours && c.target.bestEffort && !h.BestEffort:
-		return &protocol.CallError{Misplaced: errOnlyBestEffort.Error(), Err: errOnlyBestEffort}
+		return false, &protocol.CallError{Misplaced: errOnlyBestEffort.Error(), Err: errOnlyBestEffort}
 	case n.sentinels != nil:
 		n.sentinels.adjustPollInterval(time.Duration(h.Conf.MaxTTL) * time.Millisecond)
-	case h.Intent == protocol.IntentDeclareNew, h.Intent == protocol.IntentRestore:
-		if _, err := n.checkOneServer(ctx); err != nil {
-			return n.explainMode(ctx, callError(notSent(err)))
+	case declares, h.Survey:
+		alsoReplica, err = n.checkOneServer(ctx)
+		if err != nil && (declares || errors.Is(err, errSeveralServers)) { // a warning is not worth a failure
+			return false, n.explainMode(ctx, callError(notSent(err)))
 		}
 	}
-	return nil
+	return alsoReplica, nil
 }
 
 var errOnlyBestEffort = errors.New("the node was opened for best effort, but the client is in checked mode")

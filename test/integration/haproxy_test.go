@@ -2,6 +2,7 @@ package integration
 
 import (
 	"fmt"
+	"log/slog"
 	"os"
 	"strings"
 	"sync"
@@ -150,4 +151,47 @@ func TestASubscriptionThatReachesAReplicaLeavesHoldersConnected(t *testing.T) {
 	fixture.Must(t, held.Extend(t.Context()))
 	release(t, held)
 	fixture.Must(t, <-waited)
+}
+
+func TestInitWarnsOfAnAddressThatAlsoReachesAReplica(t *testing.T) {
+	t.Parallel()
+	master, replica := startWithReplica(t)
+	everyPod := fixture.StartHAProxy(t, "balance roundrobin", master, replica).Addr
+	for _, c := range []struct {
+		what, address string
+		warnings      int
+	}{{"a new server", everyPod, 1}, {"an initialised server", everyPod, 1}, {"the master alone", master, 0}} {
+		var log testaid.Buffer
+		lk := openBlank(t, []string{c.address}, &redlock.Options{Cluster: "one", ConnectWait: patience, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		_, err := initNodes(t, lk, nil)
+		fixture.Must(t, err)
+		if got := strings.Count(log.String(), "also leads to replicas"); got != c.warnings {
+			t.Errorf("%s: %d warnings, want %d; log:\n%s", c.what, got, c.warnings, &log)
+		}
+	}
+}
+
+// The waiter's subscription finds only the replica, again and again.
+func TestAWaiterLooksForASecondMasterOnlyOnce(t *testing.T) {
+	t.Parallel()
+	master, replica := startWithReplica(t)
+	var misleads atomic.Bool
+	var misled atomic.Int32
+	const survey = 24 // eight at once, with three tries each
+	lk := open(t, []string{balance(t, func() string {
+		if misleads.Load() && misled.Add(1) <= survey+4 {
+			return replica
+		}
+		return master
+	})}, longLeases)
+	mustAcquire(t, lk, "x", nil)
+	misleads.Store(true)
+	go func() { _, _ = lk.Acquire(t.Context(), "x", nil) }()
+	await.True(t, patience, "the waiter has subscribed at the master", func() bool {
+		status, err := lk.Inspect(t.Context(), "x")
+		return err == nil && status.Waiting > 0 && misled.Load() > survey+4
+	})
+	if got := misled.Load(); got >= survey+4+8 {
+		t.Errorf("%d connections, want one check of %d and a few tries", got, survey)
+	}
 }

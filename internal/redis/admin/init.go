@@ -46,15 +46,18 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 	}
 	unusable := func(s backend.NodeState) bool { return s.Err != nil && s.Standing != backend.StandingQuarantined }
-	states, replies := o.helloAll(ctx, func(i int) protocol.Intent {
+	states, replies := o.sendAll(ctx, func(i int) protocol.Hello {
+		h := o.NewHello(protocol.IntentDeclareNew)
 		switch {
 		case unusable(before[i]):
-			return protocol.IntentReadOnly
+			return o.NewHello(protocol.IntentReadOnly)
 		case records, len(silent) > 0:
-			return protocol.IntentCheck // starts the quarantine if the node is empty
+			h.Intent = protocol.IntentCheck // starts the quarantine if the node is empty
 		}
-		return protocol.IntentDeclareNew
+		h.Survey = true
+		return h
 	})
+	o.warnOfReplicas(replies)
 	loss := lossOfAllNodes(replies)
 	// An unusable node may have the configuration that the others have lost, which need not be ours.
 	restores := loss.Known() && !opts.Force && !slices.ContainsFunc(states, unusable) && o.MayRestore()
@@ -90,6 +93,17 @@ func (o *Operator) Init(ctx context.Context, opts backend.InitOptions) []backend
 		}
 	}
 	return states
+}
+
+// warnOfReplicas logs each address that also leads to replicas. That is no error, because a balancer includes them
+// for a moment after a reload.
+func (o *Operator) warnOfReplicas(replies []protocol.HelloReply) {
+	for i, r := range replies {
+		if r.AlsoReplica {
+			o.Logger.Warn("redlock: the address also leads to replicas, so clients need several tries to connect; "+
+				"make the balancer or Service use only the master", "node", o.Members[i].Node.Name())
+		}
+	}
 }
 
 // bestEffortUseError means that Init or Reconfigure changed nothing because best-effort clients use the nodes. It is an ErrMismatch.

@@ -52,9 +52,11 @@ type Hello struct {
 	// BestEffort needs no INFO, and changes nothing except with IntentAnnounce. With StandingOK
 	// the guard is as Heeded returns it. Of the server only the role and ServerID are reported.
 	BestEffort bool
-	// Urgent is true if the client holds leases. It must then be among the first to reach a server that returns, so
-	// the node should let its dials overlap.
+	// Urgent is true if the client's leases depend on this node. It must then be among the first to reach a server
+	// that returns, so the node should let its dials overlap.
 	Urgent bool
+	// Survey asks for HelloReply.AlsoReplica, which costs several connections.
+	Survey bool
 	// CheckWrites asks for HelloReply.WriteRefusal in either mode, and makes it include a lack of memory.
 	CheckWrites bool
 	// Nonce names a quarantine that begins now: a fresh random text of
@@ -171,6 +173,8 @@ type HelloReply struct {
 	ClusterTimeout int64
 	// Warning, unless empty, is why the client cannot be sure that it has found the right server.
 	Warning string
+	// AlsoReplica (Hello.Survey) is true if the address leads to replicas besides one master.
+	AlsoReplica bool
 	// Counter is the highest counter of all shards.
 	Counter uint64
 	// Needs is what clients with best effort have recorded. It is empty if a configuration binds them.
