@@ -10,10 +10,12 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/shared/wait"
 )
 
 const (
-	// The interval between two probes is a quarter of the outage so far, within these bounds.
+	// The interval between two probes is a quarter of the outage so far, within these bounds, or wait.LastingPause if
+	// that is longer.
 	minProbeInterval = 5 * time.Millisecond
 	maxProbeInterval = 200 * time.Millisecond
 	// maxIsolatedFailures is how many claims may be failing for reasons of their own. If more are
@@ -76,6 +78,8 @@ type prober struct {
 	lock chan struct{}
 	// nextProbe is the earliest time for the next probe. lock guards it.
 	nextProbe time.Time
+	// urgent exempts the probes from wait.LastingPause.
+	urgent bool
 	// waiting counts the claims in awaitRetry.
 	waiting atomic.Int64
 }
@@ -84,7 +88,7 @@ func newHealth(reporter *report.Reporter, store string) *health {
 	return &health{
 		reporter:      reporter,
 		store:         store,
-		renewalProbes: prober{lock: make(chan struct{}, 1)},
+		renewalProbes: prober{lock: make(chan struct{}, 1), urgent: true}, // they end with the leases
 		otherProbes:   prober{lock: make(chan struct{}, 1)},
 	}
 }
@@ -287,6 +291,9 @@ func (p *prober) awaitProbeLocked(ctx context.Context, o *outage) error {
 		}
 	}
 	interval := min(max(time.Since(o.start)/4, minProbeInterval), maxProbeInterval)
+	if !p.urgent {
+		interval = max(interval, wait.LastingPause(time.Since(o.start)))
+	}
 	p.nextProbe = time.Now().Add(interval)
 	return nil
 }

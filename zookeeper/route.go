@@ -55,7 +55,7 @@ func (r *route) Len() int { return len(r.members) }
 // whether it is closed, so retryStart is set once the session has ended.
 func (r *route) Next() (member string, retryStart bool) {
 	if r.next > 0 && r.failures%r.Len() == 0 { // also after a success, since a member may drop every connection
-		sleep(r.lifeCtx, 25*time.Millisecond<<min(r.failures/r.Len(), 4))
+		sleep(r.lifeCtx, r.backoff())
 	}
 	retryStart = r.lifeCtx.Err() != nil
 	if retryStart {
@@ -63,6 +63,14 @@ func (r *route) Next() (member string, retryStart bool) {
 	}
 	r.next++
 	return r.members[r.next%r.Len()], retryStart
+}
+
+// backoff returns the pause before the members are tried again. It doubles at first. In a long outage it is a tenth
+// of the outage so far, up to 3 s, as on the other stores.
+func (r *route) backoff() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return max(25*time.Millisecond<<min(r.failures/r.Len(), 4), min(time.Since(r.lastUp)/10, 3*time.Second))
 }
 
 // sleep waits for d, and returns false if ctx has ended.
