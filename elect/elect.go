@@ -61,9 +61,9 @@ type Candidate struct {
 
 	// sawLeader is set once this Run has led or seen a leader. Only Run's goroutine uses it.
 	sawLeader bool
-	// refusalLogged is set if ErrNotPermitted was logged since a leader was last seen. Only Run's goroutine
+	// refusals counts the campaigns that have met ErrNotPermitted since a leader was last seen. Only Run's goroutine
 	// uses it.
-	refusalLogged bool
+	refusals int
 	// releaseLogged is set once a work function that released its lease was logged. Only Run's goroutine uses it.
 	releaseLogged bool
 
@@ -239,7 +239,7 @@ func (c *Candidate) follow(w redlock.Wait) {
 // markLeaderSeen records that the store has reported a leader, which may be this candidate.
 func (c *Candidate) markLeaderSeen() {
 	c.sawLeader = true
-	c.refusalLogged = false
+	c.refusals = 0
 }
 
 // finalErrors can only be fixed by changing the program or its configuration.
@@ -274,8 +274,8 @@ func (c *Candidate) isFinal(err error) bool {
 // twice as long, so that the candidates do not all retry at the same moment.
 const minPause = 250 * time.Millisecond
 
-// minRefusedPause replaces minPause after ErrNotPermitted. It is longer because each attempt may make
-// the server hash a password and write a log line.
+// minRefusedPause replaces minPause after ErrNotPermitted, and doubles with each refusal up to wait.MaxLastingPause.
+// It is longer because each attempt may make the server hash a password and write a log line.
 const minRefusedPause = time.Second
 
 // pauseAfter reports err, and waits before the next campaign.
@@ -284,13 +284,13 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 	switch {
 	case c.options.OnError != nil:
 		c.options.OnError(err)
-	case refused && !c.refusalLogged: // unlike an outage, this may last until an operator fixes it
-		c.refusalLogged = true
+	case refused && c.refusals == 0: // unlike an outage, this may last until an operator fixes it
 		slog.Error("redlock: the store denied access to this candidate; retrying", "name", c.name, "err", err)
 	}
 	pause := minPause
 	if refused {
-		pause = minRefusedPause
+		pause = wait.Backoff(c.refusals, minRefusedPause, wait.MaxLastingPause)
+		c.refusals++
 	}
 	wait.Sleep(ctx, pause+rand.N(pause))
 }

@@ -100,13 +100,13 @@ func TestErrNotPermittedIsRetriedOnlyAfterALeaderWasSeen(t *testing.T) {
 		go candidate.Run(t.Context(), untilTermEnds)
 		time.Sleep(time.Minute)
 		for round := 1; round <= 2; round++ {
-			b.refusals.Store(60)
+			b.refusals.Store(22)
 			candidate.StepDown()
 			time.Sleep(59 * time.Second)
 			if candidate.IsLeader() {
-				t.Error("the candidate used up 60 refusals in 59 s, want at most one attempt per second")
+				t.Error("the candidate used up 22 refusals in 59 s, want pauses that grow to 3 s")
 			}
-			time.Sleep(62 * time.Second)
+			time.Sleep(70 * time.Second)
 			if !candidate.IsLeader() || strings.Count(logged.String(), "denied access to this candidate") != round {
 				t.Fatalf("round %d: IsLeader = %v, want true and one logged refusal per round; log:\n%s", round, candidate.IsLeader(), &logged)
 			}
