@@ -1,0 +1,208 @@
+//go:build linux
+
+// Package budget counts what one client costs the servers while a fault lasts. A reaction that is right for a few
+// seconds, such as a quick redial, must not continue for hours in hundreds of clients.
+package budget
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/stage"
+)
+
+// budget is what one client may cost each server in a minute, as docs/promises.md states it.
+var budget = cost{connections: 100, logins: 30, requests: 600}
+
+// settling is how long a fault may cost more.
+const settling = 20 * time.Second
+
+const (
+	// virtualWindow and realWindow are how long the cost is counted.
+	virtualWindow = 2 * time.Minute
+	realWindow    = 30 * time.Second
+)
+
+// rows are the stores. Virtual time reaches only servers that do not talk to each other on a schedule of their own,
+// and only Redis lets a test replace the dialer.
+var rows = map[string]row{
+	"one Redis":   {start: startRedis(1), virtual: true, modes: redisModes},
+	"three Redis": {start: startRedis(3), virtual: true, modes: redisModes},
+	"Sentinel":    {start: startSentinel, modes: redisModes},
+	"Cluster":     {start: startCluster, modes: redisModes},
+	"PostgreSQL":  {start: startPostgres, modes: oneMode},
+	"etcd":        {start: startEtcd, modes: oneMode},
+	"ZooKeeper":   {start: startZooKeeper, modes: oneMode},
+}
+
+type row struct {
+	start   func(*testing.T) *store
+	virtual bool
+	modes   []mode
+}
+
+type mode string
+
+const (
+	checked    mode = "checked"
+	bestEffort mode = "best-effort"
+)
+
+var (
+	redisModes = []mode{checked, bestEffort}
+	oneMode    = []mode{checked}
+)
+
+func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
+	fixture.Main(m, len(rows))
+}
+
+func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
+	testaid.Long(t, "waits for faults to last")
+	serveNames(t)
+	for _, name := range slices.Sorted(maps.Keys(rows)) {
+		r := rows[name]
+		t.Run(name, func(t *testing.T) {
+			if !r.virtual {
+				t.Parallel()
+				measure(t, r.start(t), r.modes, realWindow)
+				return
+			}
+			s := r.start(t)
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(time.Until(s.clock.Now()))
+				measure(t, s, r.modes, virtualWindow)
+			})
+		})
+	}
+}
+
+// measure runs all cells of a row side by side. Each has a Locker and ports of its own.
+func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
+	var cells []*cell
+	for _, m := range modes {
+		rival := s.prepare(t, m)
+		for _, e := range s.extents {
+			for _, f := range e.faults() {
+				for _, b := range behaviours {
+					c := &cell{t: t, store: s, mode: m, extent: e, fault: f, behaviour: b, rival: rival, lock: fmt.Sprint("lock", len(cells))}
+					c.begin()
+					cells = append(cells, c)
+				}
+			}
+		}
+	}
+	each := func(step func(*cell)) {
+		var steps sync.WaitGroup
+		for _, c := range cells {
+			steps.Go(func() { step(c) })
+		}
+		steps.Wait()
+	}
+	each((*cell).injectFault)
+	if s.endLogins != nil {
+		s.endLogins()
+	}
+	each((*cell).settle)
+	each(func(c *cell) { c.checkCost(window) })
+	each((*cell).checkRecovery)
+}
+
+// cell is one client under one fault.
+type cell struct {
+	t         *testing.T
+	store     *store
+	mode      mode
+	extent    extent
+	fault     fault
+	behaviour behaviour
+	// rival suffers no fault.
+	rival *redlock.Locker
+	lock  string
+
+	network network
+	locker  *redlock.Locker
+	// jobs are further Lockers on the same network, which have not been used yet.
+	jobs []*redlock.Locker
+	// check, unless nil, reports whether the client is still doing what its behaviour says.
+	check func() error
+}
+
+func (c *cell) String() string {
+	return fmt.Sprintf("%s, %s %s, %s", c.mode, c.extent.name, c.fault, c.behaviour.name)
+}
+
+func (c *cell) begin() {
+	c.network = c.store.newNetwork(c.t)
+	c.locker = c.store.open(c.t, c.network, c.mode)
+	if c.behaviour.before == nil {
+		return
+	}
+	if err := c.behaviour.before(c); err != nil {
+		c.t.Fatalf("%v: before the fault: %v", c, err)
+	}
+}
+
+func (c *cell) injectFault() {
+	for _, p := range c.extent.ports(c.network) {
+		p.inject(c.fault)
+	}
+}
+
+func (c *cell) settle() {
+	settled := time.After(settling)
+	if c.behaviour.atFault != nil {
+		c.behaviour.atFault(c)
+	}
+	<-settled
+}
+
+func (c *cell) checkCost(window time.Duration) {
+	for _, p := range c.network {
+		p.takeCost()
+	}
+	minutes := window.Minutes()
+	if c.behaviour.counted != nil {
+		minutes = c.behaviour.counted(c)
+	} else {
+		time.Sleep(window)
+	}
+	for _, p := range c.network {
+		perMinute := p.takeCost().per(minutes)
+		if perMinute.exceeds(budget) {
+			c.t.Errorf("%v: %s gets %v a minute, want at most %v", c, p.server.name, perMinute, budget)
+		} else if perMinute != (cost{}) {
+			c.t.Logf("%v: %s gets %v a minute", c, p.server.name, perMinute)
+		}
+	}
+	if c.check != nil {
+		if err := c.check(); err != nil {
+			c.t.Errorf("%v: %v", c, err)
+		}
+	}
+}
+
+// checkRecovery ends the fault, and checks that the client's back-off ends too.
+func (c *cell) checkRecovery() {
+	for _, p := range c.network {
+		p.inject(none)
+	}
+	ctx, cancel := context.WithTimeout(c.t.Context(), fixture.Patience)
+	defer cancel()
+	for err := lockOnce(ctx, c.locker, c.lock); err != nil; err = lockOnce(ctx, c.locker, c.lock) {
+		if !stage.Sleep(ctx, 100*time.Millisecond) {
+			c.t.Errorf("%v: after the fault: %v", c, err)
+			return
+		}
+	}
+}

@@ -1,0 +1,109 @@
+//go:build linux
+
+package budget
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/redisnode"
+	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/testkit/await"
+	"example.com/redlock/testkit/redisserver"
+)
+
+var redisUser = []string{"--user", user, "on", ">" + password, "~*", "&*", "+@all"}
+
+func urlOf(scheme string, hosts ...string) string {
+	return scheme + "://" + user + ":" + password + "@" + strings.Join(hosts, ",")
+}
+
+func newRedisStore(urls ...string) *store {
+	return &store{isRedis: true, readMessage: readRedis, connect: func(_ context.Context, n network, o *redlock.Options) (*redlock.Locker, error) {
+		var nodes []*redisnode.Node
+		for _, url := range urls {
+			opened, err := redisnode.OpenAll(url, &redisnode.Options{Hooks: &redisnode.Hooks{Dial: n.dial}, BestEffort: o.BestEffort})
+			if err != nil {
+				return nil, err
+			}
+			nodes = append(nodes, opened...)
+		}
+		return redlock.OpenNodes(nodes, o)
+	}}
+}
+
+// startRedis starts n independent servers, whose clock follows virtual time. The first has a replica.
+func startRedis(n int) func(*testing.T) *store {
+	return func(t *testing.T) *store {
+		clock := fixture.NewClock(t)
+		start := func(args ...string) *redisserver.Server {
+			args = append(args, "--repl-timeout", "86400", "--repl-diskless-sync-delay", "0")
+			return fixture.StartServer(t, redisserver.Options{Clock: clock, Args: append(args, redisUser...)})
+		}
+		var servers []server
+		var urls []string
+		for i := range n {
+			address := start().Addr()
+			servers = append(servers, server{name: fmt.Sprint("server ", i+1), address: address})
+			urls = append(urls, urlOf("redis", address))
+		}
+		host, port, _ := net.SplitHostPort(servers[0].address)
+		replica := start("--replicaof", host, port)
+		await.True(t, fixture.Patience, "the replica follows", func() bool {
+			info, _ := replica.Do(t.Context(), "INFO", "replication")
+			return strings.Contains(fmt.Sprint(info), "master_link_status:up")
+		})
+		servers[0].replica = replica.Addr()
+		clock.Freeze()
+
+		s := newRedisStore(urls...)
+		s.servers, s.clock = servers, clock
+		s.extents = []extent{{name: "one server", ports: firstServer, tolerated: n > 1, hasReplicas: true}}
+		if n > 1 {
+			s.extents = append(s.extents, everyServer)
+		}
+		return s
+	}
+}
+
+// startSentinel gives the sentinels the user's name as their password.
+func startSentinel(t *testing.T) *store {
+	group := fixture.StartSentinel(t, redisserver.SentinelOptions{Args: redisUser, SentinelPassword: user, DownAfter: time.Minute}).Sentinel
+	servers := []server{{name: "the master", address: group.Servers()[0].Addr(), replica: group.Servers()[1].Addr()}}
+	var hosts []string
+	for i, sentinel := range group.Sentinels() {
+		servers = append(servers, server{name: fmt.Sprint("sentinel ", i+1), address: sentinel.Addr()})
+		hosts = append(hosts, sentinel.Addr())
+	}
+	s := newRedisStore(urlOf("redis+sentinel", hosts...) + "/" + redisserver.MasterName + "?sentinel_password=" + user)
+	s.servers = servers
+	s.extents = []extent{
+		{name: "the master", ports: firstServer, hasReplicas: true},
+		{name: "one sentinel", ports: func(n network) []*port { return n[1:2] }, tolerated: true},
+		{name: "every sentinel", ports: func(n network) []*port { return n[1:] }},
+		everyServer,
+	}
+	return s
+}
+
+// startCluster lists only the masters, each of which has one of the three slots.
+func startCluster(t *testing.T) *store {
+	cluster := fixture.StartCluster(t, redisserver.ClusterOptions{Args: redisUser, Replicas: 1, NodeTimeout: time.Minute}).Cluster
+	var servers []server
+	var hosts []string
+	for i, master := range cluster.Servers()[:3] {
+		replicas, err := cluster.Replicas(t.Context(), master)
+		fixture.Must(t, err)
+		servers = append(servers, server{name: fmt.Sprint("master ", i+1), address: master.Addr(), replica: replicas[0].Addr()})
+		hosts = append(hosts, master.Addr())
+	}
+	s := newRedisStore(urlOf("redis+cluster", hosts...))
+	s.servers = servers
+	s.extents = []extent{{name: "one master", ports: firstServer, tolerated: true, hasReplicas: true}, everyServer}
+	return s
+}
