@@ -165,6 +165,7 @@ func TestInitWarnsOfAnAddressThatAlsoReachesAReplica(t *testing.T) {
 		lk := openBlank(t, []string{c.address}, &redlock.Options{Cluster: "one", ConnectWait: patience, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		_, err := initNodes(t, lk, nil)
 		fixture.Must(t, err)
+		closeLocker(t, lk) // it delivers the log
 		if got := strings.Count(log.String(), "also leads to replicas"); got != c.warnings {
 			t.Errorf("%s: %d warnings, want %d; log:\n%s", c.what, got, c.warnings, &log)
 		}
