@@ -61,6 +61,22 @@ func TestNewcomersLeaveASlotForTheWaiterOfAnotherLocker(t *testing.T) {
 	})
 }
 
+// The later caller's Locker also has a place at the front, for a caller with a smaller n that never gets a slot.
+func TestAWaiterDoesNotClaimThePlaceOfACallerWithAnotherLimit(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		lk, _ := connect.open(t, redlock.Options{})
+		other, _ := connect.open(t, redlock.Options{})
+		slots := fill(t, mustNew(t, lk, 2), 2)
+		queueUp(t, mustNew(t, lk, 1))
+		queueUp(t, mustNew(t, other, 2))
+		later := queueUp(t, mustNew(t, lk, 2))
+		must(t, slots[1].Release(t.Context()))
+		if <-time.After(time.Second); len(later) > 0 {
+			t.Error("it has passed the waiter of the other Locker")
+		}
+	})
+}
+
 // Order costs little here, so it must hold however fast the queue grows.
 func TestAGrowingQueueOfLongJobsKeepsItsOrder(t *testing.T) {
 	t.Parallel()

@@ -2,7 +2,8 @@
 //
 // A semaphore consists of n ordinary locks, called slots. Each slot has its own fencing tokens and one
 // holder at a time, under the conditions in docs/promises.md. A crashed holder's slot becomes free
-// after its TTL. If callers disagree on n, the largest value is the limit.
+// after its TTL. If callers disagree on n, the largest value is the limit, but the extra slots can stay
+// idle while callers with a smaller n wait in other processes.
 //
 // A semaphore suits the requests of a service as well as jobs. A free slot usually costs one round trip.
 // Callers that have waited for about a second are served in order of arrival, across all processes, but

@@ -388,11 +388,32 @@ func TestAHolderMayWaitForABoundedTime(t *testing.T) {
 
 func TestANewcomerDoesNotPassTheQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		lk, _ := open(t, nil)
-		_, err := lk.Acquire(t.Context(), "x#entrance", nil) // a first waiter that has yet to ask for the slots
+		lk, service := open(t, nil)
+		_, err := service.Open(t, nil).Acquire(t.Context(), "x#entrance", nil) // a first waiter that has yet to ask for the slot
 		must(t, err)
-		if len(queueUp(t, mustNew(t, lk, 2))) > 0 {
+		if len(queueUp(t, mustNew(t, lk, 1))) > 0 {
 			t.Error("it did not wait")
+		}
+	})
+}
+
+func TestARaisedLimitFreesSlotsWhileCallersWait(t *testing.T) {
+	onBothEngines(t, func(t *testing.T, connect connectFunc) {
+		const before, after = 2, 8
+		lk, _ := connect.open(t, redlock.Options{})
+		old := mustNew(t, lk, before)
+		fill(t, old, before)
+		for range after {
+			queueUp(t, old)
+		}
+		raised := mustNew(t, lk, after)
+		for i := before; i < after; i++ {
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second) // Options.Wait would end with a last try
+			_, err := raised.Acquire(ctx, nil)
+			cancel()
+			if err != nil {
+				t.Fatalf("with %d of %d slots taken: %v", i, after, err)
+			}
 		}
 	})
 }
