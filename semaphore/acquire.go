@@ -59,7 +59,7 @@ func (s *Semaphore) slotsToAsk(ctx context.Context) []int {
 	return slots
 }
 
-// call is one call of Acquire. Several goroutines work for it, and only mayRemain changes once they run.
+// call is one call of Acquire. Several goroutines work for it, and only the atomic fields change once they run.
 type call struct {
 	*Semaphore
 	options *Options
@@ -75,12 +75,15 @@ type call struct {
 	candidates []int
 	// mayRemain is set once a failed attempt may have left a key behind.
 	mayRemain atomic.Bool
+	// granted is the lease that the caller gets. Any other slot that the call wins is released unused.
+	granted atomic.Pointer[redlock.Lease]
 }
 
 // run returns the lease of a slot.
-func (c *call) run(ctx context.Context, acquire redlock.AcquireFunc, onWait func(redlock.Wait)) (*redlock.Lease, error) {
+func (c *call) run(ctx context.Context, acquire redlock.AcquireFunc, onWait func(redlock.Wait)) (lease *redlock.Lease, _ error) {
 	p, done := c.usePool()
 	defer done()
+	defer func() { c.granted.Store(lease) }()
 	c.pool, c.acquire, c.onWait, c.candidates = p, acquire, onWait, c.slotsToAsk(ctx)
 	_, hasDeadline := ctx.Deadline()
 	isTry := c.options.Wait == redlock.NoWait
@@ -124,7 +127,7 @@ func (c *call) acquireSlot(ctx context.Context, slot int, wait time.Duration, on
 		p, done := c.usePool()
 		released := p.Won(slot)
 		hidden.AfterEnd(lease, func() {
-			released()
+			released(c.granted.Load() == lease)
 			done()
 		})
 	}

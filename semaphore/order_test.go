@@ -77,32 +77,42 @@ func TestAWaiterDoesNotClaimThePlaceOfACallerWithAnotherLimit(t *testing.T) {
 	})
 }
 
-// Order costs little here, so it must hold however fast the queue grows.
+// Order costs little here, so it must hold however fast the queue grows. If jobs end together, the first waiter wins
+// several slots and gives them back, which must not count as brief work.
 func TestAGrowingQueueOfLongJobsKeepsItsOrder(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		const n = 8
-		s := newService(t, newConsistent(t, nearby), 3, n, 0)
-		s.block(2 * time.Second)
-		random := rand.New(rand.NewPCG(1, 2))
-		ctx, stop := context.WithCancel(t.Context())
-		var jobs sync.WaitGroup
-		defer jobs.Wait()
-		defer stop()
-		var finished atomic.Int64
-		for i := range 190 {
-			sem := s.semaphores[random.IntN(3)]
-			jobs.Go(func() {
-				_ = sem.Do(ctx, nil, func(context.Context, *semaphore.Slot) error {
-					if freed := n + int(finished.Load()); i >= freed && ctx.Err() == nil {
-						t.Errorf("the job with %d ahead got one of the first %d slots", i, freed)
-					}
-					<-time.After(800 * ms)
-					finished.Add(1)
-					return nil
+	for _, c := range []struct {
+		n           int
+		job         time.Duration
+		endTogether bool
+	}{{8, 800 * ms, false}, {4, 250 * ms, true}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newService(t, newConsistent(t, nearby), 3, c.n, 0)
+			s.block(2 * time.Second)
+			random := rand.New(rand.NewPCG(1, 2))
+			ctx, stop := context.WithCancel(t.Context())
+			var jobs sync.WaitGroup
+			defer jobs.Wait()
+			defer stop()
+			var finished atomic.Int64
+			for i := range 190 {
+				sem := s.semaphores[random.IntN(3)]
+				jobs.Go(func() {
+					_ = sem.Do(ctx, nil, func(context.Context, *semaphore.Slot) error {
+						if freed := c.n + int(finished.Load()); i >= freed && ctx.Err() == nil {
+							t.Errorf("%+v: the job with %d ahead got one of the first %d slots", c, i, freed)
+						}
+						end := time.Now().Add(c.job)
+						if c.endTogether {
+							end = end.Round(c.job)
+						}
+						<-time.After(time.Until(end))
+						finished.Add(1)
+						return nil
+					})
 				})
-			})
-			<-time.After(40 * ms)
-		}
-	})
+				<-time.After(40 * ms)
+			}
+		})
+	}
 }
