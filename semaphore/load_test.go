@@ -193,3 +193,16 @@ func TestAQueueThatStandsStillCountsNoSlots(t *testing.T) {
 		}
 	})
 }
+
+// Each job begins with a new arrival and a new first waiter, and neither should cause a second of frequent peeks.
+func TestWaitingForLongJobsCostsFewPeeks(t *testing.T) {
+	onBothEnginesAt(t, nearby, func(t *testing.T, connect connectFunc) {
+		s := newService(t, connect, 2, 1, 2*time.Second)
+		stopOne, stopTwo := s.loop(s.semaphores[0], 1), s.loop(s.semaphores[1], 2)
+		<-time.After(100 * s.work)
+		peeks := s.cost.inspections.Load()
+		if jobs := stopOne() + stopTwo(); jobs < 98 || peeks > 20*jobs {
+			t.Errorf("%d peeks for %d jobs", peeks, jobs)
+		}
+	})
+}

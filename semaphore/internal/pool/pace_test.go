@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"example.com/redlock/backend"
 )
 
 // After a failover to a more distant server, peeks stay slower although the store is not busy.
@@ -12,12 +14,12 @@ func TestALastingRiseInLatencyEndsTheRests(t *testing.T) {
 		var p pace
 		peekFor := func(d, took time.Duration) {
 			for began := time.Now(); time.Since(began) < d; time.Sleep(longestRest) {
-				p.peeked(1, took)
+				p.peeked(1, took, 0)
 			}
 		}
 		peekFor(time.Second, time.Millisecond)
 		peekFor(time.Second, 11*time.Millisecond)
-		if p.rest < longestPause {
+		if p.rest < usualPause {
 			t.Errorf("a slow store gets a rest of only %v", p.rest)
 		}
 		peekFor(time.Minute, 11*time.Millisecond)
@@ -25,4 +27,29 @@ func TestALastingRiseInLatencyEndsTheRests(t *testing.T) {
 			t.Errorf("a minute later, the rest is still %v", p.rest)
 		}
 	})
+}
+
+// The pause decides how long a free slot stays unnoticed. The second waiter arrives when the first has slowed the pace.
+func TestPausesStayShortComparedWithTheNewestWait(t *testing.T) {
+	for _, n := range []int{1, 4, 32} {
+		synctest.Test(t, func(t *testing.T) {
+			peeks := make(chan struct{}, 1)
+			p := New(n, func() (backend.PeekResult, error) {
+				peeks <- struct{}{}
+				return backend.PeekResult{Slots: make([]backend.SlotState, n)}, nil
+			})
+			p.Refused(0)
+			for range 2 {
+				w := p.Join()
+				defer w.Leave()
+				for waited := time.Duration(0); waited < QueueAfter/2; waited = time.Since(w.arrived) {
+					<-peeks
+					if pause := time.Since(w.arrived) - waited; pause > max(usualPause, waited/time.Duration(n)) {
+						t.Errorf("with %d slots, a pause of %v follows a wait of %v", n, pause, waited)
+					}
+					synctest.Wait()
+				}
+			}
+		})
+	}
 }

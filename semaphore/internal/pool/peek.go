@@ -132,7 +132,7 @@ func (p *Pool) endPeek(k *Peek) {
 	p.slots.update(k.view.Slots, k.changes)
 	p.updatePositions(k)
 	p.match()
-	p.pace.peeked(p.shortfall(), time.Since(k.began))
+	p.pace.peeked(p.shortfall(), time.Since(k.began), p.waitPerSlot())
 	if k.view.Queued == 0 {
 		p.backlog = backlog{}
 		p.bid()
@@ -149,4 +149,13 @@ func (p *Pool) shortfall() int {
 		return 1
 	}
 	return max(p.aheadOf(w)+1-p.slots.count(slot.available), 1)
+}
+
+// waitPerSlot returns the argument of pace.limit. p.mu is held.
+func (p *Pool) waitPerSlot() time.Duration {
+	newest := p.waiters.Back()
+	if newest == nil {
+		return 0
+	}
+	return time.Since(newest.Value.(*Waiter).arrived) / time.Duration(len(p.slots.all))
 }
