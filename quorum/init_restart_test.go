@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// restartingServer is one node whose clients see its uptime, which a memnode does not report.
+// restartingServer is nodes that restart together, and whose clients see their uptime, which a memnode does not report.
 type restartingServer struct {
 	*memCluster
 	startedAt atomic.Pointer[time.Time]
@@ -28,8 +28,10 @@ type restartingServer struct {
 // longLeases keep renewals, which would redial too, out of an outage.
 var longLeases = Config{MaxTTL: 10 * time.Minute, ConnectWait: time.Minute}
 
-func newRestartingServer(t *testing.T) *restartingServer {
-	s := &restartingServer{memCluster: newBlankNodes(t, 1)}
+func newRestartingServer(t *testing.T) *restartingServer { return newRestartingServers(t, 1) }
+
+func newRestartingServers(t *testing.T, n int) *restartingServer {
+	s := &restartingServer{memCluster: newBlankNodes(t, n)}
 	s.startedAt.Store(new(time.Now()))
 	return s
 }
@@ -71,9 +73,11 @@ func (s *restartingServer) closeConnections() {
 }
 
 func (s *restartingServer) returnEmpty() {
-	s.nodes[0].Restart(false)
 	s.startedAt.Store(new(time.Now().Add(-s.hiddenFor)))
-	s.nodes[0].Down(false)
+	s.onEachNode(func(n *memnode.Node) {
+		n.Restart(false)
+		n.Down(false)
+	})
 }
 
 func (s *restartingServer) hold(p idleProcess) backend.Lease {
@@ -83,7 +87,7 @@ func (s *restartingServer) hold(p idleProcess) backend.Lease {
 // wantHolderBeforeInit restarts the server empty. A start-up script runs init and asks for the held lock. It starts
 // at initAt, counted from the server's return.
 func (s *restartingServer) wantHolderBeforeInit(outage, initAt time.Duration) {
-	s.nodes[0].Down(true)
+	s.onEachNode(func(n *memnode.Node) { n.Down(true) })
 	time.AfterFunc(outage, s.returnEmpty)
 	time.Sleep(outage + initAt)
 	s.init(s.t.Context(), backend.InitOptions{})
@@ -94,13 +98,16 @@ func (s *restartingServer) wantHolderBeforeInit(outage, initAt time.Duration) {
 }
 
 func TestHoldersReachARestartedServerBeforeInit(t *testing.T) {
-	for seed := range uint64(120) {
+	for seed := range uint64(360) {
 		synctest.Test(t, func(t *testing.T) {
 			rnd := rand.New(rand.NewPCG(seed, 0))
 			upTo := func(d time.Duration) time.Duration { return time.Duration(rnd.Int64N(int64(d) + 1)) }
-			s := newRestartingServer(t)
+			s := newRestartingServers(t, []int{1, 3, 3}[seed/120])
 			s.init(t.Context(), backend.InitOptions{})
 			s.hold(s.open())
+			if seed >= 240 { // the holder is in no hurry while only one of three is down
+				s.nodes[0].Down(true)
+			}
 			time.Sleep(upTo(time.Minute))
 			outage := []time.Duration{0, upTo(time.Second), upTo(20 * time.Second), 20 * time.Second}[seed%4]
 			s.wantHolderBeforeInit(outage, []time.Duration{-upTo(outage), 0, upTo(4 * time.Second)}[seed%3])
