@@ -315,7 +315,7 @@ func (c *Candidate) IsLeader() bool {
 // Leader returns the owner label of the last known leader, without contacting the store. It returns ""
 // outside Run, during an outage and between two leaders. A waiting candidate learns of a new leader
 // within two seconds, or three on a crowded PostgreSQL server. With 64 or more candidates on etcd or
-// ZooKeeper, that takes up to a third of the TTL.
+// ZooKeeper, that takes up to a third of the TTL. A leader that has crashed is reported until its lease expires.
 //
 // Leader returns this candidate's own label only while this candidate leads. If another holder has the
 // same label, such as the lease that this process left behind before a restart, Leader returns "".

@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -70,11 +71,14 @@ func TestMain(m *testing.M) {
 func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 	testaid.Long(t, "waits for faults to last")
 	serveNames(t)
+	forBubbles := runtime.GOMAXPROCS(0)
+	t.Cleanup(func() { runtime.GOMAXPROCS(forBubbles) })
 	for _, name := range slices.Sorted(maps.Keys(rows)) {
 		r := rows[name]
 		t.Run(name, func(t *testing.T) {
 			if !r.virtual {
 				t.Parallel()
+				runtime.GOMAXPROCS(runtime.NumCPU()) // the bubbles have ended, and hundreds of Lockers can starve one thread
 				measure(t, r.start(t), r.modes, realWindow)
 				return
 			}

@@ -98,7 +98,7 @@ func checkIdentity(_ *facts, n *nodeFacts) backend.Finding {
 	if n.last.reply.ServerIDDenied && n.examErr == nil && !n.exam.Proxied { // a proxy hides its own reconnects anyway
 		v := passed("INFO is refused, so clients cannot recognise the server: a reset connection pauses locks for 0.9 s, " +
 			"and a quick failover at the same address can allow two holders")
-		return withSeverity(v, backend.SeverityHint, "give the user +info, which cures both")
+		return withSeverity(v, backend.SeverityHint, "add +info at the end of the user's rule, which cures both")
 	}
 	if n.last.reply.Placement != protocol.InCluster || n.examErr != nil {
 		return unknown
