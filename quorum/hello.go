@@ -30,32 +30,13 @@ func (p *peer) outageBackoff(err error) time.Duration {
 	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxDownBackoff)
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
-		backoff = maxDownBackoff
+		return maxDownBackoff
 	case isThrottled(err): // a longer backoff could keep a holder from reclaiming within client.LossPause
-		backoff = maxDownBackoff
+		return maxDownBackoff
 	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // the holder must reclaim before other clients end their pause
 		return min(backoff, client.RedialInterval)
 	}
-	return max(backoff, p.lastingPause())
-}
-
-// lastingPause returns the shortest pause after a hello that has failed, given how long hellos have been failing.
-// b.mu is held.
-func (p *peer) lastingPause() time.Duration {
-	if p.leasesDependOnIt() {
-		return 0
-	}
-	return wait.LastingPause(p.backend.now.Sub(p.hello.failingSince))
-}
-
-// leasesDependOnIt reports whether leases are held, and the other nodes are too few to keep them. Only then must a
-// holder be among the first to reach the node: rivals need a quorum too, and init takes servers for new only if all are
-// empty. The hurry ends with the leases, which expire unless a quorum returns. b.mu is held.
-func (p *peer) leasesDependOnIt() bool {
-	b := p.backend
-	return b.machine.HoldsLeases() && b.lacksQuorumWithout(func(other *peer) bool {
-		return other == p || !other.link.Votes(b.now) || other.idle.isPending()
-	})
+	return backoff
 }
 
 // isThrottled reports whether each retry counts against the server's limit on logins.
@@ -83,6 +64,8 @@ type helloState struct {
 	failingSince monotime.Instant
 	// notBefore is the end of the backoff after a hello that failed, or after a holder's reconnect.
 	notBefore monotime.Instant
+	// usualNotBefore is what the last failure would have set notBefore to without a lastingPause.
+	usualNotBefore monotime.Instant
 	// timer starts a hello at notBefore. It is nil unless one is scheduled.
 	timer *time.Timer
 

@@ -107,14 +107,7 @@ func (p *peer) helloWhenIdle(d time.Duration) {
 // b.mu is held.
 func (p *peer) hurryIdleHello() {
 	b, idle := p.backend, &p.idle
-	soon := b.now.Add(holderRedial)
-	if idle.timer == nil || idle.due <= soon || !p.leasesDependOnIt() {
-		return
-	}
-	if p.hello.failures > 0 { // the backoff may include a lastingPause
-		p.hello.notBefore = min(p.hello.notBefore, soon)
-	}
-	if idle.due > p.hello.notBefore {
+	if idle.timer != nil && idle.due > max(b.now.Add(holderRedial), p.hello.notBefore) && p.leasesDependOnIt() {
 		p.helloWhenIdle(time.Duration(float64(holderRedial) * b.redialFactor))
 		idle.lastDue = min(idle.lastDue, idle.due)
 	}

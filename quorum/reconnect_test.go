@@ -53,36 +53,6 @@ func TestHolderSlowsDownInALongOutage(t *testing.T) {
 	})
 }
 
-// A rolling restart stops the next server as soon as the previous one is back, which the holder may not know yet.
-func TestHolderHurriesOnceItsLeaseDependsOnANode(t *testing.T) {
-	for _, bestEffort := range []bool{false, true} {
-		for outage := time.Minute; outage < time.Minute+wait.MaxLastingPause; outage += holderRedial {
-			synctest.Test(t, func(t *testing.T) {
-				c := newMemCluster(t, 3)
-				var hellos atomic.Int64
-				b := c.openWith(&Config{BestEffort: bestEffort}, func(i int, n *memnode.Client) Node {
-					if i > 0 {
-						return n
-					}
-					return helloCountingNode{n, &hellos}
-				})
-				c.acquire(b, request10s)
-				c.nodes[0].Down(true)
-				time.Sleep(outage)
-				synctest.Wait()
-				hellos.Store(0)
-				c.nodes[0].Down(false)
-				c.nodes[1].Down(true)
-				time.Sleep(holderRedial)
-				synctest.Wait()
-				if hellos.Load() == 0 {
-					t.Errorf("best effort %v, outage of %v: no hello within %v", bestEffort, outage, holderRedial)
-				}
-			})
-		}
-	}
-}
-
 // The timers of all nodes are due together, and the first one starts the hellos to all nodes. The other
 // timers have already fired, and must not send a second hello.
 func TestHolderRedialsEachNodeOncePerInterval(t *testing.T) {
@@ -158,11 +128,18 @@ func TestThrottledLoginsAreRetriedSlowly(t *testing.T) {
 		throttled.Store(true)
 		c.nodes[0].Restart(false)
 		time.Sleep(2 * time.Second)
-		if h, s := hellos.Load(), subscriptions.Load(); h == 0 || h > 9 || s > 3 {
-			t.Errorf("%d hellos and %d subscriptions in 2 s, want 1 to 9 and at most 3", h, s)
+		if h, s := hellos.Load(), subscriptions.Load(); h == 0 || h > 9 || s > 0 {
+			t.Errorf("%d hellos and %d subscriptions in 2 s, want 1 to 9 and none", h, s)
 		}
 		throttled.Store(false)
 		time.Sleep(client.LossPause / 2)
 		c.wantStored(keyOfX, true)
+
+		throttled.Store(true) // the connection for commands needs no new login
+		c.nodes[0].CutListeners()
+		time.Sleep(2 * time.Second)
+		if s := subscriptions.Load(); s == 0 || s > 3 {
+			t.Errorf("%d subscriptions in 2 s, want 1 to 3", s)
+		}
 	})
 }

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/memnode"
 )
 
@@ -109,7 +111,11 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 			if errors.Is(err, backend.ErrNoQuorum) {
 				t.Errorf("%s: %v, which a program would retry for ever", c.name, err)
 			}
-			if took := time.Since(began); !errors.Is(err, c.want) || took < c.takes || took > c.takes+c.takes/5 {
+			latest := c.takes + wait.LastingPause(c.takes) + maxDownBackoff
+			if c.config.BestEffort {
+				latest += client.LossPause
+			}
+			if took := time.Since(began); !errors.Is(err, c.want) || took < c.takes || took > latest {
 				t.Errorf("%s: %v after %v, want %v after %v", c.name, err, took, c.want, c.takes)
 			}
 		})

@@ -21,6 +21,7 @@
 // A Machine is one process, with all its attempts and a Link for each node:
 //
 //	machine.go    steps the attempts, and limits the open rounds; timers.go orders their timers
+//	copies.go     which nodes have its leases
 //	waiters.go    its callers in the queue; recent.go has the locks that were recently in demand
 //	task.go       an operation on its way to a node
 //	link.go       the queues of tasks for a node; batch.go makes a Batch of them

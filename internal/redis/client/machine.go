@@ -55,6 +55,8 @@ type Machine struct {
 	rounds int
 	// held is the number of leases that are held. It is zero after Close.
 	held int
+	// copies counts those leases by the nodes that have them.
+	copies map[NodeSet]int
 	// ready has the attempts that wait until rounds is below maxRounds.
 	ready fifo[*Attempt]
 	// overdue has the leases whose renewal waits until the nodes are no longer backlogged.
@@ -84,20 +86,22 @@ type pendingEvent struct {
 // schedulerState records which of the Machine's counters and indexes include an attempt, so that they
 // can be updated after a step.
 type schedulerState struct {
-	arrival   uint64 // orders the attempts in waiters.byName
-	heapIndex int32  // its index in Machine.timers plus 1, or 0 if it is not there
-	active    bool   // it is in Machine.active
-	inRound   bool   // it counts in Machine.rounds
-	held      bool   // it counts in Machine.held
-	inQueue   bool   // it is in waiters.byName
-	hasPlace  bool   // it is in waiters.byPlace
-	polling   bool   // it counts in waiters.polling
+	arrival   uint64  // orders the attempts in waiters.byName
+	copies    NodeSet // unless empty, its key in Machine.copies
+	heapIndex int32   // its index in Machine.timers plus 1, or 0 if it is not there
+	active    bool    // it is in Machine.active
+	inRound   bool    // it counts in Machine.rounds
+	held      bool    // it counts in Machine.held
+	inQueue   bool    // it is in waiters.byName
+	hasPlace  bool    // it is in waiters.byPlace
+	polling   bool    // it counts in waiters.polling
 }
 
 // NewMachine returns a machine that has not said hello to any node yet.
 func NewMachine(cfg Config, host Host) *Machine {
 	m := &Machine{cfg: cfg, host: host, links: make([]Link, cfg.Nodes), blocked: make([]*Fault, cfg.Nodes), waiters: newWaiters()}
 	m.active = make(map[string]bool)
+	m.copies = make(map[NodeSet]int)
 	m.contested.span = contestedFor
 	m.handedOver.span = handedOverFor
 	for i := range m.links {
@@ -203,6 +207,7 @@ func (m *Machine) step(now Instant, a *Attempt, ev *Event) {
 	m.effects = a.Step(now, ev, m.effects[:0])
 	m.countRound(a)
 	m.countHolder(a)
+	m.countCopies(a)
 	m.timers.update(a)
 	m.updateActive(a)
 	m.updateWaiters(a, heartbeatAt)

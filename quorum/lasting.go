@@ -1,0 +1,54 @@
+package quorum
+
+import (
+	"time"
+
+	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/wait"
+)
+
+// The longer a node's hellos fail, the longer the pause between them, unless leases depend on the node. Only then must
+// a holder be among the first to reach it: a rival needs a quorum too, and init takes servers for new only if all are
+// empty. The hurry ends with the leases, which expire unless a quorum has them again.
+
+// leasesDependOnIt reports whether some lease lacks a quorum among the other nodes that vote. b.mu is held.
+func (p *peer) leasesDependOnIt() bool {
+	b := p.backend
+	var others client.NodeSet
+	for _, other := range b.peers {
+		if other != p && other.link.Votes(b.now) && !other.idle.isPending() {
+			others = others.With(other.Index)
+		}
+	}
+	return !b.machine.LeasesSurviveOn(others)
+}
+
+// backOff delays the next hello after one that has failed, by usual or by lastingPause. b.mu is held.
+func (p *peer) backOff(usual time.Duration) {
+	now := p.backend.now
+	p.hello.failingSince = monotime.Earlier(p.hello.failingSince, now)
+	p.hello.usualNotBefore = now.Add(usual)
+	p.hello.notBefore = now.Add(max(usual, p.lastingPause()))
+}
+
+// lastingPause returns the shortest pause for a node whose hellos are failing. b.mu is held.
+func (p *peer) lastingPause() time.Duration {
+	if p.leasesDependOnIt() {
+		return 0
+	}
+	return wait.LastingPause(p.backend.now.Sub(p.hello.failingSince))
+}
+
+// cutLastingPause returns to the usual backoff if leases have come to depend on the node, for example because another
+// node has failed. It follows every input. b.mu is held.
+func (p *peer) cutLastingPause() {
+	h := &p.hello
+	if h.failingSince != 0 && h.notBefore > h.usualNotBefore && p.leasesDependOnIt() {
+		h.notBefore = h.usualNotBefore
+		if h.timer != nil {
+			stopTimer(&h.timer)
+			p.scheduleHello()
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package quorum
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/memnode"
+)
+
+// atEachPhase runs a test in both modes, with extra times that cover the longest pause between two hellos.
+func atEachPhase(t *testing.T, test func(t *testing.T, c *memCluster, cfg *Config, extra time.Duration)) {
+	for _, bestEffort := range []bool{false, true} {
+		for extra := time.Duration(0); extra < wait.MaxLastingPause; extra += holderRedial {
+			synctest.Test(t, func(t *testing.T) { test(t, newMemCluster(t, 3), &Config{BestEffort: bestEffort}, extra) })
+		}
+	}
+}
+
+// openCountingFirst opens a backend whose hellos to the first node are counted, and refused while denied is set.
+func (c *memCluster) openCountingFirst(cfg *Config, hellos *atomic.Int64, denied *atomic.Bool) *Backend {
+	return c.openWith(cfg, func(i int, n *memnode.Client) Node {
+		if i > 0 {
+			return n
+		}
+		return n.On(memnode.Hello, func(r memnode.Request) {
+			hellos.Add(1)
+			if denied.Load() {
+				r.Answer(nil, &protocol.CallError{Denied: true, Err: errors.New("WRONGPASS")})
+			} else {
+				r.Pass()
+			}
+		})
+	})
+}
+
+// A rolling restart stops the next server as soon as the previous one is back, which the holder may not know yet.
+func TestHolderHurriesOnceAnotherNodeFails(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, c *memCluster, cfg *Config, extra time.Duration) {
+		var hellos atomic.Int64
+		c.acquire(c.openCountingFirst(cfg, &hellos, new(atomic.Bool)), request10s)
+		c.nodes[0].Down(true)
+		time.Sleep(time.Minute + extra)
+		synctest.Wait()
+		hellos.Store(0)
+		c.nodes[0].Down(false)
+		c.nodes[1].Down(true)
+		time.Sleep(holderRedial)
+		synctest.Wait()
+		if hellos.Load() == 0 {
+			t.Errorf("best effort %v, extra %v: no hello within %v", cfg.BestEffort, extra, holderRedial)
+		}
+	})
+}
+
+// The second node votes, but has the key of an earlier holder instead of the lease.
+func TestHolderHurriesIfTheOtherNodesLackItsLease(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, c *memCluster, cfg *Config, extra time.Duration) {
+		var hellos atomic.Int64
+		b := c.openCountingFirst(cfg, &hellos, new(atomic.Bool))
+		c.nodes[1].Set(keyOfX, "leftover", time.Second)
+		c.acquire(b, backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
+		time.Sleep(2 * time.Second)
+		c.nodes[0].Down(true)
+		time.Sleep(20*time.Second + extra)
+		synctest.Wait()
+		hellos.Store(0)
+		time.Sleep(holderRedial)
+		synctest.Wait()
+		if hellos.Load() == 0 {
+			t.Errorf("best effort %v, extra %v: no hello within %v", cfg.BestEffort, extra, holderRedial)
+		}
+	})
+}
+
+func TestHolderReturnsToANodeThatRefusedItsLogin(t *testing.T) {
+	atEachPhase(t, func(t *testing.T, c *memCluster, cfg *Config, extra time.Duration) {
+		var denied atomic.Bool
+		denied.Store(true)
+		b := c.openCountingFirst(cfg, new(atomic.Int64), &denied)
+		c.acquire(b, backend.Request{Name: "x", TTL: 3 * time.Second})
+		time.Sleep(time.Minute + extra)
+		denied.Store(false)
+		c.nodes[1].Down(true)
+		time.Sleep(refusedBackoff + time.Millisecond)
+		b.lockAndReadClock()
+		defer b.flushAndUnlock()
+		if left := b.peers[0].hello.notBefore.Sub(b.now); left > 0 {
+			t.Errorf("best effort %v, extra %v: the node may not be asked for another %v", cfg.BestEffort, extra, left)
+		}
+	})
+}
