@@ -18,10 +18,11 @@ type breaker struct {
 }
 
 // admit returns the last failure if it is too early for another try. Otherwise the caller tries, and calls record.
-func (b *breaker) admit() error {
+// It is never too early for an urgent try, on which leases depend.
+func (b *breaker) admit(urgent bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err != nil && time.Since(b.lastTry) < wait.LastingPause(b.lastTry.Sub(b.failingSince)) {
+	if !urgent && b.err != nil && time.Since(b.lastTry) < wait.LastingPause(b.lastTry.Sub(b.failingSince)) {
 		return b.err
 	}
 	b.lastTry = time.Now()

@@ -42,7 +42,7 @@ func (p slotLocation) here() bool {
 // visit connects to a server, and reads its view.
 func (c *cluster) visit(ctx context.Context, address string) (*connection, *clusterView, error) {
 	breaker := c.breakerOf(address)
-	if err := breaker.admit(); err != nil && !c.target.isUrgent() {
+	if err := breaker.admit(c.target.isUrgent()); err != nil {
 		return nil, nil, err
 	}
 	conn, err := connectNamed(ctx, c.target, address)

@@ -35,14 +35,16 @@ type sentinel struct {
 	hidesPeers atomic.Bool
 	aliases    aliasCache
 	breaker    breaker
+	// isUrgent is target.isUrgent of the master.
+	isUrgent func() bool
 }
 
 func newSentinel(t target) *sentinel {
-	s := &sentinel{bestEffort: t.bestEffort}
+	s := &sentinel{bestEffort: t.bestEffort, isUrgent: t.isUrgent}
 	t.login.Sentinel = true
 	t.DB = 0
 	t.bestEffort = true // the login needs no INFO
-	t.urgent = nil      // the other sentinels answer for one that is down
+	t.urgent = nil      // its dials need not overlap, because the other sentinels answer for one that is down
 	s.conn = newConn(t)
 	return s
 }
@@ -75,7 +77,7 @@ func (v vote) names(master masterTerm) bool {
 func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
 
 func (s *sentinel) ask(ctx context.Context) vote {
-	if err := s.breaker.admit(); err != nil {
+	if err := s.breaker.admit(s.isUrgent()); err != nil {
 		return vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: err}, from: s}
 	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout+s.conn.target.dialer.allowance())

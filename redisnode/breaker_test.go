@@ -1,0 +1,47 @@
+package redisnode
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/internal/redis/protocol"
+)
+
+func TestOnlyAHolderDialsAFailingServerAtEachHello(t *testing.T) {
+	for _, url := range []string{"redis+sentinel://sentinel/m", "redis+cluster://member"} {
+		synctest.Test(t, func(t *testing.T) {
+			var dials atomic.Int64
+			nodes, err := OpenAll(url, &Options{Hooks: &Hooks{Dial: func(context.Context, string, string) (net.Conn, error) {
+				dials.Add(1)
+				return nil, errors.New("connection refused")
+			}}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, n := range nodes {
+				defer n.Close()
+			}
+			dialsOf := func(hellos int, h protocol.Hello) int64 {
+				for range hellos {
+					if _, err := nodes[0].Hello(t.Context(), h); err == nil {
+						t.Fatal("the server has answered")
+					}
+					time.Sleep(time.Second)
+				}
+				return dials.Swap(0)
+			}
+			dialsOf(60, protocol.Hello{})
+			if got := dialsOf(60, protocol.Hello{}); got != 20 {
+				t.Errorf("%s: %d dials in a minute, want 20", url, got)
+			}
+			if got := dialsOf(10, protocol.Hello{Urgent: true}); got != 10 {
+				t.Errorf("%s: %d dials for 10 urgent hellos, want 10", url, got)
+			}
+		})
+	}
+}
