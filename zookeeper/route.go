@@ -65,12 +65,16 @@ func (r *route) Next() (member string, retryStart bool) {
 	return r.members[r.next%r.Len()], retryStart
 }
 
-// backoff returns the pause before the members are tried again. It doubles at first. In a long outage it is a tenth
-// of the outage so far, up to 3 s, as on the other stores.
+// backoff returns the pause before the members are tried again. It stays short while the session may have leases.
+// After that it is a tenth of the outage so far, up to 3 s, as on the other stores.
 func (r *route) backoff() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return max(25*time.Millisecond<<min(r.failures/r.Len(), 4), min(time.Since(r.lastUp)/10, 3*time.Second))
+	usual := 25 * time.Millisecond << min(r.failures/r.Len(), 4)
+	if time.Now().Before(r.aliveUntil) {
+		return usual
+	}
+	return max(usual, min(time.Since(r.lastUp)/10, 3*time.Second))
 }
 
 // sleep waits for d, and returns false if ctx has ended.
