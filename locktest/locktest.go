@@ -18,14 +18,14 @@
 //	}
 //	err := bill(t.Context(), lk, charge) // err matches redlock.ErrLost
 //
-// Lose also ends a minimum hold, which an outage does not. The example in example_outage_test.go shows
-// how to test a loss that leaves the hold in place.
+// Lose also ends a minimum hold, which an outage does not. The example LossInAnOutage shows how to test a
+// loss that leaves the hold in place.
 //
 // # Restarting a node
 //
 // [memnode.Node.Down] is a network fault, so the node votes as soon as it is back. A Redis server that
 // was stopped is quarantined instead, by default for 45 s. To test that, call [memnode.Node.Restart], as
-// in example_restart_test.go. With three nodes, callers notice nothing unless two restart.
+// in the example Restart. With three nodes, callers notice nothing unless two restart.
 //
 // # Mocks
 //

@@ -29,7 +29,7 @@ var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, 
 //
 // Like Break, Lose also ends a minimum hold, although the hold survives a lease that expires in an outage.
 // After Lose, another host therefore repeats a job of package every that it would skip in production. To
-// test that, make the nodes unreachable until the lease has expired, as example_outage_test.go does.
+// test that, make the nodes unreachable until the lease has expired, as the package's example LossInAnOutage does.
 //
 // Lose does not wait for the lock to be acquired. It calls t.Error if no Locker holds the lock, or if
 // too few nodes are available to break it. While a node is down or frozen, Lose takes about a second,

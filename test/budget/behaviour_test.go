@@ -21,14 +21,16 @@ type behaviour struct {
 	atFault func(*cell)
 	// counted replaces the wait while the cost is counted. It returns over how many minutes to spread the cost.
 	counted func(*cell) (minutes float64)
+	// alwaysCosts is set if the client must keep trying, so that a count of zero is a fault of the test.
+	alwaysCosts bool
 }
 
 var behaviours = []behaviour{
 	{name: "idle", before: func(c *cell) error { return lockOnce(c.t.Context(), c.locker, c.lock) }},
 	{name: "holding", before: hold},
-	{name: "waiting", before: campaign},
+	{name: "waiting", before: campaign, alwaysCosts: true},
 	{name: "new", atFault: func(c *cell) { _ = hold(c) }}, // a service that starts, and stays idle if it gets no lock
-	{name: "job", before: openJobs, counted: runJobs},
+	{name: "job", before: openJobs, counted: runJobs, alwaysCosts: true},
 }
 
 func lockOnce(ctx context.Context, lk *redlock.Locker, prefix string) error {

@@ -27,10 +27,13 @@ var budget = cost{connections: 100, logins: 30, requests: 600}
 // settling is how long a fault may cost more.
 const settling = 20 * time.Second
 
-const (
-	// virtualWindow and realWindow are how long the cost is counted.
-	virtualWindow = 2 * time.Minute
-	realWindow    = 30 * time.Second
+// timing is how long the cost is counted, and how soon a client must have a lock again after the fault.
+type timing struct{ window, recovery time.Duration }
+
+var (
+	// The recovery is the longest pause, and the second for which best effort lets holders reclaim, with some slack.
+	virtualTiming = timing{window: 2 * time.Minute, recovery: 5 * time.Second}
+	realTiming    = timing{window: 30 * time.Second, recovery: fixture.Patience}
 )
 
 // rows are the stores. Virtual time reaches only servers that do not talk to each other on a schedule of their own,
@@ -79,20 +82,20 @@ func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 			if !r.virtual {
 				t.Parallel()
 				runtime.GOMAXPROCS(runtime.NumCPU()) // the bubbles have ended, and hundreds of Lockers can starve one thread
-				measure(t, r.start(t), r.modes, realWindow)
+				measure(t, r.start(t), r.modes, realTiming)
 				return
 			}
 			s := r.start(t)
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(s.clock.Now()))
-				measure(t, s, r.modes, virtualWindow)
+				measure(t, s, r.modes, virtualTiming)
 			})
 		})
 	}
 }
 
 // measure runs all cells of a row side by side. Each has a Locker and ports of its own.
-func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
+func measure(t *testing.T, s *store, modes []mode, times timing) {
 	var cells []*cell
 	for _, m := range modes {
 		rival := s.prepare(t, m)
@@ -118,8 +121,8 @@ func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
 		s.endLogins()
 	}
 	each((*cell).settle)
-	each(func(c *cell) { c.checkCost(window) })
-	each((*cell).checkRecovery)
+	each(func(c *cell) { c.checkCost(times.window) })
+	each(func(c *cell) { c.checkRecovery(times.recovery) })
 }
 
 // cell is one client under one fault.
@@ -181,13 +184,18 @@ func (c *cell) checkCost(window time.Duration) {
 	} else {
 		time.Sleep(window)
 	}
+	counted := false
 	for _, p := range c.network {
 		perMinute := p.takeCost().per(minutes)
+		counted = counted || perMinute != cost{}
 		if perMinute.exceeds(budget) {
 			c.t.Errorf("%v: %s gets %v a minute, want at most %v", c, p.server.name, perMinute, budget)
 		} else if perMinute != (cost{}) {
 			c.t.Logf("%v: %s gets %v a minute", c, p.server.name, perMinute)
 		}
+	}
+	if !counted && c.behaviour.alwaysCosts {
+		c.t.Errorf("%v: the ports have counted nothing", c)
 	}
 	if c.check != nil {
 		if err := c.check(); err != nil {
@@ -197,11 +205,11 @@ func (c *cell) checkCost(window time.Duration) {
 }
 
 // checkRecovery ends the fault, and checks that the client's back-off ends too.
-func (c *cell) checkRecovery() {
+func (c *cell) checkRecovery(within time.Duration) {
 	for _, p := range c.network {
 		p.inject(none)
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), fixture.Patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), within)
 	defer cancel()
 	for err := lockOnce(ctx, c.locker, c.lock); err != nil; err = lockOnce(ctx, c.locker, c.lock) {
 		if !stage.Sleep(ctx, 100*time.Millisecond) {
