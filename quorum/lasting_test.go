@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/memnode"
@@ -94,4 +95,25 @@ func TestHolderReturnsToANodeThatRefusedItsLogin(t *testing.T) {
 			t.Errorf("best effort %v, extra %v: the node may not be asked for another %v", cfg.BestEffort, extra, left)
 		}
 	})
+}
+
+// A rival reaches the empty node first, so the holder may not reclaim there. The next renewal would be too late for
+// a rolling restart.
+func TestHolderJoinsANodeAfterThePauseIfItCameTooLateToReclaim(t *testing.T) {
+	for _, noRenew := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newBlankNodes(t, 3)
+			c.acquire(c.openBestEffort(), backend.Request{Name: "x", TTL: 10 * time.Minute, NoRenew: noRenew})
+			c.nodes[0].Down(true)
+			time.Sleep(time.Minute)
+			c.nodes[0].Restart(false)
+			c.nodes[0].Down(false)
+			_, err := c.openBestEffort().Acquire(t.Context(), backend.Request{Name: "x", TTL: time.Second, NoWait: true})
+			if !errors.Is(err, backend.ErrHeld) {
+				t.Fatalf("the rival got %v, want ErrHeld", err)
+			}
+			time.Sleep(wait.MaxLastingPause + client.LossPause + time.Millisecond)
+			c.wantStored(keyOfX, true)
+		})
+	}
 }

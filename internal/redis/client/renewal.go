@@ -3,6 +3,7 @@ package client
 import (
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -62,6 +63,10 @@ func (a *Attempt) handleExtension(now Instant, n *nodeState, ev *Event) {
 	a.sendReclaims(now)
 	if a.phase == phaseHolding && current {
 		a.decideRenewal(now)
+	}
+	if a.phase == phaseHolding && !a.renewing && ev.Kind == EventFailed && ev.Fault.is(FaultPaused) {
+		// The pause has held up a join. By the next regular renewal, a rolling restart may have stopped another node.
+		a.timerAt = monotime.Earlier(a.timerAt, now.Add(LossPause))
 	}
 }
 
