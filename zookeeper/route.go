@@ -65,16 +65,16 @@ func (r *route) Next() (member string, retryStart bool) {
 	return r.members[r.next%r.Len()], retryStart
 }
 
-// backoff returns the pause before the members are tried again. It stays short while the session may have leases.
-// After that it is a tenth of the outage so far, up to 3 s, as on the other stores.
+// backoff returns the pause before the members are tried again. It doubles at first, and in a long outage it is a
+// tenth of the outage so far, as on the other stores. Its limit is lower while the session may have leases.
 func (r *route) backoff() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	usual := 25 * time.Millisecond << min(r.failures/r.Len(), 4)
+	limit := 3 * time.Second
 	if time.Now().Before(r.aliveUntil) {
-		return usual
+		limit = time.Second
 	}
-	return max(usual, min(time.Since(r.lastUp)/10, 3*time.Second))
+	return max(25*time.Millisecond<<min(r.failures/r.Len(), 4), min(time.Since(r.lastUp)/10, limit))
 }
 
 // sleep waits for d, and returns false if ctx has ended.
