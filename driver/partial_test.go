@@ -80,12 +80,16 @@ func TestNamesThatFailHoldUpNoOther(t *testing.T) {
 				defer close(done)
 				f.crowd(100, func(request backend.Request) { _, _ = f.b.Acquire(f.Context(), request) })
 			}()
-			time.Sleep(7 * time.Second)
-			synctest.Wait()
-			l, err := f.b.Acquire(f.Context(), request)
-			f.is(err, nil)
-			f.is(l.Release(f.Context()), nil)
-			f.took(7*time.Second, 7*time.Second)
+			time.Sleep(4 * time.Second) // the first tries have ended
+			// Each answer lets all failing callers retry at once, which must not delay the next caller.
+			for range 4 {
+				time.Sleep(time.Second)
+				synctest.Wait()
+				l, err := f.b.Acquire(f.Context(), request)
+				f.is(err, nil)
+				f.is(l.Release(f.Context()), nil)
+			}
+			f.took(8*time.Second, 8*time.Second)
 			<-done
 		})
 	}
