@@ -172,6 +172,27 @@ func TestInitWarnsOfAnAddressThatAlsoReachesAReplica(t *testing.T) {
 	}
 }
 
+func TestInitRefusesTwoMastersThatAreAlreadyInitialised(t *testing.T) {
+	t.Parallel()
+	servers := start(t, 2).Servers
+	o := &redlock.Options{Cluster: "one", ConnectWait: patience}
+	for _, s := range servers {
+		_, err := initNodes(t, openBlank(t, []string{s.URL()}, o), &redlock.InitOptions{Force: true})
+		fixture.Must(t, err)
+	}
+	// The first connections agree, so only the survey of Init can find the second master.
+	var count atomic.Int32
+	url := balance(t, func() string {
+		if n := count.Add(1); n > 4 {
+			return servers[n%2].Addr()
+		}
+		return servers[0].Addr()
+	})
+	if _, err := initNodes(t, openBlank(t, []string{url}, o), nil); !leadsToSeveral(err) {
+		t.Errorf("got error %v, want several servers", err)
+	}
+}
+
 // The waiter's subscription finds only the replica, again and again.
 func TestAWaiterLooksForASecondMasterOnlyOnce(t *testing.T) {
 	t.Parallel()
