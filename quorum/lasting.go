@@ -24,7 +24,7 @@ func (p *peer) leasesDependOnIt() bool {
 	return !b.machine.LeasesSurviveOn(others)
 }
 
-// backOff delays the next hello after one that has failed, by usual or by lastingPause. b.mu is held.
+// backOff delays the next hello after one that has failed, by usual or by lastingPause, whichever is longer. b.mu is held.
 func (p *peer) backOff(usual time.Duration) {
 	now := p.backend.now
 	p.hello.failingSince = monotime.Earlier(p.hello.failingSince, now)
@@ -32,7 +32,8 @@ func (p *peer) backOff(usual time.Duration) {
 	p.hello.notBefore = now.Add(max(usual, p.lastingPause()))
 }
 
-// lastingPause returns the shortest pause for a node whose hellos are failing. b.mu is held.
+// lastingPause returns the minimum pause between hellos, which grows with the time for which they have been failing.
+// b.mu is held.
 func (p *peer) lastingPause() time.Duration {
 	if p.leasesDependOnIt() {
 		return 0

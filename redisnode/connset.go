@@ -37,8 +37,9 @@ type connSet struct {
 	several bool
 }
 
-// addIfSameServer adds c if the other connections reach the same server. Otherwise it returns errAlsoReplica, or
-// ends them all and returns errServerChanged, because an old connection would cause every new one to be rejected.
+// addIfSameServer adds c if the other connections reach the same server. Between a master and a replica it keeps the
+// master, and returns errAlsoReplica if c is the replica. If c reaches another master, it ends all connections and
+// returns errServerChanged, because an old connection would cause every new one to be rejected.
 func (s *connSet) addIfSameServer(c *connection) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

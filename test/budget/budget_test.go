@@ -24,7 +24,7 @@ import (
 // budget is what one client may cost each server in a minute, as docs/promises.md states it.
 var budget = cost{connections: 100, logins: 30, requests: 600}
 
-// settling is how long a fault may cost more.
+// settling is how long a fault lasts before the budget applies.
 const settling = 20 * time.Second
 
 // timing is how long the cost is counted, and how soon a client must have a lock again after the fault.
@@ -36,8 +36,8 @@ var (
 	realTiming    = timing{window: 30 * time.Second, recovery: fixture.Patience}
 )
 
-// rows are the stores. Virtual time reaches only servers that do not talk to each other on a schedule of their own,
-// and only Redis lets a test replace the dialer.
+// rows are the stores. Only independent Redis servers run in virtual time. Sentinels and the members of a Cluster watch
+// each other in real time, and Open of the other stores accepts no dialer.
 var rows = map[string]row{
 	"one Redis":   {start: startRedis(1), virtual: true, modes: redisModes},
 	"three Redis": {start: startRedis(3), virtual: true, modes: redisModes},

@@ -2,7 +2,7 @@ package client
 
 import "math/bits"
 
-// NodeSet has a bit for each of the first 64 nodes. It never contains a further node, so leases there count as missing.
+// NodeSet has a bit for each of the first 64 nodes. A lease on any further node counts as missing there.
 type NodeSet uint64
 
 // With returns s with one more node.
@@ -18,7 +18,7 @@ func (m *Machine) LeasesSurviveOn(nodes NodeSet) bool {
 		}
 		counted += leases
 	}
-	return counted == m.held // the others are on no node
+	return counted == m.held // m.copies leaves out a lease that no node is known to have
 }
 
 // countCopies updates m.copies after a step, and after countHolder.
