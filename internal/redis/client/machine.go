@@ -178,9 +178,6 @@ func (m *Machine) Close(now Instant) {
 	m.drain(now)
 }
 
-// HoldsLeases reports whether any lease is held, and the Machine is not closed.
-func (m *Machine) HoldsLeases() bool { return m.held > 0 }
-
 // Holders returns the attempts whose lease is held.
 func (m *Machine) Holders() (holders []*Attempt) {
 	for _, t := range m.timers {
@@ -255,7 +252,7 @@ func (m *Machine) countHolder(a *Attempt) {
 		m.held--
 	}
 	for i := range m.links {
-		m.links[i].guardsLeases = m.cfg.BestEffort && m.HoldsLeases()
+		m.links[i].guardsLeases = m.cfg.BestEffort && m.held > 0
 	}
 }
 
