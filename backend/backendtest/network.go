@@ -71,6 +71,9 @@ func deadWaiter(f *fixture) {
 	next := f.wait(f.Context(), living, f.request(f.lasting()))
 	f.eventually("the second waiter has a place", func() bool { return f.mustInspect(living).Waiting == 2 })
 	dead.setDown(true)
+	// A try that has already reached the server must be refused first. After the release it would be granted,
+	// and the lock would have a dead holder instead of a dead waiter.
+	time.Sleep(500 * time.Millisecond)
 	f.mustRelease(h)
 	got := next.holder(f)
 	f.wantOrder(h, got)
