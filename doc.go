@@ -45,6 +45,7 @@
 // These packages solve common problems with a Locker:
 //   - [example.com/redlock/elect] chooses one leader among many processes.
 //   - [example.com/redlock/every] runs a job once per period, even though many hosts start it.
+//   - [example.com/redlock/once] lets one caller fill a cache or migrate, while the others wait.
 //   - [example.com/redlock/semaphore] lets at most n callers work at the same time.
 //   - [example.com/redlock/locktest] lets you test your code without a server, on the
 //     in-memory nodes of [example.com/redlock/memnode].

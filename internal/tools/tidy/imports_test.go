@@ -26,6 +26,7 @@ var mayImport = map[string][]string{
 	// Recipes stand on the public API, so they are the same on every store.
 	"elect":        {".", "backend", "fence", "internal/shared/oneline", "internal/shared/private", "internal/shared/wait"},
 	"every":        {".", "backend", "internal/shared/oneline", "internal/shared/wait"},
+	"once":         {".", "backend"},
 	"examples/...": public,
 
 	// A semaphore also waits inside the process, for which it needs more of the Locker.
@@ -102,7 +103,7 @@ func redis(names ...string) []string {
 var public = []string{
 	".", "fence", "fence/memgate", "fence/httpgate", "fence/sqlgate", "fence/redisgate", "fence/filegate",
 	"backend", "backend/backendtest", "quorum", "redisnode", "memnode", "locktest", "driver",
-	"elect", "semaphore", "every",
+	"elect", "semaphore", "every", "once",
 }
 
 func TestImportDirections(t *testing.T) {

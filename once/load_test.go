@@ -1,0 +1,161 @@
+package once_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/locktest"
+	"example.com/redlock/once"
+)
+
+func TestAllCallersReturnTogether(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		ps := s.openMany(100)
+		var o *once.Options
+		// requestsFor returns what the callers cost the store, if they arrive evenly within spread.
+		requestsFor := func(lockers, callers int, spread time.Duration) int64 {
+			j := job{takes: 500 * ms}
+			var released time.Time
+			before := s.requests.Load()
+			wantSuccess(t, start(callers, func(i int) (r result) {
+				pass(spread * time.Duration(i) / time.Duration(callers))
+				r.ran, r.err = once.Do(t.Context(), ps[i%lockers].Locker, name, o, j.done, func(ctx context.Context, l *redlock.Lease) error {
+					defer func() { released = time.Now() }()
+					return j.work(ctx, l)
+				})
+				return r
+			})(), 1, 0)
+			late := time.Since(released)
+			pass(soon)
+			requests := s.requests.Load() - before
+			t.Logf("%d Lockers, %d callers within %v: %d requests, and the last caller returned %v after the release", lockers, callers, spread, requests, late)
+			if late > 20*ms || requests > int64(12*lockers) {
+				t.Error("that is too much")
+			}
+			return requests
+		}
+		requestsFor(100, 1000, 0)
+		requestsFor(10, 1000, 400*ms)
+		if few, many := requestsFor(100, 100, 400*ms), requestsFor(100, 1000, 400*ms); many > few*11/10 {
+			t.Errorf("ten times as many callers cost %d requests instead of %d", many, few)
+		}
+		o = &once.Options{Wait: time.Second}
+		requestsFor(100, 1000, 0)
+	})
+}
+
+func TestCallersThatTimeOutBehindAWorkerCostLittleAndAreNoOverload(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		var overloads atomic.Int64
+		p := s.open(redlock.Options{Observer: func(e redlock.Event) {
+			if e.Kind == redlock.EventOverloadBegan {
+				overloads.Add(1)
+			}
+		}})
+		// The first holder leaves no result, so that one caller joins the queue behind the second.
+		first, second := s.hold(redlock.Exclusive), s.open(redlock.Options{})
+		j := job{takes: time.Minute}
+		worker := start(1, func(int) result { return j.call(t.Context(), second, nil) })
+		time.AfterFunc(500*ms, func() { _ = first.Release(t.Context()) })
+		pass(soon)
+		before := s.requests.Load()
+		for _, r := range start(2000, func(i int) result {
+			pass(time.Duration(i) * 10 * ms)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return j.call(ctx, p, nil)
+		})() {
+			if !errors.Is(r.err, context.DeadlineExceeded) || !r.ran && !errors.Is(r.err, redlock.ErrHeld) {
+				t.Fatalf("%v", r)
+			}
+		}
+		if requests := s.requests.Load() - before; requests > 200 || overloads.Load() != 0 {
+			t.Errorf("2,000 callers in 20 s have caused %d requests and %d overloads", requests, overloads.Load())
+		}
+		wantSuccess(t, worker(), 1, 2*time.Minute)
+	})
+}
+
+func TestCallersDoNotSpinBehindAReader(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		const lockers, callers, seconds = 5, 100, 60
+		reader, ps := s.hold(redlock.Shared), s.openMany(lockers)
+		var j job
+		before := s.requests.Load()
+		wait := start(callers, func(i int) result { return j.call(t.Context(), ps[i%lockers], nil) })
+		pass(seconds * time.Second)
+		if requests, looks := s.requests.Load()-before, j.looks.Load(); requests > 2*lockers*seconds || looks > callers+lockers {
+			t.Errorf("%d requests, and %d calls of done", requests, looks)
+		}
+		must(t, reader.Release(t.Context()))
+		wantSuccess(t, wait(), 1, seconds*time.Second+soon)
+	})
+}
+
+func TestEachCallerWorksOnceIfDoneStaysFalse(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		const lockers, callers = 5, 200
+		ps := s.openMany(lockers)
+		for _, outcome := range []error{nil, errFailed} {
+			var j job
+			before := s.requests.Load()
+			for _, r := range start(callers, func(i int) (r result) {
+				r.ran, r.err = once.Do(t.Context(), ps[i%lockers].Locker, name, nil, j.done, func(context.Context, *redlock.Lease) error {
+					j.runs.Add(1)
+					return outcome
+				})
+				return r
+			})() {
+				if !r.ran || r.err != outcome {
+					t.Fatalf("%v, want %v", r, outcome)
+				}
+			}
+			if runs, requests, looks := j.runs.Load(), s.requests.Load()-before, j.looks.Load(); runs != callers || requests > 15*callers || looks > 4*callers {
+				t.Errorf("%d runs, %d requests, and %d calls of done", runs, requests, looks)
+			}
+		}
+	})
+}
+
+func TestNothingIsKeptForAName(t *testing.T) {
+	testaid.Long(t, "it uses 100,000 names")
+	if testaid.RaceDetector {
+		t.Skip("it takes too long with the race detector, and make suite NAME=threads runs it")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		lockers := []*redlock.Locker{lk, lk, service.Open(t, nil)}
+		// keptAfter has a worker, a caller behind it and a caller of another Locker ask for each name.
+		keptAfter := func(prefix string, names int) (heap int64, keys int) {
+			const atOnce = 100
+			for batch := range names / atOnce {
+				jobs := make([]job, atOnce)
+				wantSuccess(t, start(3*atOnce, func(i int) (r result) {
+					j := &jobs[i/3]
+					r.ran, r.err = once.Do(t.Context(), lockers[i%3], fmt.Sprint(prefix, batch, "/", i/3), nil, j.done, j.work)
+					return r
+				})(), atOnce, 0)
+			}
+			pass(time.Minute)
+			var stats runtime.MemStats
+			runtime.GC()
+			runtime.GC() // empties the caches of sync.Pool
+			runtime.ReadMemStats(&stats)
+			return int64(stats.HeapAlloc), len(service.Nodes[0].Keys())
+		}
+		heapBefore, keysBefore := keptAfter("warm-up/", 10_000)
+		heap, keys := keptAfter("page/", 100_000)
+		t.Logf("the heap has grown by %d bytes, and the keys from %d to %d", heap-heapBefore, keysBefore, keys)
+		if heap-heapBefore > 500_000 || keys > keysBefore {
+			t.Error("something was kept")
+		}
+	})
+}

@@ -1,0 +1,303 @@
+package once_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/testutil/testaid"
+	"example.com/redlock/once"
+)
+
+var errFailed = errors.New("failed")
+
+func TestAnExistingResultNeedsNoStore(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		p.cut.Store(true)
+		var j job
+		j.exists.Store(true)
+		before := s.requests.Load()
+		wantSuccess(t, []result{j.call(t.Context(), p, nil)}, 0, ms)
+		if sent := s.requests.Load() - before; sent != 0 {
+			t.Errorf("%d requests were sent", sent)
+		}
+	})
+}
+
+func TestBadInputIsRefusedBeforeDone(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		var j job
+		_, noDone := once.Do(t.Context(), p.Locker, name, nil, nil, j.work)
+		_, noWork := once.Do(t.Context(), p.Locker, name, nil, j.done, nil)
+		errs := []error{noDone, noWork}
+		for _, o := range []once.Options{{Wait: -time.Second}, {TTL: -1}, {TTL: time.Microsecond}, {TTL: 25 * time.Hour}} {
+			errs = append(errs, j.call(t.Context(), p, &o).err)
+		}
+		if j.looks.Load() != 0 {
+			t.Error("done was called")
+		}
+		_, noName := once.Do(t.Context(), p.Locker, "", nil, j.done, j.work)
+		for i, err := range append(errs, noName) {
+			if !errors.Is(err, redlock.ErrBadOption) {
+				t.Errorf("case %d: %v", i, err)
+			}
+		}
+	})
+}
+
+func TestAPlainHolderExcludesTheWork(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		holder, p := s.hold(redlock.Exclusive), s.open(redlock.Options{})
+		j := job{takes: time.Second}
+		wait := start(10, func(int) result { return j.call(t.Context(), p, nil) })
+		pass(time.Second)
+		if j.runs.Load() != 0 {
+			t.Error("the work has run beside the holder")
+		}
+		must(t, holder.Release(t.Context()))
+		pass(soon)
+		if _, err := s.open(redlock.Options{}).TryAcquire(t.Context(), name, &redlock.AcquireOptions{Mode: redlock.Shared}); !errors.Is(err, redlock.ErrHeld) {
+			t.Errorf("a reader beside the work: %v", err)
+		}
+		wantSuccess(t, wait(), 1, 2*time.Second+soon)
+	})
+}
+
+func TestWorkDoesNotRunIfTheResultAppearsOrTheLeaseEndsUnderTheLock(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		for _, o := range []*once.Options{nil, {Wait: redlock.NoWait}} {
+			for _, c := range []struct{ lost, found bool }{{false, true}, {true, true}, {true, false}} {
+				var j job
+				ran, err := once.Do(t.Context(), p.Locker, name, o, func(ctx context.Context) (bool, error) {
+					if !p.Holds(ctx, name) {
+						return false, nil
+					}
+					if c.lost {
+						must(t, p.Break(t.Context(), name, &redlock.BreakOptions{Now: true}))
+						<-ctx.Done()
+					}
+					return c.found, nil
+				}, j.work)
+				if ran || j.runs.Load() != 0 || (err == nil) != c.found || !c.found && !errors.Is(err, redlock.ErrLost) {
+					t.Errorf("%+v: ran %v, %v", c, ran, err)
+				}
+			}
+		}
+	})
+}
+
+func TestAnotherCallerTakesOverFromAWorkerThatFails(t *testing.T) {
+	for way, fail := range map[string]func(context.Context, context.CancelFunc) error{
+		"error":  func(context.Context, context.CancelFunc) error { return errFailed },
+		"panic":  func(context.Context, context.CancelFunc) error { panic(errFailed) },
+		"Goexit": func(context.Context, context.CancelFunc) error { runtime.Goexit(); return nil },
+		"cancel": func(ctx context.Context, cancel context.CancelFunc) error {
+			cancel()
+			<-ctx.Done()
+			return errFailed
+		},
+	} {
+		t.Run(way, func(t *testing.T) {
+			onEachStore(t, func(t *testing.T, s *store) {
+				ps := s.openMany(2)
+				for _, successor := range ps {
+					j := job{takes: time.Second}
+					ctx, cancel := context.WithCancel(t.Context())
+					defer cancel()
+					go func() {
+						defer func() {
+							if r := recover(); (r == errFailed) != (way == "panic") {
+								t.Errorf("the worker's panic is %v", r)
+							}
+						}()
+						ran, err := once.Do(ctx, ps[0].Locker, name, nil, j.done, func(ctx context.Context, _ *redlock.Lease) error {
+							pass(time.Second)
+							return fail(ctx, cancel)
+						})
+						if !ran || err != errFailed {
+							t.Errorf("the worker got %v, %v", ran, err)
+						}
+					}()
+					pass(soon)
+					wantSuccess(t, start(10, func(int) result { return j.call(t.Context(), successor, nil) })(), 1, 2*time.Second)
+				}
+			})
+		})
+	}
+}
+
+// The failing caller calls done on arrival, as the successor of another caller, with a shared lease, and with the exclusive one.
+func TestAFailureOfDoneIsTheCallersOwn(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		for failAt := 1; failAt <= 4; failAt++ {
+			for _, panics := range []bool{false, true} {
+				holder := s.hold(redlock.Exclusive)
+				time.AfterFunc(time.Second, func() { _ = holder.Release(t.Context()) })
+				var j job
+				go j.call(t.Context(), p, &once.Options{Wait: 3 * soon})
+				pass(soon)
+				failing := start(1, func(int) (r result) {
+					defer func() {
+						if panics {
+							r.err, _ = recover().(error)
+						}
+					}()
+					looks := 0
+					r.ran, r.err = once.Do(t.Context(), p.Locker, name, nil, func(context.Context) (bool, error) {
+						if looks++; looks < failAt {
+							return false, nil
+						} else if panics {
+							panic(errFailed)
+						}
+						return true, errFailed
+					}, j.work)
+					return r
+				})
+				pass(soon)
+				wantSuccess(t, start(10, func(int) result { return j.call(t.Context(), p, nil) })(), 1, time.Second)
+				if r := failing()[0]; r.ran || r.err != errFailed {
+					t.Errorf("call %d of done has failed, and its caller got %v", failAt, r)
+				}
+			}
+		}
+	})
+}
+
+func TestTheTTLLimitsTheWaitForADeadWorker(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		ps := s.openMany(4)
+		dying := start(1, func(int) result {
+			return (&job{takes: time.Hour}).call(t.Context(), ps[0], &once.Options{TTL: 3 * time.Second})
+		})
+		pass(soon)
+		ps[0].cut.Store(true)
+		var j job
+		wantSuccess(t, start(30, func(i int) result { return j.call(t.Context(), ps[1+i%3], nil) })(), 1, 3*time.Second+soon)
+		if r := dying()[0]; !r.ran || !errors.Is(r.err, redlock.ErrLost) {
+			t.Errorf("the worker got %v", r)
+		}
+	})
+}
+
+func TestWorkThatContinuesWithoutItsLeaseHoldsUpNoCaller(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		var j job
+		stuck := start(1, func(int) (r result) {
+			r.ran, r.err = once.Do(t.Context(), p.Locker, name, nil, j.done, func(ctx context.Context, l *redlock.Lease) error {
+				pass(time.Second)
+				defer pass(time.Minute)
+				return l.Release(ctx)
+			})
+			return r
+		})
+		pass(soon)
+		wantSuccess(t, start(10, func(int) result { return j.call(t.Context(), p, nil) })(), 1, time.Second)
+		wantSuccess(t, stuck(), 1, 0)
+	})
+}
+
+func TestCloseEndsAllCalls(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		ps := s.openMany(2)
+		j := job{takes: time.Hour}
+		wait := start(20, func(i int) result {
+			pass(time.Duration(i) * soon)
+			return j.call(t.Context(), ps[i%2], nil)
+		})
+		pass(30 * soon)
+		must(t, ps[1].Close(t.Context()))
+		must(t, ps[0].Close(t.Context()))
+		for i, r := range wait()[1:] {
+			if r.ran || !errors.Is(r.err, redlock.ErrClosed) || r.took > 31*soon {
+				t.Errorf("caller %d got %v", i+1, r)
+			}
+		}
+	})
+}
+
+func TestANestedCallIsRefused(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		var j job
+		nested := func(ctx context.Context, _ *redlock.Lease) error { return j.call(ctx, p, nil).err }
+		_, inWork := once.Do(t.Context(), p.Locker, name, nil, j.done, nested)
+		inPlainDo := p.Do(t.Context(), name, &redlock.AcquireOptions{Mode: redlock.Shared}, nested)
+
+		// A successor calls done without a lease, while the other callers wait for it.
+		holder := s.hold(redlock.Exclusive)
+		go j.call(t.Context(), p, &once.Options{Wait: 2 * soon})
+		pass(soon)
+		looks := 0
+		_, inDone := once.Do(t.Context(), p.Locker, name, nil, func(ctx context.Context) (bool, error) {
+			if looks++; looks == 1 {
+				return false, nil
+			}
+			return false, nested(ctx, nil)
+		}, j.work)
+		for i, err := range []error{inWork, inPlainDo, inDone} {
+			if !errors.Is(err, redlock.ErrNested) {
+				t.Errorf("case %d: %v", i, err)
+			}
+		}
+
+		must(t, holder.Release(t.Context()))
+		var outer job
+		if ran, err := once.Do(t.Context(), p.Locker, "another name", nil, outer.done, nested); !ran || err != nil || !j.exists.Load() {
+			t.Errorf("a nested call for another name: %v, %v", ran, err)
+		}
+	})
+}
+
+func TestWhatTheObserverAndTheLoggerSee(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		var mu sync.Mutex
+		var events []redlock.EventKind
+		var log testaid.Buffer
+		p := s.open(redlock.Options{Logger: slog.New(slog.NewTextHandler(&log, nil)), Observer: func(e redlock.Event) {
+			mu.Lock()
+			defer mu.Unlock()
+			if e.Name == name {
+				events = append(events, e.Kind)
+			}
+		}})
+		want := func(what string, waits int) {
+			t.Helper()
+			mu.Lock()
+			defer mu.Unlock()
+			if !slices.Equal(events, slices.Repeat([]redlock.EventKind{redlock.EventAcquiring, redlock.EventAcquired, redlock.EventReleased}, waits)) {
+				t.Errorf("%s: %q", what, events)
+			}
+			events = nil
+		}
+		callers := func(j *job) func() []result {
+			return start(10, func(int) result { return j.call(t.Context(), p, nil) })
+		}
+		callers(&job{takes: soon})()
+		want("a free lock", 1)
+
+		for waits, found := range map[int]bool{1: true, 2: false} {
+			holder, j := s.hold(redlock.Exclusive), new(job)
+			wait := callers(j)
+			pass(6 * time.Second)
+			j.exists.Store(found)
+			must(t, holder.Release(t.Context()))
+			wait()
+			want("behind a holder", waits)
+		}
+		if !strings.Contains(log.String(), "still waiting for a lock") {
+			t.Errorf("the long wait is not in the log:\n%s", &log)
+		}
+	})
+}

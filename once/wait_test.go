@@ -1,0 +1,142 @@
+package once_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/once"
+)
+
+// limitedCalls makes 30 calls at once. Each has a deadline or a Wait of one, two or three times unit, and must then fail
+// with want and with none of the other reasons.
+func limitedCalls(t *testing.T, p *process, unit time.Duration, want error) {
+	t.Helper()
+	for _, byDeadline := range []bool{true, false} {
+		var j job
+		limit := func(i int) time.Duration { return time.Duration(1+i%3) * unit }
+		for i, r := range start(30, func(i int) result {
+			if !byDeadline {
+				return j.call(t.Context(), p, &once.Options{Wait: limit(i)})
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), limit(i))
+			defer cancel()
+			return j.call(ctx, p, nil)
+		})() {
+			wrong := r.ran || errors.Is(r.err, context.DeadlineExceeded) != byDeadline || errors.Is(r.err, context.Canceled)
+			for _, reason := range []error{redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrQuarantined} {
+				wrong = wrong || errors.Is(r.err, reason) != (reason == want)
+			}
+			// Like Acquire, a caller with a Wait finishes its request to a silent store.
+			if late := r.took - limit(i); wrong || late < 0 || late > soon && (byDeadline || want != redlock.ErrNoQuorum) || late > 3*time.Second {
+				t.Fatalf("a caller with a limit of %v (deadline: %v) got %v, want %v", limit(i), byDeadline, r, want)
+			}
+		}
+	}
+}
+
+func TestEachCallerKeepsItsLimitBehindAWorker(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		ps := s.openMany(2)
+		j := job{takes: time.Minute}
+		worker := start(1, func(int) result { return j.call(t.Context(), ps[0], &once.Options{Wait: ms}) })
+		pass(soon)
+		for _, p := range ps {
+			limitedCalls(t, p, 100*ms, redlock.ErrHeld)
+			if r := j.call(t.Context(), p, &once.Options{Wait: redlock.NoWait}); r.ran || !errors.Is(r.err, redlock.ErrHeld) || r.took > soon {
+				t.Errorf("NoWait: %v", r)
+			}
+		}
+		wantSuccess(t, worker(), 1, time.Minute+soon)
+	})
+}
+
+func TestEachCallerKeepsItsLimitBehindAReader(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		s.hold(redlock.Shared)
+		limitedCalls(t, s.open(redlock.Options{}), 100*ms, redlock.ErrHeld)
+	})
+}
+
+func TestEachCallerKeepsItsLimitInAnOutage(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		p.cut.Store(true)
+		if _, err := p.TryAcquire(t.Context(), "reveals the outage", nil); !errors.Is(err, redlock.ErrNoQuorum) {
+			t.Fatal(err)
+		}
+		limitedCalls(t, p, 100*ms, redlock.ErrNoQuorum)
+	})
+}
+
+func TestEachCallerKeepsItsLimitInAQuarantine(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		if len(s.nodes) == 0 || s.bestEffort {
+			return // only the checked mode has a quarantine
+		}
+		p := s.open(redlock.Options{})
+		for _, node := range s.nodes {
+			node.Restart(false)
+		}
+		limitedCalls(t, p, time.Second, redlock.ErrQuarantined)
+		var j job
+		wantSuccess(t, start(30, func(int) result { return j.call(t.Context(), p, nil) })(), 1, 45*time.Second)
+	})
+}
+
+// The wait ends before the store's first answer, so the callers cannot know yet why they are waiting.
+func TestAShortWaitDoesNotTakeAnOutageForAHolder(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		p.cut.Store(true)
+		var j job
+		for _, r := range start(10, func(int) result { return j.call(t.Context(), p, &once.Options{Wait: ms}) })() {
+			if !errors.Is(r.err, redlock.ErrNoQuorum) || errors.Is(r.err, redlock.ErrHeld) {
+				t.Fatalf("%v", r)
+			}
+		}
+	})
+}
+
+func TestCallersWithoutALimitLearnOfAnOutageTogether(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		for _, failFast := range []bool{false, true} {
+			p := s.open(redlock.Options{FailFast: failFast})
+			p.cut.Store(true)
+			var j job
+			callers := func() []result { return start(100, func(int) result { return j.call(t.Context(), p, nil) })() }
+			_, err := p.Acquire(t.Context(), name, nil)
+			began := time.Now()
+			_, _ = p.Acquire(t.Context(), name, nil)
+			usual := time.Since(began)
+			for _, r := range callers() {
+				if !errors.Is(r.err, redlock.ErrNoQuorum) || r.took > usual+3*time.Second {
+					t.Fatalf("FailFast %v: %v, where Acquire returns %v after %v", failFast, r, err, usual)
+				}
+			}
+			p.cut.Store(false)
+			pass(10 * time.Second)
+			wantSuccess(t, callers(), 1, time.Second)
+		}
+	})
+}
+
+func TestTheCallerWithTheMostTimeLeftTakesOver(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		j := job{takes: time.Second}
+		results := start(5, func(i int) result {
+			pass(time.Duration(i) * soon)
+			ctx, cancel := context.WithTimeout(t.Context(), []time.Duration{500 * ms, 600 * ms, 2 * time.Second, 3 * time.Second, 700 * ms}[i])
+			defer cancel()
+			return j.call(ctx, p, nil)
+		})()
+		wantSuccess(t, results[2:3], 0, 2*time.Second)
+		wantSuccess(t, results[3:4], 1, 2*time.Second)
+		if runs := j.runs.Load(); runs != 2 {
+			t.Errorf("the work has begun %d times", runs)
+		}
+	})
+}
