@@ -88,8 +88,8 @@ func ExampleLocker_Do_errors() {
 	// invoice/43 is charged
 }
 
-// Use Acquire when the work does not fit into one function. Pass the lease's context to the work, so
-// that it stops if the lock is lost.
+// Use Acquire to handle the wait separately from the work. Lease.Do then gives the work a context that
+// ends with the caller's context and with the lease, and releases the lease.
 func ExampleLocker_Acquire() {
 	ctx := context.Background()
 	lk := locktest.InMemory()
@@ -99,9 +99,9 @@ func ExampleLocker_Acquire() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	defer lease.Release(ctx)
-
-	err = charge(lease.Context(), lease.Name(), lease.Token())
+	err = lease.Do(ctx, func(ctx context.Context, l *redlock.Lease) error {
+		return charge(ctx, l.Name(), l.Token())
+	})
 	fmt.Println("error:", err)
 	// Output:
 	// error: <nil>
@@ -285,8 +285,11 @@ func ExampleLocker_AcquireAll() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	workCtx, cancel := context.WithCancel(ctx) // the work must stop with the caller, and if a lock is lost
+	defer cancel()
+	context.AfterFunc(leases.Context(), cancel)
 	for _, name := range leases.Names() {
-		if err := charge(leases.Context(), name, leases.Token(name)); err != nil {
+		if err := charge(workCtx, name, leases.Token(name)); err != nil {
 			log.Fatal(err)
 		}
 		fmt.Println("held:", name)

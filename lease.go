@@ -69,7 +69,7 @@ func (l *Lease) Owner() string { return l.owner }
 // Context returns a context that is cancelled when the lease ends, before another client can
 // acquire the lock. [context.Cause] returns the reason: [ErrLost], [ErrReleased], [ErrMaxHold] or
 // [ErrClosed]. The context inherits the values of the context passed to Acquire, but not its
-// cancellation.
+// deadline or cancellation, so run work with [Lease.Do], whose context has both.
 func (l *Lease) Context() context.Context { return l.ctx }
 
 // Token returns the lease's fencing token. Send it to the protected resource, so that the resource

@@ -13,6 +13,9 @@ import (
 // answer, Resume retries for up to [Options.ConnectWait], unless [Options.FailFast] is set. It
 // ignores o.Wait and o.MaxAttempts.
 //
+// Resume never shortens the lease. If the handle had more time left than o.TTL, and this process then
+// dies, the lock stays held for that longer time. docs/recipes.md shows how a worker can avoid that.
+//
 // A handle works only once, so Resume returns [ErrLost] if the handle was already used or the lease
 // has ended. If Resume fails because too few nodes answered or ctx was done, the handle may be used
 // up, and the lock stays held for up to one TTL (see [MayBeHeld]).

@@ -14,6 +14,8 @@ var outputs = map[string]string{
 	"nightly":    `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  skipped: the backup has already run\n){2}`,
 	"leader":     `([abc]:8080 leads\n[abc]:8080 stops\n){3}`,
 	"skip":       `skipped: another process is cleaning up\ncleaning up\n`,
+	"cache":      `rendering /prices\n(serving <h1>/prices</h1>\n){3}`,
+	"queued":     `(queued reindex/42\nrunning reindex/42\n){2}`,
 	"slots":      `(slot [012] (begins|ends) part[0-5].csv\n){12}`,
 	"tenants":    `acme: 429\nglobex: 200\n(acme: 200\n){2}`,
 	"readers":    `(a search begins\n){2}(a search ends\n){2}the index is rebuilt\n`,

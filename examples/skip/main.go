@@ -30,16 +30,16 @@ func must(err error) {
 }
 
 func cleanUpUnlessBusy(ctx context.Context, lk *redlock.Locker) error {
-	lease, err := lk.TryAcquire(ctx, "cleanup", nil)
-	if errors.Is(err, redlock.ErrHeld) {
+	began := false
+	err := lk.Do(ctx, "cleanup", &redlock.AcquireOptions{Wait: redlock.NoWait}, func(ctx context.Context, l *redlock.Lease) error {
+		began = true
+		return cleanUp(ctx) // ctx ends with the caller's context, and when the lock is lost
+	})
+	if !began && errors.Is(err, redlock.ErrHeld) {
 		fmt.Println("skipped: another process is cleaning up")
 		return nil
 	}
-	if err != nil {
-		return err // for example an outage, which is no reason to skip silently
-	}
-	defer lease.Release(ctx)
-	return cleanUp(lease.Context()) // that context is cancelled if the lock is lost
+	return err // for example an outage, which is no reason to skip silently
 }
 
 func cleanUp(context.Context) error {
