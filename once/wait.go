@@ -78,7 +78,7 @@ func (c *call) tryOrShare(ctx context.Context, acquire redlock.AcquireFunc) (*re
 		try.Wait = redlock.NoWait
 	}
 	l, err := acquire(ctx, c.name, try)
-	if err == nil || ctx.Err() != nil {
+	if err == nil || errors.Is(err, ctx.Err()) {
 		return l, err
 	}
 	c.member.report(err)

@@ -60,6 +60,22 @@ func TestEachCallerKeepsItsLimitBehindAReader(t *testing.T) {
 	})
 }
 
+// The deadlines fall into every step of a call, including the clean-up after its try.
+func TestAnErrorMatchesTheContextWheneverThatEnds(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		s.hold(redlock.Shared)
+		p := s.open(redlock.Options{})
+		for timeout := time.Duration(0); timeout < 10*roundTrip; timeout += roundTrip / 7 {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			if r := new(job).call(ctx, p, nil); r.ran || !errors.Is(r.err, context.DeadlineExceeded) {
+				t.Errorf("timeout %v: %v", timeout, r)
+			}
+			cancel()
+			pass(soon)
+		}
+	})
+}
+
 func TestEachCallerKeepsItsLimitInAnOutage(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
