@@ -1,6 +1,7 @@
 package once
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -12,13 +13,21 @@ import (
 
 var (
 	mu     sync.Mutex // guards groups, and the fields of every group
-	groups map[lock]*group
+	groups map[key]*group
 )
+
+// key identifies the callers that can share a request to the store. It includes the TTL, because the store may
+// refuse one TTL and accept another.
+type key struct {
+	locker *redlock.Locker
+	name   string
+	ttl    time.Duration
+}
 
 // group is the callers of this process that wait for the same lock. Its leader goes to the store, and the followers
 // wait for the leader. A group ends when it has no leader.
 type group struct {
-	lock      lock
+	key       key
 	leader    *member
 	followers []*member // in order of arrival
 	// lastObstacle says why the group has to wait. blocked is closed when it is first set.
@@ -28,48 +37,62 @@ type group struct {
 
 // member is a caller's place in a group.
 type member struct {
+	limits
 	group *group
-	// limit is when the caller stops waiting.
-	limit time.Time
 	// woken is closed when a follower becomes the leader, or is dismissed.
 	woken chan struct{}
-	// failure is the store's error, if that is why the follower was dismissed. It is set before woken is closed.
+	// failure is the error with which a dismissed follower returns, or nil. It is set before woken is closed.
 	failure error
 }
 
-// join adds a caller to the group of l. It reports whether the group is new, and the caller therefore its leader.
-func join(l lock, limit time.Time) (m *member, first bool) {
+// limits says when a caller began to wait, when its context ends, and when its Options.Wait runs out.
+type limits struct{ began, deadline, waitEnd time.Time }
+
+func newLimits(ctx context.Context, wait time.Duration) limits {
+	never := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+	l := limits{began: time.Now(), deadline: never, waitEnd: never}
+	if deadline, ok := ctx.Deadline(); ok {
+		l.deadline = deadline
+	}
+	if wait > 0 {
+		l.waitEnd = l.began.Add(wait)
+	}
+	return l
+}
+
+// join adds a caller to the group of k. It reports whether the group is new, and the caller therefore its leader.
+func join(k key, l limits) (m *member, first bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	m = &member{group: groups[l], limit: limit, woken: make(chan struct{})}
+	m = &member{limits: l, group: groups[k], woken: make(chan struct{})}
 	if m.group != nil {
 		m.group.followers = append(m.group.followers, m)
 		return m, false
 	}
 	if groups == nil {
-		groups = make(map[lock]*group)
+		groups = make(map[key]*group)
 	}
-	m.group = &group{lock: l, leader: m, blocked: make(chan struct{})}
-	groups[l] = m.group
+	m.group = &group{key: k, leader: m, blocked: make(chan struct{})}
+	groups[k] = m.group
 	return m, true
 }
 
-// await returns nil when m is woken or ctx ends. After waitEnd it returns the obstacle, as soon as that is known,
-// because even a short wait must find a free lock, and must tell a held lock from an outage.
-func (m *member) await(ctx context.Context, waitEnd time.Time) error {
-	waitOver := time.After(time.Until(waitEnd))
-	var blocked <-chan struct{}
-	for {
+var errWaitOver = errors.New("the wait is over")
+
+// limitWait returns a child of ctx that ends with errWaitOver once Options.Wait has run out and the group knows an
+// obstacle. Even a short wait must find a free lock, and must tell a held lock from an outage.
+func (m *member) limitWait(ctx context.Context) (waitCtx context.Context, stop func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(time.Until(m.waitEnd), func() {
 		select {
-		case <-m.woken:
-			return nil
+		case <-m.group.blocked:
+			cancel(errWaitOver)
 		case <-ctx.Done():
-			return nil
-		case <-waitOver:
-			blocked = m.group.blocked
-		case <-blocked:
-			return m.obstacle()
 		}
+	})
+	return ctx, func() {
+		timer.Stop()
+		cancel(nil)
 	}
 }
 
@@ -81,16 +104,12 @@ func (m *member) leads() bool {
 
 // report records why the group has to wait.
 func (m *member) report(reason error) {
-	obstacle, ok := errors.AsType[*redlock.QuorumError](reason)
-	if !ok {
-		obstacle = &redlock.QuorumError{Op: "acquire", Name: m.group.lock.name, Reasons: []error{reason}}
-	}
 	mu.Lock()
 	defer mu.Unlock()
 	if m.group.lastObstacle == nil {
 		close(m.group.blocked)
 	}
-	m.group.lastObstacle = obstacle
+	m.group.lastObstacle = m.group.key.quorumError(reason)
 }
 
 // obstacle returns the latest report, or nil.
@@ -100,15 +119,21 @@ func (m *member) obstacle() *redlock.QuorumError {
 	return m.group.lastObstacle
 }
 
-// dismiss ends the group and wakes all followers, if m is the leader. failure is nil if the result exists.
-func (m *member) dismiss(failure error) {
+// dismiss ends the group and wakes all followers, if m is the leader. failure is nil if the result exists, and
+// otherwise the store's error. The followers that have waited for minWait share that error, so that they do not wait
+// out an outage one after another. The others continue, because the outage may be about to end.
+func (m *member) dismiss(failure error, minWait time.Duration) {
 	mu.Lock()
 	defer mu.Unlock()
 	if m.group.leader != m {
 		return
 	}
 	for _, f := range m.group.followers {
-		f.failure = failure
+		if failure != nil && time.Since(f.began) >= minWait {
+			shared := m.group.key.quorumError(failure)
+			shared.MayRemain = false // the follower has sent nothing
+			f.failure = shared
+		}
 		close(f.woken)
 	}
 	m.group.endLocked()
@@ -126,7 +151,9 @@ func (m *member) leave() {
 			g.endLocked()
 			return
 		}
-		m = slices.MaxFunc(g.followers, func(a, b *member) int { return a.limit.Compare(b.limit) })
+		m = slices.MaxFunc(g.followers, func(a, b *member) int {
+			return cmp.Or(a.deadline.Compare(b.deadline), a.waitEnd.Compare(b.waitEnd))
+		})
 		g.leader = m
 		close(m.woken)
 	}
@@ -137,7 +164,7 @@ func (m *member) leave() {
 
 func (g *group) endLocked() {
 	g.leader, g.followers = nil, nil
-	delete(groups, g.lock)
+	delete(groups, g.key)
 	if len(groups) == 0 {
 		groups = nil // a map does not shrink
 	}

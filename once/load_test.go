@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"sync/atomic"
 	"testing"
@@ -18,6 +19,7 @@ import (
 
 func TestAllCallersReturnTogether(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {
+		s.uneven = rand.New(rand.NewPCG(1, 0))
 		ps := s.openMany(100)
 		var o *once.Options
 		// requestsFor returns what the callers cost the store, if they arrive evenly within spread.
@@ -53,6 +55,11 @@ func TestAllCallersReturnTogether(t *testing.T) {
 }
 
 func TestCallersThatTimeOutBehindAWorkerCostLittleAndAreNoOverload(t *testing.T) {
+	t.Run("deadline", func(t *testing.T) { timeOutBehindAWorker(t, time.Second, nil) })
+	t.Run("Wait", func(t *testing.T) { timeOutBehindAWorker(t, 0, &once.Options{Wait: time.Second}) })
+}
+
+func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) {
 	onEachStore(t, func(t *testing.T, s *store) {
 		var overloads atomic.Int64
 		p := s.open(redlock.Options{Observer: func(e redlock.Event) {
@@ -63,17 +70,26 @@ func TestCallersThatTimeOutBehindAWorkerCostLittleAndAreNoOverload(t *testing.T)
 		// The first holder leaves no result, so that one caller joins the queue behind the second.
 		first, second := s.hold(redlock.Exclusive), s.open(redlock.Options{})
 		j := job{takes: time.Minute}
+		slow := func(ctx context.Context) (bool, error) { // lets the other process join the queue first
+			defer pass(10 * ms)
+			return j.done(ctx)
+		}
 		worker := start(1, func(int) result { return j.call(t.Context(), second, nil) })
 		time.AfterFunc(500*ms, func() { _ = first.Release(t.Context()) })
 		pass(soon)
 		before := s.requests.Load()
-		for _, r := range start(2000, func(i int) result {
+		for _, r := range start(2000, func(i int) (r result) {
 			pass(time.Duration(i) * 10 * ms)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			return j.call(ctx, p, nil)
+			ctx := t.Context()
+			if timeout > 0 {
+				var cancel func()
+				ctx, cancel = context.WithTimeout(ctx, timeout)
+				defer cancel()
+			}
+			r.ran, r.err = once.Do(ctx, p.Locker, name, o, slow, j.work)
+			return r
 		})() {
-			if !errors.Is(r.err, context.DeadlineExceeded) || !r.ran && !errors.Is(r.err, redlock.ErrHeld) {
+			if r.ran || !errors.Is(r.err, redlock.ErrHeld) {
 				t.Fatalf("%v", r)
 			}
 		}

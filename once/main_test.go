@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -42,6 +43,8 @@ type store struct {
 	nodes      []*memnode.Node
 	bestEffort bool
 	service    *memstore.Service
+	// uneven, unless nil, adds up to 0.4 ms to the way from each new client to each node, so that votes are split.
+	uneven *rand.Rand
 	// requests counts what the clients have sent to the store, or to its first node.
 	requests atomic.Int64
 }
@@ -112,7 +115,12 @@ func (s *store) connect(o redlock.Options, cut *atomic.Bool) backend.Backend {
 	}
 	var clients []quorum.Node
 	for i, node := range s.nodes {
-		clients = append(clients, node.Client().On(memnode.Any, func(r memnode.Request) {
+		client := node.Client()
+		if s.uneven != nil {
+			extra := upTo(s.uneven, 400*time.Microsecond)
+			client = client.On(memnode.Any, func(r memnode.Request) { time.AfterFunc(extra, r.Pass) })
+		}
+		clients = append(clients, client.On(memnode.Any, func(r memnode.Request) {
 			if i == 0 {
 				s.requests.Add(1)
 			}

@@ -32,24 +32,33 @@ func TestAnExistingResultNeedsNoStore(t *testing.T) {
 	})
 }
 
-func TestBadInputIsRefusedBeforeDone(t *testing.T) {
+func TestBadInputIsRefused(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
 		var j job
 		_, noDone := once.Do(t.Context(), p.Locker, name, nil, nil, j.work)
 		_, noWork := once.Do(t.Context(), p.Locker, name, nil, j.done, nil)
-		errs := []error{noDone, noWork}
-		for _, o := range []once.Options{{Wait: -time.Second}, {TTL: -1}, {TTL: time.Microsecond}, {TTL: 25 * time.Hour}} {
-			errs = append(errs, j.call(t.Context(), p, &o).err)
-		}
+		errs := []error{noDone, noWork, j.call(t.Context(), p, &once.Options{Wait: -time.Second}).err}
 		if j.looks.Load() != 0 {
 			t.Error("done was called")
+		}
+		// The callers must not get a result from a worker whose options are good.
+		worker := job{takes: time.Second}
+		wait := start(1, func(int) result { return worker.call(t.Context(), p, nil) })
+		defer wait()
+		pass(soon)
+		before := s.requests.Load()
+		for _, o := range []once.Options{{TTL: -1}, {TTL: 25 * time.Hour}, {TTL: -1, Wait: redlock.NoWait}} {
+			errs = append(errs, worker.call(t.Context(), p, &o).err)
 		}
 		_, noName := once.Do(t.Context(), p.Locker, "", nil, j.done, j.work)
 		for i, err := range append(errs, noName) {
 			if !errors.Is(err, redlock.ErrBadOption) {
 				t.Errorf("case %d: %v", i, err)
 			}
+		}
+		if sent := s.requests.Load() - before; sent != 0 {
+			t.Errorf("%d requests were sent", sent)
 		}
 	})
 }
@@ -92,6 +101,36 @@ func TestWorkDoesNotRunIfTheResultAppearsOrTheLeaseEndsUnderTheLock(t *testing.T
 					t.Errorf("%+v: ran %v, %v", c, ran, err)
 				}
 			}
+		}
+	})
+}
+
+// One caller's result may not satisfy another, for example a token that the second caller already knows to be stale.
+func TestEachCallerNeedsItsOwnResult(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		older, newer := job{takes: time.Second}, job{takes: time.Second}
+		first := start(2, func(int) result { return older.call(t.Context(), p, nil) })
+		pass(soon)
+		wantSuccess(t, start(5, func(int) result { return newer.call(t.Context(), p, nil) })(), 1, 2*time.Second)
+		wantSuccess(t, first(), 1, time.Second+soon)
+	})
+}
+
+func TestACallerThatLosesItsSharedLeaseContinues(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		holder, p := s.hold(redlock.Exclusive), s.open(redlock.Options{})
+		time.AfterFunc(soon, func() { _ = holder.Release(t.Context()) })
+		var j job
+		ran, err := once.Do(t.Context(), p.Locker, name, nil, func(ctx context.Context) (bool, error) {
+			if j.looks.Add(1) == 2 {
+				must(t, p.Break(t.Context(), name, &redlock.BreakOptions{Now: true}))
+				<-ctx.Done()
+			}
+			return false, ctx.Err()
+		}, j.work)
+		if !ran || err != nil {
+			t.Errorf("got %v, %v", ran, err)
 		}
 	})
 }
@@ -176,16 +215,18 @@ func TestAFailureOfDoneIsTheCallersOwn(t *testing.T) {
 
 func TestTheTTLLimitsTheWaitForADeadWorker(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {
-		ps := s.openMany(4)
-		dying := start(1, func(int) result {
-			return (&job{takes: time.Hour}).call(t.Context(), ps[0], &once.Options{TTL: 3 * time.Second})
-		})
-		pass(soon)
-		ps[0].cut.Store(true)
-		var j job
-		wantSuccess(t, start(30, func(i int) result { return j.call(t.Context(), ps[1+i%3], nil) })(), 1, 3*time.Second+soon)
-		if r := dying()[0]; !r.ran || !errors.Is(r.err, redlock.ErrLost) {
-			t.Errorf("the worker got %v", r)
+		for _, wait := range []time.Duration{0, redlock.NoWait} {
+			ps := s.openMany(4)
+			dying := start(1, func(int) result {
+				return (&job{takes: time.Hour}).call(t.Context(), ps[0], &once.Options{Wait: wait, TTL: 3 * time.Second})
+			})
+			pass(soon)
+			ps[0].cut.Store(true)
+			var j job
+			wantSuccess(t, start(30, func(i int) result { return j.call(t.Context(), ps[1+i%3], nil) })(), 1, 3*time.Second+soon)
+			if r := dying()[0]; !r.ran || !errors.Is(r.err, redlock.ErrLost) {
+				t.Errorf("the worker got %v", r)
+			}
 		}
 	})
 }

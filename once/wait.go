@@ -9,56 +9,61 @@ import (
 	"example.com/redlock"
 )
 
-// never is later than any deadline.
-var never = time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
+// step makes one or more acquisitions, of which at most the last succeeds.
+type step func(context.Context, redlock.AcquireFunc) (*redlock.Lease, error)
 
-// wait follows other callers of this process until the result exists, or until this caller has to go to the store.
-func (c *call) wait(ctx context.Context) error {
-	c.waitEnd = never
-	if c.options.Wait > 0 {
-		c.waitEnd = time.Now().Add(c.options.Wait)
-	}
-	limit := c.waitEnd
-	if deadline, ok := ctx.Deadline(); ok && deadline.Before(limit) {
-		limit = deadline
-	}
-	defer func() { c.member.leave() }()
-	for {
-		var first bool
-		if c.member, first = join(c.lock, limit); first {
-			return c.lead(ctx)
+// waitInGroup follows other callers of this process, or goes to the store for them. It returns again if another
+// caller has ended the group, but this call has neither a result nor an error.
+func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error) {
+	m, first := join(c.key, l)
+	c.member = m
+	defer m.leave()
+	waitCtx, stop := m.limitWait(ctx)
+	defer stop()
+	if !first {
+		select {
+		case <-m.woken:
+		case <-waitCtx.Done(): // the Locker sends nothing now, but adds an outage that it knows of to the error
+			_, err := c.acquire(waitCtx, c.queue)
+			return false, err
 		}
-		if err := c.member.await(ctx, c.waitEnd); err != nil {
-			return err
-		}
-		if ctx.Err() == nil {
-			// The value lets check refuse a call from inside done, which would wait for this caller.
-			err := c.look(context.WithValue(ctx, c.lock, c.member))
-			if c.found || err != nil && !errors.Is(err, ctx.Err()) {
-				return err
+		// Followers cannot give up before the group knows an obstacle, so done must not delay the first try.
+		leads := m.leads()
+		if !leads || m.obstacle() != nil {
+			if err := c.lookAgain(ctx); err != nil || c.found {
+				return false, err
 			}
 		}
-		switch {
-		case ctx.Err() != nil: // the Locker sends nothing, but reports an outage that it knows of
-			_, err := c.acquire(ctx, c.queue)
-			return err
-		case c.member.leads():
-			return c.lead(ctx)
-		case c.member.failure != nil:
-			return c.member.failure
+		if !leads {
+			return m.failure == nil, m.failure
 		}
 	}
+	return false, c.lead(ctx, waitCtx)
 }
 
-// lead goes to the store on behalf of the group.
-func (c *call) lead(ctx context.Context) error {
-	l, err := c.acquire(ctx, c.tryOrShare)
+// lookAgain calls done while the caller is in a group. It drops an error that comes with the end of ctx, because the
+// next acquisition also says what the caller was waiting for.
+func (c *call) lookAgain(ctx context.Context) error {
+	// The value lets check refuse a call from inside done, which would wait for this caller.
+	if err := c.look(context.WithValue(ctx, c.key, c.member)); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// lead goes to the store on behalf of the group. waitCtx limits the acquisitions, and ctx everything else.
+func (c *call) lead(ctx, waitCtx context.Context) error {
+	l, err := c.acquire(waitCtx, c.tryOrShare)
 	if err == nil && c.shares {
-		if err := l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { return c.look(ctx) }); err != nil || c.found {
+		_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
+			err = c.lookAgain(ctx)
+			return nil
+		})
+		if err != nil || c.found {
 			return err
 		}
-		// Another try would be refused because of the other processes' shared leases, and so would theirs.
-		l, err = c.acquire(ctx, c.queue)
+		// If every process tried again instead of queueing, their shared leases would keep refusing each other's tries.
+		l, err = c.acquire(waitCtx, c.queue)
 	}
 	if err != nil {
 		return err
@@ -70,68 +75,69 @@ func (c *call) lead(ctx context.Context) error {
 
 // tryOrShare returns the exclusive lease if the lock is free. Otherwise it waits for a shared lease.
 func (c *call) tryOrShare(ctx context.Context, acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-	try := c.acquireOptions(redlock.Exclusive)
-	limited := c.options.Wait > 0
-	if limited {
-		try.MaxAttempts = 1 // with NoWait, the try would outlast Options.Wait in an outage or a quarantine
-	} else {
-		try.Wait = redlock.NoWait
-	}
-	l, err := acquire(ctx, c.name, try)
-	if err == nil || errors.Is(err, ctx.Err()) {
+	l, err := acquire(ctx, c.name, &redlock.AcquireOptions{TTL: c.ttl, Wait: redlock.NoWait, OnWait: func(w redlock.Wait) {
+		if !errors.Is(w.Err, redlock.ErrHeld) { // a try that competes for a free lock may still win
+			c.reportWait(w)
+		}
+	}})
+	if !errors.Is(err, redlock.ErrHeld) || errors.Is(err, ctx.Err()) {
 		return l, err
 	}
 	c.member.report(err)
-	if !time.Now().Before(c.waitEnd) || !limited && !errors.Is(err, redlock.ErrHeld) {
-		return nil, err
-	}
 	c.shares = true
-	return acquire(ctx, c.name, c.acquireOptions(redlock.Shared))
+	return acquire(ctx, c.name, &redlock.AcquireOptions{TTL: c.ttl, Mode: redlock.Shared, OnWait: c.reportWait})
 }
 
 // queue waits for the exclusive lease.
 func (c *call) queue(ctx context.Context, acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-	return acquire(ctx, c.name, c.acquireOptions(redlock.Exclusive))
+	return acquire(ctx, c.name, &redlock.AcquireOptions{TTL: c.ttl, OnWait: c.reportWait})
 }
 
-// acquireOptions returns options that limit a wait to the rest of Options.Wait, and tell the group why it waits.
-func (c *call) acquireOptions(mode redlock.Mode) *redlock.AcquireOptions {
-	o := &redlock.AcquireOptions{TTL: c.options.TTL, Mode: mode, OnWait: func(w redlock.Wait) { c.member.report(w.Err) }}
-	if c.options.Wait > 0 {
-		o.Wait = max(time.Until(c.waitEnd), time.Nanosecond) // 0 would mean no limit
-	}
-	return o
-}
+func (c *call) reportWait(w redlock.Wait) { c.member.report(w.Err) }
 
-// acquire runs step, and tells the group of the outcome. It uses Compose, so that the Observer does not see a refused
-// try as a failure, and a long wait is logged although the step sets OnWait.
-func (c *call) acquire(ctx context.Context,
-	step func(context.Context, redlock.AcquireFunc) (*redlock.Lease, error)) (*redlock.Lease, error) {
+// acquire runs s, and tells the group of the outcome. It uses Compose, so that the Observer does not see a refused
+// try as a failure, and a long wait is logged although s sets OnWait.
+func (c *call) acquire(waitCtx context.Context, s step) (*redlock.Lease, error) {
+	began := time.Now()
 	l, err := c.locker.Compose(c.name, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-		l, err := step(ctx, acquire)
-		if err != nil && ctx.Err() != nil {
-			err = withObstacle(err, c.member.obstacle())
+		l, err := s(waitCtx, acquire)
+		if err != nil && waitCtx.Err() != nil {
+			err = c.explain(waitCtx, err)
 		}
 		return l, err
 	})
-	switch {
-	case err == nil:
+	if err == nil {
 		c.member.report(redlock.ErrHeld)
-	case ctx.Err() == nil && time.Now().Before(c.waitEnd) && !isAny(err, redlock.ErrHeld, redlock.ErrLost, redlock.ErrBadOption):
-		c.member.dismiss(err) // otherwise each follower in turn would wait for the store to fail
+	} else if waitCtx.Err() == nil && !errors.Is(err, redlock.ErrLost) { // ErrLost concerns only this place in the queue
+		c.member.dismiss(err, time.Since(began)/2)
 	}
 	return l, err
 }
 
-// withObstacle adds what the group was waiting for to an error that names only the end of the caller's context.
-func withObstacle(err error, obstacle *redlock.QuorumError) error {
-	failed, ok := err.(*redlock.QuorumError)
-	if !ok || obstacle == nil || isAny(err, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrClosed) {
-		return err
+// explain gives a wait that waitCtx has ended the error that Acquire would have. That error says what the caller was
+// waiting for, and matches a context's error only if the caller's own context has ended.
+func (c *call) explain(waitCtx context.Context, err error) error {
+	failed := c.quorumError(err)
+	if context.Cause(waitCtx) == errWaitOver {
+		failed.Reasons = slices.DeleteFunc(slices.Clone(failed.Reasons), func(reason error) bool {
+			return isAny(reason, context.Canceled, errWaitOver)
+		})
+	}
+	obstacle := c.member.obstacle()
+	if obstacle == nil || isAny(failed, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrClosed) {
+		return failed
 	}
 	explained := *obstacle
 	explained.Reasons, explained.MayRemain = slices.Concat(failed.Reasons, obstacle.Reasons), failed.MayRemain
 	return &explained
+}
+
+// quorumError returns a new QuorumError that says what err says.
+func (k key) quorumError(err error) *redlock.QuorumError {
+	if failed, ok := err.(*redlock.QuorumError); ok {
+		return new(*failed)
+	}
+	return &redlock.QuorumError{Op: "acquire", Name: k.name, Reasons: []error{err}}
 }
 
 func isAny(err error, targets ...error) bool {

@@ -139,6 +139,89 @@ func TestCallersWithoutALimitLearnOfAnOutageTogether(t *testing.T) {
 	})
 }
 
+func TestALateCallerOutlastsTheOutageThatEndsTheOthers(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		p.cut.Store(true)
+		var j job
+		early := start(2, func(i int) result {
+			pass(time.Duration(i) * soon)
+			return j.call(t.Context(), p, nil)
+		})
+		pass(9 * time.Second) // ConnectWait is 10 s
+		late := start(1, func(int) result { return j.call(t.Context(), p, nil) })
+		if r := early()[1]; !errors.Is(r.err, redlock.ErrNoQuorum) || redlock.MayBeHeld(r.err) {
+			t.Errorf("a follower got %v, and MayBeHeld is %v", r, redlock.MayBeHeld(r.err))
+		}
+		p.cut.Store(false)
+		wantSuccess(t, late(), 1, 10*time.Second)
+	})
+}
+
+func TestFollowersLearnWhenTheObstacleChanges(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		if len(s.nodes) == 0 || s.bestEffort {
+			return // only the checked mode has a quarantine
+		}
+		s.hold(redlock.Exclusive)
+		p := s.open(redlock.Options{})
+		leader := start(1, func(int) result { return new(job).call(t.Context(), p, nil) })
+		pass(soon)
+		for _, node := range s.nodes {
+			node.Restart(false)
+		}
+		pass(5 * time.Second)
+		limitedCalls(t, p, 100*ms, redlock.ErrQuarantined)
+		wantSuccess(t, leader(), 1, time.Minute)
+	})
+}
+
+func TestALostPlaceInTheQueueFailsOnlyOneCaller(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		if len(s.nodes) > 0 {
+			return // on Redis a waiter joins the queue again
+		}
+		s.hold(redlock.Exclusive)
+		p := s.open(redlock.Options{})
+		var j job
+		wait := start(5, func(i int) result {
+			pass(time.Duration(i) * ms)
+			return j.call(t.Context(), p, nil)
+		})
+		pass(time.Second)
+		s.service.EndSessions(name)
+		results := wait()
+		if !errors.Is(results[0].err, redlock.ErrLost) {
+			t.Errorf("the leader got %v", results[0])
+		}
+		wantSuccess(t, results[1:], 1, 10*time.Second)
+	})
+}
+
+// The first leader gives up before the store has answered, and its successor's done is slow from then on.
+func TestASlowDoneDoesNotKeepOthersPastTheirWait(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		var j job
+		ctx, cancel := context.WithTimeout(t.Context(), ms+roundTrip/4)
+		defer cancel()
+		go j.call(ctx, p, nil)
+		pass(ms + roundTrip/8)
+		var takes time.Duration
+		slow := start(1, func(int) (r result) {
+			r.ran, r.err = once.Do(t.Context(), p.Locker, name, nil, func(context.Context) (bool, error) {
+				pass(takes)
+				takes = time.Minute
+				return false, nil
+			}, j.work)
+			return r
+		})
+		pass(soon)
+		limitedCalls(t, p, 100*ms, redlock.ErrHeld)
+		wantSuccess(t, slow(), 1, 3*time.Minute)
+	})
+}
+
 func TestTheCallerWithTheMostTimeLeftTakesOver(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
@@ -147,7 +230,7 @@ func TestTheCallerWithTheMostTimeLeftTakesOver(t *testing.T) {
 			pass(time.Duration(i) * soon)
 			ctx, cancel := context.WithTimeout(t.Context(), []time.Duration{500 * ms, 600 * ms, 2 * time.Second, 3 * time.Second, 700 * ms}[i])
 			defer cancel()
-			return j.call(ctx, p, nil)
+			return j.call(ctx, p, &once.Options{Wait: []time.Duration{0, 0, 0, 600 * ms, 0}[i]}) // Wait does not limit the work
 		})()
 		wantSuccess(t, results[2:3], 0, 2*time.Second)
 		wantSuccess(t, results[3:4], 1, 2*time.Second)
