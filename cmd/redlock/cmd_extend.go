@@ -14,7 +14,7 @@ import (
 
 const extendHelp = `Extend the lock that HANDLE refers to, so that it lasts for at least --ttl from now. The
 lock gets a new fencing token, and extend prints a new handle. The old handle stops working.
-A --ttl below the time that is left does not make the lock expire sooner.
+Extending never shortens a lock: if more than --ttl is left, the lock keeps that time.
 
 To keep the handle hidden from other users of the machine, write - as HANDLE and pass the
 handle on standard input.`

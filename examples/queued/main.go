@@ -2,6 +2,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,8 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// longestWait is how long a job may stay in the queue. In the checked mode, a longer time needs Options.MaxTTL.
+// longestWait is how long a job may stay in the queue. In the checked mode, more than 30 s needs a
+// namespace of its own: see docs/recipes.md.
 const longestWait = 30 * time.Second
 
 // job is a message in your job queue.
@@ -88,12 +90,12 @@ func takeOver(ctx context.Context, lk *redlock.Locker, j job, work workFunc) err
 		}
 	})
 	lease, err := lk.Acquire(waitCtx, j.Name, &redlock.AcquireOptions{OnWait: func(w redlock.Wait) {
-		if w.Position >= 0 { // producers cannot overtake a waiter in the queue
-			go releaseHandle()
+		if w.Position >= 0 { // this worker now has a place in the lock's queue
+			go releaseHandle() // OnWait is called repeatedly, and must not block
 		}
 	}})
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(waitCtx), err)
 	}
 	return lease.Do(ctx, work)
 }

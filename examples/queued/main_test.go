@@ -104,11 +104,28 @@ func TestAnExpiredJobYieldsToItsSuccessor(t *testing.T) {
 		time.Sleep(longestWait + time.Second)
 		s.offer()
 		for i, want := range []error{redlock.ErrLost, nil} {
-			if err := run(s.Context(), s.worker, s.queued[i], func(context.Context, *redlock.Lease) error { return nil }); !errors.Is(err, want) {
+			if err := run(s.Context(), s.worker, s.queued[i], func(context.Context, *redlock.Lease) error { return nil }); !errors.Is(err, want) || errors.Is(err, context.Canceled) {
 				s.Errorf("job %d: got %v, want %v", i, err, want)
 			}
 		}
 	})
+}
+
+func TestOnlyResumeRefusesARepeatedMessage(t *testing.T) {
+	s, runs := newSystem(t), 0
+	s.offer()
+	work := func(context.Context, *redlock.Lease) error { runs++; return nil }
+	for i, c := range []struct {
+		run  workerFunc
+		want error
+	}{{resume, nil}, {resume, redlock.ErrLost}, {takeOver, nil}} {
+		if err := c.run(t.Context(), s.worker, s.queued[0], work); !errors.Is(err, c.want) {
+			t.Errorf("delivery %d: got %v, want %v", i, err, c.want)
+		}
+	}
+	if runs != 2 {
+		t.Errorf("the job has run %d times", runs)
+	}
 }
 
 func TestAJobThatWasNotPushedCanBeOfferedAgain(t *testing.T) {
