@@ -3,6 +3,7 @@ package once_test
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -67,7 +68,8 @@ func TestAnErrorMatchesTheContextWheneverThatEnds(t *testing.T) {
 		p := s.open(redlock.Options{})
 		for timeout := time.Duration(0); timeout < 10*roundTrip; timeout += roundTrip / 7 {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
-			if r := new(job).call(ctx, p, nil); r.ran || !errors.Is(r.err, context.DeadlineExceeded) {
+			r, refused := new(job).call(ctx, p, nil), timeout > ms+roundTrip
+			if r.ran || !errors.Is(r.err, context.DeadlineExceeded) || refused && !errors.Is(r.err, redlock.ErrHeld) {
 				t.Errorf("timeout %v: %v", timeout, r)
 			}
 			cancel()
@@ -99,6 +101,18 @@ func TestEachCallerKeepsItsLimitInAQuarantine(t *testing.T) {
 		limitedCalls(t, p, time.Second, redlock.ErrQuarantined)
 		var j job
 		wantSuccess(t, start(30, func(int) result { return j.call(t.Context(), p, nil) })(), 1, 45*time.Second)
+	})
+}
+
+// On three nodes the tries split the votes, so that the winner needs several attempts.
+func TestOneOfManyCallersWithAShortWaitGetsAFreeLock(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		s.uneven = rand.New(rand.NewPCG(1, 0))
+		ps, j := s.openMany(30), job{takes: time.Second}
+		start(len(ps), func(i int) result { return j.call(t.Context(), ps[i], &once.Options{Wait: ms}) })()
+		if runs := j.runs.Load(); runs != 1 {
+			t.Errorf("the work has run %d times", runs)
+		}
 	})
 }
 
