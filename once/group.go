@@ -41,7 +41,9 @@ type member struct {
 	group *group
 	// woken is closed when a follower becomes the leader, or is dismissed.
 	woken chan struct{}
-	// failure is the error with which a dismissed follower returns, or nil. It is set before woken is closed.
+	// Before that, lease is set if the previous leader has passed on its lease, and failure if the follower shares
+	// the leader's error.
+	lease   *redlock.Lease
 	failure error
 }
 
@@ -96,6 +98,18 @@ func (m *member) limitWait(ctx context.Context) (waitCtx context.Context, stop f
 	}
 }
 
+// await reports whether the follower m was woken before ctx ended. If not, m has left the group.
+func (m *member) await(ctx context.Context) (woken bool) {
+	select {
+	case <-m.woken:
+		return true
+	case <-ctx.Done():
+		mu.Lock()
+		defer mu.Unlock()
+		return !m.group.removeLocked(m)
+	}
+}
+
 func (m *member) leads() bool {
 	mu.Lock()
 	defer mu.Unlock()
@@ -139,27 +153,58 @@ func (m *member) dismiss(failure error, minWait time.Duration) {
 	m.group.endLocked()
 }
 
-// leave removes m from its group, and may be called again. A leader wakes only its successor, so that work which keeps
-// failing does not make every follower call done each time. The successor is the first of those with the most time
-// left, because the oldest follower would often give up before it has achieved anything.
-func (m *member) leave() {
+// resign makes a follower the leader, if m is the leader. It wakes only that follower, so that work which keeps
+// failing does not make every follower call done each time.
+func (m *member) resign() {
 	mu.Lock()
 	defer mu.Unlock()
-	g := m.group
-	if g.leader == m {
-		if len(g.followers) == 0 {
-			g.endLocked()
-			return
-		}
-		m = slices.MaxFunc(g.followers, func(a, b *member) int {
-			return cmp.Or(a.deadline.Compare(b.deadline), a.waitEnd.Compare(b.waitEnd))
-		})
-		g.leader = m
-		close(m.woken)
+	switch g := m.group; {
+	case g.leader != m:
+	case len(g.followers) == 0:
+		g.endLocked()
+	default:
+		g.promoteLocked(g.successorLocked())
 	}
-	if i := slices.Index(g.followers, m); i >= 0 {
+}
+
+// passOn gives the lease to a follower with a later deadline than the leader m, and reports whether there was one.
+// Otherwise callers who have spent their time waiting would keep starting work that they cannot finish.
+func (m *member) passOn(l *redlock.Lease) bool {
+	mu.Lock()
+	defer mu.Unlock()
+	if len(m.group.followers) == 0 {
+		return false
+	}
+	next := m.group.successorLocked()
+	if !next.deadline.After(m.deadline) {
+		return false
+	}
+	next.lease = l
+	m.group.promoteLocked(next)
+	return true
+}
+
+// successorLocked returns the first of the followers with the most time left, because the oldest follower would often
+// give up before it has achieved anything.
+func (g *group) successorLocked() *member {
+	return slices.MaxFunc(g.followers, func(a, b *member) int {
+		return cmp.Or(a.deadline.Compare(b.deadline), a.waitEnd.Compare(b.waitEnd))
+	})
+}
+
+func (g *group) promoteLocked(m *member) {
+	g.removeLocked(m)
+	g.leader = m
+	close(m.woken)
+}
+
+// removeLocked reports whether m was a follower.
+func (g *group) removeLocked(m *member) bool {
+	i := slices.Index(g.followers, m)
+	if i >= 0 {
 		g.followers = slices.Delete(g.followers, i, i+1)
 	}
+	return i >= 0
 }
 
 func (g *group) endLocked() {

@@ -12,7 +12,9 @@
 // which all processes get at the same moment when the worker releases the lock.
 //
 // If there is still no result, for example because the work has failed, the caller joins the queue for
-// the exclusive lock. The waiting processes then take the lock in turn, which is slower.
+// the exclusive lock. The waiting processes then take the lock in turn, which is slower. In each process,
+// the caller with the latest deadline gets the lease, because it is the most likely to finish the work.
+// The lease's own context may therefore have the values of another caller.
 //
 // # Events
 //
@@ -34,9 +36,10 @@ import (
 
 // Options configures a call of [Do]. The zero value or nil selects the defaults.
 type Options struct {
-	// Wait limits how long the call waits for other callers and for the store, as
-	// redlock.AcquireOptions.Wait does. It does not limit the work. The default, 0, waits until ctx is
-	// done. With redlock.NoWait, each caller that finds no result sends its own try to the store.
+	// Wait limits how long the call waits for other callers and for the store, but does not limit the
+	// work. Even a short wait lasts until the store has answered once or timed out, which can take
+	// seconds. The default, 0, waits until ctx is done. With redlock.NoWait, each caller that finds no
+	// result sends its own try to the store.
 	Wait time.Duration
 	// TTL is how long the other callers have to wait if this process dies during the work. The default is
 	// the Locker's TTL.

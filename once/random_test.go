@@ -105,7 +105,7 @@ func (r *referee) call(id int, p *process, rnd *rand.Rand) {
 		o.Wait = redlock.NoWait
 	case 2:
 		time.AfterFunc(limit, cancel)
-	case 3:
+	case 3, 4:
 		ctx, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}

@@ -12,33 +12,36 @@ import (
 // step makes one or more acquisitions, of which at most the last succeeds.
 type step func(context.Context, redlock.AcquireFunc) (*redlock.Lease, error)
 
-// waitInGroup follows other callers of this process, or goes to the store for them. It returns again if another
-// caller has ended the group, but this call has neither a result nor an error.
+// waitInGroup follows other callers of this process, or goes to the store for them. It returns again if the call
+// has neither a result nor an error, and has to join a group once more.
 func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error) {
 	m, first := join(c.key, l)
 	c.member = m
-	defer m.leave()
+	defer m.resign()
 	waitCtx, stop := m.limitWait(ctx)
 	defer stop()
-	if !first {
-		select {
-		case <-m.woken:
-		case <-waitCtx.Done(): // the Locker sends nothing now, but adds an outage that it knows of to the error
-			_, err := c.acquire(waitCtx, c.queue)
+	if first {
+		return c.lead(ctx, waitCtx)
+	}
+	if !m.await(waitCtx) {
+		// The Locker sends nothing for a context that has ended, but adds an outage that it knows of to the error.
+		_, err := c.acquire(ctx, waitCtx, c.queue)
+		return false, err
+	}
+	if m.lease != nil {
+		return false, c.workUnder(ctx, m.lease)
+	}
+	// Followers cannot give up before the group knows an obstacle, so done must not delay the first try.
+	leads := m.leads()
+	if !leads || m.obstacle() != nil {
+		if err := c.lookAgain(ctx); err != nil || c.found {
 			return false, err
 		}
-		// Followers cannot give up before the group knows an obstacle, so done must not delay the first try.
-		leads := m.leads()
-		if !leads || m.obstacle() != nil {
-			if err := c.lookAgain(ctx); err != nil || c.found {
-				return false, err
-			}
-		}
-		if !leads {
-			return m.failure == nil, m.failure
-		}
 	}
-	return false, c.lead(ctx, waitCtx)
+	if leads {
+		return c.lead(ctx, waitCtx)
+	}
+	return m.failure == nil, m.failure
 }
 
 // lookAgain calls done while the caller is in a group. It drops an error that comes with the end of ctx, because the
@@ -52,24 +55,36 @@ func (c *call) lookAgain(ctx context.Context) error {
 }
 
 // lead goes to the store on behalf of the group. waitCtx limits the acquisitions, and ctx everything else.
-func (c *call) lead(ctx, waitCtx context.Context) error {
-	l, err := c.acquire(waitCtx, c.tryOrShare)
-	if err == nil && c.shares {
-		_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
-			err = c.lookAgain(ctx)
-			return nil
-		})
-		if err != nil || c.found {
-			return err
-		}
-		// If every process tried again instead of queueing, their shared leases would keep refusing each other's tries.
-		l, err = c.acquire(waitCtx, c.queue)
-	}
+func (c *call) lead(ctx, waitCtx context.Context) (again bool, err error) {
+	c.shares = false
+	l, err := c.acquire(ctx, waitCtx, c.tryOrShare)
 	if err != nil {
-		return err
+		return false, err
 	}
+	if !c.shares {
+		return false, c.workUnder(ctx, l)
+	}
+	_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
+		err = c.lookAgain(ctx)
+		return nil
+	})
+	if err != nil || c.found {
+		return false, err
+	}
+	// If every process tried again instead of queueing, their shared leases would keep refusing each other's tries.
+	if l, err = c.acquire(ctx, waitCtx, c.queue); err != nil {
+		return false, err
+	}
+	if c.member.passOn(l) {
+		return true, nil
+	}
+	return false, c.workUnder(ctx, l)
+}
+
+// workUnder uses and releases the leader's exclusive lease.
+func (c *call) workUnder(ctx context.Context, l *redlock.Lease) error {
 	// The group need not wait for a slow release, or for work that continues without its lease.
-	context.AfterFunc(l.Context(), c.member.leave)
+	context.AfterFunc(l.Context(), c.member.resign)
 	return l.Do(ctx, c.workUnlessDone)
 }
 
@@ -97,7 +112,7 @@ func (c *call) reportWait(w redlock.Wait) { c.member.report(w.Err) }
 
 // acquire runs s, and tells the group of the outcome. It uses Compose, so that the Observer does not see a refused
 // try as a failure, and a long wait is logged although s sets OnWait.
-func (c *call) acquire(waitCtx context.Context, s step) (*redlock.Lease, error) {
+func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, error) {
 	began := time.Now()
 	l, err := c.locker.Compose(c.name, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
 		l, err := s(waitCtx, acquire)
@@ -108,10 +123,15 @@ func (c *call) acquire(waitCtx context.Context, s step) (*redlock.Lease, error) 
 	})
 	if err == nil {
 		c.member.report(redlock.ErrHeld)
-	} else if waitCtx.Err() == nil && !errors.Is(err, redlock.ErrLost) { // ErrLost concerns only this place in the queue
+		return l, nil
+	}
+	if waitCtx.Err() == nil && !errors.Is(err, redlock.ErrLost) { // ErrLost concerns only this place in the queue
 		c.member.dismiss(err, time.Since(began)/2)
 	}
-	return l, err
+	if ctx.Err() == nil {
+		_ = c.lookAgain(ctx) // the result may have appeared during the wait, and otherwise err says more
+	}
+	return nil, err
 }
 
 // explain gives a wait that waitCtx has ended the error that Acquire would have. That error says what the caller was

@@ -66,9 +66,10 @@ func TestAnErrorMatchesTheContextWheneverThatEnds(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {
 		s.hold(redlock.Shared)
 		p := s.open(redlock.Options{})
-		for timeout := time.Duration(0); timeout < 10*roundTrip; timeout += roundTrip / 7 {
+		refusedAfter := new(job).call(t.Context(), p, &once.Options{Wait: redlock.NoWait}).took
+		for timeout := time.Duration(0); timeout < 15*roundTrip; timeout += roundTrip / 7 {
 			ctx, cancel := context.WithTimeout(t.Context(), timeout)
-			r, refused := new(job).call(ctx, p, nil), timeout > ms+roundTrip
+			r, refused := new(job).call(ctx, p, nil), timeout > refusedAfter
 			if r.ran || !errors.Is(r.err, context.DeadlineExceeded) || refused && !errors.Is(r.err, redlock.ErrHeld) {
 				t.Errorf("timeout %v: %v", timeout, r)
 			}
@@ -233,6 +234,46 @@ func TestASlowDoneDoesNotKeepOthersPastTheirWait(t *testing.T) {
 		pass(soon)
 		limitedCalls(t, p, 100*ms, redlock.ErrHeld)
 		wantSuccess(t, slow(), 1, 3*time.Minute)
+	})
+}
+
+func TestACallerLooksOnceMoreBeforeItGivesUp(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		s.hold(redlock.Exclusive)
+		for _, o := range []*once.Options{{Wait: time.Second}, nil} {
+			p := s.open(redlock.Options{})
+			var j job
+			wait := start(10, func(int) result { return j.call(t.Context(), p, o) })
+			pass(soon)
+			j.exists.Store(true)
+			p.cut.Store(o == nil)
+			wantSuccess(t, wait(), 0, 20*time.Second)
+		}
+	})
+}
+
+// Every caller has enough time on arrival, but not after it has waited for another worker.
+func TestOneFailureDoesNotLeaveTheWorkToCallersWithoutTime(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		const takes, timeout = 400 * ms, 500 * ms
+		ps, j := s.openMany(10), job{takes: takes}
+		results := start(500, func(i int) (r result) {
+			pass(time.Duration(i) * 5 * ms)
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			r.ran, r.err = once.Do(ctx, ps[i%len(ps)].Locker, name, nil, j.done, func(ctx context.Context, l *redlock.Lease) error {
+				if i == 0 {
+					pass(takes)
+					return errFailed
+				}
+				return j.work(ctx, l)
+			})
+			return r
+		})()
+		wantSuccess(t, results[(2*takes+soon)/(5*ms):], 0, timeout)
+		if runs := j.runs.Load(); runs != 1 {
+			t.Errorf("the work has begun %d times after the failure", runs)
+		}
 	})
 }
 
