@@ -1,7 +1,6 @@
 package once
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -41,14 +40,15 @@ type member struct {
 	group *group
 	// woken is closed when a follower becomes the leader, or is dismissed.
 	woken chan struct{}
-	// Before that, lease is set if the previous leader has passed on its lease, and failure if the follower shares
-	// the leader's error.
+	// Before woken is closed, lease is set if the previous leader has passed on its lease, and failure if the follower
+	// shares the leader's error.
 	lease   *redlock.Lease
 	failure error
 }
 
-// limits says when a caller began to wait, when its context ends, and when its Options.Wait runs out.
-type limits struct{ began, deadline, waitEnd time.Time }
+// limits says when a caller began to wait, when its context ends, and when its Options.Wait runs out. givesUp is the
+// earlier of those two ends.
+type limits struct{ began, deadline, waitEnd, givesUp time.Time }
 
 func newLimits(ctx context.Context, wait time.Duration) limits {
 	never := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -59,6 +59,7 @@ func newLimits(ctx context.Context, wait time.Duration) limits {
 	if wait > 0 {
 		l.waitEnd = l.began.Add(wait)
 	}
+	l.givesUp = slices.MinFunc([]time.Time{l.deadline, l.waitEnd}, time.Time.Compare)
 	return l
 }
 
@@ -82,7 +83,7 @@ func join(k key, l limits) (m *member, first bool) {
 var errWaitOver = errors.New("the wait is over")
 
 // limitWait returns a child of ctx that ends with errWaitOver once Options.Wait has run out and the group knows an
-// obstacle. Even a short wait must find a free lock, and must tell a held lock from an outage.
+// obstacle. Until then the lock may be free, and a caller could not tell a held lock from an outage.
 func (m *member) limitWait(ctx context.Context) (waitCtx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(time.Until(m.waitEnd), func() {
@@ -116,10 +117,13 @@ func (m *member) leads() bool {
 	return m.group.leader == m
 }
 
-// report records why the group has to wait.
+// report records why the group has to wait, if m is the leader.
 func (m *member) report(reason error) {
 	mu.Lock()
 	defer mu.Unlock()
+	if m.group.leader != m {
+		return
+	}
 	if m.group.lastObstacle == nil {
 		close(m.group.blocked)
 	}
@@ -154,7 +158,8 @@ func (m *member) dismiss(failure error, minWait time.Duration) {
 }
 
 // resign makes a follower the leader, if m is the leader. It wakes only that follower, so that work which keeps
-// failing does not make every follower call done each time.
+// failing does not make every follower call done each time. It chooses the first of those that will wait longest,
+// because each change of leader costs requests and the place in the queue.
 func (m *member) resign() {
 	mu.Lock()
 	defer mu.Unlock()
@@ -163,33 +168,26 @@ func (m *member) resign() {
 	case len(g.followers) == 0:
 		g.endLocked()
 	default:
-		g.promoteLocked(g.successorLocked())
+		g.promoteLocked(slices.MaxFunc(g.followers, func(a, b *member) int { return a.givesUp.Compare(b.givesUp) }))
 	}
 }
 
-// passOn gives the lease to a follower with a later deadline than the leader m, and reports whether there was one.
-// Otherwise callers who have spent their time waiting would keep starting work that they cannot finish.
-func (m *member) passOn(l *redlock.Lease) bool {
+// passOn gives the lease to the follower with the latest deadline, if that is later than the deadline of the leader m.
+// Otherwise callers that have spent their time waiting would keep starting work that they cannot finish.
+func (m *member) passOn(l *redlock.Lease) (passed bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	if len(m.group.followers) == 0 {
-		return false
+	next := m
+	for _, f := range m.group.followers {
+		if f.deadline.After(next.deadline) {
+			next = f
+		}
 	}
-	next := m.group.successorLocked()
-	if !next.deadline.After(m.deadline) {
-		return false
+	if next != m {
+		next.lease = l
+		m.group.promoteLocked(next)
 	}
-	next.lease = l
-	m.group.promoteLocked(next)
-	return true
-}
-
-// successorLocked returns the first of the followers with the most time left, because the oldest follower would often
-// give up before it has achieved anything.
-func (g *group) successorLocked() *member {
-	return slices.MaxFunc(g.followers, func(a, b *member) int {
-		return cmp.Or(a.deadline.Compare(b.deadline), a.waitEnd.Compare(b.waitEnd))
-	})
+	return next != m
 }
 
 func (g *group) promoteLocked(m *member) {

@@ -39,7 +39,8 @@ func TestAllCallersReturnTogether(t *testing.T) {
 			pass(soon)
 			requests := s.requests.Load() - before
 			t.Logf("%d Lockers, %d callers within %v: %d requests, and the last caller returned %v after the release", lockers, callers, spread, requests, late)
-			if late > 20*ms || requests > int64(12*lockers) {
+			// A Locker needs about nine requests, and a few more for each split vote, whose number is random.
+			if late > 20*ms || requests > int64(20*lockers) {
 				t.Error("that is too much")
 			}
 			return requests

@@ -12,16 +12,17 @@
 // which all processes get at the same moment when the worker releases the lock.
 //
 // If there is still no result, for example because the work has failed, the caller joins the queue for
-// the exclusive lock. The waiting processes then take the lock in turn, which is slower. In each process,
-// the caller with the latest deadline gets the lease, because it is the most likely to finish the work.
-// The lease's own context may therefore have the values of another caller.
+// the exclusive lock. The waiting processes then take the lock in turn, which is slower.
+//
+// Of the callers that wait together, the one with the latest deadline gets the exclusive lease, because it
+// is the most likely to finish the work. Lease.Context may therefore have the values of another caller.
 //
 // # Events
 //
 // For a caller that goes to the store, the Locker's [redlock.Observer] sees one wait, followed by an
 // exclusive lease or a brief shared lease. It sees a second wait if that caller joins the queue for the
 // exclusive lock. Only this second wait can make the Locker report an overloaded lock. A caller that waits
-// inside the process causes events only if it gives up, which counts as a failed acquisition.
+// inside the process is seen only if its own context or Wait ends, which counts as a failed acquisition.
 package once
 
 import (
@@ -60,8 +61,8 @@ type Options struct {
 // over, as it does when the worker's process has died and its lease has expired.
 //
 // A call that stops waiting returns the errors of [redlock.Locker.Acquire], such as redlock.ErrHeld if
-// another caller is still working. In an outage, callers that wait together get redlock.ErrNoQuorum
-// together, which may be somewhat sooner or later than the Locker's ConnectWait. A call for the same name
+// another caller is still working. In an outage, callers that wait together share one
+// redlock.ErrNoQuorum, so a call may fail after half or twice the Locker's ConnectWait. A call for the same name
 // from inside work returns redlock.ErrNested.
 func Do(ctx context.Context, lk *redlock.Locker, name string, o *Options,
 	done func(context.Context) (bool, error), work func(context.Context, *redlock.Lease) error) (ran bool, err error) {
@@ -129,8 +130,8 @@ func (c *call) workUnlessDone(ctx context.Context, l *redlock.Lease) error {
 	if err := c.look(ctx); err != nil || c.found {
 		return err
 	}
-	if l.Context().Err() != nil { // done has outlasted the lease
-		return context.Cause(l.Context())
+	if err := cmp.Or(context.Cause(l.Context()), ctx.Err()); err != nil { // the lease or the caller has not outlasted done
+		return err
 	}
 	c.ran = true
 	return c.work(ctx, l)

@@ -105,6 +105,23 @@ func TestWorkDoesNotRunIfTheResultAppearsOrTheLeaseEndsUnderTheLock(t *testing.T
 	})
 }
 
+func TestWorkDoesNotBeginForACallerThatWasCancelledUnderTheLock(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		ran, err := once.Do(ctx, p.Locker, name, nil, func(ctx context.Context) (bool, error) {
+			if p.Holds(ctx, name) {
+				cancel()
+			}
+			return false, nil
+		}, new(job).work)
+		if ran || !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, %v", ran, err)
+		}
+	})
+}
+
 // One caller's result may not satisfy another, for example a token that the second caller already knows to be stale.
 func TestEachCallerNeedsItsOwnResult(t *testing.T) {
 	onEachStore(t, func(t *testing.T, s *store) {

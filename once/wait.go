@@ -25,8 +25,9 @@ func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error
 	}
 	if !m.await(waitCtx) {
 		// The Locker sends nothing for a context that has ended, but adds an outage that it knows of to the error.
-		_, err := c.acquire(ctx, waitCtx, c.queue)
-		return false, err
+		if m.lease, err = c.acquire(ctx, waitCtx, c.queue); err != nil {
+			return false, err
+		}
 	}
 	if m.lease != nil {
 		return false, c.workUnder(ctx, m.lease)
@@ -58,21 +59,18 @@ func (c *call) lookAgain(ctx context.Context) error {
 func (c *call) lead(ctx, waitCtx context.Context) (again bool, err error) {
 	c.shares = false
 	l, err := c.acquire(ctx, waitCtx, c.tryOrShare)
+	if err == nil && c.shares {
+		_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
+			err = c.lookAgain(ctx)
+			return nil
+		})
+		if err != nil || c.found {
+			return false, err
+		}
+		// If every process tried again instead of queueing, their shared leases would keep refusing each other's tries.
+		l, err = c.acquire(ctx, waitCtx, c.queue)
+	}
 	if err != nil {
-		return false, err
-	}
-	if !c.shares {
-		return false, c.workUnder(ctx, l)
-	}
-	_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
-		err = c.lookAgain(ctx)
-		return nil
-	})
-	if err != nil || c.found {
-		return false, err
-	}
-	// If every process tried again instead of queueing, their shared leases would keep refusing each other's tries.
-	if l, err = c.acquire(ctx, waitCtx, c.queue); err != nil {
 		return false, err
 	}
 	if c.member.passOn(l) {
@@ -128,8 +126,9 @@ func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, er
 	if waitCtx.Err() == nil && !errors.Is(err, redlock.ErrLost) { // ErrLost concerns only this place in the queue
 		c.member.dismiss(err, time.Since(began)/2)
 	}
+	c.member.resign()
 	if ctx.Err() == nil {
-		_ = c.lookAgain(ctx) // the result may have appeared during the wait, and otherwise err says more
+		_ = c.look(ctx) // the result may have appeared during the wait; if done fails, err is still the better reason
 	}
 	return nil, err
 }
@@ -138,18 +137,23 @@ func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, er
 // waiting for, and matches a context's error only if the caller's own context has ended.
 func (c *call) explain(waitCtx context.Context, err error) error {
 	failed := c.quorumError(err)
-	if context.Cause(waitCtx) == errWaitOver {
-		failed.Reasons = slices.DeleteFunc(slices.Clone(failed.Reasons), func(reason error) bool {
-			return isAny(reason, context.Canceled, errWaitOver)
-		})
+	var ofContext, others []error
+	for _, reason := range failed.Reasons {
+		if !isAny(reason, waitCtx.Err(), context.Cause(waitCtx)) {
+			others = append(others, reason)
+		} else if context.Cause(waitCtx) != errWaitOver {
+			ofContext = append(ofContext, reason)
+		}
 	}
-	obstacle := c.member.obstacle()
-	if obstacle == nil || isAny(failed, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrClosed) {
-		return failed
+	failed.Reasons = others
+	if isAny(failed, redlock.ErrHeld, redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrClosed) {
+		c.member.report(failed) // if every leader gives up early, the followers learn of an outage only here
+	} else if obstacle := c.member.obstacle(); obstacle != nil {
+		failed.Reasons = append(others, obstacle.Reasons...)
+		failed.Votes, failed.Need = obstacle.Votes, obstacle.Need
 	}
-	explained := *obstacle
-	explained.Reasons, explained.MayRemain = slices.Concat(failed.Reasons, obstacle.Reasons), failed.MayRemain
-	return &explained
+	failed.Reasons = append(ofContext, failed.Reasons...)
+	return failed
 }
 
 // quorumError returns a new QuorumError that says what err says.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
@@ -274,6 +275,79 @@ func TestOneFailureDoesNotLeaveTheWorkToCallersWithoutTime(t *testing.T) {
 		if runs := j.runs.Load(); runs != 1 {
 			t.Errorf("the work has begun %d times after the failure", runs)
 		}
+	})
+}
+
+// keepCalling starts a call every 20 ms, until stop is called.
+func keepCalling(t *testing.T, call func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var calls sync.WaitGroup
+	calls.Go(func() {
+		for ; ctx.Err() == nil; pass(20 * ms) {
+			calls.Go(func() { call(ctx) })
+		}
+	})
+	return func() { cancel(); calls.Wait() }
+}
+
+// Other clients keep the lock busy, so a caller gets it only if it keeps its place in the queue.
+func TestCallersWithAShortWaitDoNotStarveAPatientCaller(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		for _, rival := range s.openMany(3) {
+			go func() {
+				for ctx.Err() == nil {
+					_ = rival.Do(ctx, name, nil, (&job{takes: 200 * ms}).work)
+				}
+			}()
+		}
+		pass(soon)
+		var j job
+		defer keepCalling(t, func(ctx context.Context) { j.call(ctx, p, &once.Options{Wait: 100 * ms}) })()
+		pass(soon)
+		if r := j.call(ctx, p, nil); r.err != nil || r.took > 2*time.Second {
+			t.Error(r)
+		}
+	})
+}
+
+// Each leader is cancelled before its request has timed out.
+func TestCallersThatHangUpDoNotHideAnOutage(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		p := s.open(redlock.Options{})
+		p.cut.Store(true)
+		var j job
+		defer keepCalling(t, func(ctx context.Context) {
+			ctx, cancel := context.WithCancel(ctx)
+			time.AfterFunc(300*ms, cancel)
+			j.call(ctx, p, nil)
+		})()
+		pass(soon)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if r := j.call(ctx, p, &once.Options{Wait: 200 * ms}); !errors.Is(r.err, redlock.ErrNoQuorum) || errors.Is(r.err, context.Canceled) || r.took > 5*time.Second {
+			t.Error(r)
+		}
+	})
+}
+
+func TestACallerThatHasGivenUpHoldsUpNoOther(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		holder, p := s.hold(redlock.Exclusive), s.open(redlock.Options{})
+		var j job
+		slow := start(1, func(int) (r result) {
+			r.ran, r.err = once.Do(t.Context(), p.Locker, name, &once.Options{Wait: soon}, func(context.Context) (bool, error) {
+				pass(time.Second)
+				return false, nil
+			}, j.work)
+			return r
+		})
+		defer slow()
+		pass(time.Second + 2*soon) // its last call of done is running
+		must(t, holder.Release(t.Context()))
+		wantSuccess(t, []result{j.call(t.Context(), p, &once.Options{Wait: ms})}, 1, soon)
 	})
 }
 
