@@ -62,8 +62,9 @@ type Options struct {
 //
 // A call that stops waiting returns the errors of [redlock.Locker.Acquire], such as redlock.ErrHeld if
 // another caller is still working. In an outage, callers that wait together share one
-// redlock.ErrNoQuorum, so a call may fail after half or twice the Locker's ConnectWait. A call for the same name
-// from inside work returns redlock.ErrNested.
+// redlock.ErrNoQuorum, so a call may fail after as little as half the Locker's ConnectWait, or after
+// about twice that setting. A call for the same name from inside work returns
+// redlock.ErrNested.
 func Do(ctx context.Context, lk *redlock.Locker, name string, o *Options,
 	done func(context.Context) (bool, error), work func(context.Context, *redlock.Lease) error) (ran bool, err error) {
 	o = cmp.Or(o, &Options{})
@@ -130,7 +131,7 @@ func (c *call) workUnlessDone(ctx context.Context, l *redlock.Lease) error {
 	if err := c.look(ctx); err != nil || c.found {
 		return err
 	}
-	if err := cmp.Or(context.Cause(l.Context()), ctx.Err()); err != nil { // the lease or the caller has not outlasted done
+	if err := cmp.Or(context.Cause(l.Context()), ctx.Err()); err != nil { // either may have ended while done ran
 		return err
 	}
 	c.ran = true

@@ -24,7 +24,7 @@ func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error
 		return c.lead(ctx, waitCtx)
 	}
 	if !m.await(waitCtx) {
-		// The Locker sends nothing for a context that has ended, but adds an outage that it knows of to the error.
+		// Our stores send nothing for a context that has ended, but their error names an outage that they know of.
 		if m.lease, err = c.acquire(ctx, waitCtx, c.queue); err != nil {
 			return false, err
 		}
