@@ -83,7 +83,8 @@ type Options struct {
 	CounterOnly bool
 	// BestEffort (Redis only) turns off the quarantine, which gives up some safety for
 	// availability. It suits locks that only prevent duplicate work, as well as caches and tests.
-	// The Locker needs no Init and does not send INFO.
+	// The Locker needs no Init. It also works on a server that refuses INFO, but is then less safe
+	// after a failover, because it uses INFO to tell a new server from a reconnect.
 	//
 	// After a restart or a failover, running clients pause for a second (two behind Sentinel) so
 	// that holders can reclaim their locks. Two clients may still hold the same lock: for up to a
