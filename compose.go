@@ -26,9 +26,9 @@ type part struct {
 }
 
 // Context returns the context for the backend's Acquire. A part without a name stays visible to the backend's
-// Observer, because the Locker cannot report the whole call to it.
+// Observer, because the Locker cannot report the whole call to it. p may be nil.
 func (p *part) Context(ctx context.Context) context.Context {
-	if p.Of == "" {
+	if p == nil || p.Of == "" {
 		return ctx
 	}
 	return p.Part.Context(ctx)
@@ -60,7 +60,7 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 			firstCtx.CompareAndSwap(nil, &ctx)
 			return acquire(ctx, name, o)
 		})
-		if err == nil && (l == nil || l.part == nil || l.locker != lk) {
+		if err == nil && (l == nil || l.call.part == nil || l.locker != lk) {
 			return nil, backend.BadOption("the lease chosen for %q does not come from the acquire function of Compose", name)
 		}
 		return l, err
@@ -89,7 +89,7 @@ func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Reques
 			return nil, nil, err
 		}
 		chosen = l
-		return l.held, &l.part.Part, nil
+		return l.held, &l.call.part.Part, nil
 	})
 	return chosen, err
 }

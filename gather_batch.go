@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/internal/shared/wait"
 )
@@ -141,7 +140,7 @@ func (b *batch) send(ctx context.Context) {
 			return
 		}
 		l := t.member.lease
-		t.err = l.locker.waitForLease(t.part.Context(ctx), l, t.request, noMaxHold, nil)
+		t.err = l.locker.waitForLease(t.part.Context(ctx), l, t.request, noMaxHold)
 		t.won = t.err == nil
 		if errors.Is(t.err, ErrNoQuorum) {
 			l.locker.noteSetHindered()
@@ -197,9 +196,7 @@ func (g *gathering) keepBatch(ctx context.Context, b *batch) bool {
 			continue
 		}
 		l := t.member.lease
-		caller := l.locker.overload.Begin(ctx, overload.Key{Name: l.name}, g.request(b.first+k))
-		caller.WaitEnded(nil)
-		l.setCaller(caller)
+		l.call.keepTry(ctx, l.locker.overload, g.request(b.first+k))
 		t.part.Reveal(l.held, time.Since(b.began))
 		g.keep(b.first + k)
 	}

@@ -8,7 +8,6 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
-	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -26,20 +25,17 @@ type Lease struct {
 	held   backend.Lease
 	owner  string
 	shared bool
-	// part is nil unless the lease was acquired within Compose.
-	part *part
-	// turn passes to the next caller of an overloaded lock when the lease ends. It may be nil.
-	turn *overload.Caller
+	// call is the request that acquired the lease. It is zero after Resume.
+	call call
 
 	mu            sync.Mutex // guards what follows
 	maxHold       *time.Timer
 	ended         bool           // by Release, Handle or MaxHold: extensions are refused
+	unkept        bool           // EndMinHold was called
 	keeper        backend.Keeper // nil until the store is asked to keep the name
 	keepDone      chan struct{}  // is closed when that request has ended
-	unkept        bool           // EndMinHold was called
 	beforeRelease func()
-	cancelBody    func(error)      // cancels the context of the body of Do, and is nil without one
-	caller        *overload.Caller // is told of the release, and differs from turn only within Compose
+	cancelBody    func(error) // cancels the context of the body of Do, and is nil without one
 }
 
 // newLease returns a lease that is not held yet. Its context inherits the values of ctx, but not
@@ -149,9 +145,9 @@ func (l *Lease) releaseOnTime(ctx context.Context) error {
 // stop is the part of Release that concerns only this process. It may be repeated.
 func (l *Lease) stop(ctx context.Context) {
 	l.mu.Lock()
-	before, caller := l.beforeRelease, l.caller
+	before := l.beforeRelease
 	l.mu.Unlock()
-	caller.Released(ctx)
+	l.call.releaseBegins(ctx)
 	if before != nil {
 		before()
 	}
@@ -223,5 +219,5 @@ func (l *Lease) reachMaxHold() {
 	// lease that is still being renewed.
 	l.held.StopRenewal()
 	l.end(ErrMaxHold)
-	l.turn.Leave()
+	l.call.endTurn()
 }

@@ -40,7 +40,7 @@ func (s *Leases) reachMaxHold() {
 	s.stopRenewal() // first, as for a single lease
 	s.cancel(ErrMaxHold)
 	for _, l := range s.members {
-		l.turn.Leave()
+		l.call.endTurn()
 	}
 }
 

@@ -80,6 +80,15 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	return lk, nil
 }
 
+// outageCheckOf returns a function that reports whether b knows its store to be unavailable. With a backend
+// of the user's own, only errors and OnWait reveal an outage.
+func outageCheckOf(b backend.Backend) func() bool {
+	if b, ok := unwrap.Find[interface{ InOutage() bool }](b); ok {
+		return b.InOutage
+	}
+	return func() bool { return false }
+}
+
 // optional is unwrap.Find for a Pinger or a Peeker. It ignores a wrapper without Unwrap that embeds one of our
 // own backends, because that inherits their methods even if it renames locks or was written before they existed.
 func optional[T any](b backend.Backend) (T, bool) {

@@ -57,10 +57,9 @@ func (m *member) detach(ctx context.Context) bool {
 	return !m.attached
 }
 
-// giveBack releases the lease of a detached member. No work was done under it, so the overload rule
-// counts neither a success nor a miss. It returns an error only if the lock may remain in the store.
+// giveBack releases the lease of a detached member. It returns an error only if the lock may remain in the store.
 func (m *member) giveBack(ctx context.Context) error {
-	m.lease.setCaller(nil)
+	m.lease.call.giveBack()
 	if err := m.lease.releaseOnTime(ctx); MayBeHeld(err) && !errors.Is(err, ErrLost) {
 		return err
 	}

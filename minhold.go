@@ -169,6 +169,7 @@ func (l *Lease) keep(ctx context.Context, d time.Duration) error {
 
 // keepOne is keep for a single lease, which it releases on failure.
 func (lk *Locker) keepOne(ctx context.Context, l *Lease, r backend.Request, d time.Duration) (*Lease, error) {
+	defer l.call.workBegins()
 	one := []*Lease{l}
 	failed := lk.keep(ctx, one, d, func() []NameError { return extendShort(ctx, one, r) })
 	if failed == nil {

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/private"
 )
 
@@ -38,21 +37,18 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 		return nil, err
 	}
 	return lk.compose(func() context.Context { return ctx }, whole, true, func(acquire AcquireFunc) (chosen *Lease, err error) {
-		caller := lk.overload.Begin(ctx, overload.Key{Name: name, Composed: true}, whole)
+		c := lk.beginComposedCall(ctx, whole)
 		ctx, done := lk.untilClose(ctx)
 		defer done()
-		if caller.Join() {
-			defer caller.Leave() // many callers hold leases at once, so only waiters count toward the limit
-			err = caller.Await(ctx, whole, func(r backend.Request) (err error) {
-				chosen, err = choose(ctx, acquire, r.OnWait)
-				return err
-			})
-		} else {
-			chosen, err = choose(ctx, acquire, whole.OnWait)
-		}
-		caller.WaitEnded(err)
+		defer c.endTurn() // many callers hold leases at once, so only waiters count toward the limit
+		_, err = c.wait(ctx, whole, func(ctx context.Context, r backend.Request) (_ backend.Lease, err error) {
+			if chosen, err = choose(ctx, acquire, r.OnWait); err != nil {
+				return nil, err
+			}
+			return chosen.held, nil
+		})
 		if err == nil {
-			chosen.setCaller(caller)
+			c.adopt(chosen)
 		} else if errors.Is(context.Cause(ctx), ErrClosed) && !errors.Is(err, ErrClosed) { // Close has ended its clean-up
 			err = acquireError(name, err, ErrClosed)
 		}
@@ -69,9 +65,9 @@ func (lk *Locker) untilClose(ctx context.Context) (_ context.Context, done func(
 // afterEnd calls f once, when l is no longer held in the store as far as this process is concerned. The context
 // of l ends earlier, before the release is sent. l must be a part of a composed call, and f must not block.
 func (l *Lease) afterEnd(f func()) {
-	l.part.afterEnd.Store(&f)
+	l.call.part.afterEnd.Store(&f)
 	if l.ctx.Err() != nil {
-		l.part.ended()
+		l.call.part.ended()
 	}
 }
 

@@ -71,8 +71,7 @@ func (lk *Locker) remember(l *Lease) bool {
 
 // forget is called once l is no longer held in the store, as far as this process is concerned.
 func (lk *Locker) forget(l *Lease) {
-	l.turn.Leave()
-	l.part.ended()
+	l.call.end()
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
 	delete(lk.leases, l)

@@ -44,24 +44,18 @@ func (c *Caller) Leave() {
 	c.window.leave(c)
 }
 
-// Acquire is Await for a lease from b.
-func (c *Caller) Acquire(ctx context.Context, b backend.Backend, r backend.Request) (lease backend.Lease, err error) {
-	err = c.Await(ctx, r, func(r backend.Request) error {
-		lease, err = b.Acquire(ctx, r)
-		return err
-	})
-	return lease, err
-}
+// AcquireFunc is a function with the signature of a backend's Acquire.
+type AcquireFunc func(context.Context, backend.Request) (backend.Lease, error)
 
 // Await waits for the caller's turn, and then calls acquire. To the caller, the first wait looks like a wait in
 // the store's queue.
-func (c *Caller) Await(ctx context.Context, r backend.Request, acquire func(backend.Request) error) error {
+func (c *Caller) Await(ctx context.Context, r backend.Request, acquire AcquireFunc) (backend.Lease, error) {
 	if c.unparked != nil {
 		if name := report.PartOf(ctx).LogName(r); name != "" {
 			defer c.rule.reporter.WatchWait(name, 0, c.describeHolder).Stop()
 		}
 		if waitOver := c.park(ctx, r); waitOver {
-			return c.refusal(r.Name, nil)
+			return nil, c.refusal(r.Name, nil)
 		}
 		if r.Wait > 0 {
 			r.Wait = max(r.Wait-time.Since(c.began), shortestWait)
@@ -75,11 +69,12 @@ func (c *Caller) Await(ctx context.Context, r backend.Request, acquire func(back
 		}
 	}
 	// If ctx has ended, acquire sends nothing, and its error says whether it knows of an outage.
-	if err := acquire(r); err != nil {
-		return c.explain(ctx, r.Name, err)
+	lease, err := acquire(ctx, r)
+	if err != nil {
+		return lease, c.explain(ctx, r.Name, err)
 	}
 	c.shareLease(r.Owner)
-	return nil
+	return lease, nil
 }
 
 // park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.
