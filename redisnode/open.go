@@ -54,11 +54,12 @@ type Hooks struct {
 //	host:6379
 //	redis+sentinel://user:password@h1:26379,h2,h3/mymaster/0?sentinel_password=secret
 //
-// The default port is 6379 and the default database is 0. The schemes valkey and valkeys are
-// synonyms for redis and rediss. The user and password may contain any character, and are
-// percent-decoded where the encoding is valid. A colon in the user name must be encoded. You can
-// also give the credentials and the database as parameters, as in ?username=u&password=p&db=1.
-// A user needs a password, unless there is an Authenticator.
+// The default port is 6379 and the default database is 0. A port without a host, as in :6379, means
+// localhost. The schemes valkey and valkeys are synonyms for redis and rediss. The user and
+// password may contain any character, and are percent-decoded where the encoding is valid. A colon
+// in the user name must be encoded. You can also give the credentials and the database as
+// parameters, as in ?username=u&password=p&db=1. A user needs a password, unless there is an
+// Authenticator.
 //
 // Tuning parameters of other Redis clients are ignored. Security parameters are either honoured or
 // rejected, and unknown parameters are rejected. See docs/redis.md#urls-written-for-other-clients.

@@ -53,9 +53,15 @@ func hostPort(s, port string) (string, error) {
 			return "", errors.New("expected host:port (an IPv6 host needs brackets)")
 		}
 	}
+	portAlone := host == "" && strings.HasPrefix(s, ":")
 	n, err := strconv.ParseUint(port, 10, 16)
-	if err != nil || n == 0 {
+	// In redis://:0123 the digits are more likely a password without its @host, and must not be printed as a port.
+	if err != nil || n == 0 || portAlone && port[0] == '0' {
 		return "", errors.New("the port is not a number from 1 to 65535")
+	}
+	if portAlone {
+		// As in net.Dial. Package goredis chooses the same name, so that their clients agree on the configuration.
+		host = "localhost"
 	}
 	// An address with a zone would be another node on each client's host.
 	addr, err := netip.ParseAddr(host)

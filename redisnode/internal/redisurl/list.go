@@ -12,7 +12,7 @@ import (
 // These match a list of URLs that uses semicolons, quotes or brackets instead of plain commas.
 var (
 	secondURL  = lazyRegexp(`(?i);(` + schemePattern() + `)://`)
-	secondHost = lazyRegexp(`^[^?]*;[^@]*$|;[\w.-]+:\d+$`)
+	secondHost = lazyRegexp(`^[^?]*;[^@]*$|;[\w.-]*:\d+$`)
 	enclosed   = lazyRegexp(`^\[?["'“‘]|^\[[\w+-]+://`)
 )
 
@@ -35,6 +35,8 @@ func explainList(raw string, err error) error {
 		return errors.New("remove the quotes or brackets around it: they have become part of the value")
 	case secondHost().MatchString(raw):
 		return errSemicolon
+	case mayBeCutAtComma(raw) && !strings.Contains(raw, "@"):
+		return fmt.Errorf("%w; if the colon begins a password, add @host after it (in a password, write a comma as %%2C)", err)
 	case mayBeCutAtComma(raw):
 		return fmt.Errorf("%w (in a password, write a comma as %%2C)", err)
 	}

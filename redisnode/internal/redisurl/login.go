@@ -57,7 +57,8 @@ func parseLogin(s string, rule passwordRule) (login, error) {
 	return login{user: unescape(user, url.PathUnescape), password: unescape(password, url.PathUnescape)}, nil
 }
 
-const hostPattern = `(?:[\w.-]+|\[[[:xdigit:]:.]+\])(?::\d+)?`
+// hostPattern matches a host with an optional port, or a port alone.
+const hostPattern = `(?:(?:[\w.-]+|\[[[:xdigit:]:.]+\])(?::\d+)?|:\d+)`
 
 // secondLogin matches a host between two logins, which would be mistaken for part of the password.
 var secondLogin = lazyRegexp(`@` + hostPattern + `,.*@`)

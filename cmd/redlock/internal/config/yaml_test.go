@@ -72,6 +72,7 @@ func TestMistakesInTheFileAreNamed(t *testing.T) {
 		"namespace: [a]\n":            "namespace takes one value",
 		"nodes: ':hunter2@a,'\n":      "empty URL",
 		"ttl: 1\nttl: 2\n":            "already defined at line 1",
+		"nodes: [a:1, :6379]\n":       "line 1 needs quotes around a port without a host",
 		"hunter2\n":                   "key: value",
 	} {
 		_, err := parseConfig("f", []byte(text))
