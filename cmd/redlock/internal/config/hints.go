@@ -46,6 +46,12 @@ func explainYAML(text string, err error) string {
 	return message
 }
 
+// These match the keys under which other programs configure a server.
+var (
+	urlPartKey = regexp.MustCompile(`(?i)^(redis)?(password|passwd|pass|auth|user|username|host|hostname|port|db|database)$`)
+	addressKey = regexp.MustCompile(`(?i)^(redis)?(urls?|uri|dsn|addrs?|address|addresses|endpoints?|servers?|hosts|node)$|^redis$`)
+)
+
 // unknownKey is the error for a key that is not a setting.
 func unknownKey(key string) error {
 	letters := strings.NewReplacer("-", "", "_", "", " ", "")
@@ -53,6 +59,13 @@ func unknownKey(key string) error {
 		if strings.EqualFold(letters.Replace(key), letters.Replace(known)) {
 			return fmt.Errorf("unknown key %q: did you mean %s?", key, known)
 		}
+	}
+	switch name := letters.Replace(key); {
+	case urlPartKey.MatchString(name):
+		// With a scheme, the example's password would be masked like a real one.
+		return fmt.Errorf("unknown key %q: put it in the URL under nodes, as in user:password@host:port/db", key)
+	case addressKey.MatchString(name):
+		return fmt.Errorf("unknown key %q: give the address under nodes", key)
 	}
 	return fmt.Errorf("unknown key %q: the keys are %s", key, strings.Join(configKeys(), ", "))
 }

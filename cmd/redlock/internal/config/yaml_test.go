@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/store"
 )
 
 func TestSpellingsOfSettings(t *testing.T) {
@@ -65,7 +66,7 @@ func TestMistakesInTheFileAreNamed(t *testing.T) {
 		"max_ttl: 5\n":                `unknown key "max_ttl": did you mean max-ttl?`,
 		"Nodes: a:1\n":                "did you mean nodes?",
 		"TTL: 5\n":                    "did you mean ttl?",
-		"password: hunter2\n":         "the keys are nodes, namespace,",
+		"colour: hunter2\n":           "the keys are nodes, namespace,",
 		"quorum: 2.5\n":               `line 1: quorum "2.5" is not a whole number`,
 		"ttl: &a 2.5\nquorum: *a\n":   "is not a whole number",
 		"plain-keys: perhaps\n":       "is not true or false",
@@ -78,6 +79,25 @@ func TestMistakesInTheFileAreNamed(t *testing.T) {
 		_, err := parseConfig("f", []byte(text))
 		if exit.Code(err) != 78 || !strings.Contains(err.Error(), says) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v, want %q", text, err, says)
+		}
+	}
+}
+
+func TestKeysOfOtherClientsPointToTheURL(t *testing.T) {
+	t.Parallel()
+	for says, keys := range map[string][]string{
+		"put it in the URL under nodes": {"password", "Password", "user", "username", "host", "port", "db", "redis_password"},
+		"give the address under nodes":  {"url", "addr", "servers", "redis", "REDIS_URL"},
+	} {
+		for _, key := range keys {
+			_, err := parseConfig("f", []byte("nodes: a\n"+key+": hunter2\n"))
+			if exit.Code(err) != 78 {
+				t.Fatalf("%s: got %v, want a configuration error", key, err)
+			}
+			// The advice must survive the masking of passwords.
+			if text := store.MaskPasswords(err.Error()); text != err.Error() || !strings.Contains(text, says) || strings.Contains(text, "hunter2") {
+				t.Errorf("%s: got %q, want %q", key, text, says)
+			}
 		}
 	}
 }
