@@ -14,7 +14,7 @@ import (
 
 // readConfig reads the file of --config, or else the first of l.Paths that exists and can be trusted. It also
 // returns the path by which it has opened the file, or "" if there is none.
-func (l Loader) readConfig() (Config, string, error) {
+func (l Loader) readConfig(given func(flag string) bool) (Config, string, error) {
 	if l.Flags.file != "" {
 		text, untrusted, err := readFile(l.Flags.file, l.trust())
 		switch {
@@ -24,7 +24,7 @@ func (l Loader) readConfig() (Config, string, error) {
 			// Ignoring an explicitly named file could make us use different locks than intended.
 			return Config{}, "", exit.Configf("%s is not used: it is %s", l.Flags.file, untrusted)
 		}
-		c, err := parseConfig(l.Flags.file, text)
+		c, err := l.parseAndWarn(l.Flags.file, text, given)
 		return c, l.Flags.file, err
 	}
 	for i, path := range l.Paths {
@@ -50,7 +50,7 @@ func (l Loader) readConfig() (Config, string, error) {
 			l.ignore(path, "it is "+untrusted)
 			continue
 		}
-		c, err := parseConfig(path, text)
+		c, err := l.parseAndWarn(path, text, given)
 		return c, l.Paths[i], err
 	}
 	for _, path := range l.UntrustedPaths {
@@ -59,6 +59,15 @@ func (l Loader) readConfig() (Config, string, error) {
 		}
 	}
 	return Config{}, "", nil
+}
+
+// parseAndWarn is parseConfig for the first reading of a file, which also warns of likely mistakes.
+func (l Loader) parseAndWarn(path string, text []byte, given func(flag string) bool) (Config, error) {
+	c, err := parseConfig(path, text)
+	if err == nil {
+		l.warnOfFile(path, text, given)
+	}
+	return c, err
 }
 
 // forMessages returns the absolute path of a file that the user has not named.

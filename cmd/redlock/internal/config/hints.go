@@ -19,6 +19,7 @@ var typos = []struct {
 	{regexp.MustCompile(`^[^#]*[\x{a0}\x{2007}\x{202f}]`), "has a no-break space: use a plain one"},
 	{regexp.MustCompile(`^[\w-]+ *(:\S|=)`), "needs a colon and a space after its key"},
 	{regexp.MustCompile(`^[\w-]+: *\[([^#]*,)? *:\d`), "needs quotes around a port without a host, as in [':6379']"},
+	{regexp.MustCompile(`^[\w-]+: *\[[^\]#"']*\$\{`), "has a variable, but " + noExpansion},
 }
 
 // valueError reports an invalid value in a well-formed file, so explainYAML does not look for typos.

@@ -37,7 +37,7 @@ func (l Loader) Load(given func(flag string) bool) (Config, error) {
 // LoadWithSource is Load for a subcommand that may outlive its credentials. The source of new credentials is nil
 // unless the nodes come from a file.
 func (l Loader) LoadWithSource(given func(flag string) bool) (Config, *relogin.Source, error) {
-	c, path, err := l.readConfig()
+	c, path, err := l.readConfig(given)
 	if err != nil {
 		return Config{}, nil, err
 	}

@@ -96,10 +96,13 @@ func setFromNode(value any, n *yaml.Node) (problem string) {
 		}
 	}
 	problem = setValue(value, n.Value) // templates put quotes around numbers and booleans
-	if problem != "" {
-		return fmt.Sprintf("%q %s", n.Value, problem)
+	if problem == "" {
+		return ""
 	}
-	return ""
+	if hasVariable(n) {
+		problem += ": " + noExpansion
+	}
+	return fmt.Sprintf("%q %s", n.Value, problem)
 }
 
 // isNull reports whether a value is empty, or its key is missing.
