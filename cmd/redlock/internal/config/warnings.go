@@ -22,6 +22,9 @@ func hasVariable(n *yaml.Node) bool {
 	return variableReference.MatchString(n.Value) || slices.ContainsFunc(n.Content, hasVariable)
 }
 
+// isEmpty reports whether a value is null or an empty string.
+func isEmpty(n *yaml.Node) bool { return isNull(n) || cmp.Or(n.Alias, n).Value == "" }
+
 // warnOfFile warns of values in a valid file that are probably mistakes. They are not errors, because they may be meant
 // as written. It quotes no value, not even the name of a variable, which may be a real password.
 func (l Loader) warnOfFile(path string, text []byte, given func(flag string) bool) {
@@ -38,6 +41,11 @@ func (l Loader) warnOfFile(path string, text []byte, given func(flag string) boo
 				remedy += "; if the $ is part of a password in a URL, write it as %24"
 			}
 			l.Log.Warn(noExpansion, "file", path, "key", key, "remedy", remedy)
+		}
+		// A template may have left it empty, and the default namespace has other locks than the intended one.
+		if key == "namespace" && isEmpty(&value) {
+			l.Log.Warn("the namespace in the configuration file is empty, so this client uses the locks of the default namespace",
+				"file", path, "remedy", "fill it in, or remove the line if you mean the default, which is redlock")
 		}
 	}
 }

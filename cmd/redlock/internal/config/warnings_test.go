@@ -61,3 +61,22 @@ func TestSettingsThatAreOverriddenCauseNoWarning(t *testing.T) {
 		t.Errorf("said %q, %v", said, err)
 	}
 }
+
+func TestAnEmptyNamespaceInTheFileCausesAWarning(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]bool{
+		"namespace:\n":         true,
+		"namespace: ''\n":      true,
+		"namespace: null\n":    true,
+		"namespace: 'null'\n":  false,
+		"namespace: redlock\n": false,
+		"cluster: ''\nttl:\n":  false,
+	} {
+		path := writeConfig(t, text)
+		_, said, err := configured(t, nil, nil, "--config", path)
+		warned := strings.Contains(said, "the namespace in the configuration file is empty") && strings.Contains(said, path)
+		if err != nil || warned != want || !want && said != "" {
+			t.Errorf("%q: said %q, %v; want a warning: %v", text, said, err, want)
+		}
+	}
+}
