@@ -223,3 +223,27 @@ func TestInitAndLocksLeaveOtherKeysAlone(t *testing.T) {
 		t.Errorf("the access counter of the key has changed from %s to %s", reads, now)
 	}
 }
+
+func TestALongTTLWithBestEffortNeedsNoInit(t *testing.T) {
+	t.Parallel()
+	env := []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL()}
+	file := writeConfig(t, "best-effort: true\nmax-ttl: 20s\nnode-timeout: 2s\n")
+	r := runEnv(t, env, "--config", file, "run", "--ttl", "1m", "job", "true")
+	r.want(t, 64, "")
+	if !strings.Contains(r.stderr, "raise or remove this client's max-ttl") || strings.Contains(r.stderr, "REDLOCK_NAMESPACE") {
+		t.Errorf("got %q, want advice on max-ttl that needs no other namespace", r.stderr)
+	}
+	runEnv(t, env, "--config", file, "--max-ttl", "1m", "run", "--ttl", "1m", "job", "true").want(t, 0, "")
+}
+
+func TestBestEffortNeedNotMatchTheStoredMaxTTL(t *testing.T) {
+	t.Parallel()
+	env := []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL()}
+	if r := runEnv(t, env, "init"); r.code != 0 {
+		t.Fatalf("init: %+v", r)
+	}
+	runEnv(t, env, "--best-effort", "--max-ttl", "1h", "run", "--ttl", "30s", "job", "true").want(t, 0, "")
+	runEnv(t, env, "--best-effort", "--max-ttl", "1h", "run", "--ttl", "31s", "job", "true").want(t, 78, "")
+	wantInHelp(t, "init", "Their max-ttl may differ")
+	wantInHelp(t, "connection", "in the checked mode the same for all clients")
+}

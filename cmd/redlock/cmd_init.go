@@ -32,9 +32,10 @@ quorum, max-ttl and plain-keys settings on empty servers, which can then grant l
 immediately. Nodes that already have the same configuration keep their locks. A different
 configuration is an error, with exit code 78.
 
-After init, clients with best effort must match the stored settings too. If init knows of
-clients that do not, it changes nothing and exits with 78. Use --force once those clients
-have stopped and no lock is held.
+After init, clients with best effort must match the stored settings too, except for
+max-ttl. Their max-ttl may differ, but no TTL may exceed the stored one. If init knows of
+clients that this would shut out, it changes nothing and exits with 78. Use --force once
+those clients have stopped and no lock is held.
 
 Do not run init on Redis from a start-up script. Servers that restarted without their data
 look new, so init would let them grant a lock that another client still holds. Without init,

@@ -92,3 +92,12 @@ func TestConnectionFlagsCanBeFound(t *testing.T) {
 		t.Errorf("the help topic is not completed:\n%s", topics)
 	}
 }
+
+// wantInHelp checks that the help on a topic contains text, however its lines are wrapped.
+func wantInHelp(t *testing.T, topic, text string) {
+	t.Helper()
+	help := run(t, "help", topic).stdout
+	if !strings.Contains(strings.Join(strings.Fields(help), " "), text) {
+		t.Errorf("the help on %s lacks %q:\n%s", topic, text, help)
+	}
+}

@@ -115,6 +115,9 @@ type longTTLError struct {
 
 func (e longTTLError) Unwrap() error { return e.error }
 
+// AboveMaxTTL lets the command recognise this error, because Remedy does not apply to best effort.
+func (e longTTLError) AboveMaxTTL() {}
+
 // Remedy is printed by the command. It does not advise raising the MaxTTL of Redis nodes in use, because that
 // stops all their locks.
 func (e longTTLError) Remedy() string {

@@ -49,6 +49,7 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	mismatch, _ := errors.AsType[*redlock.MismatchError](err)
 	_, upgradeDue := nodeError[interface{ UpgradeDue() }](err)
 	_, usedWithBestEffort := nodeError[interface{ UsedWithBestEffort() }](err)
+	_, aboveMaxTTL := nodeError[interface{ AboveMaxTTL() }](err)
 	quorumErr, _ := errors.AsType[*redlock.QuorumError](err)
 	remedy := nodeRemedy(err)
 	switch {
@@ -69,6 +70,9 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	case errors.Is(err, redlock.ErrMismatch) && a.Config.BestEffort:
 		return "To do: " + cmp.Or(remedy, "match the stored configuration") + "; if no client uses the checked mode, you can instead " +
 			"remove that configuration (docs/operations.md#switching-modes)"
+	case aboveMaxTTL && a.Config.BestEffort:
+		return "To do: shorten the TTL (use extend for a handle), or raise or remove this client's max-ttl. With best effort, " +
+			"other clients need not change theirs"
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):

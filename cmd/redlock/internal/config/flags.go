@@ -23,8 +23,8 @@ func (f *Flags) Bind(flags *pflag.FlagSet) {
 		"`name` of this set of Redis nodes, up to 64 bytes; unrelated to Redis Cluster (default derived from their addresses)")
 	flags.IntVar(&f.values.Quorum, "quorum", 0, "number of Redis nodes that must agree, from a majority to all (default a majority)")
 	flags.Var(&f.values.MaxTTL, "max-ttl",
-		"longest TTL allowed, up to 24h; on Redis at least 2s and the same for all clients (default 30s on Redis; 24h on other stores, "+
-			"or with --best-effort on uninitialised servers)")
+		"longest TTL allowed, up to 24h; on Redis at least 2s, and in the checked mode the same for all clients "+
+			"(default 30s on Redis; 24h on other stores, or with --best-effort on uninitialised servers)")
 	flags.BoolVar(&f.values.PlainKeys, "plain-keys", false,
 		"use NAME itself as the Redis key, as other Redlock clients do; not on Redis Cluster")
 	flags.BoolVar(&f.values.BestEffort, "best-effort", false,
