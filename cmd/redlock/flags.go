@@ -26,7 +26,8 @@ type acquireFlags struct {
 
 func (f *acquireFlags) bind(flags *pflag.FlagSet) {
 	flags.SortFlags = false
-	flags.BoolVarP(&f.nonblock, "nonblock", "n", false, "fail instead of waiting if the lock is held (also --nb, --nonblocking)")
+	flags.BoolVarP(&f.nonblock, "nonblock", "n", false,
+		"fail instead of waiting if the lock is held; still waits in a quarantine or an outage, unlike -w 0.1 (also --nb, --nonblocking)")
 	flags.VarP(&f.wait, "wait", "w",
 		"wait at most this long for the lock, for example 30, 0.5 or 30s; 0 means -n (also --timeout; default no limit)")
 	flags.BoolVarP(&f.shared, "shared", "s", false, "share the lock with other clients that use -s")

@@ -101,3 +101,10 @@ func wantInHelp(t *testing.T, topic, text string) {
 		t.Errorf("the help on %s lacks %q:\n%s", topic, text, help)
 	}
 }
+
+func TestHelpSaysThatNonblockMayWait(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"run", "acquire"} {
+		wantInHelp(t, topic, "still waits in a quarantine or an outage, unlike -w 0.1")
+	}
+}
