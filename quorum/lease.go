@@ -328,7 +328,7 @@ func (l *lease) endError(op string) error {
 	case client.EndingForgotten:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyForgotten())
 	case client.EndingExpired:
-		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyExpired())
+		why = fmt.Errorf("%w: %w", backend.ErrLost, l.backend.whyExpired(l.attempt.Request().TTL))
 	case client.EndingBroken:
 		why = fmt.Errorf("%w: %w", backend.ErrLost, membership.ErrBroken)
 	case client.EndingUnconfirmed:

@@ -25,6 +25,7 @@ func (b *Backend) lockAndReadClock() {
 		b.handleSuspend(slept)
 	}
 	b.now = b.clock.Now()
+	b.noticeResumption()
 }
 
 // flushAndUnlock carries out the machine's effects, writes its batches to the nodes, and releases
@@ -155,6 +156,7 @@ func (b *Backend) armTimer() {
 		return
 	}
 	b.timerDue = min(due, b.now.Add(report.WatchEvery)) // only reading the clock reveals a suspension
+	b.alarm = b.clock.Alarm(b.timerDue)
 	b.clock.StartTimer(b.timerDue, func(d time.Duration) { b.timer.Reset(d) })
 }
 

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/shared/report"
+	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
 
@@ -58,8 +60,8 @@ func TestASuspendedMachineLosesItsLeases(t *testing.T) {
 				t.Fatalf("%d leases were reported as lost, want 2", len(lost))
 			}
 			for range 2 {
-				if err := <-lost; !strings.Contains(err.Error(), "lease lost: not renewed in time (the process was stopped for ") {
-					t.Errorf("got %v, want a loss that says for how long the process was stopped", err)
+				if err := <-lost; !strings.Contains(err.Error(), "lease lost: not renewed in time (the machine was suspended for 1h") {
+					t.Errorf("got %v, want a loss that says for how long the machine was suspended", err)
 				}
 			}
 			if err := b.Close(t.Context()); err != nil {
@@ -199,4 +201,143 @@ func TestTheDeadlineIsRightAfterASleep(t *testing.T) {
 		}
 		_ = b.Close(t.Context())
 	})
+}
+
+// suspendableHolder is a client of one server that holds a lease.
+type suspendableHolder struct {
+	backend *Backend
+	server  *memnode.Node
+	lease   backend.Lease
+	suspend func(time.Duration)
+	lost    chan error
+	log     testaid.Buffer
+}
+
+func newSuspendableHolder(t *testing.T, ttl time.Duration) *suspendableHolder {
+	c := newMemCluster(t, 1)
+	h := &suspendableHolder{server: c.nodes[0], lost: make(chan error, 1)}
+	b, err := New([]Node{h.server.Client()}, &Config{Logger: slog.New(slog.NewTextHandler(&h.log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = b.Close(context.Background()) })
+	h.backend = b
+	asleep := Suspendable(h.backend)
+	h.suspend = func(d time.Duration) {
+		asleep(d)
+		h.server.ShiftClock(d)
+	}
+	h.lease = c.acquire(h.backend, backend.Request{Name: "x", TTL: ttl, Lost: func(err error) { h.lost <- err }})
+	synctest.Wait()
+	return h
+}
+
+func TestALossNamesTheSuspensionOfTheProcess(t *testing.T) {
+	for _, ttl := range []time.Duration{200 * time.Millisecond, 2 * time.Second, 30 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newSuspendableHolder(t, ttl)
+			h.backend.timer.Stop()
+			time.Sleep(ttl)
+			h.backend.tick()
+			err := <-h.lost
+			_, rest, _ := strings.Cut(err.Error(), "lease lost: not renewed in time (the process was suspended for at least ")
+			if d, _ := time.ParseDuration(strings.TrimSuffix(rest, ")")); d < ttl/2 || d > ttl {
+				t.Errorf("got %q, want a suspension of up to %v", err, ttl)
+			}
+		})
+	}
+}
+
+// awaitRequest returns as soon as a request to the server is in flight.
+func (h *suspendableHolder) awaitRequest() {
+	for idle := true; idle; time.Sleep(time.Millisecond) {
+		h.backend.mu.Lock()
+		idle = h.backend.quorumIdle()
+		h.backend.mu.Unlock()
+	}
+}
+
+// resetConnection fails the requests in flight. The server answers later ones.
+func (h *suspendableHolder) resetConnection() {
+	h.server.Down(true)
+	h.server.Down(false)
+	h.server.Thaw()
+}
+
+// The failure of the interrupted renewal is the first thing that the process sees when it continues.
+func TestALossDuringARenewalNamesOnlyTheSuspension(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newSuspendableHolder(t, 9*time.Second)
+		h.server.Freeze()
+		h.awaitRequest()
+		h.backend.timer.Stop()
+		time.Sleep(time.Minute)
+		h.resetConnection()
+		text := (<-h.lost).Error()
+		if !strings.Contains(text, "the process was suspended") || strings.Contains(text, memnode.ErrReset.Error()) {
+			t.Errorf("got %q, want only the suspension", text)
+		}
+		synctest.Wait()
+		if log := h.log.String(); log != "" {
+			t.Errorf("the log has:\n%s", log)
+		}
+	})
+}
+
+// Neither an interrupted renewal nor a connection that has not survived the suspension is an outage.
+func TestALossNamesTheSuspensionOfTheMachine(t *testing.T) {
+	const ttl = 9 * time.Second
+	for _, interrupted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newSuspendableHolder(t, ttl)
+			if interrupted {
+				h.server.Freeze()
+				h.awaitRequest()
+			}
+			h.suspend(time.Hour)
+			h.resetConnection()
+			const want = "lease lost: not renewed in time (the machine was suspended for 1h0m0s)"
+			if err := <-h.lost; !errors.Is(err, backend.ErrLost) || !strings.HasSuffix(err.Error(), want) {
+				t.Errorf("interrupted %v: got %q, want an ErrLost that ends in %q", interrupted, err, want)
+			}
+			time.Sleep(ttl)
+			if log := h.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "the machine was suspended") {
+				t.Errorf("interrupted %v: want only the suspension in the log:\n%s", interrupted, log)
+			}
+		})
+	}
+}
+
+func TestAnOutageAfterASuspensionIsLogged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newSuspendableHolder(t, 9*time.Second)
+		h.suspend(time.Hour)
+		h.server.Down(true)
+		<-h.lost
+		_ = h.lease.Release(t.Context())
+		time.Sleep(3 * time.Second)
+		if log := h.log.String(); !strings.Contains(log, memnode.ErrDown.Error()) {
+			t.Errorf("the log lacks the outage:\n%s", log)
+		}
+	})
+}
+
+func TestASuspensionDoesNotHideAnOutage(t *testing.T) {
+	const ttl = 9 * time.Second
+	for _, suspendedLast := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newSuspendableHolder(t, ttl)
+			h.suspend(ttl / 2) // the lease survives this
+			time.Sleep(ttl)
+			h.server.Down(true)
+			if suspendedLast {
+				time.Sleep(ttl / 2)
+				h.suspend(time.Hour)
+			}
+			text := (<-h.lost).Error()
+			if !strings.Contains(text, memnode.ErrDown.Error()) || strings.Contains(text, "suspended") != suspendedLast {
+				t.Errorf("got %q, want the outage, and a suspension: %v", text, suspendedLast)
+			}
+		})
+	}
 }
