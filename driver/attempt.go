@@ -77,6 +77,8 @@ type attempt struct {
 	turn Turn
 	// err is the result of the last try: nil if it won, an ErrHeld if the claim has to wait.
 	err error
+	// suspension describes a suspension since the store last confirmed the place in the queue, or is empty.
+	suspension string
 
 	// part is nil for an ordinary call.
 	part *report.Part
@@ -175,6 +177,9 @@ func (a *attempt) settleError(ctx context.Context) {
 	}
 	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
 	a.err = settleReadOnly(a.err, waitedOut)
+	if a.suspension != "" && errors.Is(a.err, backend.ErrLost) {
+		a.err = suspendedError{a.err, a.suspension}
+	}
 }
 
 // run moves the attempt through its phases, and reports whether it has won.

@@ -79,14 +79,32 @@ func rewordTimeout(err error, logins *login.Caller) error {
 	return timeoutError{err}
 }
 
-// expiredError returns the ErrLost of a lease whose validity has passed. extendErr is the error of
-// its last extension, or nil. It is quoted in the text, but not wrapped.
-func (b *Backend) expiredError(extendErr error) error {
-	if extendErr == nil {
-		return errExpired
+// expiredError returns the ErrLost of a lease whose validity has passed. suspension describes what
+// has kept its timer from running, or is empty. extendErr is the error of its last extension before
+// that, or nil. It is quoted in the text, but not wrapped.
+func (b *Backend) expiredError(suspension string, extendErr error) error {
+	err := errExpired
+	if suspension != "" {
+		err = suspendedError{err, suspension}
 	}
-	return fmt.Errorf("%w: %v", errExpired, rewordTimeout(extendErr, b.cfg.logins))
+	if extendErr == nil {
+		return err
+	}
+	return fmt.Errorf("%w: %v", err, rewordTimeout(extendErr, b.cfg.logins))
 }
+
+// suspendedError is the loss of a lease, or of a place in the queue, that a suspension explains.
+type suspendedError struct {
+	error
+	suspension string
+}
+
+func (e suspendedError) Error() string { return fmt.Sprintf("%v (%s)", e.error, e.suspension) }
+
+func (e suspendedError) Unwrap() error { return e.error }
+
+// Suspension lets the command name the cause in a message of its own.
+func (e suspendedError) Suspension() string { return e.suspension }
 
 // heldError returns the ErrHeld of a try that has to wait for w. It is a KeptError if the name is kept.
 func heldError(w backend.Wait) error {

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -61,6 +62,8 @@ type lease struct {
 	endErr error
 	// timer runs onTimer in leaseHeld, and the release of the claim in leaseLost.
 	timer *time.Timer
+	// alarm shows whether a suspension has delayed timer.
+	alarm hostclock.Alarm
 
 	// expiry is the earliest instant at which the store may grant the lock to another claim,
 	// if its clock runs like ours.
@@ -114,7 +117,8 @@ func (l *lease) checkHeld() error {
 // A lease whose validity has passed is lost here, so that nothing depends on a punctual timer.
 func (l *lease) checkHeldLocked() error {
 	if l.state == leaseHeld && l.backend.now() >= l.validUntil {
-		l.loseLocked(l.backend.expiredError(l.extendErr))
+		suspension := l.backend.clock.Suspension(l.alarm, l.request.TTL)
+		l.loseLocked(l.backend.expiredError(suspension, l.extendErr))
 	}
 	return l.endErr
 }

@@ -43,6 +43,9 @@ func (l *lease) resetTimerLocked() {
 		}
 		due = min(due, l.renewAt)
 	}
+	if now < l.validUntil { // otherwise the overdue alarm has yet to explain the loss
+		l.alarm = l.backend.clock.Alarm(due)
+	}
 	l.backend.clock.StartTimer(due, func(d time.Duration) { l.timer.Reset(d) })
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -14,6 +15,7 @@ const onWaitInterval = time.Second
 
 // waitForTurn waits in the queue until the claim is woken or the next try is due. It returns the next phase.
 func (a *attempt) waitForTurn(ctx context.Context) phase {
+	a.suspension = ""
 	if err := a.sleep(ctx, a.pollInterval(), a.lease.woken); err != nil {
 		return phaseFailed
 	}
@@ -68,10 +70,14 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 	for ctx.Err() == nil {
 		a.reportWait()
 		left := time.Until(end)
+		step := min(left, onWaitInterval)
+		alarm := a.backend.clock.Alarm(a.backend.clock.Now().Add(max(step, 0)))
 		select {
 		case <-woken:
+			a.noteSuspension(alarm)
 			return nil
-		case <-time.After(min(left, onWaitInterval)):
+		case <-time.After(step):
+			a.noteSuspension(alarm)
 			if left <= onWaitInterval {
 				return nil
 			}
@@ -79,6 +85,12 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 		}
 	}
 	return ctx.Err()
+}
+
+// noteSuspension records a suspension that has delayed alarm, because the place in the queue may have expired.
+func (a *attempt) noteSuspension(alarm hostclock.Alarm) {
+	a.backend.now() // notices a suspension of the machine
+	a.suspension = cmp.Or(a.backend.clock.Suspension(alarm, a.request.TTL), a.suspension)
 }
 
 // reportWait passes the reason for the wait to the caller's OnWait. With a logName it leaves

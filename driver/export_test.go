@@ -1,0 +1,30 @@
+package driver
+
+import (
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime/hostclock"
+)
+
+// Suspendable gives b, which must not have been used yet, a clock that can simulate a suspension of the machine.
+// The returned function advances that clock by d without advancing Go's timers.
+func Suspendable(b *Backend) (suspend func(d time.Duration)) {
+	var asleep atomic.Int64
+	b.clock = hostclock.NewAsleep(func() time.Duration { return time.Duration(asleep.Load()) })
+	return func(d time.Duration) { asleep.Add(int64(d)) }
+}
+
+// StopProcess lets d pass without the timer of held, as in a process that is stopped. Then the claim is woken before
+// that timer runs, as by a store that reports the expiry.
+func StopProcess(held backend.Lease, d time.Duration) {
+	synctest.Wait()
+	l := held.(*lease)
+	l.mu.Lock()
+	l.timer.Stop()
+	l.mu.Unlock()
+	time.Sleep(d)
+	l.wake()
+}

@@ -1,0 +1,91 @@
+package driver_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+)
+
+// lostWith demands that the lease is lost, with an error that ends in text.
+func (f *fixture) lostWith(text string) {
+	f.Helper()
+	err := <-f.lost
+	f.is(err, backend.ErrLost)
+	if !strings.HasSuffix(err.Error(), text) {
+		f.Errorf("got %q, want it to end in %q", err, text)
+	}
+}
+
+func TestALossNamesTheSuspensionOfTheProcess(t *testing.T) {
+	for _, c := range []struct {
+		ttl, stop time.Duration
+		want      string
+	}{
+		{ttl, time.Minute, "59s"},
+		{600 * time.Millisecond, 700 * time.Millisecond, "500ms"},
+	} {
+		run(t, func(f *fixture) {
+			f.request.TTL = c.ttl
+			driver.StopProcess(f.acquire(), c.stop)
+			f.lostWith("lease lost: not renewed in time (the process was suspended for at least " + c.want + ")")
+		})
+	}
+}
+
+func TestALossNamesTheSuspensionOfTheMachine(t *testing.T) {
+	for _, renewal := range []fault{answersAfter(0), answersAfter(time.Second / 2), hangs} {
+		run(t, func(f *fixture) {
+			suspend := driver.Suspendable(f.b)
+			f.acquire()
+			f.next(always, "Renew", renewal)
+			time.Sleep(ttl/3 + time.Millisecond)
+			synctest.Wait() // the renewal has begun
+			suspend(time.Hour)
+			f.lostWith("lease lost: not renewed in time (the machine was suspended for 1h0m0s)")
+		})
+	}
+}
+
+func TestASuspensionDoesNotHideAnOutage(t *testing.T) {
+	run(t, func(f *fixture) {
+		suspend := driver.Suspendable(f.b)
+		f.acquire()
+		suspend(ttl / 2) // the lease survives this
+		time.Sleep(ttl)
+		f.next(always, "Renew", fails(errDown))
+		f.lostWith("lease lost: not renewed in time: connection refused")
+	})
+	run(t, func(f *fixture) {
+		suspend := driver.Suspendable(f.b)
+		f.acquire()
+		f.next(always, "Renew", fails(errDown))
+		time.Sleep(ttl / 2)
+		suspend(time.Minute)
+		f.lostWith("(the machine was suspended for 1m0s): connection refused")
+	})
+}
+
+func TestAWaiterThatLosesItsPlaceNamesTheSuspension(t *testing.T) {
+	for _, suspended := range []bool{false, true} {
+		run(t, func(f *fixture) {
+			f.acquire()
+			waiter := driver.New(f.store, f.config)
+			suspend := driver.Suspendable(waiter)
+			f.request.OnWait = func(backend.Wait) {
+				f.next(always, "Try", fails(backend.ErrLost))
+				if suspended {
+					time.AfterFunc(time.Millisecond, func() { suspend(time.Hour) })
+				} else {
+					time.Sleep(ttl) // a slow callback is no suspension
+				}
+			}
+			_, err := waiter.Acquire(f.Context(), f.request)
+			f.is(err, backend.ErrLost)
+			f.equal(err.Error(), strings.Contains(err.Error(), "suspended"), suspended)
+		})
+	}
+}
