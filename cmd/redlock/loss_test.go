@@ -224,6 +224,9 @@ func TestWrapperStoppedPastItsLease(t *testing.T) {
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
 	wantDead(t, child)
+	if said := p.Stderr.String(); !strings.Contains(said, "the process was suspended for at least ") {
+		t.Errorf("the error does not name the suspension:\n%s", said)
+	}
 	if e, _ := p.Event("stopping"); e.GraceMS != 0 || e.RemainingMS != 0 {
 		t.Errorf("a grace of %d ms, and %d ms left, without a lease", e.GraceMS, e.RemainingMS)
 	}

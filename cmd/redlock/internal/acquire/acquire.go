@@ -51,5 +51,10 @@ func (a Acquirer) waitError(name string, err error) error {
 		return err
 	}
 	text := fmt.Sprintf("the wait for %s has ended, and nothing was started: %s has dropped this client from the queue", ui.Printable(name), s)
-	return ui.WithShortText(text, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
+	short := text
+	var suspended interface{ Suspension() string }
+	if errors.As(err, &suspended) {
+		short += " (" + suspended.Suspension() + ")"
+	}
+	return ui.WithShortText(short, ui.Reword(text+": "+ui.FullText(err), redlock.ErrNoQuorum))
 }

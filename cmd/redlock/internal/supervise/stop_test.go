@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"testing"
@@ -76,6 +77,29 @@ func TestWhenTERMAndKILLAreSent(t *testing.T) {
 					t.Errorf("TERM at %v and KILL at %v, want %v and %v", term, kill, c.term, c.kill)
 				}
 			})
+		})
+	}
+}
+
+// expiredLease has not noticed its expiry yet, as just after a suspension. Extend makes it notice.
+type expiredLease struct {
+	fixedLease
+	loss error
+}
+
+func (l expiredLease) Extend(context.Context) error { return l.loss }
+
+func TestTheLeaseExplainsAnExpiryThatTheSupervisorNoticesFirst(t *testing.T) {
+	suspended := fmt.Errorf("%w: suspended", redlock.ErrLost)
+	// With validity left, the supervisor has stopped the command in time, as in an outage.
+	for validity, want := range map[time.Duration]error{-time.Second: suspended, 4 * time.Second: errNotExtended} {
+		synctest.Test(t, func(t *testing.T) {
+			lease := expiredLease{fixedLease{t.Context(), time.Now().Add(validity)}, suspended}
+			job := Job{Lease: lease, Grace: time.Second, Log: slog.New(slog.DiscardHandler)}
+			s := &Supervisor{job: job, child: endlessChild(t)}
+			if _, err := s.Wait(); err != want {
+				t.Errorf("with %v left: got %v, want %v", validity, err, want)
+			}
 		})
 	}
 }

@@ -3,6 +3,7 @@
 package supervise
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -95,7 +96,25 @@ func (s *Supervisor) stop(cause error) error {
 		cause = s.killUntilGone(cause)
 	}
 	s.tty.takeBack(s.child.pid)
+	if cause == errNotExtended && remaining <= 0 {
+		return s.whyExpired()
+	}
 	return cause
+}
+
+// explainTimeout is how long whyExpired waits for a renewal that is still in flight.
+const explainTimeout = 100 * time.Millisecond
+
+// whyExpired returns the loss of a lease whose deadline has passed. After a suspension we may notice that before the
+// lease does, but only the lease knows the cause. Extend makes it notice, and sends nothing once it has expired.
+func (s *Supervisor) whyExpired() error {
+	ctx, cancel := context.WithTimeout(context.Background(), explainTimeout)
+	defer cancel()
+	err := s.job.Lease.Extend(ctx)
+	if loss := cmp.Or(context.Cause(s.job.Lease.Context()), err); errors.Is(loss, redlock.ErrLost) {
+		return loss
+	}
+	return errNotExtended
 }
 
 // reason shortens cause for the log, by leaving out each node's error.

@@ -111,7 +111,11 @@ func (s *Supervisor) startCommand() error {
 	if err != nil {
 		return err
 	}
-	return s.child.start(request, job.Lease.Deadline)
+	err = s.child.start(request, job.Lease.Deadline)
+	if err == errNotExtended && !Lasts(job.Lease) {
+		return s.whyExpired()
+	}
+	return err
 }
 
 // Close frees the descriptors and the goroutine of the Supervisor.
