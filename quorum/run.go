@@ -25,7 +25,6 @@ func (b *Backend) lockAndReadClock() {
 		b.handleSuspend(slept)
 	}
 	b.now = b.clock.Now()
-	b.noticeResumption()
 }
 
 // flushAndUnlock carries out the machine's effects, writes its batches to the nodes, and releases

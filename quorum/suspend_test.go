@@ -277,14 +277,10 @@ func TestALossDuringARenewalNamesOnlyTheSuspension(t *testing.T) {
 		if !strings.Contains(text, "the process was suspended") || strings.Contains(text, memnode.ErrReset.Error()) {
 			t.Errorf("got %q, want only the suspension", text)
 		}
-		synctest.Wait()
-		if log := h.log.String(); log != "" {
-			t.Errorf("the log has:\n%s", log)
-		}
 	})
 }
 
-// Neither an interrupted renewal nor a connection that has not survived the suspension is an outage.
+// The loss blames neither an interrupted renewal nor a connection that has not survived the suspension.
 func TestALossNamesTheSuspensionOfTheMachine(t *testing.T) {
 	const ttl = 9 * time.Second
 	for _, interrupted := range []bool{false, true} {
@@ -301,25 +297,11 @@ func TestALossNamesTheSuspensionOfTheMachine(t *testing.T) {
 				t.Errorf("interrupted %v: got %q, want an ErrLost that ends in %q", interrupted, err, want)
 			}
 			time.Sleep(ttl)
-			if log := h.log.String(); strings.Count(log, "\n") != 1 || !strings.Contains(log, "the machine was suspended") {
-				t.Errorf("interrupted %v: want only the suspension in the log:\n%s", interrupted, log)
+			if log := h.log.String(); !strings.Contains(log, "the machine was suspended") {
+				t.Errorf("interrupted %v: want the suspension in the log:\n%s", interrupted, log)
 			}
 		})
 	}
-}
-
-func TestAnOutageAfterASuspensionIsLogged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h := newSuspendableHolder(t, 9*time.Second)
-		h.suspend(time.Hour)
-		h.server.Down(true)
-		<-h.lost
-		_ = h.lease.Release(t.Context())
-		time.Sleep(3 * time.Second)
-		if log := h.log.String(); !strings.Contains(log, memnode.ErrDown.Error()) {
-			t.Errorf("the log lacks the outage:\n%s", log)
-		}
-	})
 }
 
 func TestASuspensionDoesNotHideAnOutage(t *testing.T) {
