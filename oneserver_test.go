@@ -57,7 +57,7 @@ func TestTheLogSaysThatTheOnlyServerRestarted(t *testing.T) {
 }
 
 func TestOneServerIsNeverToldOfOthers(t *testing.T) {
-	outOfPlace := regexp.MustCompile(`.*(nodes|servers|others|minimum hold|kept names|\bDEL\b).*`)
+	outOfPlace := regexp.MustCompile(`.*(\b[nN]odes?\b|vot(e|ing)|quorum|servers|others|minimum hold|kept names|\bDEL\b).*`)
 	for _, counterOnly := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, told := t.Context(), &testaid.Buffer{}
@@ -98,11 +98,11 @@ func TestOneServerIsNeverToldOfOthers(t *testing.T) {
 			}))
 			s.Nodes[0].Down(true)
 			tell(lk.Do(ctx, "x", nil, noWork), examine())
-			const event = "node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set"
-			if strings.Contains(told.String(), event) != counterOnly {
-				t.Errorf("counter only %v: scripts rely on the event %q", counterOnly, event)
+			const stuck = "locks stay paused: the server may have lost the latest tokens, and CounterOnly is set"
+			if strings.Contains(told.String(), stuck) != counterOnly {
+				t.Errorf("counter only %v: told %s", counterOnly, told)
 			}
-			if line := outOfPlace.FindString(strings.ReplaceAll(told.String(), event, "")); line != "" {
+			if line := outOfPlace.FindString(told.String()); line != "" {
 				t.Errorf("told %s", line)
 			}
 		})

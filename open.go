@@ -120,7 +120,7 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 		}
 		nodes, err := redisnode.OpenAll(url, &o)
 		if err != nil {
-			return nil, oneline.Join(backend.BadOption("node %d: %v", i+1, err), closeNodes(all))
+			return nil, oneline.Join(backend.BadOption("address %d: %v", i+1, err), closeNodes(all))
 		}
 		all = append(all, nodes...)
 	}

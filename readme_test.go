@@ -1,9 +1,12 @@
 package redlock_test
 
 import (
+	"context"
 	"os"
 	"strings"
 	"testing"
+
+	"example.com/redlock"
 )
 
 func readText(t *testing.T, file string) string {
@@ -37,4 +40,10 @@ func TestReadmeShowsExampleOpen(t *testing.T) {
 	if shown := textsBetween(t, readText(t, "README.md"), "```go\n", "\n```\n")[0]; shown != example {
 		t.Errorf("the README shows\n%s\nbut ExampleOpen is\n%s", shown, example)
 	}
+}
+
+// This line of docs/getting-started.md is here so that it is compiled. The tests of the command run it too.
+func _(ctx context.Context) (*redlock.Locker, error) {
+	lk, err := redlock.Open(ctx, []string{"redis://localhost:6379"}, nil)
+	return lk, err
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // These errors give the reason for a failure. A [Backend] wraps them, so test for them with
@@ -12,15 +14,15 @@ import (
 // it.
 var (
 	ErrHeld         = errors.New("held by another client")
-	ErrNoQuorum     = errors.New("no quorum")
-	ErrQuarantined  = errors.New("node in quarantine")
+	ErrNoQuorum     = errors.New(nodetext.Unavailable)
+	ErrQuarantined  = errors.New("in quarantine")
 	ErrUndeclared   = errors.New("if these servers have never held locks, run: redlock init")
 	ErrLost         = errors.New("lease lost")
 	ErrReleased     = errors.New("lease released")
 	ErrMaxHold      = errors.New("maximum hold reached")
 	ErrClosed       = errors.New("locker closed")
-	ErrMismatch     = errors.New("configuration differs from the node's")
-	ErrUnfit        = errors.New("node unfit")
+	ErrMismatch     = errors.New("configuration differs")
+	ErrUnfit        = errors.New("server unfit")
 	ErrNotPermitted = errors.New("not permitted")
 	ErrForeignKey   = errors.New("key belongs to something else")
 	ErrBadOption    = errors.New("bad option")

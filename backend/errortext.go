@@ -35,13 +35,15 @@ func (e *QuorumError) Error() string {
 	return text
 }
 
-// reasonText has other words for a single store, which is no quorum and has one holder.
+// reasonText names the store that is unavailable, and the holder on a store other than Redis.
 func (e *QuorumError) reasonText(reason error) string {
 	switch {
 	case e.Store != "" && reason == ErrNoQuorum:
 		return e.Store + " is unavailable"
 	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
 		return "the lock is " + e.Votes[0].holder()
+	case e.Store == "" && e.Need > 0:
+		return nodetext.For(e.Need).Reason(reason.Error()) // only a single server needs just one vote
 	}
 	return reason.Error()
 }

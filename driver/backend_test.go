@@ -103,7 +103,7 @@ func TestDoctorRehearsesALock(t *testing.T) {
 		want    error
 		says    string
 	}{
-		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: node unfit"},
+		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: server unfit"},
 		{"Try", hangs, backend.ErrNoQuorum, "cannot acquire a lock: no answer in time"},
 		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted"},
 		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused"},

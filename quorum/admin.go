@@ -96,7 +96,7 @@ func (b adminClient) ClockQuarantine(node int) *membership.QuarantinedError {
 	defer b.flushAndUnlock()
 	p := b.peers[node]
 	if left := p.link.Clock.Suspect(b.now); left > 0 {
-		return membership.ClockQuarantine(p.clockError(p.clockMove.by), left)
+		return b.roster.ClockQuarantine(p.clockError(p.clockMove.by), left)
 	}
 	return nil
 }

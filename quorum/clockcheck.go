@@ -7,7 +7,6 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/wait"
@@ -228,6 +227,6 @@ func (p *peer) quarantineForClock(guard string, by time.Duration) {
 
 // emitClockMoved tells the Observer that the node's clock has moved. b.mu is held.
 func (p *peer) emitClockMoved(by time.Duration) {
-	why := membership.ClockQuarantine(p.clockError(by), p.backend.cfg.MaxTTL)
+	why := p.backend.roster.ClockQuarantine(p.clockError(by), p.backend.cfg.MaxTTL)
 	p.emit(backend.Event{Kind: backend.EventClockMoved, Took: by, Err: why})
 }

@@ -67,7 +67,7 @@ func (c *Config) withDefaults(n int) (Config, error) {
 func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
-		return backend.BadOption("no nodes")
+		return backend.BadOption("no server is given")
 	case len(c.Namespace) > maxNamespaceBytes:
 		return backend.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), maxNamespaceBytes)
 	case strings.ContainsAny(c.Namespace, "{}"):

@@ -114,7 +114,7 @@ func TestReconfigureRefused(t *testing.T) {
 		{"a new node cannot be reached", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})
 			c.at["c"].Down(true)
-		}, "abc", "", backend.ErrNoQuorum, "c: no quorum: memnode: down"},
+		}, "abc", "", backend.ErrNoQuorum, "c: memnode: down"},
 		{"too few old ones", func(t *testing.T, c *letteredCluster) {
 			c.open("abc", Config{}).Init(t.Context(), backend.InitOptions{})
 		}, "cde", "", backend.ErrNoQuorum, "1 of 3 nodes with the old configuration know the latest tokens, need 2"},

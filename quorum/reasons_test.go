@@ -32,7 +32,7 @@ func (l *logLines) about(node string) (lines []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, line := range l.lines {
-		if strings.Contains(line, "node="+node+" ") {
+		if strings.Contains(line, "node="+node+" ") || strings.Contains(line, "server="+node+" ") {
 			lines = append(lines, line)
 		}
 	}

@@ -138,7 +138,7 @@ var changes = []struct {
 	{"plain keys", "abc", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL, PlainKeys: true},
 		"epoch: 1 here, 2 on the node, plain keys: false here, true on the node"},
 	{"three to five", "abc", "abcde", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 3 here, 5 on the node"},
-	{"one to three", "a", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 1 here, 3 on the node"},
+	{"one to three", "a", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 1 here, 3 on the server"},
 	{"five to three", "abcde", "abc", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "number of nodes: 5 here, 3 on the node"},
 	{"one replaced", "abc", "abd", "c", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "list of nodes: "},
 	{"all replaced", "abc", "efg", "", Config{MaxTTL: shortMaxTTL}, Config{MaxTTL: shortMaxTTL}, "list of nodes: "},

@@ -16,24 +16,18 @@ var (
 	errClosed        = errors.New("connection closed")
 	errNotSubscribed = errors.New("no push messages from it yet")
 	errWaiting       = errors.New("other clients are waiting for the lock")
-	errStale         = errors.New("the request reached the node too late")
+	errStale         = errors.New("the request reached the server too late")
 	errGrantExpired  = errors.New("its grant was too close to expiry")
-	errNodeChanged   = errors.New("the node has changed since the client last checked it")
+	errNodeChanged   = errors.New("the server has changed since the client last checked it")
 	errRolledBack    = errors.New("came back with older data")
 	errNotRenewed    = errors.New("not renewed in time")
-	errForgotten     = errors.New("too many nodes no longer have the lease")
 	errByClock       = errors.New("the latest tokens could not be recovered: the order of new tokens depends on clocks")
 
 	errClockUnsure error = &backend.ClockError{Reason: backend.ClockUndecided}
 )
 
 // whyForgotten returns the reason for the loss of a lease that too many nodes lack.
-func (b *Backend) whyForgotten() error {
-	if b.roster.Single() {
-		return errors.New("the server no longer has the lease")
-	}
-	return errForgotten
-}
+func (b *Backend) whyForgotten() error { return errors.New(b.roster.Words().Forgotten()) }
 
 // asFault converts the reason why a node cannot vote to a client.Fault. It returns nil if err is nil.
 func asFault(err error) *client.Fault {
@@ -79,7 +73,7 @@ func (p *peer) errorOf(f *client.Fault) error {
 	case client.FaultNotSubscribed:
 		return cmp.Or(p.subscribeErr, errNotSubscribed)
 	case client.FaultClockMoved:
-		return membership.ClockQuarantine(p.clockError(p.clockMove.by), f.Left)
+		return p.backend.roster.ClockQuarantine(p.clockError(p.clockMove.by), f.Left)
 	case client.FaultDenied:
 		return membership.NotPermitted(f.Err)
 	case client.FaultMismatch:
@@ -202,7 +196,7 @@ func reasonOf(v client.Verdict, votes []backend.Vote) error {
 		}
 		return membership.ExplainQuarantines(votes, v.Remaining)
 	case client.ReasonLate:
-		return fmt.Errorf("%w in time: too little of the TTL was left", backend.ErrNoQuorum)
+		return fmt.Errorf("%w: the answer came late, and too little of the TTL was left", backend.ErrNoQuorum)
 	}
 	return backend.ErrNoQuorum
 }

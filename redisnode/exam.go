@@ -58,6 +58,11 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		text, _ := info.(string)
 		r.Info = infoFields(text)
 	}
+	if e.BestEffort && !r.Proxied {
+		memory, _ := n.do(ctx, e.Keys.Guard(), "INFO", "memory") // best effort works without it
+		text, _ := memory.(string)
+		r.Info = infoFields(text)
+	}
 	if !e.SettingsOnly {
 		n.probe(ctx, e.Keys, &r)
 	}

@@ -101,7 +101,7 @@ func (n *Node) prepare(ctx context.Context, h protocol.Hello) (alsoReplica bool,
 	return alsoReplica, nil
 }
 
-var errOnlyBestEffort = errors.New("the node was opened for best effort, but the client is in checked mode")
+var errOnlyBestEffort = errors.New("the server was opened for best effort, but the client is in checked mode")
 
 func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
 	return &guardStore{ctx: ctx, node: n, keys: n.keyspace(keys), check: new(commandCheck)}

@@ -3,7 +3,6 @@ package redisnode
 import (
 	"cmp"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -45,7 +44,7 @@ func checkInfo(info map[string]string) error {
 		err := fmt.Errorf("the server's INFO lacks %s, so %s would go unnoticed", field, unnoticed)
 		return &protocol.CallError{Sent: true, Lacks: field, Err: err}
 	}
-	memory := memoryOf(info)
+	memory := protocol.MemoryOf(info)
 	switch {
 	case info["run_id"] == "":
 		return lacks("run_id", "a restart")
@@ -59,17 +58,6 @@ func checkInfo(info map[string]string) error {
 	return nil
 }
 
-func memoryOf(info map[string]string) protocol.Memory {
-	m := protocol.Memory{Limit: -1, Policy: info["maxmemory_policy"]}
-	if limit, err := strconv.ParseUint(info["maxmemory"], 10, 63); err == nil {
-		m.Limit = int64(limit)
-	}
-	if _, counted := protocol.ParseNumber(info["evicted_keys"]); counted {
-		m.Evicted = info["evicted_keys"]
-	}
-	return m
-}
-
 func processOf(info map[string]string) guard.Process {
 	p := guard.Process{
 		RunID: info["run_id"], ReplID: info["master_replid"], ReplID2: info["master_replid2"],
@@ -79,7 +67,7 @@ func processOf(info map[string]string) guard.Process {
 		Rewrites:      info["aof_rewrite_in_progress"] != "0" || info["aof_rewrite_scheduled"] != "0",
 		Rewrote:       info["aof_last_rewrite_time_sec"] != "-1",
 		Version:       info["redis_version"], Role: info["role"], Mode: cmp.Or(info["redis_mode"], info["server_mode"]),
-		Memory: memoryOf(info),
+		Memory: protocol.MemoryOf(info),
 	}
 	if uptime, err := time.ParseDuration(info["uptime_in_seconds"] + "s"); err == nil {
 		p.JustStarted = uptime < protocol.StartupPeriod

@@ -37,13 +37,13 @@ const (
 	giveCA = "set tls-ca to the CA that signed the server's certificate; if the service publishes none, " +
 		"tls-insecure connects without verifying the server (in a program: Options.TLS)"
 	giveCertificate = "set tls-cert and tls-key to a valid client certificate that the server's CA has signed (in a program: Options.TLS)"
-	givePassword    = "put user and password into the node's URL, redis://user:password@host:6379, where the user may be empty, and set that in REDLOCK_NODES " +
+	givePassword    = "put user and password into the server's URL, redis://user:password@host:6379, where the user may be empty, and set that in REDLOCK_NODES " +
 		"or in the configuration file, not on the command line: other users can read it"
 	giveSentinelPassword = "put the sentinels' own password into the URL: ?sentinel_password=, and sentinel_username= if they have users; " +
 		"such a user needs +sentinel|get-master-addr-by-name +sentinel|master +sentinel|myid +sentinel|sentinels"
 	listSentinels      = "list each sentinel once, and end the URL with the master's name as SENTINEL MASTERS shows it"
 	giveMasterPassword = "give the master's own password in the URL of the sentinels: ?password=, and username= if it has users"
-	correctPassword    = "correct the user or the password in the node's URL, in REDLOCK_NODES or in the configuration file; in a password, " +
+	correctPassword    = "correct the user or the password in the server's URL, in REDLOCK_NODES or in the configuration file; in a password, " +
 		"write % as %25; if the server has only requirepass, leave out the user: redis://:password@host:6379"
 	retryLogin = "the server cannot check logins at the moment, so try again later; if this continues, " +
 		"check the user name, the provider's status page, and how many connections your clients open per second"
@@ -125,7 +125,7 @@ func (h handshake) advise(t target, err error) error {
 	case errors.As(err, &unknown):
 		return &remedyError{remedy: giveCA, err: err}
 	case errors.As(err, &name):
-		return &remedyError{remedy: "write the URL of the node with a host that the certificate is for, or give the server a certificate for this host; " +
+		return &remedyError{remedy: "write the URL of the server with a host that the certificate is for, or give the server a certificate for this host; " +
 			"if a service gives you no choice, as Heroku does, set tls-insecure, which skips verification", err: err}
 	case errors.As(err, &invalid):
 		return &remedyError{remedy: "renew the server's certificate; if it is valid, check the clock of this machine", err: err}

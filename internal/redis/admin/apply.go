@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
@@ -89,7 +88,7 @@ func (c *change) readFloor(ctx context.Context, voting []*changeNode) error {
 	}
 	upToDate := lists.Count(voting, func(s *changeNode) bool { return s.report.Voting })
 	if need := c.target.N - c.target.Q + 1; upToDate < need {
-		return fmt.Errorf("%w: %d nodes with the new configuration know the latest tokens, need %d: run it again", backend.ErrNoQuorum, upToDate, need)
+		return tooFew(c.Conf.N, "%d %ss with the new configuration know the latest tokens, need %d: run it again", upToDate, c.Words().Node(), need)
 	}
 	return nil
 }

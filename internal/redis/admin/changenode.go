@@ -94,11 +94,11 @@ func (s *changeNode) inForce(conf protocol.Conf) bool {
 func (s *changeNode) readState(ctx context.Context, o *Operator) {
 	s.hello, s.err = s.node.Hello(ctx, o.NewHello(protocol.IntentReadOnly))
 	if s.err != nil {
-		s.err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, membership.AsRefusal(s.err))
+		s.err = noQuorumError{membership.AsRefusal(s.err)}
 		return
 	}
 	if s.isRemoved() && s.hello.Incarnation == "" {
-		s.err = fmt.Errorf("%w: it is a replica, so name its master instead", backend.ErrNoQuorum) // its data may be another node's
+		s.err = unavailable("it is a replica, so name its master instead") // its data may be another node's
 		return
 	}
 	s.readHello()
@@ -169,9 +169,9 @@ func (s *changeNode) configure(ctx context.Context, c *change, how protocol.Conf
 	s.reply, s.err = s.node.Configure(ctx, how)
 	switch {
 	case s.err != nil:
-		s.err = fmt.Errorf("%w: not known whether it has the new configuration: run it again: %w", backend.ErrNoQuorum, s.err)
+		s.err = unavailable("not known whether it has the new configuration: run it again: %w", s.err)
 	case !s.reply.Done && s.reply.Shown != s.guard:
-		s.err = fmt.Errorf("%w: another client has changed it: run it again", backend.ErrNoQuorum)
+		s.err = unavailable("another client has changed it: run it again")
 	case !s.reply.Done:
 		s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, s.reply.Shown)
 	default:

@@ -26,7 +26,7 @@ var nodeChecks = []struct {
 	{"identity", checkIdentity},
 	{"role", checkRole},
 	{"distinct", unlessBestEffort(checkDistinct)},
-	{"eviction", unlessBestEffort(checkEviction)},
+	{"eviction", checkEviction},
 	{"writes", checkWrites},
 	{"keys", checkKeys},
 	{"configuration", checkConfiguration},

@@ -30,12 +30,12 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 		limit := f.VoteTimeout
 		v := passed("answers in %v", took.Round(10*time.Microsecond))
 		if took > limit {
-			v.Text += fmt.Sprintf(", but clients wait for its vote for %v at most", limit)
-			v = withSeverity(v, backend.SeverityWarning, "raise the clients' node timeout, or use a node that is nearer or less busy")
+			v.Text += fmt.Sprintf(", but clients wait for its answer for %v at most", limit)
+			v = withSeverity(v, backend.SeverityWarning, "raise the clients' node-timeout, or use a server that is nearer or less busy")
 		}
 		if n.examErr != nil && !denied(n.examErr) {
 			v.Text += fmt.Sprintf("; further checks could not run: %v", n.examErr)
-			v = withSeverity(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the node and this machine are less busy"))
+			v = withSeverity(v, backend.SeverityWarning, cmp.Or(v.Remedy, "run doctor again when the server and this machine are less busy"))
 		}
 		return v
 	case n.isWrongKind(), n.exam.Several, n.exam.AlsoReplica:

@@ -69,13 +69,13 @@ func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	case elapsed == 0:
 		v.Text = "has stopped"
 	case least > 1+maxRateError:
-		v.Text = fmt.Sprintf("runs fast, by at least %.1f %%, so leases expire early on this node", 100*(least-1))
+		v.Text = fmt.Sprintf("runs fast, by at least %.1f %%, so leases expire early on this server", 100*(least-1))
 	case most < 1-maxRateError:
-		v.Text = fmt.Sprintf("runs slow, by at least %.1f %%, so leases expire late on this node", 100*(1-most))
+		v.Text = fmt.Sprintf("runs slow, by at least %.1f %%, so leases expire late on this server", 100*(1-most))
 	default:
 		return v
 	}
-	return withSeverity(v, backend.SeverityWarning, "check the clock of that machine before you rely on the node: its clock source, chrony or NTP, the host of a virtual machine")
+	return withSeverity(v, backend.SeverityWarning, "check the clock of that machine before you rely on the server: its clock source, chrony or NTP, the host of a virtual machine")
 }
 
 // checkLocalTime compares this computer's time of day with the median of the nodes.

@@ -57,7 +57,7 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			v.Text = m.Text
 			return v
 		}
-		return failed(err, remedyOf(err, "give all clients the same list, quorum, max-ttl and kind of keys")+
+		return failed(err, remedyOf(err, "give all clients the same settings")+
 			"; only if you mean to change the stored settings, run redlock init --reconfigure, which stops all locks for at "+
 			"least 1.5 times the larger max-ttl")
 	}
@@ -80,24 +80,26 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 		return unknown
 	case protocol.StandingNew:
 		if inUse := f.InUse(); inUse != nil {
-			return inUseFinding(inUse, inUse)
+			return f.inUseFinding(inUse, inUse)
 		}
-		e := &membership.QuarantinedError{Why: membership.WhyBlank, Left: f.quarantineTime(n, f.othersConfigured(n))}
+		e := f.Quarantined(membership.WhyBlank, f.quarantineTime(n, f.othersConfigured(n)))
 		if f.othersConfigured(n) || f.lossKnown() {
 			e.Why = membership.WhyLost
 		}
-		return failed(e, f.blankRemedy(n))
+		v := failed(e, f.blankRemedy(n))
+		v.Text += fromFirstUse
+		return v
 	}
-	return passed("the node has been initialised")
+	return passed("initialised")
 }
 
 // inUseFinding returns the finding for a blank node that clients with best effort use. err is or wraps inUse.
-func inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
+func (f *facts) inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
 	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; if you mean to use the checked mode, see "+
 		"docs/operations.md#switching-modes")
 	v.Text = inUse.Cause()
 	if q, ok := errors.AsType[*membership.QuarantinedError](err); ok {
-		v.Text = (&membership.QuarantinedError{Why: v.Text, Left: q.Left}).Error()
+		v.Text = f.Quarantined(v.Text, q.Left).Error()
 	}
 	return v
 }
@@ -120,11 +122,17 @@ func (f *facts) lossKnown() bool {
 const (
 	remedyWait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " +
 		"if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
-	remedyDeclare = "if it has never held locks, run redlock init"
+	remedyDeclare = "if it has never held locks, run redlock init; if it has lost its data, acquire any lock, which waits until " +
+		"the quarantine ends; if a rare second holder only wastes work, use --best-effort (Options.BestEffort) instead"
+	remedyEvicted = "the server has evicted keys, so it may have lost locks: acquire any lock, which waits until the quarantine ends; " +
+		membership.OrBestEffort
 )
 
+// fromFirstUse follows the length of a quarantine that has not begun.
+const fromFirstUse = " from when the first client uses it"
+
 const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run redlock init as a user with that " +
-	"permission, so that the node can vote"
+	"permission, so that the server grants locks again"
 
 // blankRemedy returns the advice for a node without a configuration.
 func (f *facts) blankRemedy(n *nodeFacts) string {
@@ -134,7 +142,10 @@ func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.lossKnown() {
 		return remedyWait
 	}
-	return remedyDeclare + "; if it has lost its data, acquire any lock, which waits until the quarantine ends"
+	if n.last.reply.Memory.HasEvicted() {
+		return remedyEvicted
+	}
+	return remedyDeclare
 }
 
 // checkQuarantine checks that the node is not in quarantine, and will not begin one when it is
@@ -145,7 +156,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	}
 	switch n.standing() {
 	case protocol.StandingOK:
-		return passed("none: the node shows no sign of lost leases")
+		return passed("none: the server shows no sign of lost leases")
 	case protocol.StandingDurable:
 		if n.examErr != nil {
 			return unknown
@@ -155,10 +166,10 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 			return failed(why, remedyVerifyDurable)
 		}
 		if why != nil {
-			q := &membership.QuarantinedError{Why: membership.WhyRestarted, Left: f.quarantineTime(n, true)}
-			return failed(fmt.Errorf("%w from when the first client uses it: it is marked as durable, but is not (%w)", q, why), remedyWait)
+			q := f.Quarantined(membership.WhyRestarted, f.quarantineTime(n, true))
+			return failed(fmt.Errorf("%w%s: it is marked as durable, but is not (%w)", q, fromFirstUse, why), remedyWait)
 		}
-		return passed("none: the node restarted, and is durable")
+		return passed("none: the server restarted, and is durable")
 	case protocol.StandingQuarantined:
 		return f.quarantineFinding(n)
 	}
@@ -168,26 +179,28 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 // quarantineFinding returns the finding for a node in quarantine, with the remedy for its cause.
 func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	if inUse, ok := errors.AsType[*membership.InUseError](n.quarantined); ok && (inUse.Refuses() || n.left > 0) {
-		return inUseFinding(inUse, n.quarantined)
+		return f.inUseFinding(inUse, n.quarantined)
 	}
 	remedy := remedyWait
 	switch {
 	case n.fenced:
 		remedy = "if the change was interrupted, run redlock init --reconfigure again with the same flags; " +
-			"if it was completed, this node was left behind: use the new list"
+			"if it was completed, this server was left behind: use the new list"
 	case n.left == 0 && f.Single() && !f.CounterOnly: // with several nodes, the end depends on the others
 		return withSeverity(passed("the waiting time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
-		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it vote anyway"
+		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it grant locks anyway"
 	case n.blank:
 		remedy = f.blankRemedy(n)
+	case n.last.reply.Eviction != protocol.NotEvicted && n.left > 0:
+		remedy = remedyEvicted
 	case n.left == 0 && f.CounterOnly && !f.Single():
 		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes, " +
 			"or let this node vote anyway with redlock init --force"
 	}
 	v := failed(n.quarantined, remedy)
 	if n.last.reply.Changed {
-		v.Text += " from when the first client uses it"
+		v.Text += fromFirstUse
 	}
 	return v
 }

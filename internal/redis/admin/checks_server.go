@@ -79,18 +79,27 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	return passed("run_id %s", n.last.reply.RunID)
 }
 
-// checkEviction checks that the server does not keep evicting keys.
-func checkEviction(_ *facts, n *nodeFacts) backend.Finding {
+// checkEviction checks that the server does not keep evicting keys, and gives a hint if it could begin to.
+func checkEviction(f *facts, n *nodeFacts) backend.Finding {
 	if !n.answered() {
 		return unknown
 	}
-	r := n.last.reply
-	if e := membership.Evicts(r); e != nil {
+	m, consequence := n.last.reply.Memory, "each eviction causes a quarantine"
+	if f.BestEffort {
+		if n.exam.Info["maxmemory_policy"] == "" { // the server need not report it in this mode
+			return unknown
+		}
+		m, consequence = protocol.MemoryOf(n.exam.Info), "an evicted lock can get a second holder"
+	} else if e := membership.Evicts(n.last.reply); e != nil {
 		return failed(e, "give the server more memory, or the locks a server of their own")
 	}
-	switch m := r.Memory; {
+	switch {
 	case m.MayEvict():
-		return passed("%s, %s keys evicted so far: clients watch this count, and the next eviction causes a quarantine", m.Policy, m.Evicted)
+		v := passed("the server evicts keys when it is full (maxmemory-policy is %s), and %s", m.Policy, consequence)
+		if m.HasEvicted() {
+			v.Text += "; keys evicted so far: " + m.Evicted
+		}
+		return withSeverity(v, backend.SeverityHint, "give the server enough memory, set maxmemory-policy to noeviction, or give the locks a server of their own")
 	case m.Limit > 0:
 		return passed("maxmemory %d bytes, %s", m.Limit, m.Policy)
 	}
@@ -145,10 +154,10 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	v := passed("%s; a restart causes a quarantine of %v", persistence, f.quarantineTime(n, true))
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
-			v.Text += fmt.Sprintf(", although the node is marked as durable: %s", errorText(why))
+			v.Text += fmt.Sprintf(", although the server is marked as durable: %s", errorText(why))
 			return withSeverity(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
 		}
-		v.Text = persistence + "; a restart causes no quarantine, because the node is durable"
+		v.Text = persistence + "; a restart causes no quarantine, because the server is durable"
 	}
 	for field, what := range map[string]string{
 		"rdb_last_bgsave_status": "snapshot", "aof_last_write_status": "write to the AOF", "aof_last_bgrewrite_status": "rewrite of the AOF",

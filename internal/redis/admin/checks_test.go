@@ -95,7 +95,7 @@ func TestQuarantineSaysWhyAndWhatToDo(t *testing.T) {
 		{changed: true, left: time.Second, text: "restarted, or its data was replaced; votes in 1s from when the first client uses it", remedy: remedyWait},
 		{blank: true, left: time.Second, text: "no redlock data: new, or lost its data; votes in 1s", remedy: remedyDeclare},
 		{counterOnly: true, text: "votes with the next lock", remedy: "counter-only is set"},
-		{fenced: true, err: membership.ErrFenced, text: "use the new list of nodes", remedy: "run redlock init --reconfigure again"},
+		{fenced: true, err: membership.ErrFenced, text: "use the new list of servers", remedy: "run redlock init --reconfigure again"},
 	} {
 		if test.err == nil {
 			test.err = &membership.QuarantinedError{Why: membership.WhyRestarted, Left: test.left}

@@ -38,9 +38,9 @@ func (c *change) decide() (catchUp bool, err error) {
 		}
 		switch {
 		case len(c.lagging()) == 0:
-			return false, nothingToChange("all nodes have this configuration")
+			return false, nothingToChange("this configuration is already stored")
 		case !slices.ContainsFunc(c.nodes, func(s *changeNode) bool { return s.storedConf != nil && !s.inForce(c.target) }):
-			return false, nothingToChange("no node has another configuration")
+			return false, nothingToChange("no other configuration is stored")
 		case len(c.voting()) >= c.target.Q:
 			return true, nil
 		}
@@ -55,9 +55,9 @@ func (c *change) decide() (catchUp bool, err error) {
 // nothingToReplace returns the error for nodes that are all blank.
 func (c *change) nothingToReplace() error {
 	if slices.ContainsFunc(c.nodes, (*changeNode).isRemoved) {
-		return fmt.Errorf("%w: no node has a configuration, so none was fenced: check --old and the namespace; %s", backend.ErrBadOption, onlyIfUnused)
+		return fmt.Errorf("%w: no configuration is stored, so nothing was fenced: check --old and the namespace; %s", backend.ErrBadOption, onlyIfUnused)
 	}
-	return nothingToChange("no node has another configuration")
+	return nothingToChange("no other configuration is stored")
 }
 
 // isOurs reports whether conf has the settings that the operator asks for, in any epoch.

@@ -86,7 +86,8 @@ func (f *facts) votesError(votes []backend.Vote) error {
 		}
 	}
 	allBlank := !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew })
-	if allBlank && !f.lossKnown() && f.InUse() == nil {
+	evicted := slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return n.last.reply.Memory.HasEvicted() })
+	if allBlank && !evicted && !f.lossKnown() && f.InUse() == nil {
 		reasons = append(reasons, f.Undeclared())
 	}
 	return f.Failure("doctor", "", votes, reasons...)

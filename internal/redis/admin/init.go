@@ -144,7 +144,7 @@ func (o *Operator) initBestEffort(ctx context.Context, opts backend.InitOptions)
 		return states
 	}
 	return lists.Map(o.Members, func(m *membership.Member) backend.NodeState {
-		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("best effort cannot set or remove a node's durable mark")}
+		return backend.NodeState{Node: m.Node.Name(), Err: backend.BadOption("best effort cannot set or remove the durable mark")}
 	})
 }
 

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"example.com/redlock/backend"
@@ -81,7 +80,7 @@ func (c *change) copyMinHolds(ctx context.Context, newNodes []*changeNode) error
 		err = joinErrors(newNodes)
 	}
 	if err != nil {
-		return fmt.Errorf("%w: minimum holds were not copied: run it again: %w", backend.ErrNoQuorum, err)
+		return unavailable("minimum holds were not copied: run it again: %w", err)
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"example.com/redlock/backend"
@@ -134,9 +133,9 @@ func describeError(s *backend.NodeState, err error) {
 		s.Standing = backend.StandingUnfit
 	case membership.IsOutdated(err):
 		s.Standing = backend.StandingOutdated
-		s.Err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, err)
+		s.Err = noQuorumError{err}
 	default:
 		s.Standing = backend.StandingUnreachable
-		s.Err = fmt.Errorf("%w: %w", backend.ErrNoQuorum, err)
+		s.Err = noQuorumError{err}
 	}
 }

@@ -25,7 +25,7 @@ import (
 //     intact counters. The highest token on those nodes is the floor of all new nodes.
 func (o *Operator) Reconfigure(ctx context.Context, old []membership.Node) ([]backend.NodeState, error) {
 	if o.BestEffort {
-		return nil, backend.BadOption("with best effort the nodes store no configuration: turn off best effort to reconfigure them")
+		return nil, backend.BadOption("best effort stores no configuration: turn off best effort to reconfigure")
 	}
 	o.awaitStates(ctx) // the change itself reports the nodes that are still missing
 	c := o.newChange(old)
@@ -99,9 +99,9 @@ func (c *change) run(ctx context.Context) error {
 }
 
 // recoveryAdvice is appended to the error of a change that has left nodes fenced.
-const recoveryAdvice = "A change may be incomplete. To finish it, repeat its command; if a new node is permanently gone, first " +
-	"start an empty server at its address. To reverse it, reconfigure to the previous nodes and settings, and name the " +
-	"added nodes with --old. " +
+const recoveryAdvice = "A change may be incomplete. To finish it, repeat its command; if a new server is permanently gone, first " +
+	"start an empty server at its address. To reverse it, reconfigure to the previous servers and settings, and name the " +
+	"added servers with --old. " +
 	`If both are refused, see "An interrupted change" in docs/operations.md`
 
 // incomplete reports whether this run or an earlier one may have stopped half-way.

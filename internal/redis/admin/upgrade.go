@@ -40,7 +40,7 @@ func (s *changeNode) upgrade(ctx context.Context, o *Operator) {
 	r, err := s.node.Hello(ctx, o.NewHello(protocol.IntentUpgrade))
 	switch {
 	case err != nil:
-		s.err = fmt.Errorf("%w: not known whether it was upgraded: run it again: %w", backend.ErrNoQuorum, err)
+		s.err = unavailable("not known whether it was upgraded: run it again: %w", err)
 	case membership.UpgradedConf(r.Guard) != nil && s.isNew():
 		s.err = fmt.Errorf("%w: it still has the configuration %q", backend.ErrMismatch, r.Guard)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // verify returns an error unless fencing the nodes that answer stops every configuration in use, and
@@ -34,20 +34,20 @@ func (c *change) verify() error {
 		return err
 	}
 	if !slices.ContainsFunc(c.nodes, (*changeNode).hasCounters) {
-		return fmt.Errorf("%w: no node knows the latest tokens: name the nodes of the old configuration with --old", backend.ErrNoQuorum)
+		return tooFew(len(c.nodes), "no server knows the latest tokens: name the servers of the old configuration with --old")
 	}
 	return nil
 }
 
 // tokenQuorumError returns the error for a group of which too few members know the tokens.
 func tokenQuorumError(g *group, known int) error {
-	advice := "run it again when more of them vote, with --old if they are not among the new nodes"
+	advice := "run it again when more of them are ready, with --old if they are not among the new servers"
 	if newNodes := filter(g.voters, (*changeNode).isNew); len(newNodes) > 0 {
 		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a "+
 			"completed change, use an empty server or database instead", nameList(newNodes))
 	}
-	return fmt.Errorf("%w: %d of %d nodes with the old configuration know the latest tokens, need %d (it was found on %s): %s",
-		backend.ErrNoQuorum, known, g.size(), g.need(), nameList(g.voters), advice)
+	return tooFew(g.size(), "%d of %d %ss with the old configuration know the latest tokens, need %d (it was found on %s): %s",
+		known, g.size(), nodetext.For(g.size()).Node(), g.need(), nameList(g.voters), advice)
 }
 
 // unreplaced returns the groups whose leases, tokens and minimum holds this change must account for.
@@ -85,9 +85,9 @@ func (c *change) verifyMissing() error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: an old node cannot be fenced and may still be part of a quorum (%w): run it again when the node "+
+	return tooFew(len(c.nodes), "an old server cannot be fenced and may still grant locks (%w): run it again when the server "+
 		"answers, or switch it off permanently, wait for the old max-ttl, and leave it out of --old; tokens and minimum "+
-		"holds that only such nodes know are then lost", backend.ErrNoQuorum, err)
+		"holds that only such servers know are then lost", err)
 }
 
 // verifySuccessors returns an error if the old nodes were fenced by a change whose new nodes may be granting locks,
@@ -101,10 +101,10 @@ func (c *change) verifySuccessors() error {
 		}
 		found := lists.Count(next.members, (*changeNode).answers) + len(standIns)
 		if found < next.need() && slices.ContainsFunc(c.unreplaced(), stoppedForNext) {
-			return fmt.Errorf("%w: an earlier change led to nodes that may be granting locks (found %d of %d, need %d): name "+
+			return tooFew(next.size(), "an earlier change led to nodes that may be granting locks (found %d of %d, need %d): name "+
 				"them all with --old; only if a node is permanently switched off, name an empty server instead (at its address, if "+
 				"an earlier version began that change); tokens and minimum holds that only such nodes know are then lost",
-				backend.ErrNoQuorum, found, next.size(), next.need())
+				found, next.size(), next.need())
 		}
 	}
 	return nil

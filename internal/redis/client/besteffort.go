@@ -27,7 +27,7 @@ func (m *Machine) readTrailerBestEffort(now Instant, b *Batch, r *protocol.Reply
 type TooLongError struct{ MaxTTL time.Duration }
 
 func (e *TooLongError) Error() string {
-	return "the TTL is above " + e.MaxTTL.String() + ", the max TTL that is stored on the node"
+	return "the TTL is above " + e.MaxTTL.String() + ", the max TTL that is stored on the server"
 }
 
 // exceedsMaxTTL reports whether a task would store or extend a lease for longer than the node's

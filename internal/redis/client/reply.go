@@ -98,11 +98,11 @@ func (b *Batch) checkAnswer(now Instant, i int, r *protocol.Reply, shown protoco
 	wrongGuard := ans.Code == protocol.NoGuard || !shown.Serves(b.guard, op.Kind)
 	switch {
 	case ans.Code == protocol.Failed && ans.Denied:
-		return &Fault{Kind: FaultDenied, Err: errors.New("node: " + ans.Err)}
+		return &Fault{Kind: FaultDenied, Err: errors.New("server: " + ans.Err)}
 	case op.Kind.Guarded() && wrongGuard:
 		return &Fault{Kind: FaultChanged}
 	case ans.Code == protocol.Failed:
-		return &Fault{Kind: FaultDown, Err: errors.New("node: " + ans.Err)}
+		return &Fault{Kind: FaultDown, Err: errors.New("server: " + ans.Err)}
 	case !op.Kind.Guarded():
 		return nil
 	}

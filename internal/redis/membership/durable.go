@@ -93,7 +93,7 @@ func (m *Member) CheckDurable(ctx context.Context) error {
 func WhyNotDurable(exam protocol.ExamReply) error {
 	switch {
 	case exam.Config == nil:
-		return NotPermitted(errors.New("CONFIG GET, which verifies that the node is durable"))
+		return NotPermitted(errors.New("CONFIG GET, which verifies that the server is durable"))
 	case exam.Info["aof_enabled"] != "1":
 		return unfit(backend.UnfitPersistence, "appendonly is not yes")
 	case exam.Config["appendfsync"] != "always":
@@ -106,7 +106,7 @@ func WhyNotDurable(exam protocol.ExamReply) error {
 		return unfit(backend.UnfitPersistence, "INFO lacks master_replid2, which shows whether the server was a replica")
 	case exam.Info["total_net_repl_input_bytes"] == "":
 		return unfit(backend.UnfitPersistence, "INFO lacks total_net_repl_input_bytes, which shows whether the server was a "+
-			"replica; a durable node needs Redis 7.0 or later")
+			"replica; a durable server needs Redis 7.0 or later")
 	case strings.Trim(exam.Info["master_replid2"], "0") != "":
 		return unfit(backend.UnfitPersistence, "the server was a replica; restart it")
 	}

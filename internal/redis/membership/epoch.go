@@ -51,7 +51,7 @@ func missingSettings(mine, theirs protocol.Conf) (settings []string) {
 	quorumFollows := otherCount && theirs.Q == client.Majority(theirs.N)
 
 	otherList := otherCount || otherAddresses
-	add(otherList && theirs.N == 1, "REDLOCK_NODES to the one node in use")
+	add(otherList && theirs.N == 1, "REDLOCK_NODES to the one server in use")
 	add(otherList && theirs.N != 1, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
 	add(otherMembers && named, "REDLOCK_CLUSTER=%s", theirs.Members)
 	add(mine.Q != theirs.Q && !quorumFollows, "REDLOCK_QUORUM=%d", theirs.Q)
@@ -182,7 +182,7 @@ func (ro *Roster) Mismatch(guard string) error {
 		mine = anyAddress
 	}
 	m := &mismatchError{
-		MismatchError: backend.MismatchError{Text: strings.Join(mine.Diff(theirs), ", ")},
+		MismatchError: backend.MismatchError{Text: strings.Join(mine.Diff(theirs, ro.Words().Node()), ", ")},
 		conf:          theirs,
 		missing:       missingSettings(mine, theirs),
 	}

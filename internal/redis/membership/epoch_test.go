@@ -15,7 +15,7 @@ func TestWhatAClientLacks(t *testing.T) {
 		"REDLOCK_NODES to the list of the 5 nodes in use":                   {N: 5, Q: 3, MaxTTL: 30_000, Members: hash},
 		"REDLOCK_NODES to the list of the 5 nodes in use, REDLOCK_QUORUM=4": {N: 5, Q: 4, MaxTTL: 30_000, Members: hash},
 		"REDLOCK_NODES to the list of the 3 nodes in use":                   {N: 3, Q: 2, MaxTTL: 30_000, Members: hash},
-		"REDLOCK_NODES to the one node in use":                              {N: 1, Q: 1, MaxTTL: 30_000, Members: hash},
+		"REDLOCK_NODES to the one server in use":                            {N: 1, Q: 1, MaxTTL: 30_000, Members: hash},
 		"REDLOCK_CLUSTER=prod":                                              {N: 3, Q: 2, MaxTTL: 30_000, Members: "prod"},
 		"REDLOCK_QUORUM=3, REDLOCK_MAX_TTL=2.5s, REDLOCK_PLAIN_KEYS=true":   {N: 3, Q: 3, MaxTTL: 2500, Plain: true, Members: mine.Members},
 	} {

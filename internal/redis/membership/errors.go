@@ -14,7 +14,7 @@ import (
 
 // Why a node gave no vote.
 var (
-	ErrSilent        = errors.New("node does not answer")
+	ErrSilent        = errors.New("server does not answer")
 	ErrBroken        = errors.New("lease broken by an operator")
 	errForeignHolder = errors.New("held by a client of another kind")
 )
@@ -73,7 +73,7 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 		v.Err = ErrBroken
 	case protocol.Failed:
 		v.Outcome = backend.OutcomeFailed
-		v.Err = fmt.Errorf("node: %s", ans.Err)
+		v.Err = fmt.Errorf("server: %s", ans.Err)
 		if ans.Denied {
 			v.Err = NotPermitted(v.Err)
 		}

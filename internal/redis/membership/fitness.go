@@ -94,9 +94,9 @@ func NotAsMarked(r protocol.HelloReply) *backend.UnfitError {
 func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 	switch {
 	case r.Placement != protocol.AtAddress:
-		return unfit(backend.UnfitPersistence, "behind Sentinel or in a cluster a node cannot be durable, because a replica may replace it")
+		return unfit(backend.UnfitPersistence, "behind Sentinel or in a cluster a server cannot be durable, because a replica may replace it")
 	case r.Memory.MayEvict(): // a restart resets its count of evicted keys
-		return unfit(backend.UnfitEviction, "a durable node must not evict, but maxmemory-policy is %s", r.Memory.Policy)
+		return unfit(backend.UnfitEviction, "a durable server must not evict, but maxmemory-policy is %s", r.Memory.Policy)
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 // nothing would show that its log lacks the leases that it granted meanwhile.
 func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
-		return unfit(backend.UnfitPersistence, "marked as durable, but the AOF is off: set appendonly yes, and the node votes "+
+		return unfit(backend.UnfitPersistence, "marked as durable, but the AOF is off: set appendonly yes, and it grants locks again "+
 			"when the first rewrite has finished")
 	}
 	return nil
@@ -120,7 +120,7 @@ func SameServer(as string) *backend.UnfitError {
 
 // SeveralServers returns the error for an address that several servers share.
 func SeveralServers() *backend.UnfitError {
-	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would vote separately")
+	return unfit(backend.UnfitSeveralServers, "its address leads to several servers, and each would grant locks separately")
 }
 
 // NotPermitted returns the error for a server at which the user lacks a right.

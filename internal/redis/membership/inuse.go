@@ -23,12 +23,12 @@ type InUseError struct {
 	conflict string
 }
 
-// Error returns the cause, and the remedy for the usual mistake.
+// Error begins with the usual mistake.
 func (e *InUseError) Error() string {
-	return e.Cause() + "; add --best-effort (Options.BestEffort) if you forgot it"
+	return "--best-effort or Options.BestEffort is missing: " + e.Cause()
 }
 
-// Cause returns the text without the remedy.
+// Cause returns the text without that mistake.
 func (e *InUseError) Cause() string {
 	if e.Refuses() {
 		return "the server is in use with best effort, and this would shut out 0.5 clients with " + e.conflict

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // Quarantine is a client's view of one quarantine of a node.
@@ -133,7 +134,7 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	if q.Blank && inUse.Refuses() {
 		return inUse
 	}
-	e := &QuarantinedError{Left: q.EstimatedLeft(awake)}
+	e := ro.Quarantined("", q.EstimatedLeft(awake))
 	switch {
 	case q.Stuck && e.Left == 0:
 		e.Why = whyStuck
@@ -143,7 +144,7 @@ func (ro *Roster) WhyQuarantined(q *Quarantine, awake monotime.Instant) error {
 	case q.evicted:
 		e.Why = whyEvicted
 	case q.Whole: // of the remaining causes, only a clock that moved leaves the counters whole
-		return ClockQuarantine(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
+		return ro.ClockQuarantine(&backend.ClockError{Reason: backend.ClockMoved}, e.Left)
 	case q.Blank && inUse != nil:
 		e.Why = inUse.Error()
 		e.upperBound = true
@@ -172,25 +173,25 @@ func (m *Member) QuarantineRecord(q *Quarantine, why error, allLookNew bool) (me
 		return undeclaredError{m.roster}.logMessage(e.Left), append(attrs, "reason", undeclaredReason{})
 	}
 	if ok && m.roster.Single() && !m.roster.CounterOnly && e.Left > 0 && (e.Why == WhyRestarted || e.Why == WhyLost) {
-		return fmt.Sprintf("redlock: This Redis server %s, so locks are paused for %.0f s.", e.Why, max(e.Left.Seconds(), 1)), append(attrs, "reason", why)
+		return fmt.Sprintf("redlock: This Redis server %s, so locks are paused for %s.", e.Why, nodetext.Seconds(e.Left)), append(attrs, "reason", why)
 	}
 	if _, inUse := errors.AsType[*InUseError](why); inUse {
 		return "redlock: node does not vote, because it has no configuration", append(attrs, "reason", why)
 	}
-	return "redlock: node does not vote, " + q.logReason(), append(attrs, "reason", why)
+	return q.logMessage(), append(attrs, "reason", why)
 }
 
-// logReason returns the end of the log message "node does not vote, …".
-func (q *Quarantine) logReason() string {
+// logMessage says why the node does not vote.
+func (q *Quarantine) logMessage() string {
 	switch {
 	case q.Fenced:
-		return "because its configuration is being changed"
+		return "redlock: node does not vote, because its configuration is being changed"
 	case q.confNeed > 0 && !q.Lost():
-		return "because leases of another configuration may still be held"
+		return "redlock: node does not vote, because leases of another configuration may still be held"
 	case q.Whole:
-		return "because leases may have ended early on it"
+		return "redlock: node does not vote, because leases may have ended early on it"
 	}
-	return "because it may have forgotten leases"
+	return "redlock: node does not vote, because it may have forgotten leases"
 }
 
 // AdoptErr returns why the last Lift did not give a blank node our configuration, or nil.

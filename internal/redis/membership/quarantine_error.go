@@ -21,7 +21,7 @@ const (
 )
 
 // ErrFenced is why a fenced node does not vote. Waiting does not end that.
-var ErrFenced = fmt.Errorf("%w: its configuration is being changed; finish init --reconfigure, and use the new list of nodes", backend.ErrQuarantined)
+var ErrFenced = fmt.Errorf("%w: its configuration is being changed; finish init --reconfigure, and use the new list of servers", backend.ErrQuarantined)
 
 // QuarantinedError is why a node does not vote, and for how long.
 type QuarantinedError struct {
@@ -29,6 +29,7 @@ type QuarantinedError struct {
 	Left time.Duration
 	// Stuck is set if waiting does not end the quarantine.
 	Stuck bool
+	words nodetext.Words
 	// upperBound is set if Left may turn out to be less. No node has shown yet how long the
 	// forgotten leases may be.
 	upperBound bool
@@ -38,24 +39,34 @@ type QuarantinedError struct {
 	undeclared error
 }
 
-// ClockQuarantine returns the error for a node that does not vote for left, because of its clock.
-func ClockQuarantine(fault *backend.ClockError, left time.Duration) *QuarantinedError {
-	return &QuarantinedError{Why: fault.Error(), Left: left, cause: fault}
+// Quarantined returns the error for a node that does not vote for left.
+func (ro *Roster) Quarantined(why string, left time.Duration) *QuarantinedError {
+	return &QuarantinedError{Why: why, Left: left, words: ro.Words()}
+}
+
+// ClockQuarantine is Quarantined for a fault of the node's clock.
+func (ro *Roster) ClockQuarantine(fault *backend.ClockError, left time.Duration) *QuarantinedError {
+	e := ro.Quarantined(fault.Error(), left)
+	e.cause = fault
+	return e
 }
 
 // Error returns the cause, and when the node votes again.
 func (e *QuarantinedError) Error() string {
-	switch left := e.Left.Round(100 * time.Millisecond); {
+	switch {
 	case e.Stuck:
 		return e.Why
 	case e.Left == 0:
-		return e.Why + "; votes with the next lock"
+		return e.Why + "; " + e.words.ReadyWithNextLock()
 	case e.upperBound:
-		return fmt.Sprintf("%s; votes in %v at most", e.Why, left)
+		return e.Why + "; " + e.words.Paused(e.Left) + " at most"
 	default:
-		return fmt.Sprintf("%s; votes in %v", e.Why, left)
+		return e.Why + "; " + e.words.Paused(e.Left)
 	}
 }
+
+// NeedsWaiting reports whether waiting is necessary and enough. The command chooses its advice by this method.
+func (e *QuarantinedError) NeedsWaiting() bool { return !e.Stuck && e.Left > 0 }
 
 // Unwrap returns ErrQuarantined, and the cause if there is one.
 func (e *QuarantinedError) Unwrap() []error {
@@ -70,7 +81,7 @@ func (e *QuarantinedError) Unwrap() []error {
 // every node is blank. left is the time until enough nodes vote.
 func ExplainQuarantines(votes []backend.Vote, left time.Duration) error {
 	s := summarize(votes)
-	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.mainCause(len(votes)), s.outlook(left, len(votes) == 1))
+	err := fmt.Errorf("%w: %s; %s", backend.ErrQuarantined, s.mainCause(len(votes)), s.outlook(left, nodetext.For(len(votes))))
 	if s.blank == len(votes) {
 		return fmt.Errorf("%w; %w", err, s.undeclared)
 	}
@@ -122,18 +133,18 @@ func (s quarantineSummary) mainCause(total int) string {
 }
 
 // outlook tells the user when the quarantines end, or what to do if waiting does not end them.
-func (s quarantineSummary) outlook(left time.Duration, single bool) string {
+func (s quarantineSummary) outlook(left time.Duration, words nodetext.Words) string {
 	switch {
 	case s.causes.Has(errReconfigured.Why):
 		return "acquire any lock without best effort"
-	case s.stuck && left == 0 && single:
+	case s.stuck && left == 0 && words.OneServer():
 		return "waiting does not help, so run redlock doctor"
 	case s.stuck && left == 0:
 		return "wait for other nodes, or run redlock doctor"
 	case left == 0:
 		return "the waiting time is over"
 	}
-	text := fmt.Sprintf("locks are paused for %v", left.Round(100*time.Millisecond))
+	text := words.LocksPaused(left)
 	if s.upperBound {
 		text += " at most"
 	}

@@ -33,6 +33,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -103,6 +104,9 @@ func (ro *Roster) Add(n Node, recheck func()) *Member {
 
 // Single reports whether the client has only one node. Its messages then mention no others.
 func (ro *Roster) Single() bool { return ro.Conf.N == 1 }
+
+// Words returns the vocabulary for messages about the nodes.
+func (ro *Roster) Words() nodetext.Words { return nodetext.For(ro.Conf.N) }
 
 // SawConf reports whether some node has ever shown this client its own configuration.
 func (ro *Roster) SawConf() bool { return ro.ownConf.Load() != nil }

@@ -7,6 +7,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/option"
 )
 
@@ -51,7 +52,7 @@ func (undeclaredError) Unwrap() error { return backend.ErrUndeclared }
 // this error by this method, and adds a remedy that has the user's flags.
 func (e undeclaredError) ExplainUndeclared(left time.Duration) string {
 	subject, _ := e.subject()
-	return fmt.Sprintf("%s no redlock data (new, or restarted empty), so locks are paused for %.0f s.", subject, max(left.Seconds(), 1))
+	return fmt.Sprintf("%s no redlock data (new, or restarted empty), so locks are paused for %s.", subject, nodetext.Seconds(left))
 }
 
 // logMessage returns the first message that users of the library see if they have not run init.

@@ -13,7 +13,7 @@ type upgradeError struct{ backend.MismatchError }
 
 // newUpgradeError returns an upgradeError, whose text tells the user what to run.
 func newUpgradeError() error {
-	return &upgradeError{backend.MismatchError{Text: "the node has the data of an earlier version, and needs redlock init --reconfigure"}}
+	return &upgradeError{backend.MismatchError{Text: "the server has the data of an earlier version, and needs redlock init --reconfigure"}}
 }
 
 // Unwrap returns the public form of the error.

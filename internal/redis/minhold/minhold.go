@@ -33,7 +33,7 @@ type Node interface {
 }
 
 // ErrChanged means that a node may have lost records while they were read or written.
-var ErrChanged = errors.New("the node changed while minimum holds were copied")
+var ErrChanged = errors.New("the server changed while minimum holds were copied")
 
 // Read returns all records and marks of a node, and the guard that it has shown throughout. With
 // an error it still returns the records that it has read.
@@ -70,7 +70,7 @@ func Write(ctx context.Context, n Node, keys protocol.Keyspace, records []protoc
 		}
 		for _, a := range reply.Answers {
 			if a.Code == protocol.Failed {
-				return errors.New("node: " + a.Err)
+				return errors.New("server: " + a.Err)
 			}
 		}
 	}

@@ -36,13 +36,13 @@ func (c Conf) String() string {
 func ParseConf(s string) (Conf, error) {
 	parts := strings.SplitN(s, "|", 7)
 	if len(parts) != 7 {
-		return Conf{}, fmt.Errorf("node: %q is not a configuration", s)
+		return Conf{}, fmt.Errorf("server: %q is not a configuration", s)
 	}
 	var nums [6]int64
 	for i := range nums {
 		n, err := strconv.ParseInt(parts[i], 10, 64)
 		if err != nil || n < 0 {
-			return Conf{}, fmt.Errorf("node: %q is not a configuration", s)
+			return Conf{}, fmt.Errorf("server: %q is not a configuration", s)
 		}
 		nums[i] = n
 	}
@@ -53,12 +53,12 @@ func ParseConf(s string) (Conf, error) {
 }
 
 // Diff names the fields in which c and other differ, each with both values,
-// c's first. Empty if they are equal.
-func (c Conf) Diff(other Conf) []string {
+// c's first. Empty if they are equal. holder is the noun for what has stored other.
+func (c Conf) Diff(other Conf, holder string) []string {
 	var diff []string
 	add := func(field string, mine, theirs any) {
 		if mine != theirs {
-			diff = append(diff, fmt.Sprintf("%s: %v here, %v on the node", field, mine, theirs))
+			diff = append(diff, fmt.Sprintf("%s: %v here, %v on the %s", field, mine, theirs, holder))
 		}
 	}
 	add("epoch", c.Epoch, other.Epoch)

@@ -6,7 +6,7 @@ type Exam struct {
 	Keys Keyspace
 	// SettingsOnly asks for no more than Info and Config.
 	SettingsOnly bool
-	// BestEffort asks for no INFO.
+	// BestEffort asks only for the memory section of INFO, and accepts a refusal.
 	BestEffort bool
 }
 

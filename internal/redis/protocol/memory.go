@@ -1,5 +1,7 @@
 package protocol
 
+import "strconv"
+
 // Memory is what a server reports about its memory limit and evictions.
 type Memory struct {
 	// Limit is maxmemory in bytes: 0 for none, and -1 if the server does not report it.
@@ -10,11 +12,26 @@ type Memory struct {
 	Evicted string
 }
 
+// MemoryOf reads the fields of INFO.
+func MemoryOf(info map[string]string) Memory {
+	m := Memory{Limit: -1, Policy: info["maxmemory_policy"]}
+	if limit, err := strconv.ParseUint(info["maxmemory"], 10, 63); err == nil {
+		m.Limit = int64(limit)
+	}
+	if _, counted := ParseNumber(info["evicted_keys"]); counted {
+		m.Evicted = info["evicted_keys"]
+	}
+	return m
+}
+
 // NoEviction is the policy under which a full server refuses writes.
 const NoEviction = "noeviction"
 
 // MayEvict reports whether the server may delete a lease to make room.
 func (m Memory) MayEvict() bool { return m.Limit != 0 && m.Policy != NoEviction }
+
+// HasEvicted reports whether the server says that it has evicted keys since it started.
+func (m Memory) HasEvicted() bool { return m.Evicted != "" && m.Evicted != "0" }
 
 // Watched reports whether each trailer has to show the count. The policy alone decides that, because
 // a limit may be set at any time.

@@ -1,5 +1,5 @@
-// Package nodetext words what happened at several nodes, so that an error says each cause once and
-// does not grow with the number of nodes.
+// Package nodetext words what happened at the nodes. [Words] has the vocabulary for several nodes and for a single
+// server. [Groups] lets an error say each cause once, so that it does not grow with the number of nodes.
 package nodetext
 
 import (

@@ -62,7 +62,7 @@ func TestTheLogEndsWithTheEndOfAQuarantine(t *testing.T) {
 		lk, service := locktest.New(t, 1, &redlock.Options{MaxTTL: 2 * time.Second, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		service.Nodes[0].Restart(true)
 		tryFor(lk, 5*time.Second)
-		wantCountBeforeRecovery(t, &log, "node votes again")
+		wantCountBeforeRecovery(t, &log, "the server is ready again")
 	})
 }
 

@@ -80,7 +80,7 @@ func checkImage(t *testing.T, image string) {
 		return
 	}
 	// The schedule is read before the nodes are missed.
-	for zone, want := range map[string]string{"Europe/Berlin": "no nodes", "Europe/Atlantis": "Atlantis"} {
+	for zone, want := range map[string]string{"Europe/Berlin": "no server", "Europe/Atlantis": "Atlantis"} {
 		out, _ := command(image, []string{"ZONEINFO="}, "unshare", "--map-root-user", "--root="+image,
 			redlock, "run", "--schedule", "CRON_TZ="+zone+" 0 3 * * *", "nightly", "--", redlock, "version")
 		if !strings.Contains(out, want) {

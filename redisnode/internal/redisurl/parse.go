@@ -75,20 +75,20 @@ func ParseForAuthenticator(raw string, config *tls.Config) (URL, error) {
 
 func parseWith(raw string, config *tls.Config, rule passwordRule) (URL, error) {
 	if raw == "" {
-		return URL{}, errors.New("redisnode: bad node URL: it is empty")
+		return URL{}, errors.New("redisnode: bad URL: it is empty")
 	}
 	if strings.ContainsAny(raw, " \t\r\n") {
 		// A list of two URLs would otherwise be parsed as one URL with an odd password, which would then be sent
 		// to the wrong server.
-		return URL{}, errors.New("redisnode: bad node URL: it contains white space (separate URLs with commas; " +
+		return URL{}, errors.New("redisnode: bad URL: it contains white space (separate URLs with commas; " +
 			"in a password, write a space as %20)")
 	}
 	if secondURL().MatchString(raw) { // for the same reason
-		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", errSemicolon)
+		return URL{}, fmt.Errorf("redisnode: bad URL: %w", errSemicolon)
 	}
 	parsed, err := parse(raw, config, rule)
 	if err != nil {
-		return URL{}, fmt.Errorf("redisnode: bad node URL: %w", explainList(raw, err))
+		return URL{}, fmt.Errorf("redisnode: bad URL: %w", explainList(raw, err))
 	}
 	return parsed, nil
 }
@@ -128,7 +128,7 @@ func cutURL(raw string, rule passwordRule) (urlParts, error) {
 	}
 	manyHosts := scheme.kind == Sentinel || scheme.kind == Cluster
 	if manyHosts && strings.Contains(rest, "://") {
-		return urlParts{}, errors.New("it contains a second URL: write the scheme once, before all hosts, and give each node a URL of its own")
+		return urlParts{}, errors.New("it contains a second URL: write the scheme once, before all hosts, and give each server a URL of its own")
 	}
 	if manyHosts && secondLogin().MatchString(rest) {
 		return urlParts{}, errors.New("it has credentials before more than one host: write them once, before the first (in a password, write @ as %40)")

@@ -1,0 +1,22 @@
+package admin
+
+import (
+	"fmt"
+
+	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/nodetext"
+)
+
+// noQuorumError is an ErrNoQuorum with the text of its cause. The text of ErrNoQuorum is about the whole store, and
+// so would be false for one node among several.
+type noQuorumError struct{ error }
+
+func (e noQuorumError) Unwrap() []error { return []error{backend.ErrNoQuorum, e.error} }
+
+// unavailable returns the error of one node that cannot take part.
+func unavailable(format string, args ...any) error { return noQuorumError{fmt.Errorf(format, args...)} }
+
+// tooFew returns the error of a change in which too few of this many nodes took part.
+func tooFew(nodes int, format string, args ...any) error {
+	return unavailable("%s: %w", nodetext.For(nodes).Reason(backend.ErrNoQuorum.Error()), fmt.Errorf(format, args...))
+}

@@ -1,0 +1,84 @@
+package nodetext
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Words chooses between two vocabularies. Several Redis servers are nodes, which vote and form a quorum. A
+// single server is simply ready, paused or unavailable. A message that is equally clear in both cases needs
+// no entry here. The zero value has the words for several nodes.
+type Words struct{ oneServer bool }
+
+// For returns the words for a Locker with this many nodes. A master behind Sentinel is one node, and a Cluster is three.
+func For(nodes int) Words { return Words{oneServer: nodes == 1} }
+
+// OneServer reports whether these are the words for a single server.
+func (w Words) OneServer() bool { return w.oneServer }
+
+func (w Words) choose(several, one string) string {
+	if w.oneServer {
+		return one
+	}
+	return several
+}
+
+// Node is the noun for a node.
+func (w Words) Node() string { return w.choose("node", "server") }
+
+// Nodes is the heading of a list of all nodes.
+func (w Words) Nodes() string { return w.choose("Nodes", "Server") }
+
+// Ready says that a node grants locks.
+func (w Words) Ready() string { return w.choose("votes", "ready") }
+
+// NotReady is the opposite of Ready.
+func (w Words) NotReady() string { return w.choose("does not vote", "not usable") }
+
+// ReadyWithNextLock says that a node's quarantine is over, and that the next request for a lock lifts it.
+func (w Words) ReadyWithNextLock() string {
+	return w.choose("votes with the next lock", "ready for the next lock")
+}
+
+// Paused says that a node's quarantine lasts for left.
+func (w Words) Paused(left time.Duration) string {
+	return w.choose(fmt.Sprint("votes in ", left.Round(100*time.Millisecond)), w.LocksPaused(left))
+}
+
+// LocksPaused says that no lock can be acquired for left.
+func (w Words) LocksPaused(left time.Duration) string {
+	return "locks are paused for " + w.choose(left.Round(100*time.Millisecond).String(), Seconds(left))
+}
+
+// Forgotten says that a lease is lost because the nodes lack it.
+func (w Words) Forgotten() string {
+	return w.choose("too many nodes no longer have the lease", "the server no longer has the lease")
+}
+
+// Unavailable is the text of ErrNoQuorum, which has to fit every store.
+const Unavailable = "store unavailable"
+
+// Reason returns the text of an error in which a leading Unavailable is replaced with what it means on Redis.
+func (w Words) Reason(text string) string {
+	if rest, ok := strings.CutPrefix(text, Unavailable); ok {
+		return w.choose("no quorum", "Redis is unavailable") + rest
+	}
+	return text
+}
+
+// Check returns the label of one of doctor's checks. Programs know the checks by their names.
+func (w Words) Check(name string) string {
+	switch name {
+	case "declared":
+		return "set-up"
+	case "reachable":
+		return w.choose(name, "connection")
+	case "nodes":
+		return w.choose(name, "servers")
+	}
+	return name
+}
+
+// Seconds formats the length of a pause, such as "37 s". A pause that is not over lasts at least "1 s".
+func Seconds(d time.Duration) string { return fmt.Sprintf("%.0f s", max(d.Seconds(), 1)) }
