@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/nodetext"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
@@ -45,10 +46,14 @@ type app struct {
 	// args are the arguments of the subcommand, without the flags.
 	args []string
 
+	// configFile is the configuration file that was read, if any.
+	configFile string
 	// ignoredConfig is the first configuration file that was found but not used, if any.
 	ignoredConfig string
 	// opened is the configuration that open was called with. Before that it is zero.
 	opened config.Config
+	// words is the vocabulary for those nodes.
+	words nodetext.Words
 	// keyboard is nil unless the subcommand runs a job and has a terminal.
 	keyboard *supervise.Keyboard
 }
@@ -66,7 +71,7 @@ func (a *app) main(args []string) int {
 	}
 	a.console.Fail(err)
 	if a.wantsAdvice() {
-		a.console.Advise(a.advisor().ForError(cmd, err))
+		a.console.Advise(a.advisor().ForError(cmd, err)...)
 	}
 	return exit.Code(err)
 }
@@ -150,7 +155,7 @@ func (a *app) configure(given func(flag string) bool) (config.Config, error) {
 func (a *app) loader() config.Loader {
 	return config.Loader{
 		Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, UntrustedPaths: a.untrustedPaths,
-		OnIgnoredFile: a.onIgnoredConfig, Log: a.log,
+		OnFile: func(path string) { a.configFile = path }, OnIgnoredFile: a.onIgnoredConfig, Log: a.log,
 	}
 }
 
@@ -162,18 +167,27 @@ func (a *app) onIgnoredConfig(path, because, remedy string) {
 // noNodes is the error of a subcommand that needs nodes, but was given none.
 func (a *app) noNodes() error {
 	if a.ignoredConfig != "" {
-		return exit.Configf("no nodes: %s was ignored, and neither --nodes nor REDLOCK_NODES is set", a.ignoredConfig)
+		return exit.Configf("no server: %s was ignored, and neither --nodes nor REDLOCK_NODES is set", a.ignoredConfig)
 	}
-	hint := "'redlock up' starts local test nodes"
+	hint := "'redlock up' starts local test servers"
 	if !a.cannotSupervise {
 		hint += ", and 'redlock run --demo' needs none"
 	}
-	return exit.Configf("no nodes: give their URLs with --nodes, in REDLOCK_NODES or in redlock.yaml (%s)", hint)
+	return exit.Configf("no server: give its URL with --nodes, in REDLOCK_NODES or in redlock.yaml (%s)", hint)
 }
 
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
 	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags}
+}
+
+// statedOnce takes an error that the subcommand's output has already explained. For several nodes the error is
+// still printed, because it sums them up.
+func (a *app) statedOnce(err error) error {
+	if err != nil && a.words.OneServer() {
+		return ui.AlreadyShown(err)
+	}
+	return err
 }
 
 // wantsAdvice reports whether a person reads the output, and has not asked for quiet.

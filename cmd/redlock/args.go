@@ -46,7 +46,7 @@ func exactArgs(names ...string) cobra.PositionalArgs {
 func refuseURLs(args []string) error {
 	for _, arg := range args {
 		if store.IsRedisURL(arg) {
-			return exit.Usagef("a URL is not a NAME: separate nodes with commas, after --nodes")
+			return exit.Usagef("a URL is not a NAME: separate URLs with commas, after --nodes")
 		}
 	}
 	return nil

@@ -102,9 +102,9 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 	}{
 		{[]string{"run", "n", "--ttl", "5", "true"}, "flags go before NAME"},
 		{[]string{"run", "--", "sh", "-c", "true"}, `no NAME before the command: "sh" was read as the NAME`},
-		{[]string{"status", "--nodes", "redis://a:1", "redis://b:1"}, "separate nodes with commas"},
-		{[]string{"run", "--nodes", "redis://a:1", "UNIX:///b", "true"}, "separate nodes with commas"},
-		{[]string{"init", "redis://a:1", "rediss://b:1"}, "separate nodes with commas"},
+		{[]string{"status", "--nodes", "redis://a:1", "redis://b:1"}, "separate URLs with commas"},
+		{[]string{"run", "--nodes", "redis://a:1", "UNIX:///b", "true"}, "separate URLs with commas"},
+		{[]string{"init", "redis://a:1", "rediss://b:1"}, "separate URLs with commas"},
 		{[]string{"up", "--nodes", "three"}, "--nodes: must be an integer"},
 		{[]string{"up", "--nodes", "-1"}, "--nodes must be greater than zero"},
 		{[]string{"up", "--port", "65533"}, "the ports of 5 nodes must lie between 1 and 65535"},

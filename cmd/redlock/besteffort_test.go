@@ -187,7 +187,7 @@ func TestAScheduledJobSaysThatItLacksBestEffort(t *testing.T) {
 	t.Parallel()
 	url := ownServers(t, 1)[0]
 	bestEffortService{}.start(t, url)
-	startEnv(t, []string{"REDLOCK_NODES=" + url}, "run", "-q", "--schedule", farSchedule(), "nightly", "true").AwaitStderr("add --best-effort")
+	startEnv(t, []string{"REDLOCK_NODES=" + url}, "run", "-q", "--schedule", farSchedule(), "nightly", "true").AwaitStderr("--best-effort or Options.BestEffort is missing")
 }
 
 func TestSwitchingBackToBestEffort(t *testing.T) {

@@ -33,7 +33,7 @@ the session of a transaction that is keeping the lock, or fails and names that s
 
 NAME is an exact name, not a pattern. Breaking a free lock succeeds with exit code 0. If
 'redlock run --slots' uses NAME, break lists the occupied slots but does not break them. To
-break a slot, use its own name, such as NAME#2. The exit code is 78 if a node has a
+break a slot, use its own name, such as NAME#2. The exit code is 78 if a server has a
 different configuration.`
 
 func (a *app) breakCommand() *cobra.Command {
@@ -60,7 +60,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if err != nil {
 		return err
 	}
-	a.warnOfBestEffort(st)
+	defer a.explainDoubt(st)
 	if st.Held || hasLeftoverKeys(st) {
 		if err := lk.Break(ctx, name, &redlock.BreakOptions{Now: now}); err != nil {
 			return err
@@ -129,7 +129,7 @@ func breakText(st inspect.Lock, now bool) string {
 		}
 		return text + "; free at the latest when its TTL expires"
 	case hasLeftoverKeys(st):
-		return "free, leftover keys on some nodes were broken"
+		return "free, leftover keys were broken"
 	case st.Unknown():
 		return "nothing to break, but not known to be free: " + st.UnsureText()
 	}

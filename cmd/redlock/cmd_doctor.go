@@ -1,14 +1,13 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/cobra"
@@ -26,7 +25,7 @@ type findingLine struct {
 	Remedy   string `json:"remedy"`
 }
 
-const doctorHelp = `Check every node and suggest a fix for each problem.
+const doctorHelp = `Check every server and suggest a fix for each problem.
 
 On Redis, doctor changes nothing. It takes a second or two, because it reads the clocks
 twice. On the other stores it acquires and releases a test lock.
@@ -40,20 +39,23 @@ Exit codes:
 func (a *app) doctorCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "doctor [flags]",
-		Short: "Check every node and suggest fixes",
+		Short: "Check every server and suggest fixes",
 		Long:  fmt.Sprintf(doctorHelp, exitNeedsRepair),
 		Example: `  redlock doctor
   redlock doctor -v   # also show the checks that passed`,
 		Args: exactArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withLocker(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
+				if err := a.printSettings(c); err != nil {
+					return err
+				}
 				findings, err := lk.Doctor(ctx)
 				findings = withInsecureHint(findings, c)
-				printErr := a.printFindings(findings)
+				printErr := a.printFindings(a.inspector(lk), findings, err)
 				if err == nil && printErr != nil {
 					return printErr
 				}
-				return doctorResult(findings, err)
+				return a.doctorResult(findings, err)
 			})
 		},
 	}
@@ -74,11 +76,11 @@ func withInsecureHint(findings []redlock.Finding, c config.Config) []redlock.Fin
 }
 
 // doctorResult returns doctor's error. Its text is short or empty, because the findings are printed.
-func doctorResult(findings []redlock.Finding, err error) error {
+func (a *app) doctorResult(findings []redlock.Finding, err error) error {
 	needsRepair := false
 	for _, f := range findings {
 		if f.Check == "votes" && err != nil {
-			return ui.WithShortText("no quorum: "+f.Text, err)
+			return a.statedOnce(ui.WithShortText("no quorum: "+f.Text, err))
 		}
 		if f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure {
 			needsRepair = true
@@ -90,7 +92,8 @@ func doctorResult(findings []redlock.Finding, err error) error {
 	return err
 }
 
-func (a *app) printFindings(findings []redlock.Finding) error {
+// printFindings prints the findings. verdict is the doctor's error.
+func (a *app) printFindings(in inspect.Inspector, findings []redlock.Finding, verdict error) error {
 	if a.console.JSON {
 		for _, f := range findings {
 			if err := ui.WriteJSON(a.out, findingLine{f.Node, f.Check, string(f.Severity), f.Text, f.Remedy}); err != nil {
@@ -99,47 +102,8 @@ func (a *app) printFindings(findings []redlock.Finding) error {
 		}
 		return nil
 	}
-	for len(findings) > 0 {
-		n := 1
-		for n < len(findings) && findings[n].Node == findings[0].Node {
-			n++
-		}
-		if err := a.printNodeFindings(findings[:n]); err != nil {
-			return err
-		}
-		findings = findings[n:]
+	if a.words.OneServer() {
+		return a.printServerFindings(findings, verdict)
 	}
-	return nil
-}
-
-// printNodeFindings prints the findings about one node, or those about all nodes together.
-func (a *app) printNodeFindings(findings []redlock.Finding) error {
-	all := "all nodes"
-	summary := "votes"
-	failed := "does not vote"
-	if a.advisor().OneServer() {
-		all = store.Redis.String()
-	}
-	if kind := a.opened.Store(); kind != store.Redis {
-		all = kind.String()
-		summary = "works"
-		failed = "does not work"
-	}
-	var text strings.Builder
-	for _, f := range findings {
-		switch {
-		case f.Check == "votes": // the verdict on all nodes together
-			summary = f.Text
-		case f.Severity == redlock.SeverityFailure:
-			summary = failed
-		}
-		if f.Severity != redlock.SeverityOK || f.Check == "slots" || a.console.Verbose {
-			fmt.Fprintf(&text, "  %s, %s: %s\n", f.Severity, f.Check, ui.Escape(f.Text))
-		}
-		if f.Remedy != "" {
-			fmt.Fprintf(&text, "    to do: %s\n", ui.Escape(f.Remedy))
-		}
-	}
-	_, err := fmt.Fprintf(a.out, "%s: %s\n%s", ui.Escape(cmp.Or(findings[0].Node, all)), summary, text.String())
-	return err
+	return a.printNodeFindings(in, findings)
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/postgres"
@@ -170,7 +172,7 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 		nodes, err = redlock.Reconfigure(ctx, c.Nodes, o, old)
 		a.console.FlushWithin(time.Second)
 	} else {
-		nodes, err = declareNodes(ctx, lk, f.InitOptions)
+		nodes, err = a.declareNodes(ctx, lk, f.InitOptions)
 	}
 	printErr := a.printNodes(nodes) // even after an error, to show how far init got
 	if err := cmp.Or(err, printErr); err != nil {
@@ -180,22 +182,32 @@ func (a *app) initNodes(ctx context.Context, lk *redlock.Locker, c config.Config
 		if !f.reconfigure {
 			a.console.Advise(a.advisor().AfterLoss(nodes, a.inspector(lk).Needed(len(nodes))))
 		}
+		if a.words.OneServer() && nodes[0].Standing == standingDeclared {
+			a.console.Advise("The server is initialised, and ready for locks.")
+		}
 		a.console.Advise(a.advisor().AfterInit())
 	}
 	return nil
 }
 
+// standingDeclared is the standing of a node that this init has initialised.
+const standingDeclared = "declared"
+
 // declareNodes initialises new nodes, and prepares their states and the error for printing.
-func declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) ([]redlock.NodeState, error) {
+func (a *app) declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.InitOptions) ([]redlock.NodeState, error) {
 	nodes, err := lk.Init(ctx, &o)
 	for i := range nodes {
 		// "new" would suggest that the node is still uninitialised.
 		if nodes[i].Standing == redlock.StandingNew {
-			nodes[i].Standing = "declared"
+			nodes[i].Standing = standingDeclared
 		}
 	}
-	if err != nil {
-		err = ui.WithShortText("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
+	switch {
+	case err == nil:
+		return nodes, nil
+	case errors.Is(err, redlock.ErrBadOption), ui.IsBestEffortUse(err): // the server's state is not the cause
+	case a.words.OneServer() && len(nodes) == 1: // its line has the details
+		return nodes, ui.WithShortText("init failed, because the server is "+inspect.ServerState(nodes[0]), err)
 	}
-	return nodes, err
+	return nodes, ui.WithShortText("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
 }

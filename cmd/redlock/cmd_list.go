@@ -21,8 +21,8 @@ import (
 
 const listHelp = `List all locks, or the locks whose names match PATTERN, with their holders. SINCE is the
 approximate time of acquisition, which on Redis is estimated from the fencing token.
-REMAINING is the time until the lock expires unless it is renewed. NODES counts the nodes
-that have the lock, and -v names them.
+REMAINING is the time until the lock expires unless it is renewed. NODES (or SERVER)
+counts the servers that have the lock, and -v names them.
 
 NOTE shows anything unusual:
 
@@ -87,7 +87,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	}
 	for _, n := range nodes {
 		if n.Err != nil {
-			a.log.Warn("node does not vote", "node", n.Node, "reason", ui.FaultText(n.Err))
+			a.console.NodeLogger().Warn("node does not vote", "node", n.Node, "reason", ui.FaultText(n.Err))
 		}
 	}
 	return nil
@@ -103,7 +103,7 @@ func (a *app) printList(found []redlock.Status) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\tNODES\tNOTE") // Flush has the error
+	fmt.Fprintf(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\t%s\tNOTE\n", strings.ToUpper(a.words.Nodes())) // Flush has the error
 	var votes strings.Builder
 	for _, st := range found {
 		fmt.Fprintln(w, strings.Join(listRow(st, a.opened.Store()), "\t"))

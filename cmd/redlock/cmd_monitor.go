@@ -70,7 +70,7 @@ func (a *app) monitor(ctx context.Context, lk *redlock.Locker, address string, l
 	defer l.Close()
 	a.console.ShowLibraryLog()
 	if !l.IsLoopback() {
-		a.log.Warn("there is no access control: any client that can reach this address sees all locks and nodes", "address", address)
+		a.log.Warn("there is no access control: any client that can reach this address sees all locks and servers", "address", address)
 	}
 	if err := a.print(monitorLine{l.URL()}, l.URL()+"\n"); err != nil {
 		return err

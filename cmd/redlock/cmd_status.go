@@ -17,7 +17,7 @@ import (
 )
 
 const statusHelp = `Show who holds the lock NAME and who is waiting for it. The exit code is 0 whether or not
-the lock is held. It is 78 if a node has a different configuration, because that node might
+the lock is held. It is 78 if a server has a different configuration, because that server might
 report a held lock as free.
 
 To test a lock from a script, use --free, and add -q to suppress the output. Without --free,
@@ -31,8 +31,8 @@ which takes 15 to 30 round trips however large the store is. With --slots N it s
 N slots, and --free tests whether any of them is free. Without --slots, --free tests only
 the lock NAME.
 
-Without NAME, status shows the state of each node. The exit code is 0 if enough nodes vote
-to grant a lock. Otherwise it is 69 (unavailable), 77 (not permitted) or 78 (configuration).`
+Without NAME, status shows the state of each server. The exit code is 0 if locks can be
+acquired. Otherwise it is 69 (unavailable), 77 (not permitted) or 78 (configuration).`
 
 func (a *app) statusCommand() *cobra.Command {
 	var (
@@ -41,9 +41,9 @@ func (a *app) statusCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "status [flags] [NAME]",
-		Short: "Show who holds a lock, or the state of the nodes",
+		Short: "Show who holds a lock, or the state of the servers",
 		Long:  statusHelp,
-		Example: `  redlock status          # the nodes
+		Example: `  redlock status          # the servers
   redlock status deploy   # one lock and its queue
   if redlock status -q --free deploy; then echo "no deployment is running"; fi`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -74,7 +74,7 @@ func (a *app) statusCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&free, "free", false, "exit with 0 if NAME is free, 75 if it is held, or 69 if too few nodes can tell")
+	cmd.Flags().BoolVar(&free, "free", false, "exit with 0 if NAME is free, 75 if it is held, or 69 if that is not known")
 	cmd.Flags().IntVar(&slots, "slots", 0, "show all `N` slots of NAME, including free slots; 1 to 256, as in 'run --slots'")
 	return cmd
 }
@@ -84,7 +84,7 @@ func (a *app) statusOfNodes(ctx context.Context, lk *redlock.Locker) error {
 	if err := a.printNodes(nodes); err != nil {
 		return err
 	}
-	return a.inspector(lk).CheckUsable(ctx, nodes)
+	return a.statedOnce(a.inspector(lk).CheckUsable(ctx, nodes))
 }
 
 func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string, free bool) error {
@@ -92,14 +92,20 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 	if err != nil {
 		return err
 	}
-	a.warnOfBestEffort(st)
+	defer a.explainDoubt(st)
 	return a.showAndCheckFree(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
 }
 
-// warnOfBestEffort warns if best-effort clients use the nodes, but --best-effort was not given.
-func (a *app) warnOfBestEffort(st inspect.Lock) {
-	if err := st.BestEffortUse(); err != nil && a.wantsAdvice() {
-		a.log.Warn(err.Error())
+// explainDoubt follows the state of a lock. It says what to do if the only server cannot tell that state, and warns
+// if best-effort clients use the nodes, but --best-effort was not given.
+func (a *app) explainDoubt(st inspect.Lock) {
+	switch inUse := st.BestEffortUse(); {
+	case !a.wantsAdvice():
+	case a.words.OneServer() && st.Unknown():
+		a.console.OmitPause()
+		a.console.Advise(a.advisor().ForOneServer("status", st.CheckNodes())...)
+	case inUse != nil:
+		a.log.Warn(inUse.Error())
 	}
 }
 
@@ -123,7 +129,7 @@ func (a *app) showAndCheckFree(free bool, notFree error, show func() error) erro
 	case a.console.Quiet:
 		return notFree
 	}
-	return cmp.Or(show(), notFree)
+	return cmp.Or(show(), a.statedOnce(notFree))
 }
 
 // printLockOrSlots prints st. If the lock is unused and a semaphore has the same name, it prints the slots in use
@@ -176,6 +182,9 @@ func (a *app) printStatus(st inspect.Lock) error {
 			reader = "reader: " + reader
 		}
 		text += "  " + reader + "\n"
+	}
+	if st.Held && st.Kept { // the store does not say which of the two it is
+		text += "  the period is used up, or a minimum hold continues; " + ui.ResultUnknown + ", so check the job's log\n"
 	}
 	text += waitersText(st.Line, st.Waiting)
 	text += a.votesText("  ", st.Votes)

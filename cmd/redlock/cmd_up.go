@@ -29,7 +29,7 @@ func (a *app) upCommand() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "up [flags]",
-		Short: "Start local nodes for testing",
+		Short: "Start local servers for testing",
 		Long:  upHelp,
 		Example: `  redlock up                                        # leave this running
   export REDLOCK_NODES=redis://127.0.0.1:7101,...   # paste its output in a second terminal

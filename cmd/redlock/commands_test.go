@@ -145,7 +145,7 @@ func TestInit(t *testing.T) {
 	urls := ownServers(t, 3)
 	list := "--nodes=" + strings.Join(urls, ",")
 	for range 2 {
-		if r := run(t, "status", list); r.code != 69 || strings.Count(r.stdout, " new: it has no redlock data\n") != 3 ||
+		if r := run(t, "status", list); r.code != 69 || strings.Count(r.stdout, " new: not initialised (it has no redlock data)\n") != 3 ||
 			!strings.Contains(r.stderr, "0 of 3 nodes vote, 2 are needed") { // in the words of doctor
 			t.Fatal(r)
 		}
@@ -209,7 +209,7 @@ func TestBreakFreesLeftoverKeys(t *testing.T) {
 		redisDo(t, url, "DEL", "redlock:{"+name+"}")
 	}
 	r := run(t, "break", "--now", name)
-	r.want(t, 0, name+": free, leftover keys on some nodes were broken\n")
+	r.want(t, 0, name+": free, leftover keys were broken\n")
 	if r.stderr != "" || heldOn(t, sharedNodes(t), name) != 0 {
 		t.Errorf("still on %d nodes: %s", heldOn(t, sharedNodes(t), name), r.stderr)
 	}

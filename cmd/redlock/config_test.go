@@ -132,7 +132,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		cmd.Dir = filepath.Dir(path)
 		p := startCommand(t, cmd)
 		p.WantExit(78)
-		if said := p.Stderr.String(); !strings.Contains(said, "file ignored: "+path) || !strings.Contains(said, "no nodes: "+path+" was ignored") {
+		if said := p.Stderr.String(); !strings.Contains(said, "file ignored: "+path) || !strings.Contains(said, "no server: "+path+" was ignored") {
 			t.Errorf("%s: not said: %s", name, p.Stderr)
 		}
 	}

@@ -12,6 +12,7 @@ package main
 //	locker.go         opens the nodes for a subcommand
 //	flags.go          the flags of the subcommands that acquire a lock
 //	periods.go        the flags of run for a periodic job, and what it says when it skips
+//	doctor_text.go    what doctor prints for people
 //	handles.go        the handles of acquire, extend and release
 //	status_json.go    the JSON of status and list
 //

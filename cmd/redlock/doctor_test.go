@@ -21,6 +21,12 @@ func startInitialised(t *testing.T) (servers []*redisserver.Server, env []string
 	return servers, env
 }
 
+// findingsOf returns what doctor has printed after its settings.
+func findingsOf(r result) string {
+	_, findings, _ := strings.Cut(r.stdout, "\n\n")
+	return findings
+}
+
 // doctor prints one line for each healthy node, and a summary.
 func TestDoctorOfHealthyNodes(t *testing.T) {
 	t.Parallel()
@@ -30,9 +36,12 @@ func TestDoctorOfHealthyNodes(t *testing.T) {
 		want += s.Addr() + "/0: votes\n"
 	}
 	want += "all nodes: 3 of 3 nodes vote, 2 are needed\n"
-	runEnv(t, env, "doctor").want(t, 0, want)
+	r := runEnv(t, env, "doctor")
+	if r.code != 0 || findingsOf(r) != want || strings.Count(r.stdout, "address:") != 3 {
+		t.Error(r)
+	}
 
-	r := runEnv(t, env, "doctor", "-v")
+	r = runEnv(t, env, "doctor", "-v")
 	for _, check := range []string{
 		"reachable: answers in ", "permissions: all required commands", "clock: runs at the same rate as this machine's",
 		"persistence: AOF off, no snapshots; a restart causes a quarantine of 45.3s\n",
@@ -146,7 +155,7 @@ func TestDoctorOfEmbeddedNodes(t *testing.T) {
 	t.Parallel()
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", "embedded")
 	r := runEnv(t, []string{p.Line()}, "doctor")
-	if r.code != 0 || strings.Count(r.stdout, "\n") != 4 {
+	if r.code != 0 || strings.Count(findingsOf(r), "\n") != 4 {
 		t.Error(r)
 	}
 }

@@ -18,8 +18,11 @@ func codeBlocks(t *testing.T, page, heading, language string) (blocks []string) 
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", "..", page))
 	must(t, err)
-	_, section, _ := strings.Cut(string(text), "# "+heading+"\n")
+	before, section, _ := strings.Cut(string(text), "# "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
+	if strings.HasSuffix(before, "##") { // a subsection also ends at the next subsection
+		section, _, _ = strings.Cut(section, "\n### ")
+	}
 	section = regexp.MustCompile(`(?s)<!--.*?-->`).ReplaceAllString(section, "")
 	for _, match := range regexp.MustCompile("(?s)```"+language+"\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		blocks = append(blocks, match[1])

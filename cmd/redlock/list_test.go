@@ -127,6 +127,7 @@ func TestListOfPlainKeys(t *testing.T) {
 	runEnv(t, env, "acquire", "--plain-keys", "job/1").mustSucceed(t)
 	redisDo(t, urls[0], "SET", "job/settings", "of the application")
 	redisDo(t, urls[0], "HSET", "job/hash", "f", "v")
+	header := strings.Replace(header, "NODES", "SERVER", 1)
 	wantRows(t, runEnv(t, env, "list", "--plain-keys", "job/*"), header, "job/1 .* 1/1 -")
 	// With the wrong plain-keys setting the list is empty, which must not look like success.
 	r := runEnv(t, env, "list", "job/*")

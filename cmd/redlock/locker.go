@@ -128,6 +128,8 @@ func (a *app) open(ctx context.Context, c config.Config, source *relogin.Source)
 		return nil, a.noNodes()
 	}
 	a.opened = c
+	a.words = a.advisor().Words()
+	a.console.UseWords(a.words)
 	o, err := c.Options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err

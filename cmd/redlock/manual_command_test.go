@@ -63,3 +63,13 @@ func TestTheManualsHandlesWork(t *testing.T) {
 	script := strings.ReplaceAll(codeBlocks(t, commandPage, "Handles", "sh")[0], "deploy", lockName(t))
 	shell(t, t.TempDir(), script, "REDLOCK_NODES="+strings.Join(sharedNodes(t), ","), "REDLOCK_NODE_TIMEOUT=2").WantExit(0)
 }
+
+func TestTheManualShowsWhatDoctorPrints(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1, "--maxmemory", "100mb", "--maxmemory-policy", "volatile-lru")[0]
+	env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_NODE_TIMEOUT=2"}
+	runEnv(t, env, "init", "--force").mustSucceed(t)
+	e := transcript(t, commandPage, "Checking the servers")[0]
+	e.output = strings.ReplaceAll(e.output, "127.0.0.1:7101", s.Addr())
+	newReaderTerminal(t, strings.NewReplacer(), env...).play(exchange{command: "rm redlock.yaml"}, e)
+}

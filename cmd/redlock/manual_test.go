@@ -70,6 +70,58 @@ func TestGettingStarted(t *testing.T) {
 	second.finish(codeBlocks(t, gettingStarted, "Wait in a second terminal", "text")[0])
 	second.play(transcript(t, gettingStarted, "Run a nightly job")...)
 
+	runTourProgram(t, local.Replace(codeBlocks(t, gettingStarted, "Lock from Go", "go")[0]))
+
+	server.send("\x03")
+	server.expect("ready> ")
+}
+
+// Each mode gets a new server, on which a missing step would cause a pause of 45 s.
+func TestGettingStartedEndsOnAnEmptyRedisWithoutAPause(t *testing.T) {
+	t.Parallel()
+	for _, heading := range []string{"With best effort", "In the checked mode"} {
+		t.Run(heading, func(t *testing.T) {
+			t.Parallel()
+			local := strings.NewReplacer("localhost:6379", startRedis(t, 1)[0].Addr())
+			term := newReaderTerminal(t, local, "REDLOCK_BEST_EFFORT=true") // left from the README's example
+			term.play(transcript(t, gettingStarted, heading)...)
+
+			open := local.Replace(codeBlocks(t, gettingStarted, heading, "go")[0])
+			program := codeBlocks(t, gettingStarted, "Lock from Go", "go")[0]
+			program = regexp.MustCompile(`lk, err := redlock\.Open.*\n`).ReplaceAllLiteralString(program, open)
+			runTourProgram(t, strings.Replace(program, `lk.Do(ctx, "deploy", nil`, `lk.Do(ctx, "deploy", &redlock.AcquireOptions{Wait: 20e9}`, 1)) // 20 s
+		})
+	}
+}
+
+// A shell with the service's variables stands for the container, so that the test needs no Docker. Like the container,
+// it reaches Redis under another name than the host does.
+func TestGettingStartedWithComposeHasNoPause(t *testing.T) {
+	t.Parallel()
+	const heading = "With Docker Compose"
+	file := codeBlocks(t, gettingStarted, heading, "yaml")[0]
+	if strings.Contains(file, "init") {
+		t.Error("the file would run init at every start")
+	}
+	variables := ""
+	for _, m := range regexp.MustCompile(`(REDLOCK_\w+): (.*)`).FindAllStringSubmatch(file, -1) {
+		variables += m[1] + "=" + m[2] + " "
+	}
+	initOnHost := regexp.MustCompile(`.*redlock init[^#]*`).FindString(codeBlocks(t, gettingStarted, heading, "sh")[0])
+	const job = "redlock run -w 20 job -- echo locked"
+	for _, script := range []string{
+		variables + job,
+		initOnHost + ">/dev/null 2>&1; " + variables + "REDLOCK_BEST_EFFORT= " + job,
+	} {
+		addr := startRedis(t, 1)[0].Addr()
+		local := strings.NewReplacer("localhost:6379", addr, "redis:6379", strings.Replace(addr, "127.0.0.1", "localhost", 1))
+		newReaderTerminal(t, local).play(exchange{script, "locked"})
+	}
+}
+
+// runTourProgram runs a program in a new module, as "Lock from Go" describes, and checks its output.
+func runTourProgram(t *testing.T, program string) {
+	t.Helper()
 	const heading = "Lock from Go"
 	clone, err := filepath.Abs("../..")
 	must(t, err)
@@ -79,12 +131,8 @@ func TestGettingStarted(t *testing.T) {
 	}
 	goRun := transcript(t, gettingStarted, heading)[0]
 	script = strings.Replace(script, "../redlock", `"$CLONE"`, 1) + `printf %s "$PROGRAM" >main.go; go mod tidy; ` + goRun.command
-	program := local.Replace(codeBlocks(t, gettingStarted, heading, "go")[0])
 	// Without the checksum database, a full module cache is enough and the test needs no network.
 	wantShown(t, runGoScript(t, t.TempDir(), script, "CLONE="+clone, "PROGRAM="+program, "GOWORK=off", "GOSUMDB=off"), goRun.output)
-
-	server.send("\x03")
-	server.expect("ready> ")
 }
 
 // runGoScript runs a shell script that uses the Go toolchain, and returns its standard output.

@@ -180,7 +180,7 @@ func TestMonitorBehindSentinel(t *testing.T) {
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	runEnv(t, env, "acquire", "deploy").mustSucceed(t)
 	m := startMonitor(t, env)
-	m.await("", "Locks can be acquired. They depend on a single server.", "behind Sentinel is one node", "<bdi>deploy</bdi>")
+	m.await("", "Locks can be acquired. They depend on a single server.", "behind Sentinel is one server", "<bdi>deploy</bdi>")
 	m.wantNoSecrets("secret")
 }
 

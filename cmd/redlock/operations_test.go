@@ -80,7 +80,7 @@ func TestOperationsUser(t *testing.T) {
 			do("redlock init")
 			do("redlock run x sleep 1.5 && redlock run x redlock list | grep -q '^x '")
 			do("redlock run x sh -c 'redlock break x; sleep 10'; test $? = 79")
-			do("test $(redlock doctor | wc -l) = 4")
+			do("test $(redlock doctor | sed '1,/^$/d' | wc -l) = 4")
 			// A quarantine also ends, with complete token counters.
 			redisDo(t, servers[2].URL(), "FLUSHALL")
 			do("redlock run x sh -c 'until redlock doctor; do sleep 0.5; done'")
@@ -106,7 +106,7 @@ func TestOperationsUserInTheFile(t *testing.T) {
 		}
 		urls = append(urls, strings.Replace(s.URL(), "//", "//redlock:pw@", 1))
 	}
-	shell(t, configDir(t, urls), "redlock init && redlock run x true && test $(redlock doctor | wc -l) = 4").WantExit(0)
+	shell(t, configDir(t, urls), "redlock init && redlock run x true && test $(redlock doctor | sed '1,/^$/d' | wc -l) = 4").WantExit(0)
 }
 
 // Servers that are set up as the manual describes are healthy.
@@ -115,14 +115,14 @@ func TestOperationsServers(t *testing.T) {
 	var urls []string
 	for range 3 {
 		var args []string
-		for line := range strings.Lines(block(t, "docs/operations.md", "conf", "save")) {
+		for line := range strings.Lines(block(t, "docs/redis.md", "conf", "save")) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			args = append(args, "--"+name, strings.Trim(value, `"`))
 		}
 		urls = append(urls, startRedis(t, 1, append(args, "--maxmemory", "20mb")...)[0].URL())
 	}
 	dir := configDir(t, urls)
-	shell(t, dir, "redlock init && test $(redlock doctor | wc -l) = 4").WantExit(0)
+	shell(t, dir, "redlock init && test $(redlock doctor | sed '1,/^$/d' | wc -l) = 4").WantExit(0)
 }
 
 // TestOperationsRestart: the line ends when all nodes vote again.

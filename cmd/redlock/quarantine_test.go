@@ -313,7 +313,7 @@ func TestTheWaitAfterARestartSaysSoAndKeepsItsEventName(t *testing.T) {
 	if err := server.Restart(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	startEnv(t, env, "run", "n", "true").AwaitStderr("This Redis server restarted, or its data was replaced, so locks are paused for ")
+	startEnv(t, env, "run", "n", "true").AwaitStderr("(restarted, or its data was replaced); locks are paused for ")
 	startEnv(t, env, "--json", "run", "n", "true").AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 }
 
@@ -337,7 +337,7 @@ func TestBestEffortPauseHasItsOwnMessage(t *testing.T) {
 	}
 	setDown(true)
 	p := startEnv(t, []string{"REDLOCK_NODES=redis://" + proxy.Addr()}, "run", "--best-effort", "n", "true")
-	p.AwaitStderr("no quorum")
+	p.AwaitStderr("Redis is unavailable")
 	setDown(false)
 	p.WantExit(0)
 	if said := p.Stderr.String(); !strings.Contains(lastLine(said), "reclaim theirs") || strings.Contains(said, "quarantine") {

@@ -161,9 +161,9 @@ func TestRefusedLoginIsExplained(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 1, "--requirepass", "right")[0]
 	for url, says := range map[string][2]string{
-		s.URL():                       {"NOAUTH Authentication required", "put user and password into the node's URL, redis://user:password@host:6379,"},
-		"redis://:wrong@" + s.Addr():  {"WRONGPASS ", "correct the user or the password in the node's URL,"},
-		"redis://u:wrong@" + s.Addr(): {"WRONGPASS ", "correct the user or the password in the node's URL,"},
+		s.URL():                       {"NOAUTH Authentication required", "put user and password into the server's URL, redis://user:password@host:6379,"},
+		"redis://:wrong@" + s.Addr():  {"WRONGPASS ", "correct the user or the password in the server's URL,"},
+		"redis://u:wrong@" + s.Addr(): {"WRONGPASS ", "correct the user or the password in the server's URL,"},
 	} {
 		for _, args := range [][]string{{"run", "n", "true"}, {"status"}, {"init"}, {"doctor"}} {
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, args...)

@@ -42,7 +42,7 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 		t.Errorf("break says %q", out)
 	}
 	awaitByCommand(t, "the time has passed", func() bool {
-		return strings.Contains(runEnv(t, c.Env, "status").stdout, "votes with the next lock")
+		return strings.Contains(runEnv(t, c.Env, "status").stdout, "ready for the next lock")
 	})
 	if r := runEnv(t, c.Env, "run", "-n", "job", "true"); r.code != 0 || strings.Contains(r.stderr, "vote in") || strings.Contains(r.stderr, "votes in") {
 		t.Errorf("%+v", r)
@@ -89,14 +89,14 @@ func TestCommandsBehindSentinel(t *testing.T) {
 	sentinel, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{Password: "data", SentinelPassword: "own", DownAfter: time.Minute})
 	stopAtEnd(t, sentinel, err)
 	r := runEnv(t, []string{"REDLOCK_NODES=redis://:own@" + sentinel.Sentinels()[0].Addr()}, "init")
-	suggestedURL := regexp.MustCompile(`redis\+sentinel://\S+`).FindString(r.stderr)
+	suggestedURL := regexp.MustCompile(`redis\+sentinel://\S+`).FindString(r.stdout)
 	if r.code != 78 || suggestedURL == "" {
 		t.Fatalf("a plain URL: %+v", r)
 	}
 	url := strings.NewReplacer("=MASTER_PASSWORD", "=data", "=PASSWORD", "=own").Replace(suggestedURL)
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}
 	c.Want(t, 0, "init", "--force")
-	checkAdminCommands(t, c, "mymaster/0: votes")
+	checkAdminCommands(t, c, "mymaster/0: ready")
 
 	r = runEnv(t, []string{"REDLOCK_NODES=" + strings.Replace(url, "password=data&", "", 1)}, "run", "job", "true")
 	if r.code != 77 || !strings.Contains(r.stderr, "?password=") {

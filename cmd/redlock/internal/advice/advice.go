@@ -2,6 +2,7 @@
 //
 //	advice.go       chooses the advice for an error, and what follows init
 //	commandline.go  writes a command line with the user's flags, and without passwords
+//	oneserver.go    advice for a single Redis server, whose state is that of all locks
 //	keys.go         advice on keys that block a lock
 package advice
 
@@ -21,6 +22,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // Advisor gives advice about one set of nodes.
@@ -31,18 +33,21 @@ type Advisor struct {
 	Flags []*pflag.Flag
 }
 
-// ForError returns what to do about the error of cmd. It returns "" if the error needs no advice.
-func (a Advisor) ForError(cmd *cobra.Command, err error) string {
+// ForError returns what to do about the error of cmd. It returns no text if the error needs no advice.
+func (a Advisor) ForError(cmd *cobra.Command, err error) (lines []string) {
 	if errors.Is(err, exit.ErrUsage) {
 		if cmd.Name() == "help" {
 			cmd = cmd.Root()
 		}
-		return "Try '" + cmd.CommandPath() + " --help'."
+		return []string{"Try '" + cmd.CommandPath() + " --help'."}
 	}
-	if a.Config.Store() == store.Redis {
-		return a.forRedis(cmd.Name(), err)
+	switch {
+	case a.Config.Store() != store.Redis:
+		return []string{a.forOtherStore(cmd.Name(), err)}
+	case a.Words().OneServer():
+		return a.ForOneServer(cmd.Name(), err)
 	}
-	return a.forOtherStore(cmd.Name(), err)
+	return []string{a.forRedis(cmd.Name(), err)}
 }
 
 func (a Advisor) forRedis(subcommand string, err error) string {
@@ -76,7 +81,7 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	case remedy != "":
 		return "To do: " + remedy
 	case errors.Is(err, redlock.ErrMismatch):
-		return "All clients need the same nodes, quorum, max-ttl and plain-keys settings. Run 'redlock doctor' for details."
+		return "All clients need the same settings, such as max-ttl and plain-keys. Run 'redlock doctor' for details."
 	}
 	return ""
 }
@@ -169,7 +174,7 @@ func nodeError[T any](err error) (found T, ok bool) {
 // ForNewNodes returns the advice for nodes that were never initialised. It ends with the command to run.
 func (a Advisor) ForNewNodes() string {
 	condition := "these servers have never held locks"
-	if a.OneServer() {
+	if a.Words().OneServer() {
 		condition = "this server has never held locks"
 	}
 	if a.Config.Namespace != "" { // a mistyped namespace looks new, and shares no locks with other clients
@@ -178,5 +183,10 @@ func (a Advisor) ForNewNodes() string {
 	return "If " + condition + ", " + a.runAdvice("redlock init")
 }
 
-// OneServer reports whether the locks are on a single Redis server, which may be behind Sentinel.
-func (a Advisor) OneServer() bool { return len(a.Config.Nodes) == 1 && len(hashTags(a.Config)) == 1 }
+// Words returns the vocabulary for the nodes. Other stores than Redis have that for several nodes.
+func (a Advisor) Words() nodetext.Words {
+	if a.Config.Store() != store.Redis {
+		return nodetext.Words{}
+	}
+	return nodetext.For(len(a.Config.Nodes) * len(hashTags(a.Config)))
+}

@@ -51,7 +51,7 @@ func TestForError(t *testing.T) {
 		{"run", "--nodes redis://u:secret@a --plain-keys --best-effort", redlock.ErrUndeclared,
 			"If this server has never held locks, run with the password in place of PASSWORD: redlock init --nodes redis://u:PASSWORD@a --plain-keys"},
 	} {
-		if got := advisor(t, c.flags).ForError(&cobra.Command{Use: c.subcommand}, c.err); got != c.want {
+		if got := strings.Join(advisor(t, c.flags).ForError(&cobra.Command{Use: c.subcommand}, c.err), "\n"); got != c.want {
 			t.Errorf("%s %s: %v: %q, want %q", c.subcommand, c.flags, c.err, got, c.want)
 		}
 	}

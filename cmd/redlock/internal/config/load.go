@@ -22,6 +22,8 @@ type Loader struct {
 	UntrustedPaths []string
 	// SkipUnreadable ignores those of Paths that the user may not read.
 	SkipUnreadable bool
+	// OnFile is called with the absolute path of the file that is used, if any. It may be nil.
+	OnFile func(path string)
 	// OnIgnoredFile is called for each file that is found but not used. remedy is empty if --config is no help.
 	OnIgnoredFile func(path, because, remedy string)
 	// Log gets warnings about the settings that are ignored.
@@ -40,6 +42,9 @@ func (l Loader) LoadWithSource(given func(flag string) bool) (Config, *relogin.S
 	c, path, err := l.readConfig(given)
 	if err != nil {
 		return Config{}, nil, err
+	}
+	if l.OnFile != nil && path != "" {
+		l.OnFile(forMessages(path))
 	}
 	if err := c.readEnv(l.Env, given); err != nil {
 		return Config{}, nil, err

@@ -44,12 +44,12 @@ type row struct {
 // over unavailable nodes.
 var table = []row{
 	{64, "wrong usage", []error{ErrUsage, redlock.ErrBadOption, redlock.ErrUnsupported}},
-	{77, "a node refused the login or denied permission", []error{redlock.ErrNotPermitted}},
-	{78, "invalid configuration, or nodes that are unsuitable or do not match it", []error{ErrConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
+	{77, "a server refused the login or denied permission", []error{redlock.ErrNotPermitted}},
+	{78, "invalid configuration, or servers that are unsuitable or do not match it", []error{ErrConfig, redlock.ErrMismatch, redlock.ErrUnfit, redlock.ErrForeignKey}},
 	{124, "--max-hold reached, command stopped", []error{redlock.ErrMaxHold}},
 	{79, "lease lost, command stopped", []error{redlock.ErrLost}},
 	{CodeHeld, "the lock is held by another client (-E changes this code)", []error{redlock.ErrHeld}},
-	{69, "no quorum of nodes, or the store is unavailable", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
+	{69, "the store is unavailable, or locks are paused", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
 	{127, "command not found", []error{ErrNotFound}},
 	{126, "command cannot be run", []error{ErrCannotRun}},
 	{CodeInternal, "redlock itself failed", nil},

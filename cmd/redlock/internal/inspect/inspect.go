@@ -4,6 +4,7 @@
 //	lock.go     whether a lock is held, free or not known to be either
 //	slots.go    the same for the slots of a semaphore
 //	nodes.go    whether enough nodes vote, and whether they fit the configuration
+//	server.go   the state of the only server
 //	text.go     the words for what is unusual about a lock or a node
 //	outer.go    whether this process runs under the lock that it asks for
 package inspect

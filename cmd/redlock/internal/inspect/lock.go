@@ -94,7 +94,7 @@ func (l Lock) CheckFree() error {
 	case l.Held:
 		return exit.Error{Code: exit.CodeHeld}
 	case l.Unknown():
-		return fmt.Errorf("%w: %s whether %s is free", redlock.ErrNoQuorum, l.UnsureText(), ui.Printable(l.Name))
+		return unavailable(len(l.Votes), l.unsureNodes()+" whether "+ui.Printable(l.Name)+" is free")
 	}
 	return nil
 }
@@ -124,6 +124,9 @@ func AllAnswered(votes []redlock.Vote) bool {
 	})
 }
 
+// CheckNodes returns an error if the Redis nodes that were asked would grant no lock.
+func (l Lock) CheckNodes() error { return checkQuorum(l.nodes, needed(len(l.nodes), l.quorum)) }
+
 // BestEffortUse returns an error if the nodes serve clients with best effort, and we have asked them in the
 // checked mode. Those clients may then have the lock under another key.
 func (l Lock) BestEffortUse() error {
@@ -133,8 +136,15 @@ func (l Lock) BestEffortUse() error {
 	return nil
 }
 
-// UnsureText says who cannot tell whether the lock is free.
+// UnsureText says who cannot tell whether the lock is free and, for the only server, why not.
 func (l Lock) UnsureText() string {
+	if len(l.nodes) == 1 && !Votes(l.nodes[0]) {
+		return l.unsureNodes() + " (" + ServerState(l.nodes[0]) + ")"
+	}
+	return l.unsureNodes()
+}
+
+func (l Lock) unsureNodes() string {
 	if len(l.Votes) == 1 {
 		return "the server cannot tell"
 	}

@@ -11,6 +11,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // CheckUsable returns an error if no lock could be acquired. nodes are those of in.Locker.
@@ -41,18 +42,24 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 	if voting >= need {
 		return nil
 	}
-	err := fmt.Errorf("%w: %d of %d nodes vote, %d are needed", redlock.ErrNoQuorum, voting, len(nodes), need)
+	text := fmt.Sprintf("%d of %d nodes vote, %d are needed", voting, len(nodes), need)
 	if len(nodes) == 1 {
-		err = fmt.Errorf("%w: no lock can be acquired", redlock.ErrNoQuorum)
+		text = "no lock can be acquired"
 	}
 	allEmpty := !slices.ContainsFunc(nodes, func(n redlock.NodeState) bool { return !isEmpty(n) })
 	switch {
 	case slices.ContainsFunc(nodes, UsedWithBestEffort):
-		err = fmt.Errorf("%w: for now, only clients with best effort can acquire locks", redlock.ErrNoQuorum)
+		text = "for now, only clients with best effort can acquire locks"
 	case allEmpty:
 		reasons = append(reasons, redlock.ErrUndeclared)
 	}
+	err := unavailable(len(nodes), text)
 	return ui.WithShortText(err.Error(), errors.Join(append([]error{err}, reasons...)...))
+}
+
+// unavailable returns an ErrNoQuorum about this many Redis nodes.
+func unavailable(nodes int, text string) error {
+	return ui.Reword(nodetext.For(nodes).Reason(redlock.ErrNoQuorum.Error())+": "+text, redlock.ErrNoQuorum)
 }
 
 // Needed returns how many of n nodes a lock needs.

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // PinnedText describes a lock for which IsPinned is true.
@@ -28,6 +29,7 @@ func Notes(st redlock.Status, kind store.Kind, keptText string) string {
 	note(st.Partial && !allAnswered, "partial as far as known")
 	note(st.Kept, ui.CommandEnded)
 	note(st.Kept && st.Held, keptText)
+	note(st.Kept && st.Held, ui.ResultUnknown)
 	note(st.Broken, "broken")
 	note(IsPinned(kind, st), PinnedText)
 	note(st.Foreign, "no lease of ours")
@@ -75,7 +77,15 @@ func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
 	case slices.ContainsFunc(nodes, func(other redlock.NodeState) bool { return other.HasRecords }):
 		return "lost its data; its quarantine begins when a client next requests a lock"
 	}
-	return "it has no redlock data"
+	return "not initialised (it has no redlock data)"
+}
+
+// Summaries returns the words for a node that grants locks, and for one that does not.
+func (in Inspector) Summaries(w nodetext.Words) (works, fails string) {
+	if in.Store != store.Redis {
+		return "works", "does not work"
+	}
+	return w.Ready(), w.NotReady()
 }
 
 // ReaderNames returns a text for each reader that st names, followed by the number of other readers.

@@ -118,7 +118,7 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 func (s state) whyListIncomplete() string {
 	switch {
 	case inspect.CheckMismatch(s.health.nodes) != nil:
-		return "A node has a different configuration, so some of its locks may be missing from this list."
+		return "A server has a different configuration, so some of its locks may be missing from this list."
 	case s.health.err != nil && !s.readOnly():
 		return "The store is not granting locks. This list may be stale, or omit locks that are still held."
 	}

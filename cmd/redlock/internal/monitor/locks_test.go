@@ -102,7 +102,7 @@ func TestListHasAWarningIfNodesMayLackLocks(t *testing.T) {
 		_, err := f.Open(t, &redlock.Options{MaxTTL: time.Hour}).Init(t.Context(), nil)
 		f.must(err)
 		time.Sleep(soon)
-		f.want("/", "A node has a different configuration")
+		f.want("/", "A server has a different configuration")
 		f.want("/metrics", "-redlock_store_locks")
 	})
 }

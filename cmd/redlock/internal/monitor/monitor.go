@@ -22,6 +22,7 @@ import (
 
 	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -29,6 +30,7 @@ import (
 type Monitor struct {
 	inspector inspect.Inspector
 	advisor   advice.Advisor
+	words     nodetext.Words
 	longLived LongLived
 
 	mu    sync.Mutex // guards state
@@ -46,7 +48,7 @@ type state struct {
 
 // New returns a Monitor of the inspector's store. It does no I/O.
 func New(inspector inspect.Inspector, advisor advice.Advisor, longLived LongLived) *Monitor {
-	return &Monitor{inspector: inspector, advisor: advisor, longLived: longLived}
+	return &Monitor{inspector: inspector, advisor: advisor, words: advisor.Words(), longLived: longLived}
 }
 
 func (m *Monitor) snapshot() state {

@@ -3,7 +3,6 @@ package monitor
 import (
 	"cmp"
 	"fmt"
-	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,8 +10,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/inspect"
-	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // page is the data of web/page.html. All text from the store has passed ui.Escape or ui.Printable, so
@@ -21,6 +20,7 @@ type page struct {
 	Store string
 	// Scope says which of the locks in the store the monitor sees.
 	Scope   string
+	Words   nodetext.Words
 	Verdict verdict
 	Nodes   []nodeCard
 	// General are the doctor's findings about the whole store.
@@ -106,8 +106,9 @@ func (m *Monitor) page(filter string) page {
 	p := page{
 		Store:    m.inspector.Store.String(),
 		Scope:    ui.Escape(m.scope()),
+		Words:    m.words,
 		Verdict:  m.judge(s),
-		General:  listFindings(s.findings("")),
+		General:  m.listFindings(s.findings("")),
 		NodesAge: ageText(s.health.run),
 		ExamAge:  ageText(s.doctor.run),
 		Filter:   filter,
@@ -119,36 +120,16 @@ func (m *Monitor) page(filter string) page {
 	return p
 }
 
-// scope names the namespace. An etcd URL may replace it with a prefix, and a ZooKeeper URL may add a base.
 func (m *Monitor) scope() string {
-	c := m.advisor.Config
-	namespace := "namespace " + cmp.Or(c.Namespace, "redlock")
-	if c.Store() != store.Etcd && c.Store() != store.ZooKeeper {
-		return namespace
+	kind, name := m.advisor.Config.Scope()
+	if name == "" {
+		return "no " + kind
 	}
-	// url.Parse refuses some lists of hosts.
-	_, address, _ := strings.Cut(store.WithoutPasswords(c.Nodes[0]), "://")
-	address, rawQuery, _ := strings.Cut(address, "?")
-	_, base, _ := strings.Cut(address, "/")
-	query, _ := url.ParseQuery(rawQuery) // the store has accepted it
-	switch {
-	case query.Get("prefix") != "":
-		return "prefix " + query.Get("prefix")
-	case query.Has("prefix"):
-		return "no prefix"
-	case base != "":
-		return namespace + " in /" + base
-	}
-	return namespace
+	return kind + " " + name
 }
 
 func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
-	works := "works"
-	fails := "does not work"
-	if m.inspector.Store == store.Redis {
-		works = "votes"
-		fails = "does not vote"
-	}
+	works, fails := m.inspector.Summaries(m.words)
 	findings := s.nodeFindings(n)
 	card := nodeCard{
 		Name:     ui.Escape(n.Node),
@@ -156,7 +137,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		Level:    levelGood,
 		Summary:  works,
 		Fault:    ui.Escape(inspect.Fault(n, s.health.nodes)),
-		Findings: listFindings(findings),
+		Findings: m.listFindings(findings),
 		Outdated: s.doctor.done() && s.doctorOutdated(n.Node),
 	}
 	switch {
@@ -164,6 +145,9 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		card.Level = levelHint
 		card.Summary = "answers"
 		card.Fault = "" // the error concerns the monitor's user, and the verdict explains it
+	case !inspect.Votes(n) && m.words.OneServer():
+		card.Level = levelBad
+		card.Summary = inspect.ServerState(n)
 	case !inspect.Votes(n):
 		card.Level = levelBad
 		card.Summary = fails + ": " + n.Standing
@@ -171,7 +155,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		card.Level = levelBad
 		card.Summary = fails
 	case n.Standing == standingReady:
-		card.Summary = "votes with the next lock: its quarantine is over"
+		card.Summary = m.words.ReadyWithNextLock() + ": its quarantine is over"
 	case slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityWarning }):
 		card.Level = levelWarning
 	}
@@ -181,10 +165,10 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 	return card
 }
 
-func listFindings(findings []redlock.Finding) findingList {
+func (m *Monitor) listFindings(findings []redlock.Finding) findingList {
 	var list findingList
 	for _, f := range findings {
-		shown := finding{severityLevel(f.Severity), f.Severity, f.Check, ui.Escape(f.Text), ui.Escape(f.Remedy)}
+		shown := finding{severityLevel(f.Severity), f.Severity, m.words.Check(f.Check), ui.Escape(f.Text), ui.Escape(f.Remedy)}
 		if f.Severity == redlock.SeverityOK {
 			list.Passed = append(list.Passed, shown)
 		} else {

@@ -78,10 +78,10 @@ func (m *Monitor) judge(s state) verdict {
 func (m *Monitor) obstacle(s state, working int) string {
 	if m.inspector.Store == store.Redis {
 		if i := slices.IndexFunc(s.health.nodes, stopsAllLocks); i >= 0 {
-			return ui.Escape(s.health.nodes[i].Node) + " has a different configuration. Clients refuse to lock if even one node differs."
+			return ui.Escape(s.health.nodes[i].Node) + " has a different configuration. Clients refuse to lock if even one server differs."
 		}
 		if all := len(s.health.nodes); working < m.inspector.Needed(all) {
-			return m.votesText(working, all)
+			return m.votesText(s, working)
 		}
 		return ""
 	}
@@ -98,12 +98,14 @@ func stopsAllLocks(n redlock.NodeState) bool {
 	return errors.Is(n.Err, redlock.ErrMismatch) && !errors.As(n.Err, &earlier)
 }
 
-func (m *Monitor) votesText(voting, all int) string {
+// votesText says how many nodes work, or names the state of the only server.
+func (m *Monitor) votesText(s state, voting int) string {
+	all := len(s.health.nodes)
 	switch {
-	case all == 1 && voting == 1:
-		return "The only server votes."
+	case all == 1 && voting == 0 && inspect.Votes(s.health.nodes[0]): // only the doctor has found the fault
+		return "The server is " + m.words.NotReady() + "."
 	case all == 1:
-		return "The only server does not vote."
+		return "The server is " + inspect.ServerState(s.health.nodes[0]) + "."
 	}
 	return fmt.Sprintf("Nodes that vote: %d of %d. A lock needs %d.", voting, all, m.inspector.Needed(all))
 }
@@ -111,7 +113,7 @@ func (m *Monitor) votesText(voting, all int) string {
 // redisMargin says how many more of the working nodes may fail.
 func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
 	all := len(s.health.nodes)
-	v := verdict{spare: len(working) - m.inspector.Needed(all), Details: []string{m.votesText(len(working), all)}}
+	v := verdict{spare: len(working) - m.inspector.Needed(all), Details: []string{m.votesText(s, len(working))}}
 	noun := "node"
 	if isCluster := len(m.advisor.Config.Nodes) == 1 && all > 1; isCluster {
 		noun = "master"
@@ -120,10 +122,10 @@ func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
 			"By default a Cluster also stops all locks until a failed master is replaced.")
 	}
 	if slices.ContainsFunc(s.doctor.findings, func(f redlock.Finding) bool { return f.Check == "sentinels" }) {
-		v.Details = append(v.Details, "A master behind Sentinel is one node. Its replicas and sentinels are not counted here.")
+		v.Details = append(v.Details, "A master behind Sentinel is one "+m.words.Node()+". Its replicas and sentinels are not counted here.")
 	}
 	if m.advisor.Config.BestEffort {
-		v.Details = append(v.Details, "This is best effort: a node votes even if it has forgotten locks.")
+		v.Details = append(v.Details, "This is best effort: a server grants locks even if it has forgotten others.")
 	}
 	v.Headline = outageText(len(working), all, "nodes") + spareText(v.spare, len(working), all, noun)
 	return v

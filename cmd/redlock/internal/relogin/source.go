@@ -51,7 +51,7 @@ func (s *Source) reread(l redlock.Login, old redlock.Credentials) redlock.Creden
 	fresh, err := s.find(l.CredentialsIn)
 	if err == nil && fresh.Password == "" && old.Password != "" {
 		// The file may be half-written, and the server might accept us as its default user.
-		err = errors.New("a node in it no longer has a password")
+		err = errors.New("a URL in it no longer has a password")
 	}
 	if err != nil {
 		s.logProblem(err)
@@ -74,7 +74,7 @@ func (s *Source) find(credentialsIn func(url string) (redlock.Credentials, bool)
 			return c, nil
 		}
 	}
-	return redlock.Credentials{}, errors.New("a node is missing from it, is invalid, or has changed in more than its user and password")
+	return redlock.Credentials{}, errors.New("a URL is missing from it, is invalid, or has changed in more than its user and password")
 }
 
 func (s *Source) logProblem(problem error) {

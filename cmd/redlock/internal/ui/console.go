@@ -20,10 +20,13 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"strings"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // Console is the command's standard error. All output goes through it, so that messages stay in order and a stalled
@@ -42,6 +45,9 @@ type Console struct {
 	// lastAdvice is the advice that was written last.
 	lastAdvice string
 
+	// words is the vocabulary of the lines for people.
+	words nodetext.Words
+
 	// Start sets these.
 	log        *slog.Logger
 	libraryLog *bufferingHandler
@@ -56,16 +62,34 @@ func NewConsole(stderr io.Writer, term string) *Console {
 // that, only Write, Flush, Fail and Advise work.
 func (c *Console) Start() *slog.Logger {
 	c.log = newLogger(c.writer, c.JSON, c.level())
-	c.libraryLog = &bufferingHandler{Handler: c.log.Handler(), released: c.JSON || c.Verbose}
+	c.libraryLog = &bufferingHandler{Handler: c.log.Handler(), words: &c.words, released: c.JSON || c.Verbose}
 	return c.log
+}
+
+// UseWords sets the vocabulary for the nodes. Call it before they are opened.
+func (c *Console) UseWords(w nodetext.Words) {
+	if !c.JSON {
+		c.words = w
+	}
 }
 
 // LibraryLogger returns the logger for the library. Without --json or -v its records are buffered until
 // ShowLibraryLog: if the command fails before that, its error says the same in fewer words.
-func (c *Console) LibraryLogger() *slog.Logger { return slog.New(c.libraryLog) }
+func (c *Console) LibraryLogger() *slog.Logger {
+	if c.JSON {
+		return slog.New(eventHandler{c.libraryLog})
+	}
+	return slog.New(c.libraryLog)
+}
+
+// NodeLogger returns the logger for the command's own records about a node. It words them as the library does.
+func (c *Console) NodeLogger() *slog.Logger { return c.words.Logger(c.log) }
 
 // ShowLibraryLog writes the buffered records, and stops buffering.
 func (c *Console) ShowLibraryLog() { c.libraryLog.release() }
+
+// OmitPause keeps the library's log from repeating that the only server is paused.
+func (c *Console) OmitPause() { c.libraryLog.omitPause() }
 
 // Write queues whole lines. It neither blocks nor fails.
 func (c *Console) Write(lines []byte) (int, error) { return c.writer.Write(lines) }
@@ -97,7 +121,7 @@ func (c *Console) level() slog.Level {
 // other locks than the clients that read the file. remedy may be empty.
 func (c *Console) IgnoredConfig(path, because, remedy string) {
 	const event = "configuration file ignored"
-	text := event + ": " + path + " may set the nodes or the namespace, but " + because
+	text := event + ": " + path + " may set the address or the namespace, but " + because
 	attrs := []any{"file", path, "because", because}
 	if remedy != "" {
 		text += "; " + remedy
@@ -124,7 +148,9 @@ func (c *Console) Fail(err error) {
 		log.Log(context.Background(), level, "error", attrs...)
 		return
 	}
-	log.Log(context.Background(), level, c.errorText(err))
+	if text := c.errorText(err); text != "" {
+		log.Log(context.Background(), level, text)
+	}
 }
 
 // errorText returns the text of err for this Console, without passwords.
@@ -140,10 +166,10 @@ func (c *Console) errorText(err error) string {
 	return text
 }
 
-// Advise writes a line of advice, unless it is empty or repeats the last one.
-func (c *Console) Advise(text string) {
-	if text != "" && text != c.lastAdvice {
+// Advise writes lines of advice, unless they are empty or repeat the last advice.
+func (c *Console) Advise(lines ...string) {
+	if text := strings.Join(lists.Map(lines, Escape), "\n"); text != "" && text != c.lastAdvice {
 		c.lastAdvice = text
-		_, _ = io.WriteString(c.writer, Escape(text)+"\n")
+		_, _ = io.WriteString(c.writer, text+"\n")
 	}
 }

@@ -48,7 +48,7 @@ func TestShortTextSaysEachThingOnce(t *testing.T) {
 		{ask("n", redlock.ErrNoQuorum, vote("a", backend.OutcomeGranted, nil), vote("b", backend.OutcomeRefused, nil), vote("c", backend.OutcomeSilent, nil)),
 			"acquire n: no quorum: 1 of 3 nodes agreed, need 2: c: no answer in time"},
 		{ask("n", other, vote("a", backend.OutcomeFailed, other), vote("b", backend.OutcomeFailed, other)),
-			"acquire n: all 2 nodes: configuration differs from the node's: max TTL"},
+			"acquire n: all 2 nodes: configuration differs: max TTL"},
 		{ask("n", fmt.Errorf("%w: %w", redlock.ErrLost, broken), vote("a", backend.OutcomeRefused, broken), vote("b", backend.OutcomeRefused, broken), vote("c", backend.OutcomeGranted, nil)),
 			"acquire n: lease lost: a, b: broken pipe"},
 		{exit.Usagef("%q is bad", "redis://u:a@b@h"), `wrong usage: "redis://***@h" is bad`},

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // newLogger returns a logger for the command's events and the library's records.
@@ -96,23 +97,36 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 	return &c
 }
 
+// eventHandler writes the library's records as JSON events, whose names and fields do not depend on the number of nodes.
+type eventHandler struct{ slog.Handler }
+
+// KeepsNodeWords is the method by which nodetext.Words.Logger recognises such a handler.
+func (eventHandler) KeepsNodeWords() {}
+
 // bufferingHandler buffers the library's log records until release is called. They describe problems with nodes, so
 // they are redundant if the command then fails with an error about those nodes.
 type bufferingHandler struct {
 	slog.Handler
-	mu       sync.Mutex // guards held and released
+	words *nodetext.Words
+
+	mu       sync.Mutex // guards the fields below
 	held     []slog.Record
 	released bool
+	// pauseShown is set once other output has said that the only server is paused.
+	pauseShown bool
 }
 
 func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if isAboutUndeclared(rec) {
-		if !r.released {
-			return nil // OnWait or the error gives the same advice, with the user's flags
-		}
-		rec.Message = quarantineEvent
+	undeclared := isAboutNode(rec, redlock.ErrUndeclared)
+	switch {
+	case r.released && undeclared:
+		rec.Message = r.words.Log(quarantineEvent)
+	case undeclared:
+		return nil // OnWait or the error gives the same advice, with the user's flags
+	case r.pauseShown && isAboutNode(rec, redlock.ErrQuarantined):
+		return nil
 	}
 	if !r.released {
 		r.held = append(r.held, rec.Clone())
@@ -125,15 +139,15 @@ func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 // initialised the library logs advice instead, which varies.
 const quarantineEvent = "node does not vote, because it may have forgotten leases"
 
-// isAboutUndeclared reports whether rec says that a node is in quarantine because init was never run.
-func isAboutUndeclared(rec slog.Record) bool {
-	var hasNode, undeclared bool
+// isAboutNode reports whether rec is about a node, and has an error that matches reason.
+func isAboutNode(rec slog.Record, reason error) bool {
+	var hasNode, matches bool
 	for a := range rec.Attrs {
 		err, _ := a.Value.Any().(error)
-		hasNode = hasNode || a.Key == "node"
-		undeclared = undeclared || errors.Is(err, redlock.ErrUndeclared)
+		hasNode = hasNode || a.Key == "node" || a.Key == "server"
+		matches = matches || errors.Is(err, reason)
 	}
-	return hasNode && undeclared
+	return hasNode && matches
 }
 
 // release writes the buffered records, and stops buffering.
@@ -141,10 +155,19 @@ func (r *bufferingHandler) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.released = true
+	r.pauseShown = false
 	for _, rec := range r.held {
 		_ = r.Handler.Handle(context.Background(), rec) // as package slog does
 	}
 	r.held = nil
+}
+
+// omitPause drops the buffered records, and until release also those about a quarantine.
+func (r *bufferingHandler) omitPause() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.held = nil
+	r.pauseShown = !r.released
 }
 
 // discard drops the buffered records.

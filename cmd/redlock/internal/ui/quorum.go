@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // quorumText returns the short text of e, which does not list the votes.
@@ -31,7 +32,7 @@ func quorumText(e *redlock.QuorumError) string {
 	text := strings.TrimSpace(e.Op + " " + Printable(e.Name))
 	for _, r := range e.Reasons {
 		if reason := withoutAdvice(r, faults.stripFrom(r)); reason != "" {
-			text += ": " + reason
+			text += ": " + reasonText(e, reason)
 		}
 	}
 	if _, paused := errors.AsType[pauseError](e); paused {
@@ -46,6 +47,14 @@ func quorumText(e *redlock.QuorumError) string {
 	return text
 }
 
+// reasonText words one of the reasons of e as the library does.
+func reasonText(e *redlock.QuorumError, reason string) string {
+	if e.Need == 0 { // it may come from any store
+		return reason
+	}
+	return nodetext.For(e.Need).Reason(reason)
+}
+
 // withEachVote returns the text of e with all its votes, which the library only sums up.
 func withEachVote(e *redlock.QuorumError) string {
 	granted := countOutcome(e.Votes, backend.OutcomeGranted)
@@ -54,7 +63,7 @@ func withEachVote(e *redlock.QuorumError) string {
 		return e.Error()
 	}
 	votes := lists.Map(e.Votes, redlock.Vote.String)
-	reasons := &redlock.QuorumError{Op: e.Op, Name: e.Name, Reasons: e.Reasons}
+	reasons := &redlock.QuorumError{Op: e.Op, Name: e.Name, Need: e.Need, Reasons: e.Reasons}
 	return fmt.Sprintf("%v: %d of %d nodes granted, need %d (%s)", reasons, granted, len(votes), e.Need, strings.Join(votes, "; "))
 }
 

@@ -34,18 +34,21 @@ func (c *Console) OnWait(name string, initAdvice func() string) func(redlock.Wai
 		if isNoSlot(w.Err) && !c.JSON && time.Since(began) < slotWaitDelay {
 			return
 		}
+		allPaused := now.quarantined && c.words.OneServer()
 		switch {
 		case now.undeclared:
 			c.libraryLog.discard() // its records say the same of each node
 		case now.paused:
 			c.libraryLog.discard() // its records are about an outage that is over
+		case allPaused:
+			c.OmitPause()
 		case now.held, now.quarantined:
 			// These waits may be long. The records about nodes would be stale by their end.
 			c.libraryLog.release()
 		}
 		shown := c.showStatus(name, w)
 		isNew := lastLogged == nil || *lastLogged != now
-		if isNew && (!shown || now.undeclared || now.bestEffort) {
+		if isNew && (!shown || now.undeclared || now.bestEffort || allPaused) {
 			lastLogged = &now
 			c.logWait(name, w)
 		}

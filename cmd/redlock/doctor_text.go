@@ -1,0 +1,138 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/advice"
+	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
+)
+
+// printSettings tells people what doctor is about to check. A setting that comes from an unexpected place selects
+// other locks, which no check can notice.
+func (a *app) printSettings(c config.Config) error {
+	if a.console.JSON {
+		return nil
+	}
+	var text strings.Builder
+	show := func(label, value string) {
+		fmt.Fprintf(&text, "%-11s%s\n", label+":", ui.Escape(cmp.Or(value, "none")))
+	}
+	for _, url := range c.Nodes {
+		show("address", store.WithoutPasswords(url))
+	}
+	switch {
+	case c.BestEffort:
+		show("mode", "best effort")
+	case c.Store() == store.Redis:
+		show("mode", "checked")
+	}
+	show(c.Scope())
+	show("config", a.configFile)
+	_, err := io.WriteString(a.out, text.String()+"\n")
+	return err
+}
+
+// printNodeFindings prints a section for each node, and one for all nodes together.
+func (a *app) printNodeFindings(in inspect.Inspector, findings []redlock.Finding) error {
+	all := "all nodes"
+	if in.Store != store.Redis {
+		all = in.Store.String()
+	}
+	works, fails := in.Summaries(a.words)
+	var text, section strings.Builder
+	summary := works
+	for i, f := range findings {
+		switch {
+		case isVerdict(f):
+			summary = f.Text
+		case f.Severity == redlock.SeverityFailure:
+			summary = fails
+		}
+		section.WriteString(a.findingText(f))
+		if i == len(findings)-1 || findings[i+1].Node != f.Node {
+			fmt.Fprintf(&text, "%s: %s\n%s", ui.Escape(cmp.Or(f.Node, all)), summary, section.String())
+			section.Reset()
+			summary = works
+		}
+	}
+	_, err := io.WriteString(a.out, text.String())
+	return err
+}
+
+// printServerFindings prints the findings about the only server in one section. Its heading is the server's state,
+// which also says whether locks can be acquired. Failures come first.
+func (a *app) printServerFindings(findings []redlock.Finding, verdict error) error {
+	if len(findings) == 0 {
+		return nil
+	}
+	server := redlock.NodeState{Node: findings[0].Node}
+	var failures, others string
+	for _, f := range slices.DeleteFunc(slices.Clone(findings), isVerdict) {
+		if f.Severity != redlock.SeverityFailure {
+			others += a.findingText(f)
+			continue
+		}
+		if server.Err == nil {
+			server.Standing, server.Err = standingOf(f, verdict), f.Err
+		}
+		failures += a.failureText(f, verdict)
+	}
+	_, err := fmt.Fprintf(a.out, "%s: %s\n%s%s", ui.Escape(server.Node), inspect.ServerState(server), failures, others)
+	return err
+}
+
+// isVerdict reports whether f says if locks can be acquired.
+func isVerdict(f redlock.Finding) bool { return f.Check == "votes" }
+
+// standingOf returns the standing of a server whose first failure is f, as far as inspect.ServerState needs it.
+func standingOf(f redlock.Finding, verdict error) string {
+	switch {
+	case f.Check == "reachable":
+		return redlock.StandingUnreachable
+	case lacksInit(f, verdict):
+		return redlock.StandingNew
+	}
+	return ""
+}
+
+// lacksInit reports whether the failure f is that the server was never initialised.
+func lacksInit(f redlock.Finding, verdict error) bool {
+	return errors.Is(verdict, redlock.ErrUndeclared) && errors.Is(f.Err, redlock.ErrQuarantined)
+}
+
+// failureText is findingText for a failure of the only server. For a new server it offers both modes, with the
+// user's flags.
+func (a *app) failureText(f redlock.Finding, verdict error) string {
+	if f.Check == "reachable" && !a.console.Verbose {
+		f.Text = ui.FaultText(f.Err)
+	}
+	if !lacksInit(f, verdict) {
+		return a.findingText(f)
+	}
+	f.Remedy = advice.WhichMode
+	text := a.findingText(f)
+	for _, line := range a.advisor().Modes() {
+		text += "    " + ui.Escape(line) + "\n"
+	}
+	return text
+}
+
+// findingText returns the lines of a finding. Most checks that passed have none without -v.
+func (a *app) findingText(f redlock.Finding) (text string) {
+	if f.Severity != redlock.SeverityOK || f.Check == "slots" || a.console.Verbose {
+		text = fmt.Sprintf("  %s, %s: %s\n", f.Severity, a.words.Check(f.Check), ui.Escape(f.Text))
+	}
+	if f.Remedy != "" {
+		text += "    to do: " + ui.Escape(f.Remedy) + "\n"
+	}
+	return text
+}

@@ -1,0 +1,54 @@
+package advice
+
+import (
+	"errors"
+	"net"
+	"slices"
+
+	"example.com/redlock"
+	"example.com/redlock/backend"
+	"example.com/redlock/cmd/redlock/internal/config"
+)
+
+// ForOneServer is ForError for a single Redis server. It also says what to do in each state of that server.
+func (a Advisor) ForOneServer(subcommand string, err error) []string {
+	general := a.forRedis(subcommand, err)
+	_, usedWithBestEffort := nodeError[interface{ UsedWithBestEffort() }](err)
+	pause, paused := nodeError[interface{ NeedsWaiting() bool }](err)
+	switch {
+	case subcommand == "doctor":
+		return nil // it has printed the remedies
+	case subcommand == "status" && errors.Is(err, redlock.ErrUndeclared):
+		return append([]string{"To do: " + WhichMode}, a.Modes()...)
+	case general != "", errors.Is(err, redlock.ErrLost):
+		return []string{general}
+	case usedWithBestEffort && errors.Is(err, redlock.ErrQuarantined):
+		return []string{"To do: to join the clients with best effort, " + setBestEffort + "; to switch modes instead, see docs/operations.md#switching-modes"}
+	case paused && pause.NeedsWaiting():
+		return []string{"Locks resume by themselves after the pause. For other remedies, " + a.runAdvice("redlock doctor")}
+	case isUnreachable(err):
+		return []string{"To do: check that Redis is running and that its address is correct. For details, " + a.runAdvice("redlock doctor")}
+	}
+	return nil
+}
+
+var setBestEffort = "set " + config.Variable("best-effort") + "=true or add --best-effort (in Go: Options.BestEffort)"
+
+// WhichMode introduces the lines of Modes.
+const WhichMode = "choose a mode. If a rare second holder only wastes work, use best effort, and otherwise the checked mode."
+
+// Modes returns the two ways to start using a new server.
+func (a Advisor) Modes() []string {
+	return []string{
+		"  Best effort needs no init: " + setBestEffort + ".",
+		"  The checked mode pauses locks after a restart. " + a.ForNewNodes(),
+	}
+}
+
+// isUnreachable reports whether err is an outage in which the connection failed or the server did not answer.
+func isUnreachable(err error) bool {
+	_, failed := nodeError[net.Error](err)
+	q, ok := errors.AsType[*redlock.QuorumError](err)
+	silent := ok && slices.ContainsFunc(q.Votes, func(v redlock.Vote) bool { return v.Outcome == backend.OutcomeSilent })
+	return errors.Is(err, redlock.ErrNoQuorum) && (failed || silent)
+}

@@ -1,0 +1,29 @@
+package inspect
+
+import (
+	"errors"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/shared/nodetext"
+)
+
+// ServerState names the state of the only Redis server in a few words, such as "ready" or "paused for 37 s".
+func ServerState(n redlock.NodeState) string {
+	switch {
+	case Votes(n):
+		return "ready"
+	case UsedWithBestEffort(n):
+		return "--best-effort is missing"
+	case n.Standing == redlock.StandingNew && !n.HasRecords:
+		return "not initialised"
+	case n.Left > 0:
+		return "paused for " + nodetext.Seconds(n.Left)
+	case n.Standing == redlock.StandingNew, errors.Is(n.Err, redlock.ErrQuarantined):
+		return "paused"
+	case n.Standing == redlock.StandingUnreachable:
+		return "unreachable"
+	case errors.Is(n.Err, redlock.ErrMismatch):
+		return "configured differently"
+	}
+	return "not usable"
+}

@@ -1,0 +1,219 @@
+//go:build linux
+
+package main
+
+import (
+	"html"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"example.com/redlock/internal/testutil/cliproc"
+	"example.com/redlock/internal/testutil/need"
+	"example.com/redlock/testkit/redisserver"
+)
+
+// electionWords matches what a user with one server should never read. The names of settings may have "node".
+var electionWords = regexp.MustCompile(`(?i).*(vot(e|ing)|quorum|[^-_a-z]nodes?[^-]).*`)
+
+// serverState is a state of the only server, and what the command says of it.
+type serverState struct {
+	// prepare brings a new server into the state.
+	prepare func(t *testing.T, s *redisserver.Server, env []string)
+	code    int
+	// doctor and status are patterns for all that those subcommands print after the server's name.
+	doctor, status string
+	page           string
+}
+
+const bothModes = `(?i:to do): choose a mode\. If a rare second holder .*\n +Best effort .*REDLOCK_BEST_EFFORT=true.*\n +The checked .*run: redlock init\n`
+
+var serverStates = map[string]serverState{
+	"new": {
+		prepare: func(*testing.T, *redisserver.Server, []string) {},
+		code:    69,
+		doctor:  `: not initialised\n  failure, set-up: no redlock data.*\n    ` + bothModes,
+		status:  ` new: not initialised .*\n` + bothModes,
+		page:    "The server is not initialised.",
+	},
+	"ready": {
+		prepare: func(t *testing.T, _ *redisserver.Server, env []string) {
+			runEnv(t, env, "init", "--force").mustSucceed(t)
+		},
+		doctor: `: ready\n`,
+		status: ` ok\n`,
+		page:   "The server is ready.",
+	},
+	"paused": {
+		prepare: func(t *testing.T, s *redisserver.Server, env []string) {
+			runEnv(t, env, "init", "--force").mustSucceed(t)
+			redisDo(t, s.URL(), "SAVE")
+			must(t, s.Restart(t.Context()))
+		},
+		code:   69,
+		doctor: `: paused\n  failure, quarantine: restarted.* paused for \d+ s.*\n    to do: wait .*\n`,
+		status: ` quarantined: restarted.* paused for \d+ s\nLocks resume by themselves .*\n`,
+		page:   "The server is paused for ",
+	},
+	"best effort": {
+		prepare: func(t *testing.T, s *redisserver.Server, _ []string) { bestEffortService{}.start(t, s.URL()) },
+		code:    69,
+		doctor:  `: --best-effort is missing\n  failure, set-up: .*\n    to do: add --best-effort.*\n`,
+		status:  ` new: --best-effort .* is missing: .*\nTo do: .*REDLOCK_BEST_EFFORT=true.*\n`,
+		page:    "start the monitor with --best-effort",
+	},
+	"down": {
+		prepare: func(t *testing.T, s *redisserver.Server, _ []string) { must(t, s.Stop()) },
+		code:    69,
+		doctor:  `: unreachable\n  failure, connection: connection refused\n    to do: start the server.*\n`,
+		status:  ` unreachable: connection refused\nTo do: check that Redis is running .*\n`,
+		page:    "The server is unreachable.",
+	},
+}
+
+// commandsOfOneServer has every subcommand that uses the server and ends by itself. Those that change its state
+// come last.
+var commandsOfOneServer = []string{
+	"doctor", "status", "status job", "status --free job", "status --slots 2 --free job", "list", "break job",
+	"run -w 0.2 job true", "run -w 0.2 --slots 2 job true", "acquire -w 0.2 --ttl 1 other", "extend HANDLE", "release HANDLE",
+	"doctor", "status", "list", "init --reconfigure", "init",
+}
+
+func TestOneServerIsCalledAServer(t *testing.T) {
+	t.Parallel()
+	for name, state := range serverStates {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startRedis(t, 1)[0]
+			// The pause must outlast the test.
+			env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_CONNECT_WAIT=0.3", "REDLOCK_NODE_TIMEOUT=2"}
+			handle := runEnv(t, env, "acquire", "--best-effort", "--namespace", "other", "job")
+			handle.mustSucceed(t)
+			state.prepare(t, s, env)
+			for subcommand, pattern := range map[string]string{"doctor": state.doctor, "status": state.status} {
+				r := runEnv(t, env, subcommand)
+				_, said, _ := strings.Cut(r.stdout+r.stderr, s.Addr()+"/0")
+				if r.code != state.code || !regexp.MustCompile("^"+pattern+"$").MatchString(said) {
+					t.Errorf("%s: %+v", subcommand, r)
+				}
+			}
+			m := startMonitor(t, env)
+			page := m.await("", state.page, "<h2>Server</h2>", "examined 0s ago")
+			wantNoElection(t, "the page", html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, " "))+m.Stderr.String())
+			wantNoElectionInJobs(t, env)
+			for _, line := range commandsOfOneServer {
+				for _, flags := range [][]string{nil, {"-v"}} {
+					r := runEnv(t, env, slices.Concat(flags, strings.Fields(strings.Replace(line, "HANDLE", handle.stdout, 1)))...)
+					if strings.Contains(r.stderr, "wrong usage") {
+						t.Errorf("%s: %+v", line, r)
+					}
+					wantNoElection(t, line, r.stdout+r.stderr)
+				}
+			}
+		})
+	}
+}
+
+// wantNoElectionInJobs checks the subcommands that wait for as long as it takes.
+func wantNoElectionInJobs(t *testing.T, env []string) {
+	t.Helper()
+	for _, args := range [][]string{{"lead", "-v", "leader", "true"}, {"run", "-v", "--schedule", farSchedule(), "nightly", "true"}} {
+		p := startEnv(t, env, args...)
+		awaitByCommand(t, args[0]+" waits or works", func() bool {
+			return regexp.MustCompile(`redlock: (waiting|ended)`).MatchString(p.Stderr.String())
+		})
+		_ = p.Cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		p.Wait()
+		wantNoElection(t, args[0], p.Stderr.String())
+	}
+}
+
+func wantNoElection(t *testing.T, where, text string) {
+	t.Helper()
+	if line := electionWords.FindString(text); line != "" {
+		t.Errorf("%s says: %s", where, line)
+	}
+}
+
+func TestTheServerOfUpAndDelayStartIsCalledAServer(t *testing.T) {
+	t.Parallel()
+	up := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "1", "--port", cliproc.FreePorts())
+	delayed := startEnv(t, []string{up.Line()}, "delay-start", "-v", "true")
+	delayed.AwaitStderr("delaying")
+	wantNoElection(t, "up and delay-start", up.Stderr.String()+delayed.Stderr.String())
+}
+
+func TestAMasterBehindSentinelIsCalledAServer(t *testing.T) {
+	t.Parallel()
+	need.Installed(t, need.Redis)
+	sentinel, err := redisserver.StartSentinel(t.Context(), redisserver.SentinelOptions{})
+	stopAtEnd(t, sentinel, err)
+	for _, line := range []string{"doctor -v", "status", "run -v -w 0.2 job true", "init --force", "doctor -v", "list"} {
+		r := runEnv(t, []string{"REDLOCK_NODES=" + sentinel.URL()}, strings.Fields(line)...)
+		wantNoElection(t, line, r.stdout+r.stderr)
+	}
+}
+
+// Programs must not notice the number of servers.
+func TestTheJSONOfOneServerKeepsItsNames(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)[0]
+	env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_CONNECT_WAIT=0.3"}
+	must(t, s.Stop())
+	node := `"node":"` + s.Addr() + `/0"`
+	for line, texts := range map[string][]string{
+		"run -w 0.2 job true": {`"event":"node does not answer",` + node, `"event":"error"`},
+		"init":                {`"event":"waiting for a node that does not answer",` + node, node + `,"standing":"unreachable"`},
+		"doctor":              {node + `,"check":"reachable"`, `"node":"","check":"votes","severity":"failure"`, `"code":69`},
+		"status":              {node + `,"standing":"unreachable"`, `"code":69`},
+	} {
+		r := runEnv(t, env, strings.Fields("--json "+line)...)
+		for _, text := range texts {
+			if r.code != 69 || !strings.Contains(r.stdout+r.stderr, text) || strings.Contains(r.stdout, "address:") {
+				t.Errorf("%s lacks %s: %+v", line, text, r)
+			}
+		}
+	}
+}
+
+func TestDoctorBeginsWithItsSettings(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1, "--requirepass", "secret")[0]
+	file := filepath.Join(t.TempDir(), "team.yaml")
+	must(t, os.WriteFile(file, []byte("nodes: redis://:secret@"+s.Addr()+"\nnamespace: billing\nbest-effort: true\n"), 0o600))
+	r := runEnv(t, []string{"REDLOCK_NODES="}, "doctor", "--config", file)
+	want := "address:   redis://:PASSWORD@" + s.Addr() + "\nmode:      best effort\nnamespace: billing\nconfig:    " + file + "\n\n"
+	if r.code != 0 || !strings.HasPrefix(r.stdout, want) {
+		t.Errorf("%+v, want it to begin with\n%s", r, want)
+	}
+}
+
+func TestDoctorWarnsOfEviction(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1, "--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")[0]
+	env := []string{"REDLOCK_NODES=" + s.URL()}
+	runEnv(t, env, "init", "--force").mustSucceed(t)
+	const hint = "  hint, eviction: the server evicts keys when it is full (maxmemory-policy is allkeys-lru), and "
+	for flag, consequence := range map[string]string{"--best-effort=false": "each eviction causes", "--best-effort": "an evicted lock can"} {
+		if r := runEnv(t, env, "doctor", flag); r.code != 0 || !strings.Contains(r.stdout, hint+consequence) {
+			t.Errorf("%s: %+v", flag, r)
+		}
+	}
+
+	for _, limit := range []int{1, 100 << 20} { // this evicts every key, so the server looks new
+		redisDo(t, s.URL(), "CONFIG", "SET", "maxmemory", strconv.Itoa(limit))
+		redisDo(t, s.URL(), "PING")
+	}
+	for _, when := range []string{"before the pause", "during the pause"} {
+		r := runEnv(t, env, "doctor")
+		if said := r.stdout + r.stderr; r.code != 69 || !strings.Contains(said, "has evicted keys") || strings.Contains(said, "init") {
+			t.Errorf("%s: %+v", when, r)
+		}
+		runEnv(t, env, "run", "-w", "0.2", "job", "true")
+	}
+}
