@@ -171,7 +171,9 @@ func TestNothingIsKeptForAName(t *testing.T) {
 		heapBefore, keysBefore := keptAfter("warm-up/", 10_000)
 		heap, keys := keptAfter("page/", 100_000)
 		t.Logf("the heap has grown by %d bytes, and the keys from %d to %d", heap-heapBefore, keysBefore, keys)
-		if heap-heapBefore > 500_000 || keys > keysBefore {
+		// The client's reusable batches vary by half a megabyte, depending on which requests were sent together.
+		// Keeping only the names would take more than two megabytes.
+		if heap-heapBefore > 1_500_000 || keys > keysBefore {
 			t.Error("something was kept")
 		}
 	})
