@@ -104,6 +104,9 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 			}
 			m := startMonitor(t, env)
 			page := m.await("", state.page, "<h2>Server</h2>", "examined 0s ago")
+			if strings.Contains(page, ">failure:") && strings.Contains(page, `data-key="fault"`) {
+				t.Errorf("the server's card states the problem twice:\n%s", page)
+			}
 			wantNoElection(t, "the page", html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page, " "))+m.Stderr.String())
 			wantNoElectionInJobs(t, env)
 			for _, line := range commandsOfOneServer {

@@ -58,6 +58,8 @@ type finding struct {
 	Remedy   string
 }
 
+func (f finding) isFailure() bool { return f.Severity == redlock.SeverityFailure }
+
 // lockTable is the locks on the page.
 type lockTable struct {
 	// Age is the age of the list, or empty if there is none yet.
@@ -161,6 +163,12 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 	}
 	if slices.ContainsFunc(card.Findings.Notable, func(f finding) bool { return strings.HasSuffix(f.Text, card.Fault) }) {
 		card.Fault = "" // the doctor says the same
+	}
+	if i := slices.IndexFunc(card.Findings.Notable, finding.isFailure); i >= 0 && m.words.OneServer() {
+		if n.Left > 0 {
+			card.Findings.Notable[i].Text = cmp.Or(card.Fault, card.Findings.Notable[i].Text) // the time that is left now
+		}
+		card.Fault = ""
 	}
 	return card
 }
