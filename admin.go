@@ -17,6 +17,7 @@ import (
 //	Left       time.Duration // the rest of the quarantine
 //	Durable    bool          // the node votes immediately after a restart
 //	HasRecords bool          // the node had already been initialised
+//	HasEvicted bool          // the server has evicted keys, so it may have lost leases
 //	ByClock    bool          // the order of tokens depends on the node's clock
 //	RunID      string        // identifies the server's process
 //	Version    string        // identifies the server's software

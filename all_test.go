@@ -826,7 +826,7 @@ func TestLeasesErrorSaysEachThingOnce(t *testing.T) {
 		{Name: "a", Err: &redlock.QuorumError{Op: "release", Name: "a", Reasons: []error{redlock.ErrLost}}},
 		{Name: "b", Err: redlock.ErrNoQuorum},
 	}}
-	const want = `redlock: release all: release "a": lease lost; "b": store unavailable`
+	const want = `redlock: release all: release "a": lease lost; "b": unavailable`
 	if err.Error() != want {
 		t.Errorf("%s, want %s", err, want)
 	}

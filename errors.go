@@ -13,8 +13,8 @@ var (
 	// ErrHeld means that another client holds the lock, and the call was not allowed to wait any
 	// longer.
 	ErrHeld = backend.ErrHeld
-	// ErrNoQuorum means that too few nodes answered in time, or that the store named in
-	// QuorumError.Store is unavailable. For Extend and Resume, a node counts only if it has the
+	// ErrNoQuorum means that the store is unavailable. On Redis, the only server or too many of the
+	// nodes did not answer in time. For Extend and Resume, a node counts only if it has the
 	// lease or can accept it.
 	ErrNoQuorum = backend.ErrNoQuorum
 	// ErrQuarantined means that too many nodes cannot vote yet, because they may have lost leases.

@@ -3,6 +3,7 @@ package redlock
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -120,7 +121,7 @@ func openEach(urls []string, shared *sharedAuthenticator, options func(url strin
 		}
 		nodes, err := redisnode.OpenAll(url, &o)
 		if err != nil {
-			return nil, oneline.Join(backend.BadOption("address %d: %v", i+1, err), closeNodes(all))
+			return nil, oneline.Join(backend.BadOption("address %d: %s", i+1, strings.TrimPrefix(err.Error(), "redisnode: ")), closeNodes(all))
 		}
 		all = append(all, nodes...)
 	}

@@ -59,8 +59,8 @@ type Options struct {
 	// store is unavailable, and how long Init and Reconfigure wait for every node. The default is 10 s.
 	ConnectWait time.Duration
 	// FailFast stops Init, and calls that acquire or resume a lease, from waiting for an outage or
-	// a quarantine to end. They return ErrNoQuorum or ErrQuarantined as soon as it is known that too
-	// few servers can vote. Acquire still waits for a holder, and leases are renewed and released
+	// a quarantine to end. They return ErrNoQuorum or ErrQuarantined as soon as it is known that no
+	// lock can be granted. Acquire still waits for a holder, and leases are renewed and released
 	// as usual.
 	//
 	// Because an unresponsive server looks like a slow server at first, the first calls still wait

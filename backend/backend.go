@@ -247,6 +247,9 @@ type NodeState struct {
 	Durable bool
 	// HasRecords reports that the node had already been initialised.
 	HasRecords bool
+	// HasEvicted reports that the server has evicted keys since it started. If it is empty, it may
+	// therefore have lost leases. It is not set with best effort.
+	HasEvicted bool
 	// ByClock reports that the order of tokens depends on the node's clock, because the node lost
 	// its counters and too few other nodes could restore them.
 	ByClock bool

@@ -42,8 +42,8 @@ func (e *QuorumError) reasonText(reason error) string {
 		return e.Store + " is unavailable"
 	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
 		return "the lock is " + e.Votes[0].holder()
-	case e.Store == "" && e.Need > 0:
-		return nodetext.For(e.Need).Reason(reason.Error()) // only a single server needs just one vote
+	case e.Store == "" && errors.Is(reason, ErrNoQuorum):
+		return nodetext.NoQuorumReason(e.Need, reason.Error())
 	}
 	return reason.Error()
 }

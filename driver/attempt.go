@@ -177,7 +177,7 @@ func (a *attempt) settleError(ctx context.Context) {
 	}
 	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
 	a.err = settleReadOnly(a.err, waitedOut)
-	if a.suspension != "" && errors.Is(a.err, backend.ErrLost) {
+	if a.suspension != "" && a.err != nil && !errors.Is(a.err, backend.ErrHeld) {
 		a.err = suspendedError{a.err, a.suspension}
 	}
 }

@@ -93,7 +93,7 @@ func (b *Backend) expiredError(suspension string, extendErr error) error {
 	return fmt.Errorf("%w: %v", err, rewordTimeout(extendErr, b.cfg.logins))
 }
 
-// suspendedError is the loss of a lease, or of a place in the queue, that a suspension explains.
+// suspendedError is the loss of a lease, of a place in the queue or of a connection, which a suspension explains.
 type suspendedError struct {
 	error
 	suspension string

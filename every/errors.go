@@ -118,7 +118,7 @@ func (e stillRunningError) Unwrap() []error { return []error{ErrStillRunning, re
 
 // unknownHolderError does not match ErrHeld, because the job may not be running anywhere.
 func unknownHolderError(name string) error {
-	return fmt.Errorf("redlock: %q was not started: the lock is not free, but its holder could not be determined: %w", name, redlock.ErrNoQuorum)
+	return fmt.Errorf("redlock: %q was not started: the lock is not free, but its holder could not be determined, because the store is %w", name, redlock.ErrNoQuorum)
 }
 
 // lateError replaces err, the error of the last attempt, once the acquisition has timed out after limit.

@@ -86,10 +86,18 @@ func (p *peer) errorOf(f *client.Fault) error {
 // node's MaxTTL, which the machine detects itself and reports with an internal error type.
 func mismatchOf(f *client.Fault) error {
 	if long, ok := errors.AsType[*client.TooLongError](f.Err); ok {
-		return &backend.MismatchError{Text: long.Error() + ": shorten it (a lease is renewed), or use another namespace"}
+		return longTTLError{&backend.MismatchError{Text: long.Error() + ": shorten it (a lease is renewed), or use another namespace"}}
 	}
 	return f.Err
 }
+
+// longTTLError is the mismatch of a best-effort lease whose TTL is above the stored MaxTTL.
+type longTTLError struct{ *backend.MismatchError }
+
+func (e longTTLError) Unwrap() error { return e.MismatchError }
+
+// Remedy is printed by the command.
+func (longTTLError) Remedy() string { return "use a TTL up to the stored max-ttl" }
 
 // publicOutcomes maps a node's response to the outcome of its public vote.
 var publicOutcomes = [...]backend.Outcome{

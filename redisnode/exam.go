@@ -59,9 +59,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.Info = infoFields(text)
 	}
 	if e.BestEffort && !r.Proxied {
-		memory, _ := n.do(ctx, e.Keys.Guard(), "INFO", "memory") // best effort works without it
-		text, _ := memory.(string)
-		r.Info = infoFields(text)
+		r.Info = n.memoryInfo(ctx, e.Keys)
 	}
 	if !e.SettingsOnly {
 		n.probe(ctx, e.Keys, &r)
@@ -80,6 +78,17 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		return r, callError(ctx.Err())
 	}
 	return r, nil
+}
+
+// memoryInfo returns the memory section of INFO, which best effort can do without. It first asks for the server's id,
+// because that finds a missing permission without an entry in the ACL log.
+func (n *Node) memoryInfo(ctx context.Context, k protocol.Keyspace) map[string]string {
+	if n.infoDenied.Load() || n.serverID(n.do(ctx, k.Guard(), codec.ReadRunID(k.Guard())...)) == "" {
+		return nil
+	}
+	reply, _ := n.do(ctx, k.Guard(), "INFO", "memory") // an error leaves no fields
+	text, _ := reply.(string)
+	return infoFields(text)
 }
 
 // settings returns the server settings that the checks need, or nil if the server refuses CONFIG.

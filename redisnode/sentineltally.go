@@ -91,7 +91,12 @@ func summarize(namings []protocol.Naming) string {
 		text := nodetext.WithoutOwnAddress(n.Sentinel, n.Err.Error(), n.Err)
 		answers.Add(n.Sentinel, strings.TrimPrefix(text, ErrNotSent.Error()+": "))
 	}
-	said := lists.Map(answers, func(a nodetext.Group) string { return a.Names(len(namings)) + ": " + a.Text })
+	said := lists.Map(answers, func(a nodetext.Group) string {
+		if len(a.Nodes) == len(namings) && len(namings) > 1 {
+			return "each of them: " + a.Text
+		}
+		return a.Names(len(namings)) + ": " + a.Text
+	})
 	return strings.Join(said, "; ")
 }
 

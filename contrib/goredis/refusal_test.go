@@ -46,7 +46,7 @@ func TestClientsThatCannotLockAreRefused(t *testing.T) {
 	failover := own(t, redis.NewFailoverClient(sentinels))
 	newClient := func(o *redis.Options) *redis.Client { return redis.NewClient(o) }
 	for says, clients := range map[string][]redis.UniversalClient{
-		"node":                    {},
+		"no server":               {},
 		"client 1: it is nil":     {nil},
 		"client 2: it is nil":     {plain, (*redis.Client)(nil)},
 		"it is nil":               {(*redis.ClusterClient)(nil)},

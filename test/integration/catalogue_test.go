@@ -235,7 +235,7 @@ func TestServersThatCannotSaveSaySo(t *testing.T) {
 	err := l.Release(t.Context())
 	wantErrors(t, err, []error{redlock.ErrNoQuorum})
 	told := fmt.Sprint(err)
-	if !redlock.MayBeHeld(err) || !strings.Contains(told, "all 3 nodes failed, node: MISCONF") {
+	if !redlock.MayBeHeld(err) || !strings.Contains(told, "all 3 nodes failed, server: MISCONF") {
 		t.Errorf("it is not said where a key may remain, or why: %v", err)
 	}
 	_, err = lk.TryAcquire(t.Context(), "y", nil)

@@ -57,7 +57,7 @@ var defects = map[string]defect{
 	"nothing": {},
 	"killed":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Kill(2); return "" }, finds: []string{"failure, reachable: connection refused"}},
 	"frozen":  {spoil: func(_ *testing.T, rs *redisServers) string { rs.Freeze(2); return "" }, finds: []string{"failure, reachable: does not answer"}},
-	"slow":    {spoil: slowly, finds: []string{"warning, reachable: clients wait for its vote for 500ms at most"}},
+	"slow":    {spoil: slowly, finds: []string{"warning, reachable: clients wait for its answer for 500ms at most"}},
 	"no TLS there": {spoil: func(_ *testing.T, rs *redisServers) string { return "rediss://" + rs.Servers[2].Addr() },
 		finds: []string{"failure, reachable: does the server speak TLS?"}},
 	"TLS there": {spoil: func(t *testing.T, _ *redisServers) string { return "redis://" + secured(t).Addr() },
@@ -86,7 +86,7 @@ var defects = map[string]defect{
 		return does("REPLICAOF "+replicaOf(rs.Servers[0].Addr()))(nil, rs)
 	}, finds: []string{"failure, role: which is a node itself"}},
 	"same server":       {spoil: twinOfTheFirst, finds: []string{"failure, distinct: it is the same server as 127.0.0.1:"}},
-	"may evict":         {spoil: does("CONFIG SET maxmemory 100mb", "CONFIG SET maxmemory-policy allkeys-lru")},
+	"may evict":         {spoil: does("CONFIG SET maxmemory 100mb", "CONFIG SET maxmemory-policy allkeys-lru"), finds: []string{"hint, eviction: evicts keys when it is full"}},
 	"evicts, unlimited": {spoil: does("CONFIG SET maxmemory-policy allkeys-lru")},
 	"limited":           {spoil: does("CONFIG SET maxmemory 100mb")},
 	"out of memory":     {spoil: does("CONFIG SET maxmemory 1"), finds: []string{"failure, writes: OOM"}},
@@ -107,8 +107,8 @@ var defects = map[string]defect{
 	"stopped by its RDB": {third: server("--save", "3600 1"), spoil: failSnapshot, finds: []string{"failure, writes: MISCONF", "warning, persistence: the last snapshot failed"}},
 	"AOF":                {third: server("--appendonly", "yes", "--appendfsync", "always")},
 	"durable":            {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync always")},
-	"durable no more":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync everysec"), finds: []string{"warning, persistence: although the node is marked as durable: appendfsync is everysec, not always"}},
-	"durable at times":   {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("no-appendfsync-on-rewrite yes"), finds: []string{"warning, persistence: although the node is marked as durable: no-appendfsync-on-rewrite is yes"}},
+	"durable no more":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendfsync everysec"), finds: []string{"warning, persistence: although the server is marked as durable: appendfsync is everysec, not always"}},
+	"durable at times":   {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("no-appendfsync-on-rewrite yes"), finds: []string{"warning, persistence: although the server is marked as durable: no-appendfsync-on-rewrite is yes"}},
 	"durable, no log":    {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: markedDurable("appendonly no"), finds: []string{"failure, persistence: marked as durable, but the AOF is off"}},
 	"durable, restarted": {third: server("--appendonly", "yes", "--appendfsync", "always"), spoil: func(t *testing.T, rs *redisServers) string {
 		defer rs.Restart(2)

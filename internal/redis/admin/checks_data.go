@@ -124,7 +124,7 @@ const (
 		"if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
 	remedyDeclare = "if it has never held locks, run redlock init; if it has lost its data, acquire any lock, which waits until " +
 		"the quarantine ends; if a rare second holder only wastes work, use --best-effort (Options.BestEffort) instead"
-	remedyEvicted = "the server has evicted keys, so it may have lost locks: acquire any lock, which waits until the quarantine ends; " +
+	remedyEvicted = "keys were evicted, so locks may have been lost: acquire any lock, which waits until the quarantine ends; " +
 		membership.OrBestEffort
 )
 
@@ -142,7 +142,7 @@ func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.lossKnown() {
 		return remedyWait
 	}
-	if n.last.reply.Memory.HasEvicted() {
+	if f.BlankAfterEviction() {
 		return remedyEvicted
 	}
 	return remedyDeclare
@@ -190,6 +190,8 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 		return withSeverity(passed("the waiting time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
 		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it grant locks anyway"
+	case membership.Evicts(n.last.reply) != nil:
+		remedy = "stop the evictions first, because the quarantine cannot end while they continue"
 	case n.blank:
 		remedy = f.blankRemedy(n)
 	case n.last.reply.Eviction != protocol.NotEvicted && n.left > 0:

@@ -86,8 +86,7 @@ func (f *facts) votesError(votes []backend.Vote) error {
 		}
 	}
 	allBlank := !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew })
-	evicted := slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return n.last.reply.Memory.HasEvicted() })
-	if allBlank && !evicted && !f.lossKnown() && f.InUse() == nil {
+	if allBlank && !f.lossKnown() && f.InUse() == nil {
 		reasons = append(reasons, f.Undeclared())
 	}
 	return f.Failure("doctor", "", votes, reasons...)

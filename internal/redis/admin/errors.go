@@ -7,8 +7,7 @@ import (
 	"example.com/redlock/internal/shared/nodetext"
 )
 
-// noQuorumError is an ErrNoQuorum with the text of its cause. The text of ErrNoQuorum is about the whole store, and
-// so would be false for one node among several.
+// noQuorumError is an ErrNoQuorum with the text of its cause. The cause says more than the text of ErrNoQuorum.
 type noQuorumError struct{ error }
 
 func (e noQuorumError) Unwrap() []error { return []error{backend.ErrNoQuorum, e.error} }
@@ -18,5 +17,5 @@ func unavailable(format string, args ...any) error { return noQuorumError{fmt.Er
 
 // tooFew returns the error of a change in which too few of this many nodes took part.
 func tooFew(nodes int, format string, args ...any) error {
-	return unavailable("%s: %w", nodetext.For(nodes).Reason(backend.ErrNoQuorum.Error()), fmt.Errorf(format, args...))
+	return unavailable("%s: %w", nodetext.For(nodes).NoQuorum(), fmt.Errorf(format, args...))
 }

@@ -133,8 +133,8 @@ func (o *Operator) checkBestEffortUse(force bool) error {
 
 // warnOfBestEffort logs what our configuration demands of the clients with best effort that have used the nodes.
 func (o *Operator) warnOfBestEffort() {
-	o.Logger.Warn("redlock: these servers have granted locks before; from now on they refuse clients with best effort "+
-		"that have other settings, or a TTL above max-ttl", "max_ttl", o.MaxTTL)
+	o.Logger.Warn("redlock: these servers have granted locks before; from now on they refuse clients with best effort that have other settings, or a TTL above max-ttl",
+		"max_ttl", o.MaxTTL)
 }
 
 // initBestEffort is Init with best effort, which stores nothing about the nodes.

@@ -95,6 +95,7 @@ func (o *Operator) send(ctx context.Context, m *membership.Member, h protocol.He
 		s.Version = reply.Version
 		s.ByClock = reply.ByClock
 		s.Durable = reply.Durable
+		s.HasEvicted = reply.Memory.HasEvicted()
 		shown, _ := protocol.ParseGuard(reply.Guard)
 		justDeclared := h.Intent == protocol.IntentDeclareNew && reply.Changed
 		s.HasRecords = membership.ConfOf(shown.Conf) != nil && !justDeclared || reply.Loss.Known()

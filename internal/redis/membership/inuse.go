@@ -121,12 +121,20 @@ type shownUse struct {
 	otherConf *protocol.Conf
 	// hasGranted is set if the node is blank, but has counters.
 	hasGranted bool
+	// hasEvicted is set if the node is blank, and has evicted keys.
+	hasEvicted bool
 	// needs and legacyNeeds are empty if the node has a different configuration.
 	needs, legacyNeeds protocol.BestEffortUse
 }
 
 // showsOwnConf reports whether the last hello of some node has found our configuration.
 func (ro *Roster) showsOwnConf() bool { return ro.anyShows(func(s shownUse) bool { return s.ownConf }) }
+
+// BlankAfterEviction reports whether the last hello of some node has found it blank, but with evicted keys. Its
+// configuration may have been among them, so it is not known to be new.
+func (ro *Roster) BlankAfterEviction() bool {
+	return ro.anyShows(func(s shownUse) bool { return s.hasEvicted })
+}
 
 // anyShows reports whether the last hello of some node satisfies match.
 func (ro *Roster) anyShows(match func(shownUse) bool) bool {
@@ -149,7 +157,9 @@ func (m *Member) recordUse(r protocol.HelloReply) {
 	guard, known := protocol.ParseGuard(r.Guard)
 	switch conf := ConfOf(guard.Conf); {
 	case conf == nil, !known:
-		m.shown.Store(&shownUse{otherConf: m.lastShown().otherConf, hasGranted: r.Counter > 0, needs: r.Needs, legacyNeeds: r.LegacyNeeds})
+		m.shown.Store(&shownUse{
+			otherConf: m.lastShown().otherConf, hasGranted: r.Counter > 0, hasEvicted: r.Memory.HasEvicted(), needs: r.Needs, legacyNeeds: r.LegacyNeeds,
+		})
 	case r.Standing == protocol.StandingMismatch:
 		m.shown.Store(&shownUse{otherConf: conf})
 	default:

@@ -57,7 +57,7 @@ func (e *QuarantinedError) Error() string {
 	case e.Stuck:
 		return e.Why
 	case e.Left == 0:
-		return e.Why + "; " + e.words.ReadyWithNextLock()
+		return e.Why + "; " + e.words.WaitOver()
 	case e.upperBound:
 		return e.Why + "; " + e.words.Paused(e.Left) + " at most"
 	default:

@@ -33,18 +33,24 @@ func (ro *Roster) initCommand() string {
 }
 
 // undeclaredError is ErrUndeclared in words that fit the client's nodes and settings.
-type undeclaredError struct{ roster *Roster }
+// It does not advise init after an eviction.
+type undeclaredError struct {
+	roster  *Roster
+	evicted bool
+}
 
 // Undeclared returns the ErrUndeclared of this client.
-func (ro *Roster) Undeclared() error { return undeclaredError{ro} }
+func (ro *Roster) Undeclared() error { return undeclaredError{ro, ro.BlankAfterEviction()} }
 
 func (e undeclaredError) Error() string {
-	subject := "these servers have"
-	if e.roster.Single() {
-		subject = "this server has"
+	if e.evicted {
+		return "keys were evicted, so locks may have been lost"
 	}
-	return "if " + subject + " never held locks, run: " + e.roster.initCommand()
+	return "if " + e.roster.Words().ServersHave() + " never held locks, run: " + e.roster.initCommand()
 }
+
+// AfterEviction tells the command not to advise init either.
+func (e undeclaredError) AfterEviction() bool { return e.evicted }
 
 func (undeclaredError) Unwrap() error { return backend.ErrUndeclared }
 
@@ -52,14 +58,20 @@ func (undeclaredError) Unwrap() error { return backend.ErrUndeclared }
 // this error by this method, and adds a remedy that has the user's flags.
 func (e undeclaredError) ExplainUndeclared(left time.Duration) string {
 	subject, _ := e.subject()
-	return fmt.Sprintf("%s no redlock data (new, or restarted empty), so locks are paused for %s.", subject, nodetext.Seconds(left))
+	cause := "new, or restarted empty"
+	if e.evicted {
+		cause = "keys were evicted"
+	}
+	return fmt.Sprintf("%s no redlock data (%s), so locks are paused for %s.", subject, cause, nodetext.Seconds(left))
 }
 
 // logMessage returns the first message that users of the library see if they have not run init.
 func (e undeclaredError) logMessage(left time.Duration) string {
-	_, pronoun := e.subject()
-	return fmt.Sprintf("redlock: %s If %s never held locks, run `%s`. For development or a cache, set Options.BestEffort.",
-		e.ExplainUndeclared(left), pronoun, e.roster.initCommand())
+	message := "redlock: " + e.ExplainUndeclared(left)
+	if _, pronoun := e.subject(); !e.evicted {
+		message += fmt.Sprintf(" If %s never held locks, run `%s`.", pronoun, e.roster.initCommand())
+	}
+	return message + " If a rare second holder only wastes work, set Options.BestEffort."
 }
 
 func (e undeclaredError) subject() (noun, pronoun string) {

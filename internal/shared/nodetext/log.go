@@ -19,7 +19,7 @@ var oneServerLog = map[string]string{
 	"node may vote again": "the server can be used again",
 	"node votes again":    "the server is ready again",
 
-	"node does not vote, because it has no configuration":                           "locks are paused, because the server is not initialised",
+	"node does not vote, because it has no configuration":                           "the server is in use with best effort, but this client is not, so its locks are paused",
 	"node does not vote, because it may have forgotten leases":                      "locks are paused, because the server may have forgotten leases",
 	"node does not vote, because its configuration is being changed":                "locks are paused, because the configuration is being changed",
 	"node does not vote, because leases may have ended early on it":                 "locks are paused, because leases may have ended early",
@@ -33,6 +33,9 @@ var oneServerLog = map[string]string{
 
 	"the clock of a node jumped: the node does not vote until the clock is steady":       "the server's clock jumped, so locks are paused until it is steady",
 	"the clock of a node jumped while no client was watching: the node is in quarantine": "the server's clock jumped while no client was watching, so locks are paused",
+
+	"these servers have granted locks before; from now on they refuse clients with best effort that have other settings, or a TTL above max-ttl": "this server " +
+		"has granted locks before; best effort still works, but from now on only with the same settings and a TTL up to max-ttl",
 
 	"a node came back with older data":        "the server came back with older data",
 	"a node lost a lease before it expired":   "the server lost a lease before it expired",
@@ -66,12 +69,18 @@ func (w Words) Log(message string) string {
 	return strings.TrimSuffix(message, text) + w.choose(text, cmp.Or(oneServerLog[text], text))
 }
 
+// IsRestart reports whether a log message says that the only server has restarted. The rest of it varies.
+func IsRestart(message string) bool { return strings.Contains(message, "This Redis server restarted") }
+
 // oneServerHandler rewords records for a single server. The library adds no attributes or groups to its logger.
 type oneServerHandler struct{ slog.Handler }
 
 func (h oneServerHandler) Handle(ctx context.Context, r slog.Record) error {
 	reworded := slog.NewRecord(r.Time, r.Level, For(1).Log(r.Message), r.PC)
 	for a := range r.Attrs {
+		if a.Key == "reason" && IsRestart(r.Message) {
+			continue // the message is the reason
+		}
 		a.Key = cmp.Or(oneServerKeys[a.Key], a.Key)
 		reworded.AddAttrs(a)
 	}

@@ -27,6 +27,9 @@ func (w Words) choose(several, one string) string {
 // Node is the noun for a node.
 func (w Words) Node() string { return w.choose("node", "server") }
 
+// ServersHave is the subject of a sentence about all servers, with the verb "have".
+func (w Words) ServersHave() string { return w.choose("these servers have", "this server has") }
+
 // Nodes is the heading of a list of all nodes.
 func (w Words) Nodes() string { return w.choose("Nodes", "Server") }
 
@@ -36,9 +39,9 @@ func (w Words) Ready() string { return w.choose("votes", "ready") }
 // NotReady is the opposite of Ready.
 func (w Words) NotReady() string { return w.choose("does not vote", "not usable") }
 
-// ReadyWithNextLock says that a node's quarantine is over, and that the next request for a lock lifts it.
-func (w Words) ReadyWithNextLock() string {
-	return w.choose("votes with the next lock", "ready for the next lock")
+// WaitOver says that the time of a node's quarantine has passed, but no client has ended it yet.
+func (w Words) WaitOver() string {
+	return w.choose("votes with the next lock", "the waiting time is over")
 }
 
 // Paused says that a node's quarantine lasts for left.
@@ -57,14 +60,22 @@ func (w Words) Forgotten() string {
 }
 
 // Unavailable is the text of ErrNoQuorum, which has to fit every store.
-const Unavailable = "store unavailable"
+const Unavailable = "unavailable"
 
-// Reason returns the text of an error in which a leading Unavailable is replaced with what it means on Redis.
-func (w Words) Reason(text string) string {
-	if rest, ok := strings.CutPrefix(text, Unavailable); ok {
-		return w.choose("no quorum", "Redis is unavailable") + rest
+// NoQuorum says what ErrNoQuorum means on Redis.
+func (w Words) NoQuorum() string { return w.choose("no quorum", "Redis is "+Unavailable) }
+
+// NoQuorumReason rewords text, which belongs to an ErrNoQuorum, for an operation that needed this many votes. Only a
+// single server needs just one, and 0 means that the store is not known.
+func NoQuorumReason(need int, text string) string {
+	rest, ok := strings.CutPrefix(text, Unavailable)
+	switch {
+	case !ok:
+		return text
+	case need == 0:
+		return "store " + text
 	}
-	return text
+	return For(need).NoQuorum() + rest
 }
 
 // Check returns the label of one of doctor's checks. Programs know the checks by their names.
