@@ -54,6 +54,8 @@ type app struct {
 	opened config.Config
 	// words is the vocabulary for those nodes.
 	words nodetext.Words
+	// lastAdvice is written when the subcommand has ended, so that it follows the library's log.
+	lastAdvice []string
 	// keyboard is nil unless the subcommand runs a job and has a terminal.
 	keyboard *supervise.Keyboard
 }
@@ -66,6 +68,7 @@ func (a *app) main(args []string) int {
 	root.SetOut(a.out)
 	root.SetErr(a.console)
 	cmd, err := root.ExecuteC()
+	a.console.Advise(a.lastAdvice...)
 	if err == nil {
 		return 0
 	}

@@ -170,7 +170,7 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 			{"run -w 1 import true", 69, "--best-effort"},
 			{"status", 69, "--best-effort"}, // now in quarantine
 			{"doctor", 69, "--best-effort"},
-			{"init --force", 0, "from now on they refuse"},
+			{"init --force", 0, "from now on only with the same settings"},
 		} {
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, strings.Fields(c.args)...)
 			said := r.stdout + r.stderr

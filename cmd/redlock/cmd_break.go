@@ -60,7 +60,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if err != nil {
 		return err
 	}
-	defer a.explainDoubt(st)
+	a.explainDoubt(st)
 	if st.Held || hasLeftoverKeys(st) {
 		if err := lk.Break(ctx, name, &redlock.BreakOptions{Now: now}); err != nil {
 			return err

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 	"time"
 
@@ -12,7 +11,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
-	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/postgres"
@@ -205,9 +203,8 @@ func (a *app) declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.In
 	switch {
 	case err == nil:
 		return nodes, nil
-	case errors.Is(err, redlock.ErrBadOption), ui.IsBestEffortUse(err): // the server's state is not the cause
-	case a.words.OneServer() && len(nodes) == 1: // its line has the details
-		return nodes, ui.WithShortText("init failed, because the server is "+inspect.ServerState(nodes[0]), err)
+	case a.words.OneServer() && len(nodes) == 1 && nodes[0].Err != nil: // its line has the cause
+		return nodes, ui.WithShortText("init failed", err)
 	}
 	return nodes, ui.WithShortText("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
 }

@@ -88,6 +88,9 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	for _, n := range nodes {
 		if n.Err != nil {
 			a.console.NodeLogger().Warn("node does not vote", "node", n.Node, "reason", ui.FaultText(n.Err))
+			if a.words.OneServer() && a.wantsAdvice() {
+				a.lastAdvice = a.advisor().ForOneServer("list", n.Err)
+			}
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -92,18 +93,18 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 	if err != nil {
 		return err
 	}
-	defer a.explainDoubt(st)
+	a.explainDoubt(st)
 	return a.showAndCheckFree(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
 }
 
-// explainDoubt follows the state of a lock. It says what to do if the only server cannot tell that state, and warns
+// explainDoubt says what to do if the only server cannot tell the state of a lock. It also warns
 // if best-effort clients use the nodes, but --best-effort was not given.
 func (a *app) explainDoubt(st inspect.Lock) {
 	switch inUse := st.BestEffortUse(); {
 	case !a.wantsAdvice():
 	case a.words.OneServer() && st.Unknown():
-		a.console.OmitPause()
-		a.console.Advise(a.advisor().ForOneServer("status", st.CheckNodes())...)
+		a.console.ShowLogWithoutPause() // it has any other cause
+		a.lastAdvice = a.advisor().ForOneServer("status", st.CheckNodes())
 	case inUse != nil:
 		a.log.Warn(inUse.Error())
 	}
@@ -113,6 +114,9 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 	sem, err := a.inspector(lk).Slots(ctx, name, n)
 	if err != nil {
 		return err
+	}
+	if i := slices.IndexFunc(sem.Slots, inspect.Lock.Unknown); i >= 0 && a.words.OneServer() {
+		a.explainDoubt(sem.Slots[i])
 	}
 	return a.showAndCheckFree(free, sem.CheckFree(), func() error {
 		line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
@@ -129,7 +133,10 @@ func (a *app) showAndCheckFree(free bool, notFree error, show func() error) erro
 	case a.console.Quiet:
 		return notFree
 	}
-	return cmp.Or(show(), a.statedOnce(notFree))
+	if notFree != nil && a.words.OneServer() && !a.console.JSON {
+		notFree = exit.Error{Code: exit.Code(notFree)} // show and explainDoubt say it all
+	}
+	return cmp.Or(show(), notFree)
 }
 
 // printLockOrSlots prints st. If the lock is unused and a semaphore has the same name, it prints the slots in use

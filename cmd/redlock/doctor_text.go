@@ -27,7 +27,7 @@ func (a *app) printSettings(c config.Config) error {
 		fmt.Fprintf(&text, "%-11s%s\n", label+":", ui.Escape(cmp.Or(value, "none")))
 	}
 	for _, url := range c.Nodes {
-		show("address", store.WithoutPasswords(url))
+		show("address", store.Address(url))
 	}
 	switch {
 	case c.BestEffort:
@@ -77,14 +77,16 @@ func (a *app) printServerFindings(findings []redlock.Finding, verdict error) err
 	server := redlock.NodeState{Node: findings[0].Node}
 	var failures, others string
 	for _, f := range slices.DeleteFunc(slices.Clone(findings), isVerdict) {
-		if f.Severity != redlock.SeverityFailure {
+		switch {
+		case f.Check == "best effort" && verdict != nil: // its remedy, "nothing", would be the last word
+		case f.Severity != redlock.SeverityFailure:
 			others += a.findingText(f)
-			continue
-		}
-		if server.Err == nil {
+		case server.Err == nil:
 			server.Standing, server.Err = standingOf(f, verdict), f.Err
+			fallthrough
+		default:
+			failures += a.failureText(f, verdict)
 		}
-		failures += a.failureText(f, verdict)
 	}
 	_, err := fmt.Fprintf(a.out, "%s: %s\n%s%s", ui.Escape(server.Node), inspect.ServerState(server), failures, others)
 	return err
@@ -106,7 +108,7 @@ func standingOf(f redlock.Finding, verdict error) string {
 
 // lacksInit reports whether the failure f is that the server was never initialised.
 func lacksInit(f redlock.Finding, verdict error) bool {
-	return errors.Is(verdict, redlock.ErrUndeclared) && errors.Is(f.Err, redlock.ErrQuarantined)
+	return inspect.MayInit(verdict) && errors.Is(f.Err, redlock.ErrQuarantined)
 }
 
 // failureText is findingText for a failure of the only server. For a new server it offers both modes, with the
@@ -120,7 +122,7 @@ func (a *app) failureText(f redlock.Finding, verdict error) string {
 	}
 	f.Remedy = advice.WhichMode
 	text := a.findingText(f)
-	for _, line := range a.advisor().Modes() {
+	for _, line := range a.advisor().Modes(verdict) {
 		text += "    " + ui.Escape(line) + "\n"
 	}
 	return text

@@ -47,12 +47,14 @@ func (a *app) withLockerFor(ctx context.Context, c config.Config, source *relogi
 	if err != nil {
 		return err
 	}
-	defer a.close(lk)
-	if err := fn(ctx, lk, c); err != nil {
-		return signals.Cause(ctx, err)
+	if err = fn(ctx, lk, c); err != nil {
+		err = signals.Cause(ctx, err)
 	}
-	a.console.ShowLibraryLog()
-	return nil
+	a.close(lk) // this delivers the library's last records
+	if err == nil {
+		a.console.ShowLibraryLog()
+	}
+	return err
 }
 
 // reapZombies reaps orphans, as process 1 must do in a container, where a standby or a monitor may run for months.
@@ -240,7 +242,7 @@ func (a *app) demoLocker(ctx context.Context, c config.Config) (*redlock.Locker,
 	if err != nil {
 		return nil, nil, errors.Join(err, nodes.Stop())
 	}
-	a.log.Warn(fmt.Sprintf("demo: using %d nodes inside this process, so the lock does not exclude other processes", demoNodes))
+	a.log.Warn("demo: the lock exists only inside this process, so it does not exclude other processes")
 	return lk, func() {
 		a.close(lk)
 		_ = nodes.Stop() // they end with this process anyway

@@ -103,7 +103,7 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 				}
 			}
 			m := startMonitor(t, env)
-			page := m.await("", state.page, "<h2>Server</h2>", "examined 0s ago")
+			page := m.await("", state.page, "<h2>Server</h2>", examined)
 			if strings.Contains(page, ">failure:") && strings.Contains(page, `data-key="fault"`) {
 				t.Errorf("the server's card states the problem twice:\n%s", page)
 			}
@@ -170,10 +170,10 @@ func TestTheJSONOfOneServerKeepsItsNames(t *testing.T) {
 	must(t, s.Stop())
 	node := `"node":"` + s.Addr() + `/0"`
 	for line, texts := range map[string][]string{
-		"run -w 0.2 job true": {`"event":"node does not answer",` + node, `"event":"error"`},
-		"init":                {`"event":"waiting for a node that does not answer",` + node, node + `,"standing":"unreachable"`},
-		"doctor":              {node + `,"check":"reachable"`, `"node":"","check":"votes","severity":"failure"`, `"code":69`},
-		"status":              {node + `,"standing":"unreachable"`, `"code":69`},
+		"run -n job true": {`"event":"node does not answer",` + node, `"event":"error"`},
+		"init":            {`"event":"waiting for a node that does not answer",` + node, node + `,"standing":"unreachable"`},
+		"doctor":          {node + `,"check":"reachable"`, `"node":"","check":"votes","severity":"failure"`, `"code":69`},
+		"status":          {node + `,"standing":"unreachable"`, `"code":69`},
 	} {
 		r := runEnv(t, env, strings.Fields("--json "+line)...)
 		for _, text := range texts {
@@ -190,7 +190,7 @@ func TestDoctorBeginsWithItsSettings(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "team.yaml")
 	must(t, os.WriteFile(file, []byte("nodes: redis://:secret@"+s.Addr()+"\nnamespace: billing\nbest-effort: true\n"), 0o600))
 	r := runEnv(t, []string{"REDLOCK_NODES="}, "doctor", "--config", file)
-	want := "address:   redis://:PASSWORD@" + s.Addr() + "\nmode:      best effort\nnamespace: billing\nconfig:    " + file + "\n\n"
+	want := "address:   redis://" + s.Addr() + "\nmode:      best effort\nnamespace: billing\nconfig:    " + file + "\n\n"
 	if r.code != 0 || !strings.HasPrefix(r.stdout, want) {
 		t.Errorf("%+v, want it to begin with\n%s", r, want)
 	}
@@ -213,10 +213,51 @@ func TestDoctorWarnsOfEviction(t *testing.T) {
 		redisDo(t, s.URL(), "PING")
 	}
 	for _, when := range []string{"before the pause", "during the pause"} {
-		r := runEnv(t, env, "doctor")
-		if said := r.stdout + r.stderr; r.code != 69 || !strings.Contains(said, "has evicted keys") || strings.Contains(said, "init") {
-			t.Errorf("%s: %+v", when, r)
+		for _, line := range []string{"doctor", "status", "status -v", "status --free job", "run -w 1 job true", "run -v -w 1 job true"} {
+			r := runEnv(t, env, strings.Fields(line)...)
+			if said := r.stdout + r.stderr; r.code != 69 || !strings.Contains(said, "evicted") || strings.Contains(said, "init") {
+				t.Errorf("%s, %s: %+v", when, line, r)
+			}
 		}
-		runEnv(t, env, "run", "-w", "0.2", "job", "true")
+	}
+}
+
+// Only the pause itself may be left out of the library's log.
+func TestAPauseHidesNoOtherWarning(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1, "--appendonly", "yes", "--appendfsync", "always")[0]
+	env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_MAX_TTL=10m"}
+	runEnv(t, env, "init", "--force", "--durable").mustSucceed(t)
+	must(t, s.Restart(t.Context()))
+	redisDo(t, s.URL(), "CONFIG", "SET", "appendfsync", "everysec")
+	p := startEnv(t, env, "run", "job", "true")
+	p.AwaitStderr("the server is marked as durable, but is not")
+	p.AwaitStderr("waiting: ")
+	if said := p.Stderr.String(); strings.Count(said, "locks are paused") != 1 {
+		t.Errorf("said %q, want the pause once", said)
+	}
+}
+
+func TestAnUnfitServerIsExplainedOnce(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)[0]
+	redisDo(t, s.URL(), "ACL", "SETUSER", "default", "-info")
+	for _, line := range []string{"status", "status job", "status --free job", "status --slots 2 --free job", "break job", "list", "init", "run -n job true"} {
+		r := runEnv(t, []string{"REDLOCK_NODES=" + s.URL()}, strings.Fields(line)...)
+		if strings.Count(r.stdout+r.stderr, "not permitted") != 1 || !strings.HasSuffix(r.stderr, "run: redlock doctor\n") {
+			t.Errorf("%s: %+v", line, r)
+		}
+	}
+}
+
+func TestAWaitThatFailsNamesTheOutageOnce(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)[0]
+	must(t, s.Stop())
+	for _, flag := range []string{"--quiet=false", "--quiet"} {
+		r := runEnv(t, []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_CONNECT_WAIT=2"}, "run", flag, "-n", "job", "true")
+		if r.code != 69 || strings.Count(r.stderr, "connection refused") != 1 {
+			t.Errorf("%s: %+v", flag, r)
+		}
 	}
 }

@@ -297,7 +297,7 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 	script.AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 
 	bothWaysOut := regexp.MustCompile(`^redlock: This Redis server has no redlock data \(new, or restarted empty\), so locks are paused for \d+ s. ` +
-		`For development or a cache, use --best-effort.\n` +
+		`If a rare second holder only wastes work, use --best-effort.\n` +
 		`If this server has never held locks, run: redlock init\n$`)
 	if said := person.Stderr.String(); !bothWaysOut.MatchString(said) {
 		t.Errorf("said %q", said)

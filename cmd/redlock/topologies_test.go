@@ -42,7 +42,7 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 		t.Errorf("break says %q", out)
 	}
 	awaitByCommand(t, "the time has passed", func() bool {
-		return strings.Contains(runEnv(t, c.Env, "status").stdout, "ready for the next lock")
+		return strings.Contains(runEnv(t, c.Env, "status").stdout, "the waiting time is over")
 	})
 	if r := runEnv(t, c.Env, "run", "-n", "job", "true"); r.code != 0 || strings.Contains(r.stderr, "vote in") || strings.Contains(r.stderr, "votes in") {
 		t.Errorf("%+v", r)

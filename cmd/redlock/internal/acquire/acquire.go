@@ -23,8 +23,8 @@ type Acquirer struct {
 	// Outer are the leases that this process was started under. It must not wait for those.
 	Outer   []environ.OuterLease
 	Console *ui.Console
-	// InitAdvice returns the advice for nodes that were never initialised.
-	InitAdvice func() string
+	// InitAdvice returns the advice for an ErrUndeclared.
+	InitAdvice func(error) string
 }
 
 // Lock acquires the lock name.

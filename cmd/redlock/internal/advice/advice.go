@@ -20,6 +20,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/internal/shared/nodetext"
@@ -59,7 +60,7 @@ func (a Advisor) forRedis(subcommand string, err error) string {
 	remedy := nodeRemedy(err)
 	switch {
 	case errors.Is(err, redlock.ErrUndeclared):
-		return a.ForNewNodes()
+		return a.ForNewNodes(err)
 	case usedWithBestEffort:
 		return "" // the error has the remedy
 	case upgradeDue && errors.Is(err, redlock.ErrMismatch):
@@ -171,19 +172,19 @@ func nodeError[T any](err error) (found T, ok bool) {
 	return found, false
 }
 
-// ForNewNodes returns the advice for nodes that were never initialised. It ends with the command to run.
-func (a Advisor) ForNewNodes() string {
-	condition := "these servers have never held locks"
-	if a.Words().OneServer() {
-		condition = "this server has never held locks"
+// ForNewNodes returns the advice for nodes that look as if they were never initialised. err is an ErrUndeclared.
+func (a Advisor) ForNewNodes(err error) string {
+	if !inspect.MayInit(err) {
+		return "Keys were evicted, so wait for the pause, which protects any lost locks. For details, " + a.runAdvice("redlock doctor")
 	}
+	condition := a.Words().ServersHave() + " never held locks"
 	if a.Config.Namespace != "" { // a mistyped namespace looks new, and shares no locks with other clients
 		condition = fmt.Sprintf("the namespace %q is spelled correctly and has never held locks", a.Config.Namespace)
 	}
 	return "If " + condition + ", " + a.runAdvice("redlock init")
 }
 
-// Words returns the vocabulary for the nodes. Other stores than Redis have that for several nodes.
+// Words returns the vocabulary for the nodes. Only Redis has one for a single server.
 func (a Advisor) Words() nodetext.Words {
 	if a.Config.Store() != store.Redis {
 		return nodetext.Words{}

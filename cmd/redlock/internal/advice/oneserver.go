@@ -8,6 +8,8 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/cmd/redlock/internal/inspect"
 )
 
 // ForOneServer is ForError for a single Redis server. It also says what to do in each state of that server.
@@ -18,16 +20,19 @@ func (a Advisor) ForOneServer(subcommand string, err error) []string {
 	switch {
 	case subcommand == "doctor":
 		return nil // it has printed the remedies
-	case subcommand == "status" && errors.Is(err, redlock.ErrUndeclared):
-		return append([]string{"To do: " + WhichMode}, a.Modes()...)
-	case general != "", errors.Is(err, redlock.ErrLost):
+	case subcommand == "status" && inspect.MayInit(err):
+		return append([]string{"To do: " + WhichMode}, a.Modes(err)...)
+	case general != "", errors.Is(err, redlock.ErrLost), exit.IsHeld(err):
 		return []string{general}
 	case usedWithBestEffort && errors.Is(err, redlock.ErrQuarantined):
 		return []string{"To do: to join the clients with best effort, " + setBestEffort + "; to switch modes instead, see docs/operations.md#switching-modes"}
 	case paused && pause.NeedsWaiting():
-		return []string{"Locks resume by themselves after the pause. For other remedies, " + a.runAdvice("redlock doctor")}
+		return []string{"Locks resume by themselves after the pause, which begins with the first request for a lock. For other remedies, " +
+			a.runAdvice("redlock doctor")}
 	case isUnreachable(err):
 		return []string{"To do: check that Redis is running and that its address is correct. For details, " + a.runAdvice("redlock doctor")}
+	case errors.Is(err, redlock.ErrUnfit), errors.Is(err, redlock.ErrQuarantined), errors.Is(err, redlock.ErrNoQuorum):
+		return []string{"For details, " + a.runAdvice("redlock doctor")}
 	}
 	return nil
 }
@@ -37,11 +42,11 @@ var setBestEffort = "set " + config.Variable("best-effort") + "=true or add --be
 // WhichMode introduces the lines of Modes.
 const WhichMode = "choose a mode. If a rare second holder only wastes work, use best effort, and otherwise the checked mode."
 
-// Modes returns the two ways to start using a new server.
-func (a Advisor) Modes() []string {
+// Modes returns the two ways to start using a new server. err is its ErrUndeclared.
+func (a Advisor) Modes(err error) []string {
 	return []string{
 		"  Best effort needs no init: " + setBestEffort + ".",
-		"  The checked mode pauses locks after a restart. " + a.ForNewNodes(),
+		"  The checked mode pauses locks after a restart. " + a.ForNewNodes(err),
 	}
 }
 

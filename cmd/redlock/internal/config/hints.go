@@ -64,7 +64,7 @@ func unknownKey(key string) error {
 	switch name := letters.Replace(key); {
 	case urlPartKey.MatchString(name):
 		// With a scheme, the example's password would be masked like a real one.
-		return fmt.Errorf("unknown key %q: put it in the URL under nodes, as in user:password@host:port/db", key)
+		return fmt.Errorf("unknown key %q: put it in the URL under nodes, as in :password@host:6379 or user:password@host:6379/0", key)
 	case addressKey.MatchString(name):
 		return fmt.Errorf("unknown key %q: give the address under nodes", key)
 	}

@@ -51,15 +51,40 @@ func checkQuorum(nodes []redlock.NodeState, need int) error {
 	case slices.ContainsFunc(nodes, UsedWithBestEffort):
 		text = "for now, only clients with best effort can acquire locks"
 	case allEmpty:
-		reasons = append(reasons, redlock.ErrUndeclared)
+		reasons = append(reasons, undeclaredError{nodes})
 	}
 	err := unavailable(len(nodes), text)
 	return ui.WithShortText(err.Error(), errors.Join(append([]error{err}, reasons...)...))
 }
 
+// undeclaredError is the ErrUndeclared of empty nodes.
+type undeclaredError struct{ nodes []redlock.NodeState }
+
+func (e undeclaredError) Error() string {
+	if e.AfterEviction() {
+		return "keys were evicted"
+	}
+	return "if " + nodetext.For(len(e.nodes)).ServersHave() + " never held locks, run: redlock init"
+}
+
+func (undeclaredError) Unwrap() error { return redlock.ErrUndeclared }
+
+// AfterEviction is a method of the library's ErrUndeclared too.
+func (e undeclaredError) AfterEviction() bool {
+	return slices.ContainsFunc(e.nodes, func(n redlock.NodeState) bool { return n.HasEvicted })
+}
+
+// MayInit reports whether err says that the nodes look new. Nodes that have evicted keys may have lost their
+// configuration and their locks that way.
+func MayInit(err error) bool {
+	var undeclared interface{ AfterEviction() bool }
+	evicted := errors.As(err, &undeclared) && undeclared.AfterEviction()
+	return errors.Is(err, redlock.ErrUndeclared) && !evicted
+}
+
 // unavailable returns an ErrNoQuorum about this many Redis nodes.
 func unavailable(nodes int, text string) error {
-	return ui.Reword(nodetext.For(nodes).Reason(redlock.ErrNoQuorum.Error())+": "+text, redlock.ErrNoQuorum)
+	return ui.Reword(nodetext.For(nodes).NoQuorum()+": "+text, redlock.ErrNoQuorum)
 }
 
 // Needed returns how many of n nodes a lock needs.

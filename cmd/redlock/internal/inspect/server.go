@@ -14,7 +14,7 @@ func ServerState(n redlock.NodeState) string {
 		return "ready"
 	case UsedWithBestEffort(n):
 		return "--best-effort is missing"
-	case n.Standing == redlock.StandingNew && !n.HasRecords:
+	case n.Standing == redlock.StandingNew && !n.HasRecords && !n.HasEvicted:
 		return "not initialised"
 	case n.Left > 0:
 		return "paused for " + nodetext.Seconds(n.Left)

@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"example.com/redlock"
@@ -92,5 +91,5 @@ func (s Semaphore) CheckFree() error {
 	case slices.ContainsFunc(s.Slots, Lock.IsFree):
 		return nil
 	}
-	return fmt.Errorf("%w: it is not known whether %s has a free slot", redlock.ErrNoQuorum, ui.Printable(s.Name))
+	return unavailable(len(s.Slots[0].Votes), "it is not known whether "+ui.Printable(s.Name)+" has a free slot")
 }

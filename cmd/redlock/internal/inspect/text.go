@@ -73,9 +73,11 @@ func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
 	case Votes(n):
 		return ""
 	case n.Err != nil:
-		return ui.FaultText(n.Err)
+		return strings.TrimPrefix(ui.FaultText(n.Err), redlock.ErrUnfit.Error()+": ") // its standing says that
 	case slices.ContainsFunc(nodes, func(other redlock.NodeState) bool { return other.HasRecords }):
 		return "lost its data; its quarantine begins when a client next requests a lock"
+	case n.HasEvicted:
+		return "it has evicted keys, and has no redlock data"
 	}
 	return "not initialised (it has no redlock data)"
 }

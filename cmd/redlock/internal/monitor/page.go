@@ -157,7 +157,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		card.Level = levelBad
 		card.Summary = fails
 	case n.Standing == standingReady:
-		card.Summary = m.words.ReadyWithNextLock() + ": its quarantine is over"
+		card.Summary = works + " with the next lock: its quarantine is over"
 	case slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityWarning }):
 		card.Level = levelWarning
 	}

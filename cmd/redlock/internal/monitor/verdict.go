@@ -102,9 +102,9 @@ func stopsAllLocks(n redlock.NodeState) bool {
 func (m *Monitor) votesText(s state, voting int) string {
 	all := len(s.health.nodes)
 	switch {
-	case all == 1 && voting == 0 && inspect.Votes(s.health.nodes[0]): // only the doctor has found the fault
+	case m.words.OneServer() && voting == 0 && inspect.Votes(s.health.nodes[0]): // only the doctor has found the fault
 		return "The server is " + m.words.NotReady() + "."
-	case all == 1:
+	case m.words.OneServer():
 		return "The server is " + inspect.ServerState(s.health.nodes[0]) + "."
 	}
 	return fmt.Sprintf("Nodes that vote: %d of %d. A lock needs %d.", voting, all, m.inspector.Needed(all))
@@ -125,7 +125,7 @@ func (m *Monitor) redisMargin(s state, working []redlock.NodeState) verdict {
 		v.Details = append(v.Details, "A master behind Sentinel is one "+m.words.Node()+". Its replicas and sentinels are not counted here.")
 	}
 	if m.advisor.Config.BestEffort {
-		v.Details = append(v.Details, "This is best effort: a server grants locks even if it has forgotten others.")
+		v.Details = append(v.Details, "This is best effort: a server that has lost its data still grants locks.")
 	}
 	v.Headline = outageText(len(working), all, "nodes") + spareText(v.spare, len(working), all, noun)
 	return v

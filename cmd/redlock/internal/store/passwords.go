@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 )
@@ -43,6 +44,25 @@ func WithoutPasswords(list string) string {
 		urls[i] = withoutUserPassword(url)
 	}
 	return strings.Join(urls, ",")
+}
+
+// atInParameter matches a URL whose last @ may belong to a parameter, or may end a password that looks like one.
+var atInParameter = regexp.MustCompile(`(?s)[?&].*=.*@`)
+
+// Address returns a URL without its credentials and parameters. Unlike WithoutPasswords, it leaves out all
+// that could be a secret under any reading, so the result is only for people to recognise.
+func Address(url string) string {
+	if areKeywords(url) {
+		return withoutKeywordPasswords(url)
+	}
+	_, rest, _ := strings.Cut(url, "://")
+	rest = cmp.Or(rest, url)
+	scheme := strings.TrimSuffix(url, rest)
+	if atInParameter.MatchString(rest) || strings.ContainsAny(scheme, "@?") || strings.Count(scheme, ":") > 1 {
+		return "(not shown, because it may contain a password)"
+	}
+	rest, _, _ = strings.Cut(rest[strings.LastIndex(rest, "@")+1:], "?")
+	return scheme + rest
 }
 
 // withoutUserPassword replaces the password in the user:password@ of url.

@@ -44,6 +44,8 @@ type Console struct {
 	writer *statusWriter
 	// lastAdvice is the advice that was written last.
 	lastAdvice string
+	// lastOutage is the only server's trouble that a wait has logged last, without its numbers.
+	lastOutage string
 
 	// words is the vocabulary of the lines for people.
 	words nodetext.Words
@@ -86,10 +88,17 @@ func (c *Console) LibraryLogger() *slog.Logger {
 func (c *Console) NodeLogger() *slog.Logger { return c.words.Logger(c.log) }
 
 // ShowLibraryLog writes the buffered records, and stops buffering.
-func (c *Console) ShowLibraryLog() { c.libraryLog.release() }
+func (c *Console) ShowLibraryLog() {
+	c.libraryLog.release()
+	c.libraryLog.setPauseShown(false)
+}
 
-// OmitPause keeps the library's log from repeating that the only server is paused.
-func (c *Console) OmitPause() { c.libraryLog.omitPause() }
+// ShowLogWithoutPause is ShowLibraryLog for a caller that says itself if the only server is paused. The library's
+// records about that are left out until ShowLibraryLog.
+func (c *Console) ShowLogWithoutPause() {
+	c.libraryLog.setPauseShown(!c.Verbose)
+	c.libraryLog.release()
+}
 
 // Write queues whole lines. It neither blocks nor fails.
 func (c *Console) Write(lines []byte) (int, error) { return c.writer.Write(lines) }
@@ -148,7 +157,11 @@ func (c *Console) Fail(err error) {
 		log.Log(context.Background(), level, "error", attrs...)
 		return
 	}
-	if text := c.errorText(err); text != "" {
+	switch text := c.errorText(err); {
+	case text == "":
+	case withoutNumbers(text) == c.lastOutage:
+		log.Log(context.Background(), level, "gave up waiting")
+	default:
 		log.Log(context.Background(), level, text)
 	}
 }

@@ -68,7 +68,7 @@ func TestLibraryLogIsBufferedByDefault(t *testing.T) {
 
 func TestEachObstacleIsLoggedOnce(t *testing.T) {
 	got := written("", func(c *Console) {
-		onWait := c.OnWait("n", func() string { return "declare them" })
+		onWait := c.OnWait("n", func(error) string { return "declare them" })
 		for _, w := range []redlock.Wait{
 			{Err: redlock.ErrUndeclared}, {Err: redlock.ErrUndeclared},
 			{Err: redlock.ErrHeld, Owner: "a"}, {Err: redlock.ErrHeld, Owner: "a"}, {Err: redlock.ErrHeld, Owner: "b"},

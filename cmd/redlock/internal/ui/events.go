@@ -3,13 +3,15 @@ package ui
 import (
 	"cmp"
 	"strings"
+
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // eventName returns the value of the JSON field "event" for a log message.
 func eventName(message string) string {
 	message = strings.TrimPrefix(message, "redlock: ")
-	message = strings.TrimPrefix(message, "earlier: ")             // the field "at" marks a late event
-	if strings.HasPrefix(message, "This Redis server restarted") { // the rest varies
+	message = strings.TrimPrefix(message, "earlier: ") // the field "at" marks a late event
+	if nodetext.IsRestart(message) {
 		return quarantineEvent
 	}
 	return cmp.Or(releasedEventNames[message], message)
@@ -18,10 +20,10 @@ func eventName(message string) string {
 // releasedEventNames maps log messages to the event names that scripts know them by. An event's name
 // is normally its message, so add an entry when you reword a message that has been released.
 var releasedEventNames = map[string]string{
-	"an even number of nodes tolerates no more failures than one node fewer would":          "with an even number of nodes no more may fail than with one node fewer",
-	"demo: using 5 nodes inside this process, so the lock does not exclude other processes": "demo: 5 nodes inside this process, which exclude nobody else",
-	"no push messages from a node, so waiters poll and have no place in its queues":         "no push messages from a node: callers of other processes that wait there come first",
-	"node does not vote, because it has no configuration":                                   quarantineEvent,
+	"an even number of nodes tolerates no more failures than one node fewer would":           "with an even number of nodes no more may fail than with one node fewer",
+	"demo: the lock exists only inside this process, so it does not exclude other processes": "demo: 5 nodes inside this process, which exclude nobody else",
+	"no push messages from a node, so waiters poll and have no place in its queues":          "no push messages from a node: callers of other processes that wait there come first",
+	"node does not vote, because it has no configuration":                                    quarantineEvent,
 	"node refuses requests": "node does not answer",
 	"node stays in quarantine until minimum holds can be copied":                                    "node stays in quarantine until kept names can be copied",
 	"the clock of a node jumped while no client was watching: the node is in quarantine":            "the clock of a node jumped while nobody looked: the node is in quarantine",

@@ -68,6 +68,7 @@ func FaultText(err error) string {
 	}
 	text := strings.TrimPrefix(err.Error(), redlock.ErrNoQuorum.Error()+": ")
 	text = strings.TrimPrefix(text, redisnode.ErrNotSent.Error()+": ")
+	text = strings.TrimPrefix(text, "redisnode: ")
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		where := ""
 		if op.Source != nil {
@@ -86,7 +87,9 @@ func FaultText(err error) string {
 
 // stripFrom returns the text of err without the node faults that f already lists.
 func (f *faultSet) stripFrom(err error) string {
-	if len(f.nodesByText[FaultText(err)]) > 0 {
+	isFault := len(f.nodesByText[FaultText(err)]) > 0
+	inOnlyFault := f.nodes == 1 && len(f.texts) == 1 && strings.Contains(f.texts[0], err.Error()+": ")
+	if isFault || inOnlyFault {
 		return ""
 	}
 	text := err.Error()

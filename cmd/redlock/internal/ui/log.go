@@ -112,7 +112,7 @@ type bufferingHandler struct {
 	mu       sync.Mutex // guards the fields below
 	held     []slog.Record
 	released bool
-	// pauseShown is set once other output has said that the only server is paused.
+	// pauseShown is set while other output says that the only server is paused.
 	pauseShown bool
 }
 
@@ -125,7 +125,7 @@ func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 		rec.Message = r.words.Log(quarantineEvent)
 	case undeclared:
 		return nil // OnWait or the error gives the same advice, with the user's flags
-	case r.pauseShown && isAboutNode(rec, redlock.ErrQuarantined):
+	case r.pauseShown && isAboutPause(rec):
 		return nil
 	}
 	if !r.released {
@@ -150,24 +150,30 @@ func isAboutNode(rec slog.Record, reason error) bool {
 	return hasNode && matches
 }
 
+// isAboutPause reports whether rec says that a node is in quarantine.
+func isAboutPause(rec slog.Record) bool {
+	return nodetext.IsRestart(rec.Message) || isAboutNode(rec, redlock.ErrQuarantined)
+}
+
 // release writes the buffered records, and stops buffering.
 func (r *bufferingHandler) release() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.released = true
-	r.pauseShown = false
 	for _, rec := range r.held {
 		_ = r.Handler.Handle(context.Background(), rec) // as package slog does
 	}
 	r.held = nil
 }
 
-// omitPause drops the buffered records, and until release also those about a quarantine.
-func (r *bufferingHandler) omitPause() {
+// setPauseShown sets whether records about a quarantine are dropped, including those that are buffered.
+func (r *bufferingHandler) setPauseShown(shown bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.held = nil
-	r.pauseShown = !r.released
+	r.pauseShown = shown
+	if shown {
+		r.held = slices.DeleteFunc(r.held, isAboutPause)
+	}
 }
 
 // discard drops the buffered records.

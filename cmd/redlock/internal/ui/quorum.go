@@ -32,7 +32,10 @@ func quorumText(e *redlock.QuorumError) string {
 	text := strings.TrimSpace(e.Op + " " + Printable(e.Name))
 	for _, r := range e.Reasons {
 		if reason := withoutAdvice(r, faults.stripFrom(r)); reason != "" {
-			text += ": " + reasonText(e, reason)
+			if errors.Is(r, redlock.ErrNoQuorum) {
+				reason = nodetext.NoQuorumReason(e.Need, reason)
+			}
+			text += ": " + reason
 		}
 	}
 	if _, paused := errors.AsType[pauseError](e); paused {
@@ -45,14 +48,6 @@ func quorumText(e *redlock.QuorumError) string {
 		text += ": " + faults.String()
 	}
 	return text
-}
-
-// reasonText words one of the reasons of e as the library does.
-func reasonText(e *redlock.QuorumError, reason string) string {
-	if e.Need == 0 { // it may come from any store
-		return reason
-	}
-	return nodetext.For(e.Need).Reason(reason)
 }
 
 // withEachVote returns the text of e with all its votes, which the library only sums up.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"example.com/redlock"
 )
@@ -23,7 +24,7 @@ const slotWaitDelay = time.Second
 // OnWait returns a function for redlock.AcquireOptions.OnWait that reports why the command is waiting. In the
 // foreground of a terminal it shows a status that changes. Elsewhere it logs a line for each new obstacle.
 // initAdvice returns the advice for nodes that were never initialised.
-func (c *Console) OnWait(name string, initAdvice func() string) func(redlock.Wait) {
+func (c *Console) OnWait(name string, initAdvice func(error) string) func(redlock.Wait) {
 	var lastLogged *obstacle
 	began := time.Now()
 	return func(w redlock.Wait) {
@@ -41,7 +42,7 @@ func (c *Console) OnWait(name string, initAdvice func() string) func(redlock.Wai
 		case now.paused:
 			c.libraryLog.discard() // its records are about an outage that is over
 		case allPaused:
-			c.OmitPause()
+			c.ShowLogWithoutPause()
 		case now.held, now.quarantined:
 			// These waits may be long. The records about nodes would be stale by their end.
 			c.libraryLog.release()
@@ -53,14 +54,14 @@ func (c *Console) OnWait(name string, initAdvice func() string) func(redlock.Wai
 			c.logWait(name, w)
 		}
 		if now.undeclared && !c.JSON {
-			c.Advise(initAdvice())
+			c.Advise(initAdvice(w.Err))
 		}
 	}
 }
 
 // OnSilentWait is OnWait for a command that may yet skip, and must leave no output then. It shows only the status on
 // a terminal, unless --json or -v ask for more, or the nodes were never initialised or are used with best effort.
-func (c *Console) OnSilentWait(name string, initAdvice func() string) func(redlock.Wait) {
+func (c *Console) OnSilentWait(name string, initAdvice func(error) string) func(redlock.Wait) {
 	onWait := c.OnWait(name, initAdvice)
 	return func(w redlock.Wait) {
 		if c.JSON || c.Verbose || obstacleOf(w).undeclared || obstacleOf(w).bestEffort {
@@ -94,12 +95,21 @@ func (c *Console) logWait(name string, w redlock.Wait) {
 		return
 	}
 	if undeclared, ok := errors.AsType[undeclaredError](w.Err); ok {
-		c.log.Log(context.Background(), level, undeclared.ExplainUndeclared(w.Remaining)+" For development or a cache, use --best-effort.")
+		c.log.Log(context.Background(), level, undeclared.ExplainUndeclared(w.Remaining)+" If a rare second holder only wastes work, use --best-effort.")
 		if !c.Verbose {
 			return
 		}
 	}
-	c.log.Log(context.Background(), level, "waiting: "+c.errorText(w.Err))
+	text := c.errorText(w.Err)
+	c.log.Log(context.Background(), level, "waiting: "+text)
+	if c.words.OneServer() && level >= c.level() && !errors.Is(w.Err, redlock.ErrHeld) {
+		c.lastOutage = withoutNumbers(text)
+	}
+}
+
+// withoutNumbers lets two errors be compared although time has passed between them.
+func withoutNumbers(text string) string {
+	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
 
 // obstacle is the reason for a wait, in a form that can be compared. The text of the error cannot:
@@ -193,7 +203,7 @@ func waitText(name string, w redlock.Wait) string {
 	case len(w.Quarantined) > 0:
 		text += ", in quarantine: " + strings.Join(w.Quarantined, " ")
 	case !held && w.Err != nil:
-		text += ": " + ShortText(w.Err)
+		text += ": " + strings.TrimPrefix(ShortText(w.Err), "acquire "+Printable(name)+": ")
 	}
 	if !held && w.Remaining > 0 {
 		text += fmt.Sprintf(", %v left", left)
