@@ -42,10 +42,17 @@ func (e *QuorumError) reasonText(reason error) string {
 		return e.Store + " is unavailable"
 	case e.Store != "" && reason == ErrHeld && len(e.Votes) > 0 && e.Votes[0].holder() != "":
 		return "the lock is " + e.Votes[0].holder()
+	case reason == ErrNoQuorum && len(e.Votes) == 1 && lacksCredentials(e.Votes[0].Err):
+		return "cannot log in"
 	case e.Store == "" && errors.Is(reason, ErrNoQuorum):
 		return nodetext.NoQuorumReason(e.Need, reason.Error())
 	}
 	return reason.Error()
+}
+
+func lacksCredentials(err error) bool {
+	var stalled interface{ LacksCredentials() }
+	return errors.As(err, &stalled)
 }
 
 // withVotes adds to text, which has the reasons, what the votes say beyond them.

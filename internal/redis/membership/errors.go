@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
@@ -22,20 +21,8 @@ var (
 
 // Failure returns the error of an operation that has not succeeded on a quorum of nodes.
 func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...error) error {
-	votes = ro.BlameAuthenticator(votes)
-	if i := slices.Index(reasons, backend.ErrNoQuorum); i >= 0 && len(votes) == 1 && errors.Is(votes[0].Err, login.ErrStalled) {
-		reasons = slices.Clone(reasons)
-		reasons[i] = noLoginError{}
-	}
-	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: votes, Reasons: reasons}
+	return &backend.QuorumError{Op: op, Name: name, Need: ro.Conf.Q, Votes: ro.BlameAuthenticator(votes), Reasons: reasons}
 }
-
-// noLoginError is an ErrNoQuorum that does not blame the only server for a stalled Authenticator.
-type noLoginError struct{}
-
-func (noLoginError) Error() string { return "cannot log in" }
-
-func (noLoginError) Unwrap() error { return backend.ErrNoQuorum }
 
 // BlameAuthenticator returns votes, which may be nil, with login.ErrStalled for each node that has not answered
 // because it could not be asked.

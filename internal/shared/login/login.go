@@ -24,7 +24,14 @@ const (
 )
 
 // ErrStalled replaces a timeout that the Authenticator has caused, which would look like a silent server.
-var ErrStalled = errors.New("the Authenticator has not supplied credentials in time")
+var ErrStalled error = stalledError{}
+
+type stalledError struct{}
+
+func (stalledError) Error() string { return "the Authenticator has not supplied credentials in time" }
+
+// LacksCredentials keeps the text of a QuorumError from blaming the only server.
+func (stalledError) LacksCredentials() {}
 
 var errNotTried = errors.New("the Authenticator has returned no error, but no login has succeeded")
 

@@ -35,7 +35,7 @@ var oneServerLog = map[string]string{
 	"the clock of a node jumped while no client was watching: the node is in quarantine": "the server's clock jumped while no client was watching, so locks are paused",
 
 	"these servers have granted locks before; from now on they refuse clients with best effort that have other settings, or a TTL above max-ttl": "this server " +
-		"has granted locks before; best effort still works, but from now on only with the same settings and a TTL up to max-ttl",
+		"has granted locks before; clients with best effort still work, but from now on only with the same settings and a TTL up to max-ttl",
 
 	"a node came back with older data":        "the server came back with older data",
 	"a node lost a lease before it expired":   "the server lost a lease before it expired",
