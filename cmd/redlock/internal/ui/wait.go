@@ -94,17 +94,17 @@ func (c *Console) logWait(name string, w redlock.Wait) {
 		c.log.Log(context.Background(), level, "waiting", waitAttrs(name, w)...)
 		return
 	}
+	text := c.errorText(w.Err)
+	if c.words.OneServer() && level >= c.level() && !errors.Is(w.Err, redlock.ErrHeld) {
+		c.lastOutage = withoutNumbers(text)
+	}
 	if undeclared, ok := errors.AsType[undeclaredError](w.Err); ok {
 		c.log.Log(context.Background(), level, undeclared.ExplainUndeclared(w.Remaining)+" If a rare second holder only wastes work, use --best-effort.")
 		if !c.Verbose {
 			return
 		}
 	}
-	text := c.errorText(w.Err)
 	c.log.Log(context.Background(), level, "waiting: "+text)
-	if c.words.OneServer() && level >= c.level() && !errors.Is(w.Err, redlock.ErrHeld) {
-		c.lastOutage = withoutNumbers(text)
-	}
 }
 
 // withoutNumbers lets two errors be compared although time has passed between them.
