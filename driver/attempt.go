@@ -79,6 +79,8 @@ type attempt struct {
 	err error
 	// suspension describes a suspension since the store last confirmed the place in the queue, or is empty.
 	suspension string
+	// triesBeforeSuspension is what tries was at that time.
+	triesBeforeSuspension int
 
 	// part is nil for an ordinary call.
 	part *report.Part
@@ -177,7 +179,9 @@ func (a *attempt) settleError(ctx context.Context) {
 	}
 	waitedOut := a.inOutage() && !time.Now().Before(a.outageDeadline())
 	a.err = settleReadOnly(a.err, waitedOut)
-	if a.suspension != "" && a.err != nil && !errors.Is(a.err, backend.ErrHeld) {
+	// A connection may not survive a suspension, but an outage that outlasts the first try has another cause.
+	lostConnection := a.tries == a.triesBeforeSuspension+1 && a.err != nil && !errors.Is(a.err, backend.ErrHeld)
+	if a.suspension != "" && (lostConnection || errors.Is(a.err, backend.ErrLost)) {
 		a.err = suspendedError{a.err, a.suspension}
 	}
 }

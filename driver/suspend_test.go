@@ -1,6 +1,7 @@
 package driver_test
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -86,6 +87,26 @@ func TestAWaiterThatLosesItsPlaceNamesTheSuspension(t *testing.T) {
 			_, err := waiter.Acquire(f.Context(), f.request)
 			f.is(err, backend.ErrLost)
 			f.equal(err.Error(), strings.Contains(err.Error(), "suspended"), suspended)
+		})
+	}
+}
+
+func TestAWaiterBlamesOnlyItsFirstFailureOnTheSuspension(t *testing.T) {
+	for _, maxAttempts := range []int{2, 4} {
+		run(t, func(f *fixture) {
+			f.acquire()
+			f.request.MaxAttempts = maxAttempts
+			waiter := driver.New(f.store, f.config)
+			suspend := driver.Suspendable(waiter)
+			f.request.OnWait = func(w backend.Wait) {
+				if errors.Is(w.Err, backend.ErrHeld) {
+					f.next(always, "Try", fails(errDown))
+					time.AfterFunc(time.Microsecond, func() { suspend(time.Hour) })
+				}
+			}
+			_, err := waiter.Acquire(f.Context(), f.request)
+			f.is(err, backend.ErrNoQuorum)
+			f.equal(err.Error(), strings.Contains(err.Error(), "suspended"), maxAttempts == 2)
 		})
 	}
 }

@@ -90,7 +90,9 @@ func (a *attempt) sleep(ctx context.Context, d time.Duration, woken <-chan struc
 // noteSuspension records a suspension that has delayed alarm, because the place in the queue may have expired.
 func (a *attempt) noteSuspension(alarm hostclock.Alarm) {
 	a.backend.now() // notices a suspension of the machine
-	a.suspension = cmp.Or(a.backend.clock.Suspension(alarm, a.request.TTL), a.suspension)
+	if suspension := a.backend.clock.Suspension(alarm, a.request.TTL); suspension != "" {
+		a.suspension, a.triesBeforeSuspension = suspension, a.tries
+	}
 }
 
 // reportWait passes the reason for the wait to the caller's OnWait. With a logName it leaves
