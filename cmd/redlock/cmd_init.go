@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -203,7 +204,10 @@ func (a *app) declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.In
 	switch {
 	case err == nil:
 		return nodes, nil
-	case a.words.OneServer() && len(nodes) == 1 && nodes[0].Err != nil: // its line has the cause
+	case !a.words.OneServer() || len(nodes) != 1 || nodes[0].Err == nil, errors.Is(err, redlock.ErrBadOption):
+	case ui.IsBestEffortUse(err):
+		return nodes, ui.WithShortText("init failed, to protect the clients with best effort", err)
+	default: // the server's line has the cause, and advice follows
 		return nodes, ui.WithShortText("init failed", err)
 	}
 	return nodes, ui.WithShortText("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)

@@ -103,7 +103,7 @@ func (a *app) explainDoubt(st inspect.Lock) {
 	switch inUse := st.BestEffortUse(); {
 	case !a.wantsAdvice():
 	case a.words.OneServer() && st.Unknown():
-		a.console.ShowLogWithoutPause() // it has any other cause
+		a.console.ShowLogWithoutPause() // the log names any other cause
 		a.lastAdvice = a.advisor().ForOneServer("status", st.CheckNodes())
 	case inUse != nil:
 		a.log.Warn(inUse.Error())

@@ -208,10 +208,7 @@ func TestDoctorWarnsOfEviction(t *testing.T) {
 		}
 	}
 
-	for _, limit := range []int{1, 100 << 20} { // this evicts every key, so the server looks new
-		redisDo(t, s.URL(), "CONFIG", "SET", "maxmemory", strconv.Itoa(limit))
-		redisDo(t, s.URL(), "PING")
-	}
+	evictKeys(t, s) // now the server looks new
 	for _, when := range []string{"before the pause", "during the pause"} {
 		for _, line := range []string{"doctor", "status", "status -v", "status --free job", "run -w 1 job true", "run -v -w 1 job true"} {
 			r := runEnv(t, env, strings.Fields(line)...)
@@ -235,6 +232,27 @@ func TestAPauseHidesNoOtherWarning(t *testing.T) {
 	p.AwaitStderr("waiting: ")
 	if said := p.Stderr.String(); strings.Count(said, "locks are paused") != 1 {
 		t.Errorf("said %q, want the pause once", said)
+	}
+}
+
+func TestAWaitReportsAnEvictionDuringThePause(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1, "--maxmemory-policy", "volatile-lru")[0]
+	env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_MAX_TTL=10m"}
+	serverStates["paused"].prepare(t, s, env)
+	p := startEnv(t, env, "run", "job", "true")
+	p.AwaitStderr("restarted")
+	redisDo(t, s.URL(), "SET", "cached", "x", "EX", "3600")
+	evictKeys(t, s)
+	p.AwaitStderr("evicted keys")
+}
+
+// evictKeys makes the server evict every key that its policy allows.
+func evictKeys(t *testing.T, s *redisserver.Server) {
+	t.Helper()
+	for _, limit := range []int{1, 100 << 20} {
+		redisDo(t, s.URL(), "CONFIG", "SET", "maxmemory", strconv.Itoa(limit))
+		redisDo(t, s.URL(), "PING")
 	}
 }
 

@@ -175,7 +175,7 @@ func nodeError[T any](err error) (found T, ok bool) {
 // ForNewNodes returns the advice for nodes that look as if they were never initialised. err is an ErrUndeclared.
 func (a Advisor) ForNewNodes(err error) string {
 	if !inspect.MayInit(err) {
-		return "Keys were evicted, so wait for the pause, which protects any lost locks. For details, " + a.runAdvice("redlock doctor")
+		return "Keys were evicted, so locks may have been lost. The next request for a lock waits until they have expired, unless it uses best effort."
 	}
 	condition := a.Words().ServersHave() + " never held locks"
 	if a.Config.Namespace != "" { // a mistyped namespace looks new, and shares no locks with other clients

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"strings"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -18,8 +19,8 @@ func (a Advisor) ForOneServer(subcommand string, err error) []string {
 	_, usedWithBestEffort := nodeError[interface{ UsedWithBestEffort() }](err)
 	pause, paused := nodeError[interface{ NeedsWaiting() bool }](err)
 	switch {
-	case subcommand == "doctor":
-		return nil // it has printed the remedies
+	case err == nil, subcommand == "doctor": // doctor has printed the remedies
+		return nil
 	case subcommand == "status" && inspect.MayInit(err):
 		return append([]string{"To do: " + WhichMode}, a.Modes(err)...)
 	case general != "", errors.Is(err, redlock.ErrLost), exit.IsHeld(err):
@@ -29,6 +30,7 @@ func (a Advisor) ForOneServer(subcommand string, err error) []string {
 	case paused && pause.NeedsWaiting():
 		return []string{"Locks resume by themselves after the pause, which begins with the first request for a lock. For other remedies, " +
 			a.runAdvice("redlock doctor")}
+	case strings.Contains(err.Error(), "redlock doctor"): // the error has the advice
 	case isUnreachable(err):
 		return []string{"To do: check that Redis is running and that its address is correct. For details, " + a.runAdvice("redlock doctor")}
 	case errors.Is(err, redlock.ErrUnfit), errors.Is(err, redlock.ErrQuarantined), errors.Is(err, redlock.ErrNoQuorum):

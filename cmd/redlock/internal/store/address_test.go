@@ -14,6 +14,7 @@ func TestAnAddressHasNoSecret(t *testing.T) {
 		"unix://:SECRET@/run/r.sock": "unix:///run/r.sock",
 		"redis+sentinel://a,b/m?sentinel_password=SECRET": "redis+sentinel://a,b/m",
 		"postgres://h/db?pass%77ord=SECRET":               "postgres://h/db",
+		"postgres://h/db&password=SECRET":                 "postgres://h/db",
 		"host=h password=SECRET":                          "host=h password=" + Placeholder,
 		"redis://:SECRET&password=x@h":                    hidden,
 		"postgres://h/db?password=a@SECRET":               hidden,

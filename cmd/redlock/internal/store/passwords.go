@@ -61,7 +61,10 @@ func Address(url string) string {
 	if atInParameter.MatchString(rest) || strings.ContainsAny(scheme, "@?") || strings.Count(scheme, ":") > 1 {
 		return "(not shown, because it may contain a password)"
 	}
-	rest, _, _ = strings.Cut(rest[strings.LastIndex(rest, "@")+1:], "?")
+	rest = rest[strings.LastIndex(rest, "@")+1:]
+	if i := strings.IndexAny(rest, "?&"); i >= 0 { // & may be a typo
+		rest = rest[:i]
+	}
 	return scheme + rest
 }
 

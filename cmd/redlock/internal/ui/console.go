@@ -94,7 +94,7 @@ func (c *Console) ShowLibraryLog() {
 }
 
 // ShowLogWithoutPause is ShowLibraryLog for a caller that says itself if the only server is paused. The library's
-// records about that are left out until ShowLibraryLog.
+// records about that are left out until ShowLibraryLog, except with -v.
 func (c *Console) ShowLogWithoutPause() {
 	c.libraryLog.setPauseShown(!c.Verbose)
 	c.libraryLog.release()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -78,5 +79,19 @@ func TestEachObstacleIsLoggedOnce(t *testing.T) {
 	})
 	if strings.Count(got, "redlock: ") != 3 || strings.Count(got, "declare them\n") != 1 {
 		t.Error(got)
+	}
+}
+
+func TestAWaitForNewServersKeepsOtherWarnings(t *testing.T) {
+	var stderr strings.Builder
+	c := NewConsole(&stderr, "")
+	c.Start()
+	c.LibraryLogger().Warn("a partition could give a lock two holders", "node", "a")
+	c.LibraryLogger().Warn("in quarantine", "node", "a", "reason", redlock.ErrQuarantined)
+	c.OnWait("n", func(error) string { return "" })(redlock.Wait{Err: redlock.ErrUndeclared, Remaining: time.Minute})
+	c.ShowLibraryLog()
+	c.Flush()
+	if said := stderr.String(); !strings.Contains(said, "two holders") || strings.Contains(said, "in quarantine") {
+		t.Errorf("said %q", said)
 	}
 }

@@ -36,9 +36,12 @@ func (c *Console) OnWait(name string, initAdvice func(error) string) func(redloc
 			return
 		}
 		allPaused := now.quarantined && c.words.OneServer()
+		if allPaused {
+			now.cause = causeOfPause(w.Err)
+		}
 		switch {
 		case now.undeclared:
-			c.libraryLog.discard() // its records say the same of each node
+			c.libraryLog.setPauseShown(!c.JSON && !c.Verbose) // its records say the same of each node
 		case now.paused:
 			c.libraryLog.discard() // its records are about an outage that is over
 		case allPaused:
@@ -123,6 +126,18 @@ type obstacle struct {
 	owner       string
 	readers     bool
 	kept        bool
+	// cause says why the only server is paused. A new cause, such as an eviction, restarts the pause.
+	cause string
+}
+
+// causeOfPause returns the error of the only server in err, without the remaining time.
+func causeOfPause(err error) string {
+	q, ok := errors.AsType[*redlock.QuorumError](err)
+	if !ok || len(q.Votes) == 0 || q.Votes[0].Err == nil {
+		return ""
+	}
+	cause, _, _ := strings.Cut(q.Votes[0].Err.Error(), "; ")
+	return cause
 }
 
 func obstacleOf(w redlock.Wait) obstacle {
