@@ -79,7 +79,7 @@ func withInsecureHint(findings []redlock.Finding, c config.Config) []redlock.Fin
 func (a *app) doctorResult(findings []redlock.Finding, err error) error {
 	needsRepair := false
 	for _, f := range findings {
-		if f.Check == "votes" && err != nil {
+		if isVerdict(f) && err != nil {
 			return a.statedOnce(ui.WithShortText("no quorum: "+f.Text, err))
 		}
 		if f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure {

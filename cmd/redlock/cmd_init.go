@@ -201,14 +201,21 @@ func (a *app) declareNodes(ctx context.Context, lk *redlock.Locker, o redlock.In
 			nodes[i].Standing = standingDeclared
 		}
 	}
-	switch {
-	case err == nil:
-		return nodes, nil
-	case !a.words.OneServer() || len(nodes) != 1 || nodes[0].Err == nil, errors.Is(err, redlock.ErrBadOption):
-	case ui.IsBestEffortUse(err):
-		return nodes, ui.WithShortText("init failed, to protect the clients with best effort", err)
-	default: // the server's line has the cause, and advice follows
-		return nodes, ui.WithShortText("init failed", err)
+	if err != nil {
+		err = ui.WithShortText(a.initFailureText(nodes, err), err)
 	}
-	return nodes, ui.WithShortText("init: "+ui.NodeFaults(nodes, func(error) bool { return true }), err)
+	return nodes, err
+}
+
+// initFailureText sums up why init has failed. The only server's line already has the cause, and advice follows, so
+// the cause is repeated only for a bad option, which gets no advice.
+func (a *app) initFailureText(nodes []redlock.NodeState, err error) string {
+	lineHasCause := a.words.OneServer() && len(nodes) == 1 && nodes[0].Err != nil
+	switch {
+	case !lineHasCause || errors.Is(err, redlock.ErrBadOption):
+		return "init: " + ui.NodeFaults(nodes, func(error) bool { return true })
+	case ui.IsBestEffortUse(err):
+		return "init failed, to protect the clients with best effort"
+	}
+	return "init failed"
 }

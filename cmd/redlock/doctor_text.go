@@ -77,22 +77,23 @@ func (a *app) printServerFindings(findings []redlock.Finding, verdict error) err
 	server := redlock.NodeState{Node: findings[0].Node}
 	var failures, others string
 	for _, f := range slices.DeleteFunc(slices.Clone(findings), isVerdict) {
-		switch {
-		case f.Check == "best effort" && verdict != nil: // its remedy, "nothing", would be the last word
-		case f.Severity != redlock.SeverityFailure:
-			others += a.findingText(f)
-		case server.Err == nil:
-			server.Standing, server.Err = standingOf(f, verdict), f.Err
-			fallthrough
-		default:
-			failures += a.failureText(f, verdict)
+		if f.Check == "best effort" && verdict != nil {
+			continue // the report of a failure must not end with this hint's "to do: nothing"
 		}
+		if f.Severity != redlock.SeverityFailure {
+			others += a.findingText(f)
+			continue
+		}
+		if server.Err == nil {
+			server.Standing, server.Err = standingOf(f, verdict), f.Err
+		}
+		failures += a.failureText(f, verdict)
 	}
 	_, err := fmt.Fprintf(a.out, "%s: %s\n%s%s", ui.Escape(server.Node), inspect.ServerState(server), failures, others)
 	return err
 }
 
-// isVerdict reports whether f says if locks can be acquired.
+// isVerdict reports whether f is the final check, which says whether locks can be acquired.
 func isVerdict(f redlock.Finding) bool { return f.Check == "votes" }
 
 // standingOf returns the standing of a server whose first failure is f, as far as inspect.ServerState needs it.

@@ -49,8 +49,8 @@ func WithoutPasswords(list string) string {
 // atInParameter matches a URL whose last @ may belong to a parameter, or may end a password that looks like one.
 var atInParameter = regexp.MustCompile(`(?s)[?&].*=.*@`)
 
-// Address returns a URL without its credentials and parameters. Unlike WithoutPasswords, it leaves out all
-// that could be a secret under any reading, so the result is only for people to recognise.
+// Address returns a URL without its credentials and parameters. Unlike WithoutPasswords, it also hides an
+// ambiguous URL completely, so the result is for display and cannot be pasted into a command.
 func Address(url string) string {
 	if areKeywords(url) {
 		return withoutKeywordPasswords(url)

@@ -44,7 +44,8 @@ type Console struct {
 	writer *statusWriter
 	// lastAdvice is the advice that was written last.
 	lastAdvice string
-	// lastOutage is the only server's trouble that a wait has logged last, without its numbers.
+	// lastOutage is the last error of the only server that a wait has logged, after withoutNumbers. Fail does not
+	// repeat it.
 	lastOutage string
 
 	// words is the vocabulary of the lines for people.
@@ -93,7 +94,7 @@ func (c *Console) ShowLibraryLog() {
 	c.libraryLog.setPauseShown(false)
 }
 
-// ShowLogWithoutPause is ShowLibraryLog for a caller that says itself if the only server is paused. The library's
+// ShowLogWithoutPause is ShowLibraryLog for a caller that reports the only server's pause itself. The library's
 // records about that are left out until ShowLibraryLog, except with -v.
 func (c *Console) ShowLogWithoutPause() {
 	c.libraryLog.setPauseShown(!c.Verbose)

@@ -107,12 +107,13 @@ func (eventHandler) KeepsNodeWords() {}
 // they are redundant if the command then fails with an error about those nodes.
 type bufferingHandler struct {
 	slog.Handler
+	// words points to Console.words, which is set before the library logs anything.
 	words *nodetext.Words
 
 	mu       sync.Mutex // guards the fields below
 	held     []slog.Record
 	released bool
-	// pauseShown is set while other output says that the only server is paused.
+	// pauseShown is set while other output says that locks are paused.
 	pauseShown bool
 }
 

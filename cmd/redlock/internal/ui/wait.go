@@ -110,7 +110,7 @@ func (c *Console) logWait(name string, w redlock.Wait) {
 	c.log.Log(context.Background(), level, "waiting: "+text)
 }
 
-// withoutNumbers lets two errors be compared although time has passed between them.
+// withoutNumbers removes the digits, so that two texts are equal if they differ only in the remaining time.
 func withoutNumbers(text string) string {
 	return strings.Join(strings.FieldsFunc(text, unicode.IsDigit), "")
 }
