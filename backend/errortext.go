@@ -50,6 +50,7 @@ func (e *QuorumError) reasonText(reason error) string {
 	return reason.Error()
 }
 
+// lacksCredentials reports whether err says that the Authenticator has stalled, which is not the server's fault.
 func lacksCredentials(err error) bool {
 	var stalled interface{ LacksCredentials() }
 	return errors.As(err, &stalled)

@@ -23,12 +23,12 @@ type InUseError struct {
 	conflict string
 }
 
-// Error begins with the usual mistake.
+// Error first names the setting that the user has probably forgotten, and then the cause.
 func (e *InUseError) Error() string {
 	return "--best-effort or Options.BestEffort is missing: " + e.Cause()
 }
 
-// Cause returns the text without that mistake.
+// Cause returns the text without that setting.
 func (e *InUseError) Cause() string {
 	if e.Refuses() {
 		return "the server is in use with best effort, and this would shut out 0.5 clients with " + e.conflict
@@ -130,8 +130,8 @@ type shownUse struct {
 // showsOwnConf reports whether the last hello of some node has found our configuration.
 func (ro *Roster) showsOwnConf() bool { return ro.anyShows(func(s shownUse) bool { return s.ownConf }) }
 
-// BlankAfterEviction reports whether the last hello of some node has found it blank, but with evicted keys. Its
-// configuration may have been among them, so it is not known to be new.
+// BlankAfterEviction reports whether the last hello of some node has found it blank, on a server that has evicted
+// keys. The configuration may have been one of those keys, so the node is not known to be new.
 func (ro *Roster) BlankAfterEviction() bool {
 	return ro.anyShows(func(s shownUse) bool { return s.hasEvicted })
 }

@@ -29,6 +29,7 @@ type QuarantinedError struct {
 	Left time.Duration
 	// Stuck is set if waiting does not end the quarantine.
 	Stuck bool
+	// words is the vocabulary of the error's text.
 	words nodetext.Words
 	// upperBound is set if Left may turn out to be less. No node has shown yet how long the
 	// forgotten leases may be.

@@ -40,7 +40,9 @@ type undeclaredError struct {
 }
 
 // Undeclared returns the ErrUndeclared of this client.
-func (ro *Roster) Undeclared() error { return undeclaredError{ro, ro.BlankAfterEviction()} }
+func (ro *Roster) Undeclared() error { return ro.undeclared() }
+
+func (ro *Roster) undeclared() undeclaredError { return undeclaredError{ro, ro.BlankAfterEviction()} }
 
 func (e undeclaredError) Error() string {
 	if e.evicted {

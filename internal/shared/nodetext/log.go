@@ -69,7 +69,8 @@ func (w Words) Log(message string) string {
 	return strings.TrimSuffix(message, text) + w.choose(text, cmp.Or(oneServerLog[text], text))
 }
 
-// IsRestart reports whether a log message says that the only server has restarted. The rest of it varies.
+// IsRestart reports whether a log message says that the only server has restarted. Such a message also has the
+// length of the pause, so it cannot be a key of oneServerLog.
 func IsRestart(message string) bool { return strings.Contains(message, "This Redis server restarted") }
 
 // oneServerHandler rewords records for a single server. The library adds no attributes or groups to its logger.
@@ -79,7 +80,7 @@ func (h oneServerHandler) Handle(ctx context.Context, r slog.Record) error {
 	reworded := slog.NewRecord(r.Time, r.Level, For(1).Log(r.Message), r.PC)
 	for a := range r.Attrs {
 		if a.Key == "reason" && IsRestart(r.Message) {
-			continue // the message is the reason
+			continue // the message already gives it
 		}
 		a.Key = cmp.Or(oneServerKeys[a.Key], a.Key)
 		reworded.AddAttrs(a)

@@ -65,8 +65,8 @@ const Unavailable = "unavailable"
 // NoQuorum says what ErrNoQuorum means on Redis.
 func (w Words) NoQuorum() string { return w.choose("no quorum", "Redis is "+Unavailable) }
 
-// NoQuorumReason rewords text, which belongs to an ErrNoQuorum, for an operation that needed this many votes. Only a
-// single server needs just one, and 0 means that the store is not known.
+// NoQuorumReason replaces Unavailable at the start of an error's text with more precise words. need is the number of
+// votes that the operation needed. It is 1 only for a single server, and 0 if the kind of store is not known.
 func NoQuorumReason(need int, text string) string {
 	rest, ok := strings.CutPrefix(text, Unavailable)
 	switch {
@@ -78,7 +78,7 @@ func NoQuorumReason(need int, text string) string {
 	return For(need).NoQuorum() + rest
 }
 
-// Check returns the label of one of doctor's checks. Programs know the checks by their names.
+// Check returns the label of one of doctor's checks in text for people. JSON keeps the name itself.
 func (w Words) Check(name string) string {
 	switch name {
 	case "declared":
@@ -91,5 +91,6 @@ func (w Words) Check(name string) string {
 	return name
 }
 
-// Seconds formats the length of a pause, such as "37 s". A pause that is not over lasts at least "1 s".
+// Seconds formats the length of a pause, such as "37 s". It never returns "0 s", which would suggest that the pause
+// is over.
 func Seconds(d time.Duration) string { return fmt.Sprintf("%.0f s", max(d.Seconds(), 1)) }
