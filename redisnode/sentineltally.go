@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -84,12 +85,7 @@ func (s *sentinels) noMajority(namings []protocol.Naming) error {
 func summarize(namings []protocol.Naming) string {
 	var answers nodetext.Groups
 	for _, n := range namings {
-		if n.Err == nil {
-			answers.Add(n.Sentinel, "names "+n.Master)
-			continue
-		}
-		text := nodetext.WithoutOwnAddress(n.Sentinel, n.Err.Error(), n.Err)
-		answers.Add(n.Sentinel, strings.TrimPrefix(text, ErrNotSent.Error()+": "))
+		answers.Add(n.Sentinel, answerText(n))
 	}
 	said := lists.Map(answers, func(a nodetext.Group) string {
 		if len(a.Nodes) == len(namings) && len(namings) > 1 {
@@ -98,6 +94,20 @@ func summarize(namings []protocol.Naming) string {
 		return a.Names(len(namings)) + ": " + a.Text
 	})
 	return strings.Join(said, "; ")
+}
+
+// answerText describes one sentinel's answer. All timeouts get the same text, because it is a race whether the context
+// or the connection reports one. A lookup that times out is not the sentinel's fault, and keeps its own text.
+func answerText(n protocol.Naming) string {
+	netErr, isNetErr := errors.AsType[net.Error](n.Err)
+	_, isLookup := errors.AsType[*net.DNSError](n.Err)
+	switch {
+	case n.Err == nil:
+		return "names " + n.Master
+	case isNetErr && netErr.Timeout() && !isLookup:
+		return "no answer in time"
+	}
+	return strings.TrimPrefix(nodetext.WithoutOwnAddress(n.Sentinel, n.Err.Error(), n.Err), ErrNotSent.Error()+": ")
 }
 
 // minSentinels is the smallest deployment in which a partition can cut a sentinel off from a majority.

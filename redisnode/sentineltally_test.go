@@ -1,6 +1,10 @@
 package redisnode
 
 import (
+	"context"
+	"fmt"
+	"net"
+	"os"
 	"testing"
 	"time"
 
@@ -119,5 +123,20 @@ func TestPeersThatWereLostTogether(t *testing.T) {
 		if got := lostTogether(peers); got != want {
 			t.Errorf("of %v, %d were lost together; want %d", peers, got, want)
 		}
+	}
+}
+
+// It is a race whether the context or the connection notices a timeout first.
+func TestSilentSentinelsAreSummedUpAsOneAnswer(t *testing.T) {
+	silent := []protocol.Naming{
+		{Sentinel: "a:1", Err: context.DeadlineExceeded},
+		{Sentinel: "b:1", Err: fmt.Errorf("redisnode: PING: %w", &net.OpError{Op: "read", Net: "tcp", Err: os.ErrDeadlineExceeded})},
+	}
+	if got, want := summarize(silent), "each of them: no answer in time"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	unresolved := []protocol.Naming{{Sentinel: "a:1", Err: &net.DNSError{Name: "a", Err: "i/o timeout", IsTimeout: true}}}
+	if got, want := summarize(unresolved), "a:1: lookup a: i/o timeout"; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
