@@ -167,7 +167,7 @@ bench: servers ## benchmarks against other locks; rewrites test/bench/README.md:
 	for part in table services overloads semaphores sets capacity stores recipes bursts restarts; do \
 		$(GO) run ./test/bench -$$part test/bench/README.md || exit; done
 
-release: ## tag a version and build what users download: make release VERSION=v0.9.0; it publishes nothing
+release: ## tag a version and build what users download: make release VERSION=v0.10.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
 servers:

@@ -35,6 +35,7 @@ const (
 	v06
 	v07
 	v08
+	v09
 	unreleased // today's code
 )
 
@@ -47,6 +48,7 @@ var releases = []release{
 	{name: "713a95c8", version: v06, revision: 2, scriptArgs: urlArgs},
 	{name: "46203c6e", version: v07, revision: 3, scriptArgs: urlArgs},
 	{name: "562a3e02", version: v08, revision: 3, scriptArgs: urlArgs},
+	{name: "235041cc", version: v09, revision: 3, scriptArgs: urlArgs},
 }
 
 // releasesSince returns the release with version v and all later ones.
