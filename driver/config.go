@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/monotime"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/login"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
@@ -40,6 +41,8 @@ type Config struct {
 	// common has the timeouts and the clock drift, which both engines resolve alike.
 	common option.Common
 	logins *login.Caller
+	// commands completes the advice of the store.
+	commands cmdline.Writer
 	// The rest are Options.TTL, Owner, FailFast and Observer, without defaults.
 	ttl      time.Duration
 	owner    string
@@ -71,6 +74,7 @@ func Configure(o *redlock.Options) (Config, error) {
 		Kind:      "the store",
 		common:    common,
 		logins:    new(login.Caller),
+		commands:  cmdline.For(o.Logger, cmdline.Writer{}.InNamespace(common.Namespace)),
 		ttl:       option.RoundTTL(o.TTL),
 		owner:     o.Owner,
 		failFast:  o.FailFast,

@@ -14,6 +14,9 @@
 // Any other error counts as an outage: the request may or may not have taken effect, and is retried. If the
 // outage continues, the caller gets ErrNoQuorum. Error messages must never contain a password.
 //
+// If the text of a final error or of a finding ends with "run: redlock init", this package adds the client's
+// settings to that command.
+//
 // # Load
 //
 // Config.MaxTries limits the concurrent calls to a Store and its claims, and further calls queue in this
@@ -59,3 +62,4 @@ package driver
 //	admin.go    Inspect, Peek, List, Break, Nodes and Init
 //	ping.go     the check behind Locker.Ping
 //	doctor.go   Doctor and its test lock
+//	advice.go   adds the client's settings to a command that the store suggests

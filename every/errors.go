@@ -52,7 +52,7 @@ func newTooOftenError(skip *SkipError, period time.Duration) *OverdueError {
 func (e *OverdueError) isReservation() bool { return !e.KeptUntil.IsZero() }
 
 func (e *OverdueError) Error() string {
-	const changed, remedy = "the schedule may have changed", "end the reservation with Locker.Break or 'redlock break'"
+	const changed, remedy = "the schedule may have changed", "end the reservation with Locker.Break"
 	if e.period > 0 {
 		return fmt.Sprintf("redlock: %q is started more often than its period of %v allows, so some starts are skipped; %s: "+
 			"if so, set the period to the shortest time between two ticks, then %s", e.Name, e.period, changed, remedy)

@@ -3,6 +3,7 @@ package quorum
 import (
 	"cmp"
 	"log/slog"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -12,6 +13,7 @@ import (
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
@@ -41,8 +43,6 @@ const (
 	MinTTL = 20 * time.Millisecond
 	// minMaxTTL keeps a quarantine much longer than any clock jump that could go unnoticed.
 	minMaxTTL = 2 * time.Second
-
-	maxNamespaceBytes = 64
 )
 
 // withDefaults returns a copy of c with the defaults for n nodes, and checks it. c may be nil.
@@ -68,14 +68,14 @@ func (c *Config) check(n int) error {
 	switch {
 	case n < 1:
 		return backend.BadOption("no server is given")
-	case len(c.Namespace) > maxNamespaceBytes:
-		return backend.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), maxNamespaceBytes)
+	case len(c.Namespace) > option.MaxRedisNamespace:
+		return backend.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), option.MaxRedisNamespace)
 	case strings.ContainsAny(c.Namespace, "{}"):
 		return backend.BadOption("namespace %s has a brace", oneline.Quote(c.Namespace))
 	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
 		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", oneline.Quote(c.Namespace), oneline.Quote(c.Cluster))
-	case len(c.Cluster) > maxNamespaceBytes || strings.Contains(c.Cluster, "|"):
-		return backend.BadOption("cluster %s is longer than %d bytes or has a |", oneline.Quote(c.Cluster), maxNamespaceBytes)
+	case len(c.Cluster) > option.MaxRedisNamespace || strings.Contains(c.Cluster, "|"):
+		return backend.BadOption("cluster %s is longer than %d bytes or has a |", oneline.Quote(c.Cluster), option.MaxRedisNamespace)
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > option.LongestTTL || c.MaxTTL%time.Millisecond != 0:
 		return backend.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
 	case c.Quorum < client.Majority(n) || c.Quorum > n:
@@ -97,6 +97,21 @@ func (c *Config) conf(nodes []Node) protocol.Conf {
 		Epoch: 1, Protocol: protocol.Version, N: len(nodes), Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Plain: c.PlainKeys, Members: members,
 	}
+}
+
+// commands writes commands with the settings that differ from the defaults for n nodes. It cannot name the servers,
+// because a Node does not reveal its URL.
+func (c *Config) commands(n int) cmdline.Writer {
+	w := cmdline.Writer{}.InNamespace(c.Namespace).
+		WithIf(c.Cluster != "", "cluster", c.Cluster).
+		WithIf(c.Quorum != client.Majority(n), "quorum", strconv.Itoa(c.Quorum)).
+		WithIf(c.MaxTTL != membership.DefaultMaxTTL, "max-ttl", c.MaxTTL.String()).
+		WithIf(c.PlainKeys, "plain-keys", "true").
+		WithIf(c.BestEffort, "best-effort", "true")
+	if c.CounterOnly {
+		w.Variables = []cmdline.Setting{{Name: "REDLOCK_COUNTER_ONLY", Value: "true"}}
+	}
+	return w
 }
 
 // nodeTimeout returns how long to wait for one node in an attempt with this TTL. roundTrip is how

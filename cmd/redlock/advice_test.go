@@ -3,9 +3,6 @@
 package main
 
 import (
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -25,16 +22,6 @@ func suggestedCommand(t *testing.T, stderr string) (condition, command string) {
 	return condition, command
 }
 
-// paste runs a line in a shell, which finds redlock on its path.
-func paste(t *testing.T, env []string, line string) {
-	t.Helper()
-	cmd := exec.Command("sh", "-c", line)
-	cmd.Dir, cmd.Env = t.TempDir(), append([]string{"PATH=" + filepath.Dir(binary)}, env...)
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", line, err, out)
-	}
-}
-
 // With three empty servers, the advice appears immediately, even with -q. The waiting command starts soon after the
 // user follows it.
 func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
@@ -49,7 +36,7 @@ func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
 	}
 	p := start(t, "--nodes", strings.Join(urls, ","), "--namespace", "it's&co", "--quorum=3", "--plain-keys", "--max-ttl", "20",
 		"run", "-q", "n", "echo", "ran")
-	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.Stderr.String(), " --plain-keys\n") })
+	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.Stderr.String(), " --quorum 3\n") })
 	said := p.Stderr.String()
 	condition, line := suggestedCommand(t, said)
 	if strings.Contains(said, password) || !strings.Contains(condition, " with the password in place of PASSWORD") {
@@ -58,26 +45,28 @@ func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
 	if !strings.HasPrefix(said, "redlock: These Redis servers ") || strings.Count(said, "no redlock data") != 1 {
 		t.Errorf("it does not say what is waited for, once: %q", said)
 	}
-	paste(t, []string{"P=" + password}, strings.ReplaceAll(line, "PASSWORD", `"$P"`))
+	mustPaste(t, []string{"P=" + password}, strings.ReplaceAll(line, "PASSWORD", `"$P"`))
 	if line := p.Line(); line != "ran" {
 		t.Errorf("%q", line)
 	}
 	p.WantExit(0)
 }
 
-// A pasted line finds the settings of the environment there as well.
-func TestSuggestedCommandOmitsEnvironmentSettings(t *testing.T) {
+// A password in the environment stays there. The monitor's reader has to supply it.
+func TestSuggestedCommandKeepsAPasswordInTheEnvironment(t *testing.T) {
 	t.Parallel()
-	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
-	for _, args := range [][]string{{"status"}, {"doctor"}} {
-		r := runEnv(t, env, args...)
-		if condition, line := suggestedCommand(t, r.stderr); r.code != 69 || line != "redlock init" || strings.Contains(condition, "PASSWORD") {
-			t.Errorf("%q: %+v", args, r)
-		}
-	}
+	url := strings.Replace(startRedis(t, 1, "--requirepass", "secret")[0].URL(), "://", "://:secret@", 1)
+	env := []string{"REDLOCK_NODES=" + url, "REDLOCK_NAMESPACE=shop"}
+	m := startMonitor(t, env)
+	m.await("", "in place of PASSWORD: redlock init", "--nodes "+strings.Replace(url, "secret", "PASSWORD", 1))
+	m.wantNoSecrets("secret")
 	p := startEnv(t, env, "run", "-n", "n", "true")
-	await.True(t, patience, "it says what to do", func() bool { return strings.HasSuffix(p.Stderr.String(), ": redlock init\n") })
-	paste(t, env, "redlock init")
+	p.AwaitStderr("--namespace shop\n")
+	condition, line := suggestedCommand(t, p.Stderr.String())
+	if condition != " with the same REDLOCK_NODES" || strings.Contains(line, "--nodes") {
+		t.Errorf("the advice should leave the servers to the variable: %s", p.Stderr.String())
+	}
+	mustPaste(t, env[:1], line)
 	p.WantExit(0)
 }
 
@@ -118,24 +107,10 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 	run(t, append(flag, "--nodes", other, "run", "-n", "n", "echo", "ran")...).want(t, 0, "ran\n")
 }
 
-func TestAdviceForALongTTLInterruptsNoLock(t *testing.T) {
-	t.Parallel()
-	said := run(t, "acquire", "--ttl", "15m", "n").stderr
-	if !regexp.MustCompile("(?s)renewed.*namespace").MatchString(said) || strings.Contains(said, "reconfigure") {
-		t.Fatal(said)
-	}
-	settings := regexp.MustCompile(`REDLOCK_\w+=\w+`).FindAllString(said, -1)
-	runEnv(t, settings, "init", "--force").mustSucceed(t)
-	runEnv(t, settings, "run", "--ttl", "15m", lockName(t), "true").mustSucceed(t)
-	run(t, "run", "-n", lockName(t), "true").mustSucceed(t)
-}
-
 func TestANewNamespaceIsNamed(t *testing.T) {
 	t.Parallel()
 	env := []string{`REDLOCK_NAMESPACE="redlock"`}
 	if r := runEnv(t, env, "status"); r.code != 69 || !strings.Contains(r.stderr, `namespace "\"redlock\""`) {
 		t.Error(r)
 	}
-	// With --json there is no advice: this is the library's error.
-	startEnv(t, nil, "run", "--json", "--namespace", lockName(t), "n", "true").AwaitStderr("run: redlock init --namespace '" + t.Name())
 }

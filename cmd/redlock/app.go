@@ -8,15 +8,17 @@ import (
 	"log/slog"
 	"runtime"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/supervise"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/nodetext"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // app is one run of the program.
@@ -54,6 +56,10 @@ type app struct {
 	opened config.Config
 	// words is the vocabulary for those nodes.
 	words nodetext.Words
+	// commands writes commands for them.
+	commands cmdline.Writer
+	// readerElsewhere is set by the monitor, whose advice is read in a browser.
+	readerElsewhere bool
 	// lastAdvice is written when the subcommand has ended, so that it follows the library's log.
 	lastAdvice []string
 	// keyboard is nil unless the subcommand runs a job and has a terminal.
@@ -181,7 +187,7 @@ func (a *app) noNodes() error {
 
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
-	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags}
+	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags, Commands: a.commands}
 }
 
 // statedOnce takes an error that the subcommand's output has already explained. For several nodes the error is

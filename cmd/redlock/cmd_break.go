@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"github.com/spf13/cobra"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
 // breakLine is what break prints with --json.
@@ -100,7 +102,7 @@ func breakLineOf(st inspect.Lock, sem inspect.Semaphore) breakLine {
 func (a *app) unbrokenSlotsText(outcome string, sem inspect.Semaphore) string {
 	text := a.slotsText(ui.SlotsText(sem.Taken())+" taken; "+outcome, sem, slotInUse)
 	if i := slices.IndexFunc(sem.Slots, slotInUse); i >= 0 {
-		text += fmt.Sprintf("To break a slot, use its own name, such as %s.\n", ui.ShellWord(sem.Slots[i].Name))
+		text += fmt.Sprintf("To break a slot, use its own name, such as %s.\n", cmdline.ShellWord(sem.Slots[i].Name))
 	}
 	return text
 }

@@ -10,13 +10,14 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
-	"github.com/spf13/cobra"
 )
 
 const listHelp = `List all locks, or the locks whose names match PATTERN, with their holders. SINCE is the
@@ -153,7 +154,7 @@ func (a *app) keysWithoutTTLText(found []redlock.Status) string {
 			continue
 		}
 		if text.Len() == 0 {
-			text.WriteString("\nThese locks have no TTL. If their holders are no longer running:\n")
+			text.WriteString("\nThese locks have no TTL:\n")
 		}
 		var at []string
 		for _, v := range st.Votes {
@@ -161,7 +162,7 @@ func (a *app) keysWithoutTTLText(found []redlock.Status) string {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s)\n", a.advisor().ForKeyWithoutTTL(st), ui.Escape(strings.Join(at, ", ")))
+		fmt.Fprintf(&text, "  %s (on %s): %s\n", ui.Printable(st.Name), ui.Escape(strings.Join(at, ", ")), a.advisor().ForKeyWithoutTTL(st))
 	}
 	return text.String()
 }

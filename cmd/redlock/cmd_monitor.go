@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/monitor"
-	"github.com/spf13/cobra"
 )
 
 // monitorLine is what monitor prints with --json.
@@ -49,6 +50,7 @@ func (a *app) monitorCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.readerElsewhere = true
 			return a.withLockerFor(cmd.Context(), c, source, func(ctx context.Context, lk *redlock.Locker, _ config.Config) error {
 				return a.monitor(ctx, lk, address, longLived)
 			})

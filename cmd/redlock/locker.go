@@ -10,8 +10,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/acquire"
+	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -25,7 +28,6 @@ import (
 	"example.com/redlock/etcd"
 	"example.com/redlock/postgres"
 	"example.com/redlock/zookeeper"
-	"github.com/spf13/cobra"
 )
 
 // withLocker opens the configured nodes and calls fn. A signal ends the context of fn.
@@ -132,6 +134,8 @@ func (a *app) open(ctx context.Context, c config.Config, source *relogin.Source)
 	a.opened = c
 	a.words = a.advisor().Words()
 	a.console.UseWords(a.words)
+	a.commands = advice.Call{Config: c, Flags: a.nodeFlags, Env: a.env, File: a.configFile, ReaderElsewhere: a.readerElsewhere}.Commands()
+	a.console.UseCommands(a.commands)
 	o, err := c.Options(a.console.LibraryLogger())
 	if err != nil {
 		return nil, err

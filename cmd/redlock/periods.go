@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/crontab"
 	"example.com/redlock/cmd/redlock/internal/environ"
@@ -15,7 +17,6 @@ import (
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/etcd"
 	"example.com/redlock/every"
-	"github.com/spf13/pflag"
 )
 
 // periodFlags are the flags of run for a job that runs once for each period.
@@ -142,7 +143,7 @@ func (f *periodFlags) warnOfUnknownZone(a *app) {
 
 // reportSkip explains a skipped run if the user may not expect it.
 func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
-	a.console.Skipped(skip, a.advisor().Break(skip.Name))
+	a.console.Skipped(skip, a.commands.Break(skip.Name))
 	if f.crontab == nil {
 		return
 	}
@@ -160,7 +161,7 @@ func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err e
 		code = 0
 	}
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
-		a.console.Overdue(overdue, a.advisor().Break(name))
+		a.console.Overdue(overdue, a.commands.Break(name))
 	} else if skip, ok := errors.AsType[*every.SkipError](err); ok {
 		f.period.reportSkip(a, skip)
 	} else {

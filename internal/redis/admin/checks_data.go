@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
 // checkKeys checks that no other program has written the service's own keys.
@@ -22,7 +24,8 @@ func checkKeys(f *facts, n *nodeFacts) backend.Finding {
 	}
 	if len(foreignKeys) > 0 {
 		v := failed(fmt.Errorf("%w: %s", backend.ErrForeignKey, strings.Join(foreignKeys, ", ")),
-			"another program writes to these keys: stop all clients, and give the locks a namespace, database or server of their own")
+			"another program writes to these keys, so use another namespace; stop all clients before you switch, and "+
+				"expect it to know nothing of minimum holds, or of the periods in which jobs have run")
 		if n.answered() && slices.Equal(foreignKeys, []string{keys.Quarantine()}) {
 			// The node votes, until it needs that key for a quarantine.
 			v.Severity = backend.SeverityWarning
@@ -50,16 +53,15 @@ func checkConfiguration(f *facts, n *nodeFacts) backend.Finding {
 			return failed(err, remedyOf(err, ""))
 		}
 		if membership.IsOutdated(err) {
-			return failed(err, "the node missed a change of configuration: run redlock init --reconfigure again")
+			return failed(err, "the node missed a change of configuration, so "+f.Commands.Init("--reconfigure"))
 		}
 		if m := new(backend.MismatchError); errors.As(err, &m) && m.Cluster != "" {
-			v := failed(err, fmt.Sprintf("if they are the same servers, add --cluster %s (in Go: Options.Cluster)", m.Cluster))
+			v := failed(err, fmt.Sprintf("if they are the same servers, add --cluster %s (in Go: Options.Cluster)", cmdline.ShellWord(m.Cluster)))
 			v.Text = m.Text
 			return v
 		}
 		return failed(err, remedyOf(err, "give all clients the same settings")+
-			"; only if you mean to change the stored settings, run redlock init --reconfigure, which stops all locks for at "+
-			"least 1.5 times the larger max-ttl")
+			"; to change the stored settings instead, see docs/operations.md#changing-the-configuration")
 	}
 	if n.blank {
 		return unknown
@@ -119,40 +121,46 @@ func (f *facts) lossKnown() bool {
 	return slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return n.last.reply.Loss.Known() })
 }
 
+// remedyWait is for a quarantine that ends by itself.
+func (f *facts) remedyWait() string {
+	// After a loss, init stores the settings anew. The operator may lack the max-ttl of the clients, which would be refused.
+	lost := time.Duration(f.RecordedLoss().MaxTTL) * time.Millisecond
+	commands := f.Commands.WithIf(lost > 0 && lost != f.MaxTTL && !f.SawConf(), "max-ttl", lost.String())
+	return "wait for the quarantine to pass (clients start and end it when they ask for locks); " + membership.OrBestEffort +
+		"; to end the wait when you are sure that no client holds a lock, " + commands.Init("--force")
+}
+
 const (
-	remedyWait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " +
-		"if you are sure that no client holds a lock, redlock init --force ends the wait; " + membership.OrBestEffort
-	remedyDeclare = "if it has never held locks, run redlock init; if it has lost its data, acquire any lock, which waits until " +
-		"the quarantine ends; if a rare second holder only wastes work, use --best-effort (Options.BestEffort) instead"
-	remedyEvicted = "keys were evicted, so locks may have been lost: acquire any lock, which waits until the quarantine ends; " +
-		membership.OrBestEffort
+	// remedyAcquire is for a quarantine that init must not skip.
+	remedyAcquire = "acquire any lock, which waits until the quarantine ends; " + membership.OrBestEffort
+	// ifTokensMayRestart is the condition for forcing the end of a quarantine that counter-only prolongs.
+	ifTokensMayRestart = "if no client holds a lock, and tokens may continue from the server's clock, "
 )
 
 // fromFirstUse follows the length of a quarantine that has not begun.
 const fromFirstUse = " from when the first client uses it"
 
-const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), or run redlock init as a user with that " +
-	"permission, so that the server grants locks again"
+const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), so that the server grants locks again"
 
 // blankRemedy returns the advice for a node without a configuration.
 func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.othersConfigured(n) {
-		return "other nodes are in use, so this node has lost its data or was added later: " + remedyWait
+		return "other nodes are in use, so this node has lost its data or was added later: " + f.remedyWait()
 	}
 	if f.lossKnown() {
-		return remedyWait
+		return f.remedyWait()
 	}
 	if f.BlankAfterEviction() {
-		return remedyEvicted
+		return f.Undeclared().Error() + "; " + remedyAcquire
 	}
-	return remedyDeclare
+	return "if it has lost its data, " + remedyAcquire + "; " + f.Undeclared().Error()
 }
 
 // checkQuarantine checks that the node is not in quarantine, and will not begin one when it is
 // used.
 func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 	if f.BestEffort {
-		return checkReconfigured(n)
+		return checkReconfigured(f, n)
 	}
 	switch n.standing() {
 	case protocol.StandingOK:
@@ -167,7 +175,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 		}
 		if why != nil {
 			q := f.Quarantined(membership.WhyRestarted, f.quarantineTime(n, true))
-			return failed(fmt.Errorf("%w%s: it is marked as durable, but is not (%w)", q, fromFirstUse, why), remedyWait)
+			return failed(fmt.Errorf("%w%s: it is marked as durable, but is not (%w)", q, fromFirstUse, why), f.remedyWait())
 		}
 		return passed("none: the server restarted, and is durable")
 	case protocol.StandingQuarantined:
@@ -181,24 +189,24 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 	if inUse, ok := errors.AsType[*membership.InUseError](n.quarantined); ok && (inUse.Refuses() || n.left > 0) {
 		return f.inUseFinding(inUse, n.quarantined)
 	}
-	remedy := remedyWait
+	remedy := f.remedyWait()
 	switch {
 	case n.fenced:
-		remedy = "if the change was interrupted, run redlock init --reconfigure again with the same flags; " +
+		remedy = "if the change was interrupted, finish or reverse it (docs/operations.md#an-interrupted-change); " +
 			"if it was completed, this server was left behind: use the new list"
 	case n.left == 0 && f.Single() && !f.CounterOnly: // with several nodes, the end depends on the others
 		return withSeverity(passed("the waiting time is over"), backend.SeverityHint, "nothing: the next lock ends the quarantine")
 	case n.left == 0 && f.Single() && !n.last.reply.Whole:
-		remedy = "the server may have lost the latest tokens, and counter-only is set: redlock init --force lets it grant locks anyway"
+		remedy = "the server may have lost the latest tokens, and counter-only is set; " + ifTokensMayRestart + f.Commands.Init("--force")
 	case membership.Evicts(n.last.reply) != nil:
 		remedy = "stop the evictions first, because the quarantine cannot end while they continue"
 	case n.blank:
 		remedy = f.blankRemedy(n)
 	case n.last.reply.Eviction != protocol.NotEvicted && n.left > 0:
-		remedy = remedyEvicted
+		remedy = "keys were evicted, so locks may have been lost; " + remedyAcquire
 	case n.left == 0 && f.CounterOnly && !f.Single():
-		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes, " +
-			"or let this node vote anyway with redlock init --force"
+		remedy = "too few nodes know the latest tokens, and counter-only is set: repair the other nodes; or " +
+			ifTokensMayRestart + f.Commands.Init("--force")
 	}
 	v := failed(n.quarantined, remedy)
 	if n.last.reply.Changed {
@@ -208,11 +216,11 @@ func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
 }
 
 // checkReconfigured reports the only quarantine that best effort respects, which follows a change of configuration.
-func checkReconfigured(n *nodeFacts) backend.Finding {
+func checkReconfigured(f *facts, n *nodeFacts) backend.Finding {
 	if n.standing() != protocol.StandingQuarantined {
 		return unknown
 	}
-	return failed(n.member.Judge(n.last.reply), "run doctor without best effort")
+	return failed(n.member.Judge(n.last.reply), "for the details, "+f.Commands.Checked().Doctor())
 }
 
 // checkCounters reports a token floor that was derived from the node's clock. That is normal after a single server
@@ -228,8 +236,7 @@ func checkCounters(f *facts, n *nodeFacts) backend.Finding {
 	v := passed("after a quarantine, tokens continued from the server's clock")
 	if f.CounterOnly {
 		v.Text += ", although counter-only is set"
-		return withSeverity(v, backend.SeverityWarning, "set counter-only for all clients, and check whether "+ifClockWentBack+
-			"; only a new namespace has tokens that never depended on a clock")
+		return withSeverity(v, backend.SeverityWarning, "set counter-only for all clients, and check whether "+ifClockWentBack)
 	}
 	return withSeverity(v, backend.SeverityHint, "nothing, unless "+ifClockWentBack)
 }

@@ -23,7 +23,7 @@ func checkNodes(f *facts, _ []backend.Vote) backend.Finding {
 		return withSeverity(v, backend.SeverityHint, "nothing, if this is intended; a larger quorum tolerates fewer unavailable nodes")
 	case n%2 == 0:
 		v.Text += ", no more than with one node fewer"
-		return withSeverity(v, backend.SeverityHint, "add a node, or remove one")
+		return withSeverity(v, backend.SeverityHint, "nothing, unless you change the list of nodes anyway (docs/operations.md#changing-the-configuration)")
 	}
 	return v
 }
@@ -34,7 +34,7 @@ func checkBestEffort(f *facts, _ []backend.Vote) backend.Finding {
 		return unknown
 	}
 	v := passed("there is no quarantine: %s (docs/redis.md lists them)", membership.BestEffortTerms)
-	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only prevent duplicate work; otherwise turn off best effort")
+	return withSeverity(v, backend.SeverityHint, "nothing, if the locks only prevent duplicate work; otherwise use the checked mode (docs/operations.md#switching-modes)")
 }
 
 // checkLeases warns of locks whose key never expires.
@@ -47,12 +47,12 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 			names = append(names, fmt.Sprintf("%d more", more))
 		}
 		v := passed("these locks have a key without a TTL, which never expires: %s", strings.Join(names, ", "))
-		return withSeverity(v, backend.SeverityWarning, "run redlock list, which says what to do about each lock")
+		return withSeverity(v, backend.SeverityWarning, "to see what to do about each lock, "+f.Commands.List())
 	case f.listError != nil:
 		return unknown
 	case f.listTruncated:
 		v := passed("the database is large, so only a sample of it was checked for keys without a TTL")
-		return withSeverity(v, backend.SeverityHint, "to check every key, run redlock list")
+		return withSeverity(v, backend.SeverityHint, "to check every key, "+f.Commands.List())
 	}
 	return passed("every key has a TTL")
 }

@@ -122,15 +122,16 @@ func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 // checkPersistence says what a restart of the node costs. It also checks the settings of a durable
 // node, and that the last writes to disk have succeeded.
 func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
+	const toUnmark = "to remove the mark, after which each restart causes a quarantine, "
 	if e := membership.NeverDurable(n.last.reply); n.last.reply.Durable && e != nil {
 		if hasRemovableMark(n.last.reply) {
-			return failed(e, "redlock init --durable=false")
+			return failed(e, toUnmark+f.Commands.Init("--durable=false"))
 		}
 		return failed(e, "remove the durable mark as described in docs/operations.md#removing-the-mark")
 	}
 	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
-		return failed(e, "run CONFIG SET appendonly yes; if you do not want the AOF, run redlock init --durable=false next, "+
-			"and only then set appendonly to no")
+		return failed(e, "even removing the mark needs the AOF (docs/operations.md#removing-the-mark); "+
+			"if the disk has room for all of the server's data, run: CONFIG SET appendonly yes")
 	}
 	info := n.exam.Info
 	if n.examErr != nil || info["aof_enabled"] == "" {
@@ -155,7 +156,8 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
 			v.Text += fmt.Sprintf(", although the server is marked as durable: %s", errorText(why))
-			return withSeverity(v, backend.SeverityWarning, "set appendonly yes, appendfsync always and no-appendfsync-on-rewrite no, and let the user run CONFIG GET (+config|get); or redlock init --durable=false")
+			return withSeverity(v, backend.SeverityWarning, "if all writes on this server may wait for the disk, restore the settings in "+
+				"docs/operations.md#durable-nodes; or "+toUnmark+f.Commands.Init("--durable=false"))
 		}
 		v.Text = persistence + "; a restart causes no quarantine, because the server is durable"
 	}

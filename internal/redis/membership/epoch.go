@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
 // Each node stores a configuration, and votes only for clients that have the same. A change of
@@ -22,6 +23,8 @@ type mismatchError struct {
 	conf protocol.Conf
 	// missing are the settings of conf that this client lacks.
 	missing []string
+	// sameNodes is set if conf has this client's list of nodes.
+	sameNodes bool
 }
 
 // Unwrap returns the public form of the error.
@@ -34,6 +37,13 @@ func (e *mismatchError) Remedy() string {
 		return ""
 	}
 	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their configuration files (in Go: Options)"
+}
+
+// OnlySettingsDiffer reports whether err is a mismatch with the same list of nodes, which can be reconfigured without
+// naming any old node.
+func OnlySettingsDiffer(err error) bool {
+	m, ok := errors.AsType[*mismatchError](err)
+	return ok && m.sameNodes
 }
 
 // missingSettings returns the environment variables that would turn the configuration mine into theirs.
@@ -53,7 +63,7 @@ func missingSettings(mine, theirs protocol.Conf) (settings []string) {
 	otherList := otherCount || otherAddresses
 	add(otherList && theirs.N == 1, "REDLOCK_NODES to the one server in use")
 	add(otherList && theirs.N != 1, "REDLOCK_NODES to the list of the %d nodes in use", theirs.N)
-	add(otherMembers && named, "REDLOCK_CLUSTER=%s", theirs.Members)
+	add(otherMembers && named, "REDLOCK_CLUSTER=%s", cmdline.ShellWord(theirs.Members))
 	add(mine.Q != theirs.Q && !quorumFollows, "REDLOCK_QUORUM=%d", theirs.Q)
 	add(mine.MaxTTL != theirs.MaxTTL, "REDLOCK_MAX_TTL=%gs", float64(theirs.MaxTTL)/1000)
 	add(mine.Plain != theirs.Plain, "REDLOCK_PLAIN_KEYS=%v", theirs.Plain)
@@ -161,7 +171,7 @@ func (ro *Roster) recordIfNewer(m *mismatchError) {
 // configuration that is newer than ours is remembered, for whyNotAdopt.
 func (ro *Roster) Mismatch(guard string) error {
 	if conf := UpgradedConf(guard); conf != nil && ro.Conf.Accepts(conf.String()) {
-		return newUpgradeError()
+		return ro.upgradeError()
 	}
 	shown, _ := protocol.ParseGuard(guard)
 	theirs, err := protocol.ParseConf(shown.Conf)
@@ -185,6 +195,7 @@ func (ro *Roster) Mismatch(guard string) error {
 		MismatchError: backend.MismatchError{Text: strings.Join(mine.Diff(theirs, ro.Words().Node()), ", ")},
 		conf:          theirs,
 		missing:       missingSettings(mine, theirs),
+		sameNodes:     mine.N == theirs.N && mine.Members == theirs.Members,
 	}
 	ro.recordIfNewer(m)
 	return ro.asOutdated(m)

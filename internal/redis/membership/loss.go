@@ -25,9 +25,9 @@ func (ro *Roster) pendingNeed() int64 {
 	return need
 }
 
-// recordedLoss covers the records in the last replies of all nodes. It applies to every node that has lost its
+// RecordedLoss covers the records in the last replies of all nodes. It applies to every node that has lost its
 // configuration, because the client that noticed the loss may have reached only some.
-func (ro *Roster) recordedLoss() (all protocol.Loss) {
+func (ro *Roster) RecordedLoss() (all protocol.Loss) {
 	for _, m := range ro.Members {
 		if loss := m.loss.Load(); loss != nil {
 			all = all.With(*loss)

@@ -33,6 +33,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/option"
 )
@@ -53,6 +54,8 @@ type Roster struct {
 	CounterOnly bool
 	BestEffort  bool
 	Logger      *slog.Logger
+	// Commands writes the commands that messages suggest.
+	Commands cmdline.Writer
 
 	Members []*Member
 

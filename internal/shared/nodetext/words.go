@@ -27,8 +27,13 @@ func (w Words) choose(several, one string) string {
 // Node is the noun for a node.
 func (w Words) Node() string { return w.choose("node", "server") }
 
-// ServersHave is the subject of a sentence about all servers, with the verb "have".
-func (w Words) ServersHave() string { return w.choose("these servers have", "this server has") }
+// ReplaceNone says that the servers do not take over the locks of other servers.
+func (w Words) ReplaceNone() string {
+	return w.choose("these servers replace no others", "this server replaces no other")
+}
+
+// Have is the verb "have" for all servers.
+func (w Words) Have() string { return w.choose("have", "has") }
 
 // Nodes is the heading of a list of all nodes.
 func (w Words) Nodes() string { return w.choose("Nodes", "Server") }

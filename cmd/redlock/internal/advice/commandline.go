@@ -1,53 +1,85 @@
 package advice
 
 import (
-	"strings"
+	"cmp"
+	"path/filepath"
+	"slices"
 
-	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/cmd/redlock/internal/ui"
 	"github.com/spf13/pflag"
+
+	"example.com/redlock/cmd/redlock/internal/config"
+	"example.com/redlock/cmd/redlock/internal/environ"
+	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/shared/cmdline"
+	"example.com/redlock/internal/shared/option"
 )
 
-// runAdvice returns "run: " and line, to be pasted into a shell. It adds the flags that the user gave about the
-// nodes. Settings from the environment or a file are left out, because the pasted command reads them too.
-func (a Advisor) runAdvice(line string) string {
-	isInit := strings.HasPrefix(line, "redlock init")
-	how := ""
-	for _, f := range a.Flags {
-		if !f.Changed {
-			continue
-		}
-		if isInit && f.Name == "best-effort" {
-			continue // with this flag, init would do nothing
-		}
-		value := f.Value.String()
-		if f.Name == "nodes" {
-			value = store.WithoutPasswords(value)
-			if value != f.Value.String() {
-				how = " with the password in place of " + store.Placeholder
-			}
-		}
-		line += " " + flagWords(f, value)
-	}
-	return "run" + how + ": " + line
+// Call is where one run of the command got its settings.
+type Call struct {
+	Config config.Config
+	// Flags are the flags that config.Flags.Bind has added.
+	Flags []*pflag.Flag
+	Env   []string
+	// File is the absolute path of the configuration file, or empty.
+	File string
+	// ReaderElsewhere is set if the reader cannot see Env, and may have variables for other locks instead.
+	ReaderElsewhere bool
 }
 
-// Break returns "run: " and the command that breaks the lock name on these nodes.
-func (a Advisor) Break(name string) string {
-	line := a.runAdvice("redlock break")
-	if strings.HasPrefix(name, "-") {
-		line += " --"
+// databaseVariables are those of libpq's variables that complete a URL to an address.
+var databaseVariables = []string{"PGHOST", "PGHOSTADDR", "PGPORT", "PGDATABASE", "PGUSER", "PGSERVICE", "PGSERVICEFILE"}
+
+// Commands returns a Writer that repeats the file, the flags and the variables of c. The shell in which a command is
+// pasted may lack the variables, for example if cron has mailed the message, and may be in another directory.
+func (c Call) Commands() cmdline.Writer {
+	w := cmdline.Writer{Namespace: c.Config.Namespace}.WithIf(c.File != "", "config", c.File)
+	for key, value := range c.Config.All {
+		i := slices.IndexFunc(c.Flags, func(f *pflag.Flag) bool { return f.Name == key })
+		asFlag := i >= 0 && c.Flags[i].Changed
+		given := asFlag || environ.Get(c.Env, config.Variable(key)) != ""
+		switch {
+		case key == "namespace" && c.ReaderElsewhere:
+			w = w.With(key, cmp.Or(value, option.DefaultNamespace))
+		case key == "best-effort" && c.Config.BestEffort: // even from the file, because init has to turn it off
+			w = w.With(key, value)
+		case !given:
+		case i < 0:
+			w.Variables = append(w.Variables, cmdline.Setting{Name: config.Variable(key), Value: value})
+		case key == "nodes":
+			w = withNodes(w, value, asFlag || c.ReaderElsewhere)
+		case key == "tls-ca", key == "tls-cert", key == "tls-key":
+			w = w.With(key, absolute(value))
+		default:
+			w = w.With(key, value)
+		}
 	}
-	return line + " " + ui.ShellWord(name)
+	for _, name := range databaseVariables {
+		if value := environ.Get(c.Env, name); value != "" && c.Config.Store() == store.Postgres {
+			w.Variables = append(w.Variables, cmdline.Setting{Name: name, Value: value})
+		}
+	}
+	return w
 }
 
-// flagWords writes a flag for a shell.
-func flagWords(f *pflag.Flag, value string) string {
+// withNodes adds the nodes to w. If they have a password, the reader must supply it: by hand, or else by keeping the
+// variable, which also keeps it off the command line.
+func withNodes(w cmdline.Writer, nodes string, byHand bool) cmdline.Writer {
+	shown := store.WithoutPasswords(nodes)
 	switch {
-	case f.NoOptDefVal == "":
-		return "--" + f.Name + " " + ui.ShellWord(value)
-	case value == f.NoOptDefVal:
-		return "--" + f.Name
+	case shown == nodes:
+	case byHand:
+		w.Proviso = "with the password in place of " + store.Placeholder
+	default:
+		w.Proviso = "with the same " + config.Variable("nodes")
+		return w
 	}
-	return "--" + f.Name + "=" + ui.ShellWord(value)
+	return w.With("nodes", shown)
+}
+
+// absolute returns a path that works in any directory. An empty path stays empty.
+func absolute(path string) string {
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
 }

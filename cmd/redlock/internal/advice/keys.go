@@ -7,45 +7,43 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/redisnode"
 )
 
 // ForKeyWithoutTTL returns what to do about a key that has no TTL.
 func (a Advisor) ForKeyWithoutTTL(st redlock.Status) string {
-	name := ui.Printable(st.Name)
-	hasNUL := strings.Contains(st.Name, "\x00")
-	if !st.Foreign && !hasNUL {
-		return "redlock break --now -- " + ui.ShellWord(st.Name)
+	const ifStopped = "if its holder is no longer running, "
+	switch kind := a.Config.Store(); {
+	case st.Foreign && kind != store.Redis:
+		return "another client of " + kind.String() + " wrote it: have that program release it"
+	case st.Foreign:
+		return foreignRemedy(a.Config, st.Name)
+	case strings.Contains(st.Name, "\x00"):
+		return ifStopped + "use Locker.Break, because no shell can pass this name"
 	}
-	if kind := a.Config.Store(); kind != store.Redis {
-		return name + ": another client of " + kind.String() + " wrote it: have that program release it, or use another name"
-	}
-	if st.Foreign {
-		return name + ": " + foreignRemedy(a.Config, st.Name)
-	}
-	return name + ": no shell can pass this name: use Locker.Break"
+	return ifStopped + a.Commands.BreakNow(st.Name)
 }
 
 // foreignRemedy returns what to do about another program's key in the place of a lock.
 func foreignRemedy(c config.Config, name string) string {
+	const rename = "; if it is an application's data, use another name in all clients"
 	key := lockKey(c, name)
 	if c.PlainKeys {
-		return "the key " + key + " may be a live lock of another client (redis-py's locks have no TTL by default), " +
-			"or an application's data. Wait for its release, or use another name"
+		return "if the key " + key + " is the lock of another client, wait for its release (redis-py's locks have no TTL by default)" + rename
 	}
-	return "another program wrote the key " + key + ", which is not a lease: have that program release it, or use another name"
+	return "another program wrote the key " + key + ", which is not a lease: have that program release it" + rename
 }
 
 // lockKey returns the key of a lock, quoted for a shell, for people who look for it on a server.
 func lockKey(c config.Config, name string) string {
 	if c.PlainKeys {
-		return ui.ShellWord(name)
+		return cmdline.ShellWord(name)
 	}
 	var keys []string
 	for _, tag := range hashTags(c) {
-		keys = append(keys, ui.ShellWord(cmp.Or(c.Namespace, "redlock")+":"+tag+"{"+name+"}"))
+		keys = append(keys, cmdline.ShellWord(cmp.Or(c.Namespace, "redlock")+":"+tag+"{"+name+"}"))
 	}
 	return strings.Join(keys, " or ")
 }

@@ -1,11 +1,13 @@
 package config
 
 import (
+	"fmt"
 	"reflect"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
@@ -27,6 +29,22 @@ func configKeys() []string {
 		keys = append(keys, field.Tag.Get("yaml"))
 	}
 	return keys
+}
+
+// All yields the key of each setting, and its value as a flag or a variable would give it. The nodes may have passwords.
+func (c Config) All(yield func(key, value string) bool) {
+	for i, key := range configKeys() {
+		value := fmt.Sprint(c.field(i).Interface())
+		switch v := c.field(i).Interface().(type) {
+		case store.List:
+			value = strings.Join(v, ",")
+		case Seconds:
+			value = time.Duration(v).String()
+		}
+		if !yield(key, value) {
+			return
+		}
+	}
 }
 
 // readEnv reads from env the settings for which no flag was given. An empty variable counts as unset.

@@ -197,7 +197,7 @@ func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	}
 	switch left := inspect.Remaining(st.Status); {
 	case st.NoTTL:
-		notes = append(notes, "If its holder is no longer running: "+ui.Escape(m.advisor.ForKeyWithoutTTL(st.Status)))
+		notes = append(notes, "To do: "+ui.Escape(m.advisor.ForKeyWithoutTTL(st.Status)))
 	case left > 0 && !st.Kept:
 		notes = append(notes, durationText(left)+" of TTL left")
 	}

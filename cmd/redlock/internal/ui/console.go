@@ -12,7 +12,7 @@
 //	slots.go         the errors of a semaphore
 //	faults.go        groups the errors of nodes by their text
 //	words.go         phrases and times that several subcommands print
-//	escape.go        makes input safe for a terminal, for JSON and for a shell
+//	escape.go        makes input safe for a terminal and for JSON
 package ui
 
 import (
@@ -25,6 +25,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/nodetext"
 )
@@ -68,6 +69,9 @@ func (c *Console) Start() *slog.Logger {
 	c.libraryLog = &bufferingHandler{Handler: c.log.Handler(), words: &c.words, released: c.JSON || c.Verbose}
 	return c.log
 }
+
+// UseCommands sets the settings of the commands that the library suggests. Call it before the nodes are opened.
+func (c *Console) UseCommands(w cmdline.Writer) { c.libraryLog.commands = w }
 
 // UseWords sets the vocabulary for the nodes. Call it before they are opened.
 func (c *Console) UseWords(w nodetext.Words) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/nodetext"
 )
 
@@ -98,7 +99,7 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 }
 
 // eventHandler writes the library's records as JSON events, whose names and fields do not depend on the number of nodes.
-type eventHandler struct{ slog.Handler }
+type eventHandler struct{ *bufferingHandler }
 
 // KeepsNodeWords is the method by which nodetext.Words.Logger recognises such a handler.
 func (eventHandler) KeepsNodeWords() {}
@@ -109,6 +110,8 @@ type bufferingHandler struct {
 	slog.Handler
 	// words points to Console.words, which is set before the library logs anything.
 	words *nodetext.Words
+	// commands is set before that, too.
+	commands cmdline.Writer
 
 	mu       sync.Mutex // guards the fields below
 	held     []slog.Record
@@ -116,6 +119,11 @@ type bufferingHandler struct {
 	// pauseShown is set while other output says that locks are paused.
 	pauseShown bool
 }
+
+var _ cmdline.Source = (*bufferingHandler)(nil)
+
+// Commands implements cmdline.Source.
+func (r *bufferingHandler) Commands() cmdline.Writer { return r.commands }
 
 func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 	r.mu.Lock()

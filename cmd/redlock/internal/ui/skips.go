@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/every"
+	"example.com/redlock/internal/shared/cmdline"
 )
 
 // Skipped tells a person at a terminal who has used the period, because a silent exit would look as if
@@ -51,7 +52,7 @@ func (c *Console) UnknownZone(name, schedule, tz string) {
 
 // howToNameZone shows a placeholder, because a real zone that is copied by mistake would only end the warnings.
 func howToNameZone(schedule string) string {
-	return "name your scheduler's zone with --schedule " + ShellWord("CRON_TZ=Area/City "+strings.Join(strings.Fields(schedule), " "))
+	return "name your scheduler's zone with --schedule " + cmdline.ShellWord("CRON_TZ=Area/City "+strings.Join(strings.Fields(schedule), " "))
 }
 
 // warnEvenIfQuiet writes text, or with --json the event. It is for runs that may be lost: -q is common in
