@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,18 +19,19 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	s.listener.connectEarly(ctx) // two slow handshakes in sequence might exceed the timeout
 	f, err := s.checkFitness(ctx)
 	if err != nil {
-		findings = []backend.Finding{s.diagnose(err)}
+		findings = []backend.Finding{s.diagnose(ctx, err)}
 	} else {
 		findings = []backend.Finding{
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
-			f.checkSchema(), f.catalog.checkRights(s.schema),
+			f.checkSchema(), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
 			f.checkPersistence(), f.checkStandbys(), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 	}
 	for i := range findings {
 		findings[i].Node = s.name
+		findings[i].Text = strings.TrimSuffix(findings[i].Text, "; "+findings[i].Remedy)
 	}
 	return findings, err
 }
@@ -43,13 +45,12 @@ func warningFinding(check, text, remedy string) backend.Finding {
 }
 
 // diagnose turns an error from checkFitness into a finding with a remedy.
-func (s *store) diagnose(err error) backend.Finding {
+func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	f := backend.Finding{Severity: backend.SeverityFailure, Text: err.Error(), Err: err}
 	switch {
 	case errors.Is(err, errNoSchema):
 		f.Check = "table"
-		f.Remedy = "run: redlock init (it needs CREATE on the database, or on a schema that was made for it; " +
-			"--print-sql gives the SQL for an administrator)"
+		f.Remedy = initIfUnused
 	case errors.Is(err, errTooOld):
 		f.Check = "schema"
 		f.Remedy = "install a later version of Redlock"
@@ -61,22 +62,33 @@ func (s *store) diagnose(err error) backend.Finding {
 		f.Remedy = "to acquire locks, connect as a role that may write"
 	case errors.Is(err, errReadOnly):
 		f.Check = "role"
-		f.Remedy = "name the primary in the URL, or all hosts"
+		f.Remedy = "name the primary in the URL, alone or with its standbys"
 	case errors.Is(err, errSeparate):
 		f.Check = "hosts"
-		f.Remedy = "name only one primary and its standbys in the URL"
+		f.Remedy = nameOnePrimary
 	case errors.Is(err, backend.ErrNotPermitted) && sqlState(err) == invalidAuthorization:
 		f.Check = "permissions"
 		f.Remedy = "check the user and its line in pg_hba.conf; if that demands a client certificate, set sslcert and sslkey " +
 			"to one for this user, from a CA that the server trusts"
+	case errors.Is(err, backend.ErrNotPermitted) && (sqlState(err) == invalidPassword || sqlState(err) == bouncerError):
+		f.Check = "permissions"
+		f.Remedy = "check the user and the password"
 	case errors.Is(err, backend.ErrNotPermitted):
 		f.Check = "permissions"
-		f.Remedy = s.schema.expand("check user and password; grant USAGE on the schema @, " +
-			"SELECT, INSERT, UPDATE, DELETE on its tables, and EXECUTE on its functions")
+		f.Remedy = cmp.Or(s.adviseGrants(ctx), "check that the user may connect to this database and read its system catalogs")
 	case slices.ContainsFunc(failedAttempts(err), failedAttempt.gotAlert):
 		f.Check = "reachable"
 		f.Remedy = "the server has rejected TLS: check the client certificate, which may also come from PGSSLCERT, a service or " +
 			defaultFile("postgresql.crt")
+	case sqlState(err) == tooManyConnections:
+		f.Check = "reachable"
+		f.Remedy = "close unused connections, use a pooler, or raise the limit; raising max_connections needs a restart"
+	case sqlState(err) == noSuchDatabase:
+		f.Check = "reachable"
+		f.Remedy = "check the name of the database"
+	case sqlState(err) != "":
+		f.Check = "reachable"
+		f.Remedy = "look for the cause in the log of the server or its pooler"
 	default:
 		f.Check = "reachable"
 		f.Remedy = "check the URL and the TLS settings, and that the server is running"
@@ -86,9 +98,14 @@ func (s *store) diagnose(err error) backend.Finding {
 
 func (f facts) checkSchema() backend.Finding {
 	c := f.catalog
-	install := "run: redlock init (locks may be held meanwhile)"
+	install := runInit
 	if !c.mayInstall() {
 		install = "as " + installer + ", " + install
+	}
+	if f.LacksIndex || c.revision() < indexedRevision {
+		install = "locks may stay held, but their requests wait while an index is built; " + install
+	} else {
+		install = "locks may stay in use; " + install
 	}
 	text := fmt.Sprintf("revision %d", c.revision())
 	hint := backend.Finding{Check: "schema", Severity: backend.SeverityHint}
@@ -108,10 +125,9 @@ func (f facts) checkSchema() backend.Finding {
 	return hint
 }
 
-func (c catalog) checkRights(s schema) backend.Finding {
+func (s *store) checkRights(ctx context.Context, c catalog) backend.Finding {
 	if denied := c.denied(); len(denied) > 0 {
-		return warningFinding("permissions", "locks work, but the user lacks EXECUTE on "+strings.Join(denied, ", "),
-			s.expand("grant EXECUTE on all functions in the schema @"))
+		return warningFinding("permissions", "locks work, but the user lacks EXECUTE on "+strings.Join(denied, ", "), s.adviseGrants(ctx))
 	}
 	return okFinding("permissions", "the user may read and write the tables, and execute the functions")
 }
@@ -121,7 +137,8 @@ func (f facts) checkPersistence() backend.Finding {
 		return okFinding("persistence", "fsync is off, as always on Neon, where commits wait for the service's own storage")
 	}
 	if !f.Fsync {
-		return warningFinding("persistence", "fsync is off: a power cut may lose leases that are still in use", "set fsync = on")
+		return warningFinding("persistence", "fsync is off: a power cut may lose leases that are still in use",
+			"turn fsync on in the server's configuration or command line, which makes commits slower in all its databases")
 	}
 	return okFinding("persistence", "fsync is on; synchronous_commit is "+f.Commit+", and changes to leases always wait for the disk")
 }
@@ -132,7 +149,8 @@ func (f facts) checkStandbys() backend.Finding {
 		return okFinding("standbys", "commits wait for "+f.Synchronous+": promote only a standby that was synchronous")
 	case f.Standbys > 0:
 		return warningFinding("standbys", fmt.Sprintf("%d asynchronous: a promotion may lose leases that are still in use", f.Standbys),
-			"set synchronous_standby_names, or wait for the longest TTL before a promotion, or check tokens at the resource")
+			"stop the primary and wait for the longest TTL before a promotion, or check tokens at the resource; set synchronous_standby_names "+
+				"only if you have a spare standby and no Locker uses lib/pq, because all commits on the server hang while no standby answers")
 	}
 	return okFinding("standbys", "no standby is connected")
 }
@@ -144,7 +162,7 @@ func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	var full bool
 	if err := s.queryJSON(ctx, notifyQueueFullSQL, &full); err == nil && full {
 		return warningFinding("notifications", "the server's NOTIFY queue is at least 90% full, so waiters poll, and releases will fail before revision 3 of the schema",
-			"end the session that has run LISTEN and stays in a transaction; the server's log names it")
+			"the server's log names a session that has run LISTEN and stays in a transaction; end it if that transaction may be rolled back")
 	}
 	err := s.listener.check(ctx, notificationTimeout)
 	if err == nil {
@@ -153,7 +171,7 @@ func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	f := warningFinding("notifications", fmt.Sprintf("no notifications arrive, so waiters poll: %v", classify(err)),
 		"for a faster hand-over, set the URL parameter listen to a direct URL of the same database")
 	if errors.Is(err, errListenLessVerified) {
-		f.Remedy = "for a faster hand-over, verify the URL in listen as strictly as the main one"
+		f.Remedy = verifyListen
 	}
 	if !s.listener.separateDirect { // the user has not configured a connection for notifications
 		f.Severity = backend.SeverityHint

@@ -11,13 +11,24 @@ import (
 	"example.com/redlock/backend"
 )
 
-const useRealPostgres = "use PostgreSQL 15 or later"
+// These remedies end an error's text, after a semicolon. Doctor moves them from there into Finding.Remedy.
+const (
+	useRealPostgres = "use PostgreSQL 15 or later"
+	// initIfUnused has a condition because a mistyped database or namespace looks new, and its locks would exclude no other client.
+	initIfUnused = "if the database and the namespace are right, and no client uses these locks elsewhere, " + runInit
+	// nameOnePrimary insists on the same primary, because clients that chose different ones would each hold the lock.
+	nameOnePrimary = "name only one primary and its standbys, the same for all clients"
+	verifyListen   = "give the URL in listen the same sslmode, channel_binding and require_auth, or its own user and password"
+)
+
+// runInit must end its text, because package driver appends the user's settings to it.
+const runInit = "run: redlock init"
 
 var (
 	errEnded        = fmt.Errorf("%w: its row has expired, or was broken or deleted", backend.ErrLost)
-	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; run: redlock init", backend.ErrUnfit)
+	errNoSchema     = fmt.Errorf("%w: the database lacks the tables or functions of this namespace; %s", backend.ErrUnfit, initIfUnused)
 	errTooOld       = fmt.Errorf("%w: the schema has a later revision, which does not support this version of Redlock", backend.ErrUnfit)
-	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs; %s", backend.ErrUnfit, useRealPostgres)
+	errLacksFeature = fmt.Errorf("%w: the server lacks a feature of PostgreSQL that Redlock needs", backend.ErrUnfit)
 	errReadOnly     = &backend.UnfitError{Reason: backend.UnfitReplica, Text: "the server is a standby, or read-only"}
 )
 
@@ -92,7 +103,7 @@ func classify(err error) error {
 		}
 		fallthrough // a built-in object is missing, which Init cannot create
 	case "0A000", "42601": // feature not supported, syntax error
-		return fmt.Errorf("%w: %w", errLacksFeature, serverErr)
+		return fmt.Errorf("%w: %w; %s", errLacksFeature, serverErr, useRealPostgres)
 	case noSuchDatabase, "42703", "42704": // no such database, column, setting; or the schema refuses this client
 		return unfit
 	case "25006":

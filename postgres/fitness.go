@@ -108,7 +108,7 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 		// Check again even after a failure, because a concurrent Init may have installed the schema.
 		state = s.state(s.checkFitness(ctx))
 		if state.Err != nil {
-			state.Err = cmp.Or(s.explainInstall(failure), state.Err)
+			state.Err = cmp.Or(s.explainInstall(ctx, failure), state.Err)
 		} else if missing && failure == nil {
 			state.Standing = backend.StandingNew
 			state.HasRecords = false
@@ -122,16 +122,20 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 func (s *store) upgrade(ctx context.Context, found catalog) {
 	const notUpgraded = "redlock: locks work, but the schema was not upgraded or repaired"
 	if !found.mayInstall() {
-		s.logger.Warn(notUpgraded, "node", s.name, "error", "init must run as "+installer)
+		s.logger.Warn(notUpgraded, "node", s.name, "error", "that needs "+installer)
 	} else if err := s.queryJSON(ctx, installSQL, nil); err != nil {
 		s.logger.Error(notUpgraded, "node", s.name, "error", err)
 	}
 }
 
 // explainInstall adds a remedy to err if the installation failed for lack of privileges.
-func (s *store) explainInstall(err error) error {
+func (s *store) explainInstall(ctx context.Context, err error) error {
 	if !errors.Is(err, backend.ErrNotPermitted) {
 		return err
 	}
-	return fmt.Errorf("%w: %s", err, s.schema.expand("ask an administrator for: CREATE SCHEMA @ AUTHORIZATION this_user"))
+	var r rights
+	if s.queryJSON(ctx, rightsSQL, &r) != nil || r.SchemaExists {
+		return fmt.Errorf("%w; this needs %s", err, installer)
+	}
+	return fmt.Errorf("%w; before you try again, %s", err, r.askFor(s.schema, "CREATE SCHEMA @ AUTHORIZATION"))
 }

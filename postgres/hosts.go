@@ -330,8 +330,7 @@ func (h *hosts) recordSystem(v probeResult) string {
 }
 
 func separateError(one, other, how string) error {
-	return fmt.Errorf("%w: %s and %s %s, so a lock could have two holders; name only one primary and its standbys",
-		errSeparate, min(one, other), max(one, other), how)
+	return fmt.Errorf("%w: %s and %s %s, so a lock could have two holders; %s", errSeparate, min(one, other), max(one, other), how, nameOnePrimary)
 }
 
 // probe logs in to one host and reads its identity. It keeps the connection only if the host accepts writes.

@@ -115,9 +115,14 @@ func (s *store) stillPinned(ctx context.Context, condition string, why error) er
 	switch {
 	case err != nil || len(sessions.Known)+len(sessions.Suspects) == 0:
 		return fmt.Errorf("%s: %w", broken, why)
-	case len(sessions.Known) > 0:
-		return fmt.Errorf("%s: end %s with pg_terminate_backend: %w", broken, strings.Join(sessions.Known, ", "), why)
+	case len(sessions.Known) == 0:
+		return fmt.Errorf("%w: %s, and revision 0 of the schema does not tell which of these it is: %s",
+			backend.ErrUnfit, broken, strings.Join(sessions.Suspects, ", "))
 	}
-	return fmt.Errorf("%w: %s, and revision 0 of the schema does not tell which: look for it among %s, and end it with pg_terminate_backend",
-		backend.ErrUnfit, broken, strings.Join(sessions.Suspects, ", "))
+	err = fmt.Errorf("%s (%s): %w", broken, strings.Join(sessions.Known, ", "), why)
+	if errors.Is(why, backend.ErrNotPermitted) {
+		// Ending the session by its number would be unsafe, because a pooler may give it to another client first.
+		return fmt.Errorf("%w; try again as the holder's user", err)
+	}
+	return err
 }

@@ -127,10 +127,12 @@ func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 	s := newSetup(t)
 	tx := s.pinnedByOldClient(s.take(s.open()))
 	err := s.as(s.newUser()).breakNow()
-	if s.want(err, redlock.ErrNotPermitted); !strings.Contains(err.Error(), "end "+sessionOf(tx)+" ") {
-		t.Errorf("got %v, want advice to end %s", err, sessionOf(tx))
+	if s.want(err, redlock.ErrNotPermitted); !strings.Contains(err.Error(), "("+sessionOf(tx)+")") || !strings.HasSuffix(err.Error(), "as the holder's user") {
+		t.Errorf("got %v, want an error that names %s, and the user who may end it", err, sessionOf(tx))
 	}
-	s.must(tx.Commit(t.Context()))
+	s.exec(tx.Conn(), "SELECT")
+	s.must(s.breakNow())
+	s.cycle(0)
 }
 
 func TestBreakNowDoesNotGuessASession(t *testing.T) {

@@ -14,6 +14,9 @@ import (
 // revision is the revision of schema.sql. The first schema had no revision number, and counts as 0.
 const revision = 3
 
+// indexedRevision is the first revision that has the index leases_by_place.
+const indexedRevision = 2
+
 // formerRevisions says how each earlier revision differs from the next.
 var formerRevisions = [revision]struct {
 	// drawback is the limitation that Doctor reports for this revision.

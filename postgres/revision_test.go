@@ -295,7 +295,7 @@ func TestConcurrentInstallationDoesNotDowngradeTheSchema(t *testing.T) {
 func TestInitUsesASchemaThatAnAdministratorCreated(t *testing.T) {
 	s, role := blankSetup(t), "u"+strings.ToLower(rand.Text())
 	s.sql("CREATE USER " + role)
-	if _, err := s.as(role).open().Init(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "ask an administrator for: CREATE SCHEMA") {
+	if _, err := s.as(role).open().Init(t.Context(), nil); !strings.Contains(fmt.Sprint(err), "run: CREATE SCHEMA") {
 		t.Errorf("Init without the CREATE privilege = %v, want advice to ask an administrator", err)
 	}
 	s.sql("CREATE SCHEMA @; GRANT USAGE, CREATE ON SCHEMA @ TO " + role)

@@ -23,10 +23,12 @@ func (s setup) wantSnapshotHolder(holder string) {
 	if holder == "" {
 		want = backend.SeverityOK
 	}
+	onStandby := holder == "walreceiver" || strings.HasPrefix(holder, "slot ")
 	if !slices.ContainsFunc(findings, func(f backend.Finding) bool {
-		return f.Check == "snapshots" && f.Severity == want && strings.Contains(f.Text, holder)
+		return f.Check == "snapshots" && f.Severity == want && strings.Contains(f.Text, holder) &&
+			(holder == "" || strings.HasPrefix(f.Remedy, "nothing, unless")) && strings.Contains(f.Remedy, "standby") == onStandby
 	}) {
-		s.Fatalf("Doctor = %+v, want the check of snapshots with severity %s and %q", findings, want, holder)
+		s.Fatalf("Doctor = %+v, want the check of snapshots with severity %s, %q and a remedy to match", findings, want, holder)
 	}
 }
 

@@ -25,8 +25,7 @@ const (
 	local
 )
 
-var errListenLessVerified = errors.New("the URL in listen is less verified than the main one, so it does not inherit the password: " +
-	"give it the same sslmode, channel_binding and require_auth, or its own user and password")
+var errListenLessVerified = errors.New("the URL in listen is less verified than the main one, so it does not inherit the password; " + verifyListen)
 
 // guardInheritedPassword returns the login for direct, which is the URL in listen. It sends no password that direct has
 // inherited from a better verified main URL. That costs only the notifications, so it is no reason to refuse locks.
