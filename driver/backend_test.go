@@ -102,11 +102,12 @@ func TestDoctorRehearsesALock(t *testing.T) {
 		fault   fault
 		want    error
 		says    string
+		blames  string
 	}{
-		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: server unfit"},
-		{"Try", hangs, backend.ErrNoQuorum, "cannot acquire a lock: no answer in time"},
-		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted"},
-		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused"},
+		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: server unfit", ""},
+		{"Try", hangs, backend.ErrNoQuorum, "cannot acquire a lock: no answer in time", "standby"},
+		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted", "permission"},
+		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused", "standby"},
 	} {
 		run(t, func(f *fixture) {
 			f.next(always, c.request, c.fault)
@@ -117,6 +118,9 @@ func TestDoctorRehearsesALock(t *testing.T) {
 			last := findings[len(findings)-1]
 			f.equal("severity", last.Severity, backend.SeverityFailure)
 			f.equal("text", last.Text, c.says)
+			for _, cause := range []string{"standby", "permission"} {
+				f.equal("the remedy mentions "+cause, strings.Contains(last.Remedy, cause), cause == c.blames)
+			}
 			f.equal("events", len(f.events), 0)
 		})
 	}

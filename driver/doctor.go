@@ -54,16 +54,27 @@ func (b *Backend) checkLocking(ctx context.Context) backend.Finding {
 	if errors.Is(err, backend.ErrBadOption) && shortTTL < ttl {
 		f.Severity = backend.SeverityWarning
 		f.Text = err.Error()
-		f.Remedy = "give every lock a shorter TTL, or configure the server to allow this TTL"
+		f.Remedy = "give every lock a shorter TTL"
 		err = b.runTestLock(ctx, shortTTL)
 	}
 	if err != nil {
 		f.Severity = backend.SeverityFailure
 		f.Text = err.Error()
 		f.Err = err
-		f.Remedy = "check that the server can commit a write, and that this user has permission to write"
+		f.Remedy = testLockRemedy(err)
 	}
 	return f
+}
+
+// testLockRemedy returns an empty string for other errors than these, because only the store knows their remedy.
+func testLockRemedy(err error) string {
+	switch {
+	case errors.Is(err, backend.ErrNotPermitted):
+		return "check that this user has permission to write the locks"
+	case isOutage(err):
+		return "check whether the server's writes are waiting for its disk, a synchronous standby or other members"
+	}
+	return ""
 }
 
 // runTestLock acquires, extends and releases a lock with a random name. The Observer does not see it.
