@@ -131,7 +131,8 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 	var last int64 // the create revision of the last claim to break
 	for _, e := range q.occupants() {
 		if e.kind == kindForeign {
-			return fmt.Errorf("%w: to end its lease, run: etcdctl lease revoke %x", backend.ErrForeignKey, e.lease)
+			return fmt.Errorf("%w: only if that program has stopped its work, set etcdctl's login and TLS variables if needed, and run: %s",
+				backend.ErrForeignKey, s.deleteCommand(e.key))
 		}
 		last = cmp.Or(e.record().Keeper, e.created)
 	}
@@ -160,6 +161,17 @@ func (s *store) Break(ctx context.Context, name string, now bool) error {
 			return err
 		}
 	}
+}
+
+// deleteCommand returns a shell command that deletes key. Revoking the key's lease instead would also delete its owner's
+// other keys. The endpoints are given as a variable, because etcdctl refuses a flag whose variable is set.
+func (s *store) deleteCommand(key string) string {
+	quote := func(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }
+	var urls []string
+	for _, e := range s.endpoints {
+		urls = append(urls, e.url())
+	}
+	return "ETCDCTL_ENDPOINTS=" + quote(strings.Join(urls, ",")) + " etcdctl del -- " + quote(key)
 }
 
 func breakOp(e entry, now bool) clientv3.Op {

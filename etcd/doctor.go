@@ -12,6 +12,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/connectivity"
 
@@ -126,12 +127,12 @@ func (s *store) Doctor(ctx context.Context) ([]backend.Finding, error) {
 		err = s.checkProxy(ctx)
 	}
 	all.Wait()
-	return append(slices.Concat(byMember...), finding("", "locks", fmt.Sprintf("keys below %q can be read and written", s.prefix), err)), err
+	return append(slices.Concat(byMember...), s.finding("", "locks", fmt.Sprintf("keys below %q can be read and written", s.prefix), err)), err
 }
 
 // examine returns the findings on one member.
 func (s *store) examine(ctx context.Context, m *member, e memberReport) []backend.Finding {
-	findings := []backend.Finding{finding(e.addr, "member", "the member answers and can reach a majority", e.err)}
+	findings := []backend.Finding{s.finding(e.addr, "member", "the member answers and can reach a majority", e.err)}
 	if e.status != nil {
 		findings = append(findings, checkVersion(e.addr, e.status.Version))
 	}
@@ -141,23 +142,37 @@ func (s *store) examine(ctx context.Context, m *member, e memberReport) []backen
 	return findings
 }
 
-func finding(node, check, okText string, err error) backend.Finding {
+func (c *cluster) finding(node, check, okText string, err error) backend.Finding {
 	if err == nil {
-		return backend.Finding{Node: node, Check: check, Severity: backend.SeverityOK, Text: okText}
+		return okFinding(node, check, okText)
 	}
-	remedy := "check the address and TLS, and that a majority of the members is running: etcdctl endpoint health --cluster"
+	remedy := c.remedy(err)
+	text := strings.TrimSuffix(err.Error(), "; "+remedy)
+	return backend.Finding{Node: node, Check: check, Severity: backend.SeverityFailure, Text: text, Remedy: remedy, Err: err}
+}
+
+func okFinding(node, check, text string) backend.Finding {
+	return backend.Finding{Node: node, Check: check, Severity: backend.SeverityOK, Text: text}
+}
+
+func (c *cluster) remedy(err error) string {
 	_, lone := errors.AsType[*standaloneError](err)
 	switch {
 	case lone || isAny(err, backend.ErrMismatch):
-		remedy = "name only the members of one cluster: etcdctl member list"
+		return nameOneCluster
 	case isAny(err, errProxyLogin):
-		remedy = "name the members of the cluster instead of the grpc-proxy"
+		return "name the members of the cluster instead of the grpc-proxy"
+	case isAny(err, rpctypes.ErrPermissionDenied):
+		// A mistyped namespace is refused too, and its locks would exclude no other client.
+		return fmt.Sprintf("if the other clients also use the prefix %q, let this user read and write it: see etcd/README.md#permissions", c.prefix)
 	case isAny(err, backend.ErrNotPermitted):
-		remedy = "check user and password, and run: etcdctl role grant-permission ROLE --prefix=true readwrite PREFIX"
-	case isAny(err, backend.ErrUnfit):
-		remedy = "run etcdctl alarm list; if etcd is full, compact and defragment it, disarm the alarm, and set --auto-compaction-retention"
+		return "check the user and the password"
+	case isAny(err, rpctypes.ErrNoSpace):
+		return freeSpace + "; then disarm the alarm NOSPACE"
+	case isAny(err, rpctypes.ErrCorrupt):
+		return "replace the corrupt member before you disarm the alarm CORRUPT"
 	}
-	return backend.Finding{Node: node, Check: check, Severity: backend.SeverityFailure, Text: err.Error(), Remedy: remedy, Err: err}
+	return "check the address and TLS, and that a majority of the members is running"
 }
 
 func checkVersion(node, version string) backend.Finding {
@@ -168,7 +183,7 @@ func checkVersion(node, version string) backend.Finding {
 	}
 	before := func(other ...int) bool { return slices.Compare(numbers, other) < 0 }
 	unpatched35 := !before(3, 5) && before(3, 5, 13)
-	f := finding(node, "version", "etcd "+version, nil)
+	f := okFinding(node, "version", "etcd "+version)
 	switch {
 	case before(3, 4):
 		f.Severity = backend.SeverityWarning

@@ -33,12 +33,15 @@ type membership struct {
 	separate map[*member]*separateError
 }
 
+// nameOneCluster insists on the same cluster, because clients that chose different ones would each hold the lock.
+const nameOneCluster = "name only the members of one cluster, the same for all clients"
+
 // separateError names two addresses of different clusters.
 type separateError struct{ home, other string }
 
 func (e *separateError) Error() string {
-	return fmt.Sprintf("%v: %s and %s are not members of one etcd cluster, so each would grant the same lock: "+
-		"name only the members of one cluster", backend.ErrUnfit, e.home, e.other)
+	return fmt.Sprintf("%v: %s and %s are not members of one etcd cluster, so each would grant the same lock; %s",
+		backend.ErrUnfit, e.home, e.other, nameOneCluster)
 }
 
 func (e *separateError) Unwrap() []error { return []error{backend.ErrUnfit, backend.ErrMismatch} }
@@ -50,8 +53,8 @@ type standaloneError struct {
 }
 
 func (e *standaloneError) Error() string {
-	return fmt.Sprintf("%v: %s is the only member of its etcd cluster, so %s may be an independent server (%v): "+
-		"name only the members of one cluster", backend.ErrUnfit, e.home, e.other, e.reason)
+	return fmt.Sprintf("%v: %s is the only member of its etcd cluster, so %s may be an independent server (%v); %s",
+		backend.ErrUnfit, e.home, e.other, e.reason, nameOneCluster)
 }
 
 func (e *standaloneError) Unwrap() error { return backend.ErrUnfit }

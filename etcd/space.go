@@ -25,6 +25,9 @@ const (
 	quotaMetric = "etcd_server_quota_backend_bytes"
 )
 
+const freeSpace = "raise --quota-backend-bytes; or, if no application needs etcd's old revisions, compact them, " +
+	"set --auto-compaction-retention, and defragment one member at a time, which blocks that member"
+
 // checkSpace compares the size of a member's database with its quota. The status has the quota only from etcd 3.6 on,
 // and may be nil. The metrics have it in every version, and need no login.
 func (c *cluster) checkSpace(ctx context.Context, m *member, status *pb.StatusResponse) backend.Finding {
@@ -33,7 +36,7 @@ func (c *cluster) checkSpace(ctx context.Context, m *member, status *pb.StatusRe
 		metrics := c.readMetrics(ctx, m.endpoint)
 		size, quota = metrics[sizeMetric], metrics[quotaMetric]
 	}
-	f := finding(m.addr, "space", "the database has no quota", nil)
+	f := okFinding(m.addr, "space", "the database has no quota")
 	switch {
 	case quota == 0 || size == 0:
 		f.Severity = backend.SeverityHint
@@ -45,7 +48,7 @@ func (c *cluster) checkSpace(ctx context.Context, m *member, status *pb.StatusRe
 		if percent >= nearlyFull {
 			f.Severity = backend.SeverityWarning
 			f.Text += ", and etcd refuses new locks and all other writes when it is full"
-			f.Remedy = "compact and defragment etcd, and set --auto-compaction-retention, or raise --quota-backend-bytes"
+			f.Remedy = freeSpace
 		}
 	}
 	return f

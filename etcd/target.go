@@ -32,6 +32,17 @@ type endpoint struct {
 	tls            *tls.Config // nil without TLS
 }
 
+// url returns the address in the form that etcdctl accepts.
+func (e endpoint) url() string {
+	switch {
+	case e.unix:
+		return e.addr
+	case e.tls != nil:
+		return "https://" + e.dialAddr
+	}
+	return "http://" + e.dialAddr
+}
+
 // identity is a user with a password, or a token that was issued elsewhere, or empty.
 type identity struct {
 	backend.Credentials
