@@ -134,7 +134,8 @@ func (s *session) breakNode(path string, now bool) error {
 		return err
 	}
 	if parseLabel(data).foreign {
-		return fmt.Errorf("%w: the holder uses another library, so only break --now (BreakOptions.Now) can remove it", backend.ErrForeignKey)
+		return fmt.Errorf("%w: the holder uses another library and cannot be told to stop; "+
+			"only if it has stopped its work, try again with --now (BreakOptions.Now)", backend.ErrForeignKey)
 	}
 	_, err = s.conn.Set(path, data, anyVersion)
 	return err

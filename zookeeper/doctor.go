@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -147,7 +148,7 @@ func (s *store) Init(ctx context.Context) (states []backend.NodeState) {
 func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err error) {
 	reports, ensembleErr := s.checkAll(ctx)
 	for _, e := range reports {
-		findings = append(findings, e.findings()...)
+		findings = append(findings, e.findings(s.base)...)
 	}
 	all := backend.Finding{Check: "quorum", Severity: backend.SeverityOK, Text: "locks can be acquired below " + s.base}
 	switch {
@@ -160,12 +161,12 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	case len(reports) == 1:
 		all.Severity = backend.SeverityHint
 		all.Text = "the URL names only one member, so locks are unavailable whenever it is down"
-		all.Remedy = "name three members of an ensemble"
+		all.Remedy = "if this server belongs to an ensemble, name its other members too"
 	case errors.Is(ensembleErr, errSeparate):
 		err = ensembleErr
 		all.Severity = backend.SeverityFailure
-		all.Text = err.Error()
-		all.Remedy = "name only members of one ensemble"
+		all.Text = strings.TrimSuffix(err.Error(), "; "+nameOneEnsemble)
+		all.Remedy = nameOneEnsemble
 		all.Err = err
 	case ensembleErr != nil:
 		all.Severity = backend.SeverityFailure
@@ -176,17 +177,31 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	return append(findings, all), err
 }
 
-func (e memberReport) findings() []backend.Finding {
+// remedy says what to do about the error of a member.
+func remedy(err error, base string) string {
+	switch {
+	case errors.Is(err, errLoginEnforced):
+		return "if the server accepts digest logins, put a user and a password in the URL; SASL is not supported"
+	case errors.Is(err, backend.ErrNotPermitted):
+		// A mistyped base is refused too, and its locks would exclude no other client.
+		return "use the same login as the other clients; if they also use the base " + base + ", create it for that login " +
+			"(zookeeper/README.md#permissions), or add the permissions cdrwa to its ACL and keep the other entries"
+	case errors.Is(err, errLocalSession):
+		return upgradeSessions
+	case errors.Is(err, errQuota):
+		return raiseQuota
+	case errors.Is(err, backend.ErrUnfit):
+		return "upgrade ZooKeeper"
+	}
+	return "check the address and TLS, that a majority of the members is running, and that this host is below maxClientCnxns"
+}
+
+func (e memberReport) findings(base string) []backend.Finding {
 	member := backend.Finding{Node: e.Node, Check: "member", Severity: backend.SeverityOK, Err: e.Err}
 	if e.Err != nil {
 		member.Severity = backend.SeverityFailure
-		member.Text = e.Err.Error()
-		member.Remedy = "check the address and TLS, that a majority of the members is running, and that this host is below maxClientCnxns"
-		if errors.Is(e.Err, backend.ErrNotPermitted) {
-			member.Remedy = "check the password, and give the user the permissions cdrwa on the base path"
-		} else if errors.Is(e.Err, backend.ErrUnfit) {
-			member.Remedy = "change the server's settings"
-		}
+		member.Remedy = remedy(e.Err, base)
+		member.Text = strings.TrimSuffix(e.Err.Error(), "; "+member.Remedy)
 		return []backend.Finding{member}
 	}
 	member.Text = fmt.Sprintf("%s, version %s", cmp.Or(e.mode, "available"), cmp.Or(e.Version, "unknown"))

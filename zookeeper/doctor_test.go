@@ -1,9 +1,12 @@
 package zookeeper
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/go-zookeeper/zk"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -44,11 +47,43 @@ func TestDoctorNamesVersionsThatLoseWrites(t *testing.T) {
 	} {
 		report := memberReport{NodeState: backend.NodeState{Version: c.version}, mode: c.mode}
 		// A warning would change the exit code of redlock doctor.
-		got := slices.ContainsFunc(report.findings(), func(f backend.Finding) bool {
+		got := slices.ContainsFunc(report.findings("/redlock"), func(f backend.Finding) bool {
 			return f.Check == "version" && f.Severity == backend.SeverityHint
 		})
 		if got != c.want {
 			t.Errorf("%s %s: hint is %v, want %v", c.mode, c.version, got, c.want)
+		}
+	}
+}
+
+func TestDoctorAdvisesAnACLThatKeepsTheApplicationsAccess(t *testing.T) {
+	s := parallelSetup(t)
+	app, theirs := s.raw(), zk.DigestACL(zk.PermAll, "app", "secret")
+	s.want(app.AddAuth("digest", []byte("app:secret")), nil)
+	_, err := app.Create(s.base, nil, 0, theirs)
+	s.want(err, nil)
+	c := s.open(strings.Replace(cluster.URL(), "//", "//ann:secret@", 1)+s.base, redlock.Options{})
+	s.refused(c, job(lasting), backend.ErrNotPermitted)
+	s.unlessSlow(askOthersTimeout, func() error {
+		findings, _ := c.Doctor(s.ctx)
+		if got := findings[0].Remedy; !strings.Contains(got, "also use the base "+s.base) || !strings.Contains(got, "keep the other entries") {
+			return fmt.Errorf("the remedy is %q, want one that names the base and keeps the other entries of its ACL", got)
+		}
+		return nil
+	})
+
+	_, err = app.SetACL(s.base, append(theirs, zk.DigestACL(zk.PermAll, "ann", "secret")...), anyVersion)
+	s.want(err, nil)
+	s.hold(c, job(lasting))
+	_, err = app.Create(s.base+"/orders", nil, 0, theirs)
+	s.want(err, nil)
+}
+
+func TestFindingDoesNotRepeatItsRemedy(t *testing.T) {
+	for _, err := range []error{errLocalSession, errQuota} {
+		f := memberReport{NodeState: backend.NodeState{Err: err}}.findings("/redlock")[0]
+		if f.Text+"; "+f.Remedy != err.Error() {
+			t.Errorf("got the text %q and the remedy %q, want the two parts of %q", f.Text, f.Remedy, err)
 		}
 	}
 }

@@ -10,15 +10,26 @@ import (
 	"example.com/redlock/backend"
 )
 
-var errLocalSession = fmt.Errorf(
-	"%w: the server has local sessions, which cannot have ephemeral nodes: set localSessionsUpgradingEnabled=true", backend.ErrUnfit)
+// These remedies end an error's text, after a semicolon. Doctor moves them from there into Finding.Remedy.
+const (
+	upgradeSessions = "set localSessionsUpgradingEnabled=true, and restart one member at a time"
+	raiseQuota      = "if the servers have room, raise that quota"
+	// nameOneEnsemble insists on the same ensemble, because clients that chose different ones would each hold the lock.
+	nameOneEnsemble = "name only members of one ensemble, the same for all clients"
+)
+
+var (
+	errLocalSession  = fmt.Errorf("%w: the server has local sessions, which cannot have ephemeral nodes; %s", backend.ErrUnfit, upgradeSessions)
+	errQuota         = fmt.Errorf("%w: a hard quota on the base or above it is used up; %s", backend.ErrUnfit, raiseQuota)
+	errLoginEnforced = fmt.Errorf("%w: the server enforces a login, by SASL or another scheme that the URL does not give", backend.ErrNotPermitted)
+)
 
 // unnamed maps the ZooKeeper error codes that the client library does not know to errors.
 var unnamed = map[zk.ErrCode]error{
 	-6:   fmt.Errorf("%w: the server does not support a request: Redlock needs ZooKeeper 3.5 or later", backend.ErrUnfit),
 	-120: errLocalSession,
-	-124: fmt.Errorf("%w: the server enforces a login, by SASL or another scheme that the URL does not give", backend.ErrNotPermitted),
-	-125: fmt.Errorf("%w: a hard quota on the base or above it is used up: raise it with setquota", backend.ErrUnfit),
+	-124: errLoginEnforced,
+	-125: errQuota,
 	-127: errors.New("the server is overloaded, and has rejected the request"),
 }
 

@@ -96,7 +96,7 @@ func (p *place) fullValidity() time.Duration { return min(p.request.TTL, reliabl
 func (p *place) checkTimeout() error {
 	r, timeout := p.request, p.route.granted()
 	if timeout < r.TTL || p.fullValidity() <= r.MinValidity {
-		return fmt.Errorf("%w: ZooKeeper gives sessions of %v at most, too short for a TTL of %v with %v left: lower the TTL, or raise maxSessionTimeout",
+		return fmt.Errorf("%w: ZooKeeper gives sessions of %v at most (maxSessionTimeout), too short for a TTL of %v with %v left",
 			backend.ErrBadOption, timeout, r.TTL, r.MinValidity)
 	}
 	return nil

@@ -22,7 +22,7 @@ const (
 	adminTTL = 10 * time.Second
 )
 
-var errFull = fmt.Errorf("%w: all %d sessions of this Locker are full or have other TTLs: hold fewer leases, or use shorter names or fewer TTLs",
+var errFull = fmt.Errorf("%w: all %d sessions of this Locker are full or have other TTLs: hold fewer leases, or use fewer TTLs",
 	backend.ErrOverloaded, maxSessions)
 
 // recordSize returns the bytes that a node adds to the record of its session's end: a length, the path, and the

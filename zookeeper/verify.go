@@ -136,7 +136,7 @@ func (s *store) verifyEnsemble(z *session, others memberSessions, node string, s
 		} else if err != nil {
 			return err
 		}
-		return fmt.Errorf("%w: %s does not have what was written to %s: name only members of one ensemble", errSeparate, outsider, l.member)
+		return fmt.Errorf("%w: %s does not have what was written to %s; %s", errSeparate, outsider, l.member, nameOneEnsemble)
 	}
 	if len(silent) == 0 {
 		return nil
@@ -146,7 +146,7 @@ func (s *store) verifyEnsemble(z *session, others memberSessions, node string, s
 	_, mode := s.describe(ctx, l.member)
 	switch {
 	case mode == "standalone":
-		return fmt.Errorf("%w: %s is a standalone server: remove %s from the URL", errSeparate, l.member, silent[0])
+		return fmt.Errorf("%w: %s is a standalone server, but the URL also names %s; %s", errSeparate, l.member, silent[0], nameOneEnsemble)
 	case mode == "" && len(silent) == len(s.members)-1:
 		return errUnverified
 	}
