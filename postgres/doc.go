@@ -169,4 +169,4 @@ package postgres
 //	  fitness.go       Nodes and Init
 //	  ping.go          the cheaper check behind Locker.Ping
 //	  revision.go      the comparison of the installed functions with schema.sql
-//	  doctor.go        Doctor, with snapshots.go for old snapshots
+//	  doctor.go        Doctor, with snapshots.go for old snapshots and grants.go for missing permissions

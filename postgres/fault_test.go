@@ -100,7 +100,9 @@ func TestTokensGrowAfterThePromotionOfAStandbyThatLags(t *testing.T) {
 	s.finds("standbys", backend.SeverityOK)
 	standby := s.on(server.Standby)
 	s.await("SELECT FROM pg_stat_replication WHERE application_name = 'walreceiver'")
-	s.finds("standbys", backend.SeverityWarning)
+	if f := s.finding("standbys"); f.Severity != backend.SeverityWarning || !strings.Contains(f.Remedy, "all commits on the server hang") {
+		t.Errorf("got %+v, want a warning that names the cost of a synchronous standby", f)
+	}
 	standby.finds("role", backend.SeverityFailure)
 	standby.refused(redlock.ErrUnfit)
 
