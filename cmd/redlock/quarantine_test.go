@@ -262,7 +262,7 @@ func TestInitForce(t *testing.T) {
 	await.True(t, patience, "the quarantine's time is over, and the node stays out", func() bool {
 		r = f.run("run", "--config", config, "-w", "2", "n", "true")
 		r.want(t, 69, "")
-		return strings.Contains(r.stderr, "run redlock doctor")
+		return strings.Contains(r.stderr, "see what doctor suggests")
 	})
 	if doctor := f.run("doctor", "--config", config); !strings.Contains(doctor.stdout, "init --force") {
 		t.Errorf("doctor names no way out: %+v", doctor)

@@ -51,7 +51,7 @@ var troubles = []trouble{
 		cause: func(t *testing.T, from source) *scene { return newRedisScene(t, from, 1) },
 	},
 	{
-		name: "three new servers", suggests: "init", curedIf: locksWork, in: []string{"acquire -w 1 job", "status", "doctor"},
+		name: "three new servers", suggests: "init", curedIf: locksWork, in: []string{"acquire -w 1 job", "acquire --json -w 1 job", "status", "doctor"},
 		cause: func(t *testing.T, from source) *scene {
 			s := newRedisScene(t, from, 3)
 			s.settings["quorum"], s.settings["cluster"], s.settings["plain-keys"] = "3", "a$(b)", "true"
