@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 )
@@ -264,8 +264,8 @@ func TestAChangeOfConfigurationWarnsOfAJump(t *testing.T) {
 		_ = tryOnce(t, old, "y")
 		time.Sleep(3 * time.Second)
 		c.at["b"].Down(true)
-		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), membership.KeptNamesWarning) {
-			t.Errorf("the log says %q, want %q", log.String(), membership.KeptNamesWarning)
+		if c.reconfigure(b, "abc"); !strings.Contains(log.String(), nodetext.LogMinHoldsNotRestored) {
+			t.Errorf("the log says %q, want %q", log.String(), nodetext.LogMinHoldsNotRestored)
 		}
 	})
 }

@@ -18,6 +18,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 const listHelp = `List all locks, or the locks whose names match PATTERN, with their holders. SINCE is the
@@ -88,7 +89,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	}
 	for _, n := range nodes {
 		if n.Err != nil {
-			a.console.NodeLogger().Warn("node does not vote", "node", n.Node, "reason", ui.FaultText(n.Err))
+			a.console.NodeLogger().Warn(nodetext.LogNoVote, "node", n.Node, "reason", ui.FaultText(n.Err))
 			if a.words.OneServer() && a.wantsAdvice() {
 				a.lastAdvice = a.advisor().ForOneServer("list", n.Err)
 			}

@@ -9,6 +9,7 @@ import (
 	"example.com/redlock/internal/redis/minhold"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
+	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -61,7 +62,7 @@ func (c *change) warnOfClockJumps() {
 		intact := filter(g.members, g.knowsTokens)
 		jumped := filter(intact, func(s *changeNode) bool { return s.hello.Whole && s.hello.Need == 0 && !s.fenced })
 		if g.size() > 1 && len(jumped) > 0 && len(intact)-len(jumped) < g.need() {
-			c.Logger.Warn(membership.KeptNamesWarning, "node", jumped[0].node.Name())
+			c.Logger.Warn(nodetext.LogMinHoldsNotRestored, "node", jumped[0].node.Name())
 		}
 	}
 }

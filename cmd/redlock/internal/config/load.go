@@ -70,7 +70,7 @@ func (l Loader) warnOfVariables(given func(flag string) bool) {
 	}
 	// An env file may leave quotes in a value. Such a namespace is valid, but holds different locks.
 	if !given("namespace") && strings.ContainsAny(environ.Get(l.Env, Variable("namespace")), `"'`) {
-		l.Log.Warn("the quotes in " + Variable("namespace") + " have become part of the namespace: remove them, or this client will not share locks with the others")
+		l.Log.Warn("the quotes in REDLOCK_NAMESPACE have become part of the namespace: remove them, or this client will not share locks with the others")
 	}
 }
 

@@ -1,35 +1,154 @@
 package ui
 
 import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"example.com/redlock/internal/shared/nodetext"
 )
 
-// If a message were reworded again without its entry, its event would silently get a new name.
-func TestRewordedMessagesAreStillLogged(t *testing.T) {
-	var sources strings.Builder
-	for _, dir := range []string{"cmd/redlock", "cmd/redlock/internal/config", "quorum", "internal/redis/membership"} {
-		files, _ := filepath.Glob(filepath.Join("../../../..", dir, "*.go"))
-		for _, file := range files {
-			text, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if !strings.HasSuffix(file, "_test.go") {
-				sources.Write(text)
-			}
+const repository = "../../../.."
+
+// textOnly lists the messages that are never logged with --json.
+var textOnly = []string{"gave up waiting"}
+
+// Scripts match the names in testdata/events.txt, so a line may be added to it, but never changed or removed.
+func TestEventsKeepTheirReleasedNames(t *testing.T) {
+	released := releasedEvents(t)
+	messages := loggedMessages(t)
+	logged := make(map[string]bool)
+	for message, at := range messages {
+		name := eventName(message)
+		logged[name] = true
+		if !slices.Contains(released, name) && !slices.Contains(textOnly, name) {
+			t.Errorf("%s: %q is not a released event name. If you have reworded a message, keep its name in "+
+				"releasedEventNames or nodetext/messages.go. If the event is new, add it to testdata/events.txt.", at, name)
 		}
 	}
-	asInSource := strings.NewReplacer("5 nodes", "%d nodes", "REDLOCK_NAMESPACE", `" + Variable("namespace") + "`)
+	for _, name := range released {
+		if !logged[name] {
+			t.Errorf("no message has the released event name %q", name)
+		}
+	}
 	for message := range releasedEventNames {
-		if !strings.Contains(sources.String(), asInSource.Replace(message)+`"`) {
-			t.Errorf("nothing logs %q", message)
+		if messages[message] == "" {
+			t.Errorf("releasedEventNames has %q, which nothing logs", message)
 		}
 	}
+}
+
+func TestDocumentedEventsAreReleased(t *testing.T) {
+	released := releasedEvents(t)
+	_, section, _ := strings.Cut(readFile(t, repository+"/docs/json.md"), "\n## Events\n")
+	// An event begins a row of the table, or is followed by its fields in parentheses.
+	events := regexp.MustCompile("(?m)^\\| `([a-z ]+)`|`([a-z ]+)`\\s\\(`").FindAllStringSubmatch(section, -1)
+	if len(events) == 0 {
+		t.Fatal("found no events in docs/json.md")
+	}
+	for _, match := range events {
+		if name := match[1] + match[2]; !slices.Contains(released, name) {
+			t.Errorf("docs/json.md has the event %q, but testdata/events.txt does not", name)
+		}
+	}
+}
+
+func releasedEvents(t *testing.T) []string {
+	return strings.FieldsFunc(readFile(t, "testdata/events.txt"), func(r rune) bool { return r == '\r' || r == '\n' })
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// notInCommand matches the directories whose code never writes to the command's log.
+var notInCommand = regexp.MustCompile(`^(\.\w+|bin|contrib|examples|test|testdata|testkit|testutil|tools)$`)
+
+// loggedMessages returns the constant messages that the library and the command log, without prefixes, and where.
+func loggedMessages(t *testing.T) map[string]string {
+	messages := make(map[string]string)
+	positions := token.NewFileSet()
+	err := filepath.WalkDir(repository, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && notInCommand.MatchString(entry.Name()):
+			return filepath.SkipDir
+		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+			return nil
+		}
+		file, err := parser.ParseFile(positions, path, nil, 0)
+		if err != nil {
+			return err
+		}
+		for node := range ast.Preorder(file) {
+			if text, ok := constantText(messageArgument(node), file); ok {
+				messages[nodetext.Bare(text)] = positions.Position(node.Pos()).String()
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return messages
+}
+
+// logFunctions has the index of the message among the arguments of each function that logs or defines one. The
+// functions of package slog are missing, because the command does not set the default logger.
+var logFunctions = map[*regexp.Regexp]int{
+	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.(Debug|Info|Warn|Error)$|\.log$|^define$`):           0,
+	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.(Debug|Info|Warn|Error)Context$|\.warnEvenIfQuiet$`): 1,
+	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.Log(Attrs)?$`):                                       2,
+}
+
+// messageArgument returns the message if node is a call that logs one, and otherwise nil.
+func messageArgument(node ast.Node) ast.Expr {
+	if call, ok := node.(*ast.CallExpr); ok {
+		for function, i := range logFunctions {
+			if i < len(call.Args) && function.MatchString(types.ExprString(call.Fun)) {
+				return call.Args[i]
+			}
+		}
+	}
+	return nil
+}
+
+// constantText returns the value of e if it consists of string literals and constants that file declares.
+func constantText(e ast.Expr, file *ast.File) (text string, ok bool) {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		text, err := strconv.Unquote(e.Value)
+		return text, err == nil
+	case *ast.BinaryExpr:
+		left, leftOK := constantText(e.X, file)
+		right, rightOK := constantText(e.Y, file)
+		return left + right, leftOK && rightOK
+	case *ast.Ident:
+		for node := range ast.Preorder(file) {
+			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == 1 && spec.Names[0].Name == e.Name {
+				return constantText(spec.Values[0], file)
+			}
+		}
+	}
+	return "", false
 }
 
 func TestALateLineShowsItsTimeLikeOtherOutput(t *testing.T) {
@@ -42,9 +161,14 @@ func TestALateLineShowsItsTimeLikeOtherOutput(t *testing.T) {
 }
 
 func TestALateEventKeepsItsName(t *testing.T) {
-	for _, message := range []string{"This Redis server restarted, so locks are paused", "waiting until locks are available"} {
-		if late, want := eventName("redlock: earlier: "+message), eventName("redlock: "+message); late != want {
-			t.Errorf("got %q, want %q", late, want)
+	for message, want := range map[string]string{
+		fmt.Sprintf(nodetext.LogRestarted, "45 s"): "node does not vote, because it may have forgotten leases",
+		"redlock: still waiting for a lock":        "still waiting for a lock",
+	} {
+		for _, message := range []string{message, "redlock: earlier: " + nodetext.Bare(message)} {
+			if got := eventName(message); got != want {
+				t.Errorf("%q has the event name %q, want %q", message, got, want)
+			}
 		}
 	}
 }

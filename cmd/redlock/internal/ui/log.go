@@ -131,7 +131,7 @@ func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 	undeclared := isAboutNode(rec, redlock.ErrUndeclared)
 	switch {
 	case r.released && undeclared:
-		rec.Message = r.words.Log(quarantineEvent)
+		rec.Message = r.words.Log(nodetext.LogQuarantined) // the library logs advice, which varies
 	case undeclared:
 		return nil // OnWait or the error gives the same advice, with the user's flags
 	case r.pauseShown && isAboutPause(rec):
@@ -143,10 +143,6 @@ func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 	}
 	return r.Handler.Handle(ctx, rec)
 }
-
-// quarantineEvent is the name by which scripts know the beginning of a quarantine. For servers that were never
-// initialised the library logs advice instead, which varies.
-const quarantineEvent = "node does not vote, because it may have forgotten leases"
 
 // isAboutNode reports whether rec is about a node, and has an error that matches reason.
 func isAboutNode(rec slog.Record, reason error) bool {
