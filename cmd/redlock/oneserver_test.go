@@ -247,6 +247,20 @@ func TestAWaitReportsAnEvictionDuringThePause(t *testing.T) {
 	p.AwaitStderr("evicted keys")
 }
 
+// Only the status shows the outage in between, but the pause has begun again.
+func TestAWaitOnATerminalLogsASecondPauseWithTheSameCause(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)[0]
+	env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_CONNECT_WAIT=10m"}
+	serverStates["paused"].prepare(t, s, env)
+	c := newConsole(t, command(t, env, "run", "job", "true"))
+	c.expect("redlock: waiting: ")
+	must(t, s.Kill())
+	c.expect("waiting for job: Redis is unavailable")
+	must(t, s.Restart(t.Context()))
+	c.expect("redlock: waiting: ")
+}
+
 // evictKeys makes the server evict every key that its policy allows.
 func evictKeys(t *testing.T, s *redisserver.Server) {
 	t.Helper()

@@ -3,11 +3,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -315,6 +317,27 @@ func TestTheWaitAfterARestartSaysSoAndKeepsItsEventName(t *testing.T) {
 	}
 	startEnv(t, env, "run", "n", "true").AwaitStderr("(restarted, or its data was replaced); locks are paused for ")
 	startEnv(t, env, "--json", "run", "n", "true").AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
+}
+
+func TestAWaiterThatStartedBeforeInitLogsALaterQuarantine(t *testing.T) {
+	t.Parallel()
+	servers := startRedis(t, 3)
+	env := []string{"REDLOCK_NODES=" + strings.Join(urlsOf(servers), ","), "REDLOCK_MAX_TTL=10m", "REDLOCK_NODE_TIMEOUT=2s"}
+	waiters := []*process{startEnv(t, env, "lead", "n", "true"), startEnv(t, env, "run", "n", "true"), startEnv(t, env, "acquire", "n")}
+	for _, p := range waiters {
+		p.AwaitStderr("redlock init")
+		p.Signal(syscall.SIGSTOP) // so that another client gets the lock
+	}
+	runEnv(t, env, "init", "--force").mustSucceed(t)
+	runEnv(t, env, "acquire", "--ttl", "10m", "n").mustSucceed(t)
+	for _, p := range waiters {
+		p.Signal(syscall.SIGCONT)
+		p.AwaitStderr("is held by")
+	}
+	must(t, errors.Join(servers[0].Kill(), servers[0].Restart(t.Context())))
+	for _, p := range waiters {
+		p.AwaitStderr("may have forgotten leases (node=" + servers[0].Addr() + `/0 reason="restarted empty`)
+	}
 }
 
 func TestTheAdviceToRunInitIsGivenOnce(t *testing.T) {

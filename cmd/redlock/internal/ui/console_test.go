@@ -9,6 +9,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/exit"
+	"example.com/redlock/internal/redis/membership"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // written returns all that use writes to a Console with the given flags.
@@ -93,5 +95,29 @@ func TestAWaitForNewServersKeepsOtherWarnings(t *testing.T) {
 	c.Flush()
 	if said := stderr.String(); !strings.Contains(said, "two holders") || strings.Contains(said, "in quarantine") {
 		t.Errorf("said %q", said)
+	}
+}
+
+func TestAQuarantineIsLoggedAfterAWaitHasOvercomeAPause(t *testing.T) {
+	for name, onWaitOf := range map[string]func(*Console, string, func(error) string) func(redlock.Wait){
+		"OnWait": (*Console).OnWait, "OnSilentWait": (*Console).OnSilentWait,
+	} {
+		for _, nodes := range []int{1, 3} {
+			for _, pause := range []error{redlock.ErrUndeclared, redlock.ErrQuarantined} {
+				for _, next := range []error{redlock.ErrHeld, redlock.ErrNoQuorum, &membership.ReclaimPauseError{}} {
+					said := written("", func(c *Console) {
+						c.UseWords(nodetext.For(nodes))
+						onWait := onWaitOf(c, "n", func(error) string { return "" })
+						onWait(redlock.Wait{Err: pause, Remaining: time.Minute})
+						onWait(redlock.Wait{Err: next})
+						c.LibraryLogger().Warn("a later loss", "node", "a", "reason", redlock.ErrQuarantined)
+						c.ShowLibraryLog()
+					})
+					if !strings.Contains(said, "a later loss") {
+						t.Errorf("%s, %d nodes, %q and then %q: want the later loss in %q", name, nodes, pause, next, said)
+					}
+				}
+			}
+		}
 	}
 }
