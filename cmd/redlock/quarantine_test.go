@@ -319,6 +319,20 @@ func TestTheWaitAfterARestartSaysSoAndKeepsItsEventName(t *testing.T) {
 	startEnv(t, env, "--json", "run", "n", "true").AwaitStderr(`"event":"node does not vote, because it may have forgotten leases","node":`)
 }
 
+func TestTheLastLineOfAJobNamesTheRestartThatEndedIt(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, 1)[0]
+	env := []string{"REDLOCK_NODES=" + server.URL()}
+	runEnv(t, env, "init", "--force").mustSucceed(t)
+	job := startEnv(t, env, "run", "--ttl", "6s", "n", "sh", "-c", "echo; exec sleep 1000")
+	job.Line()
+	must(t, errors.Join(server.Kill(), server.Restart(t.Context())))
+	job.WantExit(79)
+	if last := lastLine(job.Stderr.String()); !strings.Contains(last, "lease lost") || !strings.Contains(last, "restarted empty") {
+		t.Errorf("the last line is %q, want the loss of the lease, and the restart as its cause", last)
+	}
+}
+
 func TestAWaiterThatStartedBeforeInitLogsALaterQuarantine(t *testing.T) {
 	t.Parallel()
 	servers := startRedis(t, 3)

@@ -9,11 +9,13 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // firstLogged is a log handler that keeps the time at which each message first came.
@@ -81,24 +83,33 @@ func TestWhenTERMAndKILLAreSent(t *testing.T) {
 	}
 }
 
-// expiredLease has not noticed its expiry yet, as just after a suspension. Extend makes it notice.
-type expiredLease struct {
+// failingLease is a lease whose Extend returns err.
+type failingLease struct {
 	fixedLease
-	loss error
+	err error
 }
 
-func (l expiredLease) Extend(context.Context) error { return l.loss }
+func (l failingLease) Extend(context.Context) error { return l.err }
 
-func TestTheLeaseExplainsAnExpiryThatTheSupervisorNoticesFirst(t *testing.T) {
-	suspended := fmt.Errorf("%w: suspended", redlock.ErrLost)
-	// With validity left, the supervisor has stopped the command in time, as in an outage.
-	for validity, want := range map[time.Duration]error{-time.Second: suspended, 4 * time.Second: errNotExtended} {
+func TestTheLeaseExplainsWhyItWasNotRenewed(t *testing.T) {
+	denied := &redlock.QuorumError{Reasons: []error{redlock.ErrNotPermitted}, Votes: []redlock.Vote{{Node: "a", Err: errors.New("NOPERM")}}}
+	for name, c := range map[string]struct {
+		validity time.Duration
+		extend   error
+		want     string
+	}{
+		// After a suspension, the supervisor may notice the expiry before the lease does.
+		"expired":       {-time.Second, fmt.Errorf("%w: suspended", redlock.ErrLost), "lease lost: suspended"},
+		"denied":        {4 * time.Second, denied, "lease lost: it could not be renewed: a: NOPERM"},
+		"no answer yet": {4 * time.Second, context.DeadlineExceeded, "lease lost: it could not be renewed in time"},
+		"recovered":     {4 * time.Second, nil, "lease lost: it could not be renewed in time"},
+	} {
 		synctest.Test(t, func(t *testing.T) {
-			lease := expiredLease{fixedLease{t.Context(), time.Now().Add(validity)}, suspended}
+			lease := failingLease{fixedLease{t.Context(), time.Now().Add(c.validity)}, c.extend}
 			job := Job{Lease: lease, Grace: time.Second, Log: slog.New(slog.DiscardHandler)}
 			s := &Supervisor{job: job, child: endlessChild(t)}
-			if _, err := s.Wait(); err != want {
-				t.Errorf("with %v left: got %v, want %v", validity, err, want)
+			if _, err := s.Wait(); exit.Code(err) != 79 || !strings.HasSuffix(err.Error(), c.want) {
+				t.Errorf("%s: got %q with the exit code %d, want %q and 79", name, err, exit.Code(err), c.want)
 			}
 		})
 	}

@@ -6,10 +6,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/signals"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"golang.org/x/sys/unix"
 )
 
@@ -96,23 +98,26 @@ func (s *Supervisor) stop(cause error) error {
 		cause = s.killUntilGone(cause)
 	}
 	s.tty.takeBack(s.child.pid)
-	if cause == errNotExtended && remaining <= 0 {
-		return s.whyExpired()
+	if cause == errNotExtended {
+		return s.whyNotExtended()
 	}
 	return cause
 }
 
-// explainTimeout is how long whyExpired waits for a renewal that is still in flight.
-const explainTimeout = 100 * time.Millisecond
+// explainTimeout is how long whyNotExtended waits for a renewal.
+const explainTimeout = 500 * time.Millisecond
 
-// whyExpired returns the loss of a lease whose deadline has passed. After a suspension we may notice that before the
-// lease does, but only the lease knows the cause. Extend makes it notice, and sends nothing once it has expired.
-func (s *Supervisor) whyExpired() error {
+// whyNotExtended returns the loss of a lease whose deadline is near or has passed. Only the lease knows the cause, and
+// Extend reveals it: it either fails as the renewals did, or notices the expiry and sends nothing, as after a suspension.
+func (s *Supervisor) whyNotExtended() error {
 	ctx, cancel := context.WithTimeout(context.Background(), explainTimeout)
 	defer cancel()
 	err := s.job.Lease.Extend(ctx)
 	if loss := cmp.Or(context.Cause(s.job.Lease.Context()), err); errors.Is(loss, redlock.ErrLost) {
 		return loss
+	}
+	if faults := ui.FaultsIn(err); faults != "" {
+		return fmt.Errorf("%w: it could not be renewed: %s", redlock.ErrLost, faults) // only the loss decides the exit code
 	}
 	return errNotExtended
 }

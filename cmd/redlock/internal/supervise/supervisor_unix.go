@@ -113,7 +113,7 @@ func (s *Supervisor) startCommand() error {
 	}
 	err = s.child.start(request, job.Lease.Deadline)
 	if err == errNotExtended && !Lasts(job.Lease) {
-		return s.whyExpired()
+		return s.whyNotExtended()
 	}
 	return err
 }

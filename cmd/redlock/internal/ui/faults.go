@@ -40,6 +40,14 @@ func voteFaults(votes []redlock.Vote) *faultSet {
 
 var errSilent = errors.New("no answer in time")
 
+// FaultsIn returns the errors of the nodes in the votes of err, or "" if there are none.
+func FaultsIn(err error) string {
+	if q, ok := errors.AsType[*redlock.QuorumError](err); ok {
+		return voteFaults(q.Votes).String()
+	}
+	return ""
+}
+
 // NodeFaults returns the errors of those nodes for which match is true. Each error appears once, with the nodes that
 // have it.
 func NodeFaults(nodes []redlock.NodeState, match func(error) bool) string {
