@@ -53,7 +53,7 @@ func TestALongWaitIsInTheLog(t *testing.T) {
 			for i, n := range s.Nodes {
 				s.Nodes[i] = memnode.New(n.Name())
 			}
-		}, want: []string{"name=x", "if these servers have never held locks, run: redlock init"}},
+		}, want: []string{"name=x", "replace no others and have never held locks, run: redlock init"}},
 		"Resume": {wait: func(ctx context.Context, lk *redlock.Locker, s *locktest.Service) error {
 			l, err := lk.Acquire(ctx, "y", nil)
 			if err != nil {

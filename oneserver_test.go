@@ -28,7 +28,7 @@ func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
 			log := &testaid.Buffer{}
 			lk := s.Open(t, &redlock.Options{Namespace: "a&b", MaxTTL: 5 * time.Second, Logger: slog.New(slog.NewTextHandler(log, nil))})
 			_, _ = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: instantly})
-			want += " never held locks, run `redlock init --namespace 'a&b' --max-ttl 5s`. If a rare second holder only wastes work, set Options.BestEffort."
+			want += `, and the namespace \"a&b\" is spelled correctly and has never held locks, run ` + "`redlock init --namespace 'a&b' --max-ttl 5s`."
 			if strings.Count(log.String(), want) != 1 || strings.Count(log.String(), "\n") != nodes {
 				t.Errorf("logged %s", log)
 			}

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -290,16 +291,15 @@ func TestMismatchIsNotReportedAsFree(t *testing.T) {
 		{"status", name}, {"break", name}, {"break", "--now", name}, {"init"}, {"acquire", "-n", name}, {"run", "-n", name, "true"},
 	} {
 		asksAll := !slices.Contains(args, "-n") // to take a lock, one node that differs is enough to stop
-		advice := "\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their configuration files (in Go: Options)"
+		advice := `\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their configuration files \(in Go: Options\)`
 		if args[0] == "init" {
-			advice += "; if you want to change the stored settings instead, use redlock init --reconfigure, which stops all locks for at least 1.5 times the larger max-ttl"
+			advice += "; to change the stored settings instead, which ends the held locks .*, run: redlock init --reconfigure .* --max-ttl 31s"
 		}
-		advice += "\n"
 		r := run(t, append([]string{"--max-ttl=31"}, args...)...)
 		if r.code != 78 || strings.Contains(r.stdout, "free") || strings.Contains(r.stdout, "nothing to break") {
 			t.Errorf("%q: %+v", args, r)
 		}
-		if strings.Count(r.stderr, "\n") != 2 || !strings.HasSuffix(r.stderr, advice) || strings.Count(r.stderr, "31000 here, 30000 on the node") != 1 ||
+		if strings.Count(r.stderr, "\n") != 2 || !regexp.MustCompile(advice+"\n$").MatchString(r.stderr) || strings.Count(r.stderr, "31000 here, 30000 on the node") != 1 ||
 			strings.Count(r.stderr, "redlock: ") != 1 || asksAll && !strings.Contains(r.stderr, "all 5 nodes: ") {
 			t.Errorf("%q: not the reason, once: %s", args, r.stderr)
 		}

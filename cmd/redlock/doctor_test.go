@@ -102,7 +102,7 @@ func TestDoctorOfNewNodes(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
 	for range 2 { // the first changes nothing
-		if r := runEnv(t, env, "doctor"); r.code != 69 || strings.Count(r.stdout, "to do: if it has never held locks, run redlock init") != 3 {
+		if r := runEnv(t, env, "doctor"); r.code != 69 || strings.Count(r.stdout, "have never held locks, run: redlock init") != 3 {
 			t.Error(r)
 		}
 	}

@@ -74,6 +74,7 @@ func newReaderTerminal(t *testing.T, local *strings.Replacer, env ...string) rea
 	t.Helper()
 	path := "PATH=" + filepath.Dir(binary) + ":" + os.Getenv("PATH")
 	cmd := command(t, append([]string{path, "HISTFILE=", "REDLOCK_NODES=", "REDLOCK_NODE_TIMEOUT=2"}, env...))
+	cmd.Dir = t.TempDir() // the reader has no configuration file
 	cmd.Path = "/bin/bash"
 	cmd.Args = []string{"bash", "--norc", "--noprofile", "--noediting", "-i"}
 	term := readerTerminal{newConsole(t, cmd), local}

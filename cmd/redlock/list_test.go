@@ -70,12 +70,12 @@ func TestList(t *testing.T) {
 		`e - - - - 1/3 partial, no lease of ours`,
 		`"odd\\xff" me `+since+remaining+`3/3 -`,
 		``,
-		`These locks have no TTL. If their holders are no longer running:`,
-		`redlock break --now -- -p \(on 127.0.0.1:\d+/0\)`,
-		`redlock break --now -- 'b\*' \(on 127.0.0.1:\d+/0\)`,
-		`d: another program wrote the key 'redlock:{d}', which is not a lease: have that program release it, or use another name \(on 127.0.0.1:\d+/0\)`,
+		`These locks have no TTL:`,
+		`-p \(on 127.0.0.1:\d+/0\): if its holder is no longer running, run: redlock break --now .* -- -p`,
+		`b\* \(on 127.0.0.1:\d+/0\): if its holder is no longer running, run: redlock break --now .* -- 'b\*'`,
+		`d \(on 127.0.0.1:\d+/0\): another program wrote the key 'redlock:{d}', which is not a lease: have that program release it; .*`,
 	)
-	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These locks have no TTL.*`, `redlock break .*`)
+	wantRows(t, runEnv(t, env, "list", `b\*`), header, `b\* me .*`, ``, `These locks have no TTL.*`, `b\* .* redlock break .*`)
 	at := func(i int) string { return regexp.QuoteMeta(strings.TrimPrefix(urls[i], "redis://")) + "/0" }
 	wantRows(t, runEnv(t, env, "list", "-v", "[ac]"), header, `a me .* 3/3 -`, `c me .* 1/3 partial`,
 		``, `a:`, at(0)+` has it, held by "me", expires in [123]\d(?:\.\d+)?s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
@@ -178,8 +178,8 @@ func TestAForeignKeyIsNamed(t *testing.T) {
 	t.Parallel()
 	urls := ownServers(t, 1)
 	for _, c := range []struct{ flag, key, says string }{
-		{"--namespace=other", "other:{n}", "another program wrote the key 'other:{n}', which is not a lease: have that program release it, or use another name"},
-		{"--plain-keys", "n", "the key n may be a live lock of another client"},
+		{"--namespace=other", "other:{n}", "another program wrote the key 'other:{n}', which is not a lease: have that program release it"},
+		{"--plain-keys", "n", "if the key n is the lock of another client, wait"},
 	} {
 		on := func(args ...string) []string { return append([]string{"--nodes", urls[0], c.flag}, args...) }
 		run(t, on("init", "--force")...).mustSucceed(t)

@@ -219,7 +219,7 @@ func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {
 	secrets := []string{"secret", handle, id.(string)[:16]}
 
 	m := startMonitor(t, env, "-v")
-	m.await("", "<bdi>ann</bdi>", "none</span>", "check: login", "check: leases", "redlock break --now -- deploy")
+	m.await("", "<bdi>ann</bdi>", "none</span>", "check: login", "check: leases", "redlock break --now ", " -- deploy")
 	m.wantNoSecrets(secrets...)
 	must(t, servers[1].Kill())
 	m.await("", "This list is stale")

@@ -31,7 +31,7 @@ type serverState struct {
 	page           string
 }
 
-const bothModes = `(?i:to do): choose a mode\. If a rare second holder .*\n +Best effort .*REDLOCK_BEST_EFFORT=true.*\n +The checked .*run: redlock init\n`
+const bothModes = `(?i:to do): choose a mode\. If a rare second holder .*\n +Best effort .*REDLOCK_BEST_EFFORT=true.*\n +The checked .*run: redlock init .*\n`
 
 var serverStates = map[string]serverState{
 	"new": {
@@ -276,7 +276,7 @@ func TestAnUnfitServerIsExplainedOnce(t *testing.T) {
 	redisDo(t, s.URL(), "ACL", "SETUSER", "default", "-info")
 	for _, line := range []string{"status", "status job", "status --free job", "status --slots 2 --free job", "break job", "list", "init", "run -n job true"} {
 		r := runEnv(t, []string{"REDLOCK_NODES=" + s.URL()}, strings.Fields(line)...)
-		if strings.Count(r.stdout+r.stderr, "not permitted") != 1 || !strings.HasSuffix(r.stderr, "run: redlock doctor\n") {
+		if strings.Count(r.stdout+r.stderr, "not permitted") != 1 || !strings.Contains(lastLine(r.stderr), "run: redlock doctor ") {
 			t.Errorf("%s: %+v", line, r)
 		}
 	}

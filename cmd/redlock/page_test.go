@@ -91,7 +91,7 @@ func pageOfNamesAndNodes(t *testing.T) {
 	for _, s := range w.servers {
 		redisDo(t, s.URL(), "PERSIST", "redlock:{two  spaces}")
 	}
-	b.awaitText("table", "redlock break --now -- 'two  spaces'") // with one space it would break another lock
+	b.awaitText("table", " -- 'two  spaces'") // with one space it would break another lock
 	b.want(`$("main img, main script, main b, main i")`, "null")
 	b.screenshot("light")
 	b.emulate(360, "light")

@@ -300,7 +300,7 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 
 	bothWaysOut := regexp.MustCompile(`^redlock: This Redis server has no redlock data \(new, or restarted empty\), so locks are paused for \d+ s. ` +
 		`If a rare second holder only wastes work, use --best-effort.\n` +
-		`If this server has never held locks, run: redlock init\n$`)
+		`If this server replaces no other and has never held locks, run: redlock init .* --max-ttl 10m0s\n$`)
 	if said := person.Stderr.String(); !bothWaysOut.MatchString(said) {
 		t.Errorf("said %q", said)
 	}

@@ -105,14 +105,17 @@ func (s testStore) explainsASkipInATerminal(t *testing.T) {
 	for name, period := range map[string]string{"scheduled": "--schedule=" + farSchedule(), "fixed": "--every=24h"} {
 		again := func(flags string) string { return fmt.Sprintf("redlock run '%s' %s %s echo ran", period, flags, name) }
 		skipped := "redlock: " + name + ` was skipped, because "ann" `
+		howToBreak := "run: redlock break --nodes " + s.url + " --namespace " + s.namespace + " "
+		if s.cluster != "" {
+			howToBreak += "--cluster " + s.cluster + " "
+		}
 		used := skipped + "has already used this period; to free the period, "
 		first, _ := s.hold(t, period, name)
-		term.play(exchange{again(""), skipped + "is running it in this period; to stop that run and free the period, run: redlock break " + name})
+		term.play(exchange{again(""), skipped + "is running it in this period; to stop that run and free the period, " + howToBreak + name})
 		first.Signal(syscall.SIGTERM)
 		first.WantExit(143)
 		term.play(
-			exchange{again(""), used + "run: redlock break " + name},
-			exchange{again("--namespace " + s.namespace), used + "run: redlock break --namespace " + s.namespace + " " + name},
+			exchange{again(""), used + howToBreak + name},
 			exchange{again("-q"), ""},
 			exchange{again("") + " 2>&1 | cat", ""},
 			exchange{"redlock break " + name + " >/dev/null", ""},
@@ -139,7 +142,7 @@ func (s testStore) reportsAnOldReservation(t *testing.T) {
 		t.Errorf("with the same period: %+v", r)
 	}
 	says := regexp.MustCompile(`^redlock: \S+ is overdue and was not started: "ann" reserved the lock in an earlier period, until \S+\n` +
-		`The schedule may have changed.* run: redlock break --namespace ` + s.namespace + " " + regexp.QuoteMeta(name) + "\n$")
+		`The schedule may have changed.* run: redlock break .*--namespace ` + s.namespace + " .*" + regexp.QuoteMeta(name) + "\n$")
 	for flags, code := range map[string]int{"--every=1s": 0, "--every=1s|-E9": 9, "--schedule=* * * * * *": 75} {
 		var r result
 		awaitByCommand(t, "the run's period is over", func() bool {

@@ -23,7 +23,7 @@ type trouble struct {
 	suggests string
 	// in lists where the command appears: the output of a call, or one of the readers below.
 	in []string
-	// curedIf are calls that all succeed only after the command.
+	// curedIf are calls that all succeed only after the command. Without them and shows, the suggestion must disappear.
 	curedIf []string
 	// shows is for a command that cures nothing, and is part of its output.
 	shows string
@@ -167,7 +167,7 @@ var troubles = []trouble{
 		in: []string{"run -n job true", "status", "list", "doctor", inMonitor, inGoError, inGoFinding},
 	},
 	{
-		name: "a missing index", suggests: "init", curedIf: allIsWell, in: []string{"doctor"},
+		name: "a missing index", suggests: "init", in: []string{"doctor"},
 		cause: func(t *testing.T, from source) *scene {
 			s := newPostgresScene(t, from)
 			s.do("init")
@@ -235,10 +235,18 @@ func TestSuggestedCommandsRunAsPrinted(t *testing.T) {
 				case inMonitor:
 					env = []string{"REDLOCK_NAMESPACE=redlock"}
 				}
-				if c.curedIf != nil {
+				switch {
+				case c.shows != "":
+					if out, _ := paste(t, env, line); !strings.Contains(out, c.shows) {
+						t.Errorf("%s should show %q:\n%s", line, c.shows, out)
+					}
+				case c.curedIf != nil:
 					s.wantCure(env, line, c.curedIf)
-				} else if out, _ := paste(t, env, line); !strings.Contains(out, c.shows) {
-					t.Errorf("%s should show %q:\n%s", line, c.shows, out)
+				default:
+					mustPaste(t, env, line)
+					if text := s.reader(place)(); strings.Contains(text, "redlock "+c.suggests) {
+						t.Errorf("the suggestion should be gone after %s:\n%s", line, text)
+					}
 				}
 				s.wantUndisturbed()
 			})

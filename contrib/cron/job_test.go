@@ -129,7 +129,7 @@ func TestAPeriodThatDoesNotMatchIsLoggedOnce(t *testing.T) {
 			if strings.Count(out.String(), "error=") != 1 {
 				t.Errorf("want one error in the log, which is:\n%s", out)
 			}
-			wantLogged(t, out, want, "the schedule may have changed", "redlock break")
+			wantLogged(t, out, want, "the schedule may have changed", "Locker.Break")
 		})
 	}
 }

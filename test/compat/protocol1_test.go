@@ -63,7 +63,7 @@ func TestProtocol1Upgrade(t *testing.T) {
 	for _, args := range [][]string{{"init"}, {"init", "--force"}, {"doctor"}, {"run", "job", "true"}} {
 		p := current.Start(t, append([]string{"--quorum", "2"}, args...)...)
 		p.WantExit(exitConfig)
-		if !strings.HasSuffix(p.Stderr.String(), "run: redlock init --reconfigure --quorum 2\n") {
+		if said := p.Stderr.String(); !strings.Contains(said, "run: redlock init --reconfigure ") || !strings.HasSuffix(said, " --quorum 2\n") {
 			t.Errorf("%v does not end with the command that upgrades the nodes", args)
 		}
 	}

@@ -63,7 +63,7 @@ func TestRefusalsNameBestEffort(t *testing.T) {
 			t.Parallel()
 			urls := []string{url(t)}
 			_, err := openBlank(t, urls, &redlock.Options{NodeTimeout: nodeTimeout}).Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: answerTime})
-			remedy := "--best-effort (Options.BestEffort) skips this check, but is less safe"
+			remedy := "--best-effort (Options.BestEffort) skips this check"
 			if name == "empty" {
 				remedy = "never held locks, run: redlock init"
 			}

@@ -96,6 +96,7 @@ func TestACommandRepeatsEverySettingOfTheEnvironment(t *testing.T) {
 		env = append(env, config.Variable(key)+"="+values[key])
 	}
 	first := advisor(t, "", env...)
+	first.Config.TTL, first.Config.NodeTimeout = 0, 0 // no suggested command needs these
 	line := strings.ReplaceAll(strings.TrimPrefix(first.Commands.Doctor(), "run: "), "'", "")
 	variables, flags, _ := strings.Cut(line, "redlock doctor")
 	if pasted := advisor(t, flags, strings.Fields(variables)...); !reflect.DeepEqual(pasted.Config, first.Config) {

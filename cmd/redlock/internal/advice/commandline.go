@@ -42,7 +42,7 @@ func (c Call) Commands() cmdline.Writer {
 			w = w.With(key, cmp.Or(value, option.DefaultNamespace))
 		case key == "best-effort" && c.Config.BestEffort: // even from the file, because init has to turn it off
 			w = w.With(key, value)
-		case !given:
+		case !given, key == "ttl", key == "node-timeout": // these two concern only the call's own lease
 		case i < 0:
 			w.Variables = append(w.Variables, cmdline.Setting{Name: config.Variable(key), Value: value})
 		case key == "nodes":
