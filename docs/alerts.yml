@@ -55,4 +55,4 @@ groups:
           severity: warning
         annotations:
           summary: Callers in {{ $labels.job }} keep running out of time on a busy lock.
-          description: The service's log names the lock. Look for a stuck holder, shorten the work under the lock, or split the lock.
+          description: The service's log names the lock. Look for a stuck holder, or shorten the work under the lock.
