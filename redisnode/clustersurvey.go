@@ -134,5 +134,5 @@ func mostCommonCluster(views []*clusterView) (view *clusterView, count int) {
 func errDifferentClusters(views []*clusterView) error {
 	hosts := lists.Map(views, func(v *clusterView) string { return v.address })
 	slices.Sort(hosts)
-	return fmt.Errorf("the hosts %s belong to different clusters: list only the members of one", strings.Join(hosts, ", "))
+	return fmt.Errorf("the hosts %s belong to different clusters: list only the members of the one that your other clients use", strings.Join(hosts, ", "))
 }

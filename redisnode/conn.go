@@ -124,6 +124,14 @@ func (c *reconn) address() string {
 	return ""
 }
 
+// user is the user of the newest connection. It is empty if there is none, or if a proxy logs in for it.
+func (c *reconn) user() string {
+	if p := c.lastPipe(); p != nil && p.conn.proxy == noProxy {
+		return p.conn.user
+	}
+	return ""
+}
+
 // remote is the IP address and port that commands went to last, or the zero value.
 func (c *reconn) remote() (remote netip.AddrPort) {
 	if p := c.lastPipe(); p != nil {

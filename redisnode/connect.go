@@ -21,6 +21,7 @@ type connection struct {
 	net.Conn
 	r         *bufio.Reader // reads from the server
 	address   string        // the address that was dialled
+	user      string        // the user that has logged in
 	runID     string        // empty if the server does not report a run_id
 	isReplica bool          // at the login; always false with best effort
 	proxy     proxyKind

@@ -37,7 +37,7 @@ func callError(err error) *protocol.CallError {
 		return new(*known)
 	}
 	text := err.Error()
-	e := &protocol.CallError{Err: adviseLogin(shortenError(err)), Denied: rediserr.IsDenied(text)}
+	e := &protocol.CallError{Err: adviseRefusal(shortenError(err)), Denied: rediserr.IsDenied(text)}
 	if rediserr.IsUnknownCommand(err) {
 		e = unsupportedError("a command that locks need", err)
 		e.Denied = true // no retry would help

@@ -59,12 +59,13 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.Info = infoFields(text)
 	}
 	if e.BestEffort && !r.Proxied {
-		r.Info = n.memoryInfo(ctx, e.Keys)
+		r.Info = n.evictionInfo(ctx, e.Keys)
 	}
 	if !e.SettingsOnly {
 		n.probe(ctx, e.Keys, &r)
 	}
-	r.Config = n.settings(ctx, e.Keys)
+	r.Config, err = n.settings(ctx, e.Keys)
+	r.ConfigDenied = err != nil && rediserr.LacksPermission(err.Error())
 	r.ClusterTimeout = clusterTimeoutOf(r.Config)
 	if n.slot != nil && !e.SettingsOnly {
 		r.KnowsNodeIDs = n.slot.identity.masterView(n.slot.number).nodeIDs != nil
@@ -72,6 +73,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	}
 	if c, ours := n.conn.(*reconn); ours {
 		r.Address = c.address()
+		r.User = c.user()
 		r.Unverified = c.unverified()
 	}
 	if ctx.Err() != nil {
@@ -80,35 +82,37 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	return r, nil
 }
 
-// memoryInfo returns the memory section of INFO, which best effort can do without. It first asks for the server's id,
-// because that finds a missing permission without an entry in the ACL log.
-func (n *Node) memoryInfo(ctx context.Context, k protocol.Keyspace) map[string]string {
+// evictionInfo returns the sections of INFO about eviction, which best effort can do without. It first asks for the
+// server's id, because that finds a missing permission without an entry in the ACL log.
+func (n *Node) evictionInfo(ctx context.Context, k protocol.Keyspace) map[string]string {
 	if n.infoDenied.Load() || n.serverID(n.do(ctx, k.Guard(), codec.ReadRunID(k.Guard())...)) == "" {
 		return nil
 	}
-	reply, _ := n.do(ctx, k.Guard(), "INFO", "memory") // an error leaves no fields
-	text, _ := reply.(string)
-	return infoFields(text)
+	// Before Redis 7, INFO takes one section at a time. An error leaves no fields.
+	replies, _ := n.doAll(ctx, k.Guard(), []string{"INFO", "memory"}, []string{"INFO", "stats"})
+	memory, _ := replies[0].(string)
+	stats, _ := replies[1].(string)
+	return infoFields(memory + "\r\n" + stats)
 }
 
-// settings returns the server settings that the checks need, or nil if the server refuses CONFIG.
-func (n *Node) settings(ctx context.Context, k protocol.Keyspace) map[string]string {
+// settings returns the server settings that the checks need, or nil and the server's refusal.
+func (n *Node) settings(ctx context.Context, k protocol.Keyspace) (map[string]string, error) {
 	names := []string{"appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting}
 	reply, err := n.do(ctx, k.Guard(), append([]string{"CONFIG", "GET"}, names...)...)
 	if err == nil || rediserr.IsCommandUnavailable(err) {
-		return resp.Pairs(reply)
+		return resp.Pairs(reply), err
 	}
 	// Before Redis 7, CONFIG GET takes one name at a time.
 	commands := lists.Map(names, func(name string) []string { return []string{"CONFIG", "GET", name} })
 	replies, errs := n.doAll(ctx, k.Guard(), commands...)
-	if cmp.Or(errs...) != nil {
-		return nil
+	if err := cmp.Or(errs...); err != nil {
+		return nil, err
 	}
 	all := make(map[string]string)
 	for _, reply := range replies {
 		maps.Copy(all, resp.Pairs(reply))
 	}
-	return all
+	return all, nil
 }
 
 // probe adds to r which commands are refused, and which keys have the wrong type.

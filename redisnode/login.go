@@ -17,13 +17,14 @@ import (
 // logIn authenticates, selects the database and asks for the server's run_id and role. It always waits for a
 // reply, because only a reply proves that the server is reading.
 func (c *connection) logIn(ctx context.Context, t target, as backend.Credentials) error {
+	c.user = "default"
 	if as.Password == "" {
 		return c.logInWith(ctx, t)
 	}
-	user := cmp.Or(as.User, "default")
+	c.user = cmp.Or(as.User, c.user)
 	// Unlike AUTH without a user, this also works if the default user needs no password.
-	err := c.logInWith(ctx, t, []string{"AUTH", user, as.Password})
-	if !errors.Is(err, errLoginRefused) || user != "default" {
+	err := c.logInWith(ctx, t, []string{"AUTH", c.user, as.Password})
+	if !errors.Is(err, errLoginRefused) || c.user != "default" {
 		return err
 	}
 	return c.logInWith(ctx, t, []string{"AUTH", as.Password})
@@ -35,7 +36,7 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 	}
 	for _, command := range commands {
 		if c.proxy == twemproxy && (command[0] == "SELECT" || len(command) > 2) {
-			return t.explainRefusal(command[0], "twemproxy supports neither users nor database numbers")
+			return c.explainRefusal(command[0], "twemproxy supports neither users nor database numbers")
 		}
 	}
 	questions := [][]string{{"INFO"}}
@@ -55,7 +56,7 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 			}
 			needsNoPassword := strings.Contains(string(reply), "no password is set") || strings.Contains(string(reply), "without any password")
 			if i < len(commands) && !needsNoPassword {
-				return t.explainRefusal(commands[i][0], withoutArguments(reply))
+				return c.explainRefusal(commands[i][0], withoutArguments(reply))
 			}
 			if i > len(commands) && showsProxy(reply) {
 				c.proxy = otherProxy
@@ -71,16 +72,19 @@ func (c *connection) logInWith(ctx context.Context, t target, commands ...[]stri
 var errLoginRefused = errors.New("the server refuses the login")
 
 // explainRefusal keeps a refusal of AUTH or SELECT that has no code of its own from looking like an outage.
-func (t target) explainRefusal(command string, refusal resp.Error) error {
+func (c *connection) explainRefusal(command string, refusal resp.Error) error {
 	switch {
+	case rediserr.LacksPermission(string(refusal)) && strings.Contains(string(refusal), "'select'"):
+		remedy := protocol.Grant("server", c.user, protocol.CommandRule(command))
+		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: remedy, err: refusal}}
 	case rediserr.IsDenied(string(refusal)), rediserr.IsFromCluster(string(refusal)), !rediserr.IsPermanent(refusal), !rediserr.RejectsLogin(command, string(refusal)):
 		return refusal
 	case command == "AUTH":
 		err := fmt.Errorf("%w: %w", errLoginRefused, refusal)
 		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: correctPassword, err: err}}
 	}
-	text := fmt.Sprintf("the server has no database %d (%s), so correct that number in the URL, or leave it out", t.DB, refusal)
-	return &protocol.CallError{Misplaced: text, Err: &remedyError{text: text, remedy: "use a database that the server has: many services have only 0", err: refusal}}
+	text := fmt.Sprintf("the server has no database %d (%s), so correct that number in the URL", c.target.DB, refusal)
+	return &protocol.CallError{Misplaced: text, Err: &remedyError{text: text, remedy: "give all clients the same database, because each has separate locks; many services have only 0", err: refusal}}
 }
 
 // withoutArguments removes the arguments that a server quotes of an unknown command, because they may

@@ -113,7 +113,8 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 		return errors.New("redisnode: the server has lost keys that were just stored")
 	}
 	return &protocol.CallError{Unsupported: true, Err: &remedyError{
-		err:    errors.New("a proxy spreads the keys over several servers, so plain keys would not exclude other libraries"),
-		remedy: "turn plain keys off, or connect all clients to one server",
+		err: errors.New("a proxy spreads the keys over several servers, so plain keys would not exclude other libraries"),
+		remedy: "while no lock is held, connect the clients of all libraries to one server; only if no other library takes these locks, " +
+			"you can turn plain keys off instead",
 	}}
 }

@@ -34,23 +34,23 @@ func (e *remedyError) Unwrap() error { return e.err }
 func (e *remedyError) Remedy() string { return e.remedy }
 
 const (
-	giveCA = "set tls-ca to the CA that signed the server's certificate; if the service publishes none, " +
-		"tls-insecure connects without verifying the server (in a program: Options.TLS)"
+	insecureCost    = "tls-insecure skips verification, but lets an attacker on the network read the password and forge locks"
+	giveCA          = "set tls-ca (in a program: Options.TLS) to the CA that signed the server's certificate; if the service publishes none, " + insecureCost
 	giveCertificate = "set tls-cert and tls-key to a valid client certificate that the server's CA has signed (in a program: Options.TLS)"
 	givePassword    = "put user and password into the server's URL, redis://user:password@host:6379, where the user may be empty, and set that in REDLOCK_NODES " +
 		"or in the configuration file, not on the command line: other users can read it"
-	giveSentinelPassword = "put the sentinels' own password into the URL: ?sentinel_password=, and sentinel_username= if they have users; " +
-		"such a user needs +sentinel|get-master-addr-by-name +sentinel|master +sentinel|myid +sentinel|sentinels"
-	listSentinels      = "list each sentinel once, and end the URL with the master's name as SENTINEL MASTERS shows it"
-	giveMasterPassword = "give the master's own password in the URL of the sentinels: ?password=, and username= if it has users"
-	correctPassword    = "correct the user or the password in the server's URL, in REDLOCK_NODES or in the configuration file; in a password, " +
+	giveSentinelPassword = "put the sentinels' own password into the URL: ?sentinel_password=, and sentinel_username= if they have users"
+	listSentinels        = "list each sentinel once, and no other server"
+	nameMaster           = "end the URL with the name of the master that your other clients use; to see the names, in redis-cli on a sentinel, run: SENTINEL MASTERS"
+	giveMasterPassword   = "give the master's own password in the URL of the sentinels: ?password=, and username= if it has users"
+	correctPassword      = "correct the user or the password in the server's URL, in REDLOCK_NODES or in the configuration file; in a password, " +
 		"write % as %25; if the server has only requirepass, leave out the user: redis://:password@host:6379"
 	retryLogin = "the server cannot check logins at the moment, so try again later; if this continues, " +
 		"check the user name, the provider's status page, and how many connections your clients open per second"
 )
 
-// adviseLogin adds advice to a refused login.
-func adviseLogin(err error) error {
+// adviseRefusal adds advice to a refused login, and to the refusals of a server that is running but overloaded.
+func adviseRefusal(err error) error {
 	switch text := err.Error(); {
 	case strings.Contains(text, "NOAUTH "):
 		// The server's own text is about the protocol.
@@ -59,6 +59,10 @@ func adviseLogin(err error) error {
 		return &remedyError{remedy: correctPassword, err: err}
 	case rediserr.IsThrottled(text):
 		return &remedyError{remedy: retryLogin, err: err}
+	case strings.Contains(text, "BUSY "):
+		return &remedyError{remedy: "wait for the script or command that blocks the server to end; if this recurs, find the program that sends it", err: err}
+	case strings.Contains(text, "max number of clients"):
+		return &remedyError{remedy: "find the program that opens too many connections, or raise the server's maxclients", err: err}
 	}
 	return err
 }
@@ -126,7 +130,7 @@ func (h handshake) advise(t target, err error) error {
 		return &remedyError{remedy: giveCA, err: err}
 	case errors.As(err, &name):
 		return &remedyError{remedy: "write the URL of the server with a host that the certificate is for, or give the server a certificate for this host; " +
-			"if a service gives you no choice, as Heroku does, set tls-insecure, which skips verification", err: err}
+			"if a service gives you no choice, as Heroku does, " + insecureCost, err: err}
 	case errors.As(err, &invalid):
 		return &remedyError{remedy: "renew the server's certificate; if it is valid, check the clock of this machine", err: err}
 	case h.wanted && !h.sent && rejected:
@@ -137,7 +141,7 @@ func (h handshake) advise(t target, err error) error {
 		return err
 	case errors.As(err, &record), closed, errors.Is(err, context.DeadlineExceeded):
 		return &remedyError{text: "no answer to the TLS handshake: does the server speak TLS?",
-			remedy: "if the server does not use TLS on this port, write redis:// in its URL, or give its TLS port", err: err}
+			remedy: "give the server's TLS port; if it has none and you trust the network, write redis:// in its URL, which sends the password unencrypted", err: err}
 	}
 	return err
 }

@@ -126,8 +126,9 @@ func (s *sentinels) find(ctx context.Context) (*connection, error) {
 		return nil, err
 	}
 	conn, err := connectNamed(ctx, s.target, master)
-	if login, refused := errors.AsType[resp.Error](err); refused && rediserr.IsDenied(string(login)) {
-		return nil, &protocol.CallError{Denied: true, Err: &remedyError{remedy: giveMasterPassword, err: adviseLogin(shortenError(err))}}
+	login, refused := errors.AsType[resp.Error](err)
+	if refused && rediserr.IsDenied(string(login)) && !rediserr.LacksPermission(string(login)) {
+		return nil, &protocol.CallError{Denied: true, Err: &remedyError{remedy: giveMasterPassword, err: adviseRefusal(shortenError(err))}}
 	}
 	return conn, err
 }
@@ -226,7 +227,7 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 				return "", outageError(ctx.Err())
 			}
 			round.giveUp()
-			return count.warning(), nil
+			return count.warning(s.target.Master), nil
 		}
 	}
 }

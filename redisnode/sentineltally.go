@@ -55,11 +55,18 @@ func mostNamed(namings []protocol.Naming) (master masterTerm, count int) {
 func (s *sentinels) noMajority(namings []protocol.Naming) error {
 	var denied, wrong int
 	var remedy string
+	ifWrong, ifDenied := listSentinels, giveSentinelPassword
 	for _, n := range namings {
 		known, hasRemedy := errors.AsType[*remedyError](n.Err)
 		switch {
-		case n.Err == errUnknownMaster, n.Err == errNoSentinel, n.Err == errListedTwice, n.Err == errNoID:
+		case n.Err == errUnknownMaster:
 			wrong++
+			ifWrong = nameMaster
+		case n.Err == errNoSentinel, n.Err == errListedTwice, n.Err == errNoID:
+			wrong++
+		case hasRemedy && rediserr.LacksPermission(n.Err.Error()):
+			denied++
+			ifDenied = known.remedy
 		case errors.Is(n.Err, errLoginRefused), n.Err != nil && rediserr.IsDenied(n.Err.Error()):
 			denied++
 		case hasRemedy:
@@ -71,10 +78,10 @@ func (s *sentinels) noMajority(namings []protocol.Naming) error {
 	switch {
 	case wrong > spare:
 		failure := wrongModeError("sentinel", text)
-		failure.Err = &remedyError{remedy: listSentinels, err: failure.Err}
+		failure.Err = &remedyError{remedy: ifWrong, err: failure.Err}
 		return failure
 	case denied > spare:
-		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: giveSentinelPassword, err: errors.New(text)}}
+		return &protocol.CallError{Denied: true, Err: &remedyError{remedy: ifDenied, err: errors.New(text)}}
 	case remedy != "":
 		return &protocol.CallError{Err: &remedyError{remedy: remedy, err: errors.New(text)}}
 	}
@@ -128,6 +135,8 @@ type sentinelTally struct {
 	mostAlive int
 	// superseded is true if a peer of a listed sentinel knows of a later failover.
 	superseded bool
+	// peersHiddenFrom is as in a vote of a listed sentinel.
+	peersHiddenFrom string
 }
 
 func tallyOf(votes []vote, master masterTerm) (t sentinelTally) {
@@ -146,6 +155,7 @@ func tallyOf(votes []vote, master masterTerm) (t sentinelTally) {
 		}
 		if listed {
 			t.known = max(t.known, v.Others+1)
+			t.peersHiddenFrom = cmp.Or(t.peersHiddenFrom, v.peersHiddenFrom)
 		}
 		t.lostTogether = max(t.lostTogether, lostTogether(v.peers))
 		reachable := 1
@@ -215,15 +225,16 @@ func (t sentinelTally) looksCutOff() bool {
 	return t.superseded || 2*left < min(shouldRun, t.total())
 }
 
-const forgetSentinels = "only if the other sentinels are permanently gone, and never during a partition, run SENTINEL " +
-	"RESET on each remaining sentinel"
+// forgetSentinels is followed by the master's name. A sentinel that was reset needs time to find its peers and the replicas again.
+const forgetSentinels = "only if the other sentinels are permanently gone, and never during a partition, reset the remaining " +
+	"sentinels, 30 s apart; in redis-cli on each, run: SENTINEL RESET "
 
 // refusal is the error for a tally that looksCutOff.
 func (t sentinelTally) refusal(master string) string {
 	if t.superseded {
 		return fmt.Sprintf("the listed sentinels have not heard of the last failover of %s", master)
 	}
-	remedy := forgetSentinels
+	remedy := forgetSentinels + master
 	if t.known < t.total() {
 		remedy = "only if the other sentinels are permanently gone, remove them from DNS and restart this client"
 	}
@@ -232,12 +243,12 @@ func (t sentinelTally) refusal(master string) string {
 }
 
 // warning is the message for a tally that has no majority, but does not look cut off.
-func (t sentinelTally) warning() string {
-	remedy := forgetSentinels
+func (t sentinelTally) warning(master string) string {
+	remedy := forgetSentinels + master
 	switch {
-	case t.reachable == 0:
-		remedy = "list all sentinels in the URL, or give their user +sentinel|sentinels; " + forgetSentinels
-	case t.reachable > t.agreeing:
+	case t.reachable == 0 && t.peersHiddenFrom != "":
+		remedy = "list all sentinels in the URL, or restart the client after you " + protocol.Grant("sentinel", t.peersHiddenFrom, peersRule)
+	case t.reachable == 0, t.reachable > t.agreeing:
 		remedy = "list all sentinels in the URL, at addresses that this client can reach"
 	}
 	return fmt.Sprintf("this client reaches only %d of the %d sentinels: %s", t.agreeing, t.total(), remedy)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -19,7 +20,7 @@ var (
 	errUnknownMaster = errors.New("it knows no master of that name")
 	errNoSentinel    = errors.New("it is not a sentinel")
 	errNoTerm        = errors.New("it does not report the master's config-epoch")
-	errNoID          = errors.New("it reports neither SENTINEL MYID nor a run_id, so only --best-effort can use it")
+	errNoID          = errors.New("it reports neither SENTINEL MYID nor a run_id, so only the less safe --best-effort can use it")
 	errListedTwice   = errors.New("it is listed twice")
 )
 
@@ -63,6 +64,8 @@ type vote struct {
 	isOld bool
 	// peers are the other sentinels that a listed sentinel knows. It is nil if they were not reported.
 	peers []sentinelPeer
+	// peersHiddenFrom is the user, if the sentinel refuses to report its peers.
+	peersHiddenFrom string
 	// isAlias is true if it was asked at a further address of a listed name.
 	isAlias bool
 	// promotedAgo (best effort) is how long ago it learned of the failover to Master. It is 0 if it reports none.
@@ -107,6 +110,9 @@ func (s *sentinel) ask(ctx context.Context) vote {
 		v.peers = decodePeers(replies[3])
 		s.hidesPeers.Store(errs[3] != nil && rediserr.IsCommandUnavailable(errs[3]))
 	}
+	if s.hidesPeers.Load() {
+		v.peersHiddenFrom = s.conn.user()
+	}
 	address, malformed := resp.StringsN(replies[0], 2)
 	details := resp.Pairs(replies[2])
 	v.Others, _ = strconv.Atoi(details["num-other-sentinels"])
@@ -117,13 +123,13 @@ func (s *sentinel) ask(ctx context.Context) vote {
 	case v.Err != nil && rediserr.IsUnknownCommand(v.Err):
 		v.Err = errNoSentinel
 	case v.Err != nil:
-		return v
+		v.Err = s.adviseGrant(v.Err, commands, errs)
 	case replies[0] == nil:
 		v.Err = errUnknownMaster
 	case malformed != nil:
 		v.Err = malformed
 	case v.Term == "" && !s.bestEffort:
-		v.Err = cmp.Or(errs[2], errNoTerm)
+		v.Err = s.adviseGrant(cmp.Or(errs[2], errNoTerm), commands, errs)
 	case v.isOld && v.id == "": // it could be counted once for each of its addresses
 		v.Err = errNoID
 	default:
@@ -134,6 +140,28 @@ func (s *sentinel) ask(ctx context.Context) vote {
 	}
 	return v
 }
+
+// adviseGrant adds a remedy to err if that is about a permission. errs are the errors of the commands.
+func (s *sentinel) adviseGrant(err error, commands [][]string, errs []error) error {
+	if !rediserr.LacksPermission(err.Error()) {
+		return err
+	}
+	var rules []string
+	for i, command := range commands {
+		if errs[i] != nil && rediserr.LacksPermission(errs[i].Error()) {
+			rules = append(rules, protocol.CommandRule("SENTINEL "+command[1]))
+		}
+	}
+	if s.bestEffort { // it is sent only after a failover, which is too late to find out
+		rules = append(rules, "+sentinel|replicas")
+	} else if s.hidesPeers.Load() && !slices.Contains(rules, peersRule) {
+		rules = append(rules, peersRule)
+	}
+	return &remedyError{remedy: protocol.Grant("sentinel", s.conn.user(), rules...), err: err}
+}
+
+// peersRule lets a user ask a sentinel for its peers.
+const peersRule = "+sentinel|sentinels"
 
 // sentinelPeer is what one sentinel says of another.
 type sentinelPeer struct {

@@ -20,7 +20,7 @@ func withBestEffortAdvice(err error) error {
 	failed := callError(err)
 	failed.Err = &remedyError{
 		text:   err.Error() + "; --best-effort (Options.BestEffort) works without it, but is less safe",
-		remedy: "use best effort if a rare second holder is acceptable; otherwise connect directly to a Redis that allows this command",
+		remedy: "if a rare second holder is acceptable, use best effort; otherwise allow this command, or connect directly to the Redis behind a proxy that lacks it",
 		err:    failed.Err,
 	}
 	return failed

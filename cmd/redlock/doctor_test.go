@@ -72,7 +72,7 @@ func TestDoctorExitCodes(t *testing.T) {
 		err   string
 	}{
 		{0, []string{"ACL", "SETUSER", "default", "-scan"}, 0,
-			"/0: votes\n  hint, permissions: not permitted: SCAN; redlock list does not work\n    to do: give the user the permissions in ", ""},
+			"/0: votes\n  hint, permissions: not permitted: SCAN; redlock list does not work\n    to do: add what the user lacks on every server", ""},
 		{0, []string{"SET", "redlock:byclock", "1"}, 0, "\n  hint, counters: ", ""},
 		{1, demote, 1, "/0: does not vote\n  failure, role: server is a replica of ", ""},
 		{2, demote, 78, "all nodes: 1 of 3 nodes vote, 2 are needed\n  failure, votes: ",

@@ -191,7 +191,7 @@ func TestMonitorUsesDoctorFindings(t *testing.T) {
 	env := []string{"REDLOCK_NODES=" + url}
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	redisDo(t, url, "CONFIG", "SET", "min-replicas-to-write", "1")
-	startMonitor(t, env).await("", "No lock can be acquired.", "To do:</strong> OOM")
+	startMonitor(t, env).await("", "No lock can be acquired.", "To do:</strong> after a failover")
 }
 
 func TestMonitorKnowsBestEffort(t *testing.T) {

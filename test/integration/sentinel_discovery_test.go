@@ -45,11 +45,15 @@ func TestSentinelsThatAreNotListed(t *testing.T) {
 		held := mustAcquire(t, c.Locker, "x", nil)
 		fixture.Must(t, s.Sentinels()[2].Kill())
 		awaitEnd(t, held)
-		sentinelOutage(t, s.openBlank(t, s.onlyFirst(), o), "no majority of the 3 sentinels")
+		cutOff := s.openBlank(t, s.onlyFirst(), o)
+		sentinelOutage(t, cutOff, "no majority of the 3 sentinels")
 
-		sentinelDo(t, s.Sentinels()[0], "SENTINEL", "RESET", redisserver.MasterName)
+		app := startApplication(t, "app", usualRule, s.Servers()...)
+		findings, _ := doctor(t, cutOff.Locker, 1)
+		runAdvised(t, findings[0].Text, "1", s.Sentinels()[0])
 		sentinelOutage(t, c, "restart this client") // the sentinel may as well have lost its state
 		awaitRecovery(t, s.openBlank(t, s.onlyFirst(), o).Locker)
+		app.wantWorking(t)
 	})
 }
 

@@ -134,7 +134,7 @@ func (s *sentinelSetUp) testRefusals(t *testing.T) {
 		"WrongPassword":    {s.changed("own-", "data-"), backend.UnfitPermission, "WRONGPASS", "sentinel_password="},
 		"NoRight":          {s.as("none"), backend.UnfitPermission, "NOPERM", "+sentinel|get-master-addr-by-name"},
 		"MastersPassword":  {s.changed("data-", "own-"), backend.UnfitPermission, "WRONGPASS", "the master's own password"},
-		"UnknownMaster":    {s.changed("mymaster", "other"), backend.UnfitMode, "knows no master of that name", "list each sentinel once"},
+		"UnknownMaster":    {s.changed("mymaster", "other"), backend.UnfitMode, "knows no master of that name", "SENTINEL MASTERS"},
 		"DataServer":       {s.changed(s.addr(0)+others, s.Servers()[0].Addr(), "own-", "data-"), backend.UnfitMode, "is not a sentinel", "list each sentinel once"},
 		"OneSentinelTwice": {s.changed(others, ","+fixture.Proxy(t, s.addr(0)).Addr()), backend.UnfitMode, "listed twice", "list each sentinel once"},
 	} {

@@ -43,7 +43,7 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	case !denied(err) && remedyOf(err, "") != "":
 		return failed(err, remedyOf(err, ""))
 	case strings.Contains(err.Error(), "CLUSTERDOWN "):
-		return failed(err, "wait for the failover; if there is none, redis-cli --cluster check shows which slots have no master")
+		return failed(err, "wait for the failover; if there is none, bring back the masters that are down")
 	case errors.As(err, &netErr) && netErr.Timeout():
 		return failed(membership.ErrSilent, lost)
 	case n.examErr != nil && !denied(n.examErr):
@@ -54,14 +54,11 @@ func checkReachable(f *facts, n *nodeFacts) backend.Finding {
 	return failed(n.last.err, "read the server's log")
 }
 
-// aclRule points to the documentation of the required permissions.
-const aclRule = "the ACL rule in docs/operations.md"
-
 // checkLogin checks that the server accepts the credentials.
 func checkLogin(_ *facts, n *nodeFacts) backend.Finding {
 	switch {
 	case denied(n.examErr):
-		return failed(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "allow the user to log in: "+aclRule))
+		return failed(membership.NotPermitted(n.examErr), remedyOf(n.examErr, "give the locks a user that may log in, as described in docs/operations.md#the-user"))
 	case n.examErr != nil:
 		return unknown
 	}
@@ -83,7 +80,8 @@ func checkPermissions(f *facts, n *nodeFacts) backend.Finding {
 	case n.examErr != nil, n.isWrongKind():
 		return unknown
 	case len(n.exam.Denied) == 0 && denied(n.last.err):
-		return failed(membership.NotPermitted(n.last.err), "give the user the permissions in "+aclRule)
+		return failed(membership.NotPermitted(n.last.err), "add only the permission that the server has refused "+
+			"(docs/operations.md#adding-permissions); to see which, in redis-cli, run: ACL LOG")
 	case len(n.exam.Denied) == 0:
 		return passed("all required commands are permitted")
 	}
@@ -114,9 +112,45 @@ func checkPermissions(f *facts, n *nodeFacts) backend.Finding {
 		texts = append(texts, "not permitted on the keys and channels of the namespace: "+strings.Join(onKeys, ", "))
 	}
 	v.Text = strings.Join(append(texts, means...), "; ")
-	v.Remedy = "give the user the permissions in " + aclRule
-	if v.Err == nil && !slices.ContainsFunc(n.exam.Denied, func(d protocol.Denial) bool { return strings.Contains(d.Err, "NOPERM") }) {
+	switch rules := missingRules(f.Keys, n.exam.Denied); {
+	case f.Keys.Plain && slices.Contains(rules, f.Keys.KeysRule()): // only the user knows the names
+		v.Remedy = "with plain keys, the user also needs a ~ pattern for the names of your locks; " + n.grant(rules...)
+	case len(rules) > 0:
+		v.Remedy = n.grant(rules...)
+	case v.Err != nil:
+		v.Remedy = "enable these commands on the server or its proxy"
+	default:
 		v.Remedy = "nothing, unless you can enable these commands on the server or its proxy"
 	}
 	return v
+}
+
+// missingRules returns the ACL rules that cure the denials. No rule helps if the server lacks a command.
+func missingRules(k protocol.Keyspace, denials []protocol.Denial) []string {
+	var rules []string
+	for _, d := range denials {
+		rule := protocol.CommandRule(d.Command)
+		if d.OnKeys && (d.Command == "PUBLISH" || d.Command == "SUBSCRIBE") {
+			rule = k.ChannelsRule()
+		} else if d.OnKeys {
+			rule = k.KeysRule()
+		}
+		if strings.Contains(d.Err, "NOPERM") && !slices.Contains(rules, rule) {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}
+
+// grant returns the advice to add ACL rules to the node's user. It ends with a command, so nothing may follow it.
+func (n *nodeFacts) grant(rules ...string) string {
+	return protocol.Grant("server", n.exam.User, rules...)
+}
+
+// allowConfigGet is like grant, for a node whose settings could not be read.
+func (n *nodeFacts) allowConfigGet() string {
+	if !n.exam.ConfigDenied {
+		return "enable CONFIG GET on the server, if you can"
+	}
+	return "if the user may see all settings, including the server's passwords, " + n.grant("+config|get")
 }

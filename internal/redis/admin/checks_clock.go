@@ -11,6 +11,11 @@ import (
 // maxClockOffset is how far a clock may be off before that gets a hint.
 const maxClockOffset = 250 * time.Millisecond
 
+// neverStep warns of the way in which a time service corrects a large offset, especially when it starts.
+const neverStep = "while Redis runs, adjust its clock only gradually, because a jump can give a lock two holders (docs/reference.md#redis-clock-faults)"
+
+const remedyOffset = "nothing, because a steady offset harms no lock; " + neverStep
+
 // checkTime compares the node's time of day with the median of all nodes.
 func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	median, ok := f.medianOffset()
@@ -24,7 +29,7 @@ func checkTime(f *facts, n *nodeFacts) backend.Finding {
 	off := l.offset() - median
 	v := passed("%v off the median of all nodes", off.Round(time.Millisecond))
 	if off.Abs()-l.took()/2 > maxClockOffset {
-		return withSeverity(v, backend.SeverityHint, "a steady offset harms no lock, but a jump can: synchronise the clock, slowly (chrony, NTP)")
+		return withSeverity(v, backend.SeverityHint, remedyOffset)
 	}
 	return v
 }
@@ -75,7 +80,7 @@ func checkClock(_ *facts, n *nodeFacts) backend.Finding {
 	default:
 		return v
 	}
-	return withSeverity(v, backend.SeverityWarning, "check the clock of that machine before you rely on the server: its clock source, chrony or NTP, the host of a virtual machine")
+	return withSeverity(v, backend.SeverityWarning, "check the clock of that machine before you rely on the server: its clock source, chrony or NTP, the host of a virtual machine; "+neverStep)
 }
 
 // checkLocalTime compares this computer's time of day with the median of the nodes.
@@ -93,7 +98,7 @@ func checkLocalTime(f *facts, _ []backend.Vote) backend.Finding {
 	off := -all[len(all)/2]
 	v := passed("this machine is %v off the time of Redis", off.Round(time.Millisecond))
 	if off.Abs() > maxClockOffset {
-		return withSeverity(v, backend.SeverityHint, "a steady offset harms no lock, but a jump can: synchronise the clock of this machine or of Redis, slowly")
+		return withSeverity(v, backend.SeverityHint, remedyOffset)
 	}
 	return v
 }

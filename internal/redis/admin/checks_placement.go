@@ -73,20 +73,24 @@ func checkFailover(f *facts, n *nodeFacts) backend.Finding {
 	}
 	if n.exam.ClusterTimeout == 0 {
 		v := passed("cluster-node-timeout cannot be read, so a failover is safe only if it is at most %v", client.DefaultClusterTimeout)
-		return withSeverity(v, backend.SeverityHint, "check that setting yourself, or give the user +config|get")
+		return withSeverity(v, backend.SeverityHint, "check that setting yourself, or else, "+n.allowConfigGet())
 	}
 	v := passed("cluster-node-timeout is %v", time.Duration(n.exam.ClusterTimeout)*time.Millisecond)
 	for _, replica := range slices.Sorted(maps.Keys(n.exam.ReplicaTimeouts)) {
+		var remedy string
 		switch ms := n.exam.ReplicaTimeouts[replica]; {
 		case ms == 0:
 			v.Text += fmt.Sprintf(", but the setting cannot be read on its replica %s", replica)
+			remedy = "check that clients can reach that replica, and that their user has the same password and permissions there"
 		case ms != n.exam.ClusterTimeout:
 			v.Text += fmt.Sprintf(", but %v on its replica %s", time.Duration(ms)*time.Millisecond, replica)
+			remedy = fmt.Sprintf("if the master's value is the one you want for all failovers, set it on that replica and save it; "+
+				"in redis-cli, run: CONFIG SET cluster-node-timeout %d", n.exam.ClusterTimeout)
 		default:
 			continue
 		}
-		return withSeverity(v, backend.SeverityWarning, "give all members the same cluster-node-timeout and the same user; "+
-			"otherwise a master that is cut off may still grant locks after its successor's quarantine")
+		v.Text += ", so a master that is cut off may still grant locks after its successor's quarantine"
+		return withSeverity(v, backend.SeverityWarning, remedy)
 	}
 	v.Text += fmt.Sprintf(", so a new master is in quarantine for %v", f.quarantineTime(n, true).Round(time.Second))
 	return v
@@ -98,14 +102,14 @@ func checkIdentity(_ *facts, n *nodeFacts) backend.Finding {
 	if n.last.reply.ServerIDDenied && n.examErr == nil && !n.exam.Proxied { // a proxy hides its own reconnects anyway
 		v := passed("INFO is refused, so clients cannot recognise the server: a reset connection pauses locks for 0.9 s, " +
 			"and a quick failover at the same address can allow two holders")
-		return withSeverity(v, backend.SeverityHint, "add +info at the end of the user's rule, which cures both")
+		return withSeverity(v, backend.SeverityHint, n.grant("+info"))
 	}
 	if n.last.reply.Placement != protocol.InCluster || n.examErr != nil {
 		return unknown
 	}
 	if !n.exam.KnowsNodeIDs {
 		v := passed("CLUSTER SLOTS is refused, so a client may follow a reused address into another cluster")
-		return withSeverity(v, backend.SeverityHint, "give the user +cluster|slots")
+		return withSeverity(v, backend.SeverityHint, n.grant("+cluster|slots"))
 	}
 	return passed("members of the cluster are recognised by their node ids")
 }
@@ -129,7 +133,8 @@ func checkSlots(f *facts, _ []backend.Vote) backend.Finding {
 		if distinct == 1 && !f.BestEffort {
 			v.Text += "; the master of a single shard never stops granting locks when it is cut off"
 		}
-		return withSeverity(v, backend.SeverityHint, "with three shards or more, move a slot to another master")
+		return withSeverity(v, backend.SeverityHint, "with three shards or more, you can give each slot its own master; the application's keys move "+
+			"with a slot, and moving two at once stops all locks, so follow docs/operations.md#growing-a-cluster")
 	}
 	return passed("each slot is on a different master (%s)", strings.Join(places, ", "))
 }

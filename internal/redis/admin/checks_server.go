@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/membership"
@@ -12,7 +13,7 @@ import (
 // checkVersion checks that the server has the commands that locks need, and that its INFO is complete.
 func checkVersion(_ *facts, n *nodeFacts) backend.Finding {
 	if e := n.refusedFor(backend.UnfitInfo); e != nil {
-		return failed(e, "use --best-effort if a rare second holder is acceptable; otherwise use Redis or Valkey, and no proxy that shortens INFO")
+		return failed(e, "if a rare second holder is acceptable, use --best-effort; otherwise use Redis or Valkey, and no proxy that shortens INFO")
 	}
 	if e := n.refusedFor(backend.UnfitVersion); e != nil {
 		return failed(e, remedyOf(e, "upgrade the server"))
@@ -31,12 +32,22 @@ func checkProxy(f *facts, n *nodeFacts) backend.Finding {
 	}
 	v := passed("SUBSCRIBE is missing, as behind twemproxy or Envoy, so waiters poll in no particular order; " +
 		"such a proxy also hides a restart of Redis, after which a held lock can get a second holder")
-	return withSeverity(v, backend.SeverityHint, "connect to Redis directly if you can; see docs/redis.md#proxies")
+	return withSeverity(v, backend.SeverityHint, "if you can connect to Redis directly, stop all clients before you change their URL; see docs/redis.md#proxies")
 }
+
+// replacingAServer belongs in all advice to use another server. A new server suggests init, which would let it grant
+// locks that are still held.
+const replacingAServer = "docs/operations.md#replacing-a-server"
+
+// orMove is the alternative to giving a server more memory.
+const orMove = ", or move the locks to a server of their own as described in " + replacingAServer
 
 // checkRole checks that the server is a master.
 func checkRole(f *facts, n *nodeFacts) backend.Finding {
-	const remedy = "use an independent master instead, because a replica may lack its master's latest writes"
+	remedy := "every node needs a master of its own, so replace this node as described in " + replacingAServer
+	if f.Single() {
+		remedy = "use the address of its master; do not promote the replica while that master runs, because both would grant the same locks"
+	}
 	if e := n.refusedFor(backend.UnfitReplica); e != nil {
 		return failed(e, remedy)
 	}
@@ -52,7 +63,7 @@ func checkRole(f *facts, n *nodeFacts) backend.Finding {
 // checkDistinct checks that the node is one server, and not the same as an earlier node.
 func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 	if n.hasSeveralServers() {
-		return failed(membership.SeveralServers(), "give each independent server its own address; if an old master has returned, make it a replica")
+		return failed(membership.SeveralServers(), "make the address lead only to the server that has the locks, which after a failover is the new master")
 	}
 	if n.exam.AlsoReplica {
 		e := &backend.UnfitError{Reason: backend.UnfitSeveralServers, Text: "its address leads to several servers, including replicas, which grant no locks"}
@@ -66,7 +77,7 @@ func checkDistinct(f *facts, n *nodeFacts) backend.Finding {
 			break
 		}
 		if other.answered() && other.last.reply.Voter() == n.last.reply.Voter() {
-			return failed(membership.SameServer(other.name), "list each server once, under one address")
+			return failed(membership.SameServer(other.name), "list each server once; if clients already use this list, follow docs/operations.md#changing-the-configuration")
 		}
 	}
 	if why := n.exam.Unsurveyed; why != "" {
@@ -91,7 +102,7 @@ func checkEviction(f *facts, n *nodeFacts) backend.Finding {
 		}
 		m, consequence = protocol.MemoryOf(n.exam.Info), "an evicted lock can get a second holder"
 	} else if e := membership.Evicts(n.last.reply); e != nil {
-		return failed(e, "give the server more memory, or the locks a server of their own")
+		return failed(e, "give the server more memory"+orMove)
 	}
 	switch {
 	case m.MayEvict():
@@ -99,7 +110,7 @@ func checkEviction(f *facts, n *nodeFacts) backend.Finding {
 		if m.HasEvicted() {
 			v.Text += "; keys evicted so far: " + m.Evicted
 		}
-		return withSeverity(v, backend.SeverityHint, "give the server enough memory, set maxmemory-policy to noeviction, or give the locks a server of their own")
+		return withSeverity(v, backend.SeverityHint, "give the server enough memory"+orMove)
 	case m.Limit > 0:
 		return passed("maxmemory %d bytes, %s", m.Limit, m.Policy)
 	}
@@ -113,10 +124,29 @@ func checkWrites(_ *facts, n *nodeFacts) backend.Finding {
 	case n.examErr != nil, !n.isMaster(), setDenied:
 		return unknown
 	case n.exam.NoWrites != "":
-		return failed(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites),
-			"OOM: free memory or raise maxmemory; MISCONF: repair the disk; NOREPLICAS: lower min-replicas-to-write; READONLY: connect only to the master")
+		return failed(fmt.Errorf("server refuses to write: %s", n.exam.NoWrites), writesRemedy(n.exam.NoWrites))
 	}
 	return passed("the server accepts writes")
+}
+
+const remedyDisk = "fix the cause that the server's log names, such as a full disk"
+
+// writesRemedy returns the advice for the error with which a master has refused a write.
+func writesRemedy(refusal string) string {
+	switch says := func(text string) bool { return strings.Contains(refusal, text) }; {
+	case says("OOM "):
+		return "if the machine has memory to spare, raise maxmemory" + orMove
+	case says("MISCONF ") && says("RDB"): // the next snapshot may be an hour away
+		return remedyDisk + "; writes resume after the next snapshot, so in redis-cli, run: BGSAVE"
+	case says("MISCONF "):
+		return remedyDisk
+	case says("NOREPLICAS "):
+		return "after a failover, use the new master, and otherwise bring back the replicas; keep min-replicas-to-write, " +
+			"because it stops a replaced master from granting locks"
+	case says("READONLY "):
+		return "make the address lead only to the master"
+	}
+	return "run doctor again, because this state is usually brief"
 }
 
 // checkPersistence says what a restart of the node costs. It also checks the settings of a durable
@@ -166,8 +196,7 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	} {
 		if info[field] == "err" {
 			v.Text = fmt.Sprintf("the last %s failed; %s", what, v.Text)
-			return withSeverity(v, backend.SeverityWarning, "repair the disk, or switch persistence off (save '', appendonly "+
-				"no), which a server that stores only locks does not need")
+			return withSeverity(v, backend.SeverityWarning, remedyDisk)
 		}
 	}
 	return v

@@ -105,8 +105,8 @@ func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 // nothing would show that its log lacks the leases that it granted meanwhile.
 func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
-		return unfit(backend.UnfitPersistence, "marked as durable, but the AOF is off: set appendonly yes, and it grants locks again "+
-			"when the first rewrite has finished")
+		return unfit(backend.UnfitPersistence, "marked as durable, but the AOF is off; it grants locks again when it has "+
+			"written all its data to a new AOF, so in redis-cli, run: CONFIG SET appendonly yes")
 	}
 	return nil
 }

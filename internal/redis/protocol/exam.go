@@ -6,7 +6,7 @@ type Exam struct {
 	Keys Keyspace
 	// SettingsOnly asks for no more than Info and Config.
 	SettingsOnly bool
-	// BestEffort asks only for the memory section of INFO, and accepts a refusal.
+	// BestEffort asks only for the sections of INFO about eviction, and accepts a refusal.
 	BestEffort bool
 }
 
@@ -22,6 +22,8 @@ type ExamReply struct {
 	Proxied bool
 	// Address is where the server was found, if that is known.
 	Address string
+	// User is the user that has logged in at the server, if that is known.
+	User string
 	// Unverified is zero if the server's certificate is verified, and without TLS.
 	Unverified Unverified
 	// Sentinels (BehindSentinel) is what each of those in the URL has said.
@@ -43,6 +45,8 @@ type ExamReply struct {
 	// Config has the settings of CONFIG GET that Exam asks for, nil if they cannot be
 	// read, which locks do not need.
 	Config map[string]string
+	// ConfigDenied is true if the server has CONFIG GET, but the user may not run it.
+	ConfigDenied bool
 }
 
 // Naming is what one sentinel says of the master.

@@ -43,6 +43,9 @@ func IsDenied(text string) bool {
 	return containsAny(text, deniedCodes) || containsAny(text, deniedTexts)
 }
 
+// LacksPermission reports whether the user is logged in, but its ACL rules forbid a command.
+func LacksPermission(text string) bool { return strings.Contains(text, "NOPERM ") }
+
 // IsUnknownCommand reports whether the server does not have the command.
 func IsUnknownCommand(err error) bool { return containsAny(err.Error(), unknownTexts) }
 
@@ -51,7 +54,7 @@ func IsUnknownOption(text string) bool { return strings.Contains(text, "syntax e
 
 // IsCommandUnavailable reports whether a command is denied to this user, or is not available at all.
 func IsCommandUnavailable(err error) bool {
-	return strings.Contains(err.Error(), "NOPERM ") || IsUnknownCommand(err)
+	return LacksPermission(err.Error()) || IsUnknownCommand(err)
 }
 
 // IsBusy reports whether a server has refused to run a command in its present state, for example
@@ -122,10 +125,10 @@ func ConcernsServer(refusal error) bool {
 	return code == "NOAUTH" || slices.Contains(busyCodes, code+" ")
 }
 
-// Shorten cuts two very long errors down to their first sentence: the one about protected mode, which
-// goes on to explain how to turn the protection off, and the one about a failed snapshot.
+// Shorten cuts three errors down to their first sentence, because the rest is long or harmful: how to turn protected
+// mode off, the details of a failed snapshot, and the advice to shut a busy server down without saving.
 func Shorten(text string) string {
-	for _, rest := range []string{" In this mode connections are only accepted", " Commands that may modify the data set are disabled"} {
+	for _, rest := range []string{" In this mode connections are only accepted", " Commands that may modify the data set are disabled", " You can only call "} {
 		text, _, _ = strings.Cut(text, rest)
 	}
 	return strings.TrimSuffix(text, "\r\n") // before Redis 7, errors in scripts can end with it
