@@ -16,9 +16,10 @@ import (
 )
 
 func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
+	const bestEffort = "If a rare second holder only wastes work, set Options.BestEffort."
 	for nodes, want := range map[int]string{
-		1: "This Redis server has no redlock data (new, or restarted empty), so locks are paused for 45 s. If it has",
-		3: "These Redis servers have no redlock data (new, or restarted empty), so locks are paused for 45 s. If they have",
+		1: "This Redis server has no redlock data (new, or restarted empty), so locks are paused for 45 s. " + bestEffort + " If this server replaces no other",
+		3: "These Redis servers have no redlock data (new, or restarted empty), so locks are paused for 45 s. " + bestEffort + " If these servers replace no others",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s := locktest.New(t, nodes, nil)

@@ -11,5 +11,5 @@ const (
 	standingUnfit           = "unfit"
 	standingOutdated        = "outdated"
 	standingUnreachable     = "unreachable"
-	durablePermissionAdvice = "let the user run CONFIG GET (+config|get), or run redlock init as a user with that permission, so that the server grants locks again"
+	durablePermissionAdvice = "enable CONFIG GET on the server, if you can"
 )

@@ -367,15 +367,33 @@ func TestAMistypedNamespaceIsQuestionedAfterAnEviction(t *testing.T) {
 	}
 }
 
-func TestTheAOFOfADurableServerIsTurnedOnAsAdvised(t *testing.T) {
+func TestTheAdvisedPermissionVerifiesADurableServer(t *testing.T) {
 	t.Parallel()
-	s := durable(t, fromEnv, "appendonly", "no")
+	s := durable(t, fromEnv, "appendfsync", "always")
+	s.redis("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@all", "-config")
+	s.settings["nodes"] = "redis://app:secret@" + s.servers[0].Addr()
 	r := s.run("doctor")
-	advised := regexp.MustCompile(`run: (CONFIG .*)`).FindStringSubmatch(r.stdout)
-	if advised == nil {
-		t.Fatalf("doctor should suggest a command: %+v", r)
+	advised := regexp.MustCompile(`run: (ACL .*)`).FindStringSubmatch(r.stdout)
+	if r.code != 1 || advised == nil {
+		t.Fatalf("doctor should warn, and suggest a command: %+v", r)
 	}
 	s.redis(strings.Fields(advised[1])...)
-	awaitByCommand(t, "the server is ready", func() bool { return s.run("doctor").code == 0 })
+	s.do("doctor")
+	s.wantUndisturbed()
+}
+
+func TestDeletingTheAdvisedKeysAllowsAChange(t *testing.T) {
+	t.Parallel()
+	s := newRedisScene(t, fromFlags, 1)
+	s.settings["max-ttl"] = "2s"
+	s.do("run --best-effort --max-ttl 1h --ttl 1h job true", "init --force")
+	s.settings["max-ttl"] = "3s"
+	r := s.run("init --reconfigure")
+	keys := regexp.MustCompile(`delete the keys (\S+) and (\S+) on`).FindStringSubmatch(r.stdout + r.stderr)
+	if keys == nil {
+		t.Fatalf("the change should be refused, with keys to delete: %+v", r)
+	}
+	s.redis("DEL", keys[1], keys[2])
+	s.do("init --reconfigure")
 	s.wantUndisturbed()
 }

@@ -140,8 +140,6 @@ const (
 // fromFirstUse follows the length of a quarantine that has not begun.
 const fromFirstUse = " from when the first client uses it"
 
-const remedyVerifyDurable = "let the user run CONFIG GET (+config|get), so that the server grants locks again"
-
 // blankRemedy returns the advice for a node without a configuration.
 func (f *facts) blankRemedy(n *nodeFacts) string {
 	if f.othersConfigured(n) {
@@ -171,7 +169,7 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 		}
 		why := membership.WhyNotDurable(n.exam)
 		if errors.Is(why, backend.ErrNotPermitted) {
-			return failed(why, remedyVerifyDurable)
+			return failed(why, n.allowConfigGet())
 		}
 		if why != nil {
 			q := f.Quarantined(membership.WhyRestarted, f.quarantineTime(n, true))

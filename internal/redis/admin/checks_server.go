@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -160,8 +161,7 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 		return failed(e, "remove the durable mark as described in docs/operations.md#removing-the-mark")
 	}
 	if e := membership.NotAsMarked(n.last.reply); n.isMaster() && e != nil {
-		return failed(e, "even removing the mark needs the AOF (docs/operations.md#removing-the-mark); "+
-			"if the disk has room for all of the server's data, run: CONFIG SET appendonly yes")
+		return failed(e, "turn the AOF on, even if you then remove the mark (docs/operations.md#removing-the-mark)")
 	}
 	info := n.exam.Info
 	if n.examErr != nil || info["aof_enabled"] == "" {
@@ -186,6 +186,9 @@ func checkPersistence(f *facts, n *nodeFacts) backend.Finding {
 	if n.answered() && n.last.reply.Durable {
 		if why := membership.WhyNotDurable(n.exam); why != nil {
 			v.Text += fmt.Sprintf(", although the server is marked as durable: %s", errorText(why))
+			if errors.Is(why, backend.ErrNotPermitted) {
+				return withSeverity(v, backend.SeverityWarning, n.allowConfigGet())
+			}
 			return withSeverity(v, backend.SeverityWarning, "if all writes on this server may wait for the disk, restore the settings in "+
 				"docs/operations.md#durable-nodes; or "+toUnmark+f.Commands.Init("--durable=false"))
 		}
