@@ -81,7 +81,7 @@ func TestList(t *testing.T) {
 		``, `a:`, at(0)+` has it, held by "me", expires in [123]\d(?:\.\d+)?s`, at(1)+` has it, held by "me", .*`, at(2)+` has it, held by "me", .*`,
 		``, `c:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by "me", .*`)
 	wantRows(t, runEnv(t, env, "list", "-v", "d"), header, `d .*`,
-		``, `d:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by a client of another kind, without a TTL`, ``, `These .*`, `d: .*`)
+		``, `d:`, at(0)+` free`, at(1)+` free`, at(2)+` has it, held by a client of another kind, without a TTL`, ``, `These .*`, `d \(on .*`)
 
 	// Its advice helps.
 	for _, name := range []string{"-p", "b*"} {

@@ -385,15 +385,15 @@ func TestTheAdvisedPermissionVerifiesADurableServer(t *testing.T) {
 func TestDeletingTheAdvisedKeysAllowsAChange(t *testing.T) {
 	t.Parallel()
 	s := newRedisScene(t, fromFlags, 1)
-	s.settings["max-ttl"] = "2s"
-	s.do("run --best-effort --max-ttl 1h --ttl 1h job true", "init --force")
-	s.settings["max-ttl"] = "3s"
-	r := s.run("init --reconfigure")
+	old := ownServers(t, 1)[0]
+	s.do("run --best-effort --max-ttl 1h --ttl 1h job true", "init --nodes "+old)
+	move := "init --reconfigure --old " + old
+	r := s.run(move)
 	keys := regexp.MustCompile(`delete the keys (\S+) and (\S+) on`).FindStringSubmatch(r.stdout + r.stderr)
 	if keys == nil {
 		t.Fatalf("the change should be refused, with keys to delete: %+v", r)
 	}
 	s.redis("DEL", keys[1], keys[2])
-	s.do("init --reconfigure")
+	s.do(move)
 	s.wantUndisturbed()
 }
