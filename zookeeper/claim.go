@@ -32,6 +32,16 @@ func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 
 // Try implements driver.Claim.
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
+	turn, err := c.tryInSession(ctx)
+	if errors.Is(err, errExpired) {
+		// A long outage ends with an expired session. The driver would take that error for more of the outage, and pause.
+		return c.tryInSession(ctx)
+	}
+	return turn, err
+}
+
+// tryInSession returns errExpired if the claim can start over in a new session.
+func (c *claim) tryInSession(ctx context.Context) (driver.Turn, error) {
 	if r := &c.request; c.place == nil {
 		dir, prefix := pathOf(c.store.base, r.Name), c.store.dialect.newPrefix(r.Mode)
 		user, err := c.store.useSession(r.TTL, recordSize(dir, prefix), c.wake)

@@ -33,6 +33,22 @@ func TestSessionExpiresWhileWaiting(t *testing.T) {
 	s.hold(c, job(brief))
 }
 
+// An error would cost a whole pause between the driver's probes, at the end of every long outage.
+func TestTryStartsOverIfItsSessionHasExpiredDuringAnOutage(t *testing.T) {
+	s := parallelSetup(t)
+	c, proxy := s.proxied()
+	claim := c.store.Claim(job(lasting), func() {})
+	defer claim.Close()
+	s.want(proxy.Refuse(true), nil)
+	if _, err := claim.Try(s.ctx); err == nil {
+		t.Fatal("Try has succeeded without a server")
+	}
+	s.want(proxy.Refuse(false), nil)
+	c.session(lasting).end(errExpired)
+	_, err := claim.Try(s.ctx)
+	s.want(err, nil)
+}
+
 // Faults: F82, B10, B11.
 func TestHolderStopsBeforeItsSessionEnds(t *testing.T) {
 	s := parallelSetup(t)
