@@ -2,8 +2,14 @@ package zookeeper
 
 import "time"
 
-// dataLossPause is how long the members must have refused a session before each check for lost data.
-const dataLossPause = time.Second
+// dataLossPause returns how long the members must have refused z before each check for lost data. Each check dials, so
+// it is made less often once z has no valid leases.
+func dataLossPause(z *session) time.Duration {
+	if z.route.lasts(time.Now()) > 0 {
+		return time.Second
+	}
+	return 2500 * time.Millisecond
+}
 
 // watchForDataLoss ends z if the ensemble has lost its data. Such an ensemble does not say that the session has
 // expired, but hangs up because the client has seen a later zxid. Meanwhile it grants the session's locks to others,
@@ -15,7 +21,7 @@ func (s *store) watchForDataLoss(z *session) {
 		case <-z.lifeCtx.Done():
 			return
 		}
-		if sleep(z.lifeCtx, dataLossPause) && z.route.refusal() != nil && s.hasLostDataOf(z) {
+		if sleep(z.lifeCtx, dataLossPause(z)) && z.route.refusal() != nil && s.hasLostDataOf(z) {
 			z.end(errExpired)
 		}
 	}

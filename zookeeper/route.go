@@ -66,15 +66,11 @@ func (r *route) Next() (member string, retryStart bool) {
 }
 
 // backoff returns the pause before the members are tried again. It doubles at first, and in a long outage it is a
-// tenth of the outage so far, as on the other stores. Its limit is lower while the session may have leases.
+// twentieth of the outage so far, up to a second. That is less than the pause of package driver, which comes on top.
 func (r *route) backoff() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	limit := 3 * time.Second
-	if time.Now().Before(r.aliveUntil) {
-		limit = time.Second
-	}
-	return max(25*time.Millisecond<<min(r.failures/r.Len(), 4), min(time.Since(r.lastUp)/10, limit))
+	return max(25*time.Millisecond<<min(r.failures/r.Len(), 4), min(time.Since(r.lastUp)/20, time.Second))
 }
 
 // sleep waits for d, and returns false if ctx has ended.

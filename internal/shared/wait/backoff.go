@@ -17,8 +17,7 @@ func Backoff(n int, first, limit time.Duration) time.Duration {
 const MaxLastingPause = 3 * time.Second
 
 // LastingPause returns the minimum pause before the next try at a server that has been failing for the given time. It
-// prolongs an outage by at most a tenth, and keeps a client within the budget that test/budget checks. The stores for
-// etcd and ZooKeeper cannot import this package, so they have the same rule in their own dialling code.
+// prolongs an outage by at most a tenth, and keeps a client within the budget that test/budget checks.
 func LastingPause(failingFor time.Duration) time.Duration { return min(failingFor/10, MaxLastingPause) }
 
 // Jitter returns a random pause between half of d and d, so that clients that failed together do not retry together.
