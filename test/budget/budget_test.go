@@ -27,14 +27,15 @@ var budget = cost{connections: 100, logins: 30, requests: 600}
 // settling is how long a fault lasts before the budget applies.
 const settling = 20 * time.Second
 
-// timing is how long the cost is counted, and how soon a client must have a lock again after the fault.
-type timing struct{ window, recovery time.Duration }
-
-var (
-	// The recovery is the longest pause, and the second for which best effort lets holders reclaim, with some slack.
-	virtualTiming = timing{window: 2 * time.Minute, recovery: 5 * time.Second}
-	realTiming    = timing{window: 30 * time.Second, recovery: fixture.Patience}
+// The cost is counted for one of these windows.
+const (
+	virtualWindow = 2 * time.Minute
+	realWindow    = 30 * time.Second
 )
+
+// recovery is how soon a client must have a lock again after the fault. It is the longest pause, and a second for a
+// redial or for which best effort lets holders reclaim, with some slack.
+const recovery = 4500 * time.Millisecond
 
 // rows are the stores. Only independent Redis servers run in virtual time. Sentinels and the members of a Cluster watch
 // each other in real time, and Open of the other stores accepts no dialer.
@@ -82,20 +83,20 @@ func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
 			if !r.virtual {
 				t.Parallel()
 				runtime.GOMAXPROCS(runtime.NumCPU()) // the bubbles have ended, and hundreds of Lockers can starve one thread
-				measure(t, r.start(t), r.modes, realTiming)
+				measure(t, r.start(t), r.modes, realWindow)
 				return
 			}
 			s := r.start(t)
 			synctest.Test(t, func(t *testing.T) {
 				time.Sleep(time.Until(s.clock.Now()))
-				measure(t, s, r.modes, virtualTiming)
+				measure(t, s, r.modes, virtualWindow)
 			})
 		})
 	}
 }
 
 // measure runs all cells of a row side by side. Each has a Locker and ports of its own.
-func measure(t *testing.T, s *store, modes []mode, times timing) {
+func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
 	var cells []*cell
 	for _, m := range modes {
 		rival := s.prepare(t, m)
@@ -121,8 +122,8 @@ func measure(t *testing.T, s *store, modes []mode, times timing) {
 		s.endLogins()
 	}
 	each((*cell).settle)
-	each(func(c *cell) { c.checkCost(times.window) })
-	each(func(c *cell) { c.checkRecovery(times.recovery) })
+	each(func(c *cell) { c.checkCost(window) })
+	each((*cell).checkRecovery)
 }
 
 // cell is one client under one fault.
@@ -205,16 +206,40 @@ func (c *cell) checkCost(window time.Duration) {
 }
 
 // checkRecovery ends the fault, and checks that the client's back-off ends too.
-func (c *cell) checkRecovery(within time.Duration) {
+func (c *cell) checkRecovery() {
 	for _, p := range c.network {
 		p.inject(none)
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), within)
+	ctx, cancel := context.WithTimeout(c.t.Context(), fixture.Patience)
 	defer cancel()
-	for err := lockOnce(ctx, c.locker, c.lock); err != nil; err = lockOnce(ctx, c.locker, c.lock) {
-		if !stage.Sleep(ctx, 100*time.Millisecond) {
-			c.t.Errorf("%v: after the fault: %v", c, err)
-			return
+	var err error
+	var client sync.WaitGroup
+	client.Go(func() {
+		defer cancel()
+		for err = lockOnce(ctx, c.locker, c.lock); err != nil && stage.Sleep(ctx, 100*time.Millisecond); {
+			err = lockOnce(ctx, c.locker, c.lock)
+		}
+	})
+	took := c.countServedTime(ctx)
+	client.Wait()
+	switch {
+	case err != nil:
+		c.t.Errorf("%v: after the fault: %v", c, err)
+	case took >= recovery:
+		c.t.Errorf("%v: has a lock %v after the fault, want less than %v", c, took, recovery)
+	default:
+		c.t.Logf("%v: has a lock %v after the fault", c, took)
+	}
+}
+
+// countServedTime returns how long ctx lasts, rounded down. It counts only the sleeps between the rival's locks, so a
+// stall of this process or of the servers adds at most one of them.
+func (c *cell) countServedTime(ctx context.Context) (served time.Duration) {
+	const step = 250 * time.Millisecond
+	for stage.Sleep(ctx, step) {
+		if lockOnce(ctx, c.rival, c.lock+"/rival") == nil {
+			served += step
 		}
 	}
+	return served
 }
