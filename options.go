@@ -57,6 +57,7 @@ type Options struct {
 	NodeTimeout time.Duration
 	// ConnectWait is how long Acquire and Resume keep trying while too few nodes answer or the
 	// store is unavailable, and how long Init and Reconfigure wait for every node. The default is 10 s.
+	// The last try may end a few seconds later.
 	ConnectWait time.Duration
 	// FailFast stops Init, and calls that acquire or resume a lease, from waiting for an outage or
 	// a quarantine to end. They return ErrNoQuorum or ErrQuarantined as soon as it is known that no

@@ -41,7 +41,10 @@ func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 		return backend.ErrUnsupported
 	}
 	b := l.backend
-	timeout := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, adminTimeout))
+	// The lease bounds the limit first, because the sums could overflow.
+	limit := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, adminTimeout))
+	limit += redialPause(limit)
+	timeout := min(time.Until(l.Deadline()), limit+b.health.probeWait(limit, limit))
 	callerCtx := ctx
 	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.
 	ctx, cancel := withGracePeriod(ctx)

@@ -23,13 +23,14 @@ func (a *attempt) try(ctx, queueCtx, waitCtx context.Context) (ended bool) {
 	start := time.Now()
 	timeout := a.lease.requestTimeout()
 	if a.inOutage() {
-		// After an outage all callers retry at once. Their queue is no part of the outage.
-		connectWait := a.backend.health.withTimeout(queueCtx, time.Until(a.outageDeadline()))
+		// After an outage all callers retry at once, even past the deadline. Their queue is no part of the outage.
+		left := max(time.Until(a.outageDeadline()), timeout)
+		connectWait := a.backend.health.withTimeout(queueCtx, left)
 		defer connectWait.stop()
 		queueCtx = connectWait
 		// The request may have to connect and log in first, so it gets up to twice the time.
 		if !a.backend.cfg.failFast {
-			timeout = min(max(time.Until(a.outageDeadline()), timeout), 2*timeout)
+			timeout = min(left, 2*timeout)
 		}
 	}
 

@@ -43,7 +43,8 @@ func (a *attempt) pollInterval() time.Duration {
 // or the next try may be the probe. It returns the next phase.
 func (a *attempt) waitForStore(ctx context.Context) phase {
 	failFast := a.backend.cfg.failFast
-	delay := backoff(a.failures - 1)
+	deadline := a.outageDeadline()
+	delay := min(backoff(a.failures-1), time.Until(deadline))
 	if left := confirmOutage - time.Since(a.firstFailure); failFast && left > 0 {
 		delay = min(delay, left)
 	}
@@ -54,9 +55,13 @@ func (a *attempt) waitForStore(ctx context.Context) phase {
 	if failFast {
 		return phaseTrying // its few tries do not wait for their turn as the probe
 	}
-	ctx, cancel := context.WithDeadline(ctx, a.outageDeadline())
-	defer cancel()
 	h := a.backend.health
+	// The probes of a silent store are in flight most of the time, and one more would cost a whole timeout.
+	if !isTimeout(a.err) {
+		deadline = deadline.Add(h.probeWait(a.backend.cfg.common.ConnectWait, time.Until(deadline)))
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
 	if err := h.awaitRetry(ctx, &h.otherProbes, a.lease.requestTimeout()); err != nil {
 		return phaseFailed
 	}
