@@ -60,7 +60,7 @@ type app struct {
 	commands cmdline.Writer
 	// readerElsewhere is set by the monitor, whose advice is read in a browser.
 	readerElsewhere bool
-	// lastAdvice is written when the subcommand has ended, so that it follows the library's log.
+	// lastAdvice is written when the subcommand has ended, so that it follows the library's log and the error.
 	lastAdvice []string
 	// keyboard is nil unless the subcommand runs a job and has a terminal.
 	keyboard *supervise.Keyboard
@@ -74,14 +74,13 @@ func (a *app) main(args []string) int {
 	root.SetOut(a.out)
 	root.SetErr(a.console)
 	cmd, err := root.ExecuteC()
+	if err != nil {
+		a.console.Fail(err)
+		if a.lastAdvice == nil && a.wantsAdvice() {
+			a.lastAdvice = a.advisor().ForError(cmd, err)
+		}
+	}
 	a.console.Advise(a.lastAdvice...)
-	if err == nil {
-		return 0
-	}
-	a.console.Fail(err)
-	if a.wantsAdvice() {
-		a.console.Advise(a.advisor().ForError(cmd, err)...)
-	}
 	return exit.Code(err)
 }
 
@@ -188,15 +187,6 @@ func (a *app) noNodes() error {
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
 	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags, Commands: a.commands}
-}
-
-// statedOnce takes an error that the subcommand's output has already explained. For several nodes the error is
-// still printed, because it sums them up.
-func (a *app) statedOnce(err error) error {
-	if err != nil && a.words.OneServer() {
-		return ui.AlreadyShown(err)
-	}
-	return err
 }
 
 // wantsAdvice reports whether a person reads the output, and has not asked for quiet.

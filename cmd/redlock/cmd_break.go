@@ -62,7 +62,7 @@ func (a *app) breakLock(ctx context.Context, lk *redlock.Locker, name string, no
 	if err != nil {
 		return err
 	}
-	a.explainDoubt(st)
+	a.explainDoubt(st, false)
 	if st.Held || hasLeftoverKeys(st) {
 		if err := lk.Break(ctx, name, &redlock.BreakOptions{Now: now}); err != nil {
 			return err

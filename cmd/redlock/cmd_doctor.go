@@ -75,14 +75,16 @@ func withInsecureHint(findings []redlock.Finding, c config.Config) []redlock.Fin
 	})
 }
 
-// doctorResult returns doctor's error. Its text is short or empty, because the findings are printed.
+// doctorResult returns doctor's error. Its text is short, because the findings are printed.
 func (a *app) doctorResult(findings []redlock.Finding, err error) error {
 	needsRepair := false
 	for _, f := range findings {
-		if isVerdict(f) && err != nil {
-			return a.statedOnce(ui.WithShortText("no quorum: "+f.Text, err))
-		}
-		if f.Severity == redlock.SeverityWarning || f.Severity == redlock.SeverityFailure {
+		switch {
+		case isVerdict(f) && err != nil && a.words.OneServer():
+			return ui.WithShortText(f.Text+": "+inspect.ServerFault(serverOf(findings, err)), err)
+		case isVerdict(f) && err != nil:
+			return ui.WithShortText("no quorum: "+f.Text, err)
+		case f.Severity == redlock.SeverityWarning, f.Severity == redlock.SeverityFailure:
 			needsRepair = true
 		}
 	}

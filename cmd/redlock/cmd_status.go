@@ -85,7 +85,7 @@ func (a *app) statusOfNodes(ctx context.Context, lk *redlock.Locker) error {
 	if err := a.printNodes(nodes); err != nil {
 		return err
 	}
-	return a.statedOnce(a.inspector(lk).CheckUsable(ctx, nodes))
+	return a.inspector(lk).CheckUsable(ctx, nodes)
 }
 
 func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string, free bool) error {
@@ -93,17 +93,19 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 	if err != nil {
 		return err
 	}
-	a.explainDoubt(st)
+	a.explainDoubt(st, free)
 	return a.showAndCheckFree(free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
 }
 
 // explainDoubt says what to do if the only server cannot tell the state of a lock. It also warns
-// if best-effort clients use the nodes, but --best-effort was not given.
-func (a *app) explainDoubt(st inspect.Lock) {
+// if best-effort clients use the nodes, but --best-effort was not given. willFail says that doubt is an error.
+func (a *app) explainDoubt(st inspect.Lock, willFail bool) {
 	switch inUse := st.BestEffortUse(); {
 	case !a.wantsAdvice():
 	case a.words.OneServer() && st.Unknown():
-		a.console.ShowLogWithoutPause() // the log names any other cause
+		if !willFail { // otherwise the error names the cause
+			a.console.ShowLogWithoutPause()
+		}
 		a.lastAdvice = a.advisor().ForOneServer("status", st.CheckNodes())
 	case inUse != nil:
 		a.log.Warn(inUse.Error())
@@ -116,7 +118,7 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 		return err
 	}
 	if i := slices.IndexFunc(sem.Slots, inspect.Lock.Unknown); i >= 0 && a.words.OneServer() {
-		a.explainDoubt(sem.Slots[i])
+		a.explainDoubt(sem.Slots[i], free)
 	}
 	return a.showAndCheckFree(free, sem.CheckFree(), func() error {
 		line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
@@ -132,9 +134,6 @@ func (a *app) showAndCheckFree(free bool, notFree error, show func() error) erro
 		return show()
 	case a.console.Quiet:
 		return notFree
-	}
-	if notFree != nil && a.words.OneServer() && !a.console.JSON {
-		notFree = exit.Error{Code: exit.Code(notFree)} // show and explainDoubt say it all
 	}
 	return cmp.Or(show(), notFree)
 }

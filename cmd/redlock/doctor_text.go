@@ -74,7 +74,6 @@ func (a *app) printServerFindings(findings []redlock.Finding, verdict error) err
 	if len(findings) == 0 {
 		return nil
 	}
-	server := redlock.NodeState{Node: findings[0].Node}
 	var failures, others string
 	for _, f := range slices.DeleteFunc(slices.Clone(findings), isVerdict) {
 		if f.Check == "best effort" && verdict != nil {
@@ -84,11 +83,9 @@ func (a *app) printServerFindings(findings []redlock.Finding, verdict error) err
 			others += a.findingText(f)
 			continue
 		}
-		if server.Err == nil {
-			server.Standing, server.Err = standingOf(f, verdict), f.Err
-		}
 		failures += a.failureText(f, verdict)
 	}
+	server := serverOf(findings, verdict)
 	_, err := fmt.Fprintf(a.out, "%s: %s\n%s%s", ui.Escape(server.Node), inspect.ServerState(server), failures, others)
 	return err
 }
@@ -96,15 +93,21 @@ func (a *app) printServerFindings(findings []redlock.Finding, verdict error) err
 // isVerdict reports whether f is the final check, which says whether locks can be acquired.
 func isVerdict(f redlock.Finding) bool { return f.Check == "votes" }
 
-// standingOf returns the standing of a server whose first failure is f, as far as inspect.ServerState needs it.
-func standingOf(f redlock.Finding, verdict error) string {
-	switch {
-	case f.Check == "reachable":
-		return redlock.StandingUnreachable
-	case lacksInit(f, verdict):
-		return redlock.StandingNew
+// serverOf returns the state of the only server, as far as package inspect needs it. The first failure decides.
+func serverOf(findings []redlock.Finding, verdict error) redlock.NodeState {
+	server := redlock.NodeState{Node: findings[0].Node}
+	i := slices.IndexFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityFailure })
+	if i < 0 {
+		return server
 	}
-	return ""
+	server.Err = findings[i].Err
+	switch {
+	case findings[i].Check == "reachable":
+		server.Standing = redlock.StandingUnreachable
+	case lacksInit(findings[i], verdict):
+		server.Standing = redlock.StandingNew
+	}
+	return server
 }
 
 // lacksInit reports whether the failure f is that the server was never initialised.

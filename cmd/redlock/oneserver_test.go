@@ -4,6 +4,7 @@ package main
 
 import (
 	"html"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -28,17 +29,23 @@ type serverState struct {
 	code    int
 	// doctor and status are patterns for all that those subcommands print after the server's name.
 	doctor, status string
-	page           string
+	// cause ends the line on standard error with which doctor and status fail.
+	cause string
+	page  string
 }
 
 const bothModes = `(?i:to do): choose a mode\. If a rare second holder .*\n +Best effort .*REDLOCK_BEST_EFFORT=true.*\n +The checked .*run: redlock init .*\n`
+
+// lastWord is the line with which a subcommand fails.
+const lastWord = `redlock: .*\n`
 
 var serverStates = map[string]serverState{
 	"new": {
 		prepare: func(*testing.T, *redisserver.Server, []string) {},
 		code:    69,
-		doctor:  `: not initialised\n  failure, set-up: no redlock data.*\n    ` + bothModes,
-		status:  ` new: not initialised .*\n` + bothModes,
+		doctor:  `: not initialised\n  failure, set-up: no redlock data.*\n    ` + bothModes + lastWord,
+		status:  ` new: not initialised .*\n` + lastWord + bothModes,
+		cause:   "not initialised",
 		page:    "The server is not initialised.",
 	},
 	"ready": {
@@ -56,22 +63,25 @@ var serverStates = map[string]serverState{
 			must(t, s.Restart(t.Context()))
 		},
 		code:   69,
-		doctor: `: paused\n  failure, quarantine: restarted.* paused for \d+ s.*\n    to do: wait .*\n`,
-		status: ` quarantined: restarted.* paused for \d+ s\nLocks resume by themselves .*\n`,
+		doctor: `: paused\n  failure, quarantine: restarted.* paused for \d+ s.*\n    to do: wait .*\n` + lastWord,
+		status: ` quarantined: restarted.* paused for \d+ s\n` + lastWord + `Locks resume by themselves .*\n`,
+		cause:  `paused( for \d+ s)?`,
 		page:   "The server is paused for ",
 	},
 	"best effort": {
 		prepare: func(t *testing.T, s *redisserver.Server, _ []string) { bestEffortService{}.start(t, s.URL()) },
 		code:    69,
-		doctor:  `: --best-effort is missing\n  failure, set-up: .*\n    to do: add --best-effort.*\n`,
-		status:  ` new: --best-effort .* is missing: .*\nTo do: .*REDLOCK_BEST_EFFORT=true.*\n`,
+		doctor:  `: --best-effort is missing\n  failure, set-up: .*\n    to do: add --best-effort.*\n` + lastWord,
+		status:  ` new: --best-effort .* is missing: .*\n` + lastWord + `To do: .*REDLOCK_BEST_EFFORT=true.*\n`,
+		cause:   "--best-effort is missing",
 		page:    "start the monitor with --best-effort",
 	},
 	"down": {
 		prepare: func(t *testing.T, s *redisserver.Server, _ []string) { must(t, s.Stop()) },
 		code:    69,
-		doctor:  `: unreachable\n  failure, connection: connection refused\n    to do: start the server.*\n`,
-		status:  ` unreachable: connection refused\nTo do: check that Redis is running .*\n`,
+		doctor:  `: unreachable\n  failure, connection: connection refused\n    to do: start the server.*\n` + lastWord,
+		status:  ` unreachable: connection refused\n` + lastWord + `To do: check that Redis is running .*\n`,
+		cause:   "connection refused",
 		page:    "The server is unreachable.",
 	},
 }
@@ -116,6 +126,39 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 						t.Errorf("%s: %+v", line, r)
 					}
 					wantNoElection(t, line, r.stdout+r.stderr)
+				}
+			}
+		})
+	}
+}
+
+// A cron job discards standard output, and sends mail only if something is left.
+func TestAFailureNamesItsCauseOnStandardError(t *testing.T) {
+	t.Parallel()
+	states := maps.Clone(serverStates)
+	delete(states, "ready")
+	states["password"] = serverState{
+		prepare: func(t *testing.T, s *redisserver.Server, _ []string) {
+			redisDo(t, s.URL(), "CONFIG", "SET", "requirepass", "secret")
+		},
+		cause: "NOAUTH .*",
+	}
+	for name, state := range states {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := startRedis(t, 1)[0]
+			env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_CONNECT_WAIT=0.3", "REDLOCK_NODE_TIMEOUT=2"}
+			state.prepare(t, s, env)
+			want := regexp.MustCompile(`(?m)^redlock: .*` + regexp.QuoteMeta(s.Addr()) + `/0: .*` + state.cause + `$`)
+			lines := []string{"doctor", "status", "status --free job", "status --slots 2 --free job"}
+			if name != "new" && name != "best effort" { // init would succeed, or fail for a reason of its own
+				lines = append(lines, "init")
+			}
+			for _, line := range lines {
+				for _, flag := range []string{"--quiet=false", "--quiet"} {
+					if r := runEnv(t, env, strings.Fields(flag+" "+line)...); r.code == 0 || !want.MatchString(r.stderr) {
+						t.Errorf("%s %s: %+v, want a failure and %s on standard error", flag, line, r, want)
+					}
 				}
 			}
 		})
@@ -276,8 +319,8 @@ func TestAnUnfitServerIsExplainedOnce(t *testing.T) {
 	redisDo(t, s.URL(), "ACL", "SETUSER", "default", "-info")
 	for _, line := range []string{"status", "status job", "status --free job", "status --slots 2 --free job", "break job", "list", "init", "run -n job true"} {
 		r := runEnv(t, []string{"REDLOCK_NODES=" + s.URL()}, strings.Fields(line)...)
-		if strings.Count(r.stdout+r.stderr, "not permitted") != 1 || !strings.Contains(lastLine(r.stderr), "run: redlock doctor ") {
-			t.Errorf("%s: %+v", line, r)
+		if strings.Count(r.stderr, "not permitted") != 1 || !strings.Contains(lastLine(r.stderr), "run: redlock doctor ") {
+			t.Errorf("%s: %+v, want the cause once on standard error, and then the advice", line, r)
 		}
 	}
 }

@@ -94,9 +94,17 @@ func (l Lock) CheckFree() error {
 	case l.Held:
 		return exit.Error{Code: exit.CodeHeld}
 	case l.Unknown():
-		return unavailable(len(l.Votes), l.unsureNodes()+" whether "+ui.Printable(l.Name)+" is free")
+		return l.notKnown(ui.Printable(l.Name) + " is free")
 	}
 	return nil
+}
+
+// notKnown returns the ErrNoQuorum for a question that the nodes of l cannot answer.
+func (l Lock) notKnown(whether string) error {
+	if len(l.nodes) == 1 && !Votes(l.nodes[0]) {
+		return ui.Reword("it is not known whether "+whether+": "+ServerFault(l.nodes[0]), redlock.ErrNoQuorum)
+	}
+	return unavailable(len(l.Votes), l.unsureNodes()+" whether "+whether)
 }
 
 // LargestShare returns the largest number of nodes that one holder has.

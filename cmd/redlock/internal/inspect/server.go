@@ -27,3 +27,11 @@ func ServerState(n redlock.NodeState) string {
 	}
 	return "not usable"
 }
+
+// ServerFault names the only Redis server, and says briefly why it grants no lock.
+func ServerFault(n redlock.NodeState) string {
+	if n.Err == nil || UsedWithBestEffort(n) || errors.Is(n.Err, redlock.ErrQuarantined) {
+		return n.Node + ": " + ServerState(n)
+	}
+	return n.Node + ": " + Fault(n, nil)
+}

@@ -91,5 +91,5 @@ func (s Semaphore) CheckFree() error {
 	case slices.ContainsFunc(s.Slots, Lock.IsFree):
 		return nil
 	}
-	return unavailable(len(s.Slots[0].Votes), "it is not known whether "+ui.Printable(s.Name)+" has a free slot")
+	return s.Slots[slices.IndexFunc(s.Slots, Lock.Unknown)].notKnown(ui.Printable(s.Name) + " has a free slot")
 }

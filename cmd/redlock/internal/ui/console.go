@@ -162,13 +162,11 @@ func (c *Console) Fail(err error) {
 		log.Log(context.Background(), level, "error", attrs...)
 		return
 	}
-	switch text := c.errorText(err); {
-	case text == "":
-	case withoutNumbers(text) == c.lastOutage:
-		log.Log(context.Background(), level, "gave up waiting")
-	default:
-		log.Log(context.Background(), level, text)
+	text := c.errorText(err)
+	if withoutNumbers(text) == c.lastOutage {
+		text = "gave up waiting"
 	}
+	log.Log(context.Background(), level, text)
 }
 
 // errorText returns the text of err for this Console, without passwords.
