@@ -82,15 +82,32 @@ func Configure(o *redlock.Options) (Config, error) {
 
 		Authenticator: o.Authenticator,
 	}
-	switch {
-	case o.Cluster != "" || o.PlainKeys || o.Quorum != 0 || o.CounterOnly || o.BestEffort:
-		return c, fmt.Errorf("redlock: %w: the options cluster, plain keys, quorum, counter only and best effort are for Redis only", backend.ErrUnsupported)
+	switch name := redisOption(o); {
+	case name != "":
+		return c, fmt.Errorf("redlock: %w: the option %s is for Redis only", backend.ErrUnsupported, name)
 	case !namespacePattern.MatchString(c.Namespace):
 		return c, backend.BadOption("namespace %s is not 1 to 40 letters, digits, dots, dashes and underscores", oneline.Quote(c.Namespace))
 	case c.MaxTTL < 0 || c.MaxTTL > option.LongestTTL:
 		return c, backend.BadOption("max TTL %v is not between 0 and %v", c.MaxTTL, option.LongestTTL)
 	}
 	return c, cmp.Or(err, login.Check(c.Authenticator))
+}
+
+// redisOption names the first option in o that only Redis supports. It returns "" if none is set.
+func redisOption(o *redlock.Options) string {
+	switch {
+	case o.Cluster != "":
+		return "cluster"
+	case o.PlainKeys:
+		return "plain keys"
+	case o.Quorum != 0:
+		return "quorum"
+	case o.CounterOnly:
+		return "counter only"
+	case o.BestEffort:
+		return "best effort"
+	}
+	return ""
 }
 
 // LogIn calls try with the credentials of the Authenticator, or with l.Credentials if there is none. isRefusal

@@ -21,8 +21,11 @@ import (
 // Client.Dial would apply those too, but its connections log in for every stream, at any member, and log a warning for
 // every cancelled request. In clientv3 3.6 it also blocks on a member that is down, if the options include WithBlock.
 func targetOf(client *clientv3.Client, c driver.Config) (t target, err error) {
-	if client == nil || len(client.Endpoints()) == 0 || c.TLS != nil || c.Authenticator != nil {
-		return t, backend.BadOption("etcd: New needs a client with endpoints, and Options.TLS and Options.Authenticator must be nil because the client's settings apply")
+	switch {
+	case client == nil || len(client.Endpoints()) == 0:
+		return t, backend.BadOption("etcd: New needs a client with endpoints")
+	case c.TLS != nil || c.Authenticator != nil:
+		return t, backend.BadOption("etcd: configure TLS and credentials on the client, not in Options.TLS or Options.Authenticator")
 	}
 	config, found := fieldOf[clientv3.Config](client, "cfg")
 	if !found {

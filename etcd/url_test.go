@@ -40,6 +40,9 @@ func TestURLs(t *testing.T) {
 	wantErr(t, err, backend.ErrBadOption)
 	_, err = New(nil, nil)
 	wantErr(t, err, backend.ErrBadOption)
+	if strings.Contains(err.Error(), "TLS") {
+		t.Errorf("got %q, want it to blame only the missing client", err)
+	}
 }
 
 // startSecureServer starts a server that wants TLS and a login.

@@ -72,10 +72,14 @@ func (c *Config) check(n int) error {
 		return backend.BadOption("namespace %s is longer than %d bytes", oneline.Quote(c.Namespace), option.MaxRedisNamespace)
 	case strings.ContainsAny(c.Namespace, "{}"):
 		return backend.BadOption("namespace %s has a brace", oneline.Quote(c.Namespace))
-	case strings.ContainsFunc(c.Namespace+c.Cluster, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }):
-		return backend.BadOption("namespace %s or cluster %s has a space or an unprintable character", oneline.Quote(c.Namespace), oneline.Quote(c.Cluster))
-	case len(c.Cluster) > option.MaxRedisNamespace || strings.Contains(c.Cluster, "|"):
-		return backend.BadOption("cluster %s is longer than %d bytes or has a |", oneline.Quote(c.Cluster), option.MaxRedisNamespace)
+	case strings.ContainsFunc(c.Namespace, isInvisible):
+		return backend.BadOption("namespace %s has a space or an unprintable character", oneline.Quote(c.Namespace))
+	case len(c.Cluster) > option.MaxRedisNamespace:
+		return backend.BadOption("cluster %s is longer than %d bytes", oneline.Quote(c.Cluster), option.MaxRedisNamespace)
+	case strings.Contains(c.Cluster, "|"):
+		return backend.BadOption("cluster %s has a |", oneline.Quote(c.Cluster))
+	case strings.ContainsFunc(c.Cluster, isInvisible):
+		return backend.BadOption("cluster %s has a space or an unprintable character", oneline.Quote(c.Cluster))
 	case c.MaxTTL < minMaxTTL || c.MaxTTL > option.LongestTTL || c.MaxTTL%time.Millisecond != 0:
 		return backend.BadOption("max TTL %v is not between %v and %v in whole milliseconds", c.MaxTTL, minMaxTTL, option.LongestTTL)
 	case c.Quorum < client.Majority(n) || c.Quorum > n:
@@ -88,6 +92,8 @@ func (c *Config) check(n int) error {
 	}
 	return nil
 }
+
+func isInvisible(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }
 
 // conf returns the settings that all clients of the nodes must agree on. Nodes store it in their
 // guards. The list of nodes is identified by Config.Cluster, or else by a hash of their addresses.

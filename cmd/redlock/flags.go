@@ -156,7 +156,7 @@ func (f *jobFlags) plan(given func(flag string) bool, c config.Config) (job.Plan
 	case p.KillMixed && f.waitAll:
 		return job.Plan{}, exit.Usagef("--kill-mode mixed and --wait-all contradict each other: mixed kills what the command leaves behind")
 	case o.TTL < minJobTTL:
-		return job.Plan{}, exit.Usagef("--ttl %v is too short to renew the lease in time: use at least %v", o.TTL, minJobTTL)
+		return job.Plan{}, exit.Usagef("a TTL of %v is too short to renew the lease in time: use at least %v", o.TTL, minJobTTL)
 	case p.Grace > o.TTL/3:
 		// The grace period would begin before a renewal had a chance to succeed.
 		return job.Plan{}, exit.Usagef("--grace %v is more than a third of the TTL of %v", p.Grace, o.TTL)

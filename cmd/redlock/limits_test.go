@@ -53,3 +53,19 @@ func TestInputAtTheLimitsWorks(t *testing.T) {
 	r.mustSucceed(t)
 	runInProcess(t, r.stdout, "release", "-").mustSucceed(t)
 }
+
+func TestAnErrorNamesOnlyTheSettingAtFault(t *testing.T) {
+	t.Parallel()
+	const postgres = "REDLOCK_NODES=postgres://127.0.0.1:1/d"
+	for want, env := range map[string][]string{
+		`option: namespace "my app" has a space`:   {"REDLOCK_NAMESPACE=my app"},
+		`option: cluster "my app" has a space`:     {"REDLOCK_CLUSTER=my app"},
+		`option: cluster "a|b" has a |`:            {"REDLOCK_CLUSTER=a|b"},
+		"usage: a TTL of 50ms is too short":        {postgres, "REDLOCK_MAX_TTL=50ms"},
+		"the option best effort is for Redis only": {postgres, "REDLOCK_BEST_EFFORT=true"},
+	} {
+		if r := runEnv(t, append([]string{"REDLOCK_NODES=127.0.0.1:1"}, env...), "run", "job", "true"); !strings.Contains(r.stderr, want) {
+			t.Errorf("%q: got %q, want %q", env, r.stderr, want)
+		}
+	}
+}
