@@ -22,7 +22,7 @@ var (
 	ErrMaxHold      = errors.New("maximum hold reached")
 	ErrClosed       = errors.New("locker closed")
 	ErrMismatch     = errors.New("configuration differs")
-	ErrUnfit        = errors.New("server unfit")
+	ErrUnfit        = errors.New("server not usable")
 	ErrNotPermitted = errors.New("not permitted")
 	ErrForeignKey   = errors.New("key belongs to something else")
 	ErrBadOption    = errors.New("bad option")

@@ -39,7 +39,7 @@ func TestMayBeHeldLooksAtEveryError(t *testing.T) {
 func TestAnErrorGivesEachCauseOnce(t *testing.T) {
 	replica := &backend.UnfitError{Reason: backend.UnfitReplica, Text: "server is a replica"}
 	for want, c := range map[string]struct{ reason, atNodes error }{
-		"server unfit: server is a replica (a, b failed)": {replica, replica},
+		"server not usable: server is a replica (a, b failed)": {replica, replica},
 		"context deadline exceeded: 1 of 3 nodes granted, need 2 (a, b failed, context deadline exceeded)": {
 			context.DeadlineExceeded, context.DeadlineExceeded,
 		},

@@ -104,7 +104,7 @@ func TestDoctorRehearsesALock(t *testing.T) {
 		says    string
 		blames  string
 	}{
-		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: server unfit", ""},
+		{"Try", fails(backend.ErrUnfit), backend.ErrUnfit, "cannot acquire a lock: server not usable", ""},
 		{"Try", hangs, backend.ErrNoQuorum, "cannot acquire a lock: no answer in time", "standby"},
 		{"Renew", fails(backend.ErrNotPermitted), backend.ErrNotPermitted, "cannot renew a lock: not permitted", "permission"},
 		{"Drop", fails(errDown), backend.ErrNoQuorum, "cannot release a lock: connection refused", "standby"},

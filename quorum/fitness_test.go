@@ -124,7 +124,7 @@ func TestUnfitReasons(t *testing.T) {
 			s := b.Nodes(t.Context())[2]
 			var u *backend.UnfitError
 			if s.Standing != standingUnfit || !errors.As(s.Err, &u) || u.Reason != test.reason || u.Other != test.other ||
-				s.Err.Error() != "server unfit: "+test.text {
+				s.Err.Error() != "server not usable: "+test.text {
 				t.Errorf("want %q, other %q, %q; got %+v", test.reason, test.other, test.text, s)
 			}
 			if !errors.Is(s.Err, backend.ErrUnfit) || errors.Is(s.Err, backend.ErrNotPermitted) != (test.reason == backend.UnfitPermission) {

@@ -165,6 +165,25 @@ func TestAFailureNamesItsCauseOnStandardError(t *testing.T) {
 	}
 }
 
+func TestProseNamesAStateAsDoctorDoes(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)[0]
+	env := []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_MAX_TTL=10m", "REDLOCK_NODE_TIMEOUT=2"}
+	runEnv(t, env, "status", "job").want(t, 0, "job: not known: not initialised\n")
+
+	serverStates["paused"].prepare(t, s, env)
+	p := startEnv(t, env, "run", "job", "true")
+	p.AwaitStderr("locks are paused")
+	if said := p.Stderr.String(); strings.Contains(said, "quarantine") {
+		t.Errorf("run said %q, want it to call the pause by one name", said)
+	}
+
+	redisDo(t, s.URL(), "CONFIG", "SET", "requirepass", "secret")
+	if r := runEnv(t, env, "status", "job"); !strings.Contains(r.stderr, "not usable") {
+		t.Errorf("%+v, want it to call the server not usable", r)
+	}
+}
+
 // wantNoElectionInJobs checks the subcommands that wait for as long as it takes.
 func wantNoElectionInJobs(t *testing.T, env []string) {
 	t.Helper()

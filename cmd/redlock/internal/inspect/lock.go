@@ -144,10 +144,10 @@ func (l Lock) BestEffortUse() error {
 	return nil
 }
 
-// UnsureText says who cannot tell whether the lock is free and, for the only server, why not.
+// UnsureText says why it is not known whether the lock is free.
 func (l Lock) UnsureText() string {
 	if len(l.nodes) == 1 && !Votes(l.nodes[0]) {
-		return l.unsureNodes() + " (" + ServerState(l.nodes[0]) + ")"
+		return ServerState(l.nodes[0])
 	}
 	return l.unsureNodes()
 }

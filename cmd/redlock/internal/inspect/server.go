@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/shared/nodetext"
 )
 
-// ServerState names the state of the only Redis server in a few words, such as "ready" or "paused for 37 s".
+// ServerState names the state of a server for people, such as "ready" or "paused for 37 s".
 func ServerState(n redlock.NodeState) string {
 	switch {
 	case Votes(n):

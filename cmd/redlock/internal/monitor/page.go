@@ -152,12 +152,12 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 		card.Summary = inspect.ServerState(n)
 	case !inspect.Votes(n):
 		card.Level = levelBad
-		card.Summary = fails + ": " + n.Standing
+		card.Summary = fails + ": " + inspect.ServerState(n)
 	case !s.works(n):
 		card.Level = levelBad
 		card.Summary = fails
 	case n.Standing == standingReady:
-		card.Summary = works + " with the next lock: its quarantine is over"
+		card.Summary = works + " with the next lock: the waiting time is over"
 	case slices.ContainsFunc(findings, func(f redlock.Finding) bool { return f.Severity == redlock.SeverityWarning }):
 		card.Level = levelWarning
 	}
