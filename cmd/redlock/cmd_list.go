@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -23,8 +24,8 @@ import (
 
 const listHelp = `List all locks, or the locks whose names match PATTERN, with their holders. SINCE is the
 approximate time of acquisition, which on Redis is estimated from the fencing token.
-REMAINING is the time until the lock expires unless it is renewed. NODES (or SERVER)
-counts the servers that have the lock, and -v names them.
+REMAINING is the time until the lock expires unless it is renewed. With several Redis
+servers, NODES counts those that have the lock, and -v names them.
 
 NOTE shows anything unusual:
 
@@ -80,11 +81,12 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	if interrupted || errors.Is(err, redlock.ErrBadOption) {
 		return err
 	}
-	if err := a.printList(found); err != nil {
-		return err
-	}
 	nodes, nodesErr := a.inspector(lk).CheckedNodes(ctx)
-	if err := cmp.Or(nodesErr, err); err != nil {
+	err = cmp.Or(nodesErr, err)
+	if err != nil && len(found) == 0 {
+		return err // an empty table would suggest that there are no locks
+	}
+	if err := cmp.Or(a.printList(found, len(nodes) > 1), err); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -98,7 +100,10 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 	return nil
 }
 
-func (a *app) printList(found []redlock.Status) error {
+// nodesColumn is the index of the column NODES, which would always read 1/1 with one server or another store.
+const nodesColumn = 5
+
+func (a *app) printList(found []redlock.Status, severalNodes bool) error {
 	if a.console.JSON {
 		for _, st := range found {
 			if err := ui.WriteJSON(a.out, statusOf(st)); err != nil {
@@ -108,10 +113,16 @@ func (a *app) printList(found []redlock.Status) error {
 		return nil
 	}
 	w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
-	fmt.Fprintf(w, "NAME\tOWNER\tTOKEN\tSINCE\tREMAINING\t%s\tNOTE\n", strings.ToUpper(a.words.Nodes())) // Flush has the error
+	printRow := func(columns []string) {
+		if !severalNodes {
+			columns = slices.Delete(columns, nodesColumn, nodesColumn+1)
+		}
+		fmt.Fprintln(w, strings.Join(columns, "\t")) // Flush has the error
+	}
+	printRow([]string{"NAME", "OWNER", "TOKEN", "SINCE", "REMAINING", "NODES", "NOTE"})
 	var votes strings.Builder
 	for _, st := range found {
-		fmt.Fprintln(w, strings.Join(listRow(st, a.opened.Store()), "\t"))
+		printRow(listRow(st, a.opened.Store()))
 		if a.console.Verbose {
 			fmt.Fprintf(&votes, "\n%s:\n%s", ui.Printable(st.Name), a.votesText("  ", st.Votes))
 		}

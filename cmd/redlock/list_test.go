@@ -127,11 +127,11 @@ func TestListOfPlainKeys(t *testing.T) {
 	runEnv(t, env, "acquire", "--plain-keys", "job/1").mustSucceed(t)
 	redisDo(t, urls[0], "SET", "job/settings", "of the application")
 	redisDo(t, urls[0], "HSET", "job/hash", "f", "v")
-	header := strings.Replace(header, "NODES", "SERVER", 1)
-	wantRows(t, runEnv(t, env, "list", "--plain-keys", "job/*"), header, "job/1 .* 1/1 -")
+	header := strings.Replace(header, "NODES ", "", 1) // one server
+	wantRows(t, runEnv(t, env, "list", "--plain-keys", "job/*"), header, `job/1 \S+ `+since+remaining+`-`)
 	// With the wrong plain-keys setting the list is empty, which must not look like success.
 	r := runEnv(t, env, "list", "job/*")
-	wantRows(t, r, header)
+	wantRows(t, r)
 	if r.code != 78 || !strings.Contains(r.stderr, "plain keys") {
 		t.Error(r)
 	}
@@ -168,6 +168,7 @@ func TestListNotPermitted(t *testing.T) {
 	urls := ownServers(t, 1)
 	redisDo(t, urls[0], "ACL", "SETUSER", "u", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+@all", "-scan")
 	r := run(t, "list", "--nodes", strings.Replace(urls[0], "//", "//u:pw@", 1))
+	wantRows(t, r) // a header would suggest that there are no locks
 	if r.code != 77 || !strings.Contains(r.stderr, "not permitted") || strings.Contains(r.stderr, "pw") {
 		t.Error(r)
 	}

@@ -90,6 +90,7 @@ func (s testStore) servesOperators(t *testing.T) {
 	s.want(t, 0, s.addr(), "init")
 	s.want(t, 75, fmt.Sprintf(`held by "ann", token %d`, token), "status", "--free", name)
 	s.want(t, 0, name+"  ann", "list", name+"*")
+	s.want(t, 0, "REMAINING  NOTE\n", "list", name+"*")
 	s.want(t, 0, `broken, was held by "ann"`, "break", name)
 	s.want(t, 0, " ok", "status")
 	if store.Scheme(s.url) == "postgres" {
