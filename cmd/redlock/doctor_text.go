@@ -29,11 +29,8 @@ func (a *app) printSettings(c config.Config) error {
 	for _, url := range c.Nodes {
 		show("address", store.Address(url))
 	}
-	switch {
-	case c.BestEffort:
-		show("mode", "best effort")
-	case c.Store() == store.Redis:
-		show("mode", "checked")
+	if mode := c.Mode(); mode != "" {
+		show("mode", mode)
 	}
 	show(c.Scope())
 	show("config", a.configFile)
@@ -76,8 +73,8 @@ func (a *app) printServerFindings(findings []redlock.Finding, verdict error) err
 	}
 	var failures, others string
 	for _, f := range slices.DeleteFunc(slices.Clone(findings), isVerdict) {
-		if f.Check == "best effort" && verdict != nil {
-			continue // the report of a failure must not end with this hint's "to do: nothing"
+		if inspect.IsModeHint(f) && verdict != nil {
+			continue
 		}
 		if f.Severity != redlock.SeverityFailure {
 			others += a.findingText(f)
@@ -118,9 +115,6 @@ func lacksInit(f redlock.Finding, verdict error) bool {
 // failureText is findingText for a failure of the only server. For a new server it offers both modes, with the
 // user's flags.
 func (a *app) failureText(f redlock.Finding, verdict error) string {
-	if f.Check == "reachable" && !a.console.Verbose {
-		f.Text = ui.FaultText(f.Err)
-	}
 	if !lacksInit(f, verdict) {
 		return a.findingText(f)
 	}
@@ -134,6 +128,9 @@ func (a *app) failureText(f redlock.Finding, verdict error) string {
 
 // findingText returns the lines of a finding. Most checks that passed have none without -v.
 func (a *app) findingText(f redlock.Finding) (text string) {
+	if !a.console.Verbose {
+		f.Text = inspect.FindingText(f)
+	}
 	if f.Severity != redlock.SeverityOK || f.Check == "slots" || a.console.Verbose {
 		text = fmt.Sprintf("  %s, %s: %s\n", f.Severity, a.words.Check(f.Check), ui.Escape(f.Text))
 	}

@@ -113,7 +113,10 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 				}
 			}
 			m := startMonitor(t, env)
-			page := m.await("", state.page, "<h2>Server</h2>", examined)
+			page := m.await("", state.page, "<h2>Server</h2>", "· checked mode ·", examined)
+			if text := regexp.MustCompile(`The store as a whole|not sent|dial tcp`).FindString(page); text != "" {
+				t.Errorf("the page says %q:\n%s", text, page)
+			}
 			if strings.Contains(page, ">failure:") && strings.Contains(page, `data-key="fault"`) {
 				t.Errorf("the server's card states the problem twice:\n%s", page)
 			}
@@ -181,6 +184,18 @@ func TestProseNamesAStateAsDoctorDoes(t *testing.T) {
 	redisDo(t, s.URL(), "CONFIG", "SET", "requirepass", "secret")
 	if r := runEnv(t, env, "status", "job"); !strings.Contains(r.stderr, "not usable") {
 		t.Errorf("%+v, want it to call the server not usable", r)
+	}
+}
+
+func TestThePageOfOneServerWithBestEffort(t *testing.T) {
+	t.Parallel()
+	s := startRedis(t, 1)[0]
+	m := startMonitor(t, []string{"REDLOCK_NODES=" + s.URL()}, "--best-effort")
+	const hint = "(check: best effort)"
+	m.await("", "· best effort mode ·", hint)
+	must(t, s.Stop())
+	if page := m.await("", "failure:</strong> connection refused"); strings.Contains(page, hint) {
+		t.Errorf("the failure is followed by a hint that there is nothing to do:\n%s", page)
 	}
 }
 

@@ -29,3 +29,14 @@ func (c Config) Scope() (kind, name string) {
 	}
 	return "namespace", namespace
 }
+
+// Mode returns "best effort" or "checked" for Redis. The other stores have no modes, so it returns "" for them.
+func (c Config) Mode() string {
+	switch {
+	case c.Store() != store.Redis:
+		return ""
+	case c.BestEffort:
+		return "best effort"
+	}
+	return "checked"
+}

@@ -82,6 +82,18 @@ func Fault(n redlock.NodeState, nodes []redlock.NodeState) string {
 	return "not initialised (it has no redlock data)"
 }
 
+// FindingText returns the text of f for people. A failed connection is shortened as in Fault.
+func FindingText(f redlock.Finding) string {
+	if f.Check == "reachable" && f.Err != nil && f.Text == f.Err.Error() {
+		return ui.FaultText(f.Err)
+	}
+	return f.Text
+}
+
+// IsModeHint reports whether f is the reminder of what best effort gives up. It must not follow a failure, because
+// it says that there is nothing to do.
+func IsModeHint(f redlock.Finding) bool { return f.Check == "best effort" }
+
 // Summaries returns the words for a node that grants locks, and for one that does not.
 func (in Inspector) Summaries(w nodetext.Words) (works, fails string) {
 	if in.Store != store.Redis {

@@ -18,12 +18,14 @@ import (
 // it has no control characters. The template escapes markup.
 type page struct {
 	Store string
+	// Mode is empty unless the store is Redis.
+	Mode string
 	// Scope says which of the locks in the store the monitor sees.
 	Scope   string
 	Words   nodetext.Words
 	Verdict verdict
 	Nodes   []nodeCard
-	// General are the doctor's findings about the whole store.
+	// General are the doctor's findings about the whole store. With one server, its card has them instead.
 	General findingList
 	// NodesAge and ExamAge are the ages of those polls, or empty before their first run.
 	NodesAge string
@@ -107,14 +109,17 @@ func (m *Monitor) page(filter string) page {
 	s := m.snapshot()
 	p := page{
 		Store:    m.inspector.Store.String(),
+		Mode:     m.advisor.Config.Mode(),
 		Scope:    ui.Escape(m.scope()),
 		Words:    m.words,
 		Verdict:  m.judge(s),
-		General:  m.listFindings(s.findings("")),
 		NodesAge: ageText(s.health.run),
 		ExamAge:  ageText(s.doctor.run),
 		Filter:   filter,
 		Locks:    s.lockTable(strings.ToLower(strings.TrimSpace(filter))),
+	}
+	if !m.words.OneServer() {
+		p.General = m.listFindings(s.findings(""))
 	}
 	for _, n := range s.health.nodes {
 		p.Nodes = append(p.Nodes, m.nodeCard(s, n))
@@ -133,6 +138,12 @@ func (m *Monitor) scope() string {
 func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 	works, fails := m.inspector.Summaries(m.words)
 	findings := s.nodeFindings(n)
+	if m.words.OneServer() {
+		findings = append(findings, s.findings("")...)
+		if !s.works(n) {
+			findings = slices.DeleteFunc(findings, inspect.IsModeHint)
+		}
+	}
 	card := nodeCard{
 		Name:     ui.Escape(n.Node),
 		Version:  ui.Escape(n.Version),
@@ -176,7 +187,7 @@ func (m *Monitor) nodeCard(s state, n redlock.NodeState) nodeCard {
 func (m *Monitor) listFindings(findings []redlock.Finding) findingList {
 	var list findingList
 	for _, f := range findings {
-		shown := finding{severityLevel(f.Severity), f.Severity, m.words.Check(f.Check), ui.Escape(f.Text), ui.Escape(f.Remedy)}
+		shown := finding{severityLevel(f.Severity), f.Severity, m.words.Check(f.Check), ui.Escape(inspect.FindingText(f)), ui.Escape(f.Remedy)}
 		if f.Severity == redlock.SeverityOK {
 			list.Passed = append(list.Passed, shown)
 		} else {
