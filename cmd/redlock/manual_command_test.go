@@ -71,5 +71,5 @@ func TestTheManualShowsWhatDoctorPrints(t *testing.T) {
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	e := transcript(t, commandPage, "Checking the servers")[0]
 	e.output = strings.ReplaceAll(e.output, "127.0.0.1:7101", s.Addr())
-	newReaderTerminal(t, strings.NewReplacer(), env...).play(exchange{command: "rm redlock.yaml"}, e)
+	newReaderTerminal(t, strings.NewReplacer(), env...).play(e)
 }
