@@ -16,10 +16,11 @@ import (
 )
 
 func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
-	const bestEffort = "If a rare second holder only wastes work, set Options.BestEffort."
+	const why = ` no redlock data in the namespace \"a&b\" (misspelled, or new, or restarted empty), so locks are paused for 45 s. ` +
+		"If the namespace is right, and a rare second holder only wastes work, set Options.BestEffort. "
 	for nodes, want := range map[int]string{
-		1: "This Redis server has no redlock data (new, or restarted empty), so locks are paused for 45 s. " + bestEffort + " If this server replaces no other",
-		3: "These Redis servers have no redlock data (new, or restarted empty), so locks are paused for 45 s. " + bestEffort + " If these servers replace no others",
+		1: "This Redis server has" + why + "If this server replaces no other",
+		3: "These Redis servers have" + why + "If these servers replace no others",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			_, s := locktest.New(t, nodes, nil)
@@ -29,7 +30,8 @@ func TestTheFirstLockWithoutInitNamesTheRemedyAtOnce(t *testing.T) {
 			log := &testaid.Buffer{}
 			lk := s.Open(t, &redlock.Options{Namespace: "a&b", MaxTTL: 5 * time.Second, Logger: slog.New(slog.NewTextHandler(log, nil))})
 			_, _ = lk.Acquire(t.Context(), "x", &redlock.AcquireOptions{Wait: instantly})
-			want += `, and the namespace \"a&b\" is spelled correctly and has never held locks, run ` + "`redlock init --namespace 'a&b' --max-ttl 5s`."
+			want += `, and the namespace \"a&b\" is spelled correctly and has never held locks, run ` +
+				"`redlock init --namespace 'a&b' --max-ttl 5s` with this client's URLs in REDLOCK_NODES."
 			if strings.Count(log.String(), want) != 1 || strings.Count(log.String(), "\n") != nodes {
 				t.Errorf("logged %s", log)
 			}

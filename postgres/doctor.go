@@ -72,7 +72,7 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 			"to one for this user, from a CA that the server trusts"
 	case errors.Is(err, backend.ErrNotPermitted) && (sqlState(err) == invalidPassword || sqlState(err) == bouncerError):
 		f.Check = "permissions"
-		f.Remedy = "check the user and the password"
+		f.Remedy = "check the user and the password, which may come from the URL, PGPASSWORD or a password file"
 	case errors.Is(err, backend.ErrNotPermitted):
 		f.Check = "permissions"
 		f.Remedy = cmp.Or(s.adviseGrants(ctx), "check that the user may connect to this database and read its system catalogs")

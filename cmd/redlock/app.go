@@ -58,6 +58,8 @@ type app struct {
 	words nodetext.Words
 	// commands writes commands for them.
 	commands cmdline.Writer
+	// demo is set if they exist only inside this process.
+	demo bool
 	// readerElsewhere is set by the monitor, whose advice is read in a browser.
 	readerElsewhere bool
 	// lastAdvice is written when the subcommand has ended, so that it follows the library's log and the error.
@@ -186,7 +188,7 @@ func (a *app) noNodes() error {
 
 // advisor returns an Advisor for the nodes that were opened.
 func (a *app) advisor() advice.Advisor {
-	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags, Commands: a.commands}
+	return advice.Advisor{Config: a.opened, Flags: a.nodeFlags, Commands: a.commands, Demo: a.demo}
 }
 
 // wantsAdvice reports whether a person reads the output, and has not asked for quiet.

@@ -291,7 +291,7 @@ func TestMismatchIsNotReportedAsFree(t *testing.T) {
 		{"status", name}, {"break", name}, {"break", "--now", name}, {"init"}, {"acquire", "-n", name}, {"run", "-n", name, "true"},
 	} {
 		asksAll := !slices.Contains(args, "-n") // to take a lock, one node that differs is enough to stop
-		advice := `\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their configuration files \(in Go: Options\)`
+		advice := `\nTo do: set REDLOCK_MAX_TTL=30s for all clients, or the same in their flags or configuration files \(in Go: Options\)`
 		if args[0] == "init" {
 			advice += "; to change the stored settings instead, which ends the held locks .*, run: redlock init --reconfigure .* --max-ttl 31s"
 		}

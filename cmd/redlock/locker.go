@@ -75,7 +75,7 @@ type planner interface {
 // withJob is withLocker for run and lead. It calls fn with the job of the command line, which
 // handles the signals itself.
 func (a *app) withJob(cmd *cobra.Command, f planner, fn func(*job.Job, context.Context) error) error {
-	if f.isDemo() {
+	if a.demo = f.isDemo(); a.demo {
 		a.configPaths, a.untrustedPaths = nil, nil // the files describe real nodes, not the demo's
 	}
 	c, source, err := a.loader().LoadWithSource(cmd.Flags().Changed)

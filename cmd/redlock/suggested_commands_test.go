@@ -233,7 +233,7 @@ func TestSuggestedCommandsRunAsPrinted(t *testing.T) {
 				case inGoError, inGoFinding:
 					env = []string{"REDLOCK_NODES=" + s.settings["nodes"]}
 				case inMonitor:
-					env = []string{"REDLOCK_NAMESPACE=redlock"}
+					env = []string{"REDLOCK_NODES=unix:///nowhere", "REDLOCK_NAMESPACE=redlock", "REDLOCK_MAX_TTL=5m"}
 				}
 				switch {
 				case c.shows != "":
@@ -351,6 +351,30 @@ func TestAForcedInitRestoresTheLostMaxTTL(t *testing.T) {
 	service.wantCure(nil, operator.findCommand("doctor", "init --force"), locksWork)
 }
 
+// A service has switched to best effort after the loss, with a TTL that the stored configuration would refuse.
+func TestAForcedInitIsNotAdvisedIfItShutsClientsOut(t *testing.T) {
+	t.Parallel()
+	s := lostData(t, fromEnv)
+	s.do("run --best-effort --max-ttl 1h --ttl 1h -w 5 other true")
+	if r := s.run("doctor"); !strings.Contains(r.stdout, "lost its data") || strings.Contains(r.stdout, "--force") {
+		t.Errorf("doctor should report the loss, and not suggest --force: %+v", r)
+	}
+}
+
+func TestTheMonitorsCommandOverridesTheReadersVariables(t *testing.T) {
+	t.Parallel()
+	s := &scene{t: t, from: fromFile, settings: map[string]string{"nodes": ownServers(t, 1)[0]}}
+	reader := []string{"REDLOCK_NODES=unix:///nowhere", "REDLOCK_NAMESPACE=shop", "REDLOCK_MAX_TTL=5m", "REDLOCK_PLAIN_KEYS=1", "REDLOCK_BEST_EFFORT=1"}
+	s.wantCure(reader, s.findCommand(inMonitor, "init"), locksWork)
+}
+
+func TestADemoSuggestsNoCommandForRealServers(t *testing.T) {
+	t.Parallel()
+	if r := run(t, "run", "--demo", "--ttl", "1h", "job", "true"); !strings.HasSuffix(r.stderr, "or raise max-ttl\n") {
+		t.Errorf("the advice should be to raise max-ttl: %+v", r)
+	}
+}
+
 func TestAMistypedNamespaceIsQuestionedAfterAnEviction(t *testing.T) {
 	t.Parallel()
 	s := &scene{t: t, from: fromFlags, servers: startRedis(t, 1, "--maxmemory", "4mb", "--maxmemory-policy", "allkeys-lru")}
@@ -377,7 +401,7 @@ func TestTheAdvisedPermissionVerifiesADurableServer(t *testing.T) {
 	if r.code != 1 || advised == nil {
 		t.Fatalf("doctor should warn, and suggest a command: %+v", r)
 	}
-	s.redis(strings.Fields(advised[1])...)
+	s.redis(strings.Fields(strings.ReplaceAll(advised[1], "'", ""))...)
 	s.do("doctor")
 	s.wantUndisturbed()
 }

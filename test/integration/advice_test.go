@@ -131,17 +131,17 @@ func TestAdvisedPermissionsAreOnlyTheMissingOnes(t *testing.T) {
 		commands             []string // one for each round
 		says                 string
 	}{
-		"the usual rule": {user: "app", rule: usualRule, commands: []string{"ACL SETUSER app +info &redlock:wake:*"}},
+		"the usual rule": {user: "app", rule: usualRule, commands: []string{"ACL SETUSER app +info '&redlock:wake:*'"}},
 		"best effort": {user: "app", rule: usualRule + " allchannels", options: redlock.Options{BestEffort: true},
 			commands: []string{"ACL SETUSER app +info"}},
 		"all channels": {user: "app", rule: "~* allchannels +@all -@pubsub", commands: []string{"ACL SETUSER app +publish +subscribe"}},
 		"only reads and writes": {user: "app", rule: "~cart:* resetchannels +@read +@write", database: "/1", commands: []string{
 			"ACL SETUSER app +select",
-			"ACL SETUSER app +info +eval +evalsha +script|load ~redlock:* +time +publish +subscribe",
-			"ACL SETUSER app &redlock:wake:*",
+			"ACL SETUSER app +info +eval +evalsha '+script|load' '~redlock:*' +time +publish +subscribe",
+			"ACL SETUSER app '&redlock:wake:*'",
 		}},
 		"plain keys": {user: "app", rule: ownKeys + " ~warm-up", options: redlock.Options{Namespace: "ci", PlainKeys: true},
-			commands: []string{"ACL SETUSER app ~ci:* &ci:wake:*"}, says: "a ~ pattern for the names of your locks"},
+			commands: []string{"ACL SETUSER app '~ci:*' '&ci:wake:*'"}, says: "a ~ pattern for the names of your locks"},
 		"odd names": {user: `o'neil"`, rule: ownKeys, options: redlock.Options{Namespace: `é*`},
 			commands: []string{`ACL SETUSER "o\x27neil\"" "~\xc3\xa9\\*:*" "&\xc3\xa9\\*:wake:*"`}},
 	}
@@ -230,7 +230,7 @@ func TestAdviceForSentinels(t *testing.T) {
 		declare(t, connect(s.URL()))
 
 		url := s.URL() + asFinder("finder")
-		const want = "ACL SETUSER finder +sentinel|myid +sentinel|master +sentinel|sentinels"
+		const want = "ACL SETUSER finder '+sentinel|myid' '+sentinel|master' '+sentinel|sentinels'"
 		if got := runAdvised(t, problemsOf(t, connect(url))["login"].Remedy, "OK", s.Sentinels()...); got != want {
 			t.Errorf("the command is %s, want %s", got, want)
 		}

@@ -123,11 +123,15 @@ func (f *facts) lossKnown() bool {
 
 // remedyWait is for a quarantine that ends by itself.
 func (f *facts) remedyWait() string {
-	// After a loss, init stores the settings anew. The operator may lack the max-ttl of the clients, which would be refused.
+	const wait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " + membership.OrBestEffort
+	if _, conflict := f.CheckBinding(); conflict != "" {
+		return wait // a forced init would shut out clients with best effort
+	}
+	// After a loss, init stores the settings again. An operator who has set no max-ttl would then shut out the clients.
 	lost := time.Duration(f.RecordedLoss().MaxTTL) * time.Millisecond
-	commands := f.Commands.WithIf(lost > 0 && lost != f.MaxTTL && !f.SawConf(), "max-ttl", lost.String())
-	return "wait for the quarantine to pass (clients start and end it when they ask for locks); " + membership.OrBestEffort +
-		"; to end the wait when you are sure that no client holds a lock, " + commands.Init("--force")
+	unset := f.MaxTTL == membership.DefaultMaxTTL && !f.SawConf()
+	commands := f.Commands.WithIf(unset && lost > 0 && lost != f.MaxTTL, "max-ttl", lost.String())
+	return wait + "; to end the wait when you are sure that no client holds a lock, " + commands.Init("--force")
 }
 
 const (

@@ -36,7 +36,7 @@ func (e *mismatchError) Remedy() string {
 	if len(e.missing) == 0 {
 		return ""
 	}
-	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their configuration files (in Go: Options)"
+	return "set " + strings.Join(e.missing, " and ") + " for all clients, or the same in their flags or configuration files (in Go: Options)"
 }
 
 // OnlySettingsDiffer reports whether err is a mismatch with the same list of nodes, which can be reconfigured without

@@ -106,7 +106,7 @@ func NeverDurable(r protocol.HelloReply) *backend.UnfitError {
 func unlogged(r protocol.HelloReply) *backend.UnfitError {
 	if r.Unlogged {
 		return unfit(backend.UnfitPersistence, "marked as durable, but the AOF is off; it grants locks again when it has "+
-			"written all its data to a new AOF, so in redis-cli, run: CONFIG SET appendonly yes")
+			"written all its data to a new AOF, so change its configuration file, and in redis-cli, run: CONFIG SET appendonly yes")
 	}
 	return nil
 }

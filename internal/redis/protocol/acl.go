@@ -19,10 +19,11 @@ func Grant(on, user string, rules ...string) string {
 	if user == "" {
 		return advice + ":" + words
 	}
-	return advice + "; in redis-cli, run: ACL SETUSER " + cliWord(user) + words
+	return advice + "; in redis-cli as an administrator, run: ACL SETUSER " + cliWord(user) + words
 }
 
-// cliWord quotes a word for the prompt of redis-cli, if it needs that.
+// cliWord quotes a word for the prompt of redis-cli, if it needs that. It also quotes what only a shell would
+// misread, because people pass the command to redis-cli as arguments too.
 func cliWord(word string) string {
 	var quoted strings.Builder
 	for _, b := range []byte(word) {
@@ -35,10 +36,13 @@ func cliWord(word string) string {
 			quoted.WriteByte(b)
 		}
 	}
-	if quoted.Len() == len(word) {
-		return word
+	switch {
+	case quoted.Len() > len(word):
+		return `"` + quoted.String() + `"`
+	case strings.ContainsAny(word, "!#$&()*;<>?[]`{|}~"):
+		return "'" + word + "'"
 	}
-	return `"` + quoted.String() + `"`
+	return word
 }
 
 // CommandRule returns the ACL rule that permits a command, or a subcommand such as "CONFIG GET".

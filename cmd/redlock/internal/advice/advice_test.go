@@ -46,7 +46,7 @@ func (withRemedy) Remedy() string { return "log in" }
 
 func TestForError(t *testing.T) {
 	ofNode := &redlock.QuorumError{Votes: []redlock.Vote{{}, {Err: withRemedy{io.EOF}}}}
-	const shorten = "To do: shorten the TTL (use extend for a handle)"
+	const shorten = "To do: shorten the TTL (run renews its lock, and extend renews a handle)"
 	long := option.CheckTTL(time.Hour, backend.Limits{MaxTTL: time.Minute})
 	for _, c := range []struct {
 		subcommand, flags string
@@ -107,12 +107,13 @@ func TestACommandRepeatsEverySettingOfTheEnvironment(t *testing.T) {
 func TestACommandKeepsWhatSelectsTheLocks(t *testing.T) {
 	ca, _ := filepath.Abs("ca.pem")
 	for _, c := range []struct{ flags, env, want string }{
-		{"--namespace=redlock --plain-keys=false", "REDLOCK_NAMESPACE=shop", "redlock list --namespace redlock --plain-keys=false"},
-		{"--tls-ca ca.pem", "", "redlock list --tls-ca " + cmdline.ShellWord(ca)},
-		{"--nodes postgres://db", "PGDATABASE=shop PGPASSWORD=secret", "PGDATABASE=shop redlock list --nodes postgres://db"},
-		{"--nodes redis://db", "PGDATABASE=shop", "redlock list --nodes redis://db"},
+		{"--namespace=redlock --plain-keys=false", "REDLOCK_NAMESPACE=shop", "run: redlock list --namespace redlock --plain-keys=false"},
+		{"--tls-ca ca.pem", "", "run: redlock list --tls-ca " + cmdline.ShellWord(ca)},
+		{"--nodes postgres://db", "PGDATABASE=shop PGSSLMODE=verify-full", "run: PGDATABASE=shop PGSSLMODE=verify-full redlock list --nodes postgres://db"},
+		{"--nodes postgres://db", "PGPASSWORD=secret", "run with the same PGPASSWORD: redlock list --nodes postgres://db"},
+		{"--nodes redis://db", "PGDATABASE=shop", "run: redlock list --nodes redis://db"},
 	} {
-		if got := advisor(t, c.flags, strings.Fields(c.env)...).Commands.List(); got != "run: "+c.want {
+		if got := advisor(t, c.flags, strings.Fields(c.env)...).Commands.List(); got != c.want {
 			t.Errorf("%s %s: got %q, want %q", c.env, c.flags, got, c.want)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 // forLongTTL returns the advice for a TTL above max-ttl. In the checked mode it does not advise raising max-ttl,
 // because that stops all locks of the namespace.
 func (a Advisor) forLongTTL(ttl time.Duration) string {
-	const shorten = "To do: shorten the TTL (use extend for a handle)"
+	const shorten = "To do: shorten the TTL (run renews its lock, and extend renews a handle)"
 	const procedure = "docs/operations.md#a-longer-ttl"
 	maxTTL := fmt.Sprintf("%gs", ttl.Seconds())
 	namespace := fmt.Sprintf("ttl%g", ttl.Seconds())
@@ -21,7 +21,7 @@ func (a Advisor) forLongTTL(ttl time.Duration) string {
 		namespace = a.Config.Namespace + "-" + namespace
 	}
 	switch {
-	case a.Config.Store() != store.Redis:
+	case a.Config.Store() != store.Redis, a.Demo:
 		return shorten + ", or raise max-ttl"
 	case a.Config.BestEffort:
 		return shorten + ", or raise or remove this client's max-ttl. With best effort, other clients need not change theirs"

@@ -101,7 +101,8 @@ func (h *textHandler) WithGroup(name string) slog.Handler {
 // eventHandler writes the library's records as JSON events, whose names and fields do not depend on the number of nodes.
 type eventHandler struct{ *bufferingHandler }
 
-// KeepsNodeWords is the method by which nodetext.Words.Logger recognises such a handler.
+var _ nodetext.NodeWordsKeeper = eventHandler{}
+
 func (eventHandler) KeepsNodeWords() {}
 
 // bufferingHandler buffers the library's log records until release is called. They describe problems with nodes, so
