@@ -63,6 +63,18 @@ func TestFailFastThroughAnOutage(t *testing.T) {
 	}
 }
 
+func TestFailFastRemembersAnOutageDespiteAShortConnectWait(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.useOptions(redlock.Options{FailFast: true, ConnectWait: 200 * time.Millisecond})
+		f.everyRequest(fails(errDown))
+		for range 30 { // with an unlucky back-off, a call gives up before it has confirmed the outage
+			f.begun = time.Now()
+			_ = f.refused(f.Context(), backend.ErrNoQuorum)
+		}
+		f.took(0, 0)
+	})
+}
+
 func TestFailFastSurvivesOneFailedRequest(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.useOptions(redlock.Options{FailFast: true})

@@ -44,8 +44,10 @@ func (a *attempt) pollInterval() time.Duration {
 func (a *attempt) waitForStore(ctx context.Context) phase {
 	failFast := a.backend.cfg.failFast
 	deadline := a.outageDeadline()
-	delay := min(backoff(a.failures-1), time.Until(deadline))
-	if left := confirmOutage - time.Since(a.firstFailure); failFast && left > 0 {
+	delay := backoff(a.failures - 1)
+	if !failFast {
+		delay = min(delay, time.Until(deadline))
+	} else if left := confirmOutage - time.Since(a.firstFailure); left > 0 {
 		delay = min(delay, left)
 	}
 	// Wakes are ignored here: a store that wakes the claim at every failure would make it spin.
