@@ -51,6 +51,7 @@ func TestShortTextSaysEachThingOnce(t *testing.T) {
 			"acquire n: all 2 nodes: configuration differs: max TTL"},
 		{ask("n", fmt.Errorf("%w: %w", redlock.ErrLost, broken), vote("a", backend.OutcomeRefused, broken), vote("b", backend.OutcomeRefused, broken), vote("c", backend.OutcomeGranted, nil)),
 			"acquire n: lease lost: a, b: broken pipe"},
+		{fmt.Errorf(`postgres://h: %w; run: GRANT TO "me@corp"`, redlock.ErrNotPermitted), `postgres://h: not permitted; run: GRANT TO "me@corp"`},
 		{exit.Usagef("%q is bad", "redis://u:a@b@h"), `wrong usage: "redis://***@h" is bad`},
 	} {
 		if got := maskPasswords(c.err, ShortText(c.err)); got != c.want {
