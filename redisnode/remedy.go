@@ -41,6 +41,7 @@ const (
 		"or in the configuration file, not on the command line: other users can read it"
 	giveSentinelPassword = "put the sentinels' own password into the URL: ?sentinel_password=, and sentinel_username= if they have users"
 	listSentinels        = "list each sentinel once, and no other server"
+	reachSentinels       = "check that the other sentinels are running, and that this client can reach them"
 	nameMaster           = "end the URL with the name of the master that your other clients use; to see the names, in redis-cli on a sentinel, run: SENTINEL MASTERS"
 	giveMasterPassword   = "give the master's own password in the URL of the sentinels: ?password=, and username= if it has users"
 	correctPassword      = "correct the user or the password in the server's URL, in REDLOCK_NODES or in the configuration file; in a password, " +

@@ -220,7 +220,7 @@ func (s *sentinels) confirmWithAll(ctx context.Context, round *sentinelRound, ma
 			return "", nil
 		case count.looksCutOff():
 			if !round.next(ctx) {
-				return "", outageError(errors.New(count.refusal(s.target.Master)))
+				return "", outageError(&remedyError{remedy: reachSentinels, err: errors.New(count.refusal(s.target.Master))})
 			}
 		case !round.expectsMore() || !round.next(briefly):
 			if ctx.Err() != nil {

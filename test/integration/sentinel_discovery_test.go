@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -50,6 +51,9 @@ func TestSentinelsThatAreNotListed(t *testing.T) {
 
 		app := startApplication(t, "app", usualRule, s.Servers()...)
 		findings, _ := doctor(t, cutOff.Locker, 1)
+		if remedy := findings[0].Remedy; !strings.Contains(remedy, "the other sentinels") {
+			t.Errorf("the remedy is %q, want one about the other sentinels", remedy)
+		}
 		runAdvised(t, findings[0].Text, "1", s.Sentinels()[0])
 		sentinelOutage(t, c, "restart this client") // the sentinel may as well have lost its state
 		awaitRecovery(t, s.openBlank(t, s.onlyFirst(), o).Locker)
