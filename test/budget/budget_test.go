@@ -222,11 +222,11 @@ func (c *cell) checkRecovery() {
 	})
 	took := c.countServedTime(ctx)
 	client.Wait()
-	switch {
+	switch limit := recovery + c.store.extraRecovery; {
 	case err != nil:
 		c.t.Errorf("%v: after the fault: %v", c, err)
-	case took >= recovery:
-		c.t.Errorf("%v: has a lock %v after the fault, want less than %v", c, took, recovery)
+	case took >= limit:
+		c.t.Errorf("%v: has a lock %v after the fault, want less than %v", c, took, limit)
 	default:
 		c.t.Logf("%v: has a lock %v after the fault", c, took)
 	}

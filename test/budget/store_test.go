@@ -31,6 +31,8 @@ type store struct {
 	servers []server
 	extents []extent
 	isRedis bool
+	// extraRecovery is added to the time in which a client must recover.
+	extraRecovery time.Duration
 	// readMessage reads from a client.
 	readMessage func(*bufio.Reader) (message, error)
 	// connect returns a Locker that reaches the servers through n.
