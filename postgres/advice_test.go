@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -101,7 +102,7 @@ func TestDoctorAdvisesOnlyTheMissingGrants(t *testing.T) {
 func TestAdviceToRunInitEndsWithTheCommand(t *testing.T) {
 	wantInit := func(advice, before string) {
 		t.Helper()
-		if !strings.HasSuffix(advice, "run: redlock init") || !strings.Contains(advice, before) {
+		if !regexp.MustCompile(`run: redlock init --namespace \S+$`).MatchString(advice) || !strings.Contains(advice, before) {
 			t.Errorf("got the advice %q, want one that says %q and ends with the command", advice, before)
 		}
 	}
