@@ -5,7 +5,7 @@ const BestEffortTerms = "holders reclaim their locks after a restart or a failov
 	"hold a lock in some cases, such as a flush or an eviction"
 
 // OrBestEffort is appended to the text of each refusal that best effort would avoid.
-const OrBestEffort = "if a rare second holder only wastes work, --best-effort (Options.BestEffort) skips this check"
+const OrBestEffort = "if a rare second holder is harmless, --best-effort (Options.BestEffort) skips this check"
 
 // errReconfigured is why a client with best effort has no vote after a change of configuration.
 var errReconfigured = &QuarantinedError{
