@@ -70,6 +70,14 @@ func wantFile(t *testing.T, path, want string) {
 	}
 }
 
+// wantNoUnfinished checks that a write which ended at a step has left nothing that could keep a disk full.
+func wantNoUnfinished(t *testing.T, path string, step int) {
+	t.Helper()
+	if left, err := filepath.Glob(path + "*.new"); len(left) > 0 || err != nil {
+		t.Errorf("step %d: got %v and error %v, want no unfinished file", step, left, err)
+	}
+}
+
 // TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
 // opens the gate, reads and writes; A's write comes too late.
 // Faults: B26.
@@ -230,6 +238,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 			t.Errorf("step %d: an old token: %v", steps, err)
 		}
 		next := mustOpen(t, New(path), 8)
+		wantNoUnfinished(t, path, steps)
 		if got, err := next.ReadFile(ctx); string(got) != string(data) || err != nil {
 			t.Errorf("step %d: the next holder reads %q, %v", steps, got, err)
 		}
@@ -270,6 +279,7 @@ func TestFailureAtEveryStep(t *testing.T) {
 		if !errors.Is(err, failure) {
 			t.Errorf("step %d: %v", at, err)
 		}
+		wantNoUnfinished(t, path, at)
 		if err := w.WriteFile(ctx, []byte("newer")); err != nil {
 			t.Errorf("step %d, again: %v", at, err)
 		}
@@ -368,7 +378,7 @@ func TestDanglingSymlinkIsReplaced(t *testing.T) {
 func TestLockOfAnotherProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	w := mustOpen(t, New(path), 5)
-	unlock, err := lock(t.Context(), path+".lock")
+	held, err := lock(t.Context(), path+lockSuffix)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -384,7 +394,7 @@ func TestLockOfAnotherProcess(t *testing.T) {
 	if err := <-done; !errors.Is(err, context.Canceled) {
 		t.Errorf("got error %v, want context.Canceled", err)
 	}
-	unlock()
+	held.Close()
 	if err := w.WriteFile(t.Context(), []byte("x")); err != nil {
 		t.Error(err)
 	}

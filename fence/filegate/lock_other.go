@@ -5,6 +5,7 @@ package filegate
 import (
 	"context"
 	"errors"
+	"os"
 )
 
-func lock(context.Context, string) (unlock func(), err error) { return nil, errors.ErrUnsupported }
+func lock(context.Context, string) (*os.File, error) { return nil, errors.ErrUnsupported }

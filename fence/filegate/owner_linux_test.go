@@ -5,10 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
-	"unsafe"
 )
 
 const owner, group, stranger = 12345, 12346, 23456
@@ -76,25 +74,14 @@ func TestGroupStays(t *testing.T) {
 	if err := os.Chmod(path, 0o660); err != nil {
 		t.Fatal(err)
 	}
-	failed := make(chan error)
-	go func() {
-		runtime.LockOSThread() // for good: the thread ends with this goroutine
-		// Not by package syscall, which does it for all threads.
-		_, _, refused := syscall.RawSyscall(syscall.SYS_SETGROUPS, 1, uintptr(unsafe.Pointer(&[]uint32{group}[0])), 0)
-		if refused != 0 {
-			failed <- refused
-			return
+	err := as(stranger, 0o022, func() error {
+		w, err := New(path).Open(t.Context(), 5)
+		if err != nil {
+			return err
 		}
-		err := syscall.Setfsuid(stranger)
-		if err == nil {
-			w, opened := New(path).Open(t.Context(), 5)
-			if err = opened; err == nil {
-				err = w.WriteFile(t.Context(), []byte("new"))
-			}
-		}
-		failed <- err
-	}()
-	if err := <-failed; err != nil {
+		return w.WriteFile(t.Context(), []byte("new"))
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	wantFile(t, path, "new")
