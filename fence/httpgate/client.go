@@ -10,7 +10,7 @@ import (
 // Open returns a copy of c that sends the lock's name and an exclusive lease's token with every
 // request. The first request opens the gate, so use the returned client for reads as well as writes. A
 // stale token produces a response with status 412 rather than an error, so pass every response to
-// [Refused].
+// [Refused], and then check its status as usual.
 //
 // A nil c means http.DefaultClient. If c came from an earlier Open, its name and token are replaced.
 // The copy shares c's Transport and does not need to be closed.
@@ -77,8 +77,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // Refused returns a *fence.StaleError if a gate has refused the request's token as stale. It returns
-// nil for any other response, including a 412 caused by If-Match. If resp.Request is nil, the error's
-// Resource and Claim are empty.
+// nil for any other response, including the gate's other refusals and a 412 caused by If-Match, so nil
+// does not mean success. If resp.Request is nil, the error's Resource and Claim are empty.
 func Refused(resp *http.Response) error {
 	if resp.StatusCode != http.StatusPreconditionFailed {
 		return nil

@@ -1,11 +1,13 @@
 package httpgate_test
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 
+	"example.com/redlock/fence"
 	"example.com/redlock/fence/httpgate"
 )
 
@@ -37,4 +39,34 @@ func Example() {
 	// 200 <nil>
 	// 200 <nil>
 	// 412 fence: exclusive token 33 is stale for "invoice/42": the gate was opened with exclusive token 34
+}
+
+// Each replica of a service has its own tokens, so the handler also checks the token in the database that they share.
+func ExampleRefuse() {
+	gate, err := httpgate.New(func(*http.Request) string { return "apples" }, nil)
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	database := fence.Gate{Exclusive: 34} // another replica has served a newer holder
+	server := httptest.NewServer(gate.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		claim, _ := httpgate.ClaimOf(r.Context())
+		_, err := database.Open(claim) // a real handler passes claim.Token to pgxgate.Do or sqlgate's Do
+		if stale, ok := errors.AsType[*fence.StaleError](err); ok {
+			httpgate.Refuse(w, r, stale)
+		} else if err != nil {
+			http.Error(w, "the sale failed", http.StatusInternalServerError)
+		}
+	})))
+	defer server.Close()
+
+	resp, err := httpgate.Open(server.Client(), "apples", 33).Post(server.URL, "text/plain", strings.NewReader("sell 3"))
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	resp.Body.Close()
+	fmt.Println(resp.StatusCode, httpgate.Refused(resp))
+	// Output:
+	// 412 fence: exclusive token 33 is stale for "apples": the gate was opened with exclusive token 34
 }

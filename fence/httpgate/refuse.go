@@ -1,0 +1,64 @@
+package httpgate
+
+import (
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"example.com/redlock/fence"
+)
+
+// Refuse answers r as the gate answers a stale token, so that the client's call of [Refused] returns the error. Use it in a
+// handler that has passed the token to another gate, such as sqlgate, before you write anything else. If a gate has admitted
+// r, its Options.OnRefuse is called.
+func Refuse(w http.ResponseWriter, r *http.Request, stale *fence.StaleError) {
+	setClaim(w.Header(), stale.Seen)
+	if admitted, ok := r.Context().Value(admissionKey{}).(admission); ok {
+		admitted.gate.refuse(w, r, http.StatusPreconditionFailed, stale)
+		return
+	}
+	sendRefusal(w, r, http.StatusPreconditionFailed, stale.Error())
+}
+
+func (g *Gate) refuse(w http.ResponseWriter, r *http.Request, status int, err error) {
+	if g.o.OnRefuse != nil {
+		g.o.OnRefuse(r, status, err)
+	}
+	text := err.Error()
+	if status >= http.StatusInternalServerError {
+		text = "httpgate: the tokens cannot be looked up" // do not reveal the store's error to clients
+	}
+	sendRefusal(w, r, status, text)
+}
+
+// lingerTimeout is how long a client that is still uploading has to notice its refusal.
+const lingerTimeout = 2 * time.Second
+
+// sendRefusal is http.Error for a request whose body may still be arriving. Closing an HTTP/1 connection with unread data
+// resets it, and the response is lost. nginx then answers 502 and counts the server as down. The response is therefore sent
+// first, and the connection stays open until the client stops sending.
+func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string) {
+	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil {
+		http.Error(w, text, status)
+		return
+	}
+	text += "\n"
+	h := w.Header()
+	h.Set("Content-Type", "text/plain; charset=utf-8")
+	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Length", strconv.Itoa(len(text))) // completes the response before the handler returns
+	h.Set("Connection", "close")                     // the rest of the body must not be taken for a request
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, text)
+
+	// Middleware may hide these two methods. The response then follows the upload, which the loop still limits.
+	control, deadline := http.NewResponseController(w), time.Now().Add(lingerTimeout)
+	_ = control.Flush()
+	_ = control.SetReadDeadline(deadline)
+	for buf := make([]byte, chunkSize); time.Now().Before(deadline); {
+		if _, err := r.Body.Read(buf); err != nil {
+			return
+		}
+	}
+}

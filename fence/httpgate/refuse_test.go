@@ -1,0 +1,96 @@
+package httpgate_test
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock/fence"
+	"example.com/redlock/fence/httpgate"
+)
+
+func TestHandlerCanRefuse(t *testing.T) {
+	want := fence.StaleError{Resource: "x", Claim: fence.Claim{Token: 33}, Seen: fence.Claim{Token: 34, Shared: true}}
+	refusing := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { httpgate.Refuse(w, r, &want) })
+	var told []int
+	gate := newGate(t, "x", &httpgate.Options{OnRefuse: func(_ *http.Request, status int, _ error) { told = append(told, status) }})
+	for _, h := range []http.Handler{gate.Handler(refusing), refusing} {
+		for _, body := range []string{"", "7"} {
+			_, err := call(httpgate.Open(&http.Client{Transport: local{h}}, "x", 33), http.MethodPut, body)
+			if got, ok := errors.AsType[*fence.StaleError](err); !ok || *got != want {
+				t.Errorf("got error %v, want %v", err, &want)
+			}
+		}
+	}
+	if !slices.Equal(told, []int{412, 412}) {
+		t.Errorf("OnRefuse got %v, want a 412 for each request that the gate had admitted", told)
+	}
+}
+
+// test/gates shows with nginx why the connection must stay open.
+func TestRefusedUploadIsAnsweredAtOnceAndThenDiscardedForTwoSeconds(t *testing.T) {
+	for name, keepsSending := range map[string]bool{"frozen": false, "endless": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := servePipes(t, false, newGate(t, "x", nil).Handler(&store{}))
+				conn, theirs := net.Pipe()
+				defer conn.Close()
+				s.conns <- theirs
+				began := time.Now()
+				fmt.Fprint(conn, "PUT / HTTP/1.1\r\nHost: stock\r\nContent-Length: 1000000000\r\n\r\n")
+				in := bufio.NewReader(conn)
+				resp, err := http.ReadResponse(in, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				text, err := io.ReadAll(resp.Body)
+				if err != nil || resp.StatusCode != 428 || !strings.Contains(string(text), "needs the headers") || time.Since(began) > 0 {
+					t.Errorf("got %s, %q and error %v after %v, want the whole refusal at once", resp.Status, text, err, time.Since(began))
+				}
+				for keepsSending && time.Since(began) < time.Minute {
+					if _, err := conn.Write(make([]byte, 1000)); err != nil {
+						break
+					}
+					time.Sleep(time.Millisecond)
+				}
+				_, err = in.ReadByte()
+				if open := time.Since(began); err != io.EOF || open < 2*time.Second || open > 3*time.Second {
+					t.Errorf("got error %v after %v, want the connection to be closed after 2 s", err, open)
+				}
+			})
+		})
+	}
+}
+
+func TestMemoryKeepsOnlyTheName(t *testing.T) {
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	const names, query = 200, 100_000
+	var m httpgate.Memory
+	before := heap()
+	for i := range names {
+		name, _, _ := strings.Cut(fmt.Sprint(i, "?", strings.Repeat("q", query)), "?")
+		leave, err := m.Enter(t.Context(), name, fence.Claim{Token: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		leave()
+	}
+	if each := (heap() - before) / names; each > query/10 {
+		t.Errorf("each name takes %d bytes, want far less than its request's %d", each, query)
+	}
+	runtime.KeepAlive(&m)
+}

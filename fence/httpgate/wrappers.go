@@ -1,0 +1,113 @@
+package httpgate
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+)
+
+// chunkSize limits the copy that each read or write needs.
+const chunkSize = 64 << 10
+
+// wrap returns the arguments for the handler, whose reads and writes go through t. It changes r.
+func (t *transfer) wrap(w http.ResponseWriter, r *http.Request) (http.ResponseWriter, *http.Request) {
+	if r.Body != nil && r.Body != http.NoBody {
+		r.Body = &requestBody{inner: r.Body, transfer: t, limit: newCountdown()}
+	}
+	return &responseWriter{inner: w, transfer: t, limit: newCountdown()}, r
+}
+
+type requestBody struct {
+	inner    io.ReadCloser
+	transfer *transfer
+	limit    countdown
+	complete atomic.Bool // the client has sent everything, so inner no longer blocks
+}
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	if b.complete.Load() {
+		return b.inner.Read(p)
+	}
+	buf := make([]byte, min(len(p), chunkSize))
+	n, err := b.transfer.run(b.limit, func() (int, error) { return b.inner.Read(buf) })
+	if err == io.EOF {
+		b.complete.Store(true)
+	}
+	return copy(p, buf[:n]), err
+}
+
+// Close can block too, because it reads the rest of the body. It has its own countdown, because handlers call it after their
+// work, however long that took.
+func (b *requestBody) Close() error {
+	_, err := b.transfer.run(newCountdown(), func() (int, error) { return 0, b.inner.Close() })
+	return err
+}
+
+// responseWriter also has the optional methods of net/http's own writers, because handlers find them with type assertions.
+type responseWriter struct {
+	inner    http.ResponseWriter
+	transfer *transfer
+	limit    countdown
+}
+
+func (w *responseWriter) Unwrap() http.ResponseWriter { return w.inner }
+
+func (w *responseWriter) Header() http.Header {
+	if w.transfer.wasCut() {
+		return make(http.Header) // a write that was left behind may be using the real one
+	}
+	return w.inner.Header()
+}
+
+func (w *responseWriter) WriteHeader(status int) {
+	if !w.transfer.wasCut() {
+		w.inner.WriteHeader(status)
+	}
+}
+
+func (w *responseWriter) Write(p []byte) (written int, err error) {
+	for {
+		chunk := bytes.Clone(p[written:min(len(p), written+chunkSize)])
+		n, err := w.transfer.run(w.limit, func() (int, error) { return w.inner.Write(chunk) })
+		if written += n; err != nil || written == len(p) {
+			return written, err
+		}
+		if n < len(chunk) {
+			return written, io.ErrShortWrite
+		}
+	}
+}
+
+func (w *responseWriter) Flush() { _ = w.FlushError() }
+
+func (w *responseWriter) FlushError() error {
+	_, err := w.transfer.run(w.limit, func() (int, error) { return 0, http.NewResponseController(w.inner).Flush() })
+	return err
+}
+
+func (w *responseWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	if w.transfer.wasCut() {
+		return nil, nil, errCut
+	}
+	return http.NewResponseController(w.inner).Hijack()
+}
+
+func (w *responseWriter) Push(target string, o *http.PushOptions) error {
+	pusher, ok := w.inner.(http.Pusher)
+	if !ok {
+		return http.ErrNotSupported
+	}
+	_, err := w.transfer.run(w.limit, func() (int, error) { return 0, pusher.Push(target, o) })
+	return err
+}
+
+// CloseNotify is deprecated in net/http, but some routers assume it.
+func (w *responseWriter) CloseNotify() <-chan bool {
+	if notifier, ok := w.inner.(interface{ CloseNotify() <-chan bool }); ok {
+		return notifier.CloseNotify()
+	}
+	return nil
+}
