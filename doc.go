@@ -51,7 +51,8 @@
 //     in-memory nodes of [example.com/redlock/memnode].
 //
 // A gate protects a resource from late writes by checking fencing tokens:
-//   - [example.com/redlock/fence/sqlgate] protects data in an SQL database.
+//   - [example.com/redlock/postgres/pgxgate] protects data in PostgreSQL, with pgx or sqlc.
+//   - [example.com/redlock/fence/sqlgate] protects data in an SQL database, with database/sql.
 //   - [example.com/redlock/fence/redisgate] protects Redis keys.
 //   - [example.com/redlock/fence/httpgate] protects an HTTP service.
 //   - [example.com/redlock/fence/filegate] protects a local file.

@@ -14,7 +14,7 @@ import (
 func publishedFiles(t *testing.T) []*file {
 	t.Helper()
 	return slices.DeleteFunc(nonTestFiles(t), func(f *file) bool {
-		return isInternal(f.path) || strings.HasPrefix(f.path, "test/") || strings.HasPrefix(f.path, "examples/")
+		return isInternal(f.path) || strings.HasPrefix(f.path, "test/") || strings.Contains("/"+f.path, "/examples/")
 	})
 }
 
