@@ -173,8 +173,8 @@ release: ## tag a version and build what users download: make release VERSION=v0
 servers:
 	@$(call install,$(SERVERS))
 
-deps: ## install the servers of make test, other versions of Redis and PostgreSQL, two proxies, MariaDB for sqlgate, and Node.js for test/interop
-	@$(call install,$(SERVERS) mariadb-server-core haproxy nutcracker nodejs npm)
+deps: ## install the servers of make test, other versions of Redis and PostgreSQL, three proxies, MariaDB for sqlgate, and Node.js for test/interop
+	@$(call install,$(SERVERS) mariadb-server-core haproxy nutcracker nginx nodejs npm)
 	sh scripts/install-servers.sh
 
 SUITES = compat crowd explore galera install newest oldest page partition releases threads

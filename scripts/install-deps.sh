@@ -62,7 +62,7 @@ $sudo env DEBIAN_FRONTEND=noninteractive apt-get update -q </dev/null ||
 # Unquoted: it is a list of words.
 $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends $missing </dev/null ||
 	fail "apt-get install $missing failed"
-for service in redis-server postgresql pgbouncer etcd-server prometheus galera haproxy nutcracker; do
+for service in redis-server postgresql pgbouncer etcd-server prometheus galera haproxy nutcracker nginx; do
 	case $missing in
 	*"$service"*)
 		[ "$service" != etcd-server ] || service=etcd

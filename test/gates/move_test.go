@@ -26,6 +26,11 @@ func TestGatesFollowALockFromStoreToStore(t *testing.T) {
 		}
 		return request(ctx, open(nil, name, token), http.MethodGet, url+"/http", "")
 	}
+	byPgx := postgresKind.create(t)
+	byPgx = byPgx.byPgxgate(t, urlOf(t, byPgx.db))
+	gates["pgx"] = func(token fence.Token, shared bool) error {
+		return byPgx.do(ctx, name, fence.Claim{Token: token, Shared: shared}, noWork)
+	}
 	const micros = 1_800_000_000_000_000
 	for what, open := range gates {
 		last := fence.Token(micros)

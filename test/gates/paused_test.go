@@ -41,6 +41,8 @@ const (
 	dsnEnv   = "REDLOCK_GATE_DSN"
 	pathEnv  = "REDLOCK_GATE_PATH"
 
+	allGates = "hold" // the role that opens every gate
+
 	name = "stock"
 	ttl  = time.Second
 )
@@ -126,7 +128,11 @@ func request(ctx context.Context, c *http.Client, method, url, body string) erro
 // play takes the lock, opens the gates, and when the process has been stopped
 // and continued, prints what becomes of its writes.
 func play() int {
-	if err := hold(); err != nil {
+	run := hold
+	if role := os.Getenv(roleEnv); role != allGates {
+		run = func() error { return holdWithPgx(role) }
+	}
+	if err := run(); err != nil {
 		fmt.Println("error:", err)
 		return 1
 	}
@@ -196,7 +202,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	holder, out := stoppable(t, urls, p)
+	holder, out := stoppable(t, allGates, urls, p)
 	if text := readLine(t, out); !strings.HasPrefix(text, "holds ") {
 		t.Fatal(text)
 	}
@@ -279,10 +285,10 @@ func behindMemgate(t *testing.T) http.Handler {
 	})
 }
 
-func stoppable(t *testing.T, nodes []string, p places) (*exec.Cmd, *bufio.Reader) {
+func stoppable(t *testing.T, role string, nodes []string, p places) (*exec.Cmd, *bufio.Reader) {
 	t.Helper()
 	cmd := exec.Command(os.Args[0])
-	cmd.Env = append(os.Environ(), roleEnv+"=hold", nodesEnv+"="+strings.Join(nodes, ","),
+	cmd.Env = append(os.Environ(), roleEnv+"="+role, nodesEnv+"="+strings.Join(nodes, ","),
 		redisEnv+"="+p.redis, urlEnv+"="+p.url, dsnEnv+"="+p.dsn, pathEnv+"="+p.path)
 	cmd.Stderr = os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}

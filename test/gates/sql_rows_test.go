@@ -3,6 +3,7 @@
 package gates
 
 import (
+	"context"
 	"database/sql"
 	"errors"
 	"fmt"
@@ -11,17 +12,20 @@ import (
 	"testing"
 
 	"example.com/redlock/fence"
-	"example.com/redlock/fence/sqlgate"
 	"example.com/redlock/test/internal/fixture"
 )
 
-// appendTo reads the stock and writes it back one letter longer, so that a lost update shows.
-func (d database) appendTo(tx *sql.Tx) error {
-	value, err := readStock(tx)
-	if err == nil {
-		_, err = tx.Exec(d.set, value+"x")
+// appendIn reads the stock and writes it back one letter longer, so that a lost update shows.
+func (d database) appendIn(tx transaction) error {
+	value, err := tx.text(selectStock)
+	if err != nil {
+		return err
 	}
-	return err
+	return tx.exec(d.set, value+"x")
+}
+
+func (d database) appendTo(tx *sql.Tx) error {
+	return d.appendIn(sqlTx{context.Background(), tx, d.gate})
 }
 
 func (d database) wantAppended(t *testing.T, n int) {
@@ -59,14 +63,14 @@ func TestSQLFirstWritesToDifferentResources(t *testing.T) {
 		d.db.SetMaxIdleConns(8)
 		// With Open, because Do would hide a deadlock by trying again.
 		together(t, 200, func(i int) error {
-			tx, err := d.db.BeginTx(ctx, nil)
+			tx, err := d.beginTx(ctx)
 			if err == nil {
-				err = d.gate.Open(ctx, tx, fmt.Sprintf("order/%03d", i), 1)
+				err = tx.open(fmt.Sprintf("order/%03d", i), exclusive(1))
 			}
 			if err != nil {
 				return err
 			}
-			return tx.Commit()
+			return tx.commit()
 		})
 	})
 }
@@ -79,7 +83,7 @@ func TestSQLLosesNoUpdate(t *testing.T) {
 		ctx := bounded(t)
 		d.db.SetMaxIdleConns(writers)
 		for round := range rounds {
-			together(t, writers, func(int) error { return d.gate.Do(ctx, d.db, fmt.Sprint(round), 5, d.appendTo) })
+			together(t, writers, func(int) error { return d.do(ctx, fmt.Sprint(round), exclusive(5), d.appendIn) })
 		}
 		d.wantAppended(t, rounds*writers)
 	})
@@ -88,13 +92,23 @@ func TestSQLLosesNoUpdate(t *testing.T) {
 func TestSQLSimilarNamesHaveTheirOwnGates(t *testing.T) {
 	eachSetting(t, func(t *testing.T, d database) {
 		d.exec(t, "DROP TABLE redlock_gate")
-		fixture.Must(t, sqlgate.CreateTable(bounded(t), d.db))
+		fixture.Must(t, d.createTable(bounded(t)))
 		long := strings.Repeat("🍎", 511)
-		pairs := append([][2]string{{long + "a", long + "b"}, {"", " "}, {"1", "01"}}, lookalikes...)
+		pairs := append([][2]string{{long + "a", long + "b"}, {"", " "}, {"1", "01"}, {`'; --`, `\'; --`}}, lookalikes...)
 		if d.name != "postgresql" { // which refuses names that are not text
 			pairs = append(pairs, [2]string{"a\xfe", "a\xff"}, [2]string{"b", "b\x00"})
 		}
 		d.wantSeparate(t, pairs)
+	})
+}
+
+func TestPostgresRefusesNamesThatAreNotText(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		for _, name := range []string{"a\xfe", "b\x00"} {
+			if err := d.do(bounded(t), name, exclusive(5), noWork); !hasCode(err, "22021") {
+				t.Errorf("%q: got error %v, want the server's refusal of the bytes", name, err)
+			}
+		}
 	})
 }
 
@@ -107,7 +121,7 @@ func (d database) wantSeparate(t *testing.T, pairs [][2]string) {
 			token fence.Token
 			want  error
 		}{{names[0], 9, nil}, {names[1], 5, nil}, {names[0], 8, fence.ErrStale}, {names[1], 4, fence.ErrStale}} {
-			if err := d.gate.Do(ctx, d.db, step.name, step.token, nothing); !errors.Is(err, step.want) {
+			if err := d.do(ctx, step.name, exclusive(step.token), noWork); !errors.Is(err, step.want) {
 				t.Errorf("%.20q with token %d: got %v, want %v", step.name, step.token, err, step.want)
 			}
 		}

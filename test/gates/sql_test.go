@@ -4,179 +4,23 @@ package gates
 
 import (
 	"context"
-	"database/sql"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	_ "modernc.org/sqlite"
-
 	"example.com/redlock/fence"
 	"example.com/redlock/fence/httpgate"
-	"example.com/redlock/fence/sqlgate"
 	"example.com/redlock/internal/testutil/gatemodel"
+	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
-
-// database is one kind of database, with the table of the gates and a table of
-// one value.
-type database struct {
-	name string
-	gate *sqlgate.Gate
-	db   *sql.DB
-	set  string // a statement with the value as its argument
-}
-
-// databaseKind says how to make a database.
-type databaseKind struct {
-	name    string
-	open    func(t *testing.T) *sql.DB
-	options *sqlgate.Options
-	schema  string
-}
-
-var (
-	question   = &sqlgate.Options{Placeholders: sqlgate.Question}
-	otherKinds = []databaseKind{{"postgresql", postgres, nil, sqlgate.Schema}, {"sqlite", sqlite, question, sqlgate.Schema}}
-)
-
-func eachDatabase(t *testing.T, test func(t *testing.T, d database)) {
-	eachOf(t, slices.Concat(otherKinds, []databaseKind{defaultMySQL, textMySQL}), test)
-}
-
-// eachSetting adds the settings that change how MySQL locks rows and stores values.
-func eachSetting(t *testing.T, test func(t *testing.T, d database)) {
-	eachOf(t, slices.Concat(otherKinds, mysqlKinds), test)
-}
-
-func eachOf(t *testing.T, kinds []databaseKind, test func(t *testing.T, d database)) {
-	t.Parallel()
-	for _, kind := range kinds {
-		t.Run(kind.name, func(t *testing.T) {
-			t.Parallel()
-			test(t, kind.create(t))
-		})
-	}
-}
-
-func (k databaseKind) create(t *testing.T) database {
-	t.Helper()
-	d := database{k.name, sqlgate.New(k.options), k.open(t), "UPDATE stock SET value = ?"}
-	if k.options == nil {
-		d.set = "UPDATE stock SET value = $1"
-	}
-	d.exec(t, k.schema, k.schema, "CREATE TABLE stock (value TEXT)", "INSERT INTO stock VALUES ('')")
-	return d
-}
-
-func (d database) exec(t *testing.T, statements ...string) {
-	t.Helper()
-	for _, s := range statements {
-		if _, err := d.db.ExecContext(bounded(t), s); err != nil {
-			t.Fatalf("%s: %v", s, err)
-		}
-	}
-}
-
-func nothing(*sql.Tx) error { return nil }
-
-func sqlite(t *testing.T) *sql.DB {
-	return openDB(t, "sqlite", "file:"+filepath.Join(t.TempDir(), "db")+"?_pragma=busy_timeout(20000)&_pragma=synchronous(off)")
-}
-
-// TestProcessesThatStartTogether all create the table, each over a connection of its own.
-func TestProcessesThatStartTogether(t *testing.T) {
-	eachDatabase(t, func(t *testing.T, d database) {
-		const processes, rounds = 8, 4
-		ctx := bounded(t)
-		d.db.SetMaxIdleConns(processes)
-		for range rounds {
-			if _, err := d.db.ExecContext(ctx, "DROP TABLE redlock_gate"); err != nil {
-				t.Fatal(err)
-			}
-			var created sync.WaitGroup
-			begin := make(chan struct{})
-			for range processes {
-				created.Go(func() {
-					<-begin
-					if err := sqlgate.CreateTable(ctx, d.db); err != nil {
-						t.Error(err)
-					}
-				})
-			}
-			close(begin)
-			created.Wait()
-			if err := d.write(ctx, 5, "10"); err != nil {
-				t.Fatal(err)
-			}
-		}
-	})
-}
-
-// TestTheTableOfAnother is used by those who may not create one.
-func TestTheTableOfAnother(t *testing.T) {
-	t.Parallel()
-	ctx, db := bounded(t), postgres(t)
-	conn, err := db.Conn(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close() }()
-	user := fmt.Sprintf("u%d", time.Now().UnixNano())
-	for _, s := range []string{
-		"CREATE ROLE " + user, "REVOKE CREATE ON SCHEMA public FROM PUBLIC", sqlgate.Schema,
-		"GRANT SELECT, INSERT, UPDATE ON redlock_gate TO " + user,
-	} {
-		if _, err := conn.ExecContext(ctx, s); err != nil {
-			t.Fatal(err)
-		}
-	}
-	as := openDB(t, "pgx", urlOf(t, db)+"?role="+user)
-	if _, err := as.ExecContext(ctx, sqlgate.Schema); !hasCode(err, "42501") {
-		t.Errorf("it may create tables: %v", err)
-	}
-	if err := sqlgate.CreateTable(ctx, as); err != nil {
-		t.Error(err)
-	}
-	if _, err := conn.ExecContext(ctx, "DROP TABLE redlock_gate"); err != nil {
-		t.Fatal(err)
-	}
-	if err := sqlgate.CreateTable(ctx, as); !hasCode(err, "42501") {
-		t.Errorf("no table, and no right to create one: %v", err)
-	}
-}
-
-func readStock(tx *sql.Tx) (value string, err error) {
-	err = tx.QueryRow("SELECT value FROM stock").Scan(&value)
-	return value, err
-}
-
-func (d database) write(ctx context.Context, token fence.Token, value string) error {
-	return d.gate.Do(ctx, d.db, "stock", token, func(tx *sql.Tx) error {
-		_, err := tx.ExecContext(ctx, d.set, value)
-		return err
-	})
-}
-
-func (d database) read(ctx context.Context, c fence.Claim) (value string, err error) {
-	do := d.gate.Do
-	if c.Shared {
-		do = d.gate.DoShared
-	}
-	err = do(ctx, d.db, "stock", c.Token, func(tx *sql.Tx) error {
-		value, err = readStock(tx)
-		return err
-	})
-	return value, err
-}
 
 // TestSQLRefusesALateWrite: A reads and is paused; B, who has the lock now, reads; A's write
 // comes too late, before B's.
@@ -235,7 +79,7 @@ func TestSQLForgets(t *testing.T) {
 		}
 
 		forgotten := make(chan struct{})
-		err := d.gate.Do(ctx, d.db, "stock", 7, func(*sql.Tx) error {
+		err := d.do(ctx, "stock", exclusive(7), func(transaction) error {
 			go func() { forget(); close(forgotten) }()
 			select {
 			case <-forgotten:
@@ -280,7 +124,7 @@ func TestSQLManyOpenFirst(t *testing.T) {
 				all.Go(func() {
 					<-start
 					token := fence.Token(1 + i)
-					err := d.gate.Do(ctx, d.db, resource, token, func(*sql.Tx) error {
+					err := d.do(ctx, resource, exclusive(token), func(transaction) error {
 						mu.Lock()
 						defer mu.Unlock()
 						admitted = append(admitted, token)
@@ -307,7 +151,7 @@ func TestSQLOneInsideAtATime(t *testing.T) {
 		ctx := bounded(t)
 		for _, there := range []bool{false, true} { // the row
 			read := make(chan string, 1)
-			err := d.gate.Do(ctx, d.db, "stock", 5, func(tx *sql.Tx) error {
+			err := d.do(ctx, "stock", exclusive(5), func(tx transaction) error {
 				go func() {
 					got, err := d.read(ctx, fence.Claim{Token: 5})
 					if err != nil {
@@ -320,8 +164,7 @@ func TestSQLOneInsideAtATime(t *testing.T) {
 					t.Error("two are inside")
 				case <-time.After(100 * time.Millisecond): // passes if it is too short, too
 				}
-				_, err := tx.ExecContext(ctx, d.set, fmt.Sprint("A", there))
-				return err
+				return tx.exec(d.set, fmt.Sprint("A", there))
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -343,19 +186,15 @@ func TestSQLFailedWork(t *testing.T) {
 		if err := d.write(ctx, 5, "10"); err != nil {
 			t.Fatal(err)
 		}
-		fail := func(tx *sql.Tx) error {
-			_, err := tx.ExecContext(ctx, d.set, "lost")
-			return errors.Join(err, nothingToDo)
-		}
-		mistake := func(tx *sql.Tx) error {
-			_, err := tx.ExecContext(ctx, "INSERT INTO nowhere VALUES (1)")
-			return fmt.Errorf("%w: %w", nothingToDo, err)
+		fail := func(tx transaction) error { return errors.Join(tx.exec(d.set, "lost"), nothingToDo) }
+		mistake := func(tx transaction) error {
+			return fmt.Errorf("%w: %w", nothingToDo, tx.exec("INSERT INTO nowhere VALUES (1)"))
 		}
 		token := fence.Token(6)
-		for _, work := range []func(*sql.Tx) error{fail, mistake} {
-			for _, do := range []doer{d.gate.Do, d.gate.DoShared} {
-				if err := do(ctx, d.db, "stock", token, work); !errors.Is(err, nothingToDo) || strings.Contains(err.Error(), "sqlgate") {
-					t.Errorf("got error %v, want the function's error without a mention of sqlgate", err)
+		for _, work := range []func(transaction) error{fail, mistake} {
+			for _, claim := range []func(fence.Token) fence.Claim{exclusive, shared} {
+				if err := d.do(ctx, "stock", claim(token), work); !errors.Is(err, nothingToDo) || strings.Contains(err.Error(), "gate:") {
+					t.Errorf("got error %v, want the function's error without a mention of the gate", err)
 				}
 				if err := d.write(ctx, token-1, "9"); !errors.Is(err, fence.ErrStale) {
 					t.Errorf("between two of token %d: %v", token, err)
@@ -372,41 +211,126 @@ func TestSQLFailedWork(t *testing.T) {
 // TestSQLSharedIsReadOnly: PostgreSQL itself refuses that a reader writes, and the
 // opening is committed all the same.
 func TestSQLSharedIsReadOnly(t *testing.T) {
-	db := postgres(t)
-	ctx := bounded(t)
-	if _, err := db.Exec(sqlgate.Schema + "; CREATE TABLE stock (value TEXT)"); err != nil {
-		t.Fatal(err)
-	}
-	gate := sqlgate.New(nil)
-	for i, statements := range [][]string{{"INSERT INTO stock VALUES ('9')"}, {"SET TRANSACTION READ WRITE", "INSERT INTO stock VALUES ('9')"}} {
-		token := fence.Token(6 + i)
-		err := gate.DoShared(ctx, db, "stock", token, func(tx *sql.Tx) (err error) {
-			for _, s := range statements {
-				if _, err = tx.ExecContext(ctx, s); err != nil {
-					return err
+	onPostgres(t, func(t *testing.T, d database) {
+		ctx := bounded(t)
+		d.db.SetMaxOpenConns(1)
+		for i, statements := range [][]string{{"INSERT INTO stock VALUES ('9')"}, {"SET TRANSACTION READ WRITE", "INSERT INTO stock VALUES ('9')"}} {
+			token := fence.Token(6 + i)
+			err := d.do(ctx, "stock", shared(token), func(tx transaction) error {
+				for _, s := range statements {
+					if err := tx.exec(s); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+			if !hasCode(err, "25") {
+				t.Errorf("%q: %v", statements, err)
+			}
+			if err := d.do(ctx, "stock", exclusive(token), noWork); !errors.Is(err, fence.ErrStale) {
+				t.Errorf("after %q: %v", statements, err)
+			}
+		}
+		// The connection is as before for whoever gets it next.
+		if _, err := d.read(ctx, shared(8)); err != nil {
+			t.Error(err)
+		}
+		if err := d.write(ctx, 9, "10"); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A careless function ignores a database error, after which PostgreSQL answers COMMIT with a rollback.
+func TestSQLAbortedCommitIsAnError(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		err := d.do(bounded(t), "stock", exclusive(5), func(tx transaction) error {
+			_ = tx.exec("INSERT INTO nowhere VALUES (1)")
+			return nil
+		})
+		if err == nil {
+			t.Error("got no error, although nothing was committed")
+		}
+	})
+}
+
+func TestSQLPanicFreesTheGate(t *testing.T) {
+	eachDatabase(t, func(t *testing.T, d database) {
+		ctx := bounded(t)
+		func() {
+			defer func() { _ = recover() }()
+			_ = d.do(ctx, "stock", exclusive(5), func(tx transaction) error { panic(tx.exec(d.set, "lost")) })
+		}()
+		if got, err := d.read(ctx, exclusive(6)); got != "" || err != nil {
+			t.Errorf("got %q and error %v, want the unchanged stock", got, err)
+		}
+	})
+}
+
+func TestSQLSecondResource(t *testing.T) {
+	eachDatabase(t, func(t *testing.T, d database) {
+		ctx := bounded(t)
+		both := func(second fence.Token, value string) error {
+			return d.do(ctx, "stock", exclusive(5), func(tx transaction) error {
+				return errors.Join(tx.open("orders", exclusive(second)), tx.exec(d.set, value))
+			})
+		}
+		fixture.Must(t, both(34, "10"))
+		if err := both(33, "late"); !errors.Is(err, fence.ErrStale) {
+			t.Errorf("got error %v, want fence.ErrStale", err)
+		}
+		if got, err := d.read(ctx, exclusive(5)); got != "10" || err != nil {
+			t.Errorf(`got %q and error %v, want "10"`, got, err)
+		}
+	})
+}
+
+// A late holder must not queue for the row, where it could freeze again and delay the current holder.
+func TestSQLStaleTokenDoesNotWaitForTheRow(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		ctx := bounded(t)
+		fixture.Must(t, d.write(ctx, 6, "10"))
+		fixture.Must(t, d.do(ctx, "stock", shared(7), noWork))
+		fixture.Must(t, d.do(ctx, "stock", exclusive(8), func(transaction) error {
+			for _, late := range []fence.Claim{exclusive(5), exclusive(7), shared(6)} {
+				if err := d.do(ctx, "stock", late, noWork); !errors.Is(err, fence.ErrStale) {
+					t.Errorf("%v: got error %v, want fence.ErrStale", late, err)
 				}
 			}
 			return nil
-		})
-		if !hasCode(err, "25") {
-			t.Errorf("%q: %v", statements, err)
-		}
-		if err := gate.Do(ctx, db, "stock", token, nothing); !errors.Is(err, fence.ErrStale) {
-			t.Errorf("after %q: %v", statements, err)
-		}
-	}
-	// The connection is as before for whoever gets it next.
-	db.SetMaxOpenConns(1)
-	read := func(tx *sql.Tx) error { return tx.QueryRow("SELECT count(*) FROM stock").Scan(new(int)) }
-	if err := gate.DoShared(ctx, db, "stock", 8, read); err != nil {
-		t.Error(err)
-	}
-	if _, err := db.Exec("INSERT INTO stock VALUES ('10')"); err != nil {
-		t.Error(err)
-	}
+		}))
+	})
 }
 
-type doer = func(context.Context, *sql.DB, string, fence.Token, func(*sql.Tx) error) error
+func TestSQLTokenBecomesStaleWhileItWaits(t *testing.T) {
+	onPostgres(t, func(t *testing.T, d database) {
+		ctx := bounded(t)
+		for _, c := range []struct{ inside, waiting fence.Claim }{
+			{exclusive(6), exclusive(5)}, {shared(8), exclusive(7)}, {exclusive(10), shared(9)}, {exclusive(11), shared(11)}, {shared(12), exclusive(12)},
+		} {
+			waited := make(chan error, 1)
+			fixture.Must(t, d.do(ctx, "stock", c.inside, func(transaction) error {
+				go func() { waited <- d.do(ctx, "stock", c.waiting, noWork) }()
+				d.awaitWaiter(t)
+				return nil
+			}))
+			err, want := <-waited, fence.StaleError{Resource: "stock", Claim: c.waiting, Seen: c.inside}
+			if got, ok := errors.AsType[*fence.StaleError](err); !ok || *got != want {
+				t.Errorf("got error %v, want %v", err, &want)
+			}
+		}
+	})
+}
+
+// awaitWaiter waits until a session of the PostgreSQL database waits for a lock.
+func (d database) awaitWaiter(t *testing.T) {
+	t.Helper()
+	await.True(t, time.Minute, "a session waits for a lock", func() bool {
+		var n int
+		err := d.db.QueryRow("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()").Scan(&n)
+		return err == nil && n == 1
+	})
+}
 
 // TestSQLRollback: if the transaction cannot go on after work has failed, all of
 // it is undone, and the error says so. The rows of one resource do not open
@@ -415,15 +339,15 @@ func TestSQLRollback(t *testing.T) {
 	eachDatabase(t, func(t *testing.T, d database) {
 		failure := errors.New("changed my mind")
 		ctx, cancel := context.WithCancel(bounded(t))
-		for what, end := range map[string]func(*sql.Tx){
-			"the context ends":     func(*sql.Tx) { cancel() },
-			"work ends it":         func(tx *sql.Tx) { _ = tx.Rollback() },
-			"the connection fails": func(tx *sql.Tx) { _, _ = tx.Exec("SELECT pg_terminate_backend(pg_backend_pid())") },
+		for what, end := range map[string]func(transaction){
+			"the context ends":     func(transaction) { cancel() },
+			"work ends it":         func(tx transaction) { _ = tx.rollback() },
+			"the connection fails": func(tx transaction) { _ = tx.exec("SELECT pg_terminate_backend(pg_backend_pid())") },
 		} {
 			if d.name != "postgresql" && what == "the connection fails" {
 				continue
 			}
-			err := d.gate.Do(ctx, d.db, "stock", 9, func(tx *sql.Tx) error { end(tx); return failure })
+			err := d.do(ctx, "stock", exclusive(9), func(tx transaction) error { end(tx); return failure })
 			if !errors.Is(err, failure) || !strings.Contains(err.Error(), "keep open") {
 				t.Errorf("%s: %v", what, err)
 			}
@@ -434,7 +358,7 @@ func TestSQLRollback(t *testing.T) {
 		}
 		cancel()
 		ctx = bounded(t)
-		if err := d.gate.Do(ctx, d.db, "another", 9, nothing); err != nil {
+		if err := d.do(ctx, "another", exclusive(9), noWork); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.write(ctx, 5, "10"); err != nil {
@@ -459,19 +383,17 @@ func TestSQLErrorEndsTransaction(t *testing.T) {
 		if err := d.write(ctx, 6, "7"); err != nil {
 			t.Fatal(err)
 		}
-		for _, open := range []func(context.Context, *sql.Tx, string, fence.Token) error{d.gate.Open, d.gate.OpenShared} {
+		for _, claim := range []func(fence.Token) fence.Claim{exclusive, shared} {
 			for token, want := range map[fence.Token]error{5: fence.ErrStale, 0: fence.ErrBadToken} {
-				tx, err := d.db.BeginTx(ctx, nil)
-				if err != nil {
-					t.Fatal(err)
-				}
-				if err := open(ctx, tx, "stock", token); !errors.Is(err, want) {
+				tx, err := d.beginTx(ctx)
+				fixture.Must(t, err)
+				if err := tx.open("stock", claim(token)); !errors.Is(err, want) {
 					t.Errorf("token %d: %v", token, err)
 				}
-				_, err1 := tx.ExecContext(ctx, d.set, "9")
-				err2 := tx.Commit()
-				if !errors.Is(err1, sql.ErrTxDone) || !errors.Is(err2, sql.ErrTxDone) {
-					t.Errorf("after token %d: %v, %v", token, err1, err2)
+				for _, err := range []error{tx.open("stock", claim(7)), tx.exec(d.set, "9"), tx.commit()} {
+					if !errors.Is(err, d.errEnded()) {
+						t.Errorf("after token %d: got error %v, want %v", token, err, d.errEnded())
+					}
 				}
 			}
 		}
@@ -484,80 +406,54 @@ func TestSQLErrorEndsTransaction(t *testing.T) {
 // TestSQLSerializationFailure: with a snapshot that is older than the gate's last
 // change the database refuses, and the caller can tell that trying again helps.
 func TestSQLSerializationFailure(t *testing.T) {
-	db := postgres(t)
-	ctx := bounded(t)
-	gate := sqlgate.New(nil)
-	if _, err := db.Exec(sqlgate.Schema); err != nil {
-		t.Fatal(err)
-	}
-	for _, isolation := range []sql.IsolationLevel{sql.LevelRepeatableRead, sql.LevelSerializable} {
-		for _, there := range []bool{false, true} { // the row
-			resource := isolation.String()
-			tx, err := db.BeginTx(ctx, &sql.TxOptions{Isolation: isolation})
-			if err != nil {
-				t.Fatal(err)
+	onPostgres(t, func(t *testing.T, d database) {
+		ctx := bounded(t)
+		for _, isolation := range []string{"REPEATABLE READ", "SERIALIZABLE"} {
+			begin := func() transaction {
+				tx, err := d.beginTx(ctx)
+				fixture.Must(t, err)
+				fixture.Must(t, tx.exec("SET TRANSACTION ISOLATION LEVEL "+isolation))
+				return tx
 			}
-			// Against the rule: something is read first, and fixes the snapshot.
-			if _, err := tx.Exec("SELECT 1 FROM redlock_gate"); err != nil {
-				t.Fatal(err)
-			}
-			if err := gate.Do(ctx, db, resource, 5, nothing); err != nil {
-				t.Fatal(err)
-			}
-			if err := gate.Open(ctx, tx, resource, 6); !hasCode(err, "40001") {
-				t.Errorf("%v, row there: %v: %v", isolation, there, err)
-			}
-			if err := tx.Rollback(); !errors.Is(err, sql.ErrTxDone) {
-				t.Error("not rolled back:", err)
-			}
-			// As the first statement it waits, and is refused if that made it too old.
-			tx, err = db.BeginTx(ctx, &sql.TxOptions{Isolation: isolation})
-			if err != nil {
-				t.Fatal(err)
-			}
-			if err := errors.Join(gate.Open(ctx, tx, resource, 6), gate.OpenShared(ctx, tx, "other", 6), tx.Commit()); err != nil {
-				t.Error(err)
-			}
-			if err := gate.Do(ctx, db, resource, 5, nothing); !errors.Is(err, fence.ErrStale) {
-				t.Errorf("got error %v, want fence.ErrStale", err)
-			}
-			if _, err := db.Exec("DELETE FROM redlock_gate WHERE resource <> $1 OR $2", resource, there); err != nil {
-				t.Fatal(err)
-			}
-			if !there {
-				if _, err := db.Exec("UPDATE redlock_gate SET exclusive_token = 1"); err != nil {
-					t.Fatal(err)
+			d.exec(t, "DELETE FROM redlock_gate")
+			for _, there := range []bool{false, true} { // the row
+				tx := begin()
+				fixture.Must(t, tx.exec("SELECT 1 FROM redlock_gate")) // against the rule, so that the snapshot is fixed
+				fixture.Must(t, d.do(ctx, "stock", exclusive(5), noWork))
+				if err := tx.open("stock", exclusive(6)); !hasCode(err, "40001") {
+					t.Errorf("%v, row there: %v: %v", isolation, there, err)
 				}
+				if err := tx.rollback(); !errors.Is(err, d.errEnded()) {
+					t.Error("not rolled back:", err)
+				}
+				tx = begin()
+				if err := errors.Join(tx.open("stock", exclusive(6)), tx.open("other", shared(6)), tx.commit()); err != nil {
+					t.Error(err)
+				}
+				if err := d.do(ctx, "stock", exclusive(5), noWork); !errors.Is(err, fence.ErrStale) {
+					t.Errorf("got error %v, want fence.ErrStale", err)
+				}
+				d.exec(t, "UPDATE redlock_gate SET exclusive_token = 1")
 			}
 		}
-	}
+	})
 }
 
 // TestSQLContextEnds: a wait for another's transaction ends with the context.
 func TestSQLContextEnds(t *testing.T) {
-	db := postgres(t)
-	gate := sqlgate.New(nil)
-	if _, err := db.Exec(sqlgate.Schema); err != nil {
-		t.Fatal(err)
-	}
-	err := gate.Do(bounded(t), db, "stock", 5, func(*sql.Tx) error {
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan error, 1)
-		go func() { done <- gate.Do(ctx, db, "stock", 6, nothing) }()
-		await.True(t, time.Minute, "the other waits", func() bool {
-			var n int
-			err := db.QueryRow("SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND datname = current_database()").Scan(&n)
-			return err == nil && n == 1
-		})
-		cancel()
-		if err := <-done; !errors.Is(err, context.Canceled) {
-			t.Errorf("got error %v, want context.Canceled", err)
-		}
-		return nil
+	onPostgres(t, func(t *testing.T, d database) {
+		fixture.Must(t, d.do(bounded(t), "stock", exclusive(5), func(transaction) error {
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error, 1)
+			go func() { done <- d.do(ctx, "stock", exclusive(6), noWork) }()
+			d.awaitWaiter(t)
+			cancel()
+			if err := <-done; !errors.Is(err, context.Canceled) {
+				t.Errorf("got error %v, want context.Canceled", err)
+			}
+			return nil
+		}))
 	})
-	if err != nil {
-		t.Error(err)
-	}
 }
 
 // sqlStore is a Store of httpgate that survives a restart: a first transaction
@@ -566,15 +462,11 @@ type sqlStore struct{ d database }
 
 func (s sqlStore) Enter(ctx context.Context, resource string, c fence.Claim) (func(), error) {
 	entered, leave, done := make(chan struct{}), make(chan struct{}), make(chan error, 1)
-	do := s.d.gate.Do
-	if c.Shared {
-		do = s.d.gate.DoShared
-	}
-	if err := do(ctx, s.d.db, resource, c.Token, nothing); err != nil {
+	if err := s.d.do(ctx, resource, c, noWork); err != nil {
 		return nil, err
 	}
 	go func() {
-		done <- do(ctx, s.d.db, resource, c.Token, func(*sql.Tx) error {
+		done <- s.d.do(ctx, resource, c, func(transaction) error {
 			close(entered)
 			<-leave
 			return nil

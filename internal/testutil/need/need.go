@@ -29,6 +29,7 @@ const (
 	MariaDB    Package = "mariadb-server-core"
 	HAProxy    Package = "haproxy"
 	Twemproxy  Package = "nutcracker"
+	Nginx      Package = "nginx"
 	CCompiler  Package = "gcc"
 	CHeaders   Package = "libc6-dev"
 	Python     Package = "python3"
@@ -55,6 +56,7 @@ var probes = map[Package]func() bool{
 	MariaDB:    func() bool { return os.Getenv("MYSQLD") != "" || daemon("mariadbd")() || daemon("mysqld")() },
 	HAProxy:    daemon("haproxy"),
 	Twemproxy:  daemon("nutcracker"),
+	Nginx:      daemon("nginx"),
 	CCompiler:  canCompileC,
 	CHeaders:   canCompileC,
 	Python:     program("/usr/bin/python3"),

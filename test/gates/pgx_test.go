@@ -1,0 +1,139 @@
+//go:build linux
+
+package gates
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"example.com/redlock/fence"
+	"example.com/redlock/postgres/pgxgate"
+	"example.com/redlock/test/internal/fixture"
+)
+
+// Each writer appends its token to the stock, so the stock shows lost updates and the order of the writes.
+func TestBothGatesRaceForOneResource(t *testing.T) {
+	t.Parallel()
+	eachRoute(t, func(t *testing.T, d database, url string) {
+		const writers, calls = 12, 40
+		ctx := bounded(t)
+		// pgxgate's pool has pgx's defaults, but sqlgate needs the usual setting for PgBouncer.
+		gates := []database{d.byPgxgate(t, url), d.at(t, url+"?default_query_exec_mode=exec")}
+		var newest atomic.Uint64
+		var committed, refused [2]atomic.Int64
+		together(t, writers, func(i int) error {
+			random, d := rand.New(rand.NewPCG(uint64(i), 0)), gates[i%2]
+			for range calls {
+				token := fence.Token(1000 + newest.Add(1)/8 - random.Uint64N(2)) // often equal, and often late
+				err := d.do(ctx, "stock", exclusive(token), func(tx transaction) error {
+					value, err := tx.text(selectStock)
+					if err != nil {
+						return err
+					}
+					return tx.exec(d.set, fmt.Sprint(value, " ", token))
+				})
+				switch {
+				case err == nil:
+					committed[i%2].Add(1)
+				case errors.Is(err, fence.ErrStale):
+					refused[i%2].Add(1)
+				default:
+					return err
+				}
+			}
+			return nil
+		})
+		stock, err := d.read(ctx, exclusive(fence.MaxToken))
+		fixture.Must(t, err)
+		written, want := strings.Fields(stock), committed[0].Load()+committed[1].Load()
+		if int64(len(written)) != want || !slices.IsSorted(written) {
+			t.Errorf("got %d writes, want %d in the order of their tokens: %v", len(written), want, written)
+		}
+		for i, gate := range []string{"pgxgate", "sqlgate"} {
+			if committed[i].Load() == 0 || refused[i].Load() == 0 {
+				t.Errorf("%s committed %d writes and refused %d, want some of each", gate, committed[i].Load(), refused[i].Load())
+			}
+		}
+	})
+}
+
+func TestPgxgateWorksOnOneConnectionInEveryQueryMode(t *testing.T) {
+	t.Parallel()
+	d, ctx := postgresKind.create(t), bounded(t)
+	for _, setting := range []string{
+		"default_query_exec_mode=cache_statement", "default_query_exec_mode=cache_describe", "default_query_exec_mode=describe_exec",
+		"default_query_exec_mode=exec", "default_query_exec_mode=simple_protocol", "client_encoding=LATIN1",
+	} {
+		url, resource := urlOf(t, d.db)+"?"+setting, "äpfel "+setting
+		conn, err := pgx.Connect(ctx, url)
+		fixture.Must(t, err)
+		defer conn.Close(ctx)
+		d.exec(t, "DROP TABLE redlock_gate")
+		fixture.Must(t, pgxgate.CreateTable(ctx, conn))
+		fixture.Must(t, pgxgate.Do(ctx, conn, resource, 34, func(pgx.Tx) error { return nil }))
+		if err := d.at(t, url).do(ctx, resource, exclusive(33), noWork); !errors.Is(err, fence.ErrStale) {
+			t.Errorf("%s: sqlgate got error %v, want fence.ErrStale", setting, err)
+		}
+	}
+}
+
+func TestPgxgateLimitsOnlyItsOwnTransaction(t *testing.T) {
+	t.Parallel()
+	const limits = "SELECT current_setting('idle_in_transaction_session_timeout') || ' ' || current_setting('tcp_user_timeout')"
+	eachRoute(t, func(t *testing.T, d database, url string) {
+		ctx := bounded(t)
+		d = d.byPgxgate(t, url)
+		want := func(when, want string, tx transaction) {
+			t.Helper()
+			if got, err := tx.text(limits); got != want || err != nil {
+				t.Errorf("%s: got the limits %q and error %v, want %q", when, got, err, want)
+			}
+		}
+		for _, c := range []fence.Claim{exclusive(5), shared(6)} {
+			fixture.Must(t, d.do(ctx, "stock", c, func(tx transaction) error {
+				want("in Do", "30s 30000", tx)
+				fixture.Must(t, tx.exec("SET LOCAL idle_in_transaction_session_timeout = '5min'"))
+				want("after work has chosen its own", "5min 30000", tx)
+				return nil
+			}))
+		}
+		tx, err := d.beginTx(ctx)
+		fixture.Must(t, err)
+		defer tx.rollback()
+		want("in the next transaction", "0 0", tx)
+		fixture.Must(t, tx.open("stock", exclusive(7)))
+		want("after Open", "30s 30000", tx)
+	})
+}
+
+func TestPgxgateKeepsTheServersLimit(t *testing.T) {
+	t.Parallel()
+	d := postgresKind.create(t)
+	d.exec(t, "ALTER DATABASE "+nameOf(t, d.db)+" SET idle_in_transaction_session_timeout = '7min'")
+	fixture.Must(t, d.byPgxgate(t, urlOf(t, d.db)).do(bounded(t), "stock", exclusive(5), func(tx transaction) error {
+		got, err := tx.text("SHOW idle_in_transaction_session_timeout")
+		if got != "7min" {
+			t.Errorf("got the limit %q, want the server's 7min", got)
+		}
+		return err
+	}))
+}
+
+func TestPgxgateLinksNoLockEngine(t *testing.T) {
+	t.Parallel()
+	const module = "example.com/redlock"
+	out, err := exec.Command("go", "list", "-deps", module+"/postgres/pgxgate").Output()
+	fixture.Must(t, err)
+	ours := slices.DeleteFunc(strings.Fields(string(out)), func(p string) bool { return !strings.HasPrefix(p, module) })
+	if want := []string{module + "/fence", module + "/fence/sqlgate", module + "/postgres/pgxgate"}; !slices.Equal(ours, want) {
+		t.Errorf("got the packages %v, want %v", ours, want)
+	}
+}
