@@ -11,33 +11,55 @@ import (
 )
 
 var (
-	server redisgate.Conn  // with go-redis, its Do calls client.Do(ctx, args...).Result() with the arguments as []any
+	server redisgate.Conn
 	locker *redlock.Locker // from redlock.Open
 )
 
 // This example sells three apples. The holder opens the gate with its token before the first read, and
 // then sends every command through the gate.
+//
+// With go-redis, server is goRedis{client}, for a client whose retries are turned off:
+//
+//	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
+//
+//	type goRedis struct{ client redis.UniversalClient }
+//
+//	func (c goRedis) Do(ctx context.Context, args ...string) (any, error) {
+//		all := make([]any, len(args))
+//		for i, arg := range args {
+//			all[i] = arg
+//		}
+//		return c.client.Do(ctx, all...).Result()
+//	}
 func Example() {
+	ctx := context.Background()
 	gate, err := redisgate.New(server, "fruit")
 	if err != nil {
 		log.Fatal(err)
 	}
-	err = locker.Do(context.Background(), "fruit", nil, func(ctx context.Context, l *redlock.Lease) error {
-		w, err := gate.Open(ctx, l.Token())
-		if err != nil {
-			return err
-		}
-		left, err := w.Do(ctx, "HGET", "stock:{fruit}", "apples")
-		if err != nil {
-			return err
-		}
-		log.Println("apples in stock:", left)
-		_, err = w.Do(ctx, "HINCRBY", "stock:{fruit}", "apples", "-3")
-		return err
-	})
-	if errors.Is(err, fence.ErrStale) {
-		log.Print("nothing was sold, because a newer holder has opened the gate")
-	} else if err != nil {
+	lease, err := locker.Acquire(ctx, "fruit", nil)
+	if err != nil {
 		log.Fatal(err)
 	}
+	defer lease.Release(ctx) // a write that the gate has accepted is valid even if the lease was lost
+
+	if err := sell(ctx, gate, lease.Token()); errors.Is(err, fence.ErrStale) {
+		log.Print("nothing was sold, because a newer holder has opened the gate")
+	} else if err != nil {
+		log.Print(err)
+	}
+}
+
+func sell(ctx context.Context, gate *redisgate.Gate, token fence.Token) error {
+	w, err := gate.Open(ctx, token)
+	if err != nil {
+		return err
+	}
+	left, err := w.Do(ctx, "HGET", "stock:{fruit}", "apples")
+	if err != nil {
+		return err
+	}
+	log.Println("apples in stock:", left)
+	_, err = w.Do(ctx, "HINCRBY", "stock:{fruit}", "apples", "-3")
+	return err
 }

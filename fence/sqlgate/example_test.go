@@ -28,19 +28,23 @@ func ExampleGate_Do() {
 	}
 	gate := sqlgate.New(nil)
 
-	err = locker.Do(ctx, "stock/apples", nil, func(ctx context.Context, l *redlock.Lease) error {
-		return gate.Do(ctx, db, l.Name(), l.Token(), func(tx *sql.Tx) error {
-			var left int
-			if err := tx.QueryRowContext(ctx, "SELECT count FROM stock WHERE item = $1", "apples").Scan(&left); err != nil {
-				return err
-			}
-			_, err := tx.ExecContext(ctx, "UPDATE stock SET count = $1 WHERE item = $2", left-3, "apples")
+	lease, err := locker.Acquire(ctx, "stock/apples", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer lease.Release(ctx) // a committed write is valid even if the lease was lost
+
+	err = gate.Do(ctx, db, lease.Name(), lease.Token(), func(tx *sql.Tx) error {
+		var left int
+		if err := tx.QueryRowContext(ctx, "SELECT count FROM stock WHERE item = $1", "apples").Scan(&left); err != nil {
 			return err
-		})
+		}
+		_, err := tx.ExecContext(ctx, "UPDATE stock SET count = $1 WHERE item = $2", left-3, "apples")
+		return err
 	})
 	if errors.Is(err, fence.ErrStale) {
 		log.Print("nothing was sold, because a newer holder has opened the gate")
 	} else if err != nil {
-		log.Fatal(err)
+		log.Print(err)
 	}
 }
