@@ -10,7 +10,7 @@ import (
 // Open returns a copy of c that sends the lock's name and an exclusive lease's token with every
 // request. The first request opens the gate, so use the returned client for reads as well as writes. A
 // stale token produces a response with status 412 rather than an error, so pass every response to
-// [Refused], and then check its status as usual.
+// [Refused].
 //
 // A nil c means http.DefaultClient. If c came from an earlier Open, its name and token are replaced.
 // The copy shares c's Transport and does not need to be closed.

@@ -226,11 +226,31 @@ func TestSlowUploadIsEndedToo(t *testing.T) {
 	})
 }
 
+// The socket's buffers can accept such a stream for hours after the client has frozen.
+func TestSlowStreamIsEndedToo(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, http2 bool) {
+		s := servePipes(t, http2, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, _ *http.Request) {
+			for range 100 {
+				time.Sleep(time.Second)
+				if _, err := io.WriteString(w, "x"); err != nil {
+					return
+				}
+			}
+		})))
+		client, _, _ := s.holder(fence.Claim{Token: 33})
+		result := send(client, http.MethodGet, "/first", nil)
+		s.wantServedAfter(fence.Claim{Token: 34}, time.Second+grace)
+		if err := <-result; err == nil {
+			t.Error("half a response looked complete")
+		}
+	})
+}
+
 func TestSupersededRequestMayFinishItsUploadAndItsWork(t *testing.T) {
 	eachProtocol(t, func(t *testing.T, http2 bool) {
 		const upload, work = grace - time.Second, time.Minute
 		s := servePipes(t, http2, newGate(t, "x", nil).Handler(first(func(w http.ResponseWriter, r *http.Request) {
-			_, err1 := io.ReadAll(r.Body)
+			_, err1 := io.ReadFull(r.Body, make([]byte, 1))
 			time.Sleep(work)
 			_, err2 := io.ReadAll(r.Body)
 			_, err3 := w.Write(make([]byte, 1<<20))
@@ -241,7 +261,10 @@ func TestSupersededRequestMayFinishItsUploadAndItsWork(t *testing.T) {
 		client, _, _ := s.holder(fence.Claim{Token: 33})
 		body, sender := io.Pipe()
 		result := send(client, http.MethodPut, "/first", body)
-		time.AfterFunc(upload, func() { _ = sender.Close() })
+		time.AfterFunc(upload, func() {
+			_, _ = io.WriteString(sender, "all of it")
+			_ = sender.Close()
+		})
 		s.wantServedAfter(fence.Claim{Token: 34}, upload+work)
 		if err := <-result; err != nil {
 			t.Errorf("finished work was reported as %v", err)
@@ -326,7 +349,7 @@ func TestFrozenHolderThatOvertakesTheNextOneIsEnded(t *testing.T) {
 func TestBodiesPassThroughUnchanged(t *testing.T) {
 	echo := newGate(t, "x", nil).Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
-		if n, failed := w.Write(body); n != len(body) || errors.Join(err, failed) != nil {
+		if n, failed := w.(io.ReaderFrom).ReadFrom(bytes.NewReader(body)); int(n) != len(body) || errors.Join(err, failed) != nil {
 			t.Errorf("wrote %d of %d bytes, with errors %v and %v", n, len(body), err, failed)
 		}
 	}))
@@ -348,6 +371,9 @@ func TestHandlerKeepsTheWritersOptionalMethods(t *testing.T) {
 		}
 		if err := w.(http.Pusher).Push("/", nil); !errors.Is(err, http.ErrNotSupported) {
 			t.Errorf("Push on HTTP/1: got %v, want http.ErrNotSupported", err)
+		}
+		if _, ok := w.(io.StringWriter); !ok {
+			t.Error("WriteString is missing")
 		}
 		conn, _, err := w.(http.Hijacker).Hijack()
 		if err != nil {

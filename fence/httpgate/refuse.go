@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// Refuse answers r as the gate answers a stale token, so that the client's call of [Refused] returns the error. Use it in a
+// Refuse answers r as the gate answers a stale token, so that [Refused] returns the error on the client. Use it in a
 // handler that has passed the token to another gate, such as sqlgate, before you write anything else. If a gate has admitted
 // r, its Options.OnRefuse is called.
 func Refuse(w http.ResponseWriter, r *http.Request, stale *fence.StaleError) {
@@ -39,7 +39,8 @@ const lingerTimeout = 2 * time.Second
 // resets it, and the response is lost. nginx then answers 502 and counts the server as down. The response is therefore sent
 // first, and the connection stays open until the client stops sending.
 func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string) {
-	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil {
+	// With Expect, the client sends no body unless the server asks for it.
+	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Header.Get("Expect") != "" {
 		http.Error(w, text, status)
 		return
 	}
@@ -47,12 +48,16 @@ func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Length", strconv.Itoa(len(text))) // completes the response before the handler returns
-	h.Set("Connection", "close")                     // the rest of the body must not be taken for a request
+	h.Set("Connection", "close") // the rest of the body must not be taken for a request
+	h.Del("Content-Length")
+	if h.Get("Content-Encoding") == "" { // otherwise middleware compresses the text
+		h.Set("Content-Length", strconv.Itoa(len(text))) // completes the response before the handler returns
+	}
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, text)
 
-	// Middleware may hide these two methods. The response then follows the upload, which the loop still limits.
+	// Middleware may hide these two methods. The response then follows the loop, and a client that has frozen gets it once it
+	// continues.
 	control, deadline := http.NewResponseController(w), time.Now().Add(lingerTimeout)
 	_ = control.Flush()
 	_ = control.SetReadDeadline(deadline)

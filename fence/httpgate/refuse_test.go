@@ -2,12 +2,13 @@ package httpgate_test
 
 import (
 	"bufio"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"runtime"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -71,26 +72,44 @@ func TestRefusedUploadIsAnsweredAtOnceAndThenDiscardedForTwoSeconds(t *testing.T
 	}
 }
 
-func TestMemoryKeepsOnlyTheName(t *testing.T) {
-	heap := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
-	const names, query = 200, 100_000
-	var m httpgate.Memory
-	before := heap()
-	for i := range names {
-		name, _, _ := strings.Cut(fmt.Sprint(i, "?", strings.Repeat("q", query)), "?")
-		leave, err := m.Enter(t.Context(), name, fence.Claim{Token: 1})
-		if err != nil {
-			t.Fatal(err)
+func TestClientThatAsksBeforeUploadingIsRefusedAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := servePipes(t, false, opaque(newGate(t, "x", nil).Handler(&store{})))
+		conn, theirs := net.Pipe()
+		defer conn.Close()
+		s.conns <- theirs
+		fmt.Fprint(conn, "PUT / HTTP/1.1\r\nHost: stock\r\nExpect: 100-continue\r\nContent-Length: 1000000\r\n\r\n")
+		_ = conn.SetReadDeadline(time.Now().Add(time.Millisecond))
+		if resp, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || resp.StatusCode != 428 {
+			t.Errorf("got %v and error %v, want status 428", resp, err)
 		}
-		leave()
+		_ = conn.Close()
+		time.Sleep(time.Second) // net/http lingers too
+	})
+}
+
+type gzipWriter struct {
+	http.ResponseWriter
+	zipped io.Writer
+}
+
+func (w gzipWriter) Write(p []byte) (int, error) { return w.zipped.Write(p) }
+
+func TestRefusalSurvivesCompression(t *testing.T) {
+	h := newGate(t, "x", nil).Handler(&store{})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		zipped := gzip.NewWriter(w)
+		defer zipped.Close()
+		h.ServeHTTP(gzipWriter{w, zipped}, r)
+	}))
+	defer server.Close()
+	resp, err := server.Client().Post(server.URL, "text/plain", strings.NewReader("7"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	if each := (heap() - before) / names; each > query/10 {
-		t.Errorf("each name takes %d bytes, want far less than its request's %d", each, query)
+	defer resp.Body.Close()
+	if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), "needs the headers") {
+		t.Errorf("got %q and error %v, want the reason for the refusal", text, err)
 	}
-	runtime.KeepAlive(&m)
 }

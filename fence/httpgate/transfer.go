@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -33,24 +34,28 @@ func newTransfer(cancel context.CancelCauseFunc) *transfer {
 	return t
 }
 
-// countdown returns a channel that is closed when the grace period after its first call has passed. The upload and the
-// response each have their own, so that a slow handler can still report what it has done.
-type countdown func() <-chan struct{}
+// countdown measures a grace period. It returns the time that is left for an operation, and a function to call afterwards.
+type countdown func() (left time.Duration, stop func())
 
-func newCountdown() countdown {
-	return sync.OnceValue(func() <-chan struct{} {
-		expired := make(chan struct{})
-		time.AfterFunc(grace, func() { close(expired) })
-		return expired
-	})
+// uploadCountdown runs only while the handler waits for data, so that the handler's own work does not count.
+func uploadCountdown() countdown {
+	var waited atomic.Int64
+	return func() (time.Duration, func()) {
+		began := time.Now()
+		return grace - time.Duration(waited.Load()), func() { waited.Add(int64(time.Since(began))) }
+	}
+}
+
+// responseCountdown keeps running between writes, because buffers can accept a slow stream for hours after its client has
+// frozen. It starts with the first write, so that a slow handler can still report what it has done.
+func responseCountdown() countdown {
+	deadline := sync.OnceValue(func() time.Time { return time.Now().Add(grace) })
+	return func() (time.Duration, func()) { return time.Until(deadline()), func() {} }
 }
 
 // run returns the result of op, or errCut if the request is superseded and limit expires first. In that case op may still be
 // running, so it must not use the handler's buffers.
 func (t *transfer) run(limit countdown, op func() (int, error)) (int, error) {
-	if isClosed(t.superseded) && isClosed(limit()) {
-		return 0, t.cutOff()
-	}
 	var result struct {
 		n        int
 		err      error
@@ -65,14 +70,8 @@ func (t *transfer) run(limit countdown, op func() (int, error)) (int, error) {
 	if !started {
 		return 0, errCut
 	}
-	select {
-	case <-done:
-	case <-t.superseded:
-		select {
-		case <-done:
-		case <-limit():
-			return 0, t.cutOff()
-		}
+	if !t.await(done, limit) {
+		return 0, t.cutOff()
 	}
 	if result.panicked != nil {
 		panic(result.panicked)
@@ -87,6 +86,25 @@ func (t *transfer) start(op func()) bool {
 		t.running.Go(op)
 	}
 	return !t.cut
+}
+
+// await reports whether an operation is done in time.
+func (t *transfer) await(done <-chan struct{}, limit countdown) bool {
+	select {
+	case <-done:
+	case <-t.superseded:
+	}
+	if !isClosed(t.superseded) {
+		return true
+	}
+	left, stop := limit()
+	defer stop()
+	select {
+	case <-done:
+		return left > 0
+	case <-time.After(left):
+		return false
+	}
 }
 
 func (t *transfer) cutOff() error {

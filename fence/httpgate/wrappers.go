@@ -2,11 +2,9 @@ package httpgate
 
 import (
 	"bufio"
-	"bytes"
 	"io"
 	"net"
 	"net/http"
-	"sync/atomic"
 )
 
 // chunkSize limits the copy that each read or write needs.
@@ -15,34 +13,31 @@ const chunkSize = 64 << 10
 // wrap returns the arguments for the handler, whose reads and writes go through t. It changes r.
 func (t *transfer) wrap(w http.ResponseWriter, r *http.Request) (http.ResponseWriter, *http.Request) {
 	if r.Body != nil && r.Body != http.NoBody {
-		r.Body = &requestBody{inner: r.Body, transfer: t, limit: newCountdown()}
+		r.Body = &requestBody{inner: r.Body, transfer: t, limit: uploadCountdown()}
 	}
-	return &responseWriter{inner: w, transfer: t, limit: newCountdown()}, r
+	return &responseWriter{inner: w, transfer: t, limit: responseCountdown()}, r
 }
 
 type requestBody struct {
 	inner    io.ReadCloser
 	transfer *transfer
 	limit    countdown
-	complete atomic.Bool // the client has sent everything, so inner no longer blocks
+	buf      []byte // belongs to the latest read, even after a cut
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
-	if b.complete.Load() {
-		return b.inner.Read(p)
+	size := min(len(p), chunkSize)
+	if len(b.buf) < size {
+		b.buf = make([]byte, size)
 	}
-	buf := make([]byte, min(len(p), chunkSize))
+	buf := b.buf[:size]
 	n, err := b.transfer.run(b.limit, func() (int, error) { return b.inner.Read(buf) })
-	if err == io.EOF {
-		b.complete.Store(true)
-	}
 	return copy(p, buf[:n]), err
 }
 
-// Close can block too, because it reads the rest of the body. It has its own countdown, because handlers call it after their
-// work, however long that took.
+// Close can block too, because it reads the rest of the body.
 func (b *requestBody) Close() error {
-	_, err := b.transfer.run(newCountdown(), func() (int, error) { return 0, b.inner.Close() })
+	_, err := b.transfer.run(b.limit, func() (int, error) { return 0, b.inner.Close() })
 	return err
 }
 
@@ -51,6 +46,7 @@ type responseWriter struct {
 	inner    http.ResponseWriter
 	transfer *transfer
 	limit    countdown
+	buf      []byte // belongs to the latest write, even after a cut
 }
 
 func (w *responseWriter) Unwrap() http.ResponseWriter { return w.inner }
@@ -69,8 +65,12 @@ func (w *responseWriter) WriteHeader(status int) {
 }
 
 func (w *responseWriter) Write(p []byte) (written int, err error) {
+	if w.transfer.wasCut() {
+		return 0, errCut
+	}
 	for {
-		chunk := bytes.Clone(p[written:min(len(p), written+chunkSize)])
+		chunk := append(w.buf[:0], p[written:min(len(p), written+chunkSize)]...)
+		w.buf = chunk
 		n, err := w.transfer.run(w.limit, func() (int, error) { return w.inner.Write(chunk) })
 		if written += n; err != nil || written == len(p) {
 			return written, err
@@ -79,6 +79,12 @@ func (w *responseWriter) Write(p []byte) (written int, err error) {
 			return written, io.ErrShortWrite
 		}
 	}
+}
+
+func (w *responseWriter) WriteString(s string) (int, error) { return w.Write([]byte(s)) }
+
+func (w *responseWriter) ReadFrom(r io.Reader) (int64, error) {
+	return io.Copy(struct{ io.Writer }{w}, r) // the struct hides this method from Copy
 }
 
 func (w *responseWriter) Flush() { _ = w.FlushError() }
