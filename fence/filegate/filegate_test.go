@@ -378,7 +378,7 @@ func TestDanglingSymlinkIsReplaced(t *testing.T) {
 func TestLockOfAnotherProcess(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data")
 	w := mustOpen(t, New(path), 5)
-	held, err := lock(t.Context(), path+lockSuffix)
+	held, err := New(path).lock(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,4 +8,4 @@ import (
 	"os"
 )
 
-func lock(context.Context, string) (*os.File, error) { return nil, errors.ErrUnsupported }
+func (*Gate) lock(context.Context) (*os.File, error) { return nil, errors.ErrUnsupported }

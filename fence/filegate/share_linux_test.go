@@ -1,6 +1,7 @@
 package filegate
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -77,6 +78,18 @@ func TestFirstUserDoesNotLockOutTheOthers(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestFirstUserThatGivesUpDoesNotLockOutTheOthers(t *testing.T) {
+	path := newOwnedFile(t)
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := as(0, 0o077, func() error { _, err := New(path).Open(ended, 5); return err }); !errors.Is(err, context.Canceled) {
+		t.Fatalf("got error %v, want context.Canceled", err)
+	}
+	if err := as(owner, 0o077, func() error { _, err := New(path).Open(t.Context(), 6); return err }); err != nil {
+		t.Error(err)
 	}
 }
 
