@@ -45,8 +45,7 @@ TABLE stale UNION ALL TABLE raised`
 // It uses pgconn's unnamed statements. pgx's own batches follow the connection's query mode, which by default prepares
 // statements. That takes another round trip, and fails behind a pooler that does not track them.
 func admit(ctx context.Context, tx pgx.Tx, resource string, c fence.Claim, then ...string) error {
-	// An empty batch sends nothing, but fails if tx has ended, in which case another goroutine may have its connection.
-	if err := tx.SendBatch(ctx, new(pgx.Batch)).Close(); err != nil {
+	if err := checkRunning(ctx, tx); err != nil {
 		return wrapError("open", resource, err)
 	}
 	exclusive, shared := c.Token.String(), "0"

@@ -15,8 +15,7 @@ import (
 // processes at once. If the table exists, the caller needs no permission to create tables. The gate itself needs SELECT,
 // INSERT and UPDATE on it.
 //
-// All clients must find the same table. If their search paths differ, for example because a role has its own schema,
-// create the table in the data's schema before they start. For such a migration, use [sqlgate.Schema].
+// If the clients' search paths differ, use [sqlgate.Schema] in a migration instead, as docs/gates.md explains.
 func CreateTable(ctx context.Context, db Beginner) error {
 	err := createIfMissing(ctx, db)
 	if collided(err) {
@@ -29,7 +28,7 @@ func CreateTable(ctx context.Context, db Beginner) error {
 }
 
 func createIfMissing(ctx context.Context, db Beginner) error {
-	return pgx.BeginFunc(ctx, db, func(tx pgx.Tx) error {
+	return pgx.BeginTxFunc(ctx, db, pgx.TxOptions{}, func(tx pgx.Tx) error {
 		// IF NOT EXISTS looks only at the first schema of the search_path, where a new table would hide the real one.
 		found, err := tx.Exec(ctx, "SELECT WHERE to_regclass('redlock_gate') IS NOT NULL")
 		if err != nil || found.RowsAffected() > 0 {

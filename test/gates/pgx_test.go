@@ -3,6 +3,7 @@
 package gates
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -25,14 +26,16 @@ func TestBothGatesRaceForOneResource(t *testing.T) {
 	eachRoute(t, func(t *testing.T, d database, url string) {
 		const writers, calls = 12, 40
 		ctx := bounded(t)
-		// pgxgate's pool has pgx's defaults, but sqlgate needs the usual setting for PgBouncer.
-		gates := []database{d.byPgxgate(t, url), d.at(t, url+"?default_query_exec_mode=exec")}
+		// pgxgate's own statements work with pgx's defaults, but sqlgate's need the manual's setting for PgBouncer.
+		const setting = "default_query_exec_mode=exec"
+		wantInManual(t, setting)
+		gates := []database{d.byPgxgate(t, url), d.at(t, url+"?"+setting)}
 		var newest atomic.Uint64
 		var committed, refused [2]atomic.Int64
 		together(t, writers, func(i int) error {
 			random, d := rand.New(rand.NewPCG(uint64(i), 0)), gates[i%2]
 			for range calls {
-				token := fence.Token(1000 + newest.Add(1)/8 - random.Uint64N(2)) // often equal, and often late
+				token := fence.Token(5000 + newest.Add(1)/8 - random.Uint64N(2)) // often equal or late; four digits sort as text
 				err := d.do(ctx, "stock", exclusive(token), func(tx transaction) error {
 					value, err := tx.text(selectStock)
 					if err != nil {
@@ -125,6 +128,27 @@ func TestPgxgateKeepsTheServersLimit(t *testing.T) {
 		}
 		return err
 	}))
+}
+
+func TestPgxgateReportsWorkThatWasNotCommitted(t *testing.T) {
+	t.Parallel()
+	d := postgresKind.create(t)
+	d = d.byPgxgate(t, urlOf(t, d.db))
+	ctx, cancel := context.WithCancel(bounded(t))
+	defer cancel()
+	for _, c := range []struct {
+		end  func(transaction) error
+		want error
+	}{
+		{func(tx transaction) error { return tx.exec("ROLLBACK") }, pgx.ErrTxClosed},
+		{transaction.rollback, pgx.ErrTxClosed},
+		{func(transaction) error { cancel(); return nil }, context.Canceled},
+	} {
+		err := d.do(ctx, "stock", exclusive(5), func(tx transaction) error { return errors.Join(tx.exec(d.set, "lost"), c.end(tx)) })
+		if got, failed := d.read(bounded(t), exclusive(5)); !errors.Is(err, c.want) || got != "" || failed != nil {
+			t.Errorf("got error %v, and then read %q with error %v; want %v and no change", err, got, failed, c.want)
+		}
+	}
 }
 
 func TestPgxgateLinksNoLockEngine(t *testing.T) {
