@@ -3,7 +3,8 @@
 // tokens.
 //
 // The subpackages memgate, sqlgate, httpgate, redisgate and filegate provide gates for common
-// resources. See docs/gates.md for an introduction.
+// resources, and [example.com/redlock/postgres/pgxgate] is the gate for pgx. See docs/gates.md for an
+// introduction.
 package fence
 
 import "strconv"

@@ -18,19 +18,9 @@ var (
 // This example sells three apples. The holder opens the gate with its token before the first read, and
 // then sends every command through the gate.
 //
-// With go-redis, server is goRedis{client}, for a client whose retries are turned off:
+// With go-redis, turn its retries off, and make server from the client as the comment of Conn shows:
 //
 //	client := redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1})
-//
-//	type goRedis struct{ client redis.UniversalClient }
-//
-//	func (c goRedis) Do(ctx context.Context, args ...string) (any, error) {
-//		all := make([]any, len(args))
-//		for i, arg := range args {
-//			all[i] = arg
-//		}
-//		return c.client.Do(ctx, all...).Result()
-//	}
 func Example() {
 	ctx := context.Background()
 	gate, err := redisgate.New(server, "fruit")

@@ -31,8 +31,8 @@ const (
 // PostgreSQL despite IF NOT EXISTS. If the table exists, it is not changed, and the caller needs no
 // permission to create tables.
 //
-// All clients must find the same table. If their search paths on PostgreSQL differ, for example because a
-// role has its own schema, create the table in the data's schema before they start.
+// If the clients' search paths on PostgreSQL differ, use Schema in a migration instead, as docs/gates.md
+// explains.
 func CreateTable(ctx context.Context, db *sql.DB) error {
 	pause := createPause
 	for try := 1; ; try++ {

@@ -19,7 +19,7 @@ import (
 	"example.com/redlock/testkit/faultproxy"
 )
 
-// goRedis is the adapter in redisgate's example.
+// goRedis is the adapter in the comment of redisgate.Conn.
 type goRedis struct{ client goredis.UniversalClient }
 
 func (c goRedis) Do(ctx context.Context, args ...string) (any, error) {
