@@ -5,6 +5,7 @@ package budget
 import (
 	"bufio"
 	"encoding/binary"
+	"fmt"
 	"io"
 
 	"example.com/redlock/test/internal/replay"
@@ -52,16 +53,22 @@ func readEtcd(r *bufio.Reader) (message, error) {
 	return readSized(r, headerSize+size, head[3] == data && size > 0)
 }
 
-// readZooKeeper reads a length and a packet.
+// readZooKeeper reads a length and a packet, or the one four-letter command that we send.
 func readZooKeeper(r *bufio.Reader) (message, error) {
 	head, err := r.Peek(4)
 	if err != nil {
 		return message{}, err
 	}
+	if string(head) == "srvr" {
+		return readSized(r, 4, true)
+	}
 	return readSized(r, 4+binary.BigEndian.Uint32(head), true)
 }
 
 func readSized(r io.Reader, size uint32, isRequest bool) (message, error) {
+	if size > 1<<20 {
+		panic(fmt.Sprintf("a message of %d bytes, so its protocol was misread", size))
+	}
 	m := message{make([]byte, size), isRequest}
 	_, err := io.ReadFull(r, m.bytes)
 	return m, err
