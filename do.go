@@ -3,10 +3,8 @@ package redlock
 import (
 	"context"
 	"errors"
-	"time"
 
-	"example.com/redlock/internal/shared/oneline"
-	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/backend"
 )
 
 // Do acquires the named lock, runs body, and releases the lock, even if body panics. The context
@@ -26,7 +24,61 @@ func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 	if err != nil {
 		return err
 	}
-	return lk.runBody(ctx, l, body)
+	return lk.runBody(ctx, l, func(ctx context.Context) error { return body(ctx, l) })
+}
+
+var errNilBody = backend.BadOption("the function to run under the lock is nil")
+
+// TryDo is like [Locker.Do], but skips body if another client holds the lock. ran says whether body was called.
+//
+// TryDo returns false and nil only for a held lock. An outage is an error, and so is an [ErrHeld] that body
+// itself returns. The lock is acquired as by [Locker.TryAcquire], which may wait for the servers. With a
+// positive o.Wait, TryDo waits that long for the holder before it skips body.
+func (lk *Locker) TryDo(ctx context.Context, name string, o *AcquireOptions,
+	body func(ctx context.Context, l *Lease) error) (ran bool, err error) {
+	if body == nil {
+		return false, errNilBody
+	}
+	l, err := lk.TryAcquire(ctx, name, o)
+	if isOnlyHeld(err) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	err = lk.runBody(ctx, l, func(ctx context.Context) error {
+		ran = true
+		return body(ctx, l)
+	})
+	return ran, err
+}
+
+// isOnlyHeld reports whether an acquisition has failed because the lock is held. A wait that was cut short
+// also matches ErrHeld, but the caller might have got the lock in the time that it allowed.
+func isOnlyHeld(err error) bool {
+	for _, other := range []error{context.Canceled, context.DeadlineExceeded, ErrClosed, ErrNoQuorum} {
+		if errors.Is(err, other) {
+			return false
+		}
+	}
+	return errors.Is(err, ErrHeld)
+}
+
+// DoAll is [Locker.Do] for a set of locks, which it acquires as [Locker.AcquireAll] does. The context passed
+// to body is cancelled when ctx is, and as soon as any of the leases ends.
+//
+// The rules of Do for errors, panics and [Locker.Close] apply. In particular, [ErrLost] says that a lease
+// ended before body returned, and not that the work was left undone.
+func (lk *Locker) DoAll(ctx context.Context, names []string, o *AcquireOptions,
+	body func(ctx context.Context, s *Leases) error) error {
+	if body == nil {
+		return errNilBody
+	}
+	s, err := lk.AcquireAll(ctx, names, o)
+	if err != nil {
+		return err
+	}
+	return lk.runBody(ctx, s, func(ctx context.Context) error { return body(ctx, s) })
 }
 
 // Do runs body and then releases the lease. It is like [Locker.Do] for a lease that you already
@@ -37,90 +89,5 @@ func (l *Lease) Do(ctx context.Context, body func(ctx context.Context, l *Lease)
 		_ = l.releaseOnTime(ctx) // nodes may still have the key, which expires anyway
 		return ended
 	}
-	return l.locker.runBody(ctx, l, body)
-}
-
-// runBody runs body under l, and releases l.
-func (lk *Locker) runBody(ctx context.Context, l *Lease, body func(context.Context, *Lease) error) (err error) {
-	held := withHolding(ctx, holdingOf(l.ctx))
-	if !lk.beginBody(l, holdingOf(held)) {
-		return oneline.Join(ErrClosed, l.EndMinHold(ctx), l.releaseOnTime(ctx))
-	}
-	defer lk.bodies.Done()
-	bodyCtx, cancel := context.WithCancelCause(held)
-	defer cancel(nil)
-	stop := l.cancelAtEnd(cancel)
-	defer stop()
-	defer func() {
-		ended := context.Cause(l.ctx)
-		if errors.Is(ended, ErrReleased) || errors.Is(ended, ErrClosed) {
-			ended = nil // the body has released the lease, or the Locker is closing
-		}
-		lost := lk.releaseAfterBody(ctx, l)
-		if errors.Is(ended, ErrLost) {
-			lost = nil // ended already reports the loss
-		}
-		if errors.Is(err, ended) {
-			ended = nil // the body has returned the cause of its context
-		}
-		if ended != nil || lost != nil {
-			err = oneline.Join(err, ended, lost)
-		}
-	}()
-	return body(bodyCtx, l)
-}
-
-// releaseAfterBody releases the lease of a body that has just returned. It returns an ErrLost if the
-// lease has not lasted until now, and otherwise nil: the work is done, whatever becomes of the release.
-func (lk *Locker) releaseAfterBody(ctx context.Context, l *Lease) error {
-	lk.endBody(l)
-	bodyKnows := errors.Is(context.Cause(l.ctx), ErrReleased) // it has called Release, and got the result
-	l.stop(ctx)
-	returned := time.Now()
-	if deadline, ok := ctx.Deadline(); ok && deadline.Before(returned) {
-		// The process may exit next, so even the release of a late body gets a moment.
-		var cancel func()
-		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), returned)
-		defer cancel()
-	}
-	lost, done := wait.OnTime(ctx, func() error {
-		err := l.Release(ctx)
-		if errors.Is(err, ErrLost) && !l.expiredSince(returned) {
-			return err
-		}
-		if err != nil && !bodyKnows {
-			lk.logger.Warn("redlock: a release was not confirmed, so the lock may stay held until its TTL ends", "name", l.name, "err", err)
-		}
-		return nil
-	})
-	if !done && !returned.Before(l.Deadline()) {
-		return &QuorumError{Op: "hold", Name: l.name, Reasons: []error{ErrLost}, MayRemain: true}
-	}
-	return lost
-}
-
-// expiredSince reports whether the lease was still valid at t, and is no longer. A release that takes so
-// long finds no lease, although none was lost.
-func (l *Lease) expiredSince(t time.Time) bool {
-	deadline := l.Deadline()
-	return t.Before(deadline) && !time.Now().Before(deadline)
-}
-
-// beginBody records that a body of Do runs under l, and holds h. It returns false once Close has started.
-func (lk *Locker) beginBody(l *Lease, h *holding) bool {
-	lk.mu.Lock()
-	defer lk.mu.Unlock()
-	if lk.leases == nil {
-		return false
-	}
-	lk.running[l] = h
-	lk.bodies.Add(1)
-	return true
-}
-
-// endBody records that the body under l has returned.
-func (lk *Locker) endBody(l *Lease) {
-	lk.mu.Lock()
-	defer lk.mu.Unlock()
-	delete(lk.running, l)
+	return l.locker.runBody(ctx, l, func(ctx context.Context) error { return body(ctx, l) })
 }

@@ -19,7 +19,7 @@ import (
 
 type leaseFunc = func(context.Context, *redlock.Lease) error
 
-// runners are all ways to run a function under the lock "x", or under its only slot.
+// runners are all ways to run a function under the lock "x", or under its only slot. DoAll passes no lease.
 var runners = map[string]func(context.Context, *redlock.Locker, leaseFunc) error{
 	"Locker.Do": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error { return lk.Do(ctx, "x", nil, f) },
 	"Lease.Do": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
@@ -28,6 +28,13 @@ var runners = map[string]func(context.Context, *redlock.Locker, leaseFunc) error
 			return err
 		}
 		return l.Do(ctx, f)
+	},
+	"Locker.TryDo": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
+		_, err := lk.TryDo(ctx, "x", nil, f)
+		return err
+	},
+	"Locker.DoAll": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
+		return lk.DoAll(ctx, []string{"x", "y"}, nil, func(ctx context.Context, _ *redlock.Leases) error { return f(ctx, nil) })
 	},
 	"semaphore": func(ctx context.Context, lk *redlock.Locker, f leaseFunc) error {
 		s, err := semaphore.New(lk, "x", 1)

@@ -88,6 +88,28 @@ func ExampleLocker_Do_errors() {
 	// invoice/43 is charged
 }
 
+func ExampleLocker_TryDo() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	other, err := lk.Acquire(ctx, "invoice/42", nil)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer other.Release(ctx)
+
+	for _, name := range []string{"invoice/42", "invoice/43"} {
+		ran, err := lk.TryDo(ctx, name, nil, func(ctx context.Context, l *redlock.Lease) error {
+			return charge(ctx, name, l.Token())
+		})
+		fmt.Println(name, ran, err)
+	}
+	// Output:
+	// invoice/42 false <nil>
+	// invoice/43 true <nil>
+}
+
 // Use Acquire to handle the wait separately from the work. Lease.Do then gives the work a context that
 // ends with the caller's context and with the lease, and releases the lease.
 func ExampleLocker_Acquire() {
@@ -276,6 +298,29 @@ func ExampleLocker_TryAcquire() {
 
 // This example locks two accounts for a transfer, while another client may be making a transfer in the
 // opposite direction. Each account has its own token.
+func ExampleLocker_DoAll() {
+	ctx := context.Background()
+	lk := locktest.InMemory()
+	defer lk.Close(ctx)
+
+	transfer := func(ctx context.Context, leases *redlock.Leases) error {
+		for _, account := range leases.Names() {
+			if err := charge(ctx, account, leases.Token(account)); err != nil {
+				return err
+			}
+			fmt.Println("booked:", account)
+		}
+		return nil
+	}
+	err := lk.DoAll(ctx, []string{"account/9", "account/7"}, nil, transfer)
+	fmt.Println("error:", err)
+	// Output:
+	// booked: account/7
+	// booked: account/9
+	// error: <nil>
+}
+
+// The error says which lock of a set is held. To run work under the set, DoAll is simpler.
 func ExampleLocker_AcquireAll() {
 	ctx := context.Background()
 	lk := locktest.InMemory()
@@ -285,13 +330,7 @@ func ExampleLocker_AcquireAll() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	workCtx, cancel := context.WithCancel(ctx) // the work must stop with the caller, and if a lock is lost
-	defer cancel()
-	context.AfterFunc(leases.Context(), cancel)
 	for _, name := range leases.Names() {
-		if err := charge(workCtx, name, leases.Token(name)); err != nil {
-			log.Fatal(err)
-		}
 		fmt.Println("held:", name)
 	}
 

@@ -205,15 +205,6 @@ func (l *Lease) lost(err error) {
 	l.locker.forget(l)
 }
 
-// cancelAtEnd makes the end of the lease cancel the context of a body. AfterFunc does so on another goroutine, so
-// lost calls cancel too: a body that has seen ErrLost must not find its context alive.
-func (l *Lease) cancelAtEnd(cancel context.CancelCauseFunc) (stop func() bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.cancelBody = cancel
-	return context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })
-}
-
 func (l *Lease) reachMaxHold() {
 	// Renewal ends first: a context that says ErrMaxHold must not belong to a
 	// lease that is still being renewed.

@@ -68,7 +68,8 @@ func (s *Leases) Names() []string {
 
 // Context returns a context that is cancelled as soon as any of the leases ends, before another
 // client can acquire that lock. [context.Cause] returns the reason: [ErrLost], [ErrReleased],
-// [ErrMaxHold] or [ErrClosed]. The context carries the values of the context passed to AcquireAll.
+// [ErrMaxHold] or [ErrClosed]. The context carries the values of the context passed to AcquireAll,
+// but not its deadline or cancellation, so run work with [Locker.DoAll], whose context has both.
 //
 // After ErrLost or ErrMaxHold, renewal stops for all leases, but they are not released until you
 // call Release. The other locks therefore stay held for up to one TTL while your work stops.
@@ -127,7 +128,7 @@ func (s *Leases) Release(ctx context.Context) error {
 	if s == nil {
 		return errNothingToRelease
 	}
-	return leasesError("release", each(s.members, func(l *Lease) error { return l.Release(ctx) }))
+	return s.releaseEach(func(l *Lease) error { return l.Release(ctx) })
 }
 
 // each calls f for all leases in parallel, and returns the failures in the order of leases.

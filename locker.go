@@ -31,7 +31,7 @@ type Locker struct {
 	ping    *pingCheck                         // nil unless one is running
 	leases  map[*Lease]bool                    // the leases that Close has to end
 	waits   map[*Lease]context.CancelCauseFunc // cancels the call that is acquiring each lease
-	running map[*Lease]*holding                // the leases with a running body of Do, and what its context holds
+	running map[protection]*holding            // the leases and sets with a running body, and what its context holds
 	bodies  sync.WaitGroup                     // counts the bodies of Do, including their releases
 	calls   sync.WaitGroup                     // counts the calls that still need the connections: see trackCall
 }
@@ -72,7 +72,7 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	}
 	lk := &Locker{
 		backend: b, reporting: reporting, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, outageCheckOf(b)),
-		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[*Lease]*holding),
+		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[protection]*holding),
 	}
 	if lk.owner == "" { // the look-up of the user may ask a server
 		lk.owner = defaultOwner()
