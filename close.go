@@ -60,7 +60,7 @@ func (lk *Locker) awaitBodies(ctx context.Context) (running map[context.Context]
 	defer lk.mu.Unlock()
 	running = make(map[context.Context]bool)
 	for _, h := range lk.running {
-		for ; h != nil; h = h.outer {
+		for ; h != nil; h = h.outer() {
 			running[h.ctx] = true
 		}
 	}

@@ -15,16 +15,20 @@ type holding struct {
 	names []string
 	// ctx ends with the lease.
 	ctx context.Context
-	// outer is the holding of the context that the lease was acquired with.
-	outer *holding
+	// parent is the context that the lease was acquired with.
+	parent context.Context
 }
+
+// outer returns the holding of parent. It is not stored, because package once changes the values of parent when
+// it passes a new lease to another caller.
+func (h *holding) outer() *holding { return holdingOf(h.parent) }
 
 type holdingKey struct{}
 
 // newHolding returns the context for a lease of the sorted names, and its cancel function. The context has the
 // values of parent.
 func newHolding(parent context.Context, lk *Locker, names ...string) (context.Context, context.CancelCauseFunc) {
-	h := &holding{locker: lk, names: names, outer: holdingOf(parent)}
+	h := &holding{locker: lk, names: names, parent: parent}
 	var cancel context.CancelCauseFunc
 	h.ctx, cancel = context.WithCancelCause(context.WithValue(context.WithoutCancel(parent), holdingKey{}, h))
 	return h.ctx, cancel
@@ -37,13 +41,13 @@ func holdingOf(ctx context.Context) *holding {
 
 // within reports whether h, or a lease that it was acquired under, has one of these contexts.
 func (h *holding) within(leases map[context.Context]bool) bool {
-	return h != nil && (leases[h.ctx] || h.outer.within(leases))
+	return h != nil && (leases[h.ctx] || h.outer().within(leases))
 }
 
 // withHolding returns a child of ctx that holds h too. h may have been acquired with another context.
 func withHolding(ctx context.Context, h *holding) context.Context {
-	if outer := holdingOf(ctx); outer != h.outer {
-		h = &holding{locker: h.locker, names: h.names, ctx: h.ctx, outer: outer}
+	if holdingOf(ctx) != h.outer() {
+		h = &holding{locker: h.locker, names: h.names, ctx: h.ctx, parent: ctx}
 	}
 	return context.WithValue(ctx, holdingKey{}, h)
 }
@@ -62,7 +66,7 @@ func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
 // has not ended. [Locker.Acquire] returns [ErrNested] for such a context. Holds does not contact
 // the store.
 func (lk *Locker) Holds(ctx context.Context, name string) bool {
-	for h := holdingOf(ctx); h != nil; h = h.outer {
+	for h := holdingOf(ctx); h != nil; h = h.outer() {
 		if _, found := slices.BinarySearch(h.names, name); found && h.locker == lk && h.ctx.Err() == nil {
 			return true
 		}

@@ -4,11 +4,45 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"sync"
 
 	"example.com/redlock"
 	"example.com/redlock/locktest"
 	"example.com/redlock/once"
 )
+
+// The name contains the user, because all callers with that name get the same token.
+func ExampleGet() {
+	ctx := context.Background()
+	lk := locktest.InMemory() // a service calls redlock.Open
+	defer lk.Close(ctx)
+
+	var tokens sync.Map // stands for a store that all processes share
+	for _, user := range []string{"ann", "bob", "ann"} {
+		look := func(context.Context) (string, bool, error) {
+			stored, _ := tokens.Load(user)
+			token, found := stored.(string)
+			return token, found, nil
+		}
+		refresh := func(context.Context, *redlock.Lease) (string, error) {
+			fmt.Println("refreshing for", user)
+			token := "token of " + user
+			tokens.Store(user, token)
+			return token, nil
+		}
+		token, err := once.Get(ctx, lk, "token/"+user, nil, look, refresh)
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(token)
+	}
+	// Output:
+	// refreshing for ann
+	// token of ann
+	// refreshing for bob
+	// token of bob
+	// token of ann
+}
 
 // Every replica of a service calls Do at start-up. One migrates the database, and the others wait for it.
 func ExampleDo() {
@@ -16,20 +50,40 @@ func ExampleDo() {
 	lk := locktest.InMemory() // a service calls redlock.Open
 	defer lk.Close(ctx)
 
-	version := 6 // stands for a row in the database
-	upToDate := func(context.Context) (bool, error) { return version >= 7, nil }
-	migrate := func(context.Context, *redlock.Lease) error {
-		version = 7
-		return nil
-	}
+	const latest = 7
+	db := &database{version: 5}
 	for _, replica := range []string{"a", "b"} {
-		ran, err := once.Do(ctx, lk, "migrate", nil, upToDate, migrate)
+		upToDate := func(context.Context) (bool, error) { return db.version >= latest, nil }
+		migrate := func(ctx context.Context, l *redlock.Lease) error {
+			for step := db.version + 1; step <= latest; step++ {
+				if err := db.applyInTransaction(ctx, step); err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+		_, err := once.Do(ctx, lk, "migrate", nil, upToDate, migrate)
 		if err != nil {
 			log.Fatal(err)
 		}
-		fmt.Println("replica", replica, "has migrated:", ran)
+		fmt.Println("replica", replica, "is ready")
 	}
 	// Output:
-	// replica a has migrated: true
-	// replica b has migrated: false
+	// applying step 6
+	// applying step 7
+	// replica a is ready
+	// replica b is ready
+}
+
+// database stands for an SQL database with a row for the version of its schema.
+type database struct{ version int }
+
+// applyInTransaction stands for one transaction, which locks the version's row, applies the step and records it.
+func (db *database) applyInTransaction(_ context.Context, step int) error {
+	if db.version != step-1 {
+		return fmt.Errorf("step %d does not follow version %d", step, db.version)
+	}
+	fmt.Println("applying step", step)
+	db.version = step
+	return nil
 }

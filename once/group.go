@@ -3,6 +3,7 @@ package once
 import (
 	"context"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
@@ -11,85 +12,121 @@ import (
 )
 
 var (
-	mu     sync.Mutex // guards groups, and the fields of every group
+	mu     sync.Mutex // guards groups, the fields of every group, and awaited
 	groups map[key]*group
 )
+
+// lock identifies a lock within the process.
+type lock struct {
+	locker *redlock.Locker
+	name   string
+}
 
 // key identifies the callers that can share a request to the store. It includes the TTL, because the store may
 // refuse one TTL and accept another.
 type key struct {
-	locker *redlock.Locker
-	name   string
-	ttl    time.Duration
+	lock
+	ttl time.Duration
+	// result is the type that the callers of Get expect. It is nil for Do.
+	result reflect.Type
 }
 
 // group is the callers of this process that wait for the same lock. Its leader goes to the store, and the followers
 // wait for the leader. A group ends when it has no leader.
+//
+// The callers of Do take turns as the leader. The callers of Get are all followers, and their leader is a flight.
 type group struct {
 	key       key
 	leader    *member
 	followers []*member // in order of arrival
-	// lastObstacle says why the group has to wait. blocked is closed when it is first set.
-	lastObstacle *redlock.QuorumError
-	blocked      chan struct{}
+	// worker is the caller whose work the leader's exclusive lease is for, so its Options.Wait no longer applies.
+	worker *member
+	// lastObstacle says why the group has to wait. blocked is closed when it is first set, and held when it is
+	// first an ErrHeld.
+	lastObstacle  *redlock.QuorumError
+	blocked, held chan struct{}
+	// abandon cancels the leader. It is set only while that is a flight whose load has not begun.
+	abandon func()
 }
 
-// member is a caller's place in a group.
+// member is the place of a caller or a flight in a group.
 type member struct {
 	limits
-	group *group
+	// values is the caller's context.
+	values context.Context
+	group  *group
 	// woken is closed when a follower becomes the leader, or is dismissed.
 	woken chan struct{}
-	// Before woken is closed, lease is set if the previous leader has passed on its lease, and failure if the follower
-	// shares the leader's error.
+	// Before woken is closed, lease is set if the previous leader has passed on its lease, failure if the follower
+	// shares the leader's error, and outcome if a flight has one.
 	lease   *redlock.Lease
 	failure error
+	outcome *outcome
 }
 
 // limits says when a caller began to wait, when its context ends, and when its Options.Wait runs out. givesUp is the
 // earlier of those two ends.
-type limits struct{ began, deadline, waitEnd, givesUp time.Time }
+type limits struct {
+	began, deadline, waitEnd, givesUp time.Time
+	noWait                            bool
+}
 
 func newLimits(ctx context.Context, wait time.Duration) limits {
 	never := time.Date(9999, 1, 1, 0, 0, 0, 0, time.UTC)
-	l := limits{began: time.Now(), deadline: never, waitEnd: never}
+	l := limits{began: time.Now(), deadline: never, waitEnd: never, noWait: wait == redlock.NoWait}
 	if deadline, ok := ctx.Deadline(); ok {
 		l.deadline = deadline
 	}
-	if wait > 0 {
-		l.waitEnd = l.began.Add(wait)
+	if wait != 0 {
+		l.waitEnd = l.began.Add(max(wait, 0))
 	}
 	l.givesUp = slices.MinFunc([]time.Time{l.deadline, l.waitEnd}, time.Time.Compare)
 	return l
 }
 
 // join adds a caller to the group of k. It reports whether the group is new, and the caller therefore its leader.
-func join(k key, l limits) (m *member, first bool) {
+func join(ctx context.Context, k key, l limits) (m *member, first bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	m = &member{limits: l, group: groups[k], woken: make(chan struct{})}
-	if m.group != nil {
-		m.group.followers = append(m.group.followers, m)
+	m = newMember(ctx, l)
+	if g := groups[k]; g != nil {
+		g.addLocked(m)
 		return m, false
 	}
+	newGroupLocked(k, m)
+	return m, true
+}
+
+func newMember(ctx context.Context, l limits) *member {
+	return &member{limits: l, values: ctx, woken: make(chan struct{})}
+}
+
+func newGroupLocked(k key, leader *member) *group {
 	if groups == nil {
 		groups = make(map[key]*group)
 	}
-	m.group = &group{key: k, leader: m, blocked: make(chan struct{})}
-	groups[k] = m.group
-	return m, true
+	leader.group = &group{key: k, leader: leader, blocked: make(chan struct{}), held: make(chan struct{})}
+	groups[k] = leader.group
+	return leader.group
 }
 
 var errWaitOver = errors.New("the wait is over")
 
 // limitWait returns a child of ctx that ends with errWaitOver once Options.Wait has run out and the group knows an
-// obstacle. Until then the lock may be free, and a caller could not tell a held lock from an outage.
+// obstacle. Until then the lock may be free, and a caller could not tell a held lock from an outage. With NoWait only
+// a holder counts, because a try waits for the servers too.
 func (m *member) limitWait(ctx context.Context) (waitCtx context.Context, stop func()) {
+	obstacle := m.group.blocked
+	if m.noWait {
+		obstacle = m.group.held
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(time.Until(m.waitEnd), func() {
 		select {
-		case <-m.group.blocked:
-			cancel(errWaitOver)
+		case <-obstacle:
+			if !m.works() {
+				cancel(errWaitOver)
+			}
 		case <-ctx.Done():
 		}
 	})
@@ -105,10 +142,27 @@ func (m *member) await(ctx context.Context) (woken bool) {
 	case <-m.woken:
 		return true
 	case <-ctx.Done():
-		mu.Lock()
-		defer mu.Unlock()
-		return !m.group.removeLocked(m)
+		return !m.leave()
 	}
+}
+
+// leave reports whether m was still a follower. The last one to leave ends a flight's wait for the lock.
+func (m *member) leave() (left bool) {
+	mu.Lock()
+	defer mu.Unlock()
+	g := m.group
+	left = g.removeLocked(m)
+	if left && len(g.followers) == 0 && g.abandon != nil {
+		g.abandon()
+		g.endLocked()
+	}
+	return left
+}
+
+func (m *member) works() bool {
+	mu.Lock()
+	defer mu.Unlock()
+	return m.group.worker == m
 }
 
 func (m *member) leads() bool {
@@ -124,10 +178,19 @@ func (m *member) report(reason error) {
 	if m.group.leader != m {
 		return
 	}
-	if m.group.lastObstacle == nil {
-		close(m.group.blocked)
-	}
 	m.group.lastObstacle = m.group.key.quorumError(reason)
+	closeOnceLocked(m.group.blocked)
+	if errors.Is(reason, redlock.ErrHeld) {
+		closeOnceLocked(m.group.held)
+	}
+}
+
+func closeOnceLocked(c chan struct{}) {
+	select {
+	case <-c:
+	default:
+		close(c)
+	}
 }
 
 // obstacle returns the latest report, or nil.
@@ -148,23 +211,36 @@ func (m *member) dismiss(failure error, minWait time.Duration) {
 	}
 	for _, f := range m.group.followers {
 		if failure != nil && time.Since(f.began) >= minWait {
-			shared := m.group.key.quorumError(failure)
-			shared.MayRemain = false // the follower has sent nothing
-			f.failure = shared
+			f.failure = forFollower(failure)
 		}
 		close(f.woken)
 	}
 	m.group.endLocked()
 }
 
+// forFollower returns the leader's error as a follower gets it.
+func forFollower(err error) error {
+	failed, ok := err.(*redlock.QuorumError)
+	if !ok {
+		return err
+	}
+	shared := *failed
+	shared.MayRemain = false // the follower has sent nothing
+	return &shared
+}
+
 // resign makes a follower the leader, if m is the leader. It wakes only that follower, so that work which keeps
 // failing does not make every follower call done each time. It chooses the first of those that will wait longest,
 // because each change of leader costs requests and the place in the queue.
+//
+// A flight has no successor. It keeps its followers until it has an outcome, but later callers form a new group.
 func (m *member) resign() {
 	mu.Lock()
 	defer mu.Unlock()
 	switch g := m.group; {
 	case g.leader != m:
+	case g.key.result != nil:
+		g.unlistLocked()
 	case len(g.followers) == 0:
 		g.endLocked()
 	default:
@@ -172,28 +248,60 @@ func (m *member) resign() {
 	}
 }
 
-// passOn gives the lease to the follower with the latest deadline, if that is later than the deadline of the leader m.
-// Otherwise callers that have spent their time waiting would keep starting work that they cannot finish.
-func (m *member) passOn(l *redlock.Lease) (passed bool) {
+// chooseWorker decides which caller a new exclusive lease is for, if m is the leader. The lease was acquired with r.
+func (m *member) chooseWorker(r *relay) {
 	mu.Lock()
 	defer mu.Unlock()
-	next := m
-	for _, f := range m.group.followers {
-		if f.deadline.After(next.deadline) {
-			next = f
+	switch g := m.group; {
+	case g.leader != m:
+	case g.key.result != nil:
+		g.worker = g.followers[0] // a flight without followers has been abandoned
+	default:
+		g.chooseLatestLocked(r)
+	}
+}
+
+// chooseLatestLocked makes the caller with the latest deadline the worker, and gives r its values. Otherwise callers
+// that have spent their time waiting would keep starting work that they cannot finish.
+func (g *group) chooseLatestLocked(r *relay) {
+	g.worker = g.leader
+	for _, f := range g.followers {
+		if f.deadline.After(g.worker.deadline) {
+			g.worker = f
 		}
 	}
-	if next != m {
-		next.lease = l
-		m.group.promoteLocked(next)
+	r.passTo(g.worker)
+}
+
+// passOn gives the leader m's lease, which was acquired with r, to the worker. It returns false if m is to use the
+// lease itself.
+func (m *member) passOn(l *redlock.Lease, r *relay) (passed bool) {
+	mu.Lock()
+	defer mu.Unlock()
+	g := m.group
+	if g.key.result != nil {
+		return false
 	}
-	return next != m
+	if g.worker != m && !slices.Contains(g.followers, g.worker) { // it has left meanwhile
+		g.chooseLatestLocked(r)
+	}
+	if g.worker == m {
+		return false
+	}
+	g.worker.lease = l
+	g.promoteLocked(g.worker)
+	return true
 }
 
 func (g *group) promoteLocked(m *member) {
 	g.removeLocked(m)
-	g.leader = m
+	g.leader, g.worker = m, nil
 	close(m.woken)
+}
+
+func (g *group) addLocked(m *member) {
+	m.group = g
+	g.followers = append(g.followers, m)
 }
 
 // removeLocked reports whether m was a follower.
@@ -207,7 +315,14 @@ func (g *group) removeLocked(m *member) bool {
 
 func (g *group) endLocked() {
 	g.leader, g.followers = nil, nil
-	delete(groups, g.key)
+	g.unlistLocked()
+}
+
+// unlistLocked keeps further callers from joining g.
+func (g *group) unlistLocked() {
+	if groups[g.key] == g {
+		delete(groups, g.key)
+	}
 	if len(groups) == 0 {
 		groups = nil // a map does not shrink
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 func TestAllCallersReturnTogether(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		s.uneven = rand.New(rand.NewPCG(1, 0))
 		ps := s.openMany(100)
 		var o *once.Options
@@ -27,21 +27,24 @@ func TestAllCallersReturnTogether(t *testing.T) {
 			j := job{takes: 500 * ms}
 			var released time.Time
 			before := s.requests.Load()
-			wantSuccess(t, start(callers, func(i int) (r result) {
+			wantSuccess(t, start(callers, func(i int) result {
 				pass(spread * time.Duration(i) / time.Duration(callers))
-				r.ran, r.err = once.Do(t.Context(), ps[i%lockers].Locker, name, o, j.done, func(ctx context.Context, l *redlock.Lease) error {
+				return ps[i%lockers].run(t.Context(), name, o, j.done, func(ctx context.Context, l *redlock.Lease) error {
 					defer func() { released = time.Now() }()
 					return j.work(ctx, l)
 				})
-				return r
-			})(), 1, 0)
+			})(), 1, time.Second)
 			late := time.Since(released)
 			pass(soon)
 			requests := s.requests.Load() - before
-			t.Logf("%d Lockers, %d callers within %v: %d requests, and the last caller returned %v after the release", lockers, callers, spread, requests, late)
+			t.Logf("%d Lockers, %d callers within %v: %d requests, %d looks, and the last caller returned %v after the release",
+				lockers, callers, spread, requests, j.looks.Load(), late)
 			// A Locker needs about nine requests, and a few more for each split vote, whose number is random.
 			if late > 20*ms || requests > int64(20*lockers) {
 				t.Error("that is too much")
+			}
+			if s.gets && j.looks.Load() > int64(callers+lockers) {
+				t.Error("Get has looked more than once for each caller and Locker")
 			}
 			return requests
 		}
@@ -61,7 +64,7 @@ func TestCallersThatTimeOutBehindAWorkerCostLittleAndAreNoOverload(t *testing.T)
 }
 
 func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		var overloads atomic.Int64
 		p := s.open(redlock.Options{Observer: func(e redlock.Event) {
 			if e.Kind == redlock.EventOverloadBegan {
@@ -79,7 +82,7 @@ func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) 
 		time.AfterFunc(500*ms, func() { _ = first.Release(t.Context()) })
 		pass(soon)
 		before := s.requests.Load()
-		for _, r := range start(2000, func(i int) (r result) {
+		for _, r := range start(2000, func(i int) result {
 			pass(time.Duration(i) * 10 * ms)
 			ctx := t.Context()
 			if timeout > 0 {
@@ -87,8 +90,7 @@ func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) 
 				ctx, cancel = context.WithTimeout(ctx, timeout)
 				defer cancel()
 			}
-			r.ran, r.err = once.Do(ctx, p.Locker, name, o, slow, j.work)
-			return r
+			return p.run(ctx, name, o, slow, j.work)
 		})() {
 			if r.ran || !errors.Is(r.err, redlock.ErrHeld) {
 				t.Fatalf("%v", r)
@@ -102,7 +104,7 @@ func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) 
 }
 
 func TestCallersDoNotSpinBehindAReader(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		const lockers, callers, seconds = 5, 100, 60
 		reader, ps := s.hold(redlock.Shared), s.openMany(lockers)
 		var j job
@@ -147,19 +149,23 @@ func TestNothingIsKeptForAName(t *testing.T) {
 	if testaid.RaceDetector {
 		t.Skip("it takes too long with the race detector, and make suite NAME=threads runs it")
 	}
+	t.Run("Do", func(t *testing.T) { keepsNothing(t, false) })
+	t.Run("Get", func(t *testing.T) { keepsNothing(t, true) })
+}
+
+func keepsNothing(t *testing.T, gets bool) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
-		lockers := []*redlock.Locker{lk, lk, service.Open(t, nil)}
+		ps := []*process{{Locker: lk, gets: gets}, {Locker: lk, gets: gets}, {Locker: service.Open(t, nil), gets: gets}}
 		// keptAfter has a worker, a caller behind it and a caller of another Locker ask for each name.
 		keptAfter := func(prefix string, names int) (heap int64, keys int) {
 			const atOnce = 100
 			for batch := range names / atOnce {
 				jobs := make([]job, atOnce)
-				wantSuccess(t, start(3*atOnce, func(i int) (r result) {
+				wantSuccess(t, start(3*atOnce, func(i int) result {
 					j := &jobs[i/3]
-					r.ran, r.err = once.Do(t.Context(), lockers[i%3], fmt.Sprint(prefix, batch, "/", i/3), nil, j.done, j.work)
-					return r
-				})(), atOnce, 0)
+					return ps[i%3].run(t.Context(), fmt.Sprint(prefix, batch, "/", i/3), nil, j.done, j.work)
+				})(), atOnce, time.Second)
 			}
 			pass(time.Minute)
 			var stats runtime.MemStats

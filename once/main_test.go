@@ -47,6 +47,8 @@ type store struct {
 	uneven *rand.Rand
 	// requests counts what the clients have sent to the store, or to its first node.
 	requests atomic.Int64
+	// gets makes the processes use Get instead of Do for a job.
+	gets bool
 }
 
 // onEachStore runs test in virtual time, on both engines and in both modes.
@@ -72,11 +74,23 @@ func onEachStore(t *testing.T, test func(*testing.T, *store)) {
 	}
 }
 
+// withDoAndGet is onEachStore for a test that holds for both functions.
+func withDoAndGet(t *testing.T, test func(*testing.T, *store)) {
+	t.Run("Do", func(t *testing.T) { onEachStore(t, test) })
+	t.Run("Get", func(t *testing.T) {
+		onEachStore(t, func(t *testing.T, s *store) {
+			s.gets = true
+			test(t, s)
+		})
+	})
+}
+
 // process is a Locker with its own connection to the store.
 type process struct {
 	*redlock.Locker
 	// cut keeps its requests from being answered.
-	cut atomic.Bool
+	cut  atomic.Bool
+	gets bool
 }
 
 // open returns a process that has already used the store. Of o, only Logger, Observer and FailFast apply.
@@ -84,7 +98,7 @@ func (s *store) open(o redlock.Options) *process {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	p := &process{}
+	p := &process{gets: s.gets}
 	var err error
 	p.Locker, err = redlock.New(s.connect(o, &p.cut), nil)
 	must(s.t, err)
@@ -175,11 +189,28 @@ type result struct {
 
 func (r result) String() string { return fmt.Sprintf("(%v, %v) after %v", r.ran, r.err, r.took) }
 
-// call calls once.Do with the job's own functions.
+// call calls once.Do or once.Get with the job's own functions.
 func (j *job) call(ctx context.Context, p *process, o *once.Options) result {
+	return p.run(ctx, name, o, j.done, j.work)
+}
+
+// run calls once.Do, or once.Get with a value that is of no interest.
+func (p *process) run(ctx context.Context, name string, o *once.Options,
+	done func(context.Context) (bool, error), work func(context.Context, *redlock.Lease) error) result {
 	began := time.Now()
-	ran, err := once.Do(ctx, p.Locker, name, o, j.done, j.work)
-	return result{ran, err, time.Since(began)}
+	if !p.gets {
+		ran, err := once.Do(ctx, p.Locker, name, o, done, work)
+		return result{ran, err, time.Since(began)}
+	}
+	var ran atomic.Bool
+	_, err := once.Get(ctx, p.Locker, name, o, func(ctx context.Context) (_ struct{}, found bool, err error) {
+		found, err = done(ctx)
+		return struct{}{}, found, err
+	}, func(ctx context.Context, l *redlock.Lease) (struct{}, error) {
+		ran.Store(true)
+		return struct{}{}, work(ctx, l)
+	})
+	return result{ran.Load(), err, time.Since(began)}
 }
 
 // start runs n calls at the same time, and returns a function that waits for their results.

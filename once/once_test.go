@@ -3,6 +3,7 @@ package once_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"runtime"
 	"slices"
@@ -19,7 +20,7 @@ import (
 var errFailed = errors.New("failed")
 
 func TestAnExistingResultNeedsNoStore(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
 		p.cut.Store(true)
 		var j job
@@ -64,7 +65,7 @@ func TestBadInputIsRefused(t *testing.T) {
 }
 
 func TestAPlainHolderExcludesTheWork(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		holder, p := s.hold(redlock.Exclusive), s.open(redlock.Options{})
 		j := job{takes: time.Second}
 		wait := start(10, func(int) result { return j.call(t.Context(), p, nil) })
@@ -231,7 +232,7 @@ func TestAFailureOfDoneIsTheCallersOwn(t *testing.T) {
 }
 
 func TestTheTTLLimitsTheWaitForADeadWorker(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		for _, wait := range []time.Duration{0, redlock.NoWait} {
 			ps := s.openMany(4)
 			dying := start(1, func(int) result {
@@ -356,6 +357,47 @@ func TestWhatTheObserverAndTheLoggerSee(t *testing.T) {
 		}
 		if !strings.Contains(log.String(), "still waiting for a lock") {
 			t.Errorf("the long wait is not in the log:\n%s", &log)
+		}
+	})
+}
+
+type callerKey struct{}
+
+// Each caller has a later deadline than the one before, so the first acquires the lease and passes it to the last.
+func TestALeaseHasTheValuesOfTheCallerThatWorks(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		const callers = 5
+		events := make(chan any, 100)
+		p := s.open(redlock.Options{Observer: func(e redlock.Event) {
+			if e.Name == name && (e.Kind == redlock.EventAcquired || e.Kind == redlock.EventReleased) {
+				events <- e.Context.Value(callerKey{})
+			}
+		}})
+		var j job
+		wantSuccess(t, start(callers, func(i int) (r result) {
+			must(t, p.Do(t.Context(), fmt.Sprint("own/", i), nil, func(ctx context.Context, _ *redlock.Lease) error {
+				pass(time.Duration(i) * roundTrip / 20)
+				ctx, cancel := context.WithTimeout(context.WithValue(ctx, callerKey{}, i), time.Second)
+				defer cancel()
+				r = p.run(ctx, name, nil, j.done, func(ctx context.Context, l *redlock.Lease) error {
+					if got := l.Context().Value(callerKey{}); i != callers-1 || got != i {
+						t.Errorf("caller %d works, and its lease has the values of %v", i, got)
+					}
+					for other := range callers {
+						if holds := p.Holds(l.Context(), fmt.Sprint("own/", other)); holds != (other == i) {
+							t.Errorf("the lease of caller %d belongs to the lock of caller %d: %v", i, other, holds)
+						}
+					}
+					return j.work(ctx, l)
+				})
+				return nil
+			}))
+			return r
+		})(), 1, soon)
+		for range 2 {
+			if got := <-events; got != callers-1 {
+				t.Errorf("the Observer has got the values of %v", got)
+			}
 		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/once"
 )
 
-var seeds = flag.Uint64("seeds", 30, "the number of runs of TestRandomFaults on each store")
+var seeds = flag.Uint64("seeds", 30, "the number of runs of each random test on each store")
 
 const (
 	shortTTL = 2 * time.Second
@@ -38,6 +38,10 @@ type referee struct {
 	activeAt, calmAt time.Time
 }
 
+func newReferee(t *testing.T) *referee {
+	return &referee{t: t, workers: map[*redlock.Lease]bool{}, waiting: map[int]time.Time{}}
+}
+
 // The seed decides the callers and the faults. The order of goroutines that wake together still varies.
 func TestRandomFaults(t *testing.T) {
 	for seed := range *seeds {
@@ -45,7 +49,7 @@ func TestRandomFaults(t *testing.T) {
 			onEachStore(t, func(t *testing.T, s *store) {
 				rnd := rand.New(rand.NewPCG(seed, 0))
 				ps := s.openMany(2 + rnd.IntN(4))
-				r := &referee{t: t, workers: map[*redlock.Lease]bool{}, waiting: map[int]time.Time{}}
+				r := newReferee(t)
 				var wg sync.WaitGroup
 				after := func(d time.Duration, f func()) { wg.Go(func() { pass(d); f() }) }
 				for round := range 4 {
@@ -93,22 +97,38 @@ func (r *referee) cutOff(d time.Duration, ps ...*process) {
 	}
 }
 
-// call makes one call with a random limit and a random fate, and checks its outcome.
-func (r *referee) call(id int, p *process, rnd *rand.Rand) {
-	ctx, cancel := context.WithCancel(r.t.Context())
-	defer cancel()
+// randomLimit returns the context and the options of a caller that may stop waiting.
+func randomLimit(parent context.Context, rnd *rand.Rand) (context.Context, *once.Options, context.CancelFunc) {
 	o := &once.Options{TTL: shortTTL}
-	switch limit := upTo(rnd, time.Second); rnd.IntN(8) {
+	limit, kind := upTo(rnd, time.Second), rnd.IntN(8)
+	if kind == 3 || kind == 4 {
+		ctx, cancel := context.WithTimeout(parent, limit)
+		return ctx, o, cancel
+	}
+	ctx, cancel := context.WithCancel(parent)
+	switch kind {
 	case 0:
 		o.Wait = limit
 	case 1:
 		o.Wait = redlock.NoWait
 	case 2:
 		time.AfterFunc(limit, cancel)
-	case 3, 4:
-		ctx, cancel = context.WithTimeout(ctx, limit)
-		defer cancel()
 	}
+	return ctx, o, cancel
+}
+
+// excuses reports whether a caller's limit or a fault accounts for its error.
+func (r *referee) excuses(ctx context.Context, o *once.Options, began time.Time, err error) bool {
+	var faulty bool
+	r.locked(func() { faulty = began.Before(r.calmAt) })
+	return ctx.Err() != nil && errors.Is(err, ctx.Err()) || o.Wait != 0 && errors.Is(err, redlock.ErrHeld) ||
+		faulty && (errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrLost))
+}
+
+// call makes one call with a random limit and a random fate, and checks its outcome.
+func (r *referee) call(id int, p *process, rnd *rand.Rand) {
+	ctx, o, cancel := randomLimit(r.t.Context(), rnd)
+	defer cancel()
 	own := errors.New("the caller's own failure")
 	var found, missedUnderLock, worked, succeeded bool
 	done := func(ctx context.Context) (bool, error) {
@@ -152,10 +172,7 @@ func (r *referee) call(id int, p *process, rnd *rand.Rand) {
 		}
 	}()
 	ran, err := once.Do(ctx, p.Locker, name, o, done, work)
-	var faulty bool
-	r.locked(func() { faulty = began.Before(r.calmAt) })
-	excused := errors.Is(err, own) || ctx.Err() != nil && errors.Is(err, ctx.Err()) || o.Wait != 0 && errors.Is(err, redlock.ErrHeld) ||
-		faulty && (errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrLost))
+	excused := errors.Is(err, own) || r.excuses(ctx, o, began, err)
 	if ran != worked || err == nil && !found && !succeeded || err != nil && (found || !excused) {
 		r.t.Errorf("call %d returned %v, %v; found %v, worked %v, succeeded %v", id, ran, err, found, worked, succeeded)
 	}

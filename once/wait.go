@@ -15,7 +15,7 @@ type step func(context.Context, redlock.AcquireFunc) (*redlock.Lease, error)
 // waitInGroup follows other callers of this process, or goes to the store for them. It returns again if the call
 // has neither a result nor an error, and has to join a group once more.
 func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error) {
-	m, first := join(c.key, l)
+	m, first := join(ctx, c.key, l)
 	c.member = m
 	defer m.resign()
 	waitCtx, stop := m.limitWait(ctx)
@@ -57,7 +57,6 @@ func (c *call) lookAgain(ctx context.Context) error {
 
 // lead goes to the store on behalf of the group. waitCtx limits the acquisitions, and ctx everything else.
 func (c *call) lead(ctx, waitCtx context.Context) (again bool, err error) {
-	c.shares = false
 	l, err := c.acquire(ctx, waitCtx, c.tryOrShare)
 	if err == nil && c.shares {
 		_ = l.Do(ctx, func(ctx context.Context, _ *redlock.Lease) error { // nothing relies on this lease
@@ -73,7 +72,7 @@ func (c *call) lead(ctx, waitCtx context.Context) (again bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if c.member.passOn(l) {
+	if c.member.passOn(l, c.relay) {
 		return true, nil
 	}
 	return false, c.workUnder(ctx, l)
@@ -112,8 +111,12 @@ func (c *call) reportWait(w redlock.Wait) { c.member.report(w.Err) }
 // try as a failure, and a long wait is logged although s sets OnWait.
 func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, error) {
 	began := time.Now()
+	c.relay, c.shares = &relay{Context: waitCtx}, false
 	l, err := c.locker.Compose(c.name, nil, func(acquire redlock.AcquireFunc) (*redlock.Lease, error) {
-		l, err := s(waitCtx, acquire)
+		l, err := s(c.relay, acquire)
+		if err == nil && !c.shares {
+			c.member.chooseWorker(c.relay) // before the Observer sees the lease
+		}
 		if err != nil && waitCtx.Err() != nil {
 			err = c.explain(waitCtx, err)
 		}

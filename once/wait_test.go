@@ -40,7 +40,7 @@ func limitedCalls(t *testing.T, p *process, unit time.Duration, want error) {
 }
 
 func TestEachCallerKeepsItsLimitBehindAWorker(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		ps := s.openMany(2)
 		j := job{takes: time.Minute}
 		worker := start(1, func(int) result { return j.call(t.Context(), ps[0], &once.Options{Wait: ms}) })
@@ -56,7 +56,7 @@ func TestEachCallerKeepsItsLimitBehindAWorker(t *testing.T) {
 }
 
 func TestEachCallerKeepsItsLimitBehindAReader(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		s.hold(redlock.Shared)
 		limitedCalls(t, s.open(redlock.Options{}), 100*ms, redlock.ErrHeld)
 	})
@@ -64,7 +64,7 @@ func TestEachCallerKeepsItsLimitBehindAReader(t *testing.T) {
 
 // The deadlines fall into every step of a call, including the clean-up after its try.
 func TestAnErrorMatchesTheContextWheneverThatEnds(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		s.hold(redlock.Shared)
 		p := s.open(redlock.Options{})
 		refusedAfter := new(job).call(t.Context(), p, &once.Options{Wait: redlock.NoWait}).took
@@ -81,7 +81,7 @@ func TestAnErrorMatchesTheContextWheneverThatEnds(t *testing.T) {
 }
 
 func TestEachCallerKeepsItsLimitInAnOutage(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
 		p.cut.Store(true)
 		if _, err := p.TryAcquire(t.Context(), "reveals the outage", nil); !errors.Is(err, redlock.ErrNoQuorum) {
@@ -92,7 +92,7 @@ func TestEachCallerKeepsItsLimitInAnOutage(t *testing.T) {
 }
 
 func TestEachCallerKeepsItsLimitInAQuarantine(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		if len(s.nodes) == 0 || s.bestEffort {
 			return // only the checked mode has a quarantine
 		}
@@ -108,7 +108,7 @@ func TestEachCallerKeepsItsLimitInAQuarantine(t *testing.T) {
 
 // On three nodes the tries split the votes, so that the winner needs several attempts.
 func TestOneOfManyCallersWithAShortWaitGetsAFreeLock(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		s.uneven = rand.New(rand.NewPCG(1, 0))
 		ps, j := s.openMany(30), job{takes: time.Second}
 		start(len(ps), func(i int) result { return j.call(t.Context(), ps[i], &once.Options{Wait: ms}) })()
@@ -120,7 +120,7 @@ func TestOneOfManyCallersWithAShortWaitGetsAFreeLock(t *testing.T) {
 
 // The wait ends before the store's first answer, so the callers cannot know yet why they are waiting.
 func TestAShortWaitDoesNotTakeAnOutageForAHolder(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
 		p.cut.Store(true)
 		var j job
@@ -133,7 +133,7 @@ func TestAShortWaitDoesNotTakeAnOutageForAHolder(t *testing.T) {
 }
 
 func TestCallersWithoutALimitLearnOfAnOutageTogether(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		for _, failFast := range []bool{false, true} {
 			p := s.open(redlock.Options{FailFast: failFast})
 			p.cut.Store(true)
@@ -156,7 +156,7 @@ func TestCallersWithoutALimitLearnOfAnOutageTogether(t *testing.T) {
 }
 
 func TestALateCallerOutlastsTheOutageThatEndsTheOthers(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
 		p.cut.Store(true)
 		var j job
@@ -175,7 +175,7 @@ func TestALateCallerOutlastsTheOutageThatEndsTheOthers(t *testing.T) {
 }
 
 func TestFollowersLearnWhenTheObstacleChanges(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		if len(s.nodes) == 0 || s.bestEffort {
 			return // only the checked mode has a quarantine
 		}
@@ -239,7 +239,7 @@ func TestASlowDoneDoesNotKeepOthersPastTheirWait(t *testing.T) {
 }
 
 func TestACallerLooksOnceMoreBeforeItGivesUp(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		s.hold(redlock.Exclusive)
 		for _, o := range []*once.Options{{Wait: time.Second}, nil} {
 			p := s.open(redlock.Options{})
@@ -315,7 +315,7 @@ func TestCallersWithAShortWaitDoNotStarveAPatientCaller(t *testing.T) {
 
 // Each leader is cancelled before its request has timed out.
 func TestCallersThatHangUpDoNotHideAnOutage(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		p := s.open(redlock.Options{})
 		p.cut.Store(true)
 		var j job

@@ -83,6 +83,80 @@ func TestOnceOutlastsADeadWorkerAndAFailure(t *testing.T) {
 	})
 }
 
+// The first load's process is cut off, the second load fails, and the third outlasts callers that hang up.
+func TestGetOutlastsADeadWorkerAndAFailure(t *testing.T) {
+	onEachStore(t, func(t *testing.T, connect connectFunc) {
+		const lockers, callersEach = 5, 20
+		ctx, cancel := context.WithTimeout(t.Context(), 2*fixture.Patience)
+		defer cancel()
+		var cached, looks, loads, failures atomic.Int64
+		look := func(context.Context) (int64, bool, error) {
+			looks.Add(1)
+			value := cached.Load()
+			return value, value != 0, nil
+		}
+		var calls sync.WaitGroup
+		defer calls.Wait()
+
+		dying, network := connect()
+		var first atomic.Pointer[redlock.Lease]
+		calls.Go(func() {
+			_, err := once.Get(ctx, dying, "page", &once.Options{TTL: 4 * time.Second}, look, func(ctx context.Context, l *redlock.Lease) (int64, error) {
+				first.Store(l)
+				<-ctx.Done()
+				return 0, ctx.Err()
+			})
+			if !errors.Is(err, redlock.ErrLost) {
+				t.Errorf("the caller that was cut off got %v", err)
+			}
+		})
+		await.True(t, fixture.Patience, "the first load has begun", func() bool { return first.Load() != nil })
+
+		failed := errors.New("failed")
+		impatient, hangUp := context.WithCancel(ctx)
+		defer hangUp()
+		load := func(ctx context.Context, _ *redlock.Lease) (int64, error) {
+			if time.Now().Before(first.Load().Deadline()) {
+				t.Error("two loads run at once")
+			}
+			hangUp()
+			<-time.After(100 * time.Millisecond)
+			if loads.Add(1) == 1 {
+				return 0, failed
+			}
+			cached.Store(42)
+			return 42, ctx.Err()
+		}
+		for range lockers {
+			lk, _ := connect()
+			before := looks.Load()
+			calls.Go(func() {
+				if _, err := once.Get(impatient, lk, "page", nil, look, load); !errors.Is(err, context.Canceled) {
+					t.Errorf("a caller that hung up got %v", err)
+				}
+			})
+			await.True(t, fixture.Patience, "the impatient caller has arrived", func() bool { return looks.Load() > before })
+			for range callersEach {
+				calls.Go(func() {
+					if value, err := once.Get(ctx, lk, "page", nil, look, load); err == failed {
+						failures.Add(1)
+					} else if value != 42 || err != nil {
+						t.Errorf("a caller got %d, %v", value, err)
+					}
+				})
+			}
+			await.True(t, fixture.Patience, "the others have arrived", func() bool { return looks.Load() > before+callersEach })
+		}
+		network.SetMode(faultproxy.ToServer, faultproxy.Swallow)
+		calls.Wait()
+		network.SetMode(faultproxy.ToServer, faultproxy.Pass)
+		network.Cut()
+		if loads.Load() != 2 || failures.Load() != callersEach {
+			t.Errorf("after the first load, %d more have run and %d calls have failed", loads.Load(), failures.Load())
+		}
+	})
+}
+
 func TestResumeKeepsALongerExpiry(t *testing.T) {
 	onEachStore(t, func(t *testing.T, connect connectFunc) {
 		const long, short = 30 * time.Second, 5 * time.Second

@@ -1,4 +1,4 @@
-// Package private gives packages elect, semaphore and locktest those methods of package redlock that are not
+// Package private gives packages elect, once, semaphore and locktest those methods of package redlock that are not
 // part of the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
 package private
 

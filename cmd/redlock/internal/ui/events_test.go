@@ -79,7 +79,7 @@ func readFile(t *testing.T, path string) string {
 }
 
 // notInCommand matches the directories whose code never writes to the command's log.
-var notInCommand = regexp.MustCompile(`^(\.\w+|bin|contrib|examples|test|testdata|testkit|testutil|tools)$`)
+var notInCommand = regexp.MustCompile(`^(\.\w+|bin|contrib|examples|once|test|testdata|testkit|testutil|tools)$`)
 
 // loggedMessages returns the constant messages that the library and the command log, without prefixes, and where.
 func loggedMessages(t *testing.T) map[string]string {

@@ -1,0 +1,167 @@
+package once
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/internal/shared/private"
+)
+
+// source has the arguments of Get that say where the value comes from.
+type source struct {
+	look    func(context.Context) (any, bool, error)
+	load    func(context.Context, *redlock.Lease) (any, error)
+	timeout time.Duration
+}
+
+// outcome is what a flight gives its callers: a value, an error or a panic.
+type outcome struct {
+	value    any
+	err      error
+	panicked any
+	// released is closed once the flight has released its lease. Only one caller gets it, and waits for it, so that
+	// a process which exits after Get leaves no lock behind.
+	released <-chan struct{}
+}
+
+// flight leads a group of callers of Get. It has its own goroutine, so that it depends on none of them.
+type flight struct {
+	source source
+	call   call
+	// value is what load has returned.
+	value any
+	ended chan struct{}
+}
+
+// follow adds a caller to the group of k. If there is none, it starts one whose flight has the values of ctx.
+func follow(ctx context.Context, k key, l limits, s source) *member {
+	mu.Lock()
+	defer mu.Unlock()
+	g := groups[k]
+	if g == nil {
+		ctx, cancel := context.WithCancel(withFlight(context.WithoutCancel(ctx), k.lock))
+		f := &flight{source: s, ended: make(chan struct{})}
+		f.call = call{key: k, done: f.look, work: f.load, member: newMember(ctx, newLimits(ctx, 0))}
+		g = newGroupLocked(k, f.call.member)
+		g.abandon = cancel
+		go func() {
+			defer cancel()
+			f.run(ctx)
+		}()
+	}
+	m := newMember(ctx, l)
+	g.addLocked(m)
+	return m
+}
+
+func (f *flight) run(ctx context.Context) {
+	defer close(f.ended)
+	returned := false
+	defer func() {
+		if returned {
+			return
+		}
+		// Nothing above this goroutine would recover, as an HTTP server does for a handler.
+		if value := recover(); value != nil {
+			log := private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]().Log
+			log(f.call.locker).Error("redlock: a function passed to once.Get panicked", "name", f.call.name, "panic", value, "stack", string(debug.Stack()))
+			f.share(outcome{panicked: value})
+		} else {
+			f.share(outcome{err: fmt.Errorf("redlock: load %q: the function ended its goroutine without returning", f.call.name)})
+		}
+	}()
+	_, err := f.call.lead(ctx, ctx)
+	returned = true
+	f.share(outcome{value: f.value, err: err})
+}
+
+var errNoCallers = errors.New("no caller waits for this flight")
+
+// look is the flight's done.
+func (f *flight) look(ctx context.Context) (found bool, err error) {
+	if !f.call.member.leads() {
+		return false, errNoCallers
+	}
+	var value any
+	err = f.withTimeout(ctx, func(ctx context.Context) (err error) {
+		value, found, err = f.source.look(ctx)
+		return err
+	})
+	if found && err == nil {
+		f.share(outcome{value: value})
+	}
+	return found, err
+}
+
+// load is the flight's work.
+func (f *flight) load(ctx context.Context, l *redlock.Lease) error {
+	if !f.commit() {
+		return errNoCallers
+	}
+	err := f.withTimeout(ctx, func(ctx context.Context) (err error) {
+		f.value, err = f.source.load(ctx, l)
+		return err
+	})
+	// The callers need not wait for a slow release. If the lease has ended, only Lease.Do knows whether it was lost.
+	if l.Context().Err() == nil && time.Now().Before(l.Deadline()) {
+		f.share(outcome{value: f.value, err: err})
+	}
+	return err
+}
+
+// commit makes the flight continue even without callers. It returns false if they have all left already.
+func (f *flight) commit() bool {
+	mu.Lock()
+	defer mu.Unlock()
+	g := f.call.member.group
+	g.abandon = nil
+	return g.leader != nil
+}
+
+// withTimeout calls do. If that fails after its context has ended, the error says why, because the callers'
+// own contexts are still alive.
+func (f *flight) withTimeout(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, f.source.timeout, timeoutError{f.call.name, f.source.timeout})
+	defer cancel()
+	err := do(ctx)
+	switch cause := context.Cause(ctx); {
+	case err == nil || cause == nil || errors.Is(err, cause):
+		return err
+	case err == ctx.Err():
+		return cause
+	default:
+		return fmt.Errorf("%w: %w", cause, err)
+	}
+}
+
+type timeoutError struct {
+	name    string
+	timeout time.Duration
+}
+
+func (e timeoutError) Error() string {
+	return fmt.Sprintf("redlock: load %q: not finished within the timeout of %v", e.name, e.timeout)
+}
+
+func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
+
+// share gives o to the flight's callers, and ends the group. It does nothing if the group has ended.
+func (f *flight) share(o outcome) {
+	mu.Lock()
+	defer mu.Unlock()
+	g := f.call.member.group
+	first := o
+	first.released = f.ended
+	for i, m := range g.followers {
+		m.outcome = &o
+		if i == 0 {
+			m.outcome = &first
+		}
+		close(m.woken)
+	}
+	g.endLocked()
+}
