@@ -121,7 +121,7 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 
 func (s *store) List(ctx context.Context, match func(string) bool) (found []backend.Status, err error) {
 	var read peeked[[]holder]
-	err = s.queryJSON(ctx, "SELECT "+peekSQL(invocation("list"), "true"), &read)
+	err = s.withoutSpare().queryJSON(ctx, "SELECT "+peekSQL(invocation("list"), "true"), &read)
 	holders := read.Result
 	if read.MayHavePins {
 		var pins []holder
@@ -139,7 +139,7 @@ func (s *store) List(ctx context.Context, match func(string) bool) (found []back
 }
 
 func (s *store) Break(ctx context.Context, name string, now bool) error {
-	rows, err := s.runSingle(ctx, kindChange, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now))
+	rows, err := s.withoutSpare().runSingle(ctx, kindChange, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now))
 	if err != nil || !now {
 		return err
 	}

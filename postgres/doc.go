@@ -145,7 +145,7 @@ package postgres
 //	  open.go          which pools each kind of Locker has
 //	  poolset.go       the pools of one store, and their shared state
 //	  pool.go          when connections are opened, lent and closed
-//	  route.go         one request on a borrowed connection
+//	  route.go         one request on a borrowed connection; fullpool.go, if the caller's pool has none
 //	  admission.go     the limit on requests that pile up on the server
 //	  crowd.go         how soon a crowded server gets its connections back
 //	  source.go        dialling, and borrowing from a pgx pool; sqldb.go borrows from a *sql.DB

@@ -104,7 +104,7 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 	case err == nil && outdated:
 		s.upgrade(ctx, f.catalog)
 	case missing, outdated && f.catalog.mayInstall() && !f.ReadOnly:
-		failure := s.queryJSON(ctx, installSQL, nil)
+		failure := s.withoutSpare().queryJSON(ctx, installSQL, nil)
 		// Check again even after a failure, because a concurrent Init may have installed the schema.
 		state = s.state(s.checkFitness(ctx))
 		if state.Err != nil {
@@ -123,7 +123,7 @@ func (s *store) upgrade(ctx context.Context, found catalog) {
 	const notUpgraded = "redlock: locks work, but the schema was not upgraded or repaired"
 	if !found.mayInstall() {
 		s.logger.Warn(notUpgraded, "node", s.name, "error", "that needs "+installer)
-	} else if err := s.queryJSON(ctx, installSQL, nil); err != nil {
+	} else if err := s.withoutSpare().queryJSON(ctx, installSQL, nil); err != nil {
 		s.logger.Error(notUpgraded, "node", s.name, "error", err)
 	}
 }

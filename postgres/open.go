@@ -58,13 +58,14 @@ func nameOf(c *pgxpool.Config) string {
 }
 
 // poolStore returns a store that borrows from the caller's pool. It renews and listens on a dedicated
-// connection, so that leases are renewed even while the caller's pool is exhausted.
+// connection, which also takes the other requests while the caller's pool is exhausted.
 func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	s := newPoolSet()
 	d := dialer{pool.Config(), s.newHosts(loginAsCaller)}
 	borrow := d.borrowFrom(s.lifeCtx, pool)
 	own := s.newRoute(source(d.dial).or(borrow), extraPoolLimits)
 	r := routes{main: s.newRoute(borrow, poolLimits{size: min(poolSize, int(d.config.MaxConns))}), renewals: own, direct: own, separateDirect: direct != pool}
+	r.main.allInUse, r.main.spare = pgxPool{Pool: pool}.allInUse, &own
 	if r.separateDirect {
 		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts(loginAsCaller)}.dial, extraPoolLimits)
 	}
@@ -84,5 +85,6 @@ func dbStore(db *sql.DB, cfg driver.Config) (*store, error) {
 	}
 	s := newPoolSet()
 	main := s.newRoute(borrowFromDB(s.lifeCtx, db, s.newHosts(loginAsCaller)), t)
+	main.allInUse = sqlPool{db}.exhausted
 	return newStore("postgres (database/sql)", cfg, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
 }

@@ -38,9 +38,9 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 // may be nil. The pool may come from any constructor of pgxpool, including New2.
 //
 // The Locker borrows up to three connections, each for one round trip. For renewals and notifications it
-// opens one more connection outside the pool, with the pool's configuration and hooks. If other work
-// exhausts the pool, new callers therefore wait, but held leases are still renewed. A caller that is already
-// in a lock's queue needs the pool to keep its place, and fails with ErrLost if the pool stays full for its TTL.
+// opens one more connection outside the pool, with the pool's configuration and hooks. While other work
+// exhausts the pool, locks are also acquired and released on that connection, so you can lock inside a transaction.
+// Only Resume, Break, List and Init wait for the pool, because they could hold up the renewals.
 //
 // While the server refuses the extra connection, or BeforeConnect or PasswordProvider fails, renewals borrow from
 // the pool too. The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if
@@ -81,6 +81,9 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 // borrows up to four connections, and fewer than SetMaxOpenConns allows. It keeps one while it holds or
 // waits for a lock, so leases are renewed even if other work exhausts db. That protection is lost if db
 // allows only one connection, which the Locker then borrows for each round trip.
+//
+// Take a lock before you begin a transaction, not inside it. Otherwise a burst of requests fills db with
+// transactions that each wait for one more connection, and all of them time out. [Open] and [New] have no such limit.
 //
 // To check a silent connection, the Locker borrows another. If that is silent too, it sends a query on
 // every idle connection and on a new one, and closes the connections that do not answer. A full pool cannot

@@ -28,6 +28,10 @@ type route struct {
 	pool      *pool
 	admission *admission
 	auth      *authenticator // nil without Options.Authenticator
+	// allInUse reports whether the caller's pool has no connection to lend. It is nil unless pool borrows from one.
+	allInUse func() bool
+	// spare, unless nil, takes the requests meanwhile.
+	spare *route
 }
 
 // request returns the first value of each row that sql returns.
@@ -45,7 +49,7 @@ func (r route) use(ctx context.Context, k requestKind, statement func(*link) (st
 }
 
 func (r route) useOnce(ctx context.Context, k requestKind, statement func(*link) (string, error)) ([][]byte, error) {
-	l, err := r.pool.borrow(ctx, k == kindRenewal)
+	r, l, err := r.borrow(ctx, k)
 	if err != nil {
 		return nil, classifyOnce(err)
 	}
