@@ -14,7 +14,7 @@ import (
 // ignores o.Wait and o.MaxAttempts.
 //
 // Resume never shortens the lease. If the handle had more time left than o.TTL, and this process then
-// dies, the lock stays held for that longer time. docs/recipes.md shows how a worker can avoid that.
+// dies, the lock stays held for that longer time. docs/reference.md shows how a worker can avoid that.
 //
 // A handle works only once, so Resume returns [ErrLost] if the handle was already used or the lease
 // has ended. If Resume fails because too few nodes answered or ctx was done, the handle may be used

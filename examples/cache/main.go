@@ -33,19 +33,15 @@ func main() {
 }
 
 func page(ctx context.Context, lk *redlock.Locker, cache *pageCache, path string) (string, error) {
-	var html string
-	cached := func(ctx context.Context) (found bool, err error) {
-		html, found, err = cache.Get(ctx, path)
-		return found, err
-	}
-	fill := func(ctx context.Context, l *redlock.Lease) (err error) {
-		if html, err = render(ctx, path); err != nil {
-			return err
+	look := func(ctx context.Context) (string, bool, error) { return cache.Get(ctx, path) }
+	load := func(ctx context.Context, l *redlock.Lease) (string, error) {
+		html, err := render(ctx, path)
+		if err != nil {
+			return "", err
 		}
-		return cache.Set(ctx, path, html)
+		return html, cache.Set(ctx, path, html)
 	}
-	_, err := once.Do(ctx, lk, "page"+path, nil, cached, fill)
-	return html, err
+	return once.Get(ctx, lk, "page"+path, nil, look, load)
 }
 
 func render(ctx context.Context, path string) (string, error) {

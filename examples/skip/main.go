@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log"
 
@@ -30,14 +29,11 @@ func must(err error) {
 }
 
 func cleanUpUnlessBusy(ctx context.Context, lk *redlock.Locker) error {
-	began := false
-	err := lk.Do(ctx, "cleanup", &redlock.AcquireOptions{Wait: redlock.NoWait}, func(ctx context.Context, l *redlock.Lease) error {
-		began = true
+	ran, err := lk.TryDo(ctx, "cleanup", nil, func(ctx context.Context, l *redlock.Lease) error {
 		return cleanUp(ctx) // ctx ends with the caller's context, and when the lock is lost
 	})
-	if !began && errors.Is(err, redlock.ErrHeld) {
+	if err == nil && !ran {
 		fmt.Println("skipped: another process is cleaning up")
-		return nil
 	}
 	return err // for example an outage, which is no reason to skip silently
 }
