@@ -29,7 +29,8 @@ func (lk *Locker) Do(ctx context.Context, name string, o *AcquireOptions,
 
 var errNilBody = backend.BadOption("the function to run under the lock is nil")
 
-// TryDo is like [Locker.Do], but skips body if another client holds the lock. ran says whether body was called.
+// TryDo is like [Locker.Do], but skips body if the lock is held, even by the caller itself. ran says
+// whether body was called.
 //
 // TryDo returns false and nil only for a held lock. An outage is an error, and so is an [ErrHeld] that body
 // itself returns. The lock is acquired as by [Locker.TryAcquire], which may wait for the servers. With a

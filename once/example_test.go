@@ -53,14 +53,16 @@ func ExampleDo() {
 	const latest = 7
 	db := &database{version: 5}
 	for _, replica := range []string{"a", "b"} {
-		upToDate := func(context.Context) (bool, error) { return db.version >= latest, nil }
+		upToDate := func(ctx context.Context) (bool, error) {
+			version, err := db.readVersion(ctx) // 0 if there is no table yet
+			return version >= latest, err
+		}
 		migrate := func(ctx context.Context, l *redlock.Lease) error {
-			for step := db.version + 1; step <= latest; step++ {
-				if err := db.applyInTransaction(ctx, step); err != nil {
-					return err
-				}
+			version, err := db.readVersion(ctx)
+			for ; err == nil && version < latest; version++ {
+				err = db.applyInTransaction(ctx, version+1)
 			}
-			return nil
+			return err
 		}
 		_, err := once.Do(ctx, lk, "migrate", nil, upToDate, migrate)
 		if err != nil {
@@ -77,6 +79,8 @@ func ExampleDo() {
 
 // database stands for an SQL database with a row for the version of its schema.
 type database struct{ version int }
+
+func (db *database) readVersion(context.Context) (int, error) { return db.version, nil }
 
 // applyInTransaction stands for one transaction, which locks the version's row, applies the step and records it.
 func (db *database) applyInTransaction(_ context.Context, step int) error {

@@ -31,9 +31,9 @@ const defaultTimeout = time.Minute
 // after Options.Timeout, which gives an error that matches [context.DeadlineExceeded]. The lock stays held until
 // load returns. If the lease is lost before that, the callers get redlock.ErrLost instead of the value.
 //
-// ctx and Options.Wait limit only this caller's wait, which ends with the errors that [Do] describes. Wait does not
-// apply to the caller that has waited longest when this process gets the lock. If all callers leave before load
-// begins, the wait for the lock ends too.
+// ctx and Options.Wait limit only this caller's wait, which ends with the errors that [Do] describes. Once this
+// process has the lock, the caller that has waited longest stays for the load whatever its Wait, so use ctx for a firm
+// limit. If all callers leave before load begins, the wait for the lock ends too.
 //
 // If load calls Get with its context, and loads of this process would then wait for each other in a cycle, that call
 // returns redlock.ErrNested. A cycle across processes ends with the Timeout. If load panics, Get logs the stack,
