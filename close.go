@@ -57,9 +57,10 @@ func (lk *Locker) awaitBodies(ctx context.Context) (running map[context.Context]
 	defer cancel()
 	wait.Group(ctx, &lk.bodies)
 	lk.mu.Lock()
-	defer lk.mu.Unlock()
+	holdings := slices.Collect(maps.Values(lk.running))
+	lk.mu.Unlock() // outer calls a method of the user's context
 	running = make(map[context.Context]bool)
-	for _, h := range lk.running {
+	for _, h := range holdings {
 		for ; h != nil; h = h.outer() {
 			running[h.ctx] = true
 		}

@@ -23,8 +23,8 @@
 // renewed, which the Locker does in the background. If the Locker cannot renew a lease, it cancels
 // the lease's context with the reason, before another client can acquire the lock. Clients that
 // wait for a lock are served in order, unless the lock is overloaded (see [Locker.Acquire]).
-// Readers can hold a lock together in [Shared] mode, and [Locker.AcquireAll] acquires either all of
-// several locks or none of them.
+// Readers can hold a lock together in [Shared] mode, and [Locker.DoAll] and [Locker.AcquireAll] acquire
+// either all of several locks or none of them.
 //
 // No lock service can stop a paused process from continuing after its lease has expired, or recall
 // a request that was already sent. Each lease therefore has a fencing token, a number that only

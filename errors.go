@@ -31,7 +31,7 @@ var (
 	// ErrNested means that the call would wait for itself, because its context belongs to a lease
 	// on the same lock. While that lease lasts, derived contexts count too, even from
 	// context.WithoutCancel. If another goroutine should wait for the lock, give it an unrelated
-	// context.
+	// context. once.Get also returns ErrNested if its loads would wait for each other.
 	ErrNested = errors.New("the context belongs to a lease on the same lock")
 	// ErrMaxHold means that the lease reached AcquireOptions.MaxHold.
 	ErrMaxHold = backend.ErrMaxHold

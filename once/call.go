@@ -32,13 +32,9 @@ func (c *call) check(ctx context.Context, wait time.Duration) error {
 		return backend.BadOption("wait %v is negative", wait)
 	}
 	if outer, ok := ctx.Value(c.key).(*member); ok && outer.leads() || c.locker.Holds(ctx, c.name) {
-		return c.nested()
+		return fmt.Errorf("redlock: acquire %q: %w", c.name, redlock.ErrNested)
 	}
 	return nil
-}
-
-func (c *call) nested() error {
-	return fmt.Errorf("redlock: acquire %q: %w", c.name, redlock.ErrNested)
 }
 
 // look calls done. If the result exists, it wakes the callers that wait for this one.

@@ -2,52 +2,59 @@ package once
 
 import (
 	"context"
+	"fmt"
 	"slices"
+
+	"example.com/redlock"
 )
 
-// awaited has, for each lock under which a flight calls Get, the locks that these calls wait for. A context shows
-// only the loads that have started each other, but two requests can enter a cycle at different names.
-var awaited map[lock][]lock
-
-type flightKey struct{}
-
-// withFlight marks ctx as belonging to the flight for l.
-func withFlight(ctx context.Context, l lock) context.Context {
-	return context.WithValue(ctx, flightKey{}, l)
+// dependency is a call of Get that a flight has made, and that is still waiting.
+type dependency struct {
+	from   *group
+	wanted lock
 }
+
+// awaited has the dependencies by the lock of their flight. A context shows only the loads that have started each
+// other, but two requests can enter a cycle at different names.
+var awaited map[lock][]dependency
+
+// flightKey is the context key of the *flight that a context belongs to.
+type flightKey struct{}
 
 // noteWait records until stop is called that the flight of ctx, if any, waits for wanted. It records nothing if
 // that would close a cycle.
 func noteWait(ctx context.Context, wanted lock) (stop func(), isCycle bool) {
-	held, ok := ctx.Value(flightKey{}).(lock)
-	if !ok || !held.locker.Holds(ctx, held.name) { // the context may have outlived its flight
+	f, ok := ctx.Value(flightKey{}).(*flight)
+	if !ok {
 		return func() {}, false
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	if waitsForLocked(wanted, held, map[lock]bool{}) {
+	d, held := dependency{f.group, wanted}, f.group.key.lock
+	if d.blocksLocked(held, map[lock]bool{}) {
 		return nil, true
 	}
 	if awaited == nil {
-		awaited = make(map[lock][]lock)
+		awaited = make(map[lock][]dependency)
 	}
-	awaited[held] = append(awaited[held], wanted)
-	return func() { forgetWait(held, wanted) }, false
+	awaited[held] = append(awaited[held], d)
+	return d.forget, false
 }
 
-// waitsForLocked reports whether the flight for from waits for to, directly or through other flights.
-func waitsForLocked(from, to lock, seen map[lock]bool) bool {
-	if seen[from] {
+// blocksLocked reports whether d makes its flight wait for l, directly or through other flights.
+func (d dependency) blocksLocked(l lock, seen map[lock]bool) bool {
+	if d.from.leader == nil || seen[d.wanted] { // a call in the background may outlive its flight
 		return false
 	}
-	seen[from] = true
-	return slices.ContainsFunc(awaited[from], func(next lock) bool { return next == to || waitsForLocked(next, to, seen) })
+	seen[d.wanted] = true
+	return d.wanted == l || slices.ContainsFunc(awaited[d.wanted], func(next dependency) bool { return next.blocksLocked(l, seen) })
 }
 
-func forgetWait(held, wanted lock) {
+func (d dependency) forget() {
 	mu.Lock()
 	defer mu.Unlock()
-	i := slices.Index(awaited[held], wanted)
+	held := d.from.key.lock
+	i := slices.Index(awaited[held], d)
 	if awaited[held] = slices.Delete(awaited[held], i, i+1); len(awaited[held]) == 0 {
 		delete(awaited, held)
 	}
@@ -55,3 +62,12 @@ func forgetWait(held, wanted lock) {
 		awaited = nil // a map does not shrink
 	}
 }
+
+// cycleError is the ErrNested of a call for this name, whose context holds another lock of the cycle.
+type cycleError string
+
+func (name cycleError) Error() string {
+	return fmt.Sprintf("redlock: load %q: that load is waiting for this one, so neither could finish", string(name))
+}
+
+func (cycleError) Unwrap() error { return redlock.ErrNested }

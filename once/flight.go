@@ -32,6 +32,7 @@ type outcome struct {
 type flight struct {
 	source source
 	call   call
+	group  *group
 	// value is what load has returned.
 	value any
 	ended chan struct{}
@@ -43,11 +44,11 @@ func follow(ctx context.Context, k key, l limits, s source) *member {
 	defer mu.Unlock()
 	g := groups[k]
 	if g == nil {
-		ctx, cancel := context.WithCancel(withFlight(context.WithoutCancel(ctx), k.lock))
 		f := &flight{source: s, ended: make(chan struct{})}
+		ctx, cancel := context.WithCancel(context.WithValue(context.WithoutCancel(ctx), flightKey{}, f))
 		f.call = call{key: k, done: f.look, work: f.load, member: newMember(ctx, newLimits(ctx, 0))}
 		g = newGroupLocked(k, f.call.member)
-		g.abandon = cancel
+		f.group, g.abandon = g, cancel
 		go func() {
 			defer cancel()
 			f.run(ctx)
@@ -117,9 +118,8 @@ func (f *flight) load(ctx context.Context, l *redlock.Lease) error {
 func (f *flight) commit() bool {
 	mu.Lock()
 	defer mu.Unlock()
-	g := f.call.member.group
-	g.abandon = nil
-	return g.leader != nil
+	f.group.abandon = nil
+	return f.group.leader != nil
 }
 
 // withTimeout calls do. If that fails after its context has ended, the error says why, because the callers'
@@ -128,14 +128,20 @@ func (f *flight) withTimeout(ctx context.Context, do func(context.Context) error
 	ctx, cancel := context.WithTimeoutCause(ctx, f.source.timeout, timeoutError{f.call.name, f.source.timeout})
 	defer cancel()
 	err := do(ctx)
-	switch cause := context.Cause(ctx); {
-	case err == nil || cause == nil || errors.Is(err, cause):
+	cause := context.Cause(ctx)
+	if err == nil || cause == nil || errors.Is(err, cause) {
 		return err
+	}
+	if cause == redlock.ErrClosed {
+		cause = fmt.Errorf("redlock: load %q: %w", f.call.name, cause)
+	}
+	switch {
 	case err == ctx.Err():
 		return cause
-	default:
-		return fmt.Errorf("%w: %w", cause, err)
+	case errors.Is(err, context.Canceled): // a caller must not take that for the end of its own context
+		return fmt.Errorf("%w: %v", cause, err)
 	}
+	return fmt.Errorf("%w: %w", cause, err)
 }
 
 type timeoutError struct {
@@ -153,15 +159,14 @@ func (timeoutError) Unwrap() error { return context.DeadlineExceeded }
 func (f *flight) share(o outcome) {
 	mu.Lock()
 	defer mu.Unlock()
-	g := f.call.member.group
 	first := o
 	first.released = f.ended
-	for i, m := range g.followers {
+	for i, m := range f.group.followers {
 		m.outcome = &o
 		if i == 0 {
 			m.outcome = &first
 		}
 		close(m.woken)
 	}
-	g.endLocked()
+	f.group.endLocked()
 }

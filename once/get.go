@@ -22,14 +22,15 @@ const defaultTimeout = time.Minute
 // Because callers get each other's results, the name must contain everything that the value depends on, such as the
 // user or the language. They also share the value itself, so do not modify a map, a slice or what a pointer refers to.
 //
-// The first of these callers supplies the Timeout, the values of the context, and the look and load that run for
-// all. They run on another goroutine, perhaps after that caller has returned, so they must not use its transaction
-// or its http.ResponseWriter. look is called several times, so keep it quick. It must see what load has stored as
-// soon as load has returned, so it must not read from a replica.
+// The first of these callers supplies the Timeout, and the look and load that run for all. They run on another
+// goroutine, perhaps after that caller has returned, so they must not use its transaction or its http.ResponseWriter.
+// They see the values of its context, including which locks it holds. An error or panic of that look also reaches
+// all callers. look is called several times, so keep it quick. It must see what load has stored as soon as load has
+// returned, so it must not read from a replica.
 //
 // Once load has begun, no caller can cancel it. Its context ends with the lease, with [redlock.Locker.Close], or
 // after Options.Timeout, which gives an error that matches [context.DeadlineExceeded]. The lock stays held until
-// load returns. If the lease is lost before that, the callers get redlock.ErrLost instead of the value.
+// load returns. If this process knows by then that the lease is lost, the callers get redlock.ErrLost instead of the value.
 //
 // ctx and Options.Wait limit only this caller's wait, which ends with the errors that [Do] describes. Once this
 // process has the lock, the caller that has waited longest stays for the load whatever its Wait, so use ctx for a firm
@@ -85,7 +86,7 @@ func Get[T any](ctx context.Context, lk *redlock.Locker, name string, o *Options
 func (c *call) awaitOutcome(ctx context.Context, l limits, s source) (shared *outcome, err error) {
 	stop, isCycle := noteWait(ctx, c.lock)
 	if isCycle {
-		return nil, c.nested()
+		return nil, cycleError(c.name)
 	}
 	defer stop()
 	for shared == nil && err == nil && !c.found {
@@ -97,6 +98,7 @@ func (c *call) awaitOutcome(ctx context.Context, l limits, s source) (shared *ou
 // followFlight waits for one flight, and starts it from s if there is none.
 func (c *call) followFlight(ctx context.Context, l limits, s source) (*outcome, error) {
 	if ctx.Err() != nil {
+		// A flight would send requests for no caller. An empty group stands for one that knows no obstacle.
 		c.member = cmp.Or(c.member, &member{group: &group{key: c.key}})
 		return nil, c.giveUp(ctx, ctx)
 	}

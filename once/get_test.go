@@ -216,7 +216,11 @@ func TestWhatEndsALoad(t *testing.T) {
 			onEachStore(t, func(t *testing.T, s *store) {
 				s.gets = true
 				p, j := s.open(redlock.Options{}), job{takes: time.Hour}
-				callers := start(10, func(int) result { return j.call(t.Context(), p, c.o) })
+				callers := start(10, func(int) result {
+					return p.run(t.Context(), name, c.o, j.done, func(ctx context.Context, l *redlock.Lease) error {
+						return fmt.Errorf("ask the origin: %w", j.work(ctx, l))
+					})
+				})
 				if pass(soon); c.fault != nil {
 					c.fault(p)
 				}
@@ -267,12 +271,17 @@ func TestALoadWithoutItsLeaseServesNoCaller(t *testing.T) {
 			return r
 		})
 		pass(faultLingers)
-		ctx, cancel := context.WithTimeout(t.Context(), faultLingers)
-		defer cancel()
-		if got, err := once.Get(ctx, p.Locker, name, o, missing[int64], counter(0)); got != 1 || err != nil {
-			t.Errorf("a later caller got %d, %v", got, err)
+		load := counter(time.Minute - time.Second)
+		later := func(int) (r result) {
+			if got, err := once.Get(t.Context(), p.Locker, name, o, missing[int64], load); got != 1 || err != nil {
+				t.Errorf("a later caller got %d, %v", got, err)
+			}
+			return r
 		}
+		during := start(1, later)
 		stale()
+		later(0) // the end of the stale load leaves the new one open to further callers
+		during()
 	})
 }
 
@@ -294,6 +303,19 @@ func TestOnlyOneCallerOfGetWaitsForTheRelease(t *testing.T) {
 		if slow != 1 {
 			t.Errorf("%d callers have waited", slow)
 		}
+	})
+}
+
+func TestACallerOfGetKeepsItsDeadlineDuringTheRelease(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		s.gets = true
+		p := s.open(redlock.Options{})
+		ctx, cancel := context.WithTimeout(t.Context(), soon)
+		defer cancel()
+		wantSuccess(t, []result{p.run(ctx, name, nil, new(job).done, func(context.Context, *redlock.Lease) error {
+			p.cut.Store(true)
+			return nil
+		})}, 1, soon)
 	})
 }
 
@@ -401,5 +423,24 @@ func TestLoadsMayShareADependencyAndOutliveEachOther(t *testing.T) {
 		must(t, p.run(loadCtx[0], name, nil, new(job).done, func(ctx context.Context, _ *redlock.Lease) error {
 			return p.run(ctx, name+"0", nil, new(job).done, new(job).work).err
 		}).err)
+	})
+}
+
+func TestACallThatOutlivesItsLoadIsNoPartOfACycle(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		s.gets = true
+		p := s.open(redlock.Options{})
+		var prefetch func() []result
+		must(t, p.run(t.Context(), name, nil, new(job).done, func(ctx context.Context, _ *redlock.Lease) error {
+			prefetch = start(1, func(int) result {
+				return p.run(context.WithoutCancel(ctx), "next page", nil, new(job).done, func(ctx context.Context, _ *redlock.Lease) error {
+					pass(time.Second)
+					return new(job).call(ctx, p, nil).err
+				})
+			})
+			pass(soon)
+			return nil
+		}).err)
+		wantSuccess(t, prefetch(), 1, time.Second+soon)
 	})
 }

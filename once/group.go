@@ -31,6 +31,8 @@ type key struct {
 	result reflect.Type
 }
 
+func (k key) usesFlights() bool { return k.result != nil }
+
 // group is the callers of this process that wait for the same lock. Its leader goes to the store, and the followers
 // wait for the leader. A group ends when it has no leader.
 //
@@ -200,8 +202,8 @@ func (m *member) obstacle() *redlock.QuorumError {
 	return m.group.lastObstacle
 }
 
-// dismiss ends the group and wakes all followers, if m is the leader. failure is nil if the result exists, and
-// otherwise the store's error. The followers that have waited for minWait share that error, so that they do not wait
+// dismiss ends the group and wakes all followers, if m is the leader. failure is the store's error, or nil if they
+// should just look again. The followers that have waited for minWait share that error, so that they do not wait
 // out an outage one after another. The others continue, because the outage may be about to end.
 func (m *member) dismiss(failure error, minWait time.Duration) {
 	mu.Lock()
@@ -239,7 +241,7 @@ func (m *member) resign() {
 	defer mu.Unlock()
 	switch g := m.group; {
 	case g.leader != m:
-	case g.key.result != nil:
+	case g.key.usesFlights():
 		g.unlistLocked()
 	case len(g.followers) == 0:
 		g.endLocked()
@@ -254,7 +256,7 @@ func (m *member) chooseWorker(r *relay) {
 	defer mu.Unlock()
 	switch g := m.group; {
 	case g.leader != m:
-	case g.key.result != nil:
+	case g.key.usesFlights():
 		g.worker = g.followers[0] // a flight without followers has been abandoned
 	default:
 		g.chooseLatestLocked(r)
@@ -279,7 +281,7 @@ func (m *member) passOn(l *redlock.Lease, r *relay) (passed bool) {
 	mu.Lock()
 	defer mu.Unlock()
 	g := m.group
-	if g.key.result != nil {
+	if g.key.usesFlights() {
 		return false
 	}
 	if g.worker != m && !slices.Contains(g.followers, g.worker) { // it has left meanwhile

@@ -401,3 +401,29 @@ func TestALeaseHasTheValuesOfTheCallerThatWorks(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLeaderWorksIfTheChosenCallerLeavesWhileTheObserverRuns(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		chosenCtx, hangUp := context.WithCancel(t.Context())
+		defer hangUp()
+		p := s.open(redlock.Options{Observer: func(e redlock.Event) {
+			if e.Name == name && e.Kind == redlock.EventAcquired {
+				hangUp()
+				pass(soon)
+			}
+		}})
+		var j job
+		chosen := start(1, func(int) result { pass(roundTrip / 4); return j.call(chosenCtx, p, nil) })
+		ctx, cancel := context.WithTimeout(context.WithValue(t.Context(), callerKey{}, "leader"), time.Second)
+		defer cancel()
+		wantSuccess(t, []result{p.run(ctx, name, nil, j.done, func(ctx context.Context, l *redlock.Lease) error {
+			if got := l.Context().Value(callerKey{}); got != "leader" {
+				t.Errorf("the lease has the values of %v", got)
+			}
+			return j.work(ctx, l)
+		})}, 1, 2*soon)
+		if r := chosen()[0]; !errors.Is(r.err, context.Canceled) {
+			t.Errorf("the caller that left got %v", r)
+		}
+	})
+}

@@ -126,8 +126,12 @@ func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, er
 		c.member.report(redlock.ErrHeld)
 		return l, nil
 	}
-	if waitCtx.Err() == nil && !errors.Is(err, redlock.ErrLost) { // ErrLost concerns only this place in the queue
+	switch {
+	case waitCtx.Err() != nil:
+	case !errors.Is(err, redlock.ErrLost):
 		c.member.dismiss(err, time.Since(began)/2)
+	case c.usesFlights(): // ErrLost concerns only this place in the queue, so the callers start another flight
+		c.member.dismiss(nil, 0)
 	}
 	c.member.resign()
 	if ctx.Err() == nil {

@@ -192,8 +192,8 @@ func TestFollowersLearnWhenTheObstacleChanges(t *testing.T) {
 	})
 }
 
-func TestALostPlaceInTheQueueFailsOnlyOneCaller(t *testing.T) {
-	onEachStore(t, func(t *testing.T, s *store) {
+func TestALostPlaceInTheQueueFailsAtMostOneCaller(t *testing.T) {
+	withDoAndGet(t, func(t *testing.T, s *store) {
 		if len(s.nodes) > 0 {
 			return // on Redis a waiter joins the queue again
 		}
@@ -207,10 +207,13 @@ func TestALostPlaceInTheQueueFailsOnlyOneCaller(t *testing.T) {
 		pass(time.Second)
 		s.service.EndSessions(name)
 		results := wait()
-		if !errors.Is(results[0].err, redlock.ErrLost) {
-			t.Errorf("the leader got %v", results[0])
+		if !s.gets { // no caller of Get is the leader
+			if !errors.Is(results[0].err, redlock.ErrLost) {
+				t.Errorf("the leader got %v", results[0])
+			}
+			results = results[1:]
 		}
-		wantSuccess(t, results[1:], 1, 10*time.Second)
+		wantSuccess(t, results, 1, 10*time.Second)
 	})
 }
 
