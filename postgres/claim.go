@@ -79,9 +79,6 @@ func (c *claim) recordErr(err error) error {
 func (c *claim) sendBatched(ctx context.Context, b *driver.Batcher[operation, *answer], o operation) (*answer, error) {
 	a, err := b.Do(ctx, o)
 	if err != nil && errors.Is(err, ctx.Err()) {
-		if c.store.route.spare == nil {
-			err = c.store.route.explainFullPool(err)
-		}
 		err = classify(err)
 	}
 	return a, c.recordErr(err)
@@ -93,7 +90,7 @@ func (c *claim) sendBatched(ctx context.Context, b *driver.Batcher[operation, *a
 func (c *claim) sendAlone(ctx context.Context, sql string) (*answer, error) {
 	lock := awaitNames(operation{Key: c.store.schema.key(c.request.Name)})
 	for {
-		rows, err := c.store.withoutSpare().runSingle(ctx, kindChange, shortTimeoutSQL+lock+defaultTimeoutSQL+sql)
+		rows, err := c.store.runSingle(ctx, kindChange, shortTimeoutSQL+lock+defaultTimeoutSQL+sql)
 		if err == nil {
 			var a answer
 			return &a, decode(first(rows), &a)

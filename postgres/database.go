@@ -39,6 +39,9 @@ type database struct {
 	// singles is a semaphore that limits the unbatched requests in flight, so that connections remain free
 	// for batches.
 	singles chan struct{}
+	// slowSingles replaces singles for the requests that do without the spare, so that their wait for the caller's pool
+	// holds up no others.
+	slowSingles chan struct{}
 }
 
 // queryJSON runs sql as one transaction. Unless answer is nil, it decodes the JSON in the first row into

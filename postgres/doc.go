@@ -18,8 +18,8 @@
 //
 // Acquiring, renewing, releasing and setting a minimum hold each take one round trip, which a Locker shares
 // among up to 256 requests. A lock that another client is changing may need a second shared round trip. A
-// lock that is blocked or fails does not delay the renewal of other locks. List, Break and Resume
-// are not batched, and run two at a time.
+// lock that is blocked or fails does not delay the renewal of other locks, unless the pool passed to [New] is full.
+// List, Break and Resume are not batched, and run two at a time.
 //
 // Each connection uses up to 48 advisory locks in the server's lock table. Renewals use none. A waiter
 // with eight or more others ahead also renews its place without one, so a long queue does not delay a

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -63,40 +64,105 @@ func TestRequestsThatFillTheCallersPoolCanLock(t *testing.T) {
 func TestWaiterKeepsItsPlaceWhileTheCallersPoolIsFull(t *testing.T) {
 	s := newSetup(t)
 	holder := s.take(s.open())
-	pool := s.at(s.url + "?pool_max_conns=1").pool()
 	s.options.FailFast = true
-	lk, err := New(pool, &s.options)
-	s.must(err)
-	conn, err := pool.Acquire(t.Context())
-	s.must(err)
-	defer conn.Release()
+	lk := s.withFullPool(1)
 	time.AfterFunc(borrowTimeout+time.Second, func() { _ = holder.Release(context.Background()) })
 	lease, err := lk.Acquire(t.Context(), holder.Name(), &redlock.AcquireOptions{TTL: 2 * time.Second, Wait: testTimeout})
 	s.must(err)
-	s.must(errors.Join(lease.Release(t.Context()), lk.Close(t.Context())))
+	s.must(lease.Release(t.Context()))
 }
 
+// withFullPool takes all connections of a new pool, and returns a Locker that uses the pool.
+func (s setup) withFullPool(connections int) *redlock.Locker {
+	pool := s.at(fmt.Sprint(s.url, "?pool_max_conns=", connections)).pool()
+	lk, err := New(pool, &s.options)
+	s.must(err)
+	for range connections {
+		conn, err := pool.Acquire(s.Context())
+		s.must(err)
+		s.Cleanup(conn.Release)
+	}
+	s.Cleanup(func() { s.must(lk.Close(context.Background())) })
+	return lk
+}
+
+func TestBlockedRequestsDelayRenewalsOnlyBrieflyWhileTheCallersPoolIsFull(t *testing.T) {
+	for blocked, block := range map[string]func(setup) string{
+		"name": func(s setup) string {
+			st, _ := s.store()
+			return fmt.Sprintf("SELECT pg_advisory_xact_lock(%d)", st.schema.key("busy"))
+		},
+		"rows": func(setup) string { return "LOCK @.counters" },
+	} {
+		t.Run(blocked, func(t *testing.T) {
+			s := newSetup(t)
+			lk := s.withFullPool(4)
+			lease := s.take(lk)
+			tx := s.uncommitted(block(s))
+			ctx, cancel := context.WithCancel(t.Context())
+			var calls sync.WaitGroup
+			defer calls.Wait()
+			defer cancel()
+			for range 2 {
+				calls.Go(func() { _ = lk.Break(ctx, "busy", nil) })
+			}
+			won := make(chan error, 1)
+			calls.Go(func() { won <- lk.Do(ctx, "busy", nil, func(context.Context, *redlock.Lease) error { return nil }) })
+
+			// Each renewal follows the one before at once, so it waits for a whole blocked statement. The median ignores a slow machine.
+			var waits []time.Duration
+			for range 7 {
+				s.await("SELECT FROM pg_stat_activity WHERE wait_event_type = 'Lock' AND query LIKE '/* redlock %' AND query LIKE '%@%'")
+				began := time.Now()
+				s.must(lease.Extend(t.Context()))
+				waits = append(waits, time.Since(began))
+			}
+			if slices.Sort(waits); waits[len(waits)/2] > 300*time.Millisecond {
+				t.Errorf("the renewals took %v", waits)
+			}
+			inspectCtx, stop := context.WithTimeout(t.Context(), borrowTimeout/2)
+			defer stop()
+			_, err := lk.Inspect(inspectCtx, lease.Name())
+			s.must(errors.Join(err, tx.Rollback(t.Context()), <-won))
+		})
+	}
+}
+
+// Connections come and go, so that a request is often served by the pool and the spare at the same moment.
+func TestSpareStaysUsableWhileTheCallersPoolIsBusy(t *testing.T) {
+	s := newSetup(t)
+	pool := s.at(s.url + "?pool_max_conns=1").pool()
+	st := poolStore(pool, pool, s.config())
+	defer st.Close(t.Context())
+	for range 300 {
+		conn, err := pool.Acquire(t.Context())
+		s.must(err)
+		go conn.Release()
+		s.must(st.queryJSON(t.Context(), "SELECT 1", nil))
+	}
+	spare := st.route.spare.pool
+	await.True(s, testTimeout, "the spare is not lent", func() (is bool) {
+		spare.update(func() { is = spare.ordinary == 0 })
+		return is
+	})
+}
+
+// The deadline also rolls back the transaction, which frees the connection just before the call returns.
 func TestErrorSaysThatTheCallersDatabaseIsFull(t *testing.T) {
 	withEachDriver(t, func(s setup, driverName string) {
-		s.options.FailFast = true
 		db := s.database(driverName)
 		db.SetMaxOpenConns(1)
 		lk := s.initOn(db)
-		tx, err := db.BeginTx(s.Context(), nil)
-		s.must(err)
-		const cause = "your pool is full, perhaps of transactions that wait for a lock"
-		if _, err := lk.Acquire(s.Context(), "job", nil); !errors.Is(err, redlock.ErrNoQuorum) || strings.Count(err.Error(), cause) != 1 {
-			s.Errorf("Acquire: %v", err)
+		for _, timeout := range []time.Duration{500 * time.Millisecond, borrowTimeout + 500*time.Millisecond} {
+			ctx, cancel := context.WithTimeout(s.Context(), timeout)
+			_, err := db.BeginTx(ctx, nil)
+			s.must(err)
+			_, err = lk.Acquire(ctx, "job", nil)
+			cancel()
+			if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), errPoolFull.Error()) {
+				s.Errorf("after %v: %v", timeout, err)
+			}
+			s.must(s.take(lk).Release(s.Context()))
 		}
-		ctx, cancel := context.WithTimeout(s.Context(), borrowTimeout/10)
-		defer cancel()
-		if _, err := claimOf(s.storeOn(db), "job").Try(ctx); err == nil || !strings.Contains(err.Error(), cause) {
-			s.Errorf("a request that times out before the wait for a connection: %v", err)
-		}
-		s.must(tx.Rollback())
-		await.True(s, testTimeout, "locks work again", func() bool {
-			lease, err := lk.Acquire(s.Context(), "job", nil)
-			return err == nil && lease.Release(s.Context()) == nil
-		})
 	})
 }

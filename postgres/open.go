@@ -65,7 +65,7 @@ func poolStore(pool, direct *pgxpool.Pool, cfg driver.Config) *store {
 	borrow := d.borrowFrom(s.lifeCtx, pool)
 	own := s.newRoute(source(d.dial).or(borrow), extraPoolLimits)
 	r := routes{main: s.newRoute(borrow, poolLimits{size: min(poolSize, int(d.config.MaxConns))}), renewals: own, direct: own, separateDirect: direct != pool}
-	r.main.allInUse, r.main.spare = pgxPool{Pool: pool}.allInUse, &own
+	r.main.shortage, r.main.spare = &shortage{allInUse: pgxPool{Pool: pool}.allInUse}, &own
 	if r.separateDirect {
 		r.direct = s.newRoute(dialer{direct.Config(), s.newHosts(loginAsCaller)}.dial, extraPoolLimits)
 	}
@@ -85,6 +85,6 @@ func dbStore(db *sql.DB, cfg driver.Config) (*store, error) {
 	}
 	s := newPoolSet()
 	main := s.newRoute(borrowFromDB(s.lifeCtx, db, s.newHosts(loginAsCaller)), t)
-	main.allInUse = sqlPool{db}.exhausted
+	main.shortage = &shortage{allInUse: sqlPool{db}.exhausted}
 	return newStore("postgres (database/sql)", cfg, s, routes{main: main, renewals: main, direct: main, guard: guard}), nil
 }

@@ -39,8 +39,9 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 //
 // The Locker borrows up to three connections, each for one round trip. For renewals and notifications it
 // opens one more connection outside the pool, with the pool's configuration and hooks. While other work
-// exhausts the pool, locks are also acquired and released on that connection, so you can lock inside a transaction.
-// Only Resume, Break, List and Init wait for the pool, because they could hold up the renewals.
+// exhausts the pool, locks are also acquired and released on that connection, where a blocked lock can delay a renewal
+// by 100 ms. You can therefore lock inside a transaction, provided that the server or pooler has room for one
+// connection more than the pool's size. Break, List and Init always wait for the pool.
 //
 // While the server refuses the extra connection, or BeforeConnect or PasswordProvider fails, renewals borrow from
 // the pool too. The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if
@@ -83,7 +84,8 @@ func NewListening(pool, direct *pgxpool.Pool, o *redlock.Options) (*redlock.Lock
 // allows only one connection, which the Locker then borrows for each round trip.
 //
 // Take a lock before you begin a transaction, not inside it. Otherwise a burst of requests fills db with
-// transactions that each wait for one more connection, and all of them time out. [Open] and [New] have no such limit.
+// transactions that each wait for one more connection, and all of them time out. [Open] and [New] avoid that with
+// connections of their own.
 //
 // To check a silent connection, the Locker borrows another. If that is silent too, it sends a query on
 // every idle connection and on a new one, and closes the connections that do not answer. A full pool cannot

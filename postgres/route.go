@@ -28,9 +28,9 @@ type route struct {
 	pool      *pool
 	admission *admission
 	auth      *authenticator // nil without Options.Authenticator
-	// allInUse reports whether the caller's pool has no connection to lend. It is nil unless pool borrows from one.
-	allInUse func() bool
-	// spare, unless nil, takes the requests meanwhile.
+	// shortage is nil unless pool borrows from the caller's pool.
+	shortage *shortage
+	// spare, unless nil, takes the requests while the caller's pool is full.
 	spare *route
 }
 
@@ -49,9 +49,12 @@ func (r route) use(ctx context.Context, k requestKind, statement func(*link) (st
 }
 
 func (r route) useOnce(ctx context.Context, k requestKind, statement func(*link) (string, error)) ([][]byte, error) {
-	r, l, err := r.borrow(ctx, k)
+	via, l, err := r.borrow(ctx, k)
 	if err != nil {
 		return nil, classifyOnce(err)
+	}
+	if via.pool != r.pool {
+		r, statement = via, forSpare(statement)
 	}
 	replies := make(chan reply, 1)
 	readCtx, giveUp := context.WithCancel(r.pool.lifeCtx)

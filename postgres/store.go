@@ -60,6 +60,7 @@ type routes struct {
 func newStore(name string, cfg driver.Config, from *poolSet, r routes) *store {
 	size := r.main.pool.size
 	db := database{route: r.main, schema: schemaOf(cfg.Namespace), opening: beginSQL + r.guard, singles: make(chan struct{}, max(size-2, 1))}
+	db.slowSingles = make(chan struct{}, cap(db.singles))
 	s := &store{database: db, poolSet: from, name: name, created: time.Now(), logger: cfg.Logger, renewals: r.renewals}
 	s.listener = &listener{db: db, direct: r.direct, separateDirect: r.separateDirect, wakes: make(map[string]wakeFunc)}
 	s.changes = s.newChangeBatchers(changeSQL)
