@@ -39,9 +39,9 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 //
 // The Locker borrows up to three connections, each for one round trip. For renewals and notifications it
 // opens one more connection outside the pool, with the pool's configuration and hooks. While other work
-// exhausts the pool, locks are also acquired and released on that connection, where a blocked lock can delay a renewal
-// by 100 ms. You can therefore lock inside a transaction, provided that the server or pooler has room for one
-// connection more than the pool's size. Break, List and Init always wait for the pool.
+// exhausts the pool, locks are also acquired and released on that connection. You can therefore lock inside a
+// transaction, provided that the server or pooler has room for one connection more than the pool's size. Keep TTLs at
+// a second or more, because a renewal may then wait 100 ms behind a blocked lock. Break, List and Init always wait for the pool.
 //
 // While the server refuses the extra connection, or BeforeConnect or PasswordProvider fails, renewals borrow from
 // the pool too. The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if
