@@ -133,15 +133,23 @@ func (l *link) silentSince(t time.Time) bool {
 }
 
 // Write takes one whole packet: length, xid, operation and arguments.
+//
+// A failed request closes the link, so that the reader reports the failure. The client (as of v1.0.4) would
+// otherwise answer that request twice, and hang for ever if the request repeats a login.
 func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
-	if l.established { // the handshake has no operation
-		p = l.rewrite(p)
-		l.recordSent(p)
-		l.setOwed(l.owed + 1)
+	if !l.established { // the handshake has no operation
+		l.mu.Unlock()
+		return l.Conn.Write(p)
 	}
+	p = l.rewrite(p)
+	l.recordSent(p)
+	l.setOwed(l.owed + 1)
 	l.mu.Unlock()
-	return l.Conn.Write(p)
+	if _, err := l.Conn.Write(p); err != nil {
+		l.cut()
+	}
+	return len(p), nil
 }
 
 // rewrite turns a create into a create2, and sets the watch flag in the Get of an entry. It returns a

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/testkit/await"
 )
 
 // vault offers ann's old password, and then her new one.
@@ -110,4 +111,35 @@ func TestAllSessionsGetANewPassword(t *testing.T) {
 	s.hold(c, backend.Request{Name: "rotated", TTL: lasting / 2})
 	s.hold(c, backend.Request{Name: "later", TTL: lasting})
 	s.refused(s.as("ann:new@"), backend.Request{Name: "later", TTL: lasting}, backend.ErrHeld)
+}
+
+// secondLinkBreaks closes the second link of a session just before its first request is written.
+type secondLinkBreaks struct {
+	briefSupervisor
+	latest atomic.Pointer[link]
+	links  atomic.Int32
+}
+
+func (b *secondLinkBreaks) watch(l *link) (stop func()) {
+	if b.latest.Swap(l) != l && b.links.Add(1) == 2 {
+		_ = l.Conn.Close()
+	}
+	return func() {}
+}
+
+func TestSessionSurvivesALinkThatBreaksWhileTheLoginIsRepeated(t *testing.T) {
+	s, supervisor := parallelSetup(t), new(secondLinkBreaks)
+	z, err := newSession(s.ctx, s.client().store.ensemble, cluster.Addrs(), lasting, supervisor)
+	s.want(err, nil)
+	var running sync.WaitGroup
+	running.Go(z.run)
+	defer z.end(backend.ErrClosed)
+	s.want(z.logIn(backend.Credentials{User: "ann", Password: "new"}), nil)
+
+	z.route.cut()
+	await.True(t, testTimeout, "a third link is up", func() bool { return supervisor.links.Load() >= 3 })
+	_, _, err = z.conn.Exists("/")
+	s.want(err, nil)
+	z.end(backend.ErrClosed)
+	running.Wait()
 }
