@@ -4,6 +4,7 @@ package budget
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -73,7 +74,8 @@ func hold(c *cell) error {
 
 // campaign waits as a candidate, because that is the client that never gives up.
 func campaign(c *cell) error {
-	if _, err := c.rival.Acquire(c.t.Context(), c.lock, nil); err != nil {
+	held, err := c.rival.Acquire(c.t.Context(), c.lock, nil)
+	if err != nil {
 		return err
 	}
 	candidate := elect.New(c.locker, c.lock, &elect.Options{Owner: "candidate", OnError: func(error) {}})
@@ -81,7 +83,12 @@ func campaign(c *cell) error {
 	var run sync.WaitGroup
 	c.t.Cleanup(run.Wait)
 	run.Go(func() {
-		err := candidate.Run(c.t.Context(), func(context.Context, *redlock.Lease) error { return nil })
+		err := candidate.Run(c.t.Context(), func(context.Context, *redlock.Lease) error {
+			if lost := context.Cause(held.Context()); lost != nil {
+				return fmt.Errorf("it leads, because the rival's lease has ended: %v", lost) // ErrLost would only end the term
+			}
+			return errors.New("it leads while the rival holds the lock")
+		})
 		stopped(fmt.Errorf("the candidate has stopped waiting: %v", err))
 	})
 	c.check = func() error { return context.Cause(running) }

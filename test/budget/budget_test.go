@@ -67,9 +67,13 @@ var (
 	oneMode    = []mode{checked}
 )
 
+// rowsAtOnce limits the rows that run side by side. Their jobs all log in within seconds, and with the race detector
+// five rows can starve the servers on two processors for longer than a lease lasts.
+const rowsAtOnce = 3
+
 func TestMain(m *testing.M) {
 	testaid.ProtectBubbles()
-	fixture.Main(m, len(rows))
+	fixture.Main(m, rowsAtOnce)
 }
 
 func TestALastingFaultStaysWithinTheBudget(t *testing.T) {
