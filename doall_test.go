@@ -96,6 +96,7 @@ func TestDoAllWarnsOnceOfUnconfirmedReleases(t *testing.T) {
 			s.Nodes[0].Freeze()
 			return nil
 		})
+		synctest.Wait() // the Locker logs in the background
 		if err != nil || strings.Count(log.String(), "release was not confirmed") != 1 {
 			t.Errorf("got %v; the log has %q", err, log)
 		}
