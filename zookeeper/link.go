@@ -134,8 +134,9 @@ func (l *link) silentSince(t time.Time) bool {
 
 // Write takes one whole packet: length, xid, operation and arguments.
 //
-// A failed request closes the link, so that the reader reports the failure. The client (as of v1.0.4) would
-// otherwise answer that request twice, and hang for ever if the request repeats a login.
+// If a request cannot be written, Write closes the link and reports success, so that only the reader reports the
+// failure. Given an error, the client (as of v1.0.4) would answer the request twice, and hang for ever if the
+// request repeats a login.
 func (l *link) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	if !l.established { // the handshake has no operation
