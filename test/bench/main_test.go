@@ -239,7 +239,12 @@ func TestLocksOnTheOtherStores(t *testing.T) {
 	for _, c := range []struct {
 		peer, workload string
 		server         need.Package
-	}{{"zookeeper", load.Hot, need.ZooKeeper}, {"sql", load.Solo, need.Postgres}, {"etcd", load.Hot, need.Etcd}} {
+	}{
+		{"zookeeper", load.Hot, need.ZooKeeper},
+		{"advisory", load.Hot, need.Postgres},
+		{"sql", load.Solo, need.Postgres},
+		{"etcd", load.Hot, need.Etcd},
+	} {
 		t.Run(c.peer, func(t *testing.T) {
 			t.Parallel()
 			need.Installed(t, c.server)

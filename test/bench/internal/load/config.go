@@ -197,8 +197,8 @@ func (c *Config) checkStore() error {
 		return errors.New("-freeze, -policy, -best-effort and keep are for redis")
 	case c.Store == stores.Postgres && cmp.Or(len(c.Nodes), c.N) != 1:
 		return errors.New("postgres is one server: give -n 1, or one URL")
-	case c.Peer == "sql" && c.Workload != Solo:
-		return errors.New("sql does not wait: it runs on solo only")
+	case !peers.Waits(c.Peer) && c.Workload != Solo:
+		return fmt.Errorf("%s does not wait: it runs on solo only", c.Peer)
 	}
 	return nil
 }

@@ -69,6 +69,7 @@ var built = map[string]func(context.Context, Settings) (Peer, error){
 	"rueidislock":        openRueidislock,
 	"sorted-set":         openSortedSet,
 	"raw":                openRaw,
+	"advisory":           openAdvisory,
 	"sql":                openSQL,
 	"etcd":               openEtcd,
 	"zookeeper":          openZooKeeper,
@@ -78,7 +79,7 @@ var built = map[string]func(context.Context, Settings) (Peer, error){
 // Store returns the kind of store that the peer locks on. For redlock it is the default.
 func Store(name string) string {
 	switch name {
-	case "sql":
+	case "advisory", "sql":
 		return stores.Postgres
 	case "etcd":
 		return stores.Etcd
@@ -92,6 +93,12 @@ func Store(name string) string {
 func SingleNode(name string) bool {
 	return name == "redislock" || name == "rueidislock" || name == "sorted-set"
 }
+
+// IsBaseline reports whether the peer only shows what bare requests cost, and is not a lock that anyone would use.
+func IsBaseline(name string) bool { return name == "raw" || name == "sql" }
+
+// Waits reports whether the peer can wait for a holder.
+func Waits(name string) bool { return name != "sql" }
 
 // HasSlots reports whether the peer can be a Semaphore.
 func HasSlots(name string) bool { return name == "redlock" || name == "sorted-set" }

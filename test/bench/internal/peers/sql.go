@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// sqlPeer sends the statements of package postgres, as that sends them, and does nothing else.
+// sqlPeer is a baseline. It sends the statements of package postgres, as that sends them, and does nothing else.
 type sqlPeer struct{ pool *pgxpool.Pool }
 
 func openSQL(ctx context.Context, s Settings) (Peer, error) {

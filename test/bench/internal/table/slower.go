@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/bench/internal/peers"
 )
 
 // slowerList lists every comparison that a peer wins, so that no reader has to search for it.
@@ -13,7 +14,7 @@ func slowerList(list []section) string {
 	for _, s := range list {
 		for _, r := range s.rows {
 			for i, c := range r.runs {
-				if c.Peer == ours || c.Peer == raw { // raw is a yardstick, not a lock to use
+				if c.Peer == ours || peers.IsBaseline(c.Peer) {
 					continue
 				}
 				for _, loss := range s.about.losses(r.of(ours), r.results[i], c.Peer) {

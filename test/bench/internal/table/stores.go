@@ -26,8 +26,8 @@ const (
 type storeSetup struct {
 	title, store string
 	servers      int
-	// peer is the lock that ours is compared with, if any.
-	peer string
+	// peers are the locks and baselines that ours is compared with.
+	peers []string
 	// warmUp is for how many lengths of a run each lock warms the servers up.
 	warmUp int
 	// bursts is set if WriteBursts measures it.
@@ -37,26 +37,25 @@ type storeSetup struct {
 var setups = []storeSetup{
 	{title: "one Redis", store: stores.Redis, servers: 1, bursts: true},
 	{title: "five Redis", store: stores.Redis, servers: 5, bursts: true},
-	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peer: byHand, warmUp: 1, bursts: true},
-	{title: "etcd, one member", store: stores.Etcd, servers: 1, peer: "etcd", warmUp: 1},
-	{title: "etcd, three members", store: stores.Etcd, servers: 3, peer: "etcd", warmUp: 1, bursts: true},
-	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peer: "zookeeper", warmUp: 10},
-	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peer: "zookeeper", warmUp: 25, bursts: true},
+	{title: "PostgreSQL", store: stores.Postgres, servers: 1, peers: []string{"advisory", "sql"}, warmUp: 1, bursts: true},
+	{title: "etcd, one member", store: stores.Etcd, servers: 1, peers: []string{"etcd"}, warmUp: 1},
+	{title: "etcd, three members", store: stores.Etcd, servers: 3, peers: []string{"etcd"}, warmUp: 1, bursts: true},
+	{title: "ZooKeeper, one member", store: stores.ZooKeeper, servers: 1, peers: []string{"zookeeper"}, warmUp: 10},
+	{title: "ZooKeeper, three members", store: stores.ZooKeeper, servers: 3, peers: []string{"zookeeper"}, warmUp: 25, bursts: true},
 }
-
-// byHand is the peer that sends our SQL statements. It cannot wait for a holder.
-const byHand = "sql"
 
 // row is a load on the servers at nodes. Without nodes each run starts its own.
 func (s storeSetup) row(nodes []string, d time.Duration, name string, c load.Config) row {
 	c.Store = s.store
 	c.N = s.servers
 	c.Nodes = nodes
-	peerCannotWait := s.peer == byHand && c.Workload == load.Hot
-	if s.peer == "" || peerCannotWait {
-		return on(d, name, c, ours)
+	locks := []string{ours}
+	for _, peer := range s.peers {
+		if c.Workload == load.Solo || peers.Waits(peer) {
+			locks = append(locks, peer)
+		}
 	}
-	return on(d, name, c, ours, s.peer)
+	return on(d, name, c, locks...)
 }
 
 // section has the loads that all stores get, in the order of the columns of storesHeader.

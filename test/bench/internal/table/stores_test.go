@@ -1,6 +1,7 @@
 package table
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -24,9 +25,14 @@ func TestStoresAreListedAndCompared(t *testing.T) {
 	list[2].listed, list[3].listed = []time.Duration{2 * time.Second}, []time.Duration{3 * time.Second}
 	page := joinParts(storesParts(machine{}, Config{}, list))
 	wantAll(t, page,
-		"| PostgreSQL | 100 | 1 µs | 100 | 16 µs | 100 | 4 µs | 9.0 ms | 2 |\n",
-		"| PostgreSQL | 1 caller | sql | **0.80** (0.80–0.80) |\n",
+		"| PostgreSQL | 100 | 1 µs | 100 | 16 µs | 100 | 4 µs | 9.0 ms | 5 |\n",
+		"| PostgreSQL | 1 caller | advisory | 125 | **0.80** (0.80–0.80) |\n| PostgreSQL | 16 callers | advisory |",
+		"* PostgreSQL, one name: 0.80 times the rate of advisory.\n",
+		"| baseline | its locks/s | ours ÷ its rate |\n|---|---|---|---:|---:|\n| PostgreSQL | 1 caller | sql | 125 | **0.80** (0.80–0.80) |\n",
 		"* etcd, three members, one name: 0.80 times the rate of etcd.\n",
 		"| PostgreSQL | 2000 ms |\n| etcd, one member | 3000 ms |\n",
 	)
+	if n := strings.Count(page, "sql"); n != 2 {
+		t.Errorf("sql is named %d times, want only its two rows as a baseline:\n%s", n, page)
+	}
 }

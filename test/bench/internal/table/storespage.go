@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock/test/bench/internal/load"
+	"example.com/redlock/test/bench/internal/peers"
 )
 
 // storesParts returns the parts of the page that WriteStores owns.
@@ -14,7 +15,8 @@ func storesParts(m machine, c Config, list []section) []part {
 	return []part{
 		{name: "stores summary", text: storesSummary(list)},
 		{name: "stores slower", text: slowerList(list)},
-		{name: "stores peers", text: storesBesidePeers(list)},
+		{name: "stores peers", text: storesBeside(list, "other lock", isUsualLock)},
+		{name: "stores baselines", text: storesBeside(list, "baseline", peers.IsBaseline)},
 		{name: "stores listing", text: storesListing(list)},
 		{name: "stores machine", text: m.table(c.runs())},
 	}
@@ -51,15 +53,18 @@ func (s section) writeStore(b *strings.Builder) {
 // handOver is for how many microseconds a contended name is unused between two holders, on average.
 func handOver(r load.Result) float64 { return 1e6/r.CyclesPerS - float64(r.HoldUs) }
 
-// storesBesidePeers compares our rate with that of each store's usual lock.
-func storesBesidePeers(list []section) string {
+func isUsualLock(peer string) bool { return peer != ours && !peers.IsBaseline(peer) }
+
+// storesBeside compares our rate with the rate of each chosen peer. heading is the title of the peers' column.
+func storesBeside(list []section, heading string, chosen func(peer string) bool) string {
 	var b strings.Builder
-	b.WriteString("| store | load | other lock | ours ÷ its rate |\n|---|---|---|---:|\n")
+	fmt.Fprintf(&b, "| store | load | %s | its locks/s | ours ÷ its rate |\n|---|---|---|---:|---:|\n", heading)
 	for _, s := range list {
 		for _, r := range s.rows {
 			for i, c := range r.runs {
-				if c.Peer != ours {
-					fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", s.title, r.name, c.Peer, ratioText(r.of(ours), r.results[i], cycles))
+				if chosen(c.Peer) {
+					fmt.Fprintf(&b, "| %s | %s | %s | %.0f | %s |\n",
+						s.title, r.name, c.Peer, median(values(r.results[i], cycles)), ratioText(r.of(ours), r.results[i], cycles))
 				}
 			}
 		}
