@@ -69,12 +69,12 @@ func (p *play) jumpClock(ctx context.Context, n *setup.Node) error {
 
 // evictLock writes cache entries until the node has evicted the lock. It gives up long before the
 // key could expire.
-func evictLock(ctx context.Context, n *setup.Node) error {
+func (p *play) evictLock(ctx context.Context, n *setup.Node) error {
 	key, err := lockKey(ctx, n)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ttl/2)
+	ctx, cancel := context.WithTimeout(ctx, p.ttl/2)
 	defer cancel()
 	return fault.EvictKey(ctx, n.Redis, key)
 }

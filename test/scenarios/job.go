@@ -64,13 +64,13 @@ func takeOther(ctx context.Context, c *stage.Client) error {
 }
 
 // startJob runs a short job on a client in the background, and returns a channel that receives its result.
-func startJob(ctx context.Context, c *stage.Client) <-chan error {
-	return startJobWithin(ctx, c, waitLimit)
+func (p *play) startJob(ctx context.Context, c *stage.Client) <-chan error {
+	return p.startJobWithin(ctx, c, waitLimit)
 }
 
 // startJobWithin is like startJob, but waits at most limit for the lock. A timeout is a valid outcome, so it is not
 // reported as an error.
-func startJobWithin(ctx context.Context, c *stage.Client, limit time.Duration) <-chan error {
+func (p *play) startJobWithin(ctx context.Context, c *stage.Client, limit time.Duration) <-chan error {
 	done := make(chan error, 1)
 	go func() {
 		waiting, cancel := context.WithTimeout(ctx, limit)
@@ -82,7 +82,7 @@ func startJobWithin(ctx context.Context, c *stage.Client, limit time.Duration) <
 		}
 		if err == nil {
 			err = lease.Read()
-			stage.Sleep(ctx, shortJob)
+			stage.Sleep(ctx, p.shortJob)
 			err = errors.Join(err, finish(lease))
 		}
 		done <- err

@@ -1,11 +1,12 @@
 // Command scenarios plays the known failures of Redis locks on real servers. Each is played against
-// redsync, against this project's lock, and against that with best effort:
+// redsync, against this project's lock, and against that with best effort. Those on a single server are
+// also played with a short max-ttl:
 //
 //	go run ./test/scenarios test/scenarios/README.md
 //
 // It rewrites the marked table of that page, and draws a timeline of each scenario into
-// docs/scenarios. It fails if a fault could not be injected, or if the checked lock has broken
-// a promise.
+// docs/scenarios. It fails if a fault could not be injected, if the checked lock has broken
+// a promise, or if only the short max-ttl has allowed two holders.
 //
 // scenarios.go lists the scenarios, and script.go has their scripts. These are made of the faults in
 // inject.go and the clients' work in job.go. play.go plays one scenario against one lock, outcome.go
@@ -22,6 +23,7 @@ import (
 	"os/signal"
 	"slices"
 	"syscall"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -47,18 +49,53 @@ func main() {
 type lock struct {
 	name string
 	kind client.Kind
+	// maxTTL is zero for the default. Otherwise it is also the TTL of the leases.
+	maxTTL time.Duration
 }
 
-var locks = []lock{
-	{"redsync", redsyncKind},
-	{"Redlock", client.Checked},
-	{"Redlock, best effort", client.BestEffort},
+var (
+	withRedsync = lock{name: "redsync", kind: redsyncKind}
+	checked     = lock{name: "Redlock", kind: client.Checked}
+	bestEffort  = lock{name: "Redlock, best effort", kind: client.BestEffort}
+	shortPause  = lock{name: "Redlock, max-ttl 4 s", kind: client.Checked, maxTTL: 4 * time.Second}
+
+	locks = []lock{withRedsync, checked, bestEffort, shortPause}
+)
+
+// locks returns those that the scenario is played against. Only a single server gets shortPause, because a failover
+// takes too long to hit such a brief lease.
+func (s scenario) locks() []lock {
+	return slices.DeleteFunc(slices.Clone(locks), func(l lock) bool { return l == shortPause && !s.servers.single })
 }
 
 // result is one row of the table.
 type result struct {
 	scenario
-	outcomes []outcome // in the order of locks
+	outcomes []outcome // in the order of scenario.locks
+}
+
+func (r result) outcomeOf(l lock) (_ outcome, played bool) {
+	i := slices.IndexFunc(r.outcomes, func(o outcome) bool { return o.lock == l })
+	if i < 0 {
+		return outcome{}, false
+	}
+	return r.outcomes[i], true
+}
+
+// check returns the reasons why this row fails the run.
+func (r result) check() error {
+	var errs []error
+	for _, o := range r.outcomes {
+		for _, v := range o.brokenPromises() {
+			errs = append(errs, fmt.Errorf("%s: %s has broken a promise: %v", r.title, o.lock.name, v))
+		}
+	}
+	// The promises alone would excuse this in an unwatched scenario.
+	usual, _ := r.outcomeOf(checked)
+	if short, played := r.outcomeOf(shortPause); played && short.hasTwoHolders() && !usual.hasTwoHolders() {
+		errs = append(errs, fmt.Errorf("%s: %s has two holders, but the default max-ttl has not", r.title, shortPause.name))
+	}
+	return errors.Join(errs...)
 }
 
 // run plays the scenarios, and writes the page and its pictures.
@@ -73,11 +110,7 @@ func run(ctx context.Context, path string, scenarios []scenario, progress io.Wri
 	}
 	errs := []error{page.write(results)}
 	for _, r := range results {
-		for _, o := range r.outcomes {
-			for _, v := range o.brokenPromises() {
-				errs = append(errs, fmt.Errorf("%s: %s has broken a promise: %v", r.title, o.lock.name, v))
-			}
-		}
+		errs = append(errs, r.check())
 	}
 	return errors.Join(errs...)
 }
@@ -86,15 +119,15 @@ func run(ctx context.Context, path string, scenarios []scenario, progress io.Wri
 // waits.
 const playsAtOnce = 9
 
-// playAll plays each scenario against each lock, on servers of its own.
+// playAll plays each scenario against each of its locks, on servers of its own.
 func playAll(ctx context.Context, scenarios []scenario, progress io.Writer) ([]result, error) {
 	logger := log.New(progress, "", 0)
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(playsAtOnce)
 	results := make([]result, len(scenarios))
 	for i, s := range slices.Backward(scenarios) { // the last ones take longest
-		results[i] = result{s, make([]outcome, len(locks))}
-		for j, l := range locks {
+		results[i] = result{s, make([]outcome, len(s.locks()))}
+		for j, l := range s.locks() {
 			group.Go(func() error {
 				o, err := s.playUntilValid(ctx, l, logger)
 				if err != nil {

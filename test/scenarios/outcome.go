@@ -113,17 +113,19 @@ func (o outcome) brokenPromises() []history.Violation {
 
 func (o outcome) checkStalls() error {
 	for _, stall := range o.stalls {
-		if stall.Len() > maxStall {
+		if stall.Len() > o.lock.timing().step {
 			return fmt.Errorf("%w for %v", errStalled, stall.Len().Round(time.Millisecond))
 		}
 	}
 	return nil
 }
 
+func (o outcome) hasTwoHolders() bool { return o.report.Violates(history.Exclusion) }
+
 // harms lists what went wrong.
 func (o outcome) harms() []string {
 	var harms []string
-	if o.report.Violates(history.Exclusion) {
+	if o.hasTwoHolders() {
 		harms = append(harms, "two holders")
 	}
 	if len(o.report.StaleWrites) > 0 {
@@ -135,17 +137,24 @@ func (o outcome) harms() []string {
 // safety names the harms, or says that there is none.
 func (o outcome) safety() string { return cmp.Or(strings.Join(o.harms(), " and "), "safe") }
 
-// outageStep is the granularity with which outages are reported, because the duration of a failover varies.
-const outageStep = 5 * time.Second
+// outageStep is the granularity with which outages are reported. It is coarse because the duration of a failover
+// varies, but that would blur the pause after a short max-ttl, which is played without failovers.
+func (l lock) outageStep() time.Duration {
+	if l == shortPause {
+		return time.Second
+	}
+	return 5 * time.Second
+}
 
 // availability describes how long no lock could be acquired. It returns "" for an outage shorter than outageStep.
 func (o outcome) availability() string {
-	least := o.outage.Len().Truncate(outageStep)
+	step := o.lock.outageStep()
+	least := o.outage.Len().Truncate(step)
 	switch {
 	case least == 0:
 		return ""
 	case o.endless:
 		return "no lock for the rest of the run"
 	}
-	return fmt.Sprintf("no lock for %.0f to %.0f s", least.Seconds(), (least + outageStep).Seconds())
+	return fmt.Sprintf("no lock for %.0f to %.0f s", least.Seconds(), (least + step).Seconds())
 }

@@ -61,8 +61,12 @@ func table(results []result) string {
 	b.WriteString("\n|" + strings.Repeat("---|", 2+len(locks)) + "\n")
 	for _, r := range results {
 		fmt.Fprintf(&b, "| [%s](%s) | %s |", r.title, r.picturePath(), r.servers.name)
-		for _, o := range r.outcomes {
-			fmt.Fprintf(&b, " %s |", o.cell())
+		for _, l := range locks {
+			cell := "not run"
+			if o, played := r.outcomeOf(l); played {
+				cell = o.cell()
+			}
+			fmt.Fprintf(&b, " %s |", cell)
 		}
 		b.WriteString("\n")
 	}

@@ -8,10 +8,13 @@ import (
 	"example.com/redlock/test/internal/timeline"
 )
 
-// picture draws the timelines of a scenario, one for each lock.
+// picture draws the timelines of a scenario, one for each lock but shortPause, whose times do not fit the story.
 func (r result) picture() string {
 	var panels []timeline.Panel
 	for _, o := range r.outcomes {
+		if o.lock == shortPause {
+			continue
+		}
 		panel := timeline.Panel{
 			Title:   o.lock.name,
 			Verdict: o.safety(),

@@ -15,6 +15,7 @@ import (
 // play is one run of a scenario against one lock implementation, on dedicated servers.
 type play struct {
 	*stage.Stage
+	timing
 	config client.Config
 	a      *stage.Client
 	b      *stage.Client
@@ -25,10 +26,7 @@ type play struct {
 // errStalled means that the machine stalled for so long that the timing of a play is meaningless.
 var errStalled = errors.New("the machine stood still")
 
-const (
-	maxStall = step
-	tries    = 3
-)
+const tries = 3
 
 // playUntilValid plays the scenario, and retries a few times if the fault was missed or the machine stalled. It
 // never retries because of the outcome.
@@ -47,7 +45,7 @@ func (s scenario) playUntilValid(ctx context.Context, l lock, logger *log.Logger
 }
 
 func (s scenario) play(ctx context.Context, l lock) (_ outcome, err error) {
-	p, err := newPlay(ctx, s.servers, l.kind)
+	p, err := newPlay(ctx, s.servers, l)
 	if err != nil {
 		return outcome{}, err
 	}
@@ -63,7 +61,7 @@ func (s scenario) play(ctx context.Context, l lock) (_ outcome, err error) {
 	if !s.unwatched {
 		stop = repeat(ctx, func(ctx context.Context) error { return takeOther(ctx, p.bystander) })
 	}
-	stage.Sleep(ctx, step) // lets the clients connect to all nodes
+	stage.Sleep(ctx, p.step) // lets the clients connect to all nodes
 	scriptErr := s.script(p, ctx)
 	scriptErr = errors.Join(scriptErr, stop(), ctx.Err())
 	h, err := p.History()
@@ -96,7 +94,7 @@ func (s scenario) preferViolation(err error, l lock, h history.History) error {
 var starting sync.Mutex
 
 // newPlay starts the servers and clients, and returns once each client has acquired and released a lock.
-func newPlay(ctx context.Context, s servers, kind client.Kind) (*play, error) {
+func newPlay(ctx context.Context, s servers, l lock) (*play, error) {
 	starting.Lock()
 	defer starting.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
@@ -109,7 +107,8 @@ func newPlay(ctx context.Context, s servers, kind client.Kind) (*play, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &play{Stage: st, config: client.Config{Kind: kind, TTL: ttl}}
+	t := l.timing()
+	p := &play{Stage: st, timing: t, config: client.Config{Kind: l.kind, TTL: t.ttl, MaxTTL: l.maxTTL}}
 	if err := p.startClients(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}

@@ -179,8 +179,10 @@ var scenarios = []scenario{
 
 // servers describes the Redis deployment that a scenario runs on.
 type servers struct {
-	name  string
-	start func(context.Context) (*setup.Setup, error)
+	name string
+	// single is set for one server without a replica.
+	single bool
+	start  func(context.Context) (*setup.Setup, error)
 }
 
 // failureTimeout is how long a master must be silent to count as dead. With the Redis defaults of 15 s and 30 s, the
@@ -188,23 +190,23 @@ type servers struct {
 const failureTimeout = 1500 * time.Millisecond
 
 var (
-	oneNode = servers{"one node", func(ctx context.Context) (*setup.Setup, error) {
+	oneNode = servers{name: "one node", single: true, start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedis(ctx, 1, redisserver.Options{})
 	}}
-	oneNodeWithClock = servers{"one node", func(ctx context.Context) (*setup.Setup, error) {
+	oneNodeWithClock = servers{name: "one node", single: true, start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedisWithClocks(ctx, 1, redisserver.Options{})
 	}}
-	threeNodes = servers{"three nodes", func(ctx context.Context) (*setup.Setup, error) {
+	threeNodes = servers{name: "three nodes", start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedisWithClocks(ctx, 3, redisserver.Options{})
 	}}
-	cache = servers{"one node with `volatile-lru`", func(ctx context.Context) (*setup.Setup, error) {
+	cache = servers{name: "one node with `volatile-lru`", single: true, start: func(ctx context.Context) (*setup.Setup, error) {
 		return setup.StartRedis(ctx, 1, redisserver.Options{Args: []string{"--maxmemory", "4mb", "--maxmemory-policy", "volatile-lru"}})
 	}}
-	sentinel = servers{"a master and a replica", func(ctx context.Context) (*setup.Setup, error) {
+	sentinel = servers{name: "a master and a replica", start: func(ctx context.Context) (*setup.Setup, error) {
 		s, err := setup.StartSentinel(ctx, redisserver.SentinelOptions{DownAfter: failureTimeout})
 		return named(s, "master", "replica"), err
 	}}
-	cluster = servers{"three shards", func(ctx context.Context) (*setup.Setup, error) {
+	cluster = servers{name: "three shards", start: func(ctx context.Context) (*setup.Setup, error) {
 		s, err := setup.StartCluster(ctx, redisserver.ClusterOptions{Replicas: 1, NodeTimeout: failureTimeout})
 		return named(s, "master 1", "master 2", "master 3", "replica 1", "replica 2", "replica 3"), err
 	}}

@@ -68,9 +68,9 @@ func TestBothModesAreSafeAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "before\n" + beginMark + `
-| what happens | servers | redsync | Redlock | Redlock, best effort |
-|---|---|---|---|---|
-| [A node restarts without its data](../../docs/scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | safe |
+| what happens | servers | redsync | Redlock | Redlock, best effort | Redlock, max-ttl 4 s |
+|---|---|---|---|---|---|
+| [A node restarts without its data](../../docs/scenarios/restart.svg) | three nodes | **two holders and a stale write** | safe | safe | not run |
 
 ` + endMark + "after\n"
 	if got := string(readFile(t, path)); got != want {
@@ -85,11 +85,11 @@ func TestBothModesAreSafeAfterARestart(t *testing.T) {
 // B is a new process, which often reaches the new master before A does.
 func TestBestEffortIsSafeAfterASentinelFailover(t *testing.T) {
 	onRealServers(t)
-	o, err := scenarioOf("sentinel").playUntilValid(t.Context(), lock{"best effort", client.BestEffort}, log.New(t.Output(), "", 0))
+	o, err := scenarioOf("sentinel").playUntilValid(t.Context(), bestEffort, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o.report.Violates(history.Exclusion) {
+	if o.hasTwoHolders() {
 		t.Errorf("got the outcome %q, want one holder at a time", o.cell())
 	}
 }
@@ -97,7 +97,7 @@ func TestBestEffortIsSafeAfterASentinelFailover(t *testing.T) {
 // This is the limit that the README states for one server, and its remedy.
 func TestOnlyAGateHelpsWhenTheOnlyClockJumps(t *testing.T) {
 	onRealServers(t)
-	o, err := scenarioOf("single-clock-gate").playUntilValid(t.Context(), locks[1], log.New(t.Output(), "", 0))
+	o, err := scenarioOf("single-clock-gate").playUntilValid(t.Context(), checked, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,11 +109,25 @@ func TestOnlyAGateHelpsWhenTheOnlyClockJumps(t *testing.T) {
 // Every lock in the table is safe in this scenario, so this test proves that the scenario can detect an unsafe lock.
 func TestLateAnswersGiveTheNaiveLockTwoHolders(t *testing.T) {
 	onRealServers(t)
-	o, err := scenarioOf("late").playUntilValid(t.Context(), lock{"naive", client.Naive}, log.New(t.Output(), "", 0))
+	o, err := scenarioOf("late").playUntilValid(t.Context(), lock{name: "naive", kind: client.Naive}, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !o.report.Violates(history.Exclusion) {
+	if !o.hasTwoHolders() {
+		t.Errorf("got the outcome %q, want two holders", o.cell())
+	}
+}
+
+// Best effort has no quarantine, so it shows that the faster script still takes the lock away while A holds it.
+func TestAScaledScriptStillHitsTheHolder(t *testing.T) {
+	onRealServers(t)
+	unchecked := bestEffort
+	unchecked.maxTTL = shortPause.maxTTL
+	o, err := scenarioOf("flush").playUntilValid(t.Context(), unchecked, log.New(t.Output(), "", 0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !o.hasTwoHolders() {
 		t.Errorf("got the outcome %q, want two holders", o.cell())
 	}
 }
@@ -129,7 +143,7 @@ func TestAFaultThatIsNotInjectedIsAnError(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if _, err := s.play(t.Context(), locks[0]); !errors.Is(err, errMissed) {
+			if _, err := s.play(t.Context(), withRedsync); !errors.Is(err, errMissed) {
 				t.Errorf("got %v, want errMissed", err)
 			}
 		})
@@ -150,7 +164,7 @@ func TestViolationOutranksMissedFault(t *testing.T) {
 		_, err = begin(ctx, p.b, job)
 		return errors.Join(err, first.Read(), errMissed)
 	}}
-	_, err := s.play(t.Context(), locks[1])
+	_, err := s.play(t.Context(), checked)
 	if err == nil || errors.Is(err, errMissed) || !strings.Contains(err.Error(), "a promise is broken") {
 		t.Errorf("got %v, want a broken promise instead of errMissed", err)
 	}
@@ -170,13 +184,14 @@ func event(second time.Duration, id int, kind history.Kind) history.Event {
 	return history.Event{At: second * time.Second, ID: id, Kind: kind, Name: job.Name}
 }
 
-func cellOf(t *testing.T, h history.History, gated bool) string {
+// judged returns the outcome of a history that follows a fault.
+func judged(t *testing.T, s scenario, l lock, h history.History) outcome {
 	t.Helper()
-	o, err := scenario{gated: gated}.judge(locks[1], append(history.History{event(0, 9, history.Fault)}, h...))
+	o, err := s.judge(l, append(history.History{event(0, 9, history.Fault)}, h...))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return o.cell()
+	return o
 }
 
 func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
@@ -196,21 +211,26 @@ func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
 		gated bool
 		want  string
 	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, because it has no tokens for a gate"}} {
-		if got := cellOf(t, paused(tt.token), tt.gated); got != tt.want {
+		if got := judged(t, scenario{gated: tt.gated}, checked, paused(tt.token)).cell(); got != tt.want {
 			t.Errorf("token %d, gated %v: got %q, want %q", tt.token, tt.gated, got, tt.want)
 		}
 	}
 }
 
 func TestOutageLengthIsReported(t *testing.T) {
-	for want, end := range map[string]history.Event{
-		"safe":                             event(4, 2, history.Granted),
-		"safe, but no lock for 45 to 50 s": event(47, 2, history.Granted),
-		"safe, but no lock for the rest of the run": event(56, 2, history.GaveUp),
+	for _, tt := range []struct {
+		lock lock
+		end  history.Event
+		want string
+	}{
+		{checked, event(4, 2, history.Granted), "safe"},
+		{checked, event(47, 2, history.Granted), "safe, but no lock for 45 to 50 s"},
+		{checked, event(56, 2, history.GaveUp), "safe, but no lock for the rest of the run"},
+		{shortPause, event(4, 2, history.Granted), "safe, but no lock for 3 to 4 s"},
 	} {
-		h := history.History{event(0, 1, history.Asked), event(0, 1, history.Granted), event(1, 2, history.Asked), end}
-		if got := cellOf(t, h, false); got != want {
-			t.Errorf("got %q, want %q", got, want)
+		h := history.History{event(0, 1, history.Asked), event(0, 1, history.Granted), event(1, 2, history.Asked), tt.end}
+		if got := judged(t, scenario{}, tt.lock, h).cell(); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.lock.name, got, tt.want)
 		}
 	}
 }
@@ -222,7 +242,7 @@ func TestALockThatTheRivalNeverGetsIsNotCalledSafe(t *testing.T) {
 		event(1, 2, history.Asked), event(2, 2, history.GaveUp),
 	}
 	h[3].Actor = "B"
-	if _, err := (scenario{}).judge(locks[0], h); err == nil || !strings.Contains(err.Error(), "B never got the lock") {
+	if _, err := (scenario{}).judge(withRedsync, h); err == nil || !strings.Contains(err.Error(), "B never got the lock") {
 		t.Errorf("got %v, want an error that B never got the lock", err)
 	}
 }
@@ -252,6 +272,26 @@ func TestTwoHoldersBreakOnlyThePromiseOfTheCheckedLock(t *testing.T) {
 		broken := len(o.brokenPromises()) > 0
 		if err != nil || o.cell() != "**two holders**" || broken != (l.kind == client.Checked) {
 			t.Errorf("%s: got error %v, outcome %q and violations %v, want two holders, which is a violation only for the checked lock", l.name, err, o.cell(), o.brokenPromises())
+		}
+	}
+}
+
+func TestAShortMaxTTLMayNotAddASecondHolder(t *testing.T) {
+	s := scenario{unwatched: true}
+	two := twoHolders[1:]
+	one := two[:2]
+	for name, tt := range map[string]struct {
+		usual, short history.History
+		wantErr      bool
+	}{
+		"with neither":            {one, one, false},
+		"with both":               {two, two, false},
+		"only with the default":   {two, one, false},
+		"only with the short one": {one, two, true},
+	} {
+		r := result{s, []outcome{judged(t, s, checked, tt.usual), judged(t, s, shortPause, tt.short)}}
+		if err := r.check(); (err != nil) != tt.wantErr {
+			t.Errorf("two holders %s: got %v, want an error: %t", name, err, tt.wantErr)
 		}
 	}
 }

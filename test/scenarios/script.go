@@ -15,19 +15,29 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// These durations are part of the scenarios, so the scripts sleep for them instead of waiting for a condition.
-const (
-	// ttl is the TTL of every lock under test. It is redsync's default.
-	ttl = 8 * time.Second
+// timing has the durations that are part of the scenarios, so the scripts sleep for them instead of waiting for a
+// condition. All are fractions of the TTL, so that each fault still hits while a shorter lease is held.
+type timing struct {
+	ttl time.Duration
 	// longJob is how long A works. It fits into the TTL, so A needs no renewal.
-	longJob = 6 * time.Second
+	longJob time.Duration
 	// shortJob is how long B works.
-	shortJob = 2 * time.Second
+	shortJob time.Duration
 	// step is the time from one action of a script to the next.
-	step = time.Second
-	// restartEvery is longer than a quarantine, as docs/operations.md asks of a rolling restart.
-	restartEvery = 50 * time.Second
-)
+	step time.Duration
+}
+
+// usualTTL is redsync's default. Every lock under test has this TTL, unless its max-ttl is shorter.
+const usualTTL = 8 * time.Second
+
+func (l lock) timing() timing {
+	ttl := cmp.Or(l.maxTTL, usualTTL)
+	step := ttl / 8
+	return timing{ttl: ttl, longJob: 6 * step, shortJob: 2 * step, step: step}
+}
+
+// restartEvery is longer than a quarantine, as docs/operations.md asks of a rolling restart.
+const restartEvery = 50 * time.Second
 
 // duringJob runs story while A holds the lock and works. story must call startB once, which makes B request the
 // lock.
@@ -36,26 +46,26 @@ func (p *play) duringJob(ctx context.Context, story func(startB func()) error) e
 	if err != nil {
 		return err
 	}
-	jobEnds := time.Now().Add(longJob)
+	jobEnds := time.Now().Add(p.longJob)
 	bCtx, stopB := context.WithCancel(ctx)
 	defer stopB()
 	var bDone <-chan error
-	if err := story(func() { bDone = startJob(bCtx, p.b) }); err != nil {
+	if err := story(func() { bDone = p.startJob(bCtx, p.b) }); err != nil {
 		return err
 	}
-	if time.Until(jobEnds) < step {
+	if time.Until(jobEnds) < p.step {
 		return fmt.Errorf("%w: it took until the end of A's job", errMissed)
 	}
 	stage.Sleep(ctx, time.Until(jobEnds))
 	err = errors.Join(finish(lease), <-bDone)
-	stage.Sleep(ctx, time.Until(jobEnds)+shortJob+step) // keep recording for the whole period that the picture shows
+	stage.Sleep(ctx, time.Until(jobEnds)+p.shortJob+p.step) // keep recording for the whole period that the picture shows
 	return err
 }
 
 // faultDuringJob is the script of most scenarios. A fault happens while A works, and then B asks for the lock.
 func (p *play) faultDuringJob(ctx context.Context, inject func() error) error {
 	return p.duringJob(ctx, func(startB func()) error {
-		stage.Sleep(ctx, step)
+		stage.Sleep(ctx, p.step)
 		if err := inject(); err != nil {
 			return err
 		}
@@ -68,7 +78,7 @@ func (p *play) faultDuringJob(ctx context.Context, inject func() error) error {
 func (p *play) faultWithWaiter(ctx context.Context, inject func() error) error {
 	return p.duringJob(ctx, func(startB func()) error {
 		startB()
-		stage.Sleep(ctx, step)
+		stage.Sleep(ctx, p.step)
 		return inject()
 	})
 }
@@ -84,7 +94,7 @@ func (p *play) restartWithWaiter(ctx context.Context) error {
 func (p *play) restartWithLateHolder(ctx context.Context) error {
 	return p.faultWithWaiter(ctx, func() error {
 		return p.restartWithoutA(ctx, func() error {
-			stage.Sleep(ctx, 3*step)
+			stage.Sleep(ctx, 3*p.step)
 			return nil
 		})
 	})
@@ -93,13 +103,13 @@ func (p *play) restartWithLateHolder(ctx context.Context) error {
 // restartWithNewcomer makes B a new process, which cannot know that the node has restarted.
 func (p *play) restartWithNewcomer(ctx context.Context) error {
 	return p.duringJob(ctx, func(startB func()) error {
-		stage.Sleep(ctx, step)
+		stage.Sleep(ctx, p.step)
 		return p.restartWithoutA(ctx, func() error {
 			if err := p.b.Restart(); err != nil {
 				return err
 			}
 			startB()
-			stage.Sleep(ctx, step/2)
+			stage.Sleep(ctx, p.step/2)
 			return nil
 		})
 	})
@@ -109,10 +119,10 @@ func (p *play) restartWithNewcomer(ctx context.Context) error {
 // evidence that B held the lock.
 func (p *play) twoRestarts(ctx context.Context) error {
 	return p.duringJob(ctx, func(startB func()) error {
-		stage.Sleep(ctx, step/2)
+		stage.Sleep(ctx, p.step/2)
 		return p.restartWithoutA(ctx, func() error {
 			startB()
-			stage.Sleep(ctx, shortJob+3*step/2)
+			stage.Sleep(ctx, p.shortJob+3*p.step/2)
 			defer p.Begin(history.Fault, p.Nodes[0].Name, "restarts again")()
 			return fault.RestartEmpty(ctx, p.Nodes[0].Redis)
 		})
@@ -168,7 +178,7 @@ func (p *play) faultOnBareMajority(ctx context.Context, inject func(context.Cont
 func (p *play) keyIsEvicted(ctx context.Context) error {
 	return p.faultDuringJob(ctx, func() error {
 		defer p.Begin(history.Fault, p.Nodes[0].Name, "is full, and evicts the lock")()
-		return evictLock(ctx, p.Nodes[0])
+		return p.evictLock(ctx, p.Nodes[0])
 	})
 }
 
@@ -177,7 +187,7 @@ func (p *play) keysAreEvictedAllTheTime(ctx context.Context) error {
 	stop := func() error { return nil }
 	err := p.faultDuringJob(ctx, func() error {
 		p.Begin(history.Fault, node.Name, "is full, and evicts the lock and other keys") // this fault never ends
-		if err := evictLock(ctx, node); err != nil {
+		if err := p.evictLock(ctx, node); err != nil {
 			return err
 		}
 		stop = repeat(ctx, func(ctx context.Context) error { return fault.AddCacheEntry(ctx, node.Redis) })
@@ -231,7 +241,7 @@ func (p *play) failOver(
 		if err := master.Kill(); err != nil {
 			return err
 		}
-		waiting, cancel := context.WithTimeout(ctx, longJob)
+		waiting, cancel := context.WithTimeout(ctx, p.longJob)
 		defer cancel()
 		if promoted, err := successor(waiting); promoted != replica.Redis {
 			return errors.Join(fmt.Errorf("%w: %s was not promoted", errMissed, replica.Name), err)
@@ -250,7 +260,7 @@ func (p *play) holderPauses(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	stage.Sleep(ctx, step)
+	stage.Sleep(ctx, p.step)
 	if err := lease.Read(); err != nil {
 		return err
 	}
@@ -258,8 +268,8 @@ func (p *play) holderPauses(ctx context.Context) error {
 	if err := p.a.Freeze(); err != nil {
 		return err
 	}
-	err = <-startJob(ctx, p.b)
-	stage.Sleep(ctx, step/2)
+	err = <-p.startJob(ctx, p.b)
+	stage.Sleep(ctx, p.step/2)
 	endPause()
 	if err := errors.Join(err, p.a.Thaw(), lease.Write()); err != nil {
 		return err
@@ -270,15 +280,15 @@ func (p *play) holderPauses(ctx context.Context) error {
 // majorityIsLate holds back the answers of two nodes to A. They arrive while B is at work.
 func (p *play) majorityIsLate(ctx context.Context) error {
 	deliver := p.holdAnswers(p.a, p.Nodes[:2])
-	aDone := startJob(ctx, p.a)
-	stage.Sleep(ctx, ttl+step/2)
-	bDone := startJob(ctx, p.b)
-	stage.Sleep(ctx, step)
+	aDone := p.startJob(ctx, p.a)
+	stage.Sleep(ctx, p.ttl+p.step/2)
+	bDone := p.startJob(ctx, p.b)
+	stage.Sleep(ctx, p.step)
 	return errors.Join(deliver(), <-aDone, <-bDone)
 }
 
 func (p *play) fastRollingRestart(ctx context.Context) error {
-	return p.faultDuringJob(ctx, func() error { return p.restartAll(ctx, step) })
+	return p.faultDuringJob(ctx, func() error { return p.restartAll(ctx, p.step) })
 }
 
 func (p *play) slowRollingRestart(ctx context.Context) error {
@@ -287,10 +297,10 @@ func (p *play) slowRollingRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	bDone := startJobWithin(ctx, p.b, 2*restartEvery+waitLimit)
-	stage.Sleep(ctx, 3*step)
+	bDone := p.startJobWithin(ctx, p.b, 2*restartEvery+waitLimit)
+	stage.Sleep(ctx, 3*p.step)
 	err = p.restartAll(ctx, restartEvery)
-	stage.Sleep(ctx, longJob)
+	stage.Sleep(ctx, p.longJob)
 	return errors.Join(err, finish(lease), <-bDone)
 }
 
