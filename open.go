@@ -140,6 +140,9 @@ func closeNodes(nodes []*redisnode.Node) error {
 // MaxTTL or PlainKeys. Afterwards the nodes accept a Locker opened with urls and o. Reconfigure
 // returns the states of the nodes at urls, followed by the states of the removed nodes.
 //
+// It changes only the namespace of o, so repeat it for every namespace and database when you remove
+// a node. An option that o lacks returns to its default, and the log names each one that changes.
+//
 // List the nodes that you are removing in oldURLs. You may omit unreachable nodes if they are too
 // few to form a quorum of the old configuration. If you list an unreachable node and Reconfigure
 // cannot prove this condition, it returns [ErrNoQuorum]. [Options.TLS] also applies to old nodes
@@ -149,7 +152,7 @@ func closeNodes(nodes []*redisnode.Node) error {
 // You can reconfigure while leases are held, but their holders can no longer renew them and get
 // [ErrLost] at their deadline. Clients with the old configuration get [ErrMismatch]. Clients with
 // the new configuration wait until all old leases have expired, which takes at least 1.5 times the
-// larger MaxTTL.
+// larger MaxTTL from the change.
 //
 // Like Init, it first waits for up to ConnectWait if a node of urls is unreachable or a replica.
 // If Reconfigure fails, call it again, and it continues where it stopped. Until it succeeds, the

@@ -13,6 +13,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -207,6 +208,32 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 			}
 		}
 	})
+}
+
+// The pause passes while the clients are being deployed, except with CounterOnly, which trusts no wall clock.
+func TestTheQuarantineAfterReconfigureElapsesUnwatched(t *testing.T) {
+	const deploy = 4 * time.Second
+	for _, counterOnly := range []bool{false, true} {
+		t.Run(fmt.Sprint("CounterOnly ", counterOnly), func(t *testing.T) {
+			eachChange(t, func(t *testing.T, c *letteredCluster, i int, _ *Backend) {
+				ch := changes[i]
+				ch.to.CounterOnly = counterOnly
+				operator := c.open(ch.new, ch.to)
+				c.reconfigure(operator, ch.old)
+				_ = operator.Close(t.Context())
+				want := client.QuarantineTime(shortMaxTTL, operator.cfg.DriftRate, true)
+				time.Sleep(deploy)
+				if !counterOnly {
+					want -= deploy
+				}
+				deployed := time.Now()
+				c.acquire(c.open(ch.new, ch.to), "x")
+				if waited := time.Since(deployed); waited < want || waited > want+time.Second {
+					t.Errorf("the first client waited for %v, want %v or up to 1s more", waited, want)
+				}
+			})
+		})
+	}
 }
 
 // failing wraps nodes so that only a limited number of Configure requests succeed in total. With lost, one

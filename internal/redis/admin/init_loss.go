@@ -2,13 +2,9 @@ package admin
 
 import (
 	"context"
-	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/redis/client"
-	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
-	"example.com/redlock/internal/shared/wait"
 )
 
 // lossOfAllNodes returns the loss that covers the records of all nodes. It returns none if some node has a
@@ -29,16 +25,8 @@ func isRestored(r protocol.HelloReply) bool {
 }
 
 // restore stores our configuration on the nodes, whose last replies are before, and leaves their quarantines running.
-// It also stores stamps, so that the time that init announces passes even if no client is running.
 func (o *Operator) restore(ctx context.Context, before []protocol.HelloReply, loss protocol.Loss) ([]backend.NodeState, []protocol.HelloReply) {
 	states, replies := o.sendAll(ctx, func(i int) protocol.Hello { return o.NewRestoreHello(before[i], loss) })
-	clocks := o.ReadClocks(ctx, o.Wall)
-	wait.Each(o.Members, func(m *membership.Member) {
-		r, clocks := replies[m.Index], clocks
-		clocks.Credit = time.Duration(r.Credit) * time.Millisecond
-		if _, stamp, _ := client.CreditFromStamp(r.Stamp, clocks, o.Conf.Q, o.DriftRate); stamp != "" && isRestored(r) {
-			_, _ = m.ReportCredit(ctx, o.NewQuarantine(r, o.Clock.Awake()), clocks.Credit, stamp) // otherwise the next client stores one
-		}
-	})
+	o.stampQuarantines(ctx, replies, isRestored)
 	return states, replies
 }

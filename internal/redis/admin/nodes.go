@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/client"
@@ -119,6 +120,23 @@ func (o *Operator) describeQuarantine(s *backend.NodeState, r protocol.HelloRepl
 		s.Standing = backend.StandingFenced
 		s.Left = 0
 	}
+}
+
+// stampQuarantines stores a stamp on each node whose reply is chosen, as the first client would. The quarantine that a
+// command announces then passes even if no client is running.
+func (o *Operator) stampQuarantines(ctx context.Context, replies []protocol.HelloReply, chosen func(protocol.HelloReply) bool) {
+	clocks := o.ReadClocks(ctx, o.Wall)
+	wait.Each(o.Members, func(m *membership.Member) {
+		r, clocks := replies[m.Index], clocks
+		if !chosen(r) {
+			return
+		}
+		q := o.NewQuarantine(r, o.Clock.Awake())
+		clocks.Credit = time.Duration(r.Credit) * time.Millisecond
+		if _, stamp, _ := client.CreditFromStamp(r.Stamp, clocks, o.Conf.Q, o.DriftRate); stamp != "" && !q.StampDone {
+			_, _ = m.ReportCredit(ctx, q, clocks.Credit, stamp) // otherwise the next client stores one
+		}
+	})
 }
 
 // describeError records in s why the node has no vote, and the standing that follows from that.

@@ -41,7 +41,8 @@ func (c *change) verify() error {
 
 // tokenQuorumError returns the error for a group of which too few members know the tokens.
 func tokenQuorumError(g *group, known int) error {
-	advice := "run it again when more of them are ready, with --old if they are not among the new servers"
+	advice := "run it again when more of them are ready, with --old if they are not among the new servers; a server that has " +
+		"restarted becomes ready only for a client with the settings that it has stored"
 	if newNodes := filter(g.voters, (*changeNode).isNew); len(newNodes) > 0 {
 		advice += fmt.Sprintf("; only if no client uses %s, and the data there is a copy or is left over from a trial or a "+
 			"completed change, use an empty server or database instead", nameList(newNodes))

@@ -127,7 +127,8 @@
 //
 // TestWholeLibrary runs the same scripts on real Lockers over memnode, in bubbles of testing/synctest, so it
 // covers the shipped code for hellos, quarantines and reconnects. Its subtests add evictions, best effort,
-// reclaims, both modes without init, init after a loss and idle Lockers. A crash disconnects and replaces a Locker.
+// reclaims, both modes without init, init after a loss, a change of configuration and idle Lockers. A crash
+// disconnects and replaces a Locker.
 //
 // It does not replace the simulated host. A seed does not fix the order of goroutines, no call is split, a
 // client cannot be stopped or given its own wall clock, and a node never has two masters. Its best-effort

@@ -17,10 +17,7 @@ import (
 func runInitAfterLoss(t *testing.T, seed uint64) *Counts {
 	c := GenerateConfig(seed)
 	c.BeyondAssumptions = false
-	script := slices.DeleteFunc(GenerateScript(c), func(f Fault) bool {
-		loses, _ := f.losesData()
-		return loses
-	})
+	script := scriptWithoutLosses(c)
 	rnd := stream(seed, streamScript)
 	loss := Fault{Verb: pick(rnd, Restart, Flush), To: Target{'n', -1}, At: time.Duration(rnd.Int64N(int64(c.FaultPeriod / 2)))}
 	loss.Forget = loss.Verb == Restart
@@ -41,6 +38,14 @@ func runInitAfterLoss(t *testing.T, seed uint64) *Counts {
 	r.background.Go(func() { r.initAtEveryStart(ctx) })
 	r.competeAndRecover()
 	return r.finish()
+}
+
+// scriptWithoutLosses generates the faults of c that leave the nodes' data alone.
+func scriptWithoutLosses(c Config) Script {
+	return slices.DeleteFunc(GenerateScript(c), func(f Fault) bool {
+		loses, _ := f.losesData()
+		return loses
+	})
 }
 
 // checkAsNewcomer begins the quarantines after d, as a client would that does not know the nodes.

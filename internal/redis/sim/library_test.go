@@ -47,6 +47,9 @@ var libraryVariants = []struct {
 	{"init-after-loss", 6, runInitAfterLoss, []string{
 		"loss: noticed", "loss: a newcomer came first", "init: leaves the quarantine running", "granted after the heal",
 	}},
+	{"reconfigure", 40, runReconfigure, []string{
+		"reconfigure: interrupted", "mismatch", "reconfigure: time has passed unwatched", "granted after the heal",
+	}},
 	{"idle", 60, runIdle, []string{
 		"idle: hangup", "idle: restart", "idle: down", "idle: partition", "reconnected",
 		"quarantine: begun after restart", "granted: with best effort", "granted: checked",
@@ -96,6 +99,7 @@ func (r *libraryRun) competeAndRecover() {
 	clocks, stopClocks := context.WithCancel(r.t.Context())
 	r.background.Go(func() { r.runClocks(clocks) })
 	r.runScript()
+	r.operator.Wait()
 	recovers := r.mustRecover()
 	if recovers {
 		r.expectProgress()
@@ -114,6 +118,10 @@ type libraryRun struct {
 	*testbed
 	// background has the workers, and the faults that take time.
 	background sync.WaitGroup
+	// operator has the procedure that must be complete before the clients can make progress.
+	operator sync.WaitGroup
+	// crashing keeps the script and the operator from replacing a Locker at the same time.
+	crashing sync.Mutex
 	// bestEffortExcess is by how much the TTLs of clients with best effort may exceed MaxTTL.
 	bestEffortExcess time.Duration
 
@@ -121,17 +129,20 @@ type libraryRun struct {
 	rnd     *rand.Rand
 	history []*Hold
 	lockers []*wiredLocker // by client
+	// cluster is the name of the nodes in the settings of new Lockers.
+	cluster string
 }
 
 // wiredLocker is the Locker of one client process. A crash replaces it.
 type wiredLocker struct {
 	*redlock.Locker
+	backend *quorum.Backend
 	wires   []*wire // by node
 	crashed atomic.Bool
 }
 
 func newLibraryRun(t *testing.T, c Config, script Script) *libraryRun {
-	r := &libraryRun{testbed: newTestbed(t, c, script), rnd: stream(c.Seed, streamClient)}
+	r := &libraryRun{testbed: newTestbed(t, c, script), rnd: stream(c.Seed, streamClient), cluster: "sim"}
 	for i := range c.Clients {
 		r.lockers = append(r.lockers, r.open(i))
 	}
@@ -139,6 +150,13 @@ func newLibraryRun(t *testing.T, c Config, script Script) *libraryRun {
 }
 
 func (r *libraryRun) open(client int) *wiredLocker {
+	r.mu.Lock()
+	cluster := r.cluster
+	r.mu.Unlock()
+	return r.openIn(cluster, client)
+}
+
+func (r *libraryRun) openIn(cluster string, client int) *wiredLocker {
 	lk := &wiredLocker{}
 	var nodes []quorum.Node
 	for i, n := range r.nodes {
@@ -147,12 +165,13 @@ func (r *libraryRun) open(client int) *wiredLocker {
 		nodes = append(nodes, w)
 	}
 	b, err := quorum.New(nodes, &quorum.Config{
-		Cluster: "sim", Quorum: r.Quorum, MaxTTL: r.longestTTLOf(client), NodeTimeout: r.NodeTimeout, ConnectWait: time.Second,
+		Cluster: cluster, Quorum: r.Quorum, MaxTTL: r.longestTTLOf(client), NodeTimeout: r.NodeTimeout, ConnectWait: time.Second,
 		DriftRate: r.Drift.Rate, DriftFloor: r.Drift.Floor, BestEffort: r.bestEffort(client), Logger: slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		r.t.Fatal(err)
 	}
+	lk.backend = b
 	lk.Locker, err = redlock.New(b, &redlock.Options{TTL: r.MaxTTL})
 	if err != nil {
 		r.t.Fatal(err)
@@ -230,6 +249,8 @@ func (r *libraryRun) inject(f Fault) {
 // crash replaces a client's Locker. The old one is disconnected before it is closed, so that its leases
 // and its places in queues stay on the nodes, as those of a dead process do.
 func (r *libraryRun) crash(client int) {
+	r.crashing.Lock()
+	defer r.crashing.Unlock()
 	old, replacement := r.locker(client), r.open(client)
 	old.crashed.Store(true)
 	r.background.Go(func() { _ = old.Close(context.Background()) })

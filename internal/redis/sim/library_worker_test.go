@@ -122,6 +122,8 @@ func (r *libraryRun) countError(lk *wiredLocker, err error) {
 		r.count("context over")
 	case errors.Is(err, redlock.ErrClosed) && lk.crashed.Load():
 		r.count("crash: while acquiring")
+	case errors.Is(err, redlock.ErrMismatch) && r.isReconfiguring():
+		r.count("mismatch")
 	case errors.Is(err, redlock.ErrUnfit) && r.Evictions:
 		r.count("keeps evicting")
 	default:

@@ -29,6 +29,10 @@ type testbed struct {
 	floorByClock bool
 	// lossNoticed is set once a Locker has found a node blank on which it had seen a configuration.
 	lossNoticed bool
+	// reconfiguring is set once an operator has begun to change the configuration.
+	reconfiguring bool
+	// deployedAt is when the first client got the new configuration, or zero.
+	deployedAt time.Time
 }
 
 // testbedNode is a node and what has happened to it. testbed.mu guards the fields other than Node.
@@ -41,7 +45,7 @@ type testbedNode struct {
 	lostAt   time.Time
 	// tokenAtLoss is the highest token that had been granted by then.
 	tokenAtLoss uint64
-	// nonceSeen is when each nonce first arrived in a hello. The quarantine that it names cannot be older.
+	// nonceSeen is when each nonce first arrived. The quarantine that it names cannot be older.
 	nonceSeen map[string]time.Time
 }
 

@@ -14,13 +14,7 @@ import (
 // serveHello passes a hello to the node, and records what it has changed.
 func (w *wire) serveHello(ctx context.Context, h protocol.Hello) (protocol.HelloReply, error) {
 	n := w.nodes[w.node]
-	w.mu.Lock()
-	// This cannot wait for the reply, because a frozen node executes a hello after its sender has given up.
-	if _, seen := n.nonceSeen[h.Nonce]; !seen {
-		n.nonceSeen[h.Nonce] = time.Now()
-	}
-	w.mu.Unlock()
-
+	w.recordNonce(h.Nonce)
 	reply, err := w.Client.Hello(ctx, h)
 	if err != nil {
 		return reply, err
@@ -34,6 +28,17 @@ func (w *wire) serveHello(ctx context.Context, h protocol.Hello) (protocol.Hello
 		w.counts.add("quarantine: begun after " + string(n.lastLoss))
 	}
 	return reply, nil
+}
+
+// recordNonce notes when a nonce first reaches the node. This cannot wait for the reply, because a frozen node
+// executes a request after its sender has given up.
+func (w *wire) recordNonce(nonce string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	n := w.nodes[w.node]
+	if _, seen := n.nonceSeen[nonce]; !seen {
+		n.nonceSeen[nonce] = time.Now()
+	}
 }
 
 // serveWatch passes a report or a lift to the node. No client may report more time than the quarantine
@@ -52,8 +57,12 @@ func (w *wire) serveWatch(ctx context.Context, watch protocol.Watch) (protocol.W
 	n := w.nodes[w.node]
 	guard, _ := protocol.ParseGuard(watch.Guard)
 	lasted := time.Since(n.nonceSeen[guard.Nonce])
-	if credit := time.Duration(watch.Credit) * time.Millisecond; credit > lasted {
+	credit := time.Duration(watch.Credit) * time.Millisecond
+	if credit > lasted {
 		w.violation("credit: %v is reported to n%d after %v", credit, w.node, lasted)
+	}
+	if !w.deployedAt.IsZero() && credit > time.Since(w.deployedAt)+w.MaxTTL {
+		w.counts.add("reconfigure: time has passed unwatched")
 	}
 	if reply.Lifted {
 		w.counts.addEither(watch.ByClock, "quarantine: over, floor by a clock", "quarantine: over, floor by counters")

@@ -87,6 +87,9 @@ var (
 	LogBindsBestEffort = define("these servers have granted locks before; from now on they refuse clients with best effort that have other settings, or a TTL above max-ttl", message{
 		one: "this server has granted locks before; clients with best effort still work, but from now on only with the same settings and a TTL up to max-ttl",
 	})
+	LogReconfiguring = define("reconfiguring stops all locks", message{
+		several: "reconfiguring stops the locks of this namespace, and changes no other namespace or database",
+	})
 	LogOlderData = define("a node came back with older data", message{
 		one: "the server came back with older data",
 	})
