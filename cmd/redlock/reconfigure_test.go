@@ -3,6 +3,8 @@
 package main
 
 import (
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,12 +54,12 @@ func TestRaisingTheLongestTTL(t *testing.T) {
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	const setting = "REDLOCK_MAX_TTL=3s"
 	r := runEnv(t, env, "init", "--reconfigure", "--max-ttl", "3")
-	cost, advice, _ := strings.Cut(r.stderr, "\n")
-	if !strings.Contains(cost, "stops all locks") || !strings.Contains(cost, "outage=4.53s") {
+	cost, rest, _ := strings.Cut(r.stderr, "\n")
+	if !strings.Contains(cost, "stops the locks of this namespace") || !strings.Contains(cost, "outage=4.53s") {
 		t.Errorf("the cost does not come first: %+v", r)
 	}
-	if r.code != 0 || advice != "Now set "+setting+" for all clients, or add these settings to their configuration files.\n" {
-		t.Error(r)
+	if r.code != 0 || !slices.Contains(advisedSettings(t, rest)[0], setting) || strings.Contains(rest, "old servers") {
+		t.Errorf("got %+v, want success, advice to set %s, and no word of old servers", r, setting)
 	}
 	if r := runEnv(t, env, "run", "n", "true"); r.code != 78 || !strings.Contains(r.stderr, "To do: set "+setting+" for all clients") {
 		t.Error(r)
@@ -66,4 +68,66 @@ func TestRaisingTheLongestTTL(t *testing.T) {
 		t.Error(r)
 	}
 	runEnv(t, append(env, setting), "run", "--ttl", "3", "n", "true").want(t, 0, "")
+}
+
+// advisedSettings returns the variables that each init in the output tells the clients to set.
+func advisedSettings(t *testing.T, stderr string) (settings [][]string) {
+	t.Helper()
+	for _, match := range regexp.MustCompile(`Now set (.*) for all clients`).FindAllStringSubmatch(stderr, -1) {
+		settings = append(settings, strings.Fields(match[1]))
+	}
+	if settings == nil {
+		t.Fatalf("got %q, want the settings for the clients", stderr)
+	}
+	return settings
+}
+
+// The operator's shell lacks the settings that a service has in its code.
+func TestAMoveNamesTheSettingsThatItResets(t *testing.T) {
+	t.Parallel()
+	urls := ownServers(t, 6)
+	before, after := strings.Join(urls[:3], ","), strings.Join(urls[3:], ",")
+	service := []string{"--max-ttl", "5m", "--plain-keys", "--quorum", "3"}
+	run(t, slices.Concat([]string{"init", "--nodes", before, "--cluster", "blue"}, service)...).mustSucceed(t)
+
+	move := []string{"init", "--reconfigure", "--nodes", after, "--old", before}
+	env := []string{"REDLOCK_CLUSTER="}
+	r := runEnv(t, env, move...)
+	r.mustSucceed(t)
+	for _, want := range []string{
+		"cluster from 'blue' to none, max-ttl from 5m0s to 30s, plain-keys from true to false, quorum from 3 to 2",
+		"REDLOCK_NODES=" + after + " REDLOCK_NAMESPACE=redlock REDLOCK_MAX_TTL=30s REDLOCK_PLAIN_KEYS=false for all clients",
+	} {
+		if !strings.Contains(r.stderr, want) {
+			t.Errorf("the move says\n%s\nwant %q", r.stderr, want)
+		}
+	}
+
+	// The warning says to repeat the command with the old values.
+	r = runEnv(t, env, slices.Concat(move, service)...)
+	r.mustSucceed(t)
+	want := []string{"REDLOCK_NODES=" + after, "REDLOCK_NAMESPACE=redlock", "REDLOCK_QUORUM=3", "REDLOCK_MAX_TTL=300s", "REDLOCK_PLAIN_KEYS=true"}
+	if got := advisedSettings(t, r.stderr)[0]; !slices.Equal(got, want) {
+		t.Errorf("the clients are told to set %q, want %q", got, want)
+	}
+	if r := runEnv(t, append(env, want...), "status"); strings.Count(r.stdout, " quarantined") != 3 {
+		t.Errorf("got %+v, want three nodes that accept these settings", r)
+	}
+}
+
+// A snapshot from before a change has the old settings, so no running client ends its quarantine.
+func TestReconfiguringARestartedServerSaysWhatEndsItsQuarantine(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, 1)[0]
+	stored := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2"}
+	runEnv(t, stored, "init").mustSucceed(t)
+	redisDo(t, server.URL(), "SAVE")
+	must(t, server.Restart(t.Context()))
+
+	change := []string{"init", "--reconfigure", "--max-ttl", "3"}
+	if r := runEnv(t, stored, change...); r.code != 69 || !strings.Contains(r.stderr, "a client with the settings that it has stored") {
+		t.Errorf("got %+v, want exit code 69 and advice to run a client with the stored settings", r)
+	}
+	runEnv(t, stored, "run", "test", "true").mustSucceed(t)
+	runEnv(t, stored, change...).mustSucceed(t)
 }
