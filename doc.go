@@ -2,18 +2,18 @@
 //
 // Open one [Locker] for your process, and call [Locker.Do] to run a function while holding a lock:
 //
-//	lk, err := redlock.Open(ctx, []string{"redis://a:6379", "redis://b:6379", "redis://c:6379"}, nil)
+//	lk, err := redlock.Open(ctx, []string{"redis://localhost:6379"}, &redlock.Options{BestEffort: true})
 //	if err != nil {
 //		return err
 //	}
 //	defer lk.Close(ctx)
 //	return lk.Do(ctx, "invoice/42", nil, func(ctx context.Context, l *redlock.Lease) error {
-//		return charge(ctx, l.Token())
+//		return sendReminder(ctx) // ctx is cancelled if the lock is lost
 //	})
 //
-// Before the first lock on new Redis servers or on PostgreSQL, run the command "redlock init" once.
-// [Locker.Init] does the same from Go, but read its warning before you call it on Redis. With
-// [Options.BestEffort], Redis needs no such step, in exchange for weaker guarantees. Open does
+// [Options.BestEffort] needs no set-up, but can allow a second holder after Redis has lost data.
+// Without it, and on PostgreSQL, run the command "redlock init" once before the first lock.
+// [Locker.Init] does the same from Go, but read its warning before you call it on Redis. Open does
 // not connect, so use [Locker.Ping] to check the store at start-up. For tests,
 // package [example.com/redlock/locktest] provides a Locker that needs no server.
 //

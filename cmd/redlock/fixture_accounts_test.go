@@ -74,8 +74,9 @@ func securedCluster(t *testing.T) securedStore {
 	return securedServers(t, c.URL(), c.Servers())
 }
 
-// securedPostgres ends a user's sessions when its password changes, but leaves those of a dropped user open.
-func securedPostgres(t *testing.T) securedStore {
+// postgresWithPasswords starts a server that asks new users for their passwords. nodes is as in securedStore, and do
+// runs a statement as the superuser.
+func postgresWithPasswords(t *testing.T) (nodes string, do func(format string, args ...any)) {
 	need.Installed(t, need.Postgres)
 	s, err := pgserver.Start(t.Context())
 	stopAtEnd(t, s, err)
@@ -83,13 +84,19 @@ func securedPostgres(t *testing.T) securedStore {
 	conn, err := pgx.Connect(t.Context(), s.URL("postgres"))
 	must(t, err)
 	t.Cleanup(func() { conn.Close(context.Background()) })
-	do := func(format string, args ...any) {
+	do = func(format string, args ...any) {
 		_, err := conn.Exec(t.Context(), fmt.Sprintf(format, args...))
 		must(t, err)
 	}
 	do("SELECT pg_reload_conf()")
+	return withAccount("postgres://" + s.Addr() + "/postgres"), do
+}
+
+// securedPostgres ends a user's sessions when its password changes, but leaves those of a dropped user open.
+func securedPostgres(t *testing.T) securedStore {
+	nodes, do := postgresWithPasswords(t)
 	do("CREATE ROLE lockers; GRANT CREATE ON DATABASE postgres TO lockers")
-	return securedStore{withAccount("postgres://" + s.Addr() + "/postgres"), func(old, next account) {
+	return securedStore{nodes, func(old, next account) {
 		if old.user == next.user {
 			do("ALTER USER %s PASSWORD '%s'", next.user, next.password)
 			do("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = '%s'", old.user)

@@ -1,6 +1,9 @@
 // Package goredis creates a redlock.Locker from an application's go-redis client, v9.11 or later:
 //
-//	locker, err := goredis.New(nil, client)
+//	locker, err := goredis.New(&redlock.Options{BestEffort: true}, client)
+//
+// Best effort needs no set-up, but can allow a second holder after Redis has lost data. Without it,
+// run "redlock init" once, or the first lock on a new server waits for 45 seconds.
 //
 // The Locker opens its own connections with the client's addresses, database, dialer, TLS settings
 // and credentials. It never sends commands through the client or closes it. It shares its locks with

@@ -10,6 +10,6 @@ import (
 // This example from README.md is here so that it is compiled.
 
 func _(client *redis.Client) (*redlock.Locker, error) {
-	lk, err := goredis.New(nil, client)
+	lk, err := goredis.New(&redlock.Options{BestEffort: true}, client)
 	return lk, err
 }

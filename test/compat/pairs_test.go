@@ -38,7 +38,7 @@ func (k clientKind) String() string {
 }
 
 // pairs returns the clients that meet, in the order of their arrival. Released clients meet only today's, because no
-// change can affect two released clients. The pairs of two 0.5 clients remain as evidence for docs/upgrading.md.
+// change can affect two released clients. The pairs of two 0.5 clients remain as evidence for docs/reference.md.
 func pairs() (list [][2]clientKind) {
 	meet := func(first, second version) {
 		for _, a := range []bool{true, false} {
@@ -59,7 +59,7 @@ func pairs() (list [][2]clientKind) {
 }
 
 // shutOut has the client that gets no locks, by the order in which two clients first use an empty server. It applies
-// only if the best-effort TTL exceeds max-ttl. docs/upgrading.md must list these pairs.
+// only if the best-effort TTL exceeds max-ttl. docs/reference.md must list these pairs.
 var shutOut = map[[2]clientKind]clientKind{
 	{bestEffort05, checkedNow}: checkedNow,
 	{bestEffort05, checked05}:  checked05,

@@ -1,0 +1,202 @@
+//go:build linux
+
+package main
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"example.com/redlock/internal/testutil/cliproc"
+)
+
+// These tests follow the manual's procedures for one server, with its own commands, while a job holds a lock.
+
+// follow runs commands from the manual in a shell that stops at the first failure.
+func follow(t *testing.T, script string, env ...string) *process {
+	t.Helper()
+	p := shell(t, t.TempDir(), "set -e\n"+script, append(env, "REDLOCK_NODE_TIMEOUT=1s")...)
+	p.WantExit(0)
+	return p
+}
+
+func clientOf(url string, env ...string) cliproc.Client {
+	return cliproc.Client{Path: binary, Env: append([]string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}, env...)}
+}
+
+// stopHolder ends a job from Client.Hold, which must have kept its lock until now.
+func stopHolder(t *testing.T, holder *process) {
+	t.Helper()
+	if holder.Ended() {
+		t.Fatalf("the holder has ended, want it to keep its lock:\n%s", holder.Stderr.String())
+	}
+	holder.Signal(syscall.SIGTERM)
+	holder.WantExit(128 + int(syscall.SIGTERM))
+}
+
+func TestMovingTheOnlyRedisWithTwoNamespaces(t *testing.T) {
+	t.Parallel()
+	urls := ownServers(t, 2)
+	services := []cliproc.Client{
+		clientOf(urls[0], "REDLOCK_MAX_TTL=4s"),
+		clientOf(urls[0], "REDLOCK_MAX_TTL=5s", "REDLOCK_NAMESPACE=long"),
+	}
+	var holders []*process
+	var tokens []uint64
+	for _, service := range services {
+		service.Want(t, 0, "init")
+		holder, token := service.Hold(t, "job")
+		holders, tokens = append(holders, holder), append(tokens, token)
+	}
+
+	script := strings.Replace(codeBlocks(t, "docs/operations.md", "Replacing a server", "sh")[0], "--max-ttl 1h", "--max-ttl 5s", 1)
+	operator := follow(t, script, "A="+urls[0], "D="+urls[1], "REDLOCK_MAX_TTL=4s")
+	if found := strings.Fields(operator.Rest()); !slices.Contains(found, "redlock:node") || !slices.Contains(found, "long:node") {
+		t.Errorf("the commands print %q, want both namespaces", found)
+	}
+	said := operator.Stderr.String()
+	if !strings.Contains(said, "still grant the locks of other namespaces") || strings.Contains(said, "settings change") {
+		t.Errorf("the commands say\n%s\nwant a reminder of other namespaces, and no changed setting", said)
+	}
+
+	settings := advisedSettings(t, said)
+	if len(settings) != len(services) {
+		t.Fatalf("the commands print the settings %q, want those of %d namespaces", settings, len(services))
+	}
+	for i, service := range services {
+		clientOf("", settings[i]...).TakesAfter(t, tokens[i], "job")
+		if !holders[i].Ended() {
+			t.Errorf("with %q, a job has run beside the holder on the old server", settings[i])
+		}
+		holders[i].WantExit(79)
+		service.Want(t, 78, "run", "-n", "job", "true") // a client that was not updated
+	}
+}
+
+func TestSwitchingToTheCheckedMode(t *testing.T) {
+	t.Parallel()
+	checked := clientOf(ownServers(t, 1)[0])
+	bestEffort := checked.With("REDLOCK_BEST_EFFORT=true")
+	holder, token := bestEffort.Hold(t, "job")
+
+	follow(t, codeBlocks(t, "docs/operations.md", "Switching modes", "sh")[0], bestEffort.Env...)
+	checked.Want(t, 0, "status") // there is no pause
+	for _, client := range []cliproc.Client{checked, bestEffort} {
+		client.Want(t, 75, "run", "-n", "job", "true")
+		client.Want(t, 0, "run", "-n", "other", "true")
+	}
+	stopHolder(t, holder)
+	checked.TakesAfter(t, token, "job")
+}
+
+// The job starts after the restart, so only the monitor knows the max-ttl of the lost locks. The default pause would
+// outlast the job's wait.
+func TestAMonitorKeepsThePauseShort(t *testing.T) {
+	t.Parallel()
+	server := startRedis(t, 1)[0]
+	script := codeBlocks(t, "docs/redis.md", "A short pause", "sh")[0]
+	c := clientOf(server.URL())
+	output := strings.Fields(follow(t, script+"env | grep REDLOCK_MAX_TTL", c.Env...).Rest())
+	c = c.With(output[len(output)-1])
+	holder, token := c.Hold(t, "job")
+	startMonitor(t, append(c.Env, "REDLOCK_CLUSTER=")).await("", "<bdi>job</bdi>")
+
+	must(t, server.Restart(t.Context()))
+	c.TakesAfter(t, token, "-w", "18", "job")
+	if !holder.Ended() {
+		t.Error("a job has run beside the holder whose lock was lost")
+	}
+}
+
+// passwordChange is the procedure of docs/passwords.md for one store.
+type passwordChange struct {
+	// before and after are the configuration files.
+	before, after string
+	// add and remove are steps 1 and 4. disconnect ends the connections that have the old password.
+	add, remove, disconnect func()
+}
+
+func TestChangingAPassword(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range map[string]func(*testing.T) passwordChange{"redis": redisPasswordChange, "postgres": postgresPasswordChange} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			change := prepare(t)
+			file := writeConfig(t, change.before)
+			host, config := clientOf(""), "--config="+file
+			host.Want(t, 0, "init", config)
+			holder, token := host.Hold(t, config, "--ttl", "9", "job")
+
+			for _, step := range []func(){
+				change.add,
+				func() { must(t, os.WriteFile(file, []byte(change.after), 0o600)) },
+				func() { host.Want(t, 0, "status", config) },
+				change.remove,
+				change.disconnect,
+			} {
+				step()
+				host.Want(t, 0, "run", config, "-n", "nightly", "true") // cron may start a job at any moment
+				host.Want(t, 75, "run", config, "-n", "job", "true")
+			}
+			holder.AwaitStderr("credentials reloaded")
+			stopHolder(t, holder)
+			host.TakesAfter(t, token, config, "job")
+			host.Want(t, 77, "run", "--config", writeConfig(t, change.before), "-n", "job", "true")
+		})
+	}
+}
+
+func redisPasswordChange(t *testing.T) passwordChange {
+	server := startRedis(t, 1)[0]
+	rule := strings.Replace(block(t, "docs/operations.md", "", "ACL SETUSER"), "PASSWORD", "OLD", 1)
+	redisDo(t, server.URL(), strings.Fields(rule)...)
+	asAdmin := func(command string) func() {
+		return func() { follow(t, strings.Replace(command, "redis-cli", "redis-cli -e -u "+server.URL(), 1)) }
+	}
+	const heading = "Rotating a password"
+	steps := codeBlocks(t, "docs/passwords.md", heading, "sh")
+	file := strings.Replace(strings.TrimSpace(codeBlocks(t, "docs/passwords.md", heading, "yaml")[0]), "redis.example:6379", server.Addr(), 1)
+	return passwordChange{
+		before: strings.Replace(file, "NEW", "OLD", 1), after: file,
+		add: asAdmin(steps[0]), remove: asAdmin(steps[1]), disconnect: asAdmin("redis-cli CLIENT KILL USER redlock"),
+	}
+}
+
+func postgresPasswordChange(t *testing.T) passwordChange {
+	nodes, do := postgresWithPasswords(t)
+	do("CREATE USER app PASSWORD 'OLD'; GRANT CREATE ON DATABASE postgres TO app")
+	store := securedStore{nodes: nodes}
+	add, remove, _ := strings.Cut(codeBlocks(t, "docs/passwords.md", "If the server allows only one password", "sql")[0], "\n")
+	return passwordChange{
+		before: store.config(account{"app", "OLD"}), after: store.config(account{"app2", "NEW"}),
+		add: func() { do(add) }, remove: func() { do(remove) },
+		disconnect: func() { do("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'") },
+	}
+}
+
+func TestChangingTheStoreRunsNoJobTwice(t *testing.T) {
+	t.Parallel()
+	schedule := farSchedule()
+	s := newStore(t, "postgres")
+	command := codeBlocks(t, "docs/choosing.md", "Changing the store", "sh")[0]
+	follow(t, strings.Replace(command, "CRON_TZ=Europe/Berlin 0 3 * * *", schedule, 1), s.env()...)
+	runEnv(t, s.env(), "run", "--schedule", schedule, "nightly", "echo", "again").want(t, 0, "")
+}
+
+func TestUninstallingFromRedisLeavesOnlyTheApplicationsKeys(t *testing.T) {
+	t.Parallel()
+	url := ownServers(t, 1)[0]
+	redisDo(t, url, "SET", "redlocks", "of the application")
+	c := clientOf(url)
+	c.Want(t, 0, "init")
+	c.Want(t, 0, "run", "--schedule", farSchedule(), `ann's "nightly" job`, "true")
+
+	command, _, _ := strings.Cut(codeBlocks(t, "docs/choosing.md", "Uninstalling", "sh")[0], "\n")
+	command = strings.ReplaceAll(command, "redis-cli", "redis-cli -u "+url)
+	follow(t, command+"\n"+command) // the second time, nothing is left to delete
+	if left := follow(t, "redis-cli -u "+url+" --scan").Rest(); strings.TrimSpace(left) != "redlocks" {
+		t.Errorf("the server has the keys %q, want only the application's", left)
+	}
+}
