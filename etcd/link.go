@@ -49,6 +49,8 @@ type link struct {
 	served atomic.Uint64
 	// loggedOut stops new requests from using the link. Requests in flight still get their answers.
 	loggedOut atomic.Bool
+	// checkingToken is set while checkToken runs.
+	checkingToken atomic.Bool
 
 	mu sync.Mutex // guards checked
 	// checked is closed when the running check of the member ends. It is nil if none runs.
@@ -170,6 +172,9 @@ func send[T any](ctx context.Context, c *cluster, request func(context.Context, 
 			c.failOverIfNeeded(l)
 			return answer, err
 		default:
+			if ctx.Err() != nil {
+				go c.checkToken(l)
+			}
 			c.awaitFailover(ctx, l)
 			return answer, err
 		}

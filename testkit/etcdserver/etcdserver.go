@@ -39,7 +39,6 @@ func Start(ctx context.Context, members int, args ...string) (*Cluster, error) {
 }
 
 func (c *Cluster) start(ctx context.Context, members int, args []string) (err error) {
-	var peers []string
 	for range members {
 		m := &Member{}
 		c.Members = append(c.Members, m)
@@ -49,15 +48,23 @@ func (c *Cluster) start(ctx context.Context, members int, args []string) (err er
 				return err
 			}
 		}
-		peers = append(peers, m.name()+"="+m.peerURL())
 	}
-	args = append([]string{"--initial-cluster", strings.Join(peers, ",")}, args...)
+	args = append([]string{"--initial-cluster", c.peers()}, args...)
 	for _, m := range c.Members {
 		if err := m.start(ctx, c.scheme("http"), args); err != nil {
 			return err
 		}
 	}
 	return c.Healthy(ctx)
+}
+
+// peers returns the value of --initial-cluster.
+func (c *Cluster) peers() string {
+	var peers []string
+	for _, m := range c.Members {
+		peers = append(peers, m.name()+"="+m.peerURL())
+	}
+	return strings.Join(peers, ",")
 }
 
 func (c *Cluster) scheme(plain string) string {

@@ -21,6 +21,7 @@ import (
 type Member struct {
 	*child.Server
 	peer, metrics loopback.Port
+	dataDir       string
 }
 
 func (m *Member) name() string    { return strconv.Itoa(m.peer.Number) }
@@ -31,13 +32,14 @@ func (m *Member) start(ctx context.Context, scheme string, args []string) error 
 	if err != nil {
 		return err
 	}
+	m.dataDir = filepath.Join(dir, "data")
 	m.Server, err = child.Start(ctx, child.Program{
 		Name: "etcdserver", Dir: dir, Ready: m.listens,
 		Quit: os.Kill, // an orderly end waits for clients, and for a successor
 		Command: func(port int) *exec.Cmd {
 			url := scheme + loopback.Port{Number: port}.Addr()
 			return command(append([]string{
-				"--name", m.name(), "--data-dir", filepath.Join(dir, "data"),
+				"--name", m.name(), "--data-dir", m.dataDir,
 				"--listen-client-urls", url, "--advertise-client-urls", url,
 				"--listen-peer-urls", m.peerURL(), "--initial-advertise-peer-urls", m.peerURL(),
 				"--listen-metrics-urls", "http://" + m.metrics.Addr(),
