@@ -170,3 +170,4 @@ package postgres
 //	  ping.go          the cheaper check behind Locker.Ping
 //	  revision.go      the comparison of the installed functions with schema.sql
 //	  doctor.go        Doctor, with snapshots.go for old snapshots and grants.go for missing permissions
+//	  subscriptions.go Doctor's check for a logical replica

@@ -20,13 +20,16 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	f, err := s.checkFitness(ctx)
 	if err != nil {
 		findings = []backend.Finding{s.diagnose(ctx, err)}
+		if errors.Is(err, errNoSchema) { // a logical replica may have the tables without the functions
+			findings = append(findings, s.checkSubscriptions(ctx))
+		}
 	} else {
 		findings = []backend.Finding{
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), s.checkSnapshots(ctx), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkStandbys(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 	}
 	for i := range findings {
