@@ -71,7 +71,8 @@ const (
 // a lock, it returns the findings together with an [ErrNoQuorum] that gives the reasons.
 //
 // On Redis, Doctor changes nothing, and takes a second or two because it reads each node's clock
-// twice. On PostgreSQL, etcd and ZooKeeper, it acquires and releases a lock with a random name.
+// twice. On PostgreSQL, etcd and ZooKeeper, it acquires and releases a lock with a random name,
+// except on a logical replica of PostgreSQL.
 func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 	if lk.isClosed() {
 		return nil, ErrClosed

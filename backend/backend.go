@@ -45,11 +45,11 @@ type Backend interface {
 	// configuration. It changes nothing in the store.
 	Nodes(ctx context.Context) []NodeState
 	// Doctor checks every node and suggests a fix for each problem. Except on Redis,
-	// it also takes and releases a test lock. The findings come in the order of the
-	// nodes, followed by the findings about all of them. They include the checks that
-	// passed, but not the checks that could not run, for example on a node that does
-	// not answer. If the nodes could not grant a lock at present, the error is an
-	// ErrNoQuorum, and the findings are returned with it.
+	// it also takes and releases a test lock, unless that would do harm. The findings
+	// come in the order of the nodes, followed by the findings about all of them. They
+	// include the checks that passed, but not the checks that could not run, for example
+	// on a node that does not answer. If the nodes could not grant a lock at present, the
+	// error is an ErrNoQuorum, and the findings are returned with it.
 	Doctor(ctx context.Context) ([]Finding, error)
 	// Init stores this client's configuration on empty nodes, so that they can vote. If other nodes
 	// are already in use, an empty node is put in quarantine instead. If a client has recorded a

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"example.com/redlock/backend"
@@ -31,7 +32,7 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	for i, f := range findings {
 		findings[i].Text, findings[i].Remedy, findings[i].Err = b.complete(f.Text), b.complete(f.Remedy), b.completeError(f.Err)
 	}
-	if err == nil {
+	if err == nil && !slices.ContainsFunc(findings, func(f backend.Finding) bool { return f.Check == "lock" }) {
 		locking := b.checkLocking(ctx)
 		findings = append(findings, locking)
 		err = locking.Err

@@ -26,7 +26,8 @@ type Store interface {
 	// set Name, and it omits the queue.
 	List(ctx context.Context, match func(name string) bool) ([]backend.Status, error)
 	// Break, Nodes, Init and Doctor work as in [backend.Backend]. Break is never retried, because a retry might
-	// break the next holder's lease.
+	// break the next holder's lease. This package adds a test lock to Doctor, unless the store has its own finding for
+	// the check "lock", for example because a test lock would do harm.
 	Break(ctx context.Context, name string, now bool) error
 	Nodes(ctx context.Context) []backend.NodeState
 	Init(ctx context.Context) []backend.NodeState

@@ -24,12 +24,17 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 			findings = append(findings, s.checkSubscriptions(ctx))
 		}
 	} else {
+		subscriptions := s.checkSubscriptions(ctx)
 		findings = []backend.Finding{
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkStandbys(), subscriptions, s.checkSnapshots(ctx), s.checkNotifications(ctx),
+		}
+		if subscriptions.Severity == backend.SeverityWarning { // this finding replaces the test lock of package driver
+			findings = append(findings,
+				backend.Finding{Check: "lock", Severity: backend.SeverityHint, Text: "no test lock was taken, because it could stop the replication"})
 		}
 	}
 	for i := range findings {

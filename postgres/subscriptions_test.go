@@ -36,6 +36,7 @@ func logicalPair(t *testing.T) (publisher, replica setup) {
 func TestDoctorWarnsOfALogicalReplica(t *testing.T) {
 	publisher, replica := logicalPair(t)
 	publisher.finds("subscriptions", backend.SeverityOK)
+	replica.await("SELECT FROM @.counters") // of that test lock
 	user := replica.as(replica.newUser())
 	wantWarning := func(when string, lk *redlock.Locker) {
 		t.Helper()
@@ -50,6 +51,10 @@ func TestDoctorWarnsOfALogicalReplica(t *testing.T) {
 	wantWarning("with New", user.lockerOnPool(user.pool()))
 	wantWarning("with NewDB and pgx", user.lockerOn(user.database("pgx")))
 	wantWarning("with NewDB and lib/pq", user.lockerOn(user.database("postgres")))
+
+	if replica.sql("SELECT FROM @.counters") != publisher.sql("SELECT FROM @.counters") {
+		t.Error("Doctor has added token counters to the replica, want only those of the publisher")
+	}
 
 	other := setupAt(t, replica.url)
 	other.initialize()
