@@ -36,7 +36,7 @@ nonempty = $(or $(1),$(error $@ found no packages))
 
 # Each of these runs dozens of servers and processes. Beside other packages they make leases of a few seconds
 # expire, so they run one at a time.
-HEAVY = ./cmd/redlock ./test/budget ./test/constructors ./test/integration ./test/reclaim ./test/reconnect
+HEAVY = ./cmd/redlock ./test/advisory ./test/budget ./test/constructors ./test/integration ./test/reclaim ./test/reconnect
 
 # All other packages run side by side, except compat and partition, which are suites of their own.
 LIGHT = $(call nonempty,$(call except,$(HEAVY) ./test/compat ./test/partition,$(shell $(GO) list -find work)))

@@ -72,7 +72,7 @@ const (
 //
 // On Redis, Doctor changes nothing, and takes a second or two because it reads each node's clock
 // twice. On PostgreSQL, etcd and ZooKeeper, it acquires and releases a lock with a random name,
-// except on a logical replica of PostgreSQL.
+// unless a PostgreSQL subscription copies the locks to that server.
 func (lk *Locker) Doctor(ctx context.Context) ([]Finding, error) {
 	if lk.isClosed() {
 		return nil, ErrClosed

@@ -34,7 +34,7 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 		}
 		if subscriptions.Severity == backend.SeverityWarning { // this finding replaces the test lock of package driver
 			findings = append(findings,
-				backend.Finding{Check: "lock", Severity: backend.SeverityHint, Text: "no test lock was taken, because it could stop the replication"})
+				backend.Finding{Check: "lock", Severity: backend.SeverityHint, Text: "no test lock was taken, because it could stop a replication"})
 		}
 	}
 	for i := range findings {

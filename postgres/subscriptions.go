@@ -18,7 +18,11 @@ func (s *store) checkSubscriptions(ctx context.Context) backend.Finding {
 	const check = "subscriptions"
 	var subscription string
 	if err := s.queryJSON(ctx, subscriptionSQL, &subscription); err != nil {
-		return backend.Finding{Check: check, Severity: backend.SeverityHint, Text: "subscriptions could not be checked: " + err.Error()}
+		text := "subscriptions could not be checked: " + err.Error()
+		if sqlState(err) == insufficientPrivilege { // a warning would never end on a server that hides these catalogs
+			return backend.Finding{Check: check, Severity: backend.SeverityHint, Text: text}
+		}
+		return warningFinding(check, text, "run doctor again")
 	}
 	if subscription == "" {
 		return okFinding(check, "no subscription copies the locks from another server")

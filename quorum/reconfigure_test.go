@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/membership"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 )
@@ -211,6 +212,7 @@ func TestReconfigureUnderALiveHolder(t *testing.T) {
 }
 
 // The pause passes while the clients are being deployed, except with CounterOnly, which trusts no wall clock.
+// The nodes are slow, because the time before the last fence must not count.
 func TestTheQuarantineAfterReconfigureElapsesUnwatched(t *testing.T) {
 	const deploy = 4 * time.Second
 	for _, counterOnly := range []bool{false, true} {
@@ -218,7 +220,14 @@ func TestTheQuarantineAfterReconfigureElapsesUnwatched(t *testing.T) {
 			eachChange(t, func(t *testing.T, c *letteredCluster, i int, _ *Backend) {
 				ch := changes[i]
 				ch.to.CounterOnly = counterOnly
-				operator := c.open(ch.new, ch.to)
+				nodes := c.nodes(ch.new)
+				for i, n := range nodes {
+					nodes[i] = n.(*memnode.Client).On(memnode.Configure, func(r memnode.Request) {
+						time.Sleep(membership.RequestTimeout * 9 / 10)
+						r.Pass()
+					})
+				}
+				operator := c.openNodes(nodes, ch.to)
 				c.reconfigure(operator, ch.old)
 				_ = operator.Close(t.Context())
 				want := client.QuarantineTime(shortMaxTTL, operator.cfg.DriftRate, true)

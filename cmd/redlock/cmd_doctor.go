@@ -28,8 +28,8 @@ type findingLine struct {
 const doctorHelp = `Check every server and suggest a fix for each problem.
 
 On Redis, doctor changes nothing. It takes a second or two, because it reads the clocks
-twice. On the other stores it acquires and releases a test lock, except on a logical replica
-of PostgreSQL.
+twice. On the other stores it acquires and releases a test lock, unless a PostgreSQL
+subscription copies the locks to that server.
 
 Exit codes:
 

@@ -26,6 +26,11 @@ func clientOf(url string, env ...string) cliproc.Client {
 	return cliproc.Client{Path: binary, Env: append([]string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}, env...)}
 }
 
+// onServer points the calls of redis-cli in script at a server, and makes them fail on an error.
+func onServer(url, script string) string {
+	return strings.ReplaceAll(script, "redis-cli", "redis-cli -e -u "+url)
+}
+
 // stopHolder ends a job from Client.Hold, which must have kept its lock until now.
 func stopHolder(t *testing.T, holder *process) {
 	t.Helper()
@@ -52,7 +57,7 @@ func TestMovingTheOnlyRedisWithTwoNamespaces(t *testing.T) {
 	}
 
 	script := strings.Replace(codeBlocks(t, "docs/operations.md", "Replacing a server", "sh")[0], "--max-ttl 1h", "--max-ttl 5s", 1)
-	operator := follow(t, script, "A="+urls[0], "D="+urls[1], "REDLOCK_MAX_TTL=4s")
+	operator := follow(t, onServer(urls[0], script), "A="+urls[0], "D="+urls[1], "REDLOCK_MAX_TTL=4s")
 	if found := strings.Fields(operator.Rest()); !slices.Contains(found, "redlock:node") || !slices.Contains(found, "long:node") {
 		t.Errorf("the commands print %q, want both namespaces", found)
 	}
@@ -98,7 +103,8 @@ func TestAMonitorKeepsThePauseShort(t *testing.T) {
 	server := startRedis(t, 1)[0]
 	script := codeBlocks(t, "docs/redis.md", "A short pause", "sh")[0]
 	c := clientOf(server.URL())
-	output := strings.Fields(follow(t, script+"env | grep REDLOCK_MAX_TTL", c.Env...).Rest())
+	leftFromTheReadme := c.With("REDLOCK_BEST_EFFORT=true").Env
+	output := strings.Fields(follow(t, script+"env | grep REDLOCK_MAX_TTL", leftFromTheReadme...).Rest())
 	c = c.With(output[len(output)-1])
 	holder, token := c.Hold(t, "job")
 	startMonitor(t, append(c.Env, "REDLOCK_CLUSTER=")).await("", "<bdi>job</bdi>")
@@ -112,10 +118,15 @@ func TestAMonitorKeepsThePauseShort(t *testing.T) {
 
 // passwordChange is the procedure of docs/passwords.md for one store.
 type passwordChange struct {
-	// before and after are the configuration files.
-	before, after string
-	// add and remove are steps 1 and 4. disconnect ends the connections that have the old password.
-	add, remove, disconnect func()
+	// before is the configuration file at the start.
+	before string
+	steps  []passwordStep
+}
+
+// passwordStep is either a command for the server, or the next content of the configuration file.
+type passwordStep struct {
+	onServer func()
+	file     string
 }
 
 func TestChangingAPassword(t *testing.T) {
@@ -129,14 +140,13 @@ func TestChangingAPassword(t *testing.T) {
 			host.Want(t, 0, "init", config)
 			holder, token := host.Hold(t, config, "--ttl", "9", "job")
 
-			for _, step := range []func(){
-				change.add,
-				func() { must(t, os.WriteFile(file, []byte(change.after), 0o600)) },
-				func() { host.Want(t, 0, "status", config) },
-				change.remove,
-				change.disconnect,
-			} {
-				step()
+			for _, step := range change.steps {
+				if step.onServer != nil {
+					step.onServer()
+				} else {
+					must(t, os.WriteFile(file, []byte(step.file), 0o600))
+					host.Want(t, 0, "status", config)
+				}
 				host.Want(t, 0, "run", config, "-n", "nightly", "true") // cron may start a job at any moment
 				host.Want(t, 75, "run", config, "-n", "job", "true")
 			}
@@ -152,28 +162,29 @@ func redisPasswordChange(t *testing.T) passwordChange {
 	server := startRedis(t, 1)[0]
 	rule := strings.Replace(block(t, "docs/operations.md", "", "ACL SETUSER"), "PASSWORD", "OLD", 1)
 	redisDo(t, server.URL(), strings.Fields(rule)...)
-	asAdmin := func(command string) func() {
-		return func() { follow(t, strings.Replace(command, "redis-cli", "redis-cli -e -u "+server.URL(), 1)) }
+	asAdmin := func(command string) passwordStep {
+		return passwordStep{onServer: func() { follow(t, onServer(server.URL(), command)) }}
 	}
 	const heading = "Rotating a password"
-	steps := codeBlocks(t, "docs/passwords.md", heading, "sh")
+	commands := codeBlocks(t, "docs/passwords.md", heading, "sh")
 	file := strings.Replace(strings.TrimSpace(codeBlocks(t, "docs/passwords.md", heading, "yaml")[0]), "redis.example:6379", server.Addr(), 1)
-	return passwordChange{
-		before: strings.Replace(file, "NEW", "OLD", 1), after: file,
-		add: asAdmin(steps[0]), remove: asAdmin(steps[1]), disconnect: asAdmin("redis-cli CLIENT KILL USER redlock"),
-	}
+	return passwordChange{strings.Replace(file, "NEW", "OLD", 1), []passwordStep{
+		asAdmin(commands[0]), {file: file}, asAdmin(commands[1]), asAdmin("redis-cli CLIENT KILL USER redlock"),
+	}}
 }
 
 func postgresPasswordChange(t *testing.T) passwordChange {
 	nodes, do := postgresWithPasswords(t)
 	do("CREATE USER app PASSWORD 'OLD'; GRANT CREATE ON DATABASE postgres TO app")
-	store := securedStore{nodes: nodes}
-	add, remove, _ := strings.Cut(codeBlocks(t, "docs/passwords.md", "If the server allows only one password", "sql")[0], "\n")
-	return passwordChange{
-		before: store.config(account{"app", "OLD"}), after: store.config(account{"app2", "NEW"}),
-		add: func() { do(add) }, remove: func() { do(remove) },
-		disconnect: func() { do("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'") },
-	}
+	config := securedStore{nodes: nodes}.config
+	asAdmin := func(statement string) passwordStep { return passwordStep{onServer: func() { do(statement) }} }
+	statements := strings.Split(codeBlocks(t, "docs/passwords.md", "If the server allows only one password", "sql")[0], "\n")
+	return passwordChange{config(account{"app", "OLD"}), []passwordStep{
+		asAdmin(statements[0]), {file: config(account{"app2", "TEMPORARY"})}, asAdmin(statements[1]),
+		// This makes the holder log in again.
+		asAdmin("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'app'"),
+		{file: config(account{"app", "NEW"})}, asAdmin(statements[2]),
+	}}
 }
 
 func TestChangingTheStoreRunsNoJobTwice(t *testing.T) {
@@ -193,10 +204,9 @@ func TestUninstallingFromRedisLeavesOnlyTheApplicationsKeys(t *testing.T) {
 	c.Want(t, 0, "init")
 	c.Want(t, 0, "run", "--schedule", farSchedule(), `ann's "nightly" job`, "true")
 
-	command, _, _ := strings.Cut(codeBlocks(t, "docs/choosing.md", "Uninstalling", "sh")[0], "\n")
-	command = strings.ReplaceAll(command, "redis-cli", "redis-cli -u "+url)
-	follow(t, command+"\n"+command) // the second time, nothing is left to delete
-	if left := follow(t, "redis-cli -u "+url+" --scan").Rest(); strings.TrimSpace(left) != "redlocks" {
+	command, _, _ := strings.Cut(codeBlocks(t, "docs/choosing.md", "Uninstalling", "sh")[0], "psql")
+	follow(t, onServer(url, command+command)) // the second time, nothing is left to delete
+	if left := follow(t, onServer(url, "redis-cli --scan")).Rest(); strings.TrimSpace(left) != "redlocks" {
 		t.Errorf("the server has the keys %q, want only the application's", left)
 	}
 }

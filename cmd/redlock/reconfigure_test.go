@@ -91,12 +91,11 @@ func TestAMoveNamesTheSettingsThatItResets(t *testing.T) {
 	run(t, slices.Concat([]string{"init", "--nodes", before, "--cluster", "blue"}, service)...).mustSucceed(t)
 
 	move := []string{"init", "--reconfigure", "--nodes", after, "--old", before}
-	env := []string{"REDLOCK_CLUSTER="}
-	r := runEnv(t, env, move...)
+	r := run(t, move...)
 	r.mustSucceed(t)
 	for _, want := range []string{
 		"cluster from 'blue' to none, max-ttl from 5m0s to 30s, plain-keys from true to false, quorum from 3 to 2",
-		"REDLOCK_NODES=" + after + " REDLOCK_NAMESPACE=redlock REDLOCK_MAX_TTL=30s REDLOCK_PLAIN_KEYS=false for all clients",
+		"REDLOCK_NODES=" + after + " REDLOCK_NAMESPACE=redlock REDLOCK_CLUSTER= REDLOCK_QUORUM=0 REDLOCK_MAX_TTL=30s REDLOCK_PLAIN_KEYS=false for all clients",
 	} {
 		if !strings.Contains(r.stderr, want) {
 			t.Errorf("the move says\n%s\nwant %q", r.stderr, want)
@@ -104,13 +103,15 @@ func TestAMoveNamesTheSettingsThatItResets(t *testing.T) {
 	}
 
 	// The warning says to repeat the command with the old values.
-	r = runEnv(t, env, slices.Concat(move, service)...)
+	r = run(t, slices.Concat(move, service)...)
 	r.mustSucceed(t)
-	want := []string{"REDLOCK_NODES=" + after, "REDLOCK_NAMESPACE=redlock", "REDLOCK_QUORUM=3", "REDLOCK_MAX_TTL=300s", "REDLOCK_PLAIN_KEYS=true"}
+	want := []string{
+		"REDLOCK_NODES=" + after, "REDLOCK_NAMESPACE=redlock", "REDLOCK_CLUSTER=", "REDLOCK_QUORUM=3", "REDLOCK_MAX_TTL=300s", "REDLOCK_PLAIN_KEYS=true",
+	}
 	if got := advisedSettings(t, r.stderr)[0]; !slices.Equal(got, want) {
 		t.Errorf("the clients are told to set %q, want %q", got, want)
 	}
-	if r := runEnv(t, append(env, want...), "status"); strings.Count(r.stdout, " quarantined") != 3 {
+	if r := runEnv(t, want, "status"); strings.Count(r.stdout, " quarantined") != 3 {
 		t.Errorf("got %+v, want three nodes that accept these settings", r)
 	}
 }

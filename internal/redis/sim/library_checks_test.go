@@ -29,7 +29,7 @@ func (r *libraryRun) checkHolds() {
 // checkVotes checks that an error of Acquire or Resume agrees with its votes.
 func (r *libraryRun) checkVotes(err error) {
 	e, ok := errors.AsType[*redlock.QuorumError](err)
-	if !ok || !errors.Is(err, redlock.ErrNoQuorum) {
+	if !ok || !errors.Is(err, redlock.ErrNoQuorum) || strings.Contains(err.Error(), "came late") { // a late round has its votes
 		return
 	}
 	outage := e.Op == "acquire" && !strings.Contains(err.Error(), "in time")

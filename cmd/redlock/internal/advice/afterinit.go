@@ -39,9 +39,7 @@ func (a Advisor) AfterInit() string {
 // AfterReconfigure lists everything that the clients need after a successful change. That includes the defaults,
 // because the clients may have other values. removed is set if servers were left behind.
 func (a Advisor) AfterReconfigure(removed bool) (lines []string) {
-	settings := a.sharedVariables(func(key string) bool {
-		return (key != "cluster" || a.Config.Cluster != "") && (key != "quorum" || a.Config.Quorum != 0)
-	})
+	settings := a.sharedVariables(func(string) bool { return true })
 	lines = []string{"Now set " + settings + " for all clients of this namespace, or the same in their configuration files (in Go: Options)."}
 	if removed {
 		lines = append(lines, "The old servers still grant the locks of other namespaces and databases. Repeat this command for each "+
