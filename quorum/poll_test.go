@@ -11,8 +11,12 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/memnode"
 )
+
+// longestPollBackoff is client.maxPauseHeld, the cap of the random time between two polls of a held lock.
+const longestPollBackoff = 512 * time.Millisecond
 
 // poll starts 16 callers that keep trying to acquire the lock without waiting, until stop is called.
 func (c *memCluster) poll(b *Backend, r backend.Request) (stop func()) {
@@ -74,12 +78,12 @@ func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
 
 // Faults: F89.
 func TestAWaiterThatCannotSubscribePolls(t *testing.T) {
-	// The pauses between polls are random, so only their cap (client.maxPauseHeld) bounds the wait.
+	// The time between polls is random, so only its cap bounds the wait.
 	// A waiter that stayed in the queue would be served by its heartbeat, after a second.
-	const hold, longestPause = 50 * time.Millisecond, 512 * time.Millisecond
+	const hold = 50 * time.Millisecond
 	for within, hook := range map[time.Duration]memnode.Hook{
-		hold + longestPause: refuse(errCutOff),
-		subscribeTimeout:    delayRequest(3 * time.Second),
+		hold + longestPollBackoff: refuse(errCutOff),
+		subscribeTimeout:          delayRequest(3 * time.Second),
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
@@ -129,9 +133,12 @@ func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
 		q.wait(0, c.open(func(i int, n *memnode.Client) Node {
 			return ts.wrap(i, n.On(memnode.Listen, while(&full, refuse(errCutOff))))
 		}), 0)
-		time.Sleep(2 * lingerTime)
+		const refusedFor = 2 * lingerTime
+		time.Sleep(refusedFor)
 		full.Store(false)
-		time.Sleep(time.Second)
+		// The client subscribes at its next try, and the waiter learns of that at its next poll.
+		time.Sleep(wait.LastingPause(refusedFor) + longestPollBackoff)
+		synctest.Wait()
 		polls := func() int { return ts.count(protocol.Probe) + ts.count(protocol.Acquire) }
 		before := polls()
 		time.Sleep(5 * time.Second)
