@@ -18,8 +18,10 @@ import (
 // defaultQuarantine is the length of a quarantine with the default Config.
 const defaultQuarantine = 45300 * time.Millisecond
 
-// restartEmpty restarts the named nodes without their data.
+// restartEmpty restarts the named nodes without their data. It lets background hellos finish first, because an idle
+// client that handles a reply after the connection has closed sends its next hello only after minIdleSpacing.
 func (c *letteredCluster) restartEmpty(names string) {
+	synctest.Wait()
 	for name := range strings.SplitSeq(names, "") {
 		c.at[name].Restart(false)
 	}
