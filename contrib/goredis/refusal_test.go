@@ -30,9 +30,11 @@ func wantRefusal(t *testing.T, err error, says string) {
 	}
 }
 
+// hosts is never dialled. It is an IP address because go-redis resolves a host name when a client is created.
+var hosts = []string{"127.0.0.1:1"}
+
 func TestClientsThatCannotLockAreRefused(t *testing.T) {
 	t.Parallel()
-	hosts := []string{"a.test:1"}
 	server := func(o redis.Options) redis.UniversalClient {
 		o.Dialer = noDial(t)
 		return own(t, redis.NewClient(&o))
@@ -62,7 +64,7 @@ func TestClientsThatCannotLockAreRefused(t *testing.T) {
 		"OnConnect":               {cluster(redis.ClusterOptions{Addrs: hosts, OnConnect: onConnect})},
 		"OnConnect may":           {server(redis.Options{Addr: hosts[0], OnConnect: onConnect})},
 		"has no password":         {server(redis.Options{Addr: hosts[0], Username: "app"})},
-		"the form host:port":      {server(redis.Options{Addr: "redis://:secret@a.test:1"})},
+		"the form host:port":      {server(redis.Options{Addr: "redis://:secret@127.0.0.1:1"})},
 		"question mark":           {server(redis.Options{Addr: "/a?db=1"})},
 		"database":                {server(redis.Options{Addr: hosts[0], DB: -1})},
 	} {
@@ -77,7 +79,6 @@ func TestClientsThatCannotLockAreRefused(t *testing.T) {
 
 func TestFailoverOptionsThatCannotLockAreRefused(t *testing.T) {
 	t.Parallel()
-	hosts := []string{"a.test:1"}
 	for says, o := range map[string]*redis.FailoverOptions{
 		"it is nil":           nil,
 		"ReplicaOnly":         {MasterName: "m", SentinelAddrs: hosts, ReplicaOnly: true},
