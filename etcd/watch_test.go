@@ -1,10 +1,12 @@
 package etcd
 
 import (
+	"context"
 	"sync/atomic"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"example.com/redlock"
 	"example.com/redlock/testkit/await"
@@ -27,6 +29,17 @@ func TestFailedWatchesWaitForOneProbe(t *testing.T) {
 	await.True(t, testTimeout, "each claim is woken once", func() bool { return wakes.Load() == n })
 }
 
+// countOpenKeepAlives keeps n at the number of keep-alive streams that have not ended.
+func countOpenKeepAlives(n *atomic.Int32) grpc.DialOption {
+	return grpc.WithChainStreamInterceptor(func(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption) (grpc.ClientStream, error) {
+		if method == keepAliveMethod {
+			n.Add(1)
+			o = append(o, grpc.OnFinish(func(error) { n.Add(-1) }))
+		}
+		return open(ctx, d, conn, method, o...)
+	})
+}
+
 // Faults: F114.
 func TestBehindAGRPCProxy(t *testing.T) {
 	name := parallelLockName(t)
@@ -35,12 +48,14 @@ func TestBehindAGRPCProxy(t *testing.T) {
 	// The second address is a proxy that is down. The first one names only itself as a member.
 	down := proxyOf(t, p.Addr())
 	wantErr(t, down.Refuse(true), nil)
-	lk := lockerAt(t, p.Addr(), down.Addr())
+	var streams atomic.Int32
+	lk := lockerOf(t, storeAt(t, "etcd://"+p.Addr()+","+down.Addr(), countOpenKeepAlives(&streams)))
 
 	holder := must(lk.Acquire(testContext(t), name, nil))
 	waiters := []waiter{enqueue(t, lk, name), enqueue(t, lk, name), enqueue(t, lk, name)}
-	for range 2 { // the proxy would answer the second keep-alive of a stream after a third of the TTL
+	for range 2 { // while an earlier stream for the lease is open, the proxy answers only after a third of the TTL
 		wantErr(t, holder.Extend(testContext(t)), nil)
+		await.True(t, testTimeout, "the stream of keep-alives has ended", func() bool { return streams.Load() == 0 })
 	}
 	for _, w := range waiters {
 		release(t, holder)
