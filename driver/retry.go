@@ -26,7 +26,7 @@ func redialPause(outage time.Duration) time.Duration { return min(outage/20, tim
 // probeWait returns how much longer a call waits for one more probe, if its time to retry is limit and ends after
 // left. A try of its own would be sooner, but the cost of an outage would then grow with the number of calls.
 func (h *health) probeWait(limit, left time.Duration) time.Duration {
-	interval := max(wait.LastingPause(h.downFor()+left), maxProbeInterval)
+	interval := max(wait.LastingBackoff(h.downFor()+left), maxProbeInterval)
 	const answerTime = 200 * time.Millisecond
 	return min(interval+answerTime, limit/2) // a short limit must stay short in a long outage
 }

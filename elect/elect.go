@@ -274,7 +274,7 @@ func (c *Candidate) isFinal(err error) bool {
 // twice as long, so that the candidates do not all retry at the same moment.
 const minPause = 250 * time.Millisecond
 
-// minRefusedPause replaces minPause after ErrNotPermitted, and doubles with each refusal up to wait.MaxLastingPause.
+// minRefusedPause replaces minPause after ErrNotPermitted, and doubles with each refusal up to wait.MaxLastingBackoff.
 // It is longer because each attempt may make the server hash a password and write a log line.
 const minRefusedPause = time.Second
 
@@ -289,7 +289,7 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 	}
 	pause := minPause
 	if refused {
-		pause = wait.Backoff(c.refusals, minRefusedPause, wait.MaxLastingPause)
+		pause = wait.Backoff(c.refusals, minRefusedPause, wait.MaxLastingBackoff)
 		c.refusals++
 	}
 	wait.Sleep(ctx, pause+rand.N(pause))

@@ -38,7 +38,7 @@ func (p *peer) lastingPause() time.Duration {
 	if p.leasesDependOnIt() {
 		return 0
 	}
-	return wait.LastingPause(p.backend.now.Sub(p.hello.failingSince))
+	return wait.LastingBackoff(p.backend.now.Sub(p.hello.failingSince))
 }
 
 // cutLastingPause returns to the usual backoff if leases have come to depend on the node, for example because another

@@ -17,7 +17,7 @@ import (
 // atEachPhase runs a test in both modes, with extra times that cover the longest pause between two hellos.
 func atEachPhase(t *testing.T, test func(t *testing.T, c *memCluster, cfg *Config, extra time.Duration)) {
 	for _, bestEffort := range []bool{false, true} {
-		for extra := time.Duration(0); extra < wait.MaxLastingPause; extra += holderRedial {
+		for extra := time.Duration(0); extra < wait.MaxLastingBackoff; extra += holderRedial {
 			synctest.Test(t, func(t *testing.T) { test(t, newMemCluster(t, 3), &Config{BestEffort: bestEffort}, extra) })
 		}
 	}
@@ -112,7 +112,7 @@ func TestHolderJoinsANodeAfterThePauseIfItCameTooLateToReclaim(t *testing.T) {
 			if !errors.Is(err, backend.ErrHeld) {
 				t.Fatalf("the rival got %v, want ErrHeld", err)
 			}
-			time.Sleep(wait.MaxLastingPause + client.LossPause + time.Millisecond)
+			time.Sleep(wait.MaxLastingBackoff + client.LossPause + time.Millisecond)
 			c.wantStored(keyOfX, true)
 		})
 	}

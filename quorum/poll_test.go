@@ -137,7 +137,7 @@ func TestAWaiterStopsPollingOnceItCanSubscribe(t *testing.T) {
 		time.Sleep(refusedFor)
 		full.Store(false)
 		// The client subscribes at its next try, and the waiter learns of that at its next poll.
-		time.Sleep(wait.LastingPause(refusedFor) + longestPollBackoff)
+		time.Sleep(wait.LastingBackoff(refusedFor) + longestPollBackoff)
 		synctest.Wait()
 		polls := func() int { return ts.count(protocol.Probe) + ts.count(protocol.Acquire) }
 		before := polls()

@@ -41,7 +41,7 @@ func TestHolderSlowsDownInALongOutage(t *testing.T) {
 		synctest.Wait()
 		most, reclaimedWithin := int64(41), 300*time.Millisecond
 		if len(c.nodes) > 1 { // the others keep the lease
-			most, reclaimedWithin = 12, wait.MaxLastingPause
+			most, reclaimedWithin = 12, wait.MaxLastingBackoff
 		}
 		if got := hellos[0].Load(); got > most {
 			t.Errorf("%d hellos in 10 s, want at most %d", got, most)

@@ -111,7 +111,7 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 			if errors.Is(err, backend.ErrNoQuorum) {
 				t.Errorf("%s: %v, which a program would retry for ever", c.name, err)
 			}
-			latest := c.takes + wait.LastingPause(c.takes) + maxDownBackoff
+			latest := c.takes + wait.LastingBackoff(c.takes) + maxDownBackoff
 			if c.config.BestEffort {
 				latest += client.LossPause
 			}

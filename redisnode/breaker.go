@@ -22,7 +22,7 @@ type breaker struct {
 func (b *breaker) admit(urgent bool) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !urgent && b.err != nil && time.Since(b.lastTry) < wait.LastingPause(b.lastTry.Sub(b.failingSince)) {
+	if !urgent && b.err != nil && time.Since(b.lastTry) < wait.LastingBackoff(b.lastTry.Sub(b.failingSince)) {
 		return b.err
 	}
 	b.lastTry = time.Now()

@@ -70,7 +70,7 @@ func work(ctx context.Context, c *stage.Client, next workload, random *rand.Rand
 	for ctx.Err() == nil {
 		t := next(random)
 		if err := t.do(ctx, c); err != nil {
-			stage.Sleep(ctx, stage.RetryPause)
+			stage.Sleep(ctx, stage.RetryBackoff)
 		}
 		stage.Sleep(ctx, t.rest)
 	}

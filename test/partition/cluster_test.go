@@ -36,7 +36,7 @@ func (s *site) awaitPong(member, from *redisserver.Server) {
 			// id address flags master ping pong ...
 			if f := strings.Fields(line); f[0] == id {
 				pong, _ := strconv.ParseInt(f[5], 10, 64)
-				return time.Since(time.UnixMilli(pong)) < 2*stage.RetryPause
+				return time.Since(time.UnixMilli(pong)) < 2*stage.RetryBackoff
 			}
 		}
 		return false

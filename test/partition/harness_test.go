@@ -154,7 +154,7 @@ func (s *site) awaitVotes(with settings) {
 func (s *site) await(what string, done func() bool) {
 	s.t.Helper()
 	for !done() {
-		if !stage.Sleep(s.ctx, stage.RetryPause) {
+		if !stage.Sleep(s.ctx, stage.RetryBackoff) {
 			s.t.Fatalf("not within the test's %v: %s", testLimit, what)
 		}
 	}

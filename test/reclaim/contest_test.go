@@ -209,7 +209,7 @@ func (c *contest) awaitWantedStates() {
 			if err == nil && s.Held && !s.Kept && got == want {
 				break
 			}
-			if !stage.Sleep(c.ctx, stage.RetryPause) {
+			if !stage.Sleep(c.ctx, stage.RetryBackoff) {
 				c.must(errors.Join(fmt.Errorf("%q is %+v, held: %t, want %+v", name, got, s.Held, want), err))
 			}
 		}

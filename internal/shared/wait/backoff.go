@@ -13,12 +13,14 @@ func Backoff(n int, first, limit time.Duration) time.Duration {
 	return first << n
 }
 
-// MaxLastingPause is the longest result of LastingPause.
-const MaxLastingPause = 3 * time.Second
+// MaxLastingBackoff is the longest result of LastingBackoff.
+const MaxLastingBackoff = 3 * time.Second
 
-// LastingPause returns the minimum pause before the next try at a server that has been failing for the given time. It
+// LastingBackoff returns the minimum pause before the next try at a server that has been failing for the given time. It
 // prolongs an outage by at most a tenth, and keeps a client within the budget that test/budget checks.
-func LastingPause(failingFor time.Duration) time.Duration { return min(failingFor/10, MaxLastingPause) }
+func LastingBackoff(failingFor time.Duration) time.Duration {
+	return min(failingFor/10, MaxLastingBackoff)
+}
 
 // Jitter returns a random pause between half of d and d, so that clients that failed together do not retry together.
 func Jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2) }

@@ -112,8 +112,8 @@ func (c *Client) Acquire(ctx context.Context, r client.Request) (*Lease, error) 
 	return l, nil
 }
 
-// RetryPause is the pause of a caller after an error.
-const RetryPause = 100 * time.Millisecond
+// RetryBackoff is the pause of a caller after an error.
+const RetryBackoff = 100 * time.Millisecond
 
 // AcquireWithRetries calls Acquire until the client has the lease or is gone, or ctx ends.
 func (c *Client) AcquireWithRetries(ctx context.Context, r client.Request) (*Lease, error) {
@@ -122,7 +122,7 @@ func (c *Client) AcquireWithRetries(ctx context.Context, r client.Request) (*Lea
 		if err == nil || errors.Is(err, client.ErrGone) {
 			return lease, err
 		}
-		if !Sleep(ctx, RetryPause) {
+		if !Sleep(ctx, RetryBackoff) {
 			return nil, errors.Join(context.Cause(ctx), err)
 		}
 	}
