@@ -35,21 +35,21 @@ func TestADeadFirstWaiterIsPassedWithinFiveSeconds(t *testing.T) {
 	})
 }
 
-func TestAWaiterOutlastsAPauseThatEndsItsPlace(t *testing.T) {
+func TestAWaiterOutlastsAnOutageThatEndsItsPlace(t *testing.T) {
 	onBothEngines(t, func(t *testing.T, connect connectFunc) {
 		lk, _ := connect.open(t, redlock.Options{})
 		victim, cut := connect.open(t, redlock.Options{})
 		s := mustNew(t, lk, 2)
 		slots := fill(t, s, 2)
 		queueUp(t, s)
-		paused := queueUp(t, mustNew(t, victim, 2))
+		waiter := queueUp(t, mustNew(t, victim, 2))
 		cut.Store(true)
 		time.Sleep(5 * time.Second)
 		cut.Store(false)
 		for _, slot := range slots {
 			must(t, slot.Release(t.Context()))
 		}
-		must(t, <-paused)
+		must(t, <-waiter)
 	})
 }
 

@@ -114,7 +114,7 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		n, freed, lockers int
-		pause             time.Duration
+		interval          time.Duration
 	}{
 		{32, 20, 1, 0},
 		{32, 20, 40, 0},
@@ -124,7 +124,7 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 		{256, 12, 24, 0},
 		{256, 30, 1, 70 * time.Millisecond},
 	} {
-		t.Run(fmt.Sprintf("%d of %d slots, %v apart, %d Lockers", c.freed, c.n, c.pause, c.lockers), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%d of %d slots, %v apart, %d Lockers", c.freed, c.n, c.interval, c.lockers), func(t *testing.T) {
 			if c.n == semaphore.MaxSlots {
 				heavy(t)
 			}
@@ -163,7 +163,7 @@ func TestTheFirstWaitersGetTheSlotsThatComeFree(t *testing.T) {
 				for _, i := range rand.Perm(c.n)[:c.freed] {
 					freed.Add(1)
 					wg.Go(func() { _ = slots[i].Release(t.Context()) })
-					time.Sleep(c.pause)
+					time.Sleep(c.interval)
 				}
 				for began := time.Now(); served.Load() < freed.Load(); time.Sleep(time.Second) {
 					if time.Since(began) > 20*time.Second {

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// watchInterval is the pause before each round of a deadlockWatch. Most waits are shorter, and cost nothing.
+	// watchInterval is the delay before each round of a deadlockWatch. Most waits are shorter, and cost nothing.
 	watchInterval = 500 * time.Millisecond
 	// deadlockAfter is how long the same markers must be seen. By then the marker of a dead caller has
 	// expired, which takes ZooKeeper up to 8.5 s by default.

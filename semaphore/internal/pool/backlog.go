@@ -36,7 +36,7 @@ func (b *backlog) observe(size int, served bool) {
 // passOn offers a slot that the Locker has just released to its next waiter out of turn, if strict
 // order costs too much. p.mu is held.
 func (p *Pool) passOn(slot int, held time.Duration) {
-	brief := held < min(briefTrips*max(p.pace.fastest, shortestPause), longestBrief)
+	brief := held < min(briefTrips*max(p.pace.fastest, shortestInterval), longestBrief)
 	if !p.backlog.growing || !brief || !p.slots.all[slot].available() {
 		return
 	}

@@ -19,7 +19,7 @@ func TestALastingRiseInLatencyEndsTheRests(t *testing.T) {
 		}
 		peekFor(time.Second, time.Millisecond)
 		peekFor(time.Second, 11*time.Millisecond)
-		if p.rest < usualPause {
+		if p.rest < usualInterval {
 			t.Errorf("a slow store gets a rest of only %v", p.rest)
 		}
 		peekFor(time.Minute, 11*time.Millisecond)
@@ -29,8 +29,9 @@ func TestALastingRiseInLatencyEndsTheRests(t *testing.T) {
 	})
 }
 
-// The pause decides how long a free slot stays unnoticed. The second waiter arrives when the first has slowed the pace.
-func TestPausesStayShortComparedWithTheNewestWait(t *testing.T) {
+// The interval between peeks decides how long a free slot stays unnoticed. The second waiter arrives when the first
+// has slowed the pace.
+func TestIntervalsStayShortComparedWithTheNewestWait(t *testing.T) {
 	for _, n := range []int{1, 4, 32} {
 		synctest.Test(t, func(t *testing.T) {
 			peeks := make(chan struct{}, 1)
@@ -44,8 +45,8 @@ func TestPausesStayShortComparedWithTheNewestWait(t *testing.T) {
 				defer w.Leave()
 				for waited := time.Duration(0); waited < QueueAfter/2; waited = time.Since(w.arrived) {
 					<-peeks
-					if pause := time.Since(w.arrived) - waited; pause > max(usualPause, waited/time.Duration(n)) {
-						t.Errorf("with %d slots, a pause of %v follows a wait of %v", n, pause, waited)
+					if interval := time.Since(w.arrived) - waited; interval > max(usualInterval, waited/time.Duration(n)) {
+						t.Errorf("with %d slots, an interval of %v follows a wait of %v", n, interval, waited)
 					}
 					synctest.Wait()
 				}

@@ -49,11 +49,11 @@ func (p *Pool) earliestPeek() *Peek {
 	return p.requestPeek()
 }
 
-// requestPeek returns the next peek, which begins without a pause. p.mu is held.
+// requestPeek returns the next peek, which begins without delay. p.mu is held.
 func (p *Pool) requestPeek() *Peek {
 	if p.requested == nil {
 		p.requested = &Peek{done: make(chan struct{})}
-		p.interruptPause()
+		p.interruptSleep()
 		p.startPeeking()
 	}
 	return p.requested
@@ -61,11 +61,11 @@ func (p *Pool) requestPeek() *Peek {
 
 // hurry records that a peek is likely to find a slot. p.mu is held.
 func (p *Pool) hurry() {
-	p.pace.pause = shortestPause
-	p.interruptPause()
+	p.pace.interval = shortestInterval
+	p.interruptSleep()
 }
 
-func (p *Pool) interruptPause() {
+func (p *Pool) interruptSleep() {
 	select {
 	case p.wake <- struct{}{}:
 	default:
@@ -83,13 +83,13 @@ func (p *Pool) startPeeking() {
 // keepPeeking makes one peek after the other, for as long as callers need them.
 func (p *Pool) keepPeeking() {
 	for {
-		switch k, pause := p.beginPeek(); {
+		switch k, sleep := p.beginPeek(); {
 		case k != nil:
 			k.view, k.err = p.peek()
 			p.endPeek(k)
-		case pause > 0:
+		case sleep > 0:
 			select {
-			case <-time.After(pause):
+			case <-time.After(sleep):
 			case <-p.wake:
 			}
 		default:
@@ -99,17 +99,17 @@ func (p *Pool) keepPeeking() {
 }
 
 // beginPeek returns the peek that is due, or the time until then. It returns neither if peeking has stopped.
-func (p *Pool) beginPeek() (_ *Peek, pause time.Duration) {
+func (p *Pool) beginPeek() (_ *Peek, sleep time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.requested == nil {
-		pause, due := p.pace.untilNext()
+		sleep, due := p.pace.untilNext()
 		if !due || p.firstIdle() == nil {
 			p.peeking = false
 			return nil, 0
 		}
-		if pause > 0 {
-			return nil, pause
+		if sleep > 0 {
+			return nil, sleep
 		}
 	}
 	k := p.requestPeek()
