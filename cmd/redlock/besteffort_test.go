@@ -99,7 +99,7 @@ func TestTheMistakesCoverEverySubcommand(t *testing.T) {
 }
 
 // The cases all run at the same time, because each waits for a whole quarantine.
-func TestNoSubcommandHarmsAServiceWithBestEffort(t *testing.T) {
+func TestNoSubcommandHarmsABestEffortService(t *testing.T) {
 	t.Parallel()
 	var cases sync.WaitGroup
 	defer cases.Wait()
@@ -224,7 +224,7 @@ func TestInitAndLocksLeaveOtherKeysAlone(t *testing.T) {
 	}
 }
 
-func TestALongTTLWithBestEffortNeedsNoInit(t *testing.T) {
+func TestALongTTLNeedsNoInitInBestEffortMode(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL()}
 	file := writeConfig(t, "best-effort: true\nmax-ttl: 20s\nnode-timeout: 2s\n")

@@ -104,7 +104,7 @@ func (a *app) explainDoubt(st inspect.Lock, willFail bool) {
 	case !a.wantsAdvice():
 	case a.words.OneServer() && st.Unknown():
 		if !willFail { // otherwise the error names the cause
-			a.console.ShowLogWithoutPause()
+			a.console.ShowLogWithoutQuarantine()
 		}
 		a.lastAdvice = a.advisor().ForOneServer("status", st.CheckNodes())
 	case inUse != nil:

@@ -187,7 +187,7 @@ func TestProseNamesAStateAsDoctorDoes(t *testing.T) {
 	}
 }
 
-func TestThePageOfOneServerWithBestEffort(t *testing.T) {
+func TestThePageOfOneServerInBestEffortMode(t *testing.T) {
 	t.Parallel()
 	s := startRedis(t, 1)[0]
 	m := startMonitor(t, []string{"REDLOCK_NODES=" + s.URL()}, "--best-effort")

@@ -328,8 +328,8 @@ func jsonAdvice(t *testing.T, lines string) (text string) {
 	return text
 }
 
-// One call with best effort after a loss must not make a checked team's servers look as if they needed that mode.
-func TestALossOutweighsLaterUseWithBestEffort(t *testing.T) {
+// One best-effort call after a loss must not make a checked team's servers look as if they needed that mode.
+func TestALossOutweighsLaterBestEffortUse(t *testing.T) {
 	t.Parallel()
 	s := lostData(t, fromEnv)
 	s.do("run --best-effort -w 5 other true")

@@ -71,7 +71,7 @@ func TestWorkerContinuedAtOnceHasItsLock(t *testing.T) {
 	command := parent(t, worker)
 	p.Signal(syscall.SIGTSTP)
 	limit := time.Now().Add(patience)
-	for !stopped(worker) { // a pause would let redlock look first
+	for !stopped(worker) { // a sleep would let redlock look first
 		if time.Now().After(limit) {
 			t.Fatal("the worker has not stopped")
 		}

@@ -29,7 +29,7 @@ func (s *Schedule) SuspectsZone(tick, start, used time.Time) (off time.Duration,
 	if late := start.Sub(tick); late >= gap-margin {
 		return late, true
 	}
-	// After a long pause the margin is a whole minute, which can hold the previous start of "* 9-17 * * *".
+	// After a long gap the margin is a whole minute, which can hold the previous start of "* 9-17 * * *".
 	if !used.IsZero() && tick.Sub(used) > margin && start.Sub(used) >= gap-margin {
 		return used.Sub(tick), true
 	}

@@ -135,7 +135,7 @@ func AllAnswered(votes []redlock.Vote) bool {
 // CheckNodes returns an error if the Redis nodes that were asked would grant no lock.
 func (l Lock) CheckNodes() error { return checkQuorum(l.nodes, needed(len(l.nodes), l.quorum)) }
 
-// BestEffortUse returns an error if the nodes serve clients with best effort, and we have asked them in the
+// BestEffortUse returns an error if the nodes serve best-effort clients, and we have asked them in the
 // checked mode. Those clients may then have the lock under another key.
 func (l Lock) BestEffortUse() error {
 	if i := slices.IndexFunc(l.nodes, UsedWithBestEffort); i >= 0 {

@@ -25,9 +25,9 @@ type health struct {
 }
 
 const (
-	// storePause is the minimum interval between doctor runs. It is also the interval between node polls on stores
+	// storeInterval is the minimum interval between doctor runs. It is also the interval between node polls on stores
 	// other than Redis, where a poll attempts a write, and on ZooKeeper opens a session with each member.
-	storePause = 5 * time.Second
+	storeInterval = 5 * time.Second
 	// staleAfter is the age from which data is called stale. A poll of the nodes ends long before that,
 	// even if the store is silent.
 	staleAfter = 30 * time.Second
@@ -37,9 +37,9 @@ const (
 // it waits for an unresponsive node.
 func (m *Monitor) healthDue(s state) bool {
 	if m.inspector.Store == store.Redis {
-		return s.health.age() >= minPause
+		return s.health.age() >= minInterval
 	}
-	return s.health.age() >= storePause
+	return s.health.age() >= storeInterval
 }
 
 func (m *Monitor) pollHealth(ctx context.Context, before state) {
@@ -110,16 +110,16 @@ type doctorReport struct {
 	err error
 }
 
-// doctorPause is the pause between two doctor runs while nothing changes.
-const doctorPause = 30 * time.Second
+// doctorInterval is the time between two doctor runs while nothing changes.
+const doctorInterval = 30 * time.Second
 
 // doctorDue reports whether to run the doctor. It runs early if its report is outdated, or if only the doctor has
 // found a failure. It does not back off on a large store, because its cost is bounded.
 func (s state) doctorDue() bool {
 	overrules := slices.ContainsFunc(s.health.nodes, func(n redlock.NodeState) bool { return inspect.Votes(n) && !s.works(n) })
 	urgent := s.doctorOutdated("") || overrules || s.doctorError() != nil
-	wanted := urgent || s.doctor.age() >= doctorPause
-	return wanted && s.doctor.age() >= storePause
+	wanted := urgent || s.doctor.age() >= doctorInterval
+	return wanted && s.doctor.age() >= storeInterval
 }
 
 func (m *Monitor) pollDoctor(ctx context.Context, _ state) {

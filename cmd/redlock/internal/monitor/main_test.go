@@ -46,7 +46,7 @@ type countingBackend struct {
 	omitSince atomic.Bool
 }
 
-func pause(ctx context.Context, d *atomic.Int64) {
+func sleep(ctx context.Context, d *atomic.Int64) {
 	select {
 	case <-time.After(time.Duration(d.Load())):
 	case <-ctx.Done():
@@ -55,13 +55,13 @@ func pause(ctx context.Context, d *atomic.Int64) {
 
 func (b *countingBackend) Nodes(ctx context.Context) []backend.NodeState {
 	b.nodes.Add(1)
-	pause(ctx, &b.stall)
+	sleep(ctx, &b.stall)
 	return b.Backend.Nodes(ctx)
 }
 
 func (b *countingBackend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	b.lists.Add(1)
-	pause(ctx, &b.scan)
+	sleep(ctx, &b.scan)
 	if b.listFails.Load() {
 		return nil, context.DeadlineExceeded
 	}
@@ -76,7 +76,7 @@ func (b *countingBackend) List(ctx context.Context, pattern string) ([]backend.S
 
 func (b *countingBackend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	b.doctors.Add(1)
-	pause(ctx, &b.scan)
+	sleep(ctx, &b.scan)
 	if b.stuck.Load() {
 		return nil, context.DeadlineExceeded
 	}
@@ -85,7 +85,7 @@ func (b *countingBackend) Doctor(ctx context.Context) ([]backend.Finding, error)
 
 func (b *countingBackend) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	b.inspects.Add(1)
-	pause(ctx, &b.lookup)
+	sleep(ctx, &b.lookup)
 	return b.Backend.Inspect(ctx, name)
 }
 

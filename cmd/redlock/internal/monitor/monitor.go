@@ -88,9 +88,9 @@ func (m *Monitor) repeat(ctx context.Context, due func(state) bool, poll func(co
 }
 
 const (
-	// minPause is the shortest pause between two runs of a poll.
-	minPause = 2 * time.Second
-	// cooldownFactor is the ratio of a poll's pause to its cost, so that the poll keeps the store busy for at most a
+	// minInterval is the shortest time between two runs of a poll.
+	minInterval = 2 * time.Second
+	// cooldownFactor is the ratio of a poll's cooldown to its cost, so that the poll keeps the store busy for at most a
 	// tenth of the time.
 	cooldownFactor = 9
 )
@@ -116,7 +116,7 @@ type pacedRun struct {
 	run
 	// cost estimates for how long the run has kept the store busy.
 	cost time.Duration
-	// cooldown is the pause before the next run.
+	// cooldown is the delay before the next run.
 	cooldown time.Duration
 }
 
@@ -126,7 +126,7 @@ type pacedRun struct {
 func (m *Monitor) pacedRunSince(began time.Time, previous pacedRun) pacedRun {
 	r := pacedRun{run: runSince(began)}
 	r.cost = max(r.took()-m.snapshot().health.took(), 0)
-	r.cooldown = max(minPause, cooldownFactor*min(r.cost, previous.cost))
+	r.cooldown = max(minInterval, cooldownFactor*min(r.cost, previous.cost))
 	return r
 }
 

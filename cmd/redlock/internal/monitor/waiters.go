@@ -73,7 +73,7 @@ func (m *Monitor) pollWaiters(ctx context.Context, before state) {
 	}
 	next.pacedRun = m.pacedRunSince(began, before.queues.pacedRun)
 	if !answered {
-		next.cost, next.cooldown = 0, minPause // the time was spent waiting, not loading the store
+		next.cost, next.cooldown = 0, minInterval // the time was spent waiting, not loading the store
 	}
 	m.update(func(s *state) { s.queues = next })
 }

@@ -195,7 +195,7 @@ func (c *child) guardUntil(t time.Time) { c.send(guardTime(t)) }
 // guardTime returns when the guardian has to kill the command for it to be gone at t. The result is
 // above zero, so it is never taken for another control word.
 func guardTime(t time.Time) int64 {
-	now := monotonicNow() // read first, so that a pause here makes the result early rather than late
+	now := monotonicNow() // read first, so that a suspension here makes the result early rather than late
 	return max(now+int64(time.Until(t)-minKillMargin), 1)
 }
 

@@ -82,7 +82,7 @@ func (k *Keyboard) ignoreStops() {
 	}
 }
 
-// leaveStops leaves TSTP to a Supervisor, which must catch it already.
+// leaveStops leaves TSTP to a Supervisor, which must already be handling it.
 func (k *Keyboard) leaveStops() {
 	if k != nil {
 		signal.Stop(k.stops)

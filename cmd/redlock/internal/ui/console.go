@@ -95,13 +95,13 @@ func (c *Console) NodeLogger() *slog.Logger { return c.words.Logger(c.log) }
 // ShowLibraryLog writes the buffered records, and stops buffering.
 func (c *Console) ShowLibraryLog() {
 	c.libraryLog.release()
-	c.libraryLog.setPauseShown(false)
+	c.libraryLog.setQuarantineShown(false)
 }
 
-// ShowLogWithoutPause is ShowLibraryLog for a caller that reports the only server's pause itself. The library's
-// records about that are left out until ShowLibraryLog, except with -v.
-func (c *Console) ShowLogWithoutPause() {
-	c.libraryLog.setPauseShown(!c.Verbose)
+// ShowLogWithoutQuarantine is ShowLibraryLog for a caller that reports the only server's quarantine itself. The
+// library's records about that are left out until ShowLibraryLog, except with -v.
+func (c *Console) ShowLogWithoutQuarantine() {
+	c.libraryLog.setQuarantineShown(!c.Verbose)
 	c.libraryLog.release()
 }
 

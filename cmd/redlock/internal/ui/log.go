@@ -117,8 +117,8 @@ type bufferingHandler struct {
 	mu       sync.Mutex // guards the fields below
 	held     []slog.Record
 	released bool
-	// pauseShown is set while other output says that locks are paused.
-	pauseShown bool
+	// quarantineShown is set while other output reports the quarantine.
+	quarantineShown bool
 }
 
 var _ cmdline.Source = (*bufferingHandler)(nil)
@@ -135,7 +135,7 @@ func (r *bufferingHandler) Handle(ctx context.Context, rec slog.Record) error {
 		rec.Message = r.words.Log(nodetext.LogQuarantined) // the library logs advice, which varies
 	case undeclared:
 		return nil // OnWait or the error gives the same advice, with the user's flags
-	case r.pauseShown && isAboutPause(rec):
+	case r.quarantineShown && isAboutQuarantine(rec):
 		return nil
 	}
 	if !r.released {
@@ -156,8 +156,8 @@ func isAboutNode(rec slog.Record, reason error) bool {
 	return hasNode && matches
 }
 
-// isAboutPause reports whether rec says that a node is in quarantine.
-func isAboutPause(rec slog.Record) bool {
+// isAboutQuarantine reports whether rec says that a node is in quarantine.
+func isAboutQuarantine(rec slog.Record) bool {
 	return nodetext.IsRestart(rec.Message) || isAboutNode(rec, redlock.ErrQuarantined)
 }
 
@@ -172,13 +172,13 @@ func (r *bufferingHandler) release() {
 	r.held = nil
 }
 
-// setPauseShown sets whether records about a quarantine are dropped, including those that are buffered.
-func (r *bufferingHandler) setPauseShown(shown bool) {
+// setQuarantineShown sets whether records about a quarantine are dropped, including those that are buffered.
+func (r *bufferingHandler) setQuarantineShown(shown bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.pauseShown = shown
+	r.quarantineShown = shown
 	if shown {
-		r.held = slices.DeleteFunc(r.held, isAboutPause)
+		r.held = slices.DeleteFunc(r.held, isAboutQuarantine)
 	}
 }
 

@@ -2,9 +2,9 @@
 // only what differs, so that typing, selection and scrolling are not disturbed.
 "use strict";
 
-const pauseMs = 2000;
+const intervalMs = 2000;
 const timeoutMs = 4000;
-const typingPauseMs = 150;
+const typingDelayMs = 150;
 
 const filter = document.getElementById("filter");
 const banner = document.getElementById("stale");
@@ -119,14 +119,14 @@ async function fetchPage() {
 async function refresh() {
   clearTimeout(timer);
   const request = ++latest;
-  if (silenceMs() > pauseMs + timeoutMs) { // the tab or the machine has slept
+  if (silenceMs() > intervalMs + timeoutMs) { // the tab or the machine has slept
     showStale(true);
   }
   const fresh = await fetchPage().catch(() => null);
   if (request !== latest) {
     return;
   }
-  timer = setTimeout(refresh, pauseMs);
+  timer = setTimeout(refresh, intervalMs);
   if (fresh) {
     for (const part of document.querySelectorAll(".live")) {
       patch(part, fresh.getElementById(part.id));
@@ -147,8 +147,8 @@ function applyFilter() {
 let typing;
 filter.addEventListener("input", () => {
   clearTimeout(typing);
-  typing = setTimeout(applyFilter, typingPauseMs);
+  typing = setTimeout(applyFilter, typingDelayMs);
 });
 filter.form.addEventListener("submit", (event) => event.preventDefault());
 document.addEventListener("visibilitychange", refresh);
-timer = setTimeout(refresh, pauseMs);
+timer = setTimeout(refresh, intervalMs);
