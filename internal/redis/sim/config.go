@@ -145,7 +145,7 @@ func (c Config) String() string {
 // ProgressTimeout returns how soon after the heal every client must have acquired every lock.
 //
 // It allows for the leases of dead processes to expire, which can take another MaxTTL if a refused acquire
-// has to shorten them first. Then each client needs its turn, with the longest backoff in between. If a
+// has to shorten them first. Then each client needs its turn, with the longest back-off in between. If a
 // node has lost data, its quarantine comes before all that. The quarantine gets extra time, because
 // short-lived processes observe only part of it and because lifting it may be postponed.
 func (c Config) ProgressTimeout(s Script) time.Duration {

@@ -10,7 +10,7 @@ import (
 )
 
 // pipe is one direction of a connection. It delivers messages in order, and holds them back while the link
-// is partitioned or the reader is paused.
+// is partitioned or the reader is suspended.
 type pipe struct {
 	*simulation
 	link     *link
@@ -67,7 +67,7 @@ func (p *process) dial(node int) *conn {
 	c := &conn{
 		process: p, server: s, refused: s.down,
 		toNode:   pipe{simulation: p.simulation, link: &r.toNode, reader: &s.frozen},
-		toClient: pipe{simulation: p.simulation, link: &r.toClient, reader: &p.paused},
+		toClient: pipe{simulation: p.simulation, link: &r.toClient, reader: &p.suspended},
 	}
 	s.conns = append(s.conns, c)
 	if s.down {

@@ -25,7 +25,7 @@
 //	pinned.go         pings, and calls that are bound to one connection (best effort only)
 //	server.go         a node, with its clock and its data losses
 //	execution.go      executing a call step by step
-//	process.go        a client process, with pauses and crashes
+//	process.go        a client process, with suspensions and crashes
 //	peer.go           a process's hellos, batches and subscription for one node
 //	quarantine.go     timing and lifting a quarantine
 //	stamp.go          crediting quarantine time that no client watched, and checking the credit
@@ -49,7 +49,7 @@
 //
 // A script lists faults and their times. c1 is a client, n2 a node and x0 a lock:
 //
-//	partition(c1->n2)@0.3s pause(c0,3s)@1s rate(n2,+0.8%)@0s restart(n3,keep)@4s restore(n1,3s)@5s
+//	partition(c1->n2)@0.3s suspend(c0,3s)@1s rate(n2,+0.8%)@0s restart(n3,keep)@4s restore(n1,3s)@5s
 //
 // The network guarantees only what the protocol assumes. A connection delivers in order, but it can break,
 // and a node may read a call from a broken connection after calls from a newer one. Faults and other
@@ -131,7 +131,7 @@
 // disconnects and replaces a Locker.
 //
 // It does not replace the simulated host. A seed does not fix the order of goroutines, no call is split, a
-// client cannot be stopped or given its own wall clock, and a node never has two masters. Its best-effort
+// client cannot be suspended or given its own wall clock, and a node never has two masters. Its best-effort
 // subtest has no preset floor.
 //
 // TestNewcomers adds the records of clocks, which the simulated host does not keep.

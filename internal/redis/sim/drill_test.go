@@ -119,9 +119,9 @@ func (d *drill) injectFaults(faults ...string) {
 	}
 }
 
-// delayHolder stops the holder's process, so that its rivals reach the nodes first.
+// delayHolder suspends the holder's process, so that its rivals reach the nodes first.
 func (d *drill) delayHolder(by time.Duration) {
-	d.injectFaults(fmt.Sprintf("pause(c%d,%v)", holder, by))
+	d.injectFaults(fmt.Sprintf("suspend(c%d,%v)", holder, by))
 }
 
 // begin makes a client start to acquire a lock.

@@ -17,7 +17,7 @@ func GenerateScript(c Config) Script {
 	}
 	g.initialRates()
 	kinds := g.subset(2,
-		g.partition, g.partition, g.messageFault, g.messageFault, g.slow, g.pause, g.stall, g.crash, g.freeze, g.down, g.rate, g.step, g.wall, g.operator, g.hangUp)
+		g.partition, g.partition, g.messageFault, g.messageFault, g.slow, g.suspend, g.stall, g.crash, g.freeze, g.down, g.rate, g.step, g.wall, g.operator, g.hangUp)
 	if g.rnd.IntN(2) == 0 {
 		kinds = append(kinds, g.subset(1, g.restart, g.restart, g.restore, g.promote, g.forget, g.flush, g.bootWithWrongClock)...)
 	}
@@ -131,8 +131,8 @@ func (g *generator) messageFault() {
 	g.add(0, Fault{Verb: pick(g.rnd, Drop, Dup, Reorder, Split), Fraction: g.fraction(pick(g.rnd, 0, 0.02, 0.3))})
 }
 
-func (g *generator) pause() {
-	g.add(0, Fault{Verb: Pause, To: g.client(), For: g.upTo(pick(g.rnd, g.MinTTL, g.MaxTTL, 2*g.MaxTTL))})
+func (g *generator) suspend() {
+	g.add(0, Fault{Verb: Suspend, To: g.client(), For: g.upTo(pick(g.rnd, g.MinTTL, g.MaxTTL, 2*g.MaxTTL))})
 }
 
 // hangUp breaks a node's connections to one client or to all clients.

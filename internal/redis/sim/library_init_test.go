@@ -61,14 +61,14 @@ func (r *libraryRun) checkAsNewcomer(ctx context.Context, d time.Duration) {
 
 // initAtEveryStart runs init in one new Locker after another, from when the loss has been noticed until ctx ends.
 func (r *libraryRun) initAtEveryStart(ctx context.Context) {
-	for pause := minTimeout; ctx.Err() == nil; advanceTime(pause) {
+	for interval := minTimeout; ctx.Err() == nil; advanceTime(interval) {
 		r.mu.Lock()
 		noticed, lostAt := r.lossNoticed, r.nodes[0].lostAt
 		r.mu.Unlock()
 		if !noticed {
 			continue
 		}
-		pause = r.upTo(r.MaxTTL)
+		interval = r.upTo(r.MaxTTL)
 		lk := r.open(r.intN(r.Clients))
 		states, err := lk.Init(ctx, nil) // the faults may make it fail
 		tooEarly := time.Since(lostAt) < r.MaxTTL

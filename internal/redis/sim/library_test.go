@@ -283,8 +283,8 @@ func (r *libraryRun) finish() *Counts {
 			r.violation("closing: %v", err)
 		}
 	}
-	sleepUntil(slices.MaxFunc(r.pausedUntil, time.Time.Compare)) // a pause can outlast a run that expects no progress
-	advanceTime(2 * maxLag)                                      // a report of credit may be in flight when its Locker is closed
+	sleepUntil(slices.MaxFunc(r.suspendedUntil, time.Time.Compare)) // a suspension can outlast a run that expects no progress
+	advanceTime(2 * maxLag)                                         // a report of credit may be in flight when its Locker is closed
 	synctest.Wait()
 	r.mu.Lock() // late messages have updated the counts
 	defer r.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// redialAfter is the pause after a hello or a subscription that has failed.
+	// redialAfter is the back-off after a hello or a subscription that has failed.
 	redialAfter = 100 * time.Millisecond
 	// checkEvery is how often a process checks whether nodes have restarted or lost data.
 	checkEvery = 10 * time.Second

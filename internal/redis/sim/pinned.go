@@ -56,7 +56,7 @@ func (p *peer) write(b *client.Batch) {
 	}
 }
 
-// redialDelay is the pause after a hello that has failed.
+// redialDelay is the back-off after a hello that has failed.
 func (p *peer) redialDelay() time.Duration {
 	if p.machine.Link(p.node).GuardsLeases() {
 		return client.RedialInterval

@@ -25,7 +25,7 @@ type computer struct {
 	closeLag time.Duration
 }
 
-// newID returns a unique id. Its last digits are random, because they seed an attempt's backoff.
+// newID returns a unique id. Its last digits are random, because they seed an attempt's back-offs.
 func (c *computer) newID() string {
 	c.ids++
 	return fmt.Sprintf("c%x%022x%08x", c.index, c.ids, c.rnd.Uint32())
@@ -53,8 +53,8 @@ func (c *computer) shortLived() bool { return c.index < c.cfg.ShortLived }
 // inject applies a fault to the client.
 func (c *computer) inject(f Fault) {
 	switch f.Verb {
-	case Pause:
-		c.running.pause(f.For)
+	case Suspend:
+		c.running.suspend(f.For)
 	case Crash:
 		next := c.running.replace()
 		next.after(c.upTo(c.cfg.MaxTTL), next.startWorkers)
@@ -64,7 +64,7 @@ func (c *computer) inject(f Fault) {
 }
 
 // process is the client.Host of one client.Machine. All its work goes through the do method, so that it
-// can be paused and killed.
+// can be suspended and killed.
 type process struct {
 	*computer
 	name    string
@@ -77,9 +77,9 @@ type process struct {
 	// nextTick is when the machine is ticked next, or zero.
 	nextTick monotime.Instant
 
-	paused      barrier
-	pausedUntil monotime.Instant
-	dead        bool
+	suspended      barrier
+	suspendedUntil monotime.Instant
+	dead           bool
 }
 
 // boot starts a new process, which inherits no state from the previous one.
@@ -110,9 +110,9 @@ func (p *process) replace() *process {
 	return p.boot()
 }
 
-// do runs f in the process. If the process is paused, f runs when it resumes, and if it is dead, f is dropped.
+// do runs f in the process. If the process is suspended, f runs when it resumes, and if it is dead, f is dropped.
 func (p *process) do(f func()) {
-	if p.dead || p.paused.closed && p.paused.blocks(func() { p.do(f) }) {
+	if p.dead || p.suspended.closed && p.suspended.blocks(func() { p.do(f) }) {
 		return
 	}
 	f()
@@ -149,22 +149,22 @@ func (p *process) serve() {
 	}
 }
 
-// pause suspends the process for d.
-func (p *process) pause(d time.Duration) {
-	p.paused.closed, p.pausedUntil = true, max(p.pausedUntil, p.now.Add(d))
-	p.at(p.pausedUntil, func() {
-		if p.now == p.pausedUntil {
+// suspend keeps the process from running for d.
+func (p *process) suspend(d time.Duration) {
+	p.suspended.closed, p.suspendedUntil = true, max(p.suspendedUntil, p.now.Add(d))
+	p.at(p.suspendedUntil, func() {
+		if p.now == p.suspendedUntil {
 			p.resume()
 		}
 	})
 }
 
 func (p *process) resume() {
-	p.pausedUntil = min(p.pausedUntil, p.now)
-	p.paused.open(p.rnd)
+	p.suspendedUntil = min(p.suspendedUntil, p.now)
+	p.suspended.open(p.rnd)
 }
 
-// maybeStall randomly pauses the process right after it has sent a call. Calls from holders are rare, so
+// maybeStall randomly suspends the process right after it has sent a call. Calls from holders are rare, so
 // they get a higher probability.
 func (p *process) maybeStall(call *protocol.Call) {
 	odds := p.stallProbability
@@ -173,7 +173,7 @@ func (p *process) maybeStall(call *protocol.Call) {
 	}
 	if odds > 0 && p.chance(odds) {
 		p.counts.add("client: stalled after a send")
-		p.pause(p.upTo(p.cfg.MaxTTL + p.cfg.MaxTTL/4))
+		p.suspend(p.upTo(p.cfg.MaxTTL + p.cfg.MaxTTL/4))
 	}
 }
 

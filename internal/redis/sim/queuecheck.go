@@ -84,7 +84,7 @@ func (k *caller) checkQueueReachable() {
 	limit := time.Duration(max(k.cfg.Workers, 1)) * (withdrawWithin + k.cfg.MaxTTL/4)
 	since, answered := k.now.Add(-limit), 0
 	for _, p := range k.peers {
-		if max(p.lastEnterReply, k.queuedAt, k.pausedUntil) > since {
+		if max(p.lastEnterReply, k.queuedAt, k.suspendedUntil) > since {
 			answered++
 		}
 	}

@@ -26,7 +26,7 @@ type simulation struct {
 	history          []*Hold
 	failures         []string
 	trace            io.Writer
-	stallProbability float64 // the probability that a process pauses after a send
+	stallProbability float64 // the probability that a process is suspended after a send
 	// healed is set in the second phase, which must finish by progressDeadline. unfinished counts the
 	// clients that have not yet acquired every lock.
 	healed           bool

@@ -21,7 +21,7 @@ const (
 	Dup       Verb = "dup"       // (0.05): probability that a call without an acquire is delivered twice
 	Reorder   Verb = "reorder"   // (0.05): probability that the connection breaks during a call, which the node then reads late
 	Split     Verb = "split"     // (0.1): probability that time passes between the commands of a call
-	Pause     Verb = "pause"     // (c0,3s): the process is suspended
+	Suspend   Verb = "suspend"   // (c0,3s): the process is suspended
 	Stall     Verb = "stall"     // (0.01): probability that a process is suspended right after sending a call
 	Crash     Verb = "crash"     // (c0): the process dies and is restarted
 	Freeze    Verb = "freeze"    // (n1): calls wait at the node
@@ -52,7 +52,7 @@ const (
 var verbArgs = map[Verb][]argument{
 	Partition: {linkArg}, Heal: {linkArg}, Slow: {linkArg, durationArg}, HangUp: {linkArg}, Reset: {linkArg}, Sever: {linkArg},
 	Drop: {probabilityArg}, Dup: {probabilityArg}, Reorder: {probabilityArg}, Split: {probabilityArg}, Stall: {probabilityArg},
-	Pause: {clientArg, durationArg}, Crash: {clientArg},
+	Suspend: {clientArg, durationArg}, Crash: {clientArg},
 	Freeze: {nodeArg}, Thaw: {nodeArg}, Down: {nodeArg}, Vanish: {nodeArg}, Up: {nodeArg},
 	Restart: {nodeArg, keepOrForgetArg}, Restore: {nodeArg, durationArg}, Promote: {nodeArg, durationArg}, Rewind: {nodeArg, durationArg}, Flush: {nodeArg},
 	Evict: {nodeArg}, Squeeze: {nodeArg, probabilityArg}, Failover: {linkArg, durationArg}, Failback: {nodeArg, durationArg},

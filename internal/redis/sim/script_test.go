@@ -37,12 +37,12 @@ func TestScriptRoundTrip(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
-	const text = "pause(c0,3s)@1s drop(0.1)@0s restart(n3,forget)@4s restore(n0,3s)@4s flush(n*)@4s wall(c0,-1h0m0s)@4s step(n1,-200ms)@5s rate(n2,+0.8%)@6s partition(n*->c1)@7s"
+	const text = "suspend(c0,3s)@1s drop(0.1)@0s restart(n3,forget)@4s restore(n0,3s)@4s flush(n*)@4s wall(c0,-1h0m0s)@4s step(n1,-200ms)@5s rate(n2,+0.8%)@6s partition(n*->c1)@7s"
 	s, err := Parse(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const sorted = "drop(0.1)@0s pause(c0,3s)@1s restart(n3,forget)@4s restore(n0,3s)@4s flush(n*)@4s wall(c0,-1h0m0s)@4s step(n1,-200ms)@5s rate(n2,+0.8%)@6s partition(n*->c1)@7s"
+	const sorted = "drop(0.1)@0s suspend(c0,3s)@1s restart(n3,forget)@4s restore(n0,3s)@4s flush(n*)@4s wall(c0,-1h0m0s)@4s step(n1,-200ms)@5s rate(n2,+0.8%)@6s partition(n*->c1)@7s"
 	if s.String() != sorted {
 		t.Errorf("got %v", s)
 	}
@@ -62,8 +62,8 @@ func TestUnsafeFault(t *testing.T) {
 	wide := narrow
 	wide.Quorum = 4
 	for script, want := range map[string]struct{ narrow, wide string }{
-		"rate(n1,+1%)@0s step(n1,+1ms)@1s pause(c1,1h)@1s restart(n1,keep)@2s break(x0)@3s wall(c1,+1h)@4s": {},
-		"restart(n*,forget)@0s restore(n*,1s)@1s promote(n*,1s)@2s flush(n*)@3s":                            {},
+		"rate(n1,+1%)@0s step(n1,+1ms)@1s suspend(c1,1h)@1s restart(n1,keep)@2s break(x0)@3s wall(c1,+1h)@4s": {},
+		"restart(n*,forget)@0s restore(n*,1s)@1s promote(n*,1s)@2s flush(n*)@3s":                              {},
 
 		"rate(n1,-2%)@0s":                                  {"rate(n1,-2%)@0s", "rate(n1,-2%)@0s"},
 		"free(x0)@0s":                                      {"free(x0)@0s", "free(x0)@0s"},

@@ -41,7 +41,7 @@ func TestStamps(t *testing.T) {
 // the quarantine time has passed, and must not have to wait again.
 func TestQuarantineElapsesUnwatched(t *testing.T) {
 	first, _, _ := seedRange(1)
-	c, script := threeNodes(t, first, 1, "flush(n*)@0s crash(c0)@2s pause(c0,70s)@2s")
+	c, script := threeNodes(t, first, 1, "flush(n*)@0s crash(c0)@2s suspend(c0,70s)@2s")
 	c.FaultPeriod = 80 * time.Second
 	expectHold(t, Run(c, script, nil), 72*time.Second, 76*time.Second)
 }

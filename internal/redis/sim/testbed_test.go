@@ -19,10 +19,10 @@ type testbed struct {
 	began  time.Time
 	nodes  []*testbedNode
 
-	mu          sync.Mutex // guards the fields below
-	net         *network
-	counts      *Counts
-	pausedUntil []time.Time // by client
+	mu             sync.Mutex // guards the fields below
+	net            *network
+	counts         *Counts
+	suspendedUntil []time.Time // by client
 	// highestToken is the highest token that has been granted.
 	highestToken uint64
 	// floorByClock is set once a node has been sent a floor that rests on a clock.
@@ -52,7 +52,7 @@ type testbedNode struct {
 func newTestbed(t *testing.T, c Config, script Script) *testbed {
 	b := &testbed{
 		Config: c, t: t, script: script, began: time.Now(), net: newNetwork(c), counts: newCounts(),
-		pausedUntil: make([]time.Time, c.Clients),
+		suspendedUntil: make([]time.Time, c.Clients),
 	}
 	for i := range c.Nodes {
 		n := memnode.New(Target{'n', i}.String())
@@ -87,10 +87,10 @@ func (b *testbed) inject(f Fault) {
 	if b.net.inject(f) {
 		return
 	}
-	if f.Verb == Pause { // the client keeps running, but its messages are held up in both directions
-		for i := range b.pausedUntil {
+	if f.Verb == Suspend { // the client keeps running, but its messages are held up in both directions
+		for i := range b.suspendedUntil {
 			if f.To.matches(i) {
-				b.pausedUntil[i] = time.Now().Add(f.For)
+				b.suspendedUntil[i] = time.Now().Add(f.For)
 			}
 		}
 		return

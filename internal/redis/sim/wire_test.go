@@ -61,7 +61,7 @@ func (w *wire) plan(dir direction) plan {
 		doubled:   dir == toNode && n.chance(n.dup),
 		overtaken: dir == toNode && n.chance(n.reorder),
 	}
-	held := w.instant(w.pausedUntil[w.client])
+	held := w.instant(w.suspendedUntil[w.client])
 	// Two messages never arrive at one instant: their order would be lost.
 	w.last[dir] = max(w.last[dir]+1, w.now().Add(n.delay(l)), held)
 	p.arrives = w.began.Add(time.Duration(w.last[dir]))
