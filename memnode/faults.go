@@ -6,7 +6,7 @@ import (
 	"example.com/redlock/internal/redis/nodemodel"
 )
 
-// Freeze pauses the node. Calls still arrive, and wait until [Node.Thaw].
+// Freeze suspends the node. Calls still arrive, and wait until [Node.Thaw].
 func (n *Node) Freeze() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

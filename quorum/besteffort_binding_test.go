@@ -204,14 +204,14 @@ func TestALeaseFromAfterInitIsShortened(t *testing.T) {
 	reader := backend.Request{Name: "x", TTL: time.Second, Mode: backend.Shared}
 	for name, tc := range map[string]struct {
 		// used gives the node a self-stored configuration and a counter before init.
-		used  bool
-		pause time.Duration
-		dead  backend.Request
+		used bool
+		idle time.Duration
+		dead backend.Request
 	}{
 		"a new server":            {dead: request10s},
 		"a new server, a reader":  {dead: reader},
-		"a used server":           {used: true, pause: 5 * time.Second, dead: request10s},
-		"a used server, a reader": {used: true, pause: 25 * time.Hour, dead: reader},
+		"a used server":           {used: true, idle: 5 * time.Second, dead: request10s},
+		"a used server, a reader": {used: true, idle: 25 * time.Hour, dead: reader},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newBlankCluster(t)
@@ -219,7 +219,7 @@ func TestALeaseFromAfterInitIsShortened(t *testing.T) {
 				c.wantJob(c.open(nil), request10s, nil)
 			}
 			c.wantInit(backend.InitOptions{}, "")
-			time.Sleep(tc.pause)
+			time.Sleep(tc.idle)
 			dead := c.open(nil)
 			c.acquire(dead, tc.dead)
 			_ = dead.Close(t.Context())

@@ -155,7 +155,7 @@ func (b *Backend) storeClockRecords(verdicts []client.ClockVerdict) {
 func (p *peer) storeClockRecord(record client.ClockRecord) {
 	b := p.backend
 	p.reading.Record = record // so that the next comparison does not ask for it again
-	// A node may fail to store records, for instance when it is out of memory. Without a backoff
+	// A node may fail to store records, for instance when it is out of memory. Without a back-off
 	// each hello would then start the next.
 	if b.isClosed() || b.now < p.hello.recordNotBefore {
 		return

@@ -134,7 +134,7 @@ func TestAShortGrantIsRenewedInTime(t *testing.T) {
 // Our own clock stops for a moment. The first round reaches a majority of the nodes, whose clocks seem to have
 // jumped, and is lost before the others are asked. The client still finds out at once that all seem to have
 // jumped alike.
-func TestOwnClockPauseIsDetectedAfterTheFirstRound(t *testing.T) {
+func TestOwnStoppedClockIsDetectedAfterTheFirstRound(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		synctest.Test(t, func(t *testing.T) {
 			b, ms := newBackendOf(t, n, &Config{Logger: slog.New(slog.DiscardHandler)})
@@ -172,7 +172,7 @@ func newBackendOf(t *testing.T, n int, c *Config) (*Backend, []*memnode.Node) {
 
 // Our own clock stops while a minority of the nodes is down or hangs. The other nodes are enough to detect
 // that.
-func TestOwnClockPauseIsDetectedWithAMinorityDown(t *testing.T) {
+func TestOwnStoppedClockIsDetectedWithAMinorityDown(t *testing.T) {
 	for _, frozen := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			log := &eventLog{}

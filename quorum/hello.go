@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// minDownBackoff and maxDownBackoff bound the pause between two tries to reach a node, until lastingPause is longer.
+	// minDownBackoff and maxDownBackoff bound the delay between two tries to reach a node, until lastingBackoff is longer.
 	minDownBackoff = 10 * time.Millisecond
 	maxDownBackoff = 250 * time.Millisecond
 	// refusedBackoff is the interval between hellos to a node that answers but is not allowed to vote. It is also
 	// the interval between attempts to subscribe at a node that throttles logins.
 	refusedBackoff = time.Second
 	// maxFastRedials is how many hellos in a row a holder sends at client.RedialInterval: five seconds' worth,
-	// which covers a plain restart. A server that is full or gone for good then gets the usual backoff. If the
+	// which covers a plain restart. A server that is full or gone for good then gets the usual back-off. If the
 	// leases depend on that server, this is still much shorter than the pause that other clients observe after a reconnect.
 	maxFastRedials = 100
 )
 
-// outageBackoff returns the pause after a hello that has found the node down or read-only. b.mu is held.
+// outageBackoff returns the back-off after a hello that has found the node down or read-only. b.mu is held.
 func (p *peer) outageBackoff(err error) time.Duration {
 	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxDownBackoff)
 	switch {
 	case p.isDemoted(err): // each hello costs a replica two connections
 		return maxDownBackoff
-	case isThrottled(err): // a longer backoff could keep a holder from reclaiming within client.LossPause
+	case isThrottled(err): // a longer back-off could keep a holder from reclaiming within client.LossPause
 		return maxDownBackoff
 	case p.link.GuardsLeases() && p.hello.failures < maxFastRedials: // the holder must reclaim before other clients end their pause
 		return min(backoff, client.RedialInterval)
@@ -62,9 +62,9 @@ type helloState struct {
 	failures int
 	// failingSince is when hellos began to fail for any reason, or zero if the last has succeeded.
 	failingSince monotime.Instant
-	// notBefore is the end of the backoff after a hello that failed, or after a holder's reconnect.
+	// notBefore is the end of the back-off after a hello that failed, or after a holder's reconnect.
 	notBefore monotime.Instant
-	// usualNotBefore is what the last failure would have set notBefore to without a lastingPause.
+	// usualNotBefore is what the last failure would have set notBefore to without a lastingBackoff.
 	usualNotBefore monotime.Instant
 	// timer starts a hello at notBefore. It is nil unless one is scheduled.
 	timer *time.Timer
@@ -81,7 +81,7 @@ type helloState struct {
 	recordNotBefore monotime.Instant
 }
 
-// startHello sends a hello in the background, unless one is in flight. It ignores the backoff. A voting node
+// startHello sends a hello in the background, unless one is in flight. It ignores the back-off. A voting node
 // continues to vote meanwhile. b.mu is held.
 func (p *peer) startHello() {
 	state := &p.hello
@@ -126,7 +126,7 @@ func (p *peer) startHelloIfDue() {
 	}
 }
 
-// scheduleHello sends a hello as soon as the backoff is over. b.mu is held.
+// scheduleHello sends a hello as soon as the back-off is over. b.mu is held.
 func (p *peer) scheduleHello() {
 	backoff := p.hello.notBefore.Sub(p.backend.now)
 	if backoff <= 0 {

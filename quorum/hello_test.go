@@ -119,7 +119,7 @@ func TestAQuarantineRequestSurvivesAHelloInFlight(t *testing.T) {
 	}
 }
 
-// Acquire keeps failing on a node with a different configuration, even after the backoff of one second has expired.
+// Acquire keeps failing on a node with a different configuration, even after the back-off of one second has expired.
 func TestMismatchPersistsAfterTheBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ms := []*memnode.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}

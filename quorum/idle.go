@@ -14,7 +14,7 @@ import (
 // answers. A backend that has only inspected locks does not.
 
 const (
-	// maxIdleRedial is the longest pause between two such hellos to a node that is down.
+	// maxIdleRedial is the longest back-off between two such hellos to a node that is down.
 	maxIdleRedial = 5 * time.Second
 	// A server may close idle connections. The minimum interval between two hellos for closed connections therefore
 	// doubles from minIdleSpacing to maxIdleSpacing, until a connection stays open for long enough or a hello fails.
@@ -77,7 +77,7 @@ func (p *peer) redialWhenIdle() {
 	p.idle.spacing = 0
 	backoff := wait.Backoff(p.hello.failures, minDownBackoff, maxIdleRedial)
 	if !p.idle.inFlight { // calls are probing the node, and a background hello between theirs would double the cost
-		backoff += p.lastingPause()
+		backoff += p.lastingBackoff()
 	}
 	p.helloWhenIdle(time.Duration(float64(backoff) * p.backend.redialFactor))
 }
@@ -92,7 +92,7 @@ func (p *peer) retryRefusalAsHolder() {
 	}
 }
 
-// helloWhenIdle sends a hello after d, or at the end of the backoff, unless one has been accepted by then.
+// helloWhenIdle sends a hello after d, or at the end of the back-off, unless one has been accepted by then.
 // b.mu is held.
 func (p *peer) helloWhenIdle(d time.Duration) {
 	b := p.backend
@@ -121,7 +121,7 @@ func (p *peer) startIdleHello() {
 	}
 }
 
-// endIdleHello is called after every hello. A background hello leaves no backoff behind, so
+// endIdleHello is called after every hello. A background hello leaves no back-off behind, so
 // that the next call tries the node itself instead of failing with an old error. b.mu is held.
 func (p *peer) endIdleHello() {
 	if p.idle.inFlight && p.refusal == nil && !p.link.NeedsHello() {

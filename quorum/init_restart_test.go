@@ -176,7 +176,7 @@ func TestAHoldersRedialsEndWithItsLeases(t *testing.T) {
 				s.t.Fatal(err)
 			}
 			s.nodes[0].Down(true)
-			time.Sleep(time.Minute) // lets the backoff grow, well before the lease would have expired
+			time.Sleep(time.Minute) // lets the back-off grow, well before the lease would have expired
 		},
 		"expiry": func(*restartingServer, backend.Lease) { time.Sleep(2 * longLeases.MaxTTL) },
 	} {

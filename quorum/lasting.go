@@ -8,9 +8,9 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// The longer a node's hellos fail, the longer the pause between them, unless leases depend on the node. Only then must
-// a holder be among the first to reach it: a rival needs a quorum too, and init takes servers for new only if all are
-// empty. The hurry ends with the leases, which expire unless a quorum has them again.
+// The longer a node's hellos fail, the longer the back-off between them, unless leases depend on the node. Only then
+// must a holder be among the first to reach it: a rival needs a quorum too, and init takes servers for new only if all
+// are empty. The hurry ends with the leases, which expire unless a quorum has them again.
 
 // leasesDependOnIt reports whether some lease lacks a quorum among the other nodes that vote. b.mu is held.
 func (p *peer) leasesDependOnIt() bool {
@@ -24,26 +24,26 @@ func (p *peer) leasesDependOnIt() bool {
 	return !b.machine.LeasesSurviveOn(others)
 }
 
-// backOff delays the next hello after one that has failed, by usual or by lastingPause, whichever is longer. b.mu is held.
+// backOff delays the next hello after a failed one, by usual or by lastingBackoff, whichever is longer. b.mu is held.
 func (p *peer) backOff(usual time.Duration) {
 	now := p.backend.now
 	p.hello.failingSince = monotime.Earlier(p.hello.failingSince, now)
 	p.hello.usualNotBefore = now.Add(usual)
-	p.hello.notBefore = now.Add(max(usual, p.lastingPause()))
+	p.hello.notBefore = now.Add(max(usual, p.lastingBackoff()))
 }
 
-// lastingPause returns the minimum pause between hellos, which grows with the time for which they have been failing.
+// lastingBackoff returns the minimum delay between hellos, which grows with the time for which they have been failing.
 // b.mu is held.
-func (p *peer) lastingPause() time.Duration {
+func (p *peer) lastingBackoff() time.Duration {
 	if p.leasesDependOnIt() {
 		return 0
 	}
 	return wait.LastingBackoff(p.backend.now.Sub(p.hello.failingSince))
 }
 
-// cutLastingPause returns to the usual backoff if leases have come to depend on the node, for example because another
+// cutLastingBackoff returns to the usual back-off if leases have come to depend on the node, for example because another
 // node has failed. It follows every input. b.mu is held.
-func (p *peer) cutLastingPause() {
+func (p *peer) cutLastingBackoff() {
 	h := &p.hello
 	if h.failingSince != 0 && h.notBefore > h.usualNotBefore && p.leasesDependOnIt() {
 		h.notBefore = h.usualNotBefore

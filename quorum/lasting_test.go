@@ -14,7 +14,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// atEachPhase runs a test in both modes, with extra times that cover the longest pause between two hellos.
+// atEachPhase runs a test in both modes, with extra times that cover the longest back-off between two hellos.
 func atEachPhase(t *testing.T, test func(t *testing.T, c *memCluster, cfg *Config, extra time.Duration)) {
 	for _, bestEffort := range []bool{false, true} {
 		for extra := time.Duration(0); extra < wait.MaxLastingBackoff; extra += holderRedial {

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// keepRetryPause is the pause between two tries of Keep or Unkeep.
-	keepRetryPause = 50 * time.Millisecond
+	// keepBackoff is the back-off between two tries of Keep or Unkeep.
+	keepBackoff = 50 * time.Millisecond
 	// unkeepTimeout is how long Unkeep tries.
 	unkeepTimeout = time.Second
 )
@@ -113,7 +113,7 @@ func (b *Backend) retryUntilQuorum(
 		if err := repair(bounded); errors.Is(err, backend.ErrLost) || errors.Is(err, backend.ErrReleased) {
 			return nil, err
 		}
-		if !b.sleep(bounded, keepRetryPause) {
+		if !b.sleep(bounded, keepBackoff) {
 			return nil, b.roster.Failure(opName, op.Name, admin.Votes(views), b.stopReasons(ctx, b.currentOutage())...)
 		}
 	}

@@ -18,7 +18,7 @@ const maxAbandonedPeeks = 4
 type peekState struct {
 	// abandoned counts the requests in flight whose callers have stopped waiting.
 	abandoned int
-	// notBefore is the end of the backoff after a request that failed.
+	// notBefore is the end of the back-off after a request that failed.
 	notBefore monotime.Instant
 }
 
@@ -27,7 +27,7 @@ func (p *peer) answersPeeks() bool {
 	return p.peeks.abandoned < maxAbandonedPeeks && p.backend.now >= p.peeks.notBefore && p.whyDown() == nil
 }
 
-// mayBeUp reports false during the backoff after a hello that has found the node down. b.mu is held.
+// mayBeUp reports false during the back-off after a hello that has found the node down. b.mu is held.
 func (p *peer) mayBeUp() bool { return p.whyDown() == nil || p.backend.now >= p.hello.notBefore }
 
 // ask sends the request to the chosen nodes that have not had it yet. b.mu is held, and Close has not begun.

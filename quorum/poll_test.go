@@ -15,7 +15,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-// longestPollBackoff is client.maxPauseHeld, the cap of the random time between two polls of a held lock.
+// longestPollBackoff is client.maxBackoffHeld, the cap of the random time between two polls of a held lock.
 const longestPollBackoff = 512 * time.Millisecond
 
 // poll starts 16 callers that keep trying to acquire the lock without waiting, until stop is called.

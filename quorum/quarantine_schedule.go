@@ -13,7 +13,7 @@ import (
 // is next used.
 
 const (
-	// maxPollInterval is the longest pause between two polls of a node that is needed.
+	// maxPollInterval is the longest time between two polls of a node that is needed.
 	maxPollInterval = time.Second
 	// idlePolls is about how often an idle client polls during a quarantine.
 	idlePolls = 3
@@ -28,7 +28,7 @@ const (
 type pollState struct {
 	// timer runs pollQuarantine. It is nil unless a poll is scheduled.
 	timer *time.Timer
-	// idle is set if the pause before that poll may be longer than maxPollInterval.
+	// idle is set if the interval before that poll may be longer than maxPollInterval.
 	idle bool
 	// lastSent is when the last poll began.
 	lastSent monotime.Instant
@@ -57,7 +57,7 @@ func (p *peer) pollIn(d time.Duration) {
 	b.startTimer(&p.poll.timer, d, func() { go p.pollQuarantine(b.ctx) })
 }
 
-// choosePollInterval returns the pause before the next poll, and sets p.poll.idle. b.mu is held.
+// choosePollInterval returns the interval before the next poll, and sets p.poll.idle. b.mu is held.
 //
 // The jitter desynchronises clients that found the quarantine at the same time. While clocks are in doubt, such
 // clients would otherwise overwrite each other's clock records and restart the quarantine.
@@ -81,7 +81,7 @@ func (p *peer) idleTime() time.Duration {
 	if p.poll.lastNeeded != 0 {
 		idle = min(idle, b.now.Sub(p.poll.lastNeeded))
 	}
-	if overdue := q.Credit(b.clock.Awake()) - q.Need(); overdue >= 0 { // a lift that fails is retried with backoff
+	if overdue := q.Credit(b.clock.Awake()) - q.Need(); overdue >= 0 { // a lift that fails is retried with back-off
 		idle = min(idle, overdue)
 	}
 	return idle

@@ -46,7 +46,7 @@ func TestIdleClientsPollAFewTimesAndLiftOnTime(t *testing.T) {
 			for range clients {
 				c.openUsed(&Config{}, func(_ int, n *memnode.Client) Node { return n.On(memnode.Watch, count) })
 			}
-			synctest.Wait() // a hello that the restart cuts off would be repeated only after a backoff
+			synctest.Wait() // a hello that the restart cuts off would be repeated only after a back-off
 			c.nodes[0].Restart(false)
 			time.Sleep(quarantine - time.Millisecond)
 			early := !c.isQuarantined(0)

@@ -24,7 +24,7 @@ func votes(t *testing.T, b *Backend, i int) bool {
 func TestAQuarantineLastsItsFullLength(t *testing.T) {
 	const (
 		q       = 3020 * time.Millisecond
-		nextTry = 520 * time.Millisecond // the longest retry backoff, plus the time to lift the quarantine
+		nextTry = 520 * time.Millisecond // the longest back-off, plus the time to lift the quarantine
 	)
 	for _, off := range []time.Duration{0, time.Hour, -time.Hour} {
 		synctest.Test(t, func(t *testing.T) {

@@ -219,7 +219,7 @@ func TestFlushedUnderWaitersAtScale(t *testing.T) {
 		_ = held.Release(t.Context())
 		wg.Wait()
 		took := time.Since(flushed)
-		// The limit allows for 45.3 s of quarantine, plus the rest of the last retry backoff.
+		// The limit allows for 45.3 s of quarantine, plus the rest of the last back-off.
 		if served != callers || took > time.Minute {
 			t.Errorf("%d of %d were served within %v, want all within a minute", served, callers, took)
 		}

@@ -70,7 +70,7 @@ func TestALeaseDoesNotWaitForQueuedOnWaitCalls(t *testing.T) {
 			Name: "x", TTL: 10 * time.Second, MaxAttempts: 100, OnWait: func(backend.Wait) { time.Sleep(time.Second / 2) },
 		})
 		if took := time.Since(began); took > 2*time.Second {
-			t.Errorf("took %v, want the hold, a pause and one OnWait at most", took)
+			t.Errorf("took %v, want the hold, a back-off and one OnWait at most", took)
 		}
 	})
 }
@@ -118,7 +118,7 @@ func TestAForbiddenUndoIsNotRepeated(t *testing.T) {
 }
 
 // Whenever three clients try at the same instant, each gets only the vote of its nearest node. Time in a
-// bubble is exact, so only their backoffs can separate them.
+// bubble is exact, so only their back-offs can separate them.
 // Faults: B71.
 func TestBackoffResolvesAThreeWaySplit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -51,7 +51,7 @@ func (b *Backend) flushAndUnlock() {
 // applyEffects carries out all effects of an input except for writing batches. b.mu is held.
 func (b *Backend) applyEffects() {
 	for _, p := range b.peers {
-		p.cutLastingPause()
+		p.cutLastingBackoff()
 		if p.link.NeedsHello() && !p.recentlyInspected() {
 			p.scheduleHello()
 		}

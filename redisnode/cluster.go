@@ -21,8 +21,8 @@ const (
 	// enoughMembers is how many members may answer without leading to the master before a search gives up.
 	// The others would answer the same, and a struggling cluster does not need more connections.
 	enoughMembers = 2
-	// searchPause is the minimum time between a failed search and the next one.
-	searchPause = 400 * time.Millisecond
+	// searchBackoff is the minimum time between a failed search and the next one.
+	searchBackoff = 400 * time.Millisecond
 )
 
 // cluster is the state that the slots of one URL share.
@@ -101,7 +101,7 @@ type searchResult struct {
 
 // find connects to the master of the slot.
 func (s *slot) find(ctx context.Context) (*connection, error) {
-	if last := s.lastFailure.Load(); last != nil && time.Since(last.ended) < searchPause {
+	if last := s.lastFailure.Load(); last != nil && time.Since(last.ended) < searchBackoff {
 		return nil, last.err
 	}
 	if err := s.identify(ctx); err != nil {

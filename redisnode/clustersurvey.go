@@ -48,7 +48,7 @@ func (c *cluster) survey(ctx context.Context, need int) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if time.Since(c.lastSurvey.ended) < searchPause {
+	if time.Since(c.lastSurvey.ended) < searchBackoff {
 		return c.lastSurvey.err
 	}
 	views, err := c.askHosts(ctx, need)

@@ -62,11 +62,11 @@ func (c pinnedConn) Ping() {
 	before := c.pipe.received.Load()
 	ping := &commandBatch{commands: [][]string{{"DEL", c.keys.Nothing()}}, guard: c.keys.Guard(), ended: make(chan error, 1)}
 	c.send(ping)
-	for pause := pingOverdueAfter; ; pause = client.RedialInterval {
+	for delay := pingOverdueAfter; ; delay = client.RedialInterval {
 		select {
 		case <-ping.ended:
 			return
-		case <-time.After(pause):
+		case <-time.After(delay):
 		}
 		if c.pipe.received.Load() != before {
 			return

@@ -68,7 +68,7 @@ func adviseRefusal(err error) error {
 	return err
 }
 
-// handshake records how far a TLS handshake came.
+// handshake records how far a TLS handshake got.
 type handshake struct {
 	wanted bool // the server asked for a certificate of the client
 	sent   bool // the client had one

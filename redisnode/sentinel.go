@@ -23,7 +23,7 @@ import (
 const (
 	// sentinelTimeout bounds one question to the sentinels, apart from a dial.
 	sentinelTimeout = time.Second
-	// sentinelPollInterval is the longest pause between two questions while there is a connection to the master.
+	// sentinelPollInterval is the longest time between two questions while there is a connection to the master.
 	sentinelPollInterval = time.Second
 	// discoveryGrace is how much slower than the listed sentinels the others may be, if the client
 	// can do without them. Behind a firewall they never answer.
@@ -44,7 +44,7 @@ type sentinels struct {
 	// zero if no majority has confirmed the master.
 	master          masterTerm
 	asked, answered monotime.Instant
-	pollInterval    time.Duration // the pause between two polls
+	pollInterval    time.Duration // the time between two polls
 	// warning, unless empty, says that the sentinels that confirmed master are not a majority of all sentinels.
 	warning string
 	// mostAlive is the largest number of sentinels that were seen running at one time.

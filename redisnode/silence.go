@@ -28,10 +28,10 @@ const (
 	// replaceGrace, plus one round trip, is how long the old connection has after the new one has answered.
 	// A server that wakes up answers its connections in any order.
 	replaceGrace = 50 * time.Millisecond
-	// replacePause follows a replacement, so that a request that is slow in itself gets through at its next try.
-	replacePause = giveUpAfter
+	// replaceInterval separates two replacements, so that a request that is slow in itself gets through at its next try.
+	replaceInterval = giveUpAfter
 	// silenceTick is the step in which silence is counted. Counting steps leaves out the time for which
-	// this process was paused.
+	// this process was suspended.
 	silenceTick = 25 * time.Millisecond
 )
 
@@ -145,7 +145,7 @@ func (c *reconn) replaceIfDropped(p *pipe, received int64) {
 		return
 	}
 	defer c.replacing.Unlock()
-	if time.Since(c.lastReplaced) < replacePause {
+	if time.Since(c.lastReplaced) < replaceInterval {
 		return
 	}
 	conn, err := connect(ctx, p.conn.target)

@@ -214,14 +214,14 @@ func (s *guardStore) Swap(old, next guard.State) (bool, error) {
 	return runQuery(s.ctx, s.node, codec.SwapState(s.keys, old, next))
 }
 
-// The longest pause after a lost swap doubles from firstSwapPause to maxSwapPause.
+// The longest back-off after a lost swap doubles from firstSwapBackoff to maxSwapBackoff.
 const (
-	firstSwapPause = 20 * time.Millisecond
-	maxSwapPause   = 320 * time.Millisecond
+	firstSwapBackoff = 20 * time.Millisecond
+	maxSwapBackoff   = 320 * time.Millisecond
 )
 
-// BackOff pauses for a random time, so that the clients that have lost together do not retry together. If the
+// BackOff sleeps for a random time, so that the clients that have lost together do not retry together. If the
 // request's context ends meanwhile, the next Read reports that.
 func (s *guardStore) BackOff(lost int) {
-	wait.Sleep(s.ctx, wait.Jitter(wait.Backoff(lost-1, firstSwapPause, maxSwapPause)))
+	wait.Sleep(s.ctx, wait.Jitter(wait.Backoff(lost-1, firstSwapBackoff, maxSwapBackoff)))
 }

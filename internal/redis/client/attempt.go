@@ -33,7 +33,7 @@ type Attempt struct {
 	startedAt Instant
 	// validUntil is the end of the validity. It is zero until a round is won, and never zero after that.
 	validUntil Instant
-	// timerAt is when a backoff ends or the next renewal starts, or zero.
+	// timerAt is when a back-off ends or the next renewal starts, or zero.
 	timerAt Instant
 	// unanswered is the number of messages without an outcome.
 	unanswered int

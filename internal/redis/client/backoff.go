@@ -3,28 +3,28 @@ package client
 import "time"
 
 const (
-	// minPause is the smallest value from which the backoff starts doubling.
-	minPause = time.Millisecond
-	// maxPauseSplit caps the pause after a round with split votes or without a quorum. It is short
+	// minBackoff is the smallest value from which the back-off starts doubling.
+	minBackoff = time.Millisecond
+	// maxBackoffSplit caps the back-off after a round with split votes or without a quorum. It is short
 	// because the lock may be free.
-	maxPauseSplit = 128 * time.Millisecond
-	// maxPauseHeld caps the pause while one holder has a quorum. That makes four rounds a second
+	maxBackoffSplit = 128 * time.Millisecond
+	// maxBackoffHeld caps the back-off while one holder has a quorum. That makes four rounds a second
 	// on average, with two operations each: below ten operations a second for each node.
-	maxPauseHeld = 512 * time.Millisecond
+	maxBackoffHeld = 512 * time.Millisecond
 )
 
-// backoff returns the pause after lost round number try, counted from 0. It is exponential with
+// backoff returns the delay after lost round number try, counted from 0. It is exponential with
 // full jitter: uniform in rnd, up to a limit that doubles from the time that the last round took.
 //
 // longWait is true if one holder has a quorum, or too many nodes are in quarantine. remaining is how
-// long that will last unless the holder renews, or zero if that is unknown. The pause exceeds remaining
-// by at most lastRound or minPause, whichever is longer.
+// long that will last unless the holder renews, or zero if that is unknown. The delay exceeds remaining
+// by at most lastRound or minBackoff, whichever is longer.
 func backoff(try int, lastRound time.Duration, longWait bool, remaining time.Duration, rnd uint64) time.Duration {
-	limit := maxPauseSplit
+	limit := maxBackoffSplit
 	if longWait {
-		limit = maxPauseHeld
+		limit = maxBackoffHeld
 	}
-	base := max(minPause, lastRound)
+	base := max(minBackoff, lastRound)
 	if try < 16 { // beyond that, the shift is above every limit, and could overflow
 		limit = min(limit, base<<try)
 	}

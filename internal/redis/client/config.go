@@ -46,7 +46,7 @@ func (c *Config) spare() int { return c.Nodes - c.Quorum }
 type Request struct {
 	Name, Owner string
 	// ID is the id of the first round: 32 random hexadecimal digits. The ids of later rounds
-	// and the lengths of pauses are derived from it.
+	// and the lengths of back-offs are derived from it.
 	ID string
 	// HandleID is the id of the lease that a takeover continues. It is empty for a new lease.
 	HandleID string

@@ -7,9 +7,9 @@ import (
 )
 
 const (
-	// firstRetryDelay is the pause before the first retry of a release.
+	// firstRetryDelay is the back-off before the first retry of a release.
 	firstRetryDelay = 50 * time.Millisecond
-	// awaitedRetries is how many times that pause doubles. Later retries do not keep the Machine Busy.
+	// awaitedRetries is how many times that back-off doubles. Later retries do not keep the Machine Busy.
 	awaitedRetries = 5
 	// secondReleaseDelay is how long after a release the node may still read an earlier frame from a
 	// broken connection.
@@ -49,16 +49,16 @@ func (m *Machine) failBatch(now Instant, b *Batch, why *Fault) {
 	}
 }
 
-// retryRelease queues a failed task again, with backoff, if it is a release. Permission errors are
+// retryRelease queues a failed task again, after a back-off, if it is a release. Permission errors are
 // not retried.
 func (m *Machine) retryRelease(now Instant, l *Link, t task, why *Fault) {
 	if t.msg.Kind != protocol.Release || why.Kind == FaultDenied {
 		return
 	}
 	m.setAwaited(&t, t.retries < awaitedRetries)
-	pause := firstRetryDelay << t.retries
+	delay := firstRetryDelay << t.retries
 	t.retries = min(t.retries+1, awaitedRetries)
-	l.retryAt(now.Add(pause), t)
+	l.retryAt(now.Add(delay), t)
 }
 
 // releaseAgainIfUnacked follows an answered release with a second one, a little later, if a

@@ -23,7 +23,7 @@ const (
 	phaseVoting
 	// phaseJudging has lost a round outside the queue, or only probes. It finds out who holds the lock.
 	phaseJudging
-	// phaseBackoff pauses before the next round.
+	// phaseBackoff waits before the next round.
 	phaseBackoff
 	// phaseWaiting waits in the queue until a quorum of nodes wakes it.
 	phaseWaiting
@@ -58,8 +58,8 @@ var transitions = []transition{
 	{phaseJudging, phaseWaiting}, // the lock is held, and the caller can wait in the queue: judge
 	{phaseJudging, phaseBackoff}, // the caller has to poll: judge
 
-	{phaseBackoff, phaseReady},   // the pause is over, outside the queue: endBackoff
-	{phaseBackoff, phaseWaiting}, // the pause is over, in the queue: endBackoff
+	{phaseBackoff, phaseReady},   // the back-off is over, outside the queue: endBackoff
+	{phaseBackoff, phaseWaiting}, // the back-off is over, in the queue: endBackoff
 
 	{phaseWaiting, phaseReady}, // the caller is woken, expects to be, or leaves: awaitWakes, heartbeat, withdraw, stepQueue, handleEnter
 

@@ -110,14 +110,14 @@ func TestDerivedTimesAreNeverZero(t *testing.T) {
 }
 
 // Faults: B71.
-func TestPausesAreSpread(t *testing.T) {
+func TestBackoffsAreSpread(t *testing.T) {
 	const clients = 20
 	seen := map[time.Duration]bool{}
 	for i := range uint64(clients) {
 		seen[backoff(6, time.Millisecond, false, 0, i*0x9E3779B97F4A7C15)] = true
 	}
 	if len(seen) < clients-1 {
-		t.Errorf("%d clients that lose together pause for only %d different times", clients, len(seen))
+		t.Errorf("%d clients that lose together have %d different back-offs, want at least %d", clients, len(seen), clients-1)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestPausesAreSpread(t *testing.T) {
 // the tries of another.
 // Faults: B72.
 func TestBackoffHasNoState(t *testing.T) {
-	const rnd = 0x9E3779B97F4A7C15 // large, so that the pause depends on the limit
+	const rnd = 0x9E3779B97F4A7C15 // large, so that the back-off depends on the limit
 	for try := range 10 {
 		first := backoff(try, time.Millisecond, false, 0, rnd)
 		backoff(9, time.Second, true, time.Second, 7)
@@ -158,7 +158,7 @@ func TestBackoffGrowsToItsCap(t *testing.T) {
 			longest = max(longest, backoff(c.try, 0, c.held, c.remaining, i*(most/1999)))
 		}
 		if longest > c.atMost || longest < c.atMost*9/10 {
-			t.Errorf("%+v: longest pause %v, want about %v", c, longest, c.atMost)
+			t.Errorf("%+v: longest back-off %v, want about %v", c, longest, c.atMost)
 		}
 	}
 }

@@ -235,8 +235,8 @@ func (a *Attempt) scheduleRetry(now Instant) {
 	}
 }
 
-// renewalRetryDelay is the pause after a failed renewal. It shrinks with the validity that is left.
+// renewalRetryDelay is the back-off after a failed renewal. It shrinks with the validity that is left.
 func renewalRetryDelay(left time.Duration, rnd uint64) time.Duration {
-	pause := min(left/8, time.Second)
-	return max(pause-jitter(pause/4, rnd), time.Millisecond)
+	delay := min(left/8, time.Second)
+	return max(delay-jitter(delay/4, rnd), time.Millisecond)
 }

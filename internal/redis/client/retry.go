@@ -47,7 +47,7 @@ func (a *Attempt) polls(now Instant) bool {
 }
 
 // judge decides what follows a round that was lost outside the queue: giving up, waiting in the queue, or
-// a backoff. It does nothing until the inquiry has found out why the round was lost.
+// a back-off. It does nothing until the inquiry has found out why the round was lost.
 func (a *Attempt) judge(now Instant) {
 	if a.probing && a.looksFree(0) {
 		a.requestRound()
@@ -175,7 +175,7 @@ func (a *Attempt) Overtime(waited time.Duration) time.Duration {
 	if reason != ReasonUndecided && !competes {
 		return 0
 	}
-	return min(max(waited/8, minPause), minTimeout)
+	return min(max(waited/8, minBackoff), minTimeout)
 }
 
 func (a *Attempt) startBackoff(now Instant, d time.Duration) {

@@ -28,8 +28,8 @@ func callers(letters string) (all []Caller) {
 const (
 	// beat is how often a waiter enters again.
 	beat = time.Second
-	// pauses is time enough for pauses and timeouts, and too little for a beat.
-	pauses = beat / 2
+	// brief is time enough for back-offs and timeouts, and too little for a beat.
+	brief = beat / 2
 	// lapse is what a process costs that has stopped in the queue.
 	lapse = protocol.QueueTTL*time.Millisecond + beat
 )
@@ -63,18 +63,18 @@ var small = []namedConfig{
 	{"counters ahead", Config{Nodes: 3, Callers: ww, Cut: apart, Counters: uneven, Prompt: true}},
 	{"counters ahead of a reader", Config{Nodes: 3, Callers: rw, Cut: apart, Counters: [maxNodes]uint64{2: 1000}, Prompt: true}},
 	{"floors ahead", Config{Nodes: 3, Callers: ww, Cut: apart, Floors: uneven, Prompt: true}},
-	{"a lease is deleted", Config{Nodes: 1, Callers: ww, Counters: uneven, Split: true, Faults: 1, Of: []Kind{Free}, Within: pauses}},
+	{"a lease is deleted", Config{Nodes: 1, Callers: ww, Counters: uneven, Split: true, Faults: 1, Of: []Kind{Free}, Within: brief}},
 	{"a waiter cancels", Config{Nodes: 1, Callers: www, Settled: 3, Faults: 1, Of: []Kind{Cancel}}},
 	{"two of one process", Config{Nodes: 1, Callers: ofOne, Settled: 1}},
 	{"an early round", Config{Nodes: 1, Callers: successor, Settled: 1, Split: true}},
 	{"a handle", Config{Nodes: 1, Callers: callers("wpw")}},
-	{"a kept name", Config{Nodes: 3, Callers: wr, Kept: pauses, Within: beat, Detours: 1}},
+	{"a kept name", Config{Nodes: 3, Callers: wr, Kept: brief, Within: beat, Detours: 1}},
 	{"a long hold", Config{Nodes: 1, Callers: long, Settled: 4, Within: lapse, Prompt: true}},
 	{"a dead process ahead", Config{Nodes: 2, Callers: deadAhead, Settled: 3}},
-	{"the network fails", Config{Nodes: 1, Callers: ww, Faults: 1, Of: network, Within: beat + pauses, Prompt: true}},
+	{"the network fails", Config{Nodes: 1, Callers: ww, Faults: 1, Of: network, Within: beat + brief, Prompt: true}},
 	{"a connection breaks", Config{Nodes: 3, Callers: ww, Settled: 2, Faults: 1, Of: []Kind{Reset}, Within: beat, Detours: 1, Prompt: true}},
 	{"a process dies", Config{Nodes: 1, Callers: ww, Faults: 1, Of: []Kind{Die}, Within: ttl + beat}},
-	{"a process stops", Config{Nodes: 1, Callers: www, Settled: 3, Faults: 1, Of: []Kind{Stop}, Within: lapse + pauses}},
+	{"a process stops", Config{Nodes: 1, Callers: www, Settled: 3, Faults: 1, Of: []Kind{Stop}, Within: lapse + brief}},
 	{"a lease is broken", Config{Nodes: 2, Callers: long[:2], Settled: 2, Faults: 1, Of: []Kind{Break}, Within: lapse, Prompt: true}},
 }
 
@@ -87,7 +87,7 @@ var medium = []namedConfig{
 	{"2 nodes, readers behind a writer", Config{Nodes: 2, Callers: callers("wrr"), Settled: 2, Prompt: true}},
 	{"2 nodes, one of three cancels", Config{Nodes: 2, Callers: www, Settled: 2, Faults: 1, Of: []Kind{Cancel}, Prompt: true}},
 	{"2 nodes, a handle", Config{Nodes: 2, Callers: callers("wpw"), Prompt: true}},
-	{"2 nodes, one only tries", Config{Nodes: 2, Callers: callers("wwt"), Settled: 2, Within: pauses}},
+	{"2 nodes, one only tries", Config{Nodes: 2, Callers: callers("wwt"), Settled: 2, Within: brief}},
 	{"2 nodes, equal proposals", Config{Nodes: 2, Callers: ww, Tie: true, Split: true, Prompt: true}},
 	{"3 nodes, a holder and a writer", Config{Nodes: 3, Callers: ww, Settled: 1, Split: true}},
 	{"3 nodes, two writers", Config{Nodes: 3, Callers: ww}},
@@ -101,17 +101,17 @@ var medium = []namedConfig{
 	{"3 nodes, three writers", Config{Nodes: 3, Callers: www, Counters: uneven, Split: true, Detours: 4}},
 	{"3 nodes, a handle", Config{Nodes: 3, Callers: callers("wpw"), Counters: uneven, Detours: 4}},
 	{"3 nodes, an early round", Config{Nodes: 3, Callers: successor, Settled: 1, Detours: 3}},
-	{"3 nodes, a kept name", Config{Nodes: 3, Callers: wr, Kept: pauses, Within: beat, Detours: 3}},
+	{"3 nodes, a kept name", Config{Nodes: 3, Callers: wr, Kept: brief, Within: beat, Detours: 3}},
 	{"3 nodes, a lease is deleted", Config{Nodes: 3, Callers: ww, Counters: uneven, Faults: 1, Of: []Kind{Free}, Detours: 2}},
-	{"3 nodes, the network fails", Config{Nodes: 3, Callers: ww, Faults: 1, Of: network, Within: pauses, Detours: 2}},
-	{"3 nodes, any fault", Config{Nodes: 3, Callers: callers("Wrw"), Faults: 1, Of: anything, Within: beat + lapse + pauses, Detours: 1}},
+	{"3 nodes, the network fails", Config{Nodes: 3, Callers: ww, Faults: 1, Of: network, Within: brief, Detours: 2}},
+	{"3 nodes, any fault", Config{Nodes: 3, Callers: callers("Wrw"), Faults: 1, Of: anything, Within: beat + lapse + brief, Detours: 1}},
 }
 
 var large = []namedConfig{
 	{"2 nodes, split frames", Config{Nodes: 2, Callers: ww, Split: true}},
 	{"2 nodes, three writers", Config{Nodes: 2, Callers: www, Detours: 7, Prompt: true}},
 	{"2 nodes, a holder and two readers", Config{Nodes: 2, Callers: callers("wrr"), Settled: 1, Prompt: true}},
-	{"2 nodes, any fault", Config{Nodes: 2, Callers: ww, Faults: 1, Of: anything, Within: lapse + pauses, Detours: 4, Prompt: true}},
+	{"2 nodes, any fault", Config{Nodes: 2, Callers: ww, Faults: 1, Of: anything, Within: lapse + brief, Detours: 4, Prompt: true}},
 	{"3 nodes, writer and reader", Config{Nodes: 3, Callers: wr}},
 	{"3 nodes, reader and writer", Config{Nodes: 3, Callers: rw}},
 	{"3 nodes, split frames", Config{Nodes: 3, Callers: ww, Split: true, Detours: 7, Prompt: true}},

@@ -268,7 +268,7 @@ func TestOnlyTheFirstStampIsStored(t *testing.T) {
 	}
 }
 
-func TestEachLostSwapIsFollowedByAPause(t *testing.T) {
+func TestEachLostSwapIsFollowedByABackoff(t *testing.T) {
 	n := newVotingNode()
 	n.Restart("r2", true)
 	quarantine := n.Hello(hello(protocol.IntentCheck), now).Guard
@@ -278,20 +278,20 @@ func TestEachLostSwapIsFollowedByAPause(t *testing.T) {
 			return nil
 		}
 	}
-	s := &pausingStore{Store: &racingStore{n.Store(keys, now), []func() error{restamp("", "a"), restamp("a", "b")}}}
+	s := &backoffRecorder{Store: &racingStore{n.Store(keys, now), []func() error{restamp("", "a"), restamp("a", "b")}}}
 	r, err := guard.Watch(s, protocol.Watch{Keys: keys, Guard: quarantine, Credit: 7})
 	if err != nil || r.Credit != 7 || !slices.Equal(s.lost, []int{1, 2}) {
-		t.Errorf("got %+v and %v, with pauses after %v lost swaps", r, err, s.lost)
+		t.Errorf("got %+v and %v, with back-offs after %v lost swaps, want a credit of 7, and back-offs after [1 2]", r, err, s.lost)
 	}
 }
 
-// pausingStore records the calls of BackOff.
-type pausingStore struct {
+// backoffRecorder records the calls of BackOff.
+type backoffRecorder struct {
 	guard.Store
 	lost []int
 }
 
-func (s *pausingStore) BackOff(lost int) { s.lost = append(s.lost, lost) }
+func (s *backoffRecorder) BackOff(lost int) { s.lost = append(s.lost, lost) }
 
 // The swap does not compare the counters, so only a second read can show that the node has granted nothing.
 func TestInitSparesALeaseFromJustBeforeItsSwap(t *testing.T) {

@@ -26,7 +26,7 @@ type Store interface {
 	// nonce stays the same, the larger credit is kept. CountersV1 is not compared either. If it becomes
 	// zero, the keys of protocol 1 are deleted.
 	Swap(old, next State) (bool, error)
-	// BackOff pauses after the given number of swaps in a row were lost to other clients.
+	// BackOff waits after the given number of swaps in a row were lost to other clients.
 	BackOff(lost int)
 }
 
@@ -115,7 +115,7 @@ func (q *Quarantine) Fields() []Slot {
 	return []Slot{{"nonce", &q.Nonce}, {"credit", &q.Credit}, {"need", &q.Need}, {"kept", &q.Kept}, {"was", &q.Was}}
 }
 
-// update applies a rule to the node, and retries after a pause if another client has changed the node in
+// update applies a rule to the node, and retries after a back-off if another client has changed the node in
 // between. If the write fails, it returns the rule's reply together with the error.
 func update[R any](s Store, rule func(*Node) R) (reply R, err error) {
 	for lost := 1; ; lost++ {

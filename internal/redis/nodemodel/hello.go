@@ -73,7 +73,7 @@ func (s guardStore) text(key string) string {
 	return v.Text
 }
 
-// BackOff does not pause, because the model has no clock of its own.
+// BackOff does not wait, because the model has no clock of its own.
 func (guardStore) BackOff(int) {}
 
 func (s guardStore) Swap(old, next guard.State) (bool, error) {

@@ -15,7 +15,7 @@ type BestEffortUse string
 
 const (
 	day = 24 * 3600 * 1_000_000 // in microseconds
-	// needLasts outlasts the pause of a weekly job. Needs expire because a client does not say when it stops for good.
+	// needLasts outlasts the interval of a weekly job. Needs expire because a client does not say when it stops for good.
 	needLasts = 9 * day
 	// needRefresh is the age from which a client that still has a need writes it again.
 	needRefresh = day

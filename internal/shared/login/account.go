@@ -15,7 +15,7 @@ import (
 // treats it as an outage, in which holders retry and waiters keep their places.
 var ErrPending = errors.New("the login was refused, and no new credentials work yet")
 
-// timeToSeeRefusal is longer than the pause between two logins at the end of the grace period, on any store.
+// timeToSeeRefusal is longer than the back-off between two logins at the end of the grace period, on any store.
 const timeToSeeRefusal = 3 * time.Second
 
 type connectWaitKey struct{}

@@ -7,12 +7,12 @@ import (
 	"example.com/redlock/backend"
 )
 
-// The pause grows by an eighth with each call, so it stays near an eighth of the time that the trouble has lasted.
+// The back-off grows by an eighth with each call, so it stays near an eighth of the time that the trouble has lasted.
 // Doubling would overshoot: a waiter would reach its ConnectWait although the secret arrived seconds earlier.
 const (
-	minPause    = 100 * time.Millisecond
-	maxPause    = 2 * time.Second
-	pauseGrowth = 8
+	minBackoff    = 100 * time.Millisecond
+	maxBackoff    = 2 * time.Second
+	backoffGrowth = 8
 )
 
 // backoff limits the calls of an Authenticator that fails or whose credentials are refused, whatever the number of
@@ -33,7 +33,7 @@ func keyOf(l backend.Login) loginKey { return loginKey{l.URL, l.Address, l.Senti
 
 type failure struct {
 	err       error
-	pause     time.Duration
+	delay     time.Duration
 	notBefore time.Time
 }
 
@@ -48,8 +48,8 @@ func (b *backoff) admit(l backend.Login) error {
 	if time.Now().Before(f.notBefore) {
 		return f.err
 	}
-	f.pause = min(f.pause+f.pause/pauseGrowth, maxPause)
-	f.notBefore = time.Now().Add(f.pause)
+	f.delay = min(f.delay+f.delay/backoffGrowth, maxBackoff)
+	f.notBefore = time.Now().Add(f.delay)
 	return nil
 }
 
@@ -61,10 +61,10 @@ func (b *backoff) fail(l backend.Login, err error) {
 	}
 	f := b.failures[keyOf(l)]
 	if f == nil {
-		f = &failure{pause: minPause}
+		f = &failure{delay: minBackoff}
 		b.failures[keyOf(l)] = f
 	}
-	f.err, f.notBefore = err, time.Now().Add(f.pause)
+	f.err, f.notBefore = err, time.Now().Add(f.delay)
 }
 
 func (b *backoff) reset(l backend.Login) {

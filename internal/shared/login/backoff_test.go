@@ -43,7 +43,7 @@ func TestCallsInTroubleDependOnlyOnTime(t *testing.T) {
 			if err := run(t.Context(), caller, authenticator(passOn), "b", nil); err != nil {
 				t.Errorf("%s: got error %v at another server", name, err)
 			}
-			time.Sleep(maxPause)
+			time.Sleep(maxBackoff)
 			for range 2 {
 				if err := run(t.Context(), caller, authenticator(passOn), "a", nil); err != nil {
 					t.Errorf("%s: got error %v after the recovery", name, err)
@@ -54,7 +54,7 @@ func TestCallsInTroubleDependOnlyOnTime(t *testing.T) {
 }
 
 // A holder must reach a restarted server at its own pace.
-func TestOnlyTheAuthenticatorsTroubleCausesAPause(t *testing.T) {
+func TestOnlyTheAuthenticatorsTroubleCausesABackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caller := new(Caller)
 		cancelled, cancel := context.WithCancel(t.Context())

@@ -1,7 +1,7 @@
 // Package login calls a backend.Authenticator for both engines, and has the rule for passwords that rotate.
 //
 //	login.go     one call of an Authenticator, whose errors are kept apart from a server's
-//	backoff.go   the pause after a call that has failed
+//	backoff.go   the back-off after a call that has failed
 //	account.go   which credentials are tried, and how long a refusal counts as an outage
 //	fetch.go     the Authenticator of redlock.NewAuthenticator
 package login

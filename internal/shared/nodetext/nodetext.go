@@ -1,4 +1,4 @@
-// Package nodetext words what happened at the nodes. [Words] has the vocabulary for several nodes and for a single
+// Package nodetext formats messages about nodes. [Words] has the vocabulary for several nodes and for a single
 // server. [Groups] lets an error say each cause once, so that it does not grow with the number of nodes.
 package nodetext
 

@@ -52,7 +52,7 @@ func Run(t *testing.T, lk *redlock.Locker, network backendtest.Network, minoriti
 		want("SetDown", minority.SetDown(true), nil)
 		want("a try without a minority", try(), nil)
 		want("SetDown", minority.SetDown(false), nil)
-		time.Sleep(time.Second) // longer than any pause between two dials
+		time.Sleep(time.Second) // longer than any back-off between two dials
 	}
 	network.SetRoundTrip(20 * time.Millisecond)
 

@@ -96,7 +96,7 @@ func TestNoSleepInTests(t *testing.T) {
 	}
 }
 
-// sleeps finds time.Sleep in a test: a pause is either too short on a busy
+// sleeps finds time.Sleep in a test: a sleep is either too short on a busy
 // machine or too long on all others. Under testing/synctest time is not real
 // and Sleep is how it passes: there it is in a function that synctest is given,
 // or in what that calls, never in a test's own statements.
