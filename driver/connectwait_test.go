@@ -89,6 +89,25 @@ func TestAcquireOutlastsASilenceThatEndsWithTheConnectWait(t *testing.T) {
 	}
 }
 
+// A try that has to connect and log in first may need more than the timeout of a request. If a retry got no more
+// time than the first try, each would be cut off and start over, and the store would never grant a lock.
+func TestAStoreThatIsSlowerThanTheTimeoutGrantsTheSecondTry(t *testing.T) {
+	const timeout = ttl / 4
+	run(t, func(f *fixture) {
+		const needs = timeout + timeout/6
+		f.next(always, "Try", func(ctx context.Context, arrive func() error) error {
+			if !wait.Sleep(ctx, needs) {
+				return ctx.Err()
+			}
+			return arrive()
+		})
+		if _, err := f.b.Acquire(f.Context(), f.request); err != nil {
+			f.Fatalf("Acquire returned %v after %d tries that each need %v, want a lease", err, f.sent("Try"), needs)
+		}
+		f.equal("tries", f.sent("Try"), 2)
+	})
+}
+
 // The callers are too many to retry by themselves, or to pass the limiter at once.
 func TestACrowdOutlastsAnOutageThatEndsWithTheConnectWait(t *testing.T) {
 	for _, before := range []time.Duration{0, time.Minute} {
