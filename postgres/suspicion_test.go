@@ -10,7 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -65,6 +68,76 @@ func TestStallOfAFullServerCostsNoConnection(t *testing.T) {
 		proxy.SetMode(faultproxy.ToServer, faultproxy.Pass)
 		// A refused login may still fail one call, if it is answered well before the old connection is.
 		await.True(s, testTimeout, "the old connections serve calls again", func() bool { return calls(testTimeout) == nil })
+	})
+}
+
+// stallingSession is a connection whose requests wait while stall holds a value. Unlike an ownSession, it does not
+// read between requests, which would keep the clock of a synctest bubble from advancing.
+type stallingSession struct {
+	conn  *pgx.Conn
+	stall chan struct{}
+}
+
+func (s stallingSession) exchange(ctx context.Context, sql string) ([][]byte, error) {
+	s.stall <- struct{}{}
+	<-s.stall
+	return exchange(ctx, s.conn, sql)
+}
+
+func (s stallingSession) broken() bool { return s.conn.IsClosed() }
+func (s stallingSession) end(bool)     { hangUp(s.conn) }
+
+// After a stall, a full server may refuse the replacement of a silent connection just before it answers on that
+// connection. Without lastChance, the refusal would fail the calls that are waiting for the connection.
+//
+// The bubble's clock stands still while the server is working, so the order of the answers is always the same.
+func TestCallsOutlastAStallAfterWhichLoginsAreRefused(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	user, role := s.limited(noLimit)
+	synctest.Test(t, func(t *testing.T) {
+		s := s.in(t)
+		stall, refusals := make(chan struct{}, 1), make(chan error)
+		set := newPoolSet()
+		defer func() {
+			set.end()
+			set.rebalance()
+			set.tasks.wait(t.Context())
+		}()
+		set.demand.claims.Add(1)
+		r := set.newRoute(func(lifeCtx context.Context) (session, error) {
+			conn, err := pgx.Connect(lifeCtx, user.url)
+			if err != nil {
+				select {
+				case refusals <- err:
+				case <-lifeCtx.Done():
+				}
+				return nil, err
+			}
+			return stallingSession{conn, stall}, nil
+		}, poolLimits{size: 1, keepsLast: true})
+		call := func(limit time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			_, err := r.request(ctx, kindQuery, "SELECT 1")
+			return err
+		}
+		s.must(call(testTimeout))
+
+		s.fillServer(role)
+		stall <- struct{}{}
+		s.want(call(answerWait), context.DeadlineExceeded) // the pool now tries to replace the connection
+		queued := make(chan error, 1)
+		go func() { queued <- call(testTimeout) }()
+		synctest.Wait()
+		if err := <-refusals; sqlState(err) != tooManyConnections {
+			t.Errorf("the login failed with %v, want too many connections", err)
+		}
+		time.Sleep(lastChance / 2)
+		<-stall
+		if err := <-queued; err != nil {
+			t.Errorf("the queued call returned %v, want success on the old connection", err)
+		}
 	})
 }
 
