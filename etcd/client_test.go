@@ -138,7 +138,7 @@ func TestNewLogsNothing(t *testing.T) {
 	w.wins(t)
 	wantErr(t, lk.Close(testContext(t)), nil)
 	for _, entry := range logged.All() {
-		t.Error(entry.Message, entry.ContextMap())
+		t.Errorf("the client logged %q with %v, want nothing", entry.Message, entry.ContextMap())
 	}
 }
 
@@ -199,7 +199,7 @@ func TestNewConnectsLikeTheClient(t *testing.T) {
 		client := newClient(t, config)
 		must(client.Get(testContext(t), name))
 		if err := lockerFrom(t, client).Ping(testContext(t)); err != nil {
-			t.Errorf("%s: %v", config.Endpoints, err)
+			t.Errorf("Ping at %s returned %v, want no error", config.Endpoints, err)
 		}
 	}
 }

@@ -21,7 +21,7 @@ func TestAHoldUntilADateEndsAlthoughItsLeaseLasts(t *testing.T) {
 	wantErr(t, c.KeepUntil(testContext(t), end), nil)
 	wantErr(t, c.Drop(testContext(t)), nil)
 	if st := must(lk.Inspect(testContext(t), name)); !st.Kept || st.Remaining > time.Second {
-		t.Errorf("%+v", st)
+		t.Errorf("Inspect returned %+v, want a kept lock with at most 1s remaining", st)
 	}
 	must(lk.Acquire(testContext(t), name, &redlock.AcquireOptions{TTL: MinTTL}))
 	if early := time.Until(end); early > 0 {

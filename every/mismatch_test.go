@@ -325,7 +325,7 @@ func TestAJobThatIsDueTooOftenIsReported(t *testing.T) {
 				o := &every.Options{RetryFailed: c.retryFailed, OnOverdue: func(e *every.OverdueError) {
 					got = append(got, int(time.Since(began).Minutes()))
 					if !strings.Contains(e.Error(), "more often than its period of 1h0m0s") {
-						t.Error(e)
+						t.Errorf("OnOverdue got %q, want the text \"more often than its period of 1h0m0s\"", e)
 					}
 				}}
 				for _, minute := range c.at {

@@ -35,7 +35,7 @@ func TestProgramsRun(t *testing.T) {
 	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", bin, "./...")
 	build.Env = append(build.Environ(), "CGO_ENABLED=0") // as in the Makefile, so the packages are in the build cache
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("go build returned %v, want success:\n%s", err, out)
 	}
 	// Looking at the sources also makes go test run again when one has changed.
 	sources, err := filepath.Glob("*/main.go")
@@ -49,7 +49,7 @@ func TestProgramsRun(t *testing.T) {
 		program.Stderr = t.Output() // on a busy machine the Locker may log a slow node or a long wait
 		out, err := program.Output()
 		if err != nil || !regexp.MustCompile("^"+outputs[name]+"$").Match(out) {
-			t.Errorf("%s: %v\n%s", name, err, out)
+			t.Errorf("%s returned %v and printed:\n%s\nwant success and a match for:\n%s", name, err, out, outputs[name])
 		}
 	}
 }

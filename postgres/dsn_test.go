@@ -22,7 +22,7 @@ func mustParse(t *testing.T, text string) []*pgxpool.Config {
 	t.Helper()
 	configs, err := parseURLs(text, nil)
 	if err != nil {
-		t.Fatalf("%s: %v", text, err)
+		t.Fatalf("parseURLs(%q) returned %v, want no error", text, err)
 	}
 	return configs
 }

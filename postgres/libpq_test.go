@@ -67,7 +67,7 @@ func TestLibpqsParametersAreHonoured(t *testing.T) {
 	} {
 		configs, err := parseURLs(text, nil)
 		if err != nil {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("parseURLs(%q) returned %v, want no error", text, err)
 			continue
 		}
 		if got := describeAttempts(configs[0].ConnConfig); got != want {

@@ -27,7 +27,7 @@ func TestURLs(t *testing.T) {
 		"@a/" + strings.Repeat("x", longestBase),
 	} {
 		if _, err := Open(t.Context(), "zk://u:secret"+rest, nil); !errors.Is(err, backend.ErrBadOption) || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%q: %v", rest, err)
+			t.Errorf("Open with %q after the password returned %v, want ErrBadOption without the password", rest, err)
 		}
 	}
 	if _, err := Open(t.Context(), "zk://a", &redlock.Options{TLS: &tls.Config{}}); !errors.Is(err, backend.ErrBadOption) {

@@ -41,7 +41,7 @@ func scrapeRegistry(t *testing.T, registry *prometheus.Registry) string {
 	response := httptest.NewRecorder()
 	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(response, httptest.NewRequest(http.MethodGet, "/metrics", nil))
 	if response.Code != http.StatusOK {
-		t.Fatal(response.Body)
+		t.Fatalf("the scrape returned status %d, want 200: %s", response.Code, response.Body)
 	}
 	return response.Body.String()
 }
@@ -82,7 +82,7 @@ func TestTheMetricsPassTheLinterAndAreInTheManual(t *testing.T) {
 	c := redlockprom.New()
 	c.Observe(redlock.Event{Kind: redlock.EventNodeVoting, Node: "a"})
 	if problems, err := testutil.CollectAndLint(c); err != nil || len(problems) > 0 {
-		t.Error(problems, err)
+		t.Errorf("CollectAndLint returned %v, %v; want no problems", problems, err)
 	}
 	manual, err := os.ReadFile("README.md")
 	if err != nil {

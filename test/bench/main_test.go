@@ -48,7 +48,7 @@ func measure(t *testing.T, enough func(load.Result) bool, args ...string) (r loa
 		line, said := output(t, append(args, "-d", d.String())...)
 		r = decode(t, line)
 		if (r.Errors > 0 && !timedOut.MatchString(said)) || (r.Overlaps > 0 && r.Peer != "naive") {
-			t.Fatalf("%v: %s%s", args, said, line)
+			t.Fatalf("%v: want no errors but timeouts, and no overlaps of a real lock; got %s%s", args, said, line)
 		}
 		if r.Errors > 0 {
 			t.Logf("%v: %s", args, said)
@@ -146,7 +146,7 @@ func TestTheFirstLockIsTheOnlyOne(t *testing.T) {
 	t.Parallel()
 	r := measure(t, allCycled, "-workload", "first", "-n", "1", "-best-effort", "-policy", "volatile-lru")
 	if r.WorkerMax != 1 || r.LockMaxUs <= 0 {
-		t.Error(r.JSON())
+		t.Errorf("got %s, want one lock for the busiest worker, and the time that it took", r.JSON())
 	}
 }
 
@@ -204,7 +204,7 @@ func TestADeadlineCancelsTheWorkAndIsNoError(t *testing.T) {
 	enough := func(r load.Result) bool { return overlapped(r) && r.ArrivedPerS > 0 }
 	r := measure(t, enough, "-peer", "naive", "-n", "1", "-workload", "arrivals", "-rate", "500", "-deadline", "10ms")
 	if r.HoldUs != 20_000 || r.CyclesPerS > 0 || r.CapacityPerS <= 0 || r.CapacityPerS > 50 {
-		t.Error(r.JSON())
+		t.Errorf("got %s, want a hold of 20 ms, no cycles, and a capacity above 0 and up to 50 a second", r.JSON())
 	}
 }
 
@@ -225,7 +225,7 @@ func TestEachCallOfAProgramIsTimed(t *testing.T) {
 			need.Installed(t, packages...)
 			took, err := p.Time(t.Context(), paths[p.Name], 2)
 			if err != nil || len(took) != 2 || slices.Min(took) <= 0 {
-				t.Errorf("%v, %v", took, err)
+				t.Errorf("Time returned %v, %v; want two positive durations", took, err)
 			}
 		})
 	}
@@ -256,7 +256,7 @@ func TestLocksOnTheOtherStores(t *testing.T) {
 			for _, lock := range []string{c.peer, "redlock"} {
 				r := measure(t, allCycled, "-peer", lock, "-nodes", servers.URLs[0], "-workload", c.workload, "-c", "2")
 				if r.Nodes != 1 {
-					t.Error(r.JSON())
+					t.Errorf("%s ran on %d nodes, want 1: %s", lock, r.Nodes, r.JSON())
 				}
 			}
 			took, err := load.Listing{URL: servers.URLs[0], Names: 70, Rounds: 1, RoundTrip: 20 * time.Millisecond}.Run(t.Context())
@@ -271,7 +271,7 @@ func TestLeasesAreKept(t *testing.T) {
 	t.Parallel()
 	r := measure(t, func(r load.Result) bool { return r.Holding != nil }, "-workload", "keep", "-leases", "200", "-procs", "2")
 	if r.Leases != 400 || r.Lost != 0 || r.MemoryMB < 2 || r.MemoryMB > 2000 {
-		t.Errorf("%+v", r.Holding)
+		t.Errorf("got %+v, want 400 leases, none lost, and 2 to 2000 MB of memory", r.Holding)
 	}
 }
 
@@ -280,7 +280,7 @@ func TestLeasesThatCannotBeReleasedAreLost(t *testing.T) {
 	server := startWithoutScripts(t)
 	line, _ := output(t, "-peer", "raw", "-nodes", server.URL(), "-workload", "keep", "-leases", "200")
 	if !bytes.Contains(line, []byte(`"lost":200`)) {
-		t.Errorf("%s", line)
+		t.Errorf("got %s, want 200 lost leases", line)
 	}
 }
 
@@ -364,7 +364,7 @@ func TestServersOfOthersAreUsedAndKept(t *testing.T) {
 	for _, peer := range []string{"redlock", "redsync", "raw"} {
 		r := measure(t, allCycled, "-peer", peer, "-nodes", strings.Join(urls, ","))
 		if r.Nodes != 3 {
-			t.Errorf("%s: %+v", peer, r)
+			t.Errorf("%s ran on %d nodes, want 3: %+v", peer, r.Nodes, r)
 		}
 	}
 	for _, s := range servers {

@@ -204,7 +204,7 @@ func (c *cell) checkCost(window time.Duration) {
 	}
 	if c.check != nil {
 		if err := c.check(); err != nil {
-			c.t.Errorf("%v: %v", c, err)
+			c.t.Errorf("%v: the check of the client's behaviour returned %v, want no error", c, err)
 		}
 	}
 }

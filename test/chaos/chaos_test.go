@@ -52,7 +52,7 @@ func playOnce(t *testing.T, kind client.Kind, s severity, apply func(context.Con
 		t.Fatal(res.err)
 	}
 	if res.report.Violates(history.Evidence) {
-		t.Fatal(res.report.Violations)
+		t.Fatalf("got the violations %v, want none for a lack of evidence", res.report.Violations)
 	}
 	return res
 }
@@ -195,7 +195,7 @@ func TestARoleThatNobodyHasIsAnError(t *testing.T) {
 	cancel()
 	for _, find := range []role{leader, follower} {
 		if n, err := find(ctx, injection{run: r}); n != nil || err == nil {
-			t.Error(n, err)
+			t.Errorf("after a cancellation, the role returned %v, %v; want no node and an error", n, err)
 		}
 	}
 }
@@ -203,7 +203,7 @@ func TestARoleThatNobodyHasIsAnError(t *testing.T) {
 func TestTheSeedChoosesTheFaults(t *testing.T) {
 	for _, p := range append(plans(), partitionPlans()...) {
 		if !slices.Equal(firstInjections(p, 1), firstInjections(p, 1)) || slices.Equal(firstInjections(p, 1), firstInjections(p, 2)) {
-			t.Errorf("%s: %q", p.name, firstInjections(p, 1))
+			t.Errorf("%s: seed 1 gives the faults %q, want the same each time and others for seed 2", p.name, firstInjections(p, 1))
 		}
 	}
 }
@@ -218,7 +218,7 @@ func TestAnyStretchMayComeFirst(t *testing.T) {
 		}
 	}
 	if len(first) != len(p.stretches) {
-		t.Error(first)
+		t.Errorf("the stretches %v came first, want each of the %d", first, len(p.stretches))
 	}
 }
 

@@ -35,7 +35,7 @@ func runProgram(t *testing.T, program cliproc.Client, args ...string) {
 	cmd := boundedCommand(t, program.Path, args...)
 	cmd.Env = append([]string{"TMPDIR=" + t.TempDir()}, program.Env...)
 	if out, err := cmd.CombinedOutput(); err != nil || string(out) != "ok\n" {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("the program returned %v, want success and only \"ok\"; it printed:\n%s", err, out)
 	}
 }
 
@@ -45,7 +45,7 @@ func runScript(t *testing.T, script string, env []string, command cliproc.Client
 	cmd := boundedCommand(t, "sh", append([]string{script, command.Path}, args...)...)
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + t.TempDir()}, env...)
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Errorf("%v\n%s", err, out)
+		t.Errorf("%s returned %v, want success:\n%s", script, err, out)
 	}
 }
 

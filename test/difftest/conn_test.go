@@ -228,7 +228,7 @@ func TestUnixSocket(t *testing.T) {
 		t.Error(err)
 	}
 	if n.Name() != path+"/0" {
-		t.Error(n.Name())
+		t.Errorf("Name returned %q, want %q", n.Name(), path+"/0")
 	}
 }
 

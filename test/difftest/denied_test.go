@@ -34,7 +34,7 @@ func TestForbiddenNameFailsAlone(t *testing.T) {
 	f.want(protocol.Granted, acquire(idA, 10_000))
 	a := f.answers(forbidden, op(protocol.Release, idA))
 	if a[0].Code != protocol.Failed || !a[0].Denied || a[1].Code != protocol.Done {
-		t.Errorf("%+v", a)
+		t.Errorf("got the answers %+v, want the first release denied and the second done", a)
 	}
 	f.want(protocol.Failed, forbidden)
 }

@@ -317,7 +317,7 @@ func (c *comparison) do(args ...string) rueidis.RedisMessage {
 			return m
 		}
 		if try == 3 { // the first after a restart finds a dead connection
-			c.t.Fatalf("%q: %v", args, err)
+			c.t.Fatalf("%q returned %v at the third try, want no error", args, err)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 		t.Helper()
 		h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f", Intent: intent})
 		if err != nil || h.Standing != protocol.StandingOK {
-			t.Fatalf("%+v, %v", h, err)
+			t.Fatalf("Hello returned %+v, %v; want StandingOK", h, err)
 		}
 		return h
 	}
@@ -27,7 +27,7 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 	f.do("DEL", f.keys.Durable())
 	for range 2 {
 		if h := hello(protocol.IntentCheck); !h.Durable || !h.Unlogged || h.Guard == marked {
-			t.Errorf("%+v", h)
+			t.Errorf("Hello returned %+v, want Durable, Unlogged and another guard than %q", h, marked)
 		}
 	}
 
@@ -35,7 +35,7 @@ func TestMarkRemovedWithoutALog(t *testing.T) {
 	await.True(t, patience, "the log has all", func() bool { return !hello(protocol.IntentCheck).Durable })
 	f.do("CONFIG", "SET", "appendonly", "no")
 	if h := hello(protocol.IntentCheck); h.Durable {
-		t.Errorf("%+v", h)
+		t.Errorf("Hello returned %+v after the log was switched off again, want it not Durable", h)
 	}
 }
 
@@ -50,7 +50,7 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 	f := setUpOn(t, start("yes"))
 	markDurable := protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentMarkDurable}
 	if h, err := f.node.Hello(t.Context(), markDurable); err != nil || !h.Durable {
-		t.Fatalf("%+v, %v", h, err)
+		t.Fatalf("Hello returned %+v, %v; want Durable", h, err)
 	}
 	f.do("SAVE")
 	if err := f.server.Kill(); err != nil {
@@ -64,6 +64,6 @@ func TestDurableNodeFromASnapshot(t *testing.T) {
 	})
 	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Nonce: "5f"})
 	if err != nil || h.Standing != protocol.StandingQuarantined || !h.Durable {
-		t.Errorf("%+v, %v", h, err)
+		t.Errorf("Hello returned %+v, %v; want StandingQuarantined and Durable", h, err)
 	}
 }

@@ -39,7 +39,7 @@ func TestManyHellosAtOnce(t *testing.T) {
 	}
 	lift := protocol.Watch{Keys: f.keys, Guard: guards[0], Lift: true, Need: int64(len(guards)), Conf: usualConf.String()}
 	if w, err := f.node.Watch(t.Context(), lift); err != nil || !w.Lifted {
-		t.Errorf("%+v, %v", w, err)
+		t.Errorf("Watch returned %+v, %v; want the quarantine lifted", w, err)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestHelloNamesAMissingRight(t *testing.T) {
 	}
 	for _, but := range []string{"-eval", "-evalsha", "-script", "-hgetall"} {
 		if err := sendHello(but); err != nil {
-			t.Errorf("%s: %v", but, err)
+			t.Errorf("Hello with the ACL rule %s returned %v, want no error", but, err)
 		}
 	}
 }

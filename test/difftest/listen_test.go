@@ -72,7 +72,7 @@ func TestReleaseWakesTheFirst(t *testing.T) {
 	holder, first, second := acquire(idB, maxTTL), waitFor("x", waiterB, 3), waitFor("x", waiterA, 7)
 	holder.Token = 12
 	if a := f.answers(holder, first, second); codesOf(a) != "GHH" || a[1].Ahead != 0 || a[2].Ahead != 1 {
-		t.Errorf("%+v", a)
+		t.Errorf("got the answers %+v, want the codes GHH, with 0 and 1 ahead of the waiters", a)
 	}
 	f.do("PUBLISH", f.keys.Channel(clientA), "not ours") // must not end anything
 	f.answers(op(protocol.Release, idB), as(protocol.Release, "", first), as(protocol.Release, "", second))
@@ -108,7 +108,7 @@ func TestDeniedPublish(t *testing.T) {
 	mute := f.open("redis://mute:pw@" + f.server.Addr())
 	r, err := mute.Call(t.Context(), f.call(op(protocol.Release, idB)))
 	if err != nil || r.Answers[0].Code != protocol.Done {
-		t.Fatal(r, err)
+		t.Fatalf("a release by a user without channels returned %+v, %v; want Done", r, err)
 	}
 	f.want(protocol.Granted, acquire(idB, 1000))
 	err = mute.Listen(t.Context(), f.keys, clientA, func() { t.Error("ready") }, nil)
@@ -141,7 +141,7 @@ func TestOutOfMemoryInTheQueue(t *testing.T) {
 	f.want(protocol.Failed, waitFor("x", waiterB, 1))
 	f.want(protocol.Done, op(protocol.Release, idB))
 	if p := l.next(t); !strings.HasPrefix(p.Place, waiterA) {
-		t.Errorf("%+v", p)
+		t.Errorf("got the notification %+v, want one for the place of %s", p, waiterA)
 	}
 }
 

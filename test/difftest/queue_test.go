@@ -70,7 +70,7 @@ func (c *comparison) unsubscribe(client string) {
 		m := c.do("PUBSUB", "NUMSUB", c.keys.Channel(client))
 		pair, err := m.ToArray()
 		if err != nil || len(pair) != 2 {
-			c.t.Fatal(pair, err)
+			c.t.Fatalf("PUBSUB NUMSUB returned %v, %v; want a channel and its count", pair, err)
 		}
 		n, _ := pair[1].AsInt64()
 		return n == 0

@@ -54,7 +54,7 @@ func (r replicated) on(server *redisserver.Server, args ...string) string {
 	c := r.conns[server]
 	text, err := c.Do(r.t.Context(), c.B().Arbitrary(args...).Build()).ToString()
 	if err != nil && !rueidis.IsRedisNil(err) {
-		r.t.Fatalf("%q: %v", args, err)
+		r.t.Fatalf("%q returned %v, want no error", args, err)
 	}
 	return text
 }
@@ -96,10 +96,10 @@ func (r replicated) passQuarantine(why string) {
 	}
 	h := r.sendHello()
 	if h.Standing != protocol.StandingQuarantined {
-		r.t.Fatalf("%s: %+v", why, h)
+		r.t.Fatalf("%s: Hello returned %+v, want StandingQuarantined", why, h)
 	}
 	if w, err := r.node.Watch(r.t.Context(), protocol.Watch{Keys: r.keys, Guard: h.Guard, Lift: true}); err != nil || !w.Lifted {
-		r.t.Fatalf("%+v, %v", w, err)
+		r.t.Fatalf("%s: Watch returned %+v, %v; want the quarantine lifted", why, w, err)
 	}
 }
 
@@ -107,7 +107,7 @@ func (r replicated) passQuarantine(why string) {
 func (r replicated) wantVote(why string) {
 	r.t.Helper()
 	if h := r.sendHello(); h.Standing != protocol.StandingOK || !r.votes() {
-		r.t.Fatalf("%s: %+v", why, h)
+		r.t.Fatalf("%s: Hello returned %+v, want StandingOK and then a vote", why, h)
 	}
 }
 

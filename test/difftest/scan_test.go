@@ -50,7 +50,7 @@ func bothServers(t *testing.T, test func(*testing.T, *scanner)) {
 func (s *scanner) do(args ...string) {
 	s.t.Helper()
 	if err := s.raw.Do(s.t.Context(), s.raw.B().Arbitrary(args...).Build()).Error(); err != nil {
-		s.t.Fatalf("%q: %v", args, err)
+		s.t.Fatalf("%q returned %v, want no error", args, err)
 	}
 }
 
@@ -70,7 +70,7 @@ func pages(t *testing.T, scan protocol.Scan, page func(protocol.Scan) (protocol.
 	for {
 		r, err := page(scan)
 		if err != nil {
-			t.Fatalf("%+v: %v", scan, err)
+			t.Fatalf("the scan %+v returned %v, want a page", scan, err)
 		}
 		n++
 		names = append(names, r.Names...)
@@ -241,7 +241,7 @@ func TestScanDenied(t *testing.T) {
 		wantCallError(t, err, false, true)
 	}
 	if names, err := scan("minimal"); err != nil || !slices.Equal(names, []string{"n"}) {
-		t.Errorf("%q, %v", names, err)
+		t.Errorf("a scan with minimal permissions returned %q, %v; want only the name n", names, err)
 	}
 }
 

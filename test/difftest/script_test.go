@@ -37,7 +37,7 @@ func TestARepeatedScriptDoesNotOvertakeItsRelease(t *testing.T) {
 	send(op(protocol.Release, idA), as(protocol.Release, "", place))
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
 	if releases, first := <-replies, <-replies; releases != "AH " || first != "YHG "+f.guard {
-		t.Errorf("%q, %q", releases, first)
+		t.Errorf("got the replies %q and %q, want %q and %q", releases, first, "AH ", "YHG "+f.guard)
 	}
 	if calls := f.stats(); calls["set"] != 1 || calls["info"] != 1 {
 		t.Errorf("want the join, and a trailer behind it: %v", calls)

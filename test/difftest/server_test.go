@@ -126,7 +126,7 @@ func (f *realNode) do(args ...string) string {
 	f.t.Helper()
 	m, err := f.raw.Do(f.t.Context(), f.raw.B().Arbitrary(args...).Build()).ToMessage()
 	if err != nil && !rueidis.IsRedisNil(err) {
-		f.t.Fatalf("%q: %v", args, err)
+		f.t.Fatalf("%q returned %v, want no error", args, err)
 	}
 	if n, err := m.AsInt64(); err == nil {
 		return fmt.Sprint(n)
@@ -307,7 +307,7 @@ func TestTwoReleasesOfALeaseInOneCall(t *testing.T) {
 	f.answers(acquire(idA, maxTTL))
 	got := f.answers(op(protocol.Release, idA), op(protocol.Release, idA))
 	if got[0].Code != protocol.Done || got[1].Code != protocol.Absent {
-		t.Errorf("%+v", got)
+		t.Errorf("got the answers %+v, want Done and Absent", got)
 	}
 }
 
@@ -368,7 +368,7 @@ func TestOutOfMemory(t *testing.T) {
 	f.want(protocol.Granted, acquire(idA, 500))
 	f.do("CONFIG", "SET", "maxmemory", "1")
 	if a := f.want(protocol.Failed, acquire(idB, 500)); !strings.Contains(a.Err, "OOM") {
-		t.Errorf("%+v", a)
+		t.Errorf("got the answer %+v, want an OOM error", a)
 	}
 	f.want(protocol.Failed, protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idB, TTL: 500})
 	f.want(protocol.Done, op(protocol.Extend, idA))
@@ -419,7 +419,7 @@ func TestLeasesThatExistOutOfMemory(t *testing.T) {
 
 	for _, op := range []protocol.Op{shared(protocol.Acquire, idD), acquire(idB, 500), waitFor("alone", waiterA, 1)} {
 		if a := f.want(protocol.Failed, op); !strings.Contains(a.Err, "OOM") {
-			t.Errorf("%+v", a)
+			t.Errorf("%+v got the answer %+v, want an OOM error", op, a)
 		}
 	}
 }
@@ -431,15 +431,15 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 	f.do("CONFIG", "SET", "maxmemory", "1")
 	h, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Intent: protocol.IntentDataLost, Suspect: f.guard, Nonce: "5f"})
 	if err != nil || h.Standing != protocol.StandingQuarantined {
-		t.Fatalf("%+v, %v", h, err)
+		t.Fatalf("Hello returned %+v, %v; want StandingQuarantined", h, err)
 	}
 	end := func(guard string) {
 		t.Helper()
 		if r, err := f.node.Watch(t.Context(), protocol.Watch{Keys: f.keys, Guard: guard, Credit: 1}); err != nil || r.Credit != 1 {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Watch returned %+v, %v; want a credit of 1", r, err)
 		}
 		if r, err := f.node.Watch(t.Context(), protocol.Watch{Keys: f.keys, Guard: guard, Credit: 1, Need: 1, Lift: true, Floor: 7}); err != nil || !r.Lifted {
-			t.Errorf("%+v, %v", r, err)
+			t.Errorf("Watch returned %+v, %v; want the quarantine lifted", r, err)
 		}
 	}
 	end(h.Guard)
@@ -447,12 +447,12 @@ func TestQuarantineOutOfMemory(t *testing.T) {
 	conf.Epoch++
 	c, err := f.node.Configure(t.Context(), protocol.Configure{Keys: f.keys, Conf: conf, Nonce: "60", Shown: f.do("GET", f.keys.Guard()), Need: 1})
 	if err != nil || !c.Done {
-		t.Fatalf("%+v, %v", c, err)
+		t.Fatalf("Configure returned %+v, %v; want Done", c, err)
 	}
 	end(f.do("GET", f.keys.Guard()))
 	markDurable := protocol.Hello{Keys: f.keys, Conf: conf, Intent: protocol.IntentMarkDurable}
 	if h, err := f.node.Hello(t.Context(), markDurable); err != nil || h.Standing != protocol.StandingOK || !h.Durable || h.Unlogged {
-		t.Errorf("%+v, %v", h, err)
+		t.Errorf("Hello returned %+v, %v; want StandingOK, Durable and not Unlogged", h, err)
 	}
 }
 
@@ -462,7 +462,7 @@ func TestHelloOutOfMemory(t *testing.T) {
 	f.do("CONFIG", "SET", "maxmemory", "1")
 	r, err := f.node.Hello(t.Context(), protocol.Hello{Keys: f.keys, Conf: usualConf, Record: "-5 6 7"})
 	if err != nil || r.Standing != protocol.StandingOK || r.Record != "-5 6 7" {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Hello returned %+v, %v; want StandingOK and the record that was sent", r, err)
 	}
 }
 
@@ -478,7 +478,7 @@ func TestFailingAlone(t *testing.T) {
 		codes += string(a.Code)
 	}
 	if codes != "GRYEWY" {
-		t.Error(codes)
+		t.Errorf("got the codes %s, want GRYEWY", codes)
 	}
 }
 
@@ -491,7 +491,7 @@ func TestManyOperationsInOneCall(t *testing.T) {
 		}
 		for n, a := range f.answers(ops...) {
 			if a.Code != protocol.Code("GYY"[i]) {
-				t.Fatalf("%+v: %+v", ops[n], a)
+				t.Fatalf("%+v got the answer %+v, want the code %c", ops[n], a, "GYY"[i])
 			}
 		}
 	}
@@ -504,7 +504,7 @@ func TestTokensWithinACall(t *testing.T) {
 	first.Token = 7
 	a := f.answers(first, op(protocol.Release, idA), acquire(idB, 500), acquire(idA, 500))
 	if codesOf(a) != "GYGR" || a[0].Counter != 0 || a[2].Counter != 7 || a[3].Counter != 7 {
-		t.Errorf("%+v", a)
+		t.Errorf("got the answers %+v, want the codes GYGR, with the counters 0, 7 and 7 for the acquires", a)
 	}
 }
 
@@ -538,10 +538,10 @@ func TestMissingPermissionsAreReported(t *testing.T) {
 		}
 	}
 	if r, err := of("noinfo").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || r.Incarnation != "" || r.Guard != f.guard {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("a call without INFO returned %+v, %v; want no incarnation and the guard %q", r, err, f.guard)
 	}
 	if r, err := of("nokeys").Call(t.Context(), f.call(acquire(idA, 500))); err != nil || !r.Answers[0].Denied || r.Guard != "" {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("a call without access to the keys returned %+v, %v; want it denied, and no guard", r, err)
 	}
 	_, err := of("nochannels").Hello(t.Context(), hello)
 	wantCallError(t, err, false, true)

@@ -126,7 +126,7 @@ func (d database) exec(t *testing.T, statements ...string) {
 	t.Helper()
 	for _, s := range statements {
 		if _, err := d.db.ExecContext(bounded(t), s); err != nil {
-			t.Fatalf("%s: %v", s, err)
+			t.Fatalf("%s returned %v, want no error", s, err)
 		}
 	}
 }

@@ -35,7 +35,7 @@ func TestGatesFollowALockFromStoreToStore(t *testing.T) {
 	for what, open := range gates {
 		last := fence.Token(micros)
 		if err := open(last, false); err != nil {
-			t.Fatalf("%s: %v", what, err)
+			t.Fatalf("%s: opening the gate with token %d returned %v, want no error", what, last, err)
 		}
 		// To etcd, back to Redis, to ZooKeeper, and to a PostgreSQL whose clock is behind.
 		for _, first := range []fence.Token{2, micros + 1000, 1 << 32, micros} {

@@ -162,7 +162,7 @@ func TestMySQLLeavesTheConnectionAsItWas(t *testing.T) {
 					return end(tx, cancel)
 				})
 				if (err == nil) != (name == "success") {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("%s: Do returned %v, want an error in every case but success", name, err)
 				}
 			}()
 			if d.number(t, "SELECT connection_id()") != id || d.number(t, "SELECT @@autocommit") != autocommit {

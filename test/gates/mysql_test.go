@@ -205,7 +205,7 @@ func TestMySQLWaitEnds(t *testing.T) {
 			cancel()
 		}
 		if err := <-done; !want(err) {
-			t.Errorf("%q: %v", parameters, err)
+			t.Errorf("with the parameters %q, the write returned %v, want the lock wait timeout if they set one, or else Canceled", parameters, err)
 		}
 		cancel()
 	}

@@ -204,7 +204,7 @@ func TestAStoppedProcessCannotWriteLate(t *testing.T) {
 
 	holder, out := stoppable(t, allGates, urls, p)
 	if text := readLine(t, out); !strings.HasPrefix(text, "holds ") {
-		t.Fatal(text)
+		t.Fatalf("the holder printed %q, want a line that starts with \"holds\"", text)
 	}
 	if err := holder.Process.Signal(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -314,7 +314,7 @@ func readLine(t *testing.T, r *bufio.Reader) string {
 	t.Helper()
 	text, err := r.ReadString('\n')
 	if err != nil {
-		t.Fatalf("%q, %v", text, err)
+		t.Fatalf("read %q, %v; want a whole line", text, err)
 	}
 	return strings.TrimSpace(text)
 }

@@ -69,7 +69,7 @@ func TestRedisRefusesALateWrite(t *testing.T) {
 	g := redisGate(t, c, "42")
 	a := redisWriter(t, g, 5)
 	if v, err := a.Do(ctx, "SET", "stock:{42}", "10"); v != "OK" || err != nil {
-		t.Fatal(v, err)
+		t.Fatalf("SET returned %v, %v; want OK", v, err)
 	}
 	b := redisWriter(t, g, 6)
 	_, err := a.Do(ctx, "SET", "stock:{42}", "9")
@@ -81,10 +81,10 @@ func TestRedisRefusesALateWrite(t *testing.T) {
 		t.Errorf("late read: %v", err)
 	}
 	if v, err := b.Do(ctx, "DECRBY", "stock:{42}", "3"); v != int64(7) || err != nil {
-		t.Error(v, err)
+		t.Errorf("DECRBY returned %v, %v; want 7", v, err)
 	}
 	if v, err := b.Do(ctx, "GET", "stock:{42}"); v != "7" || err != nil {
-		t.Error(v, err)
+		t.Errorf("GET returned %v, %v; want 7", v, err)
 	}
 	if _, err := g.Open(ctx, 5); !errors.Is(err, fence.ErrStale) {
 		t.Errorf("late open: %v", err)
@@ -108,7 +108,7 @@ func TestRedisWithoutMemory(t *testing.T) {
 		t.Errorf("a write: %v", err)
 	}
 	if v, err := w.Do(ctx, "DEL", "stock:{42}"); v != int64(1) || err != nil {
-		t.Error(v, err)
+		t.Errorf("DEL returned %v, %v; want 1", v, err)
 	}
 	if _, err := redisGate(t, c, "43").Open(ctx, 5); err == nil || !strings.Contains(err.Error(), "OOM") {
 		t.Errorf("a new gate: %v", err)
@@ -217,7 +217,7 @@ func TestRedisKeysOfCommands(t *testing.T) {
 			case r.sent:
 				through[command] = true
 			case !errors.Is(refusal, redisgate.ErrBadKey):
-				t.Error(refusal)
+				t.Errorf("%s {x} %q was not sent and returned %v, want ErrBadKey", command, args, refusal)
 			case !slices.Contains(keys, any("2")):
 				refused[command] = true
 			}
@@ -281,7 +281,7 @@ func TestRedisReadersDoNotWrite(t *testing.T) {
 		t.Error("a reader wrote")
 	}
 	if v, err := r.Do(ctx, "GET", "{x}"); v != nil || err != nil {
-		t.Error(v, err)
+		t.Errorf("the reader's GET returned %v, %v; want nil", v, err)
 	}
 }
 
@@ -335,7 +335,7 @@ func TestRedisDamagedGate(t *testing.T) {
 		t.Errorf("got error %v, want fence.ErrStale", err)
 	}
 	if v, err := c.Do(ctx, "HGET", "redlock-gate:{x}", "exclusive"); v != fence.MaxToken.String() || err != nil {
-		t.Error(v, err)
+		t.Errorf("reading the gate's exclusive token returned %v, %v; want %v", v, err, fence.MaxToken)
 	}
 	if _, err := top.Do(ctx, "GET", "{x}"); err != nil {
 		t.Error(err)
@@ -385,7 +385,7 @@ func TestTooLargeTokenIsTakenBack(t *testing.T) {
 	open := lastingGates(t, c, db, path)
 	for what, open := range open {
 		if err := errors.Join(open(1_000_000, false), open(2_000_000, true)); err != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: opening with high tokens returned %v, want no error", what, err)
 		}
 	}
 	_, err1 := c.Do(ctx, "HSET", "redlock-gate:{x}", "exclusive", "33", "shared", "0")
@@ -399,7 +399,7 @@ func TestTooLargeTokenIsTakenBack(t *testing.T) {
 			t.Errorf("%s: a late holder: %v", what, err)
 		}
 		if err := errors.Join(open(33, false), open(34, true), open(35, false)); err != nil {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: opening with the tokens 33 to 35 returned %v, want no error", what, err)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestSQLRefusesALateWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := d.read(ctx, fence.Claim{Token: 6}); got != "10" || err != nil {
-			t.Fatal(got, err)
+			t.Fatalf("read returned %q, %v; want 10", got, err)
 		}
 		err := d.write(ctx, 5, "9")
 		stale, ok := errors.AsType[*fence.StaleError](err)
@@ -46,7 +46,7 @@ func TestSQLRefusesALateWrite(t *testing.T) {
 			t.Error(err)
 		}
 		if got, err := d.read(ctx, fence.Claim{Token: 6}); got != "7" || err != nil {
-			t.Error(got, err)
+			t.Errorf("read returned %q, %v; want 7", got, err)
 		}
 	})
 }
@@ -203,7 +203,7 @@ func TestSQLFailedWork(t *testing.T) {
 			}
 		}
 		if got, err := d.read(ctx, fence.Claim{Token: token}); got != "10" || err != nil {
-			t.Error(got, err)
+			t.Errorf("read returned %q, %v; want 10", got, err)
 		}
 	})
 }
@@ -225,7 +225,7 @@ func TestSQLSharedIsReadOnly(t *testing.T) {
 				return nil
 			})
 			if !hasCode(err, "25") {
-				t.Errorf("%q: %v", statements, err)
+				t.Errorf("%q returned %v, want an SQLSTATE of class 25", statements, err)
 			}
 			if err := d.do(ctx, "stock", exclusive(token), noWork); !errors.Is(err, fence.ErrStale) {
 				t.Errorf("after %q: %v", statements, err)
@@ -349,11 +349,11 @@ func TestSQLRollback(t *testing.T) {
 			}
 			err := d.do(ctx, "stock", exclusive(9), func(tx transaction) error { end(tx); return failure })
 			if !errors.Is(err, failure) || !strings.Contains(err.Error(), "keep open") {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: Do returned %v, want the function's error and the text \"keep open\"", what, err)
 			}
 			ctx, cancel = context.WithCancel(bounded(t))
 			if err := d.write(ctx, 5, "10"); err != nil {
-				t.Errorf("%s: %v", what, err)
+				t.Errorf("%s: a later write with token 5 returned %v, want no error", what, err)
 			}
 		}
 		cancel()
@@ -366,7 +366,7 @@ func TestSQLRollback(t *testing.T) {
 		}
 		for _, bad := range []fence.Token{0, fence.MaxToken + 1} {
 			if err := d.write(ctx, bad, "x"); !errors.Is(err, fence.ErrBadToken) {
-				t.Error(bad, err)
+				t.Errorf("a write with token %d returned %v, want ErrBadToken", bad, err)
 			}
 		}
 		if err := d.write(ctx, fence.MaxToken, "x"); err != nil {
@@ -398,7 +398,7 @@ func TestSQLErrorEndsTransaction(t *testing.T) {
 			}
 		}
 		if got, err := d.read(ctx, fence.Claim{Token: 6}); got != "7" || err != nil {
-			t.Error(got, err)
+			t.Errorf("read returned %q, %v; want 7", got, err)
 		}
 	})
 }
@@ -510,16 +510,16 @@ func TestHTTPGateOnSQL(t *testing.T) {
 		}
 		server := serve()
 		if got := status(server, 6); got != http.StatusOK {
-			t.Error(got)
+			t.Errorf("token 6 got status %d, want 200", got)
 		}
 		server.Close()
 		server = serve() // as after a restart
 		defer server.Close()
 		if got := status(server, 5); got != http.StatusPreconditionFailed {
-			t.Error(got)
+			t.Errorf("after the restart, token 5 got status %d, want 412", got)
 		}
 		if got := status(server, 6); got != http.StatusOK {
-			t.Error(got)
+			t.Errorf("after the restart, token 6 got status %d, want 200", got)
 		}
 	})
 }

@@ -250,7 +250,7 @@ func TestClocksSteadilyApart(t *testing.T) {
 			closeLocker(t, lk) // which delivers the last events
 			for _, kind := range []redlock.EventKind{redlock.EventClockMoved, redlock.EventNodeQuarantined} {
 				if got := events.nodes(kind); len(got) > 0 {
-					t.Errorf("%s: %v", kind, got)
+					t.Errorf("got the event %s for the nodes %v, want it for none", kind, got)
 				}
 			}
 		})

@@ -146,7 +146,7 @@ func (c realCluster) isFoundWell(t *testing.T) {
 	for _, f := range findings {
 		got = append(got, fmt.Sprintf("%s %s, %s: %s", f.Node, f.Severity, f.Check, f.Text))
 		if f.Severity == redlock.SeverityFailure {
-			t.Errorf("%+v", f)
+			t.Errorf("Doctor found %+v, want no failure", f)
 		}
 	}
 	wants := []string{" ok, slots: each slot is on a different master"}

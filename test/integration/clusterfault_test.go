@@ -192,7 +192,7 @@ func (c *contender) contend(ctx context.Context, t *testing.T, by string) {
 	for ctx.Err() == nil {
 		l, err := c.locker.Acquire(context.WithoutCancel(ctx), "x", &redlock.AcquireOptions{Mode: c.mode, Wait: patience})
 		if err != nil {
-			t.Errorf("%s: %v", by, err)
+			t.Errorf("%s: Acquire returned %v, want a lease", by, err)
 			return
 		}
 		c.work(l, by, turn)

@@ -223,7 +223,7 @@ func TestSlowDialsDelayACallButDoNotFailIt(t *testing.T) {
 			lk := dialOpen(t, url, slow, o)
 			calls.Go(func() {
 				if _, err := call(lk); err != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("%s returned %v, want no error", name, err)
 				}
 			})
 		}

@@ -160,7 +160,7 @@ func markedDurable(setting string) func(*testing.T, *redisServers) string {
 	return func(t *testing.T, rs *redisServers) string {
 		lk := openBlank(t, rs.URLs(), &redlock.Options{Cluster: doctorCluster, NodeTimeout: nodeTimeout})
 		if states, _ := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); !states[2].Durable {
-			t.Fatalf("%+v", states[2])
+			t.Fatalf("Init returned %+v for the third node, want it durable", states[2])
 		}
 		return does("CONFIG SET "+setting)(t, rs)
 	}
@@ -479,7 +479,7 @@ func TestDoctorWithoutAQuorum(t *testing.T) {
 			findings, err := doctor(t, lk, 2*strings.Count(tt.check, "reachable"))
 			wantErrors(t, err, append(tt.is, redlock.ErrNoQuorum))
 			if v := votes(t, err); len(v) != 3 || v[0].Outcome != backend.OutcomeGranted || v[1].Outcome == backend.OutcomeGranted {
-				t.Errorf("%+v", v)
+				t.Errorf("got the votes %+v, want three, of which the first is granted and the second is not", v)
 			}
 			var got []string
 			for _, f := range findings {

@@ -24,7 +24,7 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 		rs.Text(0, "CONFIG", "SET", setting[0], setting[2])
 	}
 	if states, err := initNodes(t, lk, durable); err != nil || !states[0].Durable {
-		t.Fatalf("%+v, %v", states, err)
+		t.Fatalf("Init returned %+v, %v; want a durable node", states, err)
 	}
 	l := mustAcquire(t, lk, "x", &redlock.AcquireOptions{TTL: longTTL})
 	rs.Restart(0)
@@ -45,7 +45,7 @@ func TestInitRemovesTheMarkOfAServerThatCannotBeDurable(t *testing.T) {
 	_, err := initNodes(t, lk, nil)
 	wantErrors(t, err, []error{redlock.ErrUnfit})
 	if states, err := initNodes(t, lk, &redlock.InitOptions{Forgetful: true}); err != nil || states[0].Durable {
-		t.Fatalf("%+v, %v", states, err)
+		t.Fatalf("Init with Forgetful returned %+v, %v; want a node that is not durable", states, err)
 	}
 	release(t, mustAcquire(t, rs.open(nil), "x", nil))
 }

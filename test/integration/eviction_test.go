@@ -99,7 +99,7 @@ func TestACacheThatKeepsEvictingSaysSo(t *testing.T) {
 		return errors.Is(refused, redlock.ErrUnfit)
 	})
 	if unfitFor(refused) != backend.UnfitEviction || !strings.Contains(refused.Error(), "--best-effort") {
-		t.Error(refused)
+		t.Errorf("Acquire returned %v, want UnfitEviction and a mention of --best-effort", refused)
 	}
 	mustAcquire(t, openBlank(t, rs.URLs(), &redlock.Options{BestEffort: true}), "y", nil)
 }

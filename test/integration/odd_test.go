@@ -29,7 +29,7 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 		_, err := b.TryAcquire(t.Context(), name, nil)
 		wantErrors(t, err, []error{redlock.ErrHeld})
 		if s, err := b.Inspect(t.Context(), name); err != nil || !s.Held || s.Owner != "o w ~ {ñ}" || s.Token != l.Token() {
-			t.Errorf("%q: %+v, %v", name, s, err)
+			t.Errorf("Inspect(%q) returned %+v, %v; want it held, with the lease's owner and token %d", name, s, err, l.Token())
 		}
 		handle, err := l.Handle()
 		if err != nil {
@@ -37,7 +37,7 @@ func TestAnyNameCanBeLocked(t *testing.T) {
 		}
 		moved, err := b.Resume(t.Context(), handle, nil)
 		if err != nil {
-			t.Fatalf("%q: %v", name, err)
+			t.Fatalf("Resume of %q returned %v, want a lease", name, err)
 		}
 		if moved.Name() != name {
 			t.Errorf("%q became %q", name, moved.Name())

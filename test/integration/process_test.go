@@ -48,7 +48,7 @@ func TestLeasesWorkUnderFIPS140(t *testing.T) {
 	byName := []int{rs.calls(0, "evalsha"), rs.calls(1, "evalsha")}
 	_, out := rs.spawn(roleCycle, "GODEBUG=fips140=only")
 	if got := readLine(t, out); got != "done" {
-		t.Error(got)
+		t.Errorf("the child printed %q, want \"done\"", got)
 	}
 	for i := range byName {
 		if rs.calls(i, "evalsha") < byName[i]+2 {

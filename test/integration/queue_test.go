@@ -226,7 +226,7 @@ func TestAStoppedProcessAtTheHead(t *testing.T) {
 	q.served()
 	signalTo(t, crowd, syscall.SIGCONT)
 	if got := readLine(t, out); got != "served" {
-		t.Error(got)
+		t.Errorf("the child printed %q, want \"served\"", got)
 	}
 	rs.awaitClean()
 }

@@ -99,6 +99,6 @@ func TestLeavingAClusterOutlastsItsTimeout(t *testing.T) {
 	open(t, from.urls, from.options("redlock"))
 	states, err := redlock.Reconfigure(t.Context(), to.urls, to.options("redlock"), from.urls)
 	if err != nil || states[0].Left < time.Hour {
-		t.Errorf("%v: %+v", err, states)
+		t.Errorf("Reconfigure returned %+v, %v; want a quarantine of at least an hour", states, err)
 	}
 }

@@ -113,7 +113,7 @@ func (rs *redisServers) dial(i int, command string) (net.Conn, *bufio.Reader) {
 	_ = conn.SetReadDeadline(time.Now().Add(patience))
 	r := bufio.NewReader(conn)
 	if ok := readLine(rs.T, r); ok != "+OK" {
-		rs.T.Fatalf("%s: %s", command, ok)
+		rs.T.Fatalf("%s returned %q, want +OK", command, ok)
 	}
 	return conn, r
 }
@@ -128,7 +128,7 @@ func TestKilledClientsLeaveNothingForEver(t *testing.T) {
 	for range 4 {
 		client, out := rs.spawn(roleChurn)
 		if text := readLine(t, out); text != "going" {
-			t.Fatal(text)
+			t.Fatalf("the child printed %q, want \"going\"", text)
 		}
 		elapse(rand.N(20 * time.Millisecond))
 		kill(client)

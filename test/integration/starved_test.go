@@ -50,7 +50,7 @@ func (rs *redisServers) stoppedOverGrants(env ...string) (child subprocess.Proce
 	trial.Once(rs.T, func() error {
 		child, out = rs.spawn(roleLate, env...)
 		if got := readLine(rs.T, out); got != "ready" {
-			rs.T.Fatal(got)
+			rs.T.Fatalf("the child printed %q, want \"ready\"", got)
 		}
 		rs.awaitLease("before", rs.All()...) // or it would have to meet some first
 		rs.SetMode(faultproxy.ToClient, faultproxy.Hold, rs.All()...)

@@ -43,7 +43,7 @@ func TestTLS(t *testing.T) {
 	plain := start(t, 3)
 	declare(t, openBlank(t, plain.URLs(), &redlock.Options{MaxTTL: o.MaxTTL}))
 	if states, err := redlock.Reconfigure(t.Context(), urls, o, plain.URLs()); err != nil {
-		t.Fatalf("%v: %+v", err, states)
+		t.Fatalf("Reconfigure returned %+v, %v; want no error", states, err)
 	}
 	release(t, mustAcquire(t, openBlank(t, urls, o), "x", nil))
 	if asked.Load() < 6 || asked.Load() != verified.Load() {

@@ -63,7 +63,7 @@ func contend(t *testing.T, name string, clients map[string]client) []turn {
 				turn, err := takeTurn(ctx, client, name)
 				turn.who = fmt.Sprintf("%s's lock number %d", who, i+1)
 				if err != nil {
-					t.Errorf("%s: %v", turn.who, err)
+					t.Errorf("%s failed with %v, want no error", turn.who, err)
 					return
 				}
 				mu.Lock()
@@ -98,7 +98,7 @@ func TestAllKindsContendWithoutOverlap(t *testing.T) {
 		}
 		list := contend(t, "contended", clients)
 		for _, found := range overlaps(list) {
-			t.Error(found)
+			t.Errorf("%s, want no overlap", found)
 		}
 	})
 }

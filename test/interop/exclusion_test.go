@@ -47,7 +47,7 @@ func waitFor(t *testing.T, c client, name string, ttl time.Duration) held {
 	defer cancel()
 	h, err := c.wait(ctx, name, ttl)
 	if err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("waiting for %s returned %v, want the lock", name, err)
 	}
 	return h
 }

@@ -236,7 +236,7 @@ func mustTry(t *testing.T, c client, name string, ttl time.Duration) held {
 	t.Helper()
 	h, err := c.try(name, ttl)
 	if err != nil {
-		t.Fatalf("%s: %v", name, err)
+		t.Fatalf("trying %s returned %v, want the lock", name, err)
 	}
 	return h
 }

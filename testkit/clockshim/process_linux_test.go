@@ -123,14 +123,14 @@ func runClocks(t *testing.T, program string, env []string) map[string]int64 {
 	cmd.Env = env
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatalf("%s returned %v, want success:\n%s", program, err, out)
 	}
 	shown := map[string]int64{}
 	for line := range strings.Lines(string(out)) {
 		var name string
 		var ns int64
 		if _, err := fmt.Sscan(line, &name, &ns); err != nil {
-			t.Fatalf("%q: %v", line, err)
+			t.Fatalf("got the line %q, want a clock's name and its nanoseconds: %v", line, err)
 		}
 		shown[name] = ns
 	}

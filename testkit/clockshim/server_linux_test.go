@@ -265,12 +265,12 @@ func TestTheAllocatorHasNoThreads(t *testing.T) {
 	_, s := start(t)
 	comms, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/comm", s.Pid()))
 	if err != nil || len(comms) == 0 {
-		t.Fatal(comms, err)
+		t.Fatalf("listing the server's threads returned %q, %v; want at least one", comms, err)
 	}
 	for _, comm := range comms {
 		name, err := os.ReadFile(comm)
 		if err != nil || strings.HasPrefix(string(name), "jemalloc") {
-			t.Errorf("%s: %q, %v", comm, name, err)
+			t.Errorf("reading %s returned %q, %v; want a thread that is not jemalloc's", comm, name, err)
 		}
 	}
 }
@@ -315,7 +315,7 @@ func serverTime(t *testing.T, c *proto.Client, command ...string) time.Time {
 	}
 	fields, err := proto.ReadStrings(must(c.Do(command...)))
 	if err != nil || len(fields) != 2 {
-		t.Fatal(fields, err)
+		t.Fatalf("%q returned %q, %v; want two fields", command, fields, err)
 	}
 	sec, err1 := strconv.ParseInt(fields[0], 10, 64)
 	usec, err2 := strconv.ParseInt(fields[1], 10, 64)

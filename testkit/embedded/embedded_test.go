@@ -113,7 +113,7 @@ func TestScriptsMayNotAskWhoTheServerIs(t *testing.T) {
 		`return redis.acl_check_cmd('GET', 'k')`: "non-function",
 	} {
 		if got := c.do("EVAL", script, "0"); !strings.HasPrefix(got, "-") || !strings.Contains(got, want) {
-			t.Errorf("%s: %q", script, got)
+			t.Errorf("EVAL of %s returned %q, want an error with %q", script, got, want)
 		}
 	}
 }
@@ -353,7 +353,7 @@ func (c client) do(command ...string) string {
 	c.t.Helper()
 	reply, err := c.Do(command...)
 	if err != nil {
-		c.t.Fatalf("%v: %v", command, err)
+		c.t.Fatalf("%q failed with %v, want a reply", command, err)
 	}
 	return reply
 }

@@ -58,7 +58,7 @@ func TestOnlyALeaseThatRanOutIsHeldUntilItsDeadline(t *testing.T) {
 		c := newCall(func(e history.Event) { recorded = append(recorded, e.Kind) })
 		c.lease = overdue{naiveLease{deadline: time.Now()}, ctx}
 		if c.check() || recorded[0] != want {
-			t.Errorf("%s: %v", cause, recorded)
+			t.Errorf("%s: check recorded %v, want it to fail and record %v first", cause, recorded, want)
 		}
 	}
 }

@@ -61,7 +61,7 @@ func TestAFaultThatDoesNotHappenIsAnError(t *testing.T) {
 		"snapshot":        restore(t.Context()),
 	} {
 		if !errors.Is(err, fault.ErrMissed) {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: the fault returned %v, want ErrMissed", name, err)
 		}
 	}
 }

@@ -249,7 +249,7 @@ func TestAnUnconfirmedReleaseIsOnlyCounted(t *testing.T) {
 		s.add(400, Event{Kind: Unconfirmed, ID: s.hold(lease{by: "A", asked: 200, from: 210, to: 300})})
 	})(&s)
 	if r := Check(s.events, patience*ms); r.Unconfirmed != 1 || r.Violates(LeaseKept) {
-		t.Errorf("%+v", r)
+		t.Errorf("Check returned %+v, want one unconfirmed release and no violation of LeaseKept", r)
 	}
 }
 
@@ -293,7 +293,7 @@ func TestARunMustDoSomething(t *testing.T) {
 			tell(&s)
 		}
 		if r := s.check(); !r.Violates(Evidence) {
-			t.Errorf("%s: %v", name, r.Violations)
+			t.Errorf("%s: got the violations %v, want one of Evidence", name, r.Violations)
 		}
 	}
 }
@@ -321,7 +321,7 @@ func TestALongRunMustTryEachRule(t *testing.T) {
 		r := s.check()
 		r.CheckCoverage(s.events, patience*ms)
 		if r.Violates(Evidence) == tt.covers {
-			t.Errorf("%s: %v", name, r.Violations)
+			t.Errorf("%s: got the violations %v, want Violates(Evidence) to be %v", name, r.Violations, !tt.covers)
 		}
 	}
 }
@@ -345,7 +345,7 @@ func TestOutage(t *testing.T) {
 			tell(&s)
 		}
 		if got := s.check().Outage; got != (Span{tt.want.From * ms, tt.want.To * ms}) {
-			t.Errorf("%s: %v", tt.name, got)
+			t.Errorf("%s: got the outage %v, want %v", tt.name, got, Span{tt.want.From * ms, tt.want.To * ms})
 		}
 	}
 }

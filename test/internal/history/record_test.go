@@ -26,7 +26,7 @@ func TestReadMergesWhatProcessesHaveLeft(t *testing.T) {
 	}
 	h, err := Read(dir)
 	if err != nil || len(h) != 3 {
-		t.Fatal(h, err)
+		t.Fatalf("Read returned %v, %v; want three events", h, err)
 	}
 	for i, e := range h {
 		if e.At != time.Duration(i+1) {

@@ -61,13 +61,13 @@ func TestTextStaysText(t *testing.T) {
 func TestAnOverlapIsRedInBothLanes(t *testing.T) {
 	const second = (plotRight - plotLeft) / 4.0
 	if d := draw(t, overlap.Span()); d.count(shape{"overlap", plotLeft + 2*second, second}) != 2 {
-		t.Errorf("%+v", d.Rects)
+		t.Errorf("got the rectangles %+v, want two overlaps during the third second", d.Rects)
 	}
 }
 
 func TestOnlyTheWindowIsDrawn(t *testing.T) {
 	d := draw(t, history.Span{From: 3500 * time.Millisecond, To: 4 * time.Second})
 	if d.count(shape{"hold", plotLeft, plotRight - plotLeft}) != 1 || slices.Contains(d.Texts, "two holders") {
-		t.Errorf("%+v", d)
+		t.Errorf("got the drawing %+v, want one hold across the whole plot, and no text \"two holders\"", d)
 	}
 }

@@ -20,7 +20,7 @@ func pageWith(t *testing.T, text string) (path string) {
 func wantPage(t *testing.T, path, want string) {
 	t.Helper()
 	if got, err := os.ReadFile(path); string(got) != want {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("reading the page returned %q, %v; want %q", got, err, want)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestAPageNeedsBothMarks(t *testing.T) {
 		for _, text := range []string{"", begin, end, end + begin} {
 			err := write(Config{Path: pageWith(t, text)})
 			if err == nil || !strings.Contains(err.Error(), "has no section") || !strings.Contains(err.Error(), name) {
-				t.Errorf("%q: %v", text, err)
+				t.Errorf("writing to the page %q returned %v, want an error that it has no section %q", text, err, name)
 			}
 		}
 	}

@@ -25,7 +25,7 @@ func wantFiveRoundsWithin(t *testing.T, promised time.Duration, list []section) 
 			for _, c := range r.runs {
 				round += estimate(c)
 				if err := c.Check(); err != nil {
-					t.Errorf("%s: %s: %s: %v", s.title, r.name, c.Peer, err)
+					t.Errorf("%s: %s: %s: Check returned %v, want no error", s.title, r.name, c.Peer, err)
 				}
 			}
 		}
