@@ -6,7 +6,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// With best effort, a backend tells each node which settings and TTLs it uses, so that init can refuse a
+// In best-effort mode, a backend tells each node which settings and TTLs it uses, so that init can refuse a
 // configuration that would lock this client out. Acquiring a lock never waits for the announcement. It is sent only
 // if the node lacks the information and has no binding configuration yet.
 

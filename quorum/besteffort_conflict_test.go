@@ -189,7 +189,7 @@ func TestAPlainKeyOfAnotherNamespaceIsNotShortened(t *testing.T) {
 	})
 }
 
-// A frame that reaches a restarted node leaves a counter there, as a lock with best effort would.
+// A frame that reaches a restarted node leaves a counter there, as a best-effort lock would.
 func TestTheCountersOfCheckedClientsAreNoSignOfBestEffort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)

@@ -120,7 +120,7 @@ func TestBestEffortWaitsOutAChangeOfConfiguration(t *testing.T) {
 		_, examined := b.Doctor(t.Context())
 		for _, err := range []error{refused, examined, b.Nodes(t.Context())[0].Err} {
 			if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "without best effort") {
-				t.Errorf("during the quarantine: got %v, want an ErrQuarantined that suggests locking without best effort", err)
+				t.Errorf("during the quarantine: got %v, want an ErrQuarantined that suggests the checked mode", err)
 			}
 		}
 		mustAcquire(t, checked, "y", "")

@@ -115,7 +115,7 @@ func TestBestEffortIsToldHowToEndTheQuarantineOfAChange(t *testing.T) {
 			b := c.openWith(&Config{PlainKeys: true, BestEffort: true}, nil)
 			_, err := b.Acquire(t.Context(), backend.Request{Name: "invoice/42", TTL: time.Second, Wait: time.Second})
 			if text := fmt.Sprint(err); len(text) > longestError || !strings.HasSuffix(text, "; acquire any lock without best effort") {
-				t.Errorf("got %d characters: %s\nwant at most %d that end with the advice to lock without best effort", len(text), text, longestError)
+				t.Errorf("got %d characters: %s\nwant at most %d that end with the advice to use the checked mode", len(text), text, longestError)
 			}
 		})
 	}

@@ -94,7 +94,7 @@ func TestAReplicaAtFirstContact(t *testing.T) {
 	}{
 		{"promoted", Config{}, 8 * time.Second, nil, 8 * time.Second, false},
 		{"promoted, after Inspect", Config{}, 8 * time.Second, nil, 8 * time.Second, true},
-		{"promoted, with best effort", Config{BestEffort: true}, 8 * time.Second, nil, 8 * time.Second, false},
+		{"promoted, in best-effort mode", Config{BestEffort: true}, 8 * time.Second, nil, 8 * time.Second, false},
 		{"never promoted", Config{}, time.Hour, backend.ErrUnfit, connectWait, false},
 		{"FailFast", Config{FailFast: true}, time.Hour, backend.ErrUnfit, 0, false},
 	} {

@@ -18,7 +18,7 @@ import (
 // clusterView is what one server has reported about its cluster. It is immutable.
 type clusterView struct {
 	address string
-	runID   string // empty with best effort
+	runID   string // empty in best-effort mode
 	// nodeIDs has the ids of the masters and their replicas. It is nil if the server does not report them,
 	// and empty if the server has not joined a cluster yet.
 	nodeIDs map[string]bool

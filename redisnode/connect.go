@@ -23,7 +23,7 @@ type connection struct {
 	address   string        // the address that was dialled
 	user      string        // the user that has logged in
 	runID     string        // empty if the server does not report a run_id
-	isReplica bool          // at the login; always false with best effort
+	isReplica bool          // at the login; always false in best-effort mode
 	proxy     proxyKind
 	// target makes another connection like this one.
 	target    target

@@ -147,7 +147,7 @@ func (c *reconn) connectToNode(ctx context.Context, detectsProxy bool) (*connect
 }
 
 // checkOneServer fails if the node's address leads to several masters. It checks only a connection of
-// our own to a fixed address, and not with best effort.
+// our own to a fixed address, and not in best-effort mode.
 func (n *Node) checkOneServer(ctx context.Context) (alsoReplica bool, err error) {
 	c, ours := n.conn.(*reconn)
 	if !ours || c.route != nil || c.target.bestEffort {

@@ -38,7 +38,7 @@ var nodeChecks = []struct {
 	{"clock", unlessBestEffort(checkClock)},
 }
 
-// unlessBestEffort skips a check of something that a client with best effort ignores.
+// unlessBestEffort skips a check of something that a best-effort client ignores.
 func unlessBestEffort(check func(*facts, *nodeFacts) backend.Finding) func(*facts, *nodeFacts) backend.Finding {
 	return func(f *facts, n *nodeFacts) backend.Finding {
 		if f.BestEffort {

@@ -95,7 +95,7 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	return passed("initialised")
 }
 
-// inUseFinding returns the finding for a blank node that clients with best effort use. err is or wraps inUse.
+// inUseFinding returns the finding for a blank node that best-effort clients use. err is or wraps inUse.
 func (f *facts) inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
 	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; if you mean to use the checked mode, see "+
 		"docs/operations.md#switching-modes")
@@ -125,7 +125,7 @@ func (f *facts) lossKnown() bool {
 func (f *facts) remedyWait() string {
 	const wait = "wait for the quarantine to pass (clients start and end it when they ask for locks); " + membership.OrBestEffort
 	if _, conflict := f.CheckBinding(); conflict != "" {
-		return wait // a forced init would shut out clients with best effort
+		return wait // a forced init would shut out best-effort clients
 	}
 	// After a loss, init stores the settings again. An operator who has set no max-ttl would then shut out the clients.
 	lost := time.Duration(f.RecordedLoss().MaxTTL) * time.Millisecond

@@ -26,7 +26,7 @@
 //	task.go       an operation on its way to a node
 //	link.go       the queues of tasks for a node; batch.go makes a Batch of them
 //	hello.go      whether a node may be used
-//	reconnect.go  with best effort: pings, and the pause after a new connection
+//	reconnect.go  in best-effort mode: pings, and the pause after a new connection
 //	reply.go      whether an answer counts; besteffort.go has the weaker checks
 //	distrust.go   discarding the votes of a node whose clock jumped or whose data went back
 //	timeout.go    when a node is silent; failure.go handles a failed batch, and retries releases

@@ -50,7 +50,7 @@ const (
 	EventMove
 	// EventShutdown means that no node will answer any more.
 	EventShutdown
-	// EventReconnected means that the connection to Node was replaced. It occurs only with best effort.
+	// EventReconnected means that the connection to Node was replaced. It occurs only in best-effort mode.
 	EventReconnected
 )
 

@@ -18,7 +18,7 @@ type TokenReport struct {
 	Ours bool
 	// Foreign is true if it has another configuration, or is fenced.
 	Foreign bool
-	// If it has our configuration, that is either Binding for clients with best effort, or SelfStored.
+	// If it has our configuration, that is either Binding for best-effort clients, or SelfStored.
 	Binding, SelfStored bool
 	// Voting is true if the node votes, which implies that its counters are intact.
 	Voting bool

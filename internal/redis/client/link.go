@@ -42,7 +42,7 @@ type Link struct {
 	info       NodeInfo
 	guard      protocol.Guard
 	admittedAt Instant
-	// declaredMaxTTL is the MaxTTL that binds a client with best effort on this node, or zero.
+	// declaredMaxTTL is the MaxTTL that binds a best-effort client on this node, or zero.
 	declaredMaxTTL time.Duration
 	// restarted is true if the node has shown a new incarnation or no data, and has not voted since.
 	restarted bool

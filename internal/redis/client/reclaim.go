@@ -5,7 +5,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// With best effort a holder reclaims its lease on a node that has lost it, unless there is a sign
+// In best-effort mode, a holder reclaims its lease on a node that has lost it, unless there is a sign
 // that the lease was ended on purpose or that a rival came first. docs/protocol.md has the reasons.
 //
 // A node counts for the lease until its reclaim is refused, or has failed for as long as rivals pause.

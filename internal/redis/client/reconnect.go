@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// With best effort a server that has lost its leases votes at once. So after a reconnect a client
+// In best-effort mode, a server that has lost its leases votes at once. So after a reconnect a client
 // first restores its own leases, and pauses its acquires so that other holders can do the same.
 // Nothing in this file happens in the checked mode.
 //

@@ -8,7 +8,7 @@ import (
 
 // An operator's configuration binds all clients, so scripts may shorten a lease above MaxTTL: the node's clock
 // must have gone back. A configuration that a client has stored by itself binds only checked clients, and such
-// a lease may then belong to a client with best effort.
+// a lease may then belong to a best-effort client.
 
 // spareAll is the State.Adopted of a self-stored configuration. No token exceeds it, so even the scripts
 // of version 0.5 shorten no lease while the key exists.
@@ -17,7 +17,7 @@ var spareAll = strconv.FormatUint(protocol.MaxExact-1, 10)
 // maxSwapDelay is how many microseconds may pass between reading a node and writing its new state.
 const maxSwapDelay = 2_000_000
 
-// unbound reports whether the node accepts any settings from clients with best effort.
+// unbound reports whether the node accepts any settings from best-effort clients.
 func (v view) unbound() bool { return v.blank() || v.SelfStored() }
 
 // adopt prepares the node for the configuration in g. When a node becomes bound, its existing leases may legitimately

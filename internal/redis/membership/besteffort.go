@@ -7,7 +7,7 @@ const BestEffortTerms = "holders reclaim their locks after a restart or a failov
 // OrBestEffort is appended to the text of each refusal that best effort would avoid.
 const OrBestEffort = "if a rare second holder is harmless, --best-effort (Options.BestEffort) skips this check"
 
-// errReconfigured is why a client with best effort has no vote after a change of configuration.
+// errReconfigured is why a best-effort client has no vote after a change of configuration.
 var errReconfigured = &QuarantinedError{
 	Why:   "was given another configuration, and only a client without best effort ends that quarantine",
 	Stuck: true,

@@ -14,7 +14,7 @@ import (
 // of the checks below returns nil for a server that passes.
 func (ro *Roster) Unfit(r protocol.HelloReply) error {
 	e := ro.Replica(r)
-	if !ro.BestEffort { // a hello with best effort reads only the server's role
+	if !ro.BestEffort { // a best-effort hello reads only the server's role
 		e = cmp.Or(Misplaced(r), e, Evicts(r), NotAsMarked(r))
 	}
 	if e != nil {

@@ -15,7 +15,7 @@
 // Its quarantine:
 //
 //	quarantine.go        why and for how long; quarantine_error.go words that for the user
-//	inuse.go             the clients with best effort that a configuration would shut out
+//	inuse.go             the best-effort clients that a configuration would shut out
 //	undeclared.go        what a user is told who has not run init
 //	loss.go              tells init and new clients what a blank node has lost
 //	stamp.go             the time that has passed while no client was running

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// BestEffortUse is a record of what clients with best effort need of a node. It shows whether a
+// BestEffortUse is a record of what best-effort clients need of a node. It shows whether a
 // configuration that binds them would shut them out. It is empty if no such client is known.
 //
 // Each need is a Conf whose MaxTTL is the longest TTL that a client has been granted. A Conf without nodes is

@@ -1,6 +1,6 @@
 package protocol
 
-// Connection is one connection to a node. With best effort a reply does not identify the server process, so
+// Connection is one connection to a node. In best-effort mode, a reply does not identify the server process, so
 // the end of a connection is how a client learns that the server may have restarted.
 type Connection interface {
 	// Server is the address that was dialled. It changes when sentinels or a cluster name another master.

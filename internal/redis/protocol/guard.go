@@ -65,11 +65,11 @@ func ParseGuardV1(s string) (Guard, bool) {
 	return ParseGuard(strings.Replace(s, "|", ":0|", 1))
 }
 
-// AnyIncarnation is the incarnation in what a client with best effort expects of a node. Scripts then carry out
+// AnyIncarnation is the incarnation in what a best-effort client expects of a node. Scripts then carry out
 // every operation, whatever the node shows, and cut no lease.
 const AnyIncarnation = "*"
 
-// Heeded returns the part of a stored guard that a client with best effort heeds: the floor, and the
+// Heeded returns the part of a stored guard that a best-effort client heeds: the floor, and the
 // configuration unless that is self-stored.
 func Heeded(stored string) Guard {
 	g, ok := ParseGuard(stored)

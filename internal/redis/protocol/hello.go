@@ -33,7 +33,7 @@ const (
 	// IntentUpgrade is IntentCheck, but first upgrades a node of protocol 1. The rest of its
 	// configuration stays. To every other intent such a node is StandingMismatch.
 	IntentUpgrade
-	// IntentBind is IntentCheck, but also makes a self-stored configuration bind clients with best effort.
+	// IntentBind is IntentCheck, but also makes a self-stored configuration bind best-effort clients.
 	IntentBind
 	// IntentAnnounce (best effort) adds the client to HelloReply.Needs, unless a configuration binds it.
 	// The MaxTTL of Hello.Conf is the longest TTL that the client has been granted.
@@ -177,7 +177,7 @@ type HelloReply struct {
 	AlsoReplica bool
 	// Counter is the highest counter of all shards.
 	Counter uint64
-	// Needs is what clients with best effort have recorded. It is empty if a configuration binds them.
+	// Needs is what best-effort clients have recorded. It is empty if a configuration binds them.
 	Needs BestEffortUse
 	// LegacyNeeds is the same for clients of version 0.5, which every configuration binds.
 	LegacyNeeds BestEffortUse
@@ -205,7 +205,7 @@ const (
 // that share a master are separate voters, because each detects a data loss independently.
 func (r HelloReply) Voter() string { return r.RunID + r.Tag }
 
-// Binding reports whether the node has a configuration that also binds clients with best effort.
+// Binding reports whether the node has a configuration that also binds best-effort clients.
 func (r HelloReply) Binding() bool { return Heeded(r.Guard).Conf != NoConf }
 
 // SelfStored reports whether the node has a configuration that binds only checked clients.

@@ -46,7 +46,7 @@ import (
 //	            followed by the quarantine's nonce if the slot has moved
 //	history     JSON: "joining", the last 16 confs that the node was fenced to join; "replaced", the last
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
-//	needs       until a conf binds them: what clients with best effort need, as a list of "<µs>:<conf>"
+//	needs       until a conf binds them: what best-effort clients need, as a list of "<µs>:<conf>"
 //	            with spaces between them (see BestEffortUse)
 //	besteffort  the same for clients of version 0.5, until the node has any conf
 //	adopted     2^53 - 1 if the conf is self-stored; otherwise a time in µs that no token from before the conf
@@ -103,7 +103,7 @@ func (k Keyspace) Term() string { return k.prefix() + "term" }
 // History is the key of the record of changes of configuration.
 func (k Keyspace) History() string { return k.prefix() + "history" }
 
-// Needs is the key of what clients with best effort need of a configuration.
+// Needs is the key of what best-effort clients need of a configuration.
 func (k Keyspace) Needs() string { return k.prefix() + "needs" }
 
 // LegacyNeeds is Needs for clients of version 0.5.

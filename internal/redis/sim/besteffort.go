@@ -11,8 +11,8 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// BestEffortConfig generates the configuration of a run in which some or all clients lock with best
-// effort. Nodes lose data only in the runs that are BeyondAssumptions.
+// BestEffortConfig generates the configuration of a run in which some or all clients lock in
+// best-effort mode. Nodes lose data only in the runs that are BeyondAssumptions.
 func BestEffortConfig(seed uint64) Config {
 	c := GenerateConfig(seed)
 	rnd := stream(seed, streamVariant)
@@ -21,12 +21,12 @@ func BestEffortConfig(seed uint64) Config {
 	return c
 }
 
-// bestEffort reports whether a client locks with best effort.
+// bestEffort reports whether a client locks in best-effort mode.
 func (c Config) bestEffort(client int) bool {
 	return c.BestEffort > 0 && client >= c.Clients-c.BestEffort
 }
 
-// maxTTL returns the MaxTTL that a client is configured with. With best effort it may differ from the nodes' MaxTTL.
+// maxTTL returns a client's configured MaxTTL. In best-effort mode, it may differ from the nodes' MaxTTL.
 func (c Config) maxTTL(client int) time.Duration {
 	if c.bestEffort(client) {
 		return c.MinTTL
@@ -99,7 +99,7 @@ func (s *server) checkPreserved(before protectedState) {
 var leaseToken = regexp.MustCompile(`^[^:]+:(\d+)`)
 
 // spares reports whether a node with this value of the key adopted never shortens the lease, because that may
-// belong to a client with best effort.
+// belong to a best-effort client.
 func spares(adopted, lease string) bool {
 	lastSpared, sparesAny := protocol.ParseNumber(adopted)
 	var token uint64 // readers store none

@@ -8,7 +8,7 @@ import (
 // TestBestEffort mixes best-effort clients with clients in the checked mode. It takes the flags of TestSim.
 func TestBestEffort(t *testing.T) {
 	runVariant(t, BestEffortConfig,
-		"won: with best effort", "won: checked", "best effort: served by a node that lost data", "no vote: mismatch", "round: fatal")
+		"won: best-effort", "won: checked", "best effort: served by a node that lost data", "no vote: mismatch", "round: fatal")
 }
 
 // TestBestEffortSkipsQuarantine checks that a best-effort client acquires a lock right after a data loss,

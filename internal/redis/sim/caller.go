@@ -138,7 +138,7 @@ func (k *caller) handleWin() {
 	k.counts.addEither(k.shared(), "won: shared", "won: exclusive")
 	k.counts.addEither(k.queuedAt != 0, "won: in the queue", "won: outside the queue")
 	k.counts.addEither(a.ByClock(), "won: by a clock", "won: by counters")
-	k.counts.addEither(k.cfg.bestEffort(k.index), "won: with best effort", "won: checked")
+	k.counts.addEither(k.cfg.bestEffort(k.index), "won: best-effort", "won: checked")
 	if !k.directed {
 		k.useLease()
 	}

@@ -135,7 +135,7 @@ func checkHistory(c Config, s Script, history []*Hold, misledByStamp bool) histo
 			report.failures = append(report.failures, err.Error())
 		}
 	}
-	// With best effort all tokens are marked ByClock, but the counters keep them in order until a node loses data.
+	// In best-effort mode, all tokens are marked ByClock, but the counters keep them in order until a node loses data.
 	err := CheckTokens(history, !ClocksAgree(c, s) && c.BestEffort == 0)
 	if s.has(Rewind) || c.BestEffort > 0 && s.losesData() {
 		err = nil // a process that never saw the counters cannot know that they were rolled back

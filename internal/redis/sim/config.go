@@ -38,7 +38,7 @@ type Config struct {
 	Placement protocol.Placement
 	// ClusterTimeout is Redis's cluster-node-timeout. It matters only with InCluster.
 	ClusterTimeout time.Duration
-	// BestEffort is the number of clients that lock with best effort. They have the highest indexes.
+	// BestEffort is the number of best-effort clients. They have the highest indexes.
 	BestEffort int
 	// Reclaims limits the faults to data losses after which holders must get their leases back.
 	Reclaims bool

@@ -102,11 +102,11 @@
 //     behind Sentinel, but at most 3/2 ClusterTimeout in a cluster. The simulated host blocks neither the old
 //     master nor extensions on the new one, so the machine itself has to reject them. Sentinels may also
 //     return to an old master that never became a replica.
-//   - TestBestEffort: some or all clients lock with best effort. They must not change a node's records or
+//   - TestBestEffort: some or all clients are in best-effort mode. They must not change a node's records or
 //     shorten a lease, and must respect the floor and MaxTTL. Intervals and tokens are checked unless a node
 //     loses data. Progress is not required if a clock was set back, because these clients do not shorten the
 //     leases that then last too long.
-//   - TestReclaims: all clients lock with best effort, and the only faults are empty restarts, old snapshots,
+//   - TestReclaims: all clients are in best-effort mode, and the only faults are empty restarts, old snapshots,
 //     failovers, servers that die silently, and connections that are reset or dropped silently. In half of the
 //     runs the servers show no id. No lock may have two holders, and no lease may be lost.
 //

@@ -13,7 +13,7 @@ var maxExcusedShare = map[string]float64{
 	"lease ended by an abandoned key":   0.02,
 	"no progress behind a spared lease": 0.02,
 	"no progress with CounterOnly":      0.2,
-	"no progress with best effort":      0.05,
+	"no progress in best-effort mode":   0.05,
 	"progress unchecked":                0.6, // see mustRecover
 	"spared lease left behind":          0.03,
 	"tokens out of order":               0.05,

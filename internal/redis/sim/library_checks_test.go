@@ -44,7 +44,7 @@ func (r *libraryRun) checkVotes(err error) {
 	}
 }
 
-// mustRecover reports whether locks must work again after the script. Clients with best effort do not
+// mustRecover reports whether locks must work again after the script. Best-effort clients do not
 // shorten the leases that a clock leaves behind when it goes back.
 func (r *libraryRun) mustRecover() bool {
 	for i := range r.Nodes {

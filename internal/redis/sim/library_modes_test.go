@@ -44,7 +44,7 @@ func runModes(t *testing.T, seed uint64) *Counts {
 	return r.finish()
 }
 
-// lockAboveMaxTTL acquires and releases a lease with best effort that a binding configuration would refuse.
+// lockAboveMaxTTL acquires and releases a best-effort lease that a binding configuration would refuse.
 func (r *libraryRun) lockAboveMaxTTL() error {
 	o := &redlock.AcquireOptions{TTL: r.longestTTLOf(bestEffortClient), Wait: time.Minute}
 	return r.locker(bestEffortClient).Do(r.t.Context(), "long", o, func(context.Context, *redlock.Lease) error { return nil })
@@ -86,7 +86,7 @@ func (r *libraryRun) expectLongLeaseLasts() {
 // expectOnlyInitBinds checks that long TTLs work until an operator forces init, and not a moment longer.
 func (r *libraryRun) expectOnlyInitBinds() {
 	if _, err := r.locker(checkedClient).Init(r.t.Context(), nil); !errors.Is(err, redlock.ErrMismatch) {
-		r.violation("modes: init does not protect clients with best effort: %v", err)
+		r.violation("modes: init does not protect best-effort clients: %v", err)
 	}
 	if err := r.lockAboveMaxTTL(); err != nil {
 		r.violation("modes: a self-stored configuration refuses best effort: %v", err)
@@ -100,7 +100,7 @@ func (r *libraryRun) expectOnlyInitBinds() {
 }
 
 // runCheckedBesideBestEffort checks all promises of the checked mode, data loss included, on nodes that never see an
-// init. A bystander with best effort and a different configuration keeps using another lock there.
+// init. A best-effort bystander with a different configuration keeps using another lock there.
 func runCheckedBesideBestEffort(t *testing.T, seed uint64) *Counts {
 	c := GenerateConfig(seed)
 	r := newLibraryRun(t, c, GenerateScript(c))

@@ -35,12 +35,12 @@ var libraryVariants = []struct {
 		"evicted: the guard", "quarantine: begun after evict", "quarantine: begun after squeeze",
 	}},
 	{"best-effort", 60, underFaults(BestEffortConfig), []string{
-		"granted: with best effort", "granted: checked", "crash: while holding", "reconnected",
+		"granted: best-effort", "granted: checked", "crash: while holding", "reconnected",
 	}},
 	{"reclaims", 40, underFaults(directReclaimsConfig), []string{
 		"answer: reclaim done", "fault: restart", "fault: restore",
 	}},
-	{"modes", 30, runModes, []string{"announced", "granted: with best effort", "granted: checked", "granted shared", "held"}},
+	{"modes", 30, runModes, []string{"announced", "granted: best-effort", "granted: checked", "granted shared", "held"}},
 	{"checked-beside-best-effort", 20, runCheckedBesideBestEffort, []string{
 		"bystander: granted", "granted after the heal", "quarantine: begun after restart",
 	}},
@@ -52,7 +52,7 @@ var libraryVariants = []struct {
 	}},
 	{"idle", 60, runIdle, []string{
 		"idle: hangup", "idle: restart", "idle: down", "idle: partition", "reconnected",
-		"quarantine: begun after restart", "granted: with best effort", "granted: checked",
+		"quarantine: begun after restart", "granted: best-effort", "granted: checked",
 	}},
 }
 
@@ -122,7 +122,7 @@ type libraryRun struct {
 	operator sync.WaitGroup
 	// crashing keeps the script and the operator from replacing a Locker at the same time.
 	crashing sync.Mutex
-	// bestEffortExcess is by how much the TTLs of clients with best effort may exceed MaxTTL.
+	// bestEffortExcess is by how much the TTLs of best-effort clients may exceed MaxTTL.
 	bestEffortExcess time.Duration
 
 	// testbed.mu guards the fields below.

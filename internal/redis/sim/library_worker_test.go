@@ -92,7 +92,7 @@ func (r *libraryRun) beginHold(h *Hold) *Hold {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.counts.addEither(r.bestEffort(h.Client), "granted: with best effort", "granted: checked")
+	r.counts.addEither(r.bestEffort(h.Client), "granted: best-effort", "granted: checked")
 	r.highestToken = max(r.highestToken, h.Token)
 	h.Start = r.now()
 	r.history = append(r.history, h)

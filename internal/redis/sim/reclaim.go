@@ -69,7 +69,7 @@ func (k *caller) checkLoss() {
 	}
 }
 
-// checkReclaim checks that a lease is reclaimed only with best effort, and only where it was stored before.
+// checkReclaim checks that a lease is reclaimed only in best-effort mode, and only where it was stored before.
 func (k *caller) checkReclaim(node int) {
 	switch id := k.attempt.ID(); {
 	case !k.cfg.bestEffort(k.index):

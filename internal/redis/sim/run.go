@@ -259,7 +259,7 @@ func (sim *simulation) check() (found []string, expectLinearizable bool) {
 	case sim.unfinished > 0 && slices.ContainsFunc(sim.servers, (*server).hasSparedLease):
 		sim.counts.add("excused: no progress behind a spared lease")
 	case sim.unfinished > 0 && sim.cfg.BestEffort > 0 && sim.anyClockSetBack():
-		sim.counts.add("excused: no progress with best effort")
+		sim.counts.add("excused: no progress in best-effort mode")
 	case sim.unfinished > 0:
 		found = append(found, fmt.Sprintf("progress: %d of %d clients have not acquired every lock %v after the heal",
 			sim.unfinished, len(sim.clients), sim.cfg.ProgressTimeout(sim.script)))

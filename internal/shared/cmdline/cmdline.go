@@ -94,7 +94,7 @@ func (w Writer) Doctor() string { return w.run("doctor") }
 // List suggests redlock list.
 func (w Writer) List() string { return w.run("list") }
 
-// Init suggests redlock init with its own flags, such as "--force". With best effort, init would do nothing.
+// Init suggests redlock init with its own flags, such as "--force". In best-effort mode, init would do nothing.
 func (w Writer) Init(flags ...string) string { return w.Checked().run("init", flags...) }
 
 // Break suggests breaking a lock.
