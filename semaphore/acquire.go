@@ -66,9 +66,9 @@ type call struct {
 	began   time.Time
 	// callerCtx is the context of Acquire, whose deadline also limits the waits for releases.
 	callerCtx context.Context
-	// acquire takes the inner locks, which the Observer does not see.
+	// acquire takes the underlying locks, such as the slots, without notifying the Observer.
 	acquire redlock.AcquireFunc
-	// onWait notifies Options.OnWait and the overload rule. It may be nil.
+	// onWait notifies Options.OnWait and the Locker's overload detection. It may be nil.
 	onWait func(redlock.Wait)
 	pool   *pool.Pool
 	// candidates is the result of slotsToAsk.
@@ -139,7 +139,7 @@ func isRefusal(ctx context.Context, err error) bool {
 	return errors.Is(err, redlock.ErrHeld) && ctx.Err() == nil
 }
 
-// fullError is the error of a caller that has found all slots taken. It begins with the other reasons.
+// fullError is the error of a caller that has found all slots taken. Any other reasons are listed first.
 func (c *call) fullError(other ...error) error {
 	return c.failure(append(slices.Clip(other), fmt.Errorf("every slot (of %d) is %w", c.n, redlock.ErrHeld))...)
 }
@@ -174,7 +174,7 @@ func (o *Options) forSlot(wait time.Duration, onWait func(redlock.Wait)) *redloc
 	return &redlock.AcquireOptions{TTL: o.TTL, Owner: o.Owner, MaxHold: o.MaxHold, Wait: wait, OnWait: onWait}
 }
 
-// forWaiter returns the options of a lock that stands for a waiter, and should not outlive it for long.
+// forWaiter returns the options of a lock that represents a waiter, and should expire soon if the waiter dies.
 func (c *call) forWaiter(owner string) *redlock.AcquireOptions {
 	limits := c.locker.Limits()
 	return &redlock.AcquireOptions{

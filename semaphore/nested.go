@@ -15,8 +15,8 @@ import (
 const (
 	// watchInterval is the delay before each round of a deadlockWatch. Most waits are shorter, and cost nothing.
 	watchInterval = 500 * time.Millisecond
-	// deadlockAfter is how long the same markers must be seen. By then the marker of a dead caller has
-	// expired, which takes ZooKeeper up to 8.5 s by default.
+	// deadlockAfter is how long a deadlockWatch must see the same markers before it reports a deadlock. By then
+	// the marker of a dead caller has expired, which takes ZooKeeper up to 8.5 s by default.
 	deadlockAfter = 3 * entranceTTL
 )
 
@@ -56,7 +56,7 @@ func (c *call) waitNested(ctx context.Context) (*redlock.Lease, error) {
 // If all slots are marked, none will be released. Only the caller that has marked slot 0 gives up
 // then, so that the others can finish.
 //
-// A request that fails is repeated in the next round. The caller's wait reports an outage.
+// A request that fails is repeated in the next round. Reporting an outage is left to the caller's wait.
 type deadlockWatch struct {
 	*call
 	// markers has the lease of each marker that the caller holds, by the index of the slot.
@@ -138,7 +138,7 @@ func (w *deadlockWatch) isDeadlocked(ctx context.Context) bool {
 }
 
 // blockers returns the tokens of the markers of all slots, or nil if a slot has no marker. That includes
-// the further slots that a holder with a larger n waits for.
+// the additional slots that a holder with a larger n waits for.
 func (w *deadlockWatch) blockers(ctx context.Context) []uint64 {
 	var tokens []uint64
 	for i, n := 0, w.n; i < n; i++ {

@@ -25,22 +25,22 @@ type search struct {
 	asked int
 	// pending counts those whose result has not been received.
 	pending int
-	// taken receives once for each slot that has to be waited for. It has room for all.
+	// taken receives once for each slot that has to be waited for. Its buffer fits all slots.
 	taken chan struct{}
-	// results receives once for each slot that was asked for. It has room for all.
+	// results receives once for each slot that was asked for. Its buffer fits all slots.
 	results chan result
 	// waits has the reports for onWait. A report is dropped if the channel is full.
 	waits chan redlock.Wait
 }
 
-// result is the outcome of the wait for one slot: lease or err is nil.
+// result is the outcome of the wait for one slot. Either lease or err is nil.
 type result struct {
 	lease *redlock.Lease
 	err   error
 }
 
-// firstOf returns the first of these slots that it wins. It has left the queues of the others by
-// then, so that it does not block the next caller.
+// firstOf returns the first of these slots that it wins. It leaves the other slots' queues before it
+// returns, so that it does not block the next caller.
 func (c *call) firstOf(ctx context.Context, slots []int, wait func() time.Duration, onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &search{
@@ -57,7 +57,7 @@ func (c *call) firstOf(ctx context.Context, slots []int, wait func() time.Durati
 	return s.run(onWait)
 }
 
-// run waits until a slot is won, a wait fails, or all waits have run out.
+// run waits until a slot is won, a wait fails, or all waits have timed out.
 func (s *search) run(onWait func(redlock.Wait)) (*redlock.Lease, error) {
 	s.askMore(1)
 	for s.pending > 0 {
@@ -103,7 +103,7 @@ func (s *search) acquire(i int) result {
 	return result{lease, err}
 }
 
-// releaseRest waits for the pending requests, and releases those that were won. s.ctx has ended.
+// releaseRest waits for the pending requests, and releases any slots that they won. s.ctx has ended.
 func (s *search) releaseRest() {
 	var wg sync.WaitGroup
 	for range s.pending {

@@ -105,8 +105,8 @@ type Options struct {
 }
 
 // Slot is a lease on one slot. Its Name method returns the name of the slot's lock, such as
-// "import#2". Use that name as the resource of a gate, because tokens of different slots cannot be
-// compared.
+// "import#2". Use that name as the resource of a gate (see package fence), because tokens of different
+// slots cannot be compared.
 //
 // Check the error of Acquire before you defer Release, because the methods of a nil *Slot panic.
 type Slot struct {

@@ -24,7 +24,7 @@ func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
 	found, err := s.inspectAll(ctx, append([]string{s.entranceName()}, s.slotNames()...))
 	entrance := found[0]
 	st := Status{Slots: found[1:]}
-	if entrance.Held { // its holder is the first that waits for a slot
+	if entrance.Held { // its holder is the first waiter
 		st.Line = []redlock.Waiter{{Owner: entrance.Owner, Since: entrance.Since}}
 	}
 	st.Waiting = len(st.Line) + entrance.Waiting
@@ -35,8 +35,8 @@ func (s *Semaphore) Inspect(ctx context.Context) (Status, error) {
 // inspectWorkers bounds how many locks are inspected at the same time. MaxSlots then take eight round trips.
 const inspectWorkers = 32
 
-// inspectAll inspects the locks side by side, and returns a status for each. It stops at the first
-// error, because in an outage each lock would take its whole time. The remaining statuses are zero then.
+// inspectAll inspects the locks concurrently, and returns a status for each. It stops at the first
+// error, because in an outage each inspection would take its full timeout. The remaining statuses are then zero.
 func (s *Semaphore) inspectAll(ctx context.Context, names []string) ([]redlock.Status, error) {
 	found := make([]redlock.Status, len(names))
 	ctx, cancel := context.WithCancel(ctx)

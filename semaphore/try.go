@@ -13,8 +13,7 @@ import (
 )
 
 // For its first exactPeeks peeks, a try gives up only if all slots are taken at the same moment. Otherwise a
-// single rival that moves from slot to slot could make the semaphore seem full. Each peek makes that less
-// likely.
+// single rival that moves from slot to slot could make the semaphore seem full. Each peek makes that less likely.
 const exactPeeks = 6
 
 // try takes a slot without waiting for a holder. It fails with ErrHeld if a peek finds no free slot. If rivals keep
@@ -43,7 +42,7 @@ func (c *call) try(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lea
 			mayBeFree = mayBeFree || state == backend.SlotFree && !taken[slot]
 		}
 	}
-	// The nodes disagree about the remaining slots, or other callers' tries of them have had no answer.
+	// The nodes disagree about the remaining slots, or other callers' tries of those slots are still unanswered.
 	return c.tryBlindly(ctx, slices.DeleteFunc(slices.Clone(c.candidates), func(slot int) bool { return taken[slot] }), onWait)
 }
 
@@ -74,7 +73,7 @@ type interruption struct{ error }
 type tryFunc func(ctx context.Context, onWait func(redlock.Wait)) (*redlock.Lease, error)
 
 // tryBriefly calls try for a waiter. It interrupts try as soon as the store is unavailable, because a try would
-// wait for the store regardless of Options.Wait. If that is set, it also does so after limit.
+// wait for the store regardless of Options.Wait. If Wait is set, it also interrupts try after limit.
 func (c *call) tryBriefly(ctx context.Context, limit time.Duration, try tryFunc) (*redlock.Lease, error) {
 	tryCtx, interrupt := context.WithCancel(ctx)
 	defer interrupt()
@@ -96,7 +95,7 @@ func (c *call) tryBriefly(ctx context.Context, limit time.Duration, try tryFunc)
 	if ctx.Err() == nil {
 		return nil, interruption{cmp.Or(outage, c.failure(redlock.ErrNoQuorum))}
 	}
-	// ctx may have ended while an interrupted try was being undone. The interruption is not the caller's.
+	// ctx may have ended while an interrupted try was being undone. Report why ctx ended, not our interruption.
 	if failed, ok := errors.AsType[*redlock.QuorumError](err); ok && tryCtx.Err() != ctx.Err() {
 		isInterruption := func(reason error) bool { return reason == tryCtx.Err() }
 		reworded := *failed

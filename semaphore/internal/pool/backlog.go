@@ -7,7 +7,7 @@ const (
 	// Both are large enough that a burst of jobs, which drains by itself, keeps its order.
 	minGrowth  = 32
 	growthTime = 3 * time.Second
-	// A slot was held briefly if that took less than briefTrips round trips, and less than longestBrief.
+	// A hold is brief if it lasts less than briefTrips round trips, and less than longestBrief.
 	// Strict order costs a few round trips per call, which is less than a tenth of any longer hold.
 	briefTrips   = 50
 	longestBrief = time.Second

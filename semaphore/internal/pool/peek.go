@@ -20,7 +20,7 @@ type Peek struct {
 	began time.Time
 	// changes is the value of slots.changes at that time.
 	changes uint64
-	// placed has the waiters whose places it may see.
+	// placed has the waiters whose places in the store's queue this peek may see.
 	placed []*Waiter
 }
 
@@ -59,7 +59,7 @@ func (p *Pool) requestPeek() *Peek {
 	return p.requested
 }
 
-// hurry records that a peek is likely to find a slot. p.mu is held.
+// hurry brings the next peek forward, because it is likely to find a slot. p.mu is held.
 func (p *Pool) hurry() {
 	p.pace.interval = shortestInterval
 	p.interruptSleep()
@@ -80,7 +80,7 @@ func (p *Pool) startPeeking() {
 	}
 }
 
-// keepPeeking makes one peek after the other, for as long as callers need them.
+// keepPeeking peeks repeatedly, for as long as callers need them.
 func (p *Pool) keepPeeking() {
 	for {
 		switch k, sleep := p.beginPeek(); {
@@ -151,7 +151,7 @@ func (p *Pool) shortfall() int {
 	return max(p.aheadOf(w)+1-p.slots.count(slot.available), 1)
 }
 
-// waitPerSlot returns the argument of pace.limit. p.mu is held.
+// waitPerSlot returns the newest waiter's wait divided by the number of slots, for pace.limit. p.mu is held.
 func (p *Pool) waitPerSlot() time.Duration {
 	newest := p.waiters.Back()
 	if newest == nil {

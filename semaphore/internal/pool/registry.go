@@ -22,7 +22,7 @@ type Key struct {
 // goroutines. Each Locker has its own, because a timer cannot be shared between testing/synctest bubbles.
 type registry struct {
 	entries map[Key]*entry
-	// sweepPlanned is set while a timer for sweep runs.
+	// sweepPlanned is set while a sweep is scheduled.
 	sweepPlanned bool
 }
 
@@ -61,7 +61,7 @@ func Use(key Key, create func() *Pool) (_ *Pool, done func()) {
 	}
 }
 
-// planSweep makes sure that a sweep follows. registryMu is held.
+// planSweep schedules a sweep, unless one is already scheduled. registryMu is held.
 func (r *registry) planSweep(locker any) {
 	if !r.sweepPlanned {
 		r.sweepPlanned = true
