@@ -30,7 +30,7 @@ func TestADeadFirstWaiterIsPassedWithinFiveSeconds(t *testing.T) {
 		died := time.Now()
 		must(t, slots[1].Release(t.Context()))
 		if err := <-next; err != nil || time.Since(died) > 5*time.Second {
-			t.Errorf("%v after %v", err, time.Since(died))
+			t.Errorf("the next waiter returned %v after %v, want a slot within 5s", err, time.Since(died))
 		}
 	})
 }
@@ -67,7 +67,7 @@ func TestWaitBoundsTheCallWheneverTheStoreFreezes(t *testing.T) {
 				_, err := mustNew(t, victim, n).Acquire(t.Context(), &semaphore.Options{Wait: wait})
 				late := time.Since(began) - wait
 				if known := errors.Is(err, redlock.ErrHeld) || errors.Is(err, redlock.ErrNoQuorum); !known || late > 3*time.Second {
-					t.Errorf("the %s waiter, frozen after %v, ended %v late with %v", place, after, late, err)
+					t.Errorf("the %s waiter, frozen after %v, ended %v late with %v, want ErrHeld or ErrNoQuorum at most 3s late", place, after, late, err)
 				}
 				time.Sleep(6 * time.Second)
 			}
@@ -96,11 +96,11 @@ func TestATryIsQuickWhileANodeIsOut(t *testing.T) {
 
 			began := time.Now()
 			if _, err := lk.TryAcquire(t.Context(), "x#0", nil); !errors.Is(err, redlock.ErrHeld) || time.Since(began) > 2*time.Second {
-				t.Errorf("%s: a lock: %v after %v", name, err, time.Since(began))
+				t.Errorf("%s: TryAcquire of a lock returned %v after %v, want ErrHeld within 2s", name, err, time.Since(began))
 			}
 			began = time.Now()
 			if _, err := mustNew(t, lk, n).TryAcquire(t.Context(), nil); !errors.Is(err, redlock.ErrHeld) || time.Since(began) > 5*time.Second {
-				t.Errorf("%s: a slot: %v after %v", name, err, time.Since(began))
+				t.Errorf("%s: TryAcquire of a slot returned %v after %v, want ErrHeld within 5s", name, err, time.Since(began))
 			}
 		})
 	}
@@ -150,7 +150,7 @@ func TestNeverMoreThanNUnderALoadWithFaults(t *testing.T) {
 			}
 		}
 		if got := s.serve(0.3, time.Second, 4*time.Second); got.share < 1 {
-			t.Errorf("afterwards: %v", got)
+			t.Errorf("after the faults: got %v, want a share of 1", got)
 		}
 	})
 }
@@ -185,7 +185,7 @@ func TestTriesThatHangDoNotMakeASemaphoreFull(t *testing.T) {
 			for range 4 {
 				callers.Go(func() {
 					if _, err := s.Acquire(ctx, &semaphore.Options{Wait: wait}); err == nil || errors.Is(err, redlock.ErrHeld) {
-						t.Errorf("with Wait %v: %v", wait, err)
+						t.Errorf("Acquire with Wait %v returned %v, want an error other than ErrHeld", wait, err)
 					}
 				})
 			}
@@ -203,7 +203,7 @@ func TestAWaiterDoesWithoutPeeks(t *testing.T) {
 		waiter := queueUp(t, mustNew(t, lk, 2))
 		must(t, first.Release(t.Context()))
 		if err := <-waiter; err != nil || cost.locks.Load() > 5 {
-			t.Errorf("%v after %d lock calls", err, cost.locks.Load())
+			t.Errorf("Acquire returned %v after %d lock calls, want a slot after at most 5", err, cost.locks.Load())
 		}
 	})
 }
@@ -220,7 +220,8 @@ func TestCloseDuringAnOutage(t *testing.T) {
 					closing := time.AfterFunc(cutAfter+outage, func() { _ = lk.Close(t.Context()) })
 					_, err := mustNew(t, lk, 2).Acquire(t.Context(), &semaphore.Options{Wait: wait})
 					if closed := !closing.Stop(); closed && (!errors.Is(err, redlock.ErrClosed) || errors.Is(err, context.Canceled)) {
-						t.Errorf("Wait %v, cut off after %v, closed %v later: %v", wait, cutAfter, outage, err)
+						t.Errorf("Wait %v, cut off after %v, closed %v later: got %v, want ErrClosed without context.Canceled",
+							wait, cutAfter, outage, err)
 					}
 				}
 			}

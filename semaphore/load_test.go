@@ -39,7 +39,7 @@ func TestSimultaneousTriesCostLittle(t *testing.T) {
 			locks := cost.locks.Swap(0)
 			t.Logf("%d slots: %d served, with %d lock calls and %d inspections", n, served.Load(), locks, cost.inspections.Swap(0))
 			if int(served.Load()) != min(n, callers) || locks >= 1000 {
-				t.Fail()
+				t.Errorf("%d slots: %d served with %d lock calls, want %d with fewer than 1000", n, served.Load(), locks, min(n, callers))
 			}
 		}
 	})
@@ -87,7 +87,7 @@ func TestAStandingQueueKeepsTheSlotsBusyAtScale(t *testing.T) {
 		}
 		t.Logf("%d slots in use on average, with %d lock calls and %d inspections in %v", sum/samples, cost.locks.Load(), cost.inspections.Load(), job)
 		if sum/samples < 240 {
-			t.Fail()
+			t.Errorf("%d slots were in use on average, want at least 240", sum/samples)
 		}
 	})
 }
@@ -101,7 +101,7 @@ func TestCallersThatWouldWaitTakeFreeSlotsInParallel(t *testing.T) {
 		for range 240 {
 			wg.Go(func() {
 				if _, err := s.Acquire(t.Context(), nil); err != nil || time.Since(began) > 4*time.Second {
-					t.Errorf("%v after %v", err, time.Since(began))
+					t.Errorf("Acquire returned %v after %v, want a slot within 4s", err, time.Since(began))
 				}
 			})
 		}
@@ -189,7 +189,7 @@ func TestAQueueThatStandsStillCountsNoSlots(t *testing.T) {
 		cost.inspections.Store(0)
 		time.Sleep(5 * time.Second)
 		if got := cost.inspections.Load(); got > 0 {
-			t.Errorf("%d inspections", got)
+			t.Errorf("the waiters made %d inspections while the queue stood still, want none", got)
 		}
 	})
 }
@@ -202,7 +202,7 @@ func TestWaitingForLongJobsCostsFewPeeks(t *testing.T) {
 		<-time.After(100 * s.work)
 		peeks := s.cost.inspections.Load()
 		if jobs := stopOne() + stopTwo(); jobs < 98 || peeks > 20*jobs {
-			t.Errorf("%d peeks for %d jobs", peeks, jobs)
+			t.Errorf("%d peeks for %d jobs, want at least 98 jobs and at most 20 peeks for each", peeks, jobs)
 		}
 	})
 }

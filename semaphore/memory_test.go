@@ -33,7 +33,7 @@ func TestUnusedSemaphoresAreForgotten(t *testing.T) {
 		}
 		before := heapAfter("warm-up/", 5000)
 		if grown := heapAfter("tenant/", 100_000) - before; grown > 1<<20 {
-			t.Errorf("the heap has grown by %d bytes", grown)
+			t.Errorf("the heap has grown by %d bytes, want at most 1 MiB", grown)
 		}
 	})
 }

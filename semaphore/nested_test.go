@@ -51,7 +51,7 @@ func TestHoldersWaitForAHolderThatWorks(t *testing.T) {
 			time.Sleep(20 * time.Second)
 			synctest.Wait()
 			if st, err := s.Inspect(t.Context()); err != nil || st.Waiting != 2 {
-				t.Errorf("%d callers wait: %v", st.Waiting, err)
+				t.Errorf("Inspect returned %d waiters and the error %v, want 2 and no error", st.Waiting, err)
 			}
 			must(t, slots[2].Release(t.Context()))
 			wantResult(t, first, nil)

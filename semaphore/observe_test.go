@@ -49,7 +49,7 @@ func TestTheObserverAndTheLogSeeEachCallerOnce(t *testing.T) {
 		synctest.Wait()
 		wantNew(map[string]int{"x acquiring": 2})
 		if got := log.String(); strings.Count(got, "waiting") != 1 || !strings.Contains(got, "name=x\n") {
-			t.Errorf("the log is %q", got)
+			t.Errorf("the log is %q, want one message about waiting, with name=x", got)
 		}
 
 		must(t, slots[2].Release(t.Context()))

@@ -56,7 +56,7 @@ func TestNewcomersLeaveASlotForTheWaiterOfAnotherLocker(t *testing.T) {
 		lk, _ := connect.open(t, redlock.Options{})
 		s := mustNew(t, lk, 2)
 		if first, second := queueUp(t, s), queueUp(t, s); len(first) != 1 || len(second) != 0 {
-			t.Errorf("%d and %d were served", len(first), len(second))
+			t.Errorf("the first and second callers returned %d and %d times, want 1 and 0", len(first), len(second))
 		}
 	})
 }
@@ -72,7 +72,7 @@ func TestAWaiterDoesNotClaimThePlaceOfACallerWithAnotherLimit(t *testing.T) {
 		later := queueUp(t, mustNew(t, lk, 2))
 		must(t, slots[1].Release(t.Context()))
 		if <-time.After(time.Second); len(later) > 0 {
-			t.Error("it has passed the waiter of the other Locker")
+			t.Error("the later caller returned, want it to stay behind the waiter of the other Locker")
 		}
 	})
 }

@@ -92,7 +92,7 @@ func TestBadArgumentsAreRefusedBeforeAnyIO(t *testing.T) {
 			n    int
 		}{{"x", 0}, {"x", -1}, {"x", 257}, {"", 1}, {strings.Repeat("x", 501), 1}} {
 			if _, err := semaphore.New(lk, c.name, c.n); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("%d slots, a name of %d bytes: %v", c.n, len(c.name), err)
+				t.Errorf("New with %d slots and a name of %d bytes returned %v, want ErrBadOption", c.n, len(c.name), err)
 			}
 		}
 		s, err := semaphore.New(lk, strings.Repeat("x", 500), semaphore.MaxSlots)
@@ -101,11 +101,11 @@ func TestBadArgumentsAreRefusedBeforeAnyIO(t *testing.T) {
 		}
 		for _, o := range []semaphore.Options{{Wait: -time.Second}, {TTL: time.Hour}, {Owner: "\n", Wait: redlock.NoWait}} {
 			if _, err := s.Acquire(t.Context(), &o); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("%+v: %v", o, err)
+				t.Errorf("Acquire with %+v returned %v, want ErrBadOption", o, err)
 			}
 		}
 		if err := s.Do(t.Context(), nil, nil); !errors.Is(err, redlock.ErrBadOption) {
-			t.Errorf("no body: %v", err)
+			t.Errorf("Do without a body returned %v, want ErrBadOption", err)
 		}
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the nodes were asked: %v", took)
@@ -186,16 +186,16 @@ func TestCallersAreServedInOrderWhicheverSlotIsFree(t *testing.T) {
 
 		st, err := s.Inspect(t.Context())
 		if err != nil || st.Waiting != callers || len(st.Line) != callers {
-			t.Fatalf("%+v, %v", st, err)
+			t.Fatalf("Inspect returned %+v, %v, want %d waiters, all of them in Line", st, err, callers)
 		}
 		for i := range callers {
 			if st.Line[i].Owner != fmt.Sprint(i) || int(positions[i].Load()) != i {
-				t.Errorf("at %d waits %q, and caller %[1]d was told %[3]d", i, st.Line[i].Owner, positions[i].Load())
+				t.Errorf("position %d has caller %q, and caller %[1]d was told position %[3]d, want %[1]d for both", i, st.Line[i].Owner, positions[i].Load())
 			}
 		}
 		for i, slot := range slots {
 			if got := st.Slots[i]; !got.Held || got.Owner != "holder" || got.Token != slot.Token() {
-				t.Errorf("slot %d: %+v", i, got)
+				t.Errorf("slot %d has the status %+v, want it held by \"holder\" with token %d", i, got, slot.Token())
 			}
 		}
 
@@ -207,7 +207,8 @@ func TestCallersAreServedInOrderWhicheverSlotIsFree(t *testing.T) {
 			}
 			next := <-won
 			if next.Owner() != fmt.Sprint(i) || next.Index != index || next.Token() <= before.Token() {
-				t.Fatalf("turn %d: %s has slot %d with token %d after %d", i, next.Owner(), next.Index, next.Token(), before.Token())
+				t.Fatalf("caller %s got slot %d with token %d, want caller %d, slot %d and a token above %d",
+					next.Owner(), next.Index, next.Token(), i, index, before.Token())
 			}
 			slots[index] = next
 			time.Sleep(time.Second)
@@ -225,13 +226,13 @@ func TestCallersThatComeAtOnceGetAllSlots(t *testing.T) {
 				s := mustNew(t, service.Open(t, nil), n)
 				wg.Go(func() {
 					if _, err := s.Acquire(t.Context(), &semaphore.Options{Wait: wait}); err != nil {
-						t.Errorf("with Wait %v: %v", wait, err)
+						t.Errorf("Acquire with Wait %v returned %v, want a slot", wait, err)
 					}
 				})
 			}
 			wg.Wait()
 			if _, err := mustNew(t, lk, n).TryAcquire(t.Context(), nil); !errors.Is(err, redlock.ErrHeld) {
-				t.Errorf("one more: %v", err)
+				t.Errorf("TryAcquire on the full semaphore returned %v, want ErrHeld", err)
 			}
 		})
 	}
@@ -253,7 +254,7 @@ func TestOneOfManySlotsCostsLittle(t *testing.T) {
 			began := time.Now()
 			slot, err := s.Acquire(t.Context(), &semaphore.Options{Wait: wait})
 			if trips := time.Since(began) / roundTrip; err != nil || slot.Index != n-1 || trips > most {
-				t.Fatalf("the last slot with Wait %v: %v, %v, in %d round trips", wait, slot, err, trips)
+				t.Fatalf("Acquire with Wait %v returned %v, %v in %d round trips, want the last slot within %d", wait, slot, err, trips, most)
 			}
 			_ = slot.Release(t.Context())
 		}
@@ -287,7 +288,7 @@ func TestWaitBoundsEntranceAndSlotsTogether(t *testing.T) {
 				_, err := s.Acquire(t.Context(), &semaphore.Options{Wait: wait})
 				late := time.Since(began) - wait
 				if !errors.Is(err, redlock.ErrHeld) || late < 0 || late > 10*roundTrip {
-					t.Errorf("a wait of %v ended %v late with %v", wait, late, err)
+					t.Errorf("a wait of %v ended %v late with %v, want ErrHeld 0 to %v late", wait, late, err, 10*roundTrip)
 				}
 			})
 			time.Sleep(200 * time.Millisecond)
@@ -316,7 +317,7 @@ func TestAWaitThatIsCutOffLeavesNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		if _, err := s.Acquire(ctx, nil); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("Acquire: %v", err)
+			t.Errorf("Acquire returned %v, want context.DeadlineExceeded", err)
 		}
 		wantHeld(t, lk, "x#0", "x#1")
 
@@ -357,13 +358,13 @@ func TestACallerNeverWaitsForItsOwnSlot(t *testing.T) {
 		s := mustNew(t, lk, 2)
 		third := func(ctx context.Context, _ *semaphore.Slot) error {
 			if _, err := s.Acquire(ctx, nil); !errors.Is(err, redlock.ErrNested) {
-				t.Errorf("the third of two: %v", err)
+				t.Errorf("Acquire by the holder of both slots returned %v, want ErrNested", err)
 			}
 			return io.EOF
 		}
 		second := func(ctx context.Context, _ *semaphore.Slot) error { return s.Do(ctx, nil, third) }
 		if err := s.Do(t.Context(), nil, second); err != io.EOF {
-			t.Errorf("Do: %v", err)
+			t.Errorf("Do returned %v, want the body's io.EOF", err)
 		}
 		wantHeld(t, lk)
 	})
@@ -392,7 +393,7 @@ func TestANewcomerDoesNotPassTheQueue(t *testing.T) {
 		_, err := service.Open(t, nil).Acquire(t.Context(), "x#entrance", nil) // a first waiter that has yet to ask for the slot
 		must(t, err)
 		if len(queueUp(t, mustNew(t, lk, 1))) > 0 {
-			t.Error("it did not wait")
+			t.Error("the newcomer returned, want it to wait behind the first waiter")
 		}
 	})
 }

@@ -22,7 +22,7 @@ func TestRequestsAreServedBesideWorkersAndLongJobs(t *testing.T) {
 		defer s.loop(s.semaphores[0], 5)()
 		s.semaphores = s.semaphores[1:]
 		if got := s.serve(0.01, 500*ms, 4*time.Second); got.share < 0.85 {
-			t.Error(got)
+			t.Errorf("got %v, want a share of at least 0.85", got)
 		}
 	})
 }
@@ -48,7 +48,7 @@ func TestRequestsAreServedBesideAShortStandingQueue(t *testing.T) {
 			})
 		}
 		if got := s.serve(0.2, 500*ms, 8*time.Second); got.share < 0.5 {
-			t.Error(got)
+			t.Errorf("got %v, want a share of at least 0.5", got)
 		}
 	})
 }
