@@ -65,7 +65,7 @@ func TestHooksAlterRequestsAndReplies(t *testing.T) {
 	}
 	reply, err := n.Client().On(Call, replace).On(Call, double).Call(t.Context(), inspect)
 	if err != nil || reply != own || !slices.Equal(seen, []int{2, 2}) {
-		t.Error(reply, err, seen)
+		t.Errorf("Call returned %v, %v, and the hook saw %v operations and answers, want the hook's own reply and [2 2]", reply, err, seen)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestAHookDelays(t *testing.T) {
 		began := time.Now()
 		errs := askAll(t.Context(), c)
 		if took := time.Since(began); took != time.Duration(len(errs))*time.Second || errs[Send] != nil || errs[Call] != nil {
-			t.Error(took, errs)
+			t.Errorf("the requests took %v and returned %v, want 1s each, and no error from Send or Call", took, errs)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func started(t *testing.T) (*Node, func(context.Context, protocol.Op) (protocol.
 	n := New("a:6379/0")
 	h, err := n.Hello(t.Context(), protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentDeclareNew})
 	if err != nil || h.Standing != protocol.StandingNew {
-		t.Fatal(h, err)
+		t.Fatalf("the first Hello returned %+v, %v, want StandingNew", h, err)
 	}
 	return n, func(ctx context.Context, op protocol.Op) (protocol.Answer, error) {
 		op.Name = "x"
@@ -105,7 +105,7 @@ func TestDelayKeepsTheOrder(t *testing.T) {
 			a, err := do(t.Context(), acquire(idA))
 			wantCode(t, a, err, protocol.Granted)
 			if took := time.Since(begin); took != 50*time.Millisecond {
-				t.Error(took)
+				t.Errorf("the acquire took %v, want 50ms", took)
 			}
 		})
 		synctest.Wait()

@@ -31,7 +31,7 @@ func TestSendAnswersInOrder(t *testing.T) {
 			n.Send(inspect, func(_ *protocol.Reply, err error) { last <- err })
 		})
 		if err := <-last; err != nil || !slices.Equal(order, []int{0, 1, 2}) {
-			t.Error(order, err)
+			t.Errorf("the calls ended in the order %v, and the last with %v, want [0 1 2] and no error", order, err)
 		}
 	})
 }

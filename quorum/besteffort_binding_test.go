@@ -225,7 +225,7 @@ func TestALeaseFromAfterInitIsShortened(t *testing.T) {
 			_ = dead.Close(t.Context())
 			c.nodes[0].ShiftClock(-time.Hour)
 			if err := c.runJob(c.open(nil), request10s); err != nil {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s: the job after the clock went back returned %v, want no error", name, err)
 			}
 		})
 	}

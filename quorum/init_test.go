@@ -83,7 +83,7 @@ func mustInit(t *testing.T, b *Backend) {
 	t.Helper()
 	for _, s := range b.Init(t.Context(), backend.InitOptions{}) {
 		if s.Err != nil {
-			t.Errorf("%s: %v", s.Node, s.Err)
+			t.Errorf("Init of %s failed with %v, want no error", s.Node, s.Err)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func TestCallersThatDoNotWaitLetALeaseSpread(t *testing.T) {
 			defer c.poll(c.open(nil), rival)()
 			c.nodes[1].Down(true)
 			if err := l.Extend(t.Context()); err != nil {
-				t.Errorf("%v: %v", rival.Mode, err)
+				t.Errorf("rivals in mode %v: Extend returned %v, want no error", rival.Mode, err)
 			}
 		})
 	}

@@ -76,7 +76,7 @@ func (c *letteredCluster) reconfigure(b *Backend, old string) {
 		nodes = c.nodes(old)
 	}
 	if states, err := b.Reconfigure(c.t.Context(), nodes); err != nil {
-		c.t.Fatalf("%v\n%+v", err, states)
+		c.t.Fatalf("Reconfigure returned %v, want no error; the nodes:\n%+v", err, states)
 	}
 }
 

@@ -54,7 +54,7 @@ func TestDecodeCall(t *testing.T) {
 		Trailer: protocol.Trailer{Time: 2_000_005, Guard: "guard", Incarnation: "life"},
 	}
 	if got, err := replied(releaseAndFrame, whole); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("the whole reply is read as %+v, %v, want %+v", got, err, want)
 	}
 	for cut := range len(whole) { // no answer counts without its trailer
 		_, err := replied(releaseAndFrame, whole[:cut])
@@ -157,7 +157,7 @@ func TestDoneMaySend(t *testing.T) {
 		select {
 		case <-ended:
 		case <-time.After(time.Minute):
-			t.Fatal(name)
+			t.Fatalf("%s: the call that done sent did not end within a minute", name)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestConnectionEndedWhileIdle(t *testing.T) {
 	c := serve(t, pingOnce)
 	for range 5 {
 		if reply, err := c.Do(t.Context(), "PING"); err != nil || reply != "PONG" {
-			t.Fatal(reply, err)
+			t.Fatalf("PING returned %v, %v, want PONG", reply, err)
 		}
 		for c.openPipe() != nil { // the end has to be read first
 			runtime.Gosched()
@@ -215,7 +215,7 @@ func wantMessage(t *testing.T, server func(net.Conn)) {
 			ours.Close()
 		})
 		if heard != "hello" {
-			t.Errorf("%q, %v", heard, err)
+			t.Errorf("receive delivered %q and returned %v, want the message \"hello\"", heard, err)
 		}
 	})
 }

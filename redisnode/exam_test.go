@@ -78,7 +78,7 @@ func TestExamine(t *testing.T) {
 		for _, args := range c.sent {
 			if strings.Contains("SET DEL PEXPIRE HSET HDEL ZADD ZREM", args[0]) && args[1] != "n:nothing" ||
 				strings.Contains("PUBLISH SUBSCRIBE", args[0]) && args[1] != "n:wake:" {
-				t.Errorf("%q", args)
+				t.Errorf("a probe sent %q, want it to use only the key n:nothing and the channel n:wake:", args)
 			}
 		}
 	}

@@ -54,8 +54,8 @@ func TestCallsOverAUsersConnShareACommand(t *testing.T) {
 			c.replies <- step.reply
 			synctest.Wait()
 		}
-		if !slices.Equal(heard, []string{"A", "Glife", "Y", "A"}) {
-			t.Error(heard)
+		if want := []string{"A", "Glife", "Y", "A"}; !slices.Equal(heard, want) {
+			t.Errorf("heard %q, want %q", heard, want)
 		}
 	})
 }

@@ -59,7 +59,7 @@ func TestMalformedState(t *testing.T) {
 	}
 	for _, state := range states {
 		if r, err := askTokens(t, "aa", state); !errors.Is(err, resp.ErrMalformed) {
-			t.Errorf("%v: %+v, %v", state, r, err)
+			t.Errorf("with the state %v, Tokens returned %+v, %v, want ErrMalformed", state, r, err)
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestAPromotionIsAssumedWhereInfoCannotRuleItOut(t *testing.T) {
 		state := slices.Replace(stateOfA(), 4, 5, "r a 0 0")
 		c := &answeringConn{replies: map[string]any{"EVAL": state, "INFO": processInfo + masterInfo + told}}
 		if r, err := New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: "life:0|c"}); err != nil || r.Voting != votes {
-			t.Errorf("%q: %+v, %v", told, r, err)
+			t.Errorf("with %q in INFO, Tokens returned %+v, %v, want Voting %v", told, r, err, votes)
 		}
 	}
 }

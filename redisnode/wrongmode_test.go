@@ -13,10 +13,11 @@ import (
 func TestAdviceContainsNoURLWithHooks(t *testing.T) {
 	hooked := newTarget(redisurl.URL{}, &Options{Hooks: &Hooks{Credentials: func(context.Context) (string, string, error) { return "", "", nil }}})
 	if advice := hooked.advice(redisurl.Cluster, hooked.Suggest(redisurl.Cluster, "h:1")); strings.Contains(advice, "://") {
-		t.Error(advice)
+		t.Errorf("with hooks, the advice is %q, want no URL in it", advice)
 	}
 	plain := target{URL: redisurl.URL{User: "u", Password: "secret", TLS: &tls.Config{}}}
-	if advice := plain.advice(redisurl.Cluster, plain.Suggest(redisurl.Cluster, "h:1")); advice != "so write rediss+cluster://u:PASSWORD@h:1 instead" {
-		t.Error(advice)
+	const want = "so write rediss+cluster://u:PASSWORD@h:1 instead"
+	if advice := plain.advice(redisurl.Cluster, plain.Suggest(redisurl.Cluster, "h:1")); advice != want {
+		t.Errorf("without hooks, the advice is %q, want %q", advice, want)
 	}
 }

@@ -65,7 +65,7 @@ func TestTimeIsComparedWithTheMedian(t *testing.T) {
 	n := f.nodes[0]
 	n.last = probeAt(1000*ms, 2000*ms, 2900*ms)
 	if v := checkTime(f, n); v.Severity != backend.SeverityOK || n.took() != 10*ms {
-		t.Errorf("%+v", v)
+		t.Errorf("checkTime returned %+v for a round trip of %v, want SeverityOK and 10ms", v, n.took())
 	}
 }
 

@@ -176,7 +176,7 @@ func TestCompareClocksWithImpreciseReadings(t *testing.T) {
 	}
 	h.uncertainty = 240 * time.Millisecond
 	if got := h.compare(0, 0); got != "rrr" {
-		t.Error(got)
+		t.Errorf("with an uncertainty of %v, compare returned %q, want \"rrr\"", h.uncertainty, got)
 	}
 	h.off[0] = 600 * time.Millisecond
 	if got := h.compare(time.Second, 0); got != "..." {

@@ -39,6 +39,6 @@ func TestVerdictTable(t *testing.T) {
 func TestAnUnfinishedRoundKeepsTheLastVerdict(t *testing.T) {
 	s := runScenario(t, "begin A=quarantined", "C acquire down", "B acquire granted", "B release done", "due")
 	if v := s.Verdict(); v.Reason != ReasonQuarantine || v.Outcomes[2].Fault == nil {
-		t.Errorf("%s: %+v", describe(v), v.Outcomes)
+		t.Errorf("the verdict is %s with the outcomes %+v, want ReasonQuarantine and a fault of node C", describe(v), v.Outcomes)
 	}
 }

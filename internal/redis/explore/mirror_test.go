@@ -17,7 +17,7 @@ func TestCopiesShareNothing(t *testing.T) {
 			s = x.after(&s, moves[rnd.IntN(len(moves))])
 		}
 		if x.err != nil {
-			t.Fatalf("%v\n%s", x.err, x.trace())
+			t.Fatalf("a random walk failed with %v, want no error:\n%s", x.err, x.trace())
 		}
 		x.path = nil
 	}

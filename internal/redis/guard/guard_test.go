@@ -74,7 +74,7 @@ func TestARestartDuringALiftBeginsANewQuarantine(t *testing.T) {
 	lift := protocol.Watch{Keys: keys, Guard: n.Hello(hello(protocol.IntentCheck), now).Guard, Lift: true}
 	guard.Watch(race(n, func() { n.Restart("r3", true) }), lift)
 	if r := n.Hello(hello(protocol.IntentCheck), now); r.Standing != protocol.StandingQuarantined {
-		t.Errorf("%+v", r)
+		t.Errorf("Hello returned %+v, want StandingQuarantined", r)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestANodeWithCorruptCountersDoesNotReportThatItVotes(t *testing.T) {
 	n := newVotingNode()
 	n.Set(keys.Counters(), nodemodel.Value{Text: "x"})
 	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: guardOf(conf, "r1")}, now); r.Voting {
-		t.Errorf("%+v", r)
+		t.Errorf("Tokens returned %+v, want Voting false", r)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestUnmarkingNoticesThatTheLogWasDisabled(t *testing.T) {
 	n := newVotingNode()
 	n.Hello(hello(protocol.IntentMarkDurable), now)
 	if r, _ := guard.Hello(race(n, func() { n.SetLog(false) }), hello(protocol.IntentUnmarkDurable)); !r.Unlogged {
-		t.Errorf("%+v", r)
+		t.Errorf("Hello returned %+v, want Unlogged", r)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestHelloToleratesOnlyAFailedWriteOfTheClockRecord(t *testing.T) {
 	n, h := newVotingNode(), hello(protocol.IntentCheck)
 	h.Record = "1 2 3"
 	if r, err := guard.Hello(&racingStore{n.Store(keys, now), []func() error{refuse}}, h); err != nil || r.Record != "" {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Hello returned %+v, %v, want no Record and no error", r, err)
 	}
 	n.FreeBacklog()
 	if r, err := guard.Hello(&racingStore{n.Store(keys, now), []func() error{refuse}}, h); err == nil {
@@ -197,8 +197,9 @@ func TestUpgradeKeepsAFence(t *testing.T) {
 	n := nodeV1("quarantine:r1:77|2|1|3|2|5000|0|m")
 	n.SetField(keys.Quarantine(), "was", confV1)
 	n.SetField(keys.Quarantine(), "kept", "1")
-	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Was != conf.String() || !r.Whole || r.Guard != "quarantine:life:5f:70|2|2|3|2|5000|0|m" {
-		t.Errorf("%+v", r)
+	const want = "quarantine:life:5f:70|2|2|3|2|5000|0|m"
+	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Was != conf.String() || !r.Whole || r.Guard != want {
+		t.Errorf("the upgrade returned %+v, want Whole, Was %q and the guard %q", r, conf.String(), want)
 	}
 }
 
@@ -214,7 +215,7 @@ func TestAnInterruptedUpgradeContinues(t *testing.T) {
 		t.Errorf("half way: %+v", r)
 	}
 	if r := n.Hello(hello(protocol.IntentUpgrade), now); r.Guard != "life:71|"+conf.String() {
-		t.Errorf("%+v", r)
+		t.Errorf("the second upgrade returned %+v, want the guard %q", r, "life:71|"+conf.String())
 	}
 }
 

@@ -171,7 +171,7 @@ func (r rule) search() (trace string, seen int) {
 func (r rule) holds(t *testing.T) {
 	trace, seen := r.search()
 	if t.Logf("%d of %d nodes, %d losses: %d states", r.quorum, r.nodes, r.losses, seen); trace != "" {
-		t.Error(trace)
+		t.Errorf("want no wrong state, but these steps reach one: %s", trace)
 	}
 }
 

@@ -83,10 +83,10 @@ func TestConfigure(t *testing.T) {
 		}
 		h := n.Hello(protocol.Hello{Keys: keys, Conf: changed}, now)
 		if test.fence && (h.Was != test.before || h.Need != 0 || h.Whole != test.whole || h.ByClock) {
-			t.Errorf("%s: %+v", test.rule, h)
+			t.Errorf("%s: Hello returned %+v, want Was %q, Need 0, Whole %v and no ByClock", test.rule, h, test.before, test.whole)
 		}
 		if !test.fence && (h.Was != "" || h.Need != 5000 || !h.Whole || !h.ByClock) {
-			t.Errorf("%s: %+v", test.rule, h)
+			t.Errorf("%s: Hello returned %+v, want no Was, Need 5000, Whole and ByClock", test.rule, h)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func TestFencedUntilConfigured(t *testing.T) {
 		v, _ := n.Get(keys.Guard(), now)
 		c.Keys, c.Conf, c.Shown, c.Nonce = keys, changed, v.Text, nonce
 		if r := n.Configure(c, now); !r.Done {
-			t.Fatalf("%+v", r)
+			t.Fatalf("Configure returned %+v, want Done", r)
 		}
 	}
 	lift := func() protocol.WatchReply {

@@ -174,7 +174,7 @@ func introduced(t *testing.T) *Node {
 	t.Helper()
 	n := New("r1")
 	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Intent: protocol.IntentDeclareNew}, now); h.Standing != protocol.StandingNew || h.Guard != ourGuard {
-		t.Fatalf("%+v", h)
+		t.Fatalf("the first Hello returned %+v, want StandingNew and the guard %q", h, ourGuard)
 	}
 	return n
 }
@@ -248,7 +248,7 @@ func TestOnlyTheRightGuardCuts(t *testing.T) {
 	c := call(release(idA, ""))
 	c.Guard += "x"
 	if a := n.Apply(c, now).Answers[0]; a.Remaining != 5000 {
-		t.Errorf("%+v", a)
+		t.Errorf("a release with another guard returned %+v, want Remaining 5000", a)
 	}
 }
 
@@ -256,8 +256,9 @@ func TestTrailer(t *testing.T) {
 	n := introduced(t)
 	n.Restart("r2", true)
 	c := call(exclusive(idA))
-	if got := n.Apply(c, now).Trailer; got != (protocol.Trailer{Time: now, Guard: ourGuard, Incarnation: n.Incarnation()}) {
-		t.Errorf("%+v", got)
+	got := n.Apply(c, now).Trailer
+	if want := (protocol.Trailer{Time: now, Guard: ourGuard, Incarnation: n.Incarnation()}); got != want {
+		t.Errorf("the trailer is %+v, want %+v", got, want)
 	}
 	c.Durable = true
 	for _, logs := range []bool{false, true} {

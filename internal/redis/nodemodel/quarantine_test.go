@@ -75,7 +75,8 @@ func TestHello(t *testing.T) {
 			t.Errorf("%s: %s, then %q, want %s, %q", test.rule, h.Standing, v.Text, test.standing, want)
 		}
 		if test.intent != protocol.IntentReadOnly && (h.Guard != want || h.Changed != (want != test.shown) || h.Changed && h.Previous != test.shown) {
-			t.Errorf("%s: %+v", test.rule, h)
+			t.Errorf("%s: Hello returned %+v, want the guard %q, and Changed with Previous only if that is not %q",
+				test.rule, h, want, test.shown)
 		}
 	}
 }
@@ -95,7 +96,7 @@ func TestPromotionIsANewIncarnation(t *testing.T) {
 	}
 	passQuarantine := func(n *Node) {
 		if r := n.Watch(protocol.Watch{Keys: keys, Guard: hello(n).Guard, Lift: true}, now); !r.Lifted {
-			t.Errorf("%+v", r)
+			t.Errorf("Watch returned %+v, want Lifted", r)
 		}
 	}
 	for name, test := range map[string]struct {
@@ -154,7 +155,7 @@ func TestQuarantineOutlastsTheBacklog(t *testing.T) {
 	n.Watch(protocol.Watch{Keys: keys, Guard: h.Guard, Credit: 500}, now)
 	n.FreeBacklog()
 	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "60"}, now); h.Credit != 500 || h.Guard != quarantined(n.Incarnation(), nonce, conf) {
-		t.Errorf("%+v", h)
+		t.Errorf("Hello returned %+v, want Credit 500 and the guard %q", h, quarantined(n.Incarnation(), nonce, conf))
 	}
 }
 
@@ -212,24 +213,24 @@ func TestCreditAndLift(t *testing.T) {
 		t.Error("lifted too early")
 	}
 	if h := n.Hello(protocol.Hello{Keys: keys, Conf: conf, Nonce: "77"}, now); h.Credit != 999 || h.Changed {
-		t.Errorf("%+v", h)
+		t.Errorf("Hello returned %+v, want Credit 999 and no change", h)
 	}
 	if r := watch(func(w *protocol.Watch) { w.Credit, w.Lift = 1000, true }); !r.Lifted {
 		t.Fatalf("not lifted: %+v", r)
 	}
 	h := n.Hello(protocol.Hello{Keys: keys, Conf: conf}, now)
 	if h.Standing != protocol.StandingOK || !h.ByClock {
-		t.Errorf("%+v", h)
+		t.Errorf("after the lift, Hello returned %+v, want StandingOK and ByClock", h)
 	}
 	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: h.Guard}, now); r.Highest != 99 || h.Guard != "r2:99|"+conf.String() {
 		t.Errorf("the floor of %q: %+v", h.Guard, r)
 	}
 	n.SetScore(keys.Counters(), shard, 100)
 	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: h.Guard}, now); !r.Voting || r.Highest != 100 || !r.ByClock {
-		t.Errorf("%+v", r)
+		t.Errorf("Tokens returned %+v, want Voting, Highest 100 and ByClock", r)
 	}
 	if r := n.Tokens(protocol.Tokens{Keys: keys, Guard: ourGuard}, now); r.Voting || r.Highest != 100 {
-		t.Errorf("%+v", r)
+		t.Errorf("Tokens with the old guard returned %+v, want Voting false and Highest 100", r)
 	}
 }
 

@@ -92,7 +92,7 @@ func TestReadersDoNotPassAWriter(t *testing.T) {
 	f := newFixture(t)
 	f.want(protocol.Turn, enter(writerB, 2))
 	if a := f.want(protocol.Refused, shared(idA), writerB); !a.Queued {
-		t.Errorf("%+v", a)
+		t.Errorf("the reader got %+v, want Queued", a)
 	}
 	f.want(protocol.Turn, enter(readerA, 1))
 	f.want(protocol.Granted, shared(idA))
@@ -115,10 +115,10 @@ func TestAClientThatDoesNotListenIsDropped(t *testing.T) {
 	f.Listen(idB, false)
 	f.want(protocol.Done, release(idA, ""), writerC)
 	if r := f.Line(protocol.Line{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
-		t.Errorf("%+v", r)
+		t.Errorf("Line returned %+v, want only the waiter with ticket 2", r)
 	}
 	if a := f.want(protocol.Turn, enter(writerB, 1)); !a.Lapsed {
-		t.Errorf("%+v", a)
+		t.Errorf("the writer that entered again got %+v, want Lapsed", a)
 	}
 }
 
@@ -143,10 +143,10 @@ func TestAKeptNameWakesNobody(t *testing.T) {
 	f := newFixture(t)
 	f.Set(keys.Kept("x"), Value{Text: "k", Expires: nowMS + 9000})
 	if a := f.want(protocol.Held, enter(writerB, 1)); a.Holder != protocol.KeptHolder || a.Remaining != 9000 {
-		t.Errorf("%+v", a)
+		t.Errorf("the waiter got %+v, want KeptHolder and Remaining 9000", a)
 	}
 	if a := f.want(protocol.Granted, exclusive(idA)); !a.Kept {
-		t.Errorf("%+v", a)
+		t.Errorf("the acquire got %+v, want Kept", a)
 	}
 	f.want(protocol.Done, release(idA, ""))
 }

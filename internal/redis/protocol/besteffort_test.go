@@ -41,6 +41,6 @@ func TestTheRecordOfNeedsStaysSmall(t *testing.T) {
 		use = use.With(Conf{N: 3, Members: fmt.Sprint("set:", i)}, 1)
 	}
 	if needs := use.Needs(); len(needs) != maxNeeds || needs[maxNeeds-1].Members != "set:99" {
-		t.Errorf("%v", needs)
+		t.Errorf("Needs returned %v, want %d needs that end with set:99", needs, maxNeeds)
 	}
 }

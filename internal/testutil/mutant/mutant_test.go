@@ -5,7 +5,7 @@ import "testing"
 func TestMutantsThatNoLongerFitAreFound(t *testing.T) {
 	m, err := Parse("# why\nrun TestSim\nfile a.go\n--- old\n\tx()\n--- new\n\ty()\n--- old\nz\n--- new\n\n--- file b.go\n--- old\nu\n--- new\nv\n")
 	if err != nil || m.Test != "TestSim" {
-		t.Fatalf("%+v, %v", m, err)
+		t.Fatalf("Parse returned %+v, %v, want a mutant for TestSim", m, err)
 	}
 	plant := func(a, b string) (map[string]string, error) {
 		return m.Apply(func(file string) (string, error) { return map[string]string{"a.go": a, "b.go": b}[file], nil })

@@ -25,7 +25,7 @@ func TestAllMutantsApply(t *testing.T) {
 		if suite, _, ok := strings.Cut(file, "/testdata/mutants/"); ok && path.Ext(file) == ".txt" {
 			found++
 			if err := checkApplies(repository, suite, file); err != nil {
-				t.Errorf("%s: %v", file, err)
+				t.Errorf("the mutant %s does not apply: %v", file, err)
 			}
 		}
 		return nil

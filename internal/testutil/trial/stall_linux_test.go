@@ -17,7 +17,7 @@ func TestStopsOfTheProcessAddUp(t *testing.T) {
 		child := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")
 		child.Env = append(os.Environ(), childEnv+"=1")
 		if out, err := child.CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("the child process ended with %v, want success:\n%s", err, out)
 		}
 		return
 	}

@@ -316,7 +316,7 @@ func must(t *testing.T, dir string, settings []string, name string, args ...stri
 	t.Helper()
 	out, err := command(dir, settings, name, args...)
 	if err != nil {
-		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
+		t.Fatalf("%s %s ended with %v, want success:\n%s", name, strings.Join(args, " "), err, out)
 	}
 	return out
 }

@@ -139,7 +139,7 @@ func TestFlakyListsWhatFailedInWhichRound(t *testing.T) {
 func TestFlakyRunsHeavyPackagesOneAtATime(t *testing.T) {
 	fakes := map[string]string{"go": `shift 4; echo "FAIL $*"; exit 1`}
 	out, _ := runShell(t, "sh ../../../scripts/flaky.sh 1 "+t.TempDir()+" 'a b' 'c d' -v", fakes)
-	if !strings.HasSuffix(out, "\nFAIL -v -p 1 a b\nFAIL -v c d\n") {
-		t.Error(out)
+	if want := "\nFAIL -v -p 1 a b\nFAIL -v c d\n"; !strings.HasSuffix(out, want) {
+		t.Errorf("flaky.sh printed %q, want it to end with %q", out, want)
 	}
 }

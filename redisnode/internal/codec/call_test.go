@@ -97,7 +97,7 @@ func TestAFrameIsGrantedOnlyIfItsKeyStillExists(t *testing.T) {
 	} {
 		got, err := decodeCall(oneFrame, replies[0]+"\r\n$-1\r\n:1\r\n:0\r\n"+replies[1]+"\r\n"+trailerReply)
 		if err != nil || got.Answers[0].Code != want {
-			t.Errorf("%q: %+v, %v", replies, got, err)
+			t.Errorf("%q is read as %+v, %v, want the code %v", replies, got, err, want)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestDecodeQueue(t *testing.T) {
 		{Place: protocol.Place{Waiter: "w3", Client: "d"}, Ticket: 14},
 	}}
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("%+v, %v", got, err)
+		t.Errorf("decodeQueue returned %+v, %v, want %+v", got, err, want)
 	}
 	for _, reply := range []any{nil, []any{}, []any{"x"}, []any{"1", "w"}, []any{"1", "w", "x", ""}, []any{"1", "w", nil}} {
 		if got, err := decodeQueue(reply); !errors.Is(err, resp.ErrMalformed) {
@@ -66,19 +66,20 @@ func TestDecodeAnswers(t *testing.T) {
 	} {
 		var got protocol.Answer
 		if err := decodeAnswer(&got, protocol.Enter, []byte(text)); err != nil || got != want {
-			t.Errorf("%q is read as %+v, %v", text, got, err)
+			t.Errorf("%q is read as %+v, %v, want %+v", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "Y", "G", "GG", "G 0 1", "G 0 -1 0", "G 16 1 0", "G 0 9007199254740991 0", "G 0 1 0 x", "H", "H 0 0 0 -2 1 0 id", "H 0 0 0 5 1 0 "} {
 		if err := decodeAnswer(new(protocol.Answer), protocol.Replace, []byte(text)); !errors.Is(err, resp.ErrMalformed) {
-			t.Errorf("%q: %v", text, err)
+			t.Errorf("decodeAnswer(%q) returned %v, want ErrMalformed", text, err)
 		}
 	}
 }
 
 func TestDecodeWake(t *testing.T) {
-	if got, ok := DecodeWake("c", "7 5 w c xa name"); !ok || got != (protocol.Wake{Client: "c", Counter: 7, Place: "w c x", Name: "a name"}) {
-		t.Errorf("%+v, %v", got, ok)
+	want := protocol.Wake{Client: "c", Counter: 7, Place: "w c x", Name: "a name"}
+	if got, ok := DecodeWake("c", "7 5 w c xa name"); !ok || got != want {
+		t.Errorf("DecodeWake returned %+v, %v, want %+v, true", got, ok, want)
 	}
 	for _, text := range []string{"", "7", "x 1 ab", "7 -1 ab", "7 3 ab"} {
 		if got, ok := DecodeWake("c", text); ok {

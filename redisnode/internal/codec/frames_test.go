@@ -106,7 +106,7 @@ func TestDecodeMergedFrames(t *testing.T) {
 		d := NewDecoder(bufio.NewReader(strings.NewReader(test.replies + trailerReply)))
 		got := d.Call(twoFrames, &Format{Merged: true})
 		if err := d.Err(); err != nil || !reflect.DeepEqual(got.Reply.Answers, test.want) {
-			t.Errorf("%s: %+v, %v", name, got.Reply.Answers, err)
+			t.Errorf("%s: got the answers %+v, %v, want %+v", name, got.Reply.Answers, err, test.want)
 		}
 		if got.StopMerging != (test.want[0] == noVote) {
 			t.Errorf("%s: StopMerging is %v", name, got.StopMerging)

@@ -98,7 +98,7 @@ func TestParametersThatMatchTheDefaultsAreAccepted(t *testing.T) {
 		url := "rediss://a?ssl=true&" + query
 		got, err := Parse(url, nil)
 		if err != nil || got.TLS.InsecureSkipVerify {
-			t.Errorf("%s: %+v, %v", url, got, err)
+			t.Errorf("Parse(%q) returned %+v, %v, want TLS without InsecureSkipVerify", url, got, err)
 		}
 		_, err = Parse(url, &tls.Config{InsecureSkipVerify: true})
 		if err == nil {
@@ -119,7 +119,8 @@ func TestTLSOfSeveralHostsIsBoundToNone(t *testing.T) {
 		for _, config := range []*tls.Config{nil, {MinVersion: tls.VersionTLS13}} {
 			got, err := Parse(url, config)
 			if err != nil || !UsesTLS(url) || got.TLS == nil || got.TLS == config || got.TLS.ServerName != "" {
-				t.Fatalf("%s: %+v, %v", url, got, err)
+				t.Fatalf("Parse(%q) returned %+v, %v and UsesTLS %v, want TLS with a config of its own and no ServerName",
+					url, got, err, UsesTLS(url))
 			}
 			if config != nil && got.TLS.MinVersion != config.MinVersion {
 				t.Errorf("%s: the options are lost", url)
@@ -141,7 +142,7 @@ func TestURLsThatWouldBePartlyIgnoredAreRejected(t *testing.T) {
 		"rediss://h?ssl_min_version=771":         "allows less",
 	} {
 		if _, err := Parse(raw, &tls.Config{MinVersion: tls.VersionTLS10}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", raw, err)
+			t.Errorf("Parse(%q) returned %v, want an error with %q", raw, err, want)
 		}
 	}
 }

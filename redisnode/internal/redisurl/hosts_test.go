@@ -24,7 +24,7 @@ func TestAPortAloneMeansLocalhost(t *testing.T) {
 		short := strings.ReplaceAll(form, "HOST", "")
 		want, err := Parse(strings.ReplaceAll(form, "HOST", "localhost"), nil)
 		if err != nil {
-			t.Fatalf("%s: %v", form, err)
+			t.Fatalf("Parse of %s with localhost returned %v, want no error", form, err)
 		}
 		if got, err := Parse(short, nil); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, %v; want %+v", short, got, err, want)

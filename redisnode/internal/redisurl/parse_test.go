@@ -42,7 +42,7 @@ func TestParseURL(t *testing.T) {
 	for _, test := range tests {
 		got, err := Parse(test.url, nil)
 		if err != nil {
-			t.Errorf("%s: %v", test.url, err)
+			t.Errorf("Parse(%q) returned %v, want no error", test.url, err)
 			continue
 		}
 		if got.Name != test.name || got.User != test.user || got.Password != test.password || got.DB != test.db {
@@ -85,12 +85,12 @@ func TestACommaInAPassword(t *testing.T) {
 			}
 		}
 		if len(said) == 0 || !strings.HasSuffix(said[0], "(in a password, write a comma as %2C)") {
-			t.Errorf("%s: %q", list, said)
+			t.Errorf("the parts of %s gave the errors %q, want the first to end with the advice on commas", list, said)
 		}
 	}
 	for _, url := range []string{"redis://:p@host:port", "host:port", "http://host"} {
 		if _, err := Parse(url, nil); err == nil || strings.Contains(err.Error(), "comma") {
-			t.Errorf("%s: %v", url, err)
+			t.Errorf("Parse(%q) returned %v, want an error that mentions no comma", url, err)
 		}
 	}
 }

@@ -17,7 +17,7 @@ func TestAURLTurnsVerificationOffForItselfOnly(t *testing.T) {
 		for config, version := range map[*tls.Config]uint16{nil: tls.VersionTLS12, shared: tls.VersionTLS13} {
 			got, err := Parse(url, config)
 			if err != nil || !VerifiesNothing(got.TLS) || got.TLS.MinVersion != version {
-				t.Errorf("%s: %+v, %v", url, got.TLS, err)
+				t.Errorf("Parse(%q) returned the TLS config %+v, %v, want no verification and MinVersion %d", url, got.TLS, err, version)
 			}
 		}
 	}

@@ -23,7 +23,7 @@ func TestReadReply(t *testing.T) {
 	} {
 		r := bufio.NewReader(strings.NewReader(text))
 		if got, err := Read(r); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: %#v, %v", text, got, err)
+			t.Errorf("Read(%q) returned %#v, %v, want %#v", text, got, err, want)
 		}
 		if r.Buffered() != 0 {
 			t.Errorf("%q: %d bytes are left", text, r.Buffered())
@@ -111,10 +111,10 @@ func TestPairs(t *testing.T) {
 	want := map[string]string{"a": "1", "b": ""}
 	for _, reply := range []any{map[string]any{"a": "1", "b": ""}, []any{"a", "1", "b", ""}, []any{"a", "1", "b", nil, "c"}} {
 		if got := Pairs(reply); !maps.Equal(got, want) {
-			t.Errorf("%v: %v", reply, got)
+			t.Errorf("Pairs(%v) returned %v, want %v", reply, got, want)
 		}
 	}
 	if got := Pairs("x"); got != nil {
-		t.Errorf("%v", got)
+		t.Errorf("Pairs of a string returned %v, want nil", got)
 	}
 }
