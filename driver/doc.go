@@ -53,7 +53,7 @@ package driver
 //	limiter.go  the limits on requests in flight
 //	health.go   outages and probes
 //	readonly.go a store that has become read-only, as in a failover
-//	retry.go    retries and backoff
+//	retry.go    retries and back-off
 //	failfast.go ends calls early in an outage, if Options.FailFast is set
 //	timeout.go  timeouts that leave out the time in our own queues
 //	errors.go   which errors are final, and the errors that callers get

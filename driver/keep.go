@@ -43,7 +43,7 @@ func (l *lease) sendKeep(ctx context.Context, request keepRequest) error {
 	b := l.backend
 	// The lease bounds the limit first, because the sums could overflow.
 	limit := min(time.Until(l.Deadline()), max(b.cfg.common.ConnectWait, adminTimeout))
-	limit += redialPause(limit)
+	limit += redialBackoff(limit)
 	timeout := min(time.Until(l.Deadline()), limit+b.health.probeWait(limit, limit))
 	callerCtx := ctx
 	// A request that is cancelled might take effect after the Unkeep that follows, so it may finish.

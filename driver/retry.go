@@ -19,9 +19,9 @@ func backoff(n int) time.Duration {
 	return wait.Jitter(wait.Backoff(n, 16*time.Millisecond, 512*time.Millisecond))
 }
 
-// redialPause returns for how long a store may still fail requests after an outage of the given length, because it has
-// not dialled again. The stores for etcd and ZooKeeper follow this rule in their own dialling code.
-func redialPause(outage time.Duration) time.Duration { return min(outage/20, time.Second) }
+// redialBackoff returns for how long a store may still fail requests after an outage of the given length, because it
+// has not dialled again. The stores for etcd and ZooKeeper follow this rule in their own dialling code.
+func redialBackoff(outage time.Duration) time.Duration { return min(outage/20, time.Second) }
 
 // probeWait returns how much longer a call waits for one more probe, if its time to retry is limit and ends after
 // left. A try of its own would be sooner, but the cost of an outage would then grow with the number of calls.

@@ -83,7 +83,7 @@ type term struct {
 }
 
 // isActive reports whether the leader may still act. It also checks the lease's deadline, because the
-// contexts may not have been cancelled yet when a paused process resumes.
+// contexts may not have been cancelled yet when a suspended process resumes.
 func (t *term) isActive() bool {
 	return t.ctx.Err() == nil && t.lease.Context().Err() == nil && time.Now().Before(t.lease.Deadline())
 }
@@ -163,7 +163,7 @@ func (c *Candidate) Run(ctx context.Context, work func(ctx context.Context, l *r
 		case !again:
 			return err
 		case err != nil:
-			c.pauseAfter(ctx, err)
+			c.backOffAfter(ctx, err)
 		}
 	}
 	return ctx.Err()
@@ -270,16 +270,16 @@ func (c *Candidate) isFinal(err error) bool {
 	return errors.Is(err, redlock.ErrUnfit)
 }
 
-// minPause is the minimum delay between a failure and the next campaign. Jitter makes the delay up to
+// minBackoff is the minimum delay between a failure and the next campaign. Jitter makes the delay up to
 // twice as long, so that the candidates do not all retry at the same moment.
-const minPause = 250 * time.Millisecond
+const minBackoff = 250 * time.Millisecond
 
-// minRefusedPause replaces minPause after ErrNotPermitted, and doubles with each refusal up to wait.MaxLastingBackoff.
-// It is longer because each attempt may make the server hash a password and write a log line.
-const minRefusedPause = time.Second
+// minRefusedBackoff replaces minBackoff after ErrNotPermitted, and doubles with each refusal up to
+// wait.MaxLastingBackoff. It is longer because each attempt may make the server hash a password and write a log line.
+const minRefusedBackoff = time.Second
 
-// pauseAfter reports err, and waits before the next campaign.
-func (c *Candidate) pauseAfter(ctx context.Context, err error) {
+// backOffAfter reports err, and waits before the next campaign.
+func (c *Candidate) backOffAfter(ctx context.Context, err error) {
 	refused := errors.Is(err, redlock.ErrNotPermitted)
 	switch {
 	case c.options.OnError != nil:
@@ -287,12 +287,12 @@ func (c *Candidate) pauseAfter(ctx context.Context, err error) {
 	case refused && c.refusals == 0: // unlike an outage, this may last until an operator fixes it
 		slog.Error("redlock: the store denied access to this candidate; retrying", "name", c.name, "err", err)
 	}
-	pause := minPause
+	backoff := minBackoff
 	if refused {
-		pause = wait.Backoff(c.refusals, minRefusedPause, wait.MaxLastingBackoff)
+		backoff = wait.Backoff(c.refusals, minRefusedBackoff, wait.MaxLastingBackoff)
 		c.refusals++
 	}
-	wait.Sleep(ctx, pause+rand.N(pause))
+	wait.Sleep(ctx, backoff+rand.N(backoff))
 }
 
 // StepDown cancels the current term's context with ErrSteppedDown and returns immediately. Once the

@@ -24,9 +24,9 @@ type faultyBackend struct {
 	// refusals is how many more calls of Acquire fail with ErrNotPermitted. As on etcd and ZooKeeper, the
 	// error does not match ErrUnfit.
 	refusals atomic.Int32
-	// paused simulates a process that has just resumed: its leases are past their deadline, but no timer has
-	// fired yet.
-	paused atomic.Bool
+	// suspended simulates a process that has just resumed: its leases are past their deadline, but no timer
+	// has fired yet.
+	suspended atomic.Bool
 }
 
 func (b *faultyBackend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
@@ -37,16 +37,16 @@ func (b *faultyBackend) Acquire(ctx context.Context, r backend.Request) (backend
 	if err != nil {
 		return nil, err
 	}
-	return pausableLease{lease, &b.paused}, nil
+	return suspendableLease{lease, &b.suspended}, nil
 }
 
-type pausableLease struct {
+type suspendableLease struct {
 	backend.Lease
-	paused *atomic.Bool
+	suspended *atomic.Bool
 }
 
-func (l pausableLease) Deadline() time.Time {
-	if l.paused.Load() {
+func (l suspendableLease) Deadline() time.Time {
+	if l.suspended.Load() {
 		return time.Now()
 	}
 	return l.Lease.Deadline()
@@ -79,7 +79,7 @@ func TestATermEndsAtTheDeadlineBeforeItsContextIsCancelled(t *testing.T) {
 		if !candidate.IsLeader() {
 			t.Fatal("IsLeader = false for the only candidate, want true")
 		}
-		b.paused.Store(true)
+		b.suspended.Store(true)
 		if candidate.IsLeader() || candidate.Leader() != "" {
 			t.Errorf("at the deadline: IsLeader = %v, Leader = %q; want no leader", candidate.IsLeader(), candidate.Leader())
 		}
@@ -104,7 +104,7 @@ func TestErrNotPermittedIsRetriedOnlyAfterALeaderWasSeen(t *testing.T) {
 			candidate.StepDown()
 			time.Sleep(59 * time.Second)
 			if candidate.IsLeader() {
-				t.Error("the candidate used up 22 refusals in 59 s, want pauses that grow to 3 s")
+				t.Error("the candidate used up 22 refusals in 59 s, want a back-off that grows to 3 s")
 			}
 			time.Sleep(70 * time.Second)
 			if !candidate.IsLeader() || strings.Count(logged.String(), "denied access to this candidate") != round {

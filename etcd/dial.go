@@ -30,8 +30,8 @@ func (c *cluster) dial(e endpoint, intercept grpc.UnaryClientInterceptor, onRead
 		grpc.WithStaticStreamWindowSize(window), grpc.WithStaticConnWindowSize(window),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			// With this multiplier the pause is about a twentieth of the outage so far. It is shorter than the pause of
-			// package driver, because that comes on top, and because gRPC makes no exception for holders.
+			// With this multiplier the back-off is about a twentieth of the outage so far. It is shorter than the back-off
+			// of package driver, because that comes on top, and because gRPC makes no exception for holders.
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.05, Jitter: 0.2, MaxDelay: time.Second},
 			MinConnectTimeout: 5 * time.Second,
 		}),

@@ -24,7 +24,7 @@ const (
 	checkTimeout = 4800 * time.Millisecond
 	// memberTimeout bounds its second step, which asks each member.
 	memberTimeout = 2400 * time.Millisecond
-	// checkRetryDelay is the pause before its first step is repeated.
+	// checkRetryDelay is the back-off before its first step is repeated.
 	checkRetryDelay = 50 * time.Millisecond
 )
 

@@ -11,7 +11,7 @@ import (
 const (
 	// waitingTTL is how long a waiter that has died keeps its place at most.
 	waitingTTL = 5 * time.Second
-	// waiterRenewInterval is the pause between two passes of the waiterRenewer.
+	// waiterRenewInterval is the time between two passes of the waiterRenewer.
 	waiterRenewInterval = 250 * time.Millisecond
 	// waiterRenewTimeout bounds one pass.
 	waiterRenewTimeout = 2 * time.Second

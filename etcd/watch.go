@@ -115,7 +115,7 @@ type recovered struct{}
 
 func (recovered) ended() bool { return true }
 
-// awaitAnswer returns after a pause, once the store has answered a request.
+// awaitAnswer returns after a back-off, once the store has answered a request.
 func (c *cluster) awaitAnswer() (recovered, error) {
 	for sleep(c.lifeCtx, failedWatchDelay) {
 		ctx, cancel := context.WithTimeout(c.lifeCtx, connectTimeout)

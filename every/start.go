@@ -21,9 +21,9 @@ const (
 	// cause retries for up to rivalTimeout. See mayBeRival.
 	rivalAge     = 250 * time.Millisecond
 	rivalTimeout = 5 * time.Second
-	// The backoff between attempts doubles from minPause to maxPause.
-	minPause = 20 * time.Millisecond
-	maxPause = time.Second
+	// The back-off between attempts doubles from minBackoff to maxBackoff.
+	minBackoff = 20 * time.Millisecond
+	maxBackoff = time.Second
 )
 
 // starter acquires the lock for one period, or finds out why the job must not run.
@@ -82,7 +82,7 @@ func (s *starter) acquire(ctx context.Context) (*redlock.Lease, error) {
 		case !errors.Is(err, context.DeadlineExceeded):
 			return nil, err
 		}
-		if !wait.Sleep(limited, wait.Jitter(wait.Backoff(retries, minPause, maxPause))) {
+		if !wait.Sleep(limited, wait.Jitter(wait.Backoff(retries, minBackoff, maxBackoff))) {
 			return nil, cmp.Or(ctx.Err(), lateError(s.name, s.timeout, err))
 		}
 	}

@@ -162,7 +162,7 @@ func TestReplacementsArePacedAndDelayNoRenewal(t *testing.T) {
 			next := p.aging.notBefore
 			tooEarly := p.aging.replacing && time.Now().Before(next)
 			if tooEarly || next.Sub(begun) < want/2 || time.Until(next) > want {
-				t.Errorf("got %+v, want a pause of up to %v", p.aging, want)
+				t.Errorf("got %+v, want a back-off of up to %v", p.aging, want)
 			}
 		})
 	}

@@ -59,7 +59,7 @@ func TestDeniedRequestEndsOnlyAnOutdatedSession(t *testing.T) {
 	ask("SELECT 1", nil)
 
 	rewrite(s.as(bob).url)
-	r.auth.cfg = driver.Config{Authenticator: r.auth.cfg.Authenticator} // as if the pause after the refusal had passed
+	r.auth.cfg = driver.Config{Authenticator: r.auth.cfg.Authenticator} // as if the back-off after the refusal had passed
 	ask("TABLE @.leases", nil)
 
 	s.sql("DROP OWNED BY " + bob + "; DROP USER " + bob)

@@ -140,7 +140,7 @@ func (c *caller) awaitListening() {
 	c.setup.Helper()
 	await.True(c.setup, longResubscribeDelay/2, "the waiter listens", func() bool {
 		if p := c.store.route.pool; p.savesConnections() {
-			p.invalidate() // as in the pause between two tries; the next login recounts the sessions
+			p.invalidate() // as happens between two tries; the next login recounts the sessions
 		}
 		c.try(false)
 		return c.store.listener.isListening()

@@ -51,12 +51,12 @@ func (s *store) sendHeartbeats(ctx context.Context, ops []operation) ([]*answer,
 	return answers(rows, len(ops))
 }
 
-// alignPause shortens a waiter's pause so that the store's waiters wake together and share a batch. It
-// halves heartbeat until that interval fits into pause, and returns the time until the store's age is
+// alignDelay shortens a waiter's delay so that the store's waiters wake together and share a batch. It
+// halves heartbeat until that interval fits into delay, and returns the time until the store's age is
 // the next multiple of the interval.
-func alignPause(pause, age time.Duration) time.Duration {
+func alignDelay(delay, age time.Duration) time.Duration {
 	beat := heartbeat
-	for beat > max(pause, shortPoll) {
+	for beat > max(delay, shortPoll) {
 		beat /= 2
 	}
 	return beat - age%beat

@@ -99,13 +99,13 @@ func TestDropEndsAPlaceWhoseHeartbeatIsUnderWay(t *testing.T) {
 	}
 }
 
-func TestAlignPause(t *testing.T) {
+func TestAlignDelay(t *testing.T) {
 	const ms = time.Millisecond
-	for _, c := range []struct{ pause, age, want time.Duration }{
+	for _, c := range []struct{ delay, age, want time.Duration }{
 		{heartbeat, 0, heartbeat}, {heartbeat, 1600 * ms, 1400 * ms}, {heartbeat, 2900 * ms, 100 * ms}, {400 * ms, 2700 * ms, 300 * ms},
 	} {
-		if got := alignPause(c.pause, c.age); got != c.want {
-			t.Errorf("alignPause(%v, %v) = %v, want %v", c.pause, c.age, got, c.want)
+		if got := alignDelay(c.delay, c.age); got != c.want {
+			t.Errorf("alignDelay(%v, %v) = %v, want %v", c.delay, c.age, got, c.want)
 		}
 	}
 }

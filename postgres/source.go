@@ -53,7 +53,7 @@ func lacksCredentials(err error) bool {
 	return errors.As(err, new(beforeConnectError))
 }
 
-// dial is a source.
+// dial opens a new session.
 func (d dialer) dial(lifeCtx context.Context) (session, error) {
 	c, err := d.connConfig(lifeCtx)
 	if err != nil {

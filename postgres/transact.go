@@ -42,7 +42,7 @@ type Beginner interface {
 //   - A client breaks the lock with BreakOptions.Now, which ends the session after half a second, whatever
 //     it is doing.
 //
-// The first two cases also apply to a healthy holder, so choose a TTL longer than any pause between your
+// The first two cases also apply to a healthy holder, so choose a TTL longer than any gap between your
 // statements. In the last two, the other client must connect as the same user, or have the roles
 // pg_signal_backend and pg_read_all_stats.
 func Transact(ctx context.Context, db Beginner, namespace string, lease *redlock.Lease, write func(pgx.Tx) error) error {

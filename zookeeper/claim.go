@@ -34,7 +34,7 @@ func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	turn, err := c.tryInSession(ctx)
 	if errors.Is(err, errExpired) {
-		// A long outage ends with an expired session. The driver would take that error for more of the outage, and pause.
+		// A long outage ends with an expired session. The driver would treat that error as more outage, and back off.
 		return c.tryInSession(ctx)
 	}
 	return turn, err
@@ -125,7 +125,7 @@ func (p *place) drop(ctx context.Context) error {
 	return lostIfExpired(err)
 }
 
-// isGone reports whether a drop with this outcome has left no node.
+// isGone reports whether err, the result of drop, means that the znode was deleted or already gone.
 func isGone(err error) bool { return err == nil || errors.Is(err, backend.ErrLost) }
 
 func lostIfExpired(err error) error {

@@ -2,9 +2,9 @@ package zookeeper
 
 import "time"
 
-// dataLossPause returns how long the members must have refused z before each check for lost data. Each check dials, so
+// dataLossDelay returns how long the members must have refused z before each check for lost data. Each check dials, so
 // it is made less often once z has no valid leases.
-func dataLossPause(z *session) time.Duration {
+func dataLossDelay(z *session) time.Duration {
 	if z.route.lasts(time.Now()) > 0 {
 		return time.Second
 	}
@@ -21,7 +21,7 @@ func (s *store) watchForDataLoss(z *session) {
 		case <-z.lifeCtx.Done():
 			return
 		}
-		if sleep(z.lifeCtx, dataLossPause(z)) && z.route.refusal() != nil && s.hasLostDataOf(z) {
+		if sleep(z.lifeCtx, dataLossDelay(z)) && z.route.refusal() != nil && s.hasLostDataOf(z) {
 			z.end(errExpired)
 		}
 	}

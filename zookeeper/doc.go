@@ -53,8 +53,8 @@
 //
 // An unavailable first nameserver delays the first connection by a second, and an unresponsive address of a
 // host name delays it by 250 ms. Connecting may take up to 5 s, including TLS, but after a second the
-// Locker dials the next member as well. When a connection ends, the Locker pauses 25 to 400 ms for each
-// round over the hosts, and in a long outage up to 1 s. Its holders and waiters wake once to set their
+// Locker dials the next member as well. When a connection ends, the Locker backs off for 25 to 400 ms after
+// each round over the hosts, and in a long outage up to 1 s. Its holders and waiters wake once to set their
 // watches again.
 //
 // If a connection is silent for 300 ms after a request, the Locker sends a write through the same member in

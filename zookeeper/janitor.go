@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// passInterval is the pause between two passes of the janitor.
+	// passInterval is the time between two passes of the janitor.
 	passInterval = time.Second
 	// linger is how long an empty parent is kept, so that a busy lock does not keep recreating it.
 	linger = 2 * time.Second

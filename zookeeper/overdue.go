@@ -12,9 +12,9 @@ import (
 const (
 	// probeTimeout allows for a slow dial, and for the handshake and the write after it.
 	probeTimeout = 2 * dialTimeout
-	// The pause after a failed probe doubles from minProbePause to maxProbePause.
-	minProbePause = 50 * time.Millisecond
-	maxProbePause = 400 * time.Millisecond
+	// The back-off after a failed probe doubles from minProbeBackoff to maxProbeBackoff.
+	minProbeBackoff = 50 * time.Millisecond
+	maxProbeBackoff = 400 * time.Millisecond
 )
 
 // supervisor decides when a session gives up its link.
@@ -56,12 +56,12 @@ func (p *poolSupervisor) replace(l *link, candidates []string, needed func() boo
 	}
 	go func() {
 		defer l.replacing.Store(false)
-		for pause := minProbePause; needed() && !l.isClosed(); pause = min(2*pause, maxProbePause) {
+		for backoff := minProbeBackoff; needed() && !l.isClosed(); backoff = min(2*backoff, maxProbeBackoff) {
 			if p.store.canWrite(p.store.lifeCtx, candidates) && needed() {
 				l.cut()
 				return
 			}
-			if !sleep(p.store.lifeCtx, pause) {
+			if !sleep(p.store.lifeCtx, backoff) {
 				return
 			}
 		}

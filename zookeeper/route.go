@@ -65,8 +65,8 @@ func (r *route) Next() (member string, retryStart bool) {
 	return r.members[r.next%r.Len()], retryStart
 }
 
-// backoff returns the pause before the members are tried again. It doubles at first, and in a long outage it is a
-// twentieth of the outage so far, up to a second. That is less than the pause of package driver, which comes on top.
+// backoff returns the delay before the members are tried again. It doubles at first, and in a long outage it is a
+// twentieth of the outage so far, up to a second. That is less than the back-off of package driver, which comes on top.
 func (r *route) backoff() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()

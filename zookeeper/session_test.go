@@ -33,7 +33,7 @@ func TestSessionExpiresWhileWaiting(t *testing.T) {
 	s.hold(c, job(brief))
 }
 
-// An error would cost a whole pause between the driver's probes, at the end of every long outage.
+// An error would cost a whole back-off between the driver's probes, at the end of every long outage.
 func TestTryStartsOverIfItsSessionHasExpiredDuringAnOutage(t *testing.T) {
 	s := parallelSetup(t)
 	c, proxy := s.proxied()

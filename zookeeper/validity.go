@@ -80,9 +80,9 @@ func (s *session) sendHeartbeat() {
 // On a busy server, waiting for that test is then the greater risk to the leases.
 const minTimeToProbe = 2 * time.Second
 
-// makeUpForHeartbeats replaces a link that has missed heartbeats, as in a stall or a pause of the process, because
-// a handshake proves a whole timeout at once. If there is no new link, it stops once new heartbeats prove enough.
-// l may be nil.
+// makeUpForHeartbeats replaces a link that has missed heartbeats, as in a stall or a suspension of the process,
+// because a handshake proves a whole timeout at once. If there is no new link, it stops once new heartbeats prove
+// enough. l may be nil.
 func (s *session) makeUpForHeartbeats(l *link) {
 	if l == nil {
 		return

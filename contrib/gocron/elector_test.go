@@ -35,7 +35,7 @@ func campaign(t *testing.T, e *Elector) (resign func()) {
 
 var everyMinute = gocron.CronJob("* * * * *", false)
 
-func TestJobsPauseInAnOutageAndTheLogSaysWhy(t *testing.T) {
+func TestNoJobsRunInAnOutageAndTheLogSaysWhy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out := captureLog(t)
 		lk, service := locktest.New(t, 1, nil)

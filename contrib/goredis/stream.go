@@ -16,8 +16,8 @@ const (
 	// not prove that they are valid: after a failed refresh, go-redis-entraid 1.0.6 pushes nothing more,
 	// even to later listeners, but its Subscribe still returns a valid token.
 	maxCredentialsAge = time.Minute
-	// subscribePause is how long the error of Subscribe is reused, so that redials do not flood an identity service.
-	subscribePause = 500 * time.Millisecond
+	// subscribeBackoff is how long the error of Subscribe is reused, so that redials do not flood an identity service.
+	subscribeBackoff = 500 * time.Millisecond
 	// subscribeTimeout is how long new logins join a call of Subscribe, which cannot be cancelled.
 	subscribeTimeout = 10 * time.Second
 	// unsubscribeTimeout is how long Close waits for a provider.
@@ -94,7 +94,7 @@ func (s *stream) finish(sub *subscription) (unused *subscription) {
 	if sub == s.attempt {
 		s.retryAt = time.Now()
 		if sub.err != nil {
-			s.retryAt = s.retryAt.Add(subscribePause)
+			s.retryAt = s.retryAt.Add(subscribeBackoff)
 		}
 	}
 	switch {

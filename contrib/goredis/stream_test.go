@@ -158,7 +158,7 @@ func TestLoginsContinueAfterTheProviderHasGivenUp(t *testing.T) {
 		provider.want(t, usage{calls: 2, listeners: 1})
 
 		provider.set("second")
-		time.Sleep(subscribePause)
+		time.Sleep(subscribeBackoff)
 		wantLogins(t, s, "second", nil)
 		provider.set("third") // it never pushes again
 		time.Sleep(maxCredentialsAge)

@@ -27,7 +27,7 @@
 // records how long each lease lasted until it was released, lost or passed on with Handle.
 // redlock_leases_lost_total counts leases that ended before they were released, by reason:
 //
-//   - expired: an outage or a pause of the process prevented renewal.
+//   - expired: an outage or a suspension of the process prevented renewal.
 //   - removed: the lease was broken or deleted, or too many nodes lost their data.
 //   - not_renewed: the lease expired because of NoRenew or MaxHold, or because another lock from
 //     the same AcquireAll was lost.

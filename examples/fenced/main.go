@@ -30,14 +30,14 @@ func main() {
 	fmt.Println("the first seller is refused:", errors.Is(err, fence.ErrStale))
 }
 
-// sellOne takes an apple from the stock. pause stands for whatever may hold a process up.
-func sellOne(ctx context.Context, lk *redlock.Locker, stock *memgate.Gate[int], pause func()) error {
+// sellOne takes an apple from the stock. delay stands for whatever may hold a process up.
+func sellOne(ctx context.Context, lk *redlock.Locker, stock *memgate.Gate[int], delay func()) error {
 	return lk.Do(ctx, "apples", nil, func(ctx context.Context, l *redlock.Lease) error {
 		writer, err := stock.Open(ctx, l.Token())
 		if err != nil {
 			return err
 		}
-		pause()
+		delay()
 		return writer.Do(ctx, func(apples *int) error { // fence.ErrStale if a later holder has opened the gate
 			*apples--
 			return nil

@@ -141,7 +141,7 @@ func (f *fleet) wantSettled(after time.Duration, most int) {
 	}
 }
 
-// update replaces every worker. The seed chooses the order and the pauses.
+// update replaces every worker. The seed chooses the order and the delays.
 func (f *fleet) update(seed uint64, startFirst bool) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	old := slices.Clone(f.workers)

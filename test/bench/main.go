@@ -182,7 +182,7 @@ func parse(args []string, stderr io.Writer) (arguments, error) {
 	f.StringVar(&a.stores, "stores", "", "like -table, but compare the stores, and rewrite their marked parts of `FILE`")
 	f.StringVar(&a.recipes, "recipes", "", "like -table, but measure the command, and rewrite its marked parts of `FILE`")
 	f.StringVar(&a.bursts, "bursts", "", "run many periodic jobs and a long queue on each store, and rewrite their marked parts of `FILE`; of the other flags, -only counts")
-	f.StringVar(&a.restarts, "restarts", "", "restart Redis under leases with best effort, and rewrite the marked parts of `FILE`; of the other flags, -only and -rounds count")
+	f.StringVar(&a.restarts, "restarts", "", "restart Redis under best-effort leases, and rewrite the marked parts of `FILE`; of the other flags, -only and -rounds count")
 	f.IntVar(&a.rounds, "rounds", 5, "rounds of the table")
 	if err := f.Parse(args); err != nil {
 		return a, err

@@ -33,8 +33,8 @@ const (
 	realWindow    = 30 * time.Second
 )
 
-// recovery is how soon a client must have a lock again after the fault. It is the longest pause, and a second for a
-// redial or for which best effort lets holders reclaim, with some slack.
+// recovery is how soon a client must have a lock again after the fault. It is the longest back-off, and a second for
+// a redial or for which best effort lets holders reclaim, with some slack.
 const recovery = 4500 * time.Millisecond
 
 // rows are the stores. Only independent Redis servers run in virtual time. Sentinels and the members of a Cluster watch

@@ -82,7 +82,7 @@ func startSentinel(t *testing.T) *store {
 	}
 	s := newRedisStore(urlOf("redis+sentinel", hosts...) + "/" + redisserver.MasterName + "?sentinel_password=" + user)
 	s.servers = servers
-	s.extraRecovery = breakerPause + time.Second // best effort lets holders reclaim for two seconds here
+	s.extraRecovery = breakerBackoff + time.Second // best effort lets holders reclaim for two seconds here
 	s.extents = []extent{
 		{name: "the master", ports: firstServer, hasReplicas: true},
 		{name: "one sentinel", ports: func(n network) []*port { return n[1:2] }, tolerated: true},
@@ -92,8 +92,9 @@ func startSentinel(t *testing.T) *store {
 	return s
 }
 
-// breakerPause is the longest pause between tries at a sentinel or a member of a Cluster. It can follow the node's own pause.
-const breakerPause = 3 * time.Second
+// breakerBackoff is the longest back-off between tries at a sentinel or a member of a Cluster. It can follow the
+// node's own back-off.
+const breakerBackoff = 3 * time.Second
 
 // startCluster lists only the masters, each of which has one of the three slots.
 func startCluster(t *testing.T) *store {
@@ -108,7 +109,7 @@ func startCluster(t *testing.T) *store {
 	}
 	s := newRedisStore(urlOf("redis+cluster", hosts...))
 	s.servers = servers
-	s.extraRecovery = breakerPause
+	s.extraRecovery = breakerBackoff
 	s.extents = []extent{{name: "one master", ports: firstServer, tolerated: true, hasReplicas: true}, everyServer}
 	return s
 }

@@ -76,7 +76,7 @@ var (
 )
 
 var (
-	clientPaused = fault{label: "client paused", target: aClient, apply: func(ctx context.Context, in injection) error {
+	clientSuspended = fault{label: "client suspended", target: aClient, apply: func(ctx context.Context, in injection) error {
 		return during(ctx, in.longer(), in.client.Freeze, in.client.Thaw)
 	}}
 	clientKilled = fault{label: "client killed", target: aClient, apply: func(ctx context.Context, in injection) error {

@@ -109,7 +109,7 @@ const (
 )
 
 var (
-	clientFaults = []fault{clientPaused, clientKilled, clientCutOff}
+	clientFaults = []fault{clientSuspended, clientKilled, clientCutOff}
 	// A node stays within reach under mild faults of the network. Harsh ones take it out.
 	mild    = []fault{distant, reset}
 	harsh   = []fault{partitioned, repliesLost, repliesLate, requestsLate}

@@ -11,7 +11,7 @@ import (
 // partitionPlans returns the plans with real partitions. They need root, and have no proxies.
 func partitionPlans() []plan { return []plan{splitClusterPlan(), splitSentinelPlan()} }
 
-var processFaults = track{1, []fault{clientPaused, clientKilled}}
+var processFaults = track{1, []fault{clientSuspended, clientKilled}}
 
 func splitClusterPlan() plan {
 	p := redisPlan("split-cluster", "")

@@ -47,7 +47,7 @@ type track struct {
 type injection struct {
 	fault
 	*run
-	// after is the pause before it, and length is how long it lasts, where that is open.
+	// after is the delay before it, and length is how long it lasts, where that is open.
 	after  time.Duration
 	length time.Duration
 	// node is the track's choice of a node, and client of a client. The fault's role may overrule that.

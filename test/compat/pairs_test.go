@@ -156,7 +156,7 @@ func (p pairRun) restartEmpty() {
 	p.nodes.Restart(0)
 }
 
-// holdAcrossRestart checks that a lease that was reclaimed with best effort excludes the rival and keeps its length.
+// holdAcrossRestart checks that a lease that was reclaimed in best-effort mode excludes the rival and keeps its length.
 // A checked holder instead relies on the quarantine, which useEmptyServer has checked.
 func (p pairRun) holdAcrossRestart(holder, rival clientKind) {
 	p.restartEmpty()
@@ -166,7 +166,7 @@ func (p pairRun) holdAcrossRestart(holder, rival clientKind) {
 	await.True(p.t, patience, "the lease is reclaimed", func() bool { return status(p.t, p.command(holder), "job").Token == token })
 	if rival.checked {
 		p.passQuarantine(rival)
-		// A checked client of 0.5 finds the lease, and one with best effort has recorded its needs again.
+		// A checked client of 0.5 finds the lease, and a best-effort one has recorded its needs again.
 		code := 0
 		if p.ttls.bestEffort > p.ttls.checked && (rival == checked05 || holder == bestEffort05) {
 			code = exitUnavailable

@@ -66,7 +66,7 @@ func restartUnderBoth(t *testing.T, r release) {
 }
 
 // TestReclaimsUnderBothVersions restarts a server without its data, while one version holds a lock
-// with best effort and the other waits for it. The test is not parallel, because the holder has only
+// in best-effort mode and the other waits for it. The test is not parallel, because the holder has only
 // a second to reclaim its lease.
 func TestReclaimsUnderBothVersions(t *testing.T) {
 	for _, r := range clientsSince(v04) {

@@ -37,10 +37,10 @@ func TestSettingsOfTheManualEndAFrozenHolder(t *testing.T) {
 			inside, thaw, frozen := make(chan error, 1), make(chan struct{}), make(chan error, 1)
 			go func() {
 				frozen <- d.gate.Do(ctx, d.db, "stock", 33, func(tx *sql.Tx) error {
-					_, err := tx.ExecContext(ctx, "INSERT INTO stock VALUES ('before the pause')")
+					_, err := tx.ExecContext(ctx, "INSERT INTO stock VALUES ('before the suspension')")
 					inside <- err
 					<-thaw
-					_, _ = tx.ExecContext(ctx, d.set, "after the pause") // a careless holder must not commit either
+					_, _ = tx.ExecContext(ctx, d.set, "after the suspension") // a careless holder must not commit either
 					return nil
 				})
 			}()

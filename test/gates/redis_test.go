@@ -59,7 +59,7 @@ func redisWriter(t *testing.T, g *redisgate.Gate, token fence.Token) *redisgate.
 	return w
 }
 
-// TestRedisRefusesALateWrite: A reads and is paused; B, who has the lock now, opens the gate,
+// TestRedisRefusesALateWrite: A reads and is suspended; B, who has the lock now, opens the gate,
 // reads and writes; A's write comes too late.
 // Faults: B26.
 func TestRedisRefusesALateWrite(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// TestSQLRefusesALateWrite: A reads and is paused; B, who has the lock now, reads; A's write
+// TestSQLRefusesALateWrite: A reads and is suspended; B, who has the lock now, reads; A's write
 // comes too late, before B's.
 // Faults: B26.
 func TestSQLRefusesALateWrite(t *testing.T) {

@@ -33,7 +33,7 @@ const (
 	roleRelease = "release"
 	// roleCycle takes and gives back one lease.
 	roleCycle = "cycle"
-	// roleHold holds a lease of a second, and says after a pause of the whole process
+	// roleHold holds a lease of a second, and says after a suspension of the whole process
 	// whether the lease ended by itself, and what the library told it first.
 	roleHold = "hold"
 	// roleKeep holds a lease and says its token, when it will be over, and when it is.
@@ -127,12 +127,12 @@ func hold(ctx context.Context, lk *redlock.Locker) error {
 	fmt.Println(l.Token())
 	for {
 		<-ticker.C
-		now := time.Now() // the only reading: a pause between two would go unnoticed
+		now := time.Now() // the only reading: a suspension between two would go unnoticed
 		if now.Sub(last) < 2*time.Second {
 			last = now
 			continue
 		}
-		select { // its timer fires now, before the first call after the pause
+		select { // its timer fires now, before the first call after the suspension
 		case <-l.Context().Done():
 		case <-time.After(patience):
 		}

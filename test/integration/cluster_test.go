@@ -43,7 +43,7 @@ func TestCluster(t *testing.T) {
 func TestClusterOfOneShard(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, redisserver.ClusterOptions{Shards: 1, NodeTimeout: calmTimeout})
-	t.Run("conformance with best effort", func(t *testing.T) {
+	t.Run("conformance in best-effort mode", func(t *testing.T) {
 		testaid.Long(t, "it repeats the conformance suite")
 		t.Parallel()
 		c.conforms(t, c.URL(), "unchecked", redisnode.Options{BestEffort: true})
@@ -246,7 +246,7 @@ func (c realCluster) missesNoMovedKey(t *testing.T) {
 }
 
 // wakesFromAMovedSlot moves a slot that no other test uses. Locks need all three slots here, or the
-// other two would hide a deaf one. With best effort the moved one has no quarantine.
+// other two would hide a deaf one. In best-effort mode the moved one has no quarantine.
 func (c realCluster) wakesFromAMovedSlot(t *testing.T) {
 	const slot = 1001
 	urls := []string{c.URL() + "?slots=1001,8501,15501"}

@@ -167,7 +167,7 @@ type failoverAddress struct {
 	master        atomic.Int64
 }
 
-// atAFailoverAddress runs a test with a checked client, and with best effort.
+// atAFailoverAddress runs a test with a checked client, and with a best-effort client.
 func atAFailoverAddress(t *testing.T, test func(*testing.T, *failoverAddress)) {
 	for name, bestEffort := range map[string]bool{"checked": false, "best effort": true} {
 		t.Run(name, func(t *testing.T) {
@@ -219,7 +219,7 @@ func TestAFailoverAddressIsFollowedByAWaiter(t *testing.T) {
 	})
 }
 
-// A hello writes nothing, so no READONLY tells it of the move. After a pause it comes first.
+// A hello writes nothing, so no READONLY tells it of the move. After an idle period it comes first.
 func TestAFailoverAddressIsFollowedByAHello(t *testing.T) {
 	t.Parallel()
 	atAFailoverAddress(t, func(t *testing.T, a *failoverAddress) {

@@ -101,7 +101,7 @@ func (s service) password() string {
 	return ""
 }
 
-// inBothModes runs a test with a checked client, and with best effort.
+// inBothModes runs a test with a checked client, and with a best-effort client.
 func inBothModes(t *testing.T, name string, test func(t *testing.T, bestEffort bool)) {
 	for mode, bestEffort := range map[string]bool{"checked": false, "best effort": true} {
 		t.Run(name+"/"+mode, func(t *testing.T) {

@@ -62,7 +62,7 @@ func removeNode() error {
 	return os.RemoveAll(packagesDir)
 }
 
-// jitter is the pause of rivals between attempts, shorter than their defaults so
+// jitter is the back-off of rivals between attempts, shorter than their defaults so
 // that a few seconds of contention are many attempts.
 func jitter() time.Duration { return 5*time.Millisecond + rand.N(10*time.Millisecond) }
 

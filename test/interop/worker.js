@@ -45,7 +45,7 @@ const stopped = new Set();
 
 const now = () => process.hrtime.bigint();
 const until = (lock) => String(now() + BigInt(lock.expiration - Date.now()) * 1000000n);
-const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 // taken tells whether a quorum said no because the name is taken.
 async function taken(error) {
@@ -91,7 +91,7 @@ const operations = {
       try {
         return await attempt(client, name, ttl);
       } catch (error) {
-        await pause(5 + Math.random() * 10);
+        await sleep(5 + Math.random() * 10);
       }
     }
     return { refused: true };

@@ -92,7 +92,7 @@ func scrapeAfter(d time.Duration, faults []outage, m *meter) {
 	m.scrape()
 }
 
-// spend is the length of a fault, a hold or a pause, unless ctx ends first. No check depends on it.
+// spend is the length of a fault, a hold or a delay, unless ctx ends first. No check depends on it.
 func spend(ctx context.Context, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()

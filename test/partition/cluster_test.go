@@ -120,7 +120,7 @@ func TestAReplacedMasterThatRestartsCutOffGetsNoVote(t *testing.T) {
 	}
 }
 
-// While a client is paused, a master is replaced and its address goes to another cluster, as the
+// While a client is suspended, a master is replaced and its address goes to another cluster, as the
 // address of a pod does. The URL does not list that address.
 //
 // Faults: F132.

@@ -45,7 +45,7 @@ func TestMain(m *testing.M) {
 	fixture.Main(m, 12, func() error { return os.RemoveAll(dir) })
 }
 
-// open returns a Locker with best effort for the time of the test.
+// open returns a best-effort Locker for the time of the test.
 func open(t *testing.T, urls []string, o redlock.Options) *redlock.Locker {
 	t.Helper()
 	o.BestEffort, o.TTL, o.Logger = true, longTTL, slog.New(slog.DiscardHandler)

@@ -1,5 +1,5 @@
 // Command scenarios plays the known failures of Redis locks on real servers. Each is played against
-// redsync, against this project's lock, and against that with best effort. Those on a single server are
+// redsync, against this project's lock, and against its best-effort mode. Those on a single server are
 // also played with a short max-ttl:
 //
 //	go run ./test/scenarios test/scenarios/README.md

@@ -67,7 +67,7 @@ var scenarios = []scenario{
 		title:   "The holder pauses past its TTL",
 		story:   "A checks its lock, and is paused before it writes. The lock expires after 8 s, and B acquires it and writes. Then A resumes.",
 		servers: oneNode,
-		script:  (*play).holderPauses,
+		script:  (*play).suspendHolder,
 		shown:   14 * time.Second,
 	},
 	{
@@ -75,7 +75,7 @@ var scenarios = []scenario{
 		title:   "The holder pauses past its TTL, with a gate",
 		story:   "A is paused before it writes. The resource has a gate, which refuses old fencing tokens. redsync has no tokens.",
 		servers: oneNode,
-		script:  (*play).holderPauses,
+		script:  (*play).suspendHolder,
 		gated:   true,
 		shown:   14 * time.Second,
 	},

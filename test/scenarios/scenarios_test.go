@@ -195,7 +195,7 @@ func judged(t *testing.T, s scenario, l lock, h history.History) outcome {
 }
 
 func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
-	paused := func(token fence.Token) history.History {
+	suspended := func(token fence.Token) history.History {
 		h := history.History{
 			event(0, 1, history.Asked), event(0, 1, history.Granted), event(8, 1, history.Valid),
 			event(9, 2, history.Asked), event(9, 2, history.Granted), event(10, 2, history.DidWrite),
@@ -211,7 +211,7 @@ func TestAGateCountsOnlyForALockWithTokens(t *testing.T) {
 		gated bool
 		want  string
 	}{{1, true, "safe"}, {1, false, "**a stale write**"}, {0, true, "**a stale write**, because it has no tokens for a gate"}} {
-		if got := judged(t, scenario{gated: tt.gated}, checked, paused(tt.token)).cell(); got != tt.want {
+		if got := judged(t, scenario{gated: tt.gated}, checked, suspended(tt.token)).cell(); got != tt.want {
 			t.Errorf("token %d, gated %v: got %q, want %q", tt.token, tt.gated, got, tt.want)
 		}
 	}

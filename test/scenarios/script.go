@@ -254,8 +254,8 @@ func (p *play) failOver(
 	})
 }
 
-// holderPauses stops A between its last check and its write, until B has had the lock.
-func (p *play) holderPauses(ctx context.Context) error {
+// suspendHolder stops A between its last check and its write, until B has had the lock.
+func (p *play) suspendHolder(ctx context.Context) error {
 	lease, err := begin(ctx, p.a, job)
 	if err != nil {
 		return err
@@ -264,13 +264,13 @@ func (p *play) holderPauses(ctx context.Context) error {
 	if err := lease.Read(); err != nil {
 		return err
 	}
-	endPause := p.Begin(history.Fault, p.a.Name, "is paused after it has checked its lock")
+	endSuspension := p.Begin(history.Fault, p.a.Name, "is paused after it has checked its lock")
 	if err := p.a.Freeze(); err != nil {
 		return err
 	}
 	err = <-p.startJob(ctx, p.b)
 	stage.Sleep(ctx, p.step/2)
-	endPause()
+	endSuspension()
 	if err := errors.Join(err, p.a.Thaw(), lease.Write()); err != nil {
 		return err
 	}
@@ -305,10 +305,10 @@ func (p *play) slowRollingRestart(ctx context.Context) error {
 }
 
 // restartAll restarts the nodes one after the other.
-func (p *play) restartAll(ctx context.Context, pause time.Duration) error {
+func (p *play) restartAll(ctx context.Context, interval time.Duration) error {
 	for i, node := range p.Nodes {
 		if i > 0 {
-			stage.Sleep(ctx, pause)
+			stage.Sleep(ctx, interval)
 		}
 		if err := p.restart(ctx, node); err != nil {
 			return err

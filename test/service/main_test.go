@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	fixture.Main(m, 16, func() error { return os.RemoveAll(dir) })
 }
 
-// inBothModes runs a test in the checked mode and with best effort.
+// inBothModes runs a test in the checked mode and in best-effort mode.
 func inBothModes(t *testing.T, test func(t *testing.T, bestEffort bool)) {
 	t.Parallel()
 	for name, bestEffort := range map[string]bool{"checked": false, "best effort": true} {

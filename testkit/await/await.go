@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// The pause between two looks starts short, for conditions that are nearly
+// The interval between two looks starts short, for conditions that are nearly
 // true, and grows so that a slow one does not eat the processor it waits for.
 const (
-	firstPause = 100 * time.Microsecond
-	longPause  = 20 * time.Millisecond
+	firstInterval = 100 * time.Microsecond
+	longInterval  = 20 * time.Millisecond
 )
 
 // True waits until cond returns true. If that takes longer than within, it stops the test with a
@@ -19,12 +19,12 @@ const (
 func True(t testing.TB, within time.Duration, what string, cond func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(within)
-	for pause := firstPause; !cond(); pause = min(2*pause, longPause) {
+	for interval := firstInterval; !cond(); interval = min(2*interval, longInterval) {
 		left := time.Until(deadline)
 		if left <= 0 {
 			t.Fatalf("not within %v: %s", within, what)
 		}
-		time.Sleep(min(pause, left))
+		time.Sleep(min(interval, left))
 	}
 }
 

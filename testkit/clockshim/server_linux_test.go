@@ -96,7 +96,7 @@ func TestChangesOfRateAndThawsMakeNoStep(t *testing.T) {
 			return {tostring(went_back), tostring(changed)}`, "0"))
 	}()
 	changes := 0
-	// A reader waits while a change is under way, so changes without a pause would starve the script.
+	// A reader waits while a change is under way, so uninterrupted changes would starve the script.
 	pace := time.NewTicker(100 * time.Microsecond)
 	defer pace.Stop()
 	for done := false; !done; {

@@ -37,7 +37,7 @@ type SetNX struct {
 // Lock retries every few milliseconds while the lock is held. ttl is measured in whole milliseconds,
 // with a minimum of one.
 func (s SetNX) Lock(ctx context.Context, name string, ttl time.Duration) (func(context.Context) error, error) {
-	const pause = 5 * time.Millisecond
+	const backoff = 5 * time.Millisecond
 	px := strconv.FormatInt(max(1, ttl.Milliseconds()), 10)
 	for {
 		reply, err := s.do(ctx, "SET", name, "locked", "NX", "PX", px)
@@ -53,7 +53,7 @@ func (s SetNX) Lock(ctx context.Context, name string, ttl time.Duration) (func(c
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// pollPause is the time between two looks at a set-up.
-	pollPause = 20 * time.Millisecond
+	// pollInterval is the time between two looks at a set-up.
+	pollInterval = 20 * time.Millisecond
 	// patience is how long one look waits for a member, which may be frozen.
 	patience = 500 * time.Millisecond
 )
@@ -29,7 +29,7 @@ func poll(ctx context.Context, what string, check func() error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("redisserver: waiting for %s: %w: %v", what, context.Cause(ctx), objection)
-		case <-time.After(pollPause):
+		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (c *call) check() bool {
 var errDeadline = errors.New("its deadline has passed")
 
 // checkLocked records that the lease is valid, or else that it is lost. It reads the clock before
-// it asks the lease. So a pause between any two lines makes the hold seem shorter, never longer.
+// it asks the lease. So a suspension between any two lines makes the hold seem shorter, never longer.
 func (c *call) checkLocked() bool {
 	if c.ended {
 		return false
@@ -69,7 +69,7 @@ func (c *call) checkLocked() bool {
 		return true
 	}
 	if ranOut(cause) && c.granted < deadline && deadline <= now {
-		// The lease ran out, perhaps during a pause. It was valid until then.
+		// The lease ran out, perhaps during a suspension. It was valid until then.
 		c.record(history.Event{At: deadline, Kind: history.Valid})
 	}
 	if cause == nil {

@@ -39,7 +39,7 @@ func TestALockThatHangsIsAnError(t *testing.T) {
 	}
 }
 
-// overdue is a lease whose deadline has passed, as it is found after a pause.
+// overdue is a lease whose deadline has passed, as it is found after a suspension.
 type overdue struct {
 	naiveLease
 	ctx context.Context

@@ -1,4 +1,4 @@
-// Package client runs the clients of a lock as processes of their own, which can be paused and killed.
+// Package client runs the clients of a lock as processes of their own, which can be suspended and killed.
 //
 // The program starts itself again, and Main turns that process into a client. The client holds
 // the leases and records their events (serve.go). Its parent tells it what to do, by remote calls

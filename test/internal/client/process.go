@@ -17,7 +17,7 @@ import (
 // ErrGone is the error of a remote call whose client has died or hangs.
 var ErrGone = errors.New("the client is gone")
 
-// answerLimit is how long an answer may be overdue. It is far longer than any pause of a client.
+// answerLimit is how long an answer may be overdue. It is far longer than any suspension of a client.
 const answerLimit = 30 * time.Second
 
 // Process is a client, as its parent sees it. It has the methods Pid, Freeze and Thaw. Remote

@@ -121,7 +121,7 @@ func TestExclusion(t *testing.T) {
 		{"a reader beside a writer", Exclusion, holds(writer, lease{by: "B", asked: 100, from: 150, to: 160, shared: true})},
 		{"a writer beside the first of two readers", Exclusion, holds(reader,
 			lease{by: "B", asked: 100, from: 120, to: 130, shared: true}, lease{by: "C", asked: 100, from: 150, to: 160})},
-		{"a paused holder learns of its loss late", "", holds(
+		{"a suspended holder learns of its loss late", "", holds(
 			lease{by: "A", asked: 100, from: 110, to: 200, lost: 900}, lease{by: "B", asked: 100, from: 210, to: 300})},
 		{"a lease is over when Acquire returns", "", holds(writer, lease{by: "B", asked: 100, from: 150, to: 150, lost: 151})},
 	})
@@ -136,7 +136,7 @@ func TestTokenOrder(t *testing.T) {
 		{"smaller", TokenOrder, holds(first, lease{by: "B", asked: 210, from: 220, to: 300, token: 6})},
 		{"smaller for a waiter", TokenOrder, holds(first, lease{by: "B", asked: 100, from: 220, to: 300, token: 6})},
 		{"smaller for another name", "", holds(first, lease{by: "B", name: "y", asked: 210, from: 220, to: 300, token: 6})},
-		{"smaller, and won before a pause", "", holds(first, lease{by: "B", asked: 50, from: 220, to: 220, lost: 221, token: 6})},
+		{"smaller, and won before a suspension", "", holds(first, lease{by: "B", asked: 50, from: 220, to: 220, lost: 221, token: 6})},
 		{"the same, whenever it was won", TokenOrder, holds(first, lease{by: "B", asked: 50, from: 220, to: 220, lost: 221, token: 7})},
 		{"the same for readers that come together", "", holds(reader, lease{by: "B", asked: 105, from: 120, to: 300, token: 7, shared: true})},
 		{"the same for a later reader", TokenOrder, holds(reader, lease{by: "B", asked: 115, from: 120, to: 300, token: 7, shared: true})},
@@ -227,7 +227,7 @@ func TestLeasesAreKept(t *testing.T) {
 		{"lost in a stall", "", promised(lost, stall("", 720, 790))},
 		{"lost after a brief stall", LeaseKept, promised(lost, stall("", 780, 790))},
 		{"lost long after a stall", LeaseKept, promised(lost, stall("", 300, 600))},
-		{"lost while another client is paused", LeaseKept, promised(lost, fault("B", 700, 790), stall("B", 701, 791))},
+		{"lost while another client is suspended", LeaseKept, promised(lost, fault("B", 700, 790), stall("B", 701, 791))},
 	})
 }
 

@@ -11,7 +11,7 @@
 // saw that to be true. So a recorded hold lies inside the real one, and an overlap is never an
 // artefact of the recording.
 //
-// A client that is paused holds until its deadline, and no longer. Its program does not know
+// A client that is suspended holds until its deadline, and no longer. Its program does not know
 // that, and goes on with its work. No lease can prevent this, so it violates nothing. It shows as
 // a Call whose Work outlasts its Hold, and as a stale write at the resource that has no gate.
 package history

@@ -83,10 +83,10 @@ func (c *Client) Link(n *setup.Node) *faultproxy.Proxy {
 	return c.network[slices.Index(c.stage.Nodes, n)]
 }
 
-// Freeze pauses the process, and returns when it stands still.
+// Freeze suspends the process, and returns when it stands still.
 func (c *Client) Freeze() error { return c.process.Load().Freeze() }
 
-// Thaw ends a pause.
+// Thaw ends a suspension.
 func (c *Client) Thaw() error { return c.process.Load().Thaw() }
 
 // Kill ends the process at once. It is an error if the client had crashed or hung.
@@ -112,7 +112,7 @@ func (c *Client) Acquire(ctx context.Context, r client.Request) (*Lease, error) 
 	return l, nil
 }
 
-// RetryBackoff is the pause of a caller after an error.
+// RetryBackoff is how long a caller waits after an error.
 const RetryBackoff = 100 * time.Millisecond
 
 // AcquireWithRetries calls Acquire until the client has the lease or is gone, or ctx ends.

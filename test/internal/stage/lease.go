@@ -49,7 +49,7 @@ func (l *Lease) Read() error {
 }
 
 // Write ends the work that Read has begun. The client does not check its lease again, because
-// Read stands for its last check, and any program can be paused between that and its write.
+// Read stands for its last check, and any program can be suspended between that and its write.
 // The write reaches the resources when the client runs.
 func (l *Lease) Write() error {
 	if err := l.process.Ping(); err != nil {

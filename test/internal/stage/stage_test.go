@@ -77,11 +77,11 @@ func check(t *testing.T, s *stage.Stage) (history.History, *history.Report) {
 	return h, history.Check(h, 0)
 }
 
-func TestAPausedHolderWritesLateButDoesNotHold(t *testing.T) {
+func TestASuspendedHolderWritesLateButDoesNotHold(t *testing.T) {
 	const ttl = 3 * time.Second
 	s, a, b := twoClients(t, client.Config{Kind: client.Checked, TTL: ttl})
 	first := beginWork(t, a)
-	end := s.Begin(history.Fault, a.Name, "paused")
+	end := s.Begin(history.Fault, a.Name, "suspended")
 	must(t, a.Freeze())
 	second := beginWork(t, b)
 	must(t, second.Write())
@@ -89,7 +89,7 @@ func TestAPausedHolderWritesLateButDoesNotHold(t *testing.T) {
 	end()
 	must(t, first.Write())
 	if err := first.Read(); !errors.Is(err, stage.ErrEnded) {
-		t.Errorf("a read after the pause: %v", err)
+		t.Errorf("a read after the suspension: %v", err)
 	}
 
 	h, r := check(t, s)

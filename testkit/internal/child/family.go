@@ -49,7 +49,7 @@ func awaitState(pid int, states string) {
 		if state, _ := status(pid); strings.ContainsAny(state, states+dead) {
 			return
 		}
-		time.Sleep(pause)
+		time.Sleep(pollInterval)
 	}
 }
 

@@ -16,8 +16,8 @@ const (
 	// An orderly stop of an idle server takes milliseconds, and longer while it
 	// saves; after this it is killed.
 	stopTimeout = 5 * time.Second
-	// pause is the time between two looks at a process.
-	pause = 2 * time.Millisecond
+	// pollInterval is the time between two looks at a process.
+	pollInterval = 2 * time.Millisecond
 )
 
 // Command is exec.Command for a process that has a group of its own and dies with this one.
@@ -74,7 +74,7 @@ func (p *process) await(ctx context.Context, ready func(context.Context, int) (b
 			return errors.New("the server ended at once")
 		case <-ctx.Done():
 			return fmt.Errorf("no answer from the server: %w", context.Cause(ctx))
-		case <-time.After(pause + min(time.Since(began), time.Second)/32):
+		case <-time.After(pollInterval + min(time.Since(began), time.Second)/32):
 		}
 	}
 }

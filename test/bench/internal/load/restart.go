@@ -17,7 +17,7 @@ import (
 	"example.com/redlock/testkit/redisserver"
 )
 
-// Restart is the loss of all data of one Redis, under two clients with best effort. One of them holds
+// Restart is the loss of all data of one Redis, under two best-effort clients. One of them holds
 // leases, and the other keeps taking locks with new names.
 type Restart struct {
 	Leases int
@@ -44,7 +44,7 @@ type Recovery struct {
 const (
 	// inFlight is long enough for the last answers of a killed server to arrive.
 	inFlight = 100 * time.Millisecond
-	// restartTick is the pause between two new locks, and between two checks of a condition.
+	// restartTick is the interval between two new locks, and between two checks of a condition.
 	restartTick = 2 * time.Millisecond
 )
 

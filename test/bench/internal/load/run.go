@@ -112,7 +112,7 @@ func (r *runner) nodes() int {
 
 // measure lets all workers begin at the same time, once all are warm, and returns what they report.
 func (r *runner) measure(ctx context.Context) ([]report, error) {
-	if err := r.awaitPause(); err != nil {
+	if err := r.awaitWorkers(); err != nil {
 		return nil, err
 	}
 	for _, server := range r.frozen() {
@@ -123,13 +123,13 @@ func (r *runner) measure(ctx context.Context) ([]report, error) {
 	if err := r.resume(); err != nil { // the first worker prepares
 		return nil, err
 	}
-	if err := r.awaitPause(); err != nil {
+	if err := r.awaitWorkers(); err != nil {
 		return nil, err
 	}
 	if err := r.readAndResume(ctx, &r.node.before); err != nil {
 		return nil, err
 	}
-	if err := r.awaitPause(); err != nil {
+	if err := r.awaitWorkers(); err != nil {
 		return nil, err
 	}
 	if err := r.readAndResume(ctx, &r.node.after); err != nil {
@@ -153,8 +153,8 @@ func (r *runner) measure(ctx context.Context) ([]report, error) {
 	return reports, cmp.Or(ctx.Err(), r.read(ctx, &r.node.left))
 }
 
-// awaitPause returns once all workers have paused.
-func (r *runner) awaitPause() error {
+// awaitWorkers returns once all workers are waiting for their next step.
+func (r *runner) awaitWorkers() error {
 	for _, w := range r.workers {
 		if _, err := w.line(); err != nil {
 			return err
@@ -163,7 +163,7 @@ func (r *runner) awaitPause() error {
 	return nil
 }
 
-// readAndResume reads the node's statistics, and lets the paused workers continue.
+// readAndResume reads the node's statistics, and lets the waiting workers continue.
 func (r *runner) readAndResume(ctx context.Context, into *statistics) error {
 	if err := r.read(ctx, into); err != nil {
 		return err

@@ -63,7 +63,7 @@ type report struct {
 func IsWorker() bool { return os.Getenv(workerEnv) != "" }
 
 // Work carries out one task: it warms up, prepares, measures, and reports. Between these
-// steps it pauses: it writes an empty line, and waits for a line that says go. It ends at
+// steps it writes an empty line, and waits for a line that says go. It ends at
 // once when its standard input does, so that it does not outlive who started it.
 func Work() int {
 	if err := work(os.Stdin, os.Stdout); err != nil {
@@ -99,20 +99,20 @@ func work(in io.Reader, out io.Writer) error {
 			resume <- struct{}{}
 		}
 	}()
-	if err := pause(out, resume); err != nil {
+	if err := awaitRunner(out, resume); err != nil {
 		return err
 	}
 	if err := w.prepare(ctx); err != nil {
 		return err
 	}
-	if err := pause(out, resume); err != nil {
+	if err := awaitRunner(out, resume); err != nil {
 		return err
 	}
 	measured, err := w.profile(ctx)
 	if err != nil {
 		return err
 	}
-	if err := pause(out, resume); err != nil {
+	if err := awaitRunner(out, resume); err != nil {
 		return err
 	}
 	w.releaseLeases(ctx, &measured)
@@ -129,8 +129,8 @@ func work(in io.Reader, out io.Writer) error {
 	return w.close()
 }
 
-// pause tells the runner that the worker waits, and returns when the runner lets it continue.
-func pause(out io.Writer, resume <-chan struct{}) error {
+// awaitRunner tells the runner that the worker waits, and returns when the runner lets it continue.
+func awaitRunner(out io.Writer, resume <-chan struct{}) error {
 	if _, err := fmt.Fprintln(out); err != nil {
 		return err
 	}
@@ -300,8 +300,8 @@ func (r *report) add(part *report) {
 	}
 }
 
-// errorPause keeps a peer that fails at once from failing a million times.
-const errorPause = time.Millisecond
+// errorBackoff keeps a peer that fails at once from failing a million times.
+const errorBackoff = time.Millisecond
 
 var errOrder = errors.New("a token that is not larger than the last holder's")
 
@@ -317,7 +317,7 @@ func (w *worker) cycle(ctx context.Context, names []string, holdFor time.Duratio
 			return
 		}
 		r.failed(err)
-		time.Sleep(errorPause)
+		time.Sleep(errorBackoff)
 		return
 	}
 	if a != nil {

@@ -42,8 +42,8 @@ func openRaw(ctx context.Context, s Settings) (Peer, error) {
 	return p, nil
 }
 
-// retryPause bounds the random wait before a contended name is tried again.
-const retryPause = 2 * time.Millisecond
+// maxBackoff bounds the random wait before a contended name is tried again.
+const maxBackoff = 2 * time.Millisecond
 
 func (p *rawPeer) Lock(ctx context.Context, names []string) (Held, error) {
 	for {
@@ -67,7 +67,7 @@ func (p *rawPeer) Lock(ctx context.Context, names []string) (Held, error) {
 		select {
 		case <-ctx.Done():
 			return Held{}, ctx.Err()
-		case <-time.After(mathrand.N(retryPause)):
+		case <-time.After(mathrand.N(maxBackoff)):
 		}
 	}
 }

@@ -15,7 +15,7 @@ type redislockPeer struct {
 	client *redis.Client
 }
 
-// redislockRetry is the pause of its documentation's example. By default it does not wait at all.
+// redislockRetry is the back-off in its documentation's example. By default it does not wait at all.
 const redislockRetry = 100 * time.Millisecond
 
 func openRedislock(_ context.Context, s Settings) (Peer, error) {
