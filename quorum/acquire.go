@@ -35,8 +35,7 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 	return b.acquire(ctx, "resume", r, h.ID)
 }
 
-// acquire acquires a new lease or, if handleID is set, takes over the lease with that ID. op names the call in
-// errors.
+// acquire acquires a new lease or, if handleID is set, takes over the lease with that ID. op names the call in errors.
 func (b *Backend) acquire(ctx context.Context, op string, r backend.Request, handleID string) (backend.Lease, error) {
 	if err := cmp.Or(b.CheckName(r.Name), option.CheckTimes(r, b.Limits(), b.cfg.drift())); err != nil {
 		return nil, err

@@ -154,8 +154,7 @@ func (p *peer) startHelloAfterChange() {
 	p.startHello()
 }
 
-// runHello sends h, waits for the reply, and accepts or rejects the node. It runs in a goroutine
-// of its own.
+// runHello sends h, waits for the reply, and accepts or rejects the node. It runs in a goroutine of its own.
 func (p *peer) runHello(h protocol.Hello) {
 	b := p.backend
 	if b.onlyInspects() && p.runReadOnlyHello(h) {
@@ -190,8 +189,7 @@ func (p *peer) repeatHelloIfDue() {
 	}
 }
 
-// endHello records that h is no longer in flight, and releases the goroutines that wait for that.
-// b.mu is held.
+// endHello records that h is no longer in flight, and releases the goroutines that wait for that. b.mu is held.
 func (p *peer) endHello(h protocol.Hello, sent monotime.Instant) {
 	b := p.backend
 	if p.hello.lastSent == 0 { // a failure counts too, so that a dead node blocks no caller

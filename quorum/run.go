@@ -98,8 +98,7 @@ func (b *Backend) writeAndUnlock() (more bool) {
 	return more
 }
 
-// keepWriting is the writer until no batch is left. It yields before each write, so that batches
-// fill up.
+// keepWriting is the writer until no batch is left. It yields before each write, so that batches fill up.
 func (b *Backend) keepWriting() {
 	more := true
 	for more {

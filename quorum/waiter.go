@@ -53,8 +53,7 @@ type waiter struct {
 	obstacle error
 }
 
-// waitStep is what the caller's goroutine does after checking its attempt. The zero value means to continue
-// waiting.
+// waitStep is what the caller's goroutine does after checking its attempt. The zero value means to continue waiting.
 type waitStep struct {
 	// done ends runAttempt, which returns won and err.
 	done bool
@@ -284,8 +283,7 @@ func (w *waiter) handleEffect(l *lease, kind client.EffectKind) {
 	}
 }
 
-// appendBounded appends item to queue. It drops the oldest item if the queue would otherwise
-// exceed maxQueuedReports.
+// appendBounded appends item to queue. It drops the oldest item if the queue would otherwise exceed maxQueuedReports.
 func appendBounded[T any](queue []T, item T) []T {
 	excess := max(len(queue)+1-maxQueuedReports, 0)
 	return append(queue[excess:], item)
