@@ -103,6 +103,37 @@ func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) 
 	})
 }
 
+// Each change of leader costs requests. If the next caller in order of arrival took over, it would be about to time out
+// too, and the leader would change once for each caller instead of once for each timeout.
+func TestAStreamOfCallersThatTimeOutCostsFewRequests(t *testing.T) {
+	onEachStore(t, func(t *testing.T, s *store) {
+		const callers, interval, timeout = 200, 20 * ms, time.Second
+		const leaders, requestsPerLeader = int64(callers*interval/timeout) + 2, 20
+		s.hold(redlock.Exclusive)
+		p := s.open(redlock.Options{})
+		for _, byDeadline := range []bool{true, false} {
+			var j job
+			before := s.requests.Load()
+			for _, r := range start(callers, func(i int) result {
+				pass(time.Duration(i) * interval)
+				if !byDeadline {
+					return j.call(t.Context(), p, &once.Options{Wait: timeout})
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				return j.call(ctx, p, nil)
+			})() {
+				if !errors.Is(r.err, redlock.ErrHeld) {
+					t.Fatalf("a call returned %v, want ErrHeld", r)
+				}
+			}
+			if got, limit := s.requests.Load()-before, leaders*requestsPerLeader; got > limit {
+				t.Errorf("%d callers (deadline: %v) caused %d requests, want at most %d", callers, byDeadline, got, limit)
+			}
+		}
+	})
+}
+
 func TestCallersDoNotSpinBehindAReader(t *testing.T) {
 	withDoAndGet(t, func(t *testing.T, s *store) {
 		const lockers, callers, seconds = 5, 100, 60
