@@ -180,6 +180,25 @@ func TestASetKeepsItsLocksBehindAShortHolder(t *testing.T) {
 	}
 }
 
+// On a distant store, even a holder that only makes several requests keeps its lock for longer than minPatience. If
+// patience did not grow with the round trip, the set would give its other locks back, and then leave the busy lock
+// idle while it acquires them again.
+func TestASetOnADistantStoreKeepsItsLocksBehindAShortHolder(t *testing.T) {
+	for _, roundTrip := range []time.Duration{80 * time.Millisecond, 200 * time.Millisecond} {
+		withSets(t, roundTrip, func(f *setFixture) {
+			held := 9 * roundTrip
+			f.block("b", held)
+			released := time.Now().Add(held)
+			set := acquireAll(f.T, f.lk, nil, "a", "b")
+			if got, limit := time.Since(released), 2*roundTrip; got > limit {
+				f.Errorf("AcquireAll returned %v after the holder's release, want at most %v", got, limit)
+			}
+			f.is(set.Release(f.Context()), nil)
+			f.wantCount(redlock.EventAcquired, 2)
+		})
+	}
+}
+
 func TestASetThatStepsBackKeepsItsPlace(t *testing.T) {
 	withSets(t, nearby, func(f *setFixture) {
 		f.block("b", time.Second)
