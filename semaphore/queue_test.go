@@ -3,6 +3,7 @@ package semaphore_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
@@ -34,6 +35,7 @@ func newSecondWaiter(t *testing.T, connect connectFunc, n int) *secondWaiter {
 	}
 	w.result = queueUp(t, mustNew(t, w.cost.open(t, connect), n))
 	time.Sleep(time.Second)
+	synctest.Wait()
 	w.cost.locks.Store(0)
 	return w
 }
@@ -63,6 +65,7 @@ func TestAWaiterBehindLongJobsSoonWaitsForAllSlots(t *testing.T) {
 		w := newSecondWaiter(t, connect, n)
 		must(t, w.entrance.Release(t.Context()))
 		time.Sleep(trips * slow)
+		synctest.Wait()
 		if got := w.cost.locks.Load(); got != n {
 			t.Errorf("the waiter asked for %d slots in %d round trips, want all %d", got, trips, n)
 		}
