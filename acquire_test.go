@@ -53,7 +53,7 @@ func TestBadOptionsAreRefusedBeforeAnyIO(t *testing.T) {
 		} {
 			l, err := lk.Acquire(t.Context(), "x", &o)
 			if !errors.Is(err, redlock.ErrBadOption) || l != nil {
-				t.Errorf("%s: %v, %v", name, l, err)
+				t.Errorf("%s: Acquire returned %v, %v, want no lease and ErrBadOption", name, l, err)
 			}
 		}
 		for name, o := range map[string]string{
@@ -103,7 +103,7 @@ func TestOpenRefusesBadOptions(t *testing.T) {
 		"TLS for redis://": {TLS: &tls.Config{}},
 	} {
 		if lk, err := redlock.Open(t.Context(), urls, &o); !errors.Is(err, redlock.ErrBadOption) || lk != nil {
-			t.Errorf("%s: %v", name, err)
+			t.Errorf("%s: Open returned %p, %v, want no Locker and ErrBadOption", name, lk, err)
 		}
 	}
 	for name, urls := range map[string][]string{
@@ -192,7 +192,7 @@ func TestEachEndOfAWaitHasItsOwnError(t *testing.T) {
 				start := time.Now()
 				l, err := lk.Acquire(ctx, "x", &c.o)
 				if l != nil || err == nil {
-					t.Fatalf("%v, %v", l, err)
+					t.Fatalf("Acquire returned %v, %v, want no lease and an error", l, err)
 				}
 				for _, want := range c.is {
 					if !errors.Is(err, want) {
@@ -212,10 +212,10 @@ func TestEachEndOfAWaitHasItsOwnError(t *testing.T) {
 	}
 }
 
-// TestTheLastPauseIsCutShort: a wait ends when it was to end, at whatever
+// TestTheLastBackoffIsCutShort: a wait ends exactly at its limit, in any
 // phase of the polling.
 // Faults: B62.
-func TestTheLastPauseIsCutShort(t *testing.T) {
+func TestTheLastBackoffIsCutShort(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		acquire(t, s.Open(t, nil), "x", nil)
@@ -339,7 +339,7 @@ func TestWaitIsReported(t *testing.T) {
 		}
 		w := waits[0]
 		if w.Owner != "host a, pid 7" || w.Attempts != 1 || w.Remaining < 13*time.Second || !errors.Is(w.Err, redlock.ErrHeld) {
-			t.Errorf("%+v", w)
+			t.Errorf("the first OnWait got %+v, want the holder's owner, 1 attempt, at least 13 s remaining and ErrHeld", w)
 		}
 	})
 }
@@ -362,7 +362,7 @@ func TestTakenAndDownAreToldApart(t *testing.T) {
 		}
 		var q *redlock.QuorumError
 		if !errors.As(err, &q) || len(q.Votes) != 5 || q.Need != 3 {
-			t.Fatalf("%#v", err)
+			t.Fatalf("TryAcquire returned %#v, want a QuorumError with 5 votes of which 3 are needed", err)
 		}
 		want := []string{"refused", "refused", "granted", "failed", "failed"}
 		for i, v := range q.Votes {
@@ -396,7 +396,7 @@ func TestClientsThatDifferAreRefused(t *testing.T) {
 			start := time.Now()
 			_, err := s.Open(t, &o).Acquire(t.Context(), "x", nil)
 			if !errors.Is(err, redlock.ErrMismatch) || !strings.Contains(err.Error(), field) {
-				t.Errorf("%s: %v", field, err)
+				t.Errorf("Acquire returned %v, want an ErrMismatch that mentions %q", err, field)
 			}
 			if took := time.Since(start); took > time.Second {
 				t.Errorf("%s: refused only after %v", field, took)
@@ -418,7 +418,7 @@ func TestOneNodeOfAnotherServiceFailsTheRound(t *testing.T) {
 		acquire(t, xl, "x", nil)
 		synctest.Wait()
 		if _, err := yl.Acquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrMismatch) {
-			t.Errorf("Y: %v", err)
+			t.Errorf("Acquire on Y returned %v, want ErrMismatch", err)
 		}
 	})
 }

@@ -14,16 +14,16 @@ import (
 //
 // The secret may change a little later than the server's password. So when a server refuses credentials that it
 // has accepted before, that also counts as an outage at first: waiters keep their places, and holders retry for as
-// long as their leases allow. Calls fail with [ErrNotPermitted] once that has lasted for almost
+// long as their leases allow. Calls fail with [ErrNotPermitted] once the refusals have lasted for almost
 // [Options.ConnectWait]. That means 7 s by default, and always 7 s on nodes from redisnode.Open.
 //
 // Return the user as well as the password, because an empty user is not replaced by the user in the URL. Redis
-// sentinels get the credentials that the URL has for them. Several Lockers may share the Authenticator.
+// sentinels still use their own credentials from the URL. Several Lockers may share the Authenticator.
 func NewAuthenticator(fetch func(ctx context.Context) (Credentials, error)) Authenticator {
 	return login.NewFetcher(fetch)
 }
 
-// Authenticator supplies the credentials for each login, and learns of refusals and of Close.
+// Authenticator supplies the credentials for each login, and is notified of refusals and of Close.
 //
 // It is an alias of [backend.Authenticator], which describes these methods:
 //
@@ -38,7 +38,7 @@ type Authenticator = backend.Authenticator
 //	URL           string      // as given to the Locker, including any password
 //	Address       string      // the server
 //	Sentinel      bool        // the server is a Redis sentinel
-//	Credentials   Credentials // those of the URL
+//	Credentials   Credentials // the credentials in the URL
 //	Unverified    bool        // the server will not verify the credentials now
 //	CredentialsIn func(url string) (Credentials, bool)
 type Login = backend.Login

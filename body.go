@@ -10,9 +10,9 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// protection is what a body runs under: a *Lease or a *Leases.
+// protection is the *Lease or *Leases that is held while a body runs. A body is the function passed to Do or DoAll.
 type protection interface {
-	// Context is the context of each of the leases.
+	// Context returns the context that all the leases share.
 	Context() context.Context
 	leases() []*Lease
 	// releaseEach calls release for each of the leases, and combines the errors as Release does.
@@ -60,8 +60,8 @@ func (lk *Locker) runBody(ctx context.Context, p protection, body func(context.C
 	return body(bodyCtx)
 }
 
-// cancelAtEnd makes the end of p cancel the context of a body. AfterFunc does so on another goroutine, so
-// Lease.lost calls cancel too: a body that has seen ErrLost must not find its context alive.
+// cancelAtEnd cancels the context of a body when p ends. AfterFunc does so on another goroutine, so Lease.lost
+// calls cancel too, because the context must already be cancelled when the body sees ErrLost.
 func cancelAtEnd(p protection, cancel context.CancelCauseFunc) (stop func() bool) {
 	for _, l := range p.leases() {
 		l.mu.Lock()
@@ -72,7 +72,7 @@ func cancelAtEnd(p protection, cancel context.CancelCauseFunc) (stop func() bool
 }
 
 // releaseAfterBody releases the leases of a body that has just returned. It returns an ErrLost if a
-// lease has not lasted until now, and otherwise nil: the work is done, whatever becomes of the release.
+// lease did not last until now. Otherwise it returns nil, because the work is done even if the release fails.
 func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) error {
 	lk.endBody(p)
 	bodyKnows := errors.Is(context.Cause(p.Context()), ErrReleased) // it has called Release, and got the result
@@ -81,7 +81,7 @@ func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) error {
 	}
 	returned := time.Now()
 	if deadline, ok := ctx.Deadline(); ok && deadline.Before(returned) {
-		// The process may exit next, so even the release of a late body gets a moment.
+		// The process may exit next, so the release gets a moment even though the deadline has passed.
 		var cancel func()
 		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), returned)
 		defer cancel()
@@ -110,8 +110,8 @@ func (lk *Locker) releaseAfterBody(ctx context.Context, p protection) error {
 	})
 }
 
-// expiredSince reports whether the lease was still valid at t, and is no longer. A release that takes so
-// long finds no lease, although none was lost.
+// expiredSince reports whether the lease was still valid at t, but has expired since. A release that takes that
+// long finds no lease in the store, although the lease lasted for the whole work.
 func (l *Lease) expiredSince(t time.Time) bool {
 	deadline := l.Deadline()
 	return t.Before(deadline) && !time.Now().Before(deadline)

@@ -9,8 +9,8 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// call keeps the books of one request for a lock, from the start of the wait to the end of the lease. It tells the
-// overload rule what happens, in the order that the rule needs. Plain, composed and set calls differ in how they begin.
+// call tracks one request for a lock, from the start of the wait to the end of the lease. It reports each step to the
+// overload rule (see package overload), in the right order. Acquire, Compose and AcquireAll differ in how a call begins.
 //
 // The zero call is hidden from the rule and goes straight to the backend. AcquireAll uses that for its tries.
 type call struct {
@@ -18,11 +18,11 @@ type call struct {
 	part *part
 	// turn is the call's place among the callers of an overloaded lock. It is nil if the rule does not apply.
 	turn *overload.Caller
-	// reporting is told of a wait inside the process. It is nil if Compose reports the whole wait instead, and with
-	// a backend of the user's own.
+	// reporting reports the time that the call waits inside the process. It is nil if Compose reports the whole wait
+	// instead, and with a custom backend.
 	reporting reporting
-	// served is the caller for which the release counts as a success or a miss, or nil. It starts as turn, and is
-	// atomic because Close may release the lease while adopt, keepTry or giveBack changes it.
+	// served is the caller for which the release counts as a success or a miss (running out of time), or nil. It starts
+	// as turn, and is atomic because Close may release the lease while adopt, keepTry or giveBack changes it.
 	served atomic.Pointer[overload.Caller]
 }
 
@@ -77,7 +77,7 @@ func (c *call) awaitAndReport(ctx context.Context, r backend.Request, acquire ov
 // adopt makes the release of the chosen lease count for the composed call c.
 func (c *call) adopt(chosen *Lease) { chosen.call.served.Store(c.turn) }
 
-// keepTry makes a try that AcquireAll keeps count like a call for r that did not have to wait.
+// keepTry records that AcquireAll keeps the lease of a try. The rule counts it as a call for r that did not wait.
 func (c *call) keepTry(ctx context.Context, rule *overload.Rule, r backend.Request) {
 	caller := rule.Begin(ctx, overload.Key{Name: r.Name}, r)
 	caller.WaitEnded(nil)
@@ -87,16 +87,16 @@ func (c *call) keepTry(ctx context.Context, rule *overload.Rule, r backend.Reque
 // giveBack makes the release count as neither a success nor a miss, because no work was done under the lease.
 func (c *call) giveBack() { c.served.Store(nil) }
 
-// workBegins records that the user gets the lease. Only a call that makes more requests after wait needs it.
+// workBegins records that the user gets the lease. It is only needed if more requests have followed wait.
 func (c *call) workBegins() { c.turn.WorkBegins() }
 
-// releaseBegins records that the work is over. ctx is the context of the release. It may be repeated.
+// releaseBegins records that the work is over. ctx is the context of the release. It is idempotent.
 func (c *call) releaseBegins(ctx context.Context) { c.served.Load().Released(ctx) }
 
-// endTurn lets the next caller of an overloaded lock ask the store. It may be repeated.
+// endTurn lets the next caller of an overloaded lock ask the store. It is idempotent.
 func (c *call) endTurn() { c.turn.Leave() }
 
-// end records that the lease is no longer held in the store, as far as this process is concerned. It may be repeated.
+// end records that the lease is no longer held in the store, as far as this process is concerned. It is idempotent.
 func (c *call) end() {
 	c.endTurn()
 	c.part.ended()

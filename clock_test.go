@@ -74,7 +74,7 @@ func TestAClockThatJumpsCostsItsVote(t *testing.T) {
 				t.Errorf("%v: its quarantine is over, and %d nodes voted", jump, got)
 			}
 			if l.Context().Err() != nil {
-				t.Errorf("%v: %v", jump, context.Cause(l.Context()))
+				t.Errorf("%v: the lease ended with %v, want it still held", jump, context.Cause(l.Context()))
 			}
 		})
 	}
@@ -127,7 +127,7 @@ func TestAClockAtAnotherRateIsNamed(t *testing.T) {
 				t.Errorf("%s: named: %v", name, got)
 			}
 			if l.Context().Err() != nil {
-				t.Errorf("%s: %v", name, context.Cause(l.Context()))
+				t.Errorf("%s: the lease ended with %v, want it still held", name, context.Cause(l.Context()))
 			}
 		})
 	}
@@ -242,7 +242,7 @@ func TestClocksSteadilyApart(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, st := range lk.Nodes(t.Context()) {
 			if st.Err != nil {
-				t.Errorf("%+v", st)
+				t.Errorf("Nodes reports %+v, want a node that votes", st)
 			}
 		}
 	})

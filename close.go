@@ -125,7 +125,7 @@ func releaseAll(ctx context.Context, leases map[*Lease]bool, running map[context
 	}
 }
 
-// unlistedErrors are only counted in the text of an error, but errors.Is and MayBeHeld still examine them.
+// unlistedErrors appear only as a count in the text of an error, but errors.Is and MayBeHeld still examine them.
 type unlistedErrors []error
 
 func (e unlistedErrors) Error() string { return fmt.Sprintf("and %d more", len(e)) }

@@ -44,7 +44,7 @@ func TestCloseWhileAcquireReturns(t *testing.T) {
 				}()
 				l, err := lk.Acquire(t.Context(), "x", nil)
 				if l != nil || !errors.Is(err, redlock.ErrClosed) {
-					t.Fatalf("%v, %v", l, err)
+					t.Fatalf("Acquire returned %v, %v, want no lease and ErrClosed", l, err)
 				}
 				synctest.Wait()
 				if n := stored(s, "x"); n > 0 && (name == "soon" || !redlock.MayBeHeld(err)) {

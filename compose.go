@@ -25,8 +25,8 @@ type part struct {
 	afterEnd atomic.Pointer[func()]
 }
 
-// Context returns the context for the backend's Acquire. A part without a name stays visible to the backend's
-// Observer, because the Locker cannot report the whole call to it. p may be nil.
+// Context returns the context for the backend's Acquire, which hides the part from the Observer. With a custom backend
+// p.Of is empty and the part stays visible, because the Locker cannot report the whole call instead. p may be nil.
 func (p *part) Context(ctx context.Context) context.Context {
 	if p == nil || p.Of == "" {
 		return ctx
@@ -40,8 +40,8 @@ func (p *part) Context(ctx context.Context) context.Context {
 // resulting leases or an error, and release all other leases.
 //
 // The Observer and the Logger see a single wait for name, followed by the chosen lease under that
-// name. Event.Context comes from the first call of acquire. Only an overload is reported for the
-// individual lock, because the overload rule treats each as an ordinary lock.
+// name. Event.Context comes from the first call of acquire. Only an overload is reported under the
+// name of the individual lock, because overloads are detected for each lock separately.
 func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire AcquireFunc) (*Lease, error)) (*Lease, error) {
 	whole, _, err := lk.request(name, o, false)
 	if err != nil {
@@ -67,7 +67,7 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 	})
 }
 
-// compose calls choose, and reports its parts as the single call whole, with the context that callerCtx returns.
+// compose calls choose, and reports its acquisitions as one request, whole, with the context that callerCtx returns.
 func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool,
 	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {

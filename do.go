@@ -55,7 +55,7 @@ func (lk *Locker) TryDo(ctx context.Context, name string, o *AcquireOptions,
 }
 
 // isOnlyHeld reports whether an acquisition has failed because the lock is held. A wait that was cut short
-// also matches ErrHeld, but the caller might have got the lock in the time that it allowed.
+// also matches ErrHeld, but does not count, because the full wait might have succeeded.
 func isOnlyHeld(err error) bool {
 	for _, other := range []error{context.Canceled, context.DeadlineExceeded, ErrClosed, ErrNoQuorum} {
 		if errors.Is(err, other) {
@@ -68,8 +68,8 @@ func isOnlyHeld(err error) bool {
 // DoAll is [Locker.Do] for a set of locks, which it acquires as [Locker.AcquireAll] does. The context passed
 // to body is cancelled when ctx is, and as soon as any of the leases ends.
 //
-// The rules of Do for errors, panics and [Locker.Close] apply. In particular, [ErrLost] says that a lease
-// ended before body returned, and not that the work was left undone.
+// The rules of Do for errors, panics and [Locker.Close] apply. In particular, [ErrLost] means that a lease
+// ended before body returned. It does not mean that the work was left undone.
 func (lk *Locker) DoAll(ctx context.Context, names []string, o *AcquireOptions,
 	body func(ctx context.Context, s *Leases) error) error {
 	if body == nil {

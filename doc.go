@@ -26,8 +26,8 @@
 // Readers can hold a lock together in [Shared] mode, and [Locker.DoAll] and [Locker.AcquireAll] acquire
 // either all of several locks or none of them.
 //
-// No lock service can stop a paused process from continuing after its lease has expired, or recall
-// a request that was already sent. Each lease therefore has a fencing token, a number that only
+// No lock service can stop a suspended process from continuing after its lease has expired, or
+// recall a request that was already sent. Each lease therefore has a fencing token, a number that only
 // increases. If overlapping holders must never damage your data, have the protected resource check
 // the token (see [example.com/redlock/fence]), and do not use [Options.BestEffort].
 //

@@ -36,7 +36,7 @@ func TestARestartCostsADurableNodeNothing(t *testing.T) {
 			}
 			s.Nodes[0].Durable(true)
 			if states, err := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); err != nil || !states[0].Durable {
-				t.Fatalf("%s: %+v, %v", name, states, err)
+				t.Fatalf("%s: Init returned %+v, %v, want a durable node", name, states, err)
 			}
 			held := acquire(t, lk, "held", nil)
 			test.restart(s)
@@ -48,7 +48,7 @@ func TestARestartCostsADurableNodeNothing(t *testing.T) {
 			if test.votes {
 				_, err := lk.TryAcquire(t.Context(), "held", nil)
 				if !errors.Is(err, redlock.ErrHeld) || held.Context().Err() != nil {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("%s: TryAcquire returned %v and the holder's context has %v, want ErrHeld and nil", name, err, held.Context().Err())
 				}
 			}
 		})
@@ -77,7 +77,7 @@ func TestDurableNodeWithoutALog(t *testing.T) {
 		time.Sleep(time.Second)
 		free(t, acquire(t, lk, "x", nil))
 		if states, err := lk.Init(t.Context(), &redlock.InitOptions{Forgetful: true}); err != nil || states[0].Durable {
-			t.Errorf("%+v, %v", states, err)
+			t.Errorf("Init with Forgetful returned %+v, %v, want a node that is not durable", states, err)
 		}
 		s.Nodes[0].Durable(false)
 		free(t, acquire(t, lk, "x", nil))
@@ -90,7 +90,7 @@ func TestForgetfulNodes(t *testing.T) {
 		s.Nodes[0].Durable(true)
 		for _, o := range []redlock.InitOptions{{Durable: true}, {Forgetful: true}} {
 			if states, err := lk.Init(t.Context(), &o); err != nil || states[0].Durable != o.Durable {
-				t.Fatalf("%+v: %+v, %v", o, states, err)
+				t.Fatalf("Init with %+v returned %+v, %v, want a node whose Durable is %v", o, states, err, o.Durable)
 			}
 		}
 		s.Nodes[0].Restart(true)

@@ -18,8 +18,8 @@ import (
 // charge represents work that must not be done twice.
 func charge(context.Context, string, fence.Token) error { return nil }
 
-// This example locks on a single Redis server, with best effort. If a second holder would do damage,
-// run "redlock init" once, pass nil options, and have the resource check the fencing token.
+// This example locks on a single Redis server in best-effort mode. If a second holder would do
+// damage, run "redlock init" once, pass nil options, and have the resource check the fencing token.
 func ExampleOpen() {
 	ctx := context.Background()
 	lk, err := redlock.Open(ctx, []string{"redis://localhost:6379"}, &redlock.Options{BestEffort: true})

@@ -21,7 +21,7 @@ import (
 
 const instantly = 10 * time.Millisecond
 
-// reconnectPause is how long best effort pauses after a broken connection. FailFast waits for that.
+// reconnectPause is how long a best-effort client pauses after a broken connection. FailFast waits for that.
 const reconnectPause = 100 * time.Millisecond
 
 // failFastCase has declared nodes, and a Locker with FailFast that has not used them yet.
@@ -90,7 +90,7 @@ func TestFailFastEndsEveryCallInAnOutage(t *testing.T) {
 		handle, err := c.hold("moved").Handle()
 		slots, slotsErr := semaphore.New(c.lk, "slots", 3)
 		if err != nil || slotsErr != nil {
-			c.Fatal(err, slotsErr)
+			c.Fatalf("Handle returned %v and semaphore.New returned %v, want no errors", err, slotsErr)
 		}
 		c.setDown(true)
 		for _, call := range []func() error{

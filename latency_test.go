@@ -98,7 +98,7 @@ func TestCallsEndWithTheirContext(t *testing.T) {
 	})
 }
 
-func TestCancellingEndsAPauseAtOnce(t *testing.T) {
+func TestCancellingEndsABackoffAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, s := locktest.New(t, 1, nil)
 		acquire(t, s.Open(t, nil), "x", nil)

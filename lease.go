@@ -30,9 +30,9 @@ type Lease struct {
 
 	mu            sync.Mutex // guards what follows
 	maxHold       *time.Timer
-	ended         bool           // by Release, Handle or MaxHold: extensions are refused
+	ended         bool           // set by Release, Handle or MaxHold; Extend then fails
 	unkept        bool           // EndMinHold was called
-	keeper        backend.Keeper // nil until the store is asked to keep the name
+	keeper        backend.Keeper // nil until a minimum hold is requested
 	keepDone      chan struct{}  // is closed when that request has ended
 	beforeRelease func()
 	cancelBody    func(error) // cancels the context of the body of Do, and is nil without one
@@ -99,14 +99,14 @@ func (l *Lease) Extend(ctx context.Context) error {
 		return &QuorumError{Op: "extend", Name: l.name, Reasons: []error{context.Cause(l.ctx)}}
 	}
 	err := l.held.Extend(ctx)
-	if ctx.Err() != nil { // err may have its cause, which may be the loss of another lease
+	if ctx.Err() != nil { // err may wrap the cause of ctx, which may be the loss of another lease
 		return err
 	}
 	return l.endIfLost(err)
 }
 
 // endIfLost returns err, and ends the context if err says that the lease is lost. The backend reports the loss
-// too, but perhaps on another goroutine. A caller that has seen err must not find the context alive.
+// too, but perhaps on another goroutine. The context must already be cancelled when the caller sees err.
 func (l *Lease) endIfLost(err error) error {
 	if errors.Is(err, ErrLost) {
 		l.lost(err)
@@ -142,7 +142,7 @@ func (l *Lease) releaseOnTime(ctx context.Context) error {
 	return wait.WriteOnTime(ctx, "release", l.name, func() error { return l.Release(ctx) })
 }
 
-// stop is the part of Release that concerns only this process. It may be repeated.
+// stop is the part of Release that concerns only this process. It is idempotent.
 func (l *Lease) stop(ctx context.Context) {
 	l.mu.Lock()
 	before := l.beforeRelease
@@ -206,8 +206,8 @@ func (l *Lease) lost(err error) {
 }
 
 func (l *Lease) reachMaxHold() {
-	// Renewal ends first: a context that says ErrMaxHold must not belong to a
-	// lease that is still being renewed.
+	// Stop renewal first, so that the lease is no longer being renewed once its
+	// context reports ErrMaxHold.
 	l.held.StopRenewal()
 	l.end(ErrMaxHold)
 	l.call.endTurn()

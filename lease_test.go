@@ -305,7 +305,7 @@ func TestWhoeverHearsOfALossFindsTheContextEnded(t *testing.T) {
 			l := acquire(t, openSpy(t, s, &spy{late: true}), "x", &redlock.AcquireOptions{NoRenew: true})
 			time.Sleep(time.Minute)
 			if err := ask(l); !errors.Is(err, redlock.ErrLost) {
-				t.Errorf("%s: %v", name, err)
+				t.Errorf("%s returned %v, want ErrLost", name, err)
 			}
 			isEnded(t, l, redlock.ErrLost)
 		}

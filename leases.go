@@ -25,7 +25,7 @@ type Leases struct {
 	maxHold *time.Timer
 }
 
-// hold applies NoRenew and MaxHold to a set whose names are all held.
+// hold applies NoRenew and MaxHold to a set whose locks are all held.
 func (s *Leases) hold(maxHold time.Duration, noRenew bool) {
 	if noRenew {
 		s.stopRenewal()
@@ -44,8 +44,8 @@ func (s *Leases) reachMaxHold() {
 	}
 }
 
-// onEnd runs when the set's context has ended. If one name was lost, the others are of no more use. But the
-// work under them may not have noticed yet, so they are left to expire, unless Release comes first.
+// onEnd runs when the set's context has ended. If one lease was lost, the others are no longer useful. But the
+// work may not have noticed the loss yet, so they are left to expire, unless Release is called first.
 func (s *Leases) onEnd() {
 	if s.maxHold != nil {
 		s.maxHold.Stop()

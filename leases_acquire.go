@@ -21,10 +21,10 @@ const maxNames = 10_000
 // first lock is acquired before the others with [NoWait], MaxAttempts or a Wait below a second, and
 // for a second after any set of the Locker has had to wait.
 //
-// The call waits for busy locks one at a time. Except for a limited time, it meanwhile holds only
-// locks whose names sort bytewise before that one, so calls of AcquireAll never deadlock with each
-// other. You can still cause a deadlock if you hold a lease from one call while you wait in a second
-// call.
+// The call waits for busy locks one at a time. While it waits for a lock, it keeps the locks whose
+// names sort bytewise after that lock only for a limited time, so calls of AcquireAll never deadlock
+// with each other. You can still cause a deadlock if you hold a lease from one call while you wait in
+// a second call.
 //
 // A call that has waited 200 ms for a lock (longer if the store is far away) gives its other locks
 // back. When it gets that lock, it keeps it for up to 2 s while it acquires the others again. A call
@@ -109,9 +109,9 @@ func (lk *Locker) requestAll(names []string, o *AcquireOptions) ([]backend.Reque
 // errGivenUp is the error of a lock that AcquireAll abandons because another lease of the set was lost.
 var errGivenUp = errors.New("abandoned because another of the locks was lost")
 
-// givenUp returns the failure of name if a loss has ended the set, and nil otherwise. We have cancelled the
-// wait ourselves then. The backend's error, err, is not passed on: its context.Canceled would look like the
-// caller's.
+// givenUp returns the failure for name if the loss of a lease has ended the set, and nil otherwise. After a loss
+// we have cancelled the wait ourselves, so the backend's error, err, is dropped. Its context.Canceled would look
+// as if the caller had cancelled.
 func (s *Leases) givenUp(name string, err error) []NameError {
 	if !errors.Is(context.Cause(s.ctx), ErrLost) {
 		return nil

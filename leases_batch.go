@@ -18,18 +18,18 @@ const (
 	maxBatch    = 512
 	batchGrowth = 4
 
-	// For cautionTime after a set was hindered, the Locker's sets wait for their first lock alone. On busy locks,
-	// callers with equal sets would otherwise each win a part.
+	// For cautionTime after recordContention, the Locker's sets acquire their first lock before they try the others.
+	// On busy locks, callers with equal sets would otherwise each win a part.
 	cautionTime = time.Second
-	// The locks that were tried beside the first wait for it as long again as they have taken, within these bounds.
+	// A batch that was sent with the first lock waits for that lock as long as its own tries took, within these bounds.
 	// This limit prevents deadlocks even if the backend does not report that the first lock is busy.
 	minSlack = 5 * time.Millisecond
 	maxSlack = minPatience
-	// A Wait below shortWait may end before another client has given back the locks that it tried beside its first.
+	// A Wait below shortWait may end before another client has given back the locks that it tried with its first.
 	shortWait = time.Second
 )
 
-// batch is consecutive locks of a set that are tried together. It shares no state with its gathering.
+// batch is a range of consecutive locks in a set that are tried together. It shares no state with its gathering.
 type batch struct {
 	// first is the index of the first of them in the set.
 	first int
@@ -54,8 +54,8 @@ type try struct {
 	unconfirmed error
 }
 
-// noteSetHindered makes the sets of lk cautious.
-func (lk *Locker) noteSetHindered() { lk.setHinderedAt.Store(new(time.Now())) }
+// recordContention records that a set has run into a busy lock or an outage. See cautionTime.
+func (lk *Locker) recordContention() { lk.contendedAt.Store(new(time.Now())) }
 
 // expectsFreeLocks reports whether to try the other locks without waiting for the first. A call that may soon give
 // up always acquires its first lock alone, so that one of two equal calls succeeds.
@@ -65,12 +65,12 @@ func (g *gathering) expectsFreeLocks() bool {
 	if len(g.requests) == 1 || givesUpSoon {
 		return false
 	}
-	hinderedAt := g.set.locker.setHinderedAt.Load()
-	return hinderedAt == nil || time.Since(*hinderedAt) > cautionTime
+	contendedAt := g.set.locker.contendedAt.Load()
+	return contendedAt == nil || time.Since(*contendedAt) > cautionTime
 }
 
 // waitForFirst is waitForNext for the first lock, and meanwhile sends b, which has the locks that follow. It gives
-// those back if the first lock is busy or takes longer.
+// the locks of b back if the first lock is busy or takes much longer than they did.
 //
 // The first lock is not a part of the batch, so that it keeps its place in the queue, and reports an outage as
 // soon as a single lock would.
@@ -85,7 +85,7 @@ func (g *gathering) waitForFirst(ctx, waitCtx context.Context, b *batch) error {
 			return
 		case <-g.waited:
 		case <-time.After(min(max(b.ended.Sub(b.began), minSlack), maxSlack)):
-			g.set.locker.noteSetHindered()
+			g.set.locker.recordContention()
 		}
 		b.giveBack(ctx)
 	}, func() { g.set.cancel(nil) })
@@ -100,8 +100,8 @@ func (g *gathering) waitForFirst(ctx, waitCtx context.Context, b *batch) error {
 	return g.waitForNext(ctx, waitCtx)
 }
 
-// tryRest acquires the missing locks up to the first that is not free, and gives back those beyond that one.
-// It leaves the last lock to waitForNext if only that is missing, which saves a request if the lock is busy.
+// tryRest acquires the missing locks up to the first one that is not free, and gives back the locks after it.
+// If only the last lock is missing, it leaves that lock to waitForNext, which saves a request if the lock is busy.
 func (g *gathering) tryRest(ctx, waitCtx context.Context) {
 	for g.next < len(g.requests)-1 {
 		b := g.newBatch(g.next)
@@ -143,7 +143,7 @@ func (b *batch) send(ctx context.Context) {
 		t.err = l.locker.waitForLease(t.part.Context(ctx), l, t.request, noMaxHold)
 		t.won = t.err == nil
 		if errors.Is(t.err, ErrNoQuorum) {
-			l.locker.noteSetHindered()
+			l.locker.recordContention()
 			cancel() // tries that are queued for a silent store would time out one group after another
 		}
 	})

@@ -181,7 +181,7 @@ func TestASetReportsAnOutageAsSoonAsOneLock(t *testing.T) {
 			},
 		} {
 			t.Run(fmt.Sprint(name, "/", o.FailFast, "/", o.ConnectWait), func(t *testing.T) {
-				const jitter = time.Second // of the last pause between two attempts, and of undoing them
+				const jitter = time.Second // of the last back-off between two attempts, and of undoing them
 				one := timeToFail(t, 1, open)
 				for _, n := range []int{2, 200} {
 					if took := timeToFail(t, n, open); took > one+jitter {

@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	// A caller keeps its other locks during a wait for patientTrips round trips, within these bounds. With less
-	// patience it would step back from holders that are about to finish, which wastes the capacity of busy locks.
+	// While a caller waits for a lock, it keeps its other locks for patientTrips round trips, within these bounds. With
+	// less patience it would step back (see gathering) from holders that are about to finish, and leave busy locks idle.
 	minPatience  = 200 * time.Millisecond
 	maxPatience  = 2 * time.Second
 	patientTrips = 8
 	// It also keeps them for patienceFactor times as long as the call has taken so far, because it may have to repeat
-	// that. So patience grows with each step back, and a caller cannot starve although locks with standing queues
-	// are never free together. Without this, sets that need the same locks keep taking them from each other.
+	// that work. So patience grows with each step back, and a caller cannot starve even if its locks always have
+	// waiters and are never free together. Without this, sets that need the same locks keep taking them from each other.
 	patienceFactor = 2
-	// A caller keeps a lock that it has won after a step back for that wait divided by turnShare, up to maxPatience.
-	// The lock is idle meanwhile, and the caller behind may be the one that holds a smaller lock.
+	// A caller that wins a lock after a step back keeps it for the time that it waited divided by turnShare, up to
+	// maxPatience. The lock is idle meanwhile, and its next waiter may hold one of the locks that the caller needs.
 	// After changing these figures, run TestSetMixes in test/recovery.
 	turnShare = 4
 
-	// lastTryTimeout bounds the try for a name whose turn comes when the wait is over. Without it, only
+	// lastTryTimeout bounds the try for a lock that is reached only after Wait has run out. Without it, only
 	// ConnectWait would bound that try while no quorum answers.
 	lastTryTimeout = time.Second
 	// noMaxHold is the MaxHold of a member, because the option applies to the whole set.
@@ -41,11 +41,11 @@ const (
 // gathering acquires the locks of a set. It alternates between waiting for the first lock that is missing and
 // trying the others together. During a long wait it steps back: it releases its locks, but stays in the queue.
 //
-// A caller that waits for a name holds only smaller ones. If the holder of that name waits too, it waits for a
-// larger one. So the names grow along a chain of waits, and the chain cannot close (Havender, "Avoiding
-// Deadlock in Multitasking Systems", 1968). Earlier versions follow the same order. The exceptions are the locks
-// that are tried beside the first, and the lock that a caller wins after a step back. It keeps those while it waits for
-// smaller ones, but only for a limited time, so a chain that has closed opens again.
+// A caller that waits for a lock holds only locks with smaller names. If the holder of that lock waits too, it waits for
+// a larger name. So the names grow along a chain of waits, and the chain cannot form a cycle (Havender, "Avoiding
+// Deadlock in Multitasking Systems", 1968). Earlier versions follow the same order. The exceptions are the locks that
+// are tried together with the first, and the lock that a caller wins after a step back. It keeps those while it waits
+// for smaller names, but only for a limited time, so any cycle is soon broken.
 //
 // It needs no mutex, because a step back runs only while the caller's goroutine waits for the backend.
 type gathering struct {
@@ -64,7 +64,7 @@ type gathering struct {
 	// smaller one is missing.
 	turn     int
 	turnEnds time.Time
-	// blocked is how long the steps have taken in which another client was in the way. The last ended at blockedUntil.
+	// blocked is the total duration of the steps that another client has blocked. The last one ended at blockedUntil.
 	blocked      time.Duration
 	blockedUntil time.Time
 
@@ -163,14 +163,14 @@ func (g *gathering) waitForNext(ctx, waitCtx context.Context) error {
 	err := g.set.locker.waitForLease(waitCtx, m.lease, r, noMaxHold)
 	won = err == nil
 	if g.hasWaited.Load() { // the wait may have outlasted cautionTime
-		g.set.locker.noteSetHindered()
+		g.set.locker.recordContention()
 	}
 	return err
 }
 
 // noteWaiting is called by the backend, on any goroutine, when a lock is not granted at once.
 func (g *gathering) noteWaiting() {
-	g.set.locker.noteSetHindered()
+	g.set.locker.recordContention()
 	if g.hasWaited.CompareAndSwap(false, true) {
 		close(g.waited)
 	}
@@ -216,7 +216,7 @@ func (g *gathering) wasBlocked(began, ended time.Time) {
 		g.blocked += min(ended.Sub(began), ended.Sub(g.blockedUntil))
 		g.blockedUntil = ended
 	}
-	g.set.locker.noteSetHindered()
+	g.set.locker.recordContention()
 }
 
 // stepBack gives back all locks.
@@ -253,7 +253,7 @@ func (g *gathering) giveBack(ctx context.Context) {
 // errSetRefused explains why a set has run out of time just when no other client was in its way.
 var errSetRefused = fmt.Errorf("the call has waited while one of its locks was %w", ErrHeld)
 
-// explain adds to the failures of the call what earlier steps have met, and what they may have left in the store.
+// explain adds to the call's failures the refusals from earlier steps, and the locks that may remain in the store.
 func (g *gathering) explain(ctx context.Context, failed []NameError) []NameError {
 	first := &failed[0]
 	ranOut := ctx.Err() != nil && errors.Is(first.Err, ctx.Err()) && !wait.NamesObstacle(first.Err)

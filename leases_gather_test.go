@@ -512,7 +512,7 @@ func TestRandomSetsUnderFaultsAtScale(t *testing.T) {
 func TestTheErrorOfALargeSetIsShort(t *testing.T) {
 	err := &redlock.LeasesError{Op: "release", Failed: slices.Repeat([]redlock.NameError{{Name: "a", Err: redlock.ErrNoQuorum}}, 10_000)}
 	if text := err.Error(); len(text) > 200 || !strings.HasSuffix(text, "; and 9995 more") {
-		t.Errorf("%.300s", text)
+		t.Errorf("the text has %d bytes, want at most 200 that end with \"; and 9995 more\": %.300s", len(text), text)
 	}
 }
 

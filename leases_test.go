@@ -170,7 +170,7 @@ func TestCancelledBetweenTwoNamesNoneIsKept(t *testing.T) {
 			cancel()
 		}})
 		if set != nil || !errors.Is(err, context.Canceled) {
-			t.Fatalf("%v, %v", set, err)
+			t.Fatalf("AcquireAll returned %v, %v, want no set and context.Canceled", set, err)
 		}
 		wantNames(t, err, "acquire", redlock.ErrHeld, "y")
 		wantStored(t, s, 0, "x")
@@ -433,7 +433,7 @@ func TestBadSetsAreRefusedBeforeAnyIO(t *testing.T) {
 			"in the namespace": {"a", "redlock:x"}, "too many": many,
 		} {
 			if set, err := lk.AcquireAll(t.Context(), names, nil); set != nil || !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("%s: %v, %v", what, set, err)
+				t.Errorf("%s: AcquireAll returned %v, %v, want no set and ErrBadOption", what, set, err)
 			}
 		}
 		o := &redlock.AcquireOptions{TTL: time.Hour}
@@ -460,7 +460,7 @@ func TestASetThatDoesNotWait(t *testing.T) {
 		acquire(t, s.Open(t, nil), "b", nil)
 		set, err := lk.AcquireAll(t.Context(), []string{"a", "b", "c"}, &redlock.AcquireOptions{Wait: redlock.NoWait})
 		if set != nil {
-			t.Fatalf("%v, %v", set, err)
+			t.Fatalf("AcquireAll returned %v, %v, want no set", set, err)
 		}
 		wantNames(t, err, "acquire", redlock.ErrHeld, "b")
 		wantStored(t, s, 0, "a", "c")
@@ -618,7 +618,7 @@ func TestLossWhileTheNextIsWaitedFor(t *testing.T) {
 				OnWait: func(redlock.Wait) { deleteEverywhere(s, "a") },
 			})
 			if set != nil || errors.Is(err, context.Canceled) {
-				t.Fatalf("%v, %v", set, err)
+				t.Fatalf("AcquireAll returned %v, %v, want no set and no context.Canceled", set, err)
 			}
 			wantNames(t, err, "acquire", redlock.ErrLost, "b", "a")
 			if text := err.Error(); strings.Count(text, "lease lost") != 1 || strings.Count(text, `"a"`) != 1 {

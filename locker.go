@@ -19,20 +19,20 @@ import (
 // process needs only one Locker for each store. Call [Locker.Close] when you no longer need it.
 type Locker struct {
 	backend   backend.Backend
-	reporting reporting // nil with a backend of the user's own
+	reporting reporting // nil with a custom backend
 	ttl       time.Duration
 	owner     string
 	logger    *slog.Logger
 	overload  *overload.Rule
-	// setHinderedAt is when a call of AcquireAll last met a busy lock or an outage, or nil.
-	setHinderedAt atomic.Pointer[time.Time]
+	// contendedAt is when a call of AcquireAll last ran into a busy lock or an outage, or nil.
+	contendedAt atomic.Pointer[time.Time]
 
 	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
 	ping    *pingCheck                         // nil unless one is running
 	leases  map[*Lease]bool                    // the leases that Close has to end
 	waits   map[*Lease]context.CancelCauseFunc // cancels the call that is acquiring each lease
-	running map[protection]*holding            // the leases and sets with a running body, and what its context holds
-	bodies  sync.WaitGroup                     // counts the bodies of Do, including their releases
+	running map[protection]*holding            // the leases and sets whose body is running, and the locks that it holds
+	bodies  sync.WaitGroup                     // counts the functions passed to Do (bodies), including their releases
 	calls   sync.WaitGroup                     // counts the calls that still need the connections: see trackCall
 }
 
@@ -49,7 +49,7 @@ func New(b backend.Backend, o *Options) (*Locker, error) {
 	return newLocker(b, o)
 }
 
-// hasBackendField reports whether a field that configures a quorum is set.
+// hasBackendField reports whether a field that configures the Redis backend is set.
 func (o Options) hasBackendField() bool {
 	return o.Namespace != "" || o.Cluster != "" || o.PlainKeys || o.MaxTTL != 0 || o.Quorum != 0 || o.FailFast ||
 		o.NodeTimeout != 0 || o.ConnectWait != 0 || o.DriftRate != 0 || o.DriftFloor != 0 || o.CounterOnly || o.BestEffort || o.TLS != nil
@@ -74,14 +74,14 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 		backend: b, reporting: reporting, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, outageCheckOf(b)),
 		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[protection]*holding),
 	}
-	if lk.owner == "" { // the look-up of the user may ask a server
+	if lk.owner == "" { // not cmp.Or, because looking up the user name may contact a server
 		lk.owner = defaultOwner()
 	}
 	return lk, nil
 }
 
-// outageCheckOf returns a function that reports whether b knows its store to be unavailable. With a backend
-// of the user's own, only errors and OnWait reveal an outage.
+// outageCheckOf returns a function that reports whether b knows that its store is unavailable. With a
+// custom backend, only errors and OnWait reveal an outage.
 func outageCheckOf(b backend.Backend) func() bool {
 	if b, ok := unwrap.Find[interface{ InOutage() bool }](b); ok {
 		return b.InOutage
@@ -89,8 +89,8 @@ func outageCheckOf(b backend.Backend) func() bool {
 	return func() bool { return false }
 }
 
-// optional is unwrap.Find for a Pinger or a Peeker. It ignores a wrapper without Unwrap that embeds one of our
-// own backends, because that inherits their methods even if it renames locks or was written before they existed.
+// optional finds the Pinger or Peeker of b. It ignores a wrapper that has no Unwrap and embeds one of our backends,
+// because such a wrapper inherits Ping and Peek even if it renames locks or was written before they existed.
 func optional[T any](b backend.Backend) (T, bool) {
 	found, ok := unwrap.Find[T](b)
 	_, unwraps := any(found).(backend.Wrapper)

@@ -77,7 +77,7 @@ func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
 	return l.storeMinHold(ctx, func(keeper backend.Keeper) error { return keep.Until(ctx, keeper, limits, end) })
 }
 
-// storeMinHold calls store for the only minimum hold of l, unless EndMinHold has come first.
+// storeMinHold calls store to set the minimum hold of l, unless EndMinHold has already been called.
 func (l *Lease) storeMinHold(ctx context.Context, store func(backend.Keeper) error) error {
 	keeper, err := l.beginMinHold()
 	if keeper == nil {
@@ -89,7 +89,7 @@ func (l *Lease) storeMinHold(ctx context.Context, store func(backend.Keeper) err
 	})
 }
 
-// beginMinHold returns the Keeper for the only minimum hold of l. After EndMinHold it returns nil, and no error.
+// beginMinHold returns the Keeper for l, which can have only one minimum hold. After EndMinHold it returns nil, nil.
 func (l *Lease) beginMinHold() (backend.Keeper, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -137,8 +137,8 @@ var (
 	errNoKeeper   = fmt.Errorf("redlock: %w: min hold: this store does not support minimum holds (Redis does, except with plain keys)", ErrUnsupported)
 )
 
-// keep asks the store to keep the names of leases for d: all, or none. The caller of Acquire does not have the
-// leases yet. keep calls ready last, and undoes everything if that fails, too.
+// keep gives either all of the leases a minimum hold of d, or none of them. The caller of Acquire does not have the
+// leases yet. keep calls ready as its last step, and also ends the holds if ready fails.
 func (lk *Locker) keep(ctx context.Context, leases []*Lease, d time.Duration, ready func() []NameError) []NameError {
 	if d == 0 {
 		return ready()

@@ -99,7 +99,7 @@ func TestAcquireAllKeepsAllNamesOrNone(t *testing.T) {
 		}
 		_ = set.Release(t.Context())
 		if list, err := lk.List(t.Context(), ""); err != nil || len(list) != 2 || !list[0].Kept || !list[1].Kept {
-			t.Errorf("%+v, %v", list, err)
+			t.Errorf("List returned %+v, %v, want two locks that are kept", list, err)
 		}
 	})
 }

@@ -53,8 +53,8 @@ func withHolding(ctx context.Context, h *holding) context.Context {
 }
 
 // checkNested rejects a call that would wait for a lease that ctx itself belongs to. Such a call would block
-// for as long as ctx lasts. So would a reader, behind a writer that waits for the same lease. A call with
-// NoWait passes, and gets its answer from the store.
+// for as long as ctx lasts. Even a reader would block if it queued behind a writer that waits for the same lease.
+// A call with NoWait is allowed, and gets its answer from the store.
 func (lk *Locker) checkNested(ctx context.Context, r backend.Request) error {
 	if !r.NoWait && lk.Holds(ctx, r.Name) {
 		return fmt.Errorf("redlock: acquire %q: %w", r.Name, ErrNested)

@@ -21,17 +21,17 @@ func TestNestedAcquireIsRefused(t *testing.T) {
 		nested := func(what string, ctx context.Context, name string, o *redlock.AcquireOptions) {
 			t.Helper()
 			if l, err := lk.Acquire(ctx, name, o); !errors.Is(err, redlock.ErrNested) || l != nil {
-				t.Errorf("%s: %v, %v", what, l, err)
+				t.Errorf("%s: Acquire returned %v, %v, want no lease and ErrNested", what, l, err)
 			}
 		}
 		free := func(what string, ctx context.Context, name string) {
 			t.Helper()
 			l, err := lk.Acquire(ctx, name, nil)
 			if err != nil {
-				t.Fatalf("%s: %v", what, err)
+				t.Fatalf("%s: Acquire returned %v, want a lease", what, err)
 			}
 			if err := l.Release(ctx); err != nil {
-				t.Fatalf("%s: %v", what, err)
+				t.Fatalf("%s: Release returned %v, want nil", what, err)
 			}
 		}
 		err := lk.Do(t.Context(), "a", shared, func(ctx context.Context, a *redlock.Lease) error {
@@ -91,7 +91,7 @@ func TestTheBodyOfALeaseKnowsWhatItsCallerHolds(t *testing.T) {
 		err := a.Do(b.Context(), func(ctx context.Context, _ *redlock.Lease) error {
 			for _, name := range []string{"a", "b"} {
 				if _, err := lk.Acquire(ctx, name, &redlock.AcquireOptions{Wait: time.Second}); !errors.Is(err, redlock.ErrNested) {
-					t.Errorf("%s: %v", name, err)
+					t.Errorf("Acquire of %q returned %v, want ErrNested", name, err)
 				}
 			}
 			return nil

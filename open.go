@@ -46,11 +46,11 @@ func Open(ctx context.Context, urls []string, o *Options) (*Locker, error) {
 	return lk, err
 }
 
-// sharedAuthenticator is given to the nodes of several URLs, and passes on only the last Close.
+// sharedAuthenticator lets the nodes of several URLs share an Authenticator, and forwards only the last Close.
 type sharedAuthenticator struct {
 	Authenticator
 	connectWait time.Duration
-	// owners counts the URLs whose nodes are open. If it is never set, the caller keeps the Authenticator.
+	// owners counts the URLs whose nodes are open. If it is never set, the Authenticator is not closed.
 	owners atomic.Int32
 }
 
@@ -141,7 +141,7 @@ func closeNodes(nodes []*redisnode.Node) error {
 // returns the states of the nodes at urls, followed by the states of the removed nodes.
 //
 // It changes only the namespace of o, so repeat it for every namespace and database when you remove
-// a node. An option that o lacks returns to its default, and the log names each one that changes.
+// a node. An option that o does not set returns to its default, and each option that changes is logged.
 //
 // List the nodes that you are removing in oldURLs. You may omit unreachable nodes if they are too
 // few to form a quorum of the old configuration. If you list an unreachable node and Reconfigure
@@ -167,7 +167,7 @@ func Reconfigure(ctx context.Context, urls []string, o *Options, oldURLs []strin
 		if redisnode.UsesTLS(url) {
 			return redisnode.Options{TLS: o.TLS}
 		}
-		return redisnode.Options{} // the change may be the one to TLS
+		return redisnode.Options{} // the reconfiguration may be the switch to TLS
 	})
 	if err != nil {
 		return nil, err

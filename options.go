@@ -123,8 +123,8 @@ type Options struct {
 	// lock. TryAcquire logs the reason as soon as it waits for the servers.
 	//
 	// A message that keeps recurring, as in an outage, is logged once, and then after a minute and at
-	// growing intervals, with the attribute "repeats". The remaining repeats are summed up in a late
-	// line, with their last time in "at". That line begins with "earlier:", unless it gives a node's state.
+	// growing intervals, with the attribute "repeats". Any remaining repeats are summarised later in one line,
+	// whose "at" is the time of the last repeat. That line begins with "earlier:", unless it gives a node's state.
 	Logger *slog.Logger
 	// Observer, if not nil, is called for every event.
 	Observer Observer
@@ -188,8 +188,8 @@ type AcquireOptions struct {
 	// MinValidity is how much of the TTL must be left when Acquire returns. The default is TTL/2.
 	MinValidity time.Duration
 	// OnWait reports progress while Acquire waits, and must not block. It is called before each
-	// pause between attempts. In the queue, it is called about once a second and when the position
-	// changes.
+	// back-off between attempts. In the queue, it is called about once a second and when the
+	// position changes.
 	OnWait func(Wait)
 }
 

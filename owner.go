@@ -38,21 +38,21 @@ func defaultOwner() string {
 	if err != nil {
 		host = "?"
 	}
-	// A label is short, printable UTF-8; names of users and hosts need not be.
+	// A label must be short, printable UTF-8, but user names and host names need not be.
 	label := strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) && r != unicode.ReplacementChar {
 			return r
 		}
 		return '?'
 	}, who+"@"+host)
-	const maxLabel = 100 // leaves room for the number
+	const maxLabel = 100 // leaves room for the process ID
 	label = strings.ToValidUTF8(label[:min(len(label), maxLabel)], "")
 	return fmt.Sprintf("%s:%d", label, os.Getpid())
 }
 
 // withOwner returns handle with another owner. A Locker adds the owner to the handle of a backend,
 // and removes it before the backend sees the handle again. A handle that would not survive this,
-// because the backend has a form of its own, is left as it is.
+// because the backend uses its own format, is returned unchanged.
 func withOwner(handle, owner string) string {
 	h, err := backend.DecodeHandle(handle)
 	if err != nil {

@@ -17,7 +17,7 @@ func init() {
 	})
 }
 
-// peek returns ErrUnsupported if the backend is no Peeker, or if its result is of no use.
+// peek returns ErrUnsupported if the backend is not a Peeker, or if its result has the wrong number of slots.
 func (lk *Locker) peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	if b, ok := optional[backend.Peeker](lk.backend); ok {
 		if result, err := b.Peek(ctx, r); err != nil || len(result.Slots) == len(r.Slots) {
@@ -49,14 +49,14 @@ func (lk *Locker) composeInTurn(ctx context.Context, name string, o *AcquireOpti
 		})
 		if err == nil {
 			c.adopt(chosen)
-		} else if errors.Is(context.Cause(ctx), ErrClosed) && !errors.Is(err, ErrClosed) { // Close has ended its clean-up
+		} else if errors.Is(context.Cause(ctx), ErrClosed) && !errors.Is(err, ErrClosed) { // Close came during the clean-up
 			err = acquireError(name, err, ErrClosed)
 		}
 		return chosen, err
 	})
 }
 
-// untilClose returns a child of ctx that Close cancels. Close then waits for the call of done.
+// untilClose returns a child of ctx that Close cancels. Close then waits until done is called.
 func (lk *Locker) untilClose(ctx context.Context) (_ context.Context, done func()) {
 	ctx, pending := lk.beginWait(ctx, new(Lease))
 	return ctx, func() { lk.endWait(pending) }
@@ -71,7 +71,7 @@ func (l *Lease) afterEnd(f func()) {
 	}
 }
 
-// ended calls the function of afterEnd, if there is one. p may be nil.
+// ended calls the function that was passed to afterEnd, if there is one. p may be nil.
 func (p *part) ended() {
 	if p == nil {
 		return

@@ -56,7 +56,7 @@ func (lk *Locker) endWait(w pendingWait) {
 	w.cancel(nil)
 }
 
-// remember keeps l for Close, unless the Locker is closed.
+// remember registers l so that Close can end it. It returns false if the Locker is closed.
 func (lk *Locker) remember(l *Lease) bool {
 	lk.mu.Lock()
 	defer lk.mu.Unlock()
