@@ -14,15 +14,15 @@ type dependency struct {
 	wanted lock
 }
 
-// awaited has the dependencies by the lock of their flight. A context shows only the loads that have started each
-// other, but two requests can enter a cycle at different names.
+// awaited maps the lock of each flight to that flight's dependencies. Contexts alone cannot reveal every cycle, because
+// a context shows only the loads that started each other, and two requests can enter a cycle at different locks.
 var awaited map[lock][]dependency
 
 // flightKey is the context key of the *flight that a context belongs to.
 type flightKey struct{}
 
-// noteWait records until stop is called that the flight of ctx, if any, waits for wanted. It records nothing if
-// that would close a cycle.
+// noteWait records that the flight of ctx, if any, waits for wanted, until stop is called. It records nothing if
+// that wait would create a cycle.
 func noteWait(ctx context.Context, wanted lock) (stop func(), isCycle bool) {
 	f, ok := ctx.Value(flightKey{}).(*flight)
 	if !ok {

@@ -19,8 +19,8 @@ type Options struct {
 	// TTL is how long the other callers have to wait if this process dies during the work. The default is
 	// the Locker's TTL.
 	TTL time.Duration
-	// Timeout limits a load of Get, which no caller's context can end. The default is one minute. Do refuses
-	// a Timeout, because ctx limits its work.
+	// Timeout limits the load function of Get, which no caller's context can cancel. The default is one
+	// minute. Do refuses a Timeout, because ctx limits its work.
 	Timeout time.Duration
 }
 

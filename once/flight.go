@@ -11,7 +11,7 @@ import (
 	"example.com/redlock/internal/shared/private"
 )
 
-// source has the arguments of Get that say where the value comes from.
+// source holds the arguments of Get that say where the value comes from.
 type source struct {
 	look    func(context.Context) (any, bool, error)
 	load    func(context.Context, *redlock.Lease) (any, error)
@@ -28,7 +28,7 @@ type outcome struct {
 	released <-chan struct{}
 }
 
-// flight leads a group of callers of Get. It has its own goroutine, so that it depends on none of them.
+// flight acquires the lock and runs load for a group of Get callers. It has its own goroutine, so any of them can leave.
 type flight struct {
 	source source
 	call   call
@@ -82,7 +82,7 @@ func (f *flight) run(ctx context.Context) {
 
 var errNoCallers = errors.New("no caller waits for this flight")
 
-// look is the flight's done.
+// look is the done function of the flight's call.
 func (f *flight) look(ctx context.Context) (found bool, err error) {
 	if !f.call.member.leads() {
 		return false, errNoCallers
@@ -98,7 +98,7 @@ func (f *flight) look(ctx context.Context) (found bool, err error) {
 	return found, err
 }
 
-// load is the flight's work.
+// load is the work function of the flight's call.
 func (f *flight) load(ctx context.Context, l *redlock.Lease) error {
 	if !f.commit() {
 		return errNoCallers
@@ -138,7 +138,7 @@ func (f *flight) withTimeout(ctx context.Context, do func(context.Context) error
 	switch {
 	case err == ctx.Err():
 		return cause
-	case errors.Is(err, context.Canceled): // a caller must not take that for the end of its own context
+	case errors.Is(err, context.Canceled): // a caller must not mistake that for the end of its own context
 		return fmt.Errorf("%w: %v", cause, err)
 	}
 	return fmt.Errorf("%w: %w", cause, err)

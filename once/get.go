@@ -12,7 +12,7 @@ import (
 
 const defaultTimeout = time.Minute
 
-// Get returns the value that look finds, or else the value that load makes under the named lock. load must store
+// Get returns the value that look finds, or else the value that load creates under the named lock. load must store
 // the value where look finds it, because Get remembers nothing. A nil o selects the default options.
 //
 // Get first calls look, and does not contact the store if it finds the value. Otherwise the callers that have
@@ -22,7 +22,7 @@ const defaultTimeout = time.Minute
 // Because callers get each other's results, the name must contain everything that the value depends on, such as the
 // user or the language. They also share the value itself, so do not modify a map, a slice or what a pointer refers to.
 //
-// The first of these callers supplies the Timeout, and the look and load that run for all. They run on another
+// The first of these callers supplies the Timeout, look and load for all of them. The two functions run on another
 // goroutine, perhaps after that caller has returned, so they must not use its transaction or its http.ResponseWriter.
 // They see the values of its context, including which locks it holds. An error or panic of that look also reaches
 // all callers. look is called several times, so keep it quick. It must see what load has stored as soon as load has
@@ -33,8 +33,8 @@ const defaultTimeout = time.Minute
 // load returns. If this process knows by then that the lease is lost, the callers get redlock.ErrLost instead of the value.
 //
 // ctx and Options.Wait limit only this caller's wait, which ends with the errors that [Do] describes. Once this
-// process has the lock, the caller that has waited longest stays for the load whatever its Wait, so use ctx for a firm
-// limit. If all callers leave before load begins, the wait for the lock ends too.
+// process has the lock, the caller that has waited longest waits for load regardless of its Wait, so use ctx for a
+// firm limit. If all callers leave before load begins, the wait for the lock ends too.
 //
 // If load calls Get with its context, and loads of this process would then wait for each other in a cycle, that call
 // returns redlock.ErrNested. A cycle across processes ends with the Timeout. If load panics, Get logs the stack,
@@ -98,7 +98,7 @@ func (c *call) awaitOutcome(ctx context.Context, l limits, s source) (shared *ou
 // followFlight waits for one flight, and starts it from s if there is none.
 func (c *call) followFlight(ctx context.Context, l limits, s source) (*outcome, error) {
 	if ctx.Err() != nil {
-		// A flight would send requests for no caller. An empty group stands for one that knows no obstacle.
+		// A new flight would send requests that no caller needs. An empty group means that no obstacle is known.
 		c.member = cmp.Or(c.member, &member{group: &group{key: c.key}})
 		return nil, c.giveUp(ctx, ctx)
 	}
@@ -121,8 +121,8 @@ func (c *call) followFlight(ctx context.Context, l limits, s source) (*outcome, 
 	return m.outcome, nil
 }
 
-// giveUp returns the error of a caller whose waitCtx has ended. Our stores send nothing for such a context, but their
-// error names an outage that they know of.
+// giveUp returns the error of a caller whose waitCtx has ended. It still calls acquire. Our backends send nothing
+// for such a context, but their error reports any outage that they know of.
 func (c *call) giveUp(ctx, waitCtx context.Context) error {
 	l, err := c.acquire(ctx, waitCtx, c.queue)
 	if err == nil {

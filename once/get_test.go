@@ -248,7 +248,7 @@ func TestALookForAllCallersHasTheTimeoutToo(t *testing.T) {
 			return false, nil
 		}, new(job).work)
 		if r.ran || !errors.Is(r.err, context.DeadlineExceeded) || !strings.Contains(r.err.Error(), "timeout of 1m0s: read the cache") {
-			t.Error(r)
+			t.Errorf("Get returned %v, want no load and a DeadlineExceeded that names the timeout and look's error", r)
 		}
 		wantFree(t, s)
 	})
@@ -330,7 +330,7 @@ func TestATryOfGetWaitsForTheServersAndItsOwnLoad(t *testing.T) {
 			if r.err == nil {
 				served++
 			} else if !errors.Is(r.err, redlock.ErrHeld) {
-				t.Error(r)
+				t.Errorf("Get returned %v, want nil or ErrHeld", r)
 			}
 		}
 		if served != 1 || j.runs.Load() != 1 {
@@ -378,7 +378,7 @@ func TestALoadThatEndsItsGoroutineFails(t *testing.T) {
 			return nil
 		})
 		if r.err == nil || r.took > soon {
-			t.Error(r)
+			t.Errorf("Get returned %v, want an error within %v", r, soon)
 		}
 		wantFree(t, s)
 	})

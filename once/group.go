@@ -33,7 +33,7 @@ type key struct {
 
 func (k key) usesFlights() bool { return k.result != nil }
 
-// group is the callers of this process that wait for the same lock. Its leader goes to the store, and the followers
+// group contains the callers in this process that wait for the same lock. Its leader asks the store, and the followers
 // wait for the leader. A group ends when it has no leader.
 //
 // The callers of Do take turns as the leader. The callers of Get are all followers, and their leader is a flight.
@@ -41,13 +41,13 @@ type group struct {
 	key       key
 	leader    *member
 	followers []*member // in order of arrival
-	// worker is the caller whose work the leader's exclusive lease is for, so its Options.Wait no longer applies.
+	// worker is the caller for which the leader has acquired the exclusive lease. Its Options.Wait no longer applies.
 	worker *member
-	// lastObstacle says why the group has to wait. blocked is closed when it is first set, and held when it is
-	// first an ErrHeld.
+	// lastObstacle says why the group has to wait. blocked is closed when it is first set, and held is closed
+	// when it first matches ErrHeld.
 	lastObstacle  *redlock.QuorumError
 	blocked, held chan struct{}
-	// abandon cancels the leader. It is set only while that is a flight whose load has not begun.
+	// abandon cancels the leader. It is set only while the leader is a flight whose load has not begun.
 	abandon func()
 }
 
@@ -114,9 +114,9 @@ func newGroupLocked(k key, leader *member) *group {
 
 var errWaitOver = errors.New("the wait is over")
 
-// limitWait returns a child of ctx that ends with errWaitOver once Options.Wait has run out and the group knows an
-// obstacle. Until then the lock may be free, and a caller could not tell a held lock from an outage. With NoWait only
-// a holder counts, because a try waits for the servers too.
+// limitWait returns a child of ctx that ends with errWaitOver once Options.Wait has run out and the group knows why it
+// has to wait. Until then the lock may be free, and a caller could not tell a held lock from an outage. With NoWait
+// only a holder counts as a reason, because TryAcquire also waits for the servers.
 func (m *member) limitWait(ctx context.Context) (waitCtx context.Context, stop func()) {
 	obstacle := m.group.blocked
 	if m.noWait {
@@ -195,7 +195,7 @@ func closeOnceLocked(c chan struct{}) {
 	}
 }
 
-// obstacle returns the latest report, or nil.
+// obstacle returns the latest reason why the group has to wait, or nil.
 func (m *member) obstacle() *redlock.QuorumError {
 	mu.Lock()
 	defer mu.Unlock()
@@ -220,7 +220,7 @@ func (m *member) dismiss(failure error, minWait time.Duration) {
 	m.group.endLocked()
 }
 
-// forFollower returns the leader's error as a follower gets it.
+// forFollower returns the version of the leader's error that a follower gets.
 func forFollower(err error) error {
 	failed, ok := err.(*redlock.QuorumError)
 	if !ok {
@@ -232,8 +232,8 @@ func forFollower(err error) error {
 }
 
 // resign makes a follower the leader, if m is the leader. It wakes only that follower, so that work which keeps
-// failing does not make every follower call done each time. It chooses the first of those that will wait longest,
-// because each change of leader costs requests and the place in the queue.
+// failing does not make every follower call done each time. It chooses the first of the followers that will give up
+// last, because each change of leader costs requests and loses the place in the queue.
 //
 // A flight has no successor. It keeps its followers until it has an outcome, but later callers form a new group.
 func (m *member) resign() {
@@ -320,7 +320,7 @@ func (g *group) endLocked() {
 	g.unlistLocked()
 }
 
-// unlistLocked keeps further callers from joining g.
+// unlistLocked prevents further callers from joining g.
 func (g *group) unlistLocked() {
 	if groups[g.key] == g {
 		delete(groups, g.key)

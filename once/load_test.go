@@ -41,7 +41,7 @@ func TestAllCallersReturnTogether(t *testing.T) {
 				lockers, callers, spread, requests, j.looks.Load(), late)
 			// A Locker needs about nine requests, and a few more for each split vote, whose number is random.
 			if late > 20*ms || requests > int64(20*lockers) {
-				t.Error("that is too much")
+				t.Errorf("%d requests, and the last caller was %v late, want at most %d and %v", requests, late, 20*lockers, 20*ms)
 			}
 			if s.gets && j.looks.Load() > int64(callers+lockers) {
 				t.Error("Get has looked more than once for each caller and Locker")
@@ -93,7 +93,7 @@ func timeOutBehindAWorker(t *testing.T, timeout time.Duration, o *once.Options) 
 			return p.run(ctx, name, o, slow, j.work)
 		})() {
 			if r.ran || !errors.Is(r.err, redlock.ErrHeld) {
-				t.Fatalf("%v", r)
+				t.Fatalf("a call returned %v, want ErrHeld without running the work", r)
 			}
 		}
 		if requests := s.requests.Load() - before; requests > 200 || overloads.Load() != 0 {

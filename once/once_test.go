@@ -336,7 +336,7 @@ func TestWhatTheObserverAndTheLoggerSee(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			if !slices.Equal(events, slices.Repeat([]redlock.EventKind{redlock.EventAcquiring, redlock.EventAcquired, redlock.EventReleased}, waits)) {
-				t.Errorf("%s: %q", what, events)
+				t.Errorf("%s: got the events %q, want acquiring, acquired and released %d times", what, events, waits)
 			}
 			events = nil
 		}

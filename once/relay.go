@@ -12,7 +12,7 @@ type relay struct {
 	values atomic.Pointer[context.Context]
 }
 
-// passTo makes r have the values of m's caller.
+// passTo replaces the values of r with the values of m's context.
 func (r *relay) passTo(m *member) { r.values.Store(new(context.WithoutCancel(m.values))) }
 
 func (r *relay) Value(key any) any {

@@ -24,7 +24,7 @@ func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error
 		return c.lead(ctx, waitCtx)
 	}
 	if !m.await(waitCtx) {
-		// Our stores send nothing for a context that has ended, but their error names an outage that they know of.
+		// Our backends send nothing for a context that has ended, but their error reports any outage that they know of.
 		if m.lease, err = c.acquire(ctx, waitCtx, c.queue); err != nil {
 			return false, err
 		}
@@ -32,7 +32,7 @@ func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error
 	if m.lease != nil {
 		return false, c.workUnder(ctx, m.lease)
 	}
-	// Followers cannot give up before the group knows an obstacle, so done must not delay the first try.
+	// Followers cannot give up until the group knows why it has to wait, so done must not delay the first try.
 	leads := m.leads()
 	if !leads || m.obstacle() != nil {
 		if err := c.lookAgain(ctx); err != nil || c.found {
@@ -45,8 +45,8 @@ func (c *call) waitInGroup(ctx context.Context, l limits) (again bool, err error
 	return m.failure == nil, m.failure
 }
 
-// lookAgain calls done while the caller is in a group. It drops an error that comes with the end of ctx, because the
-// next acquisition also says what the caller was waiting for.
+// lookAgain calls done while the caller is in a group. It ignores an error if ctx has ended, because the error of
+// the next acquisition also says what the caller was waiting for.
 func (c *call) lookAgain(ctx context.Context) error {
 	// The value lets check refuse a call from inside done, which would wait for this caller.
 	if err := c.look(context.WithValue(ctx, c.key, c.member)); ctx.Err() == nil {
@@ -140,8 +140,8 @@ func (c *call) acquire(ctx, waitCtx context.Context, s step) (*redlock.Lease, er
 	return nil, err
 }
 
-// explain gives a wait that waitCtx has ended the error that Acquire would have. That error says what the caller was
-// waiting for, and matches a context's error only if the caller's own context has ended.
+// explain returns the error that Acquire would return for a wait that waitCtx has ended. That error says what the caller
+// was waiting for, and matches a context's error only if the caller's own context has ended.
 func (c *call) explain(waitCtx context.Context, err error) error {
 	failed := c.quorumError(err)
 	var ofContext, others []error
@@ -163,7 +163,7 @@ func (c *call) explain(waitCtx context.Context, err error) error {
 	return failed
 }
 
-// quorumError returns a new QuorumError that says what err says.
+// quorumError returns a copy of err if it is a QuorumError, and otherwise wraps err in one.
 func (k key) quorumError(err error) *redlock.QuorumError {
 	if failed, ok := err.(*redlock.QuorumError); ok {
 		return new(*failed)

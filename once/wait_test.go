@@ -126,7 +126,7 @@ func TestAShortWaitDoesNotTakeAnOutageForAHolder(t *testing.T) {
 		var j job
 		for _, r := range start(10, func(int) result { return j.call(t.Context(), p, &once.Options{Wait: ms}) })() {
 			if !errors.Is(r.err, redlock.ErrNoQuorum) || errors.Is(r.err, redlock.ErrHeld) {
-				t.Fatalf("%v", r)
+				t.Fatalf("a call returned %v, want ErrNoQuorum without ErrHeld", r)
 			}
 		}
 	})
@@ -311,7 +311,7 @@ func TestCallersWithAShortWaitDoNotStarveAPatientCaller(t *testing.T) {
 		defer keepCalling(t, func(ctx context.Context) { j.call(ctx, p, &once.Options{Wait: 100 * ms}) })()
 		pass(soon)
 		if r := j.call(ctx, p, nil); r.err != nil || r.took > 2*time.Second {
-			t.Error(r)
+			t.Errorf("the patient call returned %v, want nil within 2 s", r)
 		}
 	})
 }
@@ -331,7 +331,7 @@ func TestCallersThatHangUpDoNotHideAnOutage(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if r := j.call(ctx, p, &once.Options{Wait: 200 * ms}); !errors.Is(r.err, redlock.ErrNoQuorum) || errors.Is(r.err, context.Canceled) || r.took > 5*time.Second {
-			t.Error(r)
+			t.Errorf("the call returned %v, want ErrNoQuorum without context.Canceled within 5 s", r)
 		}
 	})
 }
