@@ -13,9 +13,9 @@ type Authenticator interface {
 	// error matches ErrNotPermitted, and LogIn may call try again with others. The calls of try must not overlap
 	// or outlast LogIn. Hold no mutex during try, because it can be slow and can cause other logins.
 	//
-	// A refusal that LogIn returns fails the calls that wait for a lock. An error of its own counts as an outage,
-	// and must not contain a secret. After either, the Locker pauses its logins to that server. The pause grows from
-	// 100 ms to 2 s while the trouble lasts.
+	// If LogIn returns the server's refusal, the calls that wait for a lock fail. An error from LogIn itself counts as an
+	// outage, and must not contain a secret. After either, the Locker delays its next login to that server. This
+	// back-off grows from 100 ms to 2 s while logins keep failing.
 	//
 	// Apart from try, LogIn must stop waiting when ctx is done. Its deadline is at most 10 s away.
 	LogIn(ctx context.Context, login Login, try func(Credentials) error) error

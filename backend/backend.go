@@ -98,8 +98,8 @@ type Request struct {
 	// called after Release or Handle, and must not block.
 	Lost func(error)
 	// OnWait reports progress while Acquire waits, and must not block. It is called before each
-	// pause between attempts. In the queue, it is called about once a second and when the position
-	// changes.
+	// back-off between attempts. In the queue, it is called about once a second and when the
+	// position changes.
 	OnWait func(Wait)
 }
 
@@ -221,8 +221,8 @@ type Waiter struct {
 // InitOptions configures how nodes are initialised.
 type InitOptions struct {
 	// Force ends the nodes' quarantine, so that they vote immediately. Use it only if no lease is
-	// held, because two clients could otherwise hold the same lock. It also ignores clients with best
-	// effort that the configuration would shut out.
+	// held, because two clients could otherwise hold the same lock. It also ignores best-effort
+	// clients that the configuration would shut out.
 	Force bool
 	// Durable marks the nodes as losing no data in a restart, so that they vote immediately
 	// afterwards. Forgetful removes the mark.
@@ -248,7 +248,7 @@ type NodeState struct {
 	// HasRecords reports that the node had already been initialised.
 	HasRecords bool
 	// HasEvicted reports that the server has evicted keys since it started. If it is empty, it may
-	// therefore have lost leases. It is not set with best effort.
+	// therefore have lost leases. It is not set in best-effort mode.
 	HasEvicted bool
 	// ByClock reports that the order of tokens depends on the node's clock, because the node lost
 	// its counters and too few other nodes could restore them.

@@ -106,7 +106,7 @@ func (v Vote) details() string {
 	return s
 }
 
-// holder says who has the name there, or is empty.
+// holder describes who holds the lock on this node, or returns "".
 func (v Vote) holder() string {
 	switch {
 	case v.Readers > 0:

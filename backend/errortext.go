@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/shared/nodetext"
 )
 
-// maxErrorText is the length beyond which a QuorumError names no further causes.
+// maxErrorText is the length at which the text of a QuorumError stops listing causes.
 const maxErrorText = 200
 
 // Error describes the failure in one line. It gives each cause once, with the nodes that have it. If
@@ -56,7 +56,7 @@ func lacksCredentials(err error) bool {
 	return errors.As(err, &stalled)
 }
 
-// withVotes adds to text, which has the reasons, what the votes say beyond them.
+// withVotes appends the details of the votes to text, except for those that its reasons already give.
 func (e *QuorumError) withVotes(text string) string {
 	granted := 0
 	for _, v := range e.Votes {
@@ -64,7 +64,7 @@ func (e *QuorumError) withVotes(text string) string {
 			granted++
 		}
 	}
-	// A lease can be lost, or a wait cancelled, although enough nodes had granted: then they are not why.
+	// A lease can be lost, or a wait cancelled, although enough nodes had granted, so the votes do not explain it.
 	hadQuorum := granted >= e.Need && !errors.Is(e, ErrNoQuorum)
 	if hadQuorum {
 		return text
@@ -103,8 +103,8 @@ func inBrackets(parts []string) string {
 	return " (" + strings.Join(parts, "; ") + ")"
 }
 
-// causes groups the nodes that have not granted, the most telling group first. explained reports
-// whether a reason gives the cause already.
+// causes groups the nodes that have not granted by cause, with the most informative group first. explained
+// reports whether one of e.Reasons already gives the cause.
 func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 	var answered, pending nodetext.Groups
 	for _, v := range e.Votes {
@@ -129,8 +129,8 @@ func (e *QuorumError) causes() (causes nodetext.Groups, explained bool) {
 	return append(answered.LargestFirst(), pending...), false
 }
 
-// quotesRefusal reports whether a reason is the refusal that a node has answered with. A node's timeout is not
-// the caller's, although both may have the same text.
+// quotesRefusal reports whether one of e.Reasons already quotes the refusal nodeErr. Only refusals count, because
+// a node's timeout is different from the caller's timeout, although both may have the same text.
 func (e *QuorumError) quotesRefusal(nodeErr error) bool {
 	return slices.ContainsFunc(e.Reasons, func(reason error) bool {
 		isRefusal := errors.Is(reason, ErrUnfit) || errors.Is(reason, ErrMismatch) || describesQuarantine(reason)

@@ -83,7 +83,7 @@ type LossReason string
 // These are the reasons for losing a lease.
 const (
 	// LossExpired means that no renewal succeeded in time, because of an outage or because this
-	// process was paused.
+	// process was suspended.
 	LossExpired LossReason = "expired"
 	// LossRemoved means that the store no longer has the lease or refuses to renew it. The lease
 	// was broken or deleted, or too many nodes lost their data.

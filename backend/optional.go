@@ -37,15 +37,15 @@ type Peeker interface {
 type PeekRequest struct {
 	// Entrance is the lock whose holder and waiters make up the semaphore's queue.
 	Entrance string
-	// Slots has from 1 to 256 names.
+	// Slots lists the names of the locks that serve as the semaphore's slots. There are from 1 to 256.
 	Slots []string
 	// TTL is the TTL with which a slot is being acquired. A store that has a session for each TTL opens no
 	// other session for the request.
 	TTL time.Duration
 }
 
-// Depth is how many places at the front of the queue a store must examine. No others can get a slot soon,
-// even if the places of the current holders have not been removed yet.
+// Depth is how many places at the front of the queue a store must examine. Waiters further back cannot get a
+// slot soon, even if the places of the current holders have not been removed yet.
 func (r PeekRequest) Depth() int { return 2*len(r.Slots) + 64 }
 
 // PeekResult is the answer to a [PeekRequest].
@@ -54,8 +54,8 @@ type PeekResult struct {
 	Slots []SlotState
 	// Queued is the length of the queue, including the holder of the entrance.
 	Queued int
-	// Own has the positions of this client's places in ascending order, where the front of the queue is 0.
-	// Places beyond PeekRequest.Depth may be missing.
+	// Own lists this client's positions in the queue in ascending order, where the front is 0.
+	// Positions beyond PeekRequest.Depth may be missing.
 	Own []int
 }
 

@@ -11,9 +11,9 @@ import (
 	"example.com/redlock/fence"
 )
 
-// exclusion counts under the lock without any other. The counter is atomic
-// only because a lock in another process orders nothing for the race detector;
-// reading and writing it stay two steps.
+// exclusion increments a counter that only the lock protects. The counter is atomic
+// only because the race detector cannot see a lock in another process. Reading
+// and writing it are still two steps.
 func exclusion(f *fixture) {
 	const workers, rounds = 8, 5
 	clients := []backend.Backend{f.client(), f.client()}
@@ -117,7 +117,7 @@ func waitBound(f *fixture) {
 		return errors.Is(err, backend.ErrHeld) || !errors.Is(err, backend.ErrNoQuorum)
 	})
 	f.wantErr("Acquire with Wait", err, backend.ErrHeld)
-	// The bound is not the caller's deadline and must not be taken for it.
+	// The limit is not the caller's deadline, and must not be mistaken for it.
 	if errors.Is(err, context.DeadlineExceeded) {
 		f.Errorf("Acquire with Wait: %v is a DeadlineExceeded, but ctx has not ended", err)
 	}
@@ -169,7 +169,7 @@ func deadContext(f *fixture) {
 	f.wantFree(a)
 }
 
-// cancelAtAnyInstant moves the end of the context through an Acquire, and through a hand-over.
+// cancelAtAnyInstant cancels the context at many different moments of an Acquire and of a hand-over.
 func cancelAtAnyInstant(f *fixture) {
 	const steps = 12
 	a, b := f.client(), f.client()
@@ -203,7 +203,7 @@ func cancelAtAnyInstant(f *fixture) {
 	f.wantFree(a)
 }
 
-// wantFree demands that nothing of an attempt that failed stays behind. Its
+// wantFree checks that a failed attempt leaves nothing behind. Its
 // undo may still be in progress.
 func (f *fixture) wantFree(b backend.Backend) {
 	f.Helper()
@@ -257,7 +257,7 @@ func (f *fixture) wait(ctx context.Context, b backend.Backend, r backend.Request
 	return w
 }
 
-// holder is result for a lease that has to be had.
+// holder is like result, but fails the test if Acquire fails.
 func (w *waiter) holder(f *fixture) *holder {
 	f.Helper()
 	got := w.result(f)

@@ -87,10 +87,10 @@ type Harness struct {
 	Refusals map[string]func(t *testing.T) (b backend.Backend, want error)
 }
 
-// maxParallelCases is how many cases run at a time. They mostly wait, so the number of cores is no measure.
+// maxParallelCases is how many cases run at a time. They mostly wait, so the number of cores does not matter.
 const maxParallelCases = 8
 
-// loadCases run last and alone. They may take the processor from the short leases of other cases.
+// loadCases run last and alone. They could use so much CPU that the short leases of other cases expire.
 var loadCases = []string{"PingRefused", "ManyKeptNamesAtOnce", "LongQueue", "CrowdBesideLeases"}
 
 // Run runs every test case against the store that h provides, and waits for all of them to finish.
@@ -132,7 +132,7 @@ var cases = []struct {
 	name string
 	run  func(*fixture)
 }{
-	// These wait for leases to end or to be renewed, so they begin first, the longest ahead.
+	// These wait for leases to end or to be renewed, so they start first, beginning with the slowest.
 	{"RenewsItself", renewsItself},
 	{"PingSilent", pingSilent},
 	{"DeadWaiter", deadWaiter},

@@ -63,7 +63,7 @@ func TestRunListsWhatIsLacking(t *testing.T) {
 	}
 	out, err := runWithMistake(t, plain, t.Name()+"/^Kept(Ends|IsSeen)$")
 	if err != nil || !strings.Contains(out, "the store lacks kept names: skipped KeptEnds, KeptIsSeen") {
-		t.Errorf("%v:\n%s", err, out)
+		t.Errorf("the suite ended with %v, want it to pass and list KeptEnds and KeptIsSeen as skipped:\n%s", err, out)
 	}
 }
 

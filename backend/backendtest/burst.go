@@ -12,7 +12,7 @@ import (
 )
 
 // manyKeptNamesAtOnce is one tick of many periodic jobs. The round trip is so long that a client
-// which keeps names a few at a time cannot finish.
+// which stores only a few minimum holds at a time cannot finish.
 func manyKeptNamesAtOnce(f *fixture) {
 	const names, roundTrip = 400, 100 * time.Millisecond
 	b := f.dial(nil)
@@ -38,7 +38,7 @@ func manyKeptNamesAtOnce(f *fixture) {
 	f.wantKeptNames(b, 0)
 }
 
-// wantKeptNames demands that n names below the fixture's are kept, and that no other is in use.
+// wantKeptNames checks that n locks under the fixture's name have only a minimum hold, and that no other is in use.
 func (f *fixture) wantKeptNames(b backend.Backend, n int) {
 	f.Helper()
 	f.eventually(fmt.Sprint("List has ", n, " names, all kept"), func() bool {
@@ -64,7 +64,7 @@ func longQueue(f *fixture) {
 // timedHandOvers is how many waiters medianHandOver serves. It cancels the others.
 const timedHandOvers = 9
 
-// medianHandOver returns the time from a Release to the next holder, with so many waiters in the queue.
+// medianHandOver returns the time from a Release to the next holder, with the given number of waiters in the queue.
 func (f *fixture) medianHandOver(b backend.Backend, waiters int) time.Duration {
 	r := f.request(f.lasting())
 	r.Name = fmt.Sprint(f.name, "/", waiters)

@@ -40,7 +40,7 @@ type contest struct {
 
 	door   sync.Mutex // guards what follows
 	inside map[*holder]backend.Mode
-	// highest is the largest token so far, and written that of a writer.
+	// highest is the largest token so far, and written is the largest token of a writer.
 	highest, written fence.Token
 }
 
@@ -87,7 +87,7 @@ func (c *contest) contend(ctx context.Context, who *contender) {
 	}
 }
 
-// enter judges a new holder. It reports false if the lease is over already, and so promises nothing.
+// enter checks a new holder. It returns false if the lease has already ended, because it then guarantees nothing.
 func (c *contest) enter(h *holder, mode backend.Mode) bool {
 	c.door.Lock()
 	defer c.door.Unlock()

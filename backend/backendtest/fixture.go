@@ -13,12 +13,12 @@ import (
 )
 
 // eventuallyTimeout is how long a case waits for something that must happen. A backend
-// that works needs a fraction of it; only a broken one, or a machine that
-// stands still, uses it up.
+// that works needs a fraction of it. Only a broken backend or a stalled
+// machine uses it up.
 const eventuallyTimeout = 15 * time.Second
 
-// promptly is how soon a call must return that was told to stop. It is long
-// against any backend's round trip and short against the leases in its way.
+// promptly is how soon a call must return after it was told to stop. It is much longer
+// than any backend's round trip, and much shorter than the leases that block the call.
 const promptly = 3 * time.Second
 
 // fixture is what one case works with.
@@ -26,9 +26,9 @@ type fixture struct {
 	*testing.T
 	harness Harness
 	limits  backend.Limits
-	// name is a lock name that nobody else uses.
+	// name is a lock name that no other case uses.
 	name string
-	// lacks is told why the case is skipped.
+	// lacks is called with the missing feature when the case is skipped.
 	lacks func(what string)
 
 	mu   sync.Mutex // guards held
@@ -41,7 +41,7 @@ func newFixture(t *testing.T, h Harness) *fixture {
 	return f
 }
 
-// need skips the case unless the store has what it is about.
+// need skips the case unless the store has the feature that it tests.
 func (f *fixture) need(what string, has bool) {
 	f.Helper()
 	if !has {
@@ -50,12 +50,12 @@ func (f *fixture) need(what string, has bool) {
 	}
 }
 
-// supported demands that a call has succeeded which a store may refuse as ErrUnsupported.
+// supported skips the case if err is ErrUnsupported, and fails it for any other error.
 func (f *fixture) supported(what string, err error) {
 	f.Helper()
 	f.need(what, !errors.Is(err, backend.ErrUnsupported))
 	if err != nil {
-		f.Fatalf("%s: %v", what, err)
+		f.Fatalf("%s: got error %v, want nil or ErrUnsupported", what, err)
 	}
 }
 
@@ -65,7 +65,7 @@ func (f *fixture) client() backend.Backend {
 	return f.adopt(f.harness.Open(f.T))
 }
 
-// adopt has a new client checked, and closed in the end.
+// adopt wraps a new client so that its results are checked, and closes it when the case ends.
 func (f *fixture) adopt(b backend.Backend) backend.Backend {
 	f.Helper()
 	if b == nil {
@@ -108,7 +108,7 @@ func (f *fixture) try() backend.Request {
 	return r
 }
 
-// holder is a lease together with what its Lost has been told.
+// holder is a lease together with the errors that were passed to its Lost function.
 type holder struct {
 	backend.Lease
 	mu   sync.Mutex // guards lost
@@ -148,7 +148,7 @@ func (f *fixture) watch(r backend.Request,
 	return h, nil
 }
 
-// must is acquire for a lease that has to be had.
+// must is like acquire, but fails the test if Acquire fails.
 func (f *fixture) must(b backend.Backend, r backend.Request) *holder {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
@@ -168,7 +168,7 @@ func (f *fixture) mustRelease(h *holder) {
 	}
 }
 
-// wantHeld demands that somebody holds the name.
+// wantHeld checks that some client holds the lock.
 func (f *fixture) wantHeld(b backend.Backend) {
 	f.Helper()
 	h, err := f.acquire(f.Context(), b, f.try())
@@ -194,14 +194,14 @@ func (f *fixture) wantOrder(earlier, later *holder) {
 	}
 }
 
-// mustExtend extends h. An ErrNoQuorum is no refusal: the lease is still held, and may
-// be extended by the next try.
+// mustExtend extends h. It retries after ErrNoQuorum, because the lease is still
+// held then, and the next try may extend it.
 func (f *fixture) mustExtend(what string, h *holder) {
 	f.Helper()
 	f.eventually(what+" succeeds", func() bool {
 		err := h.Extend(f.Context())
 		if err != nil && !errors.Is(err, backend.ErrNoQuorum) {
-			f.Fatalf("%s: %v", what, err)
+			f.Fatalf("%s: got error %v, want nil or ErrNoQuorum", what, err)
 		}
 		return err == nil
 	})
@@ -229,8 +229,8 @@ func (f *fixture) wantQuiet(h *holder) {
 	}
 }
 
-// checkLost runs after the clients are closed: whatever calls of Lost were
-// still to come have come.
+// checkLost runs after the clients are closed, so that all calls of Lost
+// have been made.
 func (f *fixture) checkLost() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -259,8 +259,8 @@ func (f *fixture) eventually(what string, cond func() bool) {
 	}
 }
 
-// checked demands of every call that yields a lease: a lease or an error, never
-// both and never none.
+// checked verifies that Acquire and Resume return either a lease or an error,
+// never both or neither.
 type checked struct {
 	backend.Backend
 	t *testing.T
@@ -280,7 +280,7 @@ func (c checked) Resume(ctx context.Context, handle string, r backend.Request) (
 
 func (c checked) check(call string, l backend.Lease, err error) (backend.Lease, error) {
 	if l != nil {
-		// A nil pointer in an interface passes for a lease until it is used.
+		// A nil pointer in an interface looks like a lease until it is used.
 		if v := reflect.ValueOf(l); v.Kind() == reflect.Pointer && v.IsNil() {
 			c.t.Errorf("%s returned a nil %T that is not a nil Lease", call, l)
 			l = nil

@@ -25,7 +25,7 @@ type service struct {
 	*redlock.Locker
 	remote remote
 	log    *testaid.Buffer
-	// sharesLogger is false for a backend of the user's own, for which the Locker logs to slog.Default.
+	// sharesLogger is false for a custom backend, for which the Locker logs to slog.Default.
 	sharesLogger bool
 }
 
@@ -86,7 +86,7 @@ func (f *fixture) onTime(what string, timeout time.Duration, call func(context.C
 	return err
 }
 
-// slowRelease has the store fall silent as the work ends. A caller that got ErrNoQuorum would repeat the work.
+// slowRelease makes the store stop answering as the work ends. A caller that got ErrNoQuorum would repeat the work.
 func slowRelease(f *fixture) {
 	var unconfirmed atomic.Bool
 	s := f.startService(redlock.Options{Observer: func(e backend.Event) {
@@ -256,7 +256,7 @@ func closeAfterSignal(f *fixture) {
 	}
 }
 
-// computedTTL has a TTL like that of time.Until.
+// computedTTL uses a TTL that is not a whole number of milliseconds, as time.Until returns.
 func computedTTL(f *fixture) {
 	b := f.harness.Open(f.T)
 	f.adopt(b)
@@ -306,7 +306,7 @@ func failFastAfterReset(f *fixture) {
 	s := f.startService(redlock.Options{FailFast: true})
 	s.remote.setDown(true)
 	s.remote.setDown(false)
-	time.Sleep(1500 * time.Millisecond) // a store's client may have met the moment in which the network was down
+	time.Sleep(1500 * time.Millisecond) // a store's client may have tried to reconnect while the network was down
 	if _, err := s.TryAcquire(f.Context(), f.name, nil); err != nil {
 		f.Errorf("TryAcquire with FailFast after one reset: %v", err)
 	}

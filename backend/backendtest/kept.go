@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// keepingClients connects two clients. It skips the case if the store cannot keep names.
+// keepingClients connects two clients. It skips the case if the store has no minimum holds.
 func (f *fixture) keepingClients() (a, b backend.Backend) {
 	f.Helper()
 	a = f.client()
@@ -27,7 +27,7 @@ func (f *fixture) keeper(h *holder) backend.Keeper {
 	return k
 }
 
-// mustKeep takes a name and has it kept for d.
+// mustKeep acquires a lock and gives it a minimum hold of d.
 func (f *fixture) mustKeep(b backend.Backend, r backend.Request, d time.Duration) *holder {
 	f.Helper()
 	h := f.must(b, r)
@@ -37,7 +37,7 @@ func (f *fixture) mustKeep(b backend.Backend, r backend.Request, d time.Duration
 	return h
 }
 
-// leaveKept returns a lease that was released, and whose name is kept for d.
+// leaveKept returns a released lease whose minimum hold lasts for d.
 func (f *fixture) leaveKept(b backend.Backend, d time.Duration) *holder {
 	f.Helper()
 	h := f.mustKeep(b, f.request(f.lasting()), d)
@@ -52,8 +52,8 @@ func (f *fixture) mustUnkeep(h *holder) {
 	}
 }
 
-// wantKept demands that the name is refused as a kept one. Until the store has seen the
-// end of the lease, it may refuse the name as a held one.
+// wantKept checks that Acquire fails with a KeptError. Until the store has seen the
+// end of the lease, it may return a plain ErrHeld.
 func (f *fixture) wantKept(b backend.Backend) (kept *backend.KeptError) {
 	f.Helper()
 	f.eventually("Acquire returns a KeptError", func() bool {

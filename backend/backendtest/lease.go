@@ -80,7 +80,7 @@ func (f *fixture) endsAlone(b backend.Backend, take func() *holder) {
 	})
 }
 
-// wantPassed demands that the deadline of a lease has passed, whose name a rival now holds.
+// wantPassed checks that the deadline of a lease has passed. Call it once a rival holds the lock.
 func (f *fixture) wantPassed(deadline time.Time) {
 	f.Helper()
 	if left := time.Until(deadline); left >= 0 {
@@ -123,7 +123,7 @@ func extendNeverRevives(f *fixture) {
 	// The name is free for others, no matter how often the loser asks.
 	rival := f.must(b, f.request(f.lasting()))
 	f.wantErr("Extend of a lost lease", h.Extend(f.Context()), backend.ErrLost)
-	// A backend may compute the time from another clock, and not twice alike.
+	// A backend may compute the time from another clock, so two results may differ slightly.
 	if moved := h.Deadline().Sub(deadline); moved > time.Millisecond {
 		f.Errorf("the deadline of a lost lease moved by %v", moved)
 	}
@@ -166,7 +166,7 @@ func releaseOfLost(f *fixture) {
 	rival := f.must(b, f.request(f.lasting()))
 	f.wantErr("Release of a lost lease", h.Release(f.Context()), backend.ErrLost)
 	f.wantErr("the second Release of a lost lease", h.Release(f.Context()), backend.ErrLost)
-	// What the loser gave back was not its own any more.
+	// Releasing the lost lease must not have freed the rival's lock.
 	f.wantHeld(a)
 	f.wantHeld(b)
 	f.mustExtend("Extend of the successor's lease", rival)

@@ -76,7 +76,7 @@ func (h *leaseGroup) wantNoLoss() {
 	}
 }
 
-// wantLostInTime waits for the loss of all, and returns how long after its deadline the latest was told.
+// wantLostInTime waits until all leases are lost, and returns the longest delay from a deadline to the call of Lost.
 func (h *leaseGroup) wantLostInTime(slack time.Duration) (worst time.Duration) {
 	h.f.Helper()
 	h.f.eventually("all leases are lost", func() bool {
@@ -94,14 +94,14 @@ func (h *leaseGroup) wantLostInTime(slack time.Duration) (worst time.Duration) {
 	return worst
 }
 
-// release gives all back as Locker.Close does, 1024 at a time.
+// release releases all leases as Locker.Close does, 1024 at a time.
 func (h *leaseGroup) release() {
 	h.f.Helper()
 	h.each("Release", 1024, func(i int) error { return h.leases[i].Release(h.f.Context()) })
 }
 
-// crowd has so many callers lock and unlock names of their own for a time. It returns how many
-// locks they have had, and how many calls have met an outage.
+// crowd runs callers that keep acquiring and releasing locks of their own. It returns how many
+// locks they acquired, and how many calls failed with ErrNoQuorum.
 func (f *fixture) crowd(b backend.Backend, callers int, lasts time.Duration) (locks, outages int64) {
 	ctx, cancel := context.WithTimeout(f.Context(), lasts)
 	defer cancel()
@@ -129,8 +129,8 @@ func (f *fixture) crowd(b backend.Backend, callers int, lasts time.Duration) (lo
 	return had.Load(), failed.Load()
 }
 
-// crowdBesideLeases has more callers than a client can serve. The long round trip makes them so
-// without filling the processor.
+// crowdBesideLeases has more callers than a client can serve. The long round trip overloads the
+// client without saturating the CPU.
 func crowdBesideLeases(f *fixture) {
 	b := f.dial(nil)
 	ttl := f.within(4 * time.Second)
@@ -157,7 +157,7 @@ func outageWithManyLeases(f *fixture) {
 	long := f.holdMany(b, each, f.lasting())
 	short := f.holdMany(b, each, f.within(3*time.Second))
 	b.setDown(true)
-	short.wantLostInTime(time.Second) // Soak demands 100 ms, of a machine that does nothing else
+	short.wantLostInTime(time.Second) // Soak requires 100 ms, but on an otherwise idle machine
 	b.setDown(false)
 	if n := failures.Load(); n > each*triesForOne {
 		f.Errorf("%d leases have tried %d renewals in the outage", each, n)

@@ -57,7 +57,7 @@ func (r remote) restore() {
 	r.setDown(false)
 }
 
-// deadWaiter cuts off the first in the queue for good, as the death of its process would.
+// deadWaiter permanently disconnects the first waiter in the queue, as if its process had died.
 func deadWaiter(f *fixture) {
 	f.need("Harness.Entries", f.harness.Entries != nil)
 	dead, living := f.dial(nil), f.client()

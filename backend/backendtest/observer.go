@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// goroutine returns a text that tells the calling goroutine from all others.
+// goroutine returns a string that identifies the calling goroutine.
 func goroutine() string {
 	stack := make([]byte, 64)
 	header, _, _ := bytes.Cut(stack[:runtime.Stack(stack, false)], []byte("["))
@@ -24,7 +24,7 @@ type eventRecorder struct {
 
 	mu            sync.Mutex // guards what follows
 	inCall, apart []backend.EventKind
-	// latest has the last event of each kind, also of those that are about no name.
+	// latest has the last event of each kind, including events that concern no lock.
 	latest map[backend.EventKind]backend.Event
 }
 

@@ -15,7 +15,7 @@ func (f *fixture) doomed() (*holder, backend.Backend) {
 	return f.must(b, f.try()), b
 }
 
-// wantAtOnce demands that news has come sooner than a renewal would have brought it.
+// wantAtOnce checks that the end of a session was noticed sooner than a renewal would have revealed it.
 func (f *fixture) wantAtOnce(ended time.Time) {
 	f.Helper()
 	if took := time.Since(ended); f.harness.Sessions && took > 2*promptly {

@@ -46,7 +46,7 @@ func (f *fixture) mustPeek(b backend.Backend, r backend.PeekRequest) backend.Pee
 	return result
 }
 
-// checkPeekedSlots has a acquire and release the slots in taken, while both clients peek.
+// checkPeekedSlots lets client a acquire and release the slots in taken, while both clients peek.
 func (f *fixture) checkPeekedSlots(a, b backend.Backend, r backend.PeekRequest, taken []int) {
 	want := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(r.Slots))
 	check := func() {

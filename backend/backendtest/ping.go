@@ -42,7 +42,7 @@ func pingHealthy(f *fixture) {
 	f.wantErr("Ping after Close", lk.Ping(f.Context()), backend.ErrClosed)
 }
 
-// pingDown takes the store away before the first connection, and again after it.
+// pingDown makes the store unavailable before the first connection, and again after it.
 func pingDown(f *fixture) {
 	r := f.dial(nil)
 	lk := f.locker(r)

@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-// queue is the callers that wait for the fixture's name, in the order of their arrival.
+// queue holds the callers that wait for the fixture's name, in the order of their arrival.
 type queue struct {
 	*fixture
 	clients []backend.Backend
@@ -30,7 +30,7 @@ func (q *queue) join(ctx context.Context, modes ...backend.Mode) {
 		b := q.clients[place%len(q.clients)]
 		if place > 0 {
 			// A store may order callers of different clients either way if they come within a round
-			// trip. So this client makes one after the last caller has got its place.
+			// trip. So this client makes a round trip after the previous caller has got its place.
 			q.wantHeld(b)
 		}
 		q.waiters = append(q.waiters, q.wait(ctx, b, r))
@@ -59,7 +59,7 @@ func (q *queue) serve(first *holder, groups ...int) {
 	inside := []*holder{first}
 	for _, size := range append(groups, 0) {
 		for _, h := range inside {
-			q.wantHeld(q.clients[0]) // also gives a waiter the time to come in wrongly
+			q.wantHeld(q.clients[0]) // also gives a faulty store time to admit a waiter
 			q.wantWaiting()
 			q.mustRelease(h)
 		}
@@ -89,7 +89,7 @@ func queueOrder(f *fixture) {
 	q.serve(h, 1, 1, 1, 1, 1)
 }
 
-// queueClosesUp has the first waiter leave. The next must not take that for its turn.
+// queueClosesUp has the first waiter leave. The next waiter must not mistake that for its turn.
 func queueClosesUp(f *fixture) {
 	q := f.queue()
 	h := f.must(q.clients[0], f.try())
@@ -110,7 +110,7 @@ func readersAndWritersInQueue(f *fixture) {
 	q.serve(h, 1, 2, 1, 1)
 }
 
-// resumeBeforeAQueue is for stores that draw a token on arrival: the waiters came before the Resume.
+// resumeBeforeAQueue is for stores that assign a token on arrival, because the waiters arrive before the Resume.
 func resumeBeforeAQueue(f *fixture) {
 	q := f.queue()
 	handle := f.mustHandle(f.must(q.clients[0], f.try()))

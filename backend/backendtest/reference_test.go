@@ -30,7 +30,7 @@ const (
 	keepUnchecked    memstore.Mistake = "a lease that has ended keeps its name"
 	releaseUnchecked memstore.Mistake = "release does not ask who holds the name"
 	lossHeldUp       memstore.Mistake = "many losses are told late"
-	renewalsSpin     memstore.Mistake = "renewals are repeated without a pause"
+	renewalsSpin     memstore.Mistake = "renewals are repeated without a back-off"
 	eventsApart      memstore.Mistake = "the events of a call come from another goroutine"
 	// These two are mistakes of the way and of the service.
 	renewalsQueue   memstore.Mistake = "renewals wait behind new callers"

@@ -16,7 +16,7 @@ func (f *fixture) resume(b backend.Backend, handle string) (*holder, error) {
 	})
 }
 
-// mustHandle moves h out. A store without handles must leave the lease as it was.
+// mustHandle detaches h and returns its handle. A store without handles must leave the lease as it was.
 func (f *fixture) mustHandle(h *holder) string {
 	f.Helper()
 	handle, err := h.Handle()
@@ -55,8 +55,8 @@ func resumeOnce(f *fixture) {
 	f.wantQuiet(h)
 }
 
-// releaseHandle gives back moved leases, one of them broken meanwhile, and leaves
-// their successors alone.
+// releaseHandle releases detached leases, one of which has been broken, and checks that
+// later holders are not affected.
 func releaseHandle(f *fixture) {
 	a, b := f.client(), f.client()
 	for _, broken := range []bool{false, true} {
@@ -81,7 +81,7 @@ func resumeTooLate(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.steady()))
 	handle := f.mustHandle(h)
-	// Renewal has ended, so the rival gets the name without anybody's help.
+	// Renewal has ended, so the rival gets the lock when the lease expires.
 	rival := f.must(b, f.request(f.lasting()))
 	_, err := f.resume(a, handle)
 	f.wantErr("Resume while a successor holds the name", err, backend.ErrLost)
@@ -102,8 +102,8 @@ func badHandle(f *fixture) {
 	}
 }
 
-// anyBytesInNames holds names side by side that a careless encoding takes for
-// the same, or cuts short, or reads as something else.
+// anyBytesInNames holds several locks at once whose names a careless encoding would
+// confuse, truncate or misinterpret.
 func anyBytesInNames(f *fixture) {
 	a, b := f.client(), f.client()
 	base := f.name
@@ -259,7 +259,7 @@ func inspect(f *fixture) {
 	}
 }
 
-// list holds names that a careless glob takes for each other.
+// list holds locks whose names a careless glob would confuse.
 func list(f *fixture) {
 	a, b := f.client(), f.client()
 	base := f.name
@@ -288,14 +288,14 @@ func list(f *fixture) {
 	for _, h := range held {
 		f.mustRelease(h)
 	}
-	// A release goes on in the background once it is decided.
+	// A release continues in the background once its result is decided.
 	f.eventually("the list is empty", func() bool {
 		got, err := b.List(f.Context(), base+"*")
 		return err == nil && len(got) == 0
 	})
 }
 
-// wantList demands that the names that match pattern are those of want.
+// wantList checks that exactly the names in want match pattern.
 func (f *fixture) wantList(b backend.Backend, pattern string, want map[string]*holder) {
 	f.Helper()
 	got, err := b.List(f.Context(), pattern)
@@ -320,8 +320,8 @@ func (f *fixture) wantList(b backend.Backend, pattern string, want map[string]*h
 	}
 }
 
-// nodes asks who the nodes are. To ask, and to declare nodes that are known
-// already, must not touch what they keep.
+// nodes checks the states that Nodes and Init return. On nodes that are already
+// initialised, neither call may disturb a lease.
 func nodes(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.lasting()))
@@ -344,7 +344,7 @@ func nodes(f *fixture) {
 	f.wantUndisturbed(h, b)
 }
 
-// doctor examines a service that is well.
+// doctor runs Doctor on a healthy store.
 func doctor(f *fixture) {
 	a, b := f.client(), f.client()
 	h := f.must(a, f.request(f.lasting()))
@@ -394,7 +394,7 @@ func closeEnds(f *fixture) {
 	if took := time.Since(begin); took > promptly {
 		f.Errorf("Acquire after Close returned after %v", took)
 	}
-	// Nobody renews what was not released, but its holder may act until the deadline.
+	// A lease that was not released is no longer renewed, but its holder may act until the deadline.
 	rival := f.must(b, f.request(f.lasting()))
 	f.wantPassed(deadline)
 	f.mustRelease(rival)
