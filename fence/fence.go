@@ -14,8 +14,8 @@ import "strconv"
 // simultaneous readers may get the same token. Zero is not a valid token.
 //
 // Open the resource's gate with the token before you read anything. From then on the gate refuses
-// older tokens, which stops a holder that was paused until after its lease expired. Martin Kleppmann's
-// "How to do distributed locking" (2016) explains why a lease alone is not enough.
+// older tokens, which stops a holder that was suspended until after its lease expired. Martin
+// Kleppmann's "How to do distributed locking" (2016) explains why a lease alone is not enough.
 type Token uint64
 
 // MaxToken is the largest valid token, about 9e15. Redis nodes count in Lua numbers, which are exact

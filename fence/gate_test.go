@@ -63,7 +63,7 @@ func TestGate(t *testing.T) {
 func TestGateThatLostItsTokens(t *testing.T) {
 	for _, c := range []fence.Claim{{Token: 5}, {Token: 5, Shared: true}, {}, {Shared: true}} {
 		if err := (fence.Gate{}).Check(c); !errors.Is(err, fence.ErrNotOpen) && !errors.Is(err, fence.ErrStale) {
-			t.Errorf("%v: %v", c, err)
+			t.Errorf("Check of %v returned %v, want ErrNotOpen or ErrStale", c, err)
 		}
 	}
 	if err := (fence.Gate{Exclusive: 4}).Check(fence.Claim{Token: 5}); !errors.Is(err, fence.ErrNotOpen) {
@@ -99,16 +99,16 @@ func TestGateAgainstModel(t *testing.T) {
 func TestBadTokens(t *testing.T) {
 	for _, n := range []fence.Token{0, fence.MaxToken + 1} {
 		if _, err := (fence.Gate{}).Open(fence.Claim{Token: n}); !errors.Is(err, fence.ErrBadToken) {
-			t.Errorf("%d: %v", n, err)
+			t.Errorf("Open with token %d returned %v, want ErrBadToken", n, err)
 		}
 	}
 	for _, s := range []string{"", "0", "-1", "+1", "01", " 1", "1 ", "0x10", "1e3", "9007199254740992", "99999999999999999999"} {
 		if n, err := fence.ParseToken(s); !errors.Is(err, fence.ErrBadToken) {
-			t.Errorf("%q: %d, %v", s, n, err)
+			t.Errorf("ParseToken(%q) returned %d, %v, want ErrBadToken", s, n, err)
 		}
 	}
 	if n, err := fence.ParseToken(fence.MaxToken.String()); n != fence.MaxToken || err != nil {
-		t.Error(n, err)
+		t.Errorf("ParseToken returned %d, %v, want MaxToken", n, err)
 	}
 }
 

@@ -78,7 +78,7 @@ func wantNoUnfinished(t *testing.T, path string, step int) {
 	}
 }
 
-// TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
+// TestLateWriteIsRefused: A reads and is suspended; B, who has the lock now,
 // opens the gate, reads and writes; A's write comes too late.
 // Faults: B26.
 func TestLateWriteIsRefused(t *testing.T) {
@@ -101,7 +101,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 		t.Errorf("late read: %v", err)
 	}
 	if data, err := b.ReadFile(ctx); string(data) != "10" || err != nil {
-		t.Errorf("%q, %v", data, err)
+		t.Errorf("B read %q, %v, want 10", data, err)
 	}
 	if err := b.WriteFile(ctx, []byte("7")); err != nil {
 		t.Error(err)
@@ -337,7 +337,7 @@ func TestProcessesExcludeEachOther(t *testing.T) {
 		}
 		c := child{cmd, in, bufio.NewReader(out)}
 		if text, err := c.out.ReadString('\n'); text != "open\n" {
-			t.Fatal(text, err)
+			t.Fatalf("the child with token %d printed %q, %v, want the line \"open\"", token, text, err)
 		}
 		if _, err := io.WriteString(in, "go\n"); err != nil {
 			t.Fatal(err)

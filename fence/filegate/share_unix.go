@@ -28,7 +28,7 @@ func (g *Gate) share(f *os.File) {
 		_ = f.Chown(int(users.Uid), -1)
 	}
 	if users.Gid != has.Gid && mode&groupBits != 0 && f.Chown(-1, int(users.Gid)) != nil {
-		mode = mode&^groupBits | (mode&otherBits)<<3 // f's group counts among the others
+		mode = mode&^groupBits | (mode&otherBits)<<3 // f's group only gets the permissions of other users
 	}
 	if mode |= info.Mode().Perm() | ownerBits; mode != info.Mode().Perm() {
 		_ = f.Chmod(mode)

@@ -80,7 +80,7 @@ func call(c *http.Client, method, body string) (string, error) {
 	return string(text), err
 }
 
-// TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
+// TestLateWriteIsRefused: A reads and is suspended; B, who has the lock now,
 // reads; A's write comes too late, before B's.
 // Faults: F53, B26.
 func TestLateWriteIsRefused(t *testing.T) {
@@ -95,7 +95,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 		defer func() { _ = resp.Body.Close() }()
 		text, err := io.ReadAll(resp.Body)
 		if err != nil || resp.StatusCode != http.StatusOK {
-			t.Fatal(resp.Status, string(text), err)
+			t.Fatalf("GET returned %s with the body %q, %v, want 200 and a readable body", resp.Status, text, err)
 		}
 		return string(text)
 	}
@@ -113,10 +113,10 @@ func TestLateWriteIsRefused(t *testing.T) {
 
 	a, b := httpgate.Open(base, "stock", 5), httpgate.Open(base, "stock", 6)
 	if got := get(a); got != "10" {
-		t.Fatal(got)
+		t.Fatalf("A read %q, want 10", got)
 	}
 	if got := get(b); got != "10" {
-		t.Fatal(got)
+		t.Fatalf("B read %q, want 10", got)
 	}
 	status, err := put(a, "9")
 	stale, ok := errors.AsType[*fence.StaleError](err)
@@ -124,7 +124,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 		t.Errorf("late write: %d, %v", status, err)
 	}
 	if status, err := put(b, "7"); status != http.StatusOK || err != nil {
-		t.Error(status, err)
+		t.Errorf("B's write returned %d, %v, want 200", status, err)
 	}
 	if got := get(b); got != "7" {
 		t.Errorf("%s, want 7", got)
@@ -264,7 +264,7 @@ func TestClaimsDoNotPassThroughContexts(t *testing.T) {
 		t.Fatal(err)
 	}
 	if sent.Get(httpgate.KeyHeader) != "y" || sent.Get(httpgate.FenceHeader) != "6" {
-		t.Error(sent)
+		t.Errorf("the inner request had the headers %v, want the key y and the token 6", sent)
 	}
 }
 
@@ -274,7 +274,7 @@ func TestRefusedWithoutRequest(t *testing.T) {
 	h := newGate(t, "x", nil).Handler(&store{})
 	bare := &http.Client{Transport: noRequest{local{h}}}
 	if resp, err := httpgate.Open(bare, "x", 6).Get("http://stock.example/"); err != nil || httpgate.Refused(resp) != nil {
-		t.Fatal(resp, err)
+		t.Fatalf("GET returned %v, %v, want a response that is not refused", resp, err)
 	}
 	resp, err := httpgate.Open(bare, "x", 5).Get("http://stock.example/")
 	if err != nil {
@@ -330,7 +330,7 @@ func TestHandlerMayOverrideCacheControl(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := resp.Header; got.Get("Cache-Control") != "no-cache" || len(got.Values("Vary")) != 2 {
-		t.Error(got)
+		t.Errorf("the response has the headers %v, want Cache-Control: no-cache and two values of Vary", got)
 	}
 }
 
@@ -344,7 +344,7 @@ func TestOptions(t *testing.T) {
 	rec := httptest.NewRecorder()
 	newGate(t, "x", &httpgate.Options{MissingStatus: 400}).Handler(&store{}).ServeHTTP(rec, httptest.NewRequest("GET", "/", nil))
 	if rec.Code != 400 {
-		t.Error(rec.Code)
+		t.Errorf("a request without a token got %d, want 400", rec.Code)
 	}
 	// A request without a lock name is refused.
 	r := httptest.NewRequest("GET", "/", nil)
@@ -412,7 +412,7 @@ func TestNewHolderWaitsForRequestUnderWay(t *testing.T) {
 			t.Error("a request that waited while a newer holder came:", err)
 		}
 		if fmt.Sprint(served) != "[5 6]" {
-			t.Error(served)
+			t.Errorf("the handler served the tokens %v, want [5 6]", served)
 		}
 	})
 }
@@ -430,7 +430,7 @@ func TestNamesOfAnyBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if resp.StatusCode != 200 {
-		t.Error(resp.Status)
+		t.Errorf("GET returned %s, want 200", resp.Status)
 	}
 	if err := resp.Body.Close(); err != nil {
 		t.Error(err)

@@ -48,7 +48,7 @@ func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string
 	h := w.Header()
 	h.Set("Content-Type", "text/plain; charset=utf-8")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Connection", "close") // the rest of the body must not be taken for a request
+	h.Set("Connection", "close") // the rest of the body must not be mistaken for a request
 	h.Del("Content-Length")
 	if h.Get("Content-Encoding") == "" { // otherwise middleware compresses the text
 		h.Set("Content-Length", strconv.Itoa(len(text))) // completes the response before the handler returns
@@ -56,7 +56,7 @@ func sendRefusal(w http.ResponseWriter, r *http.Request, status int, text string
 	w.WriteHeader(status)
 	_, _ = io.WriteString(w, text)
 
-	// Middleware may hide these two methods. The response then follows the loop, and a client that has frozen gets it once it
+	// Middleware may hide these two methods. The response is then sent after the loop, and a frozen client gets it once it
 	// continues.
 	control, deadline := http.NewResponseController(w), time.Now().Add(lingerTimeout)
 	_ = control.Flush()

@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/fence"
 )
 
-// requests serves all gates of the process, because several of them may share a Store.
+// requests is shared by all gates in the process, because several of them may share a Store.
 var requests = registry{byResource: make(map[resource]map[*request]struct{})}
 
 // registry tells the requests that are in a gate, or waiting at it, when a newer token has arrived.
@@ -33,8 +33,8 @@ type request struct {
 	supersede func()
 }
 
-// add lists a request until remove is called. It calls supersede, perhaps repeatedly, if a conflicting request with a larger
-// token is listed at the same time.
+// add registers a request until remove is called. It calls supersede, perhaps repeatedly, if a conflicting request with a
+// larger token is registered at the same time.
 func (r *registry) add(res resource, claim fence.Claim, supersede func()) (remove func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -14,7 +14,7 @@ const grace = 5 * time.Second
 
 var errCut = errors.New("httpgate: the transfer was ended, because a newer holder has waited for 5 seconds")
 
-// transfer runs a request's reads and writes, so that its handler can return although the client has frozen.
+// transfer runs a request's reads and writes, so that its handler can return even if the client has frozen.
 //
 // Each operation has its own goroutine, which the handler can leave behind. Deadlines would not be enough. Middleware often
 // hides them, and on HTTP/2 a write deadline takes effect only once the client accepts another frame.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 )
 
-// chunkSize limits the copy that each read or write needs.
+// chunkSize limits how many bytes each read or write has to copy.
 const chunkSize = 64 << 10
 
 // wrap returns the arguments for the handler, whose reads and writes go through t. It changes r.

@@ -29,7 +29,7 @@ func Example() {
 
 	first := open(33)
 	fmt.Println(sell(first, 1))
-	// The first holder is paused until its lease expires, and a second holder takes over.
+	// The first holder is suspended until its lease expires, and a second holder takes over.
 	second := open(34)
 	fmt.Println(sell(second, 3))
 	fmt.Println(sell(first, 1))

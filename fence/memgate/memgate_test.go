@@ -26,7 +26,7 @@ func set(g *memgate.Writer[int], n int) error {
 	})
 }
 
-// TestLateWriteIsRefused: A reads and is paused; B, who has the lock now,
+// TestLateWriteIsRefused: A reads and is suspended; B, who has the lock now,
 // opens the gate, reads and writes; A's write comes too late.
 // Faults: B26.
 func TestLateWriteIsRefused(t *testing.T) {
@@ -158,7 +158,7 @@ func TestReadersShareAndWaitsEnd(t *testing.T) {
 		err := r1.Do(t.Context(), func(int) error {
 			return r2.Do(t.Context(), func(n int) error { // beside r1
 				if n != 10 {
-					t.Error(n)
+					t.Errorf("the second reader saw %d, want 10", n)
 				}
 				var err error
 				if w, err = g.Open(t.Context(), 9); err != nil {
@@ -189,7 +189,7 @@ func TestOpenWithContextThatHasEnded(t *testing.T) {
 	_, err1 := g.Open(ended, 6)
 	_, err2 := g.OpenShared(ended, 6)
 	if !errors.Is(err1, context.Canceled) || !errors.Is(err2, context.Canceled) {
-		t.Error(err1, err2)
+		t.Errorf("Open returned %v and OpenShared returned %v, want context.Canceled from both", err1, err2)
 	}
 	if _, err := g.Open(t.Context(), 5); err != nil {
 		t.Error(err)

@@ -53,7 +53,7 @@ func TestKeysOfOtherTagsAreRefused(t *testing.T) {
 		c.sent = nil
 		v, err := w.Do(t.Context(), "GET", key)
 		if good && (v != "10" || err != nil) {
-			t.Errorf("%q: %v, %v", key, v, err)
+			t.Errorf("GET %q returned %v, %v, want 10", key, v, err)
 		}
 		if !good && (!errors.Is(err, redisgate.ErrBadKey) || c.sent != nil) {
 			t.Errorf("%q: %v, sent %q", key, err, c.sent)
@@ -124,7 +124,7 @@ func TestEveryKeyIsChecked(t *testing.T) {
 		args := strings.Fields(command)
 		_, err := w.Do(t.Context(), args[0], args[1], args[2:]...)
 		if good && (err != nil || c.sent == nil) {
-			t.Errorf("%s: %v", command, err)
+			t.Errorf("%s returned %v and sent %q, want it sent without an error", command, err, c.sent)
 		}
 		if !good && (!errors.Is(err, redisgate.ErrBadKey) || c.sent != nil) {
 			t.Errorf("%s: %v, sent: %v", command, err, c.sent != nil)
@@ -161,7 +161,8 @@ func TestReplies(t *testing.T) {
 		v, err := w.Do(t.Context(), "GET", "{42}")
 		if v != nil || err == nil || (test.want != nil && !errors.Is(err, test.want)) ||
 			(test.want == nil && (errors.Is(err, fence.ErrStale) || errors.Is(err, fence.ErrNotOpen))) {
-			t.Errorf("%v, %v: %v, %v", test.reply, test.err, v, err)
+			t.Errorf("for the reply %v, %v, Do returned %v, %v, want no value and the error %v (if nil, any but ErrStale and ErrNotOpen)",
+				test.reply, test.err, v, err, test.want)
 		}
 	}
 }
@@ -176,7 +177,7 @@ func TestBadTokenIsNotSent(t *testing.T) {
 		_, err1 := g.Open(t.Context(), token)
 		_, err2 := g.OpenShared(t.Context(), token)
 		if !errors.Is(err1, fence.ErrBadToken) || !errors.Is(err2, fence.ErrBadToken) || c.sent != nil {
-			t.Error(token, err1, err2, c.sent)
+			t.Errorf("token %d: Open and OpenShared returned %v and %v, and sent %q, want ErrBadToken and nothing sent", token, err1, err2, c.sent)
 		}
 	}
 }

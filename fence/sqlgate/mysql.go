@@ -35,16 +35,16 @@ type mysqlRow struct {
 	// that prepares a statement with parameters.
 	key    []byte
 	tokens fence.Gate
-	// opened counts only the openings of writers here, because readers do not outdate a snapshot.
+	// On MySQL, opened counts only the openings by writers, because a reader cannot make a snapshot out of date.
 	opened int64
 	// session is read with the row to save a round trip.
 	session sessionState
 }
 
-// opening is a claim that a locked row has admitted, but does not show yet.
+// opening is a claim that a locked row has admitted, but that has not been written to the row yet.
 type opening struct {
 	row    mysqlRow
-	tokens fence.Gate // including the claim's
+	tokens fence.Gate // including the claim's token
 	writes bool       // the transaction may change data
 }
 
@@ -123,7 +123,7 @@ func checkEngine(ctx context.Context, tx *sql.Tx) error {
 	return err
 }
 
-// countInSnapshot returns what a plain read sees of r.opened. At REPEATABLE READ, PostgreSQL refuses to lock
+// countInSnapshot returns r.opened as a plain read sees it. At REPEATABLE READ, PostgreSQL refuses to lock
 // a row that is newer than the snapshot, but MySQL allows it and continues to show the old data. The read
 // must precede record, because a transaction always sees its own changes.
 func (r mysqlRow) countInSnapshot(ctx context.Context, tx *sql.Tx) (seen int64, err error) {

@@ -18,7 +18,7 @@ import (
 type mysqlCall struct {
 	session
 	opening  opening
-	overlaps bool // with another writer, so the snapshot needs that check
+	overlaps bool // the call overlaps with another writer, so the snapshot needs that check
 }
 
 // doMySQL closes conn. opened is the row's count as read before the call.

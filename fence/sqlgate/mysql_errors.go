@@ -48,7 +48,7 @@ func markEnded(err error) error {
 	return err
 }
 
-// lostRace reports whether an opening failed because another transaction has advanced. The waiters
+// lostRace reports whether an opening failed because it lost a race with another transaction. The waiters
 // deadlock when a new row is rolled back, and Galera reports a conflict between nodes in the same way.
 func lostRace(err error) bool {
 	return errorNumber(err) == deadlock || errors.Is(err, ErrOldSnapshot)

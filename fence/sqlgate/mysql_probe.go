@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-// The gate has to ask the server what it is, because MySQL and SQLite have the same Options. Only MySQL and
+// The gate has to detect the kind of server, because MySQL and SQLite have the same Options. Only MySQL and
 // its relatives execute a comment that begins with "!". If they fail the statement, for example after KILL
 // QUERY, their error identifies them. Any other error means either another database or that the connection's
 // next statement fails too.

@@ -22,8 +22,8 @@ const Schema = `CREATE TABLE IF NOT EXISTS redlock_gate (
 
 const (
 	createTries = 6
-	// createPause doubles with each try: a third of a second in all.
-	createPause = 10 * time.Millisecond
+	// createBackoff doubles with each try, which adds up to a third of a second.
+	createBackoff = 10 * time.Millisecond
 )
 
 // CreateTable executes Schema or MySQLSchema, whichever suits the database, and is safe to call from
@@ -34,7 +34,7 @@ const (
 // If the clients' search paths on PostgreSQL differ, use Schema in a migration instead, as docs/gates.md
 // explains.
 func CreateTable(ctx context.Context, db *sql.DB) error {
-	pause := createPause
+	backoff := createBackoff
 	for try := 1; ; try++ {
 		err := createIfMissing(ctx, db)
 		if err == nil {
@@ -44,11 +44,11 @@ func CreateTable(ctx context.Context, db *sql.DB) error {
 			return fmt.Errorf("sqlgate: create the table: %w", err)
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(backoff):
 		case <-ctx.Done():
 			return fmt.Errorf("sqlgate: create the table: %w (%w)", ctx.Err(), err)
 		}
-		pause *= 2
+		backoff *= 2
 	}
 }
 

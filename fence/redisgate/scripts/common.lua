@@ -1,12 +1,12 @@
--- Goes before each of the other scripts: reads the gate and the claim, and judges
--- the one by the other. Writes nothing.
+-- Prepended to each of the other scripts. Reads the gate and the claim, and decides
+-- whether the claim is stale. Writes nothing.
 --
 -- KEYS   1 the gate, a hash
 -- ARGV   1 the mode: exclusive or shared, 2 the token
 -- REPLY  none of its own
 
-local EXACT = 9007199254740992 -- the first number not counted exactly
--- Digits only: tonumber alone takes 0x10, 1e3 and blanks as well.
+local EXACT = 9007199254740992 -- the first number that Lua cannot count exactly
+-- Accepts only digits, because tonumber alone also accepts 0x10, 1e3 and spaces.
 local function num(s)
   local n = #s <= 16 and string.find(s, '^%d+$') and tonumber(s, 10)
   if not n or n >= EXACT then error('redisgate: not a token: ' .. s) end
@@ -22,7 +22,7 @@ else
   stale, opened = t < w or t <= r, w
 end
 
--- The verdict, and what the gate was opened with when it was read.
+-- Returns the verdict, and the tokens that the gate had when it was read.
 local function verdict(word)
   return {word, string.format('%.0f', w), string.format('%.0f', r)}
 end

@@ -1,8 +1,8 @@
--- Runs one command if the claim has opened the gate and none came since that
--- goes before it. Writes nothing itself.
+-- Runs one command if the claim has opened the gate and no newer claim has
+-- superseded it. Writes nothing itself.
 --
--- KEYS   1 the gate, a hash, 2 the first key of the command; then its others, which
---        a cluster must know of, and which are used from ARGV
+-- KEYS   1 the gate, a hash, 2 the first key of the command; then its other keys,
+--        which a cluster needs to know, although the command takes them from ARGV
 -- ARGV   1 the mode: exclusive or shared, 2 the token, 3 the command, then what
 --        comes after its key
 -- REPLY  a string: ok, stale, or closed if the claim has not opened the gate;

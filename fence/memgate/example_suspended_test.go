@@ -13,8 +13,8 @@ import (
 	"example.com/redlock/quorum"
 )
 
-// A paused holder loses its lock to another client, and the gate refuses its late write.
-func Example_pausedHolder() {
+// A suspended holder loses its lock to another client, and the gate refuses its late write.
+func Example_suspendedHolder() {
 	b, err := quorum.New([]quorum.Node{memnode.New("a"), memnode.New("b"), memnode.New("c")}, nil)
 	if err != nil {
 		log.Fatal(err)
@@ -47,7 +47,7 @@ func Example_pausedHolder() {
 			return err
 		}
 
-		// A's process is paused, and its lease ends: here an operator breaks it.
+		// A's process is suspended, and its lease ends: here an operator breaks it.
 		if err := lk.Break(ctx, "apples", &redlock.BreakOptions{Now: true}); err != nil {
 			return err
 		}
