@@ -39,6 +39,7 @@ var (
 const testTimeout = time.Minute
 
 func TestMain(m *testing.M) {
+	testaid.ProtectBubbles()
 	if err := run(m); err != nil {
 		log.Fatal(err)
 	}
