@@ -30,7 +30,7 @@ func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
 	urls := ownServers(t, 3)
 	for i, url := range urls {
 		if reply := redisDo(t, url, "CONFIG", "SET", "requirepass", password); reply != "+OK" {
-			t.Fatal(reply)
+			t.Fatalf("CONFIG SET replied %q, want +OK", reply)
 		}
 		urls[i] = strings.Replace(url, "://", "://default:"+password+"@", 1) + "/1"
 	}
@@ -40,14 +40,14 @@ func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
 	said := p.Stderr.String()
 	condition, line := suggestedCommand(t, said)
 	if strings.Contains(said, password) || !strings.Contains(condition, " with the password in place of PASSWORD") {
-		t.Errorf("said %q", said)
+		t.Errorf("run said %q, want it to hide the password and to explain PASSWORD", said)
 	}
 	if !strings.HasPrefix(said, "redlock: These Redis servers ") || strings.Count(said, "no redlock data") != 1 {
 		t.Errorf("it does not say what is waited for, once: %q", said)
 	}
 	mustPaste(t, []string{"P=" + password}, strings.ReplaceAll(line, "PASSWORD", `"$P"`))
 	if line := p.Line(); line != "ran" {
-		t.Errorf("%q", line)
+		t.Errorf("the command printed %q, want ran", line)
 	}
 	p.WantExit(0)
 }
@@ -78,14 +78,12 @@ func TestInitIsSuggestedOnlyIfAllNodesAreNew(t *testing.T) {
 		redisDo(t, f.servers[i].URL(), "FLUSHALL")
 	}
 	for _, args := range [][]string{{"status"}, {"doctor"}} {
-		if r := f.run(args...); r.code != 69 || strings.Contains(r.stderr, "redlock init") {
-			t.Errorf("%q: %+v", args, r)
-		}
+		f.run(args...).check(t, 69, onStderr.lacks("redlock init"))
 	}
 	p := startEnv(t, f.env, f.args("run", "-n", "n", "true")...)
 	p.WantExit(0) // it waits for the quarantine
 	if said := p.Stderr.String(); !strings.Contains(said, "quarantine") || strings.Contains(said, "redlock init") {
-		t.Errorf("said %s", said)
+		t.Errorf("run said %q, want it to name the quarantine, and not redlock init", said)
 	}
 }
 
@@ -99,8 +97,9 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 	for _, args := range [][]string{{"run", "-n", "n", "true"}, {"status"}, {"status", "n"}, {"init"}} {
 		r := run(t, append([]string{"--nodes", other}, args...)...)
 		advice, ok := strings.CutPrefix(lastLine(r.stderr), "If they are the same servers, add ")
-		if r.code != 78 || !ok || !strings.Contains(r.stdout+r.stderr, "these servers were initialised under other addresses\n") {
-			t.Fatalf("%q: %+v", args, r)
+		r.require(t, 78, onEither.has("these servers were initialised under other addresses\n"))
+		if !ok {
+			t.Fatalf("%q said %q, want it to end with what to add if they are the same servers", args, r.stderr)
 		}
 		flag = strings.Fields(advice)
 	}
@@ -110,7 +109,5 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 func TestANewNamespaceIsNamed(t *testing.T) {
 	t.Parallel()
 	env := []string{`REDLOCK_NAMESPACE="redlock"`}
-	if r := runEnv(t, env, "status"); r.code != 69 || !strings.Contains(r.stderr, `namespace "\"redlock\""`) {
-		t.Error(r)
-	}
+	runEnv(t, env, "status").check(t, 69, onStderr.has(`namespace "\"redlock\""`))
 }

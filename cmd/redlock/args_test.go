@@ -119,7 +119,7 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 		}
 	}
 	if help := run(t, "up", "--help").stdout; !strings.Contains(help, "--nodes N ") {
-		t.Errorf("no metavariable N:\n%s", help)
+		t.Errorf("up --help lacks \"--nodes N\":\n%s", help)
 	}
 }
 
@@ -142,10 +142,7 @@ func TestAProgramInPlaceOfTheNameGetsAWarning(t *testing.T) {
 		{"-q -- env true", 0, false},
 	} {
 		for _, subcommand := range []string{"run", "lead"} {
-			r := runEnv(t, env, strings.Fields(subcommand+" "+c.args)...)
-			if r.code != c.code || strings.Contains(r.stderr, "put the NAME before --") != c.warns {
-				t.Errorf("%s %s: %+v", subcommand, c.args, r)
-			}
+			runEnv(t, env, strings.Fields(subcommand+" "+c.args)...).check(t, c.code, onStderr.hasIf(c.warns, "put the NAME before --"))
 		}
 	}
 }
@@ -175,11 +172,11 @@ func TestPlanDefaults(t *testing.T) {
 		}
 		p, err := f.plan(flags.Changed, c.conf)
 		if err != nil {
-			t.Errorf("%q: %v", c.flags, err)
+			t.Errorf("%q: plan returned %v, want no error", c.flags, err)
 			continue
 		}
 		if p.Grace != c.grace || p.Acquire.TTL != c.o.TTL || p.Acquire.MaxHold != c.o.MaxHold || p.Acquire.Wait != c.o.Wait {
-			t.Errorf("%q: grace %v, %+v", c.flags, p.Grace, p.Acquire)
+			t.Errorf("%q: got grace %v and %+v, want %v and the TTL, MaxHold and Wait of %+v", c.flags, p.Grace, p.Acquire, c.grace, c.o)
 		}
 	}
 }

@@ -55,13 +55,11 @@ func (s bestEffortService) start(t *testing.T, url string) (*redlock.Locker, *re
 type mistake struct {
 	// args may have HANDLE for a handle of the service, and PORT for a free port.
 	args string
-	// code is its exit code. A command that staysUp gets TERM first.
+	// code is its exit code, or anyCode if that depends on the service or on how far the command got.
+	// A command that staysUp gets TERM first.
 	code    int
 	staysUp bool
 }
-
-// anyCode is for a command whose result depends on the service, or on how far it got.
-const anyCode = -1
 
 var mistakes = []mistake{
 	{args: "run -w 2 import true", code: anyCode},
@@ -93,7 +91,7 @@ func TestTheMistakesCoverEverySubcommand(t *testing.T) {
 	}
 	for _, cmd := range new(app).rootCommand().Commands() {
 		if !covered[cmd.Name()] {
-			t.Errorf("%s is missing", cmd.Name())
+			t.Errorf("the list of mistakes lacks the subcommand %s", cmd.Name())
 		}
 	}
 }
@@ -173,11 +171,8 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 			{"init --force", 0, "from now on only with the same settings"},
 		} {
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, strings.Fields(c.args)...)
-			said := r.stdout + r.stderr
-			misleads := strings.Contains(said, "redlock init") || strings.Contains(said, "no lock can be acquired")
-			if r.code != c.code || !strings.Contains(said, c.says) || !strings.Contains(said, "with best effort") || misleads {
-				t.Errorf("%s, %s: %+v", s.name, c.args, r)
-			}
+			r.given(s.name).check(t, c.code, onEither.has(c.says), onEither.has("with best effort"),
+				onEither.lacks("redlock init"), onEither.lacks("no lock can be acquired"))
 		}
 	}
 }
@@ -196,9 +191,7 @@ func TestSwitchingBackToBestEffort(t *testing.T) {
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
 	job := []string{"run", "-n", "--best-effort", "--ttl", "10m", "import", "true"}
 	c.Want(t, 0, "init")
-	if r := runEnv(t, c.Env, job...); r.code != 78 || !strings.Contains(r.stderr, "docs/operations.md#switching-modes") {
-		t.Errorf("%+v", r)
-	}
+	runEnv(t, c.Env, job...).check(t, 78, onStderr.has("docs/operations.md#switching-modes"))
 	command := strings.Fields(block(t, "docs/operations.md", "sh", "redis-cli DEL"))
 	redisDo(t, server.URL(), command[1:]...)
 	c.Want(t, 0, job...)
@@ -239,9 +232,7 @@ func TestALongTTLNeedsNoInitInBestEffortMode(t *testing.T) {
 func TestBestEffortNeedNotMatchTheStoredMaxTTL(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL()}
-	if r := runEnv(t, env, "init"); r.code != 0 {
-		t.Fatalf("init: %+v", r)
-	}
+	runEnv(t, env, "init").mustSucceed(t)
 	runEnv(t, env, "--best-effort", "--max-ttl", "1h", "run", "--ttl", "30s", "job", "true").want(t, 0, "")
 	runEnv(t, env, "--best-effort", "--max-ttl", "1h", "run", "--ttl", "31s", "job", "true").want(t, 78, "")
 	wantInHelp(t, "init", "Their max-ttl may differ")

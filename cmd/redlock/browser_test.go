@@ -80,7 +80,7 @@ func (b *browser) call(method, path string, parameters object, result any) {
 		err = json.Unmarshal(answer, &struct{ Value any }{result})
 	}
 	if err != nil || response.StatusCode != http.StatusOK {
-		b.t.Fatalf("%s %s: %v: %s", path, body, err, answer)
+		b.t.Fatalf("%s %s: the driver answered %s (%v), want 200 OK and JSON: %s", path, body, response.Status, err, answer)
 	}
 }
 

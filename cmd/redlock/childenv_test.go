@@ -15,9 +15,7 @@ func TestChildEnvironment(t *testing.T) {
 		"REDLOCK_KEY=stale", "REDLOCK_FENCE=1", "REDLOCK_HELD=no", "REDLOCK_FENCES=1,2",
 		"REDLOCK_MAX_TTL=30", "REDLOCK_PORT=kept", "REDLOCK=kept", "OTHER=kept",
 	}, "run", "--ttl", "12", "--owner", "it's me", "a b/ü,%", "env")
-	if r.code != 0 {
-		t.Fatal(r)
-	}
+	r.mustSucceed(t)
 	got := map[string]string{}
 	for line := range strings.Lines(r.stdout) {
 		k, v, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
@@ -36,7 +34,7 @@ func TestChildEnvironment(t *testing.T) {
 		}
 	}
 	if number(t, got["REDLOCK_FENCE"]) < 1 {
-		t.Error("no token")
+		t.Errorf("REDLOCK_FENCE is %q, want a positive token", got["REDLOCK_FENCE"])
 	}
 }
 

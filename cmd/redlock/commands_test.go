@@ -29,7 +29,7 @@ func decode[T any](t *testing.T, line string) (v T) {
 	dec := json.NewDecoder(strings.NewReader(line))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(&v); err != nil || strings.Count(strings.TrimSpace(line), "\n") != 0 {
-		t.Fatalf("%v in %q", err, line)
+		t.Fatalf("decoding %q: %v, want one line of JSON with only the fields of %T", line, err, v)
 	}
 	return v
 }
@@ -38,20 +38,16 @@ func TestHandleGoesFromCommandToCommand(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	r := run(t, "acquire", "-n", "--ttl", "25", name)
-	if r.code != 0 || strings.Count(r.stdout, "\n") != 1 {
-		t.Fatal(r)
-	}
+	r.mustSucceed(t, onStdout.hasTimes(1, "\n"))
 	first := strings.TrimSpace(r.stdout)
 	run(t, "run", "-n", name, "true").want(t, 75, "")
 
 	got := decode[handleLine](t, run(t, "extend", "--json", "--ttl", "26", "--owner", "next", first).stdout)
 	if got.Name != name || got.Token == 0 || got.TTLMS != 26000 || got.Owner != "next" || got.RemainingMS < 13000 || got.RemainingMS > 26000 || got.Handle == first {
-		t.Errorf("%+v", got)
+		t.Errorf("extend printed %+v, want a new handle for %s with a token, the owner next, a TTL of 26 s and 13 to 26 s left", got, name)
 	}
 	// The first handle is no longer valid.
-	if r := run(t, "extend", first); r.code != 79 || !strings.Contains(r.stderr, "the handle has been used") {
-		t.Error(r)
-	}
+	run(t, "extend", first).check(t, 79, onStderr.has("the handle has been used"))
 	run(t, "release", first).want(t, 79, "")
 	run(t, "run", "-n", name, "true").want(t, 75, "")
 
@@ -108,33 +104,31 @@ func TestStatus(t *testing.T) {
 	run(t, "status", name).want(t, 0, name+": free\n")
 	p := start(t, "run", "--owner", "me", name, "sh", "-c", `echo "$REDLOCK_FENCE"; exec sleep 1000`)
 	token := number(t, p.Line())
-	if r := run(t, "status", "-v", name); r.code != 0 || !strings.Contains(r.stdout, `held by "me", token `) || strings.Count(r.stdout, "\n") != 6 {
-		t.Error(r)
-	}
+	run(t, "status", "-v", name).check(t, 0, onStdout.has(`held by "me", token `), onStdout.hasTimes(6, "\n"))
 	st := decode[statusLine](t, run(t, "status", "--json", name).stdout)
 	if st.Name != name || !st.Held || st.Foreign || st.Broken || st.Owner != "me" || int(st.Token) != token || st.RemainingMS < 1 || len(st.Nodes) != 5 {
-		t.Errorf("%+v", st)
+		t.Errorf("status printed %+v, want %s on 5 nodes, held by me with token %d and time left, neither foreign nor broken", st, name, token)
 	}
 	p.Signal(syscall.SIGTERM)
 	p.WantExit(143)
 
 	handle := strings.TrimSpace(run(t, "acquire", name).stdout)
 	if r := run(t, "break", "--json", name); r.code != 0 || !decode[breakLine](t, r.stdout).Held {
-		t.Error(r)
+		t.Errorf("break returned %+v, want success and a lock that was held", r)
 	}
 	if st := decode[statusLine](t, run(t, "status", "--json", name).stdout); !st.Broken {
-		t.Errorf("%+v", st)
+		t.Errorf("status printed %+v, want a broken lock", st)
 	}
 	run(t, "extend", handle).want(t, 79, "")
 
 	r := run(t, "status", "--json")
 	lines := strings.Split(strings.TrimSpace(r.stdout), "\n")
 	if r.code != 0 || len(lines) != 5 {
-		t.Fatal(r)
+		t.Fatalf("status returned %+v, want success and a line for each of 5 nodes", r)
 	}
 	for _, line := range lines {
 		if n := decode[nodeLine](t, line); n.Standing != "ok" || n.RunID == "" || n.Version == "" || n.Node == "" || n.Error != "" {
-			t.Errorf("%+v", n)
+			t.Errorf("status printed %+v, want a node that is ok, with an address, a run ID, a version and no error", n)
 		}
 	}
 }
@@ -146,21 +140,17 @@ func TestInit(t *testing.T) {
 	urls := ownServers(t, 3)
 	list := "--nodes=" + strings.Join(urls, ",")
 	for range 2 {
-		if r := run(t, "status", list); r.code != 69 || strings.Count(r.stdout, " new: not initialised (it has no redlock data)\n") != 3 ||
-			!strings.Contains(r.stderr, "0 of 3 nodes vote, 2 are needed") { // in the words of doctor
-			t.Fatal(r)
-		}
+		run(t, "status", list).require(t, 69, onStdout.hasTimes(3, " new: not initialised (it has no redlock data)\n"),
+			onStderr.has("0 of 3 nodes vote, 2 are needed")) // in the words of doctor
 	}
-	if r := run(t, "init", list); r.code != 0 || strings.Count(r.stdout, " declared\n") != 3 {
-		t.Fatal(r)
-	}
+	run(t, "init", list).mustSucceed(t, onStdout.hasTimes(3, " declared\n"))
 	if r := run(t, "init", "--json", list); r.code != 0 || decode[nodeLine](t, strings.SplitAfter(r.stdout, "\n")[0]).Standing != "ok" {
-		t.Fatal(r)
+		t.Fatalf("the second init returned %+v, want success and the standing ok", r)
 	}
 	for _, args := range [][]string{{"init", "--max-ttl", "20"}, {"status", "--max-ttl", "20"}, {"run", "--max-ttl", "20", "n", "true"}} {
 		r := run(t, append([]string{list}, args...)...)
 		if r.code != 78 || !strings.Contains(r.stdout+r.stderr, "MaxTTL") && !strings.Contains(r.stdout+r.stderr, "max") {
-			t.Errorf("%q: %+v", args, r)
+			t.Errorf("got %+v, want exit code 78 and an error that names the maximum TTL", r)
 		}
 	}
 }
@@ -169,10 +159,10 @@ func TestInitSaysDeclaredInJSON(t *testing.T) {
 	t.Parallel()
 	list := "--nodes=" + ownServers(t, 1)[0]
 	if n := decode[nodeLine](t, run(t, "status", "--json", list).stdout); n.Standing != "new" {
-		t.Errorf("%+v", n)
+		t.Errorf("status printed %+v, want the standing new", n)
 	}
 	if n := decode[nodeLine](t, run(t, "init", "--json", list).stdout); n.Standing != "declared" {
-		t.Errorf("%+v", n)
+		t.Errorf("init printed %+v, want the standing declared", n)
 	}
 }
 
@@ -186,18 +176,16 @@ func TestBreakSaysWhoWasBroken(t *testing.T) {
 		t.Errorf("a warning about a holder that is not there: %s", r.stderr)
 	}
 	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); !reflect.DeepEqual(got, breakLine{Name: name}) {
-		t.Errorf("%+v", got)
+		t.Errorf("break of a free lock printed %+v, want only the name", got)
 	}
 	run(t, "acquire", "--owner", "me", name)
 	if got := decode[breakLine](t, run(t, "break", "--json", name).stdout); !reflect.DeepEqual(got, breakLine{Name: name, Held: true, Owner: "me"}) {
-		t.Errorf("%+v", got)
+		t.Errorf("break printed %+v, want only the name, and that the lock was held by me", got)
 	}
 	run(t, "break", name).want(t, 0, name+": broken, was held by \"me\"; free at the latest when its TTL expires\n")
 	r = run(t, "break", "--now", name)
 	r.want(t, 0, name+": broken, was held by \"me\"\n")
-	if !strings.Contains(r.stderr, "may keep running for a while") {
-		t.Errorf("no warning: %s", r.stderr)
-	}
+	r.check(t, anyCode, onStderr.has("may keep running for a while"))
 	run(t, "status", name).want(t, 0, name+": free\n")
 }
 
@@ -228,7 +216,7 @@ func TestReleaseOfABrokenLock(t *testing.T) {
 	}
 	r = run(t, "release", "--json", handle)
 	if r.code != 0 || decode[releaseLine](t, r.stdout).Name != name {
-		t.Error(r)
+		t.Errorf("release returned %+v, want success and the name %s", r, name)
 	}
 	run(t, "run", "-n", name, "true").want(t, 0, "")
 	r = run(t, "release", handle)
@@ -249,10 +237,7 @@ func TestMalformedHandle(t *testing.T) {
 	t.Parallel()
 	for _, command := range []string{"extend", "release"} {
 		for handle, says := range map[string]string{"": "the HANDLE is empty", "deploy": "not a HANDLE"} {
-			r := runEnv(t, []string{"REDLOCK_NODES="}, command, handle)
-			if r.code != 64 || !strings.Contains(r.stderr, says) {
-				t.Errorf("%s %q: %v", command, handle, r)
-			}
+			runEnv(t, []string{"REDLOCK_NODES="}, command, handle).check(t, 64, onStderr.has(says))
 		}
 	}
 }
@@ -272,14 +257,10 @@ func TestUnknownCommand(t *testing.T) {
 		{[]string{"ls"}, `unknown command "ls": did you mean list?` + "\n"},
 		{[]string{"unlock", "n"}, `unknown command "unlock": did you mean release?` + "\n"},
 	} {
-		if r := run(t, c.args...); r.code != 64 || r.stdout != "" || r.stderr != "redlock: wrong usage: "+c.says+"Try 'redlock --help'.\n" {
-			t.Errorf("%q: %v", c.args, r)
-		}
+		run(t, c.args...).check(t, 64, onStdout.is(""), onStderr.is("redlock: wrong usage: "+c.says+"Try 'redlock --help'.\n"))
 	}
 	run(t, "help", "run", "n").want(t, 64, "")
-	if r := run(t, "help", "run"); r.code != 0 || r.stdout != run(t, "run", "--help").stdout {
-		t.Error(r)
-	}
+	run(t, "help", "run").check(t, 0, onStdout.is(run(t, "run", "--help").stdout))
 }
 
 // Nodes with a different configuration may use other keys, so a lock that looks free may be held.
@@ -296,9 +277,7 @@ func TestMismatchIsNotReportedAsFree(t *testing.T) {
 			advice += "; to change the stored settings instead, which ends the held locks .*, run: redlock init --reconfigure .* --max-ttl 31s"
 		}
 		r := run(t, append([]string{"--max-ttl=31"}, args...)...)
-		if r.code != 78 || strings.Contains(r.stdout, "free") || strings.Contains(r.stdout, "nothing to break") {
-			t.Errorf("%q: %+v", args, r)
-		}
+		r.check(t, 78, onStdout.lacks("free"), onStdout.lacks("nothing to break"))
 		if strings.Count(r.stderr, "\n") != 2 || !regexp.MustCompile(advice+"\n$").MatchString(r.stderr) || strings.Count(r.stderr, "31000 here, 30000 on the node") != 1 ||
 			strings.Count(r.stderr, "redlock: ") != 1 || asksAll && !strings.Contains(r.stderr, "all 5 nodes: ") {
 			t.Errorf("%q: not the reason, once: %s", args, r.stderr)
@@ -324,16 +303,14 @@ func TestUp(t *testing.T) {
 			line := p.Line()
 			list, ok := strings.CutPrefix(line, "REDLOCK_NODES=")
 			if !ok || strings.Count(list, ",") != 2 {
-				t.Fatal(line)
+				t.Fatalf("up printed %q, want REDLOCK_NODES= and three URLs", line)
 			}
 			// Check that a shell can export the output.
 			out, err := exec.Command("sh", "-c", "export "+line+`; printf %s "$REDLOCK_NODES"`).Output()
 			if err != nil || string(out) != list {
-				t.Errorf("%q, %v", out, err)
+				t.Errorf("the shell exported %q (%v), want %q", out, err, list)
 			}
-			if r := runEnv(t, []string{line}, "status"); r.code != 0 || strings.Count(r.stdout, " ok\n") != 3 {
-				t.Error("not initialised:", r)
-			}
+			runEnv(t, []string{line}, "status").check(t, 0, onStdout.hasTimes(3, " ok\n"))
 			runEnv(t, []string{line}, "run", lockName(t), "echo", "ran").want(t, 0, "ran\n")
 			p.Signal(map[bool]syscall.Signal{true: syscall.SIGTERM, false: syscall.SIGINT}[engine == "embedded"])
 			p.WantExit(0)
@@ -394,24 +371,20 @@ func TestUpOnATakenPort(t *testing.T) {
 	taken := strings.TrimPrefix(sharedNodes(t)[0], "redis://127.0.0.1:")
 	for _, engine := range []string{"redis", "embedded"} {
 		r := run(t, "up", "--nodes", "1", "--port", taken, "--engine", engine)
-		if r.code != 125 || r.stdout != "" || !strings.Contains(r.stderr, taken) || !strings.Contains(r.stderr, "--port") {
-			t.Errorf("%s: %+v", engine, r)
-		}
+		r.check(t, 125, onStdout.is(""), onStderr.has(taken), onStderr.has("--port"))
 	}
 }
 
 func TestCompletionAndVersion(t *testing.T) {
 	t.Parallel()
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
-		if r := run(t, "completion", shell); r.code != 0 || !strings.Contains(r.stdout, "redlock") {
-			t.Errorf("%s: %+v", shell, r)
-		}
+		run(t, "completion", shell).check(t, 0, onStdout.has("redlock"))
 	}
 	flag, cmd := run(t, "--version"), run(t, "version")
 	if flag.code != 0 || flag.stdout != cmd.stdout || !strings.HasPrefix(flag.stdout, "redlock ") {
-		t.Error(flag, cmd)
+		t.Errorf("got %+v and %+v, want --version to succeed, and both to print the same \"redlock VERSION\"", flag, cmd)
 	}
 	if v := decode[versionLine](t, run(t, "version", "--json").stdout); v.Version == "" || v.Go == "" {
-		t.Errorf("%+v", v)
+		t.Errorf("version printed %+v, want the versions of redlock and Go", v)
 	}
 }

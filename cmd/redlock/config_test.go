@@ -57,9 +57,7 @@ func TestConfigErrors(t *testing.T) {
 	} {
 		path := writeConfig(t, c.text)
 		r := run(t, "run", "--config", path, "n", "true")
-		if r.code != 78 || !strings.Contains(r.stderr, c.says) || !strings.Contains(r.stderr, path) {
-			t.Errorf("%s: exit %d, %s", name, r.code, r.stderr)
-		}
+		r.given(name).check(t, 78, onStderr.has(c.says), onStderr.has(path))
 		if strings.Contains(r.stderr, secret) {
 			t.Errorf("%s: the password is out: %s", name, r.stderr)
 		}
@@ -74,7 +72,7 @@ func TestConfigErrors(t *testing.T) {
 	} {
 		r := run(t, args...)
 		if want := 78; r.code != want && args[0] != "status" {
-			t.Errorf("%q: exit %d, %s", args, r.code, r.stderr)
+			t.Errorf("%q: exit code %d, want %d; stderr:\n%s", args, r.code, want, r.stderr)
 		}
 		if strings.Contains(r.stderr+r.stdout, secret) {
 			t.Errorf("%q: the password is out: %s", args, r.stderr)
@@ -119,7 +117,8 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		good := writeConfig(t, "nodes: b:2\n")
 		got, said, err := configured(t, []string{path, good}, nil, "-q")
 		if err != nil || !reflect.DeepEqual(got.Nodes, store.List{"b:2"}) || !strings.Contains(said, path) || strings.Contains(said, "--config") != c.usable {
-			t.Errorf("%s: %v, %v, said %q", name, got.Nodes, err, said)
+			t.Errorf("%s: got nodes %q, error %v and warning %q, want b:2 and a warning about %s (suggesting --config: %t)",
+				name, got.Nodes, err, said, path, c.usable)
 		}
 		// A file named with --config is never skipped.
 		switch got, said, err := configured(t, []string{good}, nil, "--config", path); {
@@ -133,7 +132,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		p := startCommand(t, cmd)
 		p.WantExit(78)
 		if said := p.Stderr.String(); !strings.Contains(said, "file ignored: "+path) || !strings.Contains(said, "no server: "+path+" was ignored") {
-			t.Errorf("%s: not said: %s", name, p.Stderr)
+			t.Errorf("%s: said %q, want a warning and an error that both say that %s was ignored", name, said, path)
 		}
 	}
 	if os.Geteuid() == 0 {
@@ -143,7 +142,7 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c, _, err := configured(t, []string{path}, nil); err != nil || len(c.Nodes) != 1 {
-			t.Errorf("%v, %v", c.Nodes, err)
+			t.Errorf("got nodes %q and error %v, want the node in root's file", c.Nodes, err)
 		}
 	}
 }
@@ -159,10 +158,10 @@ func TestIgnoredConfigIsAnEvent(t *testing.T) {
 	var e struct{ Level, Event, File, Because, Remedy string }
 	must(t, json.Unmarshal([]byte(p.Stderr.String()), &e))
 	if e.Level != "warn" || e.Event != "configuration file ignored" || e.File != path || e.Because == "" || !strings.Contains(e.Remedy, "--config") {
-		t.Errorf("said %s", p.Stderr)
+		t.Errorf("said %s, want a warning that %s was ignored, with a reason and the remedy --config", p.Stderr, path)
 	}
 	if out := p.Rest(); out != "" {
-		t.Errorf("printed %q", out)
+		t.Errorf("printed %q, want nothing", out)
 	}
 }
 
@@ -179,7 +178,7 @@ func TestConfigFileInTheDirectory(t *testing.T) {
 	p := startCommand(t, cmd)
 	p.WantExit(0)
 	if out := p.Rest(); out != "ran\n" {
-		t.Error(out)
+		t.Errorf("the command printed %q, want ran", out)
 	}
 }
 
@@ -213,17 +212,17 @@ func TestUnreadableConfig(t *testing.T) {
 	demo := start(nil, "run", "--demo", "n", "echo", "ran")
 	demo.WantExit(0)
 	if out := demo.Rest(); out != "ran\n" || strings.Contains(demo.Stderr.String(), "yaml") {
-		t.Errorf("%q, %s", out, demo.Stderr)
+		t.Errorf("run --demo printed %q and said %q, want ran and no mention of the file", out, demo.Stderr)
 	}
 	up := start(nil, "up", "-q", "--nodes", "1", "--port", cliproc.FreePorts(), "--engine", "embedded")
 	if line := up.Line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
-		t.Errorf("%q, %s", line, up.Stderr)
+		t.Errorf("up printed %q, want REDLOCK_NODES=; stderr:\n%s", line, up.Stderr)
 	}
 	up.AwaitStderr("ignored: " + dir + "/redlock.yaml ")
 	own := start(nil, "run", "n", "true") // which has REDLOCK_NODES
 	own.WantExit(78)
 	if said := own.Stderr.String(); !strings.Contains(said, "you may not read "+dir+"/redlock.yaml") || !strings.Contains(said, "--config") {
-		t.Error(said)
+		t.Errorf("said %q, want it to name the unreadable file and --config", said)
 	}
 	file := filepath.Join(dir, "own.yaml")
 	if err := errors.Join(os.WriteFile(file, nil, 0o644), os.Chmod(file, 0o644)); err != nil {
@@ -243,12 +242,12 @@ func TestUnreadableConfigOfAnotherUser(t *testing.T) {
 	found := start([]string{"REDLOCK_NODES="}, "status", "-q")
 	found.WantExit(78)
 	if said := found.Stderr.String(); !strings.Contains(said, "a file that you may read") {
-		t.Error(said)
+		t.Errorf("said %q, want it to ask for a file that you may read", said)
 	}
 	named := start([]string{"REDLOCK_NODES="}, "status", "--config", "redlock.yaml")
 	named.WantExit(78)
 	if said := named.Stderr.String(); !strings.Contains(said, "redlock.yaml: permission denied") {
-		t.Error(said)
+		t.Errorf("said %q, want \"redlock.yaml: permission denied\"", said)
 	}
 }
 

@@ -34,7 +34,7 @@ func TestConfigInInaccessibleDirs(t *testing.T) {
 		// The outer redlock only starts the shell as the user that the folder is closed to.
 		p := start([]string{"REDLOCK_NODES="}, "run", "--demo", "n", "sh", "-c", script, dir)
 		if code := p.Wait(); code != c.code || !strings.Contains(p.Stderr.String(), c.says) {
-			t.Errorf("%s: exit %d, %s", c.name, code, p.Stderr)
+			t.Errorf("%s: exit code %d with %q, want %d with %q", c.name, code, p.Stderr, c.code, c.says)
 		}
 	}
 }

@@ -49,7 +49,7 @@ func TestDelayStartBecomesTheServer(t *testing.T) {
 	}
 	p.WantExit(7)
 	if rest := p.Rest(); rest != "standard input" {
-		t.Errorf("%q", rest)
+		t.Errorf("the server printed %q, want its standard input", rest)
 	}
 	if text := p.Stderr.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "wait=2.602s") || !strings.Contains(text, "because=") {
 		t.Errorf("not one line with the wait and the reason: %q", text)
@@ -66,7 +66,7 @@ func TestDelayStartSaysThatItStarts(t *testing.T) {
 	for _, p := range started {
 		p.WantExit(0)
 		if text := p.Stderr.String(); !strings.Contains(text, "redlock: starting") {
-			t.Errorf("said %q", text)
+			t.Errorf("said %q, want \"redlock: starting\"", text)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func TestDelayStartOfARealServer(t *testing.T) {
 	})
 	wantDelay(t, begin, shortDelay)
 	if got := redisDo(t, "redis://"+addr, "PING"); got != "+PONG" {
-		t.Error(got)
+		t.Errorf("PING returned %q, want +PONG", got)
 	}
 	p.Signal(syscall.SIGTERM)
 	p.WantExit(0) // as it ends in order: the process that was started is the server
@@ -215,11 +215,7 @@ func TestDelayStartIsConfigured(t *testing.T) {
 
 func TestDelayStartShellCompletion(t *testing.T) {
 	t.Parallel()
-	if r := run(t, "__complete", "delay"); !strings.Contains(r.stdout, "delay-start\t") {
-		t.Error(r)
-	}
+	run(t, "__complete", "delay").check(t, anyCode, onStdout.has("delay-start\t"))
 	// The path of the server is for the shell to complete.
-	if r := run(t, "__complete", "delay-start", "--", "/usr/bin/redis"); !strings.Contains(r.stdout, ":0\n") {
-		t.Error(r)
-	}
+	run(t, "__complete", "delay-start", "--", "/usr/bin/redis").check(t, anyCode, onStdout.has(":0\n"))
 }

@@ -38,7 +38,7 @@ func TestDoctorOfHealthyNodes(t *testing.T) {
 	want += "all nodes: 3 of 3 nodes vote, 2 are needed\n"
 	r := runEnv(t, env, "doctor")
 	if r.code != 0 || findingsOf(r) != want || strings.Count(r.stdout, "address:") != 3 {
-		t.Error(r)
+		t.Errorf("got %+v, want success, three addresses and these findings:\n%s", r, want)
 	}
 
 	r = runEnv(t, env, "doctor", "-v")
@@ -50,12 +50,8 @@ func TestDoctorOfHealthyNodes(t *testing.T) {
 			t.Errorf("%q is not there three times: %s", check, r.stdout)
 		}
 	}
-	if r.code != 0 || r.stderr != "" {
-		t.Error(r)
-	}
-	if r := runEnv(t, env, "doctor", "x"); r.code != 64 {
-		t.Error(r)
-	}
+	r.check(t, 0, onStderr.is(""))
+	runEnv(t, env, "doctor", "x").check(t, 64)
 }
 
 // A hint does not fail doctor, and a warning is not reported as an outage.
@@ -84,7 +80,7 @@ func TestDoctorExitCodes(t *testing.T) {
 		r := runEnv(t, env, "doctor")
 		if r.code != step.code || !strings.Contains(r.stdout, step.says) || !strings.Contains(r.stderr, step.err) ||
 			(r.stderr == "") != (step.err == "") {
-			t.Errorf("%s: %+v", step.spoil, r)
+			t.Errorf("after %s: got %+v, want exit code %d, %q on stdout and %q on stderr", step.spoil, r, step.code, step.says, step.err)
 		}
 	}
 	for _, s := range servers[1:] {
@@ -92,19 +88,14 @@ func TestDoctorExitCodes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r := runEnv(t, env, "doctor")
-	if r.code != 69 || strings.Count(r.stdout, "failure, reachable: ") != 2 || strings.Count(r.stderr, "\n") != 1 {
-		t.Error(r)
-	}
+	runEnv(t, env, "doctor").check(t, 69, onStdout.hasTimes(2, "failure, reachable: "), onStderr.hasTimes(1, "\n"))
 }
 
 func TestDoctorOfNewNodes(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_NODES=" + strings.Join(ownServers(t, 3), ",")}
 	for range 2 { // the first changes nothing
-		if r := runEnv(t, env, "doctor"); r.code != 69 || strings.Count(r.stdout, "have never held locks, run: redlock init") != 3 {
-			t.Error(r)
-		}
+		runEnv(t, env, "doctor").check(t, 69, onStdout.hasTimes(3, "have never held locks, run: redlock init"))
 	}
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	runEnv(t, env, "doctor").mustSucceed(t)
@@ -117,9 +108,7 @@ func TestDoctorJSON(t *testing.T) {
 	servers, env := startInitialised(t)
 	redisDo(t, servers[2].URL(), "FLUSHALL")
 	r := runEnv(t, env, "doctor", "--json")
-	if r.code != 1 || r.stderr != "" {
-		t.Error(r)
-	}
+	r.check(t, 1, onStderr.is(""))
 	seen := make(map[string]int)
 	for line := range strings.Lines(r.stdout) {
 		f := decode[findingLine](t, line)
@@ -129,11 +118,11 @@ func TestDoctorJSON(t *testing.T) {
 			want = "failure"
 		}
 		if f.Severity != want || f.Text == "" || (f.Remedy == "") != (want == "ok") {
-			t.Errorf("%+v", f)
+			t.Errorf("got the finding %+v, want the severity %s, a text, and a remedy only for a failure", f, want)
 		}
 	}
 	if seen["reachable"] != 3 || seen["votes"] != 1 {
-		t.Errorf("%v", seen)
+		t.Errorf("got the checks %v, want reachable three times and votes once", seen)
 	}
 	page, err := os.ReadFile("../../docs/json.md")
 	if err != nil {
@@ -145,9 +134,7 @@ func TestDoctorJSON(t *testing.T) {
 		}
 	}
 	r = runEnv(t, env, "doctor", "--json", "--max-ttl", "20")
-	if r.code != 78 || !strings.Contains(r.stderr, `"code":78`) || strings.Count(r.stdout, "30000 on the node") != 2 {
-		t.Error(r)
-	}
+	r.check(t, 78, onStderr.has(`"code":78`), onStdout.hasTimes(2, "30000 on the node"))
 }
 
 // The nodes that up starts are healthy with any engine.
@@ -156,6 +143,6 @@ func TestDoctorOfEmbeddedNodes(t *testing.T) {
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "up", "--nodes", "3", "--port", cliproc.FreePorts(), "--engine", "embedded")
 	r := runEnv(t, []string{p.Line()}, "doctor")
 	if r.code != 0 || strings.Count(findingsOf(r), "\n") != 4 {
-		t.Error(r)
+		t.Errorf("got %+v, want success and findings of four lines", r)
 	}
 }

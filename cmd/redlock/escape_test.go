@@ -27,14 +27,12 @@ func TestControlCharactersAreEscaped(t *testing.T) {
 		r := run(t, args...)
 		said := r.stdout + r.stderr
 		if strings.ContainsAny(said, "\x1b\a\r\u009b") || strings.Contains(said, "\nfake") || !strings.Contains(said, `ev\x1b[31mil`) {
-			t.Errorf("%q: %q", args, said)
+			t.Errorf("%q said %q, want the text with its control characters and newline escaped", args, said)
 		}
 	}
 }
 
 func TestJSONEscapesAllControlCharacters(t *testing.T) {
 	t.Parallel()
-	if r := run(t, "status", "--json", "a\x7f\u009b"); !strings.Contains(r.stdout, `"a\u007f\u009b"`) {
-		t.Error(r)
-	}
+	run(t, "status", "--json", "a\x7f\u009b").check(t, anyCode, onStdout.has(`"a\u007f\u009b"`))
 }

@@ -46,11 +46,11 @@ func wantOneRun(t *testing.T, hosts []*process) {
 	t.Helper()
 	ran := 0
 	for _, p := range hosts {
-		switch r := (result{p.Wait(), p.Rest(), p.Stderr.String()}); {
+		switch r := resultOf(p); {
 		case r.code == 0 && r.stdout == "ran\n":
 			ran++
-		case r != result{}:
-			t.Errorf("a host that skips: %+v", r)
+		default:
+			r.given("a host that skips").check(t, 0, onStdout.is(""), onStderr.is(""))
 		}
 	}
 	if ran != 1 {
@@ -76,9 +76,7 @@ func TestAPeriodIsUsedUp(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	run(t, "run", "--every", "24h", name, "sh", "-c", "echo ran; exit 3").want(t, 3, "ran\n")
-	if r := run(t, "run", "-n", "--if-held", "skip", "--every", "24h", name, "echo", "ran"); r != (result{}) {
-		t.Error(r)
-	}
+	run(t, "run", "-n", "--if-held", "skip", "--every", "24h", name, "echo", "ran").check(t, 0, onStdout.is(""), onStderr.is(""))
 	start(t, "run", "--json", "--every", "24h", name, "true").AwaitEvent("skipped")
 	run(t, "break", name).mustSucceed(t)
 	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
@@ -103,9 +101,7 @@ func TestWhatFreesAPeriod(t *testing.T) {
 	} {
 		name := lockName(t)
 		run(t, strings.Fields("run --every 24h "+strings.Replace(c.args, "NAME", name, 1))...).want(t, c.code, "")
-		if r := run(t, "run", "--every", "24h", name, "echo", "ran"); r != (result{stdout: c.next}) {
-			t.Errorf("after %s: %+v", c.args, r)
-		}
+		run(t, "run", "--every", "24h", name, "echo", "ran").given("after "+c.args).check(t, 0, onStdout.is(c.next), onStderr.is(""))
 	}
 
 	name := lockName(t)
@@ -160,9 +156,7 @@ func TestAWaitWithoutAnOutcomeFails(t *testing.T) {
 	for _, period := range []string{"--every=24h", "--schedule=" + farSchedule()} {
 		name := lockName(t)
 		startHolder(t, period, "--retry-failed", name)
-		if r := run(t, "run", period, "--retry-failed", "-w", "0.1", name, "true"); r.code != 75 || !strings.Contains(r.stderr, "still running") {
-			t.Errorf("%s: %+v", period, r)
-		}
+		run(t, "run", period, "--retry-failed", "-w", "0.1", name, "true").check(t, 75, onStderr.has("still running"))
 	}
 }
 
@@ -186,9 +180,7 @@ func TestAnOverdueRunIsReported(t *testing.T) {
 			r = run(t, slices.Concat([]string{"run"}, c.flags, []string{name, "echo", "ran"})...)
 			return strings.Contains(r.stderr, "is overdue")
 		})
-		if r.code != c.code || r.stdout != "" || !regexp.MustCompile(`"ann" took the lock \w+s ago`).MatchString(r.stderr) {
-			t.Errorf("%v: %+v", c.flags, r)
-		}
+		r.check(t, c.code, onStdout.is(""), onStderr.matches(regexp.MustCompile(`"ann" took the lock \w+s ago`)))
 	}
 	event := regexp.MustCompile(`"event":"overdue",.*"owner":"ann","since":".+","age_ms":\d+`)
 	awaitByCommand(t, "the event", func() bool { return event.MatchString(run(t, "run", "--json", schedule, name, "true").stderr) })
@@ -197,18 +189,14 @@ func TestAnOverdueRunIsReported(t *testing.T) {
 func TestTheDefaultTTLStaysBelowThePeriod(t *testing.T) {
 	t.Parallel()
 	for flags, ttl := range map[string]string{"--every 20s": "10000", "--every 1h": "30000", "--every 20s --ttl 25": "25000", "--every 20s --grace 5": "15000"} {
-		if r := run(t, strings.Fields("run --json "+flags+" "+lockName(t)+" true")...); !strings.Contains(r.stderr, `"ttl_ms":`+ttl+",") {
-			t.Errorf("%s: %+v", flags, r)
-		}
+		run(t, strings.Fields("run --json "+flags+" "+lockName(t)+" true")...).check(t, anyCode, onStderr.has(`"ttl_ms":`+ttl+","))
 	}
 }
 
 func TestASmallPeriodWithoutAUnitGetsAWarning(t *testing.T) {
 	t.Parallel()
 	for period, warns := range map[string]bool{"24": true, "24s": false, "3600": false} {
-		if r := run(t, "run", "--every", period, lockName(t), "true"); r.code != 0 || strings.Contains(r.stderr, "means seconds") != warns {
-			t.Errorf("%s: %+v", period, r)
-		}
+		run(t, "run", "--every", period, lockName(t), "true").check(t, 0, onStderr.hasIf(warns, "means seconds"))
 	}
 }
 
@@ -246,12 +234,9 @@ func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 		"run --every 1h --nodes zk://HOST/b n true": "need minimum holds",
 	} {
 		line := strings.NewReplacer("HOST", proxy.Addr(), "LONG", strings.Repeat("n", 501)).Replace(args)
-		r := runEnv(t, []string{"REDLOCK_NODES=" + proxy.URL()}, strings.Split(line, " ")...)
-		if r.code != 64 || !strings.Contains(r.stderr, says) {
-			t.Errorf("%s: %+v", args, r)
-		}
+		runEnv(t, []string{"REDLOCK_NODES=" + proxy.URL()}, strings.Split(line, " ")...).check(t, 64, onStderr.has(says))
 	}
 	if n := proxy.Stats().Accepted; n != 0 {
-		t.Errorf("%d connections", n)
+		t.Errorf("the server got %d connections, want none", n)
 	}
 }

@@ -15,9 +15,7 @@ import (
 func TestHelpListsEveryExitCode(t *testing.T) {
 	t.Parallel()
 	help := run(t, "run", "--help")
-	if help.code != 0 {
-		t.Fatal(help)
-	}
+	help.mustSucceed(t)
 	if !strings.Contains(help.stdout, exit.Help()) {
 		t.Errorf("the table of exit codes is not in the help:\n%s", help.stdout)
 	}
@@ -100,8 +98,6 @@ func TestCommandsForAShell(t *testing.T) {
 	t.Parallel()
 	for command, hint := range map[string]bool{"echo a b": true, "cd": true, "A=1": true, "no-such-command": false, "cdx": false} {
 		r := run(t, "run", "n", "--", command, "/tmp")
-		if r.code != 127 || !strings.Contains(r.stderr, "command not found: "+command+"\n") || strings.Contains(r.stderr, ": sh -c '") != hint {
-			t.Errorf("%s: %+v", command, r)
-		}
+		r.check(t, 127, onStderr.has("command not found: "+command+"\n"), onStderr.hasIf(hint, ": sh -c '"))
 	}
 }

@@ -148,9 +148,7 @@ func (s *scene) command(args ...string) *exec.Cmd {
 // run runs a call of the client, whose words are separated by spaces.
 func (s *scene) run(line string) result {
 	s.t.Helper()
-	p := startCommand(s.t, s.command(strings.Fields(line)...))
-	code := p.Wait()
-	return result{code, p.Rest(), p.Stderr.String()}
+	return resultOf(startCommand(s.t, s.command(strings.Fields(line)...)))
 }
 
 // do is run for calls that must succeed.

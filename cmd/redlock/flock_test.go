@@ -22,11 +22,11 @@ func TestFlagsOfFlock(t *testing.T) {
 		flags := pflag.NewFlagSet("run", pflag.ContinueOnError)
 		f.bind(flags)
 		if err := flags.Parse(strings.Fields(line)); err != nil {
-			t.Errorf("%s: %v", line, err)
+			t.Errorf("parsing %q returned %v, want no error", line, err)
 		}
 		p, err := f.plan(flags.Changed, config.Config{})
 		if err != nil {
-			t.Fatalf("%s: %v", line, err)
+			t.Fatalf("%q: plan returned %v, want no error", line, err)
 		}
 		return p
 	}
@@ -36,7 +36,7 @@ func TestFlagsOfFlock(t *testing.T) {
 		"-o": "", "--close": "", "-F": "", "--no-fork": "",
 	} {
 		if got := planOf(theirs); !reflect.DeepEqual(got, planOf(ours)) {
-			t.Errorf("%q is not %q: %+v", theirs, ours, got)
+			t.Errorf("%q has the plan %+v, want the same as %q", theirs, got, ours)
 		}
 	}
 }
@@ -52,9 +52,7 @@ func TestLineForAShell(t *testing.T) {
 		"run -- n -c true": "leave out the --",
 		"run -n 9":         "redlock acquire",
 	} {
-		if r := run(t, strings.Fields(line)...); r.code != 64 || !strings.Contains(r.stderr, says) {
-			t.Errorf("%s: %+v", line, r)
-		}
+		run(t, strings.Fields(line)...).check(t, 64, onStderr.has(says))
 	}
 }
 

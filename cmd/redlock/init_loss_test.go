@@ -32,12 +32,10 @@ func TestInitAfterARestart(t *testing.T) {
 		r := runEnv(t, c.Env, args...)
 		said := strings.ReplaceAll(r.stdout+r.stderr, "init --force", "")
 		if r.code != 69 || !strings.Contains(said, "lost its data") || strings.Contains(said, "redlock init") {
-			t.Errorf("%s: %+v", args[0], r)
+			t.Errorf("got %+v, want exit code 69, \"lost its data\", and no advice to run redlock init without --force", r)
 		}
 	}
-	if r := runEnv(t, c.Env, "init"); r.code != 0 || !regexp.MustCompile(`Locks resume in [89]\d\d s`).MatchString(r.stderr) {
-		t.Errorf("init: %+v", r)
-	}
+	runEnv(t, c.Env, "init").check(t, 0, onStderr.matches(regexp.MustCompile(`Locks resume in [89]\d\d s`)))
 	if out := c.Want(t, 0, "init", "--json"); !regexp.MustCompile(`"standing":"quarantined".*"quarantine_ms":[89]\d{5}\b`).MatchString(out) {
 		t.Errorf("the second init prints %s", out)
 	}

@@ -32,11 +32,9 @@ func TestKeywordsInTheWrongPlaceAreRefused(t *testing.T) {
 		for i := range args {
 			args[i] = fill.Replace(args[i])
 		}
-		if r := run(t, args...); r.code != code || strings.Contains(r.stdout+r.stderr, "secret") {
-			t.Errorf("%s: %+v", line, r)
-		}
+		run(t, args...).check(t, code, onEither.lacks("secret"))
 	}
 	if n := proxy.Stats().Accepted; n != 0 {
-		t.Errorf("%d connections", n)
+		t.Errorf("the server got %d connections, want none", n)
 	}
 }

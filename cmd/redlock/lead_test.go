@@ -123,7 +123,7 @@ func (s testStore) hasOneLeader(t *testing.T) {
 	e.awaitLeaderAfter(terms)
 	for owner, c := range e.candidates {
 		if c.Ended() {
-			t.Errorf("%s has left", owner)
+			t.Errorf("the candidate %s has exited, want it to keep running", owner)
 		}
 	}
 }
@@ -295,7 +295,7 @@ func TestATermLeavesNoProcessAndTheNextHasANewToken(t *testing.T) {
 			wantDead(t, number(t, last[0]))
 			await.True(t, patience, "the last guardian is reaped", func() bool { return procStat(number(t, last[1])) == "" })
 			if number(t, now[2]) <= number(t, last[2]) {
-				t.Errorf("token %s follows %s", now[2], last[2])
+				t.Errorf("token %s follows %s, want a higher one", now[2], last[2])
 			}
 		}
 		last = now
@@ -329,7 +329,7 @@ func TestASignalEndsAStandby(t *testing.T) {
 		p.WantExit(128 + int(sig))
 	}
 	if out := run(t, "status", name).stdout; strings.Contains(out, "in line") {
-		t.Error(out)
+		t.Errorf("status printed %q, want an empty queue", out)
 	}
 }
 
@@ -357,7 +357,7 @@ func TestLeadStartsNothingBesideASurvivor(t *testing.T) {
 	run(t, "break", name).mustSucceed(t)
 	p.WantExit(79)
 	if n := countEvents(p, "leading"); n != 1 {
-		t.Errorf("%d terms", n)
+		t.Errorf("it led for %d terms, want 1", n)
 	}
 }
 

@@ -40,7 +40,8 @@ func TestOversizedInputIsRefusedInFewWords(t *testing.T) {
 	} {
 		r := runInProcess(t, long, c.args...)
 		if r.code != c.code || !strings.Contains(r.stderr, c.says) || len(r.stderr) > 1200 {
-			t.Errorf("%s: exit %d, %d bytes: %.150s", name, r.code, len(r.stderr), r.stderr)
+			t.Errorf("%s: exit code %d with %d bytes, want %d with %q in at most 1200 bytes: %.150s",
+				name, r.code, len(r.stderr), c.code, c.says, r.stderr)
 		}
 	}
 }

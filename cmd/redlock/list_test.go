@@ -56,9 +56,7 @@ func TestList(t *testing.T) {
 	redisDo(t, urls[2], "HSET", "redlock:{e}", "f", "v")
 
 	r := runEnv(t, env, "list")
-	if r.code != 0 || r.stderr != "" {
-		t.Fatal(r)
-	}
+	r.mustSucceed(t, onStderr.is(""))
 	wantRows(t, r, header,
 		`-p me `+since+`forever 1/3 partial, no TTL`,
 		`-q me `+since+remaining+`3/3 -`,
@@ -90,13 +88,6 @@ func TestList(t *testing.T) {
 	wantRows(t, runEnv(t, env, "list", "[-b]*"), header, `-q .*`, `"b c" .*`)
 }
 
-func (r result) mustSucceed(t *testing.T) {
-	t.Helper()
-	if r.code != 0 {
-		t.Fatal(r)
-	}
-}
-
 func TestListJSON(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
@@ -104,17 +95,16 @@ func TestListJSON(t *testing.T) {
 	line := decode[handleLine](t, run(t, "acquire", "--json", "--owner", "me", name+"\xff").stdout)
 	redisDo(t, sharedNodes(t)[0], "PERSIST", "redlock:{"+name+"\xff}")
 	r := run(t, "list", "--json", name+"*")
-	if r.code != 0 {
-		t.Fatal(r)
-	}
+	r.mustSucceed(t)
 	st := decode[statusLine](t, r.stdout)
 	at, err := time.Parse(time.RFC3339, st.Since)
 	if err != nil || at.Before(before) || at.After(time.Now().Add(time.Second)) {
-		t.Errorf("since %q, %v", st.Since, err)
+		t.Errorf("since is %q (%v), want the time of the acquire in RFC 3339", st.Since, err)
 	}
 	if st.Name != name+"\ufffd" || string(st.NameBase64) != name+"\xff" || !st.Held || st.Partial || st.Owner != "me" ||
 		st.Token != line.Token || !st.NoTTL || st.RemainingMS < 1 || len(st.Nodes) != 5 || st.Nodes[0].RemainingMS != -1 || !st.Nodes[0].Held {
-		t.Errorf("%+v", st)
+		t.Errorf("list printed %+v, want %q, also in base64, held by me with token %d and time left, "+
+			"on 5 nodes of which the first has it without a TTL", st, name+"\xff", line.Token)
 	}
 	run(t, "list", "--json", "nothing").want(t, 0, "")
 }
@@ -132,9 +122,7 @@ func TestListOfPlainKeys(t *testing.T) {
 	// With the wrong plain-keys setting the list is empty, which must not look like success.
 	r := runEnv(t, env, "list", "job/*")
 	wantRows(t, r)
-	if r.code != 78 || !strings.Contains(r.stderr, "plain keys") {
-		t.Error(r)
-	}
+	r.check(t, 78, onStderr.has("plain keys"))
 }
 
 // Exit codes are those of status.
@@ -150,17 +138,13 @@ func TestListWithoutSomeNodes(t *testing.T) {
 	}
 	r := runEnv(t, env, "list")
 	wantRows(t, r, header, `x .* 2/3 -`)
-	if r.code != 0 || strings.Count(r.stderr, "\n") != 1 || !strings.Contains(r.stderr, "node does not vote (node="+servers[0].Addr()+"/0 ") {
-		t.Error(r)
-	}
+	r.check(t, 0, onStderr.hasTimes(1, "\n"), onStderr.has("node does not vote (node="+servers[0].Addr()+"/0 "))
 	if err := servers[1].Freeze(); err != nil {
 		t.Fatal(err)
 	}
 	r = runEnv(t, env, "list")
 	wantRows(t, r, header, `x .* 1/3 partial as far as known`)
-	if r.code != 69 || strings.Count(r.stderr, "\n") != 1 || !strings.Contains(r.stderr, "1 of 3 nodes answered, need 2") {
-		t.Error(r)
-	}
+	r.check(t, 69, onStderr.hasTimes(1, "\n"), onStderr.has("1 of 3 nodes answered, need 2"))
 }
 
 func TestListNotPermitted(t *testing.T) {
@@ -169,9 +153,7 @@ func TestListNotPermitted(t *testing.T) {
 	redisDo(t, urls[0], "ACL", "SETUSER", "u", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+@all", "-scan")
 	r := run(t, "list", "--nodes", strings.Replace(urls[0], "//", "//u:pw@", 1))
 	wantRows(t, r) // a header would suggest that there are no locks
-	if r.code != 77 || !strings.Contains(r.stderr, "not permitted") || strings.Contains(r.stderr, "pw") {
-		t.Error(r)
-	}
+	r.check(t, 77, onStderr.has("not permitted"), onStderr.lacks("pw"))
 }
 
 // A foreign key is named in the error of every command that it blocks.
@@ -188,7 +170,7 @@ func TestAForeignKeyIsNamed(t *testing.T) {
 		for _, args := range [][]string{{"run", "-n", "n", "true"}, {"run", "n", "true"}, {"acquire", "n"}, {"break", "--now", "n"}} {
 			r := run(t, on(args...)...)
 			if r.code != 78 || !strings.HasPrefix(lastLine(r.stderr), "To do: "+c.says) {
-				t.Errorf("%q: %+v", args, r)
+				t.Errorf("got %+v, want exit code 78 and a last line that begins with %q", r, "To do: "+c.says)
 			}
 		}
 	}

@@ -107,7 +107,7 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 	rival.WantExit(0)
 	b := readBeats(t, file)
 	if b.term.IsZero() {
-		t.Error("no TERM")
+		t.Error("the command got no TERM, want one before it is killed")
 	}
 	if !b.last.Before(rivalBegan) {
 		t.Errorf("the command worked until %v, and the rival began at %v", b.last, rivalBegan)
@@ -135,7 +135,7 @@ func TestBriefOutagesDoNotDisturb(t *testing.T) {
 	touch(t, file)
 	p.WantExit(5)
 	if e, bad := p.Event("stopping"); bad {
-		t.Errorf("%+v", e)
+		t.Errorf("got the event %+v, want the command to run undisturbed", e)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestBackgroundProcessesOutliveANormalEnd(t *testing.T) {
 	pid := number(t, p.Line())
 	p.WantExit(0)
 	if !alive(pid) {
-		t.Error("killed")
+		t.Error("the background process was killed, want it to outlive the command")
 	}
 	_ = syscall.Kill(pid, syscall.SIGKILL)
 }
@@ -191,7 +191,7 @@ func TestBreakStopsTheCommand(t *testing.T) {
 	p.Line()
 	run(t, "break", lock).mustSucceed(t)
 	if got := p.Line(); got != "told" {
-		t.Error(got)
+		t.Errorf("the command printed %q, want told, which it prints on TERM", got)
 	}
 	p.WantExit(79) // whatever the command returned
 	if _, killed := p.Event("killed"); killed {
@@ -208,7 +208,7 @@ func TestMaxHold(t *testing.T) {
 	p.WantExit(124)
 	// TERM at 2 s, KILL after a sixth of the TTL.
 	if took := p.AwaitEvent("killed").Time.Sub(begin); took < 2500*time.Millisecond {
-		t.Errorf("killed after %v", took)
+		t.Errorf("the command was killed after %v, want at least 2.5 s", took)
 	}
 	run(t, "run", "-n", lock, "true").want(t, 0, "")
 }

@@ -144,12 +144,6 @@ func awaitByCommand(t *testing.T, what string, cond func() bool) {
 	})
 }
 
-// result is the exit code and output of a finished redlock.
-type result struct {
-	code           int
-	stdout, stderr string
-}
-
 func run(t *testing.T, args ...string) result {
 	t.Helper()
 	return runEnv(t, nil, args...)
@@ -157,9 +151,7 @@ func run(t *testing.T, args ...string) result {
 
 func runEnv(t *testing.T, env []string, args ...string) result {
 	t.Helper()
-	p := startEnv(t, env, args...)
-	code := p.Wait()
-	return result{code, p.Rest(), p.Stderr.String()}
+	return resultOf(startEnv(t, env, args...))
 }
 
 // runInProcess is run for a command line that starts no process. It is many times cheaper.
@@ -169,14 +161,7 @@ func runInProcess(t *testing.T, stdin string, args ...string) result {
 	env := []string{"REDLOCK_NODES=" + strings.Join(sharedNodes(t), ","), "REDLOCK_NODE_TIMEOUT=5"}
 	a := &app{in: strings.NewReader(stdin), out: &stdout, err: &stderr, env: env}
 	code := a.main(args)
-	return result{code, stdout.String(), stderr.String()}
-}
-
-func (r result) want(t *testing.T, code int, stdout string) {
-	t.Helper()
-	if r.code != code || r.stdout != stdout {
-		t.Fatalf("exit %d with %q, want %d with %q; stderr:\n%s", r.code, r.stdout, code, stdout, r.stderr)
-	}
+	return result{describeCall(args), code, stdout.String(), stderr.String()}
 }
 
 var lockNames atomic.Int64

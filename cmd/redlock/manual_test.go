@@ -145,7 +145,7 @@ func runGoScript(t *testing.T, dir, script string, env ...string) string {
 	sh.Env = append(append(sh.Environ(), "CGO_ENABLED=0", "GOFLAGS="+os.Getenv("GOFLAGS")+" -ldflags=-s -buildvcs=false"), env...)
 	out, err := sh.Output()
 	if err != nil {
-		t.Fatalf("%v:\n%s", err, script)
+		t.Fatalf("the script returned %v, want success:\n%s", err, script)
 	}
 	return string(out)
 }

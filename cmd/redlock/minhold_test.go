@@ -42,9 +42,7 @@ func awaitNoLease(t *testing.T, urls []string, name string) {
 
 func wantKept(t *testing.T, r result) {
 	t.Helper()
-	if r.code != exit.CodeHeld || !strings.Contains(r.stderr, "its command has ended") {
-		t.Fatalf("not refused as kept: %+v", r)
-	}
+	r.require(t, exit.CodeHeld, onStderr.has("its command has ended"))
 }
 
 func keptKey(name string) string { return "redlock:{" + name + "}:kept" }
@@ -60,7 +58,7 @@ func TestMinHold(t *testing.T) {
 	next.WantExit(0)
 	for _, e := range []cliproc.Event{p.AwaitEvent("released"), next.AwaitEvent("acquired")} {
 		if took := e.Time.Sub(begin); took < 3*time.Second {
-			t.Errorf("%s after %v", e.Event, took)
+			t.Errorf("the event %s came after %v, want at least 3 s", e.Event, took)
 		}
 	}
 }
@@ -90,7 +88,7 @@ func TestMinHoldEndedByTERM(t *testing.T) {
 	p.Signal(syscall.SIGTERM)
 	p.WantExit(7)
 	if left := p.AwaitEvent("left"); left.RemainingMS < 900_000 {
-		t.Errorf("%+v", left)
+		t.Errorf("got the event %+v, want at least 900 s left", left)
 	}
 	wantKept(t, run(t, "run", "-n", name, "true"))
 }
@@ -144,10 +142,10 @@ func TestAMinHoldIsExplained(t *testing.T) {
 		t.Helper()
 		m := regexp.MustCompile(strings.Replace(pattern, "TIME", `(\d[-+:.\dT]+[\dZ])`, 1)).FindStringSubmatch(text)
 		if m == nil {
-			t.Fatalf("no %s in %s", pattern, text)
+			t.Fatalf("got %q, want it to match %s", text, pattern)
 		}
 		if until, err := time.Parse(time.RFC3339, m[1]); err != nil || until.Sub(end).Abs() > time.Minute {
-			t.Errorf("not until %v: %s", end, text)
+			t.Errorf("got %q, want a time within a minute of %v", text, end)
 		}
 	}
 	const text, field = `kept until TIME for "me": its command has ended\n`, `"kept_until":"TIME"`
@@ -193,7 +191,7 @@ func TestBreakEndsAMinHold(t *testing.T) {
 		p.Signal(syscall.SIGSTOP)
 		r := run(t, "break", "--json", fmt.Sprint("--now=", again), name)
 		if !reflect.DeepEqual(decode[breakLine](t, r.stdout), breakLine{Name: name, Held: true, Owner: "me", Kept: true}) || r.stderr != "" {
-			t.Error(r)
+			t.Errorf("got %+v, want a lock that was held by me and kept, and nothing on stderr", r)
 		}
 		run(t, "run", "-n", name, "true").want(t, 0, "")
 		if again {
@@ -203,7 +201,7 @@ func TestBreakEndsAMinHold(t *testing.T) {
 		p.WantExit(7)
 		p.AwaitEvent("lost")
 		if st := statusJSON(t, name); st.Held != again {
-			t.Errorf("%+v", st)
+			t.Errorf("status printed %+v, want Held to be %t", st, again)
 		}
 	}
 }
@@ -217,7 +215,7 @@ func TestMinHoldWaitsThroughAnOutage(t *testing.T) {
 	f.forget(2, 0)
 	p.WantExit(7)
 	if e, lost := p.Event("lost"); lost {
-		t.Errorf("%+v", e)
+		t.Errorf("got the event %+v, want no report of a loss", e)
 	}
 }
 
@@ -241,7 +239,7 @@ func TestNoMinHoldForACommandThatNeverStarted(t *testing.T) {
 	started := false
 	await.True(t, patience, "it ends or goes on", func() bool { _, started = p.Event("acquired"); return started || p.Ended() })
 	if r := run(t, net.rival("run", "-n", name, "true")...); (r.code == 0) == started {
-		t.Errorf("started: %v, then %+v", started, r)
+		t.Errorf("the rival got %+v, want it to succeed exactly if the first command has not started (started: %t)", r, started)
 	}
 }
 

@@ -43,7 +43,7 @@ func (m monitorProcess) get(path string) string {
 	defer response.Body.Close()
 	body, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode != http.StatusOK {
-		m.t.Fatalf("/%s: %s, %v\n%s", path, response.Status, err, body)
+		m.t.Fatalf("GET /%s returned %s, %v, want 200 OK:\n%s", path, response.Status, err, body)
 	}
 	return string(body)
 }
@@ -76,7 +76,7 @@ func (m monitorProcess) wantNoSecrets(secrets ...string) {
 	all := m.get("") + m.get("metrics") + m.Stderr.String()
 	for _, secret := range secrets {
 		if strings.Contains(all, secret) {
-			m.t.Errorf("%q is in:\n%s", secret, all)
+			m.t.Errorf("the monitor should not show %q:\n%s", secret, all)
 		}
 	}
 }
@@ -105,7 +105,7 @@ func TestMonitorOnOtherStores(t *testing.T) {
 			m := startMonitor(t, s.via(proxy.Addr()).env())
 			page := m.await("", "Locks can be acquired. They depend on "+margins[name], "<bdi>deploy</bdi>", "<bdi>ann</bdi>", "<li>bob, for", examined)
 			if word := forbiddenOutput.FindString(page); word != "" {
-				t.Errorf("%q is in:\n%s", word, page)
+				t.Errorf("the page should not have %q:\n%s", word, page)
 			}
 			m.await("metrics", "redlock_store_available 1\n", "redlock_store_waiters 1\n")
 			m.await("", "namespace "+s.namespace, "Held longest: <bdi>deploy</bdi>")
@@ -246,10 +246,7 @@ func TestMonitorAddress(t *testing.T) {
 	t.Parallel()
 	// Without nodes the code would be 78, if the address were looked at later.
 	for _, address := range []string{"7100", "localhost:http", "redis://u:secret@h:1"} {
-		r := runEnv(t, []string{"REDLOCK_NODES="}, "monitor", "--listen", address)
-		if r.code != 64 || strings.Contains(r.stderr, "secret") {
-			t.Errorf("%s: %+v", address, r)
-		}
+		runEnv(t, []string{"REDLOCK_NODES="}, "monitor", "--listen", address).check(t, 64, onStderr.lacks("secret"))
 	}
 	if help := run(t, "monitor", "--help").stdout; !strings.Contains(help, `(default "127.0.0.1:7100")`) {
 		t.Errorf("the default is not loopback:\n%s", help)

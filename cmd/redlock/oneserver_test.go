@@ -109,7 +109,7 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 				r := runEnv(t, env, subcommand)
 				_, said, _ := strings.Cut(r.stdout+r.stderr, s.Addr()+"/0")
 				if r.code != state.code || !regexp.MustCompile("^"+pattern+"$").MatchString(said) {
-					t.Errorf("%s: %+v", subcommand, r)
+					t.Errorf("got %+v, want exit code %d, and the output after the server's address to match %q", r, state.code, pattern)
 				}
 			}
 			m := startMonitor(t, env)
@@ -125,9 +125,7 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 			for _, line := range commandsOfOneServer {
 				for _, flags := range [][]string{nil, {"-v"}} {
 					r := runEnv(t, env, slices.Concat(flags, strings.Fields(strings.Replace(line, "HANDLE", handle.stdout, 1)))...)
-					if strings.Contains(r.stderr, "wrong usage") {
-						t.Errorf("%s: %+v", line, r)
-					}
+					r.check(t, anyCode, onStderr.lacks("wrong usage"))
 					wantNoElection(t, line, r.stdout+r.stderr)
 				}
 			}
@@ -216,7 +214,7 @@ func wantNoElectionInJobs(t *testing.T, env []string) {
 func wantNoElection(t *testing.T, where, text string) {
 	t.Helper()
 	if line := electionWords.FindString(text); line != "" {
-		t.Errorf("%s says: %s", where, line)
+		t.Errorf("%s says %q, want no talk of an election with one server", where, line)
 	}
 }
 
@@ -254,9 +252,7 @@ func TestTheJSONOfOneServerKeepsItsNames(t *testing.T) {
 	} {
 		r := runEnv(t, env, strings.Fields("--json "+line)...)
 		for _, text := range texts {
-			if r.code != 69 || !strings.Contains(r.stdout+r.stderr, text) || strings.Contains(r.stdout, "address:") {
-				t.Errorf("%s lacks %s: %+v", line, text, r)
-			}
+			r.check(t, 69, onEither.has(text), onStdout.lacks("address:"))
 		}
 	}
 }
@@ -280,18 +276,14 @@ func TestDoctorWarnsOfEviction(t *testing.T) {
 	runEnv(t, env, "init", "--force").mustSucceed(t)
 	const hint = "  hint, eviction: the server evicts keys when it is full (maxmemory-policy is allkeys-lru), and "
 	for flag, consequence := range map[string]string{"--best-effort=false": "each eviction causes", "--best-effort": "an evicted lock can"} {
-		if r := runEnv(t, env, "doctor", flag); r.code != 0 || !strings.Contains(r.stdout, hint+consequence) {
-			t.Errorf("%s: %+v", flag, r)
-		}
+		runEnv(t, env, "doctor", flag).check(t, 0, onStdout.has(hint+consequence))
 	}
 
 	evictKeys(t, s) // now the server looks new
 	for _, when := range []string{"before the pause", "during the pause"} {
 		for _, line := range []string{"doctor", "status", "status -v", "status --free job", "run -w 1 job true", "run -v -w 1 job true"} {
 			r := runEnv(t, env, strings.Fields(line)...)
-			if said := r.stdout + r.stderr; r.code != 69 || !strings.Contains(said, "evicted") || strings.Contains(said, "init") {
-				t.Errorf("%s, %s: %+v", when, line, r)
-			}
+			r.given(when).check(t, 69, onEither.has("evicted"), onEither.lacks("init"))
 		}
 	}
 }
@@ -365,8 +357,6 @@ func TestAWaitThatFailsNamesTheOutageOnce(t *testing.T) {
 	must(t, s.Stop())
 	for _, flag := range []string{"--quiet=false", "--quiet"} {
 		r := runEnv(t, []string{"REDLOCK_NODES=" + s.URL(), "REDLOCK_CONNECT_WAIT=2"}, "run", flag, "-n", "job", "true")
-		if r.code != 69 || strings.Count(r.stderr, "connection refused") != 1 {
-			t.Errorf("%s: %+v", flag, r)
-		}
+		r.check(t, 69, onStderr.hasTimes(1, "connection refused"))
 	}
 }

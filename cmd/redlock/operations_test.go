@@ -68,7 +68,7 @@ func TestOperationsUser(t *testing.T) {
 					words = append(words, "~*")
 				}
 				if got := redisDo(t, s.URL(), words...); got != "+OK" {
-					t.Fatal(got)
+					t.Fatalf("the server answered the manual's rule with %q, want +OK", got)
 				}
 				urls = append(urls, strings.Replace(s.URL(), "//", "//redlock:pw@", 1))
 			}
@@ -102,7 +102,7 @@ func TestOperationsUserInTheFile(t *testing.T) {
 	var urls []string
 	for _, s := range startRedis(t, 3, args...) {
 		if got := redisDo(t, s.URL(), "PING"); !strings.HasPrefix(got, "-NOAUTH") {
-			t.Error(got)
+			t.Errorf("PING without a login returned %q, want -NOAUTH", got)
 		}
 		urls = append(urls, strings.Replace(s.URL(), "//", "//redlock:pw@", 1))
 	}
@@ -160,7 +160,7 @@ func TestOperationsShell(t *testing.T) {
 	t.Parallel()
 	for _, with := range []string{"rolling-restart", "NEW_LIST"} {
 		if out, err := exec.Command("sh", "-n", "-c", block(t, "docs/operations.md", "sh", with)).CombinedOutput(); err != nil {
-			t.Errorf("%v: %s", err, out)
+			t.Errorf("sh -n returned %v for the block with %s, want valid syntax: %s", err, with, out)
 		}
 	}
 }

@@ -71,8 +71,5 @@ func TestOuterLease(t *testing.T) {
 func TestOuterLeaseOfSilentNodes(t *testing.T) {
 	t.Parallel()
 	env := []string{"REDLOCK_KEYS=n", "REDLOCK_FENCES=7", "REDLOCK_NODES=127.0.0.1:1"}
-	r := runEnv(t, env, "run", "n", "true")
-	if r.code != 69 || !strings.Contains(r.stderr, "n may still be held by a parent redlock process") {
-		t.Error(r)
-	}
+	runEnv(t, env, "run", "n", "true").check(t, 69, onStderr.has("n may still be held by a parent redlock process"))
 }

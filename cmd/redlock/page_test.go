@@ -240,7 +240,7 @@ func checkWithPromtool(t *testing.T) {
 		cmd := exec.Command("promtool", args...)
 		cmd.Stdin = strings.NewReader(metrics)
 		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Errorf("promtool %s: %v\n%s", args, err, out)
+			t.Errorf("promtool %s returned %v, want success:\n%s", args, err, out)
 		}
 	}
 	metricName := regexp.MustCompile(`redlock_\w+`)

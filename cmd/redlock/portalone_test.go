@@ -18,9 +18,7 @@ func TestAPortAloneSharesLocksWithLocalhost(t *testing.T) {
 	// With several servers, their names are part of the stored configuration.
 	env := []string{"REDLOCK_NODES=" + full[0] + "," + full[1] + "," + full[2]}
 	for _, args := range [][]string{{"init"}, {"acquire", "job"}} {
-		if r := runEnv(t, env, args...); r.code != 0 {
-			t.Fatalf("%s: %+v", args[0], r)
-		}
+		runEnv(t, env, args...).mustSucceed(t)
 	}
 	list := short[0] + ",redis://" + short[1] + "," + short[2]
 	runEnv(t, []string{"REDLOCK_NODES=" + list}, "run", "-n", "job", "true").want(t, 75, "")

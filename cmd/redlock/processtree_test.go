@@ -75,7 +75,7 @@ func TestProcessesThatForkAndEndAreStopped(t *testing.T) {
 	p.Signal(syscall.SIGTERM)
 	p.WantExit(143)
 	if e, ok := p.Event("survived"); ok {
-		t.Errorf("%+v", e)
+		t.Errorf("got the event %+v, want no process to survive", e)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestTERMIsPassedOnOnce(t *testing.T) {
 	p.WantExit(143)
 	wantDead(t, worker)
 	if text, err := os.ReadFile(file); err != nil || strings.Count(string(text), "term") != 1 {
-		t.Errorf("%v, %d times TERM", err, strings.Count(string(text), "term"))
+		t.Errorf("the worker got TERM %d times (%v), want once", strings.Count(string(text), "term"), err)
 	}
 }
 
@@ -246,7 +246,7 @@ func TestInheritedFiles(t *testing.T) {
 	}
 	startCommand(t, cmd).WantExit(0)
 	if text, err := os.ReadFile(file.Name()); err != nil || string(text) != "3\n4\n5\n6\n7\n8\n9\n" {
-		t.Errorf("%v, %q", err, text)
+		t.Errorf("the command wrote %q (%v), want a line through each of the descriptors 3 to 9", text, err)
 	}
 }
 
@@ -273,7 +273,7 @@ func TestDeletedProgram(t *testing.T) {
 	holder.WantExit(5)
 	waiter.WantExit(0)
 	if out := waiter.Rest(); out != "ran\n" {
-		t.Errorf("%q", out)
+		t.Errorf("the waiter printed %q, want ran", out)
 	}
 }
 

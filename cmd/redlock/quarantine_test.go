@@ -190,9 +190,7 @@ func TestStatusSaysWhichNodesAreDurable(t *testing.T) {
 	t.Parallel()
 	always := startRedis(t, 1, "--appendonly", "yes", "--appendfsync", "always")[0]
 	list := "--nodes=" + always.URL() + "," + startRedis(t, 1)[0].URL()
-	if r := run(t, "init", "--durable", list); !strings.Contains(r.stdout, "(durable) declared\n") || strings.Count(r.stdout, "(durable)") != 1 {
-		t.Errorf("init: %+v", r)
-	}
+	run(t, "init", "--durable", list).check(t, anyCode, onStdout.has("(durable) declared\n"), onStdout.hasTimes(1, "(durable)"))
 	r := run(t, "status", list)
 	if want := always.Addr() + "/0 (durable) ok\n"; r.code != 0 || !strings.HasPrefix(r.stdout, want) || strings.Count(r.stdout, "durable") != 1 {
 		t.Errorf("%+v, want %q", r, want)
@@ -200,7 +198,7 @@ func TestStatusSaysWhichNodesAreDurable(t *testing.T) {
 	lines := strings.SplitAfter(run(t, "status", "--json", list).stdout, "\n")
 	for i, durable := range []bool{true, false} {
 		if n := decode[nodeLine](t, lines[i]); n.Durable != durable {
-			t.Errorf("%+v", n)
+			t.Errorf("status printed %+v, want Durable to be %t", n, durable)
 		}
 	}
 }
@@ -240,9 +238,7 @@ func TestInitOfANodeThatWasFlushed(t *testing.T) {
 	began := time.Now()
 	redisDo(t, f.servers[1].URL(), "FLUSHALL")
 	r := runEnv(t, f.env, f.args("init")...)
-	if r.code != 69 || strings.Count(r.stdout, " ok\n") != 2 {
-		t.Errorf("%+v", r)
-	}
+	r.check(t, 69, onStdout.hasTimes(2, " ok\n"))
 	f.wantLongQuarantine(r.stdout, 1, began)
 	if f.votes(1) {
 		t.Error("the node votes")
@@ -302,7 +298,7 @@ func TestFirstLockOnOneServerWithoutInit(t *testing.T) {
 		`If a rare second holder only wastes work, use --best-effort.\n` +
 		`If this server replaces no other and has never held locks, run: redlock init .* --max-ttl 10m0s\n$`)
 	if said := person.Stderr.String(); !bothWaysOut.MatchString(said) {
-		t.Errorf("said %q", said)
+		t.Errorf("said %q, want it to match %q", said, bothWaysOut)
 	}
 }
 
@@ -360,7 +356,7 @@ func TestTheAdviceToRunInitIsGivenOnce(t *testing.T) {
 	p := startEnv(t, env, "run", "--namespace", "it's", "--cluster", "a;b", "--wait", "1s", "n", "true")
 	p.WantExit(69)
 	if said := p.Stderr.String(); strings.Count(said, "redlock init") > 1 || strings.Count(said, "a;b") > 1 {
-		t.Errorf("said %q", said)
+		t.Errorf("said %q, want redlock init and the cluster's name at most once each", said)
 	}
 }
 
@@ -378,6 +374,6 @@ func TestBestEffortPauseHasItsOwnMessage(t *testing.T) {
 	setDown(false)
 	p.WantExit(0)
 	if said := p.Stderr.String(); !strings.Contains(lastLine(said), "reclaim theirs") || strings.Contains(said, "quarantine") {
-		t.Errorf("said %q", said)
+		t.Errorf("said %q, want it to end with the delay for reclaims, and not to mention a quarantine", said)
 	}
 }

@@ -27,12 +27,12 @@ func TestEveryStoreNamesItsReaders(t *testing.T) {
 				return strings.HasSuffix(text, "\n"+`  reader: "zoë \"<b>\""`+"\n"+`  reader: "ann"`+"\n")
 			})
 			if !strings.HasPrefix(text, "report: held by 2 readers") {
-				t.Errorf("status says %q", text)
+				t.Errorf("status printed %q, want it to begin with \"report: held by 2 readers\"", text)
 			}
 			for _, command := range []string{"status", "list"} {
 				st := cliproc.Decode[statusLine](t, runEnv(t, s.env(), command, "--json", "report").stdout)
 				if !slices.Equal(st.ReaderOwners, owners) || st.Readers != 2 || st.Owner != "" {
-					t.Errorf("%s --json: %+v", command, st)
+					t.Errorf("%s --json printed %+v, want the two readers %q and no owner", command, st, owners)
 				}
 			}
 		})

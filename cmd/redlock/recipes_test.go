@@ -61,7 +61,7 @@ pool.terminate()
 		p := startCommand(t, sh)
 		p.WantExit(0)
 		if got := p.Rest(); !regexp.MustCompile("^" + c.output + "$").MatchString(got) {
-			t.Errorf("%s printed %q", c.script, got)
+			t.Errorf("%s printed %q, want it to match %q", c.script, got, c.output)
 		}
 	}
 }

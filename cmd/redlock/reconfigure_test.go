@@ -29,21 +29,17 @@ func TestReconfigure(t *testing.T) {
 	changed := time.Now()
 	r := run(t, on(after, "init", "--reconfigure", "--old", urls[0])...)
 	r.mustSucceed(t)
-	if strings.Count(r.stdout, " quarantined: was given another configuration; votes in ") != 3 || strings.Count(r.stdout, " fenced\n") != 1 {
-		t.Error(r)
-	}
+	r.check(t, 0, onStdout.hasTimes(3, " quarantined: was given another configuration; votes in "), onStdout.hasTimes(1, " fenced\n"))
 	holder.WantExit(79)
 	second := decode[handleLine](t, run(t, on(after, "acquire", "--json", "--wait", "20", "n")...).stdout)
 	if waited := time.Since(changed); second.Token <= first.Token || waited < shortQuarantine {
-		t.Errorf("after %v: %+v, before %+v", waited, second, first)
+		t.Errorf("got token %d after %v, want one above %d after at least %v", second.Token, waited, first.Token, shortQuarantine)
 	}
 
-	if r := run(t, on(before, "run", "-n", "n", "true")...); r.code != 78 || !strings.Contains(r.stderr, "list of nodes: ") {
-		t.Error(r)
-	}
+	run(t, on(before, "run", "-n", "n", "true")...).check(t, 78, onStderr.has("list of nodes: "))
 	r = run(t, on(after, "init", "--reconfigure", "--json")...)
 	if r.code != 64 || !strings.Contains(r.stderr, "use init without --reconfigure") || decode[nodeLine](t, strings.SplitAfter(r.stdout, "\n")[0]).Standing != "ok" {
-		t.Error(r)
+		t.Errorf("got %+v, want exit code 64, advice to use init without --reconfigure, and the standing ok", r)
 	}
 }
 
@@ -61,12 +57,8 @@ func TestRaisingTheLongestTTL(t *testing.T) {
 	if r.code != 0 || !slices.Contains(advisedSettings(t, rest)[0], setting) || strings.Contains(rest, "old servers") {
 		t.Errorf("got %+v, want success, advice to set %s, and no word of old servers", r, setting)
 	}
-	if r := runEnv(t, env, "run", "n", "true"); r.code != 78 || !strings.Contains(r.stderr, "To do: set "+setting+" for all clients") {
-		t.Error(r)
-	}
-	if r := runEnv(t, env, "doctor"); r.code != 78 || strings.Count(r.stdout, "to do: set "+setting+" for all clients") != 3 {
-		t.Error(r)
-	}
+	runEnv(t, env, "run", "n", "true").check(t, 78, onStderr.has("To do: set "+setting+" for all clients"))
+	runEnv(t, env, "doctor").check(t, 78, onStdout.hasTimes(3, "to do: set "+setting+" for all clients"))
 	runEnv(t, append(env, setting), "run", "--ttl", "3", "n", "true").want(t, 0, "")
 }
 

@@ -28,7 +28,7 @@ func wantReloadsToSpareTheWorker(t *testing.T, p *process) {
 	for _, sig := range reloads {
 		p.Signal(sig)
 		if got := p.Line(); got != "reloaded" {
-			t.Fatalf("%v: %q", sig, got)
+			t.Fatalf("after %v the command printed %q, want reloaded", sig, got)
 		}
 	}
 	p.Signal(syscall.SIGTERM)

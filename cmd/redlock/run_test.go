@@ -20,11 +20,11 @@ func TestDemo(t *testing.T) {
 	t.Parallel()
 	p := startEnv(t, []string{"REDLOCK_NODES="}, "run", "--demo", "hello", "--", "sh", "-c", `echo "$REDLOCK_FENCE"`)
 	if number(t, p.Line()) < 1 {
-		t.Error("no token")
+		t.Error("REDLOCK_FENCE is below 1, want a positive token")
 	}
 	p.WantExit(0)
 	if !strings.Contains(p.Stderr.String(), "does not exclude other processes") {
-		t.Errorf("not said: %s", p.Stderr)
+		t.Errorf("said %q, want a warning that --demo does not exclude other processes", p.Stderr)
 	}
 }
 
@@ -45,11 +45,11 @@ func TestSecondWaitsForTheFirst(t *testing.T) {
 	token := number(t, second.Line())
 	second.WantExit(0)
 	if e, _ := first.Event("acquired"); e.Token == 0 || int(e.Token) >= token {
-		t.Errorf("tokens %d, then %d", e.Token, token)
+		t.Errorf("got the tokens %d and then %d, want them positive and growing", e.Token, token)
 	}
 	for _, kind := range []string{"acquired", "started", "ended", "released"} {
 		if _, ok := first.Event(kind); !ok {
-			t.Errorf("no event %q", kind)
+			t.Errorf("the first run lacks the event %q", kind)
 		}
 	}
 }
@@ -62,16 +62,12 @@ func TestWaitIsBounded(t *testing.T) {
 	r := run(t, "run", "-w", "1", name, "echo", "ran")
 	r.want(t, 75, "")
 	if took := time.Since(begin); took < time.Second {
-		t.Errorf("took %v", took)
+		t.Errorf("it gave up after %v, want at least a second", took)
 	}
-	if !strings.Contains(r.stderr, "held") {
-		t.Errorf("not said: %s", r.stderr)
-	}
+	r.check(t, anyCode, onStderr.has("held"))
 	// With -q or a skip there is no output, because cron would mail it.
 	for _, args := range [][]string{{"run", "-nq", name, "true"}, {"run", "-n", "--if-held", "skip", name, "true"}} {
-		if r := run(t, args...); r.stderr != "" {
-			t.Errorf("%q: %s", args, r.stderr)
-		}
+		run(t, args...).check(t, anyCode, onStderr.is(""))
 	}
 }
 
@@ -186,22 +182,14 @@ func TestNodesThatAreDownAreReported(t *testing.T) {
 	t.Parallel()
 	urls := append(ownServers(t, 2), "redis://127.0.0.1:1")
 	// The one that is down may have records: then the others have lost theirs.
-	if r := run(t, "init", "--connect-wait", "0.2", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, "not initialised") != 2 {
-		t.Fatal(r)
-	}
-	if r := run(t, "init", "--connect-wait", "0.2", "--force", "--nodes", strings.Join(urls, ",")); r.code != 69 || strings.Count(r.stdout, " ok\n") != 2 {
-		t.Fatal(r)
-	}
+	run(t, "init", "--connect-wait", "0.2", "--nodes", strings.Join(urls, ",")).require(t, 69, onStdout.hasTimes(2, "not initialised"))
+	run(t, "init", "--connect-wait", "0.2", "--force", "--nodes", strings.Join(urls, ",")).require(t, 69, onStdout.hasTimes(2, " ok\n"))
 	r := run(t, "run", "--nodes", strings.Join(urls, ","), "n", "true")
 	r.want(t, 0, "")
-	if !strings.Contains(r.stderr, "node does not answer (node=127.0.0.1:1/0") {
-		t.Errorf("not said: %q", r.stderr)
-	}
+	r.check(t, anyCode, onStderr.has("node does not answer (node=127.0.0.1:1/0"))
 	// In JSON too, under the one name that errors have.
 	r = run(t, "run", "--json", "--nodes", strings.Join(urls, ","), "n", "true")
-	if !strings.Contains(r.stderr, `"error":"not sent`) || strings.Contains(r.stderr, `"err":`) {
-		t.Error(r.stderr)
-	}
+	r.check(t, anyCode, onStderr.has(`"error":"not sent`), onStderr.lacks(`"err":`))
 }
 
 func TestJSONErrors(t *testing.T) {
@@ -215,7 +203,7 @@ func TestJSONErrors(t *testing.T) {
 			Code  int    `json:"code"`
 		}
 		if err := json.Unmarshal([]byte(lines[len(lines)-1]), &e); err != nil || e.Event != "error" || e.Error == "" || e.Code != r.code {
-			t.Errorf("%q: %v, %+v in\n%s", args, err, e, r.stderr)
+			t.Errorf("%q: the last line is %+v (%v), want an error event with a text and the code %d:\n%s", args, e, err, r.code, r.stderr)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestOtherVersions(t *testing.T) {
 			runEnv(t, env, "init", "--force").mustSucceed(t)
 			holder := startEnv(t, env, "run", name, "--", "sh", "-c", "echo held; exec sleep 100")
 			if got := holder.Line(); got != "held" {
-				t.Fatal(got)
+				t.Fatalf("the holder printed %q, want held", got)
 			}
 			runEnv(t, env, "run", "-n", name, "--", "true").want(t, exit.CodeHeld, "")
 			next := startEnv(t, env, "run", name, "--", "echo", "next")
@@ -36,12 +36,10 @@ func TestOtherVersions(t *testing.T) {
 			})
 			holder.Signal(syscall.SIGTERM)
 			if got := next.Line(); got != "next" {
-				t.Error(got)
+				t.Errorf("the waiter printed %q, want next", got)
 			}
 			next.WantExit(0)
-			if r := runEnv(t, env, "doctor"); r.code != 0 || strings.Contains(r.stdout, "to do") {
-				t.Error(r)
-			}
+			runEnv(t, env, "doctor").check(t, 0, onStdout.lacks("to do"))
 		})
 	}
 }
@@ -56,10 +54,7 @@ func TestAServerThatLacksACommandIsAConfigurationError(t *testing.T) {
 		t.Run(strings.Join(args, " "), func(t *testing.T) {
 			t.Parallel()
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, args...)
-			said := r.stdout + r.stderr
-			if r.code != 78 || !strings.Contains(said, "does not support PEXPIRE") || !strings.Contains(said, "use Redis 5") || strings.Contains(said, "unreachable") {
-				t.Error(r)
-			}
+			r.check(t, 78, onEither.has("does not support PEXPIRE"), onEither.has("use Redis 5"), onEither.lacks("unreachable"))
 		})
 	}
 }

@@ -52,7 +52,7 @@ func TestSignalsHandledByTheCommand(t *testing.T) {
 			p.Line()
 			p.Signal(unix.SignalNum("SIG" + sig))
 			if got := p.Line(); got != "got" {
-				t.Errorf("%q", got)
+				t.Errorf("the command printed %q, want \"got\" from its trap", got)
 			}
 			p.WantExit(9)
 		})
@@ -71,7 +71,7 @@ func TestIgnoredSignalsStayIgnored(t *testing.T) {
 	}
 	p := startCommand(t, cmd)
 	if got := p.Line(); got != "alive" {
-		t.Fatal(got)
+		t.Fatalf("the command printed %q, want alive", got)
 	}
 	p.Signal(syscall.SIGHUP)
 	fmt.Fprintln(stdin, "done")
@@ -251,7 +251,7 @@ func TestRenewalsEndWithTheCommand(t *testing.T) {
 	q.Args = []string{"sh", "-c", fmt.Sprintf(`{ { %s run -v "$0" sh -c 'sleep 0.2; exit 4'; echo $? >&3; } 2>&1 >/dev/null | true; } 3>&1`, binary), name}
 	p = startCommand(t, q)
 	if got := p.Line(); got != "4" {
-		t.Errorf("exit %s", got)
+		t.Errorf("redlock's exit code is %s, want the command's 4", got)
 	}
 }
 

@@ -30,23 +30,15 @@ func TestASkipFarFromItsScheduledTimeNamesTheAssumedZone(t *testing.T) {
 	host := func(tz string, flags ...string) result {
 		return runEnv(t, []string{"TZ=" + tz}, slices.Concat([]string{"run", "--schedule", schedule}, flags, []string{name, "echo", "ran"})...)
 	}
-	if r := host("UTC"); r != (result{stdout: "ran\n"}) {
-		t.Fatalf("a late start that runs: %+v", r)
-	}
+	host("UTC").given("a late start").mustSucceed(t, onStdout.is("ran\n"), onStderr.is(""))
 	line := regexp.MustCompile(`^redlock: \S+ was skipped 5h\w+ after its scheduled time, assuming the time zone Etc/UTC; ` +
 		`name your scheduler's zone with --schedule 'CRON_TZ=Area/City ` + regexp.QuoteMeta(schedule) + "'\n$")
 	for _, flags := range []string{"", "-q", "-E9", "--if-held=skip", "--retry-failed -w 1m"} {
-		if r := host("Etc/UTC", strings.Fields(flags)...); r.code != 0 || r.stdout != "" || !line.MatchString(r.stderr) {
-			t.Errorf("%q: %+v", flags, r)
-		}
+		host("Etc/UTC", strings.Fields(flags)...).check(t, 0, onStdout.is(""), onStderr.matches(line))
 	}
 	events := regexp.MustCompile(`"level":"warn","event":"off schedule","name":"\S+","zone":"UTC","off_ms":18\d{6}}\n.*"event":"skipped",.*\n$`)
-	if r := host("UTC", "--json"); r.code != 0 || !events.MatchString(r.stderr) {
-		t.Errorf("--json: %+v", r)
-	}
-	if r := host("UTC", "--schedule", "CRON_TZ=UTC "+schedule); r != (result{}) {
-		t.Errorf("with a zone: %+v", r)
-	}
+	host("UTC", "--json").check(t, 0, onStderr.matches(events))
+	host("UTC", "--schedule", "CRON_TZ=UTC "+schedule).check(t, 0, onStdout.is(""), onStderr.is(""))
 }
 
 func TestASkipNearItsScheduledTimeIsSilent(t *testing.T) {
@@ -69,7 +61,7 @@ func TestAPunctualHostThatWaitsForHoursSkipsSilently(t *testing.T) {
 	f.reportSkip(a, &every.SkipError{Name: "nightly", Since: f.started.Add(time.Hour)}) // a third host has taken over
 	a.console.Flush()
 	if stderr.Len() > 0 {
-		t.Error(stderr.String())
+		t.Errorf("said %q, want a silent skip", stderr.String())
 	}
 }
 
@@ -94,7 +86,7 @@ func TestATZThatIsReadAsUTCGetsAWarning(t *testing.T) {
 	} {
 		r := runEnv(t, []string{"TZ=" + c.tz}, strings.Split("run|"+c.flags+"|"+lockName(t)+"|echo|ran", "|")...)
 		if r.code != 0 || r.stdout != "ran\n" || !strings.Contains(r.stderr, c.says) || c.says == "" && r.stderr != "" {
-			t.Errorf("TZ=%s %s: %+v", c.tz, c.flags, r)
+			t.Errorf("TZ=%s: got %+v, want a successful run, and %q on stderr", c.tz, r, c.says)
 		}
 	}
 }
@@ -138,9 +130,7 @@ func (s testStore) reportsAnOldReservation(t *testing.T) {
 		return runEnv(t, s.env(), slices.Concat([]string{"run", "-q", "--namespace", s.namespace}, flags, []string{name, "echo", "ran"})...)
 	}
 	host("--every=24h", "--owner=ann").want(t, 0, "ran\n")
-	if r := host("--every=24h"); r != (result{}) {
-		t.Errorf("with the same period: %+v", r)
-	}
+	host("--every=24h").check(t, 0, onStdout.is(""), onStderr.is(""))
 	says := regexp.MustCompile(`^redlock: \S+ is overdue and was not started: "ann" reserved the lock in an earlier period, until \S+\n` +
 		`The schedule may have changed.* run: redlock break .*--namespace ` + s.namespace + " .*" + regexp.QuoteMeta(name) + "\n$")
 	for flags, code := range map[string]int{"--every=1s": 0, "--every=1s|-E9": 9, "--schedule=* * * * * *": 75} {
@@ -149,9 +139,7 @@ func (s testStore) reportsAnOldReservation(t *testing.T) {
 			r = host(strings.Split(flags, "|")...)
 			return strings.Contains(r.stderr, "is overdue")
 		})
-		if r.code != code || r.stdout != "" || !says.MatchString(r.stderr) {
-			t.Errorf("%s: %+v", flags, r)
-		}
+		r.check(t, code, onStdout.is(""), onStderr.matches(says))
 	}
 	awaitByCommand(t, "the event has the remedy", func() bool { // a busy store may not answer within the period
 		return strings.Contains(host("--json", "--every=1s").stderr, `"remedy":"The schedule may have changed`)

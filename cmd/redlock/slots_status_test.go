@@ -15,7 +15,7 @@ func TestStatusAndBreakFindAnySlot(t *testing.T) {
 			s := newStore(t, kind)
 			s.hold(t, "import#201")
 			if out := s.want(t, 0, "import: 1 slot taken; nothing was broken", "break", "--now", "import"); strings.Contains(out, "free") {
-				t.Error(out)
+				t.Errorf("break printed %q, want it not to call the lock free", out)
 			}
 			s.want(t, 0, "import: 1 slot taken\n  slot 201: held by \"ann\"", "status", "import")
 		})
@@ -30,6 +30,6 @@ func TestBreakLeavesTheSlotsOfItsNameAlone(t *testing.T) {
 	s.want(t, 0, "import: broken, was held by \"ann\"\nimport: 1 slot taken; no slot was broken", "break", "--now", "import")
 	line := decode[breakLine](t, s.want(t, 0, "", "break", "--json", "import"))
 	if line.Held || len(line.Slots) != 1 || line.Slots[0].Slot != 9 || line.Slots[0].Broken {
-		t.Errorf("%+v", line)
+		t.Errorf("break printed %+v, want a lock that is not held, and only slot 9, not broken", line)
 	}
 }

@@ -104,17 +104,13 @@ func TestAllSlotsAreTaken(t *testing.T) {
 	refused := func() {
 		for flags, code := range map[string]int{"-n": 75, "-w 0.2": 75, "-w 0.2 --json": 75, "-n -E 9": 9} {
 			r := run(t, slices.Concat([]string{"run", "--slots", "2"}, strings.Fields(flags), []string{name, "true"})...)
-			if r.code != code || !strings.Contains(r.stderr, name+" has no free slot (of 2)") || strings.Contains(r.stderr, "#") {
-				t.Errorf("%s: %+v", flags, r)
-			}
+			r.check(t, code, onStderr.has(name+" has no free slot (of 2)"), onStderr.lacks("#"))
 		}
 	}
 	refused()
 	waiter := startWaiter(t, name, "2", "ann", 0) // from now on a wait ends before the entrance
 	refused()
-	if r := run(t, "run", "-n", "--if-held", "skip", "--slots", "2", name, "echo", "ran"); r != (result{}) {
-		t.Error(r)
-	}
+	run(t, "run", "-n", "--if-held", "skip", "--slots", "2", name, "echo", "ran").check(t, 0, onStdout.is(""), onStderr.is(""))
 	waiter.AwaitStderr("waiting: " + name + " has no free slot")
 	waiter.Signal(syscall.SIGTERM)
 	waiter.WantExit(143)
@@ -125,9 +121,7 @@ func TestAnOutageIsAboutTheSemaphore(t *testing.T) {
 	net := newPartition(t)
 	net.cut(3)
 	r := run(t, net.victim("run", "--connect-wait", "0.1", "--slots", "2", "import", "true")...)
-	if r.code != 69 || !strings.Contains(r.stderr, "acquire import: ") || strings.Contains(r.stderr, "#") {
-		t.Error(r)
-	}
+	r.check(t, 69, onStderr.has("acquire import: "), onStderr.lacks("#"))
 }
 
 func TestTheCommandKnowsItsSlot(t *testing.T) {
@@ -207,7 +201,7 @@ func TestStatusOfAPlainLockHasNoSlots(t *testing.T) {
 	long := strings.Repeat("n", 512)
 	run(t, "status", long).wantLines(t, 0, long+": free\n")
 	if out := run(t, "status", "--json", lockName(t)).stdout; strings.Contains(out, `"slots"`) {
-		t.Error(out)
+		t.Errorf("status printed %s, want no field \"slots\"", out)
 	}
 	url := ownServers(t, 1)[0]
 	env := []string{"REDLOCK_NODES=" + url, "REDLOCK_PLAIN_KEYS=true"}

@@ -25,7 +25,7 @@ func TestStatusFree(t *testing.T) {
 			t.Errorf("%+v, want %d and %q", r, code, word)
 		}
 		if r := f.run("status", "n"); r.code != 0 || !strings.HasPrefix(r.stdout, word) {
-			t.Errorf("without --free: %+v", r)
+			t.Errorf("got %+v, want success and output that begins with %q", r, word)
 		}
 	}
 	free(0)

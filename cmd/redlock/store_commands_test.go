@@ -77,7 +77,7 @@ func (s testStore) excludes(t *testing.T) {
 	}
 	for line := range strings.Lines(string(tokens)) {
 		if number(t, line) <= last {
-			t.Errorf("after %d: %s", last, line)
+			t.Errorf("token %q follows %d, want a higher one", line, last)
 		}
 		last = number(t, line)
 	}
@@ -112,7 +112,7 @@ func (s testStore) hasHandlesOrRefuses(t *testing.T) {
 	first := decode[handleLine](t, s.want(t, 0, "", "acquire", "--json", "--owner", "ann", name))
 	second := decode[handleLine](t, s.want(t, 0, "", "extend", "--json", first.Handle))
 	if second.Token <= first.Token {
-		t.Errorf("token %d after %d", second.Token, first.Token)
+		t.Errorf("extend gave token %d after %d, want a higher one", second.Token, first.Token)
 	}
 	if second.Owner != "ann" {
 		t.Errorf("extend has made %q the owner", second.Owner)
@@ -175,7 +175,7 @@ func (s testStore) endsAnExpiredWait(t *testing.T) {
 	waiter.Signal(syscall.SIGCONT)
 	waiter.WantExit(69)
 	if out := waiter.Rest(); out != "" || !strings.Contains(waiter.Stderr.String(), "nothing was started") {
-		t.Errorf("printed %q", out)
+		t.Errorf("the waiter printed %q and said %q, want no output and \"nothing was started\"", out, waiter.Stderr)
 	}
 }
 

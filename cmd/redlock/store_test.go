@@ -44,12 +44,10 @@ func TestWhatDoesNotFitAStoreIsRefused(t *testing.T) {
 		{"zk://H/base run --cluster c n true", 64, "for Redis"},
 	} {
 		r := run(t, strings.Fields("--nodes "+fill.Replace(c.args))...)
-		if r.code != c.code || r.stdout != "" || !strings.Contains(r.stderr, c.says) || strings.Contains(r.stderr, "secret") {
-			t.Errorf("%s: %+v", c.args, r)
-		}
+		r.check(t, c.code, onStdout.is(""), onStderr.has(c.says), onStderr.lacks("secret"))
 	}
 	if n := proxy.Stats().Accepted; n != 0 {
-		t.Errorf("%d connections", n)
+		t.Errorf("the server got %d connections, want none", n)
 	}
 }
 
@@ -62,7 +60,7 @@ func TestInitPrintsTheSQLOfItsNamespace(t *testing.T) {
 	env := []string{"REDLOCK_NODES=", "REDLOCK_NAMESPACE=shop"}
 	runEnv(t, env, "init", "--print-sql").want(t, 0, strings.TrimSpace(want)+"\n")
 	if got := decode[sqlLine](t, runEnv(t, env, "init", "--print-sql", "--json").stdout); got.SQL != want {
-		t.Error(got)
+		t.Errorf("init printed the SQL %q, want %q", got.SQL, want)
 	}
 	runEnv(t, env[:1], "init", "--print-sql").mustSucceed(t)
 	runEnv(t, env, "init", "--print-sql", "--namespace", "a;b").want(t, 78, "")

@@ -118,7 +118,7 @@ func (c *console) foreground() int {
 	}
 	pgrp := -1
 	if controlErr := conn.Control(func(fd uintptr) { pgrp, err = unix.IoctlGetInt(int(fd), unix.TIOCGPGRP) }); controlErr != nil || err != nil {
-		c.t.Fatal(controlErr, err)
+		c.t.Fatalf("reading the foreground group returned %v and %v, want no error", controlErr, err)
 	}
 	return pgrp
 }
@@ -290,7 +290,7 @@ func TestHangupEndsTheCommand(t *testing.T) {
 	await.True(t, patience, "the lock is free", func() bool { return heldOn(t, sharedNodes(t), name) == 0 })
 	_ = c.cmd.Wait()
 	if code := c.cmd.ProcessState.ExitCode(); code != 128+int(syscall.SIGHUP) {
-		t.Errorf("exit %d", code)
+		t.Errorf("the exit code is %d, want %d for HUP", code, 128+int(syscall.SIGHUP))
 	}
 }
 

@@ -167,11 +167,8 @@ func TestRefusedLoginIsExplained(t *testing.T) {
 	} {
 		for _, args := range [][]string{{"run", "n", "true"}, {"status"}, {"init"}, {"doctor"}} {
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, args...)
-			said := r.stdout + r.stderr
-			if r.code != 77 || !strings.Contains(said, says[0]) || strings.Contains(said, "wrong@") || strings.Contains(said, "not sent") ||
-				!strings.Contains(said, "o do: "+says[1]) {
-				t.Errorf("%q: %+v", args, r)
-			}
+			r.given(url).check(t, 77,
+				onEither.has(says[0]), onEither.has("o do: "+says[1]), onEither.lacks("wrong@"), onEither.lacks("not sent"))
 		}
 	}
 }

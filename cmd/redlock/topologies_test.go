@@ -17,14 +17,10 @@ import (
 func TestBestEffortOnAnEmptyServer(t *testing.T) {
 	t.Parallel()
 	checked := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + startRedis(t, 1)[0].URL(), "REDLOCK_NODE_TIMEOUT=1s"}}
-	if r := runEnv(t, checked.Env, "run", "-w", "0.2", "job", "true"); r.code != 69 || !strings.Contains(r.stderr, "--best-effort") {
-		t.Errorf("checked: %+v", r)
-	}
+	runEnv(t, checked.Env, "run", "-w", "0.2", "job", "true").check(t, 69, onStderr.has("--best-effort"))
 	checked.Want(t, 0, "run", "--best-effort", "-n", "--ttl", "15m", "job", "true")
 
-	if r := runEnv(t, checked.Env, "init", "--best-effort", "--max-ttl", "5"); r.code != 0 || strings.Contains(r.stderr, "MAX_TTL") {
-		t.Errorf("init: %+v", r)
-	}
+	runEnv(t, checked.Env, "init", "--best-effort", "--max-ttl", "5").check(t, 0, onStderr.lacks("MAX_TTL"))
 	checkAdminCommands(t, checked.With("REDLOCK_BEST_EFFORT=true"), "hint, best effort: ")
 }
 
@@ -39,14 +35,12 @@ func TestAJobSaysNothingOfAQuarantineThatHasPassed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if out := c.Want(t, 0, "break", "job"); !strings.Contains(out, "not known to be free") {
-		t.Errorf("break says %q", out)
+		t.Errorf("break printed %q, want \"not known to be free\"", out)
 	}
 	awaitByCommand(t, "the time has passed", func() bool {
 		return strings.Contains(runEnv(t, c.Env, "status").stdout, "the waiting time is over")
 	})
-	if r := runEnv(t, c.Env, "run", "-n", "job", "true"); r.code != 0 || strings.Contains(r.stderr, "vote in") || strings.Contains(r.stderr, "votes in") {
-		t.Errorf("%+v", r)
-	}
+	runEnv(t, c.Env, "run", "-n", "job", "true").check(t, 0, onStderr.lacks("vote in"), onStderr.lacks("votes in"))
 }
 
 // checkAdminCommands runs the administrative commands on a held lock. The output of doctor must contain diagnosis.
@@ -57,7 +51,7 @@ func checkAdminCommands(t *testing.T, c cliproc.Client, diagnosis string) {
 		c.Sees(t, []cliproc.Lock{{Name: "job", Owner: "ann", Held: true, Token: token}}, command...)
 	}
 	if out := c.Want(t, 0, "doctor"); !strings.Contains(out, diagnosis) {
-		t.Errorf("doctor says %s", out)
+		t.Errorf("doctor printed %q, want it to contain %q", out, diagnosis)
 	}
 	c.BreakHeld(t, "job")
 	holder.WantExit(79)
@@ -78,9 +72,7 @@ func TestCommandsOnACluster(t *testing.T) {
 	for _, key := range keys {
 		redisDo(t, member.URL(), "SET", key, "foreign")
 	}
-	if r := runEnv(t, c.Env, "run", "-n", "odd", "true"); r.code != 78 || !strings.Contains(r.stderr, keys[0]) || !strings.Contains(r.stderr, keys[1]) {
-		t.Errorf("a foreign key: %+v", r)
-	}
+	runEnv(t, c.Env, "run", "-n", "odd", "true").check(t, 78, onStderr.has(keys[0]), onStderr.has(keys[1]))
 }
 
 func TestCommandsBehindSentinel(t *testing.T) {
@@ -91,7 +83,7 @@ func TestCommandsBehindSentinel(t *testing.T) {
 	r := runEnv(t, []string{"REDLOCK_NODES=redis://:own@" + sentinel.Sentinels()[0].Addr()}, "init")
 	suggestedURL := regexp.MustCompile(`redis\+sentinel://\S+`).FindString(r.stdout)
 	if r.code != 78 || suggestedURL == "" {
-		t.Fatalf("a plain URL: %+v", r)
+		t.Fatalf("with a plain URL, got %+v, want exit code 78 and a suggested redis+sentinel URL", r)
 	}
 	url := strings.NewReplacer("=MASTER_PASSWORD", "=data", "=PASSWORD", "=own").Replace(suggestedURL)
 	c := cliproc.Client{Path: binary, Env: []string{"REDLOCK_NODES=" + url, "REDLOCK_NODE_TIMEOUT=1s"}}

@@ -43,7 +43,7 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 	}
 	p := wait("run", "n", "sh", "-c", "sleep 0.3; echo done")
 	if line := p.Line(); line != "done" {
-		t.Errorf("said %q", line)
+		t.Errorf("the command printed %q, want done", line)
 	}
 	p.WantExit(0)
 
@@ -62,9 +62,7 @@ func TestStatusShowsTheQueue(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
 	startHolder(t, "--owner", "first", name)
-	if r := run(t, "status", "--json", name); !strings.Contains(r.stdout, `"waiting":0`) {
-		t.Errorf("without waiters: %s", r.stdout)
-	}
+	run(t, "status", "--json", name).check(t, anyCode, onStdout.has(`"waiting":0`))
 	for i, args := range [][]string{{"--owner", "second"}, {"-s", "--owner", "third"}} {
 		start(t, append(append([]string{"run"}, args...), name, "true")...)
 		awaitByCommand(t, "it is queued", func() bool {
@@ -73,10 +71,10 @@ func TestStatusShowsTheQueue(t *testing.T) {
 	}
 	if shown := run(t, "status", name).stdout; !regexp.MustCompile(
 		`held by "first".*\n  1\. in line: "second", for \d+s\n  2\. in line: "third", shared, for \d+s\n$`).MatchString(shown) {
-		t.Errorf("shown:\n%s", shown)
+		t.Errorf("status printed %q, want the holder first, and then second and the reader third in the queue", shown)
 	}
 	if st := statusJSON(t, name); *st.Waiting != 2 || len(st.Line) != 2 || st.Line[0].Owner != "second" || st.Line[0].Shared || !st.Line[1].Shared || st.Line[1].Since == "" {
-		t.Errorf("%d, %+v", *st.Waiting, st.Line)
+		t.Errorf("status printed %d waiters and the queue %+v, want two: second, and then a reader with its time", *st.Waiting, st.Line)
 	}
 }
 
@@ -103,26 +101,24 @@ func TestShared(t *testing.T) {
 	})
 	refused := run(t, "run", "-n", name, "true")
 	refused.want(t, 75, "")
-	if !strings.Contains(refused.stderr, "held by 2 readers") {
-		t.Errorf("said %q", refused.stderr)
-	}
+	refused.check(t, 75, onStderr.has("held by 2 readers"))
 	run(t, "run", "-ns", name, "echo", "read").want(t, 0, "read\n")
 	if shown := run(t, "list", name).stdout; !strings.Contains(shown, "  2 readers  ") {
-		t.Errorf("listed: %q", shown)
+		t.Errorf("list printed %q, want 2 readers", shown)
 	}
 	writer := start(t, "run", name, "echo", "wrote")
 	await.True(t, patience, "the writer waits", func() bool {
 		return strings.Contains(writer.Stderr.String(), "waiting") && strings.Contains(writer.Stderr.String(), "held by 2 readers")
 	})
 	if st := statusJSON(t, name); !st.Held || st.Readers != 2 || st.Owner != "" || st.Token != 0 {
-		t.Errorf("status: %+v", st)
+		t.Errorf("status printed %+v, want a lock held by 2 readers, with no owner or token", st)
 	}
 	touch(t, end)
 	first.WantExit(5)
 	second.WantExit(5)
 	writer.WantExit(0)
 	if said := writer.Rest(); said != "wrote\n" {
-		t.Errorf("said %q", said)
+		t.Errorf("the writer printed %q, want wrote", said)
 	}
 }
 
@@ -157,7 +153,7 @@ func TestNoStatusFromTheBackground(t *testing.T) {
 	sh.send(`"$R" run ` + name + " true &\n")
 	sh.expect("redlock: waiting: " + name + ` is held by "first"`)
 	if shown := sh.seen.String(); strings.Contains(shown, "waiting for") {
-		t.Errorf("%q", shown)
+		t.Errorf("the terminal shows %q, want no status line from a job in the background", shown)
 	}
 	sh.send("kill %1\n")
 }
@@ -178,7 +174,7 @@ func TestAStatusEndsInTheBackground(t *testing.T) {
 	sh.send("kill %1\n")
 	sh.promptUntil("Exit 143")
 	if shown := sh.seen.String()[before:]; strings.Contains(shown, "waiting for") {
-		t.Errorf("%q", shown)
+		t.Errorf("the terminal shows %q, want no status line after bg", shown)
 	}
 }
 
@@ -188,9 +184,7 @@ func TestStatusOfAWaitBesideAQuarantine(t *testing.T) {
 	t.Parallel()
 	servers := startRedis(t, 3)
 	env := []string{"REDLOCK_NODES=" + servers[0].URL() + "," + servers[1].URL() + "," + servers[2].URL()}
-	if r := runEnv(t, env, "init", "--force"); r.code != 0 {
-		t.Fatal(r)
-	}
+	runEnv(t, env, "init", "--force").mustSucceed(t)
 	holder := startEnv(t, env, "run", "--owner", "first", "n", "sh", "-c", "echo; exec sleep 1000")
 	holder.Line()
 	if err := errors.Join(servers[0].Kill(), servers[0].Restart(t.Context())); err != nil {
@@ -214,10 +208,10 @@ func TestQuietWait(t *testing.T) {
 	touch(t, end)
 	piped.WantExit(0)
 	if said := piped.Stderr.String(); said != "" {
-		t.Errorf("said %q", said)
+		t.Errorf("said %q into a pipe, want nothing", said)
 	}
 	c.expect("ran\r\n")
 	if shown := c.seen.String(); shown != "ran\r\n" {
-		t.Errorf("shown %q", shown)
+		t.Errorf("the terminal shows %q, want only ran", shown)
 	}
 }

@@ -94,7 +94,7 @@ func TestRefusalsWithoutUnixNameWhatWorks(t *testing.T) {
 	} {
 		code, output := answerOf(&app{cannotSupervise: true}, strings.Fields(c.args)...)
 		if code != c.code || !strings.Contains(output, c.says) || strings.Contains(output, c.omits) {
-			t.Errorf("%s: exit %d with %q", c.args, code, output)
+			t.Errorf("%s: exit code %d with %q, want %d with %q and without %q", c.args, code, output, c.code, c.says, c.omits)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestHelpSaysWhatNeedsUnix(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"help", "help run", "help lead", "help delay-start"} {
 		if _, output := answerOf(new(app), strings.Fields(args)...); !strings.Contains(output, "Unix") {
-			t.Errorf("%s prints:\n%s", args, output)
+			t.Errorf("%s should say what needs Unix:\n%s", args, output)
 		}
 	}
 }

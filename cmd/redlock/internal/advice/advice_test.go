@@ -75,7 +75,7 @@ func TestForError(t *testing.T) {
 func TestBreakCanBePasted(t *testing.T) {
 	for name, want := range map[string]string{"nightly": "nightly", "a b;c": "'a b;c'", "--now": "-- --now"} {
 		if got := advisor(t, "--namespace shop").Commands.Break(name); got != "run: redlock break --namespace shop "+want {
-			t.Errorf("%q: %s", name, got)
+			t.Errorf("Break(%q) = %q, want redlock break --namespace shop %s", name, got, want)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func TestACommandKeepsWhatSelectsTheLocks(t *testing.T) {
 func TestAfterInitNamesTheSettingsThatClientsShare(t *testing.T) {
 	got := advisor(t, "--nodes redis://:secret@a --max-ttl 1h --connect-wait 1").AfterInit()
 	if !strings.HasPrefix(got, "Now set REDLOCK_NODES=redis://:PASSWORD@a REDLOCK_MAX_TTL=3600s for all clients") {
-		t.Error(got)
+		t.Errorf("AfterInit() = %q, want it to begin with the nodes, without their password, and the max-ttl", got)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestForKeyWithoutTTL(t *testing.T) {
 		{"--nodes etcd://a", redlock.Status{Name: "n", Foreign: true}, "another client of etcd"},
 	} {
 		if got := advisor(t, c.flags).ForKeyWithoutTTL(c.st); !strings.Contains(got, c.says) {
-			t.Errorf("%q %q: %s", c.flags, c.st.Name, got)
+			t.Errorf("with %q, ForKeyWithoutTTL(%q) = %q, want it to contain %q", c.flags, c.st.Name, got, c.says)
 		}
 	}
 }

@@ -126,7 +126,7 @@ func TestConfigHasEveryOption(t *testing.T) {
 	}
 	opts.TLS = nil
 	if want := (redlock.Options{Namespace: "null", Cluster: "12", PlainKeys: true, TTL: time.Second, MaxTTL: 2 * time.Second, Quorum: 3, NodeTimeout: 4 * time.Millisecond, ConnectWait: 5 * time.Second, DriftRate: 0.06, DriftFloor: 7 * time.Millisecond, CounterOnly: true, BestEffort: true}); !reflect.DeepEqual(*opts, want) {
-		t.Errorf("%+v", *opts)
+		t.Errorf("got the options %+v, want %+v", *opts, want)
 	}
 }
 
@@ -139,13 +139,13 @@ func TestBadVariables(t *testing.T) {
 		env := []string{Variable(key) + "=redis://u:hunter2@a,,"}
 		_, _, err := configured(t, nil, env)
 		if exit.Code(err) != 78 || !strings.Contains(err.Error(), Variable(key)+" ") || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("%s: got %v, want exit code 78 and an error that names the variable and %q, but not the password", key, err, want)
 		}
 		if key == "drift-rate" {
 			continue // it has no flag
 		}
 		if _, _, err := configured(t, nil, env, "--"+key+"="+everyKey(t)[key]); err != nil {
-			t.Errorf("%s with a flag: %v", key, err)
+			t.Errorf("%s: got %v, want the flag to override the invalid variable", key, err)
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestUnknownVariables(t *testing.T) {
 		"REDLOCK_KEY=x", "REDLOCK_FENCES=1", "REDLOCK=x", "REDLOCK_EMPTY=",
 	}
 	if _, said, err := configured(t, nil, env); err != nil || said != "" {
-		t.Errorf("%v, said %q", err, said)
+		t.Errorf("got error %v and warning %q, want neither", err, said)
 	}
 	for key := range everyKey(t) {
 		if kubernetes.MatchString(Variable(key)) {
@@ -169,10 +169,10 @@ func TestUnknownVariables(t *testing.T) {
 	}
 	env = append(env, "REDLOCK_MAXTTL=hunter2", "REDLOCK_NODE=hunter2", "REDLOCK_NODE=hunter2")
 	if _, said, err := configured(t, nil, env); err != nil || said != "redlock: unknown settings in the environment are ignored (variables=REDLOCK_MAXTTL,REDLOCK_NODE)\n" {
-		t.Errorf("%v, said %q", err, said)
+		t.Errorf("got error %v and warning %q, want only a warning that names each unknown variable once", err, said)
 	}
 	if _, said, err := configured(t, nil, env, "-q"); err != nil || said != "" {
-		t.Errorf("-q: %v, said %q", err, said)
+		t.Errorf("with -q, got error %v and warning %q, want neither", err, said)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestQuotesInANamespaceAreNamed(t *testing.T) {
 	for value, warns := range map[string]bool{`"redlock"`: true, `'ci'`: true, "ci": false} {
 		_, said, err := configured(t, nil, []string{"REDLOCK_NODES=redis://env", "REDLOCK_NAMESPACE=" + value})
 		if err != nil || strings.Contains(said, "the quotes in REDLOCK_NAMESPACE") != warns {
-			t.Errorf("%s: %v, said %q", value, err, said)
+			t.Errorf("%s: got error %v and warning %q, want no error (and a warning about the quotes: %t)", value, err, said, warns)
 		}
 	}
 }
@@ -195,11 +195,11 @@ func TestConfigThatIsNotARegularFile(t *testing.T) {
 	good := writeConfig(t, "nodes: b:2\n")
 	c, said, err := configured(t, []string{pipe, good}, nil)
 	if err != nil || len(c.Nodes) != 1 || !strings.Contains(said, "not a regular file") {
-		t.Errorf("%v, %v, said %q", c.Nodes, err, said)
+		t.Errorf("got nodes %q, error %v and warning %q, want one node and \"not a regular file\"", c.Nodes, err, said)
 	}
 	two := writeConfig(t, "nodes: a:1\n---\nnodes: b:2\n")
 	if _, _, err := configured(t, []string{two}, nil); exit.Code(err) != 78 {
-		t.Errorf("two documents: %v", err)
+		t.Errorf("a file with two documents gave %v, want exit code 78", err)
 	}
 	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exit.Code(err) != 78 {
 		t.Errorf("--nodes of an unset variable: %v", err)
@@ -227,7 +227,8 @@ func TestIgnoredFilesAreReported(t *testing.T) {
 		}
 		got, said, err := configured(t, []string{path}, nil, "-q")
 		if err != nil || got.Namespace != "" || !strings.Contains(said, c.says) || strings.Contains(said, "--config") != c.usable {
-			t.Errorf("%s: namespace %q, %v, said %q", name, got.Namespace, err, said)
+			t.Errorf("%s: got namespace %q, error %v and warning %q, want only a warning with %q (suggesting --config: %t)",
+				name, got.Namespace, err, said, c.says, c.usable)
 		}
 	}
 	if _, said, err := configured(t, []string{filepath.Join(t.TempDir(), "redlock.yaml")}, nil); err != nil || said != "" {

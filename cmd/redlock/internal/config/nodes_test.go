@@ -22,12 +22,12 @@ func TestKeywordsAreOneNode(t *testing.T) {
 	} {
 		got, _, err := configured(t, c.paths, c.env, c.flags...)
 		if err != nil || !slices.Equal(got.Nodes, store.List{text}) || got.Store() != store.Postgres {
-			t.Errorf("%v: %q, %v", c, got.Nodes, err)
+			t.Errorf("%v: got nodes %q and error %v, want the PostgreSQL server %q", c, got.Nodes, err, text)
 		}
 	}
 	for list, want := range map[string]store.List{"[host=a,b dbname=x]": {"host=a,b dbname=x"}, "[host=a, host=b]": {"host=a", "host=b"}} {
 		if got, _, err := configured(t, []string{writeConfig(t, "nodes: "+list)}, nil); err != nil || !slices.Equal(got.Nodes, want) {
-			t.Errorf("%s: %q, %v", list, got.Nodes, err)
+			t.Errorf("%s: got nodes %q and error %v, want %q", list, got.Nodes, err, want)
 		}
 	}
 }
@@ -43,7 +43,7 @@ func TestStoreURLsKeepTheirCommas(t *testing.T) {
 			{paths: []string{writeConfig(t, "nodes: ["+url+"]")}},
 		} {
 			if got, _, err := configured(t, c.paths, c.env, c.flags...); err != nil || !slices.Equal(got.Nodes, store.List{url}) {
-				t.Errorf("%s by %v: %q, %v", url, c, got.Nodes, err)
+				t.Errorf("%v: got nodes %q and error %v, want only %q", c, got.Nodes, err, url)
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func TestRedisURLsKeepTheirCommas(t *testing.T) {
 		} {
 			got, _, err := configured(t, c.paths, c.env, c.flags...)
 			if err != nil || !slices.Equal(got.Nodes, want) {
-				t.Errorf("%s by %v: %q, %v", list, c, got.Nodes, err)
+				t.Errorf("%s by %v: got nodes %q and error %v, want %q", list, c, got.Nodes, err, want)
 			}
 		}
 	}

@@ -58,7 +58,7 @@ func TestSettingsThatAreOverriddenCauseNoWarning(t *testing.T) {
 	path := writeConfig(t, "nodes: ${URL}\nnamespace:\n")
 	_, said, err := configured(t, []string{path}, []string{"REDLOCK_NODES=a"}, "--namespace", "shop")
 	if err != nil || said != "" {
-		t.Errorf("said %q, %v", said, err)
+		t.Errorf("got warning %q and error %v, want neither", said, err)
 	}
 }
 

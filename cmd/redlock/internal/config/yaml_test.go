@@ -23,12 +23,12 @@ func TestSpellingsOfSettings(t *testing.T) {
 		"<<: {ttl: &two 2, plain-keys: true}\nttl: 20\nquorum: *two\n",
 	} {
 		if got, err := parseConfig("f", []byte(text)); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("%q: %+v, %v", text, got, err)
+			t.Errorf("parseConfig(%q) = %+v, %v, want %+v", text, got, err, want)
 		}
 	}
 	got, _, err := configured(t, nil, []string{"REDLOCK_TTL=20s\r", "REDLOCK_QUORUM= 2", "REDLOCK_PLAIN_KEYS=true "})
 	if err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("the environment: %+v, %v", got, err)
+		t.Errorf("the environment gave %+v, %v, want %+v", got, err, want)
 	}
 	_, _, err = configured(t, nil, []string{`REDLOCK_TTL="20s"`})
 	if err == nil || !strings.Contains(err.Error(), "quotes") {

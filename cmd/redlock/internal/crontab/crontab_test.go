@@ -12,7 +12,7 @@ func mustParse(t *testing.T, text string) *Schedule {
 	t.Helper()
 	s, err := Parse(text)
 	if err != nil {
-		t.Fatalf("%q: %v", text, err)
+		t.Fatalf("Parse(%q) returned %v, want no error", text, err)
 	}
 	return s
 }
@@ -78,7 +78,7 @@ func FuzzWhatParsesHasPeriods(f *testing.F) {
 		}
 		now := time.Unix(int64(seconds%3_000_000_000), 0)
 		if p, err := every.PeriodAt(s, now); err != nil || now.Before(p.Begin) || !now.Before(p.End) {
-			t.Errorf("at %v: %+v, %v", now, p, err)
+			t.Errorf("PeriodAt(%v) = %+v, %v, want a period that contains that time", now, p, err)
 		}
 		if _, suspect := s.SuspectsZone(now, now, now); suspect {
 			t.Error("a punctual start is suspect")

@@ -218,7 +218,7 @@ func (h *history) start(t *testing.T, lk *redlock.Locker, s *hostStart) {
 	case errors.Is(err, every.ErrStillRunning):
 		s.outcome = gaveUp
 	case err != nil && err != errJob && !every.IsSkip(err):
-		t.Errorf("%+v: %v", s, err)
+		t.Errorf("the start %+v returned %v, want success, the job's error or a skip", s, err)
 	}
 }
 

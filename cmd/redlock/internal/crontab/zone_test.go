@@ -191,7 +191,7 @@ func TestAYearOfLocksLosesOnlyTheReportedRuns(t *testing.T) {
 						t.Errorf("%+v: the run at %v was lost in silence", c, start)
 					}
 				} else if err != nil || run.Lease.Release(t.Context()) != nil {
-					t.Fatalf("%+v at %v: %v", c, start, err)
+					t.Fatalf("%+v: the start at %v returned %v, want a run whose lease can be released", c, start, err)
 				}
 				_ = lk.Close(t.Context())
 			}
@@ -228,6 +228,6 @@ func TestTheSystemsZoneIsNamedByItsOffset(t *testing.T) {
 	s := mustParse(t, "@daily")
 	s.zone = time.FixedZone("Local", 5*3600+1800)
 	if got := s.ZoneName(newYear); got != "Local (+05:30)" {
-		t.Error(got)
+		t.Errorf("ZoneName() = %q, want Local (+05:30)", got)
 	}
 }

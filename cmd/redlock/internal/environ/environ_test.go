@@ -33,10 +33,10 @@ func TestNamesSurviveTheEnvironment(t *testing.T) {
 		}
 	}
 	if !slices.Equal(got("not%encoded,b"), []string{"not%encoded", "b"}) {
-		t.Errorf("a foreign list: %q", got("not%encoded,b"))
+		t.Errorf("a list that is not encoded gave %q, want its two names unchanged", got("not%encoded,b"))
 	}
 	if got("") != nil {
-		t.Errorf("no list: %q", got(""))
+		t.Errorf("an empty list gave %q, want nil", got(""))
 	}
 }
 
@@ -49,9 +49,9 @@ func TestAnInnerGrantKeepsTheOuterLeases(t *testing.T) {
 		"REDLOCK_KEYS=a%2Cb,c", "REDLOCK_FENCES=7s,8",
 	}
 	if !slices.Equal(env, want) {
-		t.Errorf("%q", env)
+		t.Errorf("ChildEnv() = %q, want %q", env, want)
 	}
 	if got := OuterLeases(env); !slices.Equal(got, []OuterLease{{"a,b", 7, true}, {"c", 8, false}}) {
-		t.Errorf("%+v", got)
+		t.Errorf("OuterLeases() = %+v, want the shared lease 7 of \"a,b\" and the exclusive lease 8 of \"c\"", got)
 	}
 }

@@ -16,7 +16,7 @@ import (
 func TestMinHoldIsNeverIgnored(t *testing.T) {
 	t.Parallel()
 	if got := InStore(time.Minute, redlock.Exclusive, false, redlock.Limits{}); got != time.Minute {
-		t.Errorf("asked for %v", got)
+		t.Errorf("InStore() = %v, want the whole minute", got)
 	}
 }
 
@@ -77,7 +77,7 @@ func TestASignalEndsTheWaitButNotTheHold(t *testing.T) {
 	h, caught := newHold(t, time.Hour, time.Hour)
 	caught <- os.Interrupt
 	if err := h.Finish(); err != nil || !h.status(t).Kept {
-		t.Errorf("%v: %+v", err, h.status(t))
+		t.Errorf("Finish returned %v and left %+v, want no error and a lock that is kept", err, h.status(t))
 	}
 }
 
@@ -86,6 +86,6 @@ func TestAbandonEndsTheHold(t *testing.T) {
 	h, _ := newHold(t, time.Hour, time.Hour)
 	Abandon(h.Log, h.Lease)
 	if st := h.status(t); st.Held {
-		t.Errorf("%+v", st)
+		t.Errorf("Abandon left %+v, want a free lock", st)
 	}
 }

@@ -31,7 +31,7 @@ func TestANameIsFreeOnlyIfEnoughNodesCanTell(t *testing.T) {
 	} {
 		lock := Lock{Status: redlock.Status{Held: c.held, Votes: c.votes}, Unsure: c.unsure, quorum: c.quorum}
 		if err := lock.CheckFree(); exit.Code(err) != c.code {
-			t.Errorf("%+v: %v", c, err)
+			t.Errorf("%+v: CheckFree returned %v, want exit code %d", c, err, c.code)
 		}
 	}
 }
@@ -47,7 +47,7 @@ func TestNewNodesAreNotUsable(t *testing.T) {
 		t.Errorf("two of three: %v", err)
 	}
 	if err := check(blank, blank, blank); !errors.Is(err, redlock.ErrUndeclared) {
-		t.Errorf("all: %v", err)
+		t.Errorf("three blank nodes gave %v, want ErrUndeclared", err)
 	}
 }
 

@@ -25,7 +25,7 @@ func TestOuterLeaseOnSomeNodes(t *testing.T) {
 	} {
 		st := redlock.Status{Partial: true, Token: 7, Votes: c.votes}
 		if got := mayHold(environ.OuterLease{Name: "n", Token: 7}, st); got != c.holds {
-			t.Errorf("%s: %v", fmt.Sprint(c.votes), got)
+			t.Errorf("with the votes %s, mayHold() = %t, want %t", fmt.Sprint(c.votes), got, c.holds)
 		}
 	}
 }

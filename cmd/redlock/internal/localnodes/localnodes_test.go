@@ -16,7 +16,7 @@ import (
 func TestEmbeddedNodesListenUntilStop(t *testing.T) {
 	nodes, err := Start(t.Context(), EngineEmbedded, 2, 0)
 	if err != nil || len(nodes.URLs) != 2 {
-		t.Fatal(nodes.URLs, err)
+		t.Fatalf("Start returned %q, %v, want two nodes", nodes.URLs, err)
 	}
 	var conns []net.Conn
 	for _, url := range nodes.URLs {
@@ -28,7 +28,7 @@ func TestEmbeddedNodesListenUntilStop(t *testing.T) {
 		_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
 		fmt.Fprint(conn, "*1\r\n$4\r\nPING\r\n")
 		if reply, err := bufio.NewReader(conn).ReadString('\n'); reply != "+PONG\r\n" {
-			t.Errorf("%s: %q, %v", url, reply, err)
+			t.Errorf("%s answered PING with %q, %v, want +PONG", url, reply, err)
 		}
 		conns = append(conns, conn)
 	}
@@ -37,7 +37,7 @@ func TestEmbeddedNodesListenUntilStop(t *testing.T) {
 	}
 	for _, conn := range conns {
 		if _, err := conn.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("after Stop: %v", err)
+			t.Errorf("a read after Stop returned %v, want a closed connection", err)
 		}
 	}
 }
@@ -52,7 +52,7 @@ func TestATakenPortIsNamed(t *testing.T) {
 	nodes, err := Start(t.Context(), EngineEmbedded, 1, port)
 	defer nodes.Stop()
 	if err == nil || !strings.Contains(SuggestPort(err, port).Error(), "choose another with --port") {
-		t.Errorf("%v", err)
+		t.Errorf("Start on a port in use returned %v, want an error for which SuggestPort names --port", err)
 	}
 }
 

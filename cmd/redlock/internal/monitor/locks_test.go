@@ -120,7 +120,7 @@ func TestRequestsCostTheStoreNothing(t *testing.T) {
 		}
 		synctest.Wait()
 		if calls := f.backend.calls() - before; calls != 0 {
-			t.Errorf("%d calls", calls)
+			t.Errorf("the store got %d calls, want none", calls)
 		}
 	})
 }

@@ -157,7 +157,7 @@ func (f *fixture) get(target string) string {
 	w := httptest.NewRecorder()
 	f.routes.ServeHTTP(w, httptest.NewRequest("GET", target, nil))
 	if w.Code != http.StatusOK {
-		f.t.Fatalf("%s: %d %s", target, w.Code, w.Body)
+		f.t.Fatalf("GET %s returned %d, want 200: %s", target, w.Code, w.Body)
 	}
 	return strings.ReplaceAll(html.UnescapeString(w.Body.String()), "\u00a0", " ")
 }

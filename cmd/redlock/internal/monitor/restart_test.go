@@ -34,7 +34,7 @@ func TestTheMonitorStartsAndEndsAQuarantine(t *testing.T) {
 						f.want("/metrics", "redlock_store_available 1\n")
 						for _, n := range f.Open(t, nil).Nodes(t.Context()) {
 							if n.Standing != "ok" {
-								t.Fatalf("%+v", n)
+								t.Fatalf("after the quarantine a node is %+v, want the standing ok", n)
 							}
 						}
 					}

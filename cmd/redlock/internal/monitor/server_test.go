@@ -21,7 +21,7 @@ func TestCheckAddress(t *testing.T) {
 	}
 	for _, bad := range []string{"", "7100", "localhost", "localhost:", ":-1", ":65536", ":http", "::1:80", "127.0.0.256:80", "a b:80", "http://localhost:80"} {
 		if err := CheckAddress(bad); !errors.Is(err, exit.ErrUsage) {
-			t.Errorf("%q: %v", bad, err)
+			t.Errorf("CheckAddress(%q) = %v, want ErrUsage", bad, err)
 		}
 	}
 }

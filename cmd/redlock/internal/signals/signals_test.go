@@ -18,7 +18,7 @@ func TestASignalBecomesTheError(t *testing.T) {
 	ctx, stop := Context(t.Context())
 	defer stop()
 	if err := Cause(ctx, io.EOF); err != io.EOF {
-		t.Errorf("without a signal: %v", err)
+		t.Errorf("without a signal, Cause returned %v, want the error that it was given", err)
 	}
 	if err := syscall.Kill(os.Getpid(), syscall.SIGUSR1); err != nil {
 		t.Fatal(err)

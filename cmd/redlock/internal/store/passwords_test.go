@@ -35,7 +35,7 @@ func TestAdviceHasNoPasswordOfKeywords(t *testing.T) {
 		`host=a listen=postgres://b`:                            "host=a listen=postgres://b",
 	} {
 		if got := WithoutPasswords(text); got != want {
-			t.Errorf("%s: %s", text, got)
+			t.Errorf("WithoutPasswords(%q) = %q, want %q", text, got, want)
 		}
 	}
 }
@@ -44,12 +44,12 @@ func TestAdviceHasNoPasswordOfAStore(t *testing.T) {
 	t.Parallel()
 	for _, url := range []string{"etcd://u:#@a:1,b:2", "zk://u:#@a,b/base", "postgres://u@a:1/db?password=#&sslpassword=#&sslmode=require"} {
 		if got := WithoutPasswords(strings.ReplaceAll(url, "#", "se,c@ret")); got != strings.ReplaceAll(url, "#", Placeholder) {
-			t.Errorf("%s: %s", url, got)
+			t.Errorf("%s without passwords is %s, want %s in place of each #", url, got, Placeholder)
 		}
 	}
 	for _, second := range []string{"postgres://u:secret@b/db", "postgres%3A%2F%2Fu%3Asecret%40b", "postgres://b%3Fpassword%3Dsecret"} {
 		if got := WithoutPasswords("postgres://a:1/db?listen=" + second); got != "postgres://a:1/db?listen=URL_WITH_PASSWORD" {
-			t.Errorf("%s: %s", second, got)
+			t.Errorf("with listen=%s, got %s, want URL_WITH_PASSWORD as that value", second, got)
 		}
 	}
 }

@@ -82,7 +82,7 @@ func TestAGuardianThatIsStoppedAtTheStartIsContinued(t *testing.T) {
 	go func() { started <- c.start(startRequest{path: "/bin/sh", args: []string{"sh", "-c", ""}}, inAnHour) }()
 	await.True(t, patience, "the command has started", func() bool { return len(started) > 0 })
 	if err := <-started; err != nil || c.pid == 0 {
-		t.Fatalf("pid %d, %v", c.pid, err)
+		t.Fatalf("start returned %v with pid %d, want a running command", err, c.pid)
 	}
 	await.True(t, patience, "the command has ended", func() bool { return len(c.reports) > 0 })
 }
@@ -104,7 +104,7 @@ func TestAGuardianThatDiesSilentlyIsReported(t *testing.T) {
 	}
 	await.True(t, patience, "a report", func() bool { return len(c.reports) > 0 })
 	if r := <-c.reports; r.Kind != reportGuardianKilled {
-		t.Errorf("%+v", r)
+		t.Errorf("got the report %+v, want reportGuardianKilled", r)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestAGuardianThatDiesSilentlyIsReported(t *testing.T) {
 func TestNothingStartsAfterTheLease(t *testing.T) {
 	t.Parallel()
 	if r := startScript(t, "exec sleep 1000", 1).expect(t, reportStartFailed); !r.Late {
-		t.Errorf("%+v", r)
+		t.Errorf("got the report %+v, want Late", r)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestTheRequestHasADeadline(t *testing.T) {
 	c := startScript(t, "exec sleep 1000", monotonicNow()+int64(3*time.Second))
 	c.expect(t, reportStarted)
 	if r := c.expect(t, reportEnded); !r.Late {
-		t.Errorf("%+v", r)
+		t.Errorf("got the report %+v, want Late", r)
 	}
 }
 
@@ -133,11 +133,11 @@ func TestLeftoversKilledAtTheDeadlineAreReportedAsLate(t *testing.T) {
 	c := startScript(t, "sleep 1000 &", monotonicNow()+int64(time.Hour))
 	c.expect(t, reportStarted)
 	if r := c.expect(t, reportEnded); !r.Left || r.Late {
-		t.Errorf("%+v", r)
+		t.Errorf("got the report %+v, want Left and not Late", r)
 	}
 	c.guardUntil(time.Now())
 	if r := c.expect(t, reportAllGone); !r.Late {
-		t.Errorf("%+v", r)
+		t.Errorf("got the report %+v, want Late", r)
 	}
 }
 

@@ -61,7 +61,7 @@ func TestIsExiting(t *testing.T) {
 		{"another thread has called exit", "4194368", "256", true},
 	} {
 		if got := isExiting(c.flags, c.pending); got != c.want {
-			t.Errorf("%s: %v", c.name, got)
+			t.Errorf("%s: isExiting() = %t, want %t", c.name, got, c.want)
 		}
 	}
 }

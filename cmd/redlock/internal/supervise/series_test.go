@@ -72,7 +72,7 @@ func TestEachCommandOfASeriesIsLikeTheFirst(t *testing.T) {
 	out, err := cmd.CombinedOutput()
 	lines := strings.SplitAfter(string(out), "\n")
 	if err != nil || len(lines) < 2 {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the helper returned %v and printed %q, want success and at least one line", err, out)
 	}
 	if want := strings.Repeat(lines[0]+lines[1], seriesRounds) + "goroutines pile up: false\n"; string(out) != want {
 		t.Errorf("got\n%swant\n%s", out, want)

@@ -46,18 +46,18 @@ func TestFail(t *testing.T) {
 	}
 	got := written("--json", func(c *Console) { c.Fail(short) })
 	if !strings.HasSuffix(got, `"level":"error","event":"error","error":"full","code":125}`+"\n") {
-		t.Error(got)
+		t.Errorf("Fail wrote %q, want an error event with the text \"full\" and the code 125", got)
 	}
 }
 
 func TestLibraryLogIsBufferedByDefault(t *testing.T) {
 	warn := func(c *Console) { c.LibraryLogger().Warn("node is slow") }
 	if got := written("", warn); got != "" {
-		t.Errorf("before ShowLibraryLog: %q", got)
+		t.Errorf("wrote %q before ShowLibraryLog, want nothing", got)
 	}
 	const line = "redlock: node is slow\n"
 	if got := written("-v", warn); got != line {
-		t.Errorf("with -v: %q", got)
+		t.Errorf("wrote %q with -v, want %q", got, line)
 	}
 	got := written("", func(c *Console) {
 		warn(c)
@@ -65,7 +65,7 @@ func TestLibraryLogIsBufferedByDefault(t *testing.T) {
 		warn(c)
 	})
 	if got != line+line {
-		t.Errorf("after ShowLibraryLog: %q", got)
+		t.Errorf("wrote %q after ShowLibraryLog, want %q twice", got, line)
 	}
 }
 
@@ -80,7 +80,7 @@ func TestEachObstacleIsLoggedOnce(t *testing.T) {
 		}
 	})
 	if strings.Count(got, "redlock: ") != 3 || strings.Count(got, "declare them\n") != 1 {
-		t.Error(got)
+		t.Errorf("wrote %q, want three messages, and the advice once", got)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestAWaitForNewServersKeepsOtherWarnings(t *testing.T) {
 	c.ShowLibraryLog()
 	c.Flush()
 	if said := stderr.String(); !strings.Contains(said, "two holders") || strings.Contains(said, "in quarantine") {
-		t.Errorf("said %q", said)
+		t.Errorf("said %q, want the warning about two holders, and none about the quarantine", said)
 	}
 }
 

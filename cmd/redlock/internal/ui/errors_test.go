@@ -64,7 +64,7 @@ func TestFaultTextLeavesOutTheSystemCallOfADial(t *testing.T) {
 	for _, call := range []string{"connect", "connectex"} {
 		err := &net.OpError{Op: "dial", Net: "tcp", Addr: &net.TCPAddr{Port: 6379}, Err: os.NewSyscallError(call, errors.New("refused"))}
 		if got := FaultText(err); got != "refused" {
-			t.Errorf("%s: got %q", call, got)
+			t.Errorf("FaultText of an error of %s is %q, want refused", call, got)
 		}
 	}
 }

@@ -19,7 +19,7 @@ func TestAStatusWriterKeepsTheOrder(t *testing.T) {
 	}
 	<-s.flushed()
 	if written.String() != want.String() {
-		t.Errorf("%q", written.String())
+		t.Errorf("wrote %q, want %q", written.String(), want.String())
 	}
 }
 
@@ -37,7 +37,7 @@ func TestAStatusWriterDoesNotWaitForItsReader(t *testing.T) {
 	}
 	s.flushWithin(time.Millisecond)
 	if n := s.queuedBytes(); n > maxQueued || n < maxQueued/2 {
-		t.Errorf("%d bytes wait", n)
+		t.Errorf("%d bytes are queued, want %d to %d", n, maxQueued/2, maxQueued)
 	}
 	r.Close()
 	<-s.flushed()
@@ -79,7 +79,7 @@ func TestClip(t *testing.T) {
 		{"waiting", 80, "waiting"}, {"waiting", 8, "waiting"}, {"waiting", 7, "waitin"}, {"等等等", 6, "等等"}, {"waiting", 1, ""},
 	} {
 		if got := clip(c.text, c.columns); got != c.want {
-			t.Errorf("clip(%q, %d) is %q", c.text, c.columns, got)
+			t.Errorf("clip(%q, %d) = %q, want %q", c.text, c.columns, got, c.want)
 		}
 	}
 }
