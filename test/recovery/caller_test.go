@@ -42,8 +42,8 @@ type class struct {
 	// workers that call in a loop.
 	load    float64
 	workers int
-	// The work of a call differs from work by up to spread. A worker pauses between two calls.
-	work, spread, pause time.Duration
+	// The work of a call differs from work by up to spread. A worker rests between two calls.
+	work, spread, rest time.Duration
 	// Each of these may be 0. After hangUp, the context is cancelled.
 	deadline, wait, hangUp time.Duration
 	// earlyHangUps is the share of arrivals that hang up at a random time instead.

@@ -23,7 +23,7 @@ const (
 	backlogPeriods = 3
 )
 
-// A seed fixes the mix and its arrivals, but not the order of goroutines or the library's random pauses.
+// A seed fixes the mix and its arrivals, but not the order of goroutines or the library's random back-offs.
 func TestRecovery(t *testing.T) { runMixes(t, plainLock, *mixes) }
 
 func TestOtherKindsRecover(t *testing.T) {

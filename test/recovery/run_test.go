@@ -115,8 +115,8 @@ func (r *run) arrive(ctx context.Context, c class, random *rand.Rand, tally *tal
 func (r *run) loop(c class, locker int, random *rand.Rand, tally *tally) {
 	for r.ctx.Err() == nil {
 		r.call(c.draw(random), locker, tally)
-		if c.pause > 0 {
-			_ = memstore.Delay(r.ctx, c.pause)
+		if c.rest > 0 {
+			_ = memstore.Delay(r.ctx, c.rest)
 		}
 	}
 }

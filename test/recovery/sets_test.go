@@ -100,7 +100,7 @@ func TestEqualSetsDoNotBlockEachOther(t *testing.T) {
 // One pass through the queue of b fits into the jobs' Wait, but two may not.
 func TestASetKeepsItsTurn(t *testing.T) {
 	l := &setLoad{mix: mix{kind: kind{name: "sets", slots: 1}, lockers: 3, period: 5 * time.Minute, disturbance: undisturbed}}
-	l.add(class{name: "jobs", workers: 1, work: 100 * ms, pause: 2 * time.Second, wait: 7 * time.Second}, "a", "b")
+	l.add(class{name: "jobs", workers: 1, work: 100 * ms, rest: 2 * time.Second, wait: 7 * time.Second}, "a", "b")
 	l.add(class{name: "workers", workers: 2, work: 2 * time.Second}, "b")
 	l.add(class{name: "requests", load: 0.4, work: 100 * ms}, "a")
 	onBothEngines(t, l.mix, wantFirstClassServed)

@@ -37,7 +37,7 @@ func TestShortRequestsGetSlotsBesideWorkers(t *testing.T) {
 // Nearly every bid draws the slot of a long job, and the requests' Locker forgets the others between two requests.
 func TestRareRequestsGetSlotsBesideLongJobs(t *testing.T) {
 	m := slotLoad(t, 30, 2, warmUpFor(time.Second), 30*time.Second,
-		class{name: "requests", lockers: []int{1}, workers: 1, pause: 3 * time.Second, work: 20 * ms, deadline: 500 * ms},
+		class{name: "requests", lockers: []int{1}, workers: 1, rest: 3 * time.Second, work: 20 * ms, deadline: 500 * ms},
 		class{name: "long jobs", lockers: []int{0}, workers: 28, work: time.Hour},
 		class{name: "workers", lockers: []int{0}, workers: 3, work: 100 * ms},
 	)
@@ -47,7 +47,7 @@ func TestRareRequestsGetSlotsBesideLongJobs(t *testing.T) {
 // The queue's length varies, and the requests' Locker last saw it during the previous request.
 func TestImpatientRequestsJoinAStandingQueue(t *testing.T) {
 	m := slotLoad(t, 2, 5, warmUpFor(3*time.Second), 30*time.Second,
-		class{name: "requests", lockers: []int{0}, workers: 1, pause: 900 * ms, work: 10 * ms, deadline: 700 * ms},
+		class{name: "requests", lockers: []int{0}, workers: 1, rest: 900 * ms, work: 10 * ms, deadline: 700 * ms},
 		class{name: "workers", lockers: []int{1, 2, 3, 4}, workers: 18, work: 100 * ms},
 	)
 	onBothEngines(t, m, wantFirstClassServed)

@@ -1,6 +1,9 @@
 package overload
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // The figures come from the mixes of test/recovery, so run a thousand of those after changing one.
 const (
@@ -16,8 +19,8 @@ const (
 	slowGain = 0.3
 	// minGrowth makes the limit rise even if other processes keep the wait close to the callers' patience.
 	minGrowth = 0.02
-	// maxPause bounds the pause that stands for a limit below one, because the lock may be idle meanwhile.
-	maxPause = time.Second
+	// maxBackoff bounds the back-off that stands for a limit below one, because the lock may be idle meanwhile.
+	maxBackoff = time.Second
 )
 
 // limit decides how many similar callers may be in the store's queue, as TCP's congestion control decides how
@@ -33,7 +36,8 @@ type limit struct {
 	// cutAt is when the limit began or was last halved.
 	cutAt time.Time
 	phase phase
-	// leastWait is the shortest wait of a caller that was served. Callers outside this limit cause that much.
+	// leastWait is the shortest wait of a caller that was served since cutAt, or 0 before the first. Callers outside
+	// this limit cause that much.
 	leastWait time.Duration
 }
 
@@ -62,9 +66,9 @@ type success struct{ parked, waited, held time.Duration }
 // raise follows the success of a caller that the limit has admitted.
 func (l *limit) raise(s success) {
 	if l.phase == blocked {
-		l.phase, l.leastWait = probing, s.waited
+		l.phase = probing
 	}
-	l.leastWait = min(l.leastWait, s.waited)
+	l.leastWait = min(cmp.Or(l.leastWait, s.waited), s.waited)
 	// The limit grows in proportion to its size and to the time that callers have to spare. TCP's one more
 	// place per generation would be too much, because every Locker would add it to the same queue.
 	growth := slowGain * (1 - l.shareOfPatience(s.waited+s.held))
@@ -79,9 +83,16 @@ func (l *limit) shareOfPatience(d time.Duration) float64 {
 	return float64(d) / float64(max(l.patience, 1))
 }
 
+// mayHaveCausedMiss reports whether a caller that gave up after took might have finished if it had not been parked
+// first. Even brief parking is enough if callers outside this limit leave it little time to spare.
+func (l *limit) mayHaveCausedMiss(parked, took time.Duration) bool {
+	spare := max(took-l.leastWait, 0)
+	return parked > min(took/negligibleDelay, spare/2)
+}
+
 // recordMiss follows a caller that began at began, joined the store's queue at queued, and has given up now.
-// With many Lockers even one caller from each is too many, so it may return a pause before the next caller.
-func (l *limit) recordMiss(began, queued, now time.Time, gotLock bool) (pause time.Duration) {
+// With many Lockers even one caller from each is too many, so it may return a back-off before the next caller.
+func (l *limit) recordMiss(began, queued, now time.Time, gotLock bool) (backoff time.Duration) {
 	took := now.Sub(began)
 	l.misses++
 	l.longestMiss = max(l.longestMiss, took)
@@ -96,14 +107,14 @@ func (l *limit) recordMiss(began, queued, now time.Time, gotLock bool) (pause ti
 		return 0
 	}
 	if queueMoves := gotLock || l.phase != blocked; queueMoves && !l.allows(2) {
-		pause = min(2*l.patience, maxPause)
+		backoff = min(2*l.patience, maxBackoff)
 	}
 	l.size = max(l.size/2, 1)
-	l.cutAt = now
+	l.cutAt, l.leastWait = now, 0
 	if l.phase == probing {
 		l.phase = settled
 	}
-	return pause
+	return backoff
 }
 
 // learnPatience records that a caller has waited for d before it gave up.

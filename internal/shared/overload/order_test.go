@@ -273,7 +273,7 @@ func TestAnOverloadThatComesAndGoesIsLoggedOnce(t *testing.T) {
 		f.miss(3, timeout)
 		f.wantOverloads(11, 10)
 		if log := strings.TrimPrefix(f.log.String(), logged); strings.Count(log, "running out of time") != 1 {
-			f.Errorf("the log has %q, want the overload that came after a pause", log)
+			f.Errorf("the log has %q, want the overload that came after a quiet time", log)
 		}
 	})
 }
@@ -401,7 +401,7 @@ func TestEarlyHangUpsDoNotExemptCallersForGood(t *testing.T) {
 	})
 }
 
-func TestAMissAtALimitOfOnePausesCallersBriefly(t *testing.T) {
+func TestAMissAtALimitOfOneCausesABriefBackoff(t *testing.T) {
 	onBothEngines(t, func(f *fixture) {
 		time.AfterFunc(time.Minute-work/2, f.overload(time.Minute))
 		f.wantErr(withDo(f.within(time.Minute), f.lk), context.DeadlineExceeded)

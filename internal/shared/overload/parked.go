@@ -80,18 +80,18 @@ func (c *Caller) Await(ctx context.Context, r backend.Request, acquire AcquireFu
 // park waits until the caller may ask the store, or ctx ends. It returns true if r.Wait runs out first.
 func (c *Caller) park(ctx context.Context, r backend.Request) (waitOver bool) {
 	for !c.endIfOutage() {
-		pause, parked := c.review()
+		sleep, parked := c.review()
 		if !parked {
 			break
 		}
-		if pause <= 0 {
+		if sleep <= 0 {
 			return true
 		}
 		if r.OnWait != nil {
 			r.OnWait(c.describeWait(r.Name))
 		}
 		select {
-		case <-time.After(pause):
+		case <-time.After(sleep):
 		case <-c.unparked:
 			return false
 		case <-ctx.Done():
@@ -114,22 +114,22 @@ func (c *Caller) endIfOutage() bool {
 
 // review reports whether the caller has to stay parked, and how long it may sleep before the next review. That time
 // is not positive once Request.Wait has run out.
-func (c *Caller) review() (pause time.Duration, parked bool) {
+func (c *Caller) review() (sleep time.Duration, parked bool) {
 	c.rule.mu.Lock()
 	defer c.rule.mu.Unlock()
 	c.window.dropOverdueHolder()
 	left := c.window.longestPark() - time.Since(c.began)
-	pause = min(left, checkInterval)
+	sleep = min(left, checkInterval)
 	if c.waitEnd.Before(c.deadline) {
-		pause = min(pause, time.Until(c.waitEnd))
+		sleep = min(sleep, time.Until(c.waitEnd))
 	}
 	// Only the store can say why a caller gets no lock if no holder is known.
-	mustAsk := pause <= 0 && !c.window.knewHolderSince(c.began)
+	mustAsk := sleep <= 0 && !c.window.knewHolderSince(c.began)
 	if (left <= 0 || mustAsk) && c.index != notParked {
 		c.exempt = true
 		c.window.unpark(c)
 	}
-	return pause, c.index != notParked
+	return sleep, c.index != notParked
 }
 
 // shareObstacle tells the parked callers what an admitted caller has learnt from the store.

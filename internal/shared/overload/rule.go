@@ -6,8 +6,8 @@
 // queue. The others are parked in the process, and the one with the most time left goes next. Servers treat
 // their request queues in a similar way (adaptive LIFO).
 //
-// The limit cannot keep itself in force, because every success raises it, and a caller that has lost much
-// time inside the process never lowers it. It ends when it is far above what callers use.
+// The limit cannot keep itself in force, because every success raises it, and a miss that parking may have
+// caused does not lower it. It ends when it is far above what callers use.
 //
 // The store's queue remains first come, first served, and safety does not depend on this package.
 package overload
@@ -130,21 +130,22 @@ func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 // recordMiss records that c has run out of time, if it has spent that time in the store's queue. r.mu is held.
 func (r *Rule) recordMiss(c *Caller) {
 	now := time.Now()
-	heldBack := c.queued.IsZero() || c.queued.Sub(c.began) > now.Sub(c.began)/negligibleDelay
+	took := now.Sub(c.began)
+	heldBack := c.queued.IsZero() || c.window != nil && c.window.limit.mayHaveCausedMiss(c.queued.Sub(c.began), took)
 	if c.began.Before(r.lastOutage) || r.closed {
 		return
 	}
 	if heldBack {
 		// A patience that is too short exempts every parked caller, and then only these can correct it.
-		c.window.limit.learnPatience(now.Sub(c.began))
+		c.window.limit.learnPatience(took)
 		return
 	}
 	w := r.windowOf(c)
 	if w == nil {
 		w = r.addWindow(c)
 	}
-	if pause := w.limit.recordMiss(c.began, c.queued, now, !c.acquired.IsZero()); pause > 0 {
-		r.pause(w, pause)
+	if backoff := w.limit.recordMiss(c.began, c.queued, now, !c.acquired.IsZero()); backoff > 0 {
+		r.backOff(w, backoff)
 	}
 	w.lastUsed = now
 	r.planSweep(w.expires())
@@ -154,8 +155,8 @@ func (r *Rule) recordMiss(c *Caller) {
 	}
 }
 
-// pause keeps one place of w empty for d. r.mu is held.
-func (r *Rule) pause(w *window, d time.Duration) {
+// backOff keeps one place of w empty for d. r.mu is held.
+func (r *Rule) backOff(w *window, d time.Duration) {
 	w.admitted++
 	time.AfterFunc(d, func() {
 		r.mu.Lock()

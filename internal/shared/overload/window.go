@@ -24,7 +24,7 @@ type window struct {
 	lastUsed time.Time
 
 	// admitted counts the callers that are in the store's queue or hold the lock, and holder is the one that
-	// holds it, or nil. Callers from before the limit are not counted, and a pause counts as a caller.
+	// holds it, or nil. Callers from before the limit are not counted, and a back-off counts as a caller.
 	admitted int
 	holder   *Caller
 	parked   byDeadline
