@@ -62,7 +62,7 @@ func checkVotes(f *facts, votes []backend.Vote) backend.Finding {
 	voting := countOutcome(votes, backend.OutcomeGranted)
 	switch {
 	case voting < f.Conf.Q && f.InUse() != nil:
-		return withSeverity(passed("for now, only clients with best effort can acquire locks"), backend.SeverityFailure, "see above")
+		return withSeverity(passed("for now, only best-effort clients can acquire locks"), backend.SeverityFailure, "see above")
 	case f.Single() && voting == 0:
 		return withSeverity(passed("no lock can be acquired"), backend.SeverityFailure, "see above")
 	case f.Single():

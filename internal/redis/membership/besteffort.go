@@ -9,6 +9,6 @@ const OrBestEffort = "if a rare second holder is harmless, --best-effort (Option
 
 // errReconfigured is why a best-effort client has no vote after a change of configuration.
 var errReconfigured = &QuarantinedError{
-	Why:   "was given another configuration, and only a client without best effort ends that quarantine",
+	Why:   "was given another configuration, and only a client in the checked mode ends that quarantine",
 	Stuck: true,
 }

@@ -85,7 +85,8 @@ var (
 		one:     "the server's clock jumped while no client was watching, so locks are paused",
 	})
 	LogBindsBestEffort = define("these servers have granted locks before; from now on they refuse clients with best effort that have other settings, or a TTL above max-ttl", message{
-		one: "this server has granted locks before; clients with best effort still work, but from now on only with the same settings and a TTL up to max-ttl",
+		several: "these servers have granted locks before; from now on they refuse best-effort clients that have other settings, or a TTL above max-ttl",
+		one:     "this server has granted locks before; best-effort clients still work, but from now on only with the same settings and a TTL up to max-ttl",
 	})
 	LogReconfiguring = define("reconfiguring stops all locks", message{
 		several: "reconfiguring stops the locks of this namespace, and changes no other namespace or database",

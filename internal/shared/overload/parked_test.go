@@ -134,7 +134,7 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 // Each caller joins the queue behind the ones before it, so the queue outlasts the outage. During the pause
 // that follows, the server's answer is that others are waiting.
 func TestThePauseAfterAnOutageIsNoOverload(t *testing.T) {
-	for range 10 { // whether the queue lasts depends on the random backoff
+	for range 10 { // whether the queue lasts depends on the random back-off
 		onStore(t, newBestEffort, func(f *fixture) {
 			l, err := f.lk.Acquire(f.Context(), hot, nil)
 			must(f.T, err)
