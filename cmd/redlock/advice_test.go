@@ -17,7 +17,7 @@ func suggestedCommand(t *testing.T, stderr string) (condition, command string) {
 	advice, more, _ := strings.Cut(advice, "\n")
 	condition, command, ok := strings.Cut(advice, ": ")
 	if !ok || strings.Contains(more, begin) {
-		t.Fatalf("not said once what to run:\n%s", stderr)
+		t.Fatalf("stderr should say exactly once what to run:\n%s", stderr)
 	}
 	return condition, command
 }
@@ -43,7 +43,7 @@ func TestSuggestedCommandInitialisesNewServers(t *testing.T) {
 		t.Errorf("run said %q, want it to hide the password and to explain PASSWORD", said)
 	}
 	if !strings.HasPrefix(said, "redlock: These Redis servers ") || strings.Count(said, "no redlock data") != 1 {
-		t.Errorf("it does not say what is waited for, once: %q", said)
+		t.Errorf("run said %q, want it to begin with \"These Redis servers\" and to say \"no redlock data\" once", said)
 	}
 	mustPaste(t, []string{"P=" + password}, strings.ReplaceAll(line, "PASSWORD", `"$P"`))
 	if line := p.Line(); line != "ran" {

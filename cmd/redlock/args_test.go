@@ -87,7 +87,7 @@ func TestArguments(t *testing.T) {
 				t.Errorf("exit %d with %q, want %d with %q; stderr:\n%s", r.code, r.stdout, c.code, c.out, r.stderr)
 			}
 			if r.code != 0 && (!strings.HasPrefix(r.stderr, "redlock: ") || strings.Contains(r.stderr, "redlock: redlock: ")) {
-				t.Errorf("the error does not say once who speaks:\n%s", r.stderr)
+				t.Errorf("the error should begin with a single \"redlock: \":\n%s", r.stderr)
 			}
 		})
 	}

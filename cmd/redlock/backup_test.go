@@ -41,7 +41,7 @@ func TestBackupCommandsForPostgresRun(t *testing.T) {
 			t.Errorf("%s has the orders %q, want 42", url, got)
 		}
 		if next := number(t, sh(url, token)); next <= last {
-			t.Errorf("%s issues token %d after %d", url, next, last)
+			t.Errorf("%s issues token %d after %d, want a higher one", url, next, last)
 		}
 	}
 }

@@ -127,15 +127,16 @@ func (s bestEffortService) survivesMistake(t *testing.T, url string, m mistake) 
 		if !p.Ended() {
 			p.Signal(syscall.SIGTERM)
 		}
-		r = result{code: p.Wait(), stderr: p.Stderr.String()}
+		r = result{call: describeCall(args), code: p.Wait(), stderr: p.Stderr.String()}
 	} else {
 		runEnv(t, env, args...)
 		<-time.After(pastQuarantine)
 		runEnv(t, env, args...)     // this one could end a quarantine
 		r = runEnv(t, env, args...) // and this one could shorten the lease
 	}
-	if r.code != m.code && (m.code != anyCode || r.code == 64) {
-		t.Errorf("%+v, want exit code %d", r, m.code)
+	r.check(t, m.code)
+	if m.code == anyCode && r.code == 64 {
+		t.Errorf("got %+v, want no usage error", r)
 	}
 
 	deadline := lease.Deadline()

@@ -73,7 +73,7 @@ func TestAcquiredLockEndsWithItsTTL(t *testing.T) {
 	line := decode[handleLine](t, run(t, "acquire", "--json", "--ttl", shortTTL, name).stdout)
 	run(t, "run", "-w", "15", name, "true").want(t, 0, "")
 	if took := time.Since(begin); took < time.Duration(line.RemainingMS)*time.Millisecond {
-		t.Errorf("free after %v of %d ms", took, line.RemainingMS)
+		t.Errorf("the lock was free after %v, want at least the %d ms that acquire reported", took, line.RemainingMS)
 	}
 	run(t, "extend", line.Handle).want(t, 79, "")
 }
@@ -200,7 +200,7 @@ func TestBreakFreesLeftoverKeys(t *testing.T) {
 	r := run(t, "break", "--now", name)
 	r.want(t, 0, name+": free, leftover keys were broken\n")
 	if r.stderr != "" || heldOn(t, sharedNodes(t), name) != 0 {
-		t.Errorf("still on %d nodes: %s", heldOn(t, sharedNodes(t), name), r.stderr)
+		t.Errorf("break left the lock on %d nodes and said %q, want none and nothing", heldOn(t, sharedNodes(t), name), r.stderr)
 	}
 }
 
@@ -212,7 +212,7 @@ func TestReleaseOfABrokenLock(t *testing.T) {
 	run(t, "break", name)
 	r := run(t, "run", "-n", name, "true")
 	if r.code != 75 || strings.Contains(r.stderr, "renewed") || !strings.Contains(r.stderr, "broken") {
-		t.Errorf("who cannot renew it is said to: %+v", r)
+		t.Errorf("got %+v, want exit code 75 and an error that says \"broken\", but not \"renewed\"", r)
 	}
 	r = run(t, "release", "--json", handle)
 	if r.code != 0 || decode[releaseLine](t, r.stdout).Name != name {
@@ -280,12 +280,13 @@ func TestMismatchIsNotReportedAsFree(t *testing.T) {
 		r.check(t, 78, onStdout.lacks("free"), onStdout.lacks("nothing to break"))
 		if strings.Count(r.stderr, "\n") != 2 || !regexp.MustCompile(advice+"\n$").MatchString(r.stderr) || strings.Count(r.stderr, "31000 here, 30000 on the node") != 1 ||
 			strings.Count(r.stderr, "redlock: ") != 1 || asksAll && !strings.Contains(r.stderr, "all 5 nodes: ") {
-			t.Errorf("%q: not the reason, once: %s", args, r.stderr)
+			t.Errorf("%q said %q, want one line that gives the reason once (for all 5 nodes: %t), and one that matches %q",
+				args, r.stderr, asksAll, advice)
 		}
 		r = run(t, append([]string{"--json", "--max-ttl=31"}, args...)...)
 		lines := strings.Split(strings.TrimSpace(r.stderr), "\n")
 		if last := lines[len(lines)-1]; asksAll && strings.Count(last, "30000 on the node") != 5 {
-			t.Errorf("%q: JSON leaves something out: %s", args, last)
+			t.Errorf("%q: the JSON error is %s, want the setting of each of the 5 nodes", args, last)
 		}
 	}
 	run(t, "release", "--plain-keys", handle).want(t, 78, "")
@@ -315,7 +316,7 @@ func TestUp(t *testing.T) {
 			p.Signal(map[bool]syscall.Signal{true: syscall.SIGTERM, false: syscall.SIGINT}[engine == "embedded"])
 			p.WantExit(0)
 			if rest := p.Rest(); rest != "" {
-				t.Errorf("more on stdout: %q", rest)
+				t.Errorf("up printed %q after the nodes, want nothing", rest)
 			}
 			runEnv(t, []string{line}, "run", "--connect-wait", "0.2", "n", "true").want(t, 69, "")
 		})
@@ -347,7 +348,7 @@ func TestUpSaysThatANodeEnded(t *testing.T) {
 			}
 			ends(1)
 			if said := p.Stderr.String(); !strings.Contains(said, `how="exit status 0"`) {
-				t.Errorf("not said how: %s", said)
+				t.Errorf("up said %q, want it to report how the server ended: exit status 0", said)
 			}
 			runEnv(t, []string{line}, "run", lockName(t), "echo", "ran").want(t, 0, "ran\n")
 			if last {

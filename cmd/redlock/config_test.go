@@ -124,7 +124,8 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		switch got, said, err := configured(t, []string{good}, nil, "--config", path); {
 		case c.usable && (err != nil || said != "" || !reflect.DeepEqual(got.Nodes, store.List{"a:1"})),
 			!c.usable && (exit.Code(err) != 78 || !strings.Contains(err.Error(), "writable by others")):
-			t.Errorf("%s by flag: %v, %v, said %q", name, got.Nodes, err, said)
+			t.Errorf("%s with --config: got nodes %q, error %v and warning %q, "+
+				"want only a:1 if the file is usable (%t), or else exit code 78 and \"writable by others\"", name, got.Nodes, err, said, c.usable)
 		}
 		// The same by the binary, in its directory.
 		cmd := command(t, []string{"REDLOCK_NODES="}, "run", "-q", "n", "true")

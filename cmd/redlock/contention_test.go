@@ -65,7 +65,7 @@ func runCrowd(t *testing.T, size int, flags ...string) {
 		case code == 0 && out == "ran\n":
 			ran++
 		case code != 75 || out != "":
-			t.Errorf("exit code %d, output %q: %s", code, out, p.Stderr)
+			t.Errorf("exit code %d with %q, want 0 with ran, or 75 with no output; stderr:\n%s", code, out, p.Stderr)
 		}
 	}
 	if ran != 1 {

@@ -52,7 +52,7 @@ func TestDelayStartBecomesTheServer(t *testing.T) {
 		t.Errorf("the server printed %q, want its standard input", rest)
 	}
 	if text := p.Stderr.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, "wait=2.602s") || !strings.Contains(text, "because=") {
-		t.Errorf("not one line with the wait and the reason: %q", text)
+		t.Errorf("said %q, want one line with wait=2.602s and the reason", text)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestDelayStartEndedBySignal(t *testing.T) {
 		p.Signal(sig)
 		p.WantExit(128 + int(sig))
 		if out := p.Rest(); out != "" {
-			t.Errorf("%v: it started: %q", sig, out)
+			t.Errorf("after %v the server printed %q, want it not to start", sig, out)
 		}
 	}
 }
@@ -157,7 +157,7 @@ func TestDelayStartOfWhatCannotBeRun(t *testing.T) {
 	for _, p := range started {
 		p.WantExit(codes[p.Cmd.Args[len(p.Cmd.Args)-1]])
 		if text := p.Stderr.String(); strings.Count(text, "\n") != 1 || strings.Contains(text, "delaying") {
-			t.Errorf("not only the error, with -q: %q", text)
+			t.Errorf("said %q with -q, want only one line with the error", text)
 		}
 	}
 }
@@ -180,7 +180,7 @@ func TestStartDelay(t *testing.T) {
 		}
 	}
 	if d, err := startDelay(config.Config{DriftRate: math.NaN()}); err == nil {
-		t.Errorf("no number as a drift rate: %v", d)
+		t.Errorf("startDelay returned %v for a drift rate of NaN, want an error", d)
 	}
 }
 

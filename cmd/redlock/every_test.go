@@ -37,7 +37,7 @@ func TestTheNextPeriodRunsAgain(t *testing.T) {
 	run(t, job...).want(t, 0, "ran\n")
 	awaitByCommand(t, "the job runs again", func() bool { return run(t, job...).stdout == "ran\n" })
 	if took := time.Since(begin); took < period/3 {
-		t.Errorf("it ran again after %v", took)
+		t.Errorf("the job ran again after %v, want at least %v", took, period/3)
 	}
 }
 
@@ -54,7 +54,7 @@ func wantOneRun(t *testing.T, hosts []*process) {
 		}
 	}
 	if ran != 1 {
-		t.Errorf("%d runs in one period", ran)
+		t.Errorf("the job ran %d times in one period, want once", ran)
 	}
 }
 

@@ -89,7 +89,8 @@ func TestScriptThatLocksItself(t *testing.T) {
 		sh.Dir, sh.Env = settings.Dir, settings.Env
 		p := startCommand(t, sh)
 		if code, out := p.Wait(), p.Rest(); code != c.code || out != strings.ReplaceAll(c.locks, "NAME", name) {
-			t.Errorf("%s: exit %d, printed %q, said %s", c.script, code, out, p.Stderr)
+			t.Errorf("%s: exit code %d with %q, want %d with %q; stderr:\n%s",
+				c.script, code, out, c.code, strings.ReplaceAll(c.locks, "NAME", name), p.Stderr)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func TestInitAfterARestart(t *testing.T) {
 	}
 	runEnv(t, c.Env, "init").check(t, 0, onStderr.matches(regexp.MustCompile(`Locks resume in [89]\d\d s`)))
 	if out := c.Want(t, 0, "init", "--json"); !regexp.MustCompile(`"standing":"quarantined".*"quarantine_ms":[89]\d{5}\b`).MatchString(out) {
-		t.Errorf("the second init prints %s", out)
+		t.Errorf("the second init printed %s, want a quarantine with 800 to 999 s left", out)
 	}
 	c.Want(t, 69, "run", "-w", "0.2", "job", "true")
 	c.Want(t, 0, "init", "--force")

@@ -69,7 +69,7 @@ func TestKeysStopTheCallerAsWithoutALock(t *testing.T) {
 						}
 						got := r.finish()
 						if c.key == ctrlC && step == "dies" && got.hosts != "1" {
-							t.Errorf("with a lock: %v; the hosts %s were touched", r.locked, got.hosts)
+							t.Errorf("the hosts %q were touched (with a lock: %t), want only host 1", got.hosts, r.locked)
 						}
 						if caller != "python" { // subprocess.run kills a child that takes a quarter of a second
 							r.awaitRelease()

@@ -155,7 +155,7 @@ func TestLeadBeginsInAnOutage(t *testing.T) {
 	first := p.AwaitEvent("retrying")
 	await.True(t, patience, "several campaigns have failed", func() bool { return time.Since(first.Time) > 3*time.Second })
 	if countEvents(p, "retrying") != 1 || countEvents(p, "waiting") > 1 {
-		t.Error("it floods the log")
+		t.Errorf("got %d retrying and %d waiting events, want 1 and at most 1", countEvents(p, "retrying"), countEvents(p, "waiting"))
 	}
 	net.cut(0)
 	p.WantExit(3)
@@ -201,7 +201,7 @@ func TestKillModeMixedKillsTheWorkersWithoutTERM(t *testing.T) {
 		p.WantExit(3)
 		wantDead(t, worker)
 		if out := p.Rest(); out != "" {
-			t.Errorf("under %s the worker said %q", subcommand, out)
+			t.Errorf("under %s the worker printed %q, want nothing", subcommand, out)
 		}
 		runInProcess(t, "", subcommand, "--kill-mode", "process", "n", "true").want(t, 64, "")
 		runInProcess(t, "", subcommand, "--kill-mode", "mixed", "--wait-all", "n", "true").want(t, 64, "")

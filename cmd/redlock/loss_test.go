@@ -110,7 +110,7 @@ func TestPartitionStopsTheCommandInTime(t *testing.T) {
 		t.Error("the command got no TERM, want one before it is killed")
 	}
 	if !b.last.Before(rivalBegan) {
-		t.Errorf("the command worked until %v, and the rival began at %v", b.last, rivalBegan)
+		t.Errorf("the command worked until %v, want it to stop before the rival began at %v", b.last, rivalBegan)
 	}
 }
 
@@ -228,7 +228,7 @@ func TestWrapperStoppedPastItsLease(t *testing.T) {
 		t.Errorf("the error does not name the suspension:\n%s", said)
 	}
 	if e, _ := p.Event("stopping"); e.GraceMS != 0 || e.RemainingMS != 0 {
-		t.Errorf("a grace of %d ms, and %d ms left, without a lease", e.GraceMS, e.RemainingMS)
+		t.Errorf("got a grace of %d ms and %d ms left, want 0 for both, because the lease has expired", e.GraceMS, e.RemainingMS)
 	}
 }
 

@@ -254,7 +254,7 @@ func TestMinHoldOfTheProcess(t *testing.T) {
 			p := startEnv(t, env, minHold("1h", flag, "n")...)
 			p.AwaitEvent("ended")
 			if r := runEnv(t, env, "run", "-w", "2.5", "n", "true"); r.code != exit.CodeHeld || !strings.Contains(lastLine(r.stderr), "is held by") {
-				t.Errorf("after more than a TTL: %+v", r)
+				t.Errorf("after more than a TTL, got %+v, want exit code %d and a last line with \"is held by\"", r, exit.CodeHeld)
 			}
 			p.Signal(syscall.SIGTERM)
 			p.WantExit(7)

@@ -257,10 +257,10 @@ func TestMonitorAddress(t *testing.T) {
 	var line monitorLine
 	must(t, json.Unmarshal([]byte(first.url), &line))
 	if r := runEnv(t, env, "monitor", "--listen", strings.Trim(strings.TrimPrefix(line.URL, "http:"), "/")); r.code != 78 {
-		t.Errorf("an address in use: %+v", r)
+		t.Errorf("on an address in use, got %+v, want exit code 78", r)
 	}
 	if said := first.Stderr.String(); said != "" {
-		t.Errorf("on loopback it says %s", said)
+		t.Errorf("on loopback the monitor said %q, want nothing", said)
 	}
 	startMonitor(t, env, "--listen", ":0").AwaitStderr("there is no access control")
 }

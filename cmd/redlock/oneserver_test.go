@@ -115,7 +115,7 @@ func TestOneServerIsCalledAServer(t *testing.T) {
 			m := startMonitor(t, env)
 			page := m.await("", state.page, "<h2>Server</h2>", "· checked mode ·", examined)
 			if text := regexp.MustCompile(`The store as a whole|not sent|dial tcp`).FindString(page); text != "" {
-				t.Errorf("the page says %q:\n%s", text, page)
+				t.Errorf("the page should not say %q:\n%s", text, page)
 			}
 			if strings.Contains(page, ">failure:") && strings.Contains(page, `data-key="fault"`) {
 				t.Errorf("the server's card states the problem twice:\n%s", page)

@@ -25,7 +25,7 @@ func TestOuterLease(t *testing.T) {
 	holder, token := holdWith(t, alone)
 	reader, mark := holdWith(t, together, "-s")
 	if strings.TrimSuffix(mark, "s") == mark || strings.TrimSuffix(token, "s") != token {
-		t.Fatalf("the tokens are %q and, shared, %q", token, mark)
+		t.Fatalf("got the exclusive token %q and the shared token %q, want only the shared one to end with s", token, mark)
 	}
 	free := func(name string) string { return lockName(t) + name }
 	for _, c := range []struct {
@@ -62,7 +62,7 @@ func TestOuterLease(t *testing.T) {
 	for name, fences := range map[string]string{alone: token, together: mark} {
 		env := []string{"REDLOCK_KEYS=" + name, "REDLOCK_FENCES=" + fences}
 		if r := runEnv(t, env, "acquire", "-n", name); r.code != 0 {
-			t.Errorf("after its end: %+v", r)
+			t.Errorf("after the outer lease has ended, got %+v, want success", r)
 		}
 	}
 }

@@ -404,6 +404,6 @@ func TestWaitingTakesOneProcess(t *testing.T) {
 	waiter := start(t, "run", lock, "true")
 	waiter.AwaitStderr("waiting")
 	if started := proctest.Children(waiter.Cmd.Process.Pid); len(started) > 0 {
-		t.Errorf("it has started %+v", started)
+		t.Errorf("the waiter has the children %+v, want none", started)
 	}
 }

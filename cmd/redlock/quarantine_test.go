@@ -134,7 +134,7 @@ func TestCommandsReportAQuarantine(t *testing.T) {
 			}
 		}
 		if strings.Contains(text, "init") {
-			t.Errorf("%s: others have records, and init declares nothing: %s", what, text)
+			t.Errorf("%s should not mention init, which declares nothing while other nodes have records: %s", what, text)
 		}
 	}
 
@@ -142,7 +142,7 @@ func TestCommandsReportAQuarantine(t *testing.T) {
 	brief.want(t, 69, "")
 	told("run -w 2", brief.stderr)
 	if last := lastLine(brief.stderr); strings.Count(last, node) != 1 {
-		t.Errorf("said more than once: %s", last)
+		t.Errorf("the last line is %q, want it to name %s once", last, node)
 	}
 
 	p := startEnv(t, f.env, f.args("run", "-n", "n", "true")...)
@@ -241,7 +241,7 @@ func TestInitOfANodeThatWasFlushed(t *testing.T) {
 	r.check(t, 69, onStdout.hasTimes(2, " ok\n"))
 	f.wantLongQuarantine(r.stdout, 1, began)
 	if f.votes(1) {
-		t.Error("the node votes")
+		t.Error("the flushed node votes, want it to stay in quarantine")
 	}
 	f.run("run", "-n", "x", "true").want(t, 0, "") // with the others
 }

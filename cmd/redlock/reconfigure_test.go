@@ -52,7 +52,7 @@ func TestRaisingTheLongestTTL(t *testing.T) {
 	r := runEnv(t, env, "init", "--reconfigure", "--max-ttl", "3")
 	cost, rest, _ := strings.Cut(r.stderr, "\n")
 	if !strings.Contains(cost, "stops the locks of this namespace") || !strings.Contains(cost, "outage=4.53s") {
-		t.Errorf("the cost does not come first: %+v", r)
+		t.Errorf("got %+v, want a first line on stderr that says that the locks stop, with outage=4.53s", r)
 	}
 	if r.code != 0 || !slices.Contains(advisedSettings(t, rest)[0], setting) || strings.Contains(rest, "old servers") {
 		t.Errorf("got %+v, want success, advice to set %s, and no word of old servers", r, setting)

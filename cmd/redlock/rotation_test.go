@@ -102,7 +102,7 @@ func checkRotation(t *testing.T, s securedStore) {
 		said := p.Stderr.String()
 		for _, unwanted := range []string{"secr", `"lost"`, `"retrying"`, `"release"`} {
 			if strings.Contains(said, unwanted) {
-				t.Errorf("%s says %s:\n%s", p.Cmd.Args, unwanted, said)
+				t.Errorf("%s should not say %s:\n%s", p.Cmd.Args, unwanted, said)
 			}
 		}
 	}
@@ -132,7 +132,7 @@ func TestUnusableFileChangesNoCredentials(t *testing.T) {
 	standby.AwaitEvent("retrying")
 	said := standby.Stderr.String()
 	if strings.Count(said, "credentials not reloaded") != 4 || strings.Contains(said, "credentials reloaded") || strings.Contains(said, "secret") {
-		t.Errorf("the standby says:\n%s", said)
+		t.Errorf("the standby should report four failed reloads, no successful one, and no password:\n%s", said)
 	}
 	c.swap(rotated)
 	standby.AwaitEvent("credentials reloaded")

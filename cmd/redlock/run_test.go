@@ -117,13 +117,13 @@ func TestThreeOfFiveFrozen(t *testing.T) {
 	p := start(t, "run", "--json", list, "--connect-wait", "2", "n", "true")
 	p.WantExit(69)
 	if end := p.AwaitEvent("error").Time; end.Sub(begin) < 2*time.Second {
-		t.Errorf("gave up after %v, with a connect wait of 2 s", end.Sub(begin))
+		t.Errorf("it gave up after %v, want at least the connect wait of 2 s", end.Sub(begin))
 	}
 	await.True(t, patience, "nothing is left on the live ones", func() bool { return heldOn(t, urls[3:], "n") == 0 })
 	// -n does not turn an outage into "held".
 	run(t, "run", "-n", list, "--connect-wait", "1", "m", "true").want(t, 69, "")
 	if n := heldOn(t, urls[3:], "n"); n != 0 {
-		t.Errorf("%d live nodes have the lock again", n)
+		t.Errorf("%d live nodes have the lock, want none", n)
 	}
 	for _, s := range servers[:3] {
 		if err := s.Thaw(); err != nil {

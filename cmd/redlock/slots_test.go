@@ -72,14 +72,15 @@ func (s testStore) servesFiveAtATime(t *testing.T) {
 		want := min(i+1+slots, callers)
 		await.True(t, patience, fmt.Sprint("the next caller follows caller ", i), func() bool { return len(book.entries(t)) >= want })
 		if got := book.entries(t); len(got) != want {
-			t.Fatalf("%d have begun after %d have ended: %v", len(got), i+1, got)
+			t.Fatalf("%d callers have begun after %d have ended, want %d: %v", len(got), i+1, want, got)
 		}
 	}
 	entries := book.entries(t)
 	for i, e := range entries {
 		exists := number(t, e.slot) < slots
 		if e.owner != strconv.Itoa(i) || e.slot != entries[i%slots].slot || !exists {
-			t.Errorf("in place %d, caller %s got slot %s", i, e.owner, e.slot)
+			t.Errorf("in place %d, caller %s got slot %s, want caller %[1]d and slot %[4]s, which must be below %d",
+				i, e.owner, e.slot, entries[i%slots].slot, slots)
 		}
 	}
 }

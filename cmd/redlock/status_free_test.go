@@ -18,7 +18,7 @@ func TestStatusFree(t *testing.T) {
 		quiet := f.run("status", "-q", "--free", "n")
 		quiet.want(t, code, "")
 		if said := quiet.stderr != ""; said != (code == 69) {
-			t.Errorf("with code %d -q said %q", code, quiet.stderr)
+			t.Errorf("with exit code %d, -q said %q, want a message exactly if the code is 69", code, quiet.stderr)
 		}
 		word := map[int]string{0: "n: free\n", 75: "n: held by ", 69: "n: not known: "}[code]
 		if r := f.run("status", "--free", "n"); r.code != code || !strings.HasPrefix(r.stdout, word) {

@@ -115,7 +115,7 @@ func (s testStore) hasHandlesOrRefuses(t *testing.T) {
 		t.Errorf("extend gave token %d after %d, want a higher one", second.Token, first.Token)
 	}
 	if second.Owner != "ann" {
-		t.Errorf("extend has made %q the owner", second.Owner)
+		t.Errorf("after extend the owner is %q, want ann", second.Owner)
 	}
 	s.want(t, 0, `held by "ann"`, "status", name)
 	s.want(t, 79, "the handle has been used", "extend", first.Handle)
@@ -154,7 +154,7 @@ func (s testStore) stopsTheCommandInTime(t *testing.T) {
 	wantDead(t, child)
 	began := time.Unix(0, int64(number(t, rival.Line())))
 	if last := readBeats(t, file).last; last.IsZero() || !last.Before(began) {
-		t.Errorf("the command worked until %v, and the next began at %v", last, began)
+		t.Errorf("the command worked until %v, want it to work and to stop before the next began at %v", last, began)
 	}
 	rival.WantExit(0)
 }

@@ -59,7 +59,7 @@ func TestWorkerWithoutItsFirstThread(t *testing.T) {
 	_ = syscall.Kill(worker, syscall.SIGCONT)
 	p.WantExit(79)
 	if states := threadStates(t, worker); len(states) > 0 {
-		t.Errorf("threads are left: %s", states)
+		t.Errorf("the worker has threads in the states %s, want none left", states)
 	}
 }
 

@@ -87,9 +87,7 @@ func TestBadTLSSettings(t *testing.T) {
 		{"unix:///none", []string{"--tls-ca", ca.File}, "it must begin with rediss://"},
 	} {
 		r := run(t, append([]string{"status", "--nodes", c.url}, c.flags...)...)
-		if r.code != 78 || !strings.Contains(r.stderr, c.says) || r.stdout != "" {
-			t.Errorf("%q: %+v does not say %q", c.flags, r, c.says)
-		}
+		r.check(t, 78, onStderr.has(c.says), onStdout.is(""))
 	}
 }
 

@@ -115,8 +115,6 @@ func TestTLSInsecureIsRefusedIfAnythingAsksForVerification(t *testing.T) {
 		{keywords + " listen='" + keywords + " sslmode=verify-full'", []string{insecure}, "ask for verification"},
 	} {
 		r := runEnv(t, append(c.env, "REDLOCK_NODES="+c.url), "status")
-		if r.code != 78 || !strings.Contains(r.stderr, c.says) || strings.Contains(r.stderr, "s3cret") {
-			t.Errorf("%s with %q: %+v does not say %q", c.url, c.env, r, c.says)
-		}
+		r.given(c.url+" with "+strings.Join(c.env, " ")).check(t, 78, onStderr.has(c.says), onStderr.lacks("s3cret"))
 	}
 }

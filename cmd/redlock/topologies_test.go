@@ -92,6 +92,6 @@ func TestCommandsBehindSentinel(t *testing.T) {
 
 	r = runEnv(t, []string{"REDLOCK_NODES=" + strings.Replace(url, "password=data&", "", 1)}, "run", "job", "true")
 	if r.code != 77 || !strings.Contains(r.stderr, "?password=") {
-		t.Errorf("without the master's password: %+v", r)
+		t.Errorf("without the master's password, got %+v, want exit code 77 and a mention of ?password=", r)
 	}
 }

@@ -23,7 +23,7 @@ func TestHelpGroupsCommandsWithRunFirst(t *testing.T) {
 	}
 	for _, cmd := range new(app).rootCommand().Commands() {
 		if n := strings.Count(help, "\n  "+cmd.Name()+" "); n != 1 {
-			t.Errorf("%s is listed %d times:\n%s", cmd.Name(), n, help)
+			t.Errorf("%s is listed %d times, want once:\n%s", cmd.Name(), n, help)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestALockThatIsHandedOverIsExtendedFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got.RemainingMS < 15_000 {
-		t.Errorf("%d ms remain of 30 s", got.RemainingMS)
+		t.Errorf("%d ms remain, want at least half of the TTL of 30 s", got.RemainingMS)
 	}
 }
 

@@ -51,7 +51,7 @@ func TestOnlyWindowsIgnoresTheCaseOfVariables(t *testing.T) {
 	} {
 		namespace, warnings := settingsOf(t, newApp(c.goos, strings.Fields(c.env), absent))
 		if namespace != c.namespace || !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
-			t.Errorf("%+v: got the namespace %q and the warnings %q", c, namespace, warnings)
+			t.Errorf("%+v: got the namespace %q and the warnings %q, want %q and %q", c, namespace, warnings, c.namespace, c.warning)
 		}
 	}
 }
@@ -64,13 +64,13 @@ func TestWindowsDoesNotTrustTheSystemConfig(t *testing.T) {
 	}
 	namespace, warnings := settingsOf(t, newApp("windows", nil, file), "-q")
 	if namespace != "" || !strings.Contains(warnings, file) || !strings.Contains(warnings, "pass it with --config") {
-		t.Errorf("got the namespace %q and the warnings %q", namespace, warnings)
+		t.Errorf("got the namespace %q and the warnings %q, want none, and advice to pass %s with --config", namespace, warnings, file)
 	}
 	if namespace, warnings := settingsOf(t, newApp("windows", nil, file), "--config", file); namespace != "filed" || warnings != "" {
-		t.Errorf("with --config: got the namespace %q and the warnings %q", namespace, warnings)
+		t.Errorf("with --config: got the namespace %q and the warnings %q, want filed and no warning", namespace, warnings)
 	}
 	if namespace, warnings := settingsOf(t, newApp("linux", nil, file)); namespace != "filed" || warnings != "" {
-		t.Errorf("on Linux: got the namespace %q and the warnings %q", namespace, warnings)
+		t.Errorf("on Linux: got the namespace %q and the warnings %q, want filed and no warning", namespace, warnings)
 	}
 }
 

@@ -85,7 +85,8 @@ func TestGroupWritableFile(t *testing.T) {
 				t.Fatal(err)
 			}
 			if text, why, err := readFile(path, youOrRoot); err != nil || (why == "") != c.read || (len(text) > 0) != c.read {
-				t.Errorf("text %q, untrusted %q, error %v", text, why, err)
+				t.Errorf("readFile returned the text %q, the objection %q and the error %v, want no error, and the file to be read: %t",
+					text, why, err, c.read)
 			}
 		})
 	}

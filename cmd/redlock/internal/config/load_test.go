@@ -106,7 +106,7 @@ func TestConfigHasEveryOption(t *testing.T) {
 	}
 	told, said, err := configured(t, nil, env)
 	if err != nil || said != "" || !reflect.DeepEqual(told, filed) {
-		t.Errorf("by the environment %+v, %v, said %q; by the file %+v", told, err, said, filed)
+		t.Errorf("the environment gave %+v, error %v and warning %q, want only the same as the file: %+v", told, err, said, filed)
 	}
 	opts, err := told.Options(nil)
 	if err != nil {
@@ -202,7 +202,7 @@ func TestConfigThatIsNotARegularFile(t *testing.T) {
 		t.Errorf("a file with two documents gave %v, want exit code 78", err)
 	}
 	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exit.Code(err) != 78 {
-		t.Errorf("--nodes of an unset variable: %v", err)
+		t.Errorf("an empty --nodes gave %v, want exit code 78", err)
 	}
 }
 
@@ -232,7 +232,7 @@ func TestIgnoredFilesAreReported(t *testing.T) {
 		}
 	}
 	if _, said, err := configured(t, []string{filepath.Join(t.TempDir(), "redlock.yaml")}, nil); err != nil || said != "" {
-		t.Errorf("no file: %v, said %q", err, said)
+		t.Errorf("without a file, got error %v and warning %q, want neither", err, said)
 	}
 }
 
@@ -253,7 +253,7 @@ func TestRereadingFollowsTheRuleOfTheFirstRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		if nodes, err := source.Read(); (err == nil) != named || (len(nodes) == 1) != named {
-			t.Errorf("named %v, another owner: %v, %v", named, nodes, err)
+			t.Errorf("reading another user's file returned %v, %v, want its node only if the file was named (%t)", nodes, err, named)
 		}
 		if err := os.Chmod(path, 0o666); err != nil {
 			t.Fatal(err)

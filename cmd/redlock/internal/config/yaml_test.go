@@ -32,7 +32,7 @@ func TestSpellingsOfSettings(t *testing.T) {
 	}
 	_, _, err = configured(t, nil, []string{`REDLOCK_TTL="20s"`})
 	if err == nil || !strings.Contains(err.Error(), "quotes") {
-		t.Errorf("quotes in the environment: %v", err)
+		t.Errorf("a variable with quotes gave %v, want an error that mentions them", err)
 	}
 }
 

@@ -162,7 +162,7 @@ func wantSilentFleet(t *testing.T, r *rand.Rand, s *Schedule, periods []every.Pe
 	}
 	slices.SortFunc(starts, time.Time.Compare)
 	if reported, silent := skips(s, periods, starts); reported > 0 || len(silent) != 2*len(ticks) {
-		t.Errorf("a fleet in %v: %d messages and %d silent skips in %d periods", s.zone, reported, len(silent), len(ticks))
+		t.Errorf("a fleet in %v had %d messages and %d silent skips, want 0 and %d", s.zone, reported, len(silent), 2*len(ticks))
 	}
 }
 
@@ -216,7 +216,8 @@ func TestWhenASkipBecomesSuspect(t *testing.T) {
 		s := mustParse(t, text)
 		_, before := s.SuspectsZone(newYear, newYear.Add(limit-time.Millisecond), time.Time{})
 		if off, suspect := s.SuspectsZone(newYear, newYear.Add(limit), time.Time{}); before || !suspect || off != limit {
-			t.Errorf("%q: suspect before %v: %v, and then: %v, off by %v", text, limit, before, suspect, off)
+			t.Errorf("%q: SuspectsZone is %t just before %v, and then %t and off by %v, want false, and then true and off by that time",
+				text, before, limit, suspect, off)
 		}
 		if _, suspect := mustParse(t, "CRON_TZ=UTC "+text).SuspectsZone(newYear, newYear.Add(time.Hour), newYear); suspect {
 			t.Errorf("%q is suspect although it names its zone", text)

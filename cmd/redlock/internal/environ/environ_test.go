@@ -29,7 +29,7 @@ func TestNamesSurviveTheEnvironment(t *testing.T) {
 	}
 	for _, c := range []byte(list) {
 		if c <= ' ' || c > '~' {
-			t.Errorf("byte %#x in the list", c)
+			t.Errorf("the list has the byte %#x, want only printable ASCII without spaces", c)
 		}
 	}
 	if !slices.Equal(got("not%encoded,b"), []string{"not%encoded", "b"}) {

@@ -30,7 +30,7 @@ func TestARefusedCallerDoesNotEndTheWaitForAHold(t *testing.T) {
 		{rival, redlock.Status{Held: true, Token: 7}, false}, {rival, rival, true}, {kept, redlock.Status{}, true},
 	} {
 		if got := holdIsGone(5, c.before, c.now); got != c.gone {
-			t.Errorf("%+v, then %+v: gone is %v", c.before, c.now, got)
+			t.Errorf("from %+v to %+v, holdIsGone() = %t, want %t", c.before, c.now, got, c.gone)
 		}
 	}
 }
@@ -67,7 +67,8 @@ func TestFinishWaitsForTheHoldAndFreesTheName(t *testing.T) {
 	for _, inStore := range []time.Duration{0, minHold} {
 		h, _ := newHold(t, minHold, inStore)
 		if err := h.Finish(); err != nil || h.left() > 0 || h.status(t).Held {
-			t.Errorf("%v in the store: %v, with %v left: %+v", inStore, err, h.left(), h.status(t))
+			t.Errorf("with %v in the store, Finish returned %v with %v left and %+v, want no error, no time left and a free lock",
+				inStore, err, h.left(), h.status(t))
 		}
 	}
 }

@@ -41,10 +41,10 @@ func TestNewNodesAreNotUsable(t *testing.T) {
 	declared, blank := redlock.NodeState{Standing: "declared", HasRecords: true}, redlock.NodeState{Standing: "new"}
 	check := func(nodes ...redlock.NodeState) error { return Inspector{}.CheckUsable(t.Context(), nodes) }
 	if err := check(declared, declared, blank); err != nil {
-		t.Errorf("one of three: %v", err)
+		t.Errorf("one blank node of three gave %v, want no error", err)
 	}
 	if err := check(declared, blank, blank); !errors.Is(err, redlock.ErrNoQuorum) || errors.Is(err, redlock.ErrUndeclared) {
-		t.Errorf("two of three: %v", err)
+		t.Errorf("two blank nodes of three gave %v, want ErrNoQuorum without ErrUndeclared", err)
 	}
 	if err := check(blank, blank, blank); !errors.Is(err, redlock.ErrUndeclared) {
 		t.Errorf("three blank nodes gave %v, want ErrUndeclared", err)
@@ -62,15 +62,15 @@ func TestCheckOuterAsksTheNodes(t *testing.T) {
 		return Inspector{Locker: lk}.CheckOuter(t.Context(), "n", []environ.OuterLease{{Name: "n", Token: token}})
 	}
 	if err := check(lease.Token()); !errors.Is(err, exit.ErrUsage) {
-		t.Errorf("under the lease: %v", err)
+		t.Errorf("under the lease, CheckOuter returned %v, want ErrUsage", err)
 	}
 	if err := check(lease.Token() - 1); err != nil {
-		t.Errorf("under an earlier lease: %v", err)
+		t.Errorf("under an earlier lease, CheckOuter returned %v, want no error", err)
 	}
 	if err := lease.Release(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if err := check(lease.Token()); err != nil {
-		t.Errorf("after the release: %v", err)
+		t.Errorf("after the release, CheckOuter returned %v, want no error", err)
 	}
 }

@@ -65,7 +65,7 @@ func TestEachKindOfLock(t *testing.T) {
 			order = append(order, row.Name)
 		}
 		if got := strings.Join(order, " "); got != "endless stuck deploy half nightly read" {
-			t.Errorf("the order is %s", got)
+			t.Errorf("the order is %q, want \"endless stuck deploy half nightly read\"", got)
 		}
 
 		f.Nodes[0].Down(true)
@@ -163,7 +163,7 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.want("/?q=999", "not read yet", "->none<")
 		f.want("/metrics", "redlock_store_uninspected_locks 900\n")
 		if n := f.backend.inspects.Load(); n != namesPerRun {
-			t.Errorf("%d names were asked about", n)
+			t.Errorf("the monitor inspected %d names, want %d", n, namesPerRun)
 		}
 		time.Sleep(15 * time.Second)
 		f.want("/?q=order/000", "-as of") // it has waiters, so it stays fresh

@@ -51,7 +51,7 @@ func TestTheMonitorLeavesAloneAServerThatItHasNotSeenConfigured(t *testing.T) {
 		f.start()
 		time.Sleep(2 * pastQuarantine)
 		if keys := f.Nodes[0].Keys(); len(keys) > 0 {
-			t.Errorf("the server has %q", keys)
+			t.Errorf("the server has the keys %q, want none", keys)
 		}
 	})
 }
@@ -106,7 +106,7 @@ func TestTheMonitorDoesNotBringAnOldConfigurationBack(t *testing.T) {
 		f.Nodes[0].Restart(false)
 		time.Sleep(2 * pastQuarantine)
 		if keys := f.Nodes[0].Keys(); len(keys) > 0 {
-			t.Errorf("the server has %q", keys)
+			t.Errorf("the server has the keys %q, want none", keys)
 		}
 	})
 }

@@ -67,6 +67,6 @@ func TestRequestsThatAreServed(t *testing.T) {
 		}
 	}
 	if got := everywhere.URL(); got != "http://localhost:7100/" {
-		t.Errorf("the URL on all interfaces is %s", got)
+		t.Errorf("the URL on all interfaces is %s, want http://localhost:7100/", got)
 	}
 }

@@ -36,7 +36,7 @@ func TestASemaphoreIsOneRow(t *testing.T) {
 		f.want("/metrics", "redlock_store_waiters 3\n", `locks{state="held"} 9`, "uninspected_locks 0\n")
 		f.want("/", "2 locks · 3 waiting", "8 slots taken", "and 3 more", "-entrance", "-worker-7")
 		if n := strings.Count(f.get("/"), "<li>"); n != 3 {
-			t.Errorf("the page shows %d waiters", n)
+			t.Errorf("the page shows %d waiters, want 3", n)
 		}
 		f.want("/?q=worker-7", "1 of 2 locks", "import#7")
 		f.must(f.client.Break(t.Context(), "import#6", nil))

@@ -25,10 +25,10 @@ func TestASignalBecomesTheError(t *testing.T) {
 	}
 	await.True(t, 20*time.Second, "the context has ended", func() bool { return ctx.Err() != nil })
 	if err := Cause(ctx, ctx.Err()); err != exit.Signaled(syscall.SIGUSR1) {
-		t.Errorf("after the signal: %v", err)
+		t.Errorf("after the signal, Cause returned %v, want the error for USR1", err)
 	}
 	if err := Cause(ctx, nil); err != nil {
-		t.Errorf("work that has succeeded: %v", err)
+		t.Errorf("for work that has succeeded, Cause returned %v, want nil", err)
 	}
 }
 
@@ -38,6 +38,6 @@ func TestAnIgnoredSignalStaysIgnored(t *testing.T) {
 	Notify(caught, syscall.SIGHUP)
 	defer signal.Stop(caught)
 	if !signal.Ignored(syscall.SIGHUP) {
-		t.Error("HUP is caught")
+		t.Error("Notify catches HUP, want it to stay ignored")
 	}
 }

@@ -15,6 +15,6 @@ func TestStatusShowsTheEndOfAMinHold(t *testing.T) {
 		t.Fatalf("waitText() = %q, want it to end with \"kept until TIME: its command has ended\"", text)
 	}
 	if until, err := time.Parse(time.RFC3339, m[1]); err != nil || (time.Until(until)-time.Hour).Abs() > time.Minute {
-		t.Errorf("not for an hour: %s", text)
+		t.Errorf("waitText() = %q, want a time that is an hour from now", text)
 	}
 }
