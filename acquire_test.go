@@ -63,15 +63,15 @@ func TestBadOptionsAreRefusedBeforeAnyIO(t *testing.T) {
 				t.Errorf("name %s: %v, %v", name, l, err)
 			}
 			if _, err := lk.Inspect(t.Context(), o); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("inspect name %s: %v", name, err)
+				t.Errorf("inspect name %s: got %v, want ErrBadOption", name, err)
 			}
 			if err := lk.Break(t.Context(), o, nil); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("break name %s: %v", name, err)
+				t.Errorf("break name %s: got %v, want ErrBadOption", name, err)
 			}
 		}
 		for _, handle := range []string{"", "x", "rl1.", "rl1.e30", "rl1.!!"} {
 			if _, err := lk.Resume(t.Context(), handle, nil); !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("handle %q: %v", handle, err)
+				t.Errorf("handle %q: got %v, want ErrBadOption", handle, err)
 			}
 		}
 		if took := time.Since(start); took != 0 {
@@ -413,7 +413,7 @@ func TestOneNodeOfAnotherServiceFailsTheRound(t *testing.T) {
 		y := &locktest.Service{Nodes: []*memnode.Node{x.Nodes[2], memnode.New("node4"), memnode.New("node5")}}
 		xl, yl := x.Open(t, nil), y.Open(t, nil)
 		if _, err := yl.Init(t.Context(), nil); !errors.Is(err, redlock.ErrMismatch) {
-			t.Errorf("init of Y: %v", err)
+			t.Errorf("init of Y: got %v, want ErrMismatch", err)
 		}
 		acquire(t, xl, "x", nil)
 		synctest.Wait()
@@ -430,10 +430,10 @@ func TestForeignKeysAreNeverTouched(t *testing.T) {
 			n.Set("redlock:{x}", "somebody's data", 0)
 		}
 		if _, err := lk.Acquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrForeignKey) {
-			t.Errorf("Acquire: %v", err)
+			t.Errorf("Acquire: got %v, want ErrForeignKey", err)
 		}
 		if err := lk.Break(t.Context(), "x", &redlock.BreakOptions{Now: true}); !errors.Is(err, redlock.ErrForeignKey) {
-			t.Errorf("Break: %v", err)
+			t.Errorf("Break: got %v, want ErrForeignKey", err)
 		}
 		for _, n := range s.Nodes {
 			if v, ttl, _ := n.Get("redlock:{x}"); v != "somebody's data" || ttl != 0 {
@@ -451,7 +451,7 @@ func TestForeignLocksAreWaitedFor(t *testing.T) {
 			n.Set("x", "bG9jaw==", 4*time.Second)
 		}
 		if _, err := lk.TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("TryAcquire: %v", err)
+			t.Errorf("TryAcquire: got %v, want ErrHeld", err)
 		}
 		start := time.Now()
 		acquire(t, lk, "x", nil)

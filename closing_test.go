@@ -106,7 +106,7 @@ func TestCloseWaitsForBodiesAndReleases(t *testing.T) {
 		wg.Go(func() {
 			time.Sleep(time.Second)
 			if _, err := lk.Acquire(context.Background(), "late", nil); !errors.Is(err, redlock.ErrClosed) {
-				t.Errorf("Acquire while closing: %v", err)
+				t.Errorf("Acquire while closing: got %v, want ErrClosed", err)
 			}
 		})
 		if err := lk.Close(t.Context()); err != nil {
@@ -138,7 +138,7 @@ func TestCloseThatRunsOutOfTimeReleasesNothingUnderABody(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
 		if err := lk.Close(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("Close: %v", err)
+			t.Errorf("Close: got %v, want context.DeadlineExceeded", err)
 		}
 		if got := stored(s, "x"); got != 3 {
 			t.Errorf("%d nodes store the lease of a running body, want 3", got)

@@ -38,7 +38,7 @@ func TestComposeRefusesAChoiceThatIsNoPart(t *testing.T) {
 		func(redlock.AcquireFunc) (*redlock.Lease, error) { return lk.Acquire(t.Context(), "other", nil) },
 	} {
 		if _, err := lk.Compose("whole", nil, choose); !errors.Is(err, redlock.ErrBadOption) {
-			t.Errorf("choice %d: %v", i, err)
+			t.Errorf("choice %d: got %v, want ErrBadOption", i, err)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestARestartCostsADurableNodeNothing(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			lk, s := locktest.New(t, 1, nil)
 			if _, err := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); !errors.Is(err, redlock.ErrUnfit) {
-				t.Errorf("%s: a node without a disk is durable: %v", name, err)
+				t.Errorf("%s: a node without a disk is durable: got %v, want ErrUnfit", name, err)
 			}
 			s.Nodes[0].Durable(true)
 			if states, err := lk.Init(t.Context(), &redlock.InitOptions{Durable: true}); err != nil || !states[0].Durable {
@@ -67,7 +67,7 @@ func TestDurableNodeWithoutALog(t *testing.T) {
 		held := acquire(t, lk, "held", nil)
 		s.Nodes[0].Durable(false)
 		if _, err := lk.TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrUnfit) {
-			t.Errorf("it grants: %v", err)
+			t.Errorf("it grants: got %v, want ErrUnfit", err)
 		}
 		<-held.Context().Done()
 		if states, err := lk.Init(t.Context(), &redlock.InitOptions{Forgetful: true}); !errors.Is(err, redlock.ErrUnfit) || !states[0].Durable {

@@ -198,7 +198,7 @@ func TestMaxHoldEndsALeaseThatWasForgotten(t *testing.T) {
 			t.Error("the lease was released under a holder that may still run")
 		}
 		if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrMaxHold) {
-			t.Errorf("Extend after MaxHold: %v", err)
+			t.Errorf("Extend after MaxHold: got %v, want ErrMaxHold", err)
 		}
 		acquire(t, rival, "x", nil)
 		if took := time.Since(start); took > 25*time.Second+time.Second {
@@ -219,7 +219,7 @@ func TestExtendAndReleaseActOnOneAcquisition(t *testing.T) {
 		second := acquire(t, lk, "x", &redlock.AcquireOptions{NoRenew: true})
 		for range 10 {
 			if err := first.Extend(t.Context()); !errors.Is(err, redlock.ErrReleased) {
-				t.Errorf("Extend after Release: %v", err)
+				t.Errorf("Extend after Release: got %v, want ErrReleased", err)
 			}
 			if err := first.Release(t.Context()); err != nil {
 				t.Errorf("repeated Release: %v, want the first result", err)
@@ -249,14 +249,14 @@ func TestExtendNeverTakesAgain(t *testing.T) {
 				}
 			}
 			if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
-				t.Fatalf("Extend of a lease that is gone: %v", err)
+				t.Fatalf("Extend of a lease that is gone: got %v, want ErrLost", err)
 			}
 			isEnded(t, l, redlock.ErrLost)
 			if err := l.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
-				t.Errorf("second Extend: %v", err)
+				t.Errorf("second Extend: got %v, want ErrLost", err)
 			}
 			if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
-				t.Errorf("Release: %v", err)
+				t.Errorf("Release: got %v, want ErrLost", err)
 			}
 			synctest.Wait()
 			want := 0
@@ -278,7 +278,7 @@ func TestTheLossOfAnotherLeaseIsNotThisOnes(t *testing.T) {
 		other, l := acquire(t, lk, "other", &redlock.AcquireOptions{NoRenew: true}), acquire(t, lk, "x", nil)
 		<-other.Context().Done()
 		if err := l.Extend(other.Context()); !errors.Is(err, context.Canceled) {
-			t.Errorf("extended under a context that has ended: %v", err)
+			t.Errorf("extended under a context that has ended: got %v, want context.Canceled", err)
 		}
 		if err := l.Context().Err(); err != nil {
 			t.Errorf("ended: %v", context.Cause(l.Context()))
@@ -471,7 +471,7 @@ func TestALockerHasNoStateOfALease(t *testing.T) {
 		time.Sleep(11 * time.Second)
 		second := acquire(t, lk, "x", nil) // through the same object
 		if err := slow.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
-			t.Errorf("Release of a lease that ran out: %v", err)
+			t.Errorf("Release of a lease that ran out: got %v, want ErrLost", err)
 		}
 		synctest.Wait()
 		if got := stored(s, "x"); got != 3 || second.Context().Err() != nil {
@@ -486,7 +486,7 @@ func TestTwoLeasesOfOneNameAreTwoLeases(t *testing.T) {
 		lk, s := locktest.New(t, 3, nil)
 		first := acquire(t, lk, "x", nil)
 		if _, err := lk.TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Fatalf("the same Locker took a name twice: %v", err)
+			t.Fatalf("the same Locker took a name twice: got %v, want ErrHeld", err)
 		}
 		if err := first.Release(t.Context()); err != nil {
 			t.Fatal(err)
@@ -547,7 +547,7 @@ func TestBreak(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := operator.TryAcquire(t.Context(), "x", nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("a broken lease keeps its name until its deadline: %v", err)
+			t.Errorf("a broken lease keeps its name until its deadline: got %v, want ErrHeld", err)
 		}
 		<-l.Context().Done()
 		isEnded(t, l, redlock.ErrLost)

@@ -112,7 +112,7 @@ func TestManyNamesAreHeldAsOne(t *testing.T) {
 			t.Errorf("context ended with %v", got)
 		}
 		if err := set.Extend(t.Context()); !errors.Is(err, redlock.ErrReleased) {
-			t.Errorf("Extend after Release: %v", err)
+			t.Errorf("Extend after Release: got %v, want ErrReleased", err)
 		}
 		wantStored(t, s, 0, "a", "b", "c")
 	})
@@ -573,12 +573,12 @@ func TestASetIsLostAsOne(t *testing.T) {
 			}
 			wantStored(t, s, 3, others...)
 			if err := set.Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
-				t.Errorf("Extend: %v", err)
+				t.Errorf("Extend: got %v, want ErrLost", err)
 			}
 			time.Sleep(11 * time.Second) // an extension may have been under way
 			wantStored(t, s, 0, others...)
 			if err := set.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
-				t.Errorf("Release: %v", err)
+				t.Errorf("Release: got %v, want ErrLost", err)
 			}
 		})
 	}
@@ -646,7 +646,7 @@ func TestLossWhenTheLastIsTaken(t *testing.T) {
 				time.Sleep(time.Millisecond) // a is acquired meanwhile
 				deleteEverywhere(s, "a")
 				if err := b.lease(0).Extend(t.Context()); !errors.Is(err, redlock.ErrLost) {
-					t.Errorf("Extend of what is gone: %v", err)
+					t.Errorf("Extend of what is gone: got %v, want ErrLost", err)
 				}
 				if cancelled {
 					cancel()
@@ -676,7 +676,7 @@ func TestMaxHoldOfASet(t *testing.T) {
 		}
 		wantStored(t, s, 3, "a", "b")
 		if err := set.Extend(t.Context()); !errors.Is(err, redlock.ErrMaxHold) {
-			t.Errorf("Extend: %v", err)
+			t.Errorf("Extend: got %v, want ErrMaxHold", err)
 		}
 		time.Sleep(11 * time.Second)
 		wantStored(t, s, 0, "a", "b")
@@ -711,7 +711,7 @@ func TestCloseEndsSets(t *testing.T) {
 		}
 		wantStored(t, s, 0, "a", "x", "y")
 		if _, err := lk.AcquireAll(t.Context(), []string{"a"}, nil); !errors.Is(err, redlock.ErrClosed) {
-			t.Errorf("AcquireAll of a Locker that is closed: %v", err)
+			t.Errorf("AcquireAll of a Locker that is closed: got %v, want ErrClosed", err)
 		}
 	})
 }

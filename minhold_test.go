@@ -79,7 +79,7 @@ func TestMinHoldIsNeverIgnored(t *testing.T) {
 	}
 	handle, _ := acquire(t, lk, "y", nil).Handle()
 	if _, err := lk.Resume(t.Context(), handle, forAMinute); !errors.Is(err, redlock.ErrUnsupported) {
-		t.Errorf("resume: %v", err)
+		t.Errorf("resume: got %v, want ErrUnsupported", err)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestNestedAcquireIsRefused(t *testing.T) {
 			return lk.Do(ctx, "b", nil, func(ctx context.Context, b *redlock.Lease) error {
 				nested("two deep", ctx, "a", nil)
 				if _, err := lk.AcquireAll(ctx, []string{"c", "b"}, nil); !errors.Is(err, redlock.ErrNested) {
-					t.Errorf("one of a set: %v", err)
+					t.Errorf("one of a set: got %v, want ErrNested", err)
 				}
 				if _, err := lk.TryAcquire(ctx, "b", nil); !errors.Is(err, redlock.ErrHeld) {
 					t.Errorf("who does not wait: %v", err)
@@ -65,7 +65,7 @@ func TestNestedAcquireIsRefused(t *testing.T) {
 		brief, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		if _, err := lk.Acquire(brief, "a", nil); !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("upgrade with a context of its own: %v", err)
+			t.Errorf("upgrade with a context of its own: got %v, want ErrHeld", err)
 		}
 		if err := reader.Release(t.Context()); err != nil {
 			t.Error(err)

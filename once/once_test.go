@@ -55,7 +55,7 @@ func TestBadInputIsRefused(t *testing.T) {
 		_, noName := once.Do(t.Context(), p.Locker, "", nil, j.done, j.work)
 		for i, err := range append(errs, noName) {
 			if !errors.Is(err, redlock.ErrBadOption) {
-				t.Errorf("case %d: %v", i, err)
+				t.Errorf("case %d: got %v, want ErrBadOption", i, err)
 			}
 		}
 		if sent := s.requests.Load() - before; sent != 0 {
@@ -76,7 +76,7 @@ func TestAPlainHolderExcludesTheWork(t *testing.T) {
 		must(t, holder.Release(t.Context()))
 		pass(soon)
 		if _, err := s.open(redlock.Options{}).TryAcquire(t.Context(), name, &redlock.AcquireOptions{Mode: redlock.Shared}); !errors.Is(err, redlock.ErrHeld) {
-			t.Errorf("a reader beside the work: %v", err)
+			t.Errorf("a reader beside the work: got %v, want ErrHeld", err)
 		}
 		wantSuccess(t, wait(), 1, 2*time.Second+soon)
 	})
@@ -307,7 +307,7 @@ func TestANestedCallIsRefused(t *testing.T) {
 		}, j.work)
 		for i, err := range []error{inWork, inPlainDo, inDone} {
 			if !errors.Is(err, redlock.ErrNested) {
-				t.Errorf("case %d: %v", i, err)
+				t.Errorf("case %d: got %v, want ErrNested", i, err)
 			}
 		}
 

@@ -48,7 +48,7 @@ func TestRestartDuringARead(t *testing.T) {
 		}
 	}
 	if _, err := askTokens(t, "ababab", stateOfA()); !errors.Is(err, errReplIDChanged) {
-		t.Errorf("two servers in turn: %v", err)
+		t.Errorf("two servers in turn: got %v, want errReplIDChanged", err)
 	}
 }
 

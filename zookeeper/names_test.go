@@ -31,7 +31,7 @@ func TestURLs(t *testing.T) {
 		}
 	}
 	if _, err := Open(t.Context(), "zk://a", &redlock.Options{TLS: &tls.Config{}}); !errors.Is(err, backend.ErrBadOption) {
-		t.Errorf("TLS settings for plain text: %v", err)
+		t.Errorf("TLS settings for plain text: got %v, want ErrBadOption", err)
 	}
 }
 

@@ -82,7 +82,7 @@ func (f *fleet) start() {
 			return nil
 		})
 		if !errors.Is(err, context.Canceled) {
-			f.t.Errorf("a worker gave up: %v", err)
+			f.t.Errorf("a worker gave up: got %v, want context.Canceled", err)
 		}
 	})
 	w.stop = func() {

@@ -98,7 +98,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 		t.Errorf("late write: %v", err)
 	}
 	if _, err := a.ReadFile(ctx); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late read: %v", err)
+		t.Errorf("late read: got %v, want ErrStale", err)
 	}
 	if data, err := b.ReadFile(ctx); string(data) != "10" || err != nil {
 		t.Errorf("B read %q, %v, want 10", data, err)
@@ -108,7 +108,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 	}
 	wantFile(t, path, "7")
 	if _, err := New(path).Open(ctx, 5); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late open: %v", err)
+		t.Errorf("late open: got %v, want ErrStale", err)
 	}
 }
 
@@ -417,6 +417,6 @@ func TestDamagedTokens(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := w.WriteFile(t.Context(), nil); !errors.Is(err, fence.ErrNotOpen) {
-		t.Errorf("the tokens are gone: %v", err)
+		t.Errorf("the tokens are gone: got %v, want ErrNotOpen", err)
 	}
 }

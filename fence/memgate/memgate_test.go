@@ -48,10 +48,10 @@ func TestLateWriteIsRefused(t *testing.T) {
 	// Not yet written to: opening alone stops A, or B would read 10 and write
 	// over what A writes now.
 	if err := set(a, read-1); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late write: %v", err)
+		t.Errorf("late write: got %v, want ErrStale", err)
 	}
 	if _, err := get(a); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late read: %v", err)
+		t.Errorf("late read: got %v, want ErrStale", err)
 	}
 	n, err := get(b)
 	if err == nil {
@@ -61,7 +61,7 @@ func TestLateWriteIsRefused(t *testing.T) {
 		t.Errorf("%d, %v; want 7", n, err)
 	}
 	if _, err := g.Open(ctx, 5); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late open: %v", err)
+		t.Errorf("late open: got %v, want ErrStale", err)
 	}
 }
 
@@ -130,7 +130,7 @@ func TestNewHolderWaitsForWorkUnderWay(t *testing.T) {
 			t.Error("B read beside A's work")
 		}
 		if err := set(a, 1); !errors.Is(err, fence.ErrStale) {
-			t.Errorf("A's next work: %v", err)
+			t.Errorf("A's next work: got %v, want ErrStale", err)
 		}
 		close(finish)
 		if n := <-read; n != 9 {

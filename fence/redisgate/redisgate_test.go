@@ -40,7 +40,7 @@ func open(t *testing.T, c *conn) *redisgate.Writer {
 func TestKeysOfOtherTagsAreRefused(t *testing.T) {
 	for _, tag := range []string{"", "a}b"} {
 		if _, err := redisgate.New(&conn{}, tag); !errors.Is(err, redisgate.ErrBadKey) {
-			t.Errorf("tag %q: %v", tag, err)
+			t.Errorf("tag %q: got %v, want redisgate.ErrBadKey", tag, err)
 		}
 	}
 	c := &conn{}

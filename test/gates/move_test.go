@@ -45,7 +45,7 @@ func TestGatesFollowALockFromStoreToStore(t *testing.T) {
 				t.Errorf("%s: a reader after %v: %v", what, first, err)
 			}
 			if err := open(last, false); !errors.Is(err, fence.ErrStale) {
-				t.Errorf("%s: the late holder of %v: %v", what, last, err)
+				t.Errorf("%s: the late holder of %v: got %v, want ErrStale", what, last, err)
 			}
 			if open(first.Plus(uint64(fence.MaxToken)), false) == nil {
 				t.Errorf("%s: opened with an offset that is too large", what)

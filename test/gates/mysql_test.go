@@ -91,7 +91,7 @@ func TestMySQLTextColumn(t *testing.T) {
 			d.exec(t, conversion(t)...)
 			for _, names := range pairs {
 				if err := d.gate.Do(ctx, d.db, names[0], 8, nothing); !errors.Is(err, fence.ErrStale) {
-					t.Errorf("%q has lost its token: %v", names[0], err)
+					t.Errorf("%q has lost its token: got %v, want ErrStale", names[0], err)
 				}
 			}
 			d.wantSeparate(t, pairs)
@@ -108,7 +108,7 @@ func TestMySQLConversionKeepsNamesApart(t *testing.T) {
 		d.exec(t, conversion(t)...)
 		fixture.Must(t, d.gate.Do(bounded(t), d.db, "a", 5, nothing))
 		if err := d.gate.Do(bounded(t), d.db, "ä", 8, nothing); !errors.Is(err, fence.ErrStale) {
-			t.Errorf("%s: the token was lost: %v", charset, err)
+			t.Errorf("%s: the token was lost: got %v, want ErrStale", charset, err)
 		}
 	}
 }

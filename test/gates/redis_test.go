@@ -78,7 +78,7 @@ func TestRedisRefusesALateWrite(t *testing.T) {
 		t.Errorf("late write: %v", err)
 	}
 	if _, err := a.Do(ctx, "GET", "stock:{42}"); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late read: %v", err)
+		t.Errorf("late read: got %v, want ErrStale", err)
 	}
 	if v, err := b.Do(ctx, "DECRBY", "stock:{42}", "3"); v != int64(7) || err != nil {
 		t.Errorf("DECRBY returned %v, %v; want 7", v, err)
@@ -87,7 +87,7 @@ func TestRedisRefusesALateWrite(t *testing.T) {
 		t.Errorf("GET returned %v, %v; want 7", v, err)
 	}
 	if _, err := g.Open(ctx, 5); !errors.Is(err, fence.ErrStale) {
-		t.Errorf("late open: %v", err)
+		t.Errorf("late open: got %v, want ErrStale", err)
 	}
 }
 
@@ -396,7 +396,7 @@ func TestTooLargeTokenIsTakenBack(t *testing.T) {
 	}
 	for what, open := range open {
 		if err := open(32, false); !errors.Is(err, fence.ErrStale) {
-			t.Errorf("%s: a late holder: %v", what, err)
+			t.Errorf("%s: a late holder: got %v, want ErrStale", what, err)
 		}
 		if err := errors.Join(open(33, false), open(34, true), open(35, false)); err != nil {
 			t.Errorf("%s: opening with the tokens 33 to 35 returned %v, want no error", what, err)

@@ -40,7 +40,7 @@ func TestSQLRefusesALateWrite(t *testing.T) {
 			t.Errorf("late write: %v", err)
 		}
 		if _, err := d.read(ctx, fence.Claim{Token: 5}); !errors.Is(err, fence.ErrStale) {
-			t.Errorf("late read: %v", err)
+			t.Errorf("late read: got %v, want ErrStale", err)
 		}
 		if err := d.write(ctx, 6, "7"); err != nil {
 			t.Error(err)
@@ -197,7 +197,7 @@ func TestSQLFailedWork(t *testing.T) {
 					t.Errorf("got error %v, want the function's error without a mention of the gate", err)
 				}
 				if err := d.write(ctx, token-1, "9"); !errors.Is(err, fence.ErrStale) {
-					t.Errorf("between two of token %d: %v", token, err)
+					t.Errorf("between two of token %d: got %v, want ErrStale", token, err)
 				}
 				token++
 			}
@@ -228,7 +228,7 @@ func TestSQLSharedIsReadOnly(t *testing.T) {
 				t.Errorf("%q returned %v, want an SQLSTATE of class 25", statements, err)
 			}
 			if err := d.do(ctx, "stock", exclusive(token), noWork); !errors.Is(err, fence.ErrStale) {
-				t.Errorf("after %q: %v", statements, err)
+				t.Errorf("after %q: got %v, want ErrStale", statements, err)
 			}
 		}
 		// The connection is as before for whoever gets it next.

@@ -232,7 +232,7 @@ func (w *workload) nothingIsFree() {
 			w.must(context.Cause(l.Context()))
 		}
 		if !errors.Is(err, redlock.ErrHeld) {
-			w.t.Fatalf("the rival tries %q: %v", name, err)
+			w.t.Fatalf("the rival tries %q: got %v, want ErrHeld", name, err)
 		}
 	}
 }

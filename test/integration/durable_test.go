@@ -19,7 +19,7 @@ func TestADurableServerNeedsNoQuarantine(t *testing.T) {
 	for _, setting := range [][3]string{{"appendfsync", "everysec", "always"}, {"no-appendfsync-on-rewrite", "yes", "no"}} {
 		rs.Text(0, "CONFIG", "SET", setting[0], setting[1])
 		if _, err := initNodes(t, lk, durable); !errors.Is(err, redlock.ErrUnfit) {
-			t.Errorf("with %s %s it is durable: %v", setting[0], setting[1], err)
+			t.Errorf("with %s %s it is durable: got %v, want ErrUnfit", setting[0], setting[1], err)
 		}
 		rs.Text(0, "CONFIG", "SET", setting[0], setting[2])
 	}

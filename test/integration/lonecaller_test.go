@@ -48,7 +48,7 @@ func testLoneCaller(t *testing.T, scheme string, files *redisserver.TLS, config 
 	ctx, cancel := context.WithCancel(t.Context())
 	time.AfterFunc(time.Millisecond, cancel)
 	if _, err := lk.Acquire(ctx, "a", nil); !errors.Is(err, context.Canceled) {
-		t.Fatalf("a cancelled Acquire: %v", err)
+		t.Fatalf("a cancelled Acquire: got %v, want context.Canceled", err)
 	}
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
 
@@ -71,7 +71,7 @@ func testLoneCaller(t *testing.T, scheme string, files *redisserver.TLS, config 
 	lease = acquire()
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Hold)
 	if err := lease.Release(t.Context()); !errors.Is(err, redlock.ErrNoQuorum) {
-		t.Fatalf("a Release without a reply: %v", err)
+		t.Fatalf("a Release without a reply: got %v, want ErrNoQuorum", err)
 	}
 	proxy.SetMode(faultproxy.ToClient, faultproxy.Pass)
 	loop() // Close follows at once

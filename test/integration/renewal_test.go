@@ -172,7 +172,7 @@ func TestMaxHold(t *testing.T) {
 	wantErrors(t, l.Extend(t.Context()), []error{redlock.ErrMaxHold})
 	rs.awaitNoLeases(rs.All()...)
 	if err := l.Release(t.Context()); !errors.Is(err, redlock.ErrLost) {
-		t.Errorf("release after the end: %v", err)
+		t.Errorf("release after the end: got %v, want ErrLost", err)
 	}
 }
 

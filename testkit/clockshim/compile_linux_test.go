@@ -11,7 +11,7 @@ import (
 func TestWithoutACompilerTheErrorSaysSo(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	if _, err := compile(); !errors.Is(err, ErrNotInstalled) {
-		t.Errorf("compile: %v", err)
+		t.Errorf("compile: got %v, want ErrNotInstalled", err)
 	}
 }
 

@@ -93,7 +93,7 @@ func TestADirectoryThatLD_PRELOADCannotNameIsRefused(t *testing.T) {
 		}
 	}
 	if _, err := clockshim.New(filepath.Join(t.TempDir(), "missing")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("clock in a missing directory: %v", err)
+		t.Errorf("clock in a missing directory: got %v, want os.ErrNotExist", err)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestSetNXExcludesUntilUnlocked(t *testing.T) {
 	dead, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	if _, err := lock.Lock(dead, "n", ttl); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("second lock: %v", err)
+		t.Errorf("second lock: got %v, want context.DeadlineExceeded", err)
 	}
 	if err := unlock(t.Context()); err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestSetNXReportsADeadlineThatPassesInADial(t *testing.T) {
 	for left := time.Microsecond; left < time.Millisecond; left += left / 16 {
 		ctx := lateTimer{t.Context(), time.Now().Add(left)}
 		if _, err := lock.Lock(ctx, "n", ttl); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("with %v left: %v", left, err)
+			t.Fatalf("with %v left: got %v, want context.DeadlineExceeded", left, err)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestFaultsReachOpenSessionsAndDataLast(t *testing.T) {
 	must(t, s.Freeze())
 	must(t, c.send("Q", "CREATE TABLE kept ()"))
 	if err := c.finish(200 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Fatalf("a frozen server answers: %v", err)
+		t.Fatalf("a frozen server answers: got %v, want os.ErrDeadlineExceeded", err)
 	}
 	must(t, s.Thaw(), c.finish(patience))
 

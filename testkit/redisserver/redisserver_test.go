@@ -172,7 +172,7 @@ func TestAFrozenServerCanBeStopped(t *testing.T) {
 		t.Error("a stopped server restarted")
 	}
 	if err := s.Freeze(); !errors.Is(err, os.ErrProcessDone) {
-		t.Errorf("freezing a dead server: %v", err)
+		t.Errorf("freezing a dead server: got %v, want os.ErrProcessDone", err)
 	}
 }
 
@@ -237,7 +237,7 @@ func (unread) Loads() int { return 0 }
 func TestWithoutABinaryTheTestFails(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	if _, err := redisserver.Find(); !errors.Is(err, redisserver.ErrNotInstalled) {
-		t.Errorf("Find: %v", err)
+		t.Errorf("Find: got %v, want redisserver.ErrNotInstalled", err)
 	}
 	rec := &recorder{TB: t}
 	var wg sync.WaitGroup

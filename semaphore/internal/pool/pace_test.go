@@ -20,7 +20,7 @@ func TestALastingRiseInLatencyEndsTheRests(t *testing.T) {
 		peekFor(time.Second, time.Millisecond)
 		peekFor(time.Second, 11*time.Millisecond)
 		if p.rest < usualInterval {
-			t.Errorf("a slow store gets a rest of only %v", p.rest)
+			t.Errorf("a slow store gets a rest of %v, want at least %v", p.rest, usualInterval)
 		}
 		peekFor(time.Minute, 11*time.Millisecond)
 		if p.rest > 0 {
@@ -46,7 +46,8 @@ func TestIntervalsStayShortComparedWithTheNewestWait(t *testing.T) {
 				for waited := time.Duration(0); waited < QueueAfter/2; waited = time.Since(w.arrived) {
 					<-peeks
 					if interval := time.Since(w.arrived) - waited; interval > max(usualInterval, waited/time.Duration(n)) {
-						t.Errorf("with %d slots, an interval of %v follows a wait of %v", n, interval, waited)
+						t.Errorf("with %d slots, an interval of %v follows a wait of %v, want at most %v",
+							n, interval, waited, max(usualInterval, waited/time.Duration(n)))
 					}
 					synctest.Wait()
 				}

@@ -32,7 +32,7 @@ func TestALockThatHangsIsAnError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := p.Acquire(ctx, 1, Request{}); !errors.Is(err, ErrGone) {
-		t.Errorf("Acquire: %v", err)
+		t.Errorf("Acquire: got %v, want ErrGone", err)
 	}
 	if err := p.Kill(); err == nil || !strings.Contains(err.Error(), "hung") {
 		t.Errorf("Kill: %v", err)

@@ -72,6 +72,6 @@ func TestAClockJumpIsVerified(t *testing.T) {
 	fixture.Must(t, fault.JumpClock(t.Context(), clocked, time.Hour))
 	other := &setup.Node{Redis: r.Servers[0], Clock: clocked.Clock}
 	if err := fault.JumpClock(t.Context(), other, time.Hour); !errors.Is(err, fault.ErrMissed) {
-		t.Errorf("with the clock of another server: %v", err)
+		t.Errorf("with the clock of another server: got %v, want fault.ErrMissed", err)
 	}
 }

@@ -89,7 +89,7 @@ func TestASuspendedHolderWritesLateButDoesNotHold(t *testing.T) {
 	end()
 	must(t, first.Write())
 	if err := first.Read(); !errors.Is(err, stage.ErrEnded) {
-		t.Errorf("a read after the suspension: %v", err)
+		t.Errorf("a read after the suspension returned %v, want ErrEnded", err)
 	}
 
 	h, r := check(t, s)
@@ -114,7 +114,7 @@ func TestAFlushGivesTheNaiveLockTwoHolders(t *testing.T) {
 	// What a client has recorded outlasts it.
 	must(t, a.Kill())
 	if err := first.Write(); !errors.Is(err, client.ErrGone) {
-		t.Errorf("a write of a dead client: %v", err)
+		t.Errorf("a write of a dead client: got %v, want client.ErrGone", err)
 	}
 	if _, r := check(t, s); !r.Violates(history.Exclusion) {
 		t.Errorf("no overlap: %+v", r)
@@ -141,7 +141,7 @@ func TestTheCrashOfAClientIsAnError(t *testing.T) {
 		c, err := s.StartClient("A", client.Config{Kind: "crashing", TTL: time.Second})
 		must(t, err)
 		if _, err := c.Acquire(t.Context(), client.Request{Name: how}); !errors.Is(err, client.ErrGone) {
-			t.Errorf("%s: Acquire: %v", how, err)
+			t.Errorf("%s: Acquire: got %v, want client.ErrGone", how, err)
 		}
 		if err := s.Close(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: Close: %v", how, err)
