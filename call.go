@@ -87,7 +87,7 @@ func (c *call) keepTry(ctx context.Context, rule *overload.Rule, r backend.Reque
 // giveBack makes the release count as neither a success nor a miss, because no work was done under the lease.
 func (c *call) giveBack() { c.served.Store(nil) }
 
-// workBegins records that the user gets the lease. It is only needed if more requests have followed wait.
+// workBegins records that the user gets the lease. Only a call that sends requests after its wait needs this.
 func (c *call) workBegins() { c.turn.WorkBegins() }
 
 // releaseBegins records that the work is over. ctx is the context of the release. It is idempotent.

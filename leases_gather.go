@@ -45,7 +45,7 @@ const (
 // a larger name. So the names grow along a chain of waits, and the chain cannot form a cycle (Havender, "Avoiding
 // Deadlock in Multitasking Systems", 1968). Earlier versions follow the same order. The exceptions are the locks that
 // are tried together with the first, and the lock that a caller wins after a step back. It keeps those while it waits
-// for smaller names, but only for a limited time, so any cycle is soon broken.
+// for smaller names, but only for a limited time, so a cycle cannot last.
 //
 // It needs no mutex, because a step back runs only while the caller's goroutine waits for the backend.
 type gathering struct {

@@ -28,7 +28,7 @@ const (
 	// replaceGrace, plus one round trip, is how long the old connection has after the new one has answered.
 	// A server that wakes up answers its connections in any order.
 	replaceGrace = 50 * time.Millisecond
-	// replaceInterval separates two replacements, so that a request that is slow in itself gets through at its next try.
+	// replaceInterval is the minimum time between replacements, so that a slow request gets through at its next try.
 	replaceInterval = giveUpAfter
 	// silenceTick is the step in which silence is counted. Counting steps leaves out the time for which
 	// this process was suspended.

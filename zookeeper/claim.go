@@ -34,7 +34,7 @@ func (s *store) Claim(r backend.Request, wake func()) driver.Claim {
 func (c *claim) Try(ctx context.Context) (driver.Turn, error) {
 	turn, err := c.tryInSession(ctx)
 	if errors.Is(err, errExpired) {
-		// A long outage ends with an expired session. The driver would treat that error as more outage, and back off.
+		// A long outage ends with an expired session. The driver would assume that the outage continues, and back off.
 		return c.tryInSession(ctx)
 	}
 	return turn, err

@@ -9,7 +9,7 @@ import (
 const (
 	// missLimit is how many misses in a row begin a limit.
 	missLimit = 3
-	// A miss counts only if the caller was parked for at most its time divided by negligibleDelay.
+	// Parking for more than a caller's time divided by negligibleDelay always excuses a miss: see mayHaveCausedMiss.
 	negligibleDelay = 6
 	// fastHeadroom is by how much of the callers' patience their wait may grow while the limit rises quickly.
 	fastHeadroom = 0.25
@@ -36,8 +36,8 @@ type limit struct {
 	// cutAt is when the limit began or was last halved.
 	cutAt time.Time
 	phase phase
-	// leastWait is the shortest wait of a caller that was served since cutAt, or 0 before the first. Callers outside
-	// this limit cause that much.
+	// leastWait is the shortest wait of a caller that was served since cutAt, or 0 before the first. It estimates
+	// the wait that callers outside this limit cause.
 	leastWait time.Duration
 }
 
@@ -83,8 +83,8 @@ func (l *limit) shareOfPatience(d time.Duration) float64 {
 	return float64(d) / float64(max(l.patience, 1))
 }
 
-// mayHaveCausedMiss reports whether a caller that gave up after took might have finished if it had not been parked
-// first. Even brief parking is enough if callers outside this limit leave it little time to spare.
+// mayHaveCausedMiss reports whether parking may have caused the miss of a call that lasted for took in total. Even
+// brief parking can, if it used more than half of the time that leastWait left the caller to spare.
 func (l *limit) mayHaveCausedMiss(parked, took time.Duration) bool {
 	spare := max(took-l.leastWait, 0)
 	return parked > min(took/negligibleDelay, spare/2)

@@ -127,7 +127,7 @@ func (r *Rule) recordServed(c *Caller, ctxEnded bool) {
 	}
 }
 
-// recordMiss records that c has run out of time, if it has spent that time in the store's queue. r.mu is held.
+// recordMiss records that c has run out of time, unless parking or an outage may have caused that. r.mu is held.
 func (r *Rule) recordMiss(c *Caller) {
 	now := time.Now()
 	took := now.Sub(c.began)
