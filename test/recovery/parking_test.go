@@ -39,8 +39,8 @@ func TestAnOverloadEndsAlthoughTheWaitIsCloseToTheDeadline(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := mix{kind: plainLock, lockers: 2, period: 2 * period, classes: []class{requests}, disturbance: disturbance{"a slow holder", inject}}
 			onBothEngines(t, m, func(t *testing.T, m mix) {
-				if got := play(t, m).tallies[0]; got.finished < 9*got.failed {
-					t.Errorf("no recovery: the requests finish %v, want nine in ten", got)
+				if got := play(t, m).tallies[0]; got.finished <= 9*got.failed {
+					t.Errorf("no recovery: the requests finish %v, want more than nine in ten", got)
 				}
 			})
 		})
