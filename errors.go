@@ -14,8 +14,8 @@ var (
 	// longer.
 	ErrHeld = backend.ErrHeld
 	// ErrNoQuorum means that the store is unavailable. On Redis, the only server or too many of the
-	// nodes did not answer in time. For Extend and Resume, a node counts only if it has the
-	// lease or can accept it.
+	// nodes did not answer in time. Extend and Resume also return it if too few of the nodes that
+	// answered have the lease or can accept it.
 	ErrNoQuorum = backend.ErrNoQuorum
 	// ErrQuarantined means that too many nodes cannot vote yet, because they may have lost leases.
 	ErrQuarantined = backend.ErrQuarantined

@@ -18,8 +18,8 @@ const maxNames = 10_000
 // Each lease is renewed separately, so give thousands of locks a longer TTL, especially on etcd.
 //
 // Free locks are acquired together, which on Redis takes one round trip for up to 128 of them. The
-// first lock is acquired before the others with [NoWait], MaxAttempts or a Wait below a second, and
-// for a second after any set of the Locker has had to wait.
+// first lock takes a round trip of its own if the call uses [NoWait], MaxAttempts or a Wait below a
+// second, or if any set of the Locker has had to wait during the last second.
 //
 // The call waits for busy locks one at a time. While it waits for a lock, it keeps the locks whose
 // names sort bytewise after that lock only for a limited time, so calls of AcquireAll never deadlock
@@ -27,9 +27,9 @@ const maxNames = 10_000
 // a second call.
 //
 // A call that has waited 200 ms for a lock (longer if the store is far away) gives its other locks
-// back. When it gets that lock, it keeps it for up to 2 s while it acquires the others again. A call
-// that had already taken some time keeps its locks for twice that time before it gives them back, so
-// that a set of busy locks cannot starve.
+// back. So that a set of busy locks cannot starve, the call first waits for at least twice as long as it
+// had already been running. When it gets the lock, it keeps it for up to 2 s while it acquires the others
+// again, and gives it back too if that takes longer.
 //
 // The options apply as follows:
 //   - ctx and o.Wait limit the whole call. A lock whose turn comes after o.Wait has run out is

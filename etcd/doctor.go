@@ -191,7 +191,7 @@ func checkVersion(node, version string) backend.Finding {
 		f.Remedy = "upgrade to 3.5.13 or later"
 	case before(3, 4, 31) || unpatched35:
 		f.Severity = backend.SeverityHint
-		f.Text += ": a leader that was paused may end leases early"
+		f.Text += ": a leader that was suspended may end leases early"
 		f.Remedy = "upgrade to 3.4.31, 3.5.13 or later"
 	}
 	return f

@@ -23,5 +23,5 @@
 // For the callers that wait together, the Locker's [redlock.Observer] sees one wait, followed by an exclusive
 // lease or a brief shared lease. It sees a second wait if the process joins the queue for the exclusive lock.
 // Only this second wait can make the Locker report an overloaded lock. A caller whose own context or Wait ends
-// counts as a failed acquisition. So does the wait that the callers of Get share, if they have all left.
+// counts as a failed acquisition. If all callers of Get leave, their shared wait counts as one more.
 package once

@@ -17,7 +17,7 @@ const defaultTimeout = time.Minute
 //
 // Get first calls look, and does not contact the store if it finds the value. Otherwise the callers that have
 // the same Locker, name, TTL and type T share one load, and all get its value or its error. Other processes wait
-// for the lock, and then look again. If load has failed, each of them tries it once more.
+// for the lock, and then look again. If load has failed, each waiting process in turn calls its own load.
 //
 // Because callers get each other's results, the name must contain everything that the value depends on, such as the
 // user or the language. They also share the value itself, so do not modify a map, a slice or what a pointer refers to.

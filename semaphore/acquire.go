@@ -24,9 +24,9 @@ var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, 
 //
 // A holder may pass its slot's context to acquire another slot, but gets ErrNested if it already holds
 // them all. If every holder waits for another slot without o.Wait or a deadline, they deadlock. The
-// holder of slot 0 then gets ErrNested after about ten seconds, one call at a time, and should release
-// its slot. The deadlock is not detected if a holder waits with an n that is too small to include its
-// own slot.
+// holder of slot 0 then gets ErrNested after about ten seconds, and should release its slot. If it has
+// several waiting calls, only one fails at a time. The deadlock is not detected if a holder waits with
+// an n that is too small to include its own slot.
 func (s *Semaphore) Acquire(ctx context.Context, o *Options) (*Slot, error) {
 	o = new(*cmp.Or(o, &Options{})) // the clean-up may outlast the call
 	c := &call{Semaphore: s, options: o, began: time.Now(), callerCtx: ctx}

@@ -88,9 +88,8 @@ type Options struct {
 	// Owner is a label that identifies the holder in status output.
 	Owner string
 	// Wait limits the total wait. It is a duration, redlock.NoWait, or 0 to wait until ctx ends. A caller
-	// that is still waiting when the time is up makes a last attempt like TryAcquire, and so may get a slot
-	// that the first waiter has not yet requested. Attempts are interrupted two seconds after the wait
-	// ends.
+	// that is still waiting when the time is up makes a last attempt like TryAcquire, and so may get a free
+	// slot ahead of callers that have waited longer. Attempts are interrupted two seconds after the wait ends.
 	Wait time.Duration
 	// MaxHold limits how long the slot is held. The default is 24 h, and a negative value means no limit.
 	MaxHold time.Duration

@@ -170,7 +170,7 @@ func (w *workload) outlast(inject func()) {
 	}
 	await.True(t, patience, "the waiter is served", func() bool { return len(served) > 0 })
 	w.must(<-served)
-	w.checkPauses(w.checkTenures())
+	w.checkGaps(w.checkTenures())
 }
 
 // begin starts the contenders, and the watch of the cluster.
@@ -262,9 +262,9 @@ func (w *workload) checkTenures() (all []tenure) {
 	return all
 }
 
-// checkPauses allows a second between two grants, beside the time for which the cluster was down.
+// checkGaps allows a second between two grants, beside the time for which the cluster was down.
 // Only a turn after each look that found it up counts, so a crowded machine adds little.
-func (w *workload) checkPauses(all []tenure) {
+func (w *workload) checkGaps(all []tenure) {
 	slices.SortFunc(all, func(a, b tenure) int { return a.from.Compare(b.from) })
 	var longest, longestUp time.Duration
 	for i := 1; i < len(all); i++ {

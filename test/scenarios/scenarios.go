@@ -64,7 +64,7 @@ var scenarios = []scenario{
 	},
 	{
 		file:    "pause",
-		title:   "The holder pauses past its TTL",
+		title:   "The holder is suspended past its TTL",
 		story:   "A checks its lock, and is paused before it writes. The lock expires after 8 s, and B acquires it and writes. Then A resumes.",
 		servers: oneNode,
 		script:  (*play).suspendHolder,
@@ -72,7 +72,7 @@ var scenarios = []scenario{
 	},
 	{
 		file:    "pause-gate",
-		title:   "The holder pauses past its TTL, with a gate",
+		title:   "The holder is suspended past its TTL, with a gate",
 		story:   "A is paused before it writes. The resource has a gate, which refuses old fencing tokens. redsync has no tokens.",
 		servers: oneNode,
 		script:  (*play).suspendHolder,

@@ -264,7 +264,7 @@ func (p *play) suspendHolder(ctx context.Context) error {
 	if err := lease.Read(); err != nil {
 		return err
 	}
-	endSuspension := p.Begin(history.Fault, p.a.Name, "is paused after it has checked its lock")
+	endSuspension := p.Begin(history.Fault, p.a.Name, "is suspended after it has checked its lock")
 	if err := p.a.Freeze(); err != nil {
 		return err
 	}
