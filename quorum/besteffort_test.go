@@ -119,7 +119,7 @@ func TestBestEffortWaitsOutAChangeOfConfiguration(t *testing.T) {
 		_, refused := b.Acquire(t.Context(), request10s)
 		_, examined := b.Doctor(t.Context())
 		for _, err := range []error{refused, examined, b.Nodes(t.Context())[0].Err} {
-			if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "without best effort") {
+			if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "in the checked mode") {
 				t.Errorf("during the quarantine: got %v, want an ErrQuarantined that suggests the checked mode", err)
 			}
 		}

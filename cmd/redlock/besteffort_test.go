@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -172,7 +173,7 @@ func TestCommandsSayThatAServerIsInUseWithBestEffort(t *testing.T) {
 			{"init --force", 0, "from now on only with the same settings"},
 		} {
 			r := runEnv(t, []string{"REDLOCK_NODES=" + url}, strings.Fields(c.args)...)
-			r.given(s.name).check(t, c.code, onEither.has(c.says), onEither.has("with best effort"),
+			r.given(s.name).check(t, c.code, onEither.has(c.says), onEither.matches(regexp.MustCompile("in use with best effort|best-effort clients")),
 				onEither.lacks("redlock init"), onEither.lacks("no lock can be acquired"))
 		}
 	}
