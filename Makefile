@@ -167,7 +167,7 @@ bench: servers ## benchmarks against other locks; rewrites test/bench/README.md:
 	for part in table services overloads semaphores sets capacity stores recipes bursts restarts; do \
 		$(GO) run ./test/bench -$$part test/bench/README.md || exit; done
 
-release: ## tag a version and build what users download: make release VERSION=v0.10.0; it publishes nothing
+release: ## tag a version and build what users download: make release VERSION=v0.11.0; it publishes nothing
 	@$(GO) run ./internal/tools/release "$(VERSION)" $(PLATFORMS)
 
 servers:
@@ -177,22 +177,16 @@ deps: ## install the servers of make test, other versions of Redis and PostgreSQ
 	@$(call install,$(SERVERS) mariadb-server-core haproxy nutcracker nginx nodejs npm)
 	sh scripts/install-servers.sh
 
-SUITES = compat crowd explore galera install newest oldest page partition releases threads
+SUITES = compat crowd explore galera install newest oldest page partition threads
 .PHONY: $(addprefix suite-,$(SUITES))
 
-suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, install, newest, oldest, page, partition, releases or threads
+suite: ## run a suite of test/README.md: NAME=compat, crowd, explore, galera, install, newest, oldest, page, partition or threads
 	$(if $(filter-out $(SUITES),$(or $(NAME),none)),$(error NAME must be one of: $(SUITES)))
 	@$(MAKE) --no-print-directory $(addprefix suite-,$(NAME))
 
 suite-compat:
 	@$(call install,$(SERVERS) mariadb-server-core)
 	$(TEST) -timeout 15m ./test/compat
-
-# The suite compat runs the clients of only two releases. This one runs them all, so it grows with each release
-# and is not a step of .ci/run.
-suite-releases:
-	@$(call install,$(SERVERS) mariadb-server-core)
-	$(TEST) -timeout 40m ./test/compat -all-clients
 
 suite-crowd: servers
 	$(TEST) -timeout 5m -run '^TestCrowdBesideLoad$$' ./cmd/redlock

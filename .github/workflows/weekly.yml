@@ -35,25 +35,6 @@ jobs:
       - run: make suite NAME=galera
         if: ${{ !cancelled() }}
 
-  releases:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    steps:
-      - uses: actions/checkout@v7
-        with:
-          fetch-depth: 0 # the tests build the released commits
-          persist-credentials: false
-
-      - uses: actions/setup-go@v7
-        with:
-          go-version-file: go.work
-          cache: false
-
-      # ci.yml says why this step is needed.
-      - run: sh scripts/install-deps.sh mariadb-server-core
-
-      - run: make suite NAME=releases
-
   linux-386:
     runs-on: ubuntu-24.04
     timeout-minutes: 30

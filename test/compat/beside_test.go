@@ -35,25 +35,23 @@ func newVersions(t *testing.T, s servers, first, second cliproc.Client) versions
 	return v
 }
 
-// runsBeside runs a released command beside today's, in both orders.
-func runsBeside(t *testing.T, r release, s servers) {
-	old, current := r.command(t), today(t)
-	t.Run("old first", func(t *testing.T) { shareLocks(t, r, s, old, current) })
-	t.Run("new first", func(t *testing.T) { shareLocks(t, r, s, current, old) })
+// runsBeside runs the latest release's command beside today's, in both orders.
+func runsBeside(t *testing.T, s servers) {
+	old, current := latest.command(t), today(t)
+	t.Run("old first", func(t *testing.T) { shareLocks(t, s, old, current) })
+	t.Run("new first", func(t *testing.T) { shareLocks(t, s, current, old) })
 	if s.isPostgres() {
-		t.Run("schema", func(t *testing.T) { newVersions(t, s, old, current).shareSchema(t, r) })
+		t.Run("schema", newVersions(t, s, old, current).shareSchema)
 	}
 	if s.nodes != nil {
 		t.Run("checked and best effort", func(t *testing.T) {
 			newVersions(t, s, old, current.With("REDLOCK_BEST_EFFORT=true")).excludeAndWake(t)
 		})
-	}
-	if s.nodes != nil && r.version >= v03 {
 		t.Run("metrics", newVersions(t, s, old, current).keepMetrics)
 	}
 }
 
-func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client) {
+func shareLocks(t *testing.T, s servers, first, second cliproc.Client) {
 	v := newVersions(t, s, first, second)
 	t.Run("exclusion", v.excludeAndWake) // alone, so that a wake can only be its own
 
@@ -62,21 +60,16 @@ func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client
 	defer waiting.Wait()
 	waiting.Go(func() { t.Run("break", v.breaks) })
 	waiting.Go(func() { t.Run("break --now", v.breaksNow) })
-	if r.version >= v03 {
-		waiting.Go(func() { t.Run("lead", v.takeTurnsLeading) })
-	}
-	if r.version >= v04 && s.nodes != nil {
+	waiting.Go(func() { t.Run("lead", v.takeTurnsLeading) })
+	if s.nodes != nil {
 		waiting.Go(func() { t.Run("deadlock", v.resolveDeadlock) })
-	}
-	if r.version >= v04 && s.nodes != nil {
 		const setting = "REDLOCK_MAX_TTL=4s" // for a short quarantine
 		brief := newVersions(t, s, first.With(setting), second.With(setting))
 		waiting.Go(func() { t.Run("reconfigure", brief.reconfigureInTurn) })
-	}
-	if s.nodes != nil {
+
 		// With a name for the set, a client may have another address for a node.
-		const setting = "REDLOCK_CLUSTER=named"
-		named := newVersions(t, s, first.With(setting), second.With(setting))
+		const setName = "REDLOCK_CLUSTER=named"
+		named := newVersions(t, s, first.With(setName), second.With(setName))
 		for _, flags := range [][2]string{{"--now=false", "--shared=false"}, {"--now", "--shared=false"}, {"--now", "--shared"}} {
 			waiting.Go(func() {
 				t.Run("missed node "+flags[0]+" "+flags[1], func(t *testing.T) { named.breaksPastANode(t, flags[0], flags[1]) })
@@ -84,18 +77,12 @@ func shareLocks(t *testing.T, r release, s servers, first, second cliproc.Client
 		}
 	}
 
-	t.Run("sharing", func(t *testing.T) { v.share(t, r) })
+	t.Run("sharing", v.share)
+	t.Run("slots", v.shareSlots)
 	if s.keepsNames() {
 		t.Run("handles", v.passHandles)
 		t.Run("kept", v.keepNames)
-	}
-	if r.version >= v03 {
-		t.Run("slots", v.shareSlots)
-	}
-	if r.version >= v03 && s.keepsNames() {
 		t.Run("periods", v.sharePeriods)
-	}
-	if r.version >= v04 && s.keepsNames() {
 		t.Run("schedules", v.shareSchedules)
 	}
 }
@@ -127,21 +114,13 @@ func awaitQueue(t *testing.T, c cliproc.Client, name string, owners ...string) {
 	})
 }
 
-func (v versions) share(t *testing.T, r release) {
+func (v versions) share(t *testing.T) {
 	v.first.Hold(t, "--shared", "report")
 	v.second.Want(t, exitHeld, "run", "-n", "report", "true")
 	v.second.Hold(t, "-n", "--shared", "report")
-	if readers := status(t, v.second, "report").Readers; readers != 2 {
-		t.Errorf("%d readers", readers)
-	}
-
-	// Before 0.7, readers stored no owner on Redis.
 	want := []string{"ann", "ann"}
-	if r.version < v07 && strings.HasPrefix(v.url, "redis") {
-		want[1] = ""
-	}
-	if got := status(t, v.client(today(t), v.namespace), "report").ReaderOwners; !slices.Equal(got, want) {
-		t.Errorf("the readers are %q, want %q", got, want)
+	if got := status(t, v.second, "report"); got.Readers != len(want) || !slices.Equal(got.ReaderOwners, want) {
+		t.Errorf("the %d readers are %q, want %q", got.Readers, got.ReaderOwners, want)
 	}
 }
 
@@ -183,8 +162,7 @@ func (v versions) breaksNow(t *testing.T) {
 }
 
 // breaksPastANode has the break miss the third node, and the holder the second. So one node keeps
-// extending the lease, and only the first shows the break. The lease must not get back on that
-// one, although a break of 62b49af bars no join, and a holder of 62b49af heeds no bar.
+// extending the lease, and only the first shows the break. The lease must not get back on that one.
 func (v versions) breaksPastANode(t *testing.T, now, shared string) {
 	name := "missed" + now + shared
 	via := func(c cliproc.Client, node int, addr string) cliproc.Client {

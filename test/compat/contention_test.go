@@ -13,16 +13,14 @@ import (
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/testkit/redisserver"
 )
 
-// TestContentionUnderBothVersions has a few callers of one version join a standing load of the other.
-// Version 0.5 finds a slot and acquires a set in other ways than today's, so either could starve the other.
-func TestContentionUnderBothVersions(t *testing.T) {
-	forEachRelease(t, clientsSince(v05), func(t *testing.T, r release) { contend(t, r.releasedContender(t), contender(t)) })
-}
+const contenderProgram = "testdata/contender"
 
-func contend(t *testing.T, old, current cliproc.Client) {
+// contend has a few callers of one version of the library join a standing load of the other. Neither may starve
+// the other, or exceed the number of holders.
+func contend(t *testing.T, s servers) {
+	old, current := latest.build(t, contenderProgram), buildToday(t, contenderProgram)
 	for name, load := range map[string]struct {
 		slots, crowd int
 		many, few    cliproc.Client
@@ -33,8 +31,7 @@ func contend(t *testing.T, old, current cliproc.Client) {
 		"sets/many old":      {0, 5, old, current},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			c := newContest(t, load.slots)
+			c := newContest(t, s, load.slots)
 			c.join(load.many, load.crowd)
 			c.awaitTurns(1)
 			c.join(load.few, 2)
@@ -46,25 +43,25 @@ func contend(t *testing.T, old, current cliproc.Client) {
 	}
 }
 
-// contest is a group of contender processes that share a Redis server and a journal.
+// contest is a group of contender processes that share a namespace and a journal.
 type contest struct {
 	t         *testing.T
-	args      []string
+	env, args []string
 	journal   string
 	processes []*cliproc.Process
 	callers   int
 }
 
 // newContest prepares a contest for a semaphore, or for sets of locks if slots is 0.
-func newContest(t *testing.T, slots int) *contest {
+func newContest(t *testing.T, s servers, slots int) *contest {
 	journal := filepath.Join(t.TempDir(), "journal")
 	fixture.Must(t, os.WriteFile(journal, nil, 0o600))
-	server := fixture.StartServer(t, redisserver.Options{})
-	return &contest{t: t, journal: journal, args: []string{"-node", server.URL(), "-journal", journal, "-slots", fmt.Sprint(slots)}}
+	args := []string{"-url", s.url, "-journal", journal, "-slots", fmt.Sprint(slots)}
+	return &contest{t: t, journal: journal, env: s.settings(newNamespace()), args: args}
 }
 
 func (c *contest) join(version cliproc.Client, callers int) {
-	c.processes = append(c.processes, version.Start(c.t, append([]string{"-callers", fmt.Sprint(callers)}, c.args...)...))
+	c.processes = append(c.processes, version.With(c.env...).Start(c.t, append([]string{"-callers", fmt.Sprint(callers)}, c.args...)...))
 	c.callers += callers
 }
 

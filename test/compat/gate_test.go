@@ -18,7 +18,9 @@ import (
 	"example.com/redlock/testkit/mysqlserver"
 )
 
-// The exit codes of the recorded program gate.
+const gateProgram = "testdata/gate"
+
+// The exit codes of gateProgram.
 const (
 	exitStale       = 3
 	exitOldSnapshot = 4
@@ -37,25 +39,27 @@ var gateTables = map[string][]gateRow{
 	"binary": {{"invoice/42 ü%", 4102444800000001, 0}, {"report", 10, 20}, {"Report", 30, 0}, {"réport", 40, 0}, {"report ", 50, 0}},
 }
 
-// TestMySQLGate has today's sqlgate open the tables that a release has written, and share a table with that release.
+// TestMySQLGate has today's sqlgate open the tables that a release has written, and share a table with the latest one.
 func TestMySQLGate(t *testing.T) {
 	t.Parallel()
 	server := startMySQL(t)
 	for _, r := range releasesSince(v05) {
 		for kind, rows := range gateTables {
 			t.Run(r.name+"/"+kind, func(t *testing.T) {
-				t.Run("stored", func(t *testing.T) {
-					db, dsn := newDatabase(t, server)
-					_, err := db.Exec(readText(t, r.inherited(gateDump(kind))))
-					fixture.Must(t, err)
-					opensStoredGate(t, r.gate(t).With(dsn), kind, rows)
-				})
-				if r.runsClients() {
-					t.Run("old first", func(t *testing.T) { shareGate(t, server, kind, r.releasedGate(t), r.gate(t)) })
-					t.Run("new first", func(t *testing.T) { shareGate(t, server, kind, r.gate(t), r.releasedGate(t)) })
-				}
+				db, dsn := newDatabase(t, server)
+				_, err := db.Exec(readText(t, r.inherited(gateDump(kind))))
+				fixture.Must(t, err)
+				opensStoredGate(t, buildToday(t, gateProgram).With(dsn), kind, rows)
 			})
 		}
+	}
+	for kind := range gateTables {
+		t.Run("old first/"+kind, func(t *testing.T) {
+			shareGate(t, server, kind, latest.build(t, gateProgram), buildToday(t, gateProgram))
+		})
+		t.Run("new first/"+kind, func(t *testing.T) {
+			shareGate(t, server, kind, buildToday(t, gateProgram), latest.build(t, gateProgram))
+		})
 	}
 }
 

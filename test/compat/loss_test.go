@@ -26,7 +26,7 @@ func flushUnderAHolder(t *testing.T, s servers, c cliproc.Client, name string) {
 }
 
 // afterLoss is the server that loss.sh has flushed.
-var afterLoss = store{"loss", restoreKeys(startOneServer), recordKeys(startOneServer)}
+var afterLoss = storeOfKeys("loss", startOneServer)
 
 // TestStoredLoss opens the key lost, both before and after a released init has restored the configuration. The lost
 // leases may last for 30 minutes, which is far longer than the quarantine for this client's own max-ttl.
@@ -46,36 +46,27 @@ func TestStoredLoss(t *testing.T) {
 	})
 }
 
-// TestLossUnderBothVersions checks that versions before 0.7 work beside the record of a loss, which they do not know.
-// Later ones must obey today's record, and today's command must obey theirs.
+// TestLossUnderBothVersions checks that each version obeys the other's record of a loss.
 func TestLossUnderBothVersions(t *testing.T) {
-	forEachRelease(t, clientsSince(v02), func(t *testing.T, r release) {
-		s := independent(fixture.StartRedis(t, 1))
-		old, current := s.client(r.command(t), ""), s.client(today(t), "")
-		var token uint64
-		passQuarantine := func() {
-			old.Want(t, exitUnavailable, "run", "-w", "0.1", "job", "true")
-			creditQuarantines(t, s)
-			token = current.TakesAfter(t, old.TakesAfter(t, token, "job"), "job")
-			if left := do(t, s.masters[0], "KEYS", "redlock:lost").([]any); len(left) > 0 {
-				t.Error("the record has outlasted its quarantine")
-			}
+	t.Parallel()
+	s := independent(fixture.StartRedis(t, 1))
+	old, current := s.client(latest.command(t), ""), s.client(today(t), "")
+	var token uint64
+	passQuarantine := func() {
+		old.Want(t, exitUnavailable, "run", "-w", "0.1", "job", "true")
+		creditQuarantines(t, s)
+		token = current.TakesAfter(t, old.TakesAfter(t, token, "job"), "job")
+		if left := do(t, s.masters[0], "KEYS", "redlock:lost").([]any); len(left) > 0 {
+			t.Error("the record has outlasted its quarantine")
 		}
-		old.Want(t, 0, "init")
-		flushUnderAHolder(t, s, current, "first")
-		old.Want(t, 0, "init")
-		if r.version < v07 {
-			token = old.TakesAfter(t, 0, "job") // its init has ended the quarantine, as it always has
-			flushUnderAHolder(t, s, current, "second")
-			current.Want(t, 0, "init")
-			old.Want(t, exitUnavailable, "init")
-		} else {
-			passQuarantine()
-			flushUnderAHolder(t, s, old, "second")
-			current.Want(t, 0, "init")
-		}
-		passQuarantine()
-	})
+	}
+	old.Want(t, 0, "init")
+	flushUnderAHolder(t, s, current, "first")
+	old.Want(t, 0, "init")
+	passQuarantine()
+	flushUnderAHolder(t, s, old, "second")
+	current.Want(t, 0, "init")
+	passQuarantine()
 }
 
 // TestLossOfNodesThatMove checks init after a loss behind Sentinel and in a Cluster.

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package compat checks the two promises to the users of a released version: their programs and
-// scripts keep working, and later versions open their data and run beside their clients.
+// Package compat checks the two promises to users. Programs that follow the latest release's manual keep
+// working, also beside that release's clients, and the data of every release still opens.
 // testdata/README.md says what is recorded of each version, and how.
 //
 // The tests build today's code instead of importing it, so go test cannot tell when a cached result

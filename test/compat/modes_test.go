@@ -72,26 +72,20 @@ func sparesLongLeases(t *testing.T, checked cliproc.Client) {
 func TestModesUnderBothVersions(t *testing.T) {
 	t.Parallel()
 	s := startBestEffort(t)
-	for _, r := range clientsSince(v05) {
-		t.Run(r.name+" came first", func(t *testing.T) { givesWay(t, r, s) })
-		t.Run(r.name+" switches", func(t *testing.T) { switchToChecked(t, s, r.command(t), today(t)) })
-		t.Run(r.name+" follows a switch", func(t *testing.T) { switchToChecked(t, s, today(t), r.command(t)) })
-	}
+	t.Run("the release came first", func(t *testing.T) { sparesReleasedService(t, s) })
+	t.Run("the release switches", func(t *testing.T) { switchToChecked(t, s, latest.command(t), today(t)) })
+	t.Run("the release follows a switch", func(t *testing.T) { switchToChecked(t, s, today(t), latest.command(t)) })
 }
 
 const checkedMode = "REDLOCK_BEST_EFFORT=false"
 
-// givesWay has a checked newcomer arrive while a released service holds no lock. Its init must not shut the service
-// out. A service of 0.5 obeys any configuration, so a run must fail at once too, instead of storing one after the
-// quarantine.
-func givesWay(t *testing.T, r release, s servers) {
+// sparesReleasedService has a checked newcomer arrive while a released service holds no lock. Its init must not shut
+// the service out.
+func sparesReleasedService(t *testing.T, s servers) {
 	namespace := newNamespace()
-	service := s.client(r.command(t), namespace).With("REDLOCK_TTL=10m")
+	service := s.client(latest.command(t), namespace).With("REDLOCK_TTL=10m")
 	newcomer := s.client(today(t), namespace).With(checkedMode)
 	token := service.TakesAfter(t, 0, "job")
-	if r.version < v06 {
-		newcomer.Want(t, exitUnavailable, "run", "-w", "5m", "job", "true")
-	}
 	newcomer.Want(t, exitConfig, "init")
 	service.TakesAfter(t, token, "-n", "job")
 }

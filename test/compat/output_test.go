@@ -9,8 +9,8 @@ import (
 	"example.com/redlock/internal/testutil/cliproc"
 )
 
-// The exit codes and the JSON as they were released. They are not taken from today's command, because
-// they would then follow a change that breaks a user's script. cliproc.Lock is frozen in the same way.
+// The exit codes and the JSON of the latest release. They are not taken from today's command, because
+// they would then follow a change that breaks a user's script. The same goes for cliproc.Lock.
 
 const (
 	exitNeedsRepair  = 1

@@ -13,60 +13,32 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// clientKind is a mode and a version.
-type clientKind struct {
-	checked bool
-	version version
-}
-
-var (
-	checkedNow    = clientKind{checked: true, version: unreleased}
-	checked05     = clientKind{checked: true, version: v05}
-	bestEffortNow = clientKind{version: unreleased}
-	bestEffort05  = clientKind{version: v05}
-)
+// clientKind is a mode, in today's version or the latest release.
+type clientKind struct{ checked, released bool }
 
 func (k clientKind) String() string {
 	mode := "best effort"
 	if k.checked {
 		mode = "checked"
 	}
-	if k.version == unreleased {
-		return mode
+	if k.released {
+		return "released " + mode
 	}
-	return fmt.Sprintf("%s 0.%d", mode, k.version)
+	return mode
 }
 
 // pairs returns the clients that meet, in the order of their arrival. Released clients meet only today's, because no
-// change can affect two released clients. The pairs of two 0.5 clients remain as evidence for docs/reference.md.
+// change can affect two released clients.
 func pairs() (list [][2]clientKind) {
-	meet := func(first, second version) {
-		for _, a := range []bool{true, false} {
-			for _, b := range []bool{true, false} {
-				list = append(list, [2]clientKind{{a, first}, {b, second}})
+	kinds := []clientKind{{}, {checked: true}, {released: true}, {checked: true, released: true}}
+	for _, first := range kinds {
+		for _, second := range kinds {
+			if !first.released || !second.released {
+				list = append(list, [2]clientKind{first, second})
 			}
 		}
 	}
-	meet(unreleased, unreleased)
-	for _, r := range clientsSince(v05) {
-		meet(r.version, unreleased)
-		meet(unreleased, r.version)
-		if r.version == v05 {
-			meet(v05, v05)
-		}
-	}
 	return list
-}
-
-// shutOut has the client that gets no locks, by the order in which two clients first use an empty server. It applies
-// only if the best-effort TTL exceeds max-ttl. docs/reference.md must list these pairs.
-var shutOut = map[[2]clientKind]clientKind{
-	{bestEffort05, checkedNow}: checkedNow,
-	{bestEffort05, checked05}:  checked05,
-	{checkedNow, bestEffort05}: bestEffort05,
-	{checked05, bestEffort05}:  bestEffort05,
-	{checked05, bestEffortNow}: bestEffortNow,
-	{bestEffortNow, checked05}: bestEffortNow,
 }
 
 // pairTTLs are the TTLs of the two modes. That of checked clients is also their max-ttl.
@@ -109,8 +81,8 @@ func (p pairRun) ttl(k clientKind) time.Duration {
 
 func (p pairRun) command(k clientKind) cliproc.Client {
 	c := today(p.t)
-	if k.version != unreleased {
-		c = releasesSince(k.version)[0].command(p.t)
+	if k.released {
+		c = latest.command(p.t)
 	}
 	c = p.client(c, p.namespace).With("REDLOCK_TTL=" + p.ttl(k).String())
 	if k.checked {
@@ -121,34 +93,16 @@ func (p pairRun) command(k clientKind) cliproc.Client {
 
 // useEmptyServer lets the clients arrive in this order, and then compete for a lock.
 func (p pairRun) useEmptyServer(first, second clientKind) {
-	var loser clientKind
-	if p.ttls.bestEffort > p.ttls.checked {
-		loser = shutOut[[2]clientKind{first, second}]
-	}
 	if first.checked {
 		p.passQuarantine(first)
 	}
 	p.command(first).Want(p.t, 0, "run", "-w", "10", "job", "true")
 	if second.checked && !first.checked {
 		p.passQuarantine(second)
-		if second != loser {
-			p.command(second).Want(p.t, 0, "run", "-w", "10", "job", "true")
-		}
+		p.command(second).Want(p.t, 0, "run", "-w", "10", "job", "true")
 	}
-	refusal := exitHeld
-	switch {
-	case loser.checked:
-		refusal = exitUnavailable
-	case loser != clientKind{}:
-		refusal = exitConfig
-	}
-	for _, turn := range [][2]clientKind{{first, second}, {second, first}} {
-		if turn[0] == loser {
-			p.command(loser).Want(p.t, refusal, "run", "-w", "10", "job", "true")
-		} else {
-			p.excludes(turn[0], turn[1], refusal)
-		}
-	}
+	p.excludes(first, second)
+	p.excludes(second, first)
 }
 
 func (p pairRun) restartEmpty() {
@@ -166,12 +120,7 @@ func (p pairRun) holdAcrossRestart(holder, rival clientKind) {
 	await.True(p.t, patience, "the lease is reclaimed", func() bool { return status(p.t, p.command(holder), "job").Token == token })
 	if rival.checked {
 		p.passQuarantine(rival)
-		// A checked client of 0.5 finds the lease, and a best-effort one has recorded its needs again.
-		code := 0
-		if p.ttls.bestEffort > p.ttls.checked && (rival == checked05 || holder == bestEffort05) {
-			code = exitUnavailable
-		}
-		p.command(rival).Want(p.t, code, "run", "-w", "10", "other", "true")
+		p.command(rival).Want(p.t, 0, "run", "-w", "10", "other", "true")
 	}
 	p.wantRefused(rival, exitUnavailable, deadline)
 }
@@ -189,10 +138,10 @@ func (p pairRun) passQuarantine(k clientKind) {
 }
 
 // excludes checks that the rival neither gets the holder's lock nor shortens its lease.
-func (p pairRun) excludes(holder, rival clientKind, refusal int) {
+func (p pairRun) excludes(holder, rival clientKind) {
 	deadline := time.Now().Add(p.ttl(holder) - time.Second)
 	handle := p.command(holder).Want(p.t, 0, "acquire", "-n", "job")
-	p.wantRefused(rival, refusal, deadline)
+	p.wantRefused(rival, exitHeld, deadline)
 	p.command(holder).Want(p.t, 0, "release", handle)
 }
 

@@ -9,25 +9,12 @@ import (
 	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/internal/testutil/need"
-	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
 
 // protocol1 is the first release, which knows only Redis. Today's command upgrades its nodes, and
 // its clients cannot use them after that.
 var protocol1 = release{name: "e7702b4", version: v01}
-
-func TestProtocol1Program(t *testing.T) {
-	t.Parallel()
-	runProgram(t, protocol1.program(t).With("REDLOCK_NODES="+independent(fixture.StartRedis(t, 3)).url))
-}
-
-func TestProtocol1Script(t *testing.T) {
-	t.Parallel()
-	need.Installed(t, need.Redis)
-	runScript(t, protocol1.path("cli.sh"), nil, today(t), cliproc.FreePorts())
-}
 
 // TestProtocol1Stored opens nodes that are durable and whose counters are ahead of the clock.
 // A later protocol may ask for a command to be run first. The message has to name it.
@@ -48,12 +35,9 @@ func TestProtocol1Stored(t *testing.T) {
 // gets the lock before that lease ends, its holder is told, and tokens grow.
 // Faults: F77.
 func TestProtocol1Upgrade(t *testing.T) {
-	if !protocol1.runsClients() {
-		t.Skip("runs in make suite NAME=releases")
-	}
 	t.Parallel()
 	old, current := protocol1.command(t), today(t)
-	s := independent(fixture.StartRedis(t, 3))
+	s := startThreeNodes(t)
 	old, current = s.client(old, ""), s.client(current, "")
 	old.Want(t, 0, "init")
 	// Tokens follow the clock unless the counters are ahead of it, as here.

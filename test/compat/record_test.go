@@ -22,10 +22,9 @@ import (
 	"example.com/redlock/testkit/clockshim"
 )
 
-var recording = flag.String("record", "", "record the API and the stored data of this `release` in testdata")
+var recording = flag.String("record", "", "record the stored data of this `release` in testdata")
 
-// TestRecord adds to api.txt, and has the released command write the stored data. It never replaces
-// a recording.
+// TestRecord has the released command write the stored data. It never replaces a recording.
 func TestRecord(t *testing.T) {
 	if *recording == "" {
 		t.Skip("runs only with -record: see testdata/README.md")
@@ -43,7 +42,6 @@ func TestRecord(t *testing.T) {
 			record(t)
 		})
 	}
-	t.Run("api.txt", func(t *testing.T) { recordAPI(t, r) })
 	recordStore := func(st store, script string) {
 		folder := r.path("stored", st.name)
 		unlessRecorded(folder, func(t *testing.T) {
@@ -66,7 +64,7 @@ func TestRecord(t *testing.T) {
 		for kind := range gateTables {
 			file := gateDump(kind)
 			unlessRecorded(r.path(file), func(t *testing.T) {
-				if dump := recordGate(t, r.releasedGate(t), kind); dump != readText(t, r.inherited(file)) {
+				if dump := recordGate(t, r.build(t, gateProgram), kind); dump != readText(t, r.inherited(file)) {
 					writeText(t, r.path(file), dump)
 				}
 			})
@@ -75,13 +73,6 @@ func TestRecord(t *testing.T) {
 	if r.version >= v07 {
 		recordStore(afterLoss, "loss.sh")
 	}
-}
-
-// recordAPI removes no line, so that TestAPI still fails if the release has broken an earlier one's API.
-func recordAPI(t *testing.T, r release) {
-	lines := append(readLines(t, releasedAPI), listAPI(t, r.source(t))...)
-	slices.Sort(lines)
-	writeText(t, releasedAPI, strings.Join(slices.Compact(lines), "\n")+"\n")
 }
 
 func writeText(t *testing.T, path, text string) {
@@ -164,7 +155,7 @@ func recordPostgres(t *testing.T, folder string, fill func(servers)) {
 }
 
 func recordEtcd(t *testing.T, folder string, fill func(servers)) {
-	s := single(fixture.StartEtcd(t, 1))
+	s := startEtcd(t)
 	fill(s)
 	listing, err := output(".", "etcdctl", "--endpoints", s.addr, "get", "--prefix", "", "-w", "json")
 	fixture.Must(t, err)

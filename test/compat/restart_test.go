@@ -13,14 +13,11 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// TestRestartsUnderBothVersions has two versions use nodes that the released one has declared. Today's
-// notes evictions and stamps quarantines, and 62b49af keeps neither up to date.
+// TestRestartsUnderBothVersions has two versions use nodes that the released one has declared. Neither may
+// begin a quarantine because of what the other has recorded about a restart or an eviction.
 func TestRestartsUnderBothVersions(t *testing.T) {
-	forEachRelease(t, clientsSince(v02), restartUnderBoth)
-}
-
-func restartUnderBoth(t *testing.T, r release) {
-	old, current := r.command(t), today(t)
+	t.Parallel()
+	old, current := latest.command(t), today(t)
 	nodes := fixture.StartRedis(t, 3)
 	s := independent(nodes)
 	s.env = []string{"REDLOCK_MAX_TTL=2s", "REDLOCK_QUORUM=3", "REDLOCK_NODE_TIMEOUT=500ms"}
@@ -69,10 +66,8 @@ func restartUnderBoth(t *testing.T, r release) {
 // in best-effort mode and the other waits for it. The test is not parallel, because the holder has only
 // a second to reclaim its lease.
 func TestReclaimsUnderBothVersions(t *testing.T) {
-	for _, r := range clientsSince(v04) {
-		t.Run(r.name+" holds", func(t *testing.T) { reclaimBeside(t, r.command(t), today(t)) })
-		t.Run(r.name+" waits", func(t *testing.T) { reclaimBeside(t, today(t), r.command(t)) })
-	}
+	t.Run("the release holds", func(t *testing.T) { reclaimBeside(t, latest.command(t), today(t)) })
+	t.Run("the release waits", func(t *testing.T) { reclaimBeside(t, today(t), latest.command(t)) })
 }
 
 func reclaimBeside(t *testing.T, holds, waits cliproc.Client) {
@@ -99,12 +94,7 @@ func reclaimBeside(t *testing.T, holds, waits cliproc.Client) {
 // client of the other version does not have to wait.
 func TestMonitorsUnderBothVersions(t *testing.T) {
 	t.Parallel()
-	for _, r := range clientsSince(v05) {
-		t.Run(r.name, func(t *testing.T) { recoverByMonitors(t, r.command(t), today(t)) })
-	}
-}
-
-func recoverByMonitors(t *testing.T, old, current cliproc.Client) {
+	old, current := latest.command(t), today(t)
 	s := independent(fixture.StartRedis(t, 1))
 	s.env = []string{"REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=500ms"}
 	orders := []versions{newVersions(t, s, old, current), newVersions(t, s, current, old)}

@@ -60,7 +60,7 @@ func restorePostgres(t *testing.T, folder string) servers {
 	} else {
 		sql = strings.ReplaceAll(readText(t, revision0), "@", `"locks_redlock"`) + readText(t, folder+"/rows.sql")
 	}
-	s := single(fixture.StartPostgres(t))
+	s := startPostgres(t)
 	_, err := s.connectSQL(t).Exec(t.Context(), sql)
 	fixture.Must(t, err)
 	return s
@@ -92,7 +92,7 @@ func restoreEtcd(t *testing.T, folder string) servers { return restoreEtcdUntil(
 // of them. Another key uses up the revisions in between. Every hold with an end date gets this one.
 func restoreEtcdUntil(t *testing.T, folder string, end time.Time) servers {
 	listing := cliproc.Decode[etcdListing](t, readText(t, folder+"/keys.json"))
-	s := single(fixture.StartEtcd(t, 1))
+	s := startEtcd(t)
 	c, err := clientv3.NewFromURL(s.addr)
 	fixture.Must(t, err)
 	defer c.Close()

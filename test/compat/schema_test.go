@@ -17,20 +17,21 @@ import (
 )
 
 // shareSchema has today's command, which is the second, work on the schema of a released one.
-func (v versions) shareSchema(t *testing.T, r release) {
+func (v versions) shareSchema(t *testing.T) {
 	host, port, _ := net.SplitHostPort(v.addr)
 	v.second = v.second.With("REDLOCK_NODES=host=" + host + " port=" + port + " user=test password=secret dbname=postgres")
-	t.Run("init", func(t *testing.T) { v.initUnderHolder(t, r.revision) })
+	t.Run("init", v.initUnderHolder)
 	t.Run("pinned", v.endTransaction)
 	t.Run("later revision", v.obeyLaterRevision)
 }
 
 // initUnderHolder has both versions run init, while the released one holds a lock and waits for it.
-func (v versions) initUnderHolder(t *testing.T, released int) {
+func (v versions) initUnderHolder(t *testing.T) {
 	const current = 3
+	released := latest.revision
 	severity := "ok"
 	if released < current {
-		severity = "hint"
+		severity = "warning"
 	}
 	// The doctor always finds something to repair, because tests turn fsync off.
 	says(t, v.second, exitNeedsRepair, fmt.Sprintf("%s, schema: revision %d", severity, released), "doctor", "-v")

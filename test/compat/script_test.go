@@ -6,13 +6,11 @@ import (
 	"context"
 	"os"
 	"os/exec"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"example.com/redlock/internal/testutil/cliproc"
-	"example.com/redlock/testkit/certs"
 )
 
 // boundedCommand returns a command that is interrupted if it hangs, so that it can stop its servers
@@ -48,43 +46,3 @@ func runScript(t *testing.T, script string, env []string, command cliproc.Client
 		t.Errorf("%s returned %v, want success:\n%s", script, err, out)
 	}
 }
-
-// storeAndTLSArgs are the arguments of the script of 62b49af, which starts Redis nodes by itself.
-func storeAndTLSArgs(t *testing.T, s servers) []string {
-	store := s.url
-	if s.nodes != nil {
-		store = cliproc.FreePorts()
-	}
-	return append([]string{store}, tlsArgs(t, s)...)
-}
-
-// tlsArgs puts TLS in front of the first server. It returns that URL, and the files of the CA and of
-// a client's certificate and key.
-func tlsArgs(t *testing.T, s servers) []string {
-	ca := certs.New(t)
-	pair := ca.Issue(t, time.Now().Add(time.Hour), "127.0.0.1")
-	first, _, _ := strings.Cut(s.url, ",")
-	tlsURL, _ := cliproc.BehindTLS(t, first, s.addr, pair.Cert, pair.Key, ca.Pool(t))
-	return []string{tlsURL, ca.File, pair.Cert, pair.Key}
-}
-
-// freePortArgs are the arguments of the script of e1fbaa2. With a port it also runs the part that is
-// the same on every store.
-func freePortArgs(_ *testing.T, s servers) []string {
-	if s.nodes == nil {
-		return []string{s.url}
-	}
-	return []string{s.url, cliproc.FreePorts()}
-}
-
-// optionalTLSArgs are the arguments of the script of fcf2b8a. Sentinels and a Cluster would send the
-// client past the TLS proxy, so they get none.
-func optionalTLSArgs(t *testing.T, s servers) []string {
-	if strings.HasPrefix(s.url, "redis+") {
-		return []string{s.url}
-	}
-	return append([]string{s.url}, tlsArgs(t, s)...)
-}
-
-// urlArgs are the arguments of the scripts since cac064ac.
-func urlArgs(_ *testing.T, s servers) []string { return []string{s.url} }

@@ -32,11 +32,11 @@ func creditQuarantines(t *testing.T, s servers) {
 }
 
 // TestSelfStoredConfigurationEverywhere has a client store its configuration on each kind of deployment. Neither it
-// nor a checked client of 0.5 or later may then harm a best-effort client, until an operator forces init.
+// nor a released checked client may then harm a best-effort client, until an operator forces init.
 func TestSelfStoredConfigurationEverywhere(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T) servers{
-		"three nodes": func(t *testing.T) servers { return independent(fixture.StartRedis(t, 3)) },
+		"three nodes": startThreeNodes,
 		"sentinel":    startSentinel,
 		"cluster":     startCluster,
 	} {
@@ -49,12 +49,8 @@ func TestSelfStoredConfigurationEverywhere(t *testing.T) {
 			skipQuarantine(t, s, checked)
 			service.Want(t, 0, "acquire", "--shared", "shared")
 			sparesLongLeases(t, checked)
-			for _, r := range clientsSince(v05) {
-				sparesLongLeases(t, s.client(r.command(t), ""))
-				if r.version >= v06 {
-					r.command(t).With(service.Env...).Want(t, 0, "run", "job", "true")
-				}
-			}
+			sparesLongLeases(t, s.client(latest.command(t), ""))
+			latest.command(t).With(service.Env...).Want(t, 0, "run", "job", "true")
 			bindsOnlyByForce(t, checked, service)
 		})
 	}
@@ -70,25 +66,24 @@ func bindsOnlyByForce(t *testing.T, checked, service cliproc.Client) {
 	service.Want(t, exitConfig, "run", "job", "true")
 }
 
-// TestReleasesUseASelfStoredConfiguration checks that earlier versions accept and preserve the mark in the guard, and
-// keep their locks when init removes it.
-func TestReleasesUseASelfStoredConfiguration(t *testing.T) {
-	forEachRelease(t, clientsSince(v02), func(t *testing.T, r release) {
-		const ttl = 4 * time.Second
-		s := independent(fixture.StartRedis(t, 1))
-		s.env = append(s.env, "REDLOCK_MAX_TTL="+ttl.String())
-		old, current := s.client(r.command(t), ""), s.client(today(t), "")
-		skipQuarantine(t, s, current)
-		s.nodes.Text(0, "SAVE")
-		s.nodes.Kill(0)
-		s.nodes.Restart(0)
-		_, token := old.Hold(t, "held")
-		current.Want(t, 0, "run", "--best-effort", "--plain-keys", "job", "true")
+// TestSelfStoredConfigurationUnderBothVersions checks that the release accepts and preserves the mark in the guard, and
+// keeps its locks when init removes it.
+func TestSelfStoredConfigurationUnderBothVersions(t *testing.T) {
+	t.Parallel()
+	const ttl = 4 * time.Second
+	s := independent(fixture.StartRedis(t, 1))
+	s.env = append(s.env, "REDLOCK_MAX_TTL="+ttl.String())
+	old, current := s.client(latest.command(t), ""), s.client(today(t), "")
+	skipQuarantine(t, s, current)
+	s.nodes.Text(0, "SAVE")
+	s.nodes.Kill(0)
+	s.nodes.Restart(0)
+	_, token := old.Hold(t, "held")
+	current.Want(t, 0, "run", "--best-effort", "--plain-keys", "job", "true")
 
-		current.Want(t, 0, "init", "--force")
-		<-time.After(ttl)
-		if st := status(t, current, "held"); st.Token != token {
-			t.Errorf("the holder has lost its lock: %+v", st)
-		}
-	})
+	current.Want(t, 0, "init", "--force")
+	<-time.After(ttl)
+	if st := status(t, current, "held"); st.Token != token {
+		t.Errorf("the holder has lost its lock: %+v", st)
+	}
 }

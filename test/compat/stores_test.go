@@ -3,6 +3,7 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,6 +26,8 @@ import (
 // store is a kind of server, or a way to use Redis. Its name is that of its folder in stored.
 type store struct {
 	name string
+	// start starts empty servers.
+	start func(t *testing.T) servers
 	// restore starts servers with the data in a folder.
 	restore func(t *testing.T, folder string) servers
 	// record starts empty servers, calls fill, and saves their data in a folder.
@@ -32,14 +35,19 @@ type store struct {
 }
 
 var (
-	redis      = store{"redis", restoreDurable, recordDurable}
-	cluster    = store{"cluster", restoreKeys(startCluster), recordKeys(startCluster)}
-	sentinel   = store{"sentinel", restoreKeys(startSentinel), recordKeys(startSentinel)}
-	bestEffort = store{"best-effort", restoreKeys(startBestEffort), recordKeys(startBestEffort)}
-	postgres   = store{"postgres", restorePostgres, recordPostgres}
-	etcd       = store{"etcd", restoreEtcd, recordEtcd}
-	zooKeeper  = store{"zk", restoreZooKeeper, recordZooKeeper}
+	redis      = store{"redis", startThreeNodes, restoreDurable, recordDurable}
+	cluster    = storeOfKeys("cluster", startCluster)
+	sentinel   = storeOfKeys("sentinel", startSentinel)
+	bestEffort = storeOfKeys("best-effort", startBestEffort)
+	postgres   = store{"postgres", startPostgres, restorePostgres, recordPostgres}
+	etcd       = store{"etcd", startEtcd, restoreEtcd, recordEtcd}
+	zooKeeper  = store{"zk", startEmptyZooKeeper, restoreZooKeeper, recordZooKeeper}
 )
+
+// storeOfKeys is a way to use Redis whose data are recorded key by key.
+func storeOfKeys(name string, start func(*testing.T) servers) store {
+	return store{name, start, restoreKeys(start), recordKeys(start)}
+}
 
 // servers are the running servers of one store.
 type servers struct {
@@ -67,6 +75,8 @@ func independent(nodes *fixture.Redis) servers {
 	s.nodes = nodes
 	return s
 }
+
+func startThreeNodes(t *testing.T) servers { return independent(fixture.StartRedis(t, 3)) }
 
 // startDurable starts a node in each of the folders n1, n2 and n3 of dir. clock may be nil.
 func startDurable(t *testing.T, dir string, clock redisserver.Clock) servers {
@@ -110,6 +120,15 @@ func startBestEffort(t *testing.T) servers {
 
 func single(s *setup.Setup) servers { return servers{url: s.URLs[0], addr: s.Nodes[0].Addr()} }
 
+func startPostgres(t *testing.T) servers { return single(fixture.StartPostgres(t)) }
+
+func startEtcd(t *testing.T) servers { return single(fixture.StartEtcd(t, 1)) }
+
+func startEmptyZooKeeper(t *testing.T) servers {
+	s, _ := startZooKeeper(t, t.TempDir())
+	return s
+}
+
 // startZooKeeper starts a server that keeps its data in dir. Config.Snapshot would lose the last
 // zxid, which is in the name of the file.
 func startZooKeeper(t *testing.T, dir string) (servers, *zkserver.Cluster) {
@@ -131,7 +150,7 @@ func (s servers) keepsNames() bool { return !s.isZooKeeper() }
 
 // settings are the environment of a client in a namespace. The empty one is the default.
 func (s servers) settings(namespace string) []string {
-	return append(slices.Clone(s.env), "REDLOCK_NAMESPACE="+namespace)
+	return append(slices.Clone(s.env), "REDLOCK_NAMESPACE="+cmp.Or(namespace, "redlock"))
 }
 
 // client returns a command that uses a namespace of these servers.

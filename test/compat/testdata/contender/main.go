@@ -1,5 +1,6 @@
 // Command contender keeps a semaphore, or overlapping sets of locks, under load until it gets SIGTERM.
-// The tests build it with today's packages and with released ones, so it may only use the API of 0.5.
+// The tests build it with today's packages and with those of the latest release, so it may use only what both have.
+// The variables REDLOCK_NAMESPACE and REDLOCK_BEST_EFFORT apply as they do for the command.
 //
 // A caller appends "enter CALLER NAME..." to the journal after it has acquired, and "leave CALLER NAME..."
 // before it releases. Appends are atomic, so processes that share a journal need no clock to order them.
@@ -19,11 +20,14 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/etcd"
+	"example.com/redlock/postgres"
 	"example.com/redlock/semaphore"
+	"example.com/redlock/zookeeper"
 )
 
 var (
-	node    = flag.String("node", "", "URL of the Redis server")
+	url     = flag.String("url", "", "URL of the store, or those of Redis nodes with commas between them")
 	path    = flag.String("journal", "", "existing file to append to")
 	callers = flag.Int("callers", 1, "number of callers in a loop")
 	slots   = flag.Int("slots", 0, "size of the semaphore; without it, callers lock sets")
@@ -43,8 +47,10 @@ func main() {
 	defer stop()
 	journal, err := os.OpenFile(*path, os.O_WRONLY|os.O_APPEND, 0)
 	must(err)
-	// These times outlast a stall of a busy machine.
-	lk, err := redlock.Open(ctx, []string{*node}, &redlock.Options{TTL: 30 * time.Second, NodeTimeout: 5 * time.Second})
+	lk, err := open(ctx, &redlock.Options{
+		Namespace: os.Getenv("REDLOCK_NAMESPACE"), BestEffort: os.Getenv("REDLOCK_BEST_EFFORT") == "true",
+		TTL: 30 * time.Second, NodeTimeout: 5 * time.Second, // these outlast a stall of a busy machine
+	})
 	must(err)
 	_, err = lk.Init(ctx, nil)
 	must(err)
@@ -67,6 +73,20 @@ func main() {
 	}
 	loops.Wait()
 	must(lk.Close(ctx))
+}
+
+func open(ctx context.Context, o *redlock.Options) (*redlock.Locker, error) {
+	switch scheme, _, _ := strings.Cut(*url, "://"); scheme {
+	case "postgres":
+		return postgres.Open(ctx, *url, o)
+	case "etcd":
+		return etcd.Open(ctx, *url, o)
+	case "zk":
+		return zookeeper.Open(ctx, *url, o)
+	case "redis":
+		return redlock.Open(ctx, strings.Split(*url, ","), o)
+	}
+	return redlock.Open(ctx, []string{*url}, o)
 }
 
 type caller struct {
