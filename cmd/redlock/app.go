@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +29,7 @@ type app struct {
 	env []string
 	// configPaths are the files to look for without --config. The first that exists is used.
 	configPaths []string
-	// untrustedPaths are never used without --config. They only cause a warning.
+	// untrustedPaths are never used without --config. If one exists, it causes an error.
 	untrustedPaths []string
 	// ownsProcess is true if the app has its process to itself, and so may wait for all its children.
 	ownsProcess bool
@@ -50,8 +49,6 @@ type app struct {
 
 	// configFile is the configuration file that was read, if any.
 	configFile string
-	// ignoredConfig is the first configuration file that was found but not used, if any.
-	ignoredConfig string
 	// opened is the configuration that open was called with. Before that it is zero.
 	opened config.Config
 	// words is the vocabulary for those nodes.
@@ -165,20 +162,12 @@ func (a *app) configure(given func(flag string) bool) (config.Config, error) {
 func (a *app) loader() config.Loader {
 	return config.Loader{
 		Flags: &a.flags, Args: a.args, Env: a.env, Paths: a.configPaths, UntrustedPaths: a.untrustedPaths,
-		OnFile: func(path string) { a.configFile = path }, OnIgnoredFile: a.onIgnoredConfig, Log: a.log,
+		OnFile: func(path string) { a.configFile = path }, Log: a.log,
 	}
-}
-
-func (a *app) onIgnoredConfig(path, because, remedy string) {
-	a.ignoredConfig = cmp.Or(a.ignoredConfig, path)
-	a.console.IgnoredConfig(path, because, remedy)
 }
 
 // noNodes is the error of a subcommand that needs nodes, but was given none.
 func (a *app) noNodes() error {
-	if a.ignoredConfig != "" {
-		return exit.Configf("no server: %s was ignored, and neither --nodes nor REDLOCK_NODES is set", a.ignoredConfig)
-	}
 	hint := "'redlock up' starts local test servers"
 	if !a.cannotSupervise {
 		hint += ", and 'redlock run --demo' needs none"

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/supervise"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // unknownCommand is the error for a command that root does not have.
@@ -63,7 +64,11 @@ func badFlag(err error) error {
 
 // checkJobArgs checks the NAME and COMMAND of run and lead.
 func checkJobArgs(cmd *cobra.Command, args []string) error {
-	dashed := cmd.ArgsLenAtDash() == 0 // a -- came before both
+	// "run $NAME -- nice job" must not acquire the lock "nice" if the variable is empty. Only a NAME that looks like
+	// a flag needs a -- before it.
+	if cmd.ArgsLenAtDash() == 0 && len(args) > 0 && !strings.HasPrefix(args[0], "-") {
+		return exit.Usagef("no NAME before --: write '%s NAME -- COMMAND'", cmd.CommandPath())
+	}
 	if len(args) < 1 || len(commandArgs(args)) < 1 {
 		return exit.Usagef("expected NAME and COMMAND ('redlock acquire' acquires a lock without a command)")
 	}
@@ -71,9 +76,6 @@ func checkJobArgs(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	if hasShellLine(args) {
-		if dashed {
-			return exit.Usagef("no NAME before the command: %q was read as the NAME (for NAME %s LINE, leave out the --)", args[0], args[1])
-		}
 		if len(args) != 3 {
 			return exit.Usagef("%s takes exactly one argument: put the shell command in quotes", args[1])
 		}
@@ -83,22 +85,8 @@ func checkJobArgs(cmd *cobra.Command, args []string) error {
 	if !looksLikeFlag {
 		return nil
 	}
-	if dashed {
-		return exit.Usagef("no NAME before the command: %q was read as the NAME", args[0])
-	}
 	// It is more likely a flag of ours than the name of a command.
 	return exit.Usagef("flags go before NAME; if %q is the command, put -- before it", args[1])
-}
-
-// warnOfForgottenName warns of "run -- nice job", which is what "run $NAME -- nice job" becomes if the variable
-// is empty. It cannot be an error, because a lock is often named after a program.
-func (a *app) warnOfForgottenName(cmd *cobra.Command, args []string) {
-	if cmd.ArgsLenAtDash() != 0 {
-		return
-	}
-	if _, err := supervise.FindCommand(args[0]); err == nil {
-		a.log.Warn("ambiguous name", "name", args[0], "because", "this program was read as the lock's NAME: put the NAME before --")
-	}
 }
 
 // commandArgs returns the command, without the -- that may precede it.

@@ -7,9 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
-	"github.com/spf13/pflag"
 )
 
 // Flags end at NAME, the -- is optional, and everything after it belongs to the command.
@@ -25,8 +26,8 @@ func TestArguments(t *testing.T) {
 	}{
 		{[]string{"run", "n", "echo", "x"}, 0, "x\n"},
 		{[]string{"run", "n", "--", "echo", "x"}, 0, "x\n"},
-		{[]string{"run", "--", "n", "echo", "x"}, 0, "x\n"},
-		{[]string{"run", "-n", "--", "n", "--", "echo", "x"}, 0, "x\n"},
+		{[]string{"run", "--", "-n", "echo", "x"}, 0, "x\n"},
+		{[]string{"run", "-n", "--", "-n", "--", "echo", "x"}, 0, "x\n"},
 		{[]string{"run", "n", "echo", "--", "-n", "--json"}, 0, "-- -n --json\n"},
 		{[]string{"run", "n", "--", "echo", "--", "x"}, 0, "-- x\n"},
 		{[]string{"run", "n", "printf", "%s", "--help"}, 0, "--help"},
@@ -101,7 +102,6 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 		says string
 	}{
 		{[]string{"run", "n", "--ttl", "5", "true"}, "flags go before NAME"},
-		{[]string{"run", "--", "sh", "-c", "true"}, `no NAME before the command: "sh" was read as the NAME`},
 		{[]string{"status", "--nodes", "redis://a:1", "redis://b:1"}, "separate URLs with commas"},
 		{[]string{"run", "--nodes", "redis://a:1", "UNIX:///b", "true"}, "separate URLs with commas"},
 		{[]string{"init", "redis://a:1", "rediss://b:1"}, "separate URLs with commas"},
@@ -123,26 +123,13 @@ func TestUsageErrorsSayWhatToDo(t *testing.T) {
 	}
 }
 
-func TestAProgramInPlaceOfTheNameGetsAWarning(t *testing.T) {
+// These are what "run $NAME -- COMMAND" becomes if the variable is empty.
+func TestAForgottenNameIsRefused(t *testing.T) {
 	t.Parallel()
-	env := newStore(t, "redis").env()
-	for _, c := range []struct {
-		args  string
-		code  int
-		warns bool
-	}{
-		{"-- env true", 0, true},
-		{"-- /bin/sh true", 0, true},
-		{"-- env -- true", 0, true},
-		{"-- env no-such-program", 127, true}, // the warning explains this error
-		{"-- no-such-program true", 0, false},
-		{"-- /etc/passwd true", 0, false},
-		{"env -- true", 0, false},
-		{"env true", 0, false},
-		{"-q -- env true", 0, false},
-	} {
+	for _, args := range []string{"-- env echo ran", "-q -- env -- echo ran", "-- no-such-program echo ran", "-- sh -c true", "-- true"} {
 		for _, subcommand := range []string{"run", "lead"} {
-			runEnv(t, env, strings.Fields(subcommand+" "+c.args)...).check(t, c.code, onStderr.hasIf(c.warns, "put the NAME before --"))
+			r := runInProcess(t, "", strings.Fields(subcommand+" "+args)...)
+			r.given(args).check(t, 64, onStderr.has("no NAME before --: write 'redlock "+subcommand+" NAME -- COMMAND'"))
 		}
 	}
 }

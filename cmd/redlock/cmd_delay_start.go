@@ -7,11 +7,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/signals"
 	"example.com/redlock/cmd/redlock/internal/supervise"
-	"github.com/spf13/cobra"
 )
 
 const delayStartHelp = `Wait until every lock that SERVER may have granted before it went down has expired, then
@@ -25,17 +26,18 @@ restart, and asks for a wait slightly longer than the longest TTL:
 
   max-ttl x (1 + drift-rate) + drift-floor     by default 30s x 1.01 + 2ms = 30.302s
 
---max-ttl (2s to 24h) must cover the TTL of every client. Pass it as a flag, because an
-untrusted configuration file is ignored and the default may be too short. The drift-rate
-setting in the configuration file allows for a holder whose clock runs slower than this
-machine's. Raise it if clocks are slewed quickly; chrony, for example, slews by up to 8.3 %.
+--max-ttl (2s to 24h) must cover the TTL of every client. The drift-rate setting in the
+configuration file allows for a holder whose clock runs slower than this machine's. Raise it
+if clocks are slewed quickly; chrony, for example, slews by up to 8.3 %.
 
 The old server process must have exited before the wait begins. The wait uses the monotonic
 clock, so it takes longer if that clock stops while the machine is suspended. The very first
 start also waits, because a new server looks the same as one that has lost its data.
 
 The exit code is the server's, or 128+N if signal N interrupted the wait. SERVER is checked
-before the wait: the code is 127 if it does not exist, and 126 if it cannot be run.`
+before the wait: the code is 127 if it does not exist, and 126 if it cannot be run. If redlock
+cannot use its configuration, the code is 78 and SERVER does not start. So if /etc/redlock.yaml
+belongs to neither root nor the server's user, pass it with --config.`
 
 func (a *app) delayStartCommand() *cobra.Command {
 	cmd := &cobra.Command{

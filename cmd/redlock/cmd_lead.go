@@ -1,8 +1,9 @@
 package main
 
 import (
-	"example.com/redlock/cmd/redlock/internal/job"
 	"github.com/spf13/cobra"
+
+	"example.com/redlock/cmd/redlock/internal/job"
 )
 
 const leadHelp = `Keep COMMAND running on one host at a time. Start the same command line on several hosts:
@@ -37,9 +38,8 @@ func (a *app) leadCommand() *cobra.Command {
 		Long:       leadHelp,
 		Example: `  redlock lead scheduler -- /usr/local/bin/scheduler --foreground
   redlock lead --ttl 10 --owner "$(hostname):8080" api -- ./api`,
-		Args:   checkJobArgs,
-		PreRun: a.warnOfForgottenName,
-		RunE:   func(cmd *cobra.Command, _ []string) error { return a.withJob(cmd, &f, (*job.Job).Lead) },
+		Args: checkJobArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return a.withJob(cmd, &f, (*job.Job).Lead) },
 	}
 	f.bindLease(cmd.Flags())
 	f.bindJob(cmd.Flags())

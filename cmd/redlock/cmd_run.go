@@ -5,11 +5,12 @@ import (
 	"context"
 	"time"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 )
 
 // runFlags are the flags of run.
@@ -44,7 +45,7 @@ Use --schedule when cron starts the same job on several hosts. One host runs the
 period of the schedule, and the others exit silently with 0. If a run from an earlier period
 still holds the lock, they report it as overdue and exit with 75. --every takes the length
 of the period instead. With --every, the hosts must start less than a third of the period
-apart, and an overdue run gives exit code 0 unless you pass -E or -w.
+apart.
 
 Begin the schedule with the time zone of your scheduler, as in CRON_TZ=Europe/Berlin.
 Otherwise redlock assumes the local zone, and warns when it skips far from a scheduled time.
@@ -83,8 +84,7 @@ func (a *app) runCommand() *cobra.Command {
   redlock run -w 30s deploy -- ./deploy.sh                # give up after 30 seconds
   redlock run --slots 3 import -- ./import.sh             # at most three at a time
   redlock run --schedule 'CRON_TZ=Europe/Berlin 0 3 * * *' report -- ./report`,
-		Args:   checkJobArgs,
-		PreRun: a.warnOfForgottenName,
+		Args: checkJobArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := a.withJob(cmd, &f, func(j *job.Job, ctx context.Context) error {
 				f.period.warnOfMissingUnit(a.log)
@@ -92,7 +92,7 @@ func (a *app) runCommand() *cobra.Command {
 				return j.Run(ctx)
 			})
 			if given := cmd.Flags().Changed; periodFlag(given) != "" && exit.IsHeld(err) {
-				return f.reportTakenPeriod(a, given, err)
+				return f.reportTakenPeriod(a, err)
 			}
 			if f.ifHeld == "skip" && exit.IsHeld(err) {
 				a.log.Info("skipped", "name", args[0])

@@ -4,10 +4,11 @@ import (
 	"context"
 	"strings"
 
+	"github.com/spf13/cobra"
+
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/localnodes"
 	"example.com/redlock/cmd/redlock/internal/signals"
-	"github.com/spf13/cobra"
 )
 
 // upLine is what up prints with --json.
@@ -60,10 +61,8 @@ func (a *app) upCommand() *cobra.Command {
 }
 
 func (a *app) up(cmd *cobra.Command, engine string, n, port int) error {
-	// Read the configuration file so that the nodes match the clients that use it. The nodes also work without it.
-	loader := a.loader()
-	loader.SkipUnreadable = true
-	c, err := loader.Load(func(flag string) bool { return flag != "nodes" && cmd.Flags().Changed(flag) })
+	// Read the configuration file so that the nodes match the clients that use it.
+	c, err := a.configure(func(flag string) bool { return flag != "nodes" && cmd.Flags().Changed(flag) })
 	if err != nil {
 		return err
 	}

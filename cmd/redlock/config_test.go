@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
@@ -95,7 +94,7 @@ func TestNoNodesSaysWhatToDo(t *testing.T) {
 }
 
 // Whoever can write the file decides whom the lock excludes, so only --config extends trust to other users.
-func TestConfigOfOthersIsIgnored(t *testing.T) {
+func TestConfigOfOthersIsRefused(t *testing.T) {
 	t.Parallel()
 	const nobody = 65534
 	for name, c := range map[string]struct {
@@ -115,25 +114,19 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		must(t, c.spoil(target))
 		must(t, os.Symlink(target, path)) // as in a Kubernetes volume
 		good := writeConfig(t, "nodes: b:2\n")
-		got, said, err := configured(t, []string{path, good}, nil, "-q")
-		if err != nil || !reflect.DeepEqual(got.Nodes, store.List{"b:2"}) || !strings.Contains(said, path) || strings.Contains(said, "--config") != c.usable {
-			t.Errorf("%s: got nodes %q, error %v and warning %q, want b:2 and a warning about %s (suggesting --config: %t)",
-				name, got.Nodes, err, said, path, c.usable)
-		}
-		// A file named with --config is never skipped.
 		switch got, said, err := configured(t, []string{good}, nil, "--config", path); {
 		case c.usable && (err != nil || said != "" || !reflect.DeepEqual(got.Nodes, store.List{"a:1"})),
 			!c.usable && (exit.Code(err) != 78 || !strings.Contains(err.Error(), "writable by others")):
 			t.Errorf("%s with --config: got nodes %q, error %v and warning %q, "+
 				"want only a:1 if the file is usable (%t), or else exit code 78 and \"writable by others\"", name, got.Nodes, err, said, c.usable)
 		}
-		// The same by the binary, in its directory.
-		cmd := command(t, []string{"REDLOCK_NODES="}, "run", "-q", "n", "true")
+		// Without --config it is an error, although the environment names the nodes.
+		cmd := command(t, nil, "run", "-q", "n", "true")
 		cmd.Dir = filepath.Dir(path)
 		p := startCommand(t, cmd)
 		p.WantExit(78)
-		if said := p.Stderr.String(); !strings.Contains(said, "file ignored: "+path) || !strings.Contains(said, "no server: "+path+" was ignored") {
-			t.Errorf("%s: said %q, want a warning and an error that both say that %s was ignored", name, said, path)
+		if said := p.Stderr.String(); !strings.Contains(said, "cannot use "+path+": it is ") || strings.Contains(said, "--config") != c.usable {
+			t.Errorf("%s: said %q, want the reason why %s cannot be used (suggesting --config: %t)", name, said, path, c.usable)
 		}
 	}
 	if os.Geteuid() == 0 {
@@ -145,24 +138,6 @@ func TestConfigOfOthersIsIgnored(t *testing.T) {
 		if c, _, err := configured(t, []string{path}, nil); err != nil || len(c.Nodes) != 1 {
 			t.Errorf("got nodes %q and error %v, want the node in root's file", c.Nodes, err)
 		}
-	}
-}
-
-// The warning changes neither the results nor the exit code.
-func TestIgnoredConfigIsAnEvent(t *testing.T) {
-	t.Parallel()
-	cmd := command(t, []string{"REDLOCK_NODE_TIMEOUT=1s"}, "status", "--free", "-q", "--json", lockName(t))
-	path := filepath.Join(cmd.Dir, "redlock.yml")
-	must(t, os.Rename(filepath.Join(cmd.Dir, "redlock.yaml"), path))
-	p := startCommand(t, cmd)
-	p.WantExit(0)
-	var e struct{ Level, Event, File, Because, Remedy string }
-	must(t, json.Unmarshal([]byte(p.Stderr.String()), &e))
-	if e.Level != "warn" || e.Event != "configuration file ignored" || e.File != path || e.Because == "" || !strings.Contains(e.Remedy, "--config") {
-		t.Errorf("said %s, want a warning that %s was ignored, with a reason and the remedy --config", p.Stderr, path)
-	}
-	if out := p.Rest(); out != "" {
-		t.Errorf("printed %q, want nothing", out)
 	}
 }
 
@@ -215,14 +190,10 @@ func TestUnreadableConfig(t *testing.T) {
 	if out := demo.Rest(); out != "ran\n" || strings.Contains(demo.Stderr.String(), "yaml") {
 		t.Errorf("run --demo printed %q and said %q, want ran and no mention of the file", out, demo.Stderr)
 	}
-	up := start(nil, "up", "-q", "--nodes", "1", "--port", cliproc.FreePorts(), "--engine", "embedded")
-	if line := up.Line(); !strings.HasPrefix(line, "REDLOCK_NODES=") {
-		t.Errorf("up printed %q, want REDLOCK_NODES=; stderr:\n%s", line, up.Stderr)
-	}
-	up.AwaitStderr("ignored: " + dir + "/redlock.yaml ")
+	start(nil, "up", "--nodes", "1", "--port", cliproc.FreePorts(), "--engine", "embedded").WantExit(78)
 	own := start(nil, "run", "n", "true") // which has REDLOCK_NODES
 	own.WantExit(78)
-	if said := own.Stderr.String(); !strings.Contains(said, "you may not read "+dir+"/redlock.yaml") || !strings.Contains(said, "--config") {
+	if said := own.Stderr.String(); !strings.Contains(said, dir+"/redlock.yaml: you may not read it") || !strings.Contains(said, "--config") {
 		t.Errorf("said %q, want it to name the unreadable file and --config", said)
 	}
 	file := filepath.Join(dir, "own.yaml")
@@ -230,26 +201,6 @@ func TestUnreadableConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	start(nil, "run", "--config", file, lockName(t), "true").WantExit(0)
-}
-
-// Naming such a file is no remedy, and its owner is not the reason.
-func TestUnreadableConfigOfAnotherUser(t *testing.T) {
-	t.Parallel()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give a file away")
-	}
-	dir, start := unreadable(t)
-	must(t, os.Chown(filepath.Join(dir, "redlock.yaml"), unusedID+1, unusedID+1))
-	found := start([]string{"REDLOCK_NODES="}, "status", "-q")
-	found.WantExit(78)
-	if said := found.Stderr.String(); !strings.Contains(said, "a file that you may read") {
-		t.Errorf("said %q, want it to ask for a file that you may read", said)
-	}
-	named := start([]string{"REDLOCK_NODES="}, "status", "--config", "redlock.yaml")
-	named.WantExit(78)
-	if said := named.Stderr.String(); !strings.Contains(said, "redlock.yaml: permission denied") {
-		t.Errorf("said %q, want \"redlock.yaml: permission denied\"", said)
-	}
 }
 
 // The file's TTL is not validated if a flag overrides it.

@@ -172,7 +172,7 @@ func TestAnOverdueRunIsReported(t *testing.T) {
 		{[]string{schedule}, 75},
 		{[]string{schedule, "-E9"}, 9},
 		{[]string{schedule, "--if-held=skip"}, 0},
-		{[]string{"--every=1s", "-q"}, 0},
+		{[]string{"--every=1s", "-q"}, 75},
 		{[]string{"--every=1s", "-E9"}, 9},
 	} {
 		var r result

@@ -10,9 +10,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spf13/pflag"
+
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/job"
-	"github.com/spf13/pflag"
 )
 
 func TestFlagsOfFlock(t *testing.T) {
@@ -49,11 +50,21 @@ func TestLineForAShell(t *testing.T) {
 	for line, says := range map[string]string{
 		"run n -c":         "one argument",
 		"run n -c echo hi": "one argument",
-		"run -- n -c true": "leave out the --",
 		"run -n 9":         "redlock acquire",
 	} {
 		run(t, strings.Fields(line)...).check(t, 64, onStderr.has(says))
 	}
+}
+
+func TestLongNamesOfFlags(t *testing.T) {
+	t.Parallel()
+	name := lockName(t)
+	run(t, "acquire", "--shared", name).mustSucceed(t)
+	run(t, "acquire", "--nonblock", "--shared", name).mustSucceed(t)
+	run(t, "acquire", "--nonblock", "--conflict-exit-code", "9", name).want(t, 9, "")
+	run(t, "acquire", "--shared", "--exclusive", "--wait", "0.2", name).want(t, 75, "")
+	run(t, "run", "--verbose", "--shared", name, "true").check(t, 0, onStderr.has("acquire"))
+	run(t, "run", "--quiet", "--shared", name, "true").check(t, 0, onStderr.is(""))
 }
 
 func TestScriptWithoutAnInterpreterLine(t *testing.T) {

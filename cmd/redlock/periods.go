@@ -153,11 +153,9 @@ func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
 }
 
 // reportTakenPeriod says why the job was not started, and returns the exit code for err, which is an ErrHeld.
-func (f *runFlags) reportTakenPeriod(a *app, given func(flag string) bool, err error) error {
+func (f *runFlags) reportTakenPeriod(a *app, err error) error {
 	name, code := a.args[0], f.conflictCode
-	// Scripts rely on exit code 0 from --every, unless they pass -E or -w.
-	lenient := given("every") && !given("conflict-exit-code") && f.wait == 0
-	if lenient || f.ifHeld == "skip" || every.IsSkip(err) {
+	if f.ifHeld == "skip" || every.IsSkip(err) {
 		code = 0
 	}
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {

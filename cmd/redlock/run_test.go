@@ -207,12 +207,3 @@ func TestJSONErrors(t *testing.T) {
 		}
 	}
 }
-
-func TestARewordedMessageKeepsItsEventName(t *testing.T) {
-	t.Parallel()
-	p := start(t, "run", "--json", "--demo", "x", "true")
-	p.WantExit(0)
-	if _, ok := p.Event("demo: 5 nodes inside this process, which exclude nobody else"); !ok {
-		t.Errorf("the released event is missing:\n%s", p.Stderr)
-	}
-}

@@ -133,7 +133,7 @@ func (s testStore) reportsAnOldReservation(t *testing.T) {
 	host("--every=24h").check(t, 0, onStdout.is(""), onStderr.is(""))
 	says := regexp.MustCompile(`^redlock: \S+ is overdue and was not started: "ann" reserved the lock in an earlier period, until \S+\n` +
 		`The schedule may have changed.* run: redlock break .*--namespace ` + s.namespace + " .*" + regexp.QuoteMeta(name) + "\n$")
-	for flags, code := range map[string]int{"--every=1s": 0, "--every=1s|-E9": 9, "--schedule=* * * * * *": 75} {
+	for flags, code := range map[string]int{"--every=1s": 75, "--every=1s|-E9": 9, "--every=1s|--if-held=skip": 0, "--schedule=* * * * * *": 75} {
 		var r result
 		awaitByCommand(t, "the run's period is over", func() bool {
 			r = host(strings.Split(flags, "|")...)

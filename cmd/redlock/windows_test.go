@@ -3,6 +3,7 @@
 package main
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -19,39 +20,38 @@ func answerOf(a *app, args ...string) (code int, output string) {
 	return code, stdout.String() + stderr.String()
 }
 
-// settingsOf returns the namespace that a would use, and its warnings.
-func settingsOf(t *testing.T, a *app, flags ...string) (namespace, warnings string) {
+// settingsOf returns the namespace that a would use, or else the text of its error.
+func settingsOf(t *testing.T, a *app, flags ...string) (namespace, problem string) {
 	t.Helper()
-	var stderr strings.Builder
-	a.err = &stderr
+	a.err = io.Discard
 	cmd := a.rootCommand()
 	if err := cmd.ParseFlags(flags); err != nil {
 		t.Fatal(err)
 	}
 	cmd.PersistentPreRun(cmd, nil)
+	defer a.console.Flush()
 	c, err := a.configure(cmd.Flags().Changed)
 	if err != nil {
-		t.Fatal(err)
+		return "", err.Error()
 	}
-	a.console.Flush()
-	return c.Namespace, stderr.String()
+	return c.Namespace, ""
 }
 
 func TestOnlyWindowsIgnoresTheCaseOfVariables(t *testing.T) {
 	t.Parallel()
 	absent := filepath.Join(t.TempDir(), "redlock.yaml")
-	for _, c := range []struct{ goos, env, namespace, warning string }{
+	for _, c := range []struct{ goos, env, namespace, problem string }{
 		{"windows", "redlock_namespace=Shop", "Shop", ""},
 		{"windows", `=C:=C:\work Redlock_Namespace=a=b`, "a=b", ""},
 		{"windows", "redlock_namespace=first REDLOCK_NAMESPACE=second", "first", ""},
 		{"windows", "REDLOCK_NAMESPACE=first redlock_namespace=second", "first", ""},
-		{"windows", "redlock_namespase=a Redlock_Namespase=b", "", "(variables=REDLOCK_NAMESPASE)"},
+		{"windows", "redlock_namespase=a Redlock_Namespase=b", "", "REDLOCK_NAMESPASE"},
 		{"windows", "redlock_fence=7 redlock_service_host=h", "", ""},
-		{"linux", "redlock_namespace=shop redlock_namespase=a", "", ""},
+		{"linux", "redlock_namespace=shop", "", "did you mean REDLOCK_NAMESPACE?"},
 	} {
-		namespace, warnings := settingsOf(t, newApp(c.goos, strings.Fields(c.env), absent))
-		if namespace != c.namespace || !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
-			t.Errorf("%+v: got the namespace %q and the warnings %q, want %q and %q", c, namespace, warnings, c.namespace, c.warning)
+		namespace, problem := settingsOf(t, newApp(c.goos, strings.Fields(c.env), absent))
+		if namespace != c.namespace || !strings.Contains(problem, c.problem) || c.problem == "" && problem != "" {
+			t.Errorf("%+v: got the namespace %q and the error %q, want %q and %q", c, namespace, problem, c.namespace, c.problem)
 		}
 	}
 }
@@ -62,15 +62,15 @@ func TestWindowsDoesNotTrustTheSystemConfig(t *testing.T) {
 	if err := os.WriteFile(file, []byte("namespace: filed\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	namespace, warnings := settingsOf(t, newApp("windows", nil, file), "-q")
-	if namespace != "" || !strings.Contains(warnings, file) || !strings.Contains(warnings, "pass it with --config") {
-		t.Errorf("got the namespace %q and the warnings %q, want none, and advice to pass %s with --config", namespace, warnings, file)
+	namespace, problem := settingsOf(t, newApp("windows", nil, file))
+	if namespace != "" || !strings.Contains(problem, file) || !strings.Contains(problem, "pass it with --config") {
+		t.Errorf("got the namespace %q and the error %q, want none, and advice to pass %s with --config", namespace, problem, file)
 	}
-	if namespace, warnings := settingsOf(t, newApp("windows", nil, file), "--config", file); namespace != "filed" || warnings != "" {
-		t.Errorf("with --config: got the namespace %q and the warnings %q, want filed and no warning", namespace, warnings)
+	if namespace, problem := settingsOf(t, newApp("windows", nil, file), "--config", file); namespace != "filed" || problem != "" {
+		t.Errorf("with --config: got the namespace %q and the error %q, want filed and no error", namespace, problem)
 	}
-	if namespace, warnings := settingsOf(t, newApp("linux", nil, file)); namespace != "filed" || warnings != "" {
-		t.Errorf("on Linux: got the namespace %q and the warnings %q, want filed and no warning", namespace, warnings)
+	if namespace, problem := settingsOf(t, newApp("linux", nil, file)); namespace != "filed" || problem != "" {
+		t.Errorf("on Linux: got the namespace %q and the error %q, want filed and no error", namespace, problem)
 	}
 }
 

@@ -6,8 +6,9 @@
 //	flags.go    the flags that every subcommand has
 //	env.go      the REDLOCK_ variables
 //	file.go     which file is read; trust_unix.go and trust_other.go: who may have written it
-//	yaml.go     what the file says; hints.go: what is wrong with it
-//	warnings.go what is valid in the file, but probably a mistake
+//	yaml.go     what the file says
+//	template.go what a template has failed to fill in
+//	misspelt.go keys and variables that are almost settings
 //	tls.go      certificates, which are read again for each connection
 //	reread.go   credentials, which are read again when a login is refused
 //	seconds.go  durations as people write them

@@ -3,8 +3,6 @@ package config
 import (
 	"fmt"
 	"reflect"
-	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -93,25 +91,4 @@ func setValue(value any, text string) (problem string) {
 		problem += ": remove the quotes from its value"
 	}
 	return problem
-}
-
-// kubernetes matches the variables that every container has for a service whose name is,
-// or begins with, redlock. None of them is one of ours.
-var kubernetes = regexp.MustCompile(`^REDLOCK_([A-Z0-9_]+_)?(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT(_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
-
-// unknownVariables returns the names of variables that look like settings but are not.
-func unknownVariables(env []string) []string {
-	known := slices.Clone(environ.LeaseVariables)
-	for _, key := range configKeys() {
-		known = append(known, Variable(key))
-	}
-	var unknown []string
-	for _, kv := range env {
-		name, value, _ := strings.Cut(kv, "=")
-		if strings.HasPrefix(name, "REDLOCK_") && value != "" && !slices.Contains(known, name) && !kubernetes.MatchString(name) {
-			unknown = append(unknown, name)
-		}
-	}
-	slices.Sort(unknown)
-	return slices.Compact(unknown)
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,65 +11,84 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
-// readConfig reads the file of --config, or else the first of l.Paths that exists and can be trusted. It also
-// returns the path by which it has opened the file, or "" if there is none.
+// readConfig reads the file of --config, or else the first of l.Paths that exists. It also returns the path by which it
+// has opened the file, or "" if there is none.
+//
+// A file that exists but cannot be used is an error. It may set the nodes or the namespace, so without it we might use
+// other locks than the clients that read it.
 func (l Loader) readConfig(given func(flag string) bool) (Config, string, error) {
-	if l.Flags.file != "" {
-		text, untrusted, err := readFile(l.Flags.file, l.trust())
-		switch {
-		case err != nil:
-			return Config{}, "", exit.Configf("%v", err)
-		case untrusted != "":
-			// Ignoring an explicitly named file could make us use different locks than intended.
-			return Config{}, "", exit.Configf("%s is not used: it is %s", l.Flags.file, untrusted)
-		}
-		c, err := l.parseAndWarn(l.Flags.file, text, given)
-		return c, l.Flags.file, err
+	path, shown := l.Flags.file, l.Flags.file
+	if path == "" && given("config") {
+		return Config{}, "", exit.Configf("--config is empty") // probably an unset shell variable
 	}
-	for i, path := range l.Paths {
-		if inInaccessibleDir(path) {
-			continue
+	if path == "" {
+		var err error
+		if path, err = l.findFile(); path == "" {
+			return Config{}, "", err
 		}
-		text, untrusted, err := readFile(path, l.trust()) // use the relative path, because a parent directory may be inaccessible
-		path = forMessages(path)
+		shown = forMessages(path) // path stays relative, because a parent directory may be inaccessible
+	}
+	text, untrusted, err := readFile(path, l.trust())
+	switch {
+	case untrusted != "":
+		return Config{}, "", unusable(path, "it is "+untrusted)
+	case errors.Is(err, fs.ErrPermission):
+		return Config{}, "", unusable(path, "you may not read it")
+	case err != nil:
+		return Config{}, "", exit.Configf("%v", err)
+	}
+	c, err := parseConfig(shown, text)
+	if err != nil {
+		return Config{}, "", err
+	}
+	return c, path, l.checkTemplate(shown, text, given)
+}
+
+// findFile returns the first of l.Paths that exists, or "". It returns an error for what was probably meant as that
+// file, but is not read.
+func (l Loader) findFile() (string, error) {
+	for _, path := range l.Paths {
+		_, linkErr := os.Lstat(path)
+		_, err := os.Stat(path)
+		// A .yml file is not read, because it may belong to another program.
+		yml := strings.TrimSuffix(path, ".yaml") + ".yml"
 		switch {
-		case errors.Is(err, fs.ErrNotExist):
-			l.reportNearMisses(path)
-			continue
-		case errors.Is(err, fs.ErrPermission) && l.SkipUnreadable:
-			l.ignore(path, "you may not read it")
-			continue
-		case errors.Is(err, fs.ErrPermission):
-			// The file may set the nodes or the namespace, so without it we might use different locks.
-			return Config{}, "", exit.Configf("you may not read %s, which may set the nodes or the namespace: "+
-				"ask for read permission, or pass your own file with --config", path)
-		case err != nil:
-			return Config{}, "", exit.Configf("%v", err)
-		case untrusted != "":
-			l.ignore(path, "it is "+untrusted)
-			continue
+		case errors.Is(linkErr, fs.ErrPermission):
+			// The user may not enter the folder, as after sudo -u in another user's home. No file in there can be
+			// meant for this user.
+		case !errors.Is(err, fs.ErrNotExist):
+			return path, nil
+		case linkErr == nil:
+			return "", unusable(path, "it is a broken symbolic link")
+		case exists(yml):
+			return "", unusable(yml, "its name must end in .yaml")
 		}
-		c, err := l.parseAndWarn(path, text, given)
-		return c, l.Paths[i], err
 	}
 	for _, path := range l.UntrustedPaths {
-		if _, err := os.Stat(path); err == nil {
-			l.ignore(forMessages(path), "any user of this machine may have created it")
+		if exists(path) {
+			return "", unusable(path, "any user of this machine may have created it")
 		}
 	}
-	return Config{}, "", nil
+	return "", nil
 }
 
-// parseAndWarn is parseConfig for the first reading of a file, which also warns of likely mistakes.
-func (l Loader) parseAndWarn(path string, text []byte, given func(flag string) bool) (Config, error) {
-	c, err := parseConfig(path, text)
-	if err == nil {
-		l.warnOfFile(path, text, given)
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// unusable is the error for a file that exists but is not read. It suggests --config only where that would help.
+func unusable(path, because string) error {
+	switch _, untrusted, err := readFile(path, ownerAndGroup); {
+	case err == nil && untrusted == "":
+		because += "; if you trust it as it is, pass it with --config"
+	case errors.Is(err, fs.ErrPermission):
+		because += "; ask for read permission, or pass your own file with --config"
 	}
-	return c, err
+	return exit.Configf("cannot use %s: %s", forMessages(path), because)
 }
 
-// forMessages returns the absolute path of a file that the user has not named.
+// forMessages returns the absolute path of a file, which the user may not know of.
 func forMessages(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
@@ -103,11 +121,6 @@ func (l Loader) trust() trust {
 func readFile(path string, writers trust) (text []byte, untrusted string, err error) {
 	// Without O_NONBLOCK, opening a named pipe would block until it has a writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if errors.Is(err, fs.ErrPermission) {
-		if info, statErr := os.Stat(path); statErr == nil && whyUntrusted(path, info, writers) != "" {
-			return nil, whyUntrusted(path, info, writers), nil
-		}
-	}
 	if err != nil {
 		return nil, "", err
 	}
@@ -119,41 +132,9 @@ func readFile(path string, writers trust) (text []byte, untrusted string, err er
 	case !info.Mode().IsRegular():
 		return nil, "not a regular file", nil
 	}
-	// Only Linux uses this path. It names the open file, even if that has just been replaced.
-	if why := whyUntrusted(fmt.Sprint("/proc/self/fd/", f.Fd()), info, writers); why != "" {
+	if why := whyUntrusted(info, writers); why != "" {
 		return nil, why, nil
 	}
 	text, err = readAtMost(f, path, maxConfigBytes)
 	return text, "", err
-}
-
-// inInaccessibleDir reports whether the user may not enter the folder of path, as after sudo -u in
-// another user's home. No file in there can be meant for this user.
-func inInaccessibleDir(path string) bool {
-	_, err := os.Lstat(path)
-	return errors.Is(err, fs.ErrPermission)
-}
-
-// reportNearMisses reports what may have been meant as the missing file at path. A .yml file is not read, because it
-// may belong to another program.
-func (l Loader) reportNearMisses(path string) {
-	if _, err := os.Lstat(path); err == nil {
-		l.ignore(path, "it is a broken symbolic link")
-	}
-	other := strings.TrimSuffix(path, ".yaml") + ".yml"
-	if _, err := os.Stat(other); err == nil {
-		l.ignore(other, "its name must end in .yaml")
-	}
-}
-
-// ignore reports a file that was found but is not used. It suggests --config only where that would help.
-func (l Loader) ignore(path, because string) {
-	remedy := ""
-	switch _, untrusted, err := readFile(path, ownerAndGroup); {
-	case err == nil && untrusted == "":
-		remedy = "if you trust it, pass it with --config"
-	case errors.Is(err, fs.ErrPermission):
-		remedy = "pass a file that you may read with --config"
-	}
-	l.OnIgnoredFile(path, because, remedy)
 }

@@ -15,7 +15,7 @@ func (f *Flags) Bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.nodes, "nodes", "",
 		"comma-separated Redis `URLs`, or one postgres://, etcd:// or zk:// URL (default from REDLOCK_NODES or the configuration file)")
 	flags.StringVar(&f.file, "config", "",
-		"configuration `file` of any owner, up to 64 KiB (default ./redlock.yaml, then /etc/redlock.yaml, if owned by you or root; "+
+		"configuration `file` of any owner, up to 64 KiB (default ./redlock.yaml, then /etc/redlock.yaml, which only you or root may own and write; "+
 			"on Windows only ./redlock.yaml, of any owner)")
 	flags.StringVar(&f.values.Namespace, "namespace", "",
 		"`prefix` of all keys, up to 64 bytes on Redis and 40 on other stores (default redlock)")

@@ -1,13 +1,16 @@
 package config
 
 import (
+	"cmp"
 	"log/slog"
+	"slices"
 	"strings"
 
 	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/relogin"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/internal/shared/option"
 )
 
 // Loader puts a Config together from its three sources.
@@ -16,17 +19,13 @@ type Loader struct {
 	// Args are the arguments of the subcommand, without the flags.
 	Args []string
 	Env  []string
-	// Paths are the files to look for without --config. The first that can be trusted is used.
+	// Paths are the files to look for without --config. The first that exists is used.
 	Paths []string
-	// UntrustedPaths are files that any user may have created. They are only reported, if none of Paths is used.
+	// UntrustedPaths are files that any user may have created. If none of Paths exists, they are an error.
 	UntrustedPaths []string
-	// SkipUnreadable ignores those of Paths that the user may not read.
-	SkipUnreadable bool
 	// OnFile is called with the absolute path of the file that is used, if any. It may be nil.
 	OnFile func(path string)
-	// OnIgnoredFile is called for each file that is found but not used. remedy is empty if --config is no help.
-	OnIgnoredFile func(path, because, remedy string)
-	// Log gets warnings about the settings that are ignored.
+	// Log gets warnings about values that are probably mistakes.
 	Log *slog.Logger
 }
 
@@ -46,10 +45,9 @@ func (l Loader) LoadWithSource(given func(flag string) bool) (Config, *relogin.S
 	if l.OnFile != nil && path != "" {
 		l.OnFile(forMessages(path))
 	}
-	if err := c.readEnv(l.Env, given); err != nil {
+	if err := cmp.Or(refuseMisspeltVariables(l.Env, given), c.readEnv(l.Env, given)); err != nil {
 		return Config{}, nil, err
 	}
-	l.warnOfVariables(given)
 	for i, key := range configKeys() {
 		if given(key) { // this clears the TTL, because each subcommand has a --ttl of its own
 			c.field(i).Set(l.Flags.values.field(i))
@@ -60,18 +58,29 @@ func (l Loader) LoadWithSource(given func(flag string) bool) (Config, *relogin.S
 			return Config{}, nil, err
 		}
 	}
+	if err := l.checkNamespace(c.Namespace, given); err != nil {
+		return Config{}, nil, err
+	}
 	return c, l.credentialSource(path, given), nil
 }
 
-// warnOfVariables warns of variables that are probably mistakes.
-func (l Loader) warnOfVariables(given func(flag string) bool) {
-	if unknown := unknownVariables(l.Env); len(unknown) > 0 {
-		l.Log.Warn("unknown settings in the environment are ignored", "variables", strings.Join(unknown, ","))
+// emptyNamespace follows the name of whatever has set an empty namespace, probably from an unset variable.
+const emptyNamespace = "is empty: fill it in, or leave it out if you mean the default, which is " + option.DefaultNamespace
+
+// checkNamespace refuses a namespace that a flag or a variable has given by mistake. It would work, but hold other
+// locks than the intended namespace.
+func (l Loader) checkNamespace(namespace string, given func(flag string) bool) error {
+	variable := Variable("namespace")
+	switch {
+	case given("namespace") && namespace == "":
+		return exit.Configf("--namespace %s", emptyNamespace)
+	case namespace == "" && slices.Contains(l.Env, variable+"="):
+		return exit.Configf("%s %s", variable, emptyNamespace)
+	case !given("namespace") && strings.ContainsAny(environ.Get(l.Env, variable), `"'$`):
+		// An env file may keep quotes and leave variables unexpanded.
+		return exit.Configf("%s has quotes or a $: write the name itself, or use --namespace if they are part of it", variable)
 	}
-	// An env file may leave quotes in a value. Such a namespace is valid, but holds different locks.
-	if !given("namespace") && strings.ContainsAny(environ.Get(l.Env, Variable("namespace")), `"'`) {
-		l.Log.Warn("the quotes in REDLOCK_NAMESPACE have become part of the namespace: remove them, or this client will not share locks with the others")
-	}
+	return nil
 }
 
 // readNodesFlag parses --nodes into nodes.

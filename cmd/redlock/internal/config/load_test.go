@@ -4,22 +4,27 @@ package config
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/spf13/pflag"
+
 	"example.com/redlock"
+	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/testkit/certs"
-	"github.com/spf13/pflag"
 )
 
 // configured parses flags as any subcommand does. It returns the settings, and the warnings.
@@ -34,7 +39,7 @@ func configured(t *testing.T, paths, env []string, args ...string) (Config, stri
 	if err := flags.Parse(args); err != nil {
 		t.Fatal(err)
 	}
-	c, err := Loader{Flags: &f, Env: env, Paths: paths, OnIgnoredFile: console.IgnoredConfig, Log: console.Start()}.Load(flags.Changed)
+	c, err := Loader{Flags: &f, Env: env, Paths: paths, Log: console.Start()}.Load(flags.Changed)
 	console.Flush()
 	return c, stderr.String(), err
 }
@@ -150,89 +155,138 @@ func TestBadVariables(t *testing.T) {
 	}
 }
 
-// Mistyped settings are reported, but the variables that Kubernetes sets for services are not.
-func TestUnknownVariables(t *testing.T) {
+func TestMisspeltVariablesAreRefused(t *testing.T) {
 	t.Parallel()
-	env := []string{
-		"REDLOCK_PORT=tcp://10.0.0.1:6379", "REDLOCK_SERVICE_HOST=10.0.0.1", "REDLOCK_SERVICE_PORT=6379", "REDLOCK_SERVICE_PORT_REDIS=6379",
-		"REDLOCK_PORT_6379_TCP=tcp://10.0.0.1:6379", "REDLOCK_PORT_6379_TCP_PROTO=tcp", "REDLOCK_PORT_6379_TCP_PORT=6379", "REDLOCK_PORT_6379_TCP_ADDR=10.0.0.1",
-		"REDLOCK_NODES_PORT=tcp://10.0.0.1:6379", "REDLOCK_MAX_TTL_SERVICE_HOST=10.0.0.1", // of redlock-nodes, redlock-max-ttl
-		"REDLOCK_KEY=x", "REDLOCK_FENCES=1", "REDLOCK=x", "REDLOCK_EMPTY=",
-	}
-	if _, said, err := configured(t, nil, env); err != nil || said != "" {
-		t.Errorf("got error %v and warning %q, want neither", err, said)
-	}
-	for key := range everyKey(t) {
-		if kubernetes.MatchString(Variable(key)) {
-			t.Errorf("%s could be of Kubernetes", Variable(key))
+	for name, key := range map[string]string{
+		"REDLOCK_NAME_SPACE": "namespace", "REDLOCK_NAMESPASE": "namespace", "REDLOCK_NAMSPCE": "namespace",
+		"REDLOCK_NAEMSPACE": "namespace", "REDLOK_NAMESPACE": "namespace", "REDLOCK-NAMESPACE": "namespace",
+		"redlock_namespace": "namespace", "REDLOCK_NAMESPACE ": "namespace", "\ufeffREDLOCK_NAMESPACE": "namespace",
+		"REDL0CK_NAMESPACE": "namespace", "REDLOCK_NODE": "nodes", "REDLOCK_MAXTTL": "max-ttl", "REDLOCK_PLAIN_KEY": "plain-keys", "REDLOCK_CLUSTRE": "cluster",
+	} {
+		env := []string{name + "=hunter2"}
+		_, _, err := configured(t, nil, env, "-q")
+		if exit.Code(err) != 78 || !strings.Contains(err.Error(), strconv.Quote(name)) ||
+			!strings.Contains(err.Error(), "did you mean "+Variable(key)+"?") || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want exit code 78 and an error that names it and %s, but not its value", name, err, Variable(key))
 		}
-	}
-	env = append(env, "REDLOCK_MAXTTL=hunter2", "REDLOCK_NODE=hunter2", "REDLOCK_NODE=hunter2")
-	if _, said, err := configured(t, nil, env); err != nil || said != "redlock: unknown settings in the environment are ignored (variables=REDLOCK_MAXTTL,REDLOCK_NODE)\n" {
-		t.Errorf("got error %v and warning %q, want only a warning that names each unknown variable once", err, said)
-	}
-	if _, said, err := configured(t, nil, env, "-q"); err != nil || said != "" {
-		t.Errorf("with -q, got error %v and warning %q, want neither", err, said)
-	}
-}
-
-func TestQuotesInANamespaceAreNamed(t *testing.T) {
-	t.Parallel()
-	for value, warns := range map[string]bool{`"redlock"`: true, `'ci'`: true, "ci": false} {
-		_, said, err := configured(t, nil, []string{"REDLOCK_NODES=redis://env", "REDLOCK_NAMESPACE=" + value})
-		if err != nil || strings.Contains(said, "the quotes in REDLOCK_NAMESPACE") != warns {
-			t.Errorf("%s: got error %v and warning %q, want no error (and a warning about the quotes: %t)", value, err, said, warns)
+		if _, _, err := configured(t, nil, env, "--"+key+"="+everyKey(t)[key]); err != nil {
+			t.Errorf("%s: got %v, want --%s to override it", name, err, key)
+		}
+		if _, _, err := configured(t, nil, append(env, name+"=")); err != nil {
+			t.Errorf("%s: got %v, want it to count as unset when it is empty", name, err)
 		}
 	}
 }
 
-func TestConfigThatIsNotARegularFile(t *testing.T) {
+func TestVariablesOfOtherProgramsAreIgnored(t *testing.T) {
 	t.Parallel()
-	pipe := filepath.Join(t.TempDir(), "redlock.yaml")
-	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
-		t.Fatal(err)
+	names := slices.Concat(environ.LeaseVariables, strings.Fields(`
+		REDLOCK REDLOCK_URL REDLOCK_MODE REDLOCK_TLS REDLOCK_NAME REDLOCK_ENABLED REDLOCK_RETRY_COUNT REDLOCK_DRIFT_FACTOR
+		REDLOCK_MIN_TTL REDLOCK_TIMEOUT REDLOCK_LOCK_TIMEOUT REDLOCK_NODE_1 REDLOCK_NODE2 DEADLOCK_NAMESPACE NAMESPACE`),
+		// Kubernetes sets these for services named redlock and redlock-nodes.
+		strings.Fields("REDLOCK_PORT REDLOCK_SERVICE_HOST REDLOCK_PORT_6379_TCP REDLOCK_NODES_PORT REDLOCK_NODES_SERVICE_PORT"))
+	for _, name := range names {
+		if _, said, err := configured(t, nil, []string{name + "=x"}); err != nil || said != "" {
+			t.Errorf("%s: got error %v and warning %q, want neither", name, err, said)
+		}
 	}
-	good := writeConfig(t, "nodes: b:2\n")
-	c, said, err := configured(t, []string{pipe, good}, nil)
-	if err != nil || len(c.Nodes) != 1 || !strings.Contains(said, "not a regular file") {
-		t.Errorf("got nodes %q, error %v and warning %q, want one node and \"not a regular file\"", c.Nodes, err, said)
+}
+
+// A namespace that is wrong still works, with other locks than the intended one.
+func TestMistakenNamespacesAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		file       string
+		env, flags []string
+		// says is empty if the result is the namespace want.
+		says, want string
+	}{
+		{file: "ttl: 5\nnamespace:\n", says: "line 2: namespace is empty"},
+		{file: "namespace: ''\n", says: "namespace is empty"},
+		{file: "namespace: null\n", says: "namespace is empty"},
+		{file: "namespace: shop-$STAGE\n", says: "does not expand variables"},
+		{file: "namespace: ${STAGE}\n", says: "does not expand variables"},
+		{file: "namespace: shop_$stage\n", says: "does not expand variables"},
+		{file: "namespace: $(STAGE)\n", says: "does not expand variables"},
+		{env: []string{"REDLOCK_NAMESPACE=$(STAGE)"}, says: "REDLOCK_NAMESPACE has quotes or a $"},
+		{env: []string{"REDLOCK_CONFIG=shop.yaml"}, says: "name the file with --config"},
+		{env: []string{"REDLOCK_NAMESPACE="}, says: "REDLOCK_NAMESPACE is empty"},
+		{env: []string{`REDLOCK_NAMESPACE="shop"`}, says: "REDLOCK_NAMESPACE has quotes"},
+		{env: []string{"REDLOCK_NAMESPACE='shop'"}, says: "REDLOCK_NAMESPACE has quotes"},
+		{flags: []string{"--namespace", ""}, says: "--namespace is empty"},
+		{file: "namespace: shop\n", flags: []string{"--namespace", ""}, says: "--namespace is empty"},
+		{file: "namespace: shop\n", flags: []string{"--config", ""}, says: "--config is empty"},
+
+		{file: "cluster: ''\nttl:\n"},
+		{env: []string{"REDLOCK_CONFIG=shop.yaml"}, flags: []string{"--config", writeConfig(t, "namespace: shop")}, want: "shop"},
+		{file: "namespace: 'null'\n", want: "null"},
+		{file: "namespace: shop\n", env: []string{"REDLOCK_NAMESPACE="}, want: "shop"},
+		{file: "namespace:\n", env: []string{"REDLOCK_NAMESPACE=shop"}, want: "shop"},
+		{file: "namespace: ${STAGE}\n", env: []string{"REDLOCK_NAMESPACE='x'"}, flags: []string{"--namespace", "'shop'"}, want: "'shop'"},
+	} {
+		got, said, err := configured(t, []string{writeConfig(t, c.file)}, c.env, c.flags...)
+		switch {
+		case c.says != "" && (exit.Code(err) != 78 || !strings.Contains(err.Error(), c.says)):
+			t.Errorf("%q: got %v, want exit code 78", c, err)
+		case c.says == "" && (err != nil || said != "" || got.Namespace != c.want):
+			t.Errorf("%q: got the namespace %q, error %v and warning %q", c, got.Namespace, err, said)
+		}
 	}
-	two := writeConfig(t, "nodes: a:1\n---\nnodes: b:2\n")
-	if _, _, err := configured(t, []string{two}, nil); exit.Code(err) != 78 {
-		t.Errorf("a file with two documents gave %v, want exit code 78", err)
-	}
-	if _, _, err := configured(t, []string{good}, nil, "--nodes", ""); exit.Code(err) != 78 {
+}
+
+func TestAnEmptyNodesFlagIsRefused(t *testing.T) {
+	t.Parallel()
+	if _, _, err := configured(t, []string{writeConfig(t, "nodes: b:2\n")}, nil, "--nodes", ""); exit.Code(err) != 78 {
 		t.Errorf("an empty --nodes gave %v, want exit code 78", err)
 	}
 }
 
-// A file that is not read may set the namespace, so -q does not hide the warning.
-func TestIgnoredFilesAreReported(t *testing.T) {
+// A file that is not read may set the namespace, so the next file is no substitute.
+func TestUnusableFilesAreRefused(t *testing.T) {
 	t.Parallel()
 	yml := func(path string) string { return strings.TrimSuffix(path, "yaml") + "yml" }
+	// The result of setfacl -m u:65534:rw: a version, then each entry's permissions, tag and id.
+	acl, _ := binary.Append(nil, binary.LittleEndian,
+		[]uint32{2, 6<<16 | 0x01, 0, 6<<16 | 0x02, 65534, 4<<16 | 0x04, 0, 6<<16 | 0x10, 0, 4<<16 | 0x20, 0})
 	for name, c := range map[string]struct {
 		spoil func(path string) error
 		says  string
 		// usable is true if --config accepts the file.
 		usable bool
 	}{
+		"group":        {func(p string) error { return os.Chmod(p, 0o664) }, "chmod g-w", true},
+		"ACL":          {func(p string) error { return syscall.Setxattr(p, "system.posix_acl_access", acl, 0) }, "chmod g-w", true},
+		"world":        {func(p string) error { return os.Chmod(p, 0o666) }, "chmod go-w", false},
 		"yml":          {func(p string) error { return os.Rename(p, yml(p)) }, "redlock.yml", true},
 		"writable yml": {func(p string) error { return errors.Join(os.Chmod(p, 0o666), os.Rename(p, yml(p))) }, "redlock.yml", false},
 		"directory":    {func(p string) error { return errors.Join(os.Remove(p), os.Mkdir(p, 0o755)) }, "not a regular file", false},
+		"pipe":         {func(p string) error { return errors.Join(os.Remove(p), syscall.Mkfifo(p, 0o600)) }, "not a regular file", false},
 		"broken link":  {func(p string) error { return errors.Join(os.Remove(p), os.Symlink("gone", p)) }, "broken symbolic link", false},
 	} {
-		path := writeConfig(t, "namespace: other\n")
-		if err := c.spoil(path); err != nil {
-			t.Fatal(err)
-		}
-		got, said, err := configured(t, []string{path}, nil, "-q")
-		if err != nil || got.Namespace != "" || !strings.Contains(said, c.says) || strings.Contains(said, "--config") != c.usable {
-			t.Errorf("%s: got namespace %q, error %v and warning %q, want only a warning with %q (suggesting --config: %t)",
-				name, got.Namespace, err, said, c.says, c.usable)
-		}
+		t.Run(name, func(t *testing.T) {
+			path := writeConfig(t, "namespace: other\n")
+			switch err := c.spoil(path); {
+			case errors.Is(err, syscall.ENOTSUP):
+				t.Skip("this case needs a file system with ACLs:", err)
+			case err != nil:
+				t.Fatal(err)
+			}
+			_, _, err := configured(t, []string{path, writeConfig(t, "namespace: next\n")}, nil)
+			if exit.Code(err) != 78 || !strings.Contains(err.Error(), c.says) || strings.Contains(err.Error(), "--config") != c.usable {
+				t.Errorf("got %v, want exit code 78 and %q (suggesting --config: %t)", err, c.says, c.usable)
+			}
+		})
 	}
-	if _, said, err := configured(t, []string{filepath.Join(t.TempDir(), "redlock.yaml")}, nil); err != nil || said != "" {
-		t.Errorf("without a file, got error %v and warning %q, want neither", err, said)
+}
+
+func TestAYMLFileBesideTheFileIsIgnored(t *testing.T) {
+	t.Parallel()
+	path := writeConfig(t, "namespace: shop\n")
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "redlock.yml"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if c, said, err := configured(t, []string{path}, nil); err != nil || said != "" || c.Namespace != "shop" {
+		t.Errorf("got the namespace %q, error %v and warning %q, want only shop", c.Namespace, err, said)
 	}
 }
 

@@ -6,4 +6,4 @@ import "io/fs"
 
 // whyUntrusted says why a configuration file is not to be trusted, or "".
 // Ownership is not checked on this system.
-func whyUntrusted(string, fs.FileInfo, trust) string { return "" }
+func whyUntrusted(fs.FileInfo, trust) string { return "" }

@@ -9,7 +9,7 @@ import (
 )
 
 // whyUntrusted says why a configuration file is not to be trusted, or "".
-func whyUntrusted(path string, info fs.FileInfo, writers trust) string {
+func whyUntrusted(info fs.FileInfo, writers trust) string {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	switch {
 	case info.Mode().Perm()&0o002 != 0:
@@ -20,8 +20,8 @@ func whyUntrusted(path string, info fs.FileInfo, writers trust) string {
 		return "of unknown ownership"
 	case st.Uid != 0 && int(st.Uid) != os.Geteuid():
 		return "owned by neither you nor root"
-	case info.Mode().Perm()&0o020 != 0 && !hasPrivateGroup(path, st.Uid, st.Gid):
-		return "writable by a group that may include other users (chmod g-w)"
+	case info.Mode().Perm()&0o020 != 0: // the mode also shows this if an ACL lets another user write
+		return "writable by its group (chmod g-w)"
 	}
 	return ""
 }

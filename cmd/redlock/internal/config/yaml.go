@@ -10,10 +10,12 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
 
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"go.yaml.in/yaml/v3"
 )
 
 // parseConfig parses the text of the file at path. Paths of TLS files are relative to that file.
@@ -21,7 +23,7 @@ func parseConfig(path string, text []byte) (Config, error) {
 	var c Config
 	err := c.readYAML(text)
 	if err != nil {
-		return Config{}, exit.Configf("%s: %s", path, explainYAML(string(text), err))
+		return Config{}, exit.Configf("%s: %s", path, yamlMessage(err))
 	}
 	for _, file := range []*string{&c.TLSCA, &c.TLSCert, &c.TLSKey} {
 		if *file != "" && !filepath.IsAbs(*file) {
@@ -29,6 +31,14 @@ func parseConfig(path string, text []byte) (Config, error) {
 		}
 	}
 	return c, nil
+}
+
+// yamlMessage returns the text of err on one line.
+func yamlMessage(err error) string {
+	if all, ok := errors.AsType[*yaml.TypeError](err); ok {
+		return all.Errors[0] // a repeated key has one for each pair
+	}
+	return strings.TrimPrefix(err.Error(), "yaml: ")
 }
 
 func (c *Config) readYAML(text []byte) error {
@@ -45,7 +55,7 @@ func (c *Config) readYAML(text []byte) error {
 		node := settings[key]
 		problem := setFromNode(c.field(i).Addr().Interface(), cmp.Or(node.Alias, &node))
 		if problem != "" {
-			return valueError(fmt.Sprintf("line %d: %s %s", node.Line, key, problem))
+			return fmt.Errorf("line %d: %s %s", node.Line, key, problem)
 		}
 	}
 	return nil

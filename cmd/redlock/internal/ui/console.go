@@ -131,19 +131,6 @@ func (c *Console) level() slog.Level {
 	return slog.LevelWarn
 }
 
-// IgnoredConfig says that a configuration file was not used. It does so even with -q, because this client may now use
-// other locks than the clients that read the file. remedy may be empty.
-func (c *Console) IgnoredConfig(path, because, remedy string) {
-	const event = "configuration file ignored"
-	text := event + ": " + path + " may set the address or the namespace, but " + because
-	attrs := []any{"file", path, "because", because}
-	if remedy != "" {
-		text += "; " + remedy
-		attrs = append(attrs, "remedy", remedy)
-	}
-	c.warnEvenIfQuiet(text, event, attrs...)
-}
-
 // Fail writes why the command failed.
 func (c *Console) Fail(err error) {
 	if coded, ok := errors.AsType[exit.Error](err); ok && coded.Err == nil {

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
 
 	"example.com/redlock/cmd/redlock/internal/environ"
-	"go.yaml.in/yaml/v3"
+	"example.com/redlock/cmd/redlock/internal/exit"
 )
 
 // noExpansion is the cause of all problems with a variable in the file.
@@ -25,27 +28,28 @@ func hasVariable(n *yaml.Node) bool {
 // isEmpty reports whether a value is null or an empty string.
 func isEmpty(n *yaml.Node) bool { return isNull(n) || cmp.Or(n.Alias, n).Value == "" }
 
-// warnOfFile warns of values in a valid file that are probably mistakes. They are not errors, because they may be meant
-// as written. It quotes no value, not even the name of a variable, which may be a real password.
-func (l Loader) warnOfFile(path string, text []byte, given func(flag string) bool) {
+// checkTemplate looks for what a template has failed to fill in, in the text of a valid file. A namespace that is empty
+// or has a $ is an error, because it would work and select other locks. A variable in another value causes a warning, because
+// it may be meant as written. No value is quoted, because what looks like a variable may be a real password.
+func (l Loader) checkTemplate(path string, text []byte, given func(flag string) bool) error {
 	settings, _ := decodeSettings(text) // parseConfig has accepted it
 	for _, key := range configKeys() {
 		value, present := settings[key]
 		overridden := given(key) || environ.Get(l.Env, Variable(key)) != ""
-		if !present || overridden {
-			continue
-		}
-		if hasVariable(&value) {
-			remedy := "write the value itself, or set " + Variable(key)
-			if key == "nodes" {
-				remedy += "; if the $ is part of a password in a URL, write it as %24"
-			}
+		remedy := "write the value itself, or set " + Variable(key)
+		switch {
+		case !present || overridden:
+		case key == "namespace" && isEmpty(&value):
+			return exit.Configf("%s: line %d: namespace %s", path, value.Line, emptyNamespace)
+		case key == "namespace" && strings.Contains(cmp.Or(value.Alias, &value).Value, "$"):
+			return exit.Configf("%s: line %d: namespace has a $, but %s: %s", path, value.Line, noExpansion, remedy)
+		case !hasVariable(&value):
+		case key == "nodes":
+			remedy += "; if the $ is part of a password in a URL, write it as %24"
+			fallthrough
+		default:
 			l.Log.Warn(noExpansion, "file", path, "key", key, "remedy", remedy)
 		}
-		// A template may have left it empty, and the default namespace has other locks than the intended one.
-		if key == "namespace" && isEmpty(&value) {
-			l.Log.Warn("the namespace in the configuration file is empty, so this client uses the locks of the default namespace",
-				"file", path, "remedy", "fill it in, or remove the line if you mean the default, which is redlock")
-		}
 	}
+	return nil
 }
