@@ -1,7 +1,6 @@
 package redlock_test
 
 import (
-	"context"
 	"errors"
 	"testing"
 
@@ -21,13 +20,6 @@ func (k keptOpen) Close() { k.t.Error("the Authenticator was closed") }
 func TestReconfigureLeavesTheAuthenticatorOpen(t *testing.T) {
 	o := &redlock.Options{Authenticator: keptOpen{t: t}, Quorum: 2} // fails after the nodes have been opened
 	if _, err := redlock.Reconfigure(t.Context(), []string{"127.0.0.1:1"}, o, []string{"127.0.0.1:2"}); !errors.Is(err, redlock.ErrBadOption) {
-		t.Errorf("got error %v, want ErrBadOption", err)
-	}
-}
-
-func TestNodeRefusesTwoSourcesOfCredentials(t *testing.T) {
-	hooks := &redisnode.Hooks{Credentials: func(context.Context) (string, string, error) { return "", "", nil }}
-	if _, err := redisnode.Open("127.0.0.1:1", &redisnode.Options{Hooks: hooks, Authenticator: keptOpen{t: t}}); !errors.Is(err, redlock.ErrBadOption) {
 		t.Errorf("got error %v, want ErrBadOption", err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/shared/overload"
 	"example.com/redlock/internal/shared/report"
 )
@@ -19,8 +20,8 @@ type call struct {
 	// turn is the call's place among the callers of an overloaded lock. It is nil if the rule does not apply.
 	turn *overload.Caller
 	// reporting reports the time that the call waits inside the process. It is nil if Compose reports the whole wait
-	// instead, and with a custom backend.
-	reporting reporting
+	// instead.
+	reporting engine.Backend
 	// served is the caller for which the release counts as a success or a miss (running out of time), or nil. It starts
 	// as turn, and is atomic because Close may release the lease while adopt, keepTry or giveBack changes it.
 	served atomic.Pointer[overload.Caller]
@@ -31,7 +32,7 @@ func (l *Lease) beginCall(ctx context.Context, r backend.Request, p *part) {
 	lk, key := l.locker, overload.Key{Name: r.Name}
 	switch {
 	case p == nil:
-		l.call = call{turn: lk.overload.Begin(ctx, key, r), reporting: lk.reporting}
+		l.call = call{turn: lk.overload.Begin(ctx, key, r), reporting: lk.backend}
 	case p.inTurn: // the composed call has the turn
 		l.call = call{part: p}
 	default:

@@ -11,6 +11,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/locktest"
 )
 
@@ -150,13 +152,17 @@ func TestCloseThatRunsOutOfTimeReleasesNothingUnderABody(t *testing.T) {
 
 // lateCalls is a backend that notes whether a call could still have won a lease.
 type lateCalls struct {
-	backend.Backend
+	engine.Backend
 	live int
 }
 
 func (*lateCalls) Limits() backend.Limits      { return backend.Limits{MaxTTL: time.Minute} }
 func (*lateCalls) CheckName(string) error      { return nil }
 func (*lateCalls) Close(context.Context) error { return nil }
+
+func (*lateCalls) Reporter() (*report.Reporter, report.Clock) { return report.New(nil, nil), nil }
+
+func (*lateCalls) InOutage() bool { return false }
 
 func (b *lateCalls) Acquire(ctx context.Context, _ backend.Request) (backend.Lease, error) {
 	if ctx.Err() == nil {

@@ -12,11 +12,6 @@ import (
 // AcquireFunc is a function with the signature of [Locker.Acquire].
 type AcquireFunc func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error)
 
-// reporting is a backend that has an Observer and a Logger.
-type reporting interface {
-	Reporter() (*report.Reporter, report.Clock)
-}
-
 // part is one of the acquisitions that make up a call of Compose.
 type part struct {
 	report.Part
@@ -25,10 +20,9 @@ type part struct {
 	afterEnd atomic.Pointer[func()]
 }
 
-// Context returns the context for the backend's Acquire, which hides the part from the Observer. With a custom backend
-// p.Of is empty and the part stays visible, because the Locker cannot report the whole call instead. p may be nil.
+// Context returns the context for the backend's Acquire, which hides the part from the Observer. p may be nil.
 func (p *part) Context(ctx context.Context) context.Context {
-	if p == nil || p.Of == "" {
+	if p == nil {
 		return ctx
 	}
 	return p.Part.Context(ctx)
@@ -50,9 +44,6 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 	if choose == nil {
 		return nil, backend.BadOption("the function that chooses a lease for %q is nil", name)
 	}
-	if lk.reporting == nil {
-		return choose(lk.Acquire)
-	}
 	var firstCtx atomic.Pointer[context.Context]
 	callerCtx := func() context.Context { return *cmp.Or(firstCtx.Load(), new(context.Background())) }
 	return lk.compose(callerCtx, whole, false, func(acquire AcquireFunc) (*Lease, error) {
@@ -71,18 +62,12 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool,
 	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
-		p := &part{inTurn: inTurn}
-		if lk.reporting != nil {
-			// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
-			isTry := o != nil && o.Wait == NoWait
-			p.Part = report.Part{Of: whole.Name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}
-		}
+		// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
+		isTry := o != nil && o.Wait == NoWait
+		p := &part{inTurn: inTurn, Part: report.Part{Of: whole.Name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}}
 		return lk.acquire(ctx, name, o, false, p)
 	}
-	if lk.reporting == nil {
-		return choose(acquirePart)
-	}
-	reporter, clock := lk.reporting.Reporter()
+	reporter, clock := lk.backend.Reporter()
 	err = reporter.Compose(callerCtx, whole.Name, clock, func() (backend.Lease, *report.Part, error) {
 		l, err := choose(acquirePart)
 		if err != nil {

@@ -70,7 +70,7 @@
 //   - [example.com/redlock/redisnode] connects to Redis, for example with a custom dialer.
 //   - [example.com/redlock/quorum] implements locks on those Redis nodes.
 //   - [example.com/redlock/driver] helps you add another store.
-//   - [example.com/redlock/backend] defines the interface to a store, and the types that
+//   - [example.com/redlock/backend] has the types that a Locker shares with its store. Many
 //     have aliases here, such as [Status].
 //   - [example.com/redlock/backend/backendtest] has the tests that every store must pass.
 //   - The packages in testkit are for Redlock's own tests.

@@ -30,10 +30,9 @@ type Lease struct {
 
 	mu            sync.Mutex // guards what follows
 	maxHold       *time.Timer
-	ended         bool           // set by Release, Handle or MaxHold; Extend then fails
-	unkept        bool           // EndMinHold was called
-	keeper        backend.Keeper // nil until a minimum hold is requested
-	keepDone      chan struct{}  // is closed when that request has ended
+	ended         bool          // set by Release, Handle or MaxHold; Extend then fails
+	unkept        bool          // EndMinHold was called
+	keepDone      chan struct{} // nil until a minimum hold is requested, and closed when that request has ended
 	beforeRelease func()
 	cancelBody    func(error) // cancels the context of the body of Do, and is nil without one
 }

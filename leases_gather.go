@@ -43,7 +43,7 @@ const (
 //
 // A caller that waits for a lock holds only locks with smaller names. If the holder of that lock waits too, it waits for
 // a larger name. So the names grow along a chain of waits, and the chain cannot form a cycle (Havender, "Avoiding
-// Deadlock in Multitasking Systems", 1968). Earlier versions follow the same order. The exceptions are the locks that
+// Deadlock in Multitasking Systems", 1968). All versions must use this order. The exceptions are the locks that
 // are tried together with the first, and the lock that a caller wins after a step back. It keeps those while it waits
 // for smaller names, but only for a limited time, so a cycle cannot last.
 //

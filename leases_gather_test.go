@@ -319,7 +319,7 @@ func TestASetOfLocksWithStandingQueuesIsAcquired(t *testing.T) {
 	})
 }
 
-// Version 0.5 acquires in order, and keeps what it has. Here it takes the lock that the set has given back.
+// A caller may nest locks in order, and keep what it has. Here it takes the lock that the set has given back.
 func TestNoDeadlockBesideACallerThatKeepsItsLocks(t *testing.T) {
 	withSets(t, nearby, func(f *setFixture) {
 		o := &redlock.AcquireOptions{Wait: 2 * time.Second}

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/fence"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/locktest"
 	"example.com/redlock/quorum"
 )
@@ -720,7 +721,7 @@ func TestCloseEndsSets(t *testing.T) {
 // to others: give errors without any detail, not hear the end of a context in
 // time, or be late to tell of a loss.
 type spy struct {
-	backend.Backend
+	engine.Backend
 	plainErrors, deaf bool
 	late              bool
 	before            func(name string)

@@ -9,21 +9,19 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/overload"
-	"example.com/redlock/internal/shared/report"
-	"example.com/redlock/internal/shared/unwrap"
 )
 
 // Locker acquires locks in one store and renews their leases. It is safe for concurrent use, so a
 // process needs only one Locker for each store. Call [Locker.Close] when you no longer need it.
 type Locker struct {
-	backend   backend.Backend
-	reporting reporting // nil with a custom backend
-	ttl       time.Duration
-	owner     string
-	logger    *slog.Logger
-	overload  *overload.Rule
+	backend  engine.Backend
+	ttl      time.Duration
+	owner    string
+	logger   *slog.Logger
+	overload *overload.Rule
 	// contendedAt is when a call of AcquireAll last ran into a busy lock or an outage, or nil.
 	contendedAt atomic.Pointer[time.Time]
 
@@ -36,10 +34,12 @@ type Locker struct {
 	calls   sync.WaitGroup                     // counts the calls that still need the connections: see trackCall
 }
 
-// New returns a Locker that uses b and takes ownership of it. Most programs call [Open] instead.
+// New returns a Locker that uses b, which comes from quorum.New or driver.New, and takes ownership of it.
+// It is for stores and tests, and not for applications, which call [Open].
+//
 // Only TTL and Owner may be set in o. Any other field causes [ErrBadOption], because it belongs in
 // the backend's own configuration.
-func New(b backend.Backend, o *Options) (*Locker, error) {
+func New(b engine.Backend, o *Options) (*Locker, error) {
 	if o == nil {
 		o = &Options{}
 	}
@@ -55,7 +55,7 @@ func (o Options) hasBackendField() bool {
 		o.NodeTimeout != 0 || o.ConnectWait != 0 || o.DriftRate != 0 || o.DriftFloor != 0 || o.CounterOnly || o.BestEffort || o.TLS != nil
 }
 
-func newLocker(b backend.Backend, o *Options) (*Locker, error) {
+func newLocker(b engine.Backend, o *Options) (*Locker, error) {
 	ttl := option.RoundTTL(cmp.Or(o.TTL, option.DefaultTTL(b.Limits())))
 	if err := option.CheckTTL(ttl, b.Limits()); err != nil {
 		return nil, err
@@ -63,42 +63,15 @@ func newLocker(b backend.Backend, o *Options) (*Locker, error) {
 	if err := checkOwner(o.Owner); err != nil {
 		return nil, err
 	}
-	reporting, ok := unwrap.Find[reporting](b)
-	var reporter *report.Reporter
-	if ok {
-		reporter, _ = reporting.Reporter()
-	} else {
-		reporter = report.New(nil, nil)
-	}
+	reporter, _ := b.Reporter()
 	lk := &Locker{
-		backend: b, reporting: reporting, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, outageCheckOf(b)),
+		backend: b, ttl: ttl, owner: o.Owner, logger: reporter.Logger, overload: overload.New(reporter, b.InOutage),
 		leases: make(map[*Lease]bool), waits: make(map[*Lease]context.CancelCauseFunc), running: make(map[protection]*holding),
 	}
 	if lk.owner == "" { // not cmp.Or, because looking up the user name may contact a server
 		lk.owner = defaultOwner()
 	}
 	return lk, nil
-}
-
-// outageCheckOf returns a function that reports whether b knows that its store is unavailable. With a
-// custom backend, only errors and OnWait reveal an outage.
-func outageCheckOf(b backend.Backend) func() bool {
-	if b, ok := unwrap.Find[interface{ InOutage() bool }](b); ok {
-		return b.InOutage
-	}
-	return func() bool { return false }
-}
-
-// optional finds the Pinger or Peeker of b. It ignores a wrapper that has no Unwrap and embeds one of our backends,
-// because such a wrapper inherits Ping and Peek even if it renames locks or was written before they existed.
-func optional[T any](b backend.Backend) (T, bool) {
-	found, ok := unwrap.Find[T](b)
-	_, unwraps := any(found).(backend.Wrapper)
-	if ours, isOurs := any(found).(reporting); isOurs && !unwraps {
-		reporter, _ := ours.Reporter()
-		ok = any(reporter.Backend) == any(found)
-	}
-	return found, ok
 }
 
 // TTL returns the default TTL, which applies when [AcquireOptions.TTL] is not set.

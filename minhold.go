@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/keep"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/wait"
@@ -37,9 +36,9 @@ func (lk *Locker) Limits() Limits { return lk.backend.Limits() }
 func (l *Lease) EndMinHold(ctx context.Context) error {
 	l.mu.Lock()
 	l.unkept = true
-	keeper, keepDone := l.keeper, l.keepDone
+	keepDone := l.keepDone
 	l.mu.Unlock()
-	if keeper == nil {
+	if keepDone == nil {
 		return nil
 	}
 	tracked := l.locker.trackCall() // Close leaves the connections open for it
@@ -48,7 +47,7 @@ func (l *Lease) EndMinHold(ctx context.Context) error {
 			defer l.locker.calls.Done()
 		}
 		<-keepDone // a request that has outlasted its caller's deadline must not store the hold afterwards
-		return keeper.Unkeep(context.WithoutCancel(ctx))
+		return l.held.Unkeep(context.WithoutCancel(ctx))
 	})
 }
 
@@ -61,9 +60,8 @@ func (l *Lease) EndMinHold(ctx context.Context) error {
 // minimum hold, and [ErrUnsupported] wherever MinHold is unsupported. After [ErrNoQuorum], the hold
 // may or may not be in effect.
 func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
-	limits := l.locker.Limits()
 	switch {
-	case limits.MaxKeep == 0:
+	case l.locker.Limits().MaxKeep == 0:
 		return errNoKeeper
 	case l.shared:
 		return errSharedHold
@@ -74,37 +72,32 @@ func (l *Lease) KeepUntil(ctx context.Context, end time.Time) error {
 	case time.Until(end) <= 0:
 		return nil
 	}
-	return l.storeMinHold(ctx, func(keeper backend.Keeper) error { return keep.Until(ctx, keeper, limits, end) })
+	return l.storeMinHold(ctx, func() error { return l.held.KeepUntil(ctx, end) })
 }
 
 // storeMinHold calls store to set the minimum hold of l, unless EndMinHold has already been called.
-func (l *Lease) storeMinHold(ctx context.Context, store func(backend.Keeper) error) error {
-	keeper, err := l.beginMinHold()
-	if keeper == nil {
+func (l *Lease) storeMinHold(ctx context.Context, store func() error) error {
+	if wanted, err := l.beginMinHold(); !wanted {
 		return err
 	}
 	return wait.WriteOnTime(ctx, "keep", l.name, func() error {
 		defer close(l.keepDone)
-		return store(keeper)
+		return store()
 	})
 }
 
-// beginMinHold returns the Keeper for l, which can have only one minimum hold. After EndMinHold it returns nil, nil.
-func (l *Lease) beginMinHold() (backend.Keeper, error) {
+// beginMinHold reports whether to store a minimum hold for l, which can have only one. After EndMinHold it returns false, nil.
+func (l *Lease) beginMinHold() (bool, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {
 	case l.unkept:
-		return nil, nil
-	case l.keeper != nil:
-		return nil, backend.BadOption("the lease of %q already has a minimum hold", l.name)
-	}
-	l.keeper, _ = l.held.(backend.Keeper)
-	if l.keeper == nil {
-		return nil, errNoKeeper
+		return false, nil
+	case l.keepDone != nil:
+		return false, backend.BadOption("the lease of %q already has a minimum hold", l.name)
 	}
 	l.keepDone = make(chan struct{})
-	return l.keeper, nil
+	return true, nil
 }
 
 // minHold is o.MinHold. o may be nil.
@@ -160,7 +153,7 @@ func (l *Lease) keep(ctx context.Context, d time.Duration) error {
 	held, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	defer context.AfterFunc(l.ctx, func() { cancel(context.Cause(l.ctx)) })()
-	err := l.storeMinHold(ctx, func(keeper backend.Keeper) error { return keeper.Keep(held, d) })
+	err := l.storeMinHold(ctx, func() error { return l.held.Keep(held, d) })
 	if ended := context.Cause(l.ctx); ended != nil {
 		return &QuorumError{Op: "acquire", Name: l.name, Reasons: []error{ended}}
 	}

@@ -51,14 +51,10 @@ func defaultOwner() string {
 }
 
 // withOwner returns handle with another owner. A Locker adds the owner to the handle of a backend,
-// and removes it before the backend sees the handle again. A handle that would not survive this,
-// because the backend uses its own format, is returned unchanged.
+// and removes it before the backend sees the handle again. An invalid handle is returned unchanged.
 func withOwner(handle, owner string) string {
 	h, err := backend.DecodeHandle(handle)
 	if err != nil {
-		return handle
-	}
-	if same, err := h.Encode(); err != nil || same != handle {
 		return handle
 	}
 	h.Owner = owner

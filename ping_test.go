@@ -14,6 +14,8 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
+	"example.com/redlock/internal/shared/report"
 	"example.com/redlock/locktest"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
@@ -340,13 +342,17 @@ func TestPingWaitsOnlyBrieflyForAMinority(t *testing.T) {
 	})
 }
 
-// slowPinger is a backend of the user's own, whose Ping takes a second.
+// slowPinger is a backend whose Ping takes a second.
 type slowPinger struct {
-	backend.Backend
+	engine.Backend
 	calls atomic.Int64
 }
 
 func (b *slowPinger) Limits() backend.Limits { return backend.Limits{MaxTTL: time.Minute} }
+
+func (b *slowPinger) Reporter() (*report.Reporter, report.Clock) { return report.New(nil, nil), nil }
+
+func (b *slowPinger) InOutage() bool { return false }
 
 func (b *slowPinger) Close(context.Context) error { return nil }
 

@@ -17,14 +17,9 @@ func init() {
 	})
 }
 
-// peek returns ErrUnsupported if the backend is not a Peeker, or if its result has the wrong number of slots.
+// peek reads the slots and the queue of a semaphore.
 func (lk *Locker) peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
-	if b, ok := optional[backend.Peeker](lk.backend); ok {
-		if result, err := b.Peek(ctx, r); err != nil || len(result.Slots) == len(r.Slots) {
-			return result, err
-		}
-	}
-	return backend.PeekResult{}, ErrUnsupported
+	return lk.backend.Peek(ctx, r)
 }
 
 // composeInTurn is Compose for a call that also waits inside the process. The overload rule therefore applies

@@ -1,7 +1,5 @@
-// Package backend defines the interface between a redlock.Locker and the store that keeps its
-// locks. Implement [Backend] to support a new store, and test it with package backendtest, which
-// every implementation must pass. To use locks, import package redlock, which has aliases for many
-// of the types documented here.
+// Package backend has the types that a redlock.Locker shares with the store that keeps its locks. To use locks,
+// import package redlock, which has aliases for many of the types documented here.
 package backend
 
 import (
@@ -10,59 +8,6 @@ import (
 
 	"example.com/redlock/fence"
 )
-
-// Backend acquires, renews and releases leases. It must be safe for concurrent use. It may also
-// implement [Pinger], [Peeker] and [Wrapper].
-type Backend interface {
-	// Acquire acquires the lock r.Name, and returns either a lease or an error, never both or
-	// neither. ctx limits only the wait, and has no effect on a lease that has been returned. After
-	// a failure, anything that the attempt left in the store is undone in the background within a
-	// bounded time, even if ctx is done.
-	Acquire(ctx context.Context, r Request) (Lease, error)
-	// Resume takes over the lease that handle refers to, with a new fencing token. The lock's name
-	// comes from the handle. Resume uses r.TTL, r.MinValidity, r.Owner, r.NoRenew and r.Lost.
-	//
-	// It returns ErrLost if the handle was already used or the lease has ended. If it fails for
-	// another reason, no other client can acquire the lock before the lease would have expired.
-	Resume(ctx context.Context, handle string, r Request) (Lease, error)
-	// ReleaseHandle releases the lease that handle refers to without taking it over, even if the
-	// lease was broken. It returns ErrLost if the lease had already ended.
-	ReleaseHandle(ctx context.Context, handle string) error
-	// Inspect returns the status of the named lock, as far as a quorum can tell.
-	Inspect(ctx context.Context, name string) (Status, error)
-	// List returns the status of each lock that matches pattern and is not free, sorted by name.
-	//
-	// The pattern is a glob: * matches any number of bytes, ? matches one byte, [abc], [a-z] and
-	// [^a-z] match one byte from a class, and a backslash escapes the next byte. An empty pattern
-	// matches all names, and a malformed pattern causes ErrBadOption. With any other error, List
-	// also returns what it found.
-	List(ctx context.Context, pattern string) ([]Status, error)
-	// Break prevents the holder from renewing its lease, so that the lock is free by the holder's
-	// deadline. If now is true, it frees the lock immediately, even though the holder may still be
-	// working. In both cases any minimum hold ends.
-	Break(ctx context.Context, name string, now bool) error
-	// Nodes returns the state of every node, including whether it accepts this client's
-	// configuration. It changes nothing in the store.
-	Nodes(ctx context.Context) []NodeState
-	// Doctor checks every node and suggests a fix for each problem. Except on Redis,
-	// it also takes and releases a test lock, unless that would do harm. The findings
-	// come in the order of the nodes, followed by the findings about all of them. They
-	// include the checks that passed, but not the checks that could not run, for example
-	// on a node that does not answer. If the nodes could not grant a lock at present, the
-	// error is an ErrNoQuorum, and the findings are returned with it.
-	Doctor(ctx context.Context) ([]Finding, error)
-	// Init stores this client's configuration on empty nodes, so that they can vote. If other nodes
-	// are already in use, an empty node is put in quarantine instead. If a client has recorded a
-	// loss and all nodes are empty, they get the configuration but stay in quarantine, and Err is nil.
-	Init(ctx context.Context, o InitOptions) []NodeState
-	// CheckName returns ErrBadOption if name is not a valid name for a lock.
-	CheckName(name string) error
-	// Limits returns the TTLs and minimum holds that the store supports.
-	Limits() Limits
-	// Close stops all renewals and waits for background work to finish, or until ctx is done.
-	// Leases that were not released are left to expire.
-	Close(ctx context.Context) error
-}
 
 // Mode selects whether a lease is exclusive or shared.
 type Mode uint8
@@ -146,6 +91,8 @@ type Lease interface {
 	// Handle detaches the lease from this process, and returns a string that is valid for one call
 	// of Resume. Renewal has stopped by the time Handle returns.
 	Handle() (string, error)
+	// The methods of Keeper are used only for an exclusive lease, and only if Limits.MaxKeep is not 0.
+	Keeper
 }
 
 // Limits describes the TTLs and minimum holds that a store supports.
@@ -184,8 +131,8 @@ type Status struct {
 	// its own values.
 	Readers int
 	// ReaderOwners has the owner label of each reader, up to MaxReaderOwners, beginning with the
-	// reader that has held the lock longest. Redis chooses among at most 1,000 readers, and lists those
-	// of version 0.6 or earlier last, with an empty label. Other backends may leave the list empty.
+	// reader that has held the lock longest. Redis chooses among at most 1,000 readers. Readers
+	// whose label is unknown come last, with an empty label.
 	ReaderOwners []string
 	// Token is the holder's fencing token. It is 0 if the holder is foreign or has no token yet, or
 	// if only some nodes store the agreed token.

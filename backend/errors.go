@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/shared/nodetext"
 )
 
-// These errors give the reason for a failure. A [Backend] wraps them, so test for them with
+// These errors give the reason for a failure. Other errors wrap them, so test for them with
 // [errors.Is]. Package redlock describes each error, and docs/errors.md explains what to do about
 // it.
 var (

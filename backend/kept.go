@@ -6,29 +6,23 @@ import (
 	"time"
 )
 
-// Keeper is a [Lease] that supports a minimum hold, during which the store refuses the lock to all
-// clients, whatever happens to the lease or its process. If a Backend's Limits.MaxKeep is not 0,
-// all of its exclusive leases must implement Keeper.
+// Keeper sets and ends a lease's minimum hold, during which the store refuses the lock to all
+// clients, whatever happens to the lease or its process.
 type Keeper interface {
 	// Keep starts a minimum hold that lasts for d from now, where d is at most Limits.MaxKeep. It
 	// is called once, before or after the holder's work. It fails if the lease has ended, and
 	// returns by the lease's deadline. After an error, the hold may or may not be in effect.
 	Keep(ctx context.Context, d time.Duration) error
+	// KeepUntil is called instead of Keep. Limits.MaxKeep does not apply, and the store may use
+	// the clients' wall clocks to decide that end has passed.
+	KeepUntil(ctx context.Context, end time.Time) error
 	// Unkeep undoes Keep within a bounded time, even after the lease has ended. It affects neither
 	// the lease itself nor a later holder's minimum hold.
 	Unkeep(ctx context.Context) error
 }
 
-// MaxKeepUntil is the longest minimum hold of an [UntilKeeper], about ten years.
+// MaxKeepUntil is the longest minimum hold of [Keeper.KeepUntil], about ten years.
 const MaxKeepUntil = 10 * 365 * 24 * time.Hour
-
-// UntilKeeper is a [Keeper] whose minimum hold can last until a given time, such as the next run of
-// a monthly job.
-type UntilKeeper interface {
-	// KeepUntil is called instead of Keep. Limits.MaxKeep does not apply, and the store may use
-	// the clients' wall clocks to decide that end has passed.
-	KeepUntil(ctx context.Context, end time.Time) error
-}
 
 // KeptError is an [ErrHeld] for a lock whose lease has ended, but whose minimum hold has not. Use
 // errors.As to obtain it.

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/engine"
 )
 
 func TestAcquireOutlastsAnOutage(t *testing.T) {
@@ -189,7 +190,7 @@ func TestExclusionHoldsOnABadNetwork(t *testing.T) {
 			})
 		}
 		h := backendtest.Harness{
-			Open:    func(*testing.T) backend.Backend { return driver.New(f.store, f.config) },
+			Open:    func(*testing.T) engine.Backend { return driver.New(f.store, f.config) },
 			Entries: func(_ *testing.T, name string) int { return f.store.Entries(name) },
 		}
 		backendtest.Contend(f.T, h, func(func()) {

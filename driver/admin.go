@@ -18,6 +18,9 @@ import (
 const (
 	// adminTimeout bounds a request that no TTL applies to, so that a frozen store gives an error.
 	adminTimeout = 5 * time.Second
+	// lockQueryTimeout is the same for reading or breaking a lock. That may be the first request, and a resolver waits
+	// 5 s for a dead nameserver.
+	lockQueryTimeout = 7 * time.Second
 	// listTimeout is the same for List, which may have many pages.
 	listTimeout = time.Minute
 )
@@ -27,7 +30,7 @@ func (b *Backend) checkNameAndOpen(name string) error {
 	return cmp.Or(b.CheckName(name), b.opErrorOrNil(context.Background(), "ask for", name, context.Cause(b.closing)))
 }
 
-// Inspect implements backend.Backend.
+// Inspect implements engine.Backend.
 func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, err error) {
 	if err := b.checkNameAndOpen(name); err != nil {
 		return s, err
@@ -44,17 +47,13 @@ func (b *Backend) Inspect(ctx context.Context, name string) (s backend.Status, e
 	return s, nil
 }
 
-// Peek implements backend.Peeker. It returns ErrUnsupported unless the store does so too.
+// Peek implements engine.Backend.
 func (b *Backend) Peek(ctx context.Context, r backend.PeekRequest) (result backend.PeekResult, err error) {
-	store, ok := b.store.(backend.Peeker)
-	if !ok {
-		return result, backend.ErrUnsupported
-	}
 	if err := cmp.Or(option.CheckPeek(r, b.CheckName), b.checkNameAndOpen(r.Entrance)); err != nil {
 		return result, err
 	}
 	failure := b.query(ctx, r.Entrance, func(ctx context.Context) (err error) {
-		result, err = store.Peek(ctx, r)
+		result, err = b.store.Peek(ctx, r)
 		return err
 	})
 	if failure != nil {
@@ -67,7 +66,7 @@ func (b *Backend) Peek(ctx context.Context, r backend.PeekRequest) (result backe
 func (b *Backend) query(ctx context.Context, name string, request requestFunc) *backend.QuorumError {
 	err := b.stillDown(ctx, name)
 	if err == nil {
-		timeout := min(adminTimeout, max(b.cfg.common.ConnectWait, time.Second))
+		timeout := min(lockQueryTimeout, max(b.cfg.common.ConnectWait, time.Second))
 		err = b.retryOrFailFast(ctx, timeout, func(ctx context.Context) error {
 			return b.limiter.runWithTimeout(ctx, classQuery, adminTimeout/2, request)
 		})
@@ -101,7 +100,7 @@ func (b *Backend) refusedVotes(w backend.Wait, held bool) []backend.Vote {
 	return []backend.Vote{v}
 }
 
-// List implements backend.Backend.
+// List implements engine.Backend.
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	matcher, err := glob.Parse(cmp.Or(pattern, "*"))
 	if err != nil {
@@ -127,12 +126,12 @@ func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, e
 	return found, b.opErrorOrNil(ctx, "list", pattern, err)
 }
 
-// Break implements backend.Backend.
+// Break implements engine.Backend.
 func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 	if err := b.checkNameAndOpen(name); err != nil {
 		return err
 	}
-	err := b.sendOnce(ctx, classQuery, adminTimeout, func(ctx context.Context) error { return b.store.Break(ctx, name, now) })
+	err := b.sendOnce(ctx, classQuery, lockQueryTimeout, func(ctx context.Context) error { return b.store.Break(ctx, name, now) })
 	return b.opErrorOrNil(ctx, "break", name, err)
 }
 
@@ -143,12 +142,12 @@ func (b *Backend) sendOnce(ctx context.Context, class requestClass, timeout time
 	})
 }
 
-// Nodes implements backend.Backend.
+// Nodes implements engine.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 	return b.nodeStates(ctx, b.store.Nodes)
 }
 
-// Init implements backend.Backend. It retries for ConnectWait while a node is unreachable or read-only, except with
+// Init implements engine.Backend. It retries for ConnectWait while a node is unreachable or read-only, except with
 // FailFast. It refuses all options with ErrUnsupported, because they apply only to Redis.
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
 	if o != (backend.InitOptions{}) {

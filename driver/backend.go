@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/shared/oneline"
@@ -16,7 +17,7 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// Backend is a backend.Backend over a Store. Make it with New.
+// Backend is the engine of a Locker on a Store. Make it with New.
 type Backend struct {
 	store    Store
 	cfg      Config
@@ -46,7 +47,7 @@ type Backend struct {
 	inFlight sync.WaitGroup
 }
 
-var _ backend.Backend = (*Backend)(nil)
+var _ engine.Backend = (*Backend)(nil)
 
 // New returns a Backend that takes ownership of s. It does not contact the store.
 func New(s Store, c Config) *Backend {
@@ -56,7 +57,6 @@ func New(s Store, c Config) *Backend {
 		clock:  hostclock.New(),
 		report: report.New(c.Logger, c.observer),
 	}
-	b.report.Backend = b
 	b.readOnly.connectWait = c.common.ConnectWait
 	b.readOnly.failFast = c.failFast
 	b.uncount = b.report.CountLocker(s.Name())
@@ -84,7 +84,7 @@ func NewLocker(s Store, c Config) (*redlock.Locker, error) {
 // CheckName returns an error unless name has 1 to 512 bytes.
 func (b *Backend) CheckName(name string) error { return option.CheckName(name) }
 
-// Limits implements backend.Backend.
+// Limits implements engine.Backend.
 func (b *Backend) Limits() backend.Limits {
 	limits := b.store.Limits()
 	limits.MaxTTL = min(limits.MaxTTL, b.cfg.MaxTTL)
@@ -115,7 +115,7 @@ func (b *Backend) track() error {
 // closeTimeout is how long Close waits for the work in flight. A claim that is left expires after its TTL.
 const closeTimeout = 2 * time.Second
 
-// Close implements backend.Backend.
+// Close implements engine.Backend.
 func (b *Backend) Close(ctx context.Context) error {
 	b.mu.Lock()
 	alreadyClosing := b.closing.Err() != nil

@@ -23,7 +23,7 @@ func TestOperatorsGetAnErrorFromAHangingStore(t *testing.T) {
 		f.next(1, "Break", hangs)
 		f.operatorsGet(backend.ErrNoQuorum)
 		f.equal("standing", f.b.Nodes(f.Context())[0].Standing, "unreachable")
-		f.took(0, 6*5*time.Second)
+		f.took(0, (3*7+3*5)*time.Second) // three calls about locks, and three about servers
 	})
 }
 

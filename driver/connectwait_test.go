@@ -52,7 +52,7 @@ func TestCallsOutlastAnOutageThatEndsWithTheConnectWait(t *testing.T) {
 			}
 		},
 		"Keep": func(f *fixture) func() error {
-			keeper := f.acquire().(backend.Keeper)
+			keeper := f.acquire()
 			return func() error { return keeper.Keep(f.Context(), time.Hour) }
 		},
 	}

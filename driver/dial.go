@@ -8,9 +8,9 @@ import (
 	"example.com/redlock/internal/shared/netdial"
 )
 
-// Dialer connects to the servers of a store. Unlike a net.Dialer, it does not wait long for a
-// nameserver that is down, or for an address that is silent. It remembers the addresses of each name,
-// so a store should keep one Dialer. The zero value is ready for use, and it is safe for concurrent use.
+// Dialer connects to the servers of a store. Unlike a net.Dialer, it does not wait long for an address
+// that is silent, and it remembers the addresses of each name in case a nameserver goes down.
+// So a store should keep one Dialer. The zero value is ready for use, and it is safe for concurrent use.
 type Dialer struct{ dialer netdial.Dialer }
 
 // DialContext is like [net.Dialer.DialContext]. Only ctx limits how long it takes.

@@ -20,7 +20,7 @@ const fallbackTTL = 2 * time.Second
 // testLockWait allows for a store that needs two slow handshakes in a row for its first lock, as ZooKeeper does.
 const testLockWait = 7 * time.Second
 
-// Doctor implements backend.Backend. If the store's own checks pass, Doctor also acquires a test
+// Doctor implements engine.Backend. If the store's own checks pass, Doctor also acquires a test
 // lock, because a server that answers may still refuse or hold up a write.
 func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	if err := context.Cause(b.closing); err != nil {

@@ -9,8 +9,7 @@ import (
 )
 
 // Store is one client of a store. Its methods may be called from any goroutine. Names have 1 to
-// 512 bytes of any value, and requests are within Limits. A Store may also implement [Mover],
-// [backend.Pinger] and [backend.Peeker].
+// 512 bytes of any value, and requests are within Limits. A Store may also implement [Mover].
 type Store interface {
 	// Name returns the store's address for use in messages, without credentials.
 	Name() string
@@ -25,7 +24,14 @@ type Store interface {
 	// List returns the status of every lock that matches and is not free, in any order. Unlike Inspect, it must
 	// set Name, and it omits the queue.
 	List(ctx context.Context, match func(name string) bool) ([]backend.Status, error)
-	// Break, Nodes, Init and Doctor work as in [backend.Backend]. Break is never retried, because a retry might
+	// Peek reads a semaphore in one request, and changes nothing. It sees everything that this client has acquired or
+	// released, and must not read the slots before the queue.
+	Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error)
+	// Ping returns nil if the store could grant this client a lock now. It takes no lock.
+	Ping(ctx context.Context) error
+	// Hindrance returns what is holding up requests inside the process, such as the application's connection pool, or nil.
+	Hindrance() error
+	// Break, Nodes, Init and Doctor work as the methods of redlock.Locker do. Break is never retried, because a retry might
 	// break the next holder's lease. This package adds a test lock to Doctor, unless the store has its own finding for
 	// the check "lock", for example because a test lock would do harm.
 	Break(ctx context.Context, name string, now bool) error
@@ -75,14 +81,14 @@ type Turn struct {
 	Again time.Duration
 }
 
-// Keeper adds minimum holds to a Claim. The claims of a store that sets Limits.MaxKeep must implement it,
-// and may also implement [backend.UntilKeeper]. It is an alias of [backend.Keeper], which documents its
-// methods:
+// Keeper adds minimum holds to a Claim. The claims of a store that sets Limits.MaxKeep must implement it.
+// It is an alias of [backend.Keeper], which documents its methods:
 //
 //	Keep(ctx context.Context, d time.Duration) error
+//	KeepUntil(ctx context.Context, end time.Time) error
 //	Unkeep(ctx context.Context) error
 //
-// Both methods may be retried, and Unkeep may be called after Close.
+// All methods may be retried, and Unkeep may be called after Close.
 type Keeper = backend.Keeper
 
 // Mover is a Store that can pass a lease to another process. On any other Store, handles fail with

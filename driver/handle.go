@@ -29,7 +29,7 @@ func (l *lease) Handle() (string, error) {
 	return h.Encode()
 }
 
-// Resume implements backend.Backend.
+// Resume implements engine.Backend.
 func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
 	r, newClaim, err := b.claimFromHandle(handle, r)
 	if err != nil {
@@ -40,7 +40,7 @@ func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) 
 	return a.acquire(ctx, r)
 }
 
-// ReleaseHandle implements backend.Backend.
+// ReleaseHandle implements engine.Backend.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	// Nothing is stored, so any valid TTL will do.
 	r, newClaim, err := b.claimFromHandle(handle, backend.Request{TTL: b.Limits().MinTTL})

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/keep"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -15,9 +14,9 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return k.Keep(ctx, d) })
 }
 
-// KeepUntil implements backend.UntilKeeper.
+// KeepUntil implements backend.Keeper.
 func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
-	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return keep.Until(ctx, k, l.backend.Limits(), end) })
+	return l.keep(ctx, func(ctx context.Context, k Keeper) error { return k.KeepUntil(ctx, end) })
 }
 
 // keepRequest asks a store once to keep a name.

@@ -143,7 +143,7 @@ func TestAResumeThatFailsLeavesTheNameTaken(t *testing.T) {
 
 func TestKeepAndUnkeepAreRepeated(t *testing.T) {
 	run(t, func(f *fixture) {
-		k := f.acquire().(backend.Keeper)
+		k := f.acquire()
 		f.next(1, "Keep", hangs)
 		f.is(k.Keep(f.Context(), time.Minute), nil)
 		f.next(1, "Unkeep", hangs)

@@ -121,9 +121,9 @@ func (b burst) call(ctx context.Context, l backend.Lease) (err error) {
 	case "Drop":
 		err = l.Release(ctx)
 	case "Keep":
-		err = l.(backend.Keeper).Keep(ctx, time.Hour)
+		err = l.Keep(ctx, time.Hour)
 	case "Unkeep":
-		err = l.(backend.Keeper).Unkeep(ctx)
+		err = l.Unkeep(ctx)
 	case "Inspect":
 		_, err = b.b.Inspect(ctx, name)
 	case "List":
@@ -212,7 +212,7 @@ func TestAQueuedKeepReturnsByTheDeadlineOfItsLease(t *testing.T) {
 		f.request.NoRenew, f.request.Lost = true, nil
 		f.crowd(burstSize, func(r backend.Request) {
 			if l, err := f.b.Acquire(f.Context(), r); err == nil {
-				_ = l.(backend.Keeper).Keep(f.Context(), time.Hour)
+				_ = l.Keep(f.Context(), time.Hour)
 			}
 		})
 		f.took(validity, validity)

@@ -13,6 +13,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/elect"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
@@ -20,7 +21,7 @@ import (
 
 // faultyBackend injects faults that the nodes of locktest cannot simulate.
 type faultyBackend struct {
-	backend.Backend
+	engine.Backend
 	// refusals is how many more calls of Acquire fail with ErrNotPermitted. As on etcd and ZooKeeper, the
 	// error does not match ErrUnfit.
 	refusals atomic.Int32

@@ -40,7 +40,7 @@ func TestAdvisedCommandRemovesOnlyTheForeignHolder(t *testing.T) {
 	inParallel(t)
 	config := startServerWithUsers(t)
 	app := newClient(t, config)
-	lk, ctx := lockerFrom(t, app), testContext(t)
+	lk, ctx := lockerFrom(t, config), testContext(t)
 	const name = "it's a $job"
 	session := clientv3.WithLease(must(app.Grant(ctx, 600)).ID)
 	must(app.Put(ctx, "redlock/"+name+"/theirs", "", session))
@@ -66,13 +66,12 @@ func TestGrantInTheReadmeCuresAMissingPermission(t *testing.T) {
 	root := newClient(t, clientv3.Config{Endpoints: config.Endpoints, Username: "root", Password: "secret"})
 	must(root.RoleRevokePermission(ctx, "app", "redlock/", "redlock0"))
 	must(root.RoleGrantPermission(ctx, "app", "orders", "", clientv3.PermissionType(clientv3.PermReadWrite)))
-	wantRemedy(t, lockerFrom(t, newClient(t, config)), `prefix "redlock/"`)
+	wantRemedy(t, lockerFrom(t, config), `prefix "redlock/"`)
 
 	grant := regexp.MustCompile(`(?m)^etcdctl role .*`).Find(must(os.ReadFile("README.md")))
 	shell(t, strings.Replace(string(grant), "ROLE", "app", 1), "ETCDCTL_USER=root:secret", "ETCDCTL_ENDPOINTS="+config.Endpoints[0])
-	app := newClient(t, config)
-	must(lockerFrom(t, app).Doctor(ctx))
-	must(app.Put(ctx, "orders", "1"))
+	must(lockerFrom(t, config).Doctor(ctx))
+	must(newClient(t, config).Put(ctx, "orders", "1"))
 }
 
 func TestDoctorAdvisesNoGrantForAWrongPassword(t *testing.T) {

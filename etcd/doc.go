@@ -64,8 +64,8 @@
 //
 // # Network trouble
 //
-// An unavailable first nameserver delays the first connection by a second, and an unresponsive address of a
-// host name delays it by 250 ms, unless you use HTTPS_PROXY or give New a client with its own dialer.
+// An unresponsive address of a host name delays the first connection by 250 ms, unless you use HTTPS_PROXY or
+// give New a dialer.
 // Connecting and logging in may take up to 4 s.
 //
 // If a connection is silent for 300 ms after a request, the Locker pings the member on that connection and
@@ -74,7 +74,7 @@
 //
 // A cluster that was restored from a snapshot does not answer requests with an earlier login. So if a request
 // times out, the Locker checks whether the member answers only requests without the login, and in that case logs
-// in again. It cannot replace a token that you have given to the client of [New].
+// in again. It cannot replace a token that you have given to [New].
 //
 // # Resource use
 //
@@ -118,7 +118,7 @@ package etcd
 //	  renew.go       the renewal of holders, and why it can be trusted
 //	  waiters.go     the renewal of waiters
 //	Connections
-//	  target.go      the settings; url.go takes them from a URL, and client.go from a clientv3.Client
+//	  target.go      the settings; url.go takes them from a URL, and config.go from a clientv3.Config
 //	  cluster.go     the choice of a member
 //	  link.go        requests to that member, the login, and failover
 //	  restore.go     the new login after the cluster was restored from a snapshot

@@ -95,7 +95,8 @@ func (s *store) checkWrite(ctx context.Context) error {
 	return err
 }
 
-var _ backend.Pinger = (*store)(nil)
+// Hindrance returns nil, because the store has its own connections.
+func (*store) Hindrance() error { return nil }
 
 // Ping uses one member, as a lock does, so it need not wait for a silent one.
 func (s *store) Ping(ctx context.Context) error { return s.checkWrite(ctx) }

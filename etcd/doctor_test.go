@@ -37,7 +37,8 @@ func TestDoctorWarnsBeforeEtcdIsFull(t *testing.T) {
 		return must(root.Status(testContext(t), addr)).DbSize > 3<<20
 	})
 	wantSpace(t, lk, backend.SeverityWarning, "--auto-compaction-retention")
-	wantSpace(t, lockerFrom(t, app), backend.SeverityWarning, "--auto-compaction-retention")
+	config := clientv3.Config{Endpoints: []string{addr}, TLS: trust, Username: "app", Password: "secret"}
+	wantSpace(t, lockerFrom(t, config), backend.SeverityWarning, "--auto-compaction-retention")
 }
 
 func TestDoctorAcceptsEtcdWithoutAQuota(t *testing.T) {
@@ -79,7 +80,7 @@ func TestDoctorBehindAGRPCProxyWithALogin(t *testing.T) {
 	proxy := must(cluster.StartProxy(testContext(t)))
 	t.Cleanup(func() { _ = proxy.Stop() })
 	through := func(options ...grpc.DialOption) *redlock.Locker {
-		return lockerFrom(t, newClient(t, clientv3.Config{Endpoints: []string{proxy.Addr()}, Username: "app", Password: "secret", DialOptions: options}))
+		return lockerFrom(t, clientv3.Config{Endpoints: []string{proxy.Addr()}, Username: "app", Password: "secret", DialOptions: options})
 	}
 	wantBlamed := func(findings []backend.Finding, err error) {
 		t.Helper()

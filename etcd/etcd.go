@@ -26,19 +26,18 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 	return newLocker(o, func(c driver.Config) (target, error) { return parseURL(url, c) })
 }
 
-// New is like [Open], but uses the endpoints, TLS settings, dial options and user or token of client. The Locker makes
-// its own connections and logs in by itself, so it never writes to the client's logger, and wrappers around client.KV,
-// such as clientv3/namespace, have no effect.
-func New(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
-	return newLocker(o, func(c driver.Config) (target, error) { return targetOf(client, c) })
+// New is like [Open], but uses the endpoints, TLS settings, dial options, keep-alive settings and user or token of config,
+// which is what you would pass to clientv3.New. The Locker makes its own connections, and ignores the other fields.
+func New(config clientv3.Config, o *redlock.Options) (*redlock.Locker, error) {
+	return newLocker(o, func(c driver.Config) (target, error) { return targetOf(config, c) })
 }
 
 // NewWithPrefix is like [New], but all keys begin with prefix instead of the namespace and a slash, as with ?prefix= in
 // a URL. The lock NAME is then the same lock as concurrency.NewMutex(session, prefix+NAME). The prefix may be empty,
 // and gets no slash.
-func NewWithPrefix(client *clientv3.Client, prefix string, o *redlock.Options) (*redlock.Locker, error) {
+func NewWithPrefix(config clientv3.Config, prefix string, o *redlock.Options) (*redlock.Locker, error) {
 	return newLocker(o, func(c driver.Config) (target, error) {
-		t, err := targetOf(client, c)
+		t, err := targetOf(config, c)
 		t.prefix = prefix
 		return t, err
 	})

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 
 	"example.com/redlock"
@@ -73,7 +74,7 @@ func TestMutexObeysReadersAndMinHolds(t *testing.T) {
 func TestNewWithPrefixSharesTheKeysOfMutex(t *testing.T) {
 	name := parallelLockName(t)
 	for _, prefix := range []string{"/locks/", ""} {
-		lk := closing(t, must(NewWithPrefix(shared.client, prefix, &redlock.Options{Namespace: "unused", TTL: longTTL})))
+		lk := closing(t, must(NewWithPrefix(clientv3.Config{Endpoints: shared.Addrs()}, prefix, &redlock.Options{Namespace: "unused", TTL: longTTL})))
 		m := mutex(t, prefix+name)
 		wantErr(t, m.Lock(testContext(t)), nil)
 		w := enqueue(t, lk, name)

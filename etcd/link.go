@@ -96,7 +96,7 @@ func (m *member) authenticate(ctx context.Context, as identity) (string, error) 
 func isRefusal(err error) bool { return errors.Is(err, rpctypes.ErrAuthFailed) }
 
 func (c *cluster) login(m *member) (*link, error) {
-	as, login := c.identity(), c.target.login
+	as, login := c.identity, c.target.login
 	login.Credentials = as.Credentials
 	var token string
 	err := c.config.LogIn(c.lifeCtx, login, isRefusal, func(credentials backend.Credentials) (err error) {

@@ -21,6 +21,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
@@ -132,8 +133,8 @@ func (s servers) awaitKeys(t *testing.T, name string, n int64) {
 
 func (s servers) harness() backendtest.Harness {
 	return backendtest.Harness{
-		Open: func(t *testing.T) backend.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
-		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
+		Open: func(t *testing.T) engine.Backend { return driver.New(s.store(t), must(driver.Configure(nil))) },
+		Connect: func(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {
 			network := must(faultproxy.StartNetwork(s.Addrs()...))
 			t.Cleanup(func() { _ = network.Close() })
 			st := storeAt(t, "etcd://"+strings.Join(network.Addrs(), ","))
@@ -141,8 +142,8 @@ func (s servers) harness() backendtest.Harness {
 		},
 		Entries:  func(t *testing.T, name string) int { return int(s.keys(t, name).Count) },
 		Sessions: true,
-		Refusals: map[string]func(*testing.T) (backend.Backend, error){
-			"wrong password": func(t *testing.T) (backend.Backend, error) {
+		Refusals: map[string]func(*testing.T) (engine.Backend, error){
+			"wrong password": func(t *testing.T) (engine.Backend, error) {
 				addr, trust, _ := startSecureServer(t)
 				config := must(driver.Configure(&redlock.Options{TLS: trust}))
 				return driver.New(must(newStore(must(parseURL("etcds://app:wrong@"+addr, config)))), config), backend.ErrNotPermitted

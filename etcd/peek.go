@@ -9,12 +9,10 @@ import (
 	"example.com/redlock/backend"
 )
 
-var _ backend.Peeker = (*store)(nil)
-
 // keysPerSlot is how many keys of a slot Peek reads. One is not enough, because it may belong to a nested lock name.
 const keysPerSlot = 4
 
-// Peek implements backend.Peeker. It reads values too, because only its value tells a minimum hold from a claim.
+// Peek implements driver.Store. It reads values too, because only its value tells a minimum hold from a claim.
 func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	gets := []clientv3.Op{getAll(s.dir(r.Entrance))}
 	for _, name := range r.Slots {

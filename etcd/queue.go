@@ -42,8 +42,7 @@ type record struct {
 	Token int64 `json:"token,omitempty"`
 	// Keeper is the create revision of the claim that set this minimum hold.
 	Keeper int64 `json:"keeper,omitempty"`
-	// Until is when any claim may delete this minimum hold, in milliseconds since 1970, or 0. Older versions of
-	// Redlock wait for its lease to expire.
+	// Until is when any claim may delete this minimum hold, in milliseconds since 1970, or 0.
 	Until int64 `json:"until,omitempty"`
 }
 

@@ -41,7 +41,7 @@ func TestHoldersLogInAgainAfterARestore(t *testing.T) {
 	o := &redlock.Options{TTL: longTTL, NodeTimeout: time.Second}
 	holders := map[string]*redlock.Lease{
 		"Open": acquire(t, closing(t, must(Open(t.Context(), "etcd://app:secret@"+cluster.Addrs()[0], o))), "open"),
-		"New":  acquire(t, closing(t, must(New(newClient(t, config), o))), "new"),
+		"New":  acquire(t, closing(t, must(New(config, o))), "new"),
 	}
 	config.Username = "root"
 	wantErr(t, cluster.Restore(testContext(t), saveSnapshot(t, newClient(t, config))), nil)

@@ -21,7 +21,7 @@ type schemeAdvice struct{ turnOn, turnOff string }
 
 var (
 	adviceForURL    = schemeAdvice{"write etcds:// in the URL", "write etcd:// in the URL"}
-	adviceForClient = schemeAdvice{"configure the client with TLS", "configure the client without TLS"}
+	adviceForConfig = schemeAdvice{"set TLS in the clientv3.Config", "remove TLS from the clientv3.Config"}
 )
 
 // hintAtScheme adds a hint to the error of a request if the client and the member may disagree about TLS. It returns

@@ -59,7 +59,7 @@ func TestTheWrongSchemeIsPointedOut(t *testing.T) {
 			want(t, lockerAt(t, addr), hint+"write etcds://")
 			want(t, lockerAt(t, "app:secret@"+addr), hint+"write etcds://")
 			want(t, lockerAt(t, addr, proxyOf(t, addr).Addr()), hint+"write etcds://")
-			want(t, lockerFrom(t, newClient(t, clientv3.Config{Endpoints: []string{addr}})), hint+"configure the client")
+			want(t, lockerFrom(t, clientv3.Config{Endpoints: []string{addr}}), hint+"set TLS in the clientv3.Config")
 		})
 	}
 
@@ -76,7 +76,7 @@ func TestTheWrongSchemeIsPointedOut(t *testing.T) {
 				{Endpoints: addrs, TLS: trust},
 				{Endpoints: addrs, DialOptions: []grpc.DialOption{grpc.WithTransportCredentials(credentials.NewTLS(trust))}},
 			} {
-				want(t, lockerFrom(t, newClient(t, config)), hint+"configure the client")
+				want(t, lockerFrom(t, config), hint+"remove TLS from the clientv3.Config")
 			}
 		})
 	}

@@ -17,8 +17,7 @@ type target struct {
 	advice       schemeAdvice
 	// dialOptions override those of dial.
 	dialOptions []grpc.DialOption
-	// identity is called for each login.
-	identity func() identity
+	identity    identity
 	// config has the Authenticator, and login is what that is told, apart from the credentials.
 	config driver.Config
 	login  backend.Login

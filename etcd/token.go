@@ -52,8 +52,9 @@ func (c *claim) prepareLease(ctx context.Context, e entry) error {
 	return c.store.ensureLease(ctx, &c.lease, ttl)
 }
 
-// outOfOrder returns the claims behind the first that would win with a smaller token. They belong to older versions
-// of Redlock, which do not rewrite their key when they win.
+// outOfOrder returns the claims behind the first that would win with a smaller token. They belong to clients of 0.2
+// or 0.3 that are still running, which do not rewrite their key when they win. Nothing can refuse those clients, and a gate
+// would admit the earlier holder after them.
 func outOfOrder(claims []entry) (behind []entry) {
 	for _, e := range claims[1:] {
 		if e.kind != kindForeign && e.modified < claims[0].modified && !e.writesToken() {

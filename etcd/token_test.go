@@ -111,7 +111,7 @@ func TestWaiterObeysAHoldThatBeganBehindIt(t *testing.T) {
 	waiter := shared.store(t).newClaim(backend.Request{Name: name, TTL: longTTL}, func() {})
 	defer waiter.Close()
 	must(waiter.Try(testContext(t)))
-	wantErr(t, holder.(backend.Keeper).Keep(testContext(t), longTTL), nil)
+	wantErr(t, holder.Keep(testContext(t), longTTL), nil)
 	wantErr(t, holder.Release(testContext(t)), nil)
 	await.True(t, testTimeout, "the waiter has seen the release", waiter.blocker.over)
 	if turn := must(waiter.Try(testContext(t))); !turn.Wait.Kept {

@@ -55,9 +55,7 @@ func parseURL(text string, c driver.Config) (t target, err error) {
 		}
 		t.endpoints = append(t.endpoints, e)
 	}
-	t.identity = func() identity {
-		return identity{Credentials: backend.Credentials{User: u.User.Username(), Password: password}}
-	}
+	t.identity = identity{Credentials: backend.Credentials{User: u.User.Username(), Password: password}}
 	// The members share their users, so they count as one server.
 	t.login = backend.Login{URL: text, Address: strings.Join(addrs, ","), CredentialsIn: t.credentialsIn}
 	return t, err
@@ -68,7 +66,7 @@ func (t target) credentialsIn(text string) (backend.Credentials, bool) {
 	if err != nil {
 		return backend.Credentials{}, false
 	}
-	return other.identity().Credentials, other.name == t.name && other.prefix == t.prefix
+	return other.identity.Credentials, other.name == t.name && other.prefix == t.prefix
 }
 
 func parseHosts(list string) (addrs []string, err error) {

@@ -24,7 +24,7 @@ func TestURLs(t *testing.T) {
 		"etcd://a?prefix=":               "etcd://a:2379  ",
 	} {
 		target, err := parseURL(url, c)
-		if got := target.name + " " + target.prefix + " " + target.identity().Password; err != nil || got != want {
+		if got := target.name + " " + target.prefix + " " + target.identity.Password; err != nil || got != want {
 			t.Errorf("%s is %q, %v", url, got, err)
 		}
 	}
@@ -38,10 +38,12 @@ func TestURLs(t *testing.T) {
 	}
 	_, err := Open(t.Context(), "etcd://a", &redlock.Options{TLS: &tls.Config{}})
 	wantErr(t, err, backend.ErrBadOption)
-	_, err = New(nil, nil)
+	_, err = New(clientv3.Config{Endpoints: []string{""}}, nil) // as from splitting an unset variable
+	wantErr(t, err, backend.ErrBadOption)
+	_, err = New(clientv3.Config{}, nil)
 	wantErr(t, err, backend.ErrBadOption)
 	if strings.Contains(err.Error(), "TLS") {
-		t.Errorf("got %q, want it to blame only the missing client", err)
+		t.Errorf("got %q, want it to blame only the missing endpoints", err)
 	}
 }
 
@@ -89,11 +91,7 @@ func TestEveryCallUsesTheLogin(t *testing.T) {
 	must(login("root").UserChangePassword(testContext(t), "app", "secret")) // ends every login of app
 	use(lk)
 
-	own := login("app")
-	lk = closing(t, must(New(own, &redlock.Options{TTL: longTTL})))
-	use(lk)
-	wantErr(t, lk.Close(testContext(t)), nil)
-	must(own.Get(testContext(t), "redlock/the client is still open"))
+	use(lockerFrom(t, clientv3.Config{Endpoints: []string{addr}, TLS: o.TLS, Username: "app", Password: "secret"}))
 
 	for _, url := range []string{addr, "app:secretly@" + addr, "app:secret@" + addr + "?prefix=other/"} {
 		lk := closing(t, must(Open(t.Context(), "etcds://"+url, o)))

@@ -24,7 +24,6 @@ package every
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -61,10 +60,7 @@ type Options struct {
 	// OnWait is called while the caller waits for the store, competing callers or an outcome. It must not
 	// block.
 	OnWait func(redlock.Wait)
-	// OnOverdue is called each time Do skips because an earlier period's run is still in progress. All
-	// other functions return that error instead.
-	//
-	// Do, Start and Acquire also call it if the period does not match the job. Either an earlier period's
+	// OnOverdue is called by Do, Start and Acquire if the period does not match the job. Either an earlier period's
 	// minimum hold blocks the lock, or this period's hold has blocked three starts on this Locker that came
 	// within about half a period of the previous one. Starts within half a second count as one, and with
 	// RetryFailed, those in the first third of the period do not count. While the problem lasts, the
@@ -86,24 +82,10 @@ func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule
 	return do(ctx, name, job, func() (*Run, error) { return StartSchedule(ctx, lk, name, s, o) })
 }
 
-// Do is like DoSchedule for a period of fixed length. Unless o.Wait is set, it reports an overdue run
-// to o.OnOverdue and skips the job instead of returning an error.
+// Do is like DoSchedule for a period of fixed length.
 func Do(ctx context.Context, lk *redlock.Locker, name string, period time.Duration, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
-	options := *cmp.Or(o, &Options{})
-	skipsOverdue := options.Wait <= 0
-	if skipsOverdue {
-		options.OnOverdue = options.onOverdue(ctx)
-	}
-	ran, err = do(ctx, name, job, func() (*Run, error) { return Start(ctx, lk, name, period, &options) })
-	overdue, ok := errors.AsType[*OverdueError](err)
-	if ran || !ok || !skipsOverdue {
-		return ran, err
-	}
-	if !overdue.isReservation() { // Start has reported a reservation
-		options.OnOverdue(overdue)
-	}
-	return false, nil
+	return do(ctx, name, job, func() (*Run, error) { return Start(ctx, lk, name, period, o) })
 }
 
 func do(ctx context.Context, name string, job jobFunc, start func() (*Run, error)) (ran bool, err error) {
@@ -145,8 +127,12 @@ func Start(ctx context.Context, lk *redlock.Locker, name string, period time.Dur
 	o = cmp.Or(o, &Options{})
 	f := fixed{period: period, began: time.Now(), maxKeep: lk.Limits().MaxKeep}
 	run, err := start(ctx, lk, name, f, o)
-	if report := historyOf(lk).record(name, f, o.RetryFailed, err); report != nil && (o.OnOverdue != nil || IsSkip(err)) {
-		o.onOverdue(ctx)(report)
+	switch report := historyOf(lk).record(name, f, o.RetryFailed, err); {
+	case report == nil:
+	case o.OnOverdue != nil:
+		o.OnOverdue(report)
+	case IsSkip(err):
+		slog.WarnContext(ctx, "redlock: skipped a job whose schedule may have changed", "name", name, "err", report)
 	}
 	return run, err
 }
@@ -187,20 +173,6 @@ func TTLLimit(period, wait time.Duration) time.Duration {
 		limit = min(limit, max(period/8, 2*time.Second))
 	}
 	return limit.Truncate(time.Millisecond)
-}
-
-// onOverdue returns o.OnOverdue, or its default.
-func (o *Options) onOverdue(ctx context.Context) func(*OverdueError) {
-	if o.OnOverdue != nil {
-		return o.OnOverdue
-	}
-	return func(e *OverdueError) {
-		message := "redlock: skipped a period because of an overdue run"
-		if e.isReservation() {
-			message = "redlock: skipped a job whose schedule may have changed"
-		}
-		slog.WarnContext(ctx, message, "name", e.Name, "err", e)
-	}
 }
 
 func (o *Options) check() error {

@@ -63,16 +63,14 @@ func TestAJobRunsOncePerPeriod(t *testing.T) {
 	})
 }
 
-func TestDoSkipsWhileAnEarlierRunContinues(t *testing.T) {
+func TestDoFailsWhileARunOfAnEarlierPeriodContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 3, nil)
 		ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, func(context.Context, *redlock.Lease) error {
-			var overdue *every.OverdueError
-			o := &every.Options{OnOverdue: func(e *every.OverdueError) { overdue = e }}
-			for _, want := range []bool{false, true} { // the latest host of this period, and the earliest of the next
+			for _, overdue := range []bool{false, true} { // the latest host of this period, and the earliest of the next
 				time.Sleep(20 * time.Second)
-				if ran, err := every.Do(t.Context(), lk, "x", time.Minute, o, succeed); ran || err != nil || (overdue != nil) != want {
-					t.Errorf("Do = %v, %v, and OnOverdue got %v; want false, nil (overdue: %v)", ran, err, overdue, want)
+				if ran, err := every.Do(t.Context(), lk, "x", time.Minute, nil, succeed); ran || (err != nil) != overdue || overdue && !errors.As(err, new(*every.OverdueError)) {
+					t.Errorf("Do = %v, %v; want false, and an OverdueError only if the run is overdue (%v)", ran, err, overdue)
 				}
 			}
 			return redlock.ErrHeld // the job's own ErrHeld concerns another lock, and must not count as a skip

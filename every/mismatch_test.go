@@ -27,7 +27,7 @@ type starts func(*testing.T, *redlock.Locker) (ran, reported bool)
 func withPeriod(period time.Duration) starts {
 	return func(t *testing.T, lk *redlock.Locker) (ran, reported bool) {
 		ran, err := every.Do(t.Context(), lk, "x", period, &every.Options{OnOverdue: func(*every.OverdueError) { reported = true }}, succeed)
-		if err != nil {
+		if err != nil && !errors.As(err, new(*every.OverdueError)) {
 			t.Error(err)
 		}
 		return ran, reported
@@ -252,23 +252,34 @@ func TestHostsThatCompeteReportAReservationOnce(t *testing.T) {
 	})
 }
 
-func TestWhatACallerLearnsOfAReservation(t *testing.T) {
+func TestAnEarlierReservationIsAnErrorEachTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		withPeriod(day)(t, lk)
+		for range 3 {
+			time.Sleep(time.Minute)
+			_, ofAcquire := every.Acquire(t.Context(), lk, "x", time.Minute, nil)
+			_, ofDo := every.Do(t.Context(), lk, "x", time.Minute, nil, succeed)
+			for _, err := range []error{ofAcquire, ofDo} {
+				if !errors.As(err, new(*every.OverdueError)) || every.IsSkip(err) {
+					t.Errorf("got %v, want an OverdueError", err)
+				}
+			}
+		}
+	})
+}
+
+func TestAJobThatIsDueTooOftenIsLoggedOnceByDefault(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, original := &testaid.Buffer{}, log.Writer()
 		log.SetOutput(out)
 		defer log.SetOutput(original)
-		lk, service := locktest.New(t, 1, nil)
-		withPeriod(day)(t, lk)
-		for range 3 {
-			time.Sleep(time.Minute)
-			if _, err := every.Acquire(t.Context(), lk, "x", time.Minute, nil); !errors.As(err, new(*every.OverdueError)) || every.IsSkip(err) {
-				t.Errorf("Acquire: got %v, want an OverdueError each time", err)
+		lk, _ := locktest.New(t, 1, nil)
+		for range 8 {
+			if _, err := every.Do(t.Context(), lk, "x", day, nil, succeed); err != nil {
+				t.Error(err)
 			}
-		}
-		lk = service.Open(t, nil)
-		for range 3 {
 			time.Sleep(time.Minute)
-			wantRun(t, lk, false)
 		}
 		for _, text := range []string{"\n", "the schedule may have changed", "Locker.Break"} {
 			if strings.Count(out.String(), text) != 1 {

@@ -9,6 +9,7 @@ import (
 
 // Client is one connection to a [Node]. Closing it does not affect the node's other clients.
 type Client struct {
+	local
 	node  *Node
 	name  string
 	hooks []Hook
@@ -93,11 +94,11 @@ func (c *Client) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply,
 	return through(ctx, c, Scan, c.node.Scan, s)
 }
 
-// Line returns the queue of a lock.
+// Queue returns the queue of a lock.
 //
 // This method is for package quorum, not for applications.
-func (c *Client) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
-	return through(ctx, c, Line, c.node.Line, l)
+func (c *Client) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error) {
+	return through(ctx, c, Queue, c.node.Queue, q)
 }
 
 // Examine asks the node about itself.

@@ -19,7 +19,7 @@ const (
 	Tokens
 	Configure
 	Scan
-	Line
+	Queue
 	Examine
 	Listen
 

@@ -24,7 +24,7 @@ func askAll(ctx context.Context, c *Client) map[Kind]error {
 		Tokens:    errorOf(c.Tokens(ctx, protocol.Tokens{})),
 		Configure: errorOf(c.Configure(ctx, protocol.Configure{})),
 		Scan:      errorOf(c.Scan(ctx, protocol.Scan{})),
-		Line:      errorOf(c.Line(ctx, protocol.Line{})),
+		Queue:     errorOf(c.Queue(ctx, protocol.Queue{})),
 		Examine:   errorOf(c.Examine(ctx, protocol.Exam{})),
 		Listen:    c.Listen(ctx, keys, client, cancel, nil),
 	}
@@ -33,7 +33,7 @@ func askAll(ctx context.Context, c *Client) map[Kind]error {
 func TestAHookGetsItsKindsOnly(t *testing.T) {
 	n, _ := started(t)
 	c := n.Client()
-	for _, kinds := range []Kind{Any, Hello, Send, Call, Watch, Tokens, Configure, Scan, Line, Examine, Listen, Send | Scan} {
+	for _, kinds := range []Kind{Any, Hello, Send, Call, Watch, Tokens, Configure, Scan, Queue, Examine, Listen, Send | Scan} {
 		for kind, err := range askAll(t.Context(), c.On(kinds, func(r Request) { r.Fail(ErrDown, false) })) {
 			switch {
 			case kinds == Any || kind&kinds != 0:

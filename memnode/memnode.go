@@ -34,6 +34,7 @@ var (
 
 // Node is an in-memory node. It is safe for concurrent use.
 type Node struct {
+	local
 	name string
 
 	mu      sync.Mutex // guards all below, and every request and connection
@@ -145,11 +146,11 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	return ask(ctx, n, func(now int64) protocol.ScanReply { return n.model.Scan(s, now) })
 }
 
-// Line returns the queue of a lock.
+// Queue returns the queue of a lock.
 //
 // This method is for package quorum, not for applications.
-func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
-	return ask(ctx, n, func(now int64) protocol.LineReply { return n.model.Line(l, now) })
+func (n *Node) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error) {
+	return ask(ctx, n, func(now int64) protocol.QueueReply { return n.model.Queue(q, now) })
 }
 
 // Examine reports a healthy server. An in-memory node has no users, no keys other than its own, and

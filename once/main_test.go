@@ -16,6 +16,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/memnode"
@@ -114,7 +115,7 @@ func (s *store) openMany(n int) (processes []*process) {
 	return processes
 }
 
-func (s *store) connect(o redlock.Options, cut *atomic.Bool) backend.Backend {
+func (s *store) connect(o redlock.Options, cut *atomic.Bool) engine.Backend {
 	if len(s.nodes) == 0 {
 		config, err := driver.Configure(&o)
 		must(s.t, err)

@@ -14,6 +14,7 @@ import (
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/faultproxy"
@@ -25,7 +26,7 @@ func (s setup) harness(url string) backendtest.Harness {
 		return s.in(t).sql(verb + " FROM @.leases WHERE name = '" + name + "' AND " + which)
 	}
 	return backendtest.Harness{
-		Open: func(t *testing.T) backend.Backend { return withoutFsync{driver.New(s.in(t).at(url).store())} },
+		Open: func(t *testing.T) engine.Backend { return withoutFsync{driver.New(s.in(t).at(url).store())} },
 		Entries: func(t *testing.T, name string) int {
 			return rows(t, "SELECT", name, "state IN ('waiting', 'held', 'broken') AND expires > now()")
 		},
@@ -44,7 +45,7 @@ func (s setup) harness(url string) backendtest.Harness {
 // farHarness is like harness, but adds a proxy for the cases that inject network faults.
 func (s setup) farHarness() backendtest.Harness {
 	h := s.harness(s.url)
-	h.Connect = func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
+	h.Connect = func(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {
 		far := s.in(t)
 		network, err := faultproxy.StartNetwork(server.Addr())
 		far.must(err)
@@ -56,7 +57,7 @@ func (s setup) farHarness() backendtest.Harness {
 }
 
 // withoutFsync hides Doctor's persistence warning, because the test server runs with fsync off.
-type withoutFsync struct{ backend.Backend }
+type withoutFsync struct{ engine.Backend }
 
 func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	findings, err := b.Backend.Doctor(ctx)
@@ -66,15 +67,15 @@ func (b withoutFsync) Doctor(ctx context.Context) ([]backend.Finding, error) {
 func TestConformance(t *testing.T) {
 	t.Parallel()
 	h := newSetup(t).farHarness()
-	h.Refusals = map[string]func(*testing.T) (backend.Backend, error){
-		"wrong password": func(t *testing.T) (backend.Backend, error) {
+	h.Refusals = map[string]func(*testing.T) (engine.Backend, error){
+		"wrong password": func(t *testing.T) (engine.Backend, error) {
 			s, own := blankSetup(t).onOwn(server.Copy)
 			s.sql("ALTER USER test PASSWORD 'right'")
 			s.must(own.WriteFile("pg_hba.conf", []byte("host all all 127.0.0.1/32 scram-sha-256\n")))
 			s.must(own.Restart(t.Context()))
 			return driver.New(s.as("test:wrong").store()), backend.ErrNotPermitted
 		},
-		"no schema": func(t *testing.T) (backend.Backend, error) {
+		"no schema": func(t *testing.T) (engine.Backend, error) {
 			return driver.New(blankSetup(t).store()), errNoSchema
 		},
 	}
@@ -109,5 +110,3 @@ func TestContentionOutlastsRestartCrashAndFreeze(t *testing.T) {
 		s.want(context.Cause(lease.Context()), redlock.ErrLost)
 	})
 }
-
-func (b withoutFsync) Unwrap() backend.Backend { return b.Backend }

@@ -83,9 +83,9 @@
 //
 // # Network trouble
 //
-// With Open, an unavailable first nameserver delays the first connection by a second, and an unresponsive
-// address of a host name delays it by 250 ms. The TLS handshake and the login must finish within
-// connect_timeout, which is 3 s by default. New and NewDB use your pool's dialer and resolver.
+// With Open, an unresponsive address of a host name delays the first connection by 250 ms. The TLS handshake
+// and the login must finish within connect_timeout, which is 3 s by default. New and NewDB use
+// your pool's dialer and resolver.
 //
 // If a connection is silent for 300 ms after a request, the Locker briefly opens another connection and
 // looks for the request in pg_stat_activity. If the request never arrived, the Locker replaces its

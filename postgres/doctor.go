@@ -116,21 +116,18 @@ func (f facts) checkSchema() backend.Finding {
 		install = "locks may stay in use; " + install
 	}
 	text := fmt.Sprintf("revision %d", c.revision())
-	hint := backend.Finding{Check: "schema", Severity: backend.SeverityHint}
 	switch altered := c.altered(); {
 	case len(altered) > 0:
 		return warningFinding("schema", "functions differ from "+text+", so a lock could have two holders: "+strings.Join(altered, ", "), install)
 	case c.revision() < revision:
-		hint.Text = text + " works, but until it is upgraded " + drawbacksOf(c.revision())
-		hint.Remedy = install
+		return warningFinding("schema", fmt.Sprintf("%s is earlier than this client's %d, so its functions were not compared", text, revision), install)
 	case c.revision() > revision:
-		hint.Text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
+		text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
+		return backend.Finding{Check: "schema", Severity: backend.SeverityHint, Text: text}
 	case f.LacksIndex:
 		return warningFinding("schema", "the index leases_by_place is missing or invalid, so requests read the whole table", install)
-	default:
-		return okFinding("schema", text)
 	}
-	return hint
+	return okFinding("schema", text)
 }
 
 func (s *store) checkRights(ctx context.Context, c catalog) backend.Finding {

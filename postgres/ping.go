@@ -9,22 +9,18 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
-	"example.com/redlock/backend"
 )
 
 // canLockSQL returns true if the user has the functions and the rights that a lock needs. The DELETE changes nothing,
 // but fails like a lock on a blocked table or a standby. Only that failure makes the route replace a connection
 // to a former primary.
 var canLockSQL = sync.OnceValue(func() string {
-	required := slices.DeleteFunc(slices.Sorted(maps.Keys(digests())), func(name string) bool { return !isRequired(name) })
+	required := slices.DeleteFunc(slices.Sorted(maps.Keys(bodies())), func(name string) bool { return !isRequired(name) })
 	return fmt.Sprintf(shortTimeoutSQL+"DELETE FROM @.leases WHERE false; "+
 		"SELECT to_json(@.facts() ->> 'lacks' IS NULL AND count(DISTINCT proname) = %d) FROM pg_proc "+
 		"WHERE proname = ANY ('{%s}') AND pronamespace = to_regnamespace('@') AND has_function_privilege(oid, 'EXECUTE')",
 		len(required), strings.Join(required, ","))
 })
-
-var _ backend.Pinger = (*store)(nil)
 
 // Ping calls checkFitness only to explain a problem, because that downloads the source of every function.
 func (s *store) Ping(ctx context.Context) error {

@@ -86,14 +86,11 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 	}
 }
 
-// locksHere is the FROM and WHERE clause for this database's rows in pg_locks. Other databases may use
-// the same keys.
-const locksHere = "FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())"
-
 // pinLocks returns the FROM and WHERE clause for the advisory locks that identify the sessions which pin
-// the rows that meet condition.
+// the rows that meet condition. Other databases may use the same keys.
 func pinLocks(condition string) string {
-	return locksHere + ` AND locktype = 'advisory' AND objsubid = 1
+	return `FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
+  AND locktype = 'advisory' AND objsubid = 1
   AND (classid::bigint << 32 | objid::bigint) IN (SELECT ` + pinKey + ` FROM @.leases WHERE ` + condition + `)`
 }
 
@@ -103,23 +100,15 @@ func (s *store) terminate(ctx context.Context, condition string) error {
 	return s.queryJSON(ctx, "SELECT count(pg_terminate_backend(pid)) "+pinLocks(condition), nil)
 }
 
-// stillPinned wraps why in an error that names the pinning sessions. An older client on revision 0 takes
-// no identifying advisory lock. In that case the error lists every session that has locked rows of the
-// table, including the rows of other locks.
+// stillPinned wraps why in an error that names the pinning sessions.
 func (s *store) stillPinned(ctx context.Context, condition string, why error) error {
-	var sessions struct{ Known, Suspects []string }
-	const who = "SELECT DISTINCT coalesce('session ' || pid, 'a prepared transaction') "
-	err := s.queryJSON(ctx, "SELECT json_build_object('known', ARRAY("+who+pinLocks(condition)+"), 'suspects', ARRAY("+who+locksHere+
-		" AND relation = '@.leases'::regclass AND mode = 'RowShareLock'))", &sessions)
+	var sessions []string
+	err := s.queryJSON(ctx, "SELECT to_json(ARRAY(SELECT DISTINCT coalesce('session ' || pid, 'a prepared transaction') "+pinLocks(condition)+"))", &sessions)
 	const broken = "the lease is broken, but an open transaction keeps the lock"
-	switch {
-	case err != nil || len(sessions.Known)+len(sessions.Suspects) == 0:
+	if err != nil || len(sessions) == 0 {
 		return fmt.Errorf("%s: %w", broken, why)
-	case len(sessions.Known) == 0:
-		return fmt.Errorf("%w: %s, and revision 0 of the schema does not tell which of these it is: %s",
-			backend.ErrUnfit, broken, strings.Join(sessions.Suspects, ", "))
 	}
-	err = fmt.Errorf("%s (%s): %w", broken, strings.Join(sessions.Known, ", "), why)
+	err = fmt.Errorf("%s (%s): %w", broken, strings.Join(sessions, ", "), why)
 	if errors.Is(why, backend.ErrNotPermitted) {
 		// Ending the session by its number would be unsafe, because a pooler may give it to another client first.
 		return fmt.Errorf("%w; try again as the holder's user", err)

@@ -139,10 +139,7 @@ func TestBreakNowDoesNotGuessASession(t *testing.T) {
 	t.Parallel()
 	s := revision0Setup(t)
 	tx, other := s.pinnedByOldClient(s.take(s.open())), s.pinnedByOldClient(s.takeNamed("other", redlock.Exclusive))
-	err := s.breakNow()
-	if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), sessionOf(tx)) {
-		t.Errorf("got %v, want an error that mentions %s", err, sessionOf(tx))
-	}
+	s.want(s.breakNow(), redlock.ErrUnfit)
 	s.must(tx.Commit(t.Context()))
 	s.must(other.Commit(t.Context()))
 }

@@ -101,7 +101,7 @@ func upgradeWhileInUse(s setup, former int) {
 	s.sql("CREATE TABLE @.before AS SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace")
 	user.initialize()
 	user.wantRevision(former)
-	user.finds("schema", backend.SeverityHint)
+	user.finds("schema", backend.SeverityWarning)
 
 	lease, waiter := user.take(user.open()), user.open()
 	waited := make(chan error, 1)

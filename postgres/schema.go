@@ -21,8 +21,7 @@ var schemaSQL string
 // FUNCTION, and keeps all grants. It does not change a schema that has a later revision.
 //
 // Revision 1 lets waiters detect and end a holder that is frozen in Transact. Revision 2 adds an index for
-// long queues, speeds up List, and limits an idle Transact of older clients to the TTL as well. Revision 3 lets
-// a lock be released while the server's NOTIFY queue is full.
+// long queues, and speeds up List. Revision 3 lets a lock be released while the server's NOTIFY queue is full.
 //
 // Run an upgrade from revision 0 or 1 in its own transaction, because no lock can be acquired or renewed between
 // building the index and the commit. The upgrade first waits for the table up to six times, delaying

@@ -15,9 +15,9 @@ import (
 	_ "github.com/lib/pq"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/faultproxy"
@@ -168,7 +168,7 @@ func TestSoakConformanceOnADatabase(t *testing.T) {
 		cfg, err := driver.Configure(&s.options)
 		s.must(err)
 		h := s.harness(s.url)
-		h.Open = func(t *testing.T) backend.Backend {
+		h.Open = func(t *testing.T) engine.Backend {
 			return withoutFsync{driver.New(s.in(t).storeOn(s.in(t).database(driverName)), cfg)}
 		}
 		backendtest.Run(s.T, h)

@@ -12,14 +12,14 @@ import (
 	"example.com/redlock/internal/shared/report"
 )
 
-// Acquire implements backend.Backend. While another client holds the lock or the votes are split,
+// Acquire implements engine.Backend. While another client holds the lock or the votes are split,
 // it waits for as long as ctx and r allow. If too few nodes answer, it fails after
 // Config.ConnectWait, or immediately with Config.FailFast.
 func (b *Backend) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	return b.acquire(ctx, "acquire", r, "")
 }
 
-// Resume implements backend.Backend.
+// Resume implements engine.Backend.
 func (b *Backend) Resume(ctx context.Context, handle string, r backend.Request) (backend.Lease, error) {
 	h, err := backend.DecodeHandle(handle)
 	if err != nil {

@@ -10,22 +10,22 @@ import (
 	"example.com/redlock/internal/shared/lists"
 )
 
-// Inspect implements backend.Backend.
+// Inspect implements engine.Backend.
 func (b *Backend) Inspect(ctx context.Context, name string) (backend.Status, error) {
 	return b.operator().Inspect(ctx, name)
 }
 
-// List implements backend.Backend.
+// List implements engine.Backend.
 func (b *Backend) List(ctx context.Context, pattern string) ([]backend.Status, error) {
 	return b.operator().List(ctx, pattern)
 }
 
-// Break implements backend.Backend.
+// Break implements engine.Backend.
 func (b *Backend) Break(ctx context.Context, name string, now bool) error {
 	return b.operator().Break(ctx, name, now)
 }
 
-// Nodes implements backend.Backend.
+// Nodes implements engine.Backend.
 func (b *Backend) Nodes(ctx context.Context) []backend.NodeState {
 	states := b.operator().Nodes(ctx)
 	b.recheckAfterDataLoss(states)
@@ -45,12 +45,12 @@ func (b *Backend) recheckAfterDataLoss(states []backend.NodeState) {
 	}
 }
 
-// Init implements backend.Backend.
+// Init implements engine.Backend.
 func (b *Backend) Init(ctx context.Context, o backend.InitOptions) []backend.NodeState {
 	return b.operator().Init(ctx, o)
 }
 
-// Doctor implements backend.Backend.
+// Doctor implements engine.Backend.
 func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	return b.operator().Doctor(ctx)
 }

@@ -231,50 +231,44 @@ func TestALeaseFromAfterInitIsShortened(t *testing.T) {
 	}
 }
 
-// recordAs05 stores on the first node what a client of version 0.5 would. test/compat runs the real client.
+// A client of version 0.5 with other keys or nodes would keep its lease beside ours until it noticed our configuration.
+func TestNoConfigurationIsStoredBesideOtherLocksOfVersion05(t *testing.T) {
+	for conflict, needs := range map[string]protocol.Conf{
+		"plain keys":            {N: 3, Q: 2, MaxTTL: longTTL.Milliseconds(), Plain: true},
+		"another list of nodes": {N: 1, Q: 1, MaxTTL: longTTL.Milliseconds()},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newBlankNodes(t, 3)
+			running := c.open(nil)
+			_, _ = try(t, running)
+			time.Sleep(44 * time.Second) // the record arrives after the last hello
+			c.recordAs05(needs)
+			time.Sleep(pastQuarantine)
+			if err := c.runJob(c.open(nil), request10s); !errors.Is(err, backend.ErrNoQuorum) || !strings.Contains(err.Error(), conflict) {
+				t.Errorf("got %v, want ErrNoQuorum because of %s", err, conflict)
+			}
+			c.nodes[0].Delete("redlock:besteffort")
+			time.Sleep(pastQuarantine)
+			c.wantJob(running, request10s, nil)
+		})
+	}
+}
+
+// recordAs05 stores on the first node what a client of version 0.5 would.
 func (c *memCluster) recordAs05(needs protocol.Conf) {
 	c.nodes[0].Set("redlock:besteffort", string(protocol.BestEffortUse("").With(needs, time.Now().UnixMicro())), 0)
 }
 
-var longTTLOf05 = protocol.Conf{N: 3, Q: 2, MaxTTL: longTTL.Milliseconds()}
-
-func TestCheckedClientsYieldToVersion05UntilItsRecordIsGone(t *testing.T) {
+// Version 0.5 stored its needs in another key. Its leases may still be held, and would outlast the quarantine of a change.
+func TestStoredNeedsOfVersion05OutlastASelfStoredConfiguration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newBlankNodes(t, 3)
-		running := c.open(nil)
-		_, _ = try(t, running)
-		time.Sleep(44 * time.Second)
-		c.recordAs05(longTTLOf05)
-		time.Sleep(pastQuarantine)
-		began := time.Now()
-		err := c.runJob(c.open(nil), request10s)
-		if !errors.Is(err, backend.ErrQuarantined) || !strings.Contains(err.Error(), "0.5 clients with a TTL of 10m") ||
-			len(err.Error()) > longestError || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v: got %v, want a short ErrQuarantined about 0.5 clients within 2s", time.Since(began), err)
-		}
-		c.nodes[0].Delete("redlock:besteffort")
-		time.Sleep(pastQuarantine)
-		c.wantJob(running, request10s, nil)
-	})
-}
-
-func TestCheckedClientsDoNotYieldNeedlessly(t *testing.T) {
-	t.Run("to a guess from a lease", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := newBlankCluster(t)
-			c.recordAs05(protocol.Conf{MaxTTL: longTTL.Milliseconds()})
-			c.wantJob(c.open(nil), request10s, nil)
-		})
-	})
-	t.Run("to a client that another node refuses", func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			c := newMemCluster(t, 3)
-			c.nodes[0].Restart(false)
-			c.nodes[1].Restart(false)
-			c.nodes[2].Delay(10 * time.Millisecond)
-			c.recordAs05(longTTLOf05)
-			c.wantJob(c.open(nil), request10s, nil)
-		})
+		needs := c.open(nil).roster.Conf
+		needs.MaxTTL = longTTL.Milliseconds()
+		c.recordAs05(needs)
+		c.wantInit(backend.InitOptions{}, "a TTL of 10m")
+		c.wantJob(c.open(nil), request10s, nil)
+		c.wantInit(backend.InitOptions{}, "a TTL of 10m")
 	})
 }
 
@@ -330,7 +324,7 @@ func TestAnInitThatMissesANodeBindsNone(t *testing.T) {
 	})
 }
 
-// When a checked client of version 0.5 lifts a quarantine, it stores a binding configuration on that node.
+// An init that has reached only one node leaves a binding configuration there.
 func TestTheBindingOfOneNodeDoesNotSpread(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, s := newBlankNodes(t, 3), services[0]

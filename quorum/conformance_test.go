@@ -8,6 +8,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
@@ -38,7 +39,7 @@ type conformanceNodes []*memnode.Node
 
 var conformanceKeys = protocol.Keyspace{Namespace: "redlock"}
 
-func (j conformanceNodes) open(t *testing.T) backend.Backend {
+func (j conformanceNodes) open(t *testing.T) engine.Backend {
 	nodes := make([]quorum.Node, len(j))
 	for i, s := range j {
 		nodes[i] = s.Client()

@@ -80,7 +80,7 @@ func TestEvictionsBetweenHellosStartAQuarantine(t *testing.T) {
 		c := newMemCluster(t, 3)
 		keeper := c.open(nil)
 		l := c.acquire(keeper, request10s)
-		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil {
+		if err := l.Keep(t.Context(), time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		_ = l.Release(t.Context())

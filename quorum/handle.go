@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/internal/shared/wait"
 )
 
-// ReleaseHandle implements backend.Backend. It succeeds once a quorum of nodes is known not to
+// ReleaseHandle implements engine.Backend. It succeeds once a quorum of nodes is known not to
 // have the lease. It returns ErrLost if the answers prove that no quorum had it before.
 func (b *Backend) ReleaseHandle(ctx context.Context, handle string) error {
 	h, err := backend.DecodeHandle(handle)

@@ -28,7 +28,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	return l.keep(ctx, func() time.Duration { return d })
 }
 
-// KeepUntil implements backend.UntilKeeper.
+// KeepUntil implements backend.Keeper.
 func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
 	return l.keep(ctx, func() time.Duration { return max(time.Until(end), time.Millisecond) })
 }

@@ -23,7 +23,7 @@ func keepFor(t *testing.T, b *Backend, name string, d time.Duration) {
 	t.Helper()
 	l, err := b.Acquire(t.Context(), backend.Request{Name: name, TTL: time.Second, Owner: "cron"})
 	if err == nil {
-		err = errors.Join(l.(backend.Keeper).Keep(t.Context(), d), l.Release(t.Context()))
+		err = errors.Join(l.Keep(t.Context(), d), l.Release(t.Context()))
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -190,7 +190,7 @@ func TestKeepNeedsAQuorum(t *testing.T) {
 				return n.On(memnode.Send, tt.hook())
 			}), request10s)
 			deadline := l.Deadline()
-			if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, tt.want) || time.Now().After(deadline) {
+			if err := l.Keep(t.Context(), time.Hour); !errors.Is(err, tt.want) || time.Now().After(deadline) {
 				t.Errorf("%v, %v before the deadline; want %v", err, time.Until(deadline), tt.want)
 			}
 		})
@@ -203,7 +203,7 @@ func TestKeepDoesNotWaitForAFrozenNode(t *testing.T) {
 		l := c.acquire(c.open(nil), request10s)
 		c.nodes[0].Freeze()
 		begun := time.Now()
-		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); err != nil || time.Since(begun) > 0 {
+		if err := l.Keep(t.Context(), time.Hour); err != nil || time.Since(begun) > 0 {
 			t.Errorf("Keep returned %v after %v, want immediate success", err, time.Since(begun))
 		}
 	})
@@ -229,7 +229,7 @@ func TestBreakEndsAMinimumHoldStoredDuringItsInspection(t *testing.T) {
 			m.DelayReplies(10 * time.Millisecond)
 		}
 		kept := make(chan error, 1)
-		time.AfterFunc(5*time.Millisecond, func() { kept <- l.(backend.Keeper).Keep(t.Context(), time.Hour) })
+		time.AfterFunc(5*time.Millisecond, func() { kept <- l.Keep(t.Context(), time.Hour) })
 		if err := errors.Join(b.Break(t.Context(), "x", true), <-kept, tryOnce(t, b, "x")); err != nil {
 			t.Error(err)
 		}

@@ -25,15 +25,17 @@ type Node interface {
 	// ready once the node has confirmed the subscription, and then calls got for each message, in
 	// order. It returns when ctx is done or the connection ends.
 	Listen(ctx context.Context, keys protocol.Keyspace, client string, ready func(), got func(protocol.Wake)) error
+	// ExpectReply announces a Send whose reply the caller will wait for. The caller then calls read, which may
+	// receive that reply, and returns within a few milliseconds.
+	ExpectReply() (read func())
+	// HashTag returns the tag in the keys of a Redis Cluster's node. It is empty for any other node.
+	HashTag() string
 	// Close closes the connection. Calls in flight fail.
 	Close() error
 }
 
 // inCluster reports whether a node is a slot of a Redis Cluster.
-func inCluster(n Node) bool {
-	slot, ok := n.(interface{ HashTag() string })
-	return ok && slot.HashTag() != ""
-}
+func inCluster(n Node) bool { return n.HashTag() != "" }
 
 // checkNodes returns an error if the nodes cannot be used together, or with c.
 func checkNodes(nodes []Node, c Config) error {

@@ -20,7 +20,7 @@ const minPeekGrace = 3 * time.Millisecond
 // Backend.mu guards it.
 type peekRound struct {
 	backend *Backend
-	request protocol.Line
+	request protocol.Queue
 	nodes   []peekResult
 	// changed gets a signal for each request that has ended.
 	changed chan struct{}
@@ -35,7 +35,7 @@ type peekResult struct {
 	err     error
 }
 
-// Peek implements backend.Peeker.
+// Peek implements engine.Backend.
 func (b *Backend) Peek(ctx context.Context, req backend.PeekRequest) (backend.PeekResult, error) {
 	if err := option.CheckPeek(req, b.CheckName); err != nil {
 		return backend.PeekResult{}, err
@@ -43,7 +43,7 @@ func (b *Backend) Peek(ctx context.Context, req backend.PeekRequest) (backend.Pe
 	slots := slices.Clone(req.Slots) // the request to a slow node outlasts the call
 	r := &peekRound{
 		backend: b,
-		request: protocol.Line{Keys: b.keys, Name: req.Entrance, Most: req.Depth(), Peek: &protocol.Peek{Slots: slots, Client: b.id}},
+		request: protocol.Queue{Keys: b.keys, Name: req.Entrance, Most: req.Depth(), Peek: &protocol.Peek{Slots: slots, Client: b.id}},
 		nodes:   make([]peekResult, len(b.peers)),
 		changed: make(chan struct{}, len(b.peers)),
 	}

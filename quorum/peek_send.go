@@ -40,14 +40,13 @@ func (r *peekRound) ask(chosen func(*peer) bool) {
 	}
 }
 
-// sendPeek waits for the node's reply. It does not use the caller's context, because a redisnode.Conn may close
-// a connection whose request is cancelled. b.mu is not held.
-func (p *peer) sendPeek(request protocol.Line) peekResult {
+// sendPeek waits for the node's reply. b.mu is not held.
+func (p *peer) sendPeek(request protocol.Queue) peekResult {
 	ctx, cancel := context.WithTimeout(p.backend.ctx, membership.Timeout(p.node))
 	defer cancel()
-	reply, err := p.node.Line(ctx, request)
+	reply, err := p.node.Queue(ctx, request)
 	if call, ok := errors.AsType[*protocol.CallError](err); ok && call.Sent && ctx.Err() == nil {
-		reply, err = p.node.Line(ctx, request) // the first try may only have found a broken connection
+		reply, err = p.node.Queue(ctx, request) // the first try may only have found a broken connection
 	}
 	if err != nil {
 		return peekResult{err: membership.AsRefusal(err)}

@@ -104,7 +104,7 @@ func TestPeeksAvoidAnUnavailableMinority(t *testing.T) {
 				c := newMemCluster(t, 3)
 				var requests atomic.Int32
 				b := c.open(only(0, func(_ int, n *memnode.Client) Node {
-					return n.On(memnode.Line, func(r memnode.Request) {
+					return n.On(memnode.Queue, func(r memnode.Request) {
 						requests.Add(1)
 						r.Pass()
 					})
@@ -155,7 +155,7 @@ func TestPeekWithoutAQuorum(t *testing.T) {
 func TestPeekSurvivesABrokenConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 1)
-		c.wantPeek(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Line, once(loseReply)) }), backend.SlotFree, 0)
+		c.wantPeek(c.open(func(_ int, n *memnode.Client) Node { return n.On(memnode.Queue, once(loseReply)) }), backend.SlotFree, 0)
 	})
 }
 

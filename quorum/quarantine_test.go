@@ -167,7 +167,7 @@ func TestANodeThatIsNotAskedIsNoOutage(t *testing.T) {
 	}
 }
 
-// Over a user-supplied Conn, a request takes three round trips, which last 250 ms each in this test.
+// A request takes 750 ms in this test, as it does if it has to connect and log in first.
 func TestQuarantineEndsOnDistantNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, cfg := newLetteredCluster(t), Config{Quorum: 3}

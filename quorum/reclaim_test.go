@@ -141,7 +141,7 @@ func TestReclaimRestoresTheMinimumHold(t *testing.T) {
 	onBlankNodes(t, func(t *testing.T, c *memCluster) {
 		b := c.openBestEffort()
 		for _, name := range []string{"x", "ended"} {
-			keeper := c.acquire(b, backend.Request{Name: name, TTL: 10 * time.Second}).(backend.Keeper)
+			keeper := c.acquire(b, backend.Request{Name: name, TTL: 10 * time.Second})
 			err := keeper.Keep(t.Context(), time.Minute)
 			if name == "ended" {
 				err = errors.Join(err, keeper.Unkeep(t.Context()))

@@ -123,8 +123,8 @@ func (p *peer) sendNextBatch() {
 // not held for either. read blocks for a few milliseconds at most, and the result may still be
 // missing then. With several nodes it does nothing, because a slow node would hold the caller up.
 func (b *Backend) expectReply() (read func()) {
-	if n, ok := b.peers[0].node.(interface{ ExpectReply() func() }); ok && len(b.peers) == 1 {
-		return n.ExpectReply()
+	if len(b.peers) == 1 {
+		return b.peers[0].node.ExpectReply()
 	}
 	return func() {}
 }

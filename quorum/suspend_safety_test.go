@@ -52,7 +52,7 @@ func TestKeepIgnoresAQuorumAfterItsDeadline(t *testing.T) {
 		suspend := Suspendable(b)
 		l := c.acquire(b, request10s)
 		time.AfterFunc(5*time.Millisecond, func() { c.sleep(suspend, time.Minute) })
-		if err := l.(backend.Keeper).Keep(t.Context(), time.Hour); !errors.Is(err, backend.ErrLost) {
+		if err := l.Keep(t.Context(), time.Hour); !errors.Is(err, backend.ErrLost) {
 			t.Errorf("Keep returned %v after a suspension of a minute, want ErrLost", err)
 		}
 	})

@@ -31,10 +31,7 @@ func connect(ctx context.Context, t target) (conn *connection, err error) {
 }
 
 // AwaitsAuthenticator reports whether a login is waiting for the Authenticator. It is meant for package quorum.
-func (n *Node) AwaitsAuthenticator() bool {
-	c, ours := n.conn.(*reconn)
-	return ours && c.target.logins.Stalled()
-}
+func (n *Node) AwaitsAuthenticator() bool { return n.conn.target.logins.Stalled() }
 
 func credentialsOf(u redisurl.URL, sentinel bool) backend.Credentials {
 	if sentinel {
@@ -67,19 +64,3 @@ func closeWithLast(a backend.Authenticator, nodes []*Node) {
 		})
 	}
 }
-
-// credentialsHook is Hooks.Credentials as a backend.Authenticator.
-type credentialsHook func(ctx context.Context) (user, password string, err error)
-
-func (hook credentialsHook) LogIn(ctx context.Context, l backend.Login, try func(backend.Credentials) error) error {
-	if l.Sentinel {
-		return try(l.Credentials)
-	}
-	user, password, err := hook(ctx)
-	if err != nil {
-		return fmt.Errorf("redisnode: credentials: %w", err)
-	}
-	return try(backend.Credentials{User: user, Password: password})
-}
-
-func (credentialsHook) Close() {}

@@ -28,7 +28,7 @@ func (n *Node) Call(ctx context.Context, c *protocol.Call) (*protocol.Reply, err
 		x.keepAnswers()
 		ended <- err
 	}
-	if err := await(ctx, n.send, n.withdraw, x, ended); err != nil {
+	if err := n.conn.await(ctx, x, func() { n.send(x) }, ended); err != nil {
 		return nil, callError(err)
 	}
 	return &x.Reply, nil
@@ -44,24 +44,14 @@ func (n *Node) send(x *exchange) {
 		PlainWrite: n.needsPlainWrite(),
 		SplitInfo:  n.oneInfoSection.Load(),
 	}
-	c, ours := n.conn.(*reconn)
 	switch {
 	case len(x.call.Ops) == 0: // no reply would come
 		x.done(&x.Reply, nil)
 	case x.call.Connection != nil:
 		x.call.Connection.(pinnedConn).send(x)
-	case ours:
-		c.send(x)
 	default:
-		n.relay.send(x)
+		n.conn.send(x)
 	}
-}
-
-func (n *Node) withdraw(x *exchange) bool {
-	if c, ours := n.conn.(*reconn); ours {
-		return c.withdraw(x)
-	}
-	return n.relay.withdraw(x)
 }
 
 // exchange is a call in flight. It belongs to the sender until it is encoded, and then to the

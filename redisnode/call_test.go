@@ -143,14 +143,13 @@ func TestACallAllocatesNothing(t *testing.T) {
 func TestDoneMaySend(t *testing.T) {
 	closed := serve(t, func(net.Conn) {})
 	closed.Close()
-	for name, conn := range map[string]Conn{
+	for name, conn := range map[string]*reconn{
 		"a reply":       serve(t, func(conn net.Conn) { answer(conn, func([]any) string { return "-BUSY x\r\n" }) }),
 		"a broken line": serve(t, func(conn net.Conn) { answer(conn, func([]any) string { return "+OK\r\n" }) }),
 		"a failed dial": serve(t, func(net.Conn) {}),
 		"a closed node": closed,
-		"a user's Conn": server(nil),
 	} {
-		n, ended := New(conn, "n"), make(chan struct{})
+		n, ended := newNode(conn, "n"), make(chan struct{})
 		n.Send(oneRelease, func(*protocol.Reply, error) {
 			n.Send(oneRelease, func(*protocol.Reply, error) { close(ended) })
 		})
@@ -176,7 +175,7 @@ func TestSendDoesNotWaitForAServerThatDoesNotRead(t *testing.T) {
 	}
 	large := &protocol.Call{Keys: keyspace, Ops: []protocol.Op{{Kind: protocol.Acquire, Owner: strings.Repeat("x", 8<<10)}}}
 	const calls = 1024 // more than the kernel takes
-	n, ended := New(c, "n"), make(chan error, calls)
+	n, ended := newNode(c, "n"), make(chan error, calls)
 	for range calls {
 		n.Send(large, func(_ *protocol.Reply, err error) { ended <- err })
 	}

@@ -9,63 +9,42 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// doAll sends the commands in order, and returns the reply and the error of each. On our own
-// connection they leave in one write, and behind a proxy they reach the server that has the key guard.
-func (n *Node) doAll(ctx context.Context, guard string, commands ...[]string) ([]any, []error) {
-	if c, ours := n.conn.(*reconn); ours && len(commands) > 0 {
-		return c.doAll(ctx, guard, commands)
-	}
-	replies, errs := make([]any, len(commands)), make([]error, len(commands))
-	for i, args := range commands {
-		replies[i], errs[i] = n.conn.Do(ctx, args...)
-	}
-	return replies, errs
+// Do sends one command, and returns its reply: nil, an int64, a string, or a []any of these.
+func (c *reconn) Do(ctx context.Context, command ...string) (any, error) {
+	return c.doAt(ctx, "", command...)
 }
 
-// do is doAll for one command.
-func (n *Node) do(ctx context.Context, guard string, command ...string) (any, error) {
-	replies, errs := n.doAll(ctx, guard, command)
+// doAt is doAll for one command.
+func (c *reconn) doAt(ctx context.Context, guard string, command ...string) (any, error) {
+	replies, errs := c.doAll(ctx, guard, command)
 	return replies[0], errs[0]
 }
 
-// Do implements Conn.
-func (c *reconn) Do(ctx context.Context, args ...string) (any, error) {
-	replies, errs := c.doAll(ctx, "", [][]string{args})
-	return replies[0], errs[0]
-}
-
-func (c *reconn) doAll(ctx context.Context, guard string, commands [][]string) ([]any, []error) {
+// doAll sends at least one command in one write, and returns the reply and the error of each. Behind a proxy the
+// commands reach the server that has the key guard.
+func (c *reconn) doAll(ctx context.Context, guard string, commands ...[]string) ([]any, []error) {
 	b := &commandBatch{commands: commands, guard: guard, ended: make(chan error, 1)}
-	if err := await(ctx, c.send, c.withdraw, request(b), b.ended); err != nil {
+	if err := c.await(ctx, b, func() { c.send(b) }, b.ended); err != nil {
 		return make([]any, len(commands)), slices.Repeat([]error{err}, len(commands))
 	}
 	return b.replies, b.errs
 }
 
-// await sends r and waits for its end. If ctx ends first, the error says whether r was sent.
-func await[R any](ctx context.Context, send func(R), withdraw func(R) bool, r R, ended <-chan error) error {
+// await calls send, which sends r, and waits for the end of r. If ctx ends first, the error says whether r was sent.
+func (c *reconn) await(ctx context.Context, r request, send func(), ended <-chan error) error {
 	if err := ctx.Err(); err != nil {
 		return notSent(err)
 	}
-	send(r)
+	send()
 	select {
 	case err := <-ended:
 		return err
 	case <-ctx.Done():
-		if withdraw(r) {
+		if c.withdraw(r) {
 			return notSent(ctx.Err())
 		}
 		return ctx.Err()
 	}
-}
-
-// remove takes r out of a queue, and reports whether it was there.
-func remove[R comparable](queue *[]R, r R) bool {
-	i := slices.Index(*queue, r)
-	if i >= 0 {
-		*queue = slices.Delete(*queue, i, i+1)
-	}
-	return i >= 0
 }
 
 // commandBatch is a request that consists of arbitrary commands.

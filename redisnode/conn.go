@@ -3,6 +3,7 @@ package redisnode
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,7 +11,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// reconn is a Conn that connects on first use, and reconnects on the next use after a connection ends.
+// reconn connects on first use, and reconnects on the next use after a connection ends.
 type reconn struct {
 	target target
 	// route finds the server. It is nil if the server is at the target's address.
@@ -144,7 +145,11 @@ func (c *reconn) remote() (remote netip.AddrPort) {
 func (c *reconn) withdraw(r request) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return remove(&c.awaitingDial, r)
+	i := slices.Index(c.awaitingDial, r)
+	if i >= 0 {
+		c.awaitingDial = slices.Delete(c.awaitingDial, i, i+1)
+	}
+	return i >= 0
 }
 
 // dial connects, and sends the requests that wait for that. It returns nil if it has made no new pipe.
@@ -216,7 +221,7 @@ func (c *reconn) dialed(p *pipe) []request {
 	return waiting
 }
 
-// Close implements Conn.
+// Close closes the connections. Commands in flight fail.
 func (c *reconn) Close() error {
 	c.mu.Lock()
 	c.cancel(errClosed)

@@ -225,7 +225,7 @@ func TestNoSurveyAfterClose(t *testing.T) {
 	var connections atomic.Int64
 	c := serve(t, func(net.Conn) { connections.Add(1) })
 	c.Close()
-	n := New(c, "n")
+	n := newNode(c, "n")
 	_, err := n.Hello(t.Context(), protocol.Hello{Intent: protocol.IntentDeclareNew})
 	wantCallError(t, err, false, false)
 	if _, err = n.Examine(t.Context(), protocol.Exam{}); !errors.Is(err, errClosed) {
@@ -236,7 +236,7 @@ func TestNoSurveyAfterClose(t *testing.T) {
 	}
 }
 
-// serve returns a Conn whose connections are each handled by a call of server.
+// serve returns a reconn whose connections are each handled by a call of server.
 func serve(t *testing.T, server func(net.Conn)) *reconn {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

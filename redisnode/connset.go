@@ -146,11 +146,11 @@ func (c *reconn) connectToNode(ctx context.Context, detectsProxy bool) (*connect
 	}
 }
 
-// checkOneServer fails if the node's address leads to several masters. It checks only a connection of
-// our own to a fixed address, and not in best-effort mode.
+// checkOneServer fails if the node's address leads to several masters. It checks only a fixed
+// address, and not in best-effort mode.
 func (n *Node) checkOneServer(ctx context.Context) (alsoReplica bool, err error) {
-	c, ours := n.conn.(*reconn)
-	if !ours || c.route != nil || c.target.bestEffort {
+	c := n.conn
+	if c.route != nil || c.target.bestEffort {
 		return false, nil
 	}
 	taskCtx, end, err := c.track(ctx)

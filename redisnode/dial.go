@@ -20,9 +20,9 @@ import (
 const (
 	// minDialLimit is the limit for a quick server. It also bounds each TCP handshake.
 	minDialLimit = time.Second
-	// firstDialLimit is the limit while nothing is known of an address.
-	firstDialLimit = 4 * time.Second
-	// maxDialLimit leaves time for a hook whose resolver waits 5 s for a dead nameserver.
+	// firstDialLimit is the limit while nothing is known of an address. A resolver waits 5 s for a dead nameserver.
+	firstDialLimit = 7 * time.Second
+	// maxDialLimit is the limit for the slowest server.
 	maxDialLimit = 10 * time.Second
 )
 
@@ -143,10 +143,7 @@ func (d *dialer) allowance() time.Duration {
 // ConnectTime is how much longer a request may take if it has to connect first. It is meant for package quorum.
 func (n *Node) ConnectTime() time.Duration {
 	const dialsInARow = 3 // in a cluster: the survey, a member, and the master that it names
-	if c, ours := n.conn.(*reconn); ours {
-		return dialsInARow * c.target.dialer.allowance()
-	}
-	return 0
+	return dialsInARow * n.conn.target.dialer.allowance()
 }
 
 // dialAndSecure sets connected when the TLS handshake begins.

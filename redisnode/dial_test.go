@@ -32,7 +32,7 @@ func onSlowNetwork(t *testing.T, test func(*slowNetwork)) {
 			t.Fatal(err)
 		}
 		defer node.Close()
-		n.conn = node.conn.(*reconn)
+		n.conn = node.conn
 		test(n)
 	})
 }

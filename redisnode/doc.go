@@ -3,8 +3,7 @@
 // redlock.OpenNodes.
 //
 // [Open] returns the node for a URL, including a master behind Sentinel. [OpenAll] also supports a
-// Redis Cluster, in which three hash slots act as nodes. [New], which takes your own [Conn], is
-// deprecated.
+// Redis Cluster, in which three hash slots act as nodes.
 //
 // # Permissions
 //
@@ -48,7 +47,6 @@ package redisnode
 //	features.go     what an old or hosted server lacks; proxy.go recognises twemproxy and Envoy
 //	listen.go       wake-up messages
 //	exam.go         Doctor's checks, with examtls.go for certificates
-//	relay.go        calls over a user's Conn, for the deprecated New
 //	errors.go       errors, with remedy.go, unsupported.go and wrongmode.go for those that give advice
 //
 // Connections:

@@ -10,7 +10,7 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// ErrNotSent is wrapped by a [Conn] when it is certain that the command was not written.
+// ErrNotSent is part of an error if the command was certainly not written. It is not for applications.
 var ErrNotSent = errors.New("not sent")
 
 func notSent(err error) error {

@@ -46,7 +46,7 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 	if e.BestEffort {
 		first = "TIME" // this also shows whether the server accepts the login
 	}
-	info, err := n.do(ctx, e.Keys.Guard(), first)
+	info, err := n.conn.doAt(ctx, e.Keys.Guard(), first)
 	r.Proxied = n.proxy() != noProxy
 	switch denial, denied := denialOf(first, err); {
 	case denied && e.BestEffort: // the probe of TIME reports it
@@ -71,11 +71,9 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 		r.KnowsNodeIDs = n.slot.identity.masterView(n.slot.number).nodeIDs != nil
 		r.ReplicaTimeouts = n.slot.replicaTimeouts(ctx, r.Info)
 	}
-	if c, ours := n.conn.(*reconn); ours {
-		r.Address = c.address()
-		r.User = c.user()
-		r.Unverified = c.unverified()
-	}
+	r.Address = n.conn.address()
+	r.User = n.conn.user()
+	r.Unverified = n.conn.unverified()
 	if ctx.Err() != nil {
 		return r, callError(ctx.Err())
 	}
@@ -85,11 +83,11 @@ func (n *Node) Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply
 // evictionInfo returns the sections of INFO about eviction, which best effort can do without. It first asks for the
 // server's id, because that finds a missing permission without an entry in the ACL log.
 func (n *Node) evictionInfo(ctx context.Context, k protocol.Keyspace) map[string]string {
-	if n.infoDenied.Load() || n.serverID(n.do(ctx, k.Guard(), codec.ReadRunID(k.Guard())...)) == "" {
+	if n.infoDenied.Load() || n.serverID(n.conn.doAt(ctx, k.Guard(), codec.ReadRunID(k.Guard())...)) == "" {
 		return nil
 	}
 	// Before Redis 7, INFO takes one section at a time. An error leaves no fields.
-	replies, _ := n.doAll(ctx, k.Guard(), []string{"INFO", "memory"}, []string{"INFO", "stats"})
+	replies, _ := n.conn.doAll(ctx, k.Guard(), []string{"INFO", "memory"}, []string{"INFO", "stats"})
 	memory, _ := replies[0].(string)
 	stats, _ := replies[1].(string)
 	return infoFields(memory + "\r\n" + stats)
@@ -98,13 +96,13 @@ func (n *Node) evictionInfo(ctx context.Context, k protocol.Keyspace) map[string
 // settings returns the server settings that the checks need, or nil and the server's refusal.
 func (n *Node) settings(ctx context.Context, k protocol.Keyspace) (map[string]string, error) {
 	names := []string{"appendfsync", "no-appendfsync-on-rewrite", "save", clusterTimeoutSetting}
-	reply, err := n.do(ctx, k.Guard(), append([]string{"CONFIG", "GET"}, names...)...)
+	reply, err := n.conn.doAt(ctx, k.Guard(), append([]string{"CONFIG", "GET"}, names...)...)
 	if err == nil || rediserr.IsCommandUnavailable(err) {
 		return resp.Pairs(reply), err
 	}
 	// Before Redis 7, CONFIG GET takes one name at a time.
 	commands := lists.Map(names, func(name string) []string { return []string{"CONFIG", "GET", name} })
-	replies, errs := n.doAll(ctx, k.Guard(), commands...)
+	replies, errs := n.conn.doAll(ctx, k.Guard(), commands...)
 	if err := cmp.Or(errs...); err != nil {
 		return nil, err
 	}
@@ -118,7 +116,7 @@ func (n *Node) settings(ctx context.Context, k protocol.Keyspace) (map[string]st
 // probe adds to r which commands are refused, and which keys have the wrong type.
 func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamReply) {
 	probes := examProbes(k)
-	_, errs := n.doAll(ctx, k.Guard(), probes...)
+	_, errs := n.conn.doAll(ctx, k.Guard(), probes...)
 	for i, probe := range probes {
 		command := probe[0]
 		if command == "SCRIPT" {
@@ -136,7 +134,7 @@ func (n *Node) probe(ctx context.Context, k protocol.Keyspace, r *protocol.ExamR
 	own := [][]string{
 		{"GET", k.Guard()}, {"HMGET", k.Quarantine(), ""}, {"ZCARD", k.Counters()}, {"HMGET", k.CountersV1(), ""},
 	}
-	_, errs = n.doAll(ctx, k.Guard(), own...)
+	_, errs = n.conn.doAll(ctx, k.Guard(), own...)
 	for i, err := range errs {
 		if err != nil && strings.Contains(err.Error(), "WRONGTYPE") {
 			r.WrongType = append(r.WrongType, own[i][1])

@@ -1,7 +1,6 @@
 package redisnode
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"os"
@@ -16,33 +15,25 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// answeringConn answers commands, by their first word.
-type answeringConn struct {
+// answeringServer answers commands, by their first word.
+type answeringServer struct {
 	mu      sync.Mutex
 	sent    [][]string
 	replies map[string]any // an error value is returned as an error
 }
 
-func (c *answeringConn) Do(_ context.Context, args ...string) (any, error) {
+func (c *answeringServer) do(args []string) (any, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.sent = append(c.sent, args)
 	if err, ok := c.replies[args[0]].(error); ok {
 		return nil, err
 	}
+	if args[0] == "SUBSCRIBE" {
+		return []any{"subscribe", args[1], int64(1)}, nil
+	}
 	return c.replies[args[0]], nil
 }
-
-func (c *answeringConn) Listen(ctx context.Context, channel string, ready func(), _ func(string)) error {
-	if _, err := c.Do(ctx, "SUBSCRIBE", channel); err != nil {
-		return err
-	}
-	ready()
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-func (c *answeringConn) Close() error { return nil }
 
 func TestExamine(t *testing.T) {
 	denied := errors.New("NOPERM this user has no permissions to run the command")
@@ -50,16 +41,17 @@ func TestExamine(t *testing.T) {
 	onChannels := errors.New("NOPERM this user has no permissions to access one of the channels used as arguments")
 	unknown := errors.New("ERR unknown command 'EVALSHA'")
 	for _, plain := range []bool{false, true} {
-		c := &answeringConn{replies: map[string]any{
+		c := &answeringServer{replies: map[string]any{
 			"INFO": "# Server\r\nredis_version:7.0.15\r\nodd:a:b\r\n\r\n", "EVALSHA": unknown, "PTTL": denied, "GETRANGE": denied, "SUBSCRIBE": onChannels,
 			"ZSCORE": onKeys, "ZCARD": errors.New("WRONGTYPE Operation"), "HMGET": errors.New("WRONGTYPE Operation"), "SET": errors.New("MISCONF Redis is configured"),
-			"CONFIG": map[string]any{"save": "", "appendfsync": "everysec"},
+			"CONFIG": []any{"save", "", "appendfsync", "everysec"},
 		}}
-		got, err := New(c, "a").Examine(t.Context(), protocol.Exam{Keys: protocol.Keyspace{Namespace: "n", Plain: plain}})
+		got, err := nodeOn(t, c).Examine(t.Context(), protocol.Exam{Keys: protocol.Keyspace{Namespace: "n", Plain: plain}})
 		if err != nil {
 			t.Fatal(err)
 		}
 		want := protocol.ExamReply{
+			Address: got.Address, User: "default",
 			Denied: []protocol.Denial{
 				{Command: "EVALSHA", Err: unknown.Error()}, {Command: "GETRANGE", Err: denied.Error()}, {Command: "PTTL", Err: denied.Error()},
 				{Command: "ZSCORE", OnKeys: true, Err: onKeys.Error()},
@@ -94,8 +86,7 @@ func TestEveryCommandIsProbed(t *testing.T) {
 			runs[m[1]] = true
 		}
 	}
-	delete(runs, "HGETALL") // for nodes of protocol 1, and like HLEN
-	delete(runs, "HLEN")    // only for the names of readers, without which a lock still succeeds
+	delete(runs, "HGETALL") // for nodes of protocol 1
 	delete(runs, "MGET")    // used only if permitted
 	asked := []string{"SUBSCRIBE", hsetProbe(protocol.Keyspace{}).command()}
 	for _, probe := range lockProbes(protocol.Keyspace{}) {
@@ -105,8 +96,8 @@ func TestEveryCommandIsProbed(t *testing.T) {
 	if slices.Sort(asked); !slices.Equal(asked, want) {
 		t.Errorf("a hello asks for %q, the scripts run %q", asked, want)
 	}
-	c := &answeringConn{}
-	if _, err := New(c, "a").Examine(t.Context(), protocol.Exam{}); err != nil {
+	c := &answeringServer{}
+	if _, err := nodeOn(t, c).Examine(t.Context(), protocol.Exam{}); err != nil {
 		t.Fatal(err)
 	}
 	for command := range runs {
@@ -117,8 +108,8 @@ func TestEveryCommandIsProbed(t *testing.T) {
 }
 
 func TestExamineStopsAtARefusedLogin(t *testing.T) {
-	c := &answeringConn{replies: map[string]any{"INFO": errors.New("NOAUTH Authentication required.")}}
-	_, err := New(c, "a").Examine(t.Context(), protocol.Exam{})
+	c := &answeringServer{replies: map[string]any{"INFO": errors.New("NOAUTH Authentication required.")}}
+	_, err := nodeOn(t, c).Examine(t.Context(), protocol.Exam{})
 	var call *protocol.CallError
 	if !errors.As(err, &call) || !call.Denied || len(c.sent) != 1 {
 		t.Errorf("%v after %q", err, c.sent)
@@ -126,8 +117,8 @@ func TestExamineStopsAtARefusedLogin(t *testing.T) {
 }
 
 func TestExamineSettingsOnly(t *testing.T) {
-	c := &answeringConn{replies: map[string]any{"INFO": "aof_enabled:1", "CONFIG": []any{"appendfsync", "always"}}}
-	r, err := New(c, "n").Examine(t.Context(), protocol.Exam{SettingsOnly: true})
+	c := &answeringServer{replies: map[string]any{"INFO": "aof_enabled:1", "CONFIG": []any{"appendfsync", "always"}}}
+	r, err := nodeOn(t, c).Examine(t.Context(), protocol.Exam{SettingsOnly: true})
 	if err != nil || len(c.sent) != 2 || r.Info["aof_enabled"] != "1" || r.Config["appendfsync"] != "always" {
 		t.Errorf("%d commands: %+v, %v", len(c.sent), r, err)
 	}

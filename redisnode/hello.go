@@ -17,13 +17,10 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	if err != nil {
 		return protocol.HelloReply{}, err
 	}
-	c, ours := n.conn.(*reconn)
-	var idle *pipe
-	if ours {
-		c.keys.Store(new(n.keyspace(h.Keys)))
-		idle = c.openPipe()
-	}
-	if ours && h.Urgent {
+	c := n.conn
+	c.keys.Store(new(n.keyspace(h.Keys)))
+	idle := c.openPipe()
+	if h.Urgent {
 		c.target.urgent.Add(1)
 		defer c.target.urgent.Add(-1)
 	}
@@ -31,7 +28,7 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	// An idle connection may have been reset, or may lead to a master that has become a replica. Try a new
 	// connection before reporting either to the caller.
 	wasReset := err != nil && ctx.Err() == nil && idle != nil && idle.wasReset()
-	if wasReset || ours && err == nil && r.Role != "master" {
+	if wasReset || err == nil && r.Role != "master" {
 		r, err = n.hello(ctx, h)
 	}
 	if !h.BestEffort && n.proxy() != noProxy { // only another login can find that the proxy is gone
@@ -40,7 +37,7 @@ func (n *Node) Hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	if err == nil && r.Role != "master" && r.Placement != protocol.AtAddress {
 		return protocol.HelloReply{}, &protocol.CallError{Err: errStillNamed}
 	}
-	if ours && err == nil {
+	if err == nil {
 		r.Connection, err = c.pin(n.keyspace(h.Keys))
 	}
 	r.AlsoReplica = alsoReplica
@@ -69,8 +66,8 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 	r.Tag = store.keys.Tag
 	r.WriteRefusal = store.writeRefusal
 	r.ServerIDDenied = store.serverIDDenied
-	if c, ours := n.conn.(*reconn); ours && r.Role != "master" { // its address may lead to the new master by now
-		c.hangUp()
+	if r.Role != "master" { // its address may lead to the new master by now
+		n.conn.hangUp()
 	}
 	if n.sentinels != nil {
 		r.Warning = n.sentinels.lastWarning()
@@ -85,10 +82,9 @@ func (n *Node) hello(ctx context.Context, h protocol.Hello) (protocol.HelloReply
 
 // prepare rejects a checked client on a best-effort node, and takes the steps that come before a hello.
 func (n *Node) prepare(ctx context.Context, h protocol.Hello) (alsoReplica bool, err error) {
-	c, ours := n.conn.(*reconn)
 	declares := h.Intent == protocol.IntentDeclareNew || h.Intent == protocol.IntentRestore
 	switch {
-	case ours && c.target.bestEffort && !h.BestEffort:
+	case n.conn.target.bestEffort && !h.BestEffort:
 		return false, &protocol.CallError{Misplaced: errOnlyBestEffort.Error(), Err: errOnlyBestEffort}
 	case n.sentinels != nil:
 		n.sentinels.adjustPollInterval(time.Duration(h.Conf.MaxTTL) * time.Millisecond)

@@ -25,9 +25,6 @@ func (n *Node) Listen(ctx context.Context, keys protocol.Keyspace, client string
 			got(wake)
 		}
 	})
-	if err == nil { // a user's Conn need not say why
-		err = errors.New("redisnode: the subscription has ended")
-	}
 	failed := callError(err)
 	if n.noteSubscribeError(err) {
 		failed.Denied = true
@@ -47,7 +44,7 @@ func (n *Node) noteSubscribeError(err error) bool {
 	return refused
 }
 
-// Listen implements Conn.
+// Listen subscribes to channel on a separate connection, and returns when ctx is done or that connection ends.
 func (c *reconn) Listen(ctx context.Context, channel string, ready func(), got func(message string)) error {
 	if c.proxy() == twemproxy { // it would close the connection, which looks like an outage
 		return errNoSubscribe

@@ -60,10 +60,8 @@ func interruptible(conn net.Conn) bool {
 // sent after all. read may receive the reply and run Send's callback, which is faster than being
 // woken by another goroutine. It returns within a few milliseconds, with or without the reply.
 func (n *Node) ExpectReply() (read func()) {
-	if c, ours := n.conn.(*reconn); ours {
-		if p := c.lastPipe(); p != nil && p.borrow() {
-			return p.readAndGiveBack
-		}
+	if p := n.conn.lastPipe(); p != nil && p.borrow() {
+		return p.readAndGiveBack
 	}
 	return func() {}
 }

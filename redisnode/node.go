@@ -9,37 +9,12 @@ import (
 	"example.com/redlock/redisnode/internal/rediserr"
 )
 
-// Conn is a connection to a server, which may connect and reconnect as needed. It must always lead
-// to the same server. Unlike [Open], [New] does not detect several servers behind one Conn, and
-// each of them would vote separately.
-//
-// Deprecated: Only New takes a Conn. Use Open instead.
-type Conn interface {
-	// Do sends one command and returns the reply as nil, an int64, a string, or a []any of these
-	// types. It returns an error reply as an error that contains the server's text. An error that
-	// wraps ErrNotSent guarantees that nothing was written.
-	//
-	// Do returns as soon as ctx is done, although the server may still execute the command. If ctx
-	// is already done, it sends nothing. Do is safe for concurrent use and never sends a command
-	// twice. While the connection lasts, commands reach the server in the order in which they were
-	// started.
-	Do(ctx context.Context, args ...string) (any, error)
-	// Listen subscribes to channel on a separate connection, and returns when ctx is done or that
-	// connection ends. It calls ready once the server has confirmed the subscription, and then
-	// calls got for each message, in order. Neither callback blocks. Listen does not reconnect, and
-	// detects an unresponsive server within seconds.
-	Listen(ctx context.Context, channel string, ready func(), got func(message string)) error
-	// Close closes the connections. Commands in flight fail.
-	Close() error
-}
-
 // Node is a Redis server, or a hash slot of a Redis Cluster, that votes on locks.
 //
 // Applications only open a Node and pass it to redlock.OpenNodes. The Locker then calls its methods.
 type Node struct {
-	name  string
-	conn  Conn
-	relay relay // carries the calls if conn is not our own
+	name string
+	conn *reconn
 	features
 	replIDs replIDCheck
 	// wrongMode is set if the last hello found that the server's mode does not match the URL.
@@ -51,19 +26,7 @@ type Node struct {
 	closed func()
 }
 
-// New returns a node that uses conn and takes ownership of it. The name appears in messages and in
-// the configuration that all clients of the node share. Write it as host:port/db, in lower case and
-// without credentials.
-//
-// Deprecated: Use Open. Its Hooks can dial the server and supply credentials, and its connection
-// needs fewer round trips. New continues to work.
-func New(conn Conn, name string) *Node { return newNode(conn, name) }
-
-func newNode(conn Conn, name string) *Node {
-	n := &Node{name: name, conn: conn}
-	n.relay.node = n
-	return n
-}
+func newNode(conn *reconn, name string) *Node { return &Node{name: name, conn: conn} }
 
 // Name returns the node's address without credentials, as host:port/db or path/db. The form is
 // master/db behind Sentinel, and slot:number in a Redis Cluster.
@@ -96,15 +59,15 @@ func (n *Node) placement() protocol.Placement {
 	return protocol.AtAddress
 }
 
-// Line returns the queue of a lock.
+// Queue returns the queue of a lock.
 //
 // This method is for package quorum, not for applications.
-func (n *Node) Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error) {
-	l.Keys = n.keyspace(l.Keys)
-	if l.Peek != nil {
-		return runQuery(ctx, n, codec.ReadSemaphore(l, n.merges(l.Keys)))
+func (n *Node) Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error) {
+	q.Keys = n.keyspace(q.Keys)
+	if q.Peek != nil {
+		return runQuery(ctx, n, codec.ReadSemaphore(q, n.merges(q.Keys)))
 	}
-	return runQuery(ctx, n, codec.ReadQueue(l))
+	return runQuery(ctx, n, codec.ReadQueue(q))
 }
 
 // Scan returns one page of lock names. It needs one command, or two with plain keys, because only
@@ -116,9 +79,9 @@ func (n *Node) Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, e
 	if s.Kept {
 		return runQuery(ctx, n, codec.ReadMinHolds(s))
 	}
-	reply, err := n.do(ctx, s.Keys.Guard(), codec.EncodeScan(s, s.Keys.Plain)...)
+	reply, err := n.conn.doAt(ctx, s.Keys.Guard(), codec.EncodeScan(s, s.Keys.Plain)...)
 	if err != nil && rediserr.IsUnknownOption(err.Error()) { // Redis 5 cannot scan by type
-		reply, err = n.do(ctx, s.Keys.Guard(), codec.EncodeScan(s, false)...)
+		reply, err = n.conn.doAt(ctx, s.Keys.Guard(), codec.EncodeScan(s, false)...)
 	}
 	if err != nil {
 		return protocol.ScanReply{}, n.explainMode(ctx, callError(err))
@@ -149,13 +112,9 @@ func (n *Node) Close() error {
 	if n.closed != nil {
 		defer n.closed()
 	}
-	if c, ours := n.conn.(*reconn); ours {
-		defer c.target.dialer.cancelOverdue()
-	}
+	defer n.conn.target.dialer.cancelOverdue()
 	if n.sentinels != nil {
 		defer n.sentinels.close()
 	}
-	n.relay.close()
-	defer n.relay.worker.Wait()
 	return n.conn.Close()
 }

@@ -1,27 +1,102 @@
 package redisnode
 
 import (
+	"bufio"
 	"context"
 	"crypto/sha1"
 	"errors"
 	"fmt"
+	"io"
 	"net"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/quorum"
+	"example.com/redlock/redisnode/internal/codec"
+	"example.com/redlock/redisnode/internal/resp"
 )
 
 var _ quorum.Node = (*Node)(nil)
 
-// fakeConn logs commands and answers them with a function.
-type fakeConn struct {
+// fakeServer answers a command. It returns an error for an error reply.
+type fakeServer interface {
+	do(command []string) (any, error)
+}
+
+// nodeOn returns a node whose connections lead to fake, which gets every command after the login. The connections
+// are in memory, so that they also work in virtual time.
+func nodeOn(t *testing.T, fake fakeServer) *Node {
+	dial := func(context.Context, string, string) (net.Conn, error) {
+		ours, theirs := net.Pipe()
+		go answerFrom(fake, theirs)
+		return ours, nil
+	}
+	n, err := Open("redis://server", &Options{Hooks: &Hooks{Dial: dial}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { n.Close() })
+	return n
+}
+
+// answerFrom answers commands until the connection ends. It reads ahead like a socket, because the client may write
+// again before it reads.
+func answerFrom(fake fakeServer, conn net.Conn) {
+	commands := make(chan []string, 100)
+	go func() {
+		defer close(commands)
+		for r := bufio.NewReader(conn); ; {
+			words, err := resp.Read(r)
+			if err != nil {
+				return
+			}
+			command, _ := resp.Strings(words)
+			commands <- command
+		}
+	}()
+	<-commands // the login asks which server this is
+	io.WriteString(conn, onTheWire(nil))
+	for command := range commands {
+		var reply any
+		var err error
+		if !slices.Equal(command, proxyProbe) {
+			reply, err = fake.do(command)
+		}
+		if err != nil {
+			reply = err
+		}
+		io.WriteString(conn, onTheWire(reply))
+	}
+}
+
+func onTheWire(reply any) string {
+	switch reply := reply.(type) {
+	case string:
+		return string(resp.AppendBulk(nil, reply))
+	case error:
+		return "-" + reply.Error() + "\r\n"
+	case int64:
+		return fmt.Sprintf(":%d\r\n", reply)
+	case []any:
+		return string(resp.AppendArray(nil, len(reply))) + strings.Join(lists.Map(reply, onTheWire), "")
+	}
+	return "$-1\r\n"
+}
+
+// loggingServer logs commands and answers them with a function.
+type loggingServer struct {
+	mu     sync.Mutex // guards the fields, for a node with several connections
 	answer func(command string, args []string) (any, error)
 	log    []string
 }
 
-func (f *fakeConn) Do(_ context.Context, args ...string) (any, error) {
+func (f *loggingServer) do(args []string) (any, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	command := args[0]
 	if command == "SCRIPT" {
 		command = "SCRIPT " + args[1]
@@ -30,22 +105,15 @@ func (f *fakeConn) Do(_ context.Context, args ...string) (any, error) {
 	return f.answer(command, args)
 }
 
-func (*fakeConn) Listen(ctx context.Context, _ string, _ func(), _ func(string)) error {
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-func (f *fakeConn) Close() error { return nil }
-
 var okReply = []any{"A"}
 
 var oneRelease = &protocol.Call{Keys: keyspace, MaxTTL: 1, Ops: []protocol.Op{{Kind: protocol.Release, Name: "x", ID: idA}}}
 
-// server is a fakeConn that knows which scripts are loaded, and can refuse
+// server is a loggingServer that knows which scripts are loaded, and can refuse
 // commands.
-func server(refuse map[string]error) *fakeConn {
+func server(refuse map[string]error) *loggingServer {
 	loaded := map[string]bool{}
-	f := &fakeConn{}
+	f := &loggingServer{}
 	f.answer = func(command string, args []string) (any, error) {
 		if err := refuse[command]; err != nil {
 			return nil, err
@@ -62,7 +130,7 @@ func server(refuse map[string]error) *fakeConn {
 			return "OK", nil
 		case "EVALSHA":
 			if !loaded[args[1]] {
-				return nil, errors.New("client: reply: NOSCRIPT No matching script. Please use EVAL.")
+				return nil, errors.New("NOSCRIPT No matching script. Please use EVAL.")
 			}
 		}
 		return okReply, nil
@@ -70,7 +138,7 @@ func server(refuse map[string]error) *fakeConn {
 	return f
 }
 
-func wantLog(t *testing.T, f *fakeConn, want string) {
+func wantLog(t *testing.T, f *loggingServer, want string) {
 	t.Helper()
 	if got := strings.Join(f.log, ", "); got != want {
 		t.Errorf("sent %s\nwant %s", got, want)
@@ -88,28 +156,37 @@ func call(t *testing.T, n *Node) {
 // Faults: B77.
 func TestNoScriptLoadsAndRetriesOnce(t *testing.T) {
 	f := server(nil)
-	n := New(f, "n")
+	n := nodeOn(t, f)
 	call(t, n)
-	wantLog(t, f, "EVALSHA, EVAL")
+	wantLog(t, f, "SCRIPT LOAD, EVALSHA")
 	call(t, n)
 	wantLog(t, f, "EVALSHA")
-	f.Do(t.Context(), "SCRIPT", "FLUSH")
+	f.do([]string{"SCRIPT", "FLUSH"})
 	f.log = nil
 	call(t, n)
-	wantLog(t, f, "EVALSHA, EVAL")
+	wantLog(t, f, "EVALSHA, SCRIPT LOAD, EVALSHA")
+}
 
-	// Only a user who may not run EVAL needs SCRIPT LOAD.
-	f = server(map[string]error{"EVAL": errors.New("NOPERM this user has no permissions to run the 'eval' command")})
-	call(t, New(f, "n"))
-	wantLog(t, f, "EVALSHA, EVAL, SCRIPT LOAD, EVALSHA")
+// Faults: B77.
+func TestAQueryNeedsScriptLoadOnlyIfEvalIsRefused(t *testing.T) {
+	for want, refuse := range map[string]map[string]error{
+		"EVALSHA, EVAL":                       nil,
+		"EVALSHA, EVAL, SCRIPT LOAD, EVALSHA": {"EVAL": errors.New("NOPERM this user has no permissions to run the 'eval' command")},
+	} {
+		f := server(refuse)
+		if _, err := nodeOn(t, f).runScript(t.Context(), codec.ReadQueue(protocol.Queue{Keys: keyspace}).Eval); err != nil {
+			t.Error(err)
+		}
+		wantLog(t, f, want)
+	}
 }
 
 // Faults: B79.
 func TestARefusedCommandIsNotRepeated(t *testing.T) {
-	for refused, want := range map[string]string{"EVALSHA": "EVAL", "SCRIPT LOAD": "EVALSHA", "EVAL": "EVALSHA"} {
+	for refused, want := range map[string]string{"EVALSHA": "EVAL", "SCRIPT LOAD": "EVAL", "EVAL": "EVALSHA"} {
 		for _, refusal := range []string{"NOPERM this user has no permissions", "ERR unknown command"} {
 			f := server(map[string]error{refused: errors.New(refusal)})
-			n := New(f, "n")
+			n := nodeOn(t, f)
 			call(t, n)
 			f.log = nil
 			call(t, n)
@@ -122,7 +199,7 @@ func TestARefusedCommandIsNotRepeated(t *testing.T) {
 func TestAnErrorIfNoScriptIsAllowed(t *testing.T) {
 	denied := errors.New("NOPERM this user has no permissions")
 	f := server(map[string]error{"EVALSHA": denied, "EVAL": denied, "SCRIPT LOAD": denied})
-	n := New(f, "n")
+	n := nodeOn(t, f)
 	for range 2 {
 		_, err := n.Call(t.Context(), oneRelease)
 		wantCallError(t, err, false, true)
@@ -143,34 +220,43 @@ func wantCallError(t *testing.T, err error, sent, denied bool) {
 	}
 }
 
-func TestErrorsOfCalls(t *testing.T) {
+func TestErrorsOfConnections(t *testing.T) {
 	for _, test := range []struct {
 		err          error
 		sent, denied bool
 	}{
-		{err: errors.New("EOF"), sent: true},
+		{err: io.EOF, sent: true},
 		{err: context.DeadlineExceeded, sent: true},
-		{err: errors.New("ERR Error running script"), sent: true},
 		{err: notSent(context.DeadlineExceeded)},
 		{err: &net.OpError{Op: "dial", Err: errors.New("connection refused")}},
 		{err: &net.OpError{Op: "read", Err: errors.New("connection reset")}, sent: true},
-		{err: errors.New("LOADING Redis is loading the dataset in memory")},
-		{err: errors.New("wrapped: READONLY You can't write against a read only replica.")},
-		{err: errors.New("BUSY Redis is busy running a script.")},
-		{err: errors.New("MASTERDOWN Link with MASTER is down")},
-		{err: errors.New("MISCONF Redis is configured to save RDB snapshots")},
-		{err: errors.New("NOREPLICAS Not enough good replicas to write.")},
-		{err: errors.New("CLUSTERDOWN Hash slot not served")},
-		{err: errors.New("CROSSSLOT Keys in request don't hash to the same slot")},
-		{err: errors.New("NOPERM this user has no permissions to run the 'eval' command"), denied: true},
-		{err: errors.New("NOAUTH Authentication required."), denied: true},
-		{err: notSent(errors.New("WRONGPASS invalid username-password pair")), denied: true},
-		{err: errors.New("ERR unknown command 'EVAL', with args beginning with: "), denied: true},
-		// A command that is refused inside the script:
-		{err: errors.New("ERR The user executing the script can't run this command or subcommand script: b1, on @user_script:1."), denied: true},
+		{err: notSent(resp.Error("WRONGPASS invalid username-password pair")), denied: true},
 	} {
-		f := &fakeConn{answer: func(string, []string) (any, error) { return nil, test.err }}
-		n := New(f, "n")
+		wantCallError(t, callError(test.err), test.sent, test.denied)
+	}
+}
+
+func TestErrorRepliesToCalls(t *testing.T) {
+	for _, test := range []struct {
+		reply        string
+		sent, denied bool
+	}{
+		{reply: "ERR Error running script", sent: true},
+		{reply: "LOADING Redis is loading the dataset in memory"},
+		{reply: "ERR Error running script: READONLY You can't write against a read only replica."},
+		{reply: "BUSY Redis is busy running a script."},
+		{reply: "MASTERDOWN Link with MASTER is down"},
+		{reply: "MISCONF Redis is configured to save RDB snapshots"},
+		{reply: "NOREPLICAS Not enough good replicas to write."},
+		{reply: "CLUSTERDOWN Hash slot not served"},
+		{reply: "CROSSSLOT Keys in request don't hash to the same slot"},
+		{reply: "NOPERM this user has no permissions to run the 'eval' command", denied: true},
+		{reply: "NOAUTH Authentication required.", denied: true},
+		{reply: "ERR unknown command 'EVAL', with args beginning with: ", denied: true},
+		// A command that is refused inside the script:
+		{reply: "ERR The user executing the script can't run this command or subcommand script: b1, on @user_script:1.", denied: true},
+	} {
+		n := nodeOn(t, &loggingServer{answer: func(string, []string) (any, error) { return nil, errors.New(test.reply) }})
 		n.evalOnly.Store(true)
 		_, err := n.Call(t.Context(), oneRelease)
 		wantCallError(t, err, test.sent, test.denied)
@@ -183,8 +269,7 @@ func TestErrorsOfCalls(t *testing.T) {
 func TestProtectedModeIsSaidInOneSentence(t *testing.T) {
 	const sentence = "DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user."
 	refusal := notSent(errors.New(sentence + " In this mode connections are only accepted from the loopback interface. If you want to"))
-	f := &fakeConn{answer: func(string, []string) (any, error) { return nil, refusal }}
-	_, err := New(f, "n").Call(t.Context(), oneRelease)
+	err := callError(refusal)
 	wantCallError(t, err, false, true)
 	if want := "not sent: " + sentence; err.Error() != want {
 		t.Errorf("%q, want %q", err, want)
@@ -192,16 +277,16 @@ func TestProtectedModeIsSaidInOneSentence(t *testing.T) {
 }
 
 func TestMalformedReplyMayHaveRun(t *testing.T) {
-	f := &fakeConn{answer: func(string, []string) (any, error) { return "OK", nil }}
-	_, err := New(f, "n").Call(t.Context(), oneRelease)
+	f := &loggingServer{answer: func(string, []string) (any, error) { return "OK", nil }}
+	_, err := nodeOn(t, f).Call(t.Context(), oneRelease)
 	wantCallError(t, err, true, false)
-	_, err = New(f, "n").Hello(t.Context(), protocol.Hello{})
+	_, err = nodeOn(t, f).Hello(t.Context(), protocol.Hello{})
 	wantCallError(t, err, true, false)
 }
 
 // Faults: B108.
 func TestEveryKeyComesFromTheKeyspace(t *testing.T) {
-	f := &fakeConn{}
+	f := &loggingServer{}
 	var keys []string
 	f.answer = func(command string, args []string) (any, error) {
 		if command == "EVAL" {
@@ -209,23 +294,23 @@ func TestEveryKeyComesFromTheKeyspace(t *testing.T) {
 			fmt.Sscan(args[2], &n)
 			keys = append(keys, args[3:3+n]...)
 		}
-		return nil, errors.New("EOF")
+		return nil, errors.New("ERR Error running script")
 	}
-	n := New(f, "n")
+	n := nodeOn(t, f)
 	n.evalOnly.Store(true)
 	space := protocol.Keyspace{Namespace: "app"}
-	n.Call(t.Context(), &protocol.Call{Keys: space, Ops: []protocol.Op{{Kind: protocol.Acquire, Name: "a}{b"}, {Kind: protocol.Inspect, Name: ""}}})
+	n.Call(t.Context(), &protocol.Call{Keys: space, Ops: []protocol.Op{{Kind: protocol.Acquire, Mode: protocol.Shared, Name: "a}{b"}, {Kind: protocol.Inspect, Name: ""}}})
 	n.Hello(t.Context(), protocol.Hello{Keys: space})
 	n.Watch(t.Context(), protocol.Watch{Keys: space})
 	n.Tokens(t.Context(), protocol.Tokens{Keys: space})
-	n.Line(t.Context(), protocol.Line{Keys: space, Name: "a"})
+	n.Queue(t.Context(), protocol.Queue{Keys: space, Name: "a"})
 	for _, key := range keys {
 		if !strings.HasPrefix(key, "app:") {
 			t.Errorf("key %q is outside the namespace", key)
 		}
 	}
 	if len(keys) != 54 {
-		t.Errorf("keys %q", keys)
+		t.Errorf("the scripts declare the %d keys %q, want 54", len(keys), keys)
 	}
 }
 
@@ -241,13 +326,4 @@ func TestClosedNodeDoesNotConnect(t *testing.T) {
 	if !errors.Is(err, errClosed) {
 		t.Errorf("got error %v, want errClosed", err)
 	}
-}
-
-// noReasonConn ends a subscription without a reason.
-type noReasonConn struct{ Conn }
-
-func (noReasonConn) Listen(context.Context, string, func(), func(string)) error { return nil }
-
-func TestListenEndsWithoutAReason(t *testing.T) {
-	wantCallError(t, New(noReasonConn{}, "n").Listen(t.Context(), keyspace, "c", nil, nil), true, false)
 }

@@ -23,22 +23,17 @@ type Options struct {
 	// a node. New connections then need no INFO and do not need a majority of the sentinels.
 	BestEffort bool
 	// Authenticator, if not nil, supplies the credentials for each login. It is closed with the node,
-	// or with the last of a Cluster's nodes. It cannot be combined with Hooks.Credentials.
+	// or with the last of a Cluster's nodes.
 	Authenticator backend.Authenticator
 }
 
-// Hooks holds functions that are called for each new connection, from any goroutine. They are in a
-// separate struct so that [Options] stays comparable.
+// Hooks holds functions that are called for each new connection, from any goroutine.
 type Hooks struct {
 	// Dial opens a connection to a server or a sentinel, and must return when ctx is done. For a
 	// rediss URL, the node runs TLS over the returned connection, which must support deadlines. If
-	// Dial is nil, the node uses a dialer that does not wait long for an unresponsive nameserver or
-	// address.
+	// Dial is nil, the node uses a dialer that skips unresponsive addresses, and reuses the last addresses
+	// while DNS is down.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Credentials returns a user and password that replace the credentials in the URL, except for
-	// the sentinels' credentials. It must return when ctx is done. An empty password skips the
-	// login. An error makes the node count as unavailable, and must not contain a secret.
-	Credentials func(ctx context.Context) (user, password string, err error)
 }
 
 // Open returns the node at rawURL. It does no I/O, because the node connects on first use. While
@@ -81,9 +76,6 @@ func Open(rawURL string, o *Options) (*Node, error) {
 func OpenAll(rawURL string, o *Options) ([]*Node, error) {
 	if o == nil {
 		o = &Options{}
-	}
-	if o.Authenticator != nil && o.Hooks != nil && o.Hooks.Credentials != nil {
-		return nil, backend.BadOption("set either Authenticator or Hooks.Credentials")
 	}
 	if err := login.Check(o.Authenticator); err != nil {
 		return nil, err

@@ -31,7 +31,7 @@ func pinnedTo(t *testing.T, toPing string) (*Node, protocol.Connection) {
 	if _, err := n.conn.Do(t.Context(), "PING"); err != nil {
 		t.Fatal(err)
 	}
-	c, err := n.conn.(*reconn).pin(protocol.Keyspace{Namespace: "redlock"})
+	c, err := n.conn.pin(protocol.Keyspace{Namespace: "redlock"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -116,8 +116,7 @@ const subscribeTimeout = 100 * time.Millisecond
 func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestEffort bool) *commandCheck {
 	c := &commandCheck{node: n, keys: k, bestEffort: bestEffort, inScript: lockProbes(k)}
 	probed := n.probed.Load()
-	_, ours := n.conn.(*reconn) // a user's Conn carries no frames
-	if ours && n.proxy() == noProxy && (!probed || n.needsPlainWrite()) {
+	if n.proxy() == noProxy && (!probed || n.needsPlainWrite()) {
 		c.plain = plainProbes(k)
 	}
 	if probed {
@@ -137,7 +136,7 @@ func (n *Node) beginCommandCheck(ctx context.Context, k protocol.Keyspace, bestE
 func (c *commandCheck) addWriteProbe() {
 	c.checksWrites = true
 	c.inScript = slices.Insert(c.inScript, 0, probeOf("SET", c.keys.Nothing(), "", "XX"))
-	if len(c.plain) == 0 && !c.bestEffort && c.node.needsPlainWrite() { // over a user's Conn
+	if len(c.plain) == 0 && !c.bestEffort && c.node.needsPlainWrite() { // behind a proxy
 		c.plain = []probe{probeOf("DEL", c.keys.Nothing())}
 	}
 }
@@ -145,7 +144,7 @@ func (c *commandCheck) addWriteProbe() {
 // doWithProbes is Node.doAll, but sends the plain probes along.
 func (c *commandCheck) doWithProbes(ctx context.Context, n *Node, k protocol.Keyspace, commands ...[]string) ([]any, []error) {
 	own, began := len(commands), time.Now()
-	replies, errs := n.doAll(ctx, k.Guard(), append(commands, wordsOf(c.plain)...)...)
+	replies, errs := n.conn.doAll(ctx, k.Guard(), append(commands, wordsOf(c.plain)...)...)
 	c.took = time.Since(began)
 	c.plainReplies = replies[own:]
 	c.plainFailures = make([]string, len(c.plain))

@@ -1,7 +1,6 @@
 package redisnode
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -10,32 +9,28 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// slowListener is a Conn that takes a second to refuse a subscription, or to begin it.
-type slowListener struct {
-	answeringConn
-	refusal error
-}
+// slowServer takes a second for each command.
+type slowServer struct{ answeringServer }
 
-func (c *slowListener) Listen(ctx context.Context, _ string, ready func(), _ func(string)) error {
+func (s *slowServer) do(command []string) (any, error) {
 	time.Sleep(time.Second)
-	if c.refusal != nil {
-		return c.refusal
-	}
-	ready()
-	return ctx.Err()
+	return s.answeringServer.do(command)
 }
 
 func TestASlowRefusalOfSubscribeStillFailsTheCheck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conn := &slowListener{refusal: errors.New("NOPERM this user has no permissions to run the command")}
-		n := New(conn, "a")
+		s := &slowServer{answeringServer{replies: map[string]any{"SUBSCRIBE": errors.New("NOPERM this user has no permissions to run the command")}}}
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // the server may still be working when the node is closed
+		n := nodeOn(t, s)
 		if err := n.Listen(t.Context(), keyspace, "client", func() {}, func(protocol.Wake) {}); err == nil {
 			t.Fatal("the waiter has subscribed")
 		}
 		if err := n.beginCommandCheck(t.Context(), keyspace, false).result(t.Context(), nil); err == nil {
 			t.Error("the trial has passed without the right")
 		}
-		conn.refusal = nil
+		s.mu.Lock()
+		clear(s.replies)
+		s.mu.Unlock()
 		if err := n.beginCommandCheck(t.Context(), keyspace, false).result(t.Context(), nil); err != nil {
 			t.Errorf("with the right: %v", err)
 		}

@@ -37,12 +37,7 @@ func showsProxy(refusal resp.Error) bool {
 }
 
 // proxy returns what commands were last sent to.
-func (n *Node) proxy() proxyKind {
-	if c, ours := n.conn.(*reconn); ours {
-		return c.proxy()
-	}
-	return noProxy
-}
+func (n *Node) proxy() proxyKind { return n.conn.proxy() }
 
 func (c *reconn) proxy() proxyKind {
 	if p := c.lastPipe(); p != nil {
@@ -100,9 +95,9 @@ func (n *Node) checkNotSharded(ctx context.Context, k protocol.Keyspace) error {
 		writes = append(writes, []string{"SET", key, "", "PX", "10000"})
 		reads = append(reads, []string{"EXISTS", key}) // twemproxy would ask only one server about several keys
 	}
-	_, writeErrs := n.doAll(ctx, "", writes...)
-	inScript, scriptErr := n.do(ctx, k.Guard(), exists...)
-	plain, readErrs := n.doAll(ctx, "", reads...)
+	_, writeErrs := n.conn.doAll(ctx, "", writes...)
+	inScript, scriptErr := n.conn.doAt(ctx, k.Guard(), exists...)
+	plain, readErrs := n.conn.doAll(ctx, "", reads...)
 	switch err := cmp.Or(cmp.Or(writeErrs...), scriptErr, cmp.Or(readErrs...)); {
 	case err != nil:
 		return err

@@ -15,11 +15,11 @@ func (n *Node) runScript(ctx context.Context, eval codec.Eval) (reply any, err e
 		var loadErr error
 		args := eval.Command(mode)
 		if mode == codec.EvalAfterLoad {
-			// EVAL loads the script too, and twemproxy would close a user's Conn at SCRIPT LOAD.
+			// EVAL loads the script too, and twemproxy would close the connection at SCRIPT LOAD.
 			if reply, err = n.conn.Do(ctx, eval.Command(codec.EvalBySource)...); err == nil || !rediserr.IsCommandUnavailable(err) {
 				return reply, err
 			}
-			replies, errs := n.doAll(ctx, "", eval.Load(), args)
+			replies, errs := n.conn.doAll(ctx, "", eval.Load(), args)
 			loadErr, reply, err = errs[0], replies[1], errs[1]
 		} else {
 			reply, err = n.conn.Do(ctx, args...)

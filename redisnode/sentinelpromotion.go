@@ -33,7 +33,7 @@ func (s *sentinel) promotedAgo(ctx context.Context, master string, details map[s
 		return timeInRole(details) // a sentinel resets it when it switches masters
 	}
 	// The leader of a failover lists the new master as a replica until the others have synced, which may take minutes.
-	replies, _ := s.conn.doAll(ctx, "", [][]string{{"SENTINEL", "REPLICAS", s.conn.target.Master}})
+	replies, _ := s.conn.doAll(ctx, "", []string{"SENTINEL", "REPLICAS", s.conn.target.Master})
 	replicas, _ := replies[0].([]any)
 	for _, replica := range replicas {
 		if fields := resp.Pairs(replica); describes(fields, master) {

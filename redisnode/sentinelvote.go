@@ -91,16 +91,16 @@ func (s *sentinel) ask(ctx context.Context) vote {
 	if wantsPeers {
 		commands = append(commands, []string{"SENTINEL", "SENTINELS", name})
 	}
-	replies, errs := s.conn.doAll(ctx, "", commands)
+	replies, errs := s.conn.doAll(ctx, "", commands...)
 	if errors.Is(errs[0], errDropped) {
-		replies, errs = s.conn.doAll(ctx, "", commands)
+		replies, errs = s.conn.doAll(ctx, "", commands...)
 	}
 	s.silent.Store(errs[0] != nil)
 	s.breaker.record(ctx, errs[0])
 	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: errs[0]}, from: s}
 	v.isOld = !s.bestEffort && rediserr.IsPermanent(errs[1]) && v.Err == nil && !rediserr.IsDenied(errs[1].Error())
 	if v.isOld { // all commands are repeated, because a new connection might reach another sentinel
-		replies, errs = s.conn.doAll(ctx, "", append(commands, []string{"INFO", "server"}))
+		replies, errs = s.conn.doAll(ctx, "", append(commands, []string{"INFO", "server"})...)
 		info, _ := replies[len(commands)].(string)
 		v.id, v.Err = infoFields(info)["run_id"], errs[0]
 	}

@@ -40,7 +40,7 @@ var (
 	errOneInfoSection = errors.New("redisnode: INFO takes only one section")
 )
 
-// Read takes one round trip on our own connection, and three over a user's Conn.
+// Read normally takes one round trip.
 func (s *guardStore) Read() (guard.Node, error) {
 	var master masterTerm
 	if s.node.sentinels != nil && !s.bestEffort {
@@ -103,7 +103,7 @@ func (s *guardStore) fetch(q codec.Query[codec.State]) (info map[string]string, 
 	replies, errs := s.check.doWithProbes(s.ctx, s.node, s.keys, opening, q.Command(codec.EvalBySource), []string{"INFO"})
 	if errs[script] != nil && rediserr.IsCommandUnavailable(errs[script]) { // EVALSHA may be allowed
 		replies[script], errs[script] = s.node.runScript(s.ctx, q.Eval)
-		replies[last], errs[last] = s.node.do(s.ctx, s.keys.Guard(), "INFO")
+		replies[last], errs[last] = s.node.conn.doAt(s.ctx, s.keys.Guard(), "INFO")
 	}
 	text, _ := replies[last].(string)
 	info = infoFields(text)
@@ -136,7 +136,7 @@ func (s *guardStore) fetch(q codec.Query[codec.State]) (info map[string]string, 
 func (s *guardStore) fetchBestEffort(q codec.Query[codec.State]) (info map[string]string, reply any, err error) {
 	const script, id = 0, 1
 	commands := [][]string{q.Command(codec.EvalBySource)}
-	if _, ours := s.node.conn.(*reconn); ours && !s.node.infoDenied.Load() { // a user's Conn hides its reconnects
+	if !s.node.infoDenied.Load() {
 		commands = append(commands, codec.ReadRunID(s.keys.Guard()))
 	}
 	replies, errs := s.check.doWithProbes(s.ctx, s.node, s.keys, commands...)

@@ -1,7 +1,6 @@
 package redisnode
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -11,15 +10,15 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// replIDConn answers each INFO with the next of its replIDs.
-type replIDConn struct {
-	answeringConn
+// replIDServer answers each INFO with the next of its replIDs.
+type replIDServer struct {
+	answeringServer
 	replIDs string // one letter each
 }
 
-func (c *replIDConn) Do(ctx context.Context, args ...string) (any, error) {
+func (c *replIDServer) do(args []string) (any, error) {
 	if args[0] != "INFO" {
-		return c.answeringConn.Do(ctx, args...)
+		return c.answeringServer.do(args)
 	}
 	replID := c.replIDs[:1]
 	c.replIDs = c.replIDs[1:]
@@ -36,11 +35,11 @@ func stateOfA() []any {
 }
 
 func askTokens(t *testing.T, replIDs string, state any) (protocol.TokensReply, error) {
-	c := &replIDConn{answeringConn{replies: map[string]any{"EVAL": state}}, replIDs}
-	return New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: guardOfA})
+	c := &replIDServer{answeringServer{replies: map[string]any{"EVAL": state}}, replIDs}
+	return nodeOn(t, c).Tokens(t.Context(), protocol.Tokens{Guard: guardOfA})
 }
 
-// A Conn may reconnect between two commands. Data count only for the incarnation that they were read from.
+// A server may be promoted between two commands. Data count only for the incarnation that they were read from.
 func TestRestartDuringARead(t *testing.T) {
 	for replIDs, votes := range map[string]bool{"aa": true, "abbb": false} {
 		if r, err := askTokens(t, replIDs, stateOfA()); err != nil || r.Voting != votes || r.Highest != 70 {
@@ -64,21 +63,13 @@ func TestMalformedState(t *testing.T) {
 	}
 }
 
-// Each command is a round trip over a user's Conn.
-func TestCommandsOfARead(t *testing.T) {
-	c := &answeringConn{replies: map[string]any{"EVAL": stateOfA(), "INFO": processInfo + masterInfo}}
-	if _, err := New(c, "n").Tokens(t.Context(), protocol.Tokens{}); err != nil || len(c.sent) != 3 {
-		t.Errorf("%d commands, %v", len(c.sent), err)
-	}
-}
-
 // A new replication id in the same process is harmless only if the server shows that it was no replica.
 func TestAPromotionIsAssumedWhereInfoCannotRuleItOut(t *testing.T) {
 	const neverPromoted, nothingReceived = "master_replid2:0000\r\n", "total_net_repl_input_bytes:0\r\n"
 	for told, votes := range map[string]bool{neverPromoted + nothingReceived: true, neverPromoted: false, nothingReceived: false} {
 		state := slices.Replace(stateOfA(), 4, 5, "r a 0 0")
-		c := &answeringConn{replies: map[string]any{"EVAL": state, "INFO": processInfo + masterInfo + told}}
-		if r, err := New(c, "n").Tokens(t.Context(), protocol.Tokens{Guard: "life:0|c"}); err != nil || r.Voting != votes {
+		c := &answeringServer{replies: map[string]any{"EVAL": state, "INFO": processInfo + masterInfo + told}}
+		if r, err := nodeOn(t, c).Tokens(t.Context(), protocol.Tokens{Guard: "life:0|c"}); err != nil || r.Voting != votes {
 			t.Errorf("with %q in INFO, Tokens returned %+v, %v, want Voting %v", told, r, err, votes)
 		}
 	}

@@ -40,9 +40,6 @@ func newTarget(u redisurl.URL, o *Options) target {
 	}
 	if t.hasHooks {
 		t.dial = o.Hooks.Dial
-		if o.Hooks.Credentials != nil {
-			t.authenticator = credentialsHook(o.Hooks.Credentials)
-		}
 	}
 	return t
 }

@@ -33,8 +33,8 @@ func (t target) advice(kind redisurl.Kind, url string) string {
 // explainMode adds the correct URL to a failure if the address belongs to a sentinel or a cluster
 // member. A sentinel cannot run scripts, which would otherwise look like a missing permission.
 func (n *Node) explainMode(ctx context.Context, failed *protocol.CallError) *protocol.CallError {
-	c, ours := n.conn.(*reconn)
-	if !ours || c.route != nil || c.target.Network != "tcp" {
+	c := n.conn
+	if c.route != nil || c.target.Network != "tcp" {
 		return failed
 	}
 	var right string

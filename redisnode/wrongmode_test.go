@@ -1,7 +1,6 @@
 package redisnode
 
 import (
-	"context"
 	"crypto/tls"
 	"strings"
 	"testing"
@@ -9,9 +8,9 @@ import (
 	"example.com/redlock/redisnode/internal/redisurl"
 )
 
-// The hook may speak TLS, and log in. A URL without both would send the password in plain text.
+// The hook may speak TLS. A URL without TLS would send the password in plain text.
 func TestAdviceContainsNoURLWithHooks(t *testing.T) {
-	hooked := newTarget(redisurl.URL{}, &Options{Hooks: &Hooks{Credentials: func(context.Context) (string, string, error) { return "", "", nil }}})
+	hooked := newTarget(redisurl.URL{}, &Options{Hooks: &Hooks{Dial: new(tls.Dialer).DialContext}})
 	if advice := hooked.advice(redisurl.Cluster, hooked.Suggest(redisurl.Cluster, "h:1")); strings.Contains(advice, "://") {
 		t.Errorf("with hooks, the advice is %q, want no URL in it", advice)
 	}

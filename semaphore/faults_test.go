@@ -14,6 +14,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/memnode"
 	"example.com/redlock/semaphore"
 )
@@ -157,7 +158,7 @@ func TestNeverMoreThanNUnderALoadWithFaults(t *testing.T) {
 
 // halfBroken is a store whose grants hang, or whose peeks fail.
 type halfBroken struct {
-	backend.Backend
+	engine.Backend
 	grantsHang, peeksFail bool
 }
 
@@ -172,7 +173,7 @@ func (b halfBroken) Peek(ctx context.Context, r backend.PeekRequest) (backend.Pe
 	if b.peeksFail {
 		return backend.PeekResult{}, backend.ErrNoQuorum
 	}
-	return b.Backend.(backend.Peeker).Peek(ctx, r)
+	return b.Backend.Peek(ctx, r)
 }
 
 func TestTriesThatHangDoNotMakeASemaphoreFull(t *testing.T) {

@@ -3,7 +3,6 @@ package semaphore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"time"
 
 	"example.com/redlock/backend"
@@ -23,31 +22,11 @@ func (c *call) usePool() (_ *pool.Pool, done func()) {
 	})
 }
 
-// peek reads the slots and the queue, in one request if the store can do that. ttl is for backend.PeekRequest.
+// peek reads the slots and the queue in one request. ttl is for backend.PeekRequest.
 func (s *Semaphore) peek(ttl time.Duration) (backend.PeekResult, error) {
 	ctx, done := hidden.UntilClose(s.locker, context.Background())
 	defer done()
 	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
 	defer cancel()
-	r := backend.PeekRequest{Entrance: s.entranceName(), Slots: s.slotNames(), TTL: ttl}
-	if view, err := hidden.Peek(s.locker, ctx, r); !errors.Is(err, backend.ErrUnsupported) {
-		return view, err
-	}
-	entrance, err := s.locker.Inspect(ctx, r.Entrance)
-	if err != nil {
-		return backend.PeekResult{}, err
-	}
-	view := backend.PeekResult{Slots: make([]backend.SlotState, s.n), Queued: entrance.Waiting}
-	if entrance.Held || entrance.Partial {
-		view.Queued++
-	}
-	found, err := s.inspectAll(ctx, r.Slots)
-	for i, slot := range found {
-		if slot.Partial {
-			view.Slots[i] = backend.SlotUnsure
-		} else if !slot.Held {
-			view.Slots[i] = backend.SlotFree
-		}
-	}
-	return view, err
+	return hidden.Peek(s.locker, ctx, backend.PeekRequest{Entrance: s.entranceName(), Slots: s.slotNames(), TTL: ttl})
 }

@@ -27,11 +27,11 @@ func TestRequestsAreServedBesideWorkersAndLongJobs(t *testing.T) {
 	})
 }
 
-// Clients up to version 0.5 queue at once, so their queue is never empty although no caller waits for long.
+// These workers pass through the entrance without pause, so its queue is never empty although no caller waits for long.
 func TestRequestsAreServedBesideAShortStandingQueue(t *testing.T) {
 	onBothEnginesAt(t, nearby, func(t *testing.T, connect connectFunc) {
 		s := newService(t, connect, 1, 1, 20*ms)
-		old, _ := connect.open(t, redlock.Options{})
+		busy, _ := connect.open(t, redlock.Options{})
 		ctx, stop := context.WithCancel(t.Context())
 		var workers sync.WaitGroup
 		defer workers.Wait()
@@ -39,8 +39,8 @@ func TestRequestsAreServedBesideAShortStandingQueue(t *testing.T) {
 		for range 4 {
 			workers.Go(func() {
 				for ctx.Err() == nil {
-					_ = old.Do(ctx, "x#entrance", nil, func(_ context.Context, entrance *redlock.Lease) error {
-						return old.Do(ctx, "x#0", nil, func(context.Context, *redlock.Lease) error {
+					_ = busy.Do(ctx, "x#entrance", nil, func(_ context.Context, entrance *redlock.Lease) error {
+						return busy.Do(ctx, "x#0", nil, func(context.Context, *redlock.Lease) error {
 							return errors.Join(entrance.Release(ctx), memstore.Delay(ctx, s.work))
 						})
 					})

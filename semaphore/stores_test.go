@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/driver"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/memstore"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
@@ -19,7 +20,7 @@ import (
 
 // connectFunc returns a new client of a store. Once cut is set, the client's
 // requests get no answer. Of o, only Logger and Observer apply.
-type connectFunc func(o redlock.Options, cut *atomic.Bool) backend.Backend
+type connectFunc func(o redlock.Options, cut *atomic.Bool) engine.Backend
 
 // onBothEngines runs test in virtual time, with one Redis node and with a consistent store.
 func onBothEngines(t *testing.T, test func(*testing.T, connectFunc)) {
@@ -39,7 +40,7 @@ func newRedis(t *testing.T, roundTrip time.Duration) connectFunc {
 	node := memnode.New("node")
 	node.Delay(roundTrip / 2)
 	node.DelayReplies(roundTrip / 2)
-	return func(o redlock.Options, cut *atomic.Bool) backend.Backend {
+	return func(o redlock.Options, cut *atomic.Bool) engine.Backend {
 		client := node.Client().On(memnode.Any, func(r memnode.Request) {
 			if !cut.Load() {
 				r.Pass()
@@ -60,7 +61,7 @@ func newConsistent(t *testing.T, roundTrip time.Duration) connectFunc {
 func newSlowStore(t *testing.T, roundTrip, perRequest time.Duration) connectFunc {
 	service := &memstore.Service{WakeFront: true}
 	busy := make(chan struct{}, 1)
-	return func(o redlock.Options, cut *atomic.Bool) backend.Backend {
+	return func(o redlock.Options, cut *atomic.Bool) engine.Backend {
 		way := func(ctx context.Context, _ string, arrive func() error) error {
 			if cut.Load() {
 				<-ctx.Done()
@@ -86,7 +87,7 @@ func (connect connectFunc) open(t *testing.T, o redlock.Options) (*redlock.Locke
 	return newLocker(t, connect(o, cut)), cut
 }
 
-func newLocker(t *testing.T, b backend.Backend) *redlock.Locker {
+func newLocker(t *testing.T, b engine.Backend) *redlock.Locker {
 	lk, err := redlock.New(b, &redlock.Options{TTL: 30 * time.Second})
 	must(t, err)
 	t.Cleanup(func() {
@@ -105,7 +106,7 @@ func (c *costs) open(t *testing.T, connect connectFunc) *redlock.Locker {
 }
 
 type countingBackend struct {
-	backend.Backend
+	engine.Backend
 	*costs
 }
 
@@ -114,11 +115,9 @@ func (b countingBackend) Acquire(ctx context.Context, r backend.Request) (backen
 	return b.Backend.Acquire(ctx, r)
 }
 
-func (b countingBackend) Unwrap() backend.Backend { return b.Backend }
-
 func (b countingBackend) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	b.inspections.Add(1)
-	return b.Backend.(backend.Peeker).Peek(ctx, r)
+	return b.Backend.Peek(ctx, r)
 }
 
 func (b countingBackend) Inspect(ctx context.Context, name string) (backend.Status, error) {

@@ -17,7 +17,7 @@ import (
 // A server numbers the ACLs that are in use, and forgets an ACL with its last node. A snapshot has the table of
 // numbers first and the nodes after it. If an ACL gets a new number in between, the server cannot start from that
 // snapshot (ZOOKEEPER-4846). All our other nodes are temporary, so a persistent node, the anchor, keeps their ACL
-// in use. That also protects the nodes of earlier versions, as long as we use the same ACL as they do.
+// in use.
 const (
 	// anchorPrefix is not a valid escape, so no lock has such a name.
 	anchorPrefix = "%keep-acl-"

@@ -10,6 +10,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/testkit/await"
@@ -35,19 +36,19 @@ func (s *setup) harness() backendtest.Harness {
 		return entries
 	}
 	return backendtest.Harness{
-		Open:            func(t *testing.T) backend.Backend { return newSetup(t).open(cluster.URL()+s.base, redlock.Options{}) },
+		Open:            func(t *testing.T) engine.Backend { return newSetup(t).open(cluster.URL()+s.base, redlock.Options{}) },
 		Entries:         func(t *testing.T, name string) int { return meddle(t, name, nil) },
 		Sessions:        true,
 		DeadWaitersStay: true,
-		Refusals: map[string]func(*testing.T) (backend.Backend, error){
-			"wrong password": func(t *testing.T) (backend.Backend, error) {
+		Refusals: map[string]func(*testing.T) (engine.Backend, error){
+			"wrong password": func(t *testing.T) (engine.Backend, error) {
 				in := newSetup(t)
 				_, err := in.raw().Create(in.base, nil, 0, zk.DigestACL(zk.PermAll, "ann", "right"))
 				in.want(err, nil)
 				return in.open(strings.Replace(cluster.URL(), "//", "//ann:wrong@", 1)+in.base, redlock.Options{}), backend.ErrNotPermitted
 			},
 		},
-		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
+		Connect: func(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {
 			in := newSetup(t)
 			network, err := faultproxy.StartNetwork(cluster.Addrs()...)
 			in.want(err, nil)

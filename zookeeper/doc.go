@@ -51,8 +51,8 @@
 //
 // # Network trouble
 //
-// An unavailable first nameserver delays the first connection by a second, and an unresponsive address of a
-// host name delays it by 250 ms. Connecting may take up to 5 s, including TLS, but after a second the
+// An unresponsive address of a host name delays the first connection by 250 ms.
+// Connecting may take up to 5 s, including TLS, but after a second the
 // Locker dials the next member as well. When a connection ends, the Locker backs off for 25 to 400 ms after
 // each round over the hosts, and in a long outage up to 1 s. Its holders and waiters wake once to set their
 // watches again.

@@ -82,7 +82,8 @@ func (s *session) dryRun(dir string) error {
 	return ignore(err, zk.ErrBadVersion)
 }
 
-var _ backend.Pinger = (*store)(nil)
+// Hindrance returns nil, because the store has its own connections.
+func (*store) Hindrance() error { return nil }
 
 // Ping uses a session of the pool, whereas Nodes opens one at every member.
 func (s *store) Ping(ctx context.Context) error {

@@ -92,8 +92,6 @@ type client struct {
 	store *store
 }
 
-func (c client) Unwrap() backend.Backend { return c.Backend }
-
 func (s *setup) open(url string, o redlock.Options) client {
 	s.Helper()
 	if o.ConnectWait == 0 {

@@ -10,9 +10,7 @@ import (
 	"example.com/redlock/backend"
 )
 
-var _ backend.Peeker = (*store)(nil)
-
-// Peek implements backend.Peeker.
+// Peek implements driver.Store.
 func (s *store) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	return query(ctx, s, cmp.Or(r.TTL, adminTTL), func(z *session) (backend.PeekResult, error) {
 		q, slots, err := z.readSemaphore(r)

@@ -16,7 +16,7 @@ import (
 // and writing it are still two steps.
 func exclusion(f *fixture) {
 	const workers, rounds = 8, 5
-	clients := []backend.Backend{f.client(), f.client()}
+	clients := []Backend{f.client(), f.client()}
 	r := f.request(f.lasting())
 	var (
 		wg              sync.WaitGroup
@@ -60,7 +60,7 @@ func exclusion(f *fixture) {
 }
 
 func tokensGrow(f *fixture) {
-	clients := []backend.Backend{f.client(), f.client()}
+	clients := []Backend{f.client(), f.client()}
 	var last fence.Token
 	for i := range 10 {
 		h := f.must(clients[i%len(clients)], f.request(f.lasting()))
@@ -205,7 +205,7 @@ func cancelAtAnyInstant(f *fixture) {
 
 // wantFree checks that a failed attempt leaves nothing behind. Its
 // undo may still be in progress.
-func (f *fixture) wantFree(b backend.Backend) {
+func (f *fixture) wantFree(b Backend) {
 	f.Helper()
 	r := f.request(f.lasting())
 	r.Wait = eventuallyTimeout / 2
@@ -234,7 +234,7 @@ type outcome struct {
 }
 
 // wait begins an Acquire in the background.
-func (f *fixture) wait(ctx context.Context, b backend.Backend, r backend.Request) *waiter {
+func (f *fixture) wait(ctx context.Context, b Backend, r backend.Request) *waiter {
 	w := &waiter{waiting: make(chan backend.Wait, 1), done: make(chan struct{})}
 	r.OnWait = func(info backend.Wait) {
 		select {

@@ -1,4 +1,4 @@
-// Package backendtest is the conformance suite for implementations of backend.Backend. It runs the
+// Package backendtest is the conformance suite for stores. It runs the
 // same tests on every store, and a store that passes them can be used with a redlock.Locker.
 //
 // # Writing a store
@@ -15,13 +15,13 @@
 //		return c.ttl, err
 //	}
 //
-// driver.New adds waiting, retries, renewal and clean-up after failed attempts. Any other kind of
-// store implements backend.Backend directly. In both cases, run the suite against real servers:
+// driver.New adds waiting, retries, renewal and clean-up after failed attempts. Run the suite against
+// real servers:
 //
 //	func TestConformance(t *testing.T) {
 //		servers := start(t)
 //		h := backendtest.Harness{
-//			Open:    func(t *testing.T) backend.Backend { return driver.New(dial(t, servers), config) },
+//			Open:    func(t *testing.T) backendtest.Backend { return driver.New(dial(t, servers), config) },
 //			Entries: servers.countKeys,
 //		}
 //		backendtest.Run(t, h)
@@ -36,9 +36,8 @@
 // # Optional features
 //
 // A store may return backend.ErrUnsupported for shared leases, for handles, and for a Break with now
-// set to false. It need not be a backend.Pinger or a backend.Peeker, Limits.MaxKeep may be 0, and Open is
-// the only required field of a [Harness]. [Run] skips the cases that need a missing feature, and lists
-// those features in the output of go test -v.
+// set to false. Limits.MaxKeep may be 0, and Open is the only required field of a [Harness]. [Run] skips
+// the cases that need a missing feature, and lists those features in the output of go test -v.
 //
 // Each run uses unique lock names, and leaves some locks under a minimum hold of ten minutes.
 package backendtest
@@ -52,14 +51,18 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 )
+
+// Backend is a client of a store, as driver.New returns it. It is for the tests of stores, and not for applications.
+type Backend = engine.Backend
 
 // Harness gives the suite access to one running store. Its functions must be safe for concurrent use.
 // The lock names that they receive contain only letters, digits and a slash.
 type Harness struct {
 	// Open connects to the store. Every call must return a new client of the same store. The suite
 	// closes the client.
-	Open func(t *testing.T) backend.Backend
+	Open func(t *testing.T) Backend
 	// Entries returns how many leases and waiters the store has recorded for a lock. If Entries is nil,
 	// the queue is not tested.
 	Entries func(t *testing.T, name string) int
@@ -74,17 +77,17 @@ type Harness struct {
 	Plant func(t *testing.T, name string) (remove func())
 	// Connect is like Open, but gives the client its own Network, and the Logger, Observer and FailFast
 	// of o. If Connect is nil, the suite does not test how a Locker serves request handlers.
-	Connect func(t *testing.T, o redlock.Options) (backend.Backend, Network)
+	Connect func(t *testing.T, o redlock.Options) (Backend, Network)
 	// Dial is like Connect with only an observer, which may be nil. It is used only if Connect is nil.
 	// Without either, load, outages and events are not tested.
-	Dial func(t *testing.T, observer func(backend.Event)) (backend.Backend, Network)
+	Dial func(t *testing.T, observer func(backend.Event)) (Backend, Network)
 	// DeadWaitersStay declares that a dead waiter keeps its place in the queue, and then the lock, until
 	// its TTL expires. Otherwise the store must skip a dead waiter within seconds.
 	DeadWaitersStay bool
 	// Refusals has a function for each reason why the store may grant a client no locks, such as "wrong
 	// password". It returns such a client, and the error that Ping and Acquire must return for it. It must
 	// not disturb the clients of Open.
-	Refusals map[string]func(t *testing.T) (b backend.Backend, want error)
+	Refusals map[string]func(t *testing.T) (b Backend, want error)
 }
 
 // maxParallelCases is how many cases run at a time. They mostly wait, so the number of cores does not matter.
@@ -193,7 +196,6 @@ var cases = []struct {
 	{"KeepTooLate", keepTooLate},
 	{"Inspect", inspect},
 	{"Peek", peekAtSemaphore},
-	{"Wrapped", wrapped},
 	{"List", list},
 	{"Nodes", nodes},
 	{"Doctor", doctor},

@@ -47,7 +47,7 @@ func runInBubbles(t *testing.T, start func() Harness) (lacks []string) {
 
 func TestAStoreSaysWhatItLacks(t *testing.T) {
 	lacks := runInBubbles(t, func() Harness { return reference(plain) })
-	if want := []string{"Peek", "handles", "kept names", "shared mode"}; !slices.Equal(lacks, want) {
+	if want := []string{"handles", "kept names", "shared mode"}; !slices.Equal(lacks, want) {
 		t.Errorf("the store lacks %q, want %q", lacks, want)
 	}
 }

@@ -18,10 +18,6 @@ func manyKeptNamesAtOnce(f *fixture) {
 	b := f.dial(nil)
 	f.need("kept names", f.limits.MaxKeep > 0)
 	held := f.holdMany(b, names, f.lasting())
-	keepers := make([]backend.Keeper, names)
-	for i, l := range held.leases {
-		keepers[i] = f.keeper(&holder{Lease: l})
-	}
 	allAtOnce := func(what string, call func(context.Context, int) error) {
 		ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
 		defer cancel()
@@ -31,15 +27,15 @@ func manyKeptNamesAtOnce(f *fixture) {
 	}
 
 	allAtOnce("Keep and Release", func(ctx context.Context, i int) error {
-		return cmp.Or(keepers[i].Keep(ctx, f.longKeep()), held.leases[i].Release(ctx))
+		return cmp.Or(held.leases[i].Keep(ctx, f.longKeep()), held.leases[i].Release(ctx))
 	})
 	f.wantKeptNames(b, names)
-	allAtOnce("Unkeep", func(ctx context.Context, i int) error { return keepers[i].Unkeep(ctx) })
+	allAtOnce("Unkeep", func(ctx context.Context, i int) error { return held.leases[i].Unkeep(ctx) })
 	f.wantKeptNames(b, 0)
 }
 
 // wantKeptNames checks that n locks under the fixture's name have only a minimum hold, and that no other is in use.
-func (f *fixture) wantKeptNames(b backend.Backend, n int) {
+func (f *fixture) wantKeptNames(b Backend, n int) {
 	f.Helper()
 	f.eventually(fmt.Sprint("List has ", n, " names, all kept"), func() bool {
 		found, err := b.List(f.Context(), f.name+"/*")
@@ -65,7 +61,7 @@ func longQueue(f *fixture) {
 const timedHandOvers = 9
 
 // medianHandOver returns the time from a Release to the next holder, with the given number of waiters in the queue.
-func (f *fixture) medianHandOver(b backend.Backend, waiters int) time.Duration {
+func (f *fixture) medianHandOver(b Backend, waiters int) time.Duration {
 	r := f.request(f.lasting())
 	r.Name = fmt.Sprint(f.name, "/", waiters)
 	current := f.must(b, r)

@@ -45,7 +45,7 @@ type contest struct {
 }
 
 type contender struct {
-	client backend.Backend
+	client Backend
 	turns  atomic.Int64
 	// obstacle is what the client has last waited for.
 	obstacle atomic.Pointer[backend.Wait]

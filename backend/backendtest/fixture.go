@@ -60,13 +60,13 @@ func (f *fixture) supported(what string, err error) {
 }
 
 // client connects another client to the service.
-func (f *fixture) client() backend.Backend {
+func (f *fixture) client() Backend {
 	f.Helper()
 	return f.adopt(f.harness.Open(f.T))
 }
 
 // adopt wraps a new client so that its results are checked, and closes it when the case ends.
-func (f *fixture) adopt(b backend.Backend) backend.Backend {
+func (f *fixture) adopt(b Backend) Backend {
 	f.Helper()
 	if b == nil {
 		f.Fatal("the Harness returned no client")
@@ -129,7 +129,7 @@ func (h *holder) told() []error {
 }
 
 // acquire runs b.Acquire and watches Lost.
-func (f *fixture) acquire(ctx context.Context, b backend.Backend, r backend.Request) (*holder, error) {
+func (f *fixture) acquire(ctx context.Context, b Backend, r backend.Request) (*holder, error) {
 	return f.watch(r, func(r backend.Request) (backend.Lease, error) { return b.Acquire(ctx, r) })
 }
 
@@ -149,7 +149,7 @@ func (f *fixture) watch(r backend.Request,
 }
 
 // must is like acquire, but fails the test if Acquire fails.
-func (f *fixture) must(b backend.Backend, r backend.Request) *holder {
+func (f *fixture) must(b Backend, r backend.Request) *holder {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
 	defer cancel()
@@ -169,7 +169,7 @@ func (f *fixture) mustRelease(h *holder) {
 }
 
 // wantHeld checks that some client holds the lock.
-func (f *fixture) wantHeld(b backend.Backend) {
+func (f *fixture) wantHeld(b Backend) {
 	f.Helper()
 	h, err := f.acquire(f.Context(), b, f.try())
 	f.wantErr("Acquire with NoWait of a held name", err, backend.ErrHeld)
@@ -179,7 +179,7 @@ func (f *fixture) wantHeld(b backend.Backend) {
 }
 
 // wantUndisturbed demands that h still keeps b out and knows of no loss. Then it releases h.
-func (f *fixture) wantUndisturbed(h *holder, b backend.Backend) {
+func (f *fixture) wantUndisturbed(h *holder, b Backend) {
 	f.Helper()
 	f.wantHeld(b)
 	f.wantQuiet(h)
@@ -262,11 +262,9 @@ func (f *fixture) eventually(what string, cond func() bool) {
 // checked verifies that Acquire and Resume return either a lease or an error,
 // never both or neither.
 type checked struct {
-	backend.Backend
+	Backend
 	t *testing.T
 }
-
-func (c checked) Unwrap() backend.Backend { return c.Backend }
 
 func (c checked) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	l, err := c.Backend.Acquire(ctx, r)

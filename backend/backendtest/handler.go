@@ -12,8 +12,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/report"
-	"example.com/redlock/internal/shared/unwrap"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/semaphore"
 )
@@ -25,8 +23,6 @@ type service struct {
 	*redlock.Locker
 	remote remote
 	log    *testaid.Buffer
-	// sharesLogger is false for a custom backend, for which the Locker logs to slog.Default.
-	sharesLogger bool
 }
 
 // startService returns a Locker that has already taken a lock. It sets o.Logger.
@@ -37,9 +33,6 @@ func (f *fixture) startService(o redlock.Options) service {
 	o.Logger = slog.New(slog.NewTextHandler(log, nil))
 	b, network := f.harness.Connect(f.T, o)
 	s := service{remote: f.adoptRemote(b, network), log: log}
-	_, s.sharesLogger = unwrap.Find[interface {
-		Reporter() (*report.Reporter, report.Clock)
-	}](b)
 	s.Locker = f.locker(b)
 	if err := s.Do(f.Context(), f.name+"/first", nil, doNothing); err != nil {
 		f.Fatalf("the first lock: %v", err)
@@ -104,9 +97,7 @@ func slowRelease(f *fixture) {
 	if !unconfirmed.Load() {
 		f.Error("the Observer was not told of the unconfirmed release")
 	}
-	if s.sharesLogger {
-		f.eventually("the unconfirmed release is logged", func() bool { return strings.Contains(s.log.String(), "release") })
-	}
+	f.eventually("the unconfirmed release is logged", func() bool { return strings.Contains(s.log.String(), "release") })
 }
 
 // deadlineOnSilentStore has a deadline pass during a first request, in the queue, with a part of a set

@@ -8,7 +8,7 @@ import (
 )
 
 // keepingClients connects two clients. It skips the case if the store has no minimum holds.
-func (f *fixture) keepingClients() (a, b backend.Backend) {
+func (f *fixture) keepingClients() (a, b Backend) {
 	f.Helper()
 	a = f.client()
 	f.need("kept names", f.limits.MaxKeep > 0)
@@ -18,27 +18,18 @@ func (f *fixture) keepingClients() (a, b backend.Backend) {
 // longKeep is a minimum hold that does not end during a case.
 func (f *fixture) longKeep() time.Duration { return min(10*time.Minute, f.limits.MaxKeep) }
 
-func (f *fixture) keeper(h *holder) backend.Keeper {
-	f.Helper()
-	k, ok := h.Lease.(backend.Keeper)
-	if !ok {
-		f.Fatalf("MaxKeep is %v, but a %T is no Keeper", f.limits.MaxKeep, h.Lease)
-	}
-	return k
-}
-
 // mustKeep acquires a lock and gives it a minimum hold of d.
-func (f *fixture) mustKeep(b backend.Backend, r backend.Request, d time.Duration) *holder {
+func (f *fixture) mustKeep(b Backend, r backend.Request, d time.Duration) *holder {
 	f.Helper()
 	h := f.must(b, r)
-	if err := f.keeper(h).Keep(f.Context(), d); err != nil {
+	if err := h.Keep(f.Context(), d); err != nil {
 		f.Fatalf("Keep: %v", err)
 	}
 	return h
 }
 
 // leaveKept returns a released lease whose minimum hold lasts for d.
-func (f *fixture) leaveKept(b backend.Backend, d time.Duration) *holder {
+func (f *fixture) leaveKept(b Backend, d time.Duration) *holder {
 	f.Helper()
 	h := f.mustKeep(b, f.request(f.lasting()), d)
 	f.mustRelease(h)
@@ -47,14 +38,14 @@ func (f *fixture) leaveKept(b backend.Backend, d time.Duration) *holder {
 
 func (f *fixture) mustUnkeep(h *holder) {
 	f.Helper()
-	if err := f.keeper(h).Unkeep(f.Context()); err != nil {
+	if err := h.Unkeep(f.Context()); err != nil {
 		f.Fatalf("Unkeep: %v", err)
 	}
 }
 
 // wantKept checks that Acquire fails with a KeptError. Until the store has seen the
 // end of the lease, it may return a plain ErrHeld.
-func (f *fixture) wantKept(b backend.Backend) (kept *backend.KeptError) {
+func (f *fixture) wantKept(b Backend) (kept *backend.KeptError) {
 	f.Helper()
 	f.eventually("Acquire returns a KeptError", func() bool {
 		_, err := f.acquire(f.Context(), b, f.try())
@@ -71,7 +62,7 @@ func keptAfterRelease(f *fixture) {
 	r, d, begin := f.request(f.lasting()), f.longKeep(), time.Now()
 	r.Owner = "who has ended"
 	f.mustRelease(f.mustKeep(a, r, d))
-	for _, client := range []backend.Backend{a, b} {
+	for _, client := range []Backend{a, b} {
 		kept := f.wantKept(client)
 		if kept.Owner != r.Owner || kept.Until.Sub(begin) < d-promptly || time.Until(kept.Until) > d+promptly {
 			f.Errorf("%q had the name kept until %v, and the error is %+v", r.Owner, begin.Add(d), *kept)
@@ -121,9 +112,7 @@ func keptIsSeen(f *fixture) {
 func keptUntilADate(f *fixture) {
 	a, b := f.keepingClients()
 	h, end := f.must(a, f.request(f.lasting())), time.Now().Add(f.longKeep())
-	k, ok := h.Lease.(backend.UntilKeeper)
-	f.need("names that are kept until a date", ok)
-	if err := k.KeepUntil(f.Context(), end); err != nil {
+	if err := h.KeepUntil(f.Context(), end); err != nil {
 		f.Fatalf("KeepUntil: %v", err)
 	}
 	f.mustRelease(h)
@@ -181,7 +170,7 @@ func keepTooLate(f *fixture) {
 	released := f.must(a, f.request(f.lasting()))
 	f.mustRelease(released)
 	for how, h := range map[string]*holder{"released": released, "lost": f.lose(b)} {
-		if err := f.keeper(h).Keep(f.Context(), f.longKeep()); err == nil {
+		if err := h.Keep(f.Context(), f.longKeep()); err == nil {
 			f.Errorf("Keep of a lease that was %s returned nil", how)
 		}
 	}

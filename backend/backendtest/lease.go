@@ -58,7 +58,7 @@ func stopRenewalEnds(f *fixture) {
 
 // endsAlone demands that a lease from take ends by itself, and that its holder knows it before
 // b can hold the name.
-func (f *fixture) endsAlone(b backend.Backend, take func() *holder) {
+func (f *fixture) endsAlone(b Backend, take func() *holder) {
 	f.Helper()
 	// With the default drift, a steady lease ends 120 ms earlier for its holder than in the store.
 	const slack = 100 * time.Millisecond
@@ -106,7 +106,7 @@ func extendProlongs(f *fixture) {
 }
 
 // lose returns a lease that has ended by itself.
-func (f *fixture) lose(b backend.Backend) *holder {
+func (f *fixture) lose(b Backend) *holder {
 	f.Helper()
 	r := f.request(f.fleeting())
 	r.NoRenew = true

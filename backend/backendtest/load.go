@@ -25,7 +25,7 @@ type leaseGroup struct {
 }
 
 // holdMany takes n leases on names that begin with the fixture's.
-func (f *fixture) holdMany(b backend.Backend, n int, ttl time.Duration) *leaseGroup {
+func (f *fixture) holdMany(b Backend, n int, ttl time.Duration) *leaseGroup {
 	f.Helper()
 	h := &leaseGroup{f: f, leases: make([]backend.Lease, n), lostAt: make(map[int]time.Time)}
 	h.each("Acquire", 256, func(i int) (err error) {
@@ -102,7 +102,7 @@ func (h *leaseGroup) release() {
 
 // crowd runs callers that keep acquiring and releasing locks of their own. It returns how many
 // locks they acquired, and how many calls failed with ErrNoQuorum.
-func (f *fixture) crowd(b backend.Backend, callers int, lasts time.Duration) (locks, outages int64) {
+func (f *fixture) crowd(b Backend, callers int, lasts time.Duration) (locks, outages int64) {
 	ctx, cancel := context.WithTimeout(f.Context(), lasts)
 	defer cancel()
 	var had, failed atomic.Int64

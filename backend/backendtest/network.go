@@ -20,12 +20,10 @@ type Network interface {
 
 // remote is a client with a network of its own.
 type remote struct {
-	backend.Backend
+	Backend
 	Network
 	f *fixture
 }
-
-func (r remote) Unwrap() backend.Backend { return r.Backend }
 
 // dial connects a client whose network and Observer belong to the case. observer may be nil.
 func (f *fixture) dial(observer func(backend.Event)) remote {
@@ -38,7 +36,7 @@ func (f *fixture) dial(observer func(backend.Event)) remote {
 }
 
 // adoptRemote is adopt for a client with its own network.
-func (f *fixture) adoptRemote(b backend.Backend, network Network) remote {
+func (f *fixture) adoptRemote(b Backend, network Network) remote {
 	f.Helper()
 	r := remote{f.adopt(b), network, f}
 	f.Cleanup(r.restore) // Close then need not wait for an outage

@@ -8,7 +8,7 @@ import (
 )
 
 // doomed returns a lease whose session the case is going to end, and its client.
-func (f *fixture) doomed() (*holder, backend.Backend) {
+func (f *fixture) doomed() (*holder, Backend) {
 	f.Helper()
 	f.need("Harness.EndSessions", f.harness.EndSessions != nil)
 	b := f.client()

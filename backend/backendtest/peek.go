@@ -1,12 +1,10 @@
 package backendtest
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
 	"example.com/redlock/backend"
-	"example.com/redlock/internal/shared/unwrap"
 )
 
 // peekAtSemaphore checks the request with which package semaphore reads all slots and the queue.
@@ -29,17 +27,13 @@ func peekAtSemaphore(f *fixture) {
 		f.checkPeekedSlots(a, b, r, c.taken)
 		f.checkPeekedQueue(a, b, r)
 	}
-	peeker, _ := unwrap.Find[backend.Peeker](a)
-	_, err := peeker.Peek(f.Context(), backend.PeekRequest{Entrance: base, Slots: []string{""}})
+	_, err := a.Peek(f.Context(), backend.PeekRequest{Entrance: base, Slots: []string{""}})
 	f.wantErr("Peek at a slot without a name", err, backend.ErrBadOption)
 }
 
-func (f *fixture) mustPeek(b backend.Backend, r backend.PeekRequest) backend.PeekResult {
+func (f *fixture) mustPeek(b Backend, r backend.PeekRequest) backend.PeekResult {
 	f.Helper()
-	peeker, ok := unwrap.Find[backend.Peeker](b)
-	f.need("Peek", ok)
-	result, err := peeker.Peek(f.Context(), r)
-	f.need("Peek", !errors.Is(err, backend.ErrUnsupported))
+	result, err := b.Peek(f.Context(), r)
 	if err != nil {
 		f.Fatalf("peek at %q: %v", r.Entrance, err)
 	}
@@ -47,7 +41,7 @@ func (f *fixture) mustPeek(b backend.Backend, r backend.PeekRequest) backend.Pee
 }
 
 // checkPeekedSlots lets client a acquire and release the slots in taken, while both clients peek.
-func (f *fixture) checkPeekedSlots(a, b backend.Backend, r backend.PeekRequest, taken []int) {
+func (f *fixture) checkPeekedSlots(a, b Backend, r backend.PeekRequest, taken []int) {
 	want := slices.Repeat([]backend.SlotState{backend.SlotFree}, len(r.Slots))
 	check := func() {
 		f.Helper()
@@ -87,12 +81,12 @@ func (f *fixture) checkPeekedSlots(a, b backend.Backend, r backend.PeekRequest, 
 }
 
 // checkPeekedQueue has both clients join the entrance's queue, and pass through it.
-func (f *fixture) checkPeekedQueue(a, b backend.Backend, r backend.PeekRequest) {
+func (f *fixture) checkPeekedQueue(a, b Backend, r backend.PeekRequest) {
 	if f.harness.Entries == nil { // the store promises no order
 		return
 	}
 	f.name = r.Entrance
-	q := &queue{fixture: f, clients: []backend.Backend{a, b}}
+	q := &queue{fixture: f, clients: []Backend{a, b}}
 	h := f.must(a, f.try())
 	f.wantPlaces(a, r, 1, []int{0})
 	f.wantPlaces(b, r, 1, nil)
@@ -115,7 +109,7 @@ func (f *fixture) checkPeekedQueue(a, b backend.Backend, r backend.PeekRequest) 
 }
 
 // wantPlaces waits until b sees its own places in a queue of the given length. The nodes of a quorum may lag.
-func (f *fixture) wantPlaces(b backend.Backend, r backend.PeekRequest, queued int, own []int) {
+func (f *fixture) wantPlaces(b Backend, r backend.PeekRequest, queued int, own []int) {
 	f.Helper()
 	f.eventually(fmt.Sprintf("a peek at %q has Queued %d and Own %v", r.Entrance, queued, own), func() bool {
 		got := f.mustPeek(b, r)

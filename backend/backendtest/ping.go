@@ -12,7 +12,7 @@ import (
 )
 
 // locker returns a Locker that has not contacted the store yet.
-func (f *fixture) locker(b backend.Backend) *redlock.Locker {
+func (f *fixture) locker(b Backend) *redlock.Locker {
 	f.Helper()
 	lk, err := redlock.New(b, nil)
 	if err != nil {

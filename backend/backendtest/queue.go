@@ -10,14 +10,14 @@ import (
 // queue holds the callers that wait for the fixture's name, in the order of their arrival.
 type queue struct {
 	*fixture
-	clients []backend.Backend
+	clients []Backend
 	waiters []*waiter
 }
 
 func (f *fixture) queue() *queue {
 	f.Helper()
 	f.need("Harness.Entries", f.harness.Entries != nil)
-	return &queue{fixture: f, clients: []backend.Backend{f.client(), f.client()}}
+	return &queue{fixture: f, clients: []Backend{f.client(), f.client()}}
 }
 
 // join adds a caller for each mode, and waits until it has its place. The clients take turns.

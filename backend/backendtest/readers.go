@@ -8,8 +8,8 @@ import (
 	"example.com/redlock/backend"
 )
 
-// readersAreNamed checks Status.ReaderOwners, unless the backend leaves it empty.
-func readersAreNamed(f *fixture, a, b backend.Backend) {
+// readersAreNamed checks Status.ReaderOwners.
+func readersAreNamed(f *fixture, a, b Backend) {
 	request := func(owner string) backend.Request {
 		r := f.request(f.lasting())
 		r.Mode = backend.Shared
@@ -18,11 +18,6 @@ func readersAreNamed(f *fixture, a, b backend.Backend) {
 	}
 	owners := []string{`zoë, "the first"`}
 	readers := []*holder{f.must(a, request(owners[0]))}
-	if len(f.mustInspect(b).ReaderOwners) == 0 {
-		f.lacks("the owners of readers")
-		f.mustRelease(readers[0])
-		return
-	}
 	for i := range backend.MaxReaderOwners {
 		owner := fmt.Sprint(i, " of a crowd")
 		owners = append(owners, owner)
@@ -58,7 +53,7 @@ func readersAreNamed(f *fixture, a, b backend.Backend) {
 }
 
 // wantReaders waits until Inspect and List show these readers, the oldest first.
-func (f *fixture) wantReaders(b backend.Backend, owners []string) {
+func (f *fixture) wantReaders(b Backend, owners []string) {
 	f.Helper()
 	named := owners[:min(len(owners), backend.MaxReaderOwners)]
 	shows := func(s backend.Status) bool {

@@ -44,7 +44,7 @@ const (
 // reference returns the harness of a new service in memory, which is a millisecond away.
 func reference(m memstore.Mistake) Harness {
 	s := &memstore.Service{Mistake: m}
-	open := func(t *testing.T, o redlock.Options, stay time.Duration) (backend.Backend, Network) {
+	open := func(t *testing.T, o redlock.Options, stay time.Duration) (Backend, Network) {
 		o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 		o.Observer = flawedObserver(o.Observer, m)
 		config, err := driver.Configure(&o)
@@ -62,21 +62,21 @@ func reference(m memstore.Mistake) Harness {
 		return flawed{driver.New(store, config), m}, w
 	}
 	return Harness{
-		Connect: func(t *testing.T, o redlock.Options) (backend.Backend, Network) {
+		Connect: func(t *testing.T, o redlock.Options) (Backend, Network) {
 			if m == deadWaiterStays {
 				return open(t, o, 0)
 			}
 			return open(t, o, 5*time.Second)
 		},
-		Open: func(t *testing.T) backend.Backend {
+		Open: func(t *testing.T) Backend {
 			b, _ := open(t, redlock.Options{}, 0)
 			return b
 		},
 		Entries:     func(_ *testing.T, name string) int { return s.Entries(name) },
 		EndSessions: func(_ *testing.T, name string) { s.EndSessions(name) },
 		Sessions:    true,
-		Refusals: map[string]func(*testing.T) (backend.Backend, error){
-			"wrong password": func(t *testing.T) (backend.Backend, error) {
+		Refusals: map[string]func(*testing.T) (Backend, error){
+			"wrong password": func(t *testing.T) (Backend, error) {
 				b, w := open(t, redlock.Options{}, 0)
 				w.(*memNetwork).denied = true
 				return b, backend.ErrNotPermitted
@@ -152,11 +152,9 @@ func (plainStore) Limits() backend.Limits {
 }
 
 type flawed struct {
-	backend.Backend
+	Backend
 	mistake memstore.Mistake
 }
-
-func (b flawed) Unwrap() backend.Backend { return b.Backend }
 
 func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, error) {
 	heard, lost := ctx, r.Lost
@@ -195,12 +193,11 @@ func (b flawed) Acquire(ctx context.Context, r backend.Request) (backend.Lease, 
 		}()
 	}
 	free := func() { _ = b.Break(context.Background(), r.Name, true) }
-	return &flawedLease{free: free, Lease: l, Keeper: l.(backend.Keeper), mistake: b.mistake}, nil
+	return &flawedLease{free: free, Lease: l, mistake: b.mistake}, nil
 }
 
 type flawedLease struct {
 	backend.Lease
-	backend.Keeper
 	mistake memstore.Mistake
 	free    func()
 }
@@ -237,5 +234,5 @@ func (l *flawedLease) Keep(ctx context.Context, d time.Duration) error {
 	if l.mistake == keepUnchecked {
 		return nil
 	}
-	return l.Keeper.Keep(ctx, d)
+	return l.Lease.Keep(ctx, d)
 }

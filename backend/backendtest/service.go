@@ -10,7 +10,7 @@ import (
 )
 
 // resume runs b.Resume and watches Lost.
-func (f *fixture) resume(b backend.Backend, handle string) (*holder, error) {
+func (f *fixture) resume(b Backend, handle string) (*holder, error) {
 	return f.watch(f.request(f.lasting()), func(r backend.Request) (backend.Lease, error) {
 		return b.Resume(f.Context(), handle, r)
 	})
@@ -44,7 +44,7 @@ func resumeOnce(f *fixture) {
 		f.Fatalf("Resume: %v", err)
 	}
 	f.wantOrder(h, resumed)
-	for _, client := range []backend.Backend{a, b} {
+	for _, client := range []Backend{a, b} {
 		_, err := f.resume(client, handle)
 		f.wantErr("the second Resume", err, backend.ErrLost)
 	}
@@ -153,7 +153,7 @@ func badArguments(f *fixture) {
 }
 
 // mustShare takes the name as a reader, without a wait.
-func (f *fixture) mustShare(b backend.Backend) *holder {
+func (f *fixture) mustShare(b Backend) *holder {
 	f.Helper()
 	r := f.try()
 	r.Mode = backend.Shared
@@ -177,7 +177,7 @@ func sharedOrUnsupported(f *fixture) {
 	readersAreNamed(f, a, b)
 }
 
-func (f *fixture) mustBreak(b backend.Backend, now bool) {
+func (f *fixture) mustBreak(b Backend, now bool) {
 	f.Helper()
 	if err := b.Break(f.Context(), f.name, now); !now {
 		f.supported("a Break that is not at once", err)
@@ -210,7 +210,7 @@ func breakNowFrees(f *fixture) {
 	f.mustRelease(rival)
 }
 
-func (f *fixture) mustInspect(b backend.Backend) backend.Status {
+func (f *fixture) mustInspect(b Backend) backend.Status {
 	f.Helper()
 	s, err := b.Inspect(f.Context(), f.name)
 	if err != nil {
@@ -296,7 +296,7 @@ func list(f *fixture) {
 }
 
 // wantList checks that exactly the names in want match pattern.
-func (f *fixture) wantList(b backend.Backend, pattern string, want map[string]*holder) {
+func (f *fixture) wantList(b Backend, pattern string, want map[string]*holder) {
 	f.Helper()
 	got, err := b.List(f.Context(), pattern)
 	if err != nil {
@@ -364,7 +364,7 @@ func doctor(f *fixture) {
 	f.wantUndisturbed(h, b)
 }
 
-func (f *fixture) mustClose(b backend.Backend) {
+func (f *fixture) mustClose(b Backend) {
 	f.Helper()
 	ctx, cancel := context.WithTimeout(f.Context(), eventuallyTimeout)
 	defer cancel()

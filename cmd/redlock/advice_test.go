@@ -108,6 +108,6 @@ func TestTheSameServersUnderAnotherName(t *testing.T) {
 
 func TestANewNamespaceIsNamed(t *testing.T) {
 	t.Parallel()
-	env := []string{`REDLOCK_NAMESPACE="redlock"`}
-	runEnv(t, env, "status").check(t, 69, onStderr.has(`namespace "\"redlock\""`))
+	env := []string{"REDLOCK_NAMESPACE=redlok"}
+	runEnv(t, env, "status").check(t, 69, onStderr.has(`namespace "redlok"`))
 }

@@ -49,7 +49,7 @@ type scene struct {
 }
 
 // sceneNamespace needs quotes in a shell.
-const sceneNamespace = "shop&$co"
+const sceneNamespace = "shop&;co"
 
 // newRedisScene starts n servers, on which the client's namespace is new.
 func newRedisScene(t *testing.T, from source, n int, args ...string) *scene {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -93,7 +94,7 @@ func (s testStore) behindProxies(t *testing.T) (testStore, faultproxy.Network) {
 
 // env leaves it to the store how long a request may take.
 func (s testStore) env() []string {
-	return []string{"REDLOCK_NODES=" + s.url, "REDLOCK_NAMESPACE=" + s.namespace, "REDLOCK_CLUSTER=" + s.cluster, "REDLOCK_NODE_TIMEOUT=0"}
+	return []string{"REDLOCK_NODES=" + s.url, "REDLOCK_NAMESPACE=" + cmp.Or(s.namespace, "redlock"), "REDLOCK_CLUSTER=" + s.cluster, "REDLOCK_NODE_TIMEOUT=0"}
 }
 
 // open returns a Locker for the test itself.

@@ -32,7 +32,7 @@ import (
 var binary string
 
 // helperEnv makes the test binary one of the commands that redlock runs in the
-// tests. It does not begin with REDLOCK_: redlock would warn of an unknown setting.
+// tests.
 const helperEnv = "CLI_TEST_HELPER"
 
 func TestMain(m *testing.M) {

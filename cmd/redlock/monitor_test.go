@@ -201,6 +201,21 @@ func TestMonitorKnowsBestEffort(t *testing.T) {
 	startMonitor(t, env, "--best-effort").await("", "Locks can be acquired. The store tolerates 1 node failure.", "This is best effort", examined)
 }
 
+func TestMonitorLeavesOutLongLivedLocks(t *testing.T) {
+	t.Parallel()
+	const noOldest = "\nredlock_store_oldest_lock_age_seconds 0\n"
+	env := newStore(t, "redis").env()
+	for _, name := range []string{"scheduler", "leader/eu"} {
+		runEnv(t, env, "acquire", name).mustSucceed(t)
+	}
+	const listed = `redlock_store_locks{state="held"} 2`
+	startMonitor(t, env, "--long-lived", "scheduler", "--long-lived", "leader/*").await("metrics", listed, noOldest)
+	if metrics := startMonitor(t, env, "--long-lived", "scheduler").await("metrics", listed); strings.Contains(metrics, noOldest) {
+		t.Errorf("the lock leader/eu should count as the oldest:\n%s", metrics)
+	}
+	runEnv(t, env, "monitor", "--long-lived", "a*b").want(t, 64, "")
+}
+
 func TestMonitorShowsNoPasswordAndNoHandle(t *testing.T) {
 	t.Parallel()
 	servers := startRedis(t, 3)

@@ -5,6 +5,7 @@ package cronlock
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/robfig/cron/v3"
@@ -56,13 +57,15 @@ func NewJob(ctx context.Context, lk *redlock.Locker, name string, period time.Du
 	}
 	o = cmp.Or(o, &Options{})
 	logger := cmp.Or(o.Logger, cron.DefaultLogger)
-	options := &every.Options{
-		MaxHold:   o.MaxHold,
-		OnOverdue: func(err *every.OverdueError) { logger.Error(err, "job overdue", "job", name) },
-	}
+	logOverdue := func(err *every.OverdueError) { logger.Error(err, "job overdue", "job", name) }
+	options := &every.Options{MaxHold: o.MaxHold, OnOverdue: logOverdue}
 	return cron.FuncJob(func() {
 		ran, err := every.Do(ctx, lk, name, period, options, work)
-		switch {
+		switch overdue, ok := errors.AsType[*every.OverdueError](err); {
+		case ok && !ran:
+			if overdue.KeptUntil.IsZero() { // OnOverdue reports a reservation, but not at every tick
+				logOverdue(overdue)
+			}
 		case err != nil:
 			logger.Error(err, "job failed", "job", name, "ran", ran)
 		case !ran:

@@ -134,6 +134,21 @@ func TestAPeriodThatDoesNotMatchIsLoggedOnce(t *testing.T) {
 	}
 }
 
+func TestEachTickThatARunBlocksIsLoggedAsOverdue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		o, out := logged()
+		start(t, "* * * * *", 0, must(NewJob(t.Context(), lk, "report", time.Minute, o, func(context.Context, *redlock.Lease) error {
+			time.Sleep(3*time.Minute + 10*time.Second)
+			return nil
+		})))
+		time.Sleep(4*time.Minute + 30*time.Second)
+		if strings.Count(out.String(), "job overdue") != 3 || strings.Count(out.String(), "error=") != 3 {
+			t.Errorf("want three overdue ticks and no other error in the log, which is:\n%s", out)
+		}
+	})
+}
+
 func TestBadJobsAreRefusedWhenTheyAreMade(t *testing.T) {
 	lk, _ := locktest.New(t, 1, nil)
 	plain, _ := locktest.New(t, 1, &redlock.Options{PlainKeys: true})

@@ -14,7 +14,9 @@ import (
 )
 
 // serverDialer returns how to reach the server of a client, or nil for the way of package redisnode.
-// It avoids go-redis's default dialer, whose timeout ends just when a resolver gives a dead nameserver up.
+//
+// It avoids go-redis's default dialer, which looks the name up for every connection. While DNS is down, a holder
+// would then miss its second for reclaiming a lease after a restart, and another client could take the lock.
 func serverDialer(o *redis.Options) dialer {
 	// The dialer gets the address as the application wrote it, not as the node is named.
 	theirs := func(ctx context.Context, _, _ string) (net.Conn, error) { return o.Dialer(ctx, o.Network, o.Addr) }

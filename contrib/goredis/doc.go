@@ -60,7 +60,7 @@
 //   - OnConnect and a cluster's NewClient, because they may log in, select a database or set up TLS,
 //     and the Locker cannot run them. Pass a second client without these options. An unused client
 //     opens no connections unless MinIdleConns is set.
-//   - A wrapper that embeds no client, a nil client, several clients or itself. A client in a named
-//     field does not count as embedded.
+//   - A wrapper without the method Options, such as one that embeds the interface redis.UniversalClient.
+//     Pass the client behind it.
 //   - A user other than "default" without a password.
 package goredis

@@ -18,8 +18,8 @@ import (
 //     be the only client.
 //   - A client from redis.NewFailoverClient does not expose its sentinels. It requires o.BestEffort,
 //     must be the only client, and must stay open. [NewFailover] has none of these limits.
-//   - A struct, or a pointer to one, that embeds exactly one of these clients is treated as that
-//     client. Wrappers may be nested, and their own methods are never called.
+//   - A struct that embeds a *redis.Client or a *redis.ClusterClient is treated as that client. Only its
+//     method Options is called.
 //
 // New returns redlock.ErrBadOption for any other client, and for settings that it does not support.
 func New(o *redlock.Options, clients ...redis.UniversalClient) (*redlock.Locker, error) {

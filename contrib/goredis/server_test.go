@@ -15,8 +15,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"example.com/redlock"
-	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/quorum"
@@ -31,7 +31,7 @@ func TestConformance(t *testing.T) {
 	client := own(t, redis.NewClient(&redis.Options{Addr: server.Addr(), Password: "secret", DB: 2}))
 	declared(t, closing(t, must(New(checked(), client))))
 	backendtest.Run(t, backendtest.Harness{
-		Open: func(*testing.T) backend.Backend {
+		Open: func(*testing.T) engine.Backend {
 			nodes := must(must(ofServer(client.Options())).open(false))
 			return must(quorum.New([]quorum.Node{nodes[0]}, &quorum.Config{NodeTimeout: generous}))
 		},

@@ -3,6 +3,7 @@ package goredis
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"reflect"
 
 	"github.com/redis/go-redis/v9"
@@ -14,7 +15,7 @@ import (
 const failoverAddr = "FailoverClient"
 
 var (
-	errNil      = errors.New("it is nil")
+	errNil      = errors.New("it is nil, or embeds a nil client")
 	errFailover = errors.New("a failover client does not expose its sentinels: pass its redis.FailoverOptions to goredis.NewFailover " +
 		"(only the less safe Options.BestEffort accepts it)")
 	errFailoverAmongOthers = errors.New("a failover client does not expose its master's name, so it must be the only client: " +
@@ -39,13 +40,24 @@ type source struct {
 	onConnect bool
 }
 
-func ofClient(client redis.UniversalClient, bestEffort, alone bool) (source, error) {
-	inner, err := unwrap(client)
-	if err != nil {
-		return source{}, err
+// isNil reports whether client is nil or embeds a nil client, on which even the method Options panics.
+func isNil(client redis.UniversalClient) (is bool) {
+	defer func() { is = recover() != nil || is }()
+	switch c := client.(type) {
+	case interface{ Options() *redis.Options }:
+		return c.Options() == nil
+	case interface{ Options() *redis.ClusterOptions }:
+		return c.Options() == nil
 	}
-	switch c := inner.(type) {
-	case *redis.Client:
+	return client == nil
+}
+
+func ofClient(client redis.UniversalClient, bestEffort, alone bool) (source, error) {
+	if isNil(client) {
+		return source{}, errNil
+	}
+	switch c := client.(type) { // a struct that embeds one of these clients has its method too
+	case interface{ Options() *redis.Options }:
 		switch {
 		case c.Options().Addr == failoverAddr && !alone:
 			return source{}, errFailoverAmongOthers
@@ -53,10 +65,12 @@ func ofClient(client redis.UniversalClient, bestEffort, alone bool) (source, err
 			return source{}, errFailover
 		}
 		return ofServer(c.Options())
-	case *redis.ClusterClient:
+	case interface{ Options() *redis.ClusterOptions }:
 		return ofCluster(c.Options())
+	case interface{ Options() *redis.RingOptions }:
+		return source{}, errRing
 	}
-	return source{}, errRing
+	return source{}, fmt.Errorf("a %T does not expose its options: pass the *redis.Client or *redis.ClusterClient behind it", client)
 }
 
 func ofServer(o *redis.Options) (source, error) {

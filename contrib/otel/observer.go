@@ -1,9 +1,7 @@
 package redlockotel
 
 import (
-	"context"
 	"strings"
-	"time"
 
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
@@ -37,15 +35,7 @@ func Observer(provider trace.TracerProvider) redlock.Observer {
 
 // record creates and ends the span of the wait or the hold that e ends.
 func record(tracer trace.Tracer, name string, e redlock.Event, outcomeOf func(redlock.Event) (outcome string, failed bool)) {
-	// A backend that makes its own events may set neither of these.
-	ctx, end := e.Context, e.Time
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	if end.IsZero() {
-		end = time.Now()
-	}
-	_, span := tracer.Start(ctx, name, trace.WithTimestamp(end.Add(-e.Took-e.Held)))
+	_, span := tracer.Start(e.Context, name, trace.WithTimestamp(e.Time.Add(-e.Took-e.Held)))
 	if span.IsRecording() {
 		outcome, failed := outcomeOf(e)
 		span.SetAttributes(attributes(e, outcome)...)
@@ -54,7 +44,7 @@ func record(tracer trace.Tracer, name string, e redlock.Event, outcomeOf func(re
 			span.SetStatus(codes.Error, description(e.Err))
 		}
 	}
-	span.End(trace.WithTimestamp(end))
+	span.End(trace.WithTimestamp(e.Time))
 }
 
 func attributes(e redlock.Event, outcome string) []attribute.KeyValue {

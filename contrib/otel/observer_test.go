@@ -1,6 +1,7 @@
 package redlockotel_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -71,6 +72,7 @@ func (s *span) End(options ...trace.SpanEndOption) {
 }
 
 func spanOf(e redlock.Event) span {
+	e.Context = cmp.Or(e.Context, context.Background())
 	r := &recorder{}
 	redlockotel.Observer(r)(e)
 	return r.tracer.span
@@ -89,14 +91,6 @@ func TestASpanHasTheContextAndTheTimesOfItsEvent(t *testing.T) {
 		if s := spanOf(c.event); s.name != name || s.ctx != ctx || !s.start.Equal(time.Unix(c.start, 0)) || !s.end.Equal(now) {
 			t.Errorf("%s: got %+v", name, s)
 		}
-	}
-}
-
-func TestAnEventWithoutContextAndTimeEndsNow(t *testing.T) {
-	before := time.Now()
-	s := spanOf(redlock.Event{Kind: redlock.EventLost, Held: time.Second})
-	if s.end.Before(before) || s.end.Sub(s.start) != time.Second || s.code != codes.Error {
-		t.Errorf("got %+v", s)
 	}
 }
 
@@ -164,7 +158,7 @@ func TestTextsAreValidAndTokensExact(t *testing.T) {
 func TestASpanThatIsNotRecordedIsOnlyEnded(t *testing.T) {
 	r := &recorder{}
 	r.tracer.span.dropped = true
-	redlockotel.Observer(r)(redlock.Event{Kind: redlock.EventAcquireFailed, Err: redlock.ErrNoQuorum})
+	redlockotel.Observer(r)(redlock.Event{Kind: redlock.EventAcquireFailed, Err: redlock.ErrNoQuorum, Context: t.Context(), Time: time.Now()})
 	if s := r.tracer.span; s.attributes != nil || s.code != codes.Unset || s.end.IsZero() {
 		t.Errorf("got %+v", s)
 	}
@@ -173,7 +167,7 @@ func TestASpanThatIsNotRecordedIsOnlyEnded(t *testing.T) {
 func TestNilMeansTheGlobalProvider(t *testing.T) {
 	r := &recorder{}
 	otel.SetTracerProvider(r)
-	redlockotel.Observer(nil)(redlock.Event{Kind: redlock.EventAcquired})
+	redlockotel.Observer(nil)(redlock.Event{Kind: redlock.EventAcquired, Context: t.Context()})
 	if s := r.tracer.span; s.name != "redlock.wait" {
 		t.Errorf("got %+v", s)
 	}

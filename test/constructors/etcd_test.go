@@ -99,19 +99,16 @@ func etcdOpen(ctx context.Context, a address) (connection, error) {
 	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return etcd.Open(ctx, a.URLs[0], o) }}, nil
 }
 
-func etcdNew(_ context.Context, a address) (connection, error) { return withEtcdClient(a, etcd.New) }
-
-func etcdNewWithPrefix(_ context.Context, a address) (connection, error) {
-	return withEtcdClient(a, func(client *clientv3.Client, o *redlock.Options) (*redlock.Locker, error) {
-		return etcd.NewWithPrefix(client, etcdPrefix+"shared/", o)
-	})
+func etcdNew(_ context.Context, a address) (connection, error) {
+	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return etcd.New(etcdConfig(a), o) }}, nil
 }
 
-// withEtcdClient sets no Logger, so clientv3 logs to standard error.
-func withEtcdClient(a address, newLocker func(*clientv3.Client, *redlock.Options) (*redlock.Locker, error)) (connection, error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: a.Hosts, Username: user, Password: password, TLS: a.TLS})
-	return connection{
-		newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return newLocker(client, o) },
-		close:     client.Close,
-	}, err
+func etcdNewWithPrefix(_ context.Context, a address) (connection, error) {
+	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
+		return etcd.NewWithPrefix(etcdConfig(a), etcdPrefix+"shared/", o)
+	}}, nil
+}
+
+func etcdConfig(a address) clientv3.Config {
+	return clientv3.Config{Endpoints: a.Hosts, Username: user, Password: password, TLS: a.TLS}
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"go.uber.org/zap"
 
 	"example.com/redlock"
 	"example.com/redlock/etcd"
@@ -62,7 +61,7 @@ func TestWaysIntoEtcd(t *testing.T) {
 		{name: "New with a password", connect: etcdNew, address: at(plain, nil)},
 		{name: "New without a password", connect: etcdNewWithoutPassword, address: at(plain, nil), refusal: "user name is empty"},
 		{name: "New with TLS", connect: etcdNewWithoutPassword, address: at(secure, ca.trusting)},
-		{name: "New without TLS", connect: etcdNewWithoutPassword, address: at(secure, nil), refusal: "configure the client with TLS"},
+		{name: "New without TLS", connect: etcdNewWithoutPassword, address: at(secure, nil), refusal: "set TLS in the clientv3.Config"},
 		{name: "New with a login by certificate", connect: etcdNewWithoutPassword, address: at(mutual, ca.certified)},
 		{name: "New with a certificate and a password", connect: etcdNew, address: at(mutual, ca.certified)},
 	})
@@ -70,11 +69,7 @@ func TestWaysIntoEtcd(t *testing.T) {
 
 // etcdNewWithoutPassword uses the prefix that a login by certificate permits.
 func etcdNewWithoutPassword(_ context.Context, a address) (connection, error) {
-	client, err := clientv3.New(clientv3.Config{Endpoints: a.Hosts, TLS: a.TLS, Logger: zap.NewNop()})
-	return connection{
-		newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
-			return etcd.NewWithPrefix(client, certifiedPrefix, o)
-		},
-		close: client.Close,
-	}, err
+	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
+		return etcd.NewWithPrefix(clientv3.Config{Endpoints: a.Hosts, TLS: a.TLS}, certifiedPrefix, o)
+	}}, nil
 }

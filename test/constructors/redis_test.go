@@ -100,11 +100,13 @@ func redisOpen(ctx context.Context, a address) (connection, error) {
 	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) { return redlock.Open(ctx, a.URLs, o) }}, nil
 }
 
-// redisOpenNodes logs in through a hook, as an application with rotating credentials does.
+// redisOpenNodes gives the node its Authenticator, as an application with its own dialer does.
 func redisOpenNodes(_ context.Context, a address) (connection, error) {
-	hooks := &redisnode.Hooks{Credentials: func(context.Context) (string, string, error) { return user, password, nil }}
+	secret := redlock.NewAuthenticator(func(context.Context) (redlock.Credentials, error) {
+		return redlock.Credentials{User: user, Password: password}, nil
+	})
 	return connection{newLocker: func(o *redlock.Options) (*redlock.Locker, error) {
-		node, err := redisnode.Open(a.Hosts[0], &redisnode.Options{Hooks: hooks, TLS: a.TLS})
+		node, err := redisnode.Open(a.Hosts[0], &redisnode.Options{Authenticator: secret, TLS: a.TLS})
 		if err != nil {
 			return nil, err
 		}

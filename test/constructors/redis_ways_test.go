@@ -85,7 +85,7 @@ func waysWithoutTLS(t *testing.T, _ authority) redisWays {
 		{name: "socket", connect: redisOpen, address: atURL(urlOf("unix", socket) + "?db=3"), options: other},
 		{name: "socket without a password", connect: redisOpen, address: atURL("unix://" + socket), refusal: "NOAUTH"},
 		{name: "Authenticator", connect: redisOpen, address: atURL("redis://app@" + host), options: optionsWithSecret(nil)},
-		{name: "Hooks.Credentials", connect: redisOpenNodes, address: address{Hosts: []string{host}}},
+		{name: "Authenticator of a node", connect: redisOpenNodes, address: address{Hosts: []string{host}}},
 
 		{name: "go-redis with a user", connect: goredisClients, address: address{Hosts: []string{host}}},
 		{name: "go-redis with a provider", connect: goredisWith(redis.Options{Addr: host, CredentialsProviderContext: provider})},
@@ -135,7 +135,7 @@ func waysWithMutualTLS(t *testing.T, ca authority) redisWays {
 		{name: "no certificate", connect: redisOpen, address: atURL(url), options: optionsWithTLS(ca.trusting), refusal: "requires a client certificate"},
 		{name: "no password", connect: redisOpen, address: atURL("rediss://" + host), options: certified, refusal: "NOAUTH"},
 		{name: "Authenticator", connect: redisOpen, address: atURL("rediss://app@" + host), options: optionsWithSecret(ca.certified)},
-		{name: "Hooks.Credentials", connect: redisOpenNodes, address: address{Hosts: []string{"rediss://" + host}, TLS: ca.certified}},
+		{name: "Authenticator of a node", connect: redisOpenNodes, address: address{Hosts: []string{"rediss://" + host}, TLS: ca.certified}},
 		{name: "go-redis", connect: goredisClients, address: address{Hosts: []string{host}, TLS: ca.certified}},
 		{name: "go-redis without a certificate", connect: goredisClients, address: address{Hosts: []string{host}, TLS: ca.uncertified}, refusal: "certificate"},
 	}}

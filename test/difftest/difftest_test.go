@@ -49,11 +49,10 @@ type subject struct {
 
 // comparison is a server and the model that should be equal to it.
 type comparison struct {
-	t       *testing.T
-	rnd     *rand.Rand
-	raw     rueidis.Client
-	node    *redisnode.Node
-	relayed *redisnode.Node // on a user's Conn
+	t    *testing.T
+	rnd  *rand.Rand
+	raw  rueidis.Client
+	node *redisnode.Node
 	subject
 	now     int64 // the server's clock in microseconds
 	untold  bool  // its INFO does not show whether it was a replica, so it is never durable
@@ -161,23 +160,6 @@ func connect(t testing.TB, url, addr string) (rueidis.Client, *redisnode.Node) {
 	return raw, n
 }
 
-// usersConn is a redisnode.Conn as a user would bring it.
-type usersConn struct{ client rueidis.Client }
-
-func (c usersConn) Do(ctx context.Context, args ...string) (any, error) {
-	reply, err := c.client.Do(ctx, c.client.B().Arbitrary(args...).Build()).ToAny()
-	if rueidis.IsRedisNil(err) {
-		return nil, nil
-	}
-	return reply, err
-}
-
-func (usersConn) Listen(context.Context, string, func(), func(string)) error {
-	return errors.ErrUnsupported
-}
-
-func (usersConn) Close() error { return nil }
-
 // extent is how many operations are compared at least.
 func extent() int {
 	if soak.On() {
@@ -206,8 +188,7 @@ func run(t *testing.T, s subject) {
 
 	raw, n := connect(t, s.url, s.addr)
 	c := &comparison{
-		//lint:ignore SA1019 New is released, so it must keep working.
-		t: t, rnd: rand.New(rand.NewPCG(seed, 0)), raw: raw, node: n, relayed: redisnode.New(usersConn{raw}, s.addr),
+		t: t, rnd: rand.New(rand.NewPCG(seed, 0)), raw: raw, node: n,
 		subject: s, now: time.Now().UnixMilli() * 1000,
 		model: nodemodel.New("?"), foreign: map[string]string{},
 		answers: map[string]int{}, standings: map[protocol.Standing]int{}, watches: map[string]int{},
@@ -219,8 +200,6 @@ func run(t *testing.T, s subject) {
 	c.model.Restart(c.runID(), true)
 	c.replicate()
 	c.hello()
-	_, err := c.relayed.Hello(t.Context(), protocol.Hello{Keys: c.keys, Intent: protocol.IntentReadOnly}) // it finds out what the server can do
-	fixture.Must(t, err)
 	for c.compared < extent() || !testing.Short() && c.compared < 200_000 && len(c.missing()) > 0 {
 		c.advance(pick(c.rnd, 0, 1, 1, 3, 10, c.rnd.IntN(20), c.rnd.IntN(20), c.rnd.IntN(2)*c.rnd.IntN(480)))
 		if c.rnd.IntN(150) == 0 || c.crowded && c.rnd.IntN(75) == 0 {

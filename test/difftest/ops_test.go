@@ -46,7 +46,7 @@ func (c *comparison) compare(call *protocol.Call) []protocol.Answer {
 		c.flushed = false
 	}
 	c.called, c.before = call, c.model.AppendState(c.before[:0], c.now)
-	got, err := pick(c.rnd, c.node, c.relayed).Call(c.t.Context(), call)
+	got, err := c.node.Call(c.t.Context(), call)
 	if err != nil {
 		c.fail("%v", err)
 	}

@@ -9,11 +9,11 @@ import (
 )
 
 // comparePeek compares what the node and the model tell of a semaphore whose entrance is ask.Name.
-func (c *comparison) comparePeek(ask protocol.Line) {
+func (c *comparison) comparePeek(ask protocol.Queue) {
 	for _, client := range []string{clientA, clientB} {
 		ask.Peek = &protocol.Peek{Slots: names, Client: client}
-		got, err := c.node.Line(c.t.Context(), ask)
-		if want := c.model.Line(ask, c.now); err != nil || !reflect.DeepEqual(got, want) {
+		got, err := c.node.Queue(c.t.Context(), ask)
+		if want := c.model.Queue(ask, c.now); err != nil || !reflect.DeepEqual(got, want) {
 			c.fail("peek: server %+v, model %+v, %v", got.Peek, want.Peek, err)
 		}
 	}
@@ -25,10 +25,10 @@ func TestPeekCostsFewCommands(t *testing.T) {
 	want := protocol.PeekReply{Taken: make([]bool, 4)}
 	costs := func(commands string) {
 		t.Helper()
-		ask := protocol.Line{Keys: f.keys, Name: "x", Most: 2, Peek: &protocol.Peek{Slots: []string{"0", "1", "2", "3"}, Client: clientA}}
+		ask := protocol.Queue{Keys: f.keys, Name: "x", Most: 2, Peek: &protocol.Peek{Slots: []string{"0", "1", "2", "3"}, Client: clientA}}
 		for range 2 { // the first run may load the script
 			f.do("CONFIG", "RESETSTAT")
-			if got, err := f.node.Line(t.Context(), ask); err != nil || !reflect.DeepEqual(got.Peek, &want) {
+			if got, err := f.node.Queue(t.Context(), ask); err != nil || !reflect.DeepEqual(got.Peek, &want) {
 				t.Fatalf("got %+v, %v, want %+v", got.Peek, err, want)
 			}
 		}

@@ -165,12 +165,12 @@ func (c *comparison) meddleWithQueue() {
 
 // compareQueue compares what the node and the model tell of a queue.
 func (c *comparison) compareQueue(name string) {
-	ask := protocol.Line{Keys: c.keys, Name: name, Most: c.rnd.IntN(4)}
-	got, err := c.node.Line(c.t.Context(), ask)
+	ask := protocol.Queue{Keys: c.keys, Name: name, Most: c.rnd.IntN(4)}
+	got, err := c.node.Queue(c.t.Context(), ask)
 	if err != nil && strings.Contains(err.Error(), "WRONGTYPE") {
 		return // a key of another type
 	}
-	if want := c.model.Line(ask, c.now); err != nil || !reflect.DeepEqual(got, want) {
+	if want := c.model.Queue(ask, c.now); err != nil || !reflect.DeepEqual(got, want) {
 		c.fail("told of the queue: server %+v, model %+v, %v", got, want, err)
 	}
 	c.note("several told of a queue", len(got.First) > 1)

@@ -3,7 +3,6 @@ package difftest
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -50,21 +49,6 @@ func TestAReadersOwnerLastsAsLongAsItsLease(t *testing.T) {
 		if f.do("EXISTS", owners) != "0" {
 			t.Errorf("the hash outlasts a %v", end[1].Kind)
 		}
-	}
-}
-
-// An earlier version that releases a reader's handle, or finds the reader expired, removes only its lease.
-func TestOwnersThatEarlierVersionsLeaveDoNotPileUp(t *testing.T) {
-	t.Parallel()
-	f := setUp(t)
-	f.answers(reader(protocol.Acquire, 1))
-	for n := 2; n < 20; n++ {
-		f.answers(reader(protocol.Acquire, n))
-		f.do("ZREM", f.keys.Readers("x"), reader(protocol.Release, n).ID)
-		if entries, _ := strconv.Atoi(f.do("HLEN", f.keys.ReaderOwners("x"))); entries > 4 {
-			t.Fatalf("%d entries, although there were never more than two readers", entries)
-		}
-		f.wantReaderOwners("reader 1")
 	}
 }
 

@@ -512,7 +512,7 @@ func TestTokensWithinACall(t *testing.T) {
 func TestMissingPermissionsAreReported(t *testing.T) {
 	f := setUp(t)
 	f.do("ACL", "SETUSER", "minimal", "on", ">pw", "~redlock:*", "&redlock:wake:*", "+eval", "+time", "+info", "+get", "+set",
-		"+del", "+exists", "+pttl", "+pexpire", "+hget", "+hmget", "+hset", "+hdel", "+hlen", "+publish", "+subscribe", "+zadd", "+zrem",
+		"+del", "+exists", "+pttl", "+pexpire", "+hget", "+hmget", "+hset", "+hdel", "+publish", "+subscribe", "+zadd", "+zrem",
 		"+zcard", "+zcount", "+zrange", "+zrangebyscore", "+zrevrange", "+zrank", "+zscore", "+getrange")
 	f.do("ACL", "SETUSER", "noinfo", "on", ">pw", "~*", "+@all", "-info")
 	f.do("ACL", "SETUSER", "nokeys", "on", ">pw", "~other:*", "+@all")

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/quorum"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
@@ -78,7 +78,7 @@ func (c realCluster) asReleasedUser(t *testing.T) string {
 
 // conforms runs the conformance suite in a namespace.
 func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.Options) {
-	open := func(t *testing.T) backend.Backend {
+	open := func(t *testing.T) engine.Backend {
 		slots, err := redisnode.OpenAll(url, &o)
 		if err != nil {
 			t.Fatal(err)
@@ -94,7 +94,7 @@ func (c realCluster) conforms(t *testing.T, url, namespace string, o redisnode.O
 		declareFor(t, open)
 	}
 	// On a busy machine the handshakes would use up the short leases of some cases.
-	connected := func(t *testing.T) backend.Backend {
+	connected := func(t *testing.T) engine.Backend {
 		b := open(t)
 		await.True(t, patience, "the client has connected", func() bool {
 			_, err := b.Inspect(t.Context(), "nothing")

@@ -12,6 +12,7 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/backend/backendtest"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/soak"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/quorum"
@@ -70,7 +71,7 @@ func TestConformanceWithBestEffortOnOtherServers(t *testing.T) {
 func TestConformanceOnRedis5(t *testing.T) {
 	testaid.Long(t, "it repeats the conformance suite")
 	rs, addr := services["Redis 5"].startServers(t)
-	open := func(t *testing.T) backend.Backend { return dial(t, []string{addr}) }
+	open := func(t *testing.T) engine.Backend { return dial(t, []string{addr}) }
 	declareFor(t, open)
 	runConformance(t, harnessOf(open, rs.sum))
 }
@@ -86,8 +87,8 @@ func TestConformanceBehindTwemproxy(t *testing.T) {
 }
 
 // withBestEffort is backendtest.Harness.Open for one server.
-func withBestEffort(url string) func(*testing.T) backend.Backend {
-	return func(t *testing.T) backend.Backend {
+func withBestEffort(url string) func(*testing.T) engine.Backend {
+	return func(t *testing.T) engine.Backend {
 		n, err := redisnode.Open(url, &redisnode.Options{BestEffort: true})
 		fixture.Must(t, err)
 		b, err := quorum.New([]quorum.Node{n}, &quorum.Config{BestEffort: true, Logger: quiet, NodeTimeout: longTTL / 4})
@@ -97,8 +98,8 @@ func withBestEffort(url string) func(*testing.T) backend.Backend {
 }
 
 // farWithBestEffort is backendtest.Harness.Connect for one server.
-func farWithBestEffort(addr string) func(*testing.T, redlock.Options) (backend.Backend, backendtest.Network) {
-	return func(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
+func farWithBestEffort(addr string) func(*testing.T, redlock.Options) (engine.Backend, backendtest.Network) {
+	return func(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {
 		network := fixture.Network(t, addr)
 		o.BestEffort = true
 		return dialWith(t, []string{network[0].Addr()}, redisnode.Hooks{}, o), network
@@ -130,7 +131,7 @@ func TestContendersOutlastAMinority(t *testing.T) {
 
 // harness declares the servers, and offers them to the suite.
 func (rs *redisServers) harness(t *testing.T) backendtest.Harness {
-	open := func(t *testing.T) backend.Backend { return dial(t, rs.URLs()) }
+	open := func(t *testing.T) engine.Backend { return dial(t, rs.URLs()) }
 	declareFor(t, open)
 	return harnessOf(open, rs.sum)
 }
@@ -144,7 +145,7 @@ func (rs *redisServers) farHarness(t *testing.T) backendtest.Harness {
 }
 
 // declareFor declares the nodes that open reaches.
-func declareFor(t *testing.T, open func(*testing.T) backend.Backend) {
+func declareFor(t *testing.T, open func(*testing.T) engine.Backend) {
 	first := open(t)
 	for _, s := range first.Init(t.Context(), backend.InitOptions{Force: true}) {
 		if s.Err != nil {
@@ -157,7 +158,7 @@ func declareFor(t *testing.T, open func(*testing.T) backend.Backend) {
 }
 
 // harnessOf offers nodes to the suite. sum adds up what they answer to a command.
-func harnessOf(open func(*testing.T) backend.Backend, sum func(*testing.T, ...string) int) backendtest.Harness {
+func harnessOf(open func(*testing.T) engine.Backend, sum func(*testing.T, ...string) int) backendtest.Harness {
 	return backendtest.Harness{
 		Open: open,
 		Entries: func(t *testing.T, name string) int {
@@ -203,13 +204,13 @@ func otherServer(t *testing.T, folder string) string {
 }
 
 // dial returns a backend over servers.
-func dial(t *testing.T, urls []string) backend.Backend {
+func dial(t *testing.T, urls []string) engine.Backend {
 	t.Helper()
 	return dialWith(t, urls, redisnode.Hooks{}, redlock.Options{})
 }
 
 // dialFar is backendtest.Harness.Connect. The nodes keep their names, which all clients must agree on.
-func (rs *redisServers) dialFar(t *testing.T, o redlock.Options) (backend.Backend, backendtest.Network) {
+func (rs *redisServers) dialFar(t *testing.T, o redlock.Options) (engine.Backend, backendtest.Network) {
 	var addrs []string
 	for _, s := range rs.Servers {
 		addrs = append(addrs, s.Addr())
@@ -221,7 +222,7 @@ func (rs *redisServers) dialFar(t *testing.T, o redlock.Options) (backend.Backen
 	return dialWith(t, rs.URLs(), hooks, o), network
 }
 
-func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, o redlock.Options) backend.Backend {
+func dialWith(t *testing.T, urls []string, hooks redisnode.Hooks, o redlock.Options) engine.Backend {
 	t.Helper()
 	nodes := make([]quorum.Node, len(urls))
 	for i, url := range urls {

@@ -20,8 +20,8 @@ import (
 // dialOpen returns a client of one node that has options of its own.
 func dialOpen(t *testing.T, url string, hooks *redisnode.Hooks, o redlock.Options) *redlock.Locker {
 	t.Helper()
-	nodes, err := redisnode.OpenAll(url, &redisnode.Options{TLS: o.TLS, Hooks: hooks, BestEffort: o.BestEffort})
-	o.TLS = nil
+	nodes, err := redisnode.OpenAll(url, &redisnode.Options{TLS: o.TLS, Hooks: hooks, BestEffort: o.BestEffort, Authenticator: o.Authenticator})
+	o.TLS, o.Authenticator = nil, nil
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,17 +45,16 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 		rs.Text(0, "ACL", "SETUSER", "u", "on", "resetpass", ">"+to, "~*", "&*", "+@all")
 	}
 	rotate("first")
-	var dials, logins atomic.Int64
+	var dials atomic.Int64
+	secret := redlock.NewAuthenticator(func(context.Context) (redlock.Credentials, error) {
+		return redlock.Credentials{User: "u", Password: password.Load().(string)}, nil
+	})
 	lk := dialOpen(t, "redis://u:outdated@"+rs.Servers[0].Addr(), &redisnode.Hooks{
 		Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 			dials.Add(1)
 			return new(net.Dialer).DialContext(ctx, network, address)
 		},
-		Credentials: func(context.Context) (string, string, error) {
-			logins.Add(1)
-			return "u", password.Load().(string), nil
-		},
-	}, redlock.Options{NodeTimeout: nodeTimeout})
+	}, redlock.Options{NodeTimeout: nodeTimeout, Authenticator: secret})
 	declare(t, lk)
 	held := mustAcquire(t, lk, "x", nil)
 	w := enqueue(t, lk, "x", redlock.AcquireOptions{})
@@ -71,8 +70,8 @@ func TestDialAndCredentialsServeEachConnection(t *testing.T) {
 	release(t, held)
 	release(t, w.want(t))
 	closeLocker(t, lk)
-	if dials.Load() < before+2 || logins.Load() != dials.Load() {
-		t.Errorf("%d dials, %d of them before the change, and %d logins", dials.Load(), before, logins.Load())
+	if dials.Load() < before+2 {
+		t.Errorf("%d dials, %d of them before the change, want at least two after it", dials.Load(), before)
 	}
 }
 
@@ -92,23 +91,26 @@ func TestAnErrorOfDialOrCredentialsIsAnOutage(t *testing.T) {
 	rs.open(nil)
 	failure := errors.New("PERMISSION_DENIED by the token service")
 	var failing atomic.Bool
-	for name, hooks := range map[string]*redisnode.Hooks{
-		"Dial": {Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-			if failing.Load() {
-				return nil, failure
-			}
-			return new(net.Dialer).DialContext(ctx, network, address)
-		}},
-		"Credentials": {Credentials: func(context.Context) (string, string, error) {
-			if failing.Load() {
-				return "", "", failure
-			}
-			return "", "", nil
-		}},
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		if failing.Load() {
+			return nil, failure
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	secret := redlock.NewAuthenticator(func(context.Context) (redlock.Credentials, error) {
+		if failing.Load() {
+			return redlock.Credentials{}, failure
+		}
+		return redlock.Credentials{User: "default", Password: "any"}, nil
+	})
+	for name, source := range map[string]redisnode.Options{
+		"Dial":        {Hooks: &redisnode.Hooks{Dial: dial}},
+		"Credentials": {Authenticator: secret},
 	} {
 		t.Run(name, func(t *testing.T) {
 			failing.Store(true)
-			lk := dialOpen(t, rs.URLs()[0], hooks, redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: 200 * time.Millisecond})
+			o := redlock.Options{NodeTimeout: nodeTimeout, ConnectWait: 200 * time.Millisecond, Authenticator: source.Authenticator}
+			lk := dialOpen(t, rs.URLs()[0], source.Hooks, o)
 			unlessStalled(t, nodeTimeout, func() error {
 				_, err := lk.Acquire(t.Context(), "x", nil)
 				wantErrors(t, err, []error{redlock.ErrNoQuorum}, redlock.ErrUnfit)

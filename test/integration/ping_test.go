@@ -8,21 +8,21 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
-	"example.com/redlock/redisnode"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
 )
 
 // refusals is backendtest.Harness.Refusals. Each client has a server of its own.
-var refusals = map[string]func(*testing.T) (backend.Backend, error){
-	"wrong password": func(t *testing.T) (backend.Backend, error) {
+var refusals = map[string]func(*testing.T) (engine.Backend, error){
+	"wrong password": func(t *testing.T) (engine.Backend, error) {
 		rs := start(t, 1, "--requirepass", "right")
 		return dial(t, []string{"redis://:wrong@" + rs.Servers[0].Addr()}), backend.ErrNotPermitted
 	},
-	"new": func(t *testing.T) (backend.Backend, error) {
+	"new": func(t *testing.T) (engine.Backend, error) {
 		return dial(t, start(t, 1).URLs()), backend.ErrUndeclared
 	},
-	"quarantined": func(t *testing.T) (backend.Backend, error) {
+	"quarantined": func(t *testing.T) (engine.Backend, error) {
 		rs := start(t, 1)
 		h := rs.harness(t)
 		rs.Do(0, "SAVE")
@@ -39,10 +39,6 @@ func TestPingFailsWhileTheServerRefusesWrites(t *testing.T) {
 	for _, bestEffort := range []bool{false, true} {
 		o := redlock.Options{BestEffort: bestEffort}
 		wantPingToFollowWrites(t, rs, open(t, rs.URLs(), &o))
-		wrapped, err := redlock.New(struct{ backend.Backend }{dialWith(t, rs.URLs(), redisnode.Hooks{}, o)}, nil)
-		fixture.Must(t, err)
-		wantPingToFollowWrites(t, rs, wrapped)
-		fixture.Must(t, wrapped.Close(t.Context()))
 	}
 }
 

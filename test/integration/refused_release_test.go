@@ -1,47 +1,13 @@
 package integration
 
 import (
-	"context"
-	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"github.com/redis/rueidis"
-
 	"example.com/redlock"
-	"example.com/redlock/quorum"
-	"example.com/redlock/redisnode"
-	"example.com/redlock/test/internal/fixture"
+	"example.com/redlock/test/internal/replay"
 )
-
-// scripted is a redisnode.Conn that fails some commands by itself.
-type scripted struct {
-	client rueidis.Client
-	// fail returns the error for a command, or nil to send it.
-	fail func(args []string) error
-}
-
-func (c *scripted) Do(ctx context.Context, args ...string) (any, error) {
-	if err := c.fail(args); err != nil {
-		return nil, err
-	}
-	reply, err := c.client.Do(ctx, c.client.B().Arbitrary(args...).Build()).ToAny()
-	if rueidis.IsRedisNil(err) {
-		return nil, nil
-	}
-	return reply, err
-}
-
-func (*scripted) Listen(ctx context.Context, _ string, _ func(), _ func(string)) error {
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-func (c *scripted) Close() error {
-	c.client.Close()
-	return nil
-}
 
 // TestAReleaseThatTheServerRefuses, whatever it says, is repeated, and
 // reported if no quorum did it.
@@ -50,22 +16,16 @@ func TestAReleaseThatTheServerRefuses(t *testing.T) {
 	t.Parallel()
 	rs := start(t, 3)
 	var refusing atomic.Bool
-	var members []quorum.Node
+	var urls []string
 	for _, s := range rs.Servers {
-		conn := &scripted{client: fixture.Connect(t, s.Addr()), fail: func(args []string) error {
-			if args[0] == "EVALSHA" && isRelease(args) && refusing.Load() {
-				return errors.New("ERR Error compiling script (new function): user_script:1: unexpected symbol")
+		urls = append(urls, replay.Start(t, s.Addr(), func(command []string, next replay.Handler) string {
+			if command[0] == "EVALSHA" && isRelease(command) && refusing.Load() {
+				return "-ERR Error compiling script (new function): user_script:1: unexpected symbol\r\n"
 			}
-			return nil
-		}}
-		//lint:ignore SA1019 New is released, so it must keep working.
-		members = append(members, redisnode.New(conn, s.Addr()+"/0"))
+			return next(command)
+		}))
 	}
-	b, err := quorum.New(members, &quorum.Config{Logger: quiet, NodeTimeout: nodeTimeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	lk, err := redlock.New(b, nil)
+	lk, err := redlock.Open(t.Context(), urls, &redlock.Options{Logger: quiet, NodeTimeout: nodeTimeout})
 	if err != nil {
 		t.Fatal(err)
 	}

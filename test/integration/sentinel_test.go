@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
@@ -32,7 +33,7 @@ func TestSentinelConformance(t *testing.T) {
 			rs.Text(0, strings.Fields(releasedUser)...)
 			url := strings.Replace(s.URL(), "://", "://redlock:PASSWORD@", 1)
 			h := rs.harness(t)
-			h.Open = func(t *testing.T) backend.Backend { return dial(t, []string{url}) }
+			h.Open = func(t *testing.T) engine.Backend { return dial(t, []string{url}) }
 			runConformance(t, h)
 		})
 	}

@@ -21,7 +21,7 @@ import (
 var restrictedServices = []string{"Redis 5", "Azure Cache for Redis", "ElastiCache Serverless", "Envoy, sharded", "twemproxy, sharded"}
 
 // usersConn returns an application's own connection. Its handshake is kept from twemproxy, which would hang up.
-func (s service) usersConn(t *testing.T, addr string) *scripted {
+func (s service) usersConn(t *testing.T, addr string) gateConn {
 	staysOpen := func(command []string, next replay.Handler) string {
 		reply := next(command)
 		if reply == "" {
@@ -35,7 +35,18 @@ func (s service) usersConn(t *testing.T, addr string) *scripted {
 	})
 	fixture.Must(t, err)
 	t.Cleanup(client.Close)
-	return &scripted{client: client, fail: func([]string) error { return nil }}
+	return gateConn{client}
+}
+
+// gateConn is a redisgate.Conn.
+type gateConn struct{ client rueidis.Client }
+
+func (c gateConn) Do(ctx context.Context, args ...string) (any, error) {
+	reply, err := c.client.Do(ctx, c.client.B().Arbitrary(args...).Build()).ToAny()
+	if rueidis.IsRedisNil(err) {
+		return nil, nil
+	}
+	return reply, err
 }
 
 // otherConstructors open a Locker without redlock.Open.
@@ -50,10 +61,6 @@ var otherConstructors = map[string]func(t *testing.T, s service, addr string, o 
 		fixture.Must(t, err)
 		return redlock.OpenNodes(nodes, o)
 	},
-	"Conn": func(t *testing.T, s service, addr string, o *redlock.Options) (*redlock.Locker, error) {
-		//lint:ignore SA1019 New is released, so it must keep working.
-		return redlock.OpenNodes([]*redisnode.Node{redisnode.New(s.usersConn(t, addr), addr+"/0")}, o)
-	},
 }
 
 func (s service) isCluster() bool { return strings.Contains(s.url, "+cluster") }
@@ -63,9 +70,6 @@ func TestEveryConstructorJudgesAServiceAlike(t *testing.T) {
 	for _, name := range append([]string{"Garnet", "Redis 4"}, restrictedServices...) {
 		s := services[name]
 		for way, construct := range otherConstructors {
-			if way == "Conn" && s.isCluster() {
-				continue // a Conn is one server
-			}
 			t.Run(name+"/"+way, func(t *testing.T) {
 				t.Parallel()
 				_, addr := s.startServers(t)

@@ -6,10 +6,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/shared/wait"
+	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/internal/testutil/trial"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/test/internal/setup"
@@ -21,10 +26,12 @@ import (
 
 func TestLocksWorkPastADeadNameserverAndASilentAddress(t *testing.T) {
 	t.Parallel()
-	// A plain dialer waits for longer than this for the nameserver, and again for the address.
+	// At each reconnect, a plain dialer waits for longer than this for the nameserver, and again for the address.
 	const ttl = 3 * time.Second
-	// Our dialer needs 1.25 s for the first connection. It needs 200 ms for the next, which a renewal asks for
-	// when 1.8 s of validity are left. A request times out after a second.
+	// The first connection has to wait for the system's resolver, which gives the nameserver 5 s.
+	const connectWait = 10 * time.Second
+	// Our dialer needs 200 ms for the next connection, which a renewal asks for when 1.8 s of validity are left.
+	// A request times out after a second.
 	const slack = time.Second
 	for _, store := range []setup.Store{setup.Redis, setup.Postgres, setup.Etcd, setup.ZooKeeper} {
 		t.Run(string(store), func(t *testing.T) {
@@ -38,15 +45,41 @@ func TestLocksWorkPastADeadNameserverAndASilentAddress(t *testing.T) {
 				name := fmt.Sprint("client ", clients)
 				c := s.clientOn(host, name, withMaxTTL(ttl, url)) // a new process knows nothing about the name
 				return trial.Timed(slack, func() error {
-					lease := s.try(c, name, ttl)
+					lease := s.try(c, name, connectWait)
 					if lease == nil || !s.valid(lease) {
-						return fmt.Errorf("the client has no lock after %v", ttl)
+						return fmt.Errorf("the client has no lock after %v", connectWait)
 					}
 					proxy.Cut()
 					if !stage.Sleep(s.ctx, ttl) || !s.valid(lease) {
 						return errors.New("the lease has not outlasted a reconnect")
 					}
 					return nil
+				})
+			})
+		})
+	}
+}
+
+// Each command is a new process, which has to wait for the system's resolver.
+func TestCommandsWaitForADeadNameserver(t *testing.T) {
+	t.Parallel()
+	command := filepath.Join(t.TempDir(), "redlock")
+	fixture.Must(t, cliproc.Build("../../cmd/redlock", command))
+	for _, store := range []setup.Store{setup.Redis, setup.Postgres, setup.Etcd, setup.ZooKeeper} {
+		t.Run(string(store), func(t *testing.T) {
+			s := newSite(t, startOneServer, store)
+			host, url := s.behindBadName(s.Nodes[0].Addr())
+			run := func(args string) error {
+				argv := host.Command(slices.Concat([]string{command, "--nodes", url}, strings.Fields(args))...)
+				if out, err := exec.CommandContext(s.ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
+					return fmt.Errorf("%s: %w: %s", args, err, out)
+				}
+				return nil
+			}
+			trial.Run(t, func() error {
+				return trial.Timed(500*time.Millisecond, func() error {
+					initErr := run("init")
+					return errors.Join(append(wait.Map([]string{"status job", "list", "break job"}, run), initErr)...)
 				})
 			})
 		})

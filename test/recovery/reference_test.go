@@ -107,8 +107,8 @@ func (s *idealSemaphore) release() {
 	s.queue = s.queue[1:]
 }
 
-// inOrder is the reference for withSet. It acquires one lock after the other and never steps back, as version 0.5
-// does. The names must be sorted.
+// inOrder is the reference for withSet. It acquires one lock after the other and never steps back.
+// The names must be sorted.
 func inOrder(names ...string) lockFunc {
 	return func(ctx context.Context, lk *redlock.Locker, wait time.Duration, work func(context.Context) error) error {
 		began := time.Now()

@@ -74,7 +74,7 @@ func (g generator) setMix(seed uint64) comparison {
 	case 0:
 		l.add(jobs, rivals...)
 	case 1:
-		jobs.name, jobs.lock = "jobs of version 0.5", inOrder(rivals...)
+		jobs.name, jobs.lock = "jobs that never step back", inOrder(rivals...)
 		l.add(jobs, rivals...)
 	}
 	for i, name := range names {

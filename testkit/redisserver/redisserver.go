@@ -120,8 +120,8 @@ func socketTempDir() string {
 	return "/tmp"
 }
 
-// Addr returns host:port. It has a value receiver for compatibility with earlier versions.
-func (s Server) Addr() string { return net.JoinHostPort(s.host.IP(), s.port()) }
+// Addr returns host:port.
+func (s *Server) Addr() string { return net.JoinHostPort(s.host.IP(), s.port()) }
 
 // Host returns where the server runs. It is nil for a server on the loopback interface.
 func (s *Server) Host() *netns.Host { return s.host }

@@ -81,8 +81,8 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	case "":
 		return unknown
 	case protocol.StandingNew:
-		if inUse := f.InUse(); inUse != nil {
-			return f.inUseFinding(inUse, inUse)
+		if f.InUse() {
+			return f.inUseFinding(membership.ErrInUse)
 		}
 		e := f.Quarantined(membership.WhyBlank, f.quarantineTime(n, f.othersConfigured(n)))
 		if f.othersConfigured(n) || f.lossKnown() {
@@ -95,11 +95,11 @@ func checkDeclared(f *facts, n *nodeFacts) backend.Finding {
 	return passed("initialised")
 }
 
-// inUseFinding returns the finding for a blank node that best-effort clients use. err is or wraps inUse.
-func (f *facts) inUseFinding(inUse *membership.InUseError, err error) backend.Finding {
+// inUseFinding returns the finding for a blank node that best-effort clients use. err is or wraps membership.ErrInUse.
+func (f *facts) inUseFinding(err error) backend.Finding {
 	v := failed(err, "add --best-effort, or set REDLOCK_BEST_EFFORT=true; if you mean to use the checked mode, see "+
 		"docs/operations.md#switching-modes")
-	v.Text = inUse.Cause()
+	v.Text = membership.WhyInUse
 	if q, ok := errors.AsType[*membership.QuarantinedError](err); ok {
 		v.Text = f.Quarantined(v.Text, q.Left).Error()
 	}
@@ -188,8 +188,8 @@ func checkQuarantine(f *facts, n *nodeFacts) backend.Finding {
 
 // quarantineFinding returns the finding for a node in quarantine, with the remedy for its cause.
 func (f *facts) quarantineFinding(n *nodeFacts) backend.Finding {
-	if inUse, ok := errors.AsType[*membership.InUseError](n.quarantined); ok && (inUse.Refuses() || n.left > 0) {
-		return f.inUseFinding(inUse, n.quarantined)
+	if errors.Is(n.quarantined, membership.ErrInUse) && n.left > 0 {
+		return f.inUseFinding(n.quarantined)
 	}
 	remedy := f.remedyWait()
 	switch {

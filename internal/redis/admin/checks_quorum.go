@@ -61,7 +61,7 @@ func checkLeases(f *facts, _ []backend.Vote) backend.Finding {
 func checkVotes(f *facts, votes []backend.Vote) backend.Finding {
 	voting := countOutcome(votes, backend.OutcomeGranted)
 	switch {
-	case voting < f.Conf.Q && f.InUse() != nil:
+	case voting < f.Conf.Q && f.InUse():
 		return withSeverity(passed("for now, only best-effort clients can acquire locks"), backend.SeverityFailure, "see above")
 	case f.Single() && voting == 0:
 		return withSeverity(passed("no lock can be acquired"), backend.SeverityFailure, "see above")

@@ -86,7 +86,7 @@ func (f *facts) votesError(votes []backend.Vote) error {
 		}
 	}
 	allBlank := !slices.ContainsFunc(f.nodes, func(n *nodeFacts) bool { return !n.blank && n.standing() != protocol.StandingNew })
-	if allBlank && !f.lossKnown() && f.InUse() == nil {
+	if allBlank && !f.lossKnown() && !f.InUse() {
 		reasons = append(reasons, f.Undeclared().WithoutAdvice())
 	}
 	return f.Failure("doctor", "", votes, reasons...)

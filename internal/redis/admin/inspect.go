@@ -45,13 +45,13 @@ const maxWaitersShown = 100
 func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []backend.Vote) (queue []backend.Waiter, waiting int) {
 	ctx, ended := o.Client.Track(ctx)
 	defer ended()
-	replies := wait.Map(o.Members, func(m *membership.Member) (reply protocol.LineReply) {
+	replies := wait.Map(o.Members, func(m *membership.Member) (reply protocol.QueueReply) {
 		if v := votes[m.Index]; v.Outcome != backend.OutcomeSilent && v.Outcome != backend.OutcomeFailed {
-			reply, _ = wait.Within(ctx, membership.Timeout(m.Node), m.Node.Line, protocol.Line{Keys: o.Keys, Name: name, Most: maxWaitersShown})
+			reply, _ = wait.Within(ctx, membership.Timeout(m.Node), m.Node.Queue, protocol.Queue{Keys: o.Keys, Name: name, Most: maxWaitersShown})
 		}
 		return reply
 	})
-	lengths := lists.Map(replies, func(r protocol.LineReply) int { return r.Waiting })
+	lengths := lists.Map(replies, func(r protocol.QueueReply) int { return r.Waiting })
 	slices.Sort(lengths)
 	// A quorum of nodes has at least this many waiters, presumably the same ones.
 	waiting = lengths[len(lengths)-o.Conf.Q]
@@ -67,7 +67,7 @@ func (o *Operator) queueOf(ctx context.Context, name string, held bool, votes []
 }
 
 // commonQueue returns the waiters that have a place on a quorum of nodes, in order.
-func (o *Operator) commonQueue(replies []protocol.LineReply) []protocol.Entry {
+func (o *Operator) commonQueue(replies []protocol.QueueReply) []protocol.Entry {
 	places, entries := make(map[string]int), make(map[string]protocol.Entry)
 	for _, r := range replies {
 		for _, e := range r.First {

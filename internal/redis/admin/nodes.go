@@ -19,8 +19,8 @@ func (o *Operator) Nodes(ctx context.Context) []backend.NodeState {
 	inUse := o.InUse()
 	for i := range states {
 		s := &states[i]
-		if s.Standing == backend.StandingNew && s.Err == nil && inUse != nil {
-			s.Err = inUse
+		if s.Standing == backend.StandingNew && s.Err == nil && inUse {
+			s.Err = membership.ErrInUse
 		}
 		if out := o.Client.ClockQuarantine(i); s.Err == nil && out != nil {
 			s.Standing = backend.StandingQuarantined

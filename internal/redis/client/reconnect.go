@@ -10,9 +10,6 @@ import (
 // In best-effort mode, a server that has lost its leases votes at once. So after a reconnect a client
 // first restores its own leases, and pauses its acquires so that other holders can do the same.
 // Nothing in this file happens in the checked mode.
-//
-// A node from the deprecated redisnode.New cannot see its connections. It gets no pings, and only a
-// failed hello counts as a reconnect.
 
 const (
 	// RedialInterval is how often a client that holds leases tries to reach a node that has just failed.

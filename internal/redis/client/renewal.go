@@ -166,8 +166,8 @@ func (a *Attempt) decideRenewal(now Instant) {
 		a.scheduleRenewal()
 		a.endRenewal(EffectExtended)
 	}
-	// A break by an earlier version of this library does not forbid joins. So without a quorum the
-	// holder first waits for all nodes, and looks for signs of a break itself.
+	// Without a quorum the holder first waits for all nodes, and looks for signs of a break itself. A break by a client
+	// of 0.2 that is still running does not forbid joins, so the holder could otherwise continue beside the next one.
 	intactMinority := extended > 0 && a.countStatus(statusPending) == 0 && !a.tampered
 	if extended >= a.cfg.Quorum || intactMinority {
 		a.joinMissing()

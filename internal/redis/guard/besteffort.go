@@ -20,7 +20,9 @@ func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 		Time: n.Time, Standing: protocol.StandingOK, Guard: protocol.Heeded(n.Guard).String(), ByClock: true,
 		Role: n.Process.Role, Master: n.Process.Master, Counter: n.Counter, ServerID: n.Process.RunID,
 	}
-	r.Needs, _ = n.needs(v)
+	if v.unbound() { // without LegacyNeeds, because the client compares the record with what it would write there
+		r.Needs = protocol.BestEffortUse(n.Needs).At(n.Time)
+	}
 	if stored, err := protocol.ParseConf(v.Conf); err == nil {
 		conf.MaxTTL = stored.MaxTTL // a different MaxTTL is accepted, because each lease is checked against the stored one
 	}
@@ -39,12 +41,12 @@ func (n *Node) bestEffortReply(conf protocol.Conf, v view) protocol.HelloReply {
 }
 
 // needs returns the records of the best-effort clients that the node does not bind yet.
-func (n *Node) needs(v view) (current, legacy protocol.BestEffortUse) {
+func (n *Node) needs(v view) (all, legacy protocol.BestEffortUse) {
 	if v.unbound() {
-		current = protocol.BestEffortUse(n.Needs).At(n.Time)
+		all = protocol.BestEffortUse(n.Needs + " " + n.LegacyNeeds).At(n.Time)
 	}
 	if v.blank() {
 		legacy = protocol.BestEffortUse(n.LegacyNeeds).At(n.Time)
 	}
-	return current, legacy
+	return all, legacy
 }

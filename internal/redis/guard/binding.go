@@ -10,8 +10,9 @@ import (
 // must have gone back. A configuration that a client has stored by itself binds only checked clients, and such
 // a lease may then belong to a best-effort client.
 
-// spareAll is the State.Adopted of a self-stored configuration. No token exceeds it, so even the scripts
-// of version 0.5 shorten no lease while the key exists.
+// spareAll is the State.Adopted of a self-stored configuration. No token exceeds it, so no script shortens a lease while
+// the key exists. That includes the scripts of a 0.5 client that is still running, which does not know the mark in the guard
+// and would otherwise cause two holders.
 var spareAll = strconv.FormatUint(protocol.MaxExact-1, 10)
 
 // maxSwapDelay is how many microseconds may pass between reading a node and writing its new state.
@@ -24,9 +25,8 @@ func (v view) unbound() bool { return v.blank() || v.SelfStored() }
 // exceed MaxTTL, so adopt records an upper bound on their tokens, and scripts spare them.
 func (n *Node) adopt(g protocol.Guard) {
 	switch {
-	case g.SelfStored(): // Needs stay, for a later init
+	case g.SelfStored(): // all needs stay, so that a later init or reconfiguration still respects long leases
 		n.Adopted = spareAll
-		n.LegacyNeeds = ""
 	case g.Conf != protocol.NoConf && (n.view().unbound() || n.Adopted == spareAll): // an earlier version's reconfiguration leaves spareAll
 		n.Adopted = strconv.FormatUint(min(max(n.Counter, uint64(n.Time))+maxSwapDelay, MaxCounter), 10)
 		n.Needs = ""

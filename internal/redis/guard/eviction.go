@@ -20,7 +20,7 @@ const (
 )
 
 // evictions is the stored record of the keys that a server process has evicted. It includes the run id,
-// because clients of earlier versions handle a restart without updating the record.
+// because a stored record may be from before a restart.
 type evictions struct {
 	runID string
 	count string // evicted_keys

@@ -62,7 +62,7 @@ type State struct {
 	Term string
 	// History is the record of changes of configuration.
 	History string
-	// Needs and LegacyNeeds are the protocol.BestEffortUse of current clients, and of those of version 0.5.
+	// Needs is the protocol.BestEffortUse. LegacyNeeds is the same in the key of version 0.5, which we only read and delete.
 	Needs, LegacyNeeds string
 	// Adopted is the largest token whose lease scripts do not shorten: see binding.go.
 	Adopted string

@@ -70,7 +70,7 @@ func (p *Process) restoredFromLog(seen note) bool {
 
 // recordMember stores which member of a Cluster has the slot, as "RunID:MemberID nonce", before the guard is replaced
 // by one with this nonce. The nonce is stored only if a migration caused that quarantine. The run id exposes a record
-// that clients of earlier versions have left out of date. Only messages depend on this record.
+// that is out of date. Only messages depend on this record.
 func (n *Node) recordMember(nonce string) {
 	p, seen := &n.Process, parseNote(n.Note)
 	member, movedNonce, _ := strings.Cut(n.Term, " ")

@@ -28,7 +28,7 @@ func (ro *Roster) Failure(op, name string, votes []backend.Vote, reasons ...erro
 // because it could not be asked.
 func (ro *Roster) BlameAuthenticator(votes []backend.Vote) []backend.Vote {
 	for _, m := range ro.Members {
-		if !awaitsAuthenticator(m.Node) {
+		if !m.Node.AwaitsAuthenticator() {
 			continue
 		}
 		stalled := backend.Vote{Node: m.Node.Name(), Outcome: backend.OutcomeFailed, Err: login.ErrStalled}

@@ -49,8 +49,8 @@ func (ro *Roster) MayRestore() bool { return !ro.CounterOnly && ro.whyNotAdopt(n
 
 // NewRestoreHello returns the hello with which init configures a node after a loss. r is the node's last reply.
 //
-// Earlier versions do not read the record, and derive the length of a configured node's quarantine from its MaxTTL.
-// If leases from before the loss can last longer, the hello therefore sets the length, as a change of configuration would.
+// If leases from before the loss can outlast the usual quarantine, the hello also sets its length, as a change of configuration
+// would. A client before 0.7 that is still running does not read the record, and would otherwise allow a second holder.
 func (ro *Roster) NewRestoreHello(r protocol.HelloReply, loss protocol.Loss) protocol.Hello {
 	h := ro.NewHello(protocol.IntentRestore)
 	h.Conf = ro.currentConf()

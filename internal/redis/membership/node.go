@@ -7,7 +7,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// Node is the part of quorum.Node whose methods block until the node answers or ctx ends. Every
+// Node is the part of quorum.Node whose requests block until the node answers or ctx ends. Every
 // error is a *protocol.CallError.
 type Node interface {
 	// Name is the node's address for people and for the configuration:
@@ -26,22 +26,15 @@ type Node interface {
 	// Scan returns a page of the names of leases, in an order of the node's
 	// own.
 	Scan(ctx context.Context, s protocol.Scan) (protocol.ScanReply, error)
-	// Line returns the waiters for a name.
-	Line(ctx context.Context, l protocol.Line) (protocol.LineReply, error)
+	// Queue returns the waiters for a name.
+	Queue(ctx context.Context, q protocol.Queue) (protocol.QueueReply, error)
 	// Examine asks the node about itself, for Doctor.
 	Examine(ctx context.Context, e protocol.Exam) (protocol.ExamReply, error)
+	// ConnectTime is how much longer a request may take if it has to connect first.
+	ConnectTime() time.Duration
+	// AwaitsAuthenticator reports whether the node cannot connect because its Authenticator has not returned yet.
+	AwaitsAuthenticator() bool
 }
 
-// Timeout bounds one request to n. It is RequestTimeout, plus the time that n may need to connect.
-func Timeout(n Node) time.Duration {
-	if slow, ok := n.(interface{ ConnectTime() time.Duration }); ok {
-		return RequestTimeout + slow.ConnectTime()
-	}
-	return RequestTimeout
-}
-
-// awaitsAuthenticator reports whether n cannot connect because its Authenticator has not returned yet.
-func awaitsAuthenticator(n Node) bool {
-	node, ok := n.(interface{ AwaitsAuthenticator() bool })
-	return ok && node.AwaitsAuthenticator()
-}
+// Timeout bounds one request to n, including the time that n may need to connect.
+func Timeout(n Node) time.Duration { return RequestTimeout + n.ConnectTime() }

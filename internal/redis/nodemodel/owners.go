@@ -14,18 +14,9 @@ func (r *run) ownersKey() string {
 	return key
 }
 
-// storeOwner stores the label of the reader id. Like lease.lua, it first removes the entries that
-// earlier versions have left behind, if there are many.
-func (r *run) storeOwner(readers, id, owner string) {
-	key, current := r.ownersKey(), r.node.members(readers, r.now)
-	if entries := r.node.hashes[key]; len(entries) >= 2*len(current) {
-		for other := range entries {
-			if _, isReader := current[other]; !isReader {
-				r.forgetOwner(other)
-			}
-		}
-	}
-	r.node.SetField(key, id, protocol.Record{Token: r.op.Token, Owner: owner}.Value())
+// storeOwner stores the label of the reader id.
+func (r *run) storeOwner(id, owner string) {
+	r.node.SetField(r.ownersKey(), id, protocol.Record{Token: r.op.Token, Owner: owner}.Value())
 }
 
 func (r *run) forgetOwner(id string) {

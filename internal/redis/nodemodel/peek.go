@@ -7,19 +7,19 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 )
 
-// peek answers a Line that has a Peek.
-func (n *Node) peek(l protocol.Line, now int64) *protocol.PeekReply {
-	r := &protocol.PeekReply{Taken: n.takenSlots(l.Keys, l.Peek.Slots, now)}
-	if lease, held := n.Get(l.Keys.Lease(l.Name), now); held {
+// peek answers a Queue that has a Peek.
+func (n *Node) peek(q protocol.Queue, now int64) *protocol.PeekReply {
+	r := &protocol.PeekReply{Taken: n.takenSlots(q.Keys, q.Peek.Slots, now)}
+	if lease, held := n.Get(q.Keys.Lease(q.Name), now); held {
 		id := strings.TrimPrefix(lease.Text, brokenPrefix)
 		r.Holder = id[:min(len(id), protocol.WaiterDigits)]
 		r.Queued = 1
 	}
-	queue := l.Keys.Queue(l.Name)
+	queue := q.Keys.Queue(q.Name)
 	n.expire(queue, now)
 	places := n.ordered(queue)
-	front := places[:min(max(l.Most, 1), len(places))]
-	holderPrefix, client := r.Holder+" ", " "+l.Peek.Client+" "
+	front := places[:min(max(q.Most, 1), len(places))]
+	holderPrefix, client := r.Holder+" ", " "+q.Peek.Client+" "
 	seeksHolder := r.Holder != ""
 	for _, place := range front {
 		own := len(place) > protocol.WaiterDigits && strings.HasPrefix(place[protocol.WaiterDigits:], client)

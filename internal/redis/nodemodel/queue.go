@@ -216,16 +216,16 @@ func (r *run) publish(member string, p protocol.Place) bool {
 	return true
 }
 
-// Line lists the waiters for a name at now, in microseconds since 1970.
-func (n *Node) Line(l protocol.Line, now int64) protocol.LineReply {
-	if l.Peek != nil {
-		return protocol.LineReply{Peek: n.peek(l, now)}
+// Queue lists the waiters for a name at now, in microseconds since 1970.
+func (n *Node) Queue(q protocol.Queue, now int64) protocol.QueueReply {
+	if q.Peek != nil {
+		return protocol.QueueReply{Peek: n.peek(q, now)}
 	}
-	queue := l.Keys.Queue(l.Name)
+	queue := q.Keys.Queue(q.Name)
 	tickets := n.members(queue, now)
-	reply := protocol.LineReply{Waiting: len(tickets)}
-	for _, member := range n.ordered(queue)[:max(0, min(l.Most, len(tickets)))] {
-		if p, live := n.parseLiveEntry(l.Keys, member, now); live {
+	reply := protocol.QueueReply{Waiting: len(tickets)}
+	for _, member := range n.ordered(queue)[:max(0, min(q.Most, len(tickets)))] {
+		if p, live := n.parseLiveEntry(q.Keys, member, now); live {
 			reply.First = append(reply.First, protocol.Entry{Place: p, Ticket: tickets[member]})
 		} else {
 			reply.Waiting--

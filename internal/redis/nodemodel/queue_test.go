@@ -114,8 +114,8 @@ func TestAClientThatDoesNotListenIsDropped(t *testing.T) {
 	f.SetScore(keys.Queue("x"), "no place", 0)
 	f.Listen(idB, false)
 	f.want(protocol.Done, release(idA, ""), writerC)
-	if r := f.Line(protocol.Line{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
-		t.Errorf("Line returned %+v, want only the waiter with ticket 2", r)
+	if r := f.Queue(protocol.Queue{Keys: keys, Name: "x", Most: 5}, now); r.Waiting != 1 || len(r.First) != 1 || r.First[0].Ticket != 2 {
+		t.Errorf("Queue returned %+v, want only the waiter with ticket 2", r)
 	}
 	if a := f.want(protocol.Turn, enter(writerB, 1)); !a.Lapsed {
 		t.Errorf("the writer that entered again got %+v, want Lapsed", a)

@@ -32,7 +32,7 @@ func (r *run) addReader(id string, end int64, owner string) {
 	}
 	r.node.SetScore(readers, id, max(r.node.Score(readers, id), uint64(end)))
 	if owner != "" {
-		r.storeOwner(readers, id, owner)
+		r.storeOwner(id, owner)
 	}
 	r.expireWithLastReader(readers)
 }

@@ -23,8 +23,8 @@ type Guard struct {
 const NoConf = "-"
 
 // SelfStoredPrefix begins a configuration that a client has stored by itself, which binds only checked clients.
-// It is part of the guard, so that no eviction can separate the two. Earlier versions read it as a leading zero
-// of the epoch, which is at least 1, and preserve it.
+// It is part of the guard, so that no eviction can separate the two. It is unambiguous, because an
+// epoch is at least 1.
 const SelfStoredPrefix = "0"
 
 // SelfStored reports whether the configuration binds only checked clients.

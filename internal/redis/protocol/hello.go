@@ -179,7 +179,7 @@ type HelloReply struct {
 	Counter uint64
 	// Needs is what best-effort clients have recorded. It is empty if a configuration binds them.
 	Needs BestEffortUse
-	// LegacyNeeds is the same for clients of version 0.5, which every configuration binds.
+	// LegacyNeeds is the part of Needs that version 0.5 has recorded. Only a blank node reports it.
 	LegacyNeeds BestEffortUse
 	// WriteRefusal, unless empty, is the error code with which a master refuses writes for now. A node
 	// need not find that out, except with Hello.BestEffort or Hello.CheckWrites.

@@ -15,7 +15,7 @@ import (
 //	                 the last shared lease ends. A value in any other format is never changed.
 //	{n}:shared       zset: the shared leases, by expiry in ms
 //	{n}:owners       hash: "<token> <owner>" by the id of a shared lease; expires with the last of these leases.
-//	                 Versions up to 0.6 ignore it, so it may lack readers, or have some that are gone.
+//	                 It is only for display, and may lack readers or have some that are gone.
 //	{n}:queue        zset: "<waiter> <client> <x or s>[ <owner>]", by ticket; expires 3 s after the last Enter
 //	{n}:writers      zset: a copy of the writers' places, which keeps scripts fast in a long queue
 //	{n}:woken        string, for 250 ms: how far readers have been woken, for the same reason
@@ -48,7 +48,7 @@ import (
 //	            16 that its own conf replaced; and "left_out_of", the last conf that excluded it
 //	needs       until a conf binds them: what best-effort clients need, as a list of "<µs>:<conf>"
 //	            with spaces between them (see BestEffortUse)
-//	besteffort  the same for clients of version 0.5, until the node has any conf
+//	besteffort  the same, as version 0.5 stored it
 //	adopted     2^53 - 1 if the conf is self-stored; otherwise a time in µs that no token from before the conf
 //	            became binding exceeds, or missing if there is no such lease
 //
@@ -106,7 +106,7 @@ func (k Keyspace) History() string { return k.prefix() + "history" }
 // Needs is the key of what best-effort clients need of a configuration.
 func (k Keyspace) Needs() string { return k.prefix() + "needs" }
 
-// LegacyNeeds is Needs for clients of version 0.5.
+// LegacyNeeds is the key in which version 0.5 stored Needs.
 func (k Keyspace) LegacyNeeds() string { return k.prefix() + "besteffort" }
 
 // Adopted is the key that tells the leases from before the node had a binding configuration from later ones.

@@ -1,6 +1,6 @@
 package protocol
 
-// Peek turns a Line into a request for the state of a semaphore, whose entrance is Line.Name.
+// Peek turns a Queue into a request for the state of a semaphore, whose entrance is Queue.Name.
 type Peek struct {
 	// Slots are the names of the semaphore's slots.
 	Slots []string
@@ -17,6 +17,6 @@ type PeekReply struct {
 	Queued int
 	// Holder is the first WaiterDigits bytes of the entrance's lease, or empty.
 	Holder string
-	// Own has the positions of the client's places among the first Line.Most, in ascending order.
+	// Own has the positions of the client's places among the first Queue.Most, in ascending order.
 	Own []int
 }

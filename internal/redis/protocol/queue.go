@@ -71,24 +71,23 @@ type Wake struct {
 	Counter uint64
 }
 
-// Line asks for the queue of a name. It needs no guard, and changes nothing. It and LineReply keep
-// their names because released method signatures contain them.
-type Line struct {
+// Queue asks for the queue of a name. It needs no guard, and changes nothing.
+type Queue struct {
 	Keys Keyspace
 	Name string
 	// Most limits how many places are read from the head of the queue.
 	Most int
-	// Peek, unless nil, asks for LineReply.Peek instead of the list of places.
+	// Peek, unless nil, asks for QueueReply.Peek instead of the list of places.
 	Peek *Peek
 }
 
-// LineReply is what a node knows of a queue. Places of dead clients among the first are left out.
-type LineReply struct {
+// QueueReply is what a node knows of a queue. Places of dead clients among the first are left out.
+type QueueReply struct {
 	// Waiting is the length of the queue.
 	Waiting int
 	// First lists the places at the head of the queue, in order.
 	First []Entry
-	// Peek is the only field that is set if the Line had a Peek.
+	// Peek is the only field that is set if the Queue had a Peek.
 	Peek *PeekReply
 }
 

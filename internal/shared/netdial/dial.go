@@ -1,6 +1,6 @@
 // Package netdial makes TCP connections that survive ordinary trouble with names: a nameserver that
-// is down, and a name whose first address is silent. A net.Dialer waits for seconds in both cases,
-// which is longer than a short lease lasts.
+// goes down after the first connection, and a name whose first address is silent. A net.Dialer waits for
+// seconds in both cases, which is longer than a short lease lasts.
 package netdial
 
 import (

@@ -93,7 +93,7 @@ func (d *Dialer) beginLookup(ctx context.Context, host string) ([]netip.Addr, *l
 		running, end := context.WithCancel(context.WithoutCancel(ctx))
 		l := &lookup{began: time.Now(), running: running}
 		n.lookup = l
-		resolve := resolver{net.DefaultResolver}.resolve
+		resolve := lookUp
 		if d.testResolve != nil {
 			resolve = d.testResolve
 		}
@@ -106,6 +106,20 @@ func (d *Dialer) beginLookup(ctx context.Context, host string) ([]netip.Addr, *l
 		}()
 	}
 	return n.ips, n.lookup
+}
+
+// lookUp returns at least one address, or an error.
+func lookUp(ctx context.Context, host string) (ips []netip.Addr, err error) {
+	found, err := net.DefaultResolver.LookupIPAddr(ctx, host) // unlike LookupNetIP, it keeps the zone of a link-local address
+	for _, address := range found {
+		if ip, ok := netip.AddrFromSlice(address.IP); ok {
+			ips = append(ips, ip.Unmap().WithZone(address.Zone))
+		}
+	}
+	if err == nil && len(ips) == 0 {
+		err = &net.DNSError{Name: host, Err: "no such host", IsNotFound: true}
+	}
+	return ips, err
 }
 
 func (d *Dialer) endLookup(n *name, l *lookup) {

@@ -1,21 +1,18 @@
 package nodetext
 
 import (
-	"cmp"
 	"strings"
 )
 
-// The library's log messages about a node. Each begins with its event name, by which scripts know it in the command's
-// JSON output, and which must not change. To reword a message, set its texts.
+// The library's log messages about a node. Each begins with its text for several nodes.
 var (
 	LogSilent = define("node does not answer", message{
 		kind: state,
 		one:  "the server does not answer",
 	})
-	LogRefuses = define("node does not answer", message{
-		kind:    state,
-		several: "node refuses requests",
-		one:     "the server refuses requests",
+	LogRefuses = define("node refuses requests", message{
+		kind: state,
+		one:  "the server refuses requests",
 	})
 	LogAnswersAgain = define("node answers again", message{
 		kind: recovery,
@@ -39,10 +36,9 @@ var (
 		kind: recovery,
 		one:  "the server is ready again",
 	})
-	LogNoConfiguration = define("node does not vote, because it may have forgotten leases", message{
-		kind:    state,
-		several: "node does not vote, because it has no configuration",
-		one:     "the server is in use with best effort, but this client is not, so its locks are paused",
+	LogNoConfiguration = define("node does not vote, because it has no configuration", message{
+		kind: state,
+		one:  "the server is in use with best effort, but this client is not, so its locks are paused",
 	})
 	LogQuarantined = define("node does not vote, because it may have forgotten leases", message{
 		kind: state,
@@ -64,10 +60,9 @@ var (
 		kind: state,
 		one:  "locks stay paused",
 	})
-	LogStaysForMinHolds = define("node stays in quarantine until kept names can be copied", message{
-		kind:    state,
-		several: "node stays in quarantine until minimum holds can be copied",
-		one:     "locks stay paused until minimum holds can be copied",
+	LogStaysForMinHolds = define("node stays in quarantine until minimum holds can be copied", message{
+		kind: state,
+		one:  "locks stay paused until minimum holds can be copied",
 	})
 	LogStaysForTokens = define("node stays in quarantine: too few nodes know the latest tokens, and CounterOnly is set", message{
 		kind: state,
@@ -80,16 +75,11 @@ var (
 	LogClockJumped = define("the clock of a node jumped: the node does not vote until the clock is steady", message{
 		one: "the server's clock jumped, so locks are paused until it is steady",
 	})
-	LogClockJumpedUnwatched = define("the clock of a node jumped while nobody looked: the node is in quarantine", message{
-		several: "the clock of a node jumped while no client was watching: the node is in quarantine",
-		one:     "the server's clock jumped while no client was watching, so locks are paused",
+	LogClockJumpedUnwatched = define("the clock of a node jumped while no client was watching: the node is in quarantine", message{
+		one: "the server's clock jumped while no client was watching, so locks are paused",
 	})
-	LogBindsBestEffort = define("these servers have granted locks before; from now on they refuse clients with best effort that have other settings, or a TTL above max-ttl", message{
-		several: "these servers have granted locks before; from now on they refuse best-effort clients that have other settings, or a TTL above max-ttl",
-		one:     "this server has granted locks before; best-effort clients still work, but from now on only with the same settings and a TTL up to max-ttl",
-	})
-	LogReconfiguring = define("reconfiguring stops all locks", message{
-		several: "reconfiguring stops the locks of this namespace, and changes no other namespace or database",
+	LogBindsBestEffort = define("these servers have granted locks before; from now on they refuse best-effort clients that have other settings, or a TTL above max-ttl", message{
+		one: "this server has granted locks before; best-effort clients still work, but from now on only with the same settings and a TTL up to max-ttl",
 	})
 	LogOlderData = define("a node came back with older data", message{
 		one: "the server came back with older data",
@@ -100,30 +90,21 @@ var (
 	LogNotDurable = define("a node that is marked as durable is not", message{
 		one: "the server is marked as durable, but is not",
 	})
-	LogNoPush = define("no push messages from a node: callers of other processes that wait there come first", message{
-		several: "no push messages from a node, so waiters poll and have no place in its queues",
-		one:     "no push messages from the server, so waiters poll and have no place in its queues",
+	LogNoPush = define("no push messages from a node, so waiters poll and have no place in its queues", message{
+		one: "no push messages from the server, so waiters poll and have no place in its queues",
 	})
-	LogMinHoldsNotRestored = define("too few other nodes vote to restore kept names: a minimum hold may end early", message{
-		several: "too few other nodes vote to restore minimum holds, so a minimum hold may end early",
-		one:     "minimum holds could not be restored, so a minimum hold may end early",
+	LogMinHoldsNotRestored = define("too few other nodes vote to restore minimum holds, so a minimum hold may end early", message{
+		one: "minimum holds could not be restored, so a minimum hold may end early",
 	})
 
 	// These two are formats, which take the length of the pause. Only a single server causes them.
-	LogRestarted = define("node does not vote, because it may have forgotten leases", message{
-		kind:    restart,
-		several: "This Redis server restarted, or its data was replaced, so locks are paused for %s.",
-	})
-	LogRestartedEmpty = define("node does not vote, because it may have forgotten leases", message{
-		kind:    restart,
-		several: "This Redis server restarted empty or lost its data, so locks are paused for %s.",
-	})
+	LogRestarted      = define("This Redis server restarted, or its data was replaced, so locks are paused for %s.", message{kind: restart})
+	LogRestartedEmpty = define("This Redis server restarted empty or lost its data, so locks are paused for %s.", message{kind: restart})
 )
 
 type message struct {
-	event string
-	kind  messageKind
-	// several is the text for several nodes, and defaults to event. one is the text for a single server, if it differs.
+	kind messageKind
+	// several is the text for several nodes. one is the text for a single server, if it differs.
 	several, one string
 }
 
@@ -138,9 +119,9 @@ const (
 
 var messages []message
 
-// define registers m, and returns the text to log.
-func define(event string, m message) string {
-	m.event, m.several = event, cmp.Or(m.several, event)
+// define registers m with its text for several nodes, and returns the text to log.
+func define(several string, m message) string {
+	m.several = several
 	messages = append(messages, m)
 	return "redlock: " + m.several
 }
@@ -163,8 +144,14 @@ func Bare(text string) string {
 	return strings.TrimPrefix(strings.TrimPrefix(text, "redlock: "), "earlier: ")
 }
 
-// Event returns the event name of a log message, or "" if the message is not defined here.
-func Event(text string) string { return lookup(text).event }
+// Event returns the name of a log message in the command's JSON output. That is its bare text, except that a restart is
+// named like other quarantines, because its text includes a duration.
+func Event(text string) string {
+	if IsRestart(text) {
+		return Bare(LogQuarantined)
+	}
+	return Bare(text)
+}
 
 // IsState reports whether a log message says how a node is from now on, such as LogSilent or LogVotesAgain.
 func IsState(text string) bool { return lookup(text).kind == state || IsRecovery(text) }

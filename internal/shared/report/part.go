@@ -1,7 +1,6 @@
 package report
 
 import (
-	"cmp"
 	"context"
 
 	"example.com/redlock/backend"
@@ -83,9 +82,8 @@ func (r *Reporter) Compose(callerCtx func() context.Context, name string, clock 
 		return lease, err
 	})
 	if err == nil {
-		t := cmp.Or(winner.trace, whole) // a wrapper may have kept the Part from the backend
-		t.ctx = whole.ctx
-		t.announce(began, lease)
+		winner.trace.ctx = whole.ctx
+		winner.trace.announce(began, lease)
 	}
 	return err
 }

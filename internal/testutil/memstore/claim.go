@@ -134,6 +134,10 @@ func (c *claim) Drop(ctx context.Context) error {
 	})
 }
 
+func (c *claim) KeepUntil(ctx context.Context, end time.Time) error {
+	return c.Keep(ctx, time.Until(end))
+}
+
 func (c *claim) Keep(ctx context.Context, d time.Duration) error {
 	return c.execIfHeld(ctx, "Keep", func(l *lock) {
 		l.kept = new(*c.entry)

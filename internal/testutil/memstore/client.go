@@ -60,7 +60,7 @@ func (c *Client) Inspect(ctx context.Context, name string) (backend.Status, erro
 	})
 }
 
-// Peek implements backend.Peeker.
+// Peek implements driver.Store.
 func (c *Client) Peek(ctx context.Context, r backend.PeekRequest) (backend.PeekResult, error) {
 	return query(ctx, c, "Peek", r.Entrance, func(entrance *lock) (backend.PeekResult, error) {
 		view := backend.PeekResult{Slots: make([]backend.SlotState, len(r.Slots)), Queued: len(entrance.queue)}
@@ -124,6 +124,12 @@ func (c *Client) Break(ctx context.Context, name string, now bool) error {
 func (c *Client) Nodes(ctx context.Context) []backend.NodeState {
 	return []backend.NodeState{{Node: c.Name(), Err: c.Way(ctx, "Nodes", func() error { return nil })}}
 }
+
+// Ping implements driver.Store.
+func (c *Client) Ping(ctx context.Context) error { return c.Nodes(ctx)[0].Err }
+
+// Hindrance implements driver.Store.
+func (*Client) Hindrance() error { return nil }
 
 // Init implements driver.Store.
 func (c *Client) Init(ctx context.Context) []backend.NodeState { return c.Nodes(ctx) }

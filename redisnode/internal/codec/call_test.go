@@ -74,13 +74,12 @@ func TestShortRepliesOfTheScript(t *testing.T) {
 			wire = string(resp.AppendBulk(nil, text))
 		}
 		own, ownErr := decodeCall(c, wire)
-		relayed, relayErr := decodeRelayed(c, test.reply)
 		if test.want == nil {
-			if !errors.Is(ownErr, resp.ErrMalformed) || !errors.Is(relayErr, resp.ErrMalformed) {
-				t.Errorf("%q: %v, and relayed %v", wire, ownErr, relayErr)
+			if !errors.Is(ownErr, resp.ErrMalformed) {
+				t.Errorf("%q: %v", wire, ownErr)
 			}
-		} else if ownErr != nil || relayErr != nil || !slices.Equal(own.Answers, test.want) || !slices.Equal(relayed.Answers, test.want) {
-			t.Errorf("%q: %+v, %v, and relayed %+v, %v", wire, own, ownErr, relayed, relayErr)
+		} else if ownErr != nil || !slices.Equal(own.Answers, test.want) {
+			t.Errorf("%q: %+v, %v", wire, own, ownErr)
 		}
 	}
 }

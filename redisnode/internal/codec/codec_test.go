@@ -43,7 +43,7 @@ func TestDecodeScan(t *testing.T) {
 
 func TestDecodeQueue(t *testing.T) {
 	got, err := decodeQueue([]any{"7", "w1 c s a label", "12", "junk", "13", "w2 c x", "inf", "w3 d x", "14"})
-	want := protocol.LineReply{Waiting: 7, First: []protocol.Entry{
+	want := protocol.QueueReply{Waiting: 7, First: []protocol.Entry{
 		{Place: protocol.Place{Waiter: "w1", Client: "c", Mode: protocol.Shared, Owner: "a label"}, Ticket: 12},
 		{Place: protocol.Place{Waiter: "w3", Client: "d"}, Ticket: 14},
 	}}

@@ -20,7 +20,7 @@ import (
 // one MGET. Each frame keeps the order of its own commands. Merged frames belong to different shards, so
 // they share no data, and the answers are the same as if the frames ran one after another.
 
-// isFrame reports whether op travels as plain commands on our own connection.
+// isFrame reports whether op travels as plain commands.
 func isFrame(op *protocol.Op) bool {
 	return op.Kind == protocol.Acquire && op.Mode == protocol.Exclusive
 }

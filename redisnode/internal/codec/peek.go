@@ -9,23 +9,23 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// ReadSemaphore returns the query for a Line that has a Peek. merged permits MGET.
-func ReadSemaphore(l protocol.Line, merged bool) Query[protocol.LineReply] {
-	keys := []string{l.Keys.Guard(), l.Keys.KeptIndex(), l.Keys.Lease(l.Name), l.Keys.Queue(l.Name)}
-	for _, name := range l.Peek.Slots {
-		keys = append(keys, l.Keys.Lease(name))
+// ReadSemaphore returns the query for a Queue that has a Peek. merged permits MGET.
+func ReadSemaphore(q protocol.Queue, merged bool) Query[protocol.QueueReply] {
+	keys := []string{q.Keys.Guard(), q.Keys.KeptIndex(), q.Keys.Lease(q.Name), q.Keys.Queue(q.Name)}
+	for _, name := range q.Peek.Slots {
+		keys = append(keys, q.Keys.Lease(name))
 	}
 	var kind string
 	switch {
-	case l.Keys.Plain:
+	case q.Keys.Plain:
 		kind = keysPlain
 	case merged:
 		kind = keysMerged
 	}
-	eval := peekScript().eval(keys, strconv.Itoa(max(l.Most, 1)-1), l.Peek.Client, kind)
-	return Query[protocol.LineReply]{eval, func(reply any) (protocol.LineReply, error) {
-		r, err := decodePeek(reply, len(l.Peek.Slots))
-		return protocol.LineReply{Peek: r}, err
+	eval := peekScript().eval(keys, strconv.Itoa(max(q.Most, 1)-1), q.Peek.Client, kind)
+	return Query[protocol.QueueReply]{eval, func(reply any) (protocol.QueueReply, error) {
+		r, err := decodePeek(reply, len(q.Peek.Slots))
+		return protocol.QueueReply{Peek: r}, err
 	}}
 }
 

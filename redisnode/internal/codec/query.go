@@ -39,22 +39,22 @@ return {err = 'ERR ' .. tostring(info.err)}`
 }
 
 // ReadQueue returns a query for the queue of a lock.
-func ReadQueue(l protocol.Line) Query[protocol.LineReply] {
-	keys := []string{l.Keys.Guard(), l.Keys.Queue(l.Name), l.Keys.Clients()}
-	eval := waitersScript().eval(keys, strconv.Itoa(l.Most), strconv.Itoa(protocol.QueueTTL+protocol.ClockSlack))
-	return Query[protocol.LineReply]{eval, decodeQueue}
+func ReadQueue(q protocol.Queue) Query[protocol.QueueReply] {
+	keys := []string{q.Keys.Guard(), q.Keys.Queue(q.Name), q.Keys.Clients()}
+	eval := waitersScript().eval(keys, strconv.Itoa(q.Most), strconv.Itoa(protocol.QueueTTL+protocol.ClockSlack))
+	return Query[protocol.QueueReply]{eval, decodeQueue}
 }
 
 // decodeQueue reads the reply of waiters.lua. It skips members that are not valid queue entries.
-func decodeQueue(reply any) (protocol.LineReply, error) {
+func decodeQueue(reply any) (protocol.QueueReply, error) {
 	texts, err := resp.Strings(reply)
 	if err != nil || len(texts)%2 != 1 {
-		return protocol.LineReply{}, resp.Malformed(fmt.Sprintf("%d entries for a queue", len(texts)))
+		return protocol.QueueReply{}, resp.Malformed(fmt.Sprintf("%d entries for a queue", len(texts)))
 	}
-	var r protocol.LineReply
+	var r protocol.QueueReply
 	r.Waiting, err = parseCount(texts[0])
 	if err != nil {
-		return protocol.LineReply{}, err
+		return protocol.QueueReply{}, err
 	}
 	for pair := range slices.Chunk(texts[1:], 2) {
 		place, placed := protocol.ParsePlace(pair[0])

@@ -1,6 +1,6 @@
 // Package rediserr classifies the error replies of Redis and of compatible servers and proxies. It
 // tells a missing permission from a missing command, and a temporary state from a permanent one. It
-// works on text, because servers have few error codes and a user's client may wrap their errors.
+// works on text, because servers have few error codes and scripts and proxies may wrap their errors.
 package rediserr
 
 import (
@@ -11,7 +11,7 @@ import (
 )
 
 // The codes with which a server refuses a command, or a script before its first write. They may appear
-// anywhere in the text, because clients wrap errors. Servers send the trailing space too.
+// anywhere in the text, because scripts and proxies wrap errors. Servers send the trailing space too.
 var (
 	deniedCodes = []string{"NOPERM ", "NOAUTH ", "WRONGPASS ", "DENIED "}
 	busyCodes   = []string{

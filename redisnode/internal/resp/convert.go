@@ -24,22 +24,16 @@ func StringsN(reply any, n int) ([]string, error) {
 	return texts, nil
 }
 
-// Pairs converts a reply of names and values, which a client may return as a map or as a flat array. It
-// returns nil for any other reply.
+// Pairs converts an array of names and values. It returns nil for any other reply.
 func Pairs(reply any) map[string]string {
-	fields := make(map[string]string)
-	switch reply := reply.(type) {
-	case map[string]any:
-		for name, value := range reply {
-			fields[name], _ = value.(string)
-		}
-	case []any:
-		for i := 0; i+1 < len(reply); i += 2 {
-			name, _ := reply[i].(string)
-			fields[name], _ = reply[i+1].(string)
-		}
-	default:
+	list, ok := reply.([]any)
+	if !ok {
 		return nil
+	}
+	fields := make(map[string]string)
+	for i := 0; i+1 < len(list); i += 2 {
+		name, _ := list[i].(string)
+		fields[name], _ = list[i+1].(string)
 	}
 	return fields
 }

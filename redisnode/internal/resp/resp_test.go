@@ -109,7 +109,7 @@ func FuzzCountValues(f *testing.F) {
 
 func TestPairs(t *testing.T) {
 	want := map[string]string{"a": "1", "b": ""}
-	for _, reply := range []any{map[string]any{"a": "1", "b": ""}, []any{"a", "1", "b", ""}, []any{"a", "1", "b", nil, "c"}} {
+	for _, reply := range []any{[]any{"a", "1", "b", ""}, []any{"a", "1", "b", nil, "c"}} {
 		if got := Pairs(reply); !maps.Equal(got, want) {
 			t.Errorf("Pairs(%v) returned %v, want %v", reply, got, want)
 		}

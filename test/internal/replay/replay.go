@@ -4,6 +4,7 @@ package replay
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -23,10 +24,12 @@ type Handler func(command []string) string
 type Rule func(command []string, next Handler) string
 
 // Start puts a proxy with the rules before a server for the time of the test, and returns its address.
-// Its clients must be closed before the test ends.
 func Start(t testing.TB, server string, rules ...Rule) string {
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
+	// A test that fails may leave a client open. t.Context would end before the clean-ups that need the proxy.
+	ctx, hangUp := context.WithCancel(context.Background())
+	t.Cleanup(hangUp)
 	l := fixture.Listen(t)
 	serving.Go(func() {
 		for {
@@ -34,6 +37,7 @@ func Start(t testing.TB, server string, rules ...Rule) string {
 			if err != nil {
 				return
 			}
+			context.AfterFunc(ctx, func() { _ = client.Close() })
 			serving.Go(func() { serve(client, server, rules) })
 		}
 	})

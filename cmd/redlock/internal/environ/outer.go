@@ -12,7 +12,7 @@ import (
 // since.
 type OuterLease struct {
 	Name string
-	// Token is 0 if it is not known: earlier versions did not pass it on.
+	// Token is 0 if it is not known, because REDLOCK_FENCES is missing or does not match REDLOCK_KEYS.
 	Token  fence.Token
 	Shared bool
 }

@@ -9,7 +9,6 @@ import (
 	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/internal/redis/membership"
 )
 
 // health is the result of polling the state of the nodes.
@@ -78,9 +77,7 @@ const standingReady = "ready"
 // monitor that was started after the nodes had lost their data, and so may not lift the quarantine itself.
 func (m *Monitor) quarantineExpired(n redlock.NodeState) bool {
 	timeSuffices := !m.advisor.Config.CounterOnly // otherwise other nodes must know the tokens, too
-	inUse, _ := errors.AsType[*membership.InUseError](n.Err)
-	givesWay := inUse.Refuses() // to best-effort clients of version 0.5
-	return n.Standing == redlock.StandingQuarantined && n.Left == 0 && timeSuffices && !givesWay
+	return n.Standing == redlock.StandingQuarantined && n.Left == 0 && timeSuffices
 }
 
 // noteChanges fills in the times of changes, from the health of the poll before.

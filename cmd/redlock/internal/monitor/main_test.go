@@ -16,15 +16,17 @@ import (
 	"time"
 	"unicode"
 
+	"go.uber.org/goleak"
+
 	"example.com/redlock"
 	"example.com/redlock/backend"
 	"example.com/redlock/cmd/redlock/internal/advice"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/inspect"
+	"example.com/redlock/internal/engine"
 	"example.com/redlock/internal/testutil/testaid"
 	"example.com/redlock/locktest"
 	"example.com/redlock/quorum"
-	"go.uber.org/goleak"
 )
 
 func TestMain(m *testing.M) {
@@ -34,7 +36,7 @@ func TestMain(m *testing.M) {
 
 // countingBackend counts the calls of a backend, and can slow them down.
 type countingBackend struct {
-	backend.Backend
+	engine.Backend
 	// scan delays List and Doctor, stall delays Nodes, and lookup delays Inspect. All are durations.
 	scan, stall, lookup             atomic.Int64
 	nodes, lists, doctors, inspects atomic.Int64

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -22,36 +21,9 @@ import (
 
 const repository = "../../../.."
 
-// textOnly lists the messages that are never logged with --json.
-var textOnly = []string{"gave up waiting"}
-
-// Scripts match the names in testdata/events.txt, so a line may be added to it, but never changed or removed.
-func TestEventsKeepTheirReleasedNames(t *testing.T) {
-	released := releasedEvents(t)
+// Scripts match the names in the manual, and an event is named by its message. So rewording one of those breaks scripts.
+func TestDocumentedEventsAreLogged(t *testing.T) {
 	messages := loggedMessages(t)
-	logged := make(map[string]bool)
-	for message, at := range messages {
-		name := eventName(message)
-		logged[name] = true
-		if !slices.Contains(released, name) && !slices.Contains(textOnly, name) {
-			t.Errorf("%s: %q is not a released event name. If you have reworded a message, keep its name in "+
-				"releasedEventNames or nodetext/messages.go. If the event is new, add it to testdata/events.txt.", at, name)
-		}
-	}
-	for _, name := range released {
-		if !logged[name] {
-			t.Errorf("no message has the released event name %q", name)
-		}
-	}
-	for message := range releasedEventNames {
-		if messages[message] == "" {
-			t.Errorf("releasedEventNames has %q, which nothing logs", message)
-		}
-	}
-}
-
-func TestDocumentedEventsAreReleased(t *testing.T) {
-	released := releasedEvents(t)
 	_, section, _ := strings.Cut(readFile(t, repository+"/docs/json.md"), "\n## Events\n")
 	// An event begins a row of the table, or is followed by its fields in parentheses.
 	events := regexp.MustCompile("(?m)^\\| `([a-z ]+)`|`([a-z ]+)`\\s\\(`").FindAllStringSubmatch(section, -1)
@@ -59,14 +31,10 @@ func TestDocumentedEventsAreReleased(t *testing.T) {
 		t.Fatal("found no events in docs/json.md")
 	}
 	for _, match := range events {
-		if name := match[1] + match[2]; !slices.Contains(released, name) {
-			t.Errorf("docs/json.md has the event %q, but testdata/events.txt does not", name)
+		if name := match[1] + match[2]; !messages[name] {
+			t.Errorf("docs/json.md has the event %q, but nothing logs it", name)
 		}
 	}
-}
-
-func releasedEvents(t *testing.T) []string {
-	return strings.FieldsFunc(readFile(t, "testdata/events.txt"), func(r rune) bool { return r == '\r' || r == '\n' })
 }
 
 func readFile(t *testing.T, path string) string {
@@ -81,9 +49,9 @@ func readFile(t *testing.T, path string) string {
 // notInCommand matches the directories whose code never writes to the command's log.
 var notInCommand = regexp.MustCompile(`^(\.\w+|bin|contrib|examples|once|test|testdata|testkit|testutil|tools)$`)
 
-// loggedMessages returns the constant messages that the library and the command log, without prefixes, and where.
-func loggedMessages(t *testing.T) map[string]string {
-	messages := make(map[string]string)
+// loggedMessages returns the constant messages that the library and the command log, without prefixes.
+func loggedMessages(t *testing.T) map[string]bool {
+	messages := make(map[string]bool)
 	positions := token.NewFileSet()
 	err := filepath.WalkDir(repository, func(path string, entry fs.DirEntry, err error) error {
 		switch {
@@ -100,7 +68,7 @@ func loggedMessages(t *testing.T) map[string]string {
 		}
 		for node := range ast.Preorder(file) {
 			if text, ok := constantText(messageArgument(node), file); ok {
-				messages[nodetext.Bare(text)] = positions.Position(node.Pos()).String()
+				messages[nodetext.Bare(text)] = true
 			}
 		}
 		return nil
@@ -111,10 +79,10 @@ func loggedMessages(t *testing.T) map[string]string {
 	return messages
 }
 
-// logFunctions has the index of the message among the arguments of each function that logs or defines one. The
+// logFunctions has the index of the message among the arguments of each function that logs one. The
 // functions of package slog are missing, because the command does not set the default logger.
 var logFunctions = map[*regexp.Regexp]int{
-	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.(Debug|Info|Warn|Error)$|\.log$|^define$`):           0,
+	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.(Debug|Info|Warn|Error)$|\.log$`):                    0,
 	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.(Debug|Info|Warn|Error)Context$|\.warnEvenIfQuiet$`): 1,
 	regexp.MustCompile(`(\blog|[lL]ogger|Log)(\(.*\))?\.Log(Attrs)?$`):                                       2,
 }
@@ -166,7 +134,7 @@ func TestALateEventKeepsItsName(t *testing.T) {
 		"redlock: still waiting for a lock":        "still waiting for a lock",
 	} {
 		for _, message := range []string{message, "redlock: earlier: " + nodetext.Bare(message)} {
-			if got := eventName(message); got != want {
+			if got := nodetext.Event(message); got != want {
 				t.Errorf("%q has the event name %q, want %q", message, got, want)
 			}
 		}

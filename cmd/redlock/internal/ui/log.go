@@ -29,7 +29,7 @@ func jsonAttr(groups []string, a slog.Attr) slog.Attr {
 	switch {
 	case len(groups) == 0 && a.Key == slog.MessageKey:
 		a.Key = "event"
-		a.Value = slog.StringValue(eventName(a.Value.String()))
+		a.Value = slog.StringValue(nodetext.Event(a.Value.String()))
 	case len(groups) == 0 && a.Key == "err": // as the library calls it
 		a.Key = "error"
 	case len(groups) == 0 && a.Key == slog.LevelKey:

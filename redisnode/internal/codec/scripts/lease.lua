@@ -6,8 +6,7 @@
 -- either.
 --
 -- The hash "owners" has "<token> <owner>" for the id of each reader. It is only for display, so an
--- error in it never fails an operation. Earlier versions count every member of the sorted set as a
--- reader, which is why the labels need a key of their own.
+-- error in it never fails an operation.
 --
 -- The scripts turn text into a number with "+ 0". Some servers write a score with an exponent,
 -- and "+ 0" reads that on all of them, unlike tonumber.
@@ -172,22 +171,6 @@ local function expireWithLastReader()
   end
 end
 
--- Stores the entry of a reader in "owners". Earlier versions remove readers but not their entries, so
--- it deletes such leftovers once there are enough to pay for reading the whole hash.
-local function storeOwner(id, entry)
-  local ownersKey = keyPrefix .. 'owners'
-  local entries = call('HLEN', ownersKey)
-  if entries > 0 and entries >= 2 * call('ZCARD', readersKey) then
-    local fields = call('HGETALL', ownersKey)
-    for i = 1, #fields, 2 do
-      if not call('ZSCORE', readersKey, fields[i]) then
-        call('HDEL', ownersKey, fields[i])
-      end
-    end
-  end
-  call('HSET', ownersKey, id, entry)
-end
-
 -- Lets id share the name until expires at least. value has the form of an exclusive lease, and supplies
 -- the owner. It is nil for an extension.
 local function addReader(id, expires, value)
@@ -201,7 +184,7 @@ local function addReader(id, expires, value)
   raiseScore(readersKey, expires, id)
   local entry = value and match(value, '^[^:]*:(%d+ .+)')
   if entry then
-    pcall(storeOwner, id, entry)
+    pcall(call, 'HSET', keyPrefix .. 'owners', id, entry)
   end
   expireWithLastReader()
 end

@@ -35,8 +35,8 @@ func newClient(t *testing.T, config clientv3.Config) *clientv3.Client {
 	return client
 }
 
-func lockerFrom(t *testing.T, client *clientv3.Client) *redlock.Locker {
-	return closing(t, must(New(client, &redlock.Options{TTL: longTTL})))
+func lockerFrom(t *testing.T, config clientv3.Config) *redlock.Locker {
+	return closing(t, must(New(config, &redlock.Options{TTL: longTTL})))
 }
 
 // startServerWithUsers starts a server without TLS, and returns the settings of the user app.
@@ -55,9 +55,7 @@ func TestNewLogsInOnce(t *testing.T) {
 		before(func(*pb.AuthenticateRequest) { logins.Add(1) }),
 		beforeStream(keepAliveMethod, func() error { keepAlives.Add(1); return nil }),
 	}
-	client := newClient(t, config)
-	logins.Store(0)
-	lk := lockerFrom(t, client)
+	lk := lockerFrom(t, config)
 	holder, w := acquire(t, lk, "job"), enqueue(t, lk, "job")
 	await.True(t, testTimeout, "the waiter has sent a keep-alive", func() bool { return keepAlives.Load() > 0 })
 	for range 3 {
@@ -74,8 +72,8 @@ func TestNewLogsInOnce(t *testing.T) {
 func TestNewOutlastsItsLogin(t *testing.T) {
 	inParallel(t)
 	key := certs.New(t).Issue(t, time.Now().Add(time.Hour), "127.0.0.1").Key
-	client := newClient(t, startServerWithUsers(t, "--auth-token=jwt,sign-method=ES256,ttl=3s,priv-key="+key))
-	lk := lockerFrom(t, client)
+	config := startServerWithUsers(t, "--auth-token=jwt,sign-method=ES256,ttl=3s,priv-key="+key)
+	client, lk := newClient(t, config), lockerFrom(t, config)
 	holder, w := acquire(t, lk, "job"), enqueue(t, lk, "job")
 
 	later := must(client.Authenticate(testContext(t), "app", "secret")).Token
@@ -89,26 +87,15 @@ func TestNewOutlastsItsLogin(t *testing.T) {
 	release(t, w.wins(t))
 }
 
-func TestNewFollowsTheClientsPassword(t *testing.T) {
+func TestNewUsesAToken(t *testing.T) {
 	inParallel(t)
-	config := startServerWithUsers(t)
-	client := newClient(t, config)
-	holder := acquire(t, lockerFrom(t, client), "job")
-	client.Password = "new"
-	config.Username = "root"
-	must(newClient(t, config).UserChangePassword(testContext(t), "app", client.Password))
-	release(t, holder)
-}
-
-func TestNewUsesTheClientsToken(t *testing.T) {
-	inParallel(t)
-	if _, found := fieldOf[string](shared.client, "Token"); !found {
+	if _, found := reflect.TypeFor[clientv3.Config]().FieldByName("Token"); !found {
 		t.Skip("clientv3 accepts a token from 3.7 on")
 	}
 	config := clientv3.Config{Endpoints: startServerWithUsers(t).Endpoints}
 	token := must(newClient(t, config).Authenticate(testContext(t), "app", "secret")).Token
 	reflect.ValueOf(&config).Elem().FieldByName("Token").SetString(token)
-	release(t, acquire(t, lockerFrom(t, newClient(t, config)), "job"))
+	release(t, acquire(t, lockerFrom(t, config), "job"))
 }
 
 func TestNewLogsNothing(t *testing.T) {
@@ -118,7 +105,7 @@ func TestNewLogsNothing(t *testing.T) {
 	slow := proxyOf(t, shared.Addrs()[0])
 	slow.SetDelay(faultproxy.ToServer, 2*leaderLag)
 	var abandon atomic.Pointer[context.CancelFunc]
-	lk := lockerFrom(t, newClient(t, clientv3.Config{
+	lk := lockerFrom(t, clientv3.Config{
 		Endpoints: append(shared.Addrs(), slow.Addr()), Logger: zap.New(core),
 		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(
 			func(ctx context.Context, method string, request, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption) error {
@@ -128,7 +115,7 @@ func TestNewLogsNothing(t *testing.T) {
 				}
 				return invoke(ctx, method, request, reply, conn, o...)
 			})},
-	}))
+	})
 	holder, w := acquire(t, lk, name), enqueue(t, lk, name)
 	ctx, cancel := context.WithCancel(testContext(t))
 	abandon.Store(&cancel)
@@ -147,11 +134,11 @@ func TestNewDoesNotWaitForAMemberThatIsDown(t *testing.T) {
 	name := parallelLockName(t)
 	down := proxyOf(t, shared.Addrs()[0])
 	wantErr(t, down.Refuse(true), nil)
-	release(t, acquire(t, lockerFrom(t, newClient(t, clientv3.Config{
+	release(t, acquire(t, lockerFrom(t, clientv3.Config{
 		Endpoints: append(shared.Addrs(), down.Addr()), DialTimeout: testTimeout,
 		//lint:ignore SA1019 clientv3 3.6 still obeys it
 		DialOptions: []grpc.DialOption{grpc.WithBlock()},
-	})), name))
+	}), name))
 }
 
 // unixSocketOf returns the path of a socket that leads to addr.
@@ -176,7 +163,7 @@ func unixSocketOf(t *testing.T, addr string) string {
 	return listener.Addr().String()
 }
 
-// Each case also checks that the client itself works with its settings.
+// Each case also checks that a client of clientv3 works with the same settings.
 func TestNewConnectsLikeTheClient(t *testing.T) {
 	name := parallelLockName(t)
 	ca := certs.New(t)
@@ -196,9 +183,8 @@ func TestNewConnectsLikeTheClient(t *testing.T) {
 		{Endpoints: []string{"unix:" + unixSocketOf(t, secure)}, TLS: trust},
 		{Endpoints: []string{"unixs://" + unixSocketOf(t, secure)}, TLS: trust},
 	} {
-		client := newClient(t, config)
-		must(client.Get(testContext(t), name))
-		if err := lockerFrom(t, client).Ping(testContext(t)); err != nil {
+		must(newClient(t, config).Get(testContext(t), name))
+		if err := lockerFrom(t, config).Ping(testContext(t)); err != nil {
 			t.Errorf("Ping at %s returned %v, want no error", config.Endpoints, err)
 		}
 	}
