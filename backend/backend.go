@@ -62,6 +62,8 @@ type Wait struct {
 	Readers int
 	// Kept reports that the lease has ended, but its minimum hold continues for Remaining.
 	Kept bool
+	// Disputed is as in Status.
+	Disputed bool
 	// Remaining is how long the holder's lease lasts unless it is renewed, 0 if unknown.
 	Remaining time.Duration
 	// Quarantined lists the nodes that do not vote because they may have lost leases.
@@ -124,6 +126,9 @@ type Status struct {
 	// Kept reports that the lease has ended, but its minimum hold continues for Remaining. Held or
 	// Partial is also set, and Owner, Token and Since describe the last holder.
 	Kept bool
+	// Disputed reports that the lease or minimum hold has expired by the server's clock, but not by a client's, so that one
+	// of the clocks is wrong. It blocks the lock for Remaining, and a lease can no longer be renewed.
+	Disputed bool
 	// Owner is the holder's owner label.
 	Owner string
 	// Readers is the number of shared holders, as far as any node knows, or 0 if the lease is

@@ -78,6 +78,8 @@ type Vote struct {
 	Remaining time.Duration
 	// Kept reports that the lease has ended, but its minimum hold continues on this node.
 	Kept bool
+	// Disputed is as in Status, for this node.
+	Disputed bool
 	// Since is roughly when the holder acquired the lock, or zero if that is unknown. It is set in
 	// errors from Acquire.
 	Since time.Time

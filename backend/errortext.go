@@ -28,7 +28,9 @@ func (e *QuorumError) Error() string {
 		return e.withVotes(text)
 	}
 	for _, v := range e.Votes {
-		if v.Err != nil {
+		if v.Disputed {
+			text += ", " + nodetext.Disputed
+		} else if v.Err != nil {
 			text += ": " + v.Node + ": " + v.Err.Error()
 		}
 	}

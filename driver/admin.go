@@ -10,6 +10,7 @@ import (
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/glob"
+	"example.com/redlock/internal/shared/nodetext"
 	"example.com/redlock/internal/shared/oneline"
 	"example.com/redlock/internal/shared/option"
 	"example.com/redlock/internal/shared/wait"
@@ -79,7 +80,7 @@ func (b *Backend) query(ctx context.Context, name string, request requestFunc) *
 
 // statusVotes returns the Votes for a status that the store has reported.
 func (b *Backend) statusVotes(s backend.Status) []backend.Vote {
-	w := backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Remaining: s.Remaining}
+	w := backend.Wait{Owner: s.Owner, Readers: s.Readers, Kept: s.Kept, Disputed: s.Disputed, Remaining: s.Remaining}
 	return b.refusedVotes(w, s.Held)
 }
 
@@ -92,7 +93,11 @@ func (b *Backend) refusedVotes(w backend.Wait, held bool) []backend.Vote {
 		Owner:     w.Owner,
 		Readers:   w.Readers,
 		Kept:      w.Kept,
+		Disputed:  w.Disputed,
 		Remaining: w.Remaining,
+	}
+	if w.Disputed {
+		v.Err = nodetext.ErrDisputed
 	}
 	if held {
 		v.Holder = "holder" // a placeholder: the holder's real id is a secret

@@ -72,7 +72,7 @@ type Turn struct {
 	// call. This package subtracts a margin for clock drift, and calls Renew at once if too little is left. If
 	// Renew also grants too little, the TTL is refused with ErrBadOption.
 	Lasts time.Duration
-	// Wait describes what blocks a waiting claim. Set Position, Owner, Readers, Kept and Remaining.
+	// Wait describes what blocks a waiting claim. Set Position, Owner, Readers, Kept, Disputed and Remaining.
 	Wait backend.Wait
 	// HeldSince is the Status.Since of the lock that the claim waits for, or zero if it is unknown.
 	HeldSince time.Time

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // ErrStillRunning means that Options.Wait ended while another caller was still running the job of
@@ -28,6 +29,9 @@ type OverdueError struct {
 	// KeptUntil is the end of the earlier run's minimum hold, if that run has already finished. This
 	// happens after the schedule changes, or if two schedules share a lock. Locker.Break ends the hold.
 	KeptUntil time.Time
+	// Disputed reports that the lease or hold has expired by the server's clock, but not by a client's. One of
+	// the clocks is wrong, so the run may belong to this period after all.
+	Disputed bool
 
 	// period is 0 unless the job is due more often than this period allows.
 	period  time.Duration
@@ -35,7 +39,7 @@ type OverdueError struct {
 }
 
 func newOverdueError(name string, h holder, refusal error) *OverdueError {
-	e := &OverdueError{Name: name, Owner: h.owner, Since: h.since, KeptUntil: h.keptUntil, refusal: refusal}
+	e := &OverdueError{Name: name, Owner: h.owner, Since: h.since, KeptUntil: h.keptUntil, Disputed: h.disputed, refusal: refusal}
 	if !h.since.IsZero() {
 		e.Age = time.Since(h.since)
 	}
@@ -60,6 +64,9 @@ func (e *OverdueError) Error() string {
 	holder := "another client"
 	if e.Owner != "" {
 		holder = fmt.Sprintf("%q", e.Owner)
+	}
+	if e.Disputed {
+		return fmt.Sprintf("redlock: %q may be overdue and was not started: the lock of %s has %s; check the clocks", e.Name, holder, nodetext.Disputed)
 	}
 	if e.Since.IsZero() {
 		holder += " took the lock at an unknown time"

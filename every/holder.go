@@ -18,6 +18,8 @@ type holder struct {
 	since time.Time
 	// keptUntil is the end of the minimum hold, or zero while the holder still has its lease.
 	keptUntil time.Time
+	// disputed is true if a clock is wrong, so that keptUntil does not show which period the hold belongs to.
+	disputed bool
 }
 
 func (h holder) isKept() bool { return !h.keptUntil.IsZero() }
@@ -46,7 +48,7 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 		if len(sameHolder) >= e.Need {
 			// Use the newest vote, because a node that missed a Break still has an earlier run's minimum hold.
 			v := slices.MaxFunc(sameHolder, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
-			h = newHolder(v.Owner, v.Since, v.Kept, v.Remaining)
+			h = newHolder(v.Owner, v.Since, v.Kept, v.Disputed, v.Remaining)
 			h.id = v.Holder
 			return h, true
 		}
@@ -59,10 +61,10 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 // caller that acquired the lock can have set it.
 func holderInStatus(st redlock.Status) (h holder, found bool) {
 	if st.Held {
-		return newHolder(st.Owner, st.Since, st.Kept, st.Remaining), true
+		return newHolder(st.Owner, st.Since, st.Kept, st.Disputed, st.Remaining), true
 	}
 	if i := slices.IndexFunc(st.Votes, isKept); i >= 0 && st.Kept {
-		return newHolder(st.Owner, st.Since, true, st.Votes[i].Remaining), true
+		return newHolder(st.Owner, st.Since, true, st.Disputed, st.Votes[i].Remaining), true
 	}
 	return h, false
 }
@@ -75,8 +77,8 @@ func mayBeKept(w redlock.Wait) bool {
 	return w.Kept || ok && errors.Is(e, redlock.ErrHeld) && slices.ContainsFunc(e.Votes, isKept)
 }
 
-func newHolder(owner string, since time.Time, kept bool, remaining time.Duration) holder {
-	h := holder{owner: owner, since: since}
+func newHolder(owner string, since time.Time, kept, disputed bool, remaining time.Duration) holder {
+	h := holder{owner: owner, since: since, disputed: disputed}
 	if kept {
 		h.keptUntil = time.Now().Add(remaining)
 	}

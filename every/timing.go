@@ -49,7 +49,7 @@ func (f fixed) isCurrent(h holder) bool {
 	if !h.isKept() {
 		return h.since.After(f.began.Add(-f.period / 2))
 	}
-	return time.Until(h.keptUntil) <= f.minHold()+holdRounding || f.began.Sub(h.since) <= f.minHold()
+	return !h.disputed && time.Until(h.keptUntil) <= f.minHold()+holdRounding || f.began.Sub(h.since) <= f.minHold()
 }
 
 // scheduled is the timing of a period of a Schedule.
@@ -82,7 +82,7 @@ func (s scheduled) isCurrent(h holder) bool {
 	}
 	// Recognizing this period's hold by its end does not depend on the store's clock. However, the hold of a
 	// host that uses a fixed period ends at a different time, so it is recognized by its start.
-	endsWithPeriod := h.keptUntil.Sub(p.keepUntil()).Abs() <= 2*p.skew()
+	endsWithPeriod := !h.disputed && h.keptUntil.Sub(p.keepUntil()).Abs() <= 2*p.skew()
 	return endsWithPeriod || beganInPeriod && h.keptUntil.After(p.Tick)
 }
 

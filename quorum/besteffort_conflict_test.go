@@ -72,13 +72,15 @@ func forEachService(t *testing.T, test func(t *testing.T, c *memCluster, s servi
 	}
 }
 
-// contents returns the keys of all nodes, with the values of those that are strings.
+// contents returns the keys of all nodes except traces, with the values of those that are strings.
 func (c *memCluster) contents() map[string]string {
 	synctest.Wait()
 	all := make(map[string]string)
 	for _, n := range c.nodes {
 		for _, key := range n.Keys() {
-			all[n.Name()+" "+key], _, _ = n.Get(key)
+			if !strings.HasSuffix(key, ":trace") { // each renewal changes it
+				all[n.Name()+" "+key], _, _ = n.Get(key)
+			}
 		}
 	}
 	return all

@@ -42,7 +42,7 @@ func countRelease(views []admin.View) (gone, mayHaveHad int) {
 		switch v.Code {
 		case protocol.Done:
 			released++
-		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
+		case protocol.Absent, protocol.Held, protocol.Broken, protocol.Disputed, protocol.Foreign, protocol.WrongType:
 			if v.Quarantined {
 				mayHaveForgotten++
 			}

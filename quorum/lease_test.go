@@ -129,6 +129,7 @@ func TestGrantedBeforeASuspension(t *testing.T) {
 		for _, n := range s.Nodes {
 			n.DelayReplies(0)
 			n.ShiftClock(15 * time.Second)
+			n.Delete("redlock:{x}:trace") // the next client's clock cannot be advanced with the nodes'
 		}
 		next := acquire(t, s.Open(t, nil), "x", nil)
 		time.Sleep(50 * time.Millisecond)

@@ -25,18 +25,20 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 	if most := l.backend.Limits().MaxKeep; d <= 0 || d > most {
 		return backend.BadOption("min hold %v is not between 0 and %v", d, most)
 	}
-	return l.keep(ctx, func() time.Duration { return d })
+	const dated = false
+	return l.keep(ctx, dated, func() time.Duration { return d })
 }
 
 // KeepUntil implements backend.Keeper.
 func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
-	return l.keep(ctx, func() time.Duration { return max(time.Until(end), time.Millisecond) })
+	const dated = true
+	return l.keep(ctx, dated, func() time.Duration { return max(time.Until(end), time.Millisecond) })
 }
 
 // keep stores the record of a minimum hold on a quorum of nodes. Before each try it calls left to get the hold's
 // remaining duration. It returns within the validity that the lease had at the start, so that a quorum has the
 // record within one TTL, as the rule of internal/redis/minhold requires.
-func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
+func (l *lease) keep(ctx context.Context, dated bool, left func() time.Duration) error {
 	b := l.backend
 	b.lockAndReadClock()
 	err := l.checkHeld()
@@ -46,6 +48,7 @@ func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 		ID:    l.attempt.ID(),
 		Token: uint64(l.token),
 		Owner: l.attempt.Request().Owner,
+		Dated: dated,
 	}
 	nextOp := func() protocol.Op {
 		op.TTL = (left() + time.Millisecond - 1).Milliseconds() // rounded up
@@ -69,7 +72,7 @@ func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 		return err
 	}
 	b.lockAndReadClock()
-	l.attempt.SetMinHold(b.now.Add(left()))
+	l.attempt.SetMinHold(b.now.Add(left()), dated)
 	b.flushAndUnlock()
 	// Copy the record to the other nodes in the background, so that the hold survives more data losses than are
 	// guaranteed.
@@ -83,7 +86,7 @@ func (l *lease) keep(ctx context.Context, left func() time.Duration) error {
 func (l *lease) Unkeep(ctx context.Context) error {
 	b := l.backend
 	b.lockAndReadClock()
-	l.attempt.SetMinHold(0)
+	l.attempt.SetMinHold(0, false)
 	left := max(l.keptUntil.Sub(b.now).Milliseconds(), 0)
 	mark := protocol.Record{Name: l.name(), Freed: true, Token: uint64(l.token), Left: left}
 	b.flushAndUnlock()

@@ -89,6 +89,7 @@ func TestMinimumHoldsSurviveRollingDataLoss(t *testing.T) {
 				if err := tryOnce(t, b, "0"); err != nil {
 					t.Error(err)
 				}
+				time.Sleep(protocol.TraceSpare * time.Millisecond)
 				c.wantNoKeys(time.Second)
 			})
 		})

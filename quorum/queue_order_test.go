@@ -205,13 +205,16 @@ func TestTryAcquireOfAFreeLockWithAQueue(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newMemCluster(t, 3)
 			b, rival := c.open(nil), c.open(nil)
-			c.acquire(rival, backend.Request{Name: "x", TTL: betweenHeartbeats, NoRenew: true})
+			c.acquire(rival, backend.Request{Name: "x", TTL: 10 * time.Second, NoRenew: true})
 			var served atomic.Bool
 			go func() {
 				_, err := b.Acquire(t.Context(), request10s)
 				served.Store(err == nil)
 			}()
-			time.Sleep(betweenHeartbeats + 10*time.Millisecond)
+			time.Sleep(betweenHeartbeats)
+			for _, m := range c.nodes {
+				m.Delete("redlock:{x}")
+			}
 			if dead {
 				kill(b)
 			}

@@ -280,8 +280,8 @@ func TestOwnAcquiresWaitUntilAllLeasesAreRestored(t *testing.T) {
 		c.delay(240 * time.Millisecond)
 		c.restartEmpty(0)
 		c.acquire(b, request10s)
-		if keys := len(c.nodes[0].Keys()); keys != leases+3 {
-			t.Errorf("the node has %d keys, want %d", keys, leases+3)
+		if keys := len(c.nodes[0].Keys()); keys != 2*(leases+1)+2 {
+			t.Errorf("the node has %d keys, want %d leases with their traces, and two keys of its own", keys, leases+1)
 		}
 	})
 }

@@ -117,13 +117,20 @@ func TestResumedAtTheSecondTry(t *testing.T) {
 	})
 }
 
+// deleteLease deletes the lease of "x" and its trace on some nodes, as breaking it at once does.
+func (c *memCluster) deleteLease(nodes ...int) {
+	for _, i := range nodes {
+		c.nodes[i].Delete("redlock:{x}")
+		c.nodes[i].Delete("redlock:{x}:trace")
+	}
+}
+
 // If a lease turns out to be lost after Resume has given up, no key stays on the nodes.
 func TestResumeOfALostLease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newMemCluster(t, 3)
 		handle := c.acquireHandle(10 * time.Second)
-		c.nodes[1].Delete("redlock:{x}")
-		c.nodes[2].Delete("redlock:{x}")
+		c.deleteLease(1, 2)
 		b := c.open(func(i int, n *memnode.Client) Node {
 			if i == 2 {
 				return delayFirstTakeover(n, 200*time.Millisecond)
@@ -182,8 +189,7 @@ func TestLostAtTheSecondTry(t *testing.T) {
 			}
 			return delayFirstTakeover(n, 0)
 		})
-		c.nodes[1].Delete("redlock:{x}")
-		c.nodes[2].Delete("redlock:{x}")
+		c.deleteLease(1, 2)
 		if l, err := b.Resume(t.Context(), handle, backend.Request{TTL: 30 * time.Second}); err == nil {
 			t.Errorf("Resume returned the lease %v, want an error", l)
 		}

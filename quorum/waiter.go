@@ -324,6 +324,7 @@ func (w *waiter) describeWait(l *lease) backend.Wait {
 		Owner:     verdict.Owner,
 		Readers:   verdict.Readers,
 		Kept:      verdict.Kept,
+		Disputed:  verdict.Disputed,
 		Remaining: verdict.Remaining,
 		Err:       err,
 	}

@@ -31,7 +31,7 @@ var (
 const (
 	masterInfo   = "#\r\nrole:master\r\nmaster_replid:life\r\n"
 	releaseReply = "*1\r\n$1\r\nY\r\n"
-	frameReply   = "+OK\r\n$6\r\n1.5e+3\r\n:0\r\n:3\r\n$32\r\n" + idB + "\r\n"
+	frameReply   = "+OK\r\n+OK\r\n$6\r\n1.5e+3\r\n:0\r\n:3\r\n$32\r\n" + idB + "\r\n"
 	trailerReply = "*2\r\n$1\r\n2\r\n$1\r\n5\r\n$5\r\nguard\r\n$36\r\n" + masterInfo + "\r\n"
 )
 
@@ -64,26 +64,26 @@ func TestDecodeCall(t *testing.T) {
 		t.Errorf("a replica: %+v, %v", got, err)
 	}
 	for _, score := range []string{"+-1", "+1.5", "+inf", "+nan", "+9007199254740991", "-WRONGTYPE x"} {
-		if got, err := replied(oneFrame, "+OK\r\n"+score+"\r\n:0\r\n:0\r\n+\r\n"+trailerReply); err != nil || got.Answers[0].Code != protocol.Failed {
+		if got, err := replied(oneFrame, "+OK\r\n+OK\r\n"+score+"\r\n:0\r\n:0\r\n+\r\n"+trailerReply); err != nil || got.Answers[0].Code != protocol.Failed {
 			t.Errorf("counter %s: %+v, %v", score, got, err)
 		}
 	}
 }
 
 func TestRefusalsOfTheWholeServer(t *testing.T) {
-	const readOnly = "-READONLY x\r\n$-1\r\n-READONLY x\r\n:0\r\n+\r\n" + trailerReply
+	const readOnly = "-READONLY x\r\n-READONLY x\r\n$-1\r\n-READONLY x\r\n:0\r\n+\r\n" + trailerReply
 	for _, test := range []struct {
 		call         *protocol.Call
 		replies      string
 		sent, denied bool
 	}{
-		{releaseAndFrame, strings.Repeat("-LOADING x\r\n", 9), false, false},
-		{releaseAndFrame, strings.Repeat("-NOAUTH x\r\n", 9), false, true},
+		{releaseAndFrame, strings.Repeat("-LOADING x\r\n", 10), false, false},
+		{releaseAndFrame, strings.Repeat("-NOAUTH x\r\n", 10), false, true},
 		{releaseAndFrame, "-LOADING x\r\n" + frameReply + trailerReply, true, false},
 		{releaseAndFrame, "-NOPERM x\r\n" + frameReply + trailerReply, true, true},
 		{releaseAndFrame, releaseReply + readOnly, true, false},
 		{oneFrame, readOnly, false, false},
-		{oneFrame, "+OK\r\n" + strings.Repeat("-BUSY x\r\n", 7), true, false},
+		{oneFrame, "+OK\r\n" + strings.Repeat("-BUSY x\r\n", 8), true, false},
 		{oneFrame, frameReply + strings.Repeat("-BUSY x\r\n", 3), true, false},
 	} {
 		_, err := replied(test.call, test.replies)
@@ -94,7 +94,7 @@ func TestRefusalsOfTheWholeServer(t *testing.T) {
 func TestANodeStopsMergingAfterARefusal(t *testing.T) {
 	other := protocol.Op{Kind: protocol.Acquire, Name: "y", ID: idA}
 	c := &protocol.Call{Keys: keyspace, Ops: []protocol.Op{aFrame, other}}
-	const beforeMGET = "$-1\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:2\r\n:0\r\n:0\r\n"
+	const beforeMGET = "$-1\r\n$-1\r\n$-1\r\n$-1\r\n*2\r\n$-1\r\n$-1\r\n:2\r\n:0\r\n:0\r\n"
 	for mget, want := range map[string]bool{"*2\r\n+a\r\n+b\r\n": true, "-NOPERM x\r\n": false} {
 		x := &exchange{node: new(Node), call: c, format: codec.Format{Merged: true}}
 		x.node.mayMerge.Store(true)

@@ -233,7 +233,7 @@ func holderText(st inspect.Lock) string {
 	}
 	switch {
 	case st.Held && st.Kept:
-		return ui.KeptText(st.Owner, ui.FromNow(st.Remaining))
+		return ui.KeptText(st.Owner, ui.FromNow(st.Remaining)) + ui.DisputeSuffix(st.Disputed)
 	case st.Held:
 		text = "held by " + who
 		if st.Token != 0 {
@@ -248,7 +248,7 @@ func holderText(st inspect.Lock) string {
 	}
 	if st.Remaining > 0 {
 		text += fmt.Sprintf(", expires in %v", st.Remaining.Round(time.Millisecond))
-		if !st.Broken && !st.Kept {
+		if !st.Broken && !st.Kept && !st.Disputed {
 			text += " unless renewed"
 		}
 	}
@@ -260,7 +260,7 @@ func holderText(st inspect.Lock) string {
 	} else if st.Broken {
 		text += ", broken: it will not be extended"
 	}
-	return text
+	return text + ui.DisputeSuffix(st.Disputed)
 }
 
 // votesText returns a line with the holder on each node, if -v was given.
@@ -283,7 +283,7 @@ func voteText(v redlock.Vote) string {
 	case !inspect.IsTaken(v):
 		return v.Node + " free"
 	case v.Kept:
-		return v.Node + " has it, " + ui.KeptText(v.Owner, ui.FromNow(v.Remaining))
+		return v.Node + " has it, " + ui.KeptText(v.Owner, ui.FromNow(v.Remaining)) + ui.DisputeSuffix(v.Disputed)
 	}
 	text := v.Node + " has it"
 	if v.Owner != "" || v.Readers > 0 {

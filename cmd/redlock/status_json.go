@@ -18,6 +18,7 @@ type statusLine struct {
 	Partial     bool       `json:"partial"`
 	Foreign     bool       `json:"foreign"`
 	Broken      bool       `json:"broken"`
+	Disputed    bool       `json:"disputed"`
 	Kept        bool       `json:"kept"`
 	KeptUntil   string     `json:"kept_until"`
 	Owner       string     `json:"owner"`
@@ -69,6 +70,7 @@ func statusOf(st redlock.Status) statusLine {
 		Partial:     st.Partial,
 		Foreign:     st.Foreign,
 		Broken:      st.Broken,
+		Disputed:    st.Disputed,
 		Owner:       st.Owner,
 		Readers:     st.Readers,
 		Token:       uint64(st.Token),

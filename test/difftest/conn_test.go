@@ -118,8 +118,8 @@ func TestCutConnectionMayHaveRun(t *testing.T) {
 	proxy.CutAfter(faultproxy.ToClient, -1)
 	// Nothing sent it again, and its undo finds it.
 	f.want(protocol.Done, op(protocol.Release, idA))
-	if n := f.stats()["set"]; n != 1 {
-		t.Errorf("sent %d times", n)
+	if n := f.stats()["set"]; n != 2 { // the lease and its trace
+		t.Errorf("sent %d times", n/2)
 	}
 }
 

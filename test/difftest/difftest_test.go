@@ -251,10 +251,10 @@ func (c *comparison) report() {
 
 // codes are the answers that each operation can have.
 var codes = map[protocol.Kind]string{
-	protocol.Enter: "TQHBFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YXHBFWAN", protocol.Join: "YXHBFWSNE", protocol.Raise: "YHBFWANE",
-	protocol.Replace: "GXHBFWASNE", protocol.Release: "YHBFWA", protocol.Break: "YHBFWA", protocol.Inspect: "HBFWA",
-	protocol.Keep: "YRNAHBFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AH",
-	protocol.Probe: "TQHBFW", protocol.Reclaim: "YXHBFWASNE",
+	protocol.Enter: "TQHBDFWNE", protocol.Acquire: "GRSE", protocol.Extend: "YXHBDFWAN", protocol.Join: "YXHBFWSNE", protocol.Raise: "YHBDFWANE",
+	protocol.Replace: "GXHBDFWASNE", protocol.Release: "YHBDFWA", protocol.Break: "YHBDFWA", protocol.Inspect: "HBDFWA",
+	protocol.Keep: "YRNAHBDFW", protocol.Copy: "YR", protocol.Free: "Y", protocol.Recall: "AHD",
+	protocol.Probe: "TQHBDFW", protocol.Reclaim: "YXHBFWASNE",
 }
 
 // missing is what has not occurred so far.

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/nodemodel"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -18,6 +19,7 @@ func (c *comparison) batch() {
 	if c.rnd.IntN(10) == 0 {
 		call = &protocol.Call{Keys: c.keys, Guard: protocol.Heeded(c.guard).String(), MaxTTL: maxTTL, BestEffort: true}
 	}
+	call.Clocks = c.clocks()
 	if c.rnd.IntN(12) == 0 {
 		call.Guard = pick(c.rnd, "", "x", c.shown, c.guard+"x", "0"+c.guard, protocol.Guard{Incarnation: c.model.Incarnation(), Floor: 3, Conf: usualConf.String()}.String())
 	}
@@ -31,11 +33,26 @@ func (c *comparison) batch() {
 	c.compare(call)
 }
 
+// clocks returns what the clocks of a random client show. Most agree with the server's.
+func (c *comparison) clocks() monotime.Clocks {
+	offBy := func() int64 {
+		return pick[int64](c.rnd, 0, 0, 0, 0, -1, -6, -40, 40, -500_000, 500_000) * tick.Milliseconds()
+	}
+	clocks := monotime.Clocks{Wall: c.now/1000 + offBy()}
+	if c.rnd.IntN(200) == 0 {
+		clocks.Wall += 2 * protocol.MaxTraceLead
+	}
+	if clocks.Boot = pick(c.rnd, "", "0a", "0a", "1b"); clocks.Boot != "" {
+		clocks.Uptime = c.now/1000 - 1e12 + offBy()
+	}
+	return clocks
+}
+
 // handOver sends a lone release of the holder, for which the script has a way of its own.
 func (c *comparison) handOver() {
 	op := c.op()
 	op.Kind, op.Mode, op.ID = protocol.Release, protocol.Exclusive, c.holder(op.Name)
-	a := c.compare(&protocol.Call{Keys: c.keys, Guard: c.guard, MaxTTL: maxTTL, Ops: []protocol.Op{op}})[0]
+	a := c.compare(&protocol.Call{Keys: c.keys, Guard: c.guard, MaxTTL: maxTTL, Clocks: c.clocks(), Ops: []protocol.Op{op}})[0]
 	c.note("a lone release that wakes", a.Code == protocol.Done && a.Queued)
 }
 
@@ -100,7 +117,7 @@ func (c *comparison) op() protocol.Op {
 		TTL:     pick[int64](c.rnd, 1, 30, 60, 500, 1000, maxTTL),
 		Expires: c.now/1000 + pick[int64](c.rnd, -1, 1, 30, 60, 60, 500, 1000, maxTTL, maxTTL+protocol.ClockSlack+1),
 	}
-	op.NameReaders = c.rnd.IntN(4) > 0
+	op.NameReaders, op.Won, op.Dated = c.rnd.IntN(4) > 0, c.rnd.IntN(4) > 0, c.rnd.IntN(2) == 0
 	if c.rnd.IntN(8) == 0 {
 		op.Kind = pick(c.rnd, protocol.Keep, protocol.Keep, protocol.Copy, protocol.Free, protocol.Free, protocol.Recall)
 	}
@@ -162,6 +179,12 @@ func (c *comparison) noteBranches(op protocol.Op, a protocol.Answer) {
 	c.note("former readers as holder", a.Holder == protocol.SharedHolderV1)
 	c.note("former readers broken", broke && op.ID == protocol.SharedHolderV1)
 	c.note("readers broken", broke && op.ID == protocol.SharedHolder)
+	c.note("a grant that finds traces", a.Traced && a.Code == protocol.Granted)
+	c.note("a raise that finds a kept name", op.Kind == protocol.Raise && a.Kept)
+	disputed := a.Code == protocol.Disputed
+	c.note("disputed readers", disputed && a.Readers > 1)
+	c.note("disputed readers named", disputed && a.Readers > 0 && a.Owner != "")
+	c.note("a disputed record", disputed && a.Holder == protocol.KeptHolder)
 	c.note("a release that wakes", op.Kind == protocol.Release && a.Queued)
 }
 

@@ -39,8 +39,8 @@ func TestARepeatedScriptDoesNotOvertakeItsRelease(t *testing.T) {
 	if releases, first := <-replies, <-replies; releases != "AH " || first != "YHG "+f.guard {
 		t.Errorf("got the replies %q and %q, want %q and %q", releases, first, "AH ", "YHG "+f.guard)
 	}
-	if calls := f.stats(); calls["set"] != 1 || calls["info"] != 1 {
-		t.Errorf("want the join, and a trailer behind it: %v", calls)
+	if calls := f.stats(); calls["set"] != 2 || calls["info"] != 1 {
+		t.Errorf("want the join with its trace, and a trailer behind it: %v", calls)
 	}
 	if f.do("EXISTS", f.keys.Lease("x"), f.keys.Queue("y")) != "0" {
 		t.Error("the lease or the place is left")

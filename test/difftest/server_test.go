@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/rueidis"
 
+	"example.com/redlock/internal/monotime/hostclock"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode"
 	"example.com/redlock/test/internal/fixture"
@@ -91,7 +92,7 @@ func (f *realNode) call(ops ...protocol.Op) *protocol.Call {
 	for i := range ops {
 		ops[i].Expires = cmp.Or(ops[i].Expires, time.Now().UnixMilli()+ops[i].TTL)
 	}
-	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Ops: ops}
+	return &protocol.Call{Keys: f.keys, Guard: f.guard, MaxTTL: maxTTL, Clocks: hostclock.Read(time.Now()), Ops: ops}
 }
 
 // answers carries ops out and fails the test if that is not possible.
@@ -140,7 +141,7 @@ func acquire(id string, ttl int64) protocol.Op {
 }
 
 func op(kind protocol.Kind, id string) protocol.Op {
-	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: 1000}
+	return protocol.Op{Kind: kind, Name: "x", ID: id, TTL: 1000, Won: true}
 }
 
 // waitFor has a writer of clientA wait in the queue for the name.
@@ -269,7 +270,7 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 		name := fmt.Sprint("n", i)
 		acquires = append(acquires, protocol.Op{Kind: protocol.Acquire, Name: name, ID: idA, TTL: 1000})
 		extensions = append(extensions, as(protocol.Extend, idA, acquires[i]))
-		releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA})
+		releases = append(releases, protocol.Op{Kind: protocol.Release, Name: name, ID: idA, Won: true})
 	}
 	listen(f, f.node)
 	f.answers(acquire(idB, maxTTL), waitFor("x", waiterA, 1))
@@ -279,16 +280,16 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 		f.answers(ops...)
 		f.wantStats(want)
 	}
-	costs("exists=16 get=1 info=1 mget=1 set=16 time=1 zadd=1 zmscore=1", acquires...)
-	costs("evalsha=1 exists=1 get=2 info=1 mget=1 pexpire=16 time=1", extensions...)
+	costs("exists=16 get=1 info=1 mget=1 set=32 time=1 zadd=1 zmscore=1", acquires...)
+	costs("evalsha=1 exists=1 get=2 info=1 mget=2 pexpire=16 set=16 time=2", extensions...)
 	costs("del=1 evalsha=1 exists=1 mget=1", releases...)
 	costs("del=1 evalsha=1 exists=2 get=1 publish=1 time=1 zrange=1 zscore=2", op(protocol.Release, idB))
 
 	wantUnmerged := func() {
 		t.Helper()
 		f.hello()
-		costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
-		costs("evalsha=1 exists=1 get=18 info=1 pexpire=16 time=1", extensions...)
+		costs("exists=16 get=1 getrange=16 info=1 set=32 time=1 zadd=16 zscore=16", acquires...)
+		costs("evalsha=1 exists=1 get=34 info=1 pexpire=16 set=16 time=2", extensions...)
 		costs("del=1 evalsha=1 exists=1 get=16", releases...)
 	}
 	f.do("ACL", "SETUSER", "default", "-mget")
@@ -298,7 +299,7 @@ func TestACallCostsNoNeedlessCommand(t *testing.T) {
 	f.do("ACL", "SETUSER", "default", "+zmscore")
 	f.hello()
 	f.keys.Plain = true
-	costs("exists=16 get=1 getrange=16 info=1 set=16 time=1 zadd=16 zscore=16", acquires...)
+	costs("exists=16 get=1 getrange=16 info=1 set=32 time=1 zadd=16 zscore=16", acquires...)
 }
 
 // Releases share one DEL, but only the first of a lease finds it.

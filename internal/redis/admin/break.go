@@ -56,7 +56,7 @@ func (o *Operator) checkNoHolderReturns(ctx context.Context, name string, seen [
 	wait.Each(doubtful, func(m *membership.Member) { // a silent node would cost another timeout
 		states[m.Index], replies[m.Index] = o.helloAs(ctx, m, protocol.IntentReadOnly)
 	})
-	clocks := membership.StampOf(replies, o.Wall())
+	clocks := membership.StampOf(replies, o.Clocks())
 	waits := lists.Map(doubtful, func(m *membership.Member) time.Duration {
 		return o.reclaimableFor(seen[m.Index], states[m.Index], replies[m.Index], clocks)
 	})
@@ -179,4 +179,4 @@ func (v View) breakable() bool {
 }
 
 // ours reports whether the node shows the name as taken by a client of this library.
-func (v View) ours() bool { return v.Code == protocol.Held || v.Code == protocol.Broken }
+func (v View) ours() bool { return v.Code.Ours() }

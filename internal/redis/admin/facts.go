@@ -80,7 +80,7 @@ func (o *Operator) gather(ctx context.Context) *facts {
 			n.member.RecordConf(n.last.reply)
 		}
 	}
-	clocks := membership.StampOf(lists.Map(f.nodes, func(n *nodeFacts) protocol.HelloReply { return n.last.reply }), o.Wall())
+	clocks := membership.StampOf(lists.Map(f.nodes, func(n *nodeFacts) protocol.HelloReply { return n.last.reply }), o.Clocks())
 	for _, n := range f.nodes { // a separate loop, because this needs the configurations of all nodes
 		n.predictQuarantine(o, clocks)
 	}

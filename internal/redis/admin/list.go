@@ -70,7 +70,12 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 	defer ended()
 
 	l := o.newListing()
-	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.portablePattern(pattern), matcher.Match) })
+	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.Keys, pattern, matcher.Match) })
+	if l.Keys.Plain { // the traces are in the namespace all the same
+		l.forEachNode(func(s *listedNode) error {
+			return l.scan(ctx, s, protocol.Keyspace{Namespace: l.Keys.Namespace}, pattern, matcher.Match)
+		})
+	}
 	l.forEachNode(func(s *listedNode) error { return l.scanMinHolds(ctx, s, matcher.Match) })
 	return l.inspectAll(ctx), l.err(ctx, pattern)
 }
@@ -80,7 +85,7 @@ func (o *Operator) List(ctx context.Context, pattern string) ([]backend.Status, 
 func (o *Operator) sampleLeases(ctx context.Context) (found []backend.Status, truncated bool, err error) {
 	l := o.newListing()
 	l.sample = true
-	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, "*", func(string) bool { return true }) })
+	l.forEachNode(func(s *listedNode) error { return l.scan(ctx, s, l.Keys, "*", func(string) bool { return true }) })
 	truncated = slices.ContainsFunc(l.nodes, func(s *listedNode) bool { return s.truncated })
 	return l.inspectAll(ctx), truncated, l.err(ctx, "*")
 }
@@ -109,17 +114,17 @@ func (l *listing) forEachNode(do func(*listedNode) error) {
 // portablePattern returns a pattern that matches at least as much, and that all servers read alike. Miniredis matches
 // characters in place of bytes, and panics at text that is not valid UTF-8. With plain keys the pattern stays as it
 // is, because it keeps the keys of the application out.
-func (l *listing) portablePattern(pattern string) string {
+func portablePattern(keys protocol.Keyspace, pattern string) string {
 	firstSpecial := strings.IndexFunc(pattern, func(r rune) bool { return r >= utf8.RuneSelf || strings.ContainsRune(`?[\`, r) })
-	if firstSpecial < 0 || l.Keys.Plain {
+	if firstSpecial < 0 || keys.Plain {
 		return pattern
 	}
 	return pattern[:firstSpecial] + "*"
 }
 
 // scan adds the names on the node to s.names. The node filters them by pattern, and match makes the final decision.
-func (l *listing) scan(ctx context.Context, s *listedNode, pattern string, match func(string) bool) error {
-	page := protocol.Scan{Keys: l.Keys, Pattern: pattern, Count: scanCount}
+func (l *listing) scan(ctx context.Context, s *listedNode, keys protocol.Keyspace, pattern string, match func(string) bool) error {
+	page := protocol.Scan{Keys: keys, Pattern: portablePattern(keys, pattern), Count: scanCount}
 	for pages := 1; ; pages++ {
 		reply, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Scan, page)
 		if err != nil {
@@ -146,7 +151,7 @@ func (l *listing) inspectBatch(ctx context.Context, names []string, found []back
 	ops := lists.Map(names, func(name string) protocol.Op {
 		return protocol.Op{Kind: protocol.Inspect, Name: name, NameReaders: true}
 	})
-	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL, Ops: ops}
+	call := &protocol.Call{Keys: l.Keys, BestEffort: l.BestEffort, MaxTTL: l.Conf.MaxTTL, Clocks: l.Clocks(), Ops: ops}
 	sent := l.Clock.Now()
 	l.forEachNode(func(s *listedNode) (err error) {
 		s.reply, err = wait.Within(ctx, membership.Timeout(s.node), s.node.Call, call)

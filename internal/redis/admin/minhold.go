@@ -17,11 +17,11 @@ import (
 // that Break has seen. A hold with a larger token belongs to a later holder, and is left alone.
 func (o *Operator) breakMinHold(ctx context.Context, name string, views []View, latest uint64) error {
 	mark := protocol.Record{Name: name, Freed: true}
-	answered := lists.Count(views, func(v View) bool { return v.Code == protocol.Held || v.Code == protocol.Absent })
+	answered := lists.Count(views, func(v View) bool { return v.Code.Ours() || v.Code == protocol.Absent })
 	mayHaveForgotten := lists.Count(views, func(v View) bool { return v.Code == protocol.Absent && v.Quarantined })
 	withHold := 0
 	for _, v := range views {
-		if v.Code == protocol.Held && v.Token <= latest {
+		if v.Code.Ours() && v.Token <= latest {
 			withHold++
 			mark.Token = max(mark.Token, v.Token)
 			mark.Left = max(mark.Left, protocol.Record{Left: v.Remaining}.Op().TTL)
@@ -77,7 +77,7 @@ func (c *change) copyMinHolds(ctx context.Context) error {
 	})...)
 	err := joinErrors(fenced)
 	if err == nil {
-		wait.Each(newNodes, func(s *changeNode) { s.err = minhold.Write(ctx, s.node, c.Keys, records) })
+		wait.Each(newNodes, func(s *changeNode) { s.err = minhold.Write(ctx, s.node, c.Keys, c.Clocks, records) })
 		err = joinErrors(newNodes)
 	}
 	if err != nil {

@@ -61,7 +61,7 @@ func (o *Operator) sendAll(ctx context.Context, hello func(i int) protocol.Hello
 	states := make([]backend.NodeState, len(o.Members))
 	replies := make([]protocol.HelloReply, len(o.Members))
 	wait.Each(o.Members, func(m *membership.Member) { states[m.Index], replies[m.Index] = o.send(ctx, m, hello(m.Index)) })
-	clocks := membership.StampOf(replies, o.Wall())
+	clocks := membership.StampOf(replies, o.Clocks())
 	for i := range states { // now that the others have answered, too
 		s := &states[i]
 		describeError(s, o.Reassess(s.Err))
@@ -116,7 +116,7 @@ func (o *Operator) describeQuarantine(s *backend.NodeState, r protocol.HelloRepl
 // stampQuarantines stores a stamp on each node whose reply is chosen, as the first client would. The quarantine that a
 // command announces then passes even if no client is running.
 func (o *Operator) stampQuarantines(ctx context.Context, replies []protocol.HelloReply, chosen func(protocol.HelloReply) bool) {
-	clocks := o.ReadClocks(ctx, o.Wall)
+	clocks := o.ReadClocks(ctx)
 	wait.Each(o.Members, func(m *membership.Member) {
 		r, clocks := replies[m.Index], clocks
 		if !chosen(r) {

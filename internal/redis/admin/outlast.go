@@ -84,7 +84,7 @@ func (c *change) leasesEnd(ctx context.Context) monotime.Instant {
 	defer cancel()
 	ends := wait.Map(filter(c.nodes, (*changeNode).answers), func(s *changeNode) (end monotime.Instant) {
 		for _, keys := range c.oldKeyspaces() {
-			left, err := s.longestLease(ctx, keys, maxTTL)
+			left, err := s.longestLease(ctx, keys, maxTTL, c.Clocks)
 			if err != nil {
 				return latest
 			}
@@ -120,7 +120,7 @@ func (c *change) oldKeyspaces() (all []protocol.Keyspace) {
 }
 
 // longestLease returns how long the longest of the node's leases still lasts, or 0 if it has none.
-func (s *changeNode) longestLease(ctx context.Context, keys protocol.Keyspace, maxTTL time.Duration) (longest time.Duration, err error) {
+func (s *changeNode) longestLease(ctx context.Context, keys protocol.Keyspace, maxTTL time.Duration, clocks func() monotime.Clocks) (longest time.Duration, err error) {
 	for scan := (protocol.Scan{Keys: keys, Pattern: "*", Count: scanCount}); ; {
 		page, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Scan, scan)
 		if err != nil {
@@ -128,7 +128,7 @@ func (s *changeNode) longestLease(ctx context.Context, keys protocol.Keyspace, m
 		}
 		for names := range slices.Chunk(page.Names, inspectBatch) {
 			ops := lists.Map(names, func(name string) protocol.Op { return protocol.Op{Kind: protocol.Inspect, Name: name} })
-			call := &protocol.Call{Keys: keys, MaxTTL: maxTTL.Milliseconds(), Ops: ops}
+			call := &protocol.Call{Keys: keys, MaxTTL: maxTTL.Milliseconds(), Clocks: clocks(), Ops: ops}
 			reply, err := wait.Within(ctx, membership.Timeout(s.node), s.node.Call, call)
 			if err != nil {
 				return 0, err

@@ -20,10 +20,10 @@ func (o *Operator) status(name string, views []View) (s backend.Status, answered
 		if v.Holder == protocol.SharedHolder {
 			s.Votes[i].Owner = "" // it is the list of the readers' labels
 		}
-		switch v.Code {
-		case protocol.Absent:
+		switch {
+		case v.Code == protocol.Absent:
 			answered++
-		case protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType:
+		case v.Code.Taken():
 			answered++
 			holders[v.Holder] = append(holders[v.Holder], v)
 			s.NoTTL = s.NoTTL || v.Remaining < 0
@@ -60,6 +60,7 @@ func (o *Operator) describe(s *backend.Status, views []View, n int) {
 	var now int64
 	for _, v := range views {
 		s.Broken = s.Broken || v.Code == protocol.Broken
+		s.Disputed = s.Disputed || v.Code == protocol.Disputed
 		s.Readers = max(s.Readers, client.Readers(&v.Answer))
 		ends = append(ends, client.Remaining(&v.Answer))
 		number = max(number, v.Token)

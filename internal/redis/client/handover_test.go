@@ -127,7 +127,7 @@ func TestNoEarlyRoundWithPlainKeys(t *testing.T) {
 
 func TestNoEarlyRoundUnlessTheReleaseFreesTheName(t *testing.T) {
 	for name, change := range map[string]func(holder *Attempt){
-		"a minimum hold": func(holder *Attempt) { holder.SetMinHold(origin.Add(time.Minute)) },
+		"a minimum hold": func(holder *Attempt) { holder.SetMinHold(origin.Add(time.Minute), false) },
 		"a reader":       func(holder *Attempt) { holder.req.Mode = protocol.Shared },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -76,8 +76,7 @@ func (a *Attempt) handleInquiry(now Instant, n *nodeState, ev *Event) {
 func (a *Attempt) recordHolder(now Instant, n *nodeState, ev *Event) {
 	ans := ev.Answer
 	if n.Fault != nil { // the node has no vote, so it keeps its fault
-		hasLease := ans.Code == protocol.Held || ans.Code == protocol.Broken
-		if hasLease && n.Fault.TemporarilyExcluded() {
+		if ans.Code.Ours() && n.Fault.TemporarilyExcluded() {
 			n.Holder = new(*ans)
 		}
 		return

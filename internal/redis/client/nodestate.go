@@ -39,6 +39,8 @@ type nodeState struct {
 	broken bool
 	// kept is true if the node granted the lease, but has the minimum hold of an earlier holder.
 	kept bool
+	// traced says whether a grant still depends on the traces of earlier holders.
+	traced traceState
 	// woke is true if the node has woken the caller since its last round or Enter.
 	woke bool
 	// inquired is true if the node was asked, during the current seq, who holds the lock.
@@ -60,8 +62,18 @@ type keyState uint8
 
 const (
 	keyAbsent   keyState = iota // nothing was sent, or the key was released
-	keyRefused                  // the frame was refused, but is still undone to learn the holder
+	keyRefused                  // the frame was refused, but is still undone to learn the holder and to delete its trace
 	keyPossible                 // the node has the key, or may have it
+)
+
+// traceState says whether a node has checked the traces that it found with a grant. Until then the lock may belong to an
+// earlier holder, and the node has no trace of ours.
+type traceState uint8
+
+const (
+	tracesCleared  traceState = iota // it found none, or a Raise has cleared them
+	tracesFound                      // it needs a Raise
+	tracesChecking                   // it was sent a Raise
 )
 
 // frameWritten reports whether the frame of the current round was written to the node.

@@ -56,7 +56,7 @@ func (o *Outcome) record(now Instant, ev *Event) {
 		return
 	}
 	switch code := ev.Answer.Code; {
-	case ev.Answer.Kept && code == protocol.Granted:
+	case ev.Answer.Kept && (code == protocol.Granted || code == protocol.Done):
 		o.Response = ResponseNo
 		o.Holder = &unknownMinHold
 	case code == protocol.Granted, code == protocol.Done, code == protocol.Turn:

@@ -15,6 +15,8 @@ type staleKey struct {
 	node         int
 	id           string
 	latestExpiry Instant
+	// onlyTrace is true if the node has refused the lease, and so has at most its trace.
+	onlyTrace bool
 }
 
 func (k staleKey) releasedBy(msg *Message) bool { return k.node == msg.Node && k.id == msg.ID }
@@ -31,7 +33,7 @@ func (a *Attempt) MayRemain(now Instant) bool {
 		stored := n.key == keyPossible || n.mayHavePlace
 		return stored && now < n.latestExpiry
 	})
-	return remaining > 0 || slices.ContainsFunc(a.staleKeys, func(k staleKey) bool { return now < k.latestExpiry })
+	return remaining > 0 || slices.ContainsFunc(a.staleKeys, func(k staleKey) bool { return now < k.latestExpiry && !k.onlyTrace })
 }
 
 // needsRelease reports whether the node may still have what the Release msg is to remove.
@@ -53,8 +55,8 @@ func (a *Attempt) retireID(now Instant) {
 	a.staleKeys = slices.DeleteFunc(a.staleKeys, func(k staleKey) bool { return now >= k.latestExpiry })
 	for i := range a.nodes {
 		n := &a.nodes[i]
-		if n.key == keyPossible {
-			a.staleKeys = append(a.staleKeys, staleKey{i, a.id, n.latestExpiry})
+		if n.key != keyAbsent {
+			a.staleKeys = append(a.staleKeys, staleKey{node: i, id: a.id, latestExpiry: n.latestExpiry, onlyTrace: n.key == keyRefused})
 		}
 		n.key = keyAbsent
 		n.unackedSince = 0
@@ -64,7 +66,7 @@ func (a *Attempt) retireID(now Instant) {
 // releaseHandleID releases the handle's id on a node that has not handed the lease over. The old key
 // would prevent that node from joining the new lease, and would remain after the release.
 func (a *Attempt) releaseHandleID(now Instant, node int) {
-	a.staleKeys = append(a.staleKeys, staleKey{node, a.req.HandleID, now.Add(a.cfg.MaxTTL)})
+	a.staleKeys = append(a.staleKeys, staleKey{node: node, id: a.req.HandleID, latestExpiry: now.Add(a.cfg.MaxTTL)})
 	a.send(Message{Kind: protocol.Release, Node: node, ID: a.req.HandleID})
 }
 
@@ -81,11 +83,15 @@ func (a *Attempt) sendReleases() {
 }
 
 // release releases the lease. The keys of a lost lease are released too, so that rivals need not
-// wait for them, but no answer is awaited.
+// wait for them and no trace remains, but no answer is awaited.
 func (a *Attempt) release(now Instant) {
 	switch a.phase {
 	case phaseLost:
 		a.setPhase(phaseDone)
+		a.timerAt = 0
+		for i := range a.nodes {
+			a.nodes[i].mayStoreFor(now, 0) // the trace has outlasted the key
+		}
 		a.sendReleases()
 	case phaseHolding:
 		a.nextSeq(now)

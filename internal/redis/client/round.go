@@ -158,6 +158,9 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 	case granted && !jumpsQueue:
 		n.status = statusOK
 		n.kept = ev.Answer.Kept
+		if ev.Answer.Traced {
+			n.traced = tracesFound
+		}
 		n.highestBefore = ev.Highest
 		n.counted = n.sentToken
 		a.byClock = a.byClock || ev.ByClock
@@ -171,8 +174,9 @@ func (a *Attempt) countVote(n *nodeState, ev *Event) {
 // quorum, so the slower nodes answer here, perhaps even after the lease has ended.
 func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
 	granted := ev.answeredWith(protocol.Granted)
-	// The node now counts for the lease, unless it has already answered a newer request.
-	if granted && a.hasLease() && ev.Sent >= n.newestSent {
+	// The node now counts for the lease, unless it has already answered a newer request. If it has found an earlier
+	// trace, it counts once an extension has stored ours.
+	if granted && !ev.Answer.Traced && a.hasLease() && ev.Sent >= n.newestSent {
 		a.ack(n, ev)
 		a.advanceValidity()
 	}
@@ -188,17 +192,17 @@ func (a *Attempt) handleLateVote(now Instant, n *nodeState, ev *Event) {
 }
 
 // decideRound wins or loses an open round if the answers so far allow it. If only the token lacks
-// witnesses, it raises the token.
+// witnesses, or voters have traces to check, it raises the token.
 func (a *Attempt) decideRound(now Instant) {
 	a.dropShortVotes(now)
 	if a.cannotWin() {
 		a.loseRound(now)
 		return
 	}
-	if a.countStatus(statusOK) < a.cfg.Quorum || !a.minHoldRuledOut() {
+	if a.countStatus(statusOK) < a.cfg.Quorum || !a.minHoldRuledOut((*nodeState).votes) {
 		return // pending nodes can still change that
 	}
-	if a.count(a.isWitness) < a.cfg.Quorum {
+	if a.count(a.isWitness) < a.cfg.Quorum || !a.minHoldRuledOut((*nodeState).votesWithoutTraces) {
 		a.raise()
 		return
 	}
@@ -213,9 +217,13 @@ func (a *Attempt) cannotWin() bool {
 	return a.countStatus(statusFailed) > a.cfg.spare() || possibleWithoutHold <= a.cfg.spare() || mismatched > 0
 }
 
-// minHoldRuledOut reports whether so many voters have no minimum hold that no quorum can have one.
-func (a *Attempt) minHoldRuledOut() bool {
-	withoutHold := a.count(func(n *nodeState) bool { return n.status == statusOK && !n.kept })
+func (n *nodeState) votes() bool { return n.status == statusOK }
+
+func (n *nodeState) votesWithoutTraces() bool { return n.votes() && n.traced == tracesCleared }
+
+// minHoldRuledOut reports whether so many of the given voters have no minimum hold that no quorum can have one.
+func (a *Attempt) minHoldRuledOut(isVoter func(*nodeState) bool) bool {
+	withoutHold := a.count(func(n *nodeState) bool { return isVoter(n) && !n.kept })
 	return withoutHold > a.cfg.spare()
 }
 
@@ -240,6 +248,11 @@ func (n *nodeState) dropVote() {
 // win turns the round into a lease.
 func (a *Attempt) win(now Instant) {
 	a.setPhase(phaseHolding)
+	for i := range a.nodes {
+		if n := &a.nodes[i]; n.traced != tracesCleared { // a Raise in flight may still replace our key there
+			n.forgetLease()
+		}
+	}
 	a.validUntil = a.quorumValidity()
 	a.lastVerdict = nil
 	a.scheduleRenewal()

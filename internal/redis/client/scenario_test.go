@@ -185,7 +185,7 @@ func (s *scenario) outcome(node int, kind string, o options) Event {
 	ev.Kind, ev.Lasts, ev.Highest = EventAnswered, o.duration("lasts", s.req.TTL), uint64(o.number("highest", 0))
 	ev.Restart, ev.LocalAhead = o.text("restarted", ""), o.number("local", 0)
 	ev.Answer = &protocol.Answer{
-		Queued: o.has("queued"), Kept: o.has("kept"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
+		Queued: o.has("queued"), Kept: o.has("kept"), Traced: o.has("traced"), Ahead: o.number("ahead", 0), Holder: o.text("by", ""),
 		Remaining: o.duration("for", 0).Milliseconds(),
 	}
 	if ev.Answer.Holder == "us" {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"example.com/redlock/internal/monotime"
 )
 
 // stampSlack is subtracted from the time since a stamp, to allow for clock jumps that are too small to detect.
@@ -17,17 +19,24 @@ const stampSlack = 250 * time.Millisecond
 type Stamp struct {
 	// Credit is how long the quarantine had lasted before any of the clocks was read.
 	Credit time.Duration
-	// Wall is the client's time, and Clocks maps each node's HelloReply.Voter to its time. All are in
-	// microseconds since 1970.
-	Wall   int64
+	// Client has the clocks of the client's machine.
+	Client monotime.Clocks
+	// Clocks maps each node's HelloReply.Voter to its time in microseconds since 1970.
 	Clocks map[string]int64
 }
 
-// String returns the form that is stored on the node: "<credit in ms> <wall> <voter>=<time> …".
+// bootPrefix makes the client's boot look like a voter that no reader of the stamp knows, which version 0.10 ignores.
+const bootPrefix = "boot:"
+
+// String returns the form that is stored on the node: "<credit in ms> <wall> <voter>=<time> …[ boot:<boot>=<uptime>]".
+// The times are in microseconds.
 func (s Stamp) String() string {
-	text := fmt.Sprintf("%d %d", s.Credit.Milliseconds(), s.Wall)
+	text := fmt.Sprintf("%d %d", s.Credit.Milliseconds(), s.Client.Wall*1000)
 	for _, voter := range slices.Sorted(maps.Keys(s.Clocks)) {
 		text += fmt.Sprintf(" %s=%d", voter, s.Clocks[voter])
+	}
+	if s.Client.Boot != "" {
+		text += fmt.Sprintf(" %s%s=%d", bootPrefix, s.Client.Boot, s.Client.Uptime*1000)
 	}
 	return text
 }
@@ -45,10 +54,15 @@ func ParseStamp(text string) Stamp {
 		return int64(n)
 	}
 	// The bit sizes ensure that no sum or difference overflows a Duration.
-	s := Stamp{Credit: time.Duration(number(words[0], 36)) * time.Millisecond, Wall: number(words[1], 52), Clocks: map[string]int64{}}
+	s := Stamp{Credit: time.Duration(number(words[0], 36)) * time.Millisecond, Clocks: map[string]int64{}}
+	s.Client.Wall = number(words[1], 52) / 1000
 	for _, word := range words[2:] {
 		voter, micros, _ := strings.Cut(word, "=")
-		s.Clocks[voter] = number(micros, 52)
+		if boot, isBoot := strings.CutPrefix(voter, bootPrefix); isBoot {
+			s.Client.Boot, s.Client.Uptime = boot, number(micros, 52)/1000
+		} else {
+			s.Clocks[voter] = number(micros, 52)
+		}
 	}
 	if !valid {
 		return Stamp{}
@@ -58,12 +72,12 @@ func ParseStamp(text string) Stamp {
 
 // Lasted returns a lower bound on how long the quarantine has lasted, using the clock that has advanced
 // least between s and now. The result can be too large only if the client's clock and a quorum of the
-// nodes' clocks all jump ahead.
+// nodes' clocks all jump ahead, and the two clients do not share an uptime.
 //
 // It reports false if s is unusable, because fewer than a quorum of its nodes were read again or a clock
 // has gone backwards.
 func (s Stamp) Lasted(now Stamp, quorum int, driftRate float64) (time.Duration, bool) {
-	least, read := now.Wall-s.Wall, 0
+	least, read := now.Client.Since(s.Client)*1000, 0
 	for voter, then := range s.Clocks {
 		if micros, ok := now.Clocks[voter]; ok {
 			least = min(least, micros-then)

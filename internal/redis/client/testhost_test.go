@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -43,6 +44,7 @@ func (h *testHost) Notify(Instant, *Attempt, Effect)           {}
 func (h *testHost) ClockMoved(Instant, int, time.Duration)     {}
 func (h *testHost) RolledBack(Instant, int, string)            { h.rolledBack = true }
 func (h *testHost) BatchFailed(Instant, int, *Fault)           {}
+func (h *testHost) Clocks() monotime.Clocks                    { return monotime.Clocks{Wall: h.Wall() / 1000} }
 func (h *testHost) Wall() int64                                { return clockAt(h.now, 0) }
 
 func (h *testHost) admit(node int) {

@@ -25,22 +25,30 @@ func (a *Attempt) proposeToken(now Instant, p Proposer) {
 
 // isWitness reports whether a node witnesses the token: the token exceeds the node's counter and floor
 // from before it stored our key, and its counter reached the token while it had our key. The quorums of
-// two holders share such a node, so the later holder has the larger token.
-func (a *Attempt) isWitness(n *nodeState) bool { return a.canWitness(n) && n.counted >= a.token }
+// two holders share such a node, so the later holder has the larger token. That node also has the earlier
+// holder's trace, so it must have checked its traces.
+func (a *Attempt) isWitness(n *nodeState) bool {
+	return a.canWitness(n) && n.counted >= a.token && n.traced == tracesCleared
+}
 
 // canWitness reports whether a node is a witness, or a Raise would make it one.
 func (a *Attempt) canWitness(n *nodeState) bool {
 	return n.status == statusOK && n.highestBefore < a.token
 }
 
-// raise chooses a token that a quorum can witness, and asks the voters to advance their counters to it.
+// raise chooses a token that a quorum can witness, and asks the voters to advance their counters to it. The same
+// request makes a voter check the traces that it has found.
 func (a *Attempt) raise() {
 	if a.count(a.canWitness) < a.cfg.Quorum {
 		a.token = a.proposal.above(a.highest, a.random())
 	}
 	for i := range a.nodes {
 		n := &a.nodes[i]
-		if a.canWitness(n) && n.sentToken < a.token {
+		hasTraces := n.votes() && n.traced == tracesFound
+		if hasTraces {
+			n.traced = tracesChecking
+		}
+		if hasTraces || a.canWitness(n) && n.sentToken < a.token {
 			n.sentToken = a.token
 			a.send(Message{Kind: protocol.Raise, Node: i, ID: a.id, Token: a.token})
 		}
@@ -56,9 +64,14 @@ func (a *Attempt) handleRaise(now Instant, n *nodeState, ev *Event) {
 	if n.status == statusOK {
 		if ev.answeredWith(protocol.Done) {
 			n.counted = max(n.counted, ev.Msg.Token)
+			n.traced = tracesCleared
 		} else {
 			n.record(now, ev)
 			n.dropVote()
+		}
+		if ev.answeredWith(protocol.Done) && ev.Answer.Kept && !n.kept { // it has put a minimum hold back
+			n.record(now, ev)
+			n.kept = true
 		}
 	}
 	a.decideRound(now)

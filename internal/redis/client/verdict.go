@@ -176,6 +176,8 @@ type Verdict struct {
 	Readers int
 	// Kept (ReasonHeld) is true if the lease has ended, but its minimum hold has not.
 	Kept bool
+	// Disputed (ReasonHeld) is true if a node has let the lease or the hold expire, and a taker has put it back.
+	Disputed bool
 	// Remaining is the time until the holder's last key expires unless it is renewed (ReasonHeld), or
 	// until enough nodes vote again (ReasonQuarantine).
 	Remaining time.Duration
@@ -264,6 +266,7 @@ func (a *Attempt) describeHolder(v *Verdict, holder string) {
 			newest = h.Token
 			v.Remaining = 0
 		}
+		v.Disputed = v.Disputed || h.Code == protocol.Disputed
 		v.Owner = h.Owner
 		v.Readers = max(v.Readers, Readers(h))
 		v.Remaining = max(v.Remaining, Remaining(h))

@@ -79,6 +79,9 @@ func (cfg *Config) reaches(process, node int) bool { return cfg.Cut[process]>>no
 // micros is what the nodes' clocks show at now.
 func micros(now monotime.Instant) int64 { return now.Sub(0).Microseconds() + 9_000_000 }
 
+// clocksAt is what the clocks of all processes show at now.
+func clocksAt(now monotime.Instant) monotime.Clocks { return monotime.Clocks{Wall: micros(now) / 1000} }
+
 // state is all processes, nodes and messages at one moment. Copies share what it points to, so that is never changed.
 type state struct {
 	processes [maxProcesses]*process

@@ -92,6 +92,7 @@ func (h host) ClockMoved(monotime.Instant, int, time.Duration) {
 func (h host) RolledBack(monotime.Instant, int, string)         { h.fail("a sound counter is distrusted") }
 func (h host) BatchFailed(monotime.Instant, int, *client.Fault) { h.running.hurt = true }
 func (h host) Wall() int64                                      { return micros(start) }
+func (h host) Clocks() monotime.Clocks                          { return clocksAt(h.runningAt) }
 
 // skew is added to the times that the process reads. Messages take no time here, so this is
 // what gives a later caller a later ticket.
@@ -129,7 +130,7 @@ func (x *search) run(s *state, m move, input sum, act func(*machine)) {
 	key := step{before.fingerprint, s.now, input, m}
 	after := x.steps[key]
 	if after == nil {
-		x.running = x.mirror.clone(before.machine)
+		x.running, x.runningAt = x.mirror.clone(before.machine), s.now
 		act(&x.running)
 		h.write(&x.running, s.now)
 		h.retire(&x.running)

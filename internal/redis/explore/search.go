@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
 	"example.com/redlock/internal/redis/protocol"
 )
@@ -44,8 +45,9 @@ type search struct {
 	known    map[fingerprint]*process
 	outcomes map[sum]*outcome
 	mirror   mirror
-	// running is the machine that takes a step.
-	running machine
+	// running is the machine that takes a step, and runningAt the time of that step.
+	running   machine
+	runningAt monotime.Instant
 }
 
 // Search visits every state of a configuration. The error has the moves that lead to a violation.

@@ -76,6 +76,7 @@ func (s *server) without(process int) *server {
 func newRequest(call *protocol.Call, op *protocol.Op) request {
 	r := request{call, op, sumOf(*op)}
 	r.sum.add(sumOf(call.Guard))
+	r.sum.add(sumOf(call.Clocks))
 	r.sum.add(sumOf(call.Trailed()))
 	return r
 }
@@ -124,7 +125,7 @@ func (s *server) do(now int64, r request, split bool, half *outcome) *outcome {
 // operate has a node carry out an operator's command.
 func (x *search) operate(s *state, node int, op protocol.Op) protocol.Answer {
 	op.Name = name
-	return x.serve(s, node, newRequest(&protocol.Call{Keys: keys, MaxTTL: ttl.Milliseconds()}, &op), false, nil).answer
+	return x.serve(s, node, newRequest(&protocol.Call{Keys: keys, MaxTTL: ttl.Milliseconds(), Clocks: clocksAt(s.now)}, &op), false, nil).answer
 }
 
 // appended is append for a slice that states share.

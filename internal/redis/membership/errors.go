@@ -10,6 +10,7 @@ import (
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/lists"
 	"example.com/redlock/internal/shared/login"
+	"example.com/redlock/internal/shared/nodetext"
 )
 
 // Why a node gave no vote.
@@ -61,6 +62,7 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 	v.Err = nil
 	v.Holder = ans.Holder
 	v.Kept = ans.Holder == protocol.KeptHolder
+	v.Disputed = ans.Code == protocol.Disputed
 	v.Owner = ans.Owner
 	v.Readers = client.Readers(ans)
 	v.Remaining = client.Remaining(ans)
@@ -71,6 +73,8 @@ func WithHolder(v backend.Vote, ans *protocol.Answer) backend.Vote {
 		v.Err = errForeignHolder
 	case protocol.Broken:
 		v.Err = ErrBroken
+	case protocol.Disputed:
+		v.Err = nodetext.ErrDisputed
 	case protocol.Failed:
 		v.Outcome = backend.OutcomeFailed
 		v.Err = fmt.Errorf("server: %s", ans.Err)

@@ -33,6 +33,7 @@ import (
 	"time"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/cmdline"
 	"example.com/redlock/internal/shared/nodetext"
@@ -57,6 +58,8 @@ type Roster struct {
 	Logger      *slog.Logger
 	// Commands writes the commands that messages suggest.
 	Commands cmdline.Writer
+	// Clocks reads the clocks of the client's machine.
+	Clocks func() monotime.Clocks
 
 	Members []*Member
 

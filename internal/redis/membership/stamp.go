@@ -16,9 +16,9 @@ const (
 	stragglerTimeout = 50 * time.Millisecond
 )
 
-// ReadClocks reads the clocks of the nodes and the client's own, wall, for a stamp. Nodes that do
+// ReadClocks reads the clocks of the nodes and the client's own, for a stamp. Nodes that do
 // not answer in time are left out.
-func (ro *Roster) ReadClocks(ctx context.Context, wall func() time.Time) client.Stamp {
+func (ro *Roster) ReadClocks(ctx context.Context) client.Stamp {
 	ctx, cancel := context.WithTimeout(ctx, StampTimeout*2/3) // the rest is for storing it
 	defer cancel()
 	replies := make(chan protocol.HelloReply, len(ro.Members))
@@ -29,7 +29,7 @@ func (ro *Roster) ReadClocks(ctx context.Context, wall func() time.Time) client.
 		}()
 	}
 	answered := ro.collectClocks(ctx, replies)
-	return StampOf(answered, wall())
+	return StampOf(answered, ro.Clocks())
 }
 
 // collectClocks receives one reply for each member. It stops early when ctx ends, or
@@ -46,17 +46,17 @@ func (ro *Roster) collectClocks(ctx context.Context, replies <-chan protocol.Hel
 		case <-ctx.Done():
 			return received
 		}
-		if stragglers == nil && len(StampOf(received, time.Time{}).Clocks) >= ro.Conf.Q {
+		if stragglers == nil && len(StampOf(received, monotime.Clocks{}).Clocks) >= ro.Conf.Q {
 			stragglers = time.After(stragglerTimeout)
 		}
 	}
 	return received
 }
 
-// StampOf returns a stamp of the clocks in replies, and of wall. It skips replicas, and the zero
+// StampOf returns a stamp of the clocks in replies, and of the client's own. It skips replicas, and the zero
 // reply of a node that did not answer.
-func StampOf(replies []protocol.HelloReply, wall time.Time) client.Stamp {
-	s := client.Stamp{Wall: wall.UnixMicro(), Clocks: make(map[string]int64)}
+func StampOf(replies []protocol.HelloReply, own monotime.Clocks) client.Stamp {
+	s := client.Stamp{Client: own, Clocks: make(map[string]int64)}
 	for _, r := range replies {
 		if r.RunID != "" && r.Incarnation != "" {
 			s.Clocks[r.Voter()] = r.Time
@@ -68,8 +68,8 @@ func StampOf(replies []protocol.HelloReply, wall time.Time) client.Stamp {
 // EstimateFromStamp guesses how much credit the stamp in r will give, from that node's clock and
 // the client's alone. The guess is only for messages. Without it a cron job would announce a long
 // wait, and have its lock a moment later.
-func (ro *Roster) EstimateFromStamp(q *Quarantine, r protocol.HelloReply, wall time.Time, awake monotime.Instant) {
-	lasted, usable := client.ParseStamp(r.Stamp).Lasted(StampOf([]protocol.HelloReply{r}, wall), 1, ro.DriftRate)
+func (ro *Roster) EstimateFromStamp(q *Quarantine, r protocol.HelloReply, awake monotime.Instant) {
+	lasted, usable := client.ParseStamp(r.Stamp).Lasted(StampOf([]protocol.HelloReply{r}, ro.Clocks()), 1, ro.DriftRate)
 	if usable {
 		q.estimate = new(*q.Quarantine)
 		q.estimate.RecordCredit(awake, lasted)

@@ -16,6 +16,7 @@ import (
 	"slices"
 	"time"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 )
 
@@ -59,11 +60,12 @@ func Read(ctx context.Context, n Node, keys protocol.Keyspace) (records []protoc
 	}
 }
 
-// Write stores records and marks on a node. They may come from several nodes, with duplicates.
-func Write(ctx context.Context, n Node, keys protocol.Keyspace, records []protocol.Record) error {
+// Write stores records and marks on a node. They may come from several nodes, with duplicates. clocks
+// reads the caller's clocks, for the traces of the records.
+func Write(ctx context.Context, n Node, keys protocol.Keyspace, clocks func() monotime.Clocks, records []protocol.Record) error {
 	for ops := range slices.Chunk(operations(records), pageSize) {
 		ctx, cancel := context.WithTimeout(ctx, pageTimeout)
-		reply, err := n.Call(ctx, &protocol.Call{Keys: keys, Ops: ops})
+		reply, err := n.Call(ctx, &protocol.Call{Keys: keys, Clocks: clocks(), Ops: ops})
 		cancel()
 		if err != nil {
 			return err

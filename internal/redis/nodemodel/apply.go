@@ -30,7 +30,7 @@ func (n *Node) Do(c *protocol.Call, op protocol.Op, now int64) protocol.Answer {
 	return n.begin(c, op, now).script()
 }
 
-// FrameSet runs the SET of an exclusive acquisition. Pass its answer to FrameCount.
+// FrameSet runs the first SET of an exclusive acquisition. Pass its answer to FrameCount.
 func (n *Node) FrameSet(c *protocol.Call, op protocol.Op, now int64) protocol.Answer {
 	r := n.begin(c, op, now)
 	switch {
@@ -39,7 +39,7 @@ func (n *Node) FrameSet(c *protocol.Call, op protocol.Op, now int64) protocol.An
 	case !r.vacant(protocol.Exclusive):
 		return protocol.Answer{Code: protocol.Refused}
 	case op.Expires >= r.ms():
-		r.store(op.ID, protocol.Exclusive, op.Expires)
+		r.setLease(op.ID, op.Expires)
 	}
 	return protocol.Answer{Code: protocol.Granted}
 }
@@ -47,6 +47,10 @@ func (n *Node) FrameSet(c *protocol.Call, op protocol.Op, now int64) protocol.An
 // FrameCount runs the remaining commands of an exclusive acquisition, whose SET answered set.
 func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer, now int64) protocol.Answer {
 	r := n.begin(c, op, now)
+	traced := n.exists(r.writerTraceKey(), now)
+	if !traced {
+		r.setWriterTrace(r.nextTrace(nil, op.ID, r.record(), op.Expires))
+	}
 	_, valid := r.counter()
 	a := r.count(set.Code)
 	switch {
@@ -60,6 +64,7 @@ func (n *Node) FrameCount(c *protocol.Call, op protocol.Op, set protocol.Answer,
 	}
 	a.Queued = n.exists(c.Keys.Queue(op.Name), now)
 	a.Kept = r.kept()
+	a.Traced = traced || n.exists(r.tracesKey(), now)
 	return a
 }
 
@@ -100,6 +105,9 @@ func (r *run) ms() int64 { return r.now / 1000 }
 
 // value is the string under the key of the lease.
 func (r *run) value() (Value, bool) { return r.node.Get(r.key, r.now) }
+
+// record is the token and the owner of the operation, as a record or a trace stores them.
+func (r *run) record() string { return protocol.Record{Token: r.op.Token, Owner: r.op.Owner}.Value() }
 
 // storedGuard returns the guard that the node stores.
 func (r *run) storedGuard() string {
@@ -196,9 +204,12 @@ func (r *run) count(code protocol.Code) protocol.Answer {
 func (r *run) acquireShared() protocol.Answer {
 	a := r.count(protocol.Refused)
 	a.Queued = r.writerAhead()
+	if !a.Queued && r.vacant(protocol.Shared) {
+		r.disputeForReader()
+	}
 	a.Kept = r.kept()
 	if !a.Queued && r.vacant(protocol.Shared) {
-		r.addReader(r.op.ID, r.op.Expires, r.op.Owner)
+		r.store(r.op.ID, protocol.Shared, r.op.Expires)
 		a.Code = protocol.Granted
 	}
 	writerMayGo := a.Queued && r.vacant(protocol.Exclusive)
@@ -220,13 +231,15 @@ func (r *run) join() protocol.Answer {
 	switch {
 	case r.owns(r.op.ID):
 		r.prolong(r.op.ID, r.op.Expires)
+		return r.count(protocol.Done)
 	case r.op.Mode == protocol.Shared && r.barred(protocol.SharedHolder):
 		return protocol.Answer{Code: protocol.Barred}
-	case r.vacant(r.op.Mode):
-		r.store(r.op.ID, r.op.Mode, r.op.Expires)
-	default:
+	}
+	r.endDispute()
+	if !r.vacant(r.op.Mode) {
 		return r.found()
 	}
+	r.store(r.op.ID, r.op.Mode, r.op.Expires)
 	return r.count(protocol.Done)
 }
 
@@ -254,9 +267,16 @@ func (r *run) raise() protocol.Answer {
 	}
 	value, _ := r.value()
 	if l, exclusive := parseLease(value.Text); exclusive {
+		r.disputeRecord()
+		if r.disputeLeases(l.id) {
+			return r.found()
+		}
 		r.node.Set(r.key, Value{Text: leaseText(l.id, r.op.Token, l.owner), Expires: value.Expires})
+		r.traceWriter(l.id, max(value.Expires, r.ms()))
 	}
-	return r.count(protocol.Done)
+	a := r.count(protocol.Done)
+	a.Kept = r.kept()
+	return a
 }
 
 func (r *run) replace() protocol.Answer {
@@ -268,23 +288,31 @@ func (r *run) replace() protocol.Answer {
 		return r.found()
 	}
 	value := r.cutToMaxTTL()
-	switch readers := r.readersKey(value); {
-	case readers != "":
-		r.store(r.op.NewID, protocol.Shared, max(int64(r.node.Score(readers, id)), r.op.Expires))
+	if readers := r.readersKey(value); readers != "" {
+		r.addTracedReader(id, r.op.NewID, max(int64(r.node.Score(readers, id)), r.op.Expires), r.record())
 		if id != r.op.NewID {
 			r.removeReader(readers, id)
 		}
-	case value.Expires == 0: // only cutToMaxTTL adds an expiry to a key that has none
-		r.store(r.op.NewID, protocol.Exclusive, 0)
-	default:
-		r.store(r.op.NewID, protocol.Exclusive, max(value.Expires, r.op.Expires))
+		return r.count(protocol.Granted)
 	}
+	end := value.Expires
+	if end != 0 { // only cutToMaxTTL adds an expiry to a key that has none
+		end = max(end, r.op.Expires)
+	}
+	r.setLease(r.op.NewID, end)
+	r.traceWriter(id, r.op.Expires)
 	return r.count(protocol.Granted)
 }
 
 func (r *run) release() protocol.Answer {
 	a := protocol.Answer{Code: protocol.Done}
+	r.deleteTrace(r.op.ID)
+	value, _ := r.value()
+	wasShared := r.readersKey(value) != ""
 	removed := r.remove(r.op.ID)
+	if removed && !wasShared && r.op.IsPlainRelease() {
+		r.node.Delete(r.writerTraceKey())
+	}
 	if !removed {
 		a = r.holder()
 	}
@@ -299,9 +327,11 @@ func (r *run) release() protocol.Answer {
 
 func (r *run) breakLease() protocol.Answer {
 	r.node.Set(r.call.Keys.Barred(r.op.Name, r.op.ID), Value{Text: "1", Expires: r.ms() + r.call.MaxTTL})
+	if r.vacant(protocol.Exclusive) {
+		r.disputeLeases("")
+	}
 	a := r.found()
-	ours := a.Code == protocol.Held || a.Code == protocol.Broken
-	if !ours || a.Holder != r.op.ID {
+	if !a.Code.Ours() || a.Holder != r.op.ID {
 		return a
 	}
 	value, _ := r.value()
@@ -311,6 +341,10 @@ func (r *run) breakLease() protocol.Answer {
 		r.node.Delete(r.ownersKey())
 		if readers := r.readersKey(value); readers != "" {
 			r.node.Delete(readers)
+		}
+		r.node.Delete(r.writerTraceKey())
+		for _, t := range r.readerTraces() {
+			r.removeTrace(t)
 		}
 		r.wake("")
 	case a.Code == protocol.Held:

@@ -1,13 +1,11 @@
 package nodemodel
 
 import (
+	"slices"
 	"strconv"
 
 	"example.com/redlock/internal/redis/protocol"
 )
-
-// maxPrunedPerWrite is how many expired names one write removes from the index.
-const maxPrunedPerWrite = 16
 
 func (r *run) kept() bool { return r.node.exists(r.call.Keys.Kept(r.op.Name), r.now) }
 
@@ -21,12 +19,24 @@ func (n *Node) record(key string, now int64) (protocol.Record, bool) {
 	return record, true
 }
 
-func (r *run) recall() protocol.Answer {
+// describeRecord returns an answer that describes the stored record.
+func (r *run) describeRecord() protocol.Answer {
 	record, kept := r.node.record(r.call.Keys.Kept(r.op.Name), r.now)
 	if !kept {
 		return protocol.Answer{Code: protocol.Absent}
 	}
-	return protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder, Token: record.Token, Owner: record.Owner, Remaining: record.Left}
+	a := protocol.Answer{Code: protocol.Held, Holder: protocol.KeptHolder, Token: record.Token, Owner: record.Owner, Remaining: record.Left}
+	if t := r.recordTrace(r.tracesKey()); t != nil && t.Disputed && protocol.ParseRecord(t.Record).Token == record.Token {
+		a.Code = protocol.Disputed
+	}
+	return a
+}
+
+func (r *run) recall() protocol.Answer {
+	if t := r.recordTrace(r.tracesKey()); t != nil && !r.kept() && r.timeLeft(t) > 0 {
+		return r.describeDisputed(t)
+	}
+	return r.describeRecord()
 }
 
 func (r *run) keep() protocol.Answer {
@@ -52,32 +62,60 @@ func (r *run) copyRecord() protocol.Answer {
 	case !kept, record.Token < r.op.Token:
 		record.Left = 0
 	}
-	return r.write(key, protocol.Record{Token: r.op.Token, Owner: r.op.Owner, Left: max(record.Left, r.op.TTL)})
+	lasts := max(record.Left, r.op.TTL)
+	a := r.storeIndexed(key, r.record(), lasts)
+	if a.Code != protocol.Done {
+		return a
+	}
+	old := r.recordTrace(r.tracesKey())
+	own := old
+	if old != nil && protocol.ParseRecord(old.Record).Token != r.op.Token {
+		own = nil
+	}
+	t := r.nextTrace(own, protocol.KeptHolder, r.record(), r.ms()+lasts)
+	t.Expires = r.ms() + lasts
+	r.traceRecord(old, t, r.op.Dated)
+	return a
 }
 
 func (r *run) free() protocol.Answer {
 	key, freed := r.call.Keys.Kept(r.op.Name), r.call.Keys.Freed(r.op.Name)
+	if t := r.recordTrace(r.tracesKey()); t != nil && protocol.ParseRecord(t.Record).Token <= r.op.Token {
+		r.removeTrace(t)
+	}
 	if record, kept := r.node.record(key, r.now); kept && record.Token <= r.op.Token {
 		r.node.Delete(key)
 		r.wake("")
 	}
 	mark, _ := r.node.record(freed, r.now)
-	return r.write(freed, protocol.Record{Token: max(mark.Token, r.op.Token), Left: max(mark.Left, r.op.TTL)})
+	return r.storeIndexed(freed, format(max(mark.Token, r.op.Token)), max(mark.Left, r.op.TTL))
 }
 
-// write stores a record or a mark, and lists the name in the index until that expires.
-func (r *run) write(key string, record protocol.Record) protocol.Answer {
-	n, index, end := r.node, r.call.Keys.KeptIndex(), r.ms()+record.Left
-	if !n.fitsZset(index, r.now) {
+// storeIndexed stores a record or a mark for ttl milliseconds, and lists the name in the index until that expires.
+func (r *run) storeIndexed(key, value string, ttl int64) protocol.Answer {
+	index, end := r.call.Keys.KeptIndex(), r.ms()+ttl
+	if !r.node.fitsZset(index, r.now) {
 		return failed("bad index")
 	}
-	n.SetScore(index, r.op.Name, max(n.Score(index, r.op.Name), uint64(end)))
-	n.SetExpiry(index, max(n.Expiry(index), end))
-	for range min(n.rank(index, "", uint64(r.ms())), maxPrunedPerWrite) {
-		n.deleteMember(index, n.ordered(index)[0])
-	}
-	n.Set(key, Value{Text: record.Value(), Expires: end})
+	r.addToSet(index, r.op.Name, end, end)
+	r.tidyIndex(index, r.ms())
+	r.node.Set(key, Value{Text: value, Expires: end})
 	return protocol.Answer{Code: protocol.Done}
+}
+
+// addToSet gives member at least this score in a sorted set, which then lasts until end at least.
+func (r *run) addToSet(key, member string, score, end int64) {
+	r.node.SetScore(key, member, max(r.node.members(key, r.now)[member], uint64(score)))
+	r.node.SetExpiry(key, max(r.node.Expiry(key), end))
+}
+
+// tidyIndex removes a few names whose score is below limit from a sorted set, and returns them.
+func (r *run) tidyIndex(key string, limit int64) []string {
+	names := slices.Clone(r.node.ordered(key)[:min(r.node.rank(key, "", uint64(limit)), protocol.TidyAtOnce)])
+	for _, name := range names {
+		r.node.deleteMember(key, name)
+	}
+	return names
 }
 
 // scanKept returns a page of the index. The cursor is the score at which the next page begins.

@@ -38,24 +38,32 @@ func (r *run) mistyped() bool {
 	return readers != "" && !r.node.fitsZset(readers, r.now)
 }
 
-// store writes the lease id, with the operation's token and owner.
+// setLease writes the exclusive lease id, with the operation's token and owner.
+func (r *run) setLease(id string, end int64) {
+	r.node.Set(r.key, Value{Text: leaseText(id, r.op.Token, r.op.Owner), Expires: end})
+}
+
+// store writes the lease id and its trace, with the operation's token and owner.
 func (r *run) store(id string, mode protocol.Mode, end int64) {
 	if mode == protocol.Shared {
-		r.addReader(id, end, r.op.Owner)
+		r.addTracedReader(id, id, end, r.record())
 		return
 	}
-	r.node.Set(r.key, Value{Text: leaseText(id, r.op.Token, r.op.Owner), Expires: end})
+	r.setLease(id, end)
+	r.traceWriter(id, end)
 }
 
 // prolong extends a lease that the caller owns, so that it lasts at least until end.
 func (r *run) prolong(id string, end int64) {
 	value, _ := r.value()
-	switch {
-	case value.Text == protocol.SharedHolder:
-		r.addReader(id, end, "")
-	case value.Expires != 0 && end > value.Expires:
+	if value.Text == protocol.SharedHolder {
+		r.addTracedReader(id, id, end, "")
+		return
+	}
+	if value.Expires != 0 && end > value.Expires {
 		r.node.Set(r.key, Value{Text: value.Text, Expires: end})
 	}
+	r.traceWriter(id, end)
 }
 
 // remove deletes the lease id, broken or not, and reports whether it was there.
@@ -87,7 +95,9 @@ func (r *run) found() protocol.Answer {
 		return protocol.Answer{Code: protocol.Foreign, Holder: HolderOf(value.Text), Remaining: value.left(r.now)}
 	}
 	a := protocol.Answer{Code: protocol.Held, Holder: l.id, Token: l.number, Owner: l.owner, Remaining: r.cutToMaxTTL().left(r.now)}
-	if l.broken {
+	if l.broken && r.wasPutBack(l.id, r.readersKey(value)) {
+		a.Code = protocol.Disputed
+	} else if l.broken {
 		a.Code = protocol.Broken
 	}
 	if l.id == protocol.SharedHolder {
@@ -100,7 +110,7 @@ func (r *run) found() protocol.Answer {
 func (r *run) holder() protocol.Answer {
 	a := r.found()
 	if a.Code == protocol.Absent {
-		return r.recall()
+		return r.describeRecord()
 	}
 	return a
 }
@@ -133,9 +143,12 @@ func (r *run) cutToMaxTTL() Value {
 	}
 	value.Expires = most
 	r.node.Set(r.key, value)
-	if readers := r.readersKey(value); readers != "" {
+	readers := r.readersKey(value)
+	if readers != "" {
 		r.cutReaders(readers, most)
 	}
+	l, _ := parseLease(value.Text)
+	r.cutTraces(l.id, readers != "", most)
 	return value
 }
 
@@ -146,7 +159,10 @@ func leaseText(id string, number uint64, owner string) string {
 	return id + ":" + format(number) + owner
 }
 
-const brokenPrefix = "~broken "
+const (
+	brokenPrefix = "~broken "
+	idLength     = 32
+)
 
 // lease is the parsed value of a lock's key.
 type lease struct {
@@ -163,7 +179,7 @@ func parseLease(text string) (lease, bool) {
 	digits := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789"))]
 	owner := rest[len(digits):]
 	number, ok := protocol.ParseNumber(digits)
-	validID := len(id) == 32 && strings.Trim(id, "0123456789abcdef") == ""
+	validID := len(id) == idLength && strings.Trim(id, "0123456789abcdef") == ""
 	validOwner := owner == "" || owner[0] == ' '
 	if !ok || !validID || !validOwner {
 		return lease{}, false

@@ -14,11 +14,6 @@ func (r *run) ownersKey() string {
 	return key
 }
 
-// storeOwner stores the label of the reader id.
-func (r *run) storeOwner(id, owner string) {
-	r.node.SetField(r.ownersKey(), id, protocol.Record{Token: r.op.Token, Owner: owner}.Value())
-}
-
 func (r *run) forgetOwner(id string) {
 	key := r.ownersKey()
 	if entries, exists := r.node.hashes[key]; exists {
@@ -31,22 +26,38 @@ func (r *run) forgetOwner(id string) {
 
 // inspect describes the holder, and names the oldest readers if the operation asks for that.
 func (r *run) inspect() protocol.Answer {
-	a := r.holder()
+	a := r.found()
+	if a.Code == protocol.Absent {
+		return r.inspectAbsent()
+	}
 	if !r.op.NameReaders || a.Holder != protocol.SharedHolder {
 		return a
 	}
-	entries := r.node.hashes[r.ownersKey()]
-	entry := func(id string) protocol.Record { return protocol.ParseRecord(entries[id]) }
+	stored := r.node.hashes[r.ownersKey()]
 	ids := r.node.ordered(r.call.Keys.Readers(r.op.Name))
-	unexpired := ids[len(ids)-a.Readers:]
-	examined := unexpired[:min(len(unexpired), protocol.MaxReadersExamined)]
-	byAge := func(x, y string) int { return cmp.Or(cmp.Compare(entry(x).Token, entry(y).Token), cmp.Compare(x, y)) }
+	var entries []readerEntry
+	for _, id := range ids[len(ids)-a.Readers:] {
+		entries = append(entries, readerEntry{id, protocol.ParseRecord(stored[id])})
+	}
+	a.Owner = listOwners(entries)
+	return a
+}
+
+// readerEntry is a reader with its token and owner.
+type readerEntry struct {
+	id string
+	protocol.Record
+}
+
+// listOwners returns the Answer.Owner for readers that are in the order of their expiry.
+func listOwners(readers []readerEntry) string {
+	examined := readers[:min(len(readers), protocol.MaxReadersExamined)]
+	slices.SortFunc(examined, func(x, y readerEntry) int { return cmp.Or(cmp.Compare(x.Token, y.Token), cmp.Compare(x.id, y.id)) })
 	var owners []string
-	for _, id := range slices.SortedFunc(slices.Values(examined), byAge) {
-		if owner := entry(id).Owner; owner != "" && len(owners) < protocol.MaxReaderOwners {
-			owners = append(owners, owner)
+	for _, reader := range examined {
+		if reader.Owner != "" && len(owners) < protocol.MaxReaderOwners {
+			owners = append(owners, reader.Owner)
 		}
 	}
-	a.Owner = protocol.FormatReaderOwners(owners)
-	return a
+	return protocol.FormatReaderOwners(owners)
 }

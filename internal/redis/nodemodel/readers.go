@@ -1,6 +1,7 @@
 package nodemodel
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -21,20 +22,34 @@ func (r *run) readersKey(value Value) string {
 	return ""
 }
 
-// addReader adds the reader id, or extends its lease, so that it lasts at least until end. It stores
-// owner unless that is empty.
-func (r *run) addReader(id string, end int64, owner string) {
+// addReader adds the reader id, or extends its lease, so that it lasts at least until end. record has the
+// reader's token and owner, or is empty for an extension. It returns when the lease ends.
+func (r *run) addReader(id string, end int64, record string) int64 {
 	readers := r.call.Keys.Readers(r.op.Name)
 	if _, held := r.value(); !held {
 		r.node.Delete(readers) // earlier readers lost the lock when its key disappeared
 		r.node.Delete(r.ownersKey())
 		r.node.Set(r.key, Value{Text: protocol.SharedHolder})
 	}
-	r.node.SetScore(readers, id, max(r.node.Score(readers, id), uint64(end)))
-	if owner != "" {
-		r.storeOwner(id, owner)
+	end = max(int64(r.node.Score(readers, id)), end)
+	r.node.SetScore(readers, id, uint64(end))
+	if protocol.ParseRecord(record).Owner != "" {
+		r.node.SetField(r.ownersKey(), id, record)
 	}
 	r.expireWithLastReader(readers)
+	return end
+}
+
+// addTracedReader does the same as addReader, and stores the reader's trace. oldID is the id that the lease had.
+func (r *run) addTracedReader(oldID, id string, end int64, record string) {
+	old := r.readerTrace(oldID)
+	end = r.addReader(id, end, record)
+	if record == "" && old != nil {
+		record = old.Record
+	}
+	t := r.nextTrace(old, id, cmp.Or(record, "0"), end)
+	t.Expires = end
+	r.replaceTrace(old, t)
 }
 
 // removeReader reports whether id was among the readers.

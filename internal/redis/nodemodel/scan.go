@@ -16,10 +16,8 @@ func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
 		return n.scanKept(s, now)
 	}
 	keys := slices.Collect(maps.Keys(n.hashes))
-	if s.Keys.Plain { // Redlock never stores a lease as a hash
-		keys = nil
-	}
 	keys = slices.AppendSeq(keys, maps.Keys(n.strings))
+	keys = slices.AppendSeq(keys, maps.Keys(n.zsets))
 	slices.Sort(keys)
 	first, _ := slices.BinarySearch(keys, s.Cursor)
 	keys = keys[first:]
@@ -44,7 +42,7 @@ func (n *Node) Scan(s protocol.Scan, now int64) protocol.ScanReply {
 func (n *Node) mayBeLease(keys protocol.Keyspace, key string, now int64) bool {
 	value, ok := n.Get(key, now)
 	if !keys.Plain {
-		return ok || n.holdsSet(key)
+		return n.exists(key, now)
 	}
 	return ok && beginsAsLease(value.Text)
 }

@@ -22,6 +22,9 @@ const (
 	Held Code = 'H'
 	// Broken: a broken lease blocks the name until it expires.
 	Broken Code = 'B'
+	// Disputed: a lease or record has expired by the node's clock, but not by a taker's clocks. It blocks the
+	// name for the time that is left, and the lease cannot be extended.
+	Disputed Code = 'D'
 	// Barred: the lease may not be extended, joined or resumed here, because it was broken.
 	Barred Code = 'X'
 	// Foreign: the key holds a string that this library did not write.
@@ -41,7 +44,7 @@ const (
 var codeNames = map[Code]string{
 	Granted: "granted", Refused: "refused", Done: "done", Turn: "turn", Waiting: "waiting", Held: "held",
 	Broken: "broken", Foreign: "foreign", WrongType: "wrong type", Absent: "absent", Stale: "stale",
-	Barred: "barred", NoGuard: "no guard", Failed: "failed",
+	Disputed: "disputed", Barred: "barred", NoGuard: "no guard", Failed: "failed",
 }
 
 // String returns the answer's name.
@@ -53,7 +56,10 @@ func (c Code) String() string {
 }
 
 // Taken reports whether the answer names something else that has the key.
-func (c Code) Taken() bool { return c == Held || c == Broken || c == Foreign || c == WrongType }
+func (c Code) Taken() bool { return c.Ours() || c == Foreign || c == WrongType }
+
+// Ours reports whether the answer names a lease or record of this library.
+func (c Code) Ours() bool { return c == Held || c == Broken || c == Disputed }
 
 // Special holders, which do not identify a single lease.
 const (
@@ -72,8 +78,11 @@ type Answer struct {
 	Code Code
 	// Queued is true if others wait (Acquire), or if a waiter was woken (Release).
 	Queued bool
-	// Kept (Acquire) is true if the name is kept.
+	// Kept (Acquire, Raise) is true if the name is kept.
 	Kept bool
+	// Traced (an exclusive Acquire) is true if the name has a trace of another lease or a record. A grant then
+	// counts only after a Raise.
+	Traced bool
 	// Lapsed (Enter) is true if the client did not count as alive: its entry was missing, had
 	// ended or lay too far ahead. Its other places may be gone.
 	Lapsed bool
@@ -89,15 +98,15 @@ type Answer struct {
 	// to the exclusive holder.
 	Ahead int
 
-	// Holder (Held, Broken) is the id of the lease, or (Foreign) the SHA-1 of the value.
+	// Holder (Held, Broken, Disputed) is the id of the lease, or (Foreign) the SHA-1 of the value.
 	Holder string
-	// Owner and Token (Held, Broken) are what the lease has stored. Readers have neither, but with
+	// Owner and Token (Held, Broken, Disputed) are what the lease has stored. Readers have neither, but with
 	// Op.NameReaders, Owner lists their labels. A separate field would enlarge every answer.
 	Owner string
 	Token uint64
-	// Remaining (Held, Broken, Foreign) is in milliseconds, -1 if the key never expires.
+	// Remaining (Held, Broken, Disputed, Foreign) is in milliseconds, -1 if the key never expires.
 	Remaining int64
-	// Readers (Held, Broken) is the number of shared holders, or 0 for an exclusive lease.
+	// Readers (Held, Broken, Disputed) is the number of shared holders, or 0 for an exclusive lease.
 	Readers int
 	// Err (Failed) is the node's own text.
 	Err string

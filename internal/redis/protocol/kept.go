@@ -44,9 +44,9 @@ func ParseRecord(value string) Record {
 }
 
 // Op returns the operation that stores the record on a node. If the record never expires or outlasts
-// MaxKeepUntil, it is stored for MaxKeep.
+// MaxKeepUntil, it is stored for MaxKeep. A record does not say whether it is dated, so it may be.
 func (r Record) Op() Op {
-	op := Op{Kind: Copy, Name: r.Name, Token: r.Token, Owner: r.Owner, TTL: max(r.Left, 1)}
+	op := Op{Kind: Copy, Name: r.Name, Token: r.Token, Owner: r.Owner, TTL: max(r.Left, 1), Dated: true}
 	if r.Left < 0 || r.Left > MaxKeepUntil {
 		op.TTL = MaxKeep
 	}

@@ -23,6 +23,8 @@ import (
 //	{n}:freed        expiring string: the mark, a token up to which records no longer count
 //	{n}:barred:<id>  string, for MaxTTL after a break: the lease may not join, be extended or be resumed.
 //	                 The id "~readers" bars all readers from joining.
+//	{n}:trace        expiring string: the Trace of an exclusive lease
+//	{n}:traces       expiring zset: the Trace of each shared lease, by its Expires, and that of the record, with the score 0
 //
 // The node itself has these keys, which are strings unless noted:
 //
@@ -30,6 +32,8 @@ import (
 //	            where conf is "<epoch>|<protocol>|<N>|<q>|<MaxTTL>|<plain>|<members>", after a "0" if it is self-stored
 //	counters    zset: the highest number of each shard, which is never lowered or deleted
 //	kept        zset: the names with a record or a mark, by expiry in ms
+//	traced:<b>  zset: the names whose record was traced on the machine with the boot b, by the ms of its
+//	            uptime, or else its wall clock, after which that machine deletes the trace
 //	clients     zset: the waiting processes, by the ms until which they count as alive
 //	quarantine  hash: "nonce"; "credit" in ms; "kept" if the counters are intact; "need", the minimum
 //	            length after a reconfiguration; and "was", the previous conf of a fenced node
@@ -154,6 +158,16 @@ func (k Keyspace) Freed(name string) string { return k.base(name) + ":freed" }
 // Barred is the key that keeps a broken lease from coming back to the node. holder is its id, or SharedHolder.
 func (k Keyspace) Barred(name, holder string) string { return k.base(name) + ":barred:" + holder }
 
+// Trace is the key of the trace of an exclusive lease.
+func (k Keyspace) Trace(name string) string { return k.base(name) + ":trace" }
+
+// Traces is the key of the sorted set of the traces of a name's readers and its record.
+func (k Keyspace) Traces(name string) string { return k.base(name) + ":traces" }
+
+// TracedIndex is the key of the sorted set of the names whose record was traced on one machine. boot is a
+// monotime.Clocks.BootWord.
+func (k Keyspace) TracedIndex(boot string) string { return k.prefix() + "traced:" + boot }
+
 // KeptIndex is the key of the sorted set of the names that have a record or a mark, by the node's
 // time in milliseconds at which both have ended.
 func (k Keyspace) KeptIndex() string { return k.prefix() + "kept" }
@@ -172,24 +186,28 @@ func (k Keyspace) ReadersV1(name string) string { return k.base(name) + ":reader
 // to all its servers.
 func (k Keyspace) Channel(client string) string { return k.Namespace + ":wake:" + k.tagged() + client }
 
-// Name is the name of the lock whose lease key is key; false if it is the key of
-// something else. No name is empty.
+// Name is the name of the lock whose lease or traces are stored under key; false if it is the key of
+// something else. No name is empty. With Plain it knows only leases.
 func (k Keyspace) Name(key string) (name string, ok bool) {
 	if k.Plain {
 		return key, key != "" && !strings.HasPrefix(key, k.Namespace+":")
 	}
 	inner, opened := strings.CutPrefix(key, k.prefix()+"{")
-	name, closed := strings.CutSuffix(inner, "}")
-	return name, opened && closed && name != ""
+	for _, end := range []string{"}", "}:trace", "}:traces"} {
+		if name, closed := strings.CutSuffix(inner, end); closed {
+			return name, opened && name != ""
+		}
+	}
+	return "", false
 }
 
-// Glob matches, as Redis understands it, the lease keys of the names that
-// pattern matches.
+// Glob matches, as Redis understands it, the keys that Name knows of the names that pattern matches. Without
+// Plain it also matches other keys.
 func (k Keyspace) Glob(pattern string) string {
 	if k.Plain {
 		return pattern
 	}
-	return globEscaper.Replace(k.prefix()) + "{" + pattern + "}"
+	return globEscaper.Replace(k.prefix()) + "{" + pattern + "}*"
 }
 
 var globEscaper = strings.NewReplacer(`\`, `\\`, "*", `\*`, "?", `\?`, "[", `\[`)

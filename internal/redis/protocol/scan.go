@@ -16,8 +16,9 @@ type Scan struct {
 
 // ScanReply is one page.
 type ScanReply struct {
-	// Names lists the names of the leases. Use Inspect to read what their keys hold. With plain keys, only
-	// strings that begin like our leases are listed, because other keys belong to the application.
+	// Names lists the names that have a lease or a trace, and may include some that do not match the pattern. Use
+	// Inspect to read what their keys hold. With plain keys, only strings that begin like our leases are listed,
+	// because other keys belong to the application.
 	Names []string
 	// Records and Guard answer Scan.Kept. Guard is what the node showed at that moment.
 	Records []Record

@@ -38,6 +38,7 @@ answer: probe turn
 answer: probe waiting
 answer: raise absent
 answer: raise broken
+answer: raise disputed
 answer: raise done
 answer: raise held
 answer: release absent
@@ -141,6 +142,7 @@ tokens: by clocks that disagree
 tokens: not voting
 tokens: shared by two readers
 tokens: voting
+trace: left by a lease that was not released
 wait: overtime
 wake: lost
 wake: sent

@@ -7,7 +7,7 @@
 //
 // A simulated process is a client.Host around the production client.Machine, and a node is an
 // internal/redis/nodemodel. The simulator has its own code only for hellos, subscriptions and quarantines.
-// docs/protocol.md defines the protocol's terms, such as round, frame, hello, guard, floor, credit and stamp.
+// docs/protocol.md defines the protocol's terms, such as round, frame, hello, guard, floor, credit, stamp and trace.
 //
 // These files set up and drive a run:
 //
@@ -42,8 +42,8 @@
 //	verdictcheck.go   the reasons that callers are given
 //	counts.go         how often each event occurred
 //
-// minority.go, eviction.go, failover.go, besteffort.go and reclaim.go configure other kinds of run. walk.go
-// and walkloss.go are a separate, much faster simulation that has no clocks and checks only tokens.
+// minority.go, eviction.go, failover.go, besteffort.go, reclaim.go and trace.go configure other kinds of run.
+// walk.go and walkloss.go are a separate, much faster simulation that has no clocks and checks only tokens.
 //
 // # Faults
 //
@@ -69,8 +69,8 @@
 //   - No release deletes a lease that is still held, and no lease is moved to a handle during an extension.
 //   - A node that lost data does not vote for MaxTTL, and no other node is reported as rolled back.
 //   - No client reports more time than a quarantine has lasted, whether it watched or used a stamp.
-//   - Every key and queue place that a caller writes is followed by a release. At the end, the nodes have no
-//     lock keys and the clients are idle.
+//   - Every key and queue place that a caller writes is followed by a release. At the end, the clients are idle,
+//     and the nodes have no lock keys except traces, which expire.
 //   - Every verdict agrees with the nodes' answers.
 //   - While at most N − q nodes are unavailable, no lease is lost and no outage is reported (TestMinority).
 //   - No caller hangs without a timer or a pending request.
@@ -110,6 +110,8 @@
 //     shorten a lease, and must respect the floor and MaxTTL. Intervals and tokens are checked unless a node
 //     loses data. Progress is not required if a clock was set back, because these clients do not shorten the
 //     leases that then last too long.
+//   - TestClockJumps: the clocks of all nodes jump ahead, in either mode. The clients share a machine or have clocks
+//     that agree, so traces must prevent two holders.
 //   - TestReclaims: all clients are in best-effort mode, and the only faults are empty restarts, old snapshots,
 //     failovers, servers that die silently, and connections that are reset or dropped silently. In half of the
 //     runs the servers show no id. No lock may have two holders, and no lease may be lost.

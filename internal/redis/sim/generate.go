@@ -42,6 +42,9 @@ func GenerateScript(c Config) Script {
 	if g.Placement == protocol.BehindSentinel {
 		kinds = append(kinds, g.failback)
 	}
+	if g.ClockJumps {
+		kinds = g.jumpingClocks()
+	}
 	every := pick(g.rnd, c.MinTTL/2, c.MinTTL, c.MaxTTL/2)
 	for g.now < c.FaultPeriod {
 		pick(g.rnd, kinds...)()
@@ -210,7 +213,7 @@ func (g *generator) bootWithWrongClock() {
 	g.add(g.MaxTTL+g.upTo(g.MaxTTL), Fault{Verb: Step, To: n, For: -amount})
 }
 
-// wall makes a client's wall clock jump. No lease depends on that clock.
+// wall makes a client's wall clock jump. That ends no lease, but may lengthen one that was not released.
 func (g *generator) wall() {
 	amount := pick(g.rnd, time.Second, time.Minute, time.Hour)
 	g.add(0, Fault{Verb: Wall, To: g.client(), For: g.upTo(2*amount) - amount})

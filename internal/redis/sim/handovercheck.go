@@ -53,6 +53,8 @@ func (s *server) noteAnswer(op *protocol.Op, a protocol.Answer) {
 		s.noteTurn(op.Place)
 	case op.Kind == protocol.Acquire && a.Code == protocol.Granted && !a.Queued:
 		s.noteTurn(op.ID)
+	case a.Code == protocol.Disputed:
+		s.lastDispute = s.now
 	}
 }
 

@@ -142,7 +142,7 @@ func (r *libraryRun) shortenStaleLeases() {
 }
 
 // expectNothingLeft checks that no node keeps a lease after its TTL, or a queue after QueueTTL. A lock's
-// other keys may last longer where the clock went back, but have no effect.
+// other keys may last longer where the clock went back, but have no effect. Traces remain after a crash.
 func (r *libraryRun) expectNothingLeft() {
 	r.shortenStaleLeases()
 	advanceTime(2*r.MaxTTL + queueTTL + maxLag)
@@ -151,7 +151,7 @@ func (r *libraryRun) expectNothingLeft() {
 		for _, key := range n.Keys() {
 			isLease := strings.HasSuffix(key, "}")
 			switch {
-			case !strings.HasPrefix(key, "redlock:{"), wentBack && !isLease:
+			case !strings.HasPrefix(key, "redlock:{"), wentBack && !isLease, isTrace(key):
 			case isLease && r.isSpared(i, key):
 				r.count("excused: spared lease left behind")
 			default:

@@ -115,7 +115,7 @@ func (k *caller) checkTurn() {
 			free = max(free, h.Until())
 		}
 	}
-	if k.queuedAt != 0 && !k.anyClockSetBack() && k.now.Sub(free) > handOverWithin {
+	if k.queuedAt != 0 && !k.anyClockSetBack() && k.lastDispute < k.began && k.now.Sub(free) > handOverWithin {
 		k.violation("wake: %s has waited for a free lock for %v", shortID(k.attempt.ID()), k.now.Sub(free))
 	}
 }

@@ -93,7 +93,7 @@ func endsByBreakBeforeReclaim(d *drill) {
 	d.injectFaults("restart(n*,forget)")
 	d.awaitAnswer(protocol.Extend, protocol.Absent)
 	for _, s := range d.servers {
-		s.call(&protocol.Call{Keys: keyspace, MaxTTL: drillTTL.Milliseconds(), Ops: []protocol.Op{op}})
+		s.call(s.operatorCall(op))
 	}
 	d.within(moment, "the holder is told of the break", func() bool { return !k.holds() })
 }

@@ -178,10 +178,10 @@ func survivesWithMinHold(d *drill) {
 	lose := d.prepare(losses[d.cfg.Seed%3])
 	keep := protocol.Op{Kind: protocol.Copy, Name: lockNames[contestedName], Token: k.attempt.Token(), TTL: drillTTL.Milliseconds()}
 	for _, s := range d.servers {
-		s.call(&protocol.Call{Keys: keyspace, Ops: []protocol.Op{keep}})
+		s.call(s.operatorCall(keep))
 	}
 	end := d.now.Add(drillTTL)
-	k.attempt.SetMinHold(end)
+	k.attempt.SetMinHold(end, false)
 	d.advance(time.Second)
 	lose()
 	d.wantKept(k)

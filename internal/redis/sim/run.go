@@ -40,6 +40,8 @@ type simulation struct {
 	stuck bool
 	// misledByStamp is set if so many clocks were wrong that a stamp has shortened a quarantine.
 	misledByStamp bool
+	// lastDispute is when a node last showed a lease that was put back.
+	lastDispute monotime.Instant
 	// abandonedUntil holds, for each lock, the time until which nodes may have a key that no client will release.
 	abandonedUntil []monotime.Instant
 }
@@ -163,10 +165,16 @@ func each[T any](target Target, all []T, f func(T)) {
 	}
 }
 
+// operatorCall returns the call of an operator whose clock is right.
+func (sim *simulation) operatorCall(op protocol.Op) *protocol.Call {
+	clocks := monotime.Clocks{Wall: epoch/1000 + sim.now.Sub(0).Milliseconds()}
+	return &protocol.Call{Keys: keyspace, MaxTTL: sim.cfg.MaxTTL.Milliseconds(), Clocks: clocks, Ops: []protocol.Op{op}}
+}
+
 // breakLease simulates an operator who breaks a lease on all reachable nodes.
 func (sim *simulation) breakLease(name string, now bool) {
 	for _, s := range sim.servers {
-		call := &protocol.Call{Keys: keyspace, MaxTTL: sim.cfg.MaxTTL.Milliseconds(), Ops: []protocol.Op{{Kind: protocol.Inspect, Name: name}}}
+		call := sim.operatorCall(protocol.Op{Kind: protocol.Inspect, Name: name})
 		for _, a := range s.call(call) {
 			call.Ops[0] = protocol.Op{Kind: protocol.Break, Name: name, ID: a.Holder, Now: now}
 			s.call(call)
@@ -210,7 +218,7 @@ func (sim *simulation) checkNothingLeft() {
 	sim.runUntil(sim.now.Add(3*sim.cfg.leftoverTTL()+sim.cfg.MaxHold), func() bool { return false })
 	for _, s := range sim.servers {
 		for _, key := range s.model.Keys(s.clock()) {
-			if strings.HasPrefix(key, keyspace.Namespace+":{") && !sim.script.setsClockBack(s.index) {
+			if strings.HasPrefix(key, keyspace.Namespace+":{") && !sim.script.setsClockBack(s.index) && !s.isBoundedTrace(key) {
 				sim.violation("left behind: n%d keeps %s", s.index, key)
 			}
 		}

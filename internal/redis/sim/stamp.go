@@ -45,7 +45,7 @@ func (p *process) readClocks(then func(client.Stamp)) {
 	finish := func() {
 		if !finished {
 			finished = true
-			then(membership.StampOf(replies, time.UnixMicro(p.Wall())))
+			then(membership.StampOf(replies, p.Clocks()))
 		}
 	}
 	for _, peer := range p.peers {
@@ -92,5 +92,5 @@ func (sim *simulation) clocksMislead(since monotime.Instant) bool {
 		}
 	}
 	offsets := sim.cfg.ClientOffset
-	return ahead >= sim.cfg.Quorum && (sim.script.has(Wall) || slices.Max(offsets) > slices.Min(offsets)+2*time.Millisecond)
+	return ahead >= sim.cfg.Quorum && !sim.cfg.OneMachine && (sim.script.has(Wall) || slices.Max(offsets) > slices.Min(offsets)+2*time.Millisecond)
 }

@@ -88,11 +88,11 @@ func (t *tolerance) tolerates(f Fault) bool {
 
 // toleratesStep reports whether node i's clock can safely jump. A large jump may expire leases early. That
 // is safe only while it affects fewer than 2q − N nodes at a time, so that the rest of a lease's quorum
-// still overlaps every other quorum.
+// still overlaps every other quorum, or while the clients' clocks let them dispute that expiry.
 func (t *tolerance) toleratesStep(i int, f Fault) bool {
 	small := max(f.For, -f.For) <= maxSafeStep(t.Config) && f.At-t.nodes[i].lastStep >= minStepInterval(t.Config)
 	t.nodes[i].lastStep = f.At
-	if small {
+	if small || t.ClockJumps {
 		return true
 	}
 	t.jumps = append(t.jumps, Fault{At: f.At, To: Target{'n', i}})

@@ -238,3 +238,4 @@ func (*walker) ClockMoved(monotime.Instant, int, time.Duration)  {}
 func (*walker) RolledBack(monotime.Instant, int, string)         {}
 func (*walker) BatchFailed(monotime.Instant, int, *client.Fault) {}
 func (*walker) Wall() int64                                      { return walkClock }
+func (*walker) Clocks() monotime.Clocks                          { return monotime.Clocks{Wall: walkClock / 1000} }

@@ -89,3 +89,9 @@ func hasAddress(node string, address net.Addr) bool {
 	}
 	return strings.Contains(node, address.String())
 }
+
+// Disputed describes a lease or minimum hold for which backend.Status.Disputed is set.
+const Disputed = "expired by the server's clock, but not by a client's"
+
+// ErrDisputed is the Err of a vote that shows such a lease or hold.
+var ErrDisputed = errors.New(Disputed)

@@ -13,10 +13,11 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// The flags of an answer, as in scripts/constants.lua. The EXISTS of a frame also sums up the first two.
+// The flags of an answer, as in scripts/constants.lua. The EXISTS of a frame also sums up the first three.
 const (
 	flagQueued = 1 << iota
 	flagKept
+	flagTraced
 	flagLapsed
 	flagAdded
 )
@@ -24,6 +25,7 @@ const (
 func setFlags(a *protocol.Answer, flags int64) {
 	a.Queued = flags&flagQueued != 0
 	a.Kept = flags&flagKept != 0
+	a.Traced = flags&flagTraced != 0
 	a.Lapsed = flags&flagLapsed != 0
 	a.Added = flags&flagAdded != 0
 }
@@ -46,14 +48,14 @@ var possibleCodes = [...][]protocol.Code{
 	protocol.Keep:    orTaken(protocol.Done, protocol.Refused, protocol.NoGuard, protocol.Absent),
 	protocol.Copy:    {protocol.Done, protocol.Refused},
 	protocol.Free:    {protocol.Done},
-	protocol.Recall:  {protocol.Absent, protocol.Held},
+	protocol.Recall:  {protocol.Absent, protocol.Held, protocol.Disputed},
 	protocol.Probe:   orTaken(protocol.Turn, protocol.Waiting),
 	protocol.Reclaim: orTaken(protocol.Done, protocol.Barred, protocol.NoGuard, protocol.Stale, protocol.Absent),
 }
 
 // orTaken adds the codes that say who else has the key.
 func orTaken(codes ...protocol.Code) []protocol.Code {
-	return append(codes, protocol.Held, protocol.Broken, protocol.Foreign, protocol.WrongType)
+	return append(codes, protocol.Held, protocol.Broken, protocol.Disputed, protocol.Foreign, protocol.WrongType)
 }
 
 // decodeAnswer reads one answer of the script, as call.lua describes it.
@@ -72,7 +74,7 @@ func decodeAnswer(a *protocol.Answer, kind protocol.Kind, text []byte) error {
 	}
 	a.Code = protocol.Code(code[0])
 	if len(text) > 1 || a.Code == protocol.Granted {
-		setFlags(a, f.number(0, flagQueued|flagKept|flagLapsed|flagAdded))
+		setFlags(a, f.number(0, flagQueued|flagKept|flagTraced|flagLapsed|flagAdded))
 		a.Counter = uint64(f.number(0, protocol.MaxExact-2))
 		a.Ahead = int(f.number(0, math.MaxInt32))
 	}

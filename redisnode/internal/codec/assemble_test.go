@@ -67,15 +67,15 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"OP_ACQUIRE": opAcquire, "OP_ACQUIRE_SHARED": opAcquireShared, "OP_JOIN": opJoin, "OP_JOIN_SHARED": opJoinShared,
 		"OP_RECLAIM": opReclaim, "OP_RECLAIM_SHARED": opReclaimShared, "OP_INSPECT_READERS": opInspectReaders,
 		"OP_REPLACE": opReplace, "OP_KEEP": opKeep, "OP_COPY": opCopy, "OP_FREE": opFree, "OP_TRAILER": opTrailer,
-		"KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged,
+		"KEYS_PLAIN": keysPlain, "KEYS_MERGED": keysMerged, "RECORD_DATED": recordDated,
 
 		"CODE_GRANTED": protocol.Granted, "CODE_REFUSED": protocol.Refused, "CODE_DONE": protocol.Done,
 		"CODE_TURN": protocol.Turn, "CODE_WAITING": protocol.Waiting, "CODE_HELD": protocol.Held,
 		"CODE_BROKEN": protocol.Broken, "CODE_BARRED": protocol.Barred, "CODE_FOREIGN": protocol.Foreign,
 		"CODE_WRONG_TYPE": protocol.WrongType, "CODE_ABSENT": protocol.Absent, "CODE_STALE": protocol.Stale,
-		"CODE_NO_GUARD": protocol.NoGuard, "CODE_FAILED": protocol.Failed,
+		"CODE_NO_GUARD": protocol.NoGuard, "CODE_FAILED": protocol.Failed, "CODE_DISPUTED": protocol.Disputed,
 
-		"NO_FLAGS": 0, "FLAG_QUEUED": flagQueued, "FLAG_KEPT": flagKept, "FLAG_LAPSED": flagLapsed, "FLAG_ADDED": flagAdded,
+		"NO_FLAGS": 0, "FLAG_QUEUED": flagQueued, "FLAG_KEPT": flagKept, "FLAG_TRACED": flagTraced, "FLAG_LAPSED": flagLapsed, "FLAG_ADDED": flagAdded,
 		"NUMBERS_NONE": " 0 0 0", "NUMBERS_WOKE": fmt.Sprintf(" %d 0 0", flagQueued),
 		"MODE_EXCLUSIVE": mode(protocol.Exclusive), "MODE_SHARED": mode(protocol.Shared),
 
@@ -83,6 +83,7 @@ func TestScriptsAndGoAgreeOnConstants(t *testing.T) {
 		"BROKEN_PREFIX": "~broken ", "ID_LENGTH": len(idA), "WAITER_DIGITS": protocol.WaiterDigits, "ANY_INCARNATION": protocol.AnyIncarnation,
 		"MAX_EXACT": int64(protocol.MaxExact), "MAX_DIGITS": len(strconv.FormatInt(protocol.MaxExact, 10)),
 		"CLOCK_SLACK": protocol.ClockSlack, "LONGEST_TTL": protocol.LongestTTL, "QUEUE_TTL": protocol.QueueTTL,
+		"TRACE_SPARE": protocol.TraceSpare, "MAX_TRACE_LEAD": int64(protocol.MaxTraceLead), "TIDY_AT_ONCE": strconv.Itoa(protocol.TidyAtOnce),
 		"MAX_READER_OWNERS": protocol.MaxReaderOwners, "MAX_READERS_EXAMINED": protocol.MaxReadersExamined,
 		"END_OF_NAMESPACE": len(keyspace.Namespace) - len(keyspace.Guard()), "PTTL_NO_KEY": -2, "PTTL_NO_EXPIRY": -1,
 	}

@@ -12,15 +12,16 @@ import (
 	"testing"
 	"testing/iotest"
 
+	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/redisnode/internal/resp"
 )
 
 var (
-	aRelease        = protocol.Op{Kind: protocol.Release, Name: "x", ID: idA}
-	aFrame          = protocol.Op{Kind: protocol.Acquire, Name: "x", ID: idB, Token: 7, Owner: "me", Expires: 1500}
+	aRelease        = protocol.Op{Kind: protocol.Release, Name: "x", ID: idA, Won: true}
+	aFrame          = protocol.Op{Kind: protocol.Acquire, Name: "x", ID: idB, Token: 7, Owner: "me", TTL: 500, Expires: 1500}
 	oneFrame        = &protocol.Call{Keys: keyspace, Ops: []protocol.Op{aFrame}}
-	releaseAndFrame = &protocol.Call{Keys: keyspace, Guard: "g", MaxTTL: 9, Ops: []protocol.Op{aRelease, aFrame}}
+	releaseAndFrame = &protocol.Call{Keys: keyspace, Guard: "g", MaxTTL: 9, Clocks: monotime.Clocks{Wall: 1020, Boot: "b", Uptime: 33}, Ops: []protocol.Op{aRelease, aFrame}}
 )
 
 const trailerReply = "*2\r\n:2\r\n:5\r\n+guard\r\n$34\r\n#\r\nrole:master\r\nmaster_replid:id\r\n\r\n"
@@ -32,17 +33,23 @@ func decodeCall(c *protocol.Call, replies string) (protocol.Reply, error) {
 	return r.Reply, cmp.Or(d.Err(), r.Refusal)
 }
 
+// existsOf returns the EXISTS of a frame, with commas between words.
+func existsOf(name string) string {
+	return "EXISTS," + strings.Repeat(keyspace.Traces(name)+",", 4) + strings.Repeat(keyspace.Kept(name)+",", 2) + keyspace.Queue(name)
+}
+
 func TestEncodeCall(t *testing.T) {
 	e := Encoder{loaded: true}
 	e.Call(releaseAndFrame, &Format{Keys: keyspace})
 	r := bufio.NewReader(bytes.NewReader(e.Out))
 	shard := strconv.Itoa(protocol.Shard("x"))
 	for _, want := range []string{
-		"EVALSHA," + operations().sha + ",2,redlock:node,redlock:{x},d,g,9,," + shard + "," + idA,
+		"EVALSHA," + operations().sha + ",2,redlock:node,redlock:{x},d,g,9,,1020 b 33," + shard + "," + idA,
 		"SET,redlock:{x}," + idB + ":7 me,NX,PXAT,1500",
+		"SET,redlock:{x}:trace," + idB + " 1500 500 1020 b 33 0 7 me,NX,PXAT,86401520",
 		"ZSCORE,redlock:counters," + shard,
 		"ZADD,redlock:counters,GT,7," + shard,
-		"EXISTS,redlock:{x}:kept,redlock:{x}:kept,redlock:{x}:queue",
+		existsOf("x"),
 		"GETRANGE,redlock:{x},0,31",
 		"TIME", "GET,redlock:node", "INFO,replication", "",
 	} {
@@ -94,16 +101,25 @@ func TestAFrameIsGrantedOnlyIfItsKeyStillExists(t *testing.T) {
 		{"$-1", "+" + idB}:      protocol.Refused,
 		{"$-1", "-WRONGTYPE x"}: protocol.Refused,
 	} {
-		got, err := decodeCall(oneFrame, replies[0]+"\r\n$-1\r\n:1\r\n:0\r\n"+replies[1]+"\r\n"+trailerReply)
+		got, err := decodeCall(oneFrame, replies[0]+"\r\n+OK\r\n$-1\r\n:1\r\n:0\r\n"+replies[1]+"\r\n"+trailerReply)
 		if err != nil || got.Answers[0].Code != want {
 			t.Errorf("%q is read as %+v, %v, want the code %v", replies, got, err, want)
 		}
 	}
 }
 
+func TestAFrameReportsEveryKindOfTrace(t *testing.T) {
+	for replies, want := range map[[2]string]bool{{"+OK", ":0"}: false, {"+OK", ":3"}: false, {"$-1", ":0"}: true, {"+OK", ":4"}: true} {
+		got, err := decodeCall(oneFrame, "+OK\r\n"+replies[0]+"\r\n$-1\r\n:1\r\n"+replies[1]+"\r\n+"+idB+"\r\n"+trailerReply)
+		if err != nil || got.Answers[0].Code != protocol.Granted || got.Answers[0].Traced != want {
+			t.Errorf("%q is read as %+v, %v, want a grant with Traced %v", replies, got, err, want)
+		}
+	}
+}
+
 func FuzzDecodeCall(f *testing.F) {
-	f.Add("*1\r\n$1\r\nY\r\n+OK\r\n$6\r\n1.5e+3\r\n:0\r\n:3\r\n$32\r\n" + idB + "\r\n" + trailerReply)
-	f.Add(strings.Repeat("-OOM x\r\n", 9))
+	f.Add("*1\r\n$1\r\nY\r\n+OK\r\n+OK\r\n$6\r\n1.5e+3\r\n:0\r\n:3\r\n$32\r\n" + idB + "\r\n" + trailerReply)
+	f.Add(strings.Repeat("-OOM x\r\n", 10))
 	f.Add("*1\r\n$9223372036854775807\r\n")
 	f.Fuzz(func(t *testing.T, replies string) {
 		if r, err := decodeCall(releaseAndFrame, replies); err == nil {

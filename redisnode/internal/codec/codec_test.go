@@ -60,7 +60,7 @@ func TestDecodeQueue(t *testing.T) {
 func TestDecodeAnswers(t *testing.T) {
 	for text, want := range map[string]protocol.Answer{
 		"N":                       {Code: protocol.NoGuard},
-		"T 4 17 2":                {Code: protocol.Turn, Lapsed: true, Counter: 17, Ahead: 2},
+		"T 8 17 2":                {Code: protocol.Turn, Lapsed: true, Counter: 17, Ahead: 2},
 		"H 3 0 0 -1 7 2 id  a b ": {Code: protocol.Held, Queued: true, Kept: true, Remaining: -1, Token: 7, Readers: 2, Holder: "id", Owner: " a b "},
 		"E NOPERM no":             {Code: protocol.Failed, Err: "NOPERM no", Denied: true},
 	} {
@@ -69,7 +69,7 @@ func TestDecodeAnswers(t *testing.T) {
 			t.Errorf("%q is read as %+v, %v, want %+v", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"", "Y", "G", "GG", "G 0 1", "G 0 -1 0", "G 16 1 0", "G 0 9007199254740991 0", "G 0 1 0 x", "H", "H 0 0 0 -2 1 0 id", "H 0 0 0 5 1 0 "} {
+	for _, text := range []string{"", "Y", "G", "GG", "G 0 1", "G 0 -1 0", "G 32 1 0", "G 0 9007199254740991 0", "G 0 1 0 x", "H", "H 0 0 0 -2 1 0 id", "H 0 0 0 5 1 0 "} {
 		if err := decodeAnswer(new(protocol.Answer), protocol.Replace, []byte(text)); !errors.Is(err, resp.ErrMalformed) {
 			t.Errorf("decodeAnswer(%q) returned %v, want ErrMalformed", text, err)
 		}

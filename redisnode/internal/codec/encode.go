@@ -31,7 +31,7 @@ func (e *Encoder) Call(c *protocol.Call, f *Format) {
 	}
 	for from, to := range f.groups(c.Ops) {
 		if f.isFrame(&c.Ops[from]) {
-			e.frames(c.Ops[from:to])
+			e.frames(c, c.Ops[from:to])
 			continue
 		}
 		if !e.loaded {
@@ -55,6 +55,7 @@ type layout struct {
 	of                 protocol.Keyspace
 	guard, counters    string
 	lease, queue, kept affixes
+	trace, traces      affixes
 	// declared names a lock among the keys of a script. It is in the namespace even with plain
 	// keys, because a server refuses the whole run for one declared key that the user may not use.
 	declared affixes
@@ -73,7 +74,10 @@ func (l *layout) use(k protocol.Keyspace) {
 		return affixes{sample[:at], sample[at+1:]}
 	}
 	spaced := protocol.Keyspace{Namespace: k.Namespace, Tag: k.Tag}
-	*l = layout{k, k.Guard(), k.Counters(), around(k.Lease), around(k.Queue), around(k.Kept), around(spaced.Lease)}
+	*l = layout{
+		of: k, guard: k.Guard(), counters: k.Counters(), lease: around(k.Lease), queue: around(k.Queue), kept: around(k.Kept),
+		trace: around(k.Trace), traces: around(k.Traces), declared: around(spaced.Lease),
+	}
 }
 
 // command begins a command with the given number of arguments.
@@ -104,11 +108,16 @@ func (e *Encoder) key(a affixes, name string) {
 
 // lease writes the value of an exclusive lease.
 func (e *Encoder) lease(id string, op *protocol.Op) {
-	value := strconv.AppendUint(append(append(e.scratch, id...), ':'), op.Token, 10)
+	e.scratchWord(appendRecord(append(append(e.scratch, id...), ':'), op))
+}
+
+// appendRecord appends the token and the owner of op, as protocol.Record.Value returns them.
+func appendRecord(b []byte, op *protocol.Op) []byte {
+	b = strconv.AppendUint(b, op.Token, 10)
 	if op.Owner != "" {
-		value = append(append(value, ' '), op.Owner...)
+		b = append(append(b, ' '), op.Owner...)
 	}
-	e.scratchWord(value)
+	return b
 }
 
 // scriptRun holds the options for one run of the script.
@@ -156,6 +165,7 @@ func (e *Encoder) run(how scriptRun, c *protocol.Call, ops []protocol.Op) {
 	default:
 		e.word("")
 	}
+	e.scratchWord(c.Clocks.Append(e.scratch))
 	for i := range ops {
 		e.arguments(&ops[i])
 	}

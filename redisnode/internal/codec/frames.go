@@ -13,7 +13,7 @@ import (
 	"example.com/redlock/redisnode/internal/resp"
 )
 
-// A frame is the five plain commands of an exclusive Acquire. SET goes first and the key is read last,
+// A frame is the six plain commands of an exclusive Acquire. The lease's SET goes first and the key is read last,
 // because a token counts only if the counter was raised while the lease's key existed.
 //
 // Several frames are merged to save the server commands: all SETs, one ZMSCORE, one ZADD, all EXISTSs,
@@ -40,14 +40,18 @@ func mergeable(ops []protocol.Op) int {
 }
 
 // frames writes one frame, or several merged frames. A single frame does not need ZMSCORE and MGET.
-func (e *Encoder) frames(ops []protocol.Op) {
+func (e *Encoder) frames(c *protocol.Call, ops []protocol.Op) {
 	for i := range ops {
 		e.command("SET", 5)
 		e.key(e.keys.lease, ops[i].Name)
 		e.lease(ops[i].ID, &ops[i])
-		e.word("NX")
-		e.word("PXAT")
-		e.number(ops[i].Expires)
+		e.ifAbsentUntil(ops[i].Expires)
+
+		trace := protocol.Trace{ID: ops[i].ID, Expires: ops[i].Expires, TTL: ops[i].TTL, Clocks: c.Clocks}
+		e.command("SET", 5)
+		e.key(e.keys.trace, ops[i].Name)
+		e.scratchWord(appendRecord(trace.Append(e.scratch), &ops[i])) // a string for Trace.Record would be allocated
+		e.ifAbsentUntil(trace.KeptUntil())
 	}
 
 	if len(ops) == 1 {
@@ -70,9 +74,13 @@ func (e *Encoder) frames(ops []protocol.Op) {
 
 	// EXISTS counts a key as often as it is named, so the sum has one bit for each.
 	for i := range ops {
-		e.command("EXISTS", 3)
-		e.key(e.keys.kept, ops[i].Name)
-		e.key(e.keys.kept, ops[i].Name)
+		e.command("EXISTS", flagTraced+flagKept+flagQueued)
+		for range flagTraced {
+			e.key(e.keys.traces, ops[i].Name)
+		}
+		for range flagKept {
+			e.key(e.keys.kept, ops[i].Name)
+		}
 		e.key(e.keys.queue, ops[i].Name)
 	}
 
@@ -87,6 +95,13 @@ func (e *Encoder) frames(ops []protocol.Op) {
 	for i := range ops {
 		e.key(e.keys.lease, ops[i].Name)
 	}
+}
+
+// ifAbsentUntil writes the options of a frame's SET.
+func (e *Encoder) ifAbsentUntil(expires int64) {
+	e.word("NX")
+	e.word("PXAT")
+	e.number(expires)
 }
 
 // frameReader reads the replies to what Encoder.frames has written, into one answer for each frame.
@@ -105,13 +120,13 @@ type frameReader struct {
 
 func (f *frameReader) read() {
 	for i := range f.answers {
-		stored, err := f.Text()
-		f.answers[i].Code = protocol.Refused
-		if string(stored) == "OK" {
+		hasLease, leaseErr := f.readSet()
+		hasTrace, traceErr := f.readSet()
+		f.answers[i] = protocol.Answer{Code: protocol.Refused, Traced: !hasTrace}
+		if hasLease {
 			f.answers[i].Code = protocol.Granted
 		}
-		f.acted = f.acted || err == nil
-		f.fail(i, err)
+		f.fail(i, cmp.Or(leaseErr, traceErr))
 	}
 
 	f.readEach(f.readCounter)
@@ -122,13 +137,23 @@ func (f *frameReader) read() {
 
 	for i := range f.answers {
 		flags, err := f.Int()
+		if f.answers[i].Traced {
+			flags |= flagTraced
+		}
 		if f.isIntact(i) {
-			setFlags(&f.answers[i], flags&(flagQueued|flagKept))
+			setFlags(&f.answers[i], flags&(flagQueued|flagKept|flagTraced))
 		}
 		f.fail(i, err)
 	}
 
 	f.readEach(f.readHolder)
+}
+
+// readSet reads the reply to a SET with NX.
+func (f *frameReader) readSet() (stored bool, err error) {
+	text, err := f.Text()
+	f.acted = f.acted || err == nil
+	return string(text) == "OK", err
 }
 
 // readEach reads the reply to a command that merged frames share, with one entry for each frame.

@@ -37,11 +37,13 @@ func TestMergedFramesKeepTheOrderOfEach(t *testing.T) {
 	x, y := protocol.Shard("x"), protocol.Shard("y")
 	want := []string{
 		"SET,redlock:{x}," + idB + ":7 me,NX,PXAT,1500",
+		"SET,redlock:{x}:trace," + idB + " 1500 500 0 - 0 0 7 me,NX,PXAT,86401500",
 		"SET,redlock:{y}," + idA + ":8,NX,PXAT,1600",
+		"SET,redlock:{y}:trace," + idA + " 1600 0 0 - 0 0 8,NX,PXAT,86401600",
 		fmt.Sprintf("ZMSCORE,redlock:counters,%d,%d", x, y),
 		fmt.Sprintf("ZADD,redlock:counters,GT,7,%d,8,%d", x, y),
-		"EXISTS,redlock:{x}:kept,redlock:{x}:kept,redlock:{x}:queue",
-		"EXISTS,redlock:{y}:kept,redlock:{y}:kept,redlock:{y}:queue",
+		existsOf("x"),
+		existsOf("y"),
 		"MGET,redlock:{x},redlock:{y}",
 		"TIME", "GET,redlock:node", "INFO,replication",
 	}
@@ -75,7 +77,8 @@ func TestWhichFramesAreMerged(t *testing.T) {
 
 func TestDecodeMergedFrames(t *testing.T) {
 	const (
-		stored  = "+OK\r\n+OK\r\n"
+		both    = "+OK\r\n+OK\r\n" // the SETs of a lease and its trace
+		stored  = both + both
 		scores  = "*2\r\n+5\r\n$-1\r\n"
 		counted = ":1\r\n:1\r\n:2\r\n" // ZADD, and the two EXISTS
 		holders = "*2\r\n+" + idB + ":7 me\r\n+" + idA + ":8\r\n"
@@ -93,10 +96,11 @@ func TestDecodeMergedFrames(t *testing.T) {
 		want    []protocol.Answer
 	}{
 		"both granted":     {stored + scores + counted + holders, []protocol.Answer{first, second}},
-		"one refused":      {"+OK\r\n$-1\r\n" + scores + counted + holders, []protocol.Answer{first, refused}},
+		"one refused":      {both + "$-1\r\n+OK\r\n" + scores + counted + holders, []protocol.Answer{first, refused}},
 		"one key is gone":  {stored + scores + counted + "*2\r\n+" + idB + "\r\n$-1\r\n", []protocol.Answer{first, stale}},
 		"one is a rival's": {stored + scores + counted + "*2\r\n+" + idB + "\r\n+" + idB + "\r\n", []protocol.Answer{first, stale}},
-		"one SET fails":    {"-OOM x\r\n+OK\r\n" + scores + counted + holders, []protocol.Answer{full, second}},
+		"one SET fails":    {"-OOM x\r\n+OK\r\n" + both + scores + counted + holders, []protocol.Answer{full, second}},
+		"one trace fails":  {"+OK\r\n-OOM x\r\n" + both + scores + counted + holders, []protocol.Answer{full, second}},
 		"ZADD fails":       {stored + scores + "-OOM x\r\n:1\r\n:2\r\n" + holders, []protocol.Answer{full, full}},
 		"one bad counter":  {stored + "*2\r\n+5\r\n+1.5\r\n" + counted + holders, []protocol.Answer{first, failedAnswer("bad counter")}},
 		"ZMSCORE fails":    {stored + "-WRONGTYPE x\r\n" + counted + holders, slices.Repeat([]protocol.Answer{failedAnswer("WRONGTYPE x")}, 2)},

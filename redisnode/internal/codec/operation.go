@@ -30,6 +30,9 @@ const (
 	opTrailer         = 't'
 )
 
+// recordDated is the argument for Op.Dated, as in scripts/constants.lua.
+const recordDated = "d"
+
 // kindLetters has the letter of each kind's plain form.
 var kindLetters = [...]byte{
 	protocol.Acquire: opAcquire,
@@ -52,8 +55,6 @@ var kindLetters = [...]byte{
 // letter names op for the script.
 func letter(op *protocol.Op) byte {
 	shared := op.Mode == protocol.Shared
-	// The fast path of opRelease handles neither readers nor places in the queue.
-	needsFullRelease := shared || op.Place != ""
 	switch {
 	case op.Kind == protocol.Acquire && shared:
 		return opAcquireShared
@@ -63,7 +64,7 @@ func letter(op *protocol.Op) byte {
 		return opReclaimShared
 	case op.Kind == protocol.Probe && shared:
 		return opProbeShared
-	case op.Kind == protocol.Release && needsFullRelease:
+	case op.Kind == protocol.Release && !op.IsPlainRelease():
 		return opReleaseAndLeave
 	case op.Kind == protocol.Break && op.Now:
 		return opBreakNow
@@ -93,6 +94,9 @@ func (e *Encoder) arguments(op *protocol.Op) {
 	if op.Kind == protocol.Reclaim {
 		e.number(int64(op.Below))
 	}
+	if op.Kind.Stores() || op.Kind == protocol.Raise {
+		e.number(op.TTL)
+	}
 	if op.Kind.Stores() {
 		e.number(op.Expires)
 	}
@@ -104,7 +108,12 @@ func (e *Encoder) arguments(op *protocol.Op) {
 	case opKeep, opCopy, opFree:
 		e.number(int64(op.Token))
 		e.number(op.TTL)
-		e.word(protocol.Record{Token: op.Token, Owner: op.Owner}.Value())
+		e.scratchWord(appendRecord(e.scratch, op))
+		if op.Dated {
+			e.word(recordDated)
+		} else {
+			e.word("")
+		}
 	case opAcquireShared:
 		e.word(op.Place)
 		e.word(op.Owner)

@@ -31,6 +31,7 @@ func Notes(st redlock.Status, kind store.Kind, keptText string) string {
 	note(st.Kept && st.Held, keptText)
 	note(st.Kept && st.Held, ui.ResultUnknown)
 	note(st.Broken, "broken")
+	note(st.Disputed, nodetext.Disputed)
 	note(IsPinned(kind, st), PinnedText)
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")

@@ -37,15 +37,16 @@ func (l listing) find(name string) (*lock, bool) {
 type kind string
 
 const (
-	kindHeld    kind = "held"
-	kindShared  kind = "shared"
-	kindKept    kind = "kept"
-	kindBroken  kind = "broken"
-	kindPartial kind = "partial"
-	kindNoTTL   kind = "no_ttl"
+	kindHeld     kind = "held"
+	kindShared   kind = "shared"
+	kindKept     kind = "kept"
+	kindBroken   kind = "broken"
+	kindDisputed kind = "disputed"
+	kindPartial  kind = "partial"
+	kindNoTTL    kind = "no_ttl"
 )
 
-var kinds = []kind{kindHeld, kindShared, kindKept, kindBroken, kindPartial, kindNoTTL}
+var kinds = []kind{kindHeld, kindShared, kindKept, kindBroken, kindDisputed, kindPartial, kindNoTTL}
 
 // text is the kind for people.
 func (k kind) text() string {
@@ -83,7 +84,9 @@ type lock struct {
 func (l *lock) matches(filter string) bool { return strings.Contains(l.searchText, filter) }
 
 // needsAttention reports whether the lock needs attention.
-func (l *lock) needsAttention() bool { return l.kind == kindNoTTL || l.kind == kindBroken }
+func (l *lock) needsAttention() bool {
+	return l.kind == kindNoTTL || l.kind == kindBroken || l.kind == kindDisputed
+}
 
 // listingDue reports whether to list the locks again. It normally waits for the cooldown, because a list may cost the
 // store seconds. If the last list failed, a change of any node triggers a retry, because the store may be back. The
@@ -172,6 +175,8 @@ func kindOf(st redlock.Status) kind {
 		return kindNoTTL
 	case st.Broken:
 		return kindBroken
+	case st.Disputed:
+		return kindDisputed
 	case st.Partial:
 		return kindPartial
 	case st.Kept:

@@ -73,7 +73,7 @@ func (c *Console) Overdue(e *every.OverdueError, howToBreak string) {
 	switch {
 	case c.JSON:
 		c.log.Error("overdue", overdueAttrs(e, remedy)...)
-	case e.KeptUntil.IsZero():
+	case e.KeptUntil.IsZero(), e.Disputed:
 		c.log.Error(FullText(e))
 	default: // the text of e has advice for Go programs
 		c.log.Error(fmt.Sprintf("%q is overdue and was not started: %s reserved the lock in an earlier period, until %s",
@@ -88,7 +88,12 @@ func overdueAttrs(e *every.OverdueError, remedy string) []any {
 		attrs = append(attrs, "since", TimeText(e.Since), "age", e.Age)
 	}
 	if !e.KeptUntil.IsZero() {
-		attrs = append(attrs, "kept_until", TimeText(e.KeptUntil), "remedy", remedy)
+		attrs = append(attrs, "kept_until", TimeText(e.KeptUntil))
+	}
+	if e.Disputed {
+		attrs = append(attrs, "disputed", true)
+	} else if !e.KeptUntil.IsZero() {
+		attrs = append(attrs, "remedy", remedy)
 	}
 	return attrs
 }

@@ -5,7 +5,7 @@
 
 -- The operations, each with its arguments. internal/redis/protocol says what they do.
 local OP_EXTEND = 'x'            -- TTL, id
-local OP_RELEASE = 'd'           -- shard, id
+local OP_RELEASE = 'd'           -- shard, id. The lease has won: see protocol.Op.Won.
 local OP_RELEASE_AND_LEAVE = 'D' -- shard, id, place
 local OP_BREAK = 'b'             -- shard, id
 local OP_BREAK_NOW = 'B'         -- shard, id
@@ -15,22 +15,24 @@ local OP_RECALL = 'q'            -- shard, id
 local OP_PROBE = 'o'             -- shard, id
 local OP_PROBE_SHARED = 'O'      -- shard, id
 local OP_ENTER = 'e'             -- shard, place, ticket
-local OP_RAISE = 'r'             -- shard, id, token
-local OP_ACQUIRE = 'a'           -- shard, id, token, expires, value of the lease
-local OP_ACQUIRE_SHARED = 'A'    -- shard, id, token, expires, place, owner
-local OP_JOIN = 'j'              -- shard, id, token, expires, value of the lease
-local OP_JOIN_SHARED = 'J'       -- shard, id, token, expires, value of the lease
-local OP_RECLAIM = 'l'           -- shard, id, below, expires, value of the lease
-local OP_RECLAIM_SHARED = 'L'    -- shard, id, below, expires, value of the lease
-local OP_REPLACE = 'p'           -- shard, id, token, expires, value of the new lease
-local OP_KEEP = 'k'              -- shard, id, token, TTL, value of the record
-local OP_COPY = 'c'              -- shard, id, token, TTL, value of the record
-local OP_FREE = 'f'              -- shard, id, token, TTL, value of the record
+local OP_RAISE = 'r'             -- shard, id, token, TTL
+local OP_ACQUIRE = 'a'           -- shard, id, token, TTL, expires, value of the lease
+local OP_ACQUIRE_SHARED = 'A'    -- shard, id, token, TTL, expires, place, owner
+local OP_JOIN = 'j'              -- shard, id, token, TTL, expires, value of the lease
+local OP_JOIN_SHARED = 'J'       -- shard, id, token, TTL, expires, value of the lease
+local OP_RECLAIM = 'l'           -- shard, id, below, TTL, expires, value of the lease
+local OP_RECLAIM_SHARED = 'L'    -- shard, id, below, TTL, expires, value of the lease
+local OP_REPLACE = 'p'           -- shard, id, token, TTL, expires, value of the new lease
+local OP_KEEP = 'k'              -- shard, id, token, TTL, value of the record, RECORD_DATED or empty
+local OP_COPY = 'c'              -- shard, id, token, TTL, value of the record, RECORD_DATED or empty
+local OP_FREE = 'f'              -- shard, id, token, TTL, value of the record, RECORD_DATED or empty
 local OP_TRAILER = 't'           -- none. It comes last, and has no key. The script only counts it.
 
 -- What a call says about the keys of its leases.
 local KEYS_PLAIN = '1'  -- they are the names themselves
 local KEYS_MERGED = 'm' -- one MGET may read them
+
+local RECORD_DATED = 'd' -- see protocol.Op.Dated
 
 -- The codes of answers: protocol.Code.
 local CODE_GRANTED = 'G'
@@ -40,6 +42,7 @@ local CODE_TURN = 'T'
 local CODE_WAITING = 'Q'
 local CODE_HELD = 'H'
 local CODE_BROKEN = 'B'
+local CODE_DISPUTED = 'D'
 local CODE_BARRED = 'X'
 local CODE_FOREIGN = 'F'
 local CODE_WRONG_TYPE = 'W'
@@ -52,8 +55,9 @@ local CODE_FAILED = 'E'
 local NO_FLAGS = 0
 local FLAG_QUEUED = 1
 local FLAG_KEPT = 2
-local FLAG_LAPSED = 4
-local FLAG_ADDED = 8
+local FLAG_TRACED = 4
+local FLAG_LAPSED = 8
+local FLAG_ADDED = 16
 
 -- The two usual forms of " <flags> <counter> <ahead>" in an answer.
 local NUMBERS_NONE = ' 0 0 0'
@@ -78,6 +82,10 @@ local MAX_DIGITS = 16              -- the length of MAX_EXACT
 local CLOCK_SLACK = 250            -- ms
 local LONGEST_TTL = 86400000       -- ms
 local QUEUE_TTL = 3000             -- ms
+local TRACE_SPARE = 86400000       -- ms
+local MAX_TRACE_LEAD = 31536000000 -- ms
+
+local TIDY_AT_ONCE = '16' -- how many ended entries of a set one write removes
 
 local MAX_READER_OWNERS = 16      -- how many readers an answer names
 local MAX_READERS_EXAMINED = 1000 -- among how many it chooses them

@@ -2,11 +2,9 @@
 -- It changes nothing unless that writer gets the wake. KEYS, ARGV and reply are those of call.lua.
 
 -- The files after this one use these, too.
-local match = string.match
-local format = string.format
 local namespace = sub(KEYS[KEY_GUARD], 1, END_OF_NAMESPACE) -- with its colon
 local wakePrefix = string.gsub(namespace, '^[^{]*', '%0wake:', 1) -- see protocol.Keyspace.Channel
-local now = math.floor(readClock() / 1000) -- in ms
+now = now or math.floor(readClock() / 1000)
 
 if ops == OP_RELEASE_AND_LEAVE or ops == OP_RELEASE then
   -- Returns true if it has released the lease. ownPlace is nil for OP_RELEASE.
@@ -41,7 +39,9 @@ if ops == OP_RELEASE_AND_LEAVE or ops == OP_RELEASE then
     if listeners == 0 then
       return false
     end
-    call('DEL', key)
+    local trace = ownPlace and tryCall('GET', keyPrefix .. 'trace')
+    local traceGoes = not ownPlace or type(trace) == 'string' and sub(trace, 1, ID_LENGTH) == id
+    call('DEL', key, traceGoes and keyPrefix .. 'trace' or key)
     if ownPlace then
       tryCall('ZREM', keyPrefix .. 'queue', ownPlace)
       tryCall('ZREM', keyPrefix .. 'writers', ownPlace)

@@ -4,27 +4,12 @@
 -- longer count. The index has each name until both have ended.
 
 local KEPT_OPS = OP_KEEP .. OP_COPY .. OP_FREE
-local TIDY_AT_ONCE = '16' -- how many ended names one write removes from the index
 
 -- Carries out one of KEPT_OPS, and returns its answer.
 local keptOperation
 
-if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make these functions
-  -- Stores a record or a mark, and lists the name in the index for as long.
-  local function storeIndexed(key, value, ttl)
-    local indexKey = namespace .. 'kept'
-    local name = sub(keyPrefix, #namespace + 2, -3) -- between "{" and "}:"
-    raiseScore(indexKey, digits(now + ttl), name)
-    if call('PTTL', indexKey) < ttl then
-      call('PEXPIRE', indexKey, digits(ttl))
-    end
-    for _, ended in ipairs(call('ZRANGEBYSCORE', indexKey, '-inf', digits(now - 1), 'LIMIT', '0', TIDY_AT_ONCE)) do
-      call('ZREM', indexKey, ended)
-    end
-    call('SET', key, value, 'PX', digits(ttl))
-  end
-
-  function keptOperation(op, id, token, ttl, value)
+if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make this function
+  function keptOperation(op, id, token, ttl, value, dated)
     if op == OP_KEEP and not owns(id) then
       return holderAnswer()
     end
@@ -34,10 +19,15 @@ if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make t
     local markKey = keyPrefix .. 'freed'
     local recordLeft, recordToken = readRecord(recordKey)
     local markLeft, markToken = readRecord(markKey)
+    local trace = readRecordTrace()
+    local traceToken = trace and match(trace.record, '^%d+') + 0
     allowWritesWithoutMemory()
 
     if op == OP_FREE then
       local deleted = recordToken <= token and call('DEL', recordKey) == 1
+      if trace and traceToken <= token then
+        removeTrace(trace)
+      end
       if deleted then
         pcall(wake, CLEARED_FOR_ALL)
       end
@@ -58,10 +48,11 @@ if find(ops, '[' .. KEPT_OPS .. ']') then -- other calls save the time to make t
     if markToken >= token or recordToken > token then
       return CODE_REFUSED
     end
-    if recordToken == token then
-      ttl = math.max(recordLeft, ttl)
-    end
-    storeIndexed(recordKey, value, ttl)
+    local lasts = recordToken == token and math.max(recordLeft, ttl) or ttl
+    storeIndexed(recordKey, value, lasts)
+    local t = nextTrace(traceToken == token and trace, HOLDER_KEPT, value, now + lasts, ttl)
+    t.expires = now + lasts -- the record may have been deleted since its last trace
+    traceRecord(trace, t, dated == RECORD_DATED)
     return CODE_DONE
   end
 end

@@ -7,45 +7,14 @@
 --
 -- The hash "owners" has "<token> <owner>" for the id of each reader. It is only for display, so an
 -- error in it never fails an operation.
---
--- The scripts turn text into a number with "+ 0". Some servers write a score with an exponent,
--- and "+ 0" reads that on all of them, unlike tonumber.
 
--- The name of the current operation. dispatch.lua sets these.
-local leaseKey
-local keyPrefix -- how the other keys of the name begin
-local shard
-
--- The lease of that name. readLease sets these.
+-- The lease of the current name. readLease sets these.
 local leaseValue  -- the string under leaseKey, if there is one
 local leaseState  -- CODE_ABSENT, CODE_HELD, CODE_BROKEN, CODE_FOREIGN or CODE_WRONG_TYPE
 local holder      -- the id of the lease, HOLDER_READERS or HOLDER_READERS_V1; else nil
 local leaseToken  -- in digits
 local ownerSuffix -- " <owner>", or empty
 local readersKey  -- nil unless the name is shared
-
--- Writes a whole number. Lua itself would write a large one with an exponent.
-local function digits(n)
-  return format('%.0f', n)
-end
-
--- Runs a command. The result is nil if the key has another type, and false for a null reply.
-local function typedCall(...)
-  local result = tryCall(...)
-  if type(result) ~= 'table' or not result.err then
-    return result or false
-  end
-  if not find(result.err, 'WRONGTYPE', 1, true) then
-    error(result.err, 0)
-  end
-  return nil
-end
-
--- A server that is out of memory refuses a script's first write if that may need memory, and lets
--- all later ones pass. So an operation that keeps or ends a lease begins with a write that needs none.
-local function allowWritesWithoutMemory()
-  call('DEL', namespace .. 'nothing')
-end
 
 local function readLease()
   leaseValue = typedCall('GET', leaseKey)
@@ -98,6 +67,7 @@ end
 -- Changes the value of the lease, and keeps its expiry. Without XX, a key that expires during the
 -- script, as it can on Kvrocks, would come back and last for ever.
 local function rewriteLease(value)
+  leaseValue = value
   local stored = tryCall('SET', leaseKey, value, 'KEEPTTL', 'XX')
   if not stored or not stored.err then
     return
@@ -113,14 +83,6 @@ end
 -- Stores a lease that lasts until expires at least. Redis before 6.2 lacks SET PXAT.
 local function storeLease(value, expires)
   call('SET', leaseKey, value, 'PX', digits(math.max(expires - now, 1)))
-end
-
--- Replaces ZADD GT, which Redis before 6.2 lacks. old is the member's score, if the caller has read it.
-local function raiseScore(key, score, member, old)
-  old = old or call('ZSCORE', key, member)
-  if not old or old + 0 <= score + 0 then
-    call('ZADD', key, score, member)
-  end
 end
 
 -- Reports whether a reader could be added: the name has no lease, or unbroken ones of readers.
@@ -144,15 +106,6 @@ local function owns(id)
   return expires + 0 >= now
 end
 
--- Removes the members of a sorted set whose time is over, and returns them.
-local function removeExpired(key)
-  local expired = call('ZRANGEBYSCORE', key, '-inf', digits(now - 1))
-  for _, member in ipairs(expired) do
-    call('ZREM', key, member)
-  end
-  return expired
-end
-
 -- Makes a shared name expire with its last reader. Without a reader it is free at once.
 local function expireWithLastReader()
   local ownersKey = keyPrefix .. 'owners'
@@ -171,9 +124,9 @@ local function expireWithLastReader()
   end
 end
 
--- Lets id share the name until expires at least. value has the form of an exclusive lease, and supplies
--- the owner. It is nil for an extension.
-local function addReader(id, expires, value)
+-- Lets id share the name until expires at least, and returns when its lease ends. record is "<token>[ <owner>]", or nil for
+-- an extension.
+local function addReader(id, expires, record)
   if leaseState == CODE_ABSENT then
     storeLease(HOLDER_READERS, expires + 1)
     leaseState = CODE_HELD
@@ -181,12 +134,32 @@ local function addReader(id, expires, value)
     readersKey = keyPrefix .. 'shared'
     call('DEL', readersKey, keyPrefix .. 'owners') -- earlier readers lost the name with its key
   end
-  raiseScore(readersKey, expires, id)
-  local entry = value and match(value, '^[^:]*:(%d+ .+)')
-  if entry then
-    pcall(call, 'HSET', keyPrefix .. 'owners', id, entry)
+  local ends = raiseScore(readersKey, digits(expires + 0), id)
+  if record and find(record, ' .') then
+    pcall(call, 'HSET', keyPrefix .. 'owners', id, record)
   end
   expireWithLastReader()
+  return ends
+end
+
+-- Does the same as addReader for a reader that relies on its lease for ttl ms, and stores its trace. oldID is the id
+-- that the lease had.
+local function addTracedReader(oldID, id, expires, ttl, record)
+  local old = readReaderTrace(oldID, readersKey)
+  local ends = addReader(id, expires, record)
+  local t = nextTrace(old, id, record or old and old.record or '0', ends, ttl + 0)
+  t.expires = ends -- by which readReaderTrace finds it
+  replaceTrace(old, t)
+end
+
+-- Stores a lease that the name has room for, with its trace. value has the form of an exclusive lease.
+local function addLease(isReader, id, value, expires, ttl)
+  if isReader then
+    addTracedReader(id, id, expires, ttl, sub(value, ID_LENGTH + 2))
+  else
+    storeLease(value, expires)
+    traceWriter(id, value, expires, ttl)
+  end
 end
 
 -- Reports whether the lease, which has left ms left, may have been granted under another limit than
@@ -218,13 +191,24 @@ local function cutToMaxTTL()
     return left
   end
   call('PEXPIRE', leaseKey, ARGV[ARG_MAX_TTL])
+  -- The traces follow, or the lease would seem to have been deleted when it expires.
+  local expires = now + maxTTL
   if readersKey then
-    local expires = digits(now + maxTTL)
-    for _, id in ipairs(call('ZRANGEBYSCORE', readersKey, expires, '+inf')) do
-      call('ZADD', readersKey, expires, id)
+    for _, id in ipairs(call('ZRANGEBYSCORE', readersKey, digits(expires), '+inf')) do
+      call('ZADD', readersKey, digits(expires), id)
+    end
+    for _, t in ipairs(readTraces(keyPrefix .. 'traces', digits(expires + 1), '+inf')) do
+      t.expires = expires
+      replaceTrace(t, t)
     end
     call('PEXPIRE', readersKey, ARGV[ARG_MAX_TTL])
     tryCall('PEXPIRE', keyPrefix .. 'owners', ARGV[ARG_MAX_TTL])
+    return maxTTL
+  end
+  local t = readWriterTrace()
+  if t and t.id == holder and t.expires > expires then
+    t.expires = expires
+    setWriterTrace(t)
   end
   return maxTTL
 end
@@ -243,6 +227,30 @@ local function readRecord(key)
     return left, 0, ''
   end
   return left, token + 0, rest
+end
+
+-- Stores a record or a mark, and lists the name in the index for as long.
+local function storeIndexed(key, value, ttl)
+  addToIndex(namespace .. 'kept', now + ttl, ttl)
+  tidyIndex(namespace .. 'kept', now)
+  call('SET', key, value, 'PX', digits(ttl))
+end
+
+-- Reports whether a break has barred the lease id, or for HOLDER_READERS the joins of all readers.
+local function isBarred(id)
+  return call('EXISTS', keyPrefix .. 'barred:' .. id) == 1
+end
+
+-- Reports whether the broken lease of the name was put back by a taker, and not broken by an operator.
+local function wasPutBack()
+  local t
+  if readersKey then
+    local last = call('ZRANGE', readersKey, '-1', '-1')[1]
+    t = last and readReaderTrace(last, readersKey)
+  else
+    t = readWriterTrace()
+  end
+  return t and t.disputed and (readersKey or t.id == holder) and not isBarred(holder)
 end
 
 -- The options of describeHolder.
@@ -265,12 +273,15 @@ local function describeHolder(orKept, withoutCut)
     if holder == HOLDER_READERS then
       readers = digits(call('ZCOUNT', readersKey, digits(now), '+inf'))
     end
-    return leaseState, ' ' .. digits(left) .. ' ' .. leaseToken .. ' ' .. readers .. ' ' .. holder .. ownerSuffix
+    local code = leaseState == CODE_BROKEN and wasPutBack() and CODE_DISPUTED or leaseState
+    return code, ' ' .. digits(left) .. ' ' .. leaseToken .. ' ' .. readers .. ' ' .. holder .. ownerSuffix
   end
   if orKept and leaseState == CODE_ABSENT then
     local left, token, owner = readRecord(keyPrefix .. 'kept')
     if token ~= NO_RECORD then
-      return CODE_HELD, format(' %.0f %.0f 0 ' .. HOLDER_KEPT, left, token) .. owner
+      local t = readRecordTrace()
+      local code = t and t.disputed and match(t.record, '^%d+') + 0 == token and CODE_DISPUTED or CODE_HELD
+      return code, format(' %.0f %.0f 0 ' .. HOLDER_KEPT, left, token) .. owner
     end
   end
   return leaseState, ''

@@ -7,14 +7,34 @@ local function holderAnswer(orKept, withoutCut)
   return code .. NUMBERS_NONE .. details
 end
 
+local function recall()
+  leaseState = CODE_ABSENT -- a recall looks past the lease
+  return describeDisputedRecord() or holderAnswer(OR_KEPT, WITHOUT_CUT)
+end
+
+-- Returns the answer, and the traces of readers if it describes those.
+local function inspect()
+  if leaseState ~= CODE_ABSENT then
+    return holderAnswer(OR_KEPT, WITHOUT_CUT)
+  end
+  local answer, traces = describeDisputedLeases()
+  return answer or recall(), traces
+end
+
 -- An inspection whose answer ends with the owners of the oldest readers: see protocol.ParseReaderOwners.
 local function inspectReaders()
-  local answer = holderAnswer(OR_KEPT, WITHOUT_CUT)
-  if holder ~= HOLDER_READERS then
+  local answer, traces = inspect()
+  local ids, entries = {}, {}
+  if traces then
+    for i = 1, math.min(#traces, MAX_READERS_EXAMINED) do
+      ids[i], entries[i] = traces[i].id, traces[i].record
+    end
+  elseif holder == HOLDER_READERS then
+    ids = call('ZRANGEBYSCORE', readersKey, digits(now), '+inf', 'LIMIT', '0', digits(MAX_READERS_EXAMINED))
+    entries = #ids > 0 and tryCall('HMGET', keyPrefix .. 'owners', unpack(ids)) or {} -- an error has no entries
+  else
     return answer
   end
-  local ids = call('ZRANGEBYSCORE', readersKey, digits(now), '+inf', 'LIMIT', '0', digits(MAX_READERS_EXAMINED))
-  local entries = #ids > 0 and tryCall('HMGET', keyPrefix .. 'owners', unpack(ids)) or {} -- an error has no entries
   local readers = {}
   for i, id in ipairs(ids) do
     local token, owner = match(entries[i] or '', '^(%d+) (.+)')
@@ -32,17 +52,19 @@ local function inspectReaders()
   return answer .. ' ' .. list
 end
 
--- Makes a lease that id owns last until expires at least.
-local function extendUntil(id, expires)
+-- Makes a lease that id owns last until expires at least. The caller relies on it for ttl ms. oldID is the id that an
+-- exclusive lease had until now.
+local function extendUntil(id, expires, ttl, oldID)
   if readersKey then
     allowWritesWithoutMemory()
-    addReader(id, expires)
+    addTracedReader(id, id, expires, ttl)
     return
   end
   local failure = extendKey(leaseKey, digits(expires - now))
   if failure then
     error(failure, 0)
   end
+  traceWriter(oldID or id, leaseValue, expires, ttl)
 end
 
 -- The part of a release that concerns the queue. place may be empty. clearedFrom is as for wake,
@@ -63,10 +85,14 @@ local function leaveAndWake(place, clearedFrom)
   return clearedFrom and wake(clearedFrom)
 end
 
+-- place is nil for OP_RELEASE.
 local function release(id, place)
   local code = CODE_DONE
   local details = ''
   local clearedFrom
+  if id ~= '' then
+    deleteTrace(id, readersKey)
+  end
   local wasReader = readersKey and call('ZREM', readersKey, id) == 1
   if wasReader then
     tryCall('HDEL', keyPrefix .. 'owners', id)
@@ -77,7 +103,7 @@ local function release(id, place)
       clearedFrom = CLEARED_FOR_ALL
     end
   elseif not readersKey and holder == id then
-    call('DEL', leaseKey)
+    call('DEL', leaseKey, place and leaseKey or keyPrefix .. 'trace')
     leaseState = CODE_ABSENT
     clearedFrom = CLEARED_FOR_ALL
   else
@@ -116,20 +142,21 @@ local function probe(isReader)
   return answer
 end
 
--- Reports whether a break has barred the lease id, or for HOLDER_READERS the joins of all readers.
-local function isBarred(id)
-  return call('EXISTS', keyPrefix .. 'barred:' .. id) == 1
-end
-
 local function breakLease(id, atOnce)
   allowWritesWithoutMemory()
   call('SET', keyPrefix .. 'barred:' .. id, '1', 'PX', ARGV[ARG_MAX_TTL])
+  if leaseState == CODE_ABSENT then
+    disputeLeases()
+  end
   if holder ~= id then
     return holderAnswer()
   end
   cutToMaxTTL()
   if atOnce then
-    call('DEL', leaseKey, readersKey or leaseKey, keyPrefix .. 'owners')
+    call('DEL', leaseKey, readersKey or leaseKey, keyPrefix .. 'owners', keyPrefix .. 'trace')
+    for _, t in ipairs(readTraces(keyPrefix .. 'traces', FIRST_READER_SCORE, '+inf')) do
+      removeTrace(t)
+    end
     leaseState = CODE_ABSENT
     pcall(wake, CLEARED_FOR_ALL)
   elseif leaseState == CODE_HELD then

@@ -7,7 +7,7 @@ local RECLAIM_OPS = OP_RECLAIM .. OP_RECLAIM_SHARED
 local reclaim
 
 if find(ops, '[' .. RECLAIM_OPS .. ']') then -- other calls save the time to make this function
-  function reclaim(isReader, id, below, expires, value)
+  function reclaim(isReader, id, below, ttl, expires, value)
     if now > expires + 0 then
       return CODE_STALE
     end
@@ -16,7 +16,7 @@ if find(ops, '[' .. RECLAIM_OPS .. ']') then -- other calls save the time to mak
       return ANSWER_BAD_COUNTER
     end
     if owns(id) then
-      extendUntil(id, expires)
+      extendUntil(id, expires, ttl)
       return CODE_DONE
     end
     if isReader and isBarred(HOLDER_READERS) then
@@ -36,13 +36,10 @@ if find(ops, '[' .. RECLAIM_OPS .. ']') then -- other calls save the time to mak
       call('DEL', leaseKey)
       readLease()
     end
-    if isReader and hasRoomForReader() then
-      addReader(id, expires, value)
-    elseif leaseState == CODE_ABSENT then
-      storeLease(value, expires)
-    else
+    if leaseState ~= CODE_ABSENT and not (isReader and hasRoomForReader()) then
       return holderAnswer()
     end
+    addLease(isReader, id, value, expires, ttl)
     return CODE_DONE
   end
 end
