@@ -30,20 +30,26 @@ func decisiveError(err error) (answer serverError, cause error) {
 		return answer, answer
 	}
 	for _, a := range attempts {
-		others := a.others(attempts)
-		overruled := a.isRefused() && slices.ContainsFunc(others, func(other failedAttempt) bool { return !other.isRefused() })
-		if a.answer == nil || overruled {
-			continue
+		if a.answer != nil && !a.isOverruled(attempts) {
+			return a.answer, a.withOthers(a.answer, attempts)
 		}
-		cause = a.answer
-		for _, other := range others {
-			if a.isRefused() || !other.isRefused() {
-				cause = fmt.Errorf("%w; another attempt: %s", cause, other.reason())
-			}
-		}
-		return a.answer, cause
 	}
 	return nil, nil
+}
+
+// isOverruled reports whether a was only refused, and another attempt at its address shows what is really wrong.
+func (a failedAttempt) isOverruled(all []failedAttempt) bool {
+	return a.isRefused() && slices.ContainsFunc(a.others(all), func(other failedAttempt) bool { return !other.isRefused() })
+}
+
+// withOthers adds to cause the other failures at a's address that help to explain it.
+func (a failedAttempt) withOthers(cause error, all []failedAttempt) error {
+	for _, other := range a.others(all) {
+		if a.isRefused() || !other.isRefused() {
+			cause = fmt.Errorf("%w; another attempt: %s", cause, other.reason())
+		}
+	}
+	return cause
 }
 
 // failedAttempts returns the attempts of all logins in err.
@@ -80,10 +86,10 @@ func (a failedAttempt) others(all []failedAttempt) []failedAttempt {
 	})
 }
 
-// isRefused reports whether the server may have refused the attempt only for how it was secured.
+// isRefused reports whether either side may have refused the attempt only for how it was secured.
 func (a failedAttempt) isRefused() bool {
 	if a.answer == nil {
-		return false
+		return a.withheldPassword()
 	}
 	// These functions of PostgreSQL report a failed authentication, for example by LDAP, and a user who may not log in.
 	if answer, is := a.answer.(*pgconn.PgError); is && (answer.Routine == "auth_failed" || answer.Routine == "InitializeSessionUserId") {
@@ -92,6 +98,8 @@ func (a failedAttempt) isRefused() bool {
 	code := a.answer.SQLState()
 	return code == invalidAuthorization || code == bouncerError && bouncerRefusesConnection.MatchString(a.answer.Error())
 }
+
+func (a failedAttempt) withheldPassword() bool { return errors.Is(a.err, errPasswordWithheld) }
 
 // gotAlert reports whether the server has ended the attempt with a TLS alert, as it does for a bad client certificate.
 func (a failedAttempt) gotAlert() bool {

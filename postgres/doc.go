@@ -157,6 +157,7 @@ package postgres
 //	  connect2.go      the hosts and logins of pgxpool.New2 and stdlib.OpenDB2
 //	  login.go         the choice among the addresses of one host
 //	  attempts.go      the cause of a failed login, among its attempts with TLS and without
+//	  password.go      the rule against plain passwords without TLS
 //	  authenticator.go the use of Options.Authenticator
 //	  overdue.go       the check whether a silent connection is dead; lender.go checks borrowed ones
 //	  suspicion.go     overdue connections, which stay until there is a new one

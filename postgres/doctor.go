@@ -81,6 +81,9 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	case errors.Is(err, errSeparate):
 		f.Check = "hosts"
 		f.Remedy = nameOnePrimary
+	case errors.Is(err, errPlainPassword):
+		f.Check = "reachable"
+		f.Remedy = encryptPassword
 	case errors.Is(err, backend.ErrNotPermitted) && sqlState(err) == invalidAuthorization:
 		f.Check = "permissions"
 		f.Remedy = "check the user and its line in pg_hba.conf; if that demands a client certificate, set sslcert and sslkey " +
@@ -184,6 +187,9 @@ func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 		"for a faster hand-over, set the URL parameter listen to a direct URL of the same database")
 	if errors.Is(err, errListenLessVerified) {
 		f.Remedy = verifyListen
+	}
+	if errors.Is(err, errPlainPassword) {
+		f.Remedy = encryptPassword
 	}
 	if !s.listener.separateDirect { // the user has not configured a connection for notifications
 		f.Severity = backend.SeverityHint

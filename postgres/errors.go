@@ -19,6 +19,8 @@ const (
 	// nameOnePrimary insists on the same primary, because clients that chose different ones would each hold the lock.
 	nameOnePrimary = "name only one primary and its standbys, the same for all clients"
 	verifyListen   = "give the URL in listen the same sslmode, channel_binding and require_auth, or its own user and password"
+	// encryptPassword puts the safe remedy first.
+	encryptPassword = "turn TLS on at the server or pooler, or use scram-sha-256; if you trust the network, set require_auth=password or sslmode=disable"
 )
 
 // runInit must end its text, because package driver appends the user's settings to it.
@@ -89,6 +91,9 @@ func sqlState(err error) string {
 func classify(err error) error {
 	if err == nil {
 		return nil
+	}
+	if refusal := plainPasswordRefusal(err); refusal != nil {
+		return refusal
 	}
 	serverErr, cause := decisiveError(err)
 	if serverErr == nil {

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -18,7 +19,15 @@ type loginFunc func(context.Context, *pgx.ConnConfig) (*pgx.Conn, error)
 
 // network opens the connections for a URL. It races the addresses of a host name, because pgx would try
 // them in sequence and spend the whole ConnectTimeout on each unresponsive address.
-type network struct{ dialer driver.Dialer }
+type network struct {
+	dialer driver.Dialer
+	// plainPassword is set if the password may be sent without TLS.
+	plainPassword bool
+}
+
+func newNetwork(config *pgx.ConnConfig) *network {
+	return &network{plainPassword: allowsPlainPassword(config)}
+}
 
 // login is a loginFunc. It begins with the address that answers first, and falls back to the other
 // addresses if that server is unsuitable, for example because target_session_attrs rules it out.
@@ -59,6 +68,10 @@ func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host stri
 	var reached atomic.Pointer[net.TCPAddr]
 	var loggedIn atomic.Bool
 	defer loggedIn.Store(true)
+	var withheld []byte
+	if !n.plainPassword {
+		withheld = plainPasswordMessage(config.Password)
+	}
 	config = config.Copy()
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{host}, nil }
 	config.DialFunc = func(ctx context.Context, kind, address string) (net.Conn, error) {
@@ -71,7 +84,7 @@ func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host stri
 		}
 		remote, _ := conn.RemoteAddr().(*net.TCPAddr)
 		reached.Store(remote)
-		return loginConn{conn, &loggedIn}, nil
+		return loginConn{conn, &loggedIn, withheld}, nil
 	}
 	conn, err := pgx.ConnectConfig(ctx, config)
 	return conn, reached.Load().AddrPort().Addr().Unmap(), err
@@ -83,9 +96,14 @@ func (n *network) loginAt(ctx context.Context, config *pgx.ConnConfig, host stri
 type loginConn struct {
 	net.Conn
 	loggedIn *atomic.Bool
+	// withheld, unless nil, is the message with the plain password. It shows here only if the attempt has no TLS.
+	withheld []byte
 }
 
 func (c loginConn) Write(p []byte) (int, error) {
+	if c.withheld != nil && !c.loggedIn.Load() && bytes.Contains(p, c.withheld) {
+		return 0, errPasswordWithheld
+	}
 	n, err := c.Conn.Write(p)
 	if err != nil && !c.loggedIn.Load() {
 		return len(p), nil

@@ -29,10 +29,10 @@ func openStore(url string, cfg driver.Config) (*store, error) {
 		return nil, err
 	}
 	s := newPoolSet()
-	main := s.newURLRoute(configs[0], new(network).login, newAuthenticator(cfg, url, configs, 0), poolLimitsOf(configs[0]))
+	main := s.newURLRoute(configs[0], newNetwork(configs[0].ConnConfig).login, newAuthenticator(cfg, url, configs, 0), poolLimitsOf(configs[0]))
 	r := routes{main: main, renewals: main, direct: main, separateDirect: len(configs) > 1}
 	if r.separateDirect {
-		login := guardInheritedPassword(new(network).login, configs[0].ConnConfig, configs[1].ConnConfig, cfg.Logger)
+		login := guardInheritedPassword(newNetwork(configs[1].ConnConfig).login, configs[0].ConnConfig, configs[1].ConnConfig, cfg.Logger)
 		r.direct = s.newURLRoute(configs[1], login, newAuthenticator(cfg, configs[1].ConnString(), configs, 1), extraPoolLimits)
 	}
 	return newStore(nameOf(configs[0]), cfg, s, r), nil

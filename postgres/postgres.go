@@ -19,6 +19,9 @@ import (
 // waiters receive notifications. Options.TLS replaces the URL's TLS settings and forbids unencrypted
 // connections. If it has no client certificate, the one from sslcert or libpq's other sources still applies.
 //
+// If a server asks for the plain password on a TCP connection without TLS, calls fail with ErrUnfit, unless you have
+// set sslmode=disable or require_auth.
+//
 // Instead of a URL you can pass keywords, for example "host=db user=app dbname=shop". They must include a
 // host, port, user, database or service. Put single quotes around a value that is empty or contains a space
 // or "=". Open refuses "user= password=x", because libpq would read the password as the user name.
@@ -42,6 +45,9 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 // exhausts the pool, locks are also acquired and released on that connection. You can therefore lock inside a
 // transaction, provided that the server or pooler has room for one connection more than the pool's size. Keep TTLs at
 // a second or more, because a renewal may then wait 100 ms behind a blocked lock. Break, List and Init always wait for the pool.
+//
+// The extra connection logs in exactly as the pool does. Unlike [Open], it therefore sends a plain password without TLS
+// if the pool's sslmode and require_auth allow that, which they do by default.
 //
 // While the server refuses the extra connection, or BeforeConnect or PasswordProvider fails, renewals borrow from
 // the pool too. The pool's MaxConnLifetime does not apply to the extra connection, but acquiring and releasing fail if

@@ -23,7 +23,7 @@ import (
 	"example.com/redlock/testkit/pgserver"
 )
 
-// postgresDemands is pg_hba.conf. Each user has one way in.
+// postgresDemands is pg_hba.conf. Each user has one way in over TCP.
 const postgresDemands = `
 host      all test      127.0.0.1/32 trust
 hostssl   all app       127.0.0.1/32 scram-sha-256
@@ -32,6 +32,8 @@ hostssl   all clear     127.0.0.1/32 password
 hostssl   all redlock   127.0.0.1/32 cert
 hostssl   all twofold   127.0.0.1/32 scram-sha-256 clientcert=verify-ca
 hostnossl all plain     127.0.0.1/32 scram-sha-256
+hostnossl all exposed   127.0.0.1/32 password
+local     all exposed                password
 local     all app                    scram-sha-256
 local     all neighbour              peer map=anyone
 `
@@ -40,6 +42,7 @@ const postgresUsers = `
 CREATE USER app PASSWORD 'secret'; GRANT CREATE ON DATABASE postgres TO app;
 CREATE USER clear PASSWORD 'secret' IN ROLE app; CREATE USER twofold PASSWORD 'secret' IN ROLE app;
 CREATE USER plain PASSWORD 'secret' IN ROLE app; CREATE USER redlock IN ROLE app; CREATE USER neighbour IN ROLE app;
+CREATE USER exposed PASSWORD 'secret' IN ROLE app;
 SET password_encryption = md5; CREATE USER legacy PASSWORD 'secret' IN ROLE app`
 
 // securePostgres is a server with postgresDemands. Its own certificate is from ca, and it trusts clients of both CAs.
