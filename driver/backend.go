@@ -62,6 +62,7 @@ func New(s Store, c Config) *Backend {
 	b.uncount = b.report.CountLocker(s.Name())
 	b.health = newHealth(b.report, s.Name())
 	b.health.logins = c.logins
+	b.health.otherProbes.redialer, _ = s.(Redialer)
 	maxTries := max(c.MaxTries, 1)
 	b.limiter = newLimiter(maxTries, b.health)
 	b.cleanups = &workerPool{maxWorkers: max(followUpFactor*maxTries, minCleanupWorkers)}

@@ -25,7 +25,7 @@
 // every 5 to 200 ms as probes, and the remaining requests wait until the store answers. In a long outage the
 // interval for requests other than renewals is a tenth of the outage so far, up to 3 s. If requests fail without a
 // timeout, a call outlasts its ConnectWait by a twentieth, up to 1 s, so that the store can dial again. It then
-// waits for one more probe.
+// waits for one more probe. A store that limits its own dials in an outage can implement [Redialer].
 //
 // Queueing does not count as an outage. As long as the store answers other requests, a call's timeout
 // excludes the time spent in this package's queue, in a Batcher, or in a queue that the store reports with

@@ -9,7 +9,7 @@ import (
 )
 
 // Store is one client of a store. Its methods may be called from any goroutine. Names have 1 to
-// 512 bytes of any value, and requests are within Limits. A Store may also implement [Mover] and [Pauser].
+// 512 bytes of any value, and requests are within Limits. A Store may also implement [Mover], [Pauser] and [Redialer].
 type Store interface {
 	// Name returns the store's address for use in messages, without credentials.
 	Name() string
@@ -100,4 +100,12 @@ type Mover interface {
 	// over the lease with a larger token, or fails with ErrLost. Only one claim may ever succeed. Calling Drop
 	// without Try removes the lease, even if it is broken.
 	Adopt(h backend.Handle, r backend.Request, wake func()) Claim
+}
+
+// Redialer is a Store that fails requests with its last error while it waits to connect again. Retries other than
+// renewals wait for that time, because their own interval would otherwise add to the store's.
+type Redialer interface {
+	// NextDial returns the time from which a request makes the store connect again. The time is zero or past if a request
+	// would be sent now. NextDial does not block.
+	NextDial() time.Time
 }

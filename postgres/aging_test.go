@@ -124,7 +124,7 @@ func (p *stubPool) take() *link {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), testTimeout)
 	defer cancel()
-	l, err := p.borrow(ctx, true)
+	l, err := p.borrow(ctx, kindRenewal)
 	if err != nil {
 		p.t.Fatal(err)
 	}

@@ -195,10 +195,10 @@ func TestOnlyRenewalsGetASecondConnectionQuicklyOnACrowdedServer(t *testing.T) {
 	holder := user.caller()
 	holder.try(true)
 	p := holder.store.route.pool
-	busy, err := p.borrow(t.Context(), false)
+	busy, err := p.borrow(t.Context(), kindChange)
 	user.must(err)
 	defer p.put(busy, false)
-	if delay := p.growDelay(&linkRequest{renews: true}); delay != shareWait {
+	if delay := p.growDelay(&linkRequest{kind: kindRenewal}); delay != shareWait {
 		t.Errorf("a renewal waits for %v, want %v", delay, shareWait)
 	}
 	begun := time.Now()

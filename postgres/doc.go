@@ -43,6 +43,10 @@
 // check described under Network trouble. It retries a failed login within 0.3 s, or after about 1 s if the
 // server is full. Meanwhile, requests share the existing connections.
 //
+// If logins keep failing, or their connections break or are read-only, the time between two logins grows to a tenth
+// of the outage, up to 3 s. A request that has no connection, including Ping, meanwhile gets the last error at once.
+// Renewals do not wait for that time, and neither do reads on a read-only server.
+//
 // A Locker from Open replaces a connection that it still uses after about an hour, or pool_max_conn_lifetime,
 // except for the connection of the listen parameter. The old connection stays in use until the new one has
 // logged in, so the Locker briefly has an extra connection. If that login fails, for example because the password
@@ -83,7 +87,8 @@
 // reveals an independent server or a second primary, the Locker stops granting locks.
 //
 // If the primary stops responding, one renewal fails and the next goes to the promoted standby. While a
-// login waits for an unresponsive host, the Locker retries the other hosts every 250 ms.
+// login waits for an unresponsive host, the Locker retries the other hosts every 250 ms. Unless it holds a lease, it
+// adds a tenth of the outage to that interval, up to 3 s.
 //
 // # Network trouble
 //
@@ -149,6 +154,7 @@ package postgres
 //	  open.go          which pools each kind of Locker has
 //	  poolset.go       the pools of one store, and their shared state
 //	  pool.go          when connections are opened, lent and closed
+//	  rest.go          the time between two logins in a lasting outage
 //	  route.go         one request on a borrowed connection; fullpool.go, if the caller's pool has none
 //	  admission.go     the limit on requests that pile up on the server
 //	  crowd.go         how soon a crowded server gets its connections back

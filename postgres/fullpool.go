@@ -32,20 +32,20 @@ func (r route) borrow(ctx context.Context, k requestKind) (route, *link, error) 
 		defer r.shortage.begin()()
 	}
 	if r.spare == nil {
-		l, err := r.pool.borrow(ctx, k == kindRenewal)
+		l, err := r.pool.borrow(ctx, k)
 		return r, l, err
 	}
 	race, stop := context.WithCancel(ctx)
 	defer stop()
 	fromSpare := make(chan *link, 1)
 	go func() {
-		l := r.borrowSpare(race)
+		l := r.borrowSpare(race, k)
 		fromSpare <- l
 		if l != nil {
 			stop()
 		}
 	}()
-	l, err := r.pool.borrow(race, false)
+	l, err := r.pool.borrow(race, k)
 	stop()
 	spare := <-fromSpare
 	switch {
@@ -63,7 +63,7 @@ func (r route) borrow(ctx context.Context, k requestKind) (route, *link, error) 
 }
 
 // borrowSpare waits until r is starved, and then for a link of the spare. It returns nil if that fails.
-func (r route) borrowSpare(ctx context.Context) *link {
+func (r route) borrowSpare(ctx context.Context, k requestKind) *link {
 	for !r.starved() { // the application may take the last connection after this check
 		select {
 		case <-ctx.Done():
@@ -71,7 +71,7 @@ func (r route) borrowSpare(ctx context.Context) *link {
 		case <-time.After(shareWait):
 		}
 	}
-	l, _ := r.spare.pool.borrow(ctx, false) // the request still waits for the caller's pool
+	l, _ := r.spare.pool.borrow(ctx, k) // the request still waits for the caller's pool
 	return l
 }
 

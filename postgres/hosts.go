@@ -29,7 +29,8 @@ const (
 	// checked before, and renewals are waiting for the result after a failover.
 	firstGrace = 500 * time.Millisecond
 	laterGrace = 50 * time.Millisecond
-	// reprobeInterval is how often the other hosts are asked again while a discovery waits for a silent one.
+	// reprobeInterval is how often the other hosts are asked again while a discovery waits for a silent one. It
+	// grows in a lasting outage: see discovery.interval.
 	reprobeInterval = 250 * time.Millisecond
 )
 
@@ -53,6 +54,7 @@ type hosts struct {
 	// invalidate discards all connections. It is called when the hosts turn out not to be one database.
 	invalidate func()
 	tasks      *tasks
+	demand     *demand
 	login      loginFunc
 
 	mu sync.Mutex // guards what follows
@@ -64,6 +66,8 @@ type hosts struct {
 	chosenAt time.Time
 	// conflictSeen is set if the last discovery has found a second server. The next one waits for all hosts.
 	conflictSeen bool
+	// searched is the total duration of the discoveries that have failed since the last successful one.
+	searched time.Duration
 }
 
 // probeResult is the result of a login at one host.
@@ -148,9 +152,12 @@ type discovery struct {
 	// pending counts the probes in flight.
 	pending int
 	// grace is the extra time for the other hosts, once the primary is found.
-	grace   time.Duration
-	results chan probeResult
-	primary probeResult
+	grace time.Duration
+	// began is when the discovery began, and interval is the time between two probes of a host that answers.
+	began    time.Time
+	interval time.Duration
+	results  chan probeResult
+	primary  probeResult
 	// failures maps each address to the error of its latest failed probe.
 	failures map[string]error
 	// conflict says why the hosts are not one database. None of them may be used then.
@@ -162,6 +169,10 @@ func (h *hosts) newDiscovery(each []*pgx.ConnConfig) *discovery {
 	defer h.mu.Unlock()
 	s := &discovery{hosts: h, unprobed: each, probeAll: true, grace: laterGrace, results: make(chan probeResult, len(each))}
 	s.failures = make(map[string]error)
+	s.began, s.interval = time.Now(), reprobeInterval
+	if h.demand.holders.Load() == 0 { // a lease may depend on finding a promoted standby at once
+		s.interval += restAfter(h.searched)
+	}
 	switch i := slices.IndexFunc(each, func(c *pgx.ConnConfig) bool { return addressOf(c) == h.chosen }); {
 	case h.conflictSeen:
 		s.grace = each[0].ConnectTimeout
@@ -221,7 +232,7 @@ func (s *discovery) choose(ctx context.Context) (*pgx.Conn, error) {
 // awaitPrimary probes the hosts until one takes writes, or no probe is left in flight. A silent host may be a primary
 // that has failed, so the others are asked again meanwhile: one of them may have been promoted.
 func (s *discovery) awaitPrimary(ctx context.Context) {
-	again := time.NewTicker(reprobeInterval)
+	again := time.NewTicker(s.interval)
 	defer again.Stop()
 	s.startProbes(ctx, len(s.unprobed))
 	for s.pending > 0 && s.primary.conn == nil {
@@ -266,6 +277,9 @@ func (s *discovery) record() {
 		h.chosen = s.primary.address
 		h.chosenAt = time.Now()
 		h.conflictSeen = false
+		h.searched = 0
+	default:
+		h.searched += time.Since(s.began)
 	}
 	h.mu.Unlock()
 	if s.conflict != nil {

@@ -6,7 +6,10 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
@@ -166,5 +169,38 @@ func TestStandbyAnswersWhereTransactionsAreSerializable(t *testing.T) {
 	s.must(err)
 	if v := (&hosts{login: pgx.ConnectConfig}).probe(t.Context(), config); v.System == "" {
 		t.Errorf("probe returned no system identifier and the error %v, want the standby's identifier", v.err)
+	}
+}
+
+// A host that is really silent would stop the virtual clock, so the logins are stubs.
+func TestAStandbyBesideASilentPrimaryGetsFewLoginsUnlessALeaseIsHeld(t *testing.T) {
+	config, err := pgx.ParseConfig("host=silent,standby sslmode=disable connect_timeout=3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for holders := range int64(2) {
+		synctest.Test(t, func(t *testing.T) {
+			set := newPoolSet()
+			defer set.end()
+			set.demand.holders.Store(holders)
+			var logins atomic.Int64
+			h := set.newHosts(func(_ context.Context, c *pgx.ConnConfig) (*pgx.Conn, error) {
+				if c.Host == "silent" {
+					time.Sleep(c.ConnectTimeout)
+					return nil, context.DeadlineExceeded
+				}
+				logins.Add(1)
+				return nil, errors.New("a standby")
+			})
+			for _, d := range []time.Duration{settling, time.Minute} {
+				logins.Store(0)
+				for begun := time.Now(); time.Since(begun) < d; {
+					_, _ = h.connect(set.lifeCtx, config)
+				}
+			}
+			if n := logins.Load(); (n > loginBudget) != (holders > 0) {
+				t.Errorf("%d logins in a minute with %d holders, want more than %d only for a holder", n, holders, loginBudget)
+			}
+		})
 	}
 }

@@ -144,7 +144,7 @@ func (l *listener) connectEarly(ctx context.Context) {
 	}
 	p := l.direct.pool
 	p.tasks.start(func() {
-		if link, err := p.borrow(ctx, false); err == nil { // check reports a failure
+		if link, err := p.borrow(ctx, kindQuery); err == nil { // check reports a failure
 			p.put(link, false)
 		}
 	})

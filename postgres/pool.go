@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -16,7 +17,7 @@ const (
 	// claims can share one connection. It does not apply with manyClaims or more.
 	shareWait  = 50 * time.Millisecond
 	manyClaims = 8
-	// The delay after a failed login doubles from minRedial to maxRedial.
+	// The delay after a failed login doubles from minRedial to maxRedial. A lasting outage adds a rest: see rest.go.
 	minRedial = 10 * time.Millisecond
 	maxRedial = 200 * time.Millisecond
 	// fullRedial is the delay if the server has no free connection.
@@ -31,6 +32,7 @@ const (
 type demand struct {
 	claims  atomic.Int64 // the open claims
 	waiters atomic.Int64 // the open claims that wait for a lock
+	holders atomic.Int64 // the open claims that hold a lock, and have not begun to drop it
 	// expectedWait is the estimated time.Duration of the whole wait, for the waiter that has tried last.
 	expectedWait atomic.Int64
 }
@@ -87,6 +89,7 @@ type pool struct {
 	notBefore time.Time
 	// failedLogins counts the logins of grow that have failed.
 	failedLogins int
+	failures     failureSeries
 	aging        aging
 	timer        *time.Timer // runs rebalance
 }
@@ -108,17 +111,21 @@ type link struct {
 	counted bool
 	// pooled is set if countSessions found that the link goes through a pooler.
 	pooled bool
-	// renews is set while the link is lent to a renewal.
-	renews bool
+	// kind is that of the request.
+	kind requestKind
+	// served is set if the request has got an answer, and the link is still usable. failure is its error if the link is
+	// not. Neither is set if the link was not used.
+	served  bool
+	failure error
 }
 
 // linkRequest is a request that waits for a link. Either link or err is set when ready is closed.
 type linkRequest struct {
-	renews bool
-	since  time.Time
-	ready  chan struct{}
-	link   *link
-	err    error
+	kind  requestKind
+	since time.Time
+	ready chan struct{}
+	link  *link
+	err   error
 	// overtaken counts the renewals that overtook this request while it was first in the queue.
 	overtaken int
 }
@@ -129,11 +136,11 @@ type unsent struct{ error }
 func (u unsent) Unwrap() []error { return []error{u.error, driver.ErrUnsent} }
 
 // borrow waits for a link. The caller must return it with put.
-func (p *pool) borrow(ctx context.Context, renews bool) (*link, error) {
+func (p *pool) borrow(ctx context.Context, k requestKind) (*link, error) {
 	if ctx.Err() != nil {
 		return nil, unsent{ctx.Err()}
 	}
-	t := &linkRequest{renews: renews, since: time.Now(), ready: make(chan struct{})}
+	t := &linkRequest{kind: k, since: time.Now(), ready: make(chan struct{})}
 	behindOthers := false // only a wait behind our own requests is queueing; a slow first login is the server's delay
 	p.update(func() {
 		behindOthers = p.links > len(p.idle)
@@ -163,8 +170,11 @@ func (p *pool) borrow(ctx context.Context, renews bool) (*link, error) {
 // server that has stopped responding or become a standby affects them all.
 func (p *pool) put(l *link, invalidate bool) {
 	p.update(func() {
-		if !l.renews {
+		if l.kind != kindRenewal {
 			p.ordinary--
+		}
+		if l.served {
+			p.failures.served(l)
 		}
 		if invalidate && l.generation == p.generation {
 			p.generation++
@@ -207,6 +217,9 @@ func (p *pool) update(do func()) {
 	now := time.Now()
 	p.settleSuspicions(now)
 	p.idle = slices.DeleteFunc(p.idle, func(l *link) bool {
+		if l.failure != nil || l.broken() {
+			p.failures.add(l.created, cmp.Or(l.failure, errHungUp))
+		}
 		bad := l.broken() || l.retired || l.generation != p.generation
 		over := bad || p.lifeCtx.Err() != nil
 		if over {
@@ -246,7 +259,7 @@ func (p *pool) next() int {
 	if len(p.queue) > 0 && p.queue[0].overtaken >= maxOvertakes && p.ordinary == 0 {
 		return 0
 	}
-	if i := slices.IndexFunc(p.queue, func(t *linkRequest) bool { return t.renews }); i >= 0 {
+	if i := slices.IndexFunc(p.queue, func(t *linkRequest) bool { return t.kind == kindRenewal }); i >= 0 {
 		return i
 	}
 	if len(p.queue) == 0 || p.ordinary >= max(p.capacity()-1, 1) {
@@ -276,8 +289,8 @@ func (p *pool) lend(now time.Time) time.Duration {
 		t.link = p.idle[last]
 		p.idle = p.idle[:last]
 		p.queue = slices.Delete(p.queue, i, i+1)
-		t.link.renews = t.renews
-		if !t.renews {
+		t.link.kind, t.link.served = t.kind, false
+		if t.kind != kindRenewal {
 			p.ordinary++
 		}
 		close(t.ready)
@@ -297,7 +310,7 @@ func (p *pool) grow(now time.Time) time.Duration {
 	if !replaces && p.links > 0 {
 		wait = max(wait, p.growDelay(p.queue[i])-now.Sub(p.queue[i].since))
 	}
-	if wait > 0 {
+	if wait = max(wait, p.rest(now)); wait > 0 {
 		return wait
 	}
 	p.opening = true
@@ -307,7 +320,7 @@ func (p *pool) grow(now time.Time) time.Duration {
 		if serverAnswered(err) {
 			p.awaitLastChance()
 		}
-		p.update(func() { p.opened(s, generation, err) })
+		p.update(func() { p.opened(s, generation, now, err) })
 	})
 	return never
 }
@@ -318,17 +331,18 @@ func (p *pool) growDelay(t *linkRequest) (delay time.Duration) {
 	if p.demand.claims.Load() < manyClaims {
 		delay = shareWait
 	}
-	if !t.renews {
+	if t.kind != kindRenewal {
 		delay += crowdedShareWait - p.shorten(crowdedShareWait)
 	}
 	return delay
 }
 
-// opened records the result of a login that began in the given generation.
-func (p *pool) opened(s session, generation int, err error) {
+// opened records the result of a login that began in the given generation, at the given time.
+func (p *pool) opened(s session, generation int, began time.Time, err error) {
 	p.opening = false
 	if err != nil {
 		p.failedLogins++
+		p.failures.add(began, err)
 	}
 	p.settleSuspicions(time.Now())
 	if err == nil {

@@ -261,7 +261,7 @@ func TestQueueingForABusyConnectionDoesNotTimeOut(t *testing.T) {
 	s.must(err)
 	defer lk.Close(t.Context())
 	lease := s.take(lk)
-	busy, err := st.route.pool.borrow(t.Context(), false)
+	busy, err := st.route.pool.borrow(t.Context(), kindChange)
 	s.must(err)
 	broken := make(chan error, 1)
 	go func() { broken <- lk.Break(t.Context(), "other", nil) }()
@@ -281,9 +281,9 @@ func TestRenewalsDoNotStarveOtherRequests(t *testing.T) {
 	st, _ := user.store()
 	p := st.route.pool
 	lent := make(chan *link, 2)
-	enqueue := func(renews bool, queued int) {
+	enqueue := func(k requestKind, queued int) {
 		go func() {
-			l, _ := p.borrow(t.Context(), renews)
+			l, _ := p.borrow(t.Context(), k)
 			lent <- l
 		}()
 		await.True(t, testTimeout, "the request is queued", func() (is bool) {
@@ -291,12 +291,12 @@ func TestRenewalsDoNotStarveOtherRequests(t *testing.T) {
 			return is
 		})
 	}
-	l, err := p.borrow(t.Context(), true)
+	l, err := p.borrow(t.Context(), kindRenewal)
 	user.must(err)
-	enqueue(false, 1)
+	enqueue(kindChange, 1)
 	turns := 0
-	for ; l.renews && turns <= 2*maxOvertakes; turns++ {
-		enqueue(true, 2)
+	for ; l.kind == kindRenewal && turns <= 2*maxOvertakes; turns++ {
+		enqueue(kindRenewal, 2)
 		p.put(l, false)
 		l = <-lent
 	}

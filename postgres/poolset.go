@@ -33,7 +33,7 @@ func (s *poolSet) newHosts(login loginFunc) *hosts {
 			p.invalidate()
 		}
 	}
-	return &hosts{invalidate: invalidate, tasks: &s.tasks, login: login, systems: make(map[string]string)}
+	return &hosts{invalidate: invalidate, tasks: &s.tasks, demand: &s.demand, login: login, systems: make(map[string]string)}
 }
 
 // rebalance lets the pools react to a change of demand.

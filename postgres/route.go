@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"time"
+
+	"example.com/redlock/driver"
 )
 
 // requestKind is what a request is for.
@@ -67,7 +69,13 @@ func (r route) useOnce(ctx context.Context, k requestKind, statement func(*link)
 		err = r.markDroppedRole(readCtx, l, classifyOnce(err))
 		giveUp() // clears a suspicion before put looks at it
 		// After these errors, a new link may reach a new primary.
-		r.pool.put(l, errors.Is(err, errDeadConnection) || errors.Is(err, errReadOnly))
+		invalidate := errors.Is(err, errDeadConnection) || errors.Is(err, errReadOnly)
+		if invalidate || l.broken() {
+			l.failure = err
+		} else {
+			l.served = !errors.Is(err, driver.ErrUnsent)
+		}
+		r.pool.put(l, invalidate)
 		replies <- reply{rows: rows, err: err}
 	})
 	select {

@@ -270,7 +270,7 @@ func TestIdleConnectionIsLentWhileItsReplacementHangs(t *testing.T) {
 	s := blankSetup(t)
 	st, _ := s.store()
 	p := st.route.pool
-	l, err := p.borrow(t.Context(), false)
+	l, err := p.borrow(t.Context(), kindChange)
 	s.must(err)
 	p.source = func(lifeCtx context.Context) (session, error) {
 		<-lifeCtx.Done()
@@ -280,7 +280,7 @@ func TestIdleConnectionIsLentWhileItsReplacementHangs(t *testing.T) {
 	p.suspect(l, func() bool { return false }, func() {})
 	ctx, cancel := context.WithTimeout(t.Context(), defaultIdleTimeout/2)
 	defer cancel()
-	l, err = p.borrow(ctx, true)
+	l, err = p.borrow(ctx, kindRenewal)
 	s.must(err)
 	p.put(l, false)
 }
