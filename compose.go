@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"example.com/redlock/backend"
+	"example.com/redlock/internal/shared/private"
 	"example.com/redlock/internal/shared/report"
 )
 
@@ -16,8 +17,11 @@ type AcquireFunc func(ctx context.Context, name string, o *AcquireOptions) (*Lea
 type part struct {
 	report.Part
 	// inTurn is set if the overload rule applies to the whole call instead of its parts.
-	inTurn   bool
-	afterEnd atomic.Pointer[func()]
+	inTurn bool
+	// call and keepsPlace are for the fields of backend.Request.
+	call       backend.CallID
+	keepsPlace bool
+	afterEnd   atomic.Pointer[func()]
 }
 
 // Context returns the context for the backend's Acquire, which hides the part from the Observer. p may be nil.
@@ -61,10 +65,12 @@ func (lk *Locker) Compose(name string, o *AcquireOptions, choose func(acquire Ac
 // compose calls choose, and reports its acquisitions as one request, whole, with the context that callerCtx returns.
 func (lk *Locker) compose(callerCtx func() context.Context, whole backend.Request, inTurn bool,
 	choose func(AcquireFunc) (*Lease, error)) (chosen *Lease, err error) {
+	call := backend.CallID(lk.composedCalls.Add(1))
 	acquirePart := func(ctx context.Context, name string, o *AcquireOptions) (*Lease, error) {
 		// A try that has to wait is logged at once, which would be wrong for a caller that expects to wait.
 		isTry := o != nil && o.Wait == NoWait
 		p := &part{inTurn: inTurn, Part: report.Part{Of: whole.Name, LogWait: whole.OnWait == nil && isTry == whole.NoWait}}
+		p.call, p.keepsPlace = call, private.KeepsPlace(ctx)
 		return lk.acquire(ctx, name, o, false, p)
 	}
 	reporter, clock := lk.backend.Reporter()

@@ -24,6 +24,8 @@ type Locker struct {
 	overload *overload.Rule
 	// contendedAt is when a call of AcquireAll last ran into a busy lock or an outage, or nil.
 	contendedAt atomic.Pointer[time.Time]
+	// composedCalls counts the calls of compose, which gives each its backend.CallID.
+	composedCalls atomic.Uint64
 
 	mu      sync.Mutex                         // guards ping and the maps; leases and waits are nil once Close has begun
 	ping    *pingCheck                         // nil unless one is running

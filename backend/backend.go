@@ -46,7 +46,16 @@ type Request struct {
 	// back-off between attempts. In the queue, it is called about once a second and when the
 	// position changes.
 	OnWait func(Wait)
+	// Call is the same for all requests that one caller makes to get a single lease, such as those for
+	// the slots of a semaphore. It is 0 for a request that stands alone.
+	Call CallID
+	// KeepsPlace is set if the lease protects no work, and only keeps its caller's place among the
+	// waiters. A store may then risk the lease to save resources, as it would a place in a queue.
+	KeepsPlace bool
 }
+
+// CallID identifies a call that acquires several locks, among the calls of one Locker.
+type CallID uint64
 
 // Wait describes why a call of Acquire is waiting.
 type Wait struct {

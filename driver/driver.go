@@ -16,8 +16,8 @@ type Store interface {
 	// Limits returns the limits that the store supports. Config.MaxTTL may narrow them.
 	Limits() backend.Limits
 	// Claim returns a new claim for r without contacting the store. It uses the fields Name, Mode, TTL, Owner
-	// and NoWait. The claim must call wake, from any goroutine, whenever it may have won or lost the lock,
-	// which triggers a Try or a Renew. wake does not block, and extra calls are harmless.
+	// and NoWait, and may use the hints Call and KeepsPlace. The claim must call wake, from any goroutine, whenever it
+	// may have won or lost the lock, which triggers a Try or a Renew. wake does not block, and extra calls are harmless.
 	Claim(r backend.Request, wake func()) Claim
 	// Inspect returns the holders and waiters of a lock. This package fills in Name and Votes.
 	Inspect(ctx context.Context, name string) (backend.Status, error)

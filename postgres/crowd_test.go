@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/backend"
+	"example.com/redlock/driver"
+	"example.com/redlock/semaphore"
 	"example.com/redlock/testkit/await"
 )
 
@@ -239,4 +242,77 @@ func TestWaiterListensOnceConnectionsAreAvailableAgain(t *testing.T) {
 	s.awaitSessions(role, 0)
 	s.sql("ALTER USER " + role + " CONNECTION LIMIT -1")
 	waiter.awaitListening()
+}
+
+// Faults: F108.
+func TestFirstWaiterOfASemaphoreLeavesItsConnectionUntilItHasASlot(t *testing.T) {
+	t.Parallel()
+	for _, slots := range []int{1, 5} {
+		t.Run(fmt.Sprint(slots, " slots"), func(t *testing.T) {
+			t.Parallel()
+			s := newSetup(t)
+			const idle = 5
+			user, role := s.limited(idle + 3)
+			user.idleStores(idle, "pool_min_conns=1")
+			full, err := semaphore.New(s.open(), "job", slots)
+			s.must(err)
+			var held *semaphore.Slot
+			for range slots {
+				held, err = full.Acquire(t.Context(), nil)
+				s.must(err)
+			}
+			crowded, err := semaphore.New(user.open(), "job", slots)
+			s.must(err)
+			var won *semaphore.Slot
+			ended := make(chan error, 1)
+			go func() {
+				var err error
+				won, err = crowded.Acquire(t.Context(), nil)
+				ended <- err
+			}()
+			s.await(fmt.Sprint("SELECT FROM @.leases WHERE state = 'waiting' HAVING count(*) = ", slots,
+				" AND (SELECT count(*) FROM @.leases WHERE state = 'held') = ", slots+1)) // with the entrance
+			s.awaitSessions(role, idle)
+
+			s.must(held.Release(t.Context()))
+			s.must(<-ended)
+			s.fillServer(role)
+			s.must(won.Extend(t.Context()))
+		})
+	}
+}
+
+func TestOnlyALoneCallerWithNothingToLoseSavesConnections(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		beside backend.Request
+		want   bool
+	}{
+		"its entrance":              {backend.Request{Name: "entrance", Call: 1, KeepsPlace: true}, true},
+		"another of its slots":      {backend.Request{Name: "job", Call: 1}, true},
+		"a slot that it has won":    {backend.Request{Name: "free", Call: 1}, false},
+		"another caller's entrance": {backend.Request{Name: "entrance", Call: 2, KeepsPlace: true}, false},
+		"the waiter of a lock":      {backend.Request{Name: "job"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSetup(t)
+			s.take(s.open())
+			st, _ := s.store()
+			try := func(r backend.Request) driver.Claim {
+				r.TTL = time.Hour
+				claim := st.Claim(r, func() {})
+				_, err := claim.Try(t.Context())
+				s.must(err)
+				return claim
+			}
+			try(backend.Request{Name: "job", Call: 1})
+			other := try(c.beside)
+			if got := st.demand.isLoneWaiter(); got != c.want {
+				t.Errorf("isLoneWaiter = %v, want %v", got, c.want)
+			}
+			if other.Close(); !st.demand.isLoneWaiter() {
+				t.Error("the waiter is not alone after the other claim has closed")
+			}
+		})
+	}
 }

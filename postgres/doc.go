@@ -73,6 +73,7 @@
 //   - A command, or a Locker whose only caller is waiting, keeps its connection only for a short wait: 10 s
 //     just above a quarter, 5 s at half and none at three quarters, less 0.1 s for each waiter ahead. After
 //     that it logs in for each try, every 25 ms to 3 s, and at least once a second if it is first in the queue.
+//     The first waiter of a semaphore also logs in once a second to renew its place.
 //   - A request other than a renewal waits up to 0.5 s longer for a busy connection before the Locker
 //     opens another.
 //
@@ -154,6 +155,7 @@ package postgres
 //	  open.go          which pools each kind of Locker has
 //	  poolset.go       the pools of one store, and their shared state
 //	  pool.go          when connections are opened, lent and closed
+//	  demand.go        the counts of callers, waiters and holders, which the pools follow
 //	  rest.go          the time between two logins in a lasting outage
 //	  route.go         one request on a borrowed connection; fullpool.go, if the caller's pool has none
 //	  admission.go     the limit on requests that pile up on the server

@@ -28,15 +28,6 @@ const (
 	maxOvertakes = 8
 )
 
-// demand counts the claims of a store.
-type demand struct {
-	claims  atomic.Int64 // the open claims
-	waiters atomic.Int64 // the open claims that wait for a lock
-	holders atomic.Int64 // the open claims that hold a lock, and have not begun to drop it
-	// expectedWait is the estimated time.Duration of the whole wait, for the waiter that has tried last.
-	expectedWait atomic.Int64
-}
-
 // poolLimits say how many connections a pool has, and for how long.
 type poolLimits struct {
 	size int

@@ -2,6 +2,8 @@ package postgres
 
 import (
 	"context"
+
+	"example.com/redlock/backend"
 )
 
 // poolSet has the pools of one store, and the state that they share. All pools are made before the first
@@ -16,7 +18,7 @@ type poolSet struct {
 }
 
 func newPoolSet() *poolSet {
-	s := &poolSet{}
+	s := &poolSet{demand: demand{parts: make(map[backend.CallID]int)}}
 	s.lifeCtx, s.end = context.WithCancel(context.Background())
 	return s
 }

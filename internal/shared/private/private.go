@@ -31,3 +31,14 @@ func Set[Locker, Lease, O, F any](m Methods[Locker, Lease, O, F]) { methods = m 
 func Get[Locker, Lease, O, F any]() Methods[Locker, Lease, O, F] {
 	return methods.(Methods[Locker, Lease, O, F])
 }
+
+type placeKey struct{}
+
+// KeepingPlace returns a context with which a part of a composed call is acquired with backend.Request.KeepsPlace.
+// AcquireOptions has no such field, because a caller's own lease always protects work.
+func KeepingPlace(ctx context.Context) context.Context {
+	return context.WithValue(ctx, placeKey{}, true)
+}
+
+// KeepsPlace reports whether ctx comes from KeepingPlace.
+func KeepsPlace(ctx context.Context) bool { return ctx.Value(placeKey{}) != nil }
