@@ -168,7 +168,7 @@ func TestEachCallerWorksOnceIfDoneStaysFalse(t *testing.T) {
 					t.Fatalf("%v, want %v", r, outcome)
 				}
 			}
-			if runs, requests, looks := j.runs.Load(), s.requests.Load()-before, j.looks.Load(); runs != callers || requests > 15*callers || looks > 4*callers {
+			if runs, requests, looks := j.runs.Load(), s.requests.Load()-before, j.looks.Load(); runs != callers || requests > 16*callers || looks > 4*callers {
 				t.Errorf("%d runs, %d requests, and %d calls of done", runs, requests, looks)
 			}
 		}

@@ -95,6 +95,7 @@ func (c tracedCluster) wantFreeAfter(d, off time.Duration) {
 	}
 }
 
+// Faults: F143.
 func TestAJumpOfTheOnlyClockEndsNothing(t *testing.T) {
 	forEachUnreleased(t, func(t *testing.T, c tracedCluster, leave func(*Backend)) {
 		leave(c.openOff(0))

@@ -288,7 +288,7 @@ func TestNoIDIsUsedTwice(t *testing.T) {
 func leaseValue(aof []byte) (ids []string) {
 	lines := bytes.Split(aof, []byte("\r\n"))
 	for i := 2; i+6 < len(lines); i++ {
-		if bytes.EqualFold(lines[i], []byte("SET")) && bytes.HasPrefix(lines[i+2], []byte("redlock:{")) {
+		if bytes.EqualFold(lines[i], []byte("SET")) && bytes.HasPrefix(lines[i+2], []byte("redlock:{")) && bytes.HasSuffix(lines[i+2], []byte("}")) {
 			// A raise writes the same lease again, with another number.
 			if id, _, _ := bytes.Cut(lines[i+4], []byte(":")); string(lines[i+6]) != "KEEPTTL" {
 				ids = append(ids, string(id))

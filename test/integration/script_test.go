@@ -35,7 +35,15 @@ func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		if want := fmt.Sprintf(plainAcquire, rs.held(1, "x")[:32], uint64(l.Token()), expires, shard("x")); got != want {
+		trace, err := rs.Do(1, "GET", key("x")+":trace").ToString()
+		if err != nil {
+			return err
+		}
+		traceExpires, err := rs.Do(1, "PEXPIRETIME", key("x")+":trace").AsInt64()
+		if err != nil {
+			return err
+		}
+		if want := fmt.Sprintf(plainAcquire, rs.held(1, "x")[:32], uint64(l.Token()), expires, shard("x"), trace, traceExpires); got != want {
 			return fmt.Errorf("an acquire is\n%swant\n%s", got, want)
 		}
 		return nil
@@ -44,9 +52,10 @@ func TestAnAcquireIsOneRoundTripOfPlainCommands(t *testing.T) {
 
 // plainAcquire is a frame and its trailer, given the id, the token, the expiry and the shard.
 const plainAcquire = `"SET" "redlock:{x}" "%[1]s:%[2]d me" "NX" "PXAT" "%[3]d"
+"SET" "redlock:{x}:trace" "%[5]s" "NX" "PXAT" "%[6]d"
 "ZSCORE" "redlock:counters" "%[4]s"
 "ZADD" "redlock:counters" "GT" "%[2]d" "%[4]s"
-"EXISTS" "redlock:{x}:kept" "redlock:{x}:kept" "redlock:{x}:queue"
+"EXISTS" "redlock:{x}:traces" "redlock:{x}:traces" "redlock:{x}:traces" "redlock:{x}:traces" "redlock:{x}:kept" "redlock:{x}:kept" "redlock:{x}:queue"
 "GETRANGE" "redlock:{x}" "0" "31"
 "TIME"
 "GET" "redlock:node"

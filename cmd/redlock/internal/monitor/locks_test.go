@@ -42,15 +42,19 @@ func TestEachKindOfLock(t *testing.T) {
 		f.Nodes[0].Delete("redlock:{half}")
 		f.Nodes[1].Delete("redlock:{half}")
 		f.Nodes[0].Set("redlock:{endless}", "junk", 0)
+		for _, n := range f.Nodes { // the trace of a holder whose clock was far ahead
+			n.Set("redlock:{skewed}:trace", strings.Repeat("a", 32)+" 1 30000 9000000000000 - 0 0 7 eve", time.Hour)
+		}
 		f.start()
 		time.Sleep(soon)
 
-		f.want("/?q=deploy", "1 of 6 locks", "<bdi>ann</bdi>", "5m ago", "<li>bob, for 5m</li>")
-		f.want("/?q=BOB", "1 of 6 locks", "deploy")
-		f.want("/?q=shared", "1 of 6 locks", "2 readers", ">none<")
-		f.want("/?q=dee", "1 of 6 locks", "<bdi>cy</bdi>", "dee</bdi>")
+		f.want("/?q=skewed", ">disputed<", "<bdi>eve</bdi>", "expired by the server's clock, but not by a client's")
+		f.want("/?q=deploy", "1 of 7 locks", "<bdi>ann</bdi>", "5m ago", "<li>bob, for 5m</li>")
+		f.want("/?q=BOB", "1 of 7 locks", "deploy")
+		f.want("/?q=shared", "1 of 7 locks", "2 readers", ">none<")
+		f.want("/?q=dee", "1 of 7 locks", "<bdi>cy</bdi>", "dee</bdi>")
 		f.want("/?q=nightly", "kept for another 59m", "-2026")
-		f.want("/?q=broken", "1 of 6 locks", "stuck")
+		f.want("/?q=broken", "1 of 7 locks", "stuck")
 		f.want("/?q=half", ">partial<", "on 1 of 3 nodes", "-may be held")
 		f.want("/?q=endless", "no TTL", "use another name", "-junk")
 		f.want("/?q=nothing", "No lock matches")
@@ -64,8 +68,8 @@ func TestEachKindOfLock(t *testing.T) {
 		for _, row := range f.monitor.page("").Locks.Rows {
 			order = append(order, row.Name)
 		}
-		if got := strings.Join(order, " "); got != "endless stuck deploy half nightly read" {
-			t.Errorf("the order is %q, want \"endless stuck deploy half nightly read\"", got)
+		if got := strings.Join(order, " "); got != "endless skewed stuck deploy half nightly read" {
+			t.Errorf("the order is %q, want \"endless skewed stuck deploy half nightly read\"", got)
 		}
 
 		f.Nodes[0].Down(true)
