@@ -19,6 +19,7 @@ type holder struct {
 	Since       time.Time
 	Readers     int
 	Remaining   int64 // microseconds
+	Disputed    bool
 }
 
 // status converts h to a Status. A nil holder means that the lock is free.
@@ -27,7 +28,7 @@ func (h *holder) status() backend.Status {
 		return backend.Status{}
 	}
 	s := backend.Status{
-		Name: string(h.Name), Held: true, Broken: h.State == "broken", Kept: h.State == "kept",
+		Name: string(h.Name), Held: true, Broken: h.State == "broken" && !h.Disputed, Kept: h.State == "kept", Disputed: h.Disputed,
 		Readers: h.Readers, Remaining: time.Duration(h.Remaining) * time.Microsecond,
 	}
 	if h.Readers == 0 {
@@ -63,7 +64,7 @@ func (r readerOwners) addTo(s backend.Status) backend.Status {
 }
 
 // peeked is the result of a read-only SQL function, and whether any of the rows concerned may be pinned.
-// Finding pins takes a second statement that writes, so it is only sent if MayHavePins is set.
+// Finding pins takes a second statement that reads all of the server's locks, so it is only sent if MayHavePins is set.
 type peeked[T any] struct {
 	Result       T            `json:"said"`
 	MayHavePins  bool         `json:"doubt"`
@@ -91,7 +92,7 @@ type inspection struct {
 // sendInspections inspects a batch of locks in one round trip.
 func (s *store) sendInspections(ctx context.Context, names []hexText) (found []peeked[inspection], err error) {
 	list, _ := json.Marshal(names) // hexText cannot fail
-	err = s.queryJSON(ctx, indexScansSQL+
+	err = s.queryJSON(ctx, indexScansSQL+clocksSQL()+
 		"SELECT json_agg("+peekSQL("@.inspect(decode(hex, 'hex'))", "name = decode(hex, 'hex')")+" ORDER BY n) "+
 		"FROM json_array_elements_text('"+string(list)+"') WITH ORDINALITY AS wanted (hex, n)", &found)
 	return found, err
@@ -121,7 +122,7 @@ func (s *store) Inspect(ctx context.Context, name string) (backend.Status, error
 
 func (s *store) List(ctx context.Context, match func(string) bool) (found []backend.Status, err error) {
 	var read peeked[[]holder]
-	err = s.withoutSpare().queryJSON(ctx, "SELECT "+peekSQL(invocation("list"), "true"), &read)
+	err = s.withoutSpare().queryJSON(ctx, clocksSQL()+"SELECT "+peekSQL(invocation("list"), "true"), &read)
 	holders := read.Result
 	if read.MayHavePins {
 		var pins []holder
@@ -139,13 +140,15 @@ func (s *store) List(ctx context.Context, match func(string) bool) (found []back
 }
 
 func (s *store) Break(ctx context.Context, name string, now bool) error {
-	rows, err := s.withoutSpare().runSingle(ctx, kindChange, "SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name)+"; "+call("break", name, now))
+	// With now, only pinned leases remain. The name is still locked, so none of them is a later holder's.
+	rows, err := s.withoutSpare().runSingle(ctx, kindChange,
+		clocksSQL()+call("break", name, now)+"; SELECT coalesce(max(token), 0) FROM @.leases WHERE "+named(name))
 	if err != nil || !now {
 		return err
 	}
-	var last fence.Token
-	if err := decode(first(rows), &last); err != nil {
+	var lastPinned fence.Token
+	if err := decode(rows[len(rows)-1], &lastPinned); err != nil || lastPinned == 0 {
 		return err
 	}
-	return s.unpin(ctx, name, last)
+	return s.unpin(ctx, name, lastPinned)
 }

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"example.com/redlock/driver"
 )
 
 // batchSize is how many requests share a round trip.
@@ -101,29 +103,31 @@ func answers(rows [][]byte, n int) ([]*answer, error) {
 // That is safe because a lease excludes other clients for as long as its row exists, even after it has
 // expired. A statement that deletes, breaks or moves the row locks it first, and therefore sees any
 // earlier renewal. A later renewal finds the row locked, changed or gone.
-const renewSQL = indexScansSQL + `SET LOCAL lock_timeout = 500;
+const renewSQL = indexScansSQL + `SET LOCAL lock_timeout = 500; SELECT 1 WHERE @.check_independent() IS NULL;
 WITH wanted AS (
   SELECT n, decode(name, 'hex') AS name, decode(id, 'hex') AS id, ttl
   FROM json_to_recordset('%s') AS o (n integer, name text, id text, ttl interval)
 ), locked AS MATERIALIZED (
   SELECT w.n, w.ttl, l.ctid AS tid FROM wanted AS w, LATERAL (
-    SELECT ctid FROM @.leases WHERE name = w.name AND id = w.id AND state = 'held' AND expires > clock_timestamp()
+    SELECT ctid FROM @.leases WHERE name = w.name AND id = w.id AND starts_with(state, 'held') AND expires > clock_timestamp()
     FOR NO KEY UPDATE SKIP LOCKED) AS l
 ), done AS (
-  UPDATE @.leases AS l SET renewed = statement_timestamp(), expires = greatest(expires, statement_timestamp() + k.ttl)
+  UPDATE @.leases AS l SET renewed = statement_timestamp(), expires = greatest(expires, statement_timestamp() + k.ttl),
+    state = @.traced(state, k.ttl)
   FROM locked AS k WHERE l.ctid = k.tid RETURNING k.n, l.token
 )
 SELECT json_object_agg(n, answer) FROM (
   SELECT n, json_build_object('token', token) AS answer FROM done
   UNION ALL
   SELECT n, (SELECT '{"busy": true}'::json FROM @.leases
-    WHERE name = w.name AND id = w.id AND state = 'held' AND expires > clock_timestamp())
+    WHERE name = w.name AND id = w.id AND starts_with(state, 'held') AND expires > clock_timestamp())
   FROM wanted AS w WHERE n NOT IN (SELECT n FROM done)) AS answers; `
 
 // sendRenewals sends a batch of renewals. If the batch fails because of one row, it is split in halves, so
 // that the other leases are renewed.
 func (s *store) sendRenewals(ctx context.Context, ops []operation) ([]*answer, error) {
-	rows, err := s.renewals.request(ctx, kindRenewal, s.opening+syncCommitSQL+s.fill(renewSQL, numbered(ops)...))
+	opening := s.opening + syncCommitSQL + s.schema.grantingSQL(driver.ReadClocks())
+	rows, err := s.renewals.request(ctx, kindRenewal, opening+s.fill(renewSQL, numbered(ops)...))
 	switch {
 	case err == nil:
 		return answers(rows, len(ops))

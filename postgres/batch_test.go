@@ -69,7 +69,7 @@ func (s setup) tryInOneBatch(claims ...*claim) []*answer {
 	var found []*answer
 	var err error
 	await.True(s, testTimeout, "the batch ends in time", func() bool {
-		found, err = st.sendChanges(s.Context(), changeSQL, false, ops)
+		found, err = st.sendChanges(s.Context(), changeSQL, driver.ReadClocks(), false, ops)
 		return sqlState(err) != queryCanceled
 	})
 	s.must(err)
@@ -158,7 +158,7 @@ func TestRivalSeesARenewalThatIsUnderWay(t *testing.T) {
 	holder.try(true)
 	tx := s.uncommitted("SELECT")
 	await.True(t, testTimeout, "a renewal comes in time", func() bool {
-		s.sql("UPDATE @.leases SET expires = now() + interval '0.2 s'")
+		s.sql(expireSQL + " + interval '0.2 s'")
 		_, err := tx.Exec(t.Context(), holder.store.fill(renewSQL, newOperation("job", holder.id, time.Hour)))
 		s.must(err)
 		return s.sql("SELECT FROM @.leases FOR UPDATE SKIP LOCKED") == 0

@@ -32,16 +32,18 @@ type changeBatchers struct {
 	waiting *driver.Batcher[operation, *answer]
 	// stalled retries the operations that timed out in waiting, so that they do not delay other locks.
 	stalled *driver.Batcher[operation, *answer]
+	// clocks reads the clocks for the traces.
+	clocks func() driver.Clocks
 }
 
-func (s *store) newChangeBatchers(statement string) changeBatchers {
+func (s *store) newChangeBatchers(statement string, clocks func() driver.Clocks) changeBatchers {
 	batcher := func(parallel int, waits bool) *driver.Batcher[operation, *answer] {
 		return driver.NewBatcher(batchSize, parallel, func(ctx context.Context, ops []operation) ([]*answer, error) {
-			return s.sendChanges(ctx, statement, waits, ops)
+			return s.sendChanges(ctx, statement, clocks(), waits, ops)
 		})
 	}
 	connections := s.route.pool.size - 1 // one connection is reserved for renewals
-	return changeBatchers{skipping: batcher(connections, false), waiting: batcher(connections-1, true), stalled: batcher(1, true)}
+	return changeBatchers{skipping: batcher(connections, false), waiting: batcher(connections-1, true), stalled: batcher(1, true), clocks: clocks}
 }
 
 // changeSQL performs Try and Drop operations in order, and skips busy names.
@@ -63,15 +65,15 @@ const oneChangeSQL = `SELECT json_build_object(%d, CASE WHEN pg_try_advisory_xac
 // sendChanges sends a batch of changes with statement, which is changeSQL or keepSQL.
 //
 // Batches cannot deadlock. A transaction that waits for advisory locks takes them in ascending order,
-// before it locks anything else. Every transaction locks the rows of counters in ascending order. Only
+// before it locks any row that others wait for. Every transaction locks the rows of counters in ascending order. Only
 // renewals, heartbeats and sweeps lock rows of leases without the advisory lock, and they wait for
 // nothing afterwards.
-func (s *store) sendChanges(ctx context.Context, statement string, waits bool, ops []operation) ([]*answer, error) {
+func (s *store) sendChanges(ctx context.Context, statement string, clocks driver.Clocks, waits bool, ops []operation) ([]*answer, error) {
 	ops = numbered(ops)
 	slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Key&(counters-1), b.Key&(counters-1)) })
 	var transactions []string
 	for part := range slices.Chunk(ops, locksPerTransaction) {
-		opening := s.opening + shortTimeoutSQL
+		opening := s.opening + shortTimeoutSQL + s.schema.openingOf(part, clocks)
 		if waits {
 			opening += awaitNames(part...)
 		}
@@ -79,7 +81,7 @@ func (s *store) sendChanges(ctx context.Context, statement string, waits bool, o
 	}
 	sql := strings.Join(transactions, nextTransactionSQL)
 	if s.sweepIsDue(ops) {
-		sql += defaultTimeoutSQL + s.schema.expand(call("sweep"))
+		sql += defaultTimeoutSQL + clocksSQL() + s.schema.expand(call("sweep"))
 	}
 	rows, err := s.route.request(ctx, kindChange, sql)
 	if len(transactions) == 1 && sqlState(err) == queryCanceled {

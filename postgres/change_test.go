@@ -40,20 +40,19 @@ func (s setup) batched(st *store, n int, call func(i int) error) {
 }
 
 func TestKeepsAndUnkeepsShareRoundTrips(t *testing.T) {
-	onEachRevision(t, func(s setup) {
-		far, proxy := s.proxied()
-		st, _ := far.store()
-		claims := s.holders(st, 60)
-		proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
-		s.batched(st, len(claims), func(i int) error { return claims[i].Keep(s.Context(), 2*time.Hour) })
-		if n := s.sql("SELECT FROM @.leases WHERE state = 'kept' AND expires = renewed + interval '2 h'"); n != len(claims) {
-			s.Errorf("got %d minimum holds, want %d", n, len(claims))
-		}
-		s.batched(st, len(claims), func(i int) error { return claims[i].Unkeep(s.Context()) })
-		if n := s.sql("SELECT FROM @.leases WHERE state = 'kept'"); n != 0 {
-			s.Errorf("got %d minimum holds after Unkeep, want 0", n)
-		}
-	})
+	s := newSetup(t)
+	far, proxy := s.proxied()
+	st, _ := far.store()
+	claims := s.holders(st, 60)
+	proxy.SetDelay(faultproxy.ToServer, 20*time.Millisecond)
+	s.batched(st, len(claims), func(i int) error { return claims[i].Keep(s.Context(), 2*time.Hour) })
+	if n := s.sql("SELECT FROM @.leases WHERE state LIKE 'kept %' AND expires = renewed + interval '2 h'"); n != len(claims) {
+		s.Errorf("got %d minimum holds, want %d", n, len(claims))
+	}
+	s.batched(st, len(claims), func(i int) error { return claims[i].Unkeep(s.Context()) })
+	if n := s.sql("SELECT FROM @.leases WHERE state LIKE 'kept %'"); n != 0 {
+		s.Errorf("got %d minimum holds after Unkeep, want 0", n)
+	}
 }
 
 func TestBatchOfTriesDoesNotNeedExecuteOnKeep(t *testing.T) {

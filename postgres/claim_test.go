@@ -117,7 +117,7 @@ func TestPlaceThatHasExpiredIsLost(t *testing.T) {
 	s.caller().try(true)
 	waiter := s.caller()
 	waiter.try(false)
-	s.sql("UPDATE @.leases SET expires = now()")
+	s.sql(expireSQL)
 	_, err := waiter.Try(t.Context())
 	s.want(err, redlock.ErrLost)
 	if n := s.sql("TABLE @.leases"); n != 0 {

@@ -28,7 +28,7 @@ func (s setup) harness(url string) backendtest.Harness {
 	return backendtest.Harness{
 		Open: func(t *testing.T) engine.Backend { return withoutFsync{driver.New(s.in(t).at(url).store())} },
 		Entries: func(t *testing.T, name string) int {
-			return rows(t, "SELECT", name, "state IN ('waiting', 'held', 'broken') AND expires > now()")
+			return rows(t, "SELECT", name, "state ~ '^(waiting|held|broken)' AND expires > now()")
 		},
 		EndSessions: func(t *testing.T, name string) { rows(t, "DELETE", name, "true") },
 		Plant: func(t *testing.T, name string) func() {

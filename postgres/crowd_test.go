@@ -271,7 +271,7 @@ func TestFirstWaiterOfASemaphoreLeavesItsConnectionUntilItHasASlot(t *testing.T)
 				ended <- err
 			}()
 			s.await(fmt.Sprint("SELECT FROM @.leases WHERE state = 'waiting' HAVING count(*) = ", slots,
-				" AND (SELECT count(*) FROM @.leases WHERE state = 'held') = ", slots+1)) // with the entrance
+				" AND (SELECT count(*) FROM @.leases WHERE state LIKE 'held %') = ", slots+1)) // with the entrance
 			s.awaitSessions(role, idle)
 
 			s.must(held.Release(t.Context()))

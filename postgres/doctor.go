@@ -20,24 +20,19 @@ func (s *store) Doctor(ctx context.Context) (findings []backend.Finding, err err
 	f, err := s.checkFitness(ctx)
 	if err != nil {
 		findings = []backend.Finding{s.diagnose(ctx, err)}
-		if errors.Is(err, errNoSchema) { // a logical replica may have the tables without the functions
+		if errors.Is(err, errNoSchema) || errors.Is(err, errEarlierRevision) { // a logical replica may have the tables without the functions
 			findings = append(findings, s.checkSubscriptions(ctx))
 		}
 	} else {
-		subscriptions := s.checkSubscriptions(ctx)
 		findings = []backend.Finding{
 			okFinding("reachable", "PostgreSQL "+f.Version),
 			okFinding("table", s.schema.expand("@.leases exists")),
 			f.checkSchema(), s.checkRights(ctx, f.catalog),
 			okFinding("role", "the server accepts writes"),
-			f.checkPersistence(), f.checkStandbys(), subscriptions, s.checkSnapshots(ctx), s.checkNotifications(ctx),
+			f.checkPersistence(), f.checkStandbys(), s.checkSubscriptions(ctx), s.checkSnapshots(ctx), s.checkNotifications(ctx),
 		}
 		if err = s.checkPause(ctx, s.ttl); err != nil {
 			findings = append(findings, s.diagnose(ctx, err))
-		}
-		if subscriptions.Severity == backend.SeverityWarning { // this finding replaces the test lock of package driver
-			findings = append(findings,
-				backend.Finding{Check: "lock", Severity: backend.SeverityHint, Text: "no test lock was taken, because it could stop a replication"})
 		}
 	}
 	for i := range findings {
@@ -64,8 +59,11 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 		f.Remedy = initIfUnused
 	case errors.Is(err, backend.ErrQuarantined):
 		f.Check = "pause"
-		f.Text = strings.TrimSuffix(f.Text, "; "+forceIfUnused)
-		f.Remedy = "wait; or, " + forceIfUnused
+		text, advice, _ := strings.Cut(f.Text, "; ")
+		f.Text, f.Remedy = text, "wait; or, "+advice
+	case errors.Is(err, errEarlierRevision):
+		f.Check = "schema"
+		f.Remedy = upgradeAsInstaller
 	case errors.Is(err, errTooOld):
 		f.Check = "schema"
 		f.Remedy = "install a later version of Redlock"
@@ -75,6 +73,9 @@ func (s *store) diagnose(ctx context.Context, err error) backend.Finding {
 	case errors.Is(err, readOnlyRoleError{}):
 		f.Check = "role"
 		f.Remedy = "to acquire locks, connect as a role that may write"
+	case errors.Is(err, logicalReplicaError{}):
+		f.Check = "role"
+		f.Remedy = "name the server that publishes the locks"
 	case errors.Is(err, errReadOnly):
 		f.Check = "role"
 		f.Remedy = "name the primary in the URL, alone or with its standbys"
@@ -120,7 +121,7 @@ func (f facts) checkSchema() backend.Finding {
 	if !c.mayInstall() {
 		install = "as " + installer + ", " + install
 	}
-	if f.LacksIndex || c.revision() < indexedRevision {
+	if f.LacksIndex {
 		install = "locks may stay held, but their requests wait while an index is built; " + install
 	} else {
 		install = "locks may stay in use; " + install
@@ -129,8 +130,6 @@ func (f facts) checkSchema() backend.Finding {
 	switch altered := c.altered(); {
 	case len(altered) > 0:
 		return warningFinding("schema", "functions differ from "+text+", so a lock could have two holders: "+strings.Join(altered, ", "), install)
-	case c.revision() < revision:
-		return warningFinding("schema", fmt.Sprintf("%s is earlier than this client's %d, so its functions were not compared", text, revision), install)
 	case c.revision() > revision:
 		text = fmt.Sprintf("%s is later than this client's %d, so its functions were not compared", text, revision)
 		return backend.Finding{Check: "schema", Severity: backend.SeverityHint, Text: text}
@@ -163,9 +162,8 @@ func (f facts) checkStandbys() backend.Finding {
 	case f.Synchronous != "":
 		return okFinding("standbys", "commits wait for "+f.Synchronous+": promote only a standby that was synchronous")
 	case f.Standbys > 0:
-		return warningFinding("standbys", fmt.Sprintf("%d asynchronous: a promotion may lose leases that are still in use", f.Standbys),
-			"stop the primary and wait for the longest TTL before a promotion, or check tokens at the resource; set synchronous_standby_names "+
-				"only if you have a spare standby and no Locker uses lib/pq, because all commits on the server hang while no standby answers")
+		text := fmt.Sprintf("%d asynchronous: a promotion may lose leases and minimum holds, so locks then pause for 30 s, or for their TTL if that is longer", f.Standbys)
+		return backend.Finding{Check: "standbys", Severity: backend.SeverityHint, Text: text}
 	}
 	return okFinding("standbys", "no standby is connected")
 }
@@ -176,7 +174,7 @@ const notifyQueueFullSQL = "SELECT to_json(pg_notification_queue_usage() >= 0.9)
 func (s *store) checkNotifications(ctx context.Context) backend.Finding {
 	var full bool
 	if err := s.queryJSON(ctx, notifyQueueFullSQL, &full); err == nil && full {
-		return warningFinding("notifications", "the server's NOTIFY queue is at least 90% full, so waiters poll, and releases will fail before revision 3 of the schema",
+		return warningFinding("notifications", "the server's NOTIFY queue is at least 90% full, so waiters poll",
 			"the server's log names a session that has run LISTEN and stays in a transaction; end it if that transaction may be rolled back")
 	}
 	err := s.listener.check(ctx, notificationTimeout)

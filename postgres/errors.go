@@ -46,6 +46,16 @@ func (readOnlyRoleError) Unwrap() error { return errReadOnly }
 // ReadOnlyRole tells redlock monitor that other roles may be able to lock.
 func (readOnlyRoleError) ReadOnlyRole() {}
 
+// logicalReplica is the message with which the SQL function check_independent refuses such a server.
+const logicalReplica = "the server is a logical replica of these locks"
+
+// logicalReplicaError is errReadOnly on a server that accepts writes, but subscribes to the tables of another.
+type logicalReplicaError struct{}
+
+func (logicalReplicaError) Error() string { return backend.ErrUnfit.Error() + ": " + logicalReplica }
+
+func (logicalReplicaError) Unwrap() error { return errReadOnly }
+
 // serverError is an error from the server, as pgx or lib/pq returns it.
 type serverError interface {
 	error
@@ -60,6 +70,7 @@ const (
 	noSuchDatabase        = "3D000"
 	tooManyConnections    = "53300"
 	queryCanceled         = "57014"
+	raisedException       = "P0001"
 	bouncerError          = "08P01" // PgBouncer uses this code for all of its errors
 )
 
@@ -111,9 +122,10 @@ func classify(err error) error {
 		return fmt.Errorf("%w: %w; %s", errLacksFeature, serverErr, useRealPostgres)
 	case noSuchDatabase, "42703", "42704": // no such database, column, setting; or the schema refuses this client
 		return unfit
-	case pausedState:
-		return newRefusedByPause(serverErr)
 	case "25006":
+		if strings.Contains(serverErr.Error(), logicalReplica) {
+			return logicalReplicaError{}
+		}
 		return errReadOnly
 	case invalidAuthorization, invalidPassword, insufficientPrivilege: // user, password, rights
 		return denied

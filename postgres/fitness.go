@@ -49,6 +49,8 @@ func (s *store) checkFitness(ctx context.Context) (f facts, err error) {
 		err = fmt.Errorf("%w: %v", errTooOld, err)
 	case err != nil:
 		return f, err
+	case f.catalog.earlier():
+		err = errEarlierRevision
 	case f.catalog.incomplete():
 		err = errNoSchema
 	case f.Lacks != "":
@@ -92,12 +94,13 @@ func (s *store) state(f facts, err error) backend.NodeState {
 // installer describes the user who may upgrade or repair a schema.
 const installer = "a user who owns the tables and functions and may create in their schema"
 
-// installSQL installs the schema. Its lock_timeout ends the wait for a concurrent installation before
-// Init itself times out.
-var installSQL = "SET LOCAL lock_timeout = '3 s';\n" + schemaSQL
+// installTimeoutSQL ends the wait for a concurrent installation before Init itself times out.
+const installTimeoutSQL = "SET LOCAL lock_timeout = '3 s';\n"
+
+var installSQL = installTimeoutSQL + schemaSQL
 
 // Init creates, upgrades or repairs the schema. Applications may call it at every startup, with any
-// database user, so it succeeds if the schema works but cannot be upgraded or repaired. It logs that
+// database user, so it succeeds if the schema works but cannot be repaired. It logs that
 // problem, and Doctor reports it.
 func (s *store) Init(ctx context.Context) []backend.NodeState {
 	f, err := s.checkFitness(ctx)
@@ -106,7 +109,7 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 	outdated := f.catalog.outdated() || f.LacksIndex
 	switch {
 	case err == nil && outdated:
-		s.upgrade(ctx, f.catalog)
+		s.repair(ctx, f.catalog)
 	case missing, outdated && f.catalog.mayInstall() && !f.ReadOnly:
 		failure := s.withoutSpare().queryJSON(ctx, installSQL, nil)
 		// Check again even after a failure, because a concurrent Init may have installed the schema.
@@ -121,14 +124,14 @@ func (s *store) Init(ctx context.Context) []backend.NodeState {
 	return []backend.NodeState{state}
 }
 
-// upgrade upgrades or repairs a working schema. A failed attempt is logged at error level, so that the
+// repair repairs a working schema. A failed attempt is logged at error level, so that the
 // command shows it even in quiet mode.
-func (s *store) upgrade(ctx context.Context, found catalog) {
-	const notUpgraded = "redlock: locks work, but the schema was not upgraded or repaired"
+func (s *store) repair(ctx context.Context, found catalog) {
+	const notRepaired = "redlock: locks work, but the schema was not repaired"
 	if !found.mayInstall() {
-		s.logger.Warn(notUpgraded, "node", s.name, "error", "that needs "+installer)
+		s.logger.Warn(notRepaired, "node", s.name, "error", "that needs "+installer)
 	} else if err := s.withoutSpare().queryJSON(ctx, installSQL, nil); err != nil {
-		s.logger.Error(notUpgraded, "node", s.name, "error", err)
+		s.logger.Error(notRepaired, "node", s.name, "error", err)
 	}
 }
 

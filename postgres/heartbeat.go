@@ -30,7 +30,7 @@ WITH locked AS MATERIALIZED (
 )
 SELECT json_object_agg(n, json_build_object(
   'position', CASE WHEN place > places[101] THEN 100 + place - places[101] ELSE width_bucket(place - 1, places) END,
-  'holder', coalesce(holder::jsonb, pinned::jsonb || '{"state": "broken", "remaining": 0}')))
+  'holder', coalesce(holder::jsonb, pinned::jsonb || '{"state": "broken", "remaining": 0, "disputed": false}')))
 FROM done JOIN heads USING (name)
 WHERE place > CASE WHEN shared THEN first_writer ELSE places[1] END OR holder->>'readers' = '0'; `
 

@@ -23,25 +23,24 @@ func (s setup) farWaiter(mode backend.Mode) *caller {
 }
 
 func TestHeartbeatDoesNotNeedTheAdvisoryLock(t *testing.T) {
-	onEachRevision(t, func(s setup) {
-		for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
-			s.sql("DELETE FROM @.leases")
-			waiter := s.farWaiter(mode)
-			own := fmt.Sprintf(" WHERE place = %d", farBack+1)
-			s.sql("UPDATE @.leases SET renewed = 'epoch', expires = now() + interval '5 min'" + own)
-			tx := s.uncommitted("SELECT @.enter('job')")
-			ctx, cancel := context.WithTimeout(s.Context(), testTimeout)
-			turn, err := waiter.Try(ctx)
-			cancel()
-			if err != nil || turn.Wait.Position != farBack || turn.Wait.Remaining <= 0 {
-				s.Fatalf("Try = %+v, %v; want position %d behind an unexpired lease", turn, err, farBack)
-			}
-			if s.sql("SELECT FROM @.leases"+own+" AND renewed > since AND expires = renewed + interval '1 h'") != 1 {
-				s.Error("the place was not renewed")
-			}
-			s.must(tx.Commit(s.Context()))
+	s := newSetup(t)
+	for _, mode := range []backend.Mode{backend.Exclusive, backend.Shared} {
+		s.sql("DELETE FROM @.leases")
+		waiter := s.farWaiter(mode)
+		own := fmt.Sprintf(" WHERE place = %d", farBack+1)
+		s.sql("UPDATE @.leases SET renewed = 'epoch', expires = now() + interval '5 min'" + own)
+		tx := s.uncommitted("SELECT @.enter('job')")
+		ctx, cancel := context.WithTimeout(s.Context(), testTimeout)
+		turn, err := waiter.Try(ctx)
+		cancel()
+		if err != nil || turn.Wait.Position != farBack || turn.Wait.Remaining <= 0 {
+			s.Fatalf("Try = %+v, %v; want position %d behind an unexpired lease", turn, err, farBack)
 		}
-	})
+		if s.sql("SELECT FROM @.leases"+own+" AND renewed > since AND expires = renewed + interval '1 h'") != 1 {
+			s.Error("the place was not renewed")
+		}
+		s.must(tx.Commit(s.Context()))
+	}
 }
 
 func TestFirstWaiterKeepsItsPlaceWhileTheNameStaysBusy(t *testing.T) {
@@ -63,7 +62,7 @@ func TestWaiterFarBackWinsWithoutAWake(t *testing.T) {
 	for mode, dead := range map[backend.Mode]int{backend.Exclusive: farBack, backend.Shared: 0} {
 		s := newSetup(t)
 		waiter := s.farWaiter(mode)
-		s.sql(fmt.Sprint("UPDATE @.leases SET expires = now() WHERE place <= ", dead))
+		s.sql(fmt.Sprint(expireSQL+" WHERE place <= ", dead))
 		waiter.try(true)
 	}
 }
@@ -80,7 +79,7 @@ func TestWaiterFarBackWinsInOneRoundTripAfterAWake(t *testing.T) {
 func TestHeartbeatDoesNotBringAnExpiredPlaceBack(t *testing.T) {
 	s := newSetup(t)
 	waiter := s.farWaiter(backend.Exclusive)
-	s.sql(fmt.Sprint("UPDATE @.leases SET expires = now() WHERE place > ", farBack))
+	s.sql(fmt.Sprint(expireSQL+" WHERE place > ", farBack))
 	_, err := waiter.Try(t.Context())
 	s.want(err, redlock.ErrLost)
 }

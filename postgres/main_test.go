@@ -98,6 +98,9 @@ func forgetUserSettings() error {
 // atOnce makes Init skip the pause of new tables.
 var atOnce = &redlock.InitOptions{Force: true}
 
+// expireSQL makes rows expire in a way that no client disputes.
+const expireSQL = "UPDATE @.leases SET state = split_part(state, ' ', 1), expires = now()"
+
 // setup is a test fixture: a server's URL and a unique namespace.
 type setup struct {
 	*testing.T

@@ -2,70 +2,57 @@ package postgres
 
 import (
 	"context"
-	"errors"
-	"regexp"
-	"strconv"
 	"time"
 
-	"example.com/redlock/backend"
 	"example.com/redlock/driver"
 )
 
+// These explain a pause. The advice comes last, after a semicolon.
 const (
-	// minPause is how long new tables grant no lock at all. It must match the SQL function pause.
-	minPause = 30 * time.Second
-	// pausedState is the SQLSTATE that the SQL function pause raises.
-	pausedState   = "RL001"
-	whyPaused     = "the tables are new, and a lock from before them may still be held; " + forceIfUnused
-	forceIfUnused = "if this database has never been used for locks and replaces no other, " + runInit + " --force"
+	whyNewTables     = "the tables are new, and a lock from before them may still be held; " + forceIfUnused
+	forceIfUnused    = "if this database has never been used for locks and replaces no other, " + runInit + " --force"
+	whyAnotherServer = "the tables were on another server or were restored, and a lost lock may still be held; " + forceIfComplete
+	forceIfComplete  = "if the old server has stopped, and this one has all its commits, " + runInit + " --force"
 )
 
-// pausedFor captures the seconds in the message of the SQL function pause.
-var pausedFor = regexp.MustCompile(`paused for ([0-9.]+) s`)
-
-// refusedByPause is the error of a statement that the SQL function pause has failed. It keeps the server's error, so
-// that a batch is taken apart: its other operations may be releases, or have shorter TTLs.
-type refusedByPause struct {
-	*driver.PausedError
-	cause serverError
+// pause is the result of the SQL function paused.
+type pause struct {
+	Left int64 // microseconds
+	// Used is set if the tables have granted locks before.
+	Used bool
 }
 
-func (e refusedByPause) Unwrap() []error { return []error{e.PausedError, e.cause} }
-
-func newRefusedByPause(cause serverError) error {
-	left := minPause
-	if parts := pausedFor.FindStringSubmatch(cause.Error()); parts != nil {
-		seconds, _ := strconv.ParseFloat(parts[1], 64)
-		left = time.Duration(seconds * float64(time.Second))
+// err returns a *driver.PausedError, or nil if p is nil.
+func (p *pause) err() error {
+	if p == nil {
+		return nil
 	}
-	return refusedByPause{&driver.PausedError{Left: left, Why: whyPaused}, cause}
+	why := whyNewTables
+	if p.Used {
+		why = whyAnotherServer
+	}
+	return &driver.PausedError{Left: time.Duration(p.Left) * time.Microsecond, Why: why}
 }
 
-// pauseLeftSQL returns an SQL expression for the nanoseconds until a lease of ttl is granted. It is 0 without a pause,
-// and reads only a system catalog, because the tables of earlier versions have no trigger.
-func pauseLeftSQL(ttl time.Duration) string {
-	return `greatest(0, (SELECT ((substring(encode(tgargs, 'escape') FROM '^[0-9.]+')::numeric - extract(epoch FROM clock_timestamp())) * 1e9)::bigint + ` +
-		strconv.FormatInt(int64(max(ttl, minPause)), 10) +
-		` FROM pg_trigger WHERE tgrelid = '@.leases'::regclass AND tgname = 'pause' AND tgenabled <> 'D'))`
-}
+// beforePausedSQL prepares a query for the SQL function paused, which may record the server. It need not wait for a standby,
+// because the pause begins again if the record is lost.
+const beforePausedSQL = indexScansSQL + "SET LOCAL synchronous_commit = off; "
 
 // checkPause returns a *driver.PausedError if a lease of ttl would be refused.
 func (s *store) checkPause(ctx context.Context, ttl time.Duration) error {
-	var left time.Duration
-	if err := s.queryJSON(ctx, "SELECT to_json("+pauseLeftSQL(ttl)+")", &left); err != nil || left == 0 {
+	var p *pause
+	if err := s.queryJSON(ctx, beforePausedSQL+"SELECT coalesce("+invocation("paused", ttl)+", 'null')", &p); err != nil {
 		return err
 	}
-	return &driver.PausedError{Left: left, Why: whyPaused}
+	return p.err()
 }
 
-// endPauseSQL disables the trigger, because dropping it would have to wait for every dump and Transact.
-const endPauseSQL = "SET LOCAL lock_timeout = '200 ms'; ALTER TABLE @.leases DISABLE TRIGGER pause"
+// endPauseSQL takes the advisory lock without which the SQL function pause_start records nothing.
+const endPauseSQL = installTimeoutSQL + "SELECT pg_advisory_xact_lock(hashtext('@')); SELECT @.pause_start(); " +
+	"UPDATE @.counters SET token = 0 WHERE slot < 0 AND token > 0"
 
 var _ driver.Pauser = (*store)(nil)
 
 func (s *store) EndPause(ctx context.Context) error {
-	if err := s.checkPause(ctx, s.Limits().MaxTTL); !errors.Is(err, backend.ErrQuarantined) {
-		return err
-	}
-	return s.explainInstall(ctx, s.withoutSpare().queryJSON(ctx, endPauseSQL, nil))
+	return s.withoutSpare().queryJSON(ctx, endPauseSQL, nil)
 }

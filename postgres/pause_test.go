@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +15,9 @@ import (
 	"example.com/redlock/driver"
 )
 
+// minPause is how long the SQL function paused refuses even the shortest lease.
+const minPause = 30 * time.Second
+
 // impatient returns a copy of s whose Lockers have a short TTL, and report a pause instead of waiting for it.
 func (s setup) impatient() setup {
 	s.options.TTL, s.options.FailFast = 10*time.Second, true
@@ -24,11 +26,13 @@ func (s setup) impatient() setup {
 
 // installAged creates the tables as if that had happened age ago.
 func (s setup) installAged(age time.Duration) {
-	const now = "extract(epoch FROM clock_timestamp())"
-	if strings.Count(schemaSQL, now) != 1 {
-		s.Fatalf("want schema.sql to have %q once", now)
-	}
-	s.sql(strings.Replace(schemaSQL, now, fmt.Sprintf("(%s - %f)", now, age.Seconds()), 1))
+	s.sql(schemaSQL)
+	s.agePause(age)
+}
+
+// agePause moves the start of the pause back.
+func (s setup) agePause(age time.Duration) {
+	s.sql(fmt.Sprintf("UPDATE @.counters SET token = token - %d WHERE slot < 0", age.Microseconds()))
 }
 
 // wantPause demands that err is a pause with somewhat less than most left.
@@ -75,9 +79,8 @@ func TestInitAfterALossGrantsNoHeldLock(t *testing.T) {
 				s.wantPause(lk.Ping(t.Context()), minPause)
 				s.finds("pause", backend.SeverityFailure)
 				// Clients that know of no pause call the same function.
-				_, err := s.pool().Exec(t.Context(), schemaOf(s.options.Namespace).expand(call("acquire", "job", "id", time.Second, "", false, false, false)))
-				if sqlState(err) != pausedState {
-					t.Errorf("acquire in SQL = %v, want SQLSTATE %s", err, pausedState)
+				if s.sql("SELECT WHERE @.acquire('job', 'id', '1 s', '', false, false, false) ->> 'token' IS NULL") != 1 {
+					t.Error("acquire in SQL has granted the lock")
 				}
 			})
 		}
@@ -143,7 +146,7 @@ func TestALongLeaseWaitsForItsTTLAndHoldsUpNoOthers(t *testing.T) {
 	s.wantPause(err, 59*time.Minute)
 }
 
-func TestOnlyTheOwnerCanForceInitEvenBesideATransaction(t *testing.T) {
+func TestForceEndsAPauseEvenBesideATransaction(t *testing.T) {
 	t.Parallel()
 	s := blankSetup(t).impatient()
 	s.installAged(time.Minute)
@@ -151,20 +154,39 @@ func TestOnlyTheOwnerCanForceInitEvenBesideATransaction(t *testing.T) {
 	s.options.TTL = time.Hour
 	user := s.as(s.newUser())
 
-	_, err := user.open().Init(t.Context(), atOnce)
-	s.want(err, redlock.ErrNotPermitted)
 	s.want(user.open().Ping(t.Context()), redlock.ErrQuarantined)
-	s.initialize()
 	user.initialize()
-	_, err = user.open().TryAcquire(t.Context(), "long", nil)
+	_, err := user.open().TryAcquire(t.Context(), "long", nil)
 	s.must(err)
 }
 
-func TestAnUpgradeOrRepairCausesNoPause(t *testing.T) {
-	onEachRevision(t, func(s setup) {
-		s.sql("DROP TABLE @.counters")
+func TestAnUpgradeCausesNoPause(t *testing.T) {
+	onFormerRevisions(t, func(s setup, _ int) {
 		_, err := s.impatient().open().Init(s.Context(), nil)
 		s.must(err)
 		s.impatient().cycle(0)
 	})
+}
+
+func TestWaitersKeepTheirOrderThroughAPause(t *testing.T) {
+	t.Parallel()
+	s := blankSetup(t).impatient()
+	s.installAged(0)
+	first, second := s.caller(), s.caller()
+	for _, c := range []*caller{first, second, first} {
+		_, err := c.Try(t.Context())
+		s.want(err, redlock.ErrQuarantined)
+	}
+	s.initialize()
+	second.try(false)
+	first.try(true)
+}
+
+func TestAClockThatIsSetBackLengthensNoPause(t *testing.T) {
+	t.Parallel()
+	s := blankSetup(t).impatient()
+	s.installAged(-time.Hour)
+	s.wantPause(s.open().Ping(t.Context()), minPause)
+	s.agePause(minPause)
+	s.cycle(0)
 }

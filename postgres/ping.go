@@ -1,14 +1,13 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
+
 )
 
 // canLockSQL returns true if the user has the functions and the rights that a lock needs. The DELETE changes nothing,
@@ -25,9 +24,11 @@ var canLockSQL = sync.OnceValue(func() string {
 // Ping calls Nodes only to explain a problem, because that downloads the source of every function.
 func (s *store) Ping(ctx context.Context) error {
 	var healthy bool
-	err := s.queryJSON(ctx, canLockSQL()+" AND "+pauseLeftSQL(s.ttl)+" = 0", &healthy)
-	if healthy || err != nil && !errors.Is(err, errNoSchema) {
+	err := s.upgradingOnDemand(ctx, func() error {
+		return s.queryJSON(ctx, beforePausedSQL+canLockSQL()+" AND "+invocation("paused", s.ttl)+" IS NULL", &healthy)
+	})
+	if healthy || err != nil {
 		return err
 	}
-	return cmp.Or(s.Nodes(ctx)[0].Err, err)
+	return s.Nodes(ctx)[0].Err
 }

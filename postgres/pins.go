@@ -12,8 +12,7 @@ import (
 )
 
 // A lease that has ended still blocks its lock while a transaction pins its row: see Transact. The
-// statements in this file are not SQL functions in the schema, because they must also work on revision
-// 0.
+// statements in this file are not SQL functions in the schema, because Inspect and Break work on every revision.
 
 const (
 	// pinGrace is how long Break waits for a pinning transaction to finish before terminating its session.
@@ -23,8 +22,8 @@ const (
 	pinPoll    = 50 * time.Millisecond
 )
 
-// maybePinned matches expired leases whose rows have been locked at some point. A read-only query cannot
-// tell whether they are still locked.
+// maybePinned matches expired leases whose rows have been locked at some point. The rows do not show whether
+// they are still locked.
 const maybePinned = "token > 0 AND expires <= now() AND xmax <> '0'"
 
 // pinKey computes, for a row of leases, the key of the advisory lock that the SQL function pin takes.
@@ -33,26 +32,19 @@ const pinKey = "hashtextextended('@' || encode(name, 'hex'), token)"
 // named returns the SQL condition that selects the rows of one lock.
 func named(name string) string { return fmt.Sprintf("name = decode('%x', 'hex')", name) }
 
-// pinned returns a holder for each lock that has an expired but pinned row which meets condition. It
-// finds these rows by deleting the candidates that are not pinned, as a sweep would. It waits neither
-// for a row lock nor for a standby.
+// pinned returns a holder for each lock that has an expired but pinned row which meets condition.
 func (s *store) pinned(ctx context.Context, condition string) (holders []holder, err error) {
-	over := "@.leases WHERE " + maybePinned + " AND " + condition
-	err = s.queryJSON(ctx, `WITH swept AS (
-  DELETE FROM @.leases WHERE ctid = ANY (ARRAY(SELECT ctid FROM `+over+` FOR UPDATE SKIP LOCKED)) RETURNING name, id
-), pins AS (
+	err = s.queryJSON(ctx, `SELECT coalesce(json_agg(pins), '[]') FROM (
   SELECT DISTINCT ON (name) encode(name, 'base64') AS name, encode(owner, 'base64') AS owner, 'broken' AS state, token, since,
     count(*) FILTER (WHERE shared) OVER (PARTITION BY name) AS readers
-  FROM `+over+` AND (name, id) NOT IN (TABLE swept)
-) SELECT coalesce(json_agg(pins), '[]') FROM pins; SET LOCAL synchronous_commit = off`, &holders)
+  FROM @.leases WHERE `+maybePinned+" AND "+condition+" AND "+pinKey+" IN (SELECT "+lockKey+" "+advisoryLocks+")) AS pins", &holders)
 	return holders, err
 }
 
-// visiblePins is like pinned, but reports no pins if it may not write, because Inspect and List must
-// also work for read-only users.
+// visiblePins is like pinned, but reports no pins if the user may not read pg_locks.
 func (s *store) visiblePins(ctx context.Context, condition string) ([]holder, error) {
 	holders, err := s.pinned(ctx, condition)
-	if errors.Is(err, errReadOnly) || errors.Is(err, backend.ErrNotPermitted) {
+	if errors.Is(err, backend.ErrNotPermitted) {
 		return nil, nil
 	}
 	return holders, err
@@ -86,12 +78,17 @@ func (s *store) unpin(ctx context.Context, name string, last fence.Token) error 
 	}
 }
 
+// advisoryLocks selects the advisory locks of this database, because others may use the same keys. lockKey is the key of one.
+const (
+	advisoryLocks = "FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database()) " +
+		"AND locktype = 'advisory' AND objsubid = 1"
+	lockKey = "(classid::bigint << 32 | objid::bigint)"
+)
+
 // pinLocks returns the FROM and WHERE clause for the advisory locks that identify the sessions which pin
-// the rows that meet condition. Other databases may use the same keys.
+// the rows that meet condition.
 func pinLocks(condition string) string {
-	return `FROM pg_locks WHERE database = (SELECT oid FROM pg_database WHERE datname = current_database())
-  AND locktype = 'advisory' AND objsubid = 1
-  AND (classid::bigint << 32 | objid::bigint) IN (SELECT ` + pinKey + ` FROM @.leases WHERE ` + condition + `)`
+	return advisoryLocks + " AND " + lockKey + " IN (SELECT " + pinKey + " FROM @.leases WHERE " + condition + ")"
 }
 
 // terminate finds and terminates the pinning sessions in a single statement, because a pooler could hand

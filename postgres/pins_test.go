@@ -30,14 +30,6 @@ func (s setup) pinned(lease *redlock.Lease) pgx.Tx {
 	return tx
 }
 
-// pinnedByOldClient is like pinned, but only calls the SQL function pin, as clients did at commit 62b49af.
-func (s setup) pinnedByOldClient(lease *redlock.Lease) pgx.Tx {
-	tx := s.begin()
-	_, err := tx.Exec(s.Context(), schemaOf(s.options.Namespace).expand(call("pin", lease.Name(), lease.Token())))
-	s.must(err)
-	return tx
-}
-
 // freezeIn sends a statement, and neither reads nor writes any more.
 func (s setup) freezeIn(tx pgx.Tx, sql string) {
 	wire := tx.Conn().PgConn().Frontend()
@@ -60,38 +52,37 @@ func sessionOf(tx pgx.Tx) string { return fmt.Sprintf("session %d", tx.Conn().Pg
 const largeResult = "SELECT repeat('x', 1000) FROM generate_series(1, 100000)"
 
 func TestPinnedLeaseIsShownUntilItsTransactionEnds(t *testing.T) {
-	onEachRevision(t, func(s setup) {
-		lease, lk := s.takeNamed("job", redlock.Exclusive), s.open()
-		tx := s.pinnedByOldClient(lease)
-		s.must(lease.Extend(t.Context()))
-		s.must(s.pinned(s.takeNamed("once pinned", redlock.Exclusive)).Commit(t.Context()))
-		s.sql("UPDATE @.leases SET expires = now()")
-		list, err := lk.List(t.Context(), "*")
-		s.must(err)
-		status, err := lk.Inspect(t.Context(), "job")
-		s.must(err)
-		if len(list) != 1 {
-			s.Fatalf("List = %+v, want one lock", list)
+	s := newSetup(t)
+	lease, lk := s.takeNamed("job", redlock.Exclusive), s.open()
+	tx := s.pinned(lease)
+	s.must(lease.Extend(t.Context()))
+	s.must(s.pinned(s.takeNamed("once pinned", redlock.Exclusive)).Commit(t.Context()))
+	s.sql(expireSQL)
+	list, err := lk.List(t.Context(), "*")
+	s.must(err)
+	status, err := lk.Inspect(t.Context(), "job")
+	s.must(err)
+	if len(list) != 1 {
+		s.Fatalf("List = %+v, want one lock", list)
+	}
+	for _, got := range []redlock.Status{status, list[0]} {
+		if got.Name != "job" || !got.Held || !got.Broken || got.Owner != "ann" || got.Token != lease.Token() || got.Remaining != 0 {
+			s.Errorf("got %+v, want ann's broken lease on job, with token %d and no remaining time", got, lease.Token())
 		}
-		for _, got := range []redlock.Status{status, list[0]} {
-			if got.Name != "job" || !got.Held || !got.Broken || got.Owner != "ann" || got.Token != lease.Token() || got.Remaining != 0 {
-				s.Errorf("got %+v, want ann's broken lease on job, with token %d and no remaining time", got, lease.Token())
-			}
-		}
-		_, err = s.at(s.url+"?default_transaction_read_only=on").open().Inspect(t.Context(), "job")
-		s.must(err)
+	}
+	_, err = s.at(s.url+"?default_transaction_read_only=on").open().Inspect(t.Context(), "job")
+	s.must(err)
 
-		s.must(tx.Commit(t.Context()))
-		if status, err := lk.Inspect(t.Context(), "job"); err != nil || status.Held {
-			s.Errorf("Inspect after the commit = %+v, %v; want a free lock", status, err)
-		}
-	})
+	s.must(tx.Commit(t.Context()))
+	if status, err := lk.Inspect(t.Context(), "job"); err != nil || status.Held {
+		s.Errorf("Inspect after the commit = %+v, %v; want a free lock", status, err)
+	}
 }
 
 func TestWaiterIsToldWhoHasPinned(t *testing.T) {
 	s := newSetup(t)
 	s.pinned(s.takeNamed("job", redlock.Exclusive))
-	s.sql("UPDATE @.leases SET expires = now()")
+	s.sql(expireSQL)
 	if wait := s.caller().try(false).Wait; wait.Owner != "ann" || wait.Remaining != 0 {
 		t.Errorf("got %+v, want owner ann and no remaining time", wait)
 	}
@@ -99,17 +90,16 @@ func TestWaiterIsToldWhoHasPinned(t *testing.T) {
 
 func TestBreakNowEndsOnlyTransactionsThatPinItsLock(t *testing.T) {
 	t.Parallel()
-	onEachRevision(t, func(s setup) {
-		other := s.pinned(s.takeNamed("other", redlock.Exclusive))
-		idle, busy := s.pinned(s.takeNamed("job", redlock.Shared)), s.pinned(s.takeNamed("job", redlock.Shared))
-		s.freezeIn(busy, largeResult)
-		s.must(s.breakNow())
-		s.takeNamed("job", redlock.Exclusive)
-		s.must(other.Commit(t.Context()))
-		if idle.Commit(t.Context()) == nil {
-			s.Error("Commit = nil after another client acquired the lock, want an error")
-		}
-	})
+	s := newSetup(t)
+	other := s.pinned(s.takeNamed("other", redlock.Exclusive))
+	idle, busy := s.pinned(s.takeNamed("job", redlock.Shared)), s.pinned(s.takeNamed("job", redlock.Shared))
+	s.freezeIn(busy, largeResult)
+	s.must(s.breakNow())
+	s.takeNamed("job", redlock.Exclusive)
+	s.must(other.Commit(t.Context()))
+	if idle.Commit(t.Context()) == nil {
+		s.Error("Commit = nil after another client acquired the lock, want an error")
+	}
 }
 
 func TestBreakNowSparesASuccessor(t *testing.T) {
@@ -125,7 +115,7 @@ func TestBreakNowSparesASuccessor(t *testing.T) {
 func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 	t.Parallel()
 	s := newSetup(t)
-	tx := s.pinnedByOldClient(s.take(s.open()))
+	tx := s.pinned(s.take(s.open()))
 	err := s.as(s.newUser()).breakNow()
 	if s.want(err, redlock.ErrNotPermitted); !strings.Contains(err.Error(), "("+sessionOf(tx)+")") || !strings.HasSuffix(err.Error(), "as the holder's user") {
 		t.Errorf("got %v, want an error that names %s, and the user who may end it", err, sessionOf(tx))
@@ -135,27 +125,26 @@ func TestBreakNowNamesTheSessionThatItMayNotEnd(t *testing.T) {
 	s.cycle(0)
 }
 
-func TestBreakNowDoesNotGuessASession(t *testing.T) {
+func TestBreakNowWorksWithoutPgLocksUnlessALeaseIsPinned(t *testing.T) {
 	t.Parallel()
-	s := revision0Setup(t)
-	tx, other := s.pinnedByOldClient(s.take(s.open())), s.pinnedByOldClient(s.takeNamed("other", redlock.Exclusive))
-	s.want(s.breakNow(), redlock.ErrUnfit)
-	s.must(tx.Commit(t.Context()))
-	s.must(other.Commit(t.Context()))
+	s := newSetup(t).on(server.Copy)
+	s.sql("REVOKE SELECT ON pg_locks FROM PUBLIC")
+	user := s.as(s.newUser())
+	user.take(user.open())
+	s.must(user.breakNow())
+	user.pinned(user.take(user.open()))
+	s.want(user.breakNow(), redlock.ErrNotPermitted)
 }
 
 // Faults: F106.
 func TestServerEndsATransactionWhoseResultIsNotRead(t *testing.T) {
 	t.Parallel()
-	test := func(s setup, pin func(setup, *redlock.Lease) pgx.Tx) {
-		lease := s.take(s.open())
-		s.sql("UPDATE @.leases SET renewed = expires - interval '1 s'")
-		tx := pin(s, lease)
-		s.freezeIn(tx, largeResult)
-		s.await(fmt.Sprintf("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = %d)", tx.Conn().PgConn().PID()))
-	}
-	test(revision0Setup(t), setup.pinned)
-	test(newSetup(t), setup.pinnedByOldClient)
+	s := newSetup(t)
+	lease := s.take(s.open())
+	s.sql("UPDATE @.leases SET renewed = expires - interval '1 s'")
+	tx := s.pinned(lease)
+	s.freezeIn(tx, largeResult)
+	s.await(fmt.Sprintf("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_activity WHERE pid = %d)", tx.Conn().PgConn().PID()))
 }
 
 // Faults: F106.
@@ -170,7 +159,7 @@ func TestWaiterEndsAFrozenTransactionThatNoTimeoutEnds(t *testing.T) {
 		tx := s.at(s.url + "?host=" + scratch).pinned(lease) // TCP's timeout does not apply to a unix socket
 		s.freezeIn(tx, statement)
 		s.await(fmt.Sprint("SELECT FROM pg_stat_activity WHERE state = 'active' AND wait_event_type = 'Client' AND pid = ", tx.Conn().PgConn().PID()))
-		s.sql("UPDATE @.leases SET expires = now(), renewed = now()")
+		s.sql(expireSQL + ", renewed = now()")
 		s.as(stranger).refused(redlock.ErrHeld)
 		s.cycle(lease.Token())
 	}
@@ -191,7 +180,7 @@ func TestWaiterSparesATransactionThatIsNotFrozen(t *testing.T) {
 		session := fmt.Sprintf(" FROM pg_stat_activity WHERE pid = %d", tx.Conn().PgConn().PID())
 		s.freezeIn(tx, c.statement+" -- sent")
 		s.await("SELECT" + session + " AND query LIKE '%sent' AND wait_event = '" + c.event + "'")
-		s.sql("UPDATE @.leases SET " + c.change)
+		s.sql("UPDATE @.leases SET state = 'held'; UPDATE @.leases SET " + c.change)
 		s.refused(redlock.ErrHeld)
 		s.refused(redlock.ErrHeld)
 		if s.sql("SELECT pg_terminate_backend(pid)"+session) != 1 {

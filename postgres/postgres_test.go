@@ -50,7 +50,7 @@ func TestPrintedSchemaAndItsGrantsSuffice(t *testing.T) {
 	sql, err := Schema(s.options.Namespace)
 	s.must(err)
 	s.sql(sql + sql + endPauseSQL + "; REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
-	for _, grant := range regexp.MustCompile(`GRANT .* TO `).FindAllString(sql, -1) {
+	for _, grant := range regexp.MustCompile(`GRANT .* SCHEMA .* TO `).FindAllString(sql, -1) {
 		user.refused(redlock.ErrNotPermitted)
 		user.finds("permissions", backend.SeverityFailure)
 		s.sql(grant + role)

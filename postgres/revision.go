@@ -10,7 +10,7 @@ import (
 )
 
 // revision is the revision of schema.sql. The first schema had no revision number, and counts as 0.
-const revision = 3
+const revision = 4
 
 // indexedRevision is the first revision that has the index leases_by_place.
 const indexedRevision = 2
@@ -27,7 +27,6 @@ var bodies = sync.OnceValue(func() map[string]string {
 	for _, match := range definition.FindAllStringSubmatch(schemaSQL, -1) {
 		found[match[1]] = normalise(match[2])
 	}
-	delete(found, "pause") // it comes only with new tables
 	return found
 })
 
@@ -104,9 +103,11 @@ func (c catalog) altered() []string {
 
 // outdated reports whether there are functions which schema.sql would change.
 func (c catalog) outdated() bool {
-	beforeAcquire := len(c) > 0 && c.revision() < revision
-	return beforeAcquire || len(c.altered()) > 0
+	return c.earlier() || len(c.altered()) > 0
 }
+
+// earlier reports whether the functions are those of an earlier revision.
+func (c catalog) earlier() bool { return len(c) > 0 && c.revision() < revision }
 
 func (c catalog) denied() []string { return c.names(func(f function) bool { return !f.Executable }) }
 

@@ -4,9 +4,9 @@ package postgres
 
 import (
 	"crypto/rand"
-	_ "embed"
 	"fmt"
 	"log/slog"
+	"os"
 	"regexp"
 	"strings"
 	"sync"
@@ -21,48 +21,40 @@ import (
 	"example.com/redlock/testkit/await"
 )
 
-// revision0SQL is schema.sql as it was released in 62b49af.
-//
-//go:embed testdata/revision0.sql
-var revision0SQL string
-
-func revision0Setup(t *testing.T) setup {
+// formerSetup installs schema.sql as it was released: revision 0 in 62b49af, 1 in e1fbaa2, 2 in fcf2b8a and 3 in 46203c6e.
+func formerSetup(t *testing.T, former int) setup {
 	s := blankSetup(t)
-	s.sql(revision0SQL)
-	return s
-}
-
-// revision1SQL is schema.sql as it was released in e1fbaa2.
-//
-//go:embed testdata/revision1.sql
-var revision1SQL string
-
-func revision1Setup(t *testing.T) setup {
-	s := blankSetup(t)
-	s.sql(revision1SQL)
-	return s
-}
-
-// revision2SQL is schema.sql as it was released in fcf2b8a.
-//
-//go:embed testdata/revision2.sql
-var revision2SQL string
-
-func revision2Setup(t *testing.T) setup {
-	s := blankSetup(t)
-	s.sql(revision2SQL)
+	sql, err := os.ReadFile(fmt.Sprintf("testdata/revision%d.sql", former))
+	s.must(err)
+	s.sql(string(sql))
 	return s
 }
 
 func onFormerRevisions(t *testing.T, test func(s setup, former int)) {
-	t.Run("revision 0", func(t *testing.T) { test(revision0Setup(t), 0) })
-	t.Run("revision 1", func(t *testing.T) { test(revision1Setup(t), 1) })
-	t.Run("revision 2", func(t *testing.T) { test(revision2Setup(t), 2) })
+	for former := range revision {
+		t.Run(fmt.Sprint("revision ", former), func(t *testing.T) { test(formerSetup(t, former), former) })
+	}
 }
 
-func onEachRevision(t *testing.T, test func(setup)) {
-	onFormerRevisions(t, func(s setup, _ int) { test(s) })
-	t.Run("today's", func(t *testing.T) { test(newSetup(t)) })
+// oldClient calls a function as the clients of earlier revisions do, and reports whether it returned a token or true.
+func (s setup) oldClient(invocation string) bool {
+	s.Helper()
+	return s.sql("SELECT WHERE "+invocation+"::text ~ '^true|^{.token'") == 1
+}
+
+const (
+	oldAcquire = "@.acquire('job', 'old', '10 min', 'ann', false, true, false)"
+	oldRenew   = "@.renew('job', 'old', '10 min')"
+)
+
+// holdAndPinAsOldClient acquires "job" with oldAcquire, and returns an open transaction that has pinned the lease.
+func (s setup) holdAndPinAsOldClient() pgx.Tx {
+	if !s.oldClient(oldAcquire) {
+		s.Fatal("the old client got no lease")
+	}
+	tx := s.begin()
+	s.exec(tx.Conn(), "SELECT @.pin(name, token) FROM @.leases")
+	return tx
 }
 
 // newUser returns a user who may lock, and owns nothing.
@@ -95,48 +87,50 @@ func TestInitUpgradesUnderHoldersWaitersAndTransactions(t *testing.T) {
 func upgradeWhileInUse(s setup, former int) {
 	t := s.T
 	// Without the PUBLIC grant, the other user would lose access to any function that the upgrade dropped
-	// and recreated.
-	s.sql("REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC")
+	// and recreated, and would have none to a function that it added.
+	owner := s.newUser()
+	s.sql(strings.ReplaceAll(`REVOKE EXECUTE ON ALL FUNCTIONS IN SCHEMA @ FROM PUBLIC; GRANT CREATE ON SCHEMA @ TO OWNER_NAME;
+		ALTER FUNCTION @.enter OWNER TO OWNER_NAME`, "OWNER_NAME", owner))
+	migrator := s.newUser()
+	s.sql("ALTER USER " + migrator + " SUPERUSER; ALTER DEFAULT PRIVILEGES FOR USER " + migrator + " REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC")
 	user := s.as(s.newUser())
 	s.sql("CREATE TABLE @.before AS SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace")
-	user.initialize()
-	user.wantRevision(former)
-	user.finds("schema", backend.SeverityWarning)
+	tx := user.holdAndPinAsOldClient()
+	const oldWaiter = "@.acquire('job', 'waiter', '10 min', '', false, true, %v)"
+	user.oldClient(fmt.Sprintf(oldWaiter, false))
 
-	lease, waiter := user.take(user.open()), user.open()
-	waited := make(chan error, 1)
-	go func() {
-		_, err := waiter.Acquire(t.Context(), "job", &redlock.AcquireOptions{Wait: testTimeout})
-		waited <- err
-	}()
-	s.await("SELECT FROM @.leases WHERE state = 'waiting'")
-	s.must(user.transact(lease, func(pgx.Tx) error {
-		var inits sync.WaitGroup
-		for range 3 {
-			lk := s.open()
-			inits.Go(func() {
-				if _, err := lk.Init(t.Context(), nil); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		inits.Wait()
-		s.wantRevision(revision)
-		return lease.Extend(t.Context())
-	}))
-	s.must(user.transact(lease, func(pgx.Tx) error { return nil }))
-	s.must(lease.Release(t.Context()))
-	s.must(<-waited)
+	var inits sync.WaitGroup
+	for range 3 {
+		lk := s.as(migrator).open()
+		inits.Go(func() {
+			if _, err := lk.Init(t.Context(), nil); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	inits.Wait()
+	s.wantRevision(revision)
+	if !user.oldClient(oldRenew) {
+		t.Error("the holder cannot renew its lease after the upgrade")
+	}
+	s.must(tx.Commit(t.Context()))
+	user.refused(redlock.ErrHeld)
+	user.sql("SELECT @.release('job', 'old', false)")
+	if !user.oldClient(fmt.Sprintf(oldWaiter, true)) {
+		t.Error("the waiter has not got the lock after the upgrade")
+	}
 	user.finds("schema", backend.SeverityOK)
-	if s.sql("SELECT oid, proacl, proowner FROM pg_proc WHERE pronamespace = '@'::regnamespace EXCEPT TABLE @.before") != 0 {
+	if s.sql("TABLE @.before EXCEPT SELECT oid, proacl, proowner FROM pg_proc") != 0 {
 		t.Error("the upgrade changed a function's OID, privileges or owner, want them preserved")
+	}
+	if s.sql("SELECT FROM pg_proc WHERE oid = '@.paused'::regproc AND proowner = '"+owner+"'::regrole") != 1 {
+		t.Error("an added function has another owner than the earlier ones")
 	}
 }
 
 func TestPrintedSQLIsACompleteUpgrade(t *testing.T) {
 	onFormerRevisions(t, func(s setup, _ int) {
-		lease := s.take(s.open())
-		s.pinned(lease)
+		s.holdAndPinAsOldClient()
 		sql, err := Schema(s.options.Namespace)
 		s.must(err)
 		if s.sql("SET lock_timeout = '7s';\n"+sql+"SELECT WHERE current_setting('lock_timeout') = '7s'") != 1 {
@@ -144,35 +138,77 @@ func TestPrintedSQLIsACompleteUpgrade(t *testing.T) {
 		}
 		s.finds("schema", backend.SeverityOK)
 		s.refused(redlock.ErrHeld)
-		s.must(lease.Extend(s.Context()))
 	})
 }
 
-func TestUpgradeOfABusyTableGivesWayAndLogsAnError(t *testing.T) {
-	s := revision1Setup(t)
-	lease := s.take(s.open())
+// wantRefusedUntilInit checks that nothing but reading works for s, and that every error names the remedy.
+func (s setup) wantRefusedUntilInit() {
+	s.Helper()
+	lk := s.open()
+	_, err := lk.TryAcquire(s.Context(), "free", nil)
+	for _, err := range []error{err, lk.Ping(s.Context()), lk.Nodes(s.Context())[0].Err} {
+		if s.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), "earlier revision") || !strings.Contains(err.Error(), "run: redlock init") {
+			s.Errorf("got %v, want it to name the earlier revision and redlock init", err)
+		}
+	}
+	s.finds("schema", backend.SeverityFailure)
+	_, err = lk.List(s.Context(), "*")
+	s.must(err)
+}
+
+func TestAClientUpgradesAnEarlierRevisionOrRefusesIt(t *testing.T) {
+	onFormerRevisions(t, func(s setup, former int) {
+		s.holdAndPinAsOldClient()
+		user := s.as(s.newUser())
+		user.wantRefusedUntilInit()
+		_, err := user.open().Init(s.Context(), nil)
+		s.want(err, errEarlierRevision)
+		if st, err := user.open().Inspect(s.Context(), "job"); err != nil || st.Owner != "ann" {
+			s.Errorf("Inspect = %+v, %v; want ann's lease", st, err)
+		}
+		if former < indexedRevision {
+			s.wantRefusedUntilInit()
+			s.wantRevision(former)
+			return
+		}
+		lk := s.impatient().open()
+		s.atOnce(50, func(i int) error {
+			if i%2 == 0 {
+				return lk.Ping(s.Context())
+			}
+			_, err := lk.TryAcquire(s.Context(), fmt.Sprint(i), nil)
+			return err
+		})
+		s.wantRevision(revision)
+		user.refused(redlock.ErrHeld)
+	})
+}
+
+func TestUpgradeOfABusyTableGivesWayAndFails(t *testing.T) {
+	s := formerSetup(t, 1)
+	s.oldClient(oldAcquire)
 	tx := s.uncommitted("LOCK TABLE @.leases IN ROW EXCLUSIVE MODE")
-	var log strings.Builder
 	st, _ := s.store()
-	st.logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
 	done := make(chan error, 1)
 	go func() { done <- st.Init(t.Context())[0].Err }()
 	await.True(t, testTimeout, "Init has given up", func() bool {
-		s.must(lease.Extend(t.Context()))
+		if !s.oldClient(oldRenew) {
+			t.Fatal("the holder has lost its lease")
+		}
 		return len(done) > 0
 	})
-	s.must(<-done)
-	s.wantRevision(1)
-	if !strings.Contains(log.String(), "try again") {
-		t.Errorf("log = %q, want advice to try again", &log)
+	if err := <-done; !strings.Contains(fmt.Sprint(err), "try again") {
+		t.Errorf("Init = %v, want advice to try again", err)
 	}
+	s.wantRevision(1)
 	s.must(tx.Commit(t.Context()))
 	s.initialize()
 	s.wantRevision(revision)
 }
 
-func TestInitWarnsAUserWhoMayNotUpgrade(t *testing.T) {
-	s := revision1Setup(t)
+func TestInitWarnsAUserWhoMayNotRepair(t *testing.T) {
+	s := newSetup(t)
+	s.sql("DROP INDEX @.leases_by_place")
 	st, _ := s.as(s.newUser()).store()
 	logOfInit := func() string {
 		var log strings.Builder
@@ -180,12 +216,12 @@ func TestInitWarnsAUserWhoMayNotUpgrade(t *testing.T) {
 		s.must(st.Init(t.Context())[0].Err)
 		return log.String()
 	}
-	if log := logOfInit(); !strings.Contains(log, "WARN") || !strings.Contains(log, "not upgraded") {
-		t.Errorf("log before the upgrade = %q, want a warning that the schema was not upgraded", log)
+	if log := logOfInit(); !strings.Contains(log, "WARN") || !strings.Contains(log, "not repaired") {
+		t.Errorf("log before the repair = %q, want a warning that the schema was not repaired", log)
 	}
 	s.initialize()
 	if log := logOfInit(); log != "" {
-		t.Errorf("log after the upgrade = %q, want it empty", log)
+		t.Errorf("log after the repair = %q, want it empty", log)
 	}
 }
 
@@ -205,41 +241,41 @@ func TestUnusableIndexIsReportedAndRepaired(t *testing.T) {
 }
 
 func TestOpenMigrationBlocksNoLockIfTheIndexWasBuiltFirst(t *testing.T) {
-	s := revision0Setup(t)
+	s := formerSetup(t, 0)
 	s.sql(regexp.MustCompile("CREATE INDEX CONCURRENTLY.*").FindString(schemaSQL))
 	sql, err := Schema(s.options.Namespace)
 	s.must(err)
 	s.must(pgx.BeginFunc(t.Context(), s.pool(), func(tx pgx.Tx) error {
 		_, err := tx.Exec(t.Context(), sql)
-		s.cycle(s.cycle(0))
+		if !s.oldClient(oldAcquire) || !s.oldClient(oldRenew) {
+			t.Error("an old client gets no lock during the migration")
+		}
 		return err
 	}))
 	s.wantRevision(revision)
 }
 
-func TestInitSucceedsWhereOnlyTheUpgradeIsRefused(t *testing.T) {
-	s := revision0Setup(t)
+func TestAForbiddenUpgradeIsReported(t *testing.T) {
+	s := formerSetup(t, revision-1)
 	s.sql(`CREATE FUNCTION @.forbid() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'no DDL'; END $$;
 		CREATE EVENT TRIGGER forbid ON ddl_command_start EXECUTE FUNCTION @.forbid()`)
 	defer s.sql("DROP EVENT TRIGGER forbid")
-	s.initialize()
-	s.wantRevision(0)
+	s.wantRefusedUntilInit()
 }
 
 // Faults: F112.
 func TestAlteredFunctionIsReportedAndRepaired(t *testing.T) {
-	onEachRevision(t, func(s setup) {
-		user := s.as(s.newUser())
-		s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'")
-		user.initialize()
-		user.finds("schema", backend.SeverityWarning)
-		s.initialize()
-		user.finds("schema", backend.SeverityOK)
+	s := newSetup(t)
+	user := s.as(s.newUser())
+	s.sql("CREATE OR REPLACE FUNCTION @.enter(_name bytea) RETURNS timestamptz LANGUAGE sql AS 'SELECT now()'")
+	user.initialize()
+	user.finds("schema", backend.SeverityWarning)
+	s.initialize()
+	user.finds("schema", backend.SeverityOK)
 
-		s.sql("CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS 'SELECT to_json(1 / 0)'")
-		s.initialize()
-		user.finds("schema", backend.SeverityOK)
-	})
+	s.sql("CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS 'SELECT to_json(1 / 0)'")
+	s.initialize()
+	user.finds("schema", backend.SeverityOK)
 }
 
 func TestDoctorIgnoresCommentsAndLineEndingsInFunctions(t *testing.T) {
@@ -277,7 +313,7 @@ func TestLaterRevisionIsPreservedAndMayRejectThisClient(t *testing.T) {
 }
 
 func TestConcurrentInstallationDoesNotDowngradeTheSchema(t *testing.T) {
-	s := revision0Setup(t)
+	s := formerSetup(t, 0)
 	expand, pool := schemaOf(s.options.Namespace).expand, s.pool()
 	waited := make(chan error, 1)
 	s.must(pgx.BeginFunc(t.Context(), pool, func(tx pgx.Tx) error {
@@ -306,14 +342,13 @@ func TestInitUsesASchemaThatAnAdministratorCreated(t *testing.T) {
 
 // Faults: F113.
 func TestDoctorReportsAMissingExecutePrivilege(t *testing.T) {
-	onEachRevision(t, func(s setup) {
-		role := s.newUser()
-		s.sql("REVOKE EXECUTE ON FUNCTION @.break FROM PUBLIC, " + role)
-		s.as(role).initialize()
-		s.as(role).finds("permissions", backend.SeverityWarning)
-		s.sql("REVOKE EXECUTE ON FUNCTION @.wake FROM PUBLIC, " + role)
-		s.as(role).finds("permissions", backend.SeverityFailure)
-	})
+	s := newSetup(t)
+	role := s.newUser()
+	s.sql("REVOKE EXECUTE ON FUNCTION @.break FROM PUBLIC, " + role)
+	s.as(role).initialize()
+	s.as(role).finds("permissions", backend.SeverityWarning)
+	s.sql("REVOKE EXECUTE ON FUNCTION @.wake FROM PUBLIC, " + role)
+	s.as(role).finds("permissions", backend.SeverityFailure)
 }
 
 // The test uses a plain connection, to simulate older clients that do not set client_min_messages.

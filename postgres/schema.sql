@@ -10,19 +10,20 @@
 -- until the commit. So give this statement a transaction of its own, or build the index beforehand:
 --   CREATE INDEX CONCURRENTLY leases_by_place ON @.leases ((name || ''), place);
 --
--- The function facts holds the revision number. A new revision only replaces function bodies, which keeps
--- all grants and waits for no client. It drops no function, because an old client would recreate it.
+-- The function facts holds the revision number. A new revision only adds functions or replaces their bodies, which
+-- keeps all grants and waits for no client. It drops no function, because an old client would recreate it.
 -- To refuse old clients, the functions that they call raise SQLSTATE 42704, whose text they show.
 
 DO $install$ DECLARE
   _new boolean;
+  _had regproc[]; -- the functions that were there before
 BEGIN
 
 PERFORM pg_advisory_xact_lock(hashtext('@'));
 
 -- Unlike prosrc, pg_get_functiondef is not bound to a snapshot from before the wait.
 IF EXISTS (SELECT FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND proname = 'facts'
-  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 3) THEN
+  AND substring(pg_get_functiondef(oid) FROM '''revision'', *([0-9]+)')::integer > 4) THEN
   RAISE NOTICE '@ is of a later revision, and is left alone';
   RETURN;
 END IF;
@@ -33,9 +34,13 @@ IF to_regnamespace('@') IS NULL THEN
 END IF;
 
 _new := to_regclass('@.leases') IS NULL;
+_had := ARRAY(SELECT oid FROM pg_proc WHERE pronamespace = to_regnamespace('@'));
 
 -- A row is a place in the queue, a lease (held or broken), a minimum hold (kept), or the mark of a
 -- caller that gave up while its request was in flight (dropped).
+--
+-- The state of a lease or hold may be followed by its trace: " <TTL> <wall clock> <boot> <uptime>[ disputed]", with the
+-- holder's clocks in milliseconds. It has no column of its own, because adding one would wait for every open transaction.
 CREATE TABLE IF NOT EXISTS @.leases (
   name    bytea NOT NULL,
   id      bytea NOT NULL,
@@ -50,24 +55,7 @@ CREATE TABLE IF NOT EXISTS @.leases (
   PRIMARY KEY (name, id)
 ) WITH (vacuum_truncate = false); -- truncation locks the whole table
 
--- A new table looks like one that replaces a lost table, whose holders may still be working. So it refuses a lease until
--- an earlier one must have ended, which is taken to be no longer than this one, or than the command's default.
--- The trigger's argument is when the table was created. Tables from earlier versions have no trigger, and need none.
-IF _new THEN
-  CREATE OR REPLACE FUNCTION @.pause() RETURNS trigger LANGUAGE plpgsql AS $$
-  DECLARE
-    _left interval := greatest(NEW.expires - NEW.since, interval '30 s') - (NEW.since - to_timestamp(TG_ARGV[0]::float8));
-  BEGIN
-    IF NEW.state = 'held' AND _left > interval '0' THEN
-      RAISE 'locks are paused for % s, because the tables are new', round(extract(epoch FROM _left)::numeric, 3) USING ERRCODE = 'RL001';
-    END IF;
-    RETURN NEW;
-  END $$;
-  EXECUTE format('CREATE TRIGGER pause BEFORE INSERT ON @.leases FOR EACH ROW EXECUTE FUNCTION @.pause(%L)',
-    extract(epoch FROM clock_timestamp())::numeric);
-END IF;
-
--- All locks share 1024 token counters, so a released lock leaves no row behind.
+-- All locks share 1024 token counters, so a released lock leaves no row behind. Negative slots belong to pause_start.
 CREATE TABLE IF NOT EXISTS @.counters (
   slot  integer PRIMARY KEY,
   token bigint NOT NULL
@@ -76,6 +64,129 @@ CREATE TABLE IF NOT EXISTS @.counters (
 CREATE OR REPLACE FUNCTION @.hash(_name bytea) RETURNS bigint LANGUAGE sql AS $$
   SELECT ('x' || left(encode(sha256('@'::bytea || _name), 'hex'), 16))::bit(64)::bigint
 $$;
+
+-- check_independent fails on a logical replica of these tables, whose publisher may grant the same locks.
+CREATE OR REPLACE FUNCTION @.check_independent() RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+  IF has_table_privilege('pg_subscription_rel'::regclass, 'SELECT') THEN
+    IF EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = '@.leases'::regclass) THEN
+      RAISE read_only_sql_transaction USING MESSAGE = 'the server is a logical replica of these locks';
+    END IF;
+  END IF;
+END $$;
+
+-- pause_start returns when these tables were first seen on a server that may lack some of their leases, in microseconds.
+-- That is true of new tables, of a copy, and of a standby that was promoted without being synchronous.
+--
+-- Two rows of counters have that time. The slot of one is a hash of the server's history, which lasts through a restart.
+-- That is slow to compute, so the other stands for the running server. A copy finds neither, and no slot is in its way.
+CREATE OR REPLACE FUNCTION @.pause_start() RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+  _now bigint := date_part('epoch', clock_timestamp()) * 1000000;
+  _synchronous text := current_setting('synchronous_standby_names');
+  _started bigint;
+  _standbys text;
+  _running integer;
+  _start bigint;
+  _system text;
+  _on_any_timeline integer;
+  _on_this_timeline integer;
+  _history integer;
+  _records boolean;
+BEGIN
+  PERFORM @.check_independent();
+  IF has_function_privilege('pg_postmaster_start_time'::regproc, 'EXECUTE') THEN
+    _started := date_part('epoch', pg_postmaster_start_time()) * 1000000;
+    IF _synchronous <> '' AND has_function_privilege('pg_stat_get_wal_senders'::regproc, 'EXECUTE') THEN
+      SELECT sum(pid) INTO _standbys FROM pg_stat_get_wal_senders(); -- a new standby may be asynchronous
+    END IF;
+    _running := -1 - (hashtext(concat_ws(' ', _started, '@.leases'::regclass::oid, _synchronous, _standbys)) & 2147483647);
+    SELECT token INTO _start FROM @.counters WHERE slot = _running;
+    IF _start <= _now THEN
+      RETURN _start;
+    END IF;
+  END IF;
+
+  _records := pg_try_advisory_xact_lock(hashtext('@')); -- the others get the same result, and need not wait
+  BEGIN
+    _system := concat((SELECT system_identifier FROM pg_control_system()), ' ', '@.leases'::regclass::oid);
+    _on_this_timeline := -1 - (hashtext(_system || ' ' || left(pg_walfile_name(pg_current_wal_lsn()), 8)) & 2147483647);
+    _on_any_timeline := -1 - (hashtext(_system) & 2147483647);
+  EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR undefined_function THEN
+    -- A restart cannot be told from a failover.
+    _on_this_timeline := -1 - (hashtext(concat_ws(' ', 'started', _started, '@.leases'::regclass::oid)) & 2147483647);
+  END;
+  _history := _on_this_timeline;
+  BEGIN
+    IF _synchronous <> '' AND (
+      SELECT bool_and(regexp_split_to_array(lower(_synchronous), '[\s,()"]+') && ARRAY['*', nullif(lower(application_name), '')])
+      FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
+        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)) THEN
+      _history := coalesce(_on_any_timeline, _history); -- whichever standby is promoted, it was synchronous
+    END IF;
+  EXCEPTION WHEN insufficient_privilege THEN
+  END;
+  -- A time in the future would make the pause last as long as the clock was set back.
+  SELECT least(max(token), _now) INTO _start FROM @.counters WHERE slot IN (_on_this_timeline, _on_any_timeline);
+  IF _records AND (_running IS NOT NULL OR NOT EXISTS (SELECT FROM @.counters WHERE slot = _history AND token = _start)) THEN
+    DELETE FROM @.counters WHERE slot < 0;
+    INSERT INTO @.counters SELECT DISTINCT slot, _start FROM unnest(ARRAY[_history, _running]) AS slot WHERE slot IS NOT NULL;
+  END IF;
+  RETURN _start;
+END $$;
+
+-- paused describes the pause that keeps a lease of _ttl from being granted, or is null. The holders of lost leases may
+-- still be working. Their TTLs are taken to be no longer than this one, or than the command's default.
+CREATE OR REPLACE FUNCTION @.paused(_ttl interval) RETURNS json LANGUAGE plpgsql AS $$
+DECLARE
+  _left bigint := coalesce(nullif(current_setting('redlock.pause_start', true), ''), -- once is enough for a batch
+      set_config('redlock.pause_start', @.pause_start()::text, true))::bigint
+    - (date_part('epoch', clock_timestamp()) - date_part('epoch', greatest(_ttl, interval '30 s'))) * 1000000;
+BEGIN
+  IF _left <= 0 THEN
+    RETURN NULL;
+  END IF;
+  RETURN json_build_object('left', _left, 'used', EXISTS (SELECT FROM @.counters WHERE slot >= 0));
+END $$;
+
+-- passed returns the milliseconds from the trace in _state until the caller's clocks, which are in the setting
+-- redlock.clocks. Without either, both results are null. by_uptime also needs the same run of the same machine.
+CREATE OR REPLACE FUNCTION @.passed(_state text, OUT by_wall bigint, OUT by_uptime bigint) LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  _trace text[] := string_to_array(_state, ' ');
+  _own text[] := string_to_array(current_setting('redlock.clocks', true), ' ');
+BEGIN
+  by_wall := _own[1]::bigint - _trace[3]::bigint;
+  by_uptime := CASE WHEN _own[2] = _trace[4] THEN nullif(_own[3], '0')::bigint - nullif(_trace[5], '0')::bigint END;
+END $$;
+
+-- traced returns _state with the trace of a caller that relies on it for _ttl. A request may arrive late or have a shorter
+-- TTL, so an earlier trace stays if it ends later.
+CREATE OR REPLACE FUNCTION @.traced(_state text, _ttl interval) RETURNS text LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  _millis bigint := date_part('epoch', _ttl) * 1000;
+  _passed record;
+BEGIN
+  IF _state LIKE '% %' THEN
+    _passed := @.passed(_state);
+    IF split_part(_state, ' ', 2)::bigint - coalesce(_passed.by_uptime, _passed.by_wall) > _millis THEN
+      RETURN _state;
+    END IF;
+  END IF;
+  RETURN concat(split_part(_state, ' ', 1), ' ' || _millis || ' ' || nullif(current_setting('redlock.clocks', true), ''));
+END $$;
+
+-- disputed_until returns until when a row that has expired still lasts by the caller's clocks, or null if they agree that it
+-- is over. Healthy clocks differ a little, and the holder's safety margin covers that.
+CREATE OR REPLACE FUNCTION @.disputed_until(_state text, _expires timestamptz, _now timestamptz) RETURNS timestamptz
+LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  _passed record := @.passed(_state);
+  _ttl interval := nullif(split_part(_state, ' ', 2), '')::bigint * interval '1 ms';
+  _until timestamptz := _now + _ttl - greatest(least(_passed.by_wall, _passed.by_uptime), 0) * interval '1 ms';
+BEGIN
+  RETURN CASE WHEN _passed.by_wall IS NOT NULL AND _until > greatest(_now, _expires + least(_ttl / 20, interval '250 ms')) THEN _until END;
+END $$;
 
 -- Below, name || '' selects the index leases_by_place, which is built at the end.
 
@@ -86,25 +197,40 @@ CREATE OR REPLACE FUNCTION @.line(_name bytea, _now timestamptz) RETURNS SETOF @
 $$;
 
 -- reap deletes the expired rows of a lock, up to its first unexpired waiter. A pinned row stays, and
--- blocks the next holder.
+-- blocks the next holder. So does a disputed one, whose lease can no longer be renewed.
 CREATE OR REPLACE FUNCTION @.reap(_name bytea, _now timestamptz) RETURNS void LANGUAGE plpgsql AS $$
 DECLARE
   _row record;
+  _until timestamptz;
 BEGIN
   FOR _row IN SELECT id, place, expires FROM @.leases WHERE name || '' = _name AND place >= 0 ORDER BY place LOOP
     EXIT WHEN _row.place > 0 AND _row.expires > _now;
     CONTINUE WHEN _row.expires > _now;
     -- This waits for a renewal, and for a sweep, whose lock would pass for a pin.
-    PERFORM FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR NO KEY UPDATE;
-    DELETE FROM @.leases WHERE ctid = (
-      SELECT ctid FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR UPDATE SKIP LOCKED);
+    SELECT @.disputed_until(state, expires, _now) INTO _until
+    FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR NO KEY UPDATE;
+    IF _until IS NULL THEN
+      DELETE FROM @.leases WHERE ctid = (
+        SELECT ctid FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR UPDATE SKIP LOCKED);
+    ELSE -- with the caller's clocks, so that the caller puts it back only once
+      UPDATE @.leases SET expires = _until, renewed = renewed + (_until - expires),
+        state = @.traced(CASE WHEN starts_with(state, 'kept') THEN 'kept' ELSE 'broken' END, _until - _now) || ' disputed'
+      WHERE name = _name AND id = _row.id;
+    END IF;
   END LOOP;
 END $$;
 
--- sweep deletes the expired rows that reap does not reach, such as those of a name that is used once.
+-- sweep deletes the expired rows that reap does not reach, such as those of a name that is used once. The caller's wall
+-- clock may have jumped with the server's, so for a day it leaves a trace to the next taker, unless its uptime can judge.
 CREATE OR REPLACE FUNCTION @.sweep() RETURNS void LANGUAGE sql SET enable_seqscan = on AS $$
   DELETE FROM @.leases WHERE ctid = ANY (ARRAY(
-    SELECT ctid FROM @.leases WHERE expires <= now() LIMIT 1000 FOR UPDATE SKIP LOCKED))
+    SELECT ctid FROM @.leases WHERE CASE
+      WHEN expires > now() THEN false
+      WHEN state NOT LIKE '% %' OR expires < now() - interval '1 year' THEN true
+      WHEN expires < now() - interval '1 day' THEN @.disputed_until(state, expires, now()) IS NULL
+      WHEN split_part(state, ' ', 4) <> split_part(current_setting('redlock.clocks', true), ' ', 2) THEN false -- saves the calls below
+      ELSE (@.passed(state)).by_uptime IS NOT NULL AND @.disputed_until(state, expires, now()) IS NULL END
+    LIMIT 1000 FOR UPDATE SKIP LOCKED))
 $$;
 
 -- enter begins every change to a lock, and returns the time. The transaction must be READ
@@ -156,11 +282,12 @@ END $$;
 CREATE OR REPLACE FUNCTION @.holder(_name bytea, _now timestamptz) RETURNS json LANGUAGE plpgsql STABLE AS $$
 BEGIN
   RETURN (
-    SELECT json_build_object('name', encode(name, 'base64'), 'owner', encode(owner, 'base64'), 'state', state,
+    SELECT json_build_object('name', encode(name, 'base64'), 'owner', encode(owner, 'base64'), 'state', split_part(state, ' ', 1),
       'token', token, 'since', since, 'readers', count(*) FILTER (WHERE shared) OVER (),
-      'remaining', (extract(epoch FROM expires - _now) * 1000000)::bigint)
-    FROM @.leases WHERE name || '' = _name AND place = 0 AND token > 0 AND expires > _now
-    ORDER BY state = 'kept', expires DESC LIMIT 1);
+      'remaining', (extract(epoch FROM ends - _now) * 1000000)::bigint, 'disputed', ends > expires OR state LIKE '% disputed')
+    FROM @.leases, LATERAL (SELECT CASE WHEN expires > _now THEN expires ELSE @.disputed_until(state, expires, _now) END AS ends) AS e
+    WHERE name || '' = _name AND place = 0 AND token > 0 AND ends IS NOT NULL
+    ORDER BY starts_with(state, 'kept'), ends DESC LIMIT 1);
 END $$;
 
 -- The functions from here to release return null if the caller's lease or place has ended.
@@ -170,8 +297,8 @@ DECLARE
   _now timestamptz := @.enter(_name);
   _answer json;
 BEGIN
-  UPDATE @.leases SET renewed = _now, expires = greatest(expires, _now + _ttl)
-  WHERE name = _name AND id = _id AND state = 'held' AND expires > _now
+  UPDATE @.leases SET renewed = _now, expires = greatest(expires, _now + _ttl), state = @.traced(state, _ttl)
+  WHERE name = _name AND id = _id AND starts_with(state, 'held') AND expires > _now
   RETURNING json_build_object('token', token) INTO _answer;
   RETURN _answer;
 END $$;
@@ -183,9 +310,10 @@ CREATE OR REPLACE FUNCTION @.acquire(_name bytea, _id bytea, _ttl interval, _own
 DECLARE
   _now timestamptz := @.enter(_name);
   _stay interval := greatest(_ttl, interval '2 s');
+  _pause json := @.paused(_ttl);
   _blocked boolean := false;
   _state text;
-  _place bigint;
+  _place bigint := 1;
   _expires timestamptz;
   _ahead bigint;
   _last_counted bigint;
@@ -208,12 +336,12 @@ BEGIN
     _blocked := EXISTS (SELECT FROM @.leases WHERE name || '' = _name AND place = 0 AND token > 0 AND NOT (shared AND _shared))
       OR EXISTS (SELECT FROM @.line(_name, _now) WHERE place < _place AND NOT (shared AND _shared));
   END IF;
-  IF NOT _blocked THEN
+  IF NOT _blocked AND _pause IS NULL THEN
     IF _state = 'waiting' THEN
       DELETE FROM @.leases WHERE name = _name AND id = _id;
     END IF;
     _token := @.next_token(_name, _now);
-    INSERT INTO @.leases VALUES (_name, _id, 'held', _shared, _owner, _token, 0, _now, _now, _now + _ttl);
+    INSERT INTO @.leases VALUES (_name, _id, @.traced('held', _ttl), _shared, _owner, _token, 0, _now, _now, _now + _ttl);
     RETURN json_build_object('token', _token);
   ELSIF _state = 'waiting' THEN
     SET LOCAL synchronous_commit = off; -- waiters must not hold up the name for the disk
@@ -228,29 +356,34 @@ BEGIN
   END IF;
   _holder := @.holder(_name, _now);
   IF _holder IS NULL AND EXISTS (SELECT FROM @.leases WHERE name || '' = _name AND place = 0 AND token > 0) THEN -- it is pinned
-    _holder := @.holder(_name, 'epoch')::jsonb || '{"state": "broken", "remaining": 0}';
+    _holder := @.holder(_name, 'epoch')::jsonb || '{"state": "broken", "remaining": 0, "disputed": false}';
     -- No timeout ends a holder that froze in a COPY, or amid a result on a Unix socket.
     BEGIN
       PERFORM pg_terminate_backend(a.pid) FROM @.leases AS l, pg_locks AS k, pg_stat_activity AS a
-      WHERE l.name || '' = _name AND l.place = 0 AND l.state = 'held' AND k.locktype = 'advisory' AND k.objsubid = 1
+      WHERE l.name || '' = _name AND l.place = 0 AND l.state ~ '^held|disputed$'
+        AND k.locktype = 'advisory' AND k.objsubid = 1
         AND (k.classid::bigint << 32 | k.objid::bigint) = hashtextextended('@' || encode(_name, 'hex'), l.token)
         AND a.pid = k.pid AND a.datname = current_database() AND a.state = 'active'
         AND a.wait_event IN ('ClientRead', 'ClientWrite') AND a.query_start < _now - (l.expires - l.renewed);
     EXCEPTION WHEN insufficient_privilege THEN -- the session is another user's
     END;
   END IF;
-  RETURN json_build_object('position', CASE WHEN _waits THEN _ahead ELSE -1 END, 'holder', _holder);
+  RETURN json_build_object('position', CASE WHEN _waits THEN _ahead ELSE -1 END, 'holder', _holder, 'pause', _pause);
 END $$;
 
--- adopt moves the lease of _from to _id. It fails while the lease is pinned.
+-- adopt moves the lease of _from to _id. It fails while the lease is pinned. It waits for a pause, because the server
+-- may have lost an earlier move of the same lease.
 CREATE OR REPLACE FUNCTION @.adopt(_name bytea, _id bytea, _ttl interval, _owner bytea,
   _shared boolean, _from bytea) RETURNS json LANGUAGE plpgsql AS $$
 DECLARE
   _now timestamptz := @.enter(_name);
+  _pause json := @.paused(_ttl);
 BEGIN
   PERFORM FROM @.leases
-  WHERE name = _name AND id = _from AND shared = _shared AND state = 'held' AND expires > _now FOR UPDATE NOWAIT;
-  IF FOUND THEN
+  WHERE name = _name AND id = _from AND shared = _shared AND starts_with(state, 'held') AND expires > _now FOR UPDATE NOWAIT;
+  IF FOUND AND _pause IS NOT NULL THEN
+    RETURN json_build_object('position', -1, 'pause', _pause);
+  ELSIF FOUND THEN
     UPDATE @.leases SET id = _id, owner = _owner, since = _now, token = @.next_token(_name, _now)
     WHERE name = _name AND id = _from;
   END IF;
@@ -262,9 +395,10 @@ CREATE OR REPLACE FUNCTION @.keep(_name bytea, _id bytea, _kept bytea, _for inte
 DECLARE
   _now timestamptz := @.enter(_name);
 BEGIN
-  INSERT INTO @.leases SELECT name, _kept, 'kept', false, owner, token, 0, since, _now, _now + _for
-  FROM @.leases WHERE name = _name AND id = _id AND state = 'held' AND expires > _now
-  ON CONFLICT (name, id) DO UPDATE SET expires = excluded.expires;
+  PERFORM @.check_independent();
+  INSERT INTO @.leases SELECT name, _kept, @.traced('kept', _for), false, owner, token, 0, since, _now, _now + _for
+  FROM @.leases WHERE name = _name AND id = _id AND starts_with(state, 'held') AND expires > _now
+  ON CONFLICT (name, id) DO UPDATE SET state = excluded.state, expires = excluded.expires;
   RETURN CASE WHEN FOUND THEN '{}'::json END;
 END $$;
 
@@ -280,6 +414,7 @@ BEGIN
   IF NOT FOUND THEN -- it may be pinned, or locked by a late renewal of the lease or the place
     UPDATE @.leases SET state = 'broken', expires = _now WHERE name = _name AND id = _id AND state <> 'dropped' AND expires > _now;
     _lived := FOUND;
+    UPDATE @.leases SET state = split_part(state, ' ', 1) WHERE name = _name AND id = _id AND state LIKE '% %';
   END IF;
   IF _mark THEN -- its place keeps it out of the searches for holders and for waiters
     INSERT INTO @.leases (name, id, state, place, expires) VALUES (_name, _id, 'dropped', -1, _now + interval '1 min')
@@ -301,7 +436,8 @@ DECLARE
   _limit integer; -- milliseconds
 BEGIN
   SELECT expires - renewed INTO _ttl FROM @.leases
-  WHERE name || '' = _name AND place = 0 AND token = _token AND state = 'held' AND expires > clock_timestamp() FOR KEY SHARE;
+  WHERE name || '' = _name AND place = 0 AND token = _token AND starts_with(state, 'held') AND expires > clock_timestamp()
+  FOR KEY SHARE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
@@ -319,7 +455,9 @@ CREATE OR REPLACE FUNCTION @.break(_name bytea, _at_once boolean) RETURNS json L
 DECLARE
   _now timestamptz := @.enter(_name);
 BEGIN
-  UPDATE @.leases SET state = 'broken', expires = CASE WHEN _at_once OR state = 'kept' THEN _now ELSE expires END
+  -- What ends now loses its trace. The holder of any other lease may rely on it until it expires.
+  UPDATE @.leases SET expires = CASE WHEN _at_once OR starts_with(state, 'kept') THEN _now ELSE expires END,
+    state = concat('broken', CASE WHEN NOT _at_once THEN substring(state FROM '^(?:held|broken)((?: [^ ]+){4})') END)
   WHERE name = _name AND token > 0;
   PERFORM @.reap(_name, _now);
   PERFORM @.wake(_name, _now);
@@ -337,17 +475,18 @@ $$;
 -- list is holder for all names, in one pass over the table.
 CREATE OR REPLACE FUNCTION @.list() RETURNS json LANGUAGE sql STABLE AS $$
   SELECT coalesce(json_agg(held), '[]') FROM (
-    SELECT DISTINCT ON (l.name) encode(l.name, 'base64') AS name, encode(owner, 'base64') AS owner, state, token, since,
-      count(*) FILTER (WHERE shared) OVER (PARTITION BY l.name) AS readers,
-      (extract(epoch FROM expires - now()) * 1000000)::bigint AS remaining
-    FROM @.leases AS l WHERE token > 0 AND expires > now()
-    ORDER BY l.name, state = 'kept', expires DESC) AS held
+    SELECT DISTINCT ON (l.name) encode(l.name, 'base64') AS name, encode(owner, 'base64') AS owner,
+      split_part(l.state, ' ', 1) AS state, token, since, count(*) FILTER (WHERE shared) OVER (PARTITION BY l.name) AS readers,
+      (extract(epoch FROM ends - now()) * 1000000)::bigint AS remaining, ends > expires OR l.state LIKE '% disputed' AS disputed
+    FROM @.leases AS l, LATERAL (SELECT CASE WHEN expires > now() THEN expires ELSE @.disputed_until(state, expires, now()) END AS ends) AS e
+    WHERE token > 0 AND ends IS NOT NULL
+    ORDER BY l.name, starts_with(l.state, 'kept'), ends DESC) AS held
 $$;
 
 -- facts describes the server and the schema, for Ping and Doctor.
 CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
   SELECT json_build_object(
-    'revision', 3,
+    'revision', 4,
     'lacksIndex', NOT EXISTS (SELECT FROM pg_index WHERE indexrelid = to_regclass('@.leases_by_place') AND indisvalid),
     'version', split_part(current_setting('server_version'), ' ', 1),
     'readOnly', current_setting('transaction_read_only')::boolean,
@@ -361,6 +500,36 @@ CREATE OR REPLACE FUNCTION @.facts() RETURNS json LANGUAGE sql AS $$
       FROM unnest(ARRAY['@.leases', '@.counters']) AS t, unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) AS needed
       WHERE NOT has_table_privilege(t, needed)))
 $$;
+
+-- The earlier functions call those that were added, so these get the same owner and users.
+DECLARE
+  _added regprocedure;
+  _role text;
+BEGIN
+  FOR _added IN SELECT oid FROM pg_proc WHERE pronamespace = to_regnamespace('@') AND oid <> ALL (_had) LOOP
+    FOR _role IN SELECT DISTINCT CASE WHEN grantee = 0 THEN 'PUBLIC' ELSE grantee::regrole::text END
+      FROM pg_proc, aclexplode(coalesce(proacl, acldefault('f', proowner))) WHERE oid = ANY (_had) LOOP
+      EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s', _added, _role);
+    END LOOP;
+    FOR _role IN SELECT proowner::regrole FROM pg_proc WHERE oid = ANY (_had) AND proname = 'enter' LOOP
+      BEGIN
+        EXECUTE format('ALTER FUNCTION %s OWNER TO %s', _added, _role);
+      EXCEPTION WHEN insufficient_privilege THEN -- that role may not create in the schema, so it could not upgrade it either
+      END;
+    END LOOP;
+  END LOOP;
+END;
+
+-- The pause of new tables begins now. An earlier revision has not recorded its server, and is taken to have lost nothing.
+BEGIN
+  IF _new THEN
+    PERFORM @.pause_start();
+  ELSIF '@.pause_start'::regproc <> ALL (_had) AND NOT EXISTS (SELECT FROM @.counters WHERE slot < 0) THEN
+    PERFORM @.pause_start();
+    UPDATE @.counters SET token = 0 WHERE slot < 0;
+  END IF;
+EXCEPTION WHEN read_only_sql_transaction THEN -- a logical replica pauses once it is independent
+END;
 
 -- leases_by_place finds the holders of a name and both ends of its queue. It is on an expression so that
 -- the planner, to which the table looks empty, cannot take it for the primary key, or the other way round.

@@ -25,6 +25,7 @@ func logicalPair(t *testing.T) (publisher, replica setup) {
 	})
 	publisher.initialize()
 	replica = publisher.on(own.Copy)
+	replica.sql("TRUNCATE @.counters") // the subscription copies them
 	publisher.sql("CREATE PUBLICATION move FOR ALL TABLES")
 	// The address has no @, which would stand for the schema.
 	replica.sql("CREATE SUBSCRIPTION move CONNECTION 'postgres://" + own.Addr() + "/postgres?user=test' PUBLICATION move")
@@ -33,11 +34,23 @@ func logicalPair(t *testing.T) (publisher, replica setup) {
 }
 
 // Faults: F141.
-func TestDoctorWarnsOfALogicalReplica(t *testing.T) {
+func TestALogicalReplicaRefusesLocks(t *testing.T) {
 	publisher, replica := logicalPair(t)
 	publisher.finds("subscriptions", backend.SeverityOK)
-	replica.await("SELECT FROM @.counters") // of that test lock
-	user := replica.as(replica.newUser())
+	handle, err := publisher.take(publisher.open()).Handle()
+	publisher.must(err)
+	replica.await("SELECT FROM @.leases")
+	user := replica.as(replica.newUser()).impatient()
+	_, tryErr := user.open().TryAcquire(t.Context(), "free", nil)
+	_, resumeErr := user.open().Resume(t.Context(), handle, nil)
+	st, _ := user.store()
+	_, renewErr := st.sendRenewals(t.Context(), []operation{newOperation("job", "id", time.Second)})
+	for _, err := range []error{tryErr, resumeErr, renewErr, user.open().Ping(t.Context())} {
+		if user.want(err, redlock.ErrUnfit); !strings.Contains(err.Error(), "logical replica") {
+			t.Errorf("got %v, want it to name the cause", err)
+		}
+	}
+	user.finds("role", backend.SeverityFailure)
 	wantWarning := func(when string, lk *redlock.Locker) {
 		t.Helper()
 		findings, _ := lk.Doctor(t.Context()) // a failure is among the findings
@@ -53,7 +66,7 @@ func TestDoctorWarnsOfALogicalReplica(t *testing.T) {
 	wantWarning("with NewDB and lib/pq", user.lockerOn(user.database("postgres")))
 
 	if replica.sql("SELECT FROM @.counters") != publisher.sql("SELECT FROM @.counters") {
-		t.Error("Doctor has added token counters to the replica, want only those of the publisher")
+		t.Error("the clients have added token counters to the replica, want only those of the publisher")
 	}
 
 	other := setupAt(t, replica.url)
@@ -64,8 +77,10 @@ func TestDoctorWarnsOfALogicalReplica(t *testing.T) {
 	wantWarning("with a disabled subscription", user.open())
 	replica.sql("DROP FUNCTION @.facts")
 	wantWarning("before Init", user.open())
-	replica.initialize()
+	_, err = replica.open().Init(t.Context(), nil)
+	replica.want(err, redlock.ErrUnfit)
 
+	replica.sql("ALTER SUBSCRIPTION move SET (slot_name = NONE); DROP SUBSCRIPTION move")
 	replica.sql("REVOKE SELECT ON pg_subscription_rel FROM PUBLIC")
 	user.finds("subscriptions", backend.SeverityHint)
 }

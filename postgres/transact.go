@@ -38,7 +38,7 @@ type Beginner interface {
 //     shorter. This needs a TCP connection to a Linux server.
 //   - The holder freezes during a COPY or in the middle of a result, on any kind of socket. The next client
 //     that wants the lock ends the session, once the lease has expired without being broken and the
-//     statement is older than the TTL. This needs revision 1 or later of the schema.
+//     statement is older than the TTL.
 //   - A client breaks the lock with BreakOptions.Now, which ends the session after half a second, whatever
 //     it is doing.
 //
@@ -78,17 +78,7 @@ func do(ctx context.Context, lk *redlock.Locker, name string, transact func(*red
 	return err
 }
 
-// pinSQL calls the SQL function pin. It also takes the identifying advisory lock and sets the timeouts,
-// because revisions 0 and 1 of that function do not do all of this.
-const pinSQL = `SELECT held, CASE WHEN held THEN (
-  SELECT concat(pg_try_advisory_xact_lock_shared(` + pinKey + `),
-    set_config('idle_in_transaction_session_timeout', ms::text, true),
-    set_config('tcp_user_timeout', least(ms, nullif(current_setting('tcp_user_timeout'), '0')::integer)::text, true))
-  FROM (
-    SELECT ceil(1000 * extract(epoch FROM
-      least(expires - renewed, nullif(current_setting('idle_in_transaction_session_timeout'), '0')::interval)))::integer AS ms
-    FROM @.leases WHERE name = lease.name AND token = lease.token AND state = 'held' LIMIT 1) AS shorter) END
-FROM (SELECT decode($1::text, 'hex') AS name, $2::bigint AS token) AS lease, @.pin(name, token) AS held`
+const pinSQL = "SELECT @.pin(decode($1::text, 'hex'), $2::bigint)"
 
 // pin is the statement that checks a lease. Its arguments are name and token.
 type pin struct {
@@ -109,8 +99,7 @@ func (p pin) token() int64 { return int64(p.lease.Token()) }
 // check reads the statement's row, which may also be a *sql.Row.
 func (p pin) check(row pgx.Row) error {
 	var held bool
-	var effects *string
-	err := classify(row.Scan(&held, &effects))
+	err := classify(row.Scan(&held))
 	if err == nil && !held {
 		err = errEnded
 	}

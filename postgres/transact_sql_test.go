@@ -55,7 +55,7 @@ func TestTransactSQLChecksPinsAndCommits(t *testing.T) {
 		s.wantWork(1)
 
 		s.must(DoSQL(ctx, s.open(), db, namespace, "job", func(tx *sql.Tx) error {
-			s.sql("UPDATE @.leases SET expires = now()")
+			s.sql(expireSQL)
 			s.refused(redlock.ErrHeld)
 			return insert(tx)
 		}))

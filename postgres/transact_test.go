@@ -26,11 +26,11 @@ func (s setup) insert(tx pgx.Tx) error {
 func TestLockIsNotGrantedAgainBeforeTheCommit(t *testing.T) {
 	t.Parallel()
 	for how, end := range map[string]func(setup, *redlock.Lease){
-		"expiry":  func(s setup, _ *redlock.Lease) { s.sql("UPDATE @.leases SET expires = now()") },
+		"expiry":  func(s setup, _ *redlock.Lease) { s.sql(expireSQL) },
 		"release": func(s setup, l *redlock.Lease) { s.must(l.Release(s.Context())) },
 		"break": func(s setup, _ *redlock.Lease) {
 			s.must(s.open().Break(s.Context(), "job", nil))
-			s.sql("UPDATE @.leases SET expires = now()")
+			s.sql(expireSQL)
 		},
 		"resume": func(s setup, l *redlock.Lease) {
 			handle, err := l.Handle()
@@ -69,7 +69,7 @@ func TestFrozenTransactionLosesTheLockAndCannotCommit(t *testing.T) {
 	s.sql("UPDATE @.leases SET renewed = expires - interval '200 ms'") // Transact sees a short TTL, but the lease does not expire
 	var next fence.Token
 	err := s.transact(lease, func(pgx.Tx) error {
-		s.sql("UPDATE @.leases SET expires = now()")
+		s.sql(expireSQL)
 		next = s.cycle(lease.Token())
 		return nil
 	})
@@ -83,7 +83,7 @@ func TestDoTellsWhetherItHasCommitted(t *testing.T) {
 	s.sql("CREATE TABLE @.work ()")
 	for _, outcome := range []error{io.EOF, nil} {
 		s.want(Do(t.Context(), s.open(), s.pool(), s.options.Namespace, "job", func(tx pgx.Tx) error {
-			s.sql("UPDATE @.leases SET expires = now()")
+			s.sql(expireSQL)
 			s.refused(redlock.ErrHeld)
 			return errors.Join(s.insert(tx), outcome)
 		}), outcome)
@@ -111,6 +111,5 @@ func TestTransactionHasTheShorterOfTTLAndTheServersTimeouts(t *testing.T) {
 			}
 		}
 	}
-	onEachRevision(t, func(s setup) { test(s, setup.pinned) })
-	test(newSetup(t), setup.pinnedByOldClient)
+	test(newSetup(t), setup.pinned)
 }

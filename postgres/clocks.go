@@ -1,0 +1,30 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+
+	"example.com/redlock/driver"
+)
+
+// The SQL functions store the caller's clocks in traces, and judge traces by them. The clocks travel in a setting of the
+// transaction. These statements use set_config, because pg_stat_statements would list each SET with another value separately.
+
+// clocksSQL returns a statement that sets the clocks, and gives no row. It works on every revision.
+func clocksSQL() string {
+	return fmt.Sprintf("SELECT 1 WHERE set_config('redlock.clocks', '%s', true) IS NULL; ", driver.ReadClocks())
+}
+
+// grantingSQL replaces clocksSQL in a transaction that grants or lengthens leases or holds. It names a function that earlier
+// revisions lack, so that it fails where no traces would be stored.
+func (s schema) grantingSQL(clocks driver.Clocks) string {
+	return fmt.Sprintf("SELECT 1 WHERE concat(set_config('redlock.clocks', '%s', true), '%s.traced'::regproc) IS NULL; ", clocks, s)
+}
+
+// openingOf returns grantingSQL unless all of ops are releases, which work anywhere.
+func (s schema) openingOf(ops []operation, clocks driver.Clocks) string {
+	if slices.ContainsFunc(ops, func(o operation) bool { return !o.Drops }) {
+		return s.grantingSQL(clocks)
+	}
+	return ""
+}
