@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"example.com/redlock/backend"
@@ -32,7 +31,7 @@ func (b *Backend) Doctor(ctx context.Context) ([]backend.Finding, error) {
 	for i, f := range findings {
 		findings[i].Text, findings[i].Remedy, findings[i].Err = b.complete(f.Text), b.complete(f.Remedy), b.completeError(f.Err)
 	}
-	if err == nil && !slices.ContainsFunc(findings, func(f backend.Finding) bool { return f.Check == "lock" }) {
+	if err == nil {
 		locking := b.checkLocking(ctx)
 		findings = append(findings, locking)
 		err = locking.Err

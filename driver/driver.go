@@ -32,8 +32,7 @@ type Store interface {
 	// Hindrance returns what is holding up requests inside the process, such as the application's connection pool, or nil.
 	Hindrance() error
 	// Break, Nodes, Init and Doctor work as the methods of redlock.Locker do. Break is never retried, because a retry might
-	// break the next holder's lease. This package adds a test lock to Doctor, unless the store has its own finding for
-	// the check "lock", for example because a test lock would do harm.
+	// break the next holder's lease. This package adds a test lock to Doctor.
 	Break(ctx context.Context, name string, now bool) error
 	Nodes(ctx context.Context) []backend.NodeState
 	Init(ctx context.Context) []backend.NodeState

@@ -1,4 +1,5 @@
-// Package postgres stores locks in PostgreSQL. Each lease is a row that expires by the database's clock.
+// Package postgres stores locks in PostgreSQL. Each lease is a row that expires by the database's clock,
+// once the next taker's clocks agree.
 // Locks do not depend on session state, so they also work through PgBouncer in transaction mode.
 //
 // [Open], [New] and [NewDB] return a [redlock.Locker]. Create its tables with Locker.Init, or with the SQL
@@ -9,14 +10,17 @@
 // # Stored data
 //
 // Each namespace is a schema called locks_<namespace>, with two tables and the functions that use them. The
-// table counters has at most 1024 rows. The table leases has a row for each holder, waiter and minimum
-// hold. A client that gives up during an outage may leave a row in the state "dropped", which blocks no
-// other client and expires after a minute. A Locker deletes up to 1,000 expired rows on its first try and
-// on every 512th try.
+// table counters has at most 1024 token counters, and two rows that identify the server. The table leases has a row
+// for each holder, waiter and minimum hold. A client that gives up during an outage may leave a row in the state
+// "dropped", which blocks no other client and expires after a minute.
 //
-// The trigger pause on the table leases refuses a lease until the table is 30 s old, or as old as the lease's TTL if
-// that is longer, because the table may replace one whose holders are still working. Callers wait for that, or get
-// ErrQuarantined with Options.FailFast. InitOptions.Force disables the trigger.
+// A Locker deletes up to 1,000 expired rows on its first try and on every 512th try. The state of a lease or hold ends
+// with a trace of its holder's clocks. Such a row stays for a day after it has expired, unless a client takes that
+// lock or runs on the holder's machine.
+//
+// If the two rows do not identify the running server, the tables may lack leases whose holders are still working. No lease is
+// then granted for 30 s, or for the lease's TTL if that is longer. Callers wait for that, or get ErrQuarantined with
+// Options.FailFast. InitOptions.Force ends the pause.
 //
 // # Requests
 //
@@ -150,6 +154,7 @@ package postgres
 //	  heartbeat.go     batches for the waiters far back in a queue, which lock no name
 //	  listener.go      notifications, which wake waiters
 //	  database.go      the text of statements; requests outside a batch
+//	  clocks.go        the statements that pass the client's clocks, for traces
 //	  errors.go        which errors of the server are final
 //	Connections
 //	  open.go          which pools each kind of Locker has
@@ -180,7 +185,8 @@ package postgres
 //	  admin.go         Inspect, List and Break
 //	  pins.go          leases that an open transaction keeps
 //	  fitness.go       Nodes and Init
-//	  pause.go         the pause of new tables, which a trigger in schema.sql enforces
+//	  pause.go         the pause of new tables and after a failover
+//	  upgrade.go       the upgrade of an earlier revision by the first lock
 //	  ping.go          the cheaper check behind Locker.Ping
 //	  revision.go      the comparison of the installed functions with schema.sql
 //	  doctor.go        Doctor, with snapshots.go for old snapshots and grants.go for missing permissions

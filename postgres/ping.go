@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-
 )
 
 // canLockSQL returns true if the user has the functions and the rights that a lock needs. The DELETE changes nothing,

@@ -26,6 +26,7 @@ var schemaSQL string
 //
 // Revision 1 lets waiters detect and end a holder that is frozen in Transact. Revision 2 adds an index for
 // long queues, and speeds up List. Revision 3 lets a lock be released while the server's NOTIFY queue is full.
+// Revision 4, which this version needs, protects locks from clock jumps, failovers and logical replicas.
 //
 // Run an upgrade from revision 0 or 1 in its own transaction, because no lock can be acquired or renewed between
 // building the index and the commit. The upgrade first waits for the table up to six times, delaying

@@ -12,8 +12,8 @@ const subscriptionSQL = `SELECT to_json(coalesce(min(quote_ident(subname)), ''))
 FROM pg_subscription_rel JOIN pg_subscription AS s ON s.oid = srsubid JOIN pg_class AS c ON c.oid = srrelid
 WHERE relnamespace = to_regnamespace('@')`
 
-// checkSubscriptions warns if the server is a logical replica of the locks. Unlike a standby, it accepts writes, and a row
-// that it adds to the table counters conflicts with the publisher's later one.
+// checkSubscriptions warns if the server is a logical replica of the locks, and names the subscription. It also works
+// before Init, when the SQL function check_independent is missing.
 func (s *store) checkSubscriptions(ctx context.Context) backend.Finding {
 	const check = "subscriptions"
 	var subscription string
@@ -28,6 +28,6 @@ func (s *store) checkSubscriptions(ctx context.Context) backend.Finding {
 		return okFinding(check, "no subscription copies the locks from another server")
 	}
 	return warningFinding(check,
-		"the subscription "+subscription+" copies the locks from another server, so a lock taken here can have two holders and stop the replication",
+		"the subscription "+subscription+" copies the locks from another server, so this server grants none",
 		"take locks only on that server until it is read-only and you have dropped the subscription: see postgres/README.md#moving-to-another-server")
 }

@@ -57,11 +57,15 @@ func (p *play) flush(ctx context.Context, n *setup.Node) error {
 
 // jumpClock advances the clock of a node that has the lock by more than the TTL.
 func (p *play) jumpClock(ctx context.Context, n *setup.Node) error {
+	return p.jumpClockBy(ctx, n, time.Minute, "a minute")
+}
+
+func (p *play) jumpClockBy(ctx context.Context, n *setup.Node, by time.Duration, inWords string) error {
 	if err := wantLock(ctx, n, true); err != nil {
 		return err
 	}
-	defer p.Begin(history.Fault, n.Name, "its clock jumps a minute ahead")()
-	if err := fault.JumpClock(ctx, n, time.Minute); err != nil {
+	defer p.Begin(history.Fault, n.Name, "its clock jumps "+inWords+" ahead")()
+	if err := fault.JumpClock(ctx, n, by); err != nil {
 		return err
 	}
 	return wantLock(ctx, n, false)

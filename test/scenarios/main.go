@@ -111,7 +111,7 @@ func (r result) check() error {
 			errs = append(errs, fmt.Errorf("%s: %s has lost %v updates behind a gate", r.title, o.lock, o.gated))
 		}
 	}
-	// The promises alone would excuse this in an unwatched scenario.
+	// The promises alone would excuse this in a scenario with mayOverlap.
 	usual, _ := r.outcomeOf(checked)
 	if short, played := r.outcomeOf(shortPause); played && short.hasTwoHolders() && !usual.hasTwoHolders() {
 		errs = append(errs, fmt.Errorf("%s: %s has two holders, but the default max-ttl has not", r.title, shortPause.name))

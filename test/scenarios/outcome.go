@@ -47,7 +47,7 @@ func (s scenario) judge(l lock, h history.History) (outcome, error) {
 	story := storyOf(h, s.gated)
 	o := outcome{
 		lock:        l,
-		mayOverlap:  s.unwatched,
+		mayOverlap:  s.mayOverlap,
 		violations:  whole.Violations,
 		stalls:      h.Stalls(),
 		outage:      whole.Outage,

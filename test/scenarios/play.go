@@ -81,7 +81,7 @@ func (s scenario) play(ctx context.Context, l lock) (_ outcome, err error) {
 // preferViolation returns an error for a promise that the lock has broken in h, or err if there is none. A lost
 // lease makes the script miss its fault, and returning errMissed would cause a retry that hides the loss.
 func (s scenario) preferViolation(err error, l lock, h history.History) error {
-	o := outcome{lock: l, mayOverlap: s.unwatched, violations: history.Check(h, unlimited).Violations}
+	o := outcome{lock: l, mayOverlap: s.mayOverlap, violations: history.Check(h, unlimited).Violations}
 	for _, v := range o.brokenPromises() {
 		if v.Rule != history.Evidence {
 			return fmt.Errorf("a promise is broken: %v. Then: %s", v, err.Error())

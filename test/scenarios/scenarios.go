@@ -20,8 +20,9 @@ type scenario struct {
 	// gated is set if writes go through a gate, provided that the lock issues fencing tokens.
 	gated bool
 	// unwatched is set if no client that knew the server before the fault uses it afterwards, so there is no bystander.
-	// Even the checked lock does not promise one holder then.
 	unwatched bool
+	// mayOverlap is set if even the checked lock does not promise one holder.
+	mayOverlap bool
 	// ownJob is set if the script itself decides how long A works and whether it renews.
 	ownJob bool
 	// shown is how much of the play the picture shows, counted from its start.
@@ -67,6 +68,16 @@ var scenarios = []scenario{
 		gated:     true,
 		unwatched: true,
 		shown:     9 * time.Second,
+	},
+	{
+		file:       "single-clock-days",
+		title:      "The only node's clock jumps by two days",
+		story:      "A holds the lock. The server's clock jumps so far that even the trace of the lock expires. Then B starts, and asks for it.",
+		servers:    oneNodeWithClock,
+		script:     (*play).clockJumpsFarWithNewcomer,
+		unwatched:  true,
+		mayOverlap: true,
+		shown:      9 * time.Second,
 	},
 	{
 		file:    "pause",

@@ -123,7 +123,7 @@ func TestACheckedJobSurvivesARestartAndAFlush(t *testing.T) {
 // In these scenarios best effort has two holders, and both of them write.
 func TestBestEffortLosesNoUpdateBehindAGate(t *testing.T) {
 	onRealServers(t)
-	for _, file := range []string{"flush", "single-twice", "single-clock"} {
+	for _, file := range []string{"flush", "single-twice", "single-clock-days"} {
 		t.Run(file, func(t *testing.T) {
 			t.Parallel()
 			o, err := scenarioOf(file).playUntilValid(t.Context(), bestEffort, log.New(t.Output(), "", 0))
@@ -152,10 +152,28 @@ func TestBestEffortIsSafeAfterASentinelFailover(t *testing.T) {
 	}
 }
 
-// This is the limit that the README states for one server, and its remedy.
-func TestOnlyAGateHelpsWhenTheOnlyClockJumps(t *testing.T) {
+func TestBothModesAreSafeWhenTheOnlyClockJumps(t *testing.T) {
 	onRealServers(t)
-	o, err := scenarioOf("single-clock-gate").playUntilValid(t.Context(), checked, log.New(t.Output(), "", 0))
+	for _, l := range []lock{checked, bestEffort.renewing()} {
+		t.Run(l.String(), func(t *testing.T) {
+			t.Parallel()
+			o, err := scenarioOf("single-clock").playUntilValid(t.Context(), l, log.New(t.Output(), "", 0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if o.safety() != "safe" {
+				t.Errorf("got the outcome %q, want it safe", o.cell())
+			}
+		})
+	}
+}
+
+// This is the limit that the README states for one server, and its remedy.
+func TestOnlyAGateHelpsWhenTheOnlyClockJumpsByDays(t *testing.T) {
+	onRealServers(t)
+	s := scenarioOf("single-clock-days")
+	s.gated = true
+	o, err := s.playUntilValid(t.Context(), checked, log.New(t.Output(), "", 0))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -353,7 +371,7 @@ func TestTwoHoldersBreakOnlyThePromiseOfTheCheckedLock(t *testing.T) {
 }
 
 func TestAShortMaxTTLMayNotAddASecondHolder(t *testing.T) {
-	s := scenario{unwatched: true}
+	s := scenario{mayOverlap: true}
 	two := twoHolders[1:]
 	one := two[:2]
 	for name, tt := range map[string]struct {

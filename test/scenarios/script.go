@@ -159,11 +159,13 @@ func (p *play) clockJumps(ctx context.Context) error {
 
 // clockJumpsWithNewcomer makes B a new process, which has no earlier reading of the only clock.
 func (p *play) clockJumpsWithNewcomer(ctx context.Context) error {
+	return p.faultDuringJob(ctx, func() error { return errors.Join(p.jumpClock(ctx, p.Nodes[0]), p.b.Restart()) })
+}
+
+// clockJumpsFarWithNewcomer is clockJumpsWithNewcomer with a jump that no trace outlasts.
+func (p *play) clockJumpsFarWithNewcomer(ctx context.Context) error {
 	return p.faultDuringJob(ctx, func() error {
-		if err := p.jumpClock(ctx, p.Nodes[0]); err != nil {
-			return err
-		}
-		return p.b.Restart()
+		return errors.Join(p.jumpClockBy(ctx, p.Nodes[0], 48*time.Hour, "two days"), p.b.Restart())
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 const maxClockOffset = 250 * time.Millisecond
 
 // neverStep warns of the way in which a time service corrects a large offset, especially when it starts.
-const neverStep = "while Redis runs, adjust its clock only gradually, because a jump can give a lock two holders (docs/reference.md#redis-clock-faults)"
+const neverStep = "while Redis runs, adjust its clock only gradually, because a jump stops holders, and can give a lock two holders (docs/reference.md#a-clock-that-jumps-ahead)"
 
 const remedyOffset = "nothing, because a steady offset harms no lock; " + neverStep
 
