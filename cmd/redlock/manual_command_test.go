@@ -29,6 +29,8 @@ func TestTheManualShowsWhyALockIsNotFree(t *testing.T) {
 	runEnv(t, env, "run", "--schedule", farSchedule(), "nightly", "--", "true").want(t, 0, "")
 	for _, url := range urls {
 		redisDo(t, url, "SET", "redlock:{cache}", "x")
+		// A holder whose clock was far ahead has crashed.
+		redisDo(t, url, "SET", "redlock:{backup}:trace", strings.Repeat("a", 32)+" 1 30000 9000000000000 - 0 0 1798993875120417 ann@web1:6")
 	}
 
 	term := newReaderTerminal(t, strings.NewReplacer(), env...)

@@ -27,6 +27,10 @@ func opensStored(t *testing.T, r release, s servers, folder string) {
 	}
 	stored := cliproc.Locks(t, readText(t, folder+"/list.jsonl"))
 	c.Sees(t, stored, "list")
+	if s.isPostgres() && r.revision < 2 { // no client builds the index by itself
+		c.Want(t, exitConfig, "run", "-n", "free", "true")
+		c.Want(t, 0, "init")
+	}
 	for _, l := range stored {
 		c.Want(t, exitHeld, "run", "-n", l.Name, "true")
 	}

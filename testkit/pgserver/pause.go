@@ -6,10 +6,11 @@ package pgserver
 // for tests that must run a plain init as it was written, and needs a superuser.
 const SkipPausesSQL = `CREATE FUNCTION public.skip_pause() RETURNS event_trigger LANGUAGE plpgsql AS $$
 DECLARE
-  _table regclass;
+  _schema text;
 BEGIN
-  FOR _table IN SELECT tgrelid FROM pg_trigger JOIN pg_event_trigger_ddl_commands() ON objid = oid WHERE tgname = 'pause' LOOP
-    EXECUTE format('ALTER TABLE %s DISABLE TRIGGER pause', _table);
+  -- The index is the last step of an installation.
+  FOR _schema IN SELECT schema_name FROM pg_event_trigger_ddl_commands() WHERE object_identity LIKE '%.leases_by_place' LOOP
+    EXECUTE format('UPDATE %I.counters SET token = 0 WHERE slot < 0', _schema);
   END LOOP;
 END $$;
-CREATE EVENT TRIGGER skip_pause ON ddl_command_end WHEN TAG IN ('CREATE TRIGGER') EXECUTE FUNCTION public.skip_pause()`
+CREATE EVENT TRIGGER skip_pause ON ddl_command_end WHEN TAG IN ('CREATE INDEX') EXECUTE FUNCTION public.skip_pause()`
