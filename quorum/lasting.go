@@ -1,10 +1,12 @@
 package quorum
 
 import (
+	"errors"
 	"time"
 
 	"example.com/redlock/internal/monotime"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/internal/shared/wait"
 )
 
@@ -24,12 +26,17 @@ func (p *peer) leasesDependOnIt() bool {
 	return !b.machine.LeasesSurviveOn(others)
 }
 
-// backOff delays the next hello after a failed one, by usual or by lastingBackoff, whichever is longer. b.mu is held.
-func (p *peer) backOff(usual time.Duration) {
+// backOff delays the next hello after one that has failed with err, by usual or by lastingBackoff, whichever is longer.
+// If the node is in a back-off of its own, lastingBackoff ends with that, or the two would add up. b.mu is held.
+func (p *peer) backOff(usual time.Duration, err error) {
 	now := p.backend.now
 	p.hello.failingSince = monotime.Earlier(p.hello.failingSince, now)
 	p.hello.usualNotBefore = now.Add(usual)
-	p.hello.notBefore = now.Add(max(usual, p.lastingBackoff()))
+	lasting := p.lastingBackoff()
+	if failed, ok := errors.AsType[*protocol.CallError](err); ok && failed.RetryAfter != 0 {
+		lasting = min(lasting, failed.RetryAfter)
+	}
+	p.hello.notBefore = now.Add(max(usual, lasting))
 }
 
 // lastingBackoff returns the minimum delay between hellos, which grows with the time for which they have been failing.

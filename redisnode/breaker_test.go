@@ -45,3 +45,19 @@ func TestOnlyAHolderDialsAFailingServerAtEachHello(t *testing.T) {
 		})
 	}
 }
+
+// The slots of one master come back for the same try, and so may a hello and the poll of the sentinels.
+func TestBreakerSharesATryInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b breaker
+		b.record(t.Context(), errors.New("connection refused"))
+		time.Sleep(time.Minute)
+		if _, err := b.admit(t.Context(), false); err != nil {
+			t.Fatalf("the first caller got %v, want a try", err)
+		}
+		time.AfterFunc(time.Millisecond, func() { b.record(t.Context(), nil) })
+		if _, err := b.admit(t.Context(), false); err != nil {
+			t.Errorf("the second caller got %v although the server is back", err)
+		}
+	})
+}

@@ -171,6 +171,7 @@ func (r searchResult) or(other searchResult) searchResult {
 	}
 	r.foundMember = r.foundMember || other.foundMember
 	r.foreignErr = cmp.Or(r.foreignErr, other.foreignErr)
+	r.err = postponed(r.err, later(retryTimeOf(r.err), retryTimeOf(other.err)))
 	return r
 }
 

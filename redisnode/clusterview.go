@@ -42,8 +42,8 @@ func (p slotLocation) here() bool {
 // visit connects to a server, and reads its view.
 func (c *cluster) visit(ctx context.Context, address string) (*connection, *clusterView, error) {
 	breaker := c.breakerOf(address)
-	if err := breaker.admit(c.target.isUrgent()); err != nil {
-		return nil, nil, err
+	if retryAt, err := breaker.admit(ctx, c.target.isUrgent()); err != nil {
+		return nil, nil, postponed(err, retryAt)
 	}
 	conn, err := connectNamed(ctx, c.target, address)
 	breaker.record(ctx, err)

@@ -34,10 +34,12 @@ func (refusedConnection) Is(target error) bool { return target == ErrNotSent }
 // callError classifies the error of a call that got no reply.
 func callError(err error) *protocol.CallError {
 	if known, ok := errors.AsType[*protocol.CallError](err); ok {
-		return new(*known)
+		e := *known
+		e.RetryAfter = max(e.RetryAfter, retryAfter(err))
+		return &e
 	}
 	text := err.Error()
-	e := &protocol.CallError{Err: adviseRefusal(shortenError(err)), Denied: rediserr.IsDenied(text)}
+	e := &protocol.CallError{Err: adviseRefusal(shortenError(err)), Denied: rediserr.IsDenied(text), RetryAfter: retryAfter(err)}
 	if rediserr.IsUnknownCommand(err) {
 		e = unsupportedError("a command that locks need", err)
 		e.Denied = true // no retry would help

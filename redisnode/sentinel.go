@@ -175,7 +175,7 @@ func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
 	}
 	for count := 0; count < client.Majority(len(s.listed)); {
 		if len(round.pending) == 0 {
-			return guess, s.noMajority(markDuplicates(round.received))
+			return guess, postponed(s.noMajority(markDuplicates(round.received)), round.retryAt)
 		}
 		if !round.next(ctx) {
 			return guess, outageError(fmt.Errorf("the sentinels have not answered: %w", ctx.Err()))
@@ -184,6 +184,7 @@ func (s *sentinels) confirm(ctx context.Context) (guess masterTerm, err error) {
 	}
 	if !s.target.bestEffort {
 		err = s.confirmWithAll(ctx, round, guess)
+		err = postponed(err, round.retryAt)
 	}
 	if err == nil {
 		s.recordMaster(guess, asked)

@@ -2,6 +2,7 @@ package redisnode
 
 import (
 	"context"
+	"time"
 
 	"example.com/redlock/redisnode/internal/redisurl"
 )
@@ -19,6 +20,8 @@ type sentinelRound struct {
 	pending map[*sentinel]bool
 	// aliases has the further addresses of listed names that were asked.
 	aliases map[string]bool
+	// retryAt is the latest of those in received.
+	retryAt time.Time
 }
 
 func newSentinelRound() *sentinelRound {
@@ -51,6 +54,7 @@ func (r *sentinelRound) next(ctx context.Context) bool {
 		v.isAlias = r.aliases[v.Sentinel]
 		delete(r.pending, v.from)
 		r.received = append(r.received, v)
+		r.retryAt = later(r.retryAt, v.retryAt)
 		return true
 	case <-ctx.Done():
 		return false

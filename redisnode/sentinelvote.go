@@ -68,6 +68,8 @@ type vote struct {
 	isAlias bool
 	// promotedAgo (best effort) is how long ago it learned of the failover to Master. It is 0 if it reports none.
 	promotedAgo time.Duration
+	// retryAt, unless zero, is the end of the back-off because of which it was not asked.
+	retryAt time.Time
 }
 
 func (v vote) names(master masterTerm) bool {
@@ -78,8 +80,8 @@ func (v vote) names(master masterTerm) bool {
 func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
 
 func (s *sentinel) ask(ctx context.Context) vote {
-	if err := s.breaker.admit(s.isUrgent()); err != nil {
-		return vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: err}, from: s}
+	if retryAt, err := s.breaker.admit(ctx, s.isUrgent()); err != nil {
+		return vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: err}, from: s, retryAt: retryAt}
 	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout+s.conn.target.dialer.allowance())
 	defer cancel()

@@ -47,7 +47,7 @@ func (s *guardStore) Read() (guard.Node, error) {
 		var err error
 		master, err = s.node.sentinels.confirm(s.ctx)
 		if err != nil {
-			return guard.Node{}, err
+			return guard.Node{}, callError(err)
 		}
 	}
 	q := codec.ReadState(s.keys, wordsOf(s.check.inScript))

@@ -37,8 +37,8 @@ const (
 // a redial or for which best effort lets holders reclaim, with some slack.
 const recovery = 4500 * time.Millisecond
 
-// rows are the stores. Only independent Redis servers run in virtual time. Sentinels and the members of a Cluster watch
-// each other in real time, and Open of the other stores accepts no dialer.
+// rows are the stores. Only independent Redis servers are measured in virtual time. Sentinels and the members of a Cluster
+// watch each other in real time, and Open of the other stores accepts no dialer.
 var rows = map[string]row{
 	"one Redis":   {start: startRedis(1), virtual: true, modes: redisModes},
 	"three Redis": {start: startRedis(3), virtual: true, modes: redisModes},

@@ -73,7 +73,7 @@ func startRedis(n int) func(*testing.T) *store {
 
 // startSentinel gives the sentinels the user's name as their password.
 func startSentinel(t *testing.T) *store {
-	group := fixture.StartSentinel(t, redisserver.SentinelOptions{Args: redisUser, SentinelPassword: user, DownAfter: time.Minute}).Sentinel
+	group := fixture.StartSentinel(t, redisserver.SentinelOptions{Args: redisUser, SentinelPassword: user, DownAfter: time.Hour}).Sentinel
 	servers := []server{{name: "the master", address: group.Servers()[0].Addr(), replica: group.Servers()[1].Addr()}}
 	var hosts []string
 	for i, sentinel := range group.Sentinels() {
@@ -82,7 +82,7 @@ func startSentinel(t *testing.T) *store {
 	}
 	s := newRedisStore(urlOf("redis+sentinel", hosts...) + "/" + redisserver.MasterName + "?sentinel_password=" + user)
 	s.servers = servers
-	s.extraRecovery = breakerBackoff + time.Second // best effort lets holders reclaim for two seconds here
+	s.extraRecovery = time.Second // best effort lets holders reclaim for two seconds here
 	s.extents = []extent{
 		{name: "the master", ports: firstServer, hasReplicas: true},
 		{name: "one sentinel", ports: func(n network) []*port { return n[1:2] }, tolerated: true},
@@ -92,13 +92,9 @@ func startSentinel(t *testing.T) *store {
 	return s
 }
 
-// breakerBackoff is the longest back-off between tries at a sentinel or a member of a Cluster. It can follow the
-// node's own back-off.
-const breakerBackoff = 3 * time.Second
-
 // startCluster lists only the masters, each of which has one of the three slots.
 func startCluster(t *testing.T) *store {
-	cluster := fixture.StartCluster(t, redisserver.ClusterOptions{Args: redisUser, Replicas: 1, NodeTimeout: time.Minute}).Cluster
+	cluster := fixture.StartCluster(t, redisserver.ClusterOptions{Args: redisUser, Replicas: 1, NodeTimeout: time.Hour}).Cluster
 	var servers []server
 	var hosts []string
 	for i, master := range cluster.Servers()[:3] {
@@ -109,7 +105,6 @@ func startCluster(t *testing.T) *store {
 	}
 	s := newRedisStore(urlOf("redis+cluster", hosts...))
 	s.servers = servers
-	s.extraRecovery = breakerBackoff
 	s.extents = []extent{{name: "one master", ports: firstServer, tolerated: true, hasReplicas: true}, everyServer}
 	return s
 }

@@ -1,5 +1,7 @@
 package protocol
 
+import "time"
+
 // CallError is why a whole call, or a hello, got no reply.
 type CallError struct {
 	// Sent is true if the node may have carried the call out, or may still do
@@ -25,6 +27,8 @@ type CallError struct {
 	Replica bool
 	// Several is true if the address leads to several servers.
 	Several bool
+	// RetryAfter, unless zero, is the rest of a back-off that has kept the node from trying some of its servers.
+	RetryAfter time.Duration
 	// Err is the cause; its text holds no credentials.
 	Err error
 }
