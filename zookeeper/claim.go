@@ -51,7 +51,7 @@ func (c *claim) tryInSession(ctx context.Context) (driver.Turn, error) {
 		c.place = &place{sessionUser: user, request: r, dir: dir, prefix: prefix}
 		c.store.ownPrefixes.Store(prefix, nil)
 	}
-	p := c.place
+	p, sent := c.place, time.Now()
 	turn, err := call(ctx, p.sessionUser, func() (driver.Turn, error) {
 		turn, err := p.try()
 		if err == nil {
@@ -71,6 +71,7 @@ func (c *claim) tryInSession(ctx context.Context) (driver.Turn, error) {
 		return turn, err
 	}
 	if err == nil && turn.Token != 0 {
+		c.recordGrant(sent, turn.Lasts)
 		c.watch = time.AfterFunc(briefHold, c.wake)
 	}
 	return turn, lostIfExpired(err)
@@ -78,8 +79,10 @@ func (c *claim) tryInSession(ctx context.Context) (driver.Turn, error) {
 
 // Renew implements driver.Claim.
 func (c *claim) Renew(ctx context.Context) (time.Duration, error) {
+	sent := time.Now()
 	lasts, err := call(ctx, c.place.sessionUser, c.place.renew)
 	if err == nil {
+		c.recordGrant(sent, lasts)
 		c.place.confirmLogin()
 	}
 	return lasts, lostIfExpired(err)

@@ -55,7 +55,8 @@
 // Connecting may take up to 5 s, including TLS, but after a second the
 // Locker dials the next member as well. When a connection ends, the Locker backs off for 25 to 400 ms after
 // each round over the hosts, and in a long outage up to 1 s. Its holders and waiters wake once to set their
-// watches again.
+// watches again. If a member keeps dropping connections, a session connects to it only every 3 s, or more often
+// if the TTL is below 6 s or a lease is about to expire.
 //
 // If a connection is silent for 300 ms after a request, the Locker sends a write through the same member in
 // a brief second session. If only that write is answered, the first session reconnects and keeps its
@@ -108,6 +109,7 @@ package zookeeper
 //	  login.go      the credentials of a session
 //	  user.go       one user of a session; requests with a context
 //	  route.go      the choice of the next member
+//	  pace.go       slowing down if a member keeps dropping links
 //	  dial.go       the dials of members, which may overlap
 //	  link.go       one connection, with the features that the client library lacks
 //	  overdue.go    when a silent link is replaced

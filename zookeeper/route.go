@@ -18,13 +18,16 @@ type route struct {
 	// park signals that the session has ended, and that the client has no connection any more.
 	park       func()
 	supervisor supervisor
+	// spacing is session.linkSpacing.
+	spacing func(linkSeries) time.Duration
 	// lastZxid is the largest in any reply. Only the reader of the latest link changes it.
 	lastZxid atomic.Int64
-	// race, members, next and failures belong to the client's goroutine.
+	// race, members, next, failures and series belong to the client's goroutine.
 	race     *dialRace // for the next link
 	members  []string
-	next     int // counts the calls of Next
-	failures int // counts the members that have failed since the last link was up
+	next     int                   // counts the calls of Next
+	failures int                   // counts the members that have failed since the last link was up
+	series   map[string]linkSeries // by member
 
 	mu   sync.Mutex // guards what follows. link.mu is taken under it.
 	link *link      // the latest
@@ -57,12 +60,17 @@ func (r *route) Next() (member string, retryStart bool) {
 	if r.next > 0 && r.failures%r.Len() == 0 { // also after a success, since a member may drop every connection
 		sleep(r.lifeCtx, r.backoff())
 	}
+	r.next++
+	member = r.members[r.next%r.Len()]
+	series := r.series[member]
+	if delay := time.Until(series.last.Add(r.spacing(series))); delay > 0 {
+		sleep(r.lifeCtx, delay)
+	}
 	retryStart = r.lifeCtx.Err() != nil
 	if retryStart {
 		r.park()
 	}
-	r.next++
-	return r.members[r.next%r.Len()], retryStart
+	return member, retryStart
 }
 
 // backoff returns the delay before the members are tried again. It doubles at first, and in a long outage it is a
@@ -111,6 +119,7 @@ func (r *route) Connected() {
 	r.ensemble.answered.Store(r.link.member, true)
 	r.up = true
 	r.failures = 0
+	r.series[r.link.member] = r.series[r.link.member].with(time.Now())
 	r.settle(nil)
 }
 

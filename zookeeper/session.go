@@ -69,6 +69,7 @@ func newSession(ctx context.Context, e *ensemble, members []string, ttl time.Dur
 	s.route = &route{
 		ensemble: e, lifeCtx: s.lifeCtx, park: sync.OnceFunc(func() { close(s.parked) }), settled: make(chan struct{}),
 		refused: make(chan struct{}), lastUp: time.Now(), timeout: timeout, supervisor: supervisor,
+		spacing: s.linkSpacing, series: map[string]linkSeries{},
 	}
 	s.conn, s.events, err = zk.Connect(members, timeout, zk.WithHostProvider(s.route), zk.WithDialer(s.route.dial),
 		zk.WithEventCallback(s.handleEvent), zk.WithLogger(log.New(io.Discard, "", 0)))

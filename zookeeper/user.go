@@ -3,6 +3,7 @@ package zookeeper
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -18,6 +19,8 @@ type sessionUser struct {
 	// So a create that waits in the client cannot overtake its undo.
 	busy    chan struct{}
 	watched []string
+	// deadline is when the user's lease ends unless it is renewed. It is nil if the user has never held one.
+	deadline atomic.Pointer[time.Time]
 }
 
 func (s *session) newUser(wake func()) *sessionUser {

@@ -34,6 +34,8 @@ func Open(ctx context.Context, url string, o *redlock.Options) (*redlock.Locker,
 type store struct {
 	*ensemble
 	janitor *janitor
+	// driftMargin returns the part of a TTL that a holder does not rely on.
+	driftMargin func(ttl time.Duration) time.Duration
 	// ownPrefixes has the prefix of each open claim's place as a key, so that Peek can recognise their nodes.
 	ownPrefixes sync.Map
 	// running counts the goroutines of the sessions and the janitor.
@@ -56,7 +58,7 @@ func newStore(url string, o *redlock.Options) (*store, driver.Config, error) {
 	if err != nil {
 		return nil, cfg, err
 	}
-	s := &store{ensemble: e}
+	s := &store{ensemble: e, driftMargin: driftMargin(o)}
 	s.janitor = newJanitor(s)
 	s.lifeCtx, s.end = context.WithCancelCause(context.Background())
 	return s, cfg, nil
