@@ -27,6 +27,7 @@ type cluster struct {
 	end        context.CancelFunc
 	current    lazy[*link]
 	membership membership
+	redials    redials
 }
 
 // member is one server.

@@ -72,6 +72,9 @@
 // on a new one. If only the new connection answers, requests and watches move to it, so acquiring the lock
 // takes about half a second. Otherwise the delay before the next check doubles, up to 4.8 s.
 //
+// If a member keeps dropping connections, requests wait up to 2 s before they reconnect, except for the renewals
+// of holders.
+//
 // A cluster that was restored from a snapshot does not answer requests with an earlier login. So if a request
 // times out, the Locker checks whether the member answers only requests without the login, and in that case logs
 // in again. It cannot replace a token that you have given to [New].
@@ -123,6 +126,7 @@ package etcd
 //	  link.go        requests to that member, the login, and failover
 //	  restore.go     the new login after the cluster was restored from a snapshot
 //	  connection.go  the connection to a member, which is replaced if it is dead; dial.go makes it
+//	  redial.go      slowing down if a member keeps dropping connections
 //	  membership.go  the check that all addresses lead to one cluster
 //	  batch.go       many operations in one transaction
 //	  errors.go      which errors of etcd are final

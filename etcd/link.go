@@ -156,7 +156,7 @@ func sendIfOneCluster[T any](ctx context.Context, c *cluster, request func(conte
 func send[T any](ctx context.Context, c *cluster, request func(context.Context, *link) (T, error)) (answer T, err error) {
 	for range 2 {
 		var l *link
-		l, err = c.current.get(ctx)
+		l, err = c.currentLink(ctx)
 		if err != nil {
 			return answer, err
 		}

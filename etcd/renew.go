@@ -36,6 +36,7 @@ type renewed struct {
 // A leader answers a keep-alive alone, even if it is deposed. The read proves who led after that
 // moment, and every later leader gives all leases their full time again.
 func (c *cluster) renewAll(ctx context.Context, renewals []renewal) ([]renewed, error) {
+	ctx = urgently(ctx)
 	gets := make([]clientv3.Op, len(renewals))
 	for i, r := range renewals {
 		gets[i] = clientv3.OpGet(r.place.key)

@@ -91,7 +91,7 @@ func endsWatch(a *pb.WatchResponse) bool { return !a.Created || a.Canceled }
 
 // watch is watchStream.watch on the current link.
 func (c *cluster) watch(ctx context.Context, create *pb.WatchCreateRequest, final func(*pb.WatchResponse) bool) error {
-	l, err := c.current.get(ctx)
+	l, err := c.currentLink(ctx)
 	if err != nil {
 		return err
 	}
