@@ -49,6 +49,7 @@ func (p *peer) watchConnection(c protocol.Connection) {
 	stopTimer(&p.idle.timer)
 	if c != nil && c != p.idle.watched {
 		p.idle.watched = c
+		p.drops.commands.Record()
 		c.OnClose(func() { p.handleClosed(c) })
 	}
 }
@@ -63,6 +64,9 @@ func (p *peer) handleClosed(c protocol.Connection) {
 		return
 	}
 	idle.watched = nil
+	if p.backOffIfDropping() {
+		return
+	}
 	if b.now.Sub(idle.lastDue) >= 2*maxIdleSpacing {
 		idle.spacing = 0
 	}

@@ -117,3 +117,36 @@ func TestHolderJoinsANodeAfterThePauseIfItCameTooLateToReclaim(t *testing.T) {
 		})
 	}
 }
+
+// Most connections end before their hello is answered, and the others just after it.
+func TestIdleBackendSlowsDownIfFewHellosSucceed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newMemCluster(t, 1)
+		var faulty atomic.Bool
+		var hellos atomic.Int64
+		b := c.openWith(&Config{}, func(_ int, n *memnode.Client) Node {
+			return n.On(memnode.Hello, func(r memnode.Request) {
+				if faulty.Load() && hellos.Add(1)%6 != 0 {
+					r.Answer(nil, &protocol.CallError{Err: errors.New("connection reset")})
+					return
+				}
+				r.Pass()
+				if faulty.Load() {
+					time.AfterFunc(20*time.Millisecond, func() { c.nodes[0].Down(true); c.nodes[0].Down(false) })
+				}
+			})
+		})
+		_ = c.acquire(b, request10s).Release(t.Context())
+		faulty.Store(true)
+		c.nodes[0].Down(true)
+		c.nodes[0].Down(false)
+		time.Sleep(time.Minute)
+		before := hellos.Load()
+		time.Sleep(time.Minute)
+		if got := hellos.Load() - before; got == 0 || got > 30 {
+			t.Errorf("%d hellos in a minute, want 1 to 30", got)
+		}
+		faulty.Store(false)
+		time.Sleep(time.Second)
+	})
+}

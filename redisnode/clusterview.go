@@ -46,11 +46,16 @@ func (c *cluster) visit(ctx context.Context, address string) (*connection, *clus
 		return nil, nil, postponed(err, retryAt)
 	}
 	conn, err := connectNamed(ctx, c.target, address)
-	breaker.record(ctx, err)
 	if err != nil {
+		breaker.record(ctx, err)
 		return nil, nil, err
 	}
 	view, err := c.readView(ctx, conn)
+	if err != nil && isAnswer(err) { // the member works, and may soon be ready
+		breaker.record(ctx, nil)
+	} else {
+		breaker.record(ctx, err)
+	}
 	if err != nil {
 		conn.Close()
 		return nil, nil, err

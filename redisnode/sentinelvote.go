@@ -8,10 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"example.com/redlock/internal/redis/protocol"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/redisnode/internal/rediserr"
 	"example.com/redlock/redisnode/internal/resp"
 )
@@ -22,6 +24,7 @@ var (
 	errNoTerm        = errors.New("it does not report the master's config-epoch")
 	errNoID          = errors.New("it reports neither SENTINEL MYID nor a run_id, so only the less safe --best-effort can use it")
 	errListedTwice   = errors.New("it is listed twice")
+	errKeepsDropping = errors.New("it keeps closing the connection")
 )
 
 // sentinel is the client's connection to one sentinel.
@@ -37,6 +40,11 @@ type sentinel struct {
 	breaker    breaker
 	// isUrgent is target.isUrgent of the master.
 	isUrgent func() bool
+
+	mu sync.Mutex // guards what follows
+	// redials records the connections over which it was asked, and askedOver is the last of them.
+	redials   wait.Redials
+	askedOver *pipe
 }
 
 func newSentinel(t target) *sentinel {
@@ -79,8 +87,32 @@ func (v vote) names(master masterTerm) bool {
 // voter is the sentinel's id, or else its address.
 func (v vote) voter() string { return cmp.Or(v.id, v.Sentinel) }
 
+// admit is breaker.admit, which also spares a sentinel that answers but keeps dropping its connections.
+func (s *sentinel) admit(ctx context.Context) (retryAt time.Time, err error) {
+	urgent := s.isUrgent()
+	s.mu.Lock()
+	next := s.redials.Next()
+	s.mu.Unlock()
+	if !urgent && time.Now().Before(next) && s.conn.openPipe() == nil {
+		return next, errKeepsDropping
+	}
+	return s.breaker.admit(ctx, urgent)
+}
+
+// record is breaker.record, which also counts the connections.
+func (s *sentinel) record(ctx context.Context, err error) {
+	s.breaker.record(ctx, err)
+	p := s.conn.lastPipe()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if p != nil && p != s.askedOver {
+		s.askedOver = p
+		s.redials.Record()
+	}
+}
+
 func (s *sentinel) ask(ctx context.Context) vote {
-	if retryAt, err := s.breaker.admit(ctx, s.isUrgent()); err != nil {
+	if retryAt, err := s.admit(ctx); err != nil {
 		return vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: err}, from: s, retryAt: retryAt}
 	}
 	ctx, cancel := context.WithTimeout(ctx, sentinelTimeout+s.conn.target.dialer.allowance())
@@ -96,7 +128,7 @@ func (s *sentinel) ask(ctx context.Context) vote {
 	if errors.Is(errs[0], errDropped) {
 		replies, errs = s.conn.doAll(ctx, "", commands...)
 	}
-	s.breaker.record(ctx, errs[0])
+	s.record(ctx, errs[0])
 	v := vote{Naming: protocol.Naming{Sentinel: s.conn.target.Address, Err: errs[0]}, from: s}
 	isOld := !s.bestEffort && rediserr.IsPermanent(errs[1]) && v.Err == nil && !rediserr.IsDenied(errs[1].Error())
 	if isOld { // all commands are repeated, because a new connection might reach another sentinel
