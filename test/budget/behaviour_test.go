@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/elect"
@@ -24,13 +25,15 @@ type behaviour struct {
 	counted func(*cell) (minutes float64)
 	// alwaysCosts is set if the client must keep trying, so that a count of zero is a fault of the test.
 	alwaysCosts bool
+	// holds is set if the client keeps a lock when it gets one.
+	holds bool
 }
 
 var behaviours = []behaviour{
 	{name: "idle", before: func(c *cell) error { return lockOnce(c.t.Context(), c.locker, c.lock) }},
-	{name: "holding", before: hold},
+	{name: "holding", before: hold, holds: true},
 	{name: "waiting", before: campaign, alwaysCosts: true},
-	{name: "new", atFault: func(c *cell) { _ = hold(c) }}, // a service that starts, and stays idle if it gets no lock
+	{name: "new", atFault: func(c *cell) { _ = hold(c) }, holds: true}, // a service that starts, and stays idle without a lock
 	{name: "job", before: openJobs, counted: runJobs, alwaysCosts: true},
 }
 
@@ -51,7 +54,10 @@ func runJobs(c *cell) float64 {
 	var running sync.WaitGroup
 	for i, lk := range c.jobs {
 		running.Go(func() {
-			_ = lockOnce(c.t.Context(), lk, fmt.Sprint(c.lock, "/", i))
+			// Best effort pauses after each reconnect, so a job never gives up by itself if connections keep dropping.
+			ctx, cancel := context.WithTimeout(c.t.Context(), 15*time.Second)
+			defer cancel()
+			_ = lockOnce(ctx, lk, fmt.Sprint(c.lock, "/", i))
 			_ = lk.Close(c.t.Context())
 		})
 	}
@@ -61,7 +67,7 @@ func runJobs(c *cell) float64 {
 
 func hold(c *cell) error {
 	lease, err := c.locker.Acquire(c.t.Context(), c.lock, nil)
-	if c.extent.tolerated {
+	if c.extent.tolerated || c.fault == dropsSoon {
 		c.check = func() error {
 			if err != nil {
 				return err

@@ -111,9 +111,12 @@ func measure(t *testing.T, s *store, modes []mode, window time.Duration) {
 	for _, m := range modes {
 		rival := s.prepare(t, m)
 		for _, e := range s.extents {
-			for _, f := range e.faults() {
+			for _, f := range append(e.faults(), s.drops...) {
 				for _, b := range behaviours {
 					c := &cell{t: t, store: s, mode: m, extent: e, fault: f, behaviour: b, rival: rival, lock: fmt.Sprint("lock", len(cells))}
+					if c.hurries() && f == dropsAtOnce { // there is nothing to check, and it can keep a processor busy
+						continue
+					}
 					c.begin()
 					cells = append(cells, c)
 				}
@@ -165,6 +168,12 @@ func (c *cell) String() string {
 	return fmt.Sprintf("%s, %s %s, %s", c.mode, c.extent.name, c.fault, c.behaviour.name)
 }
 
+// hurries reports whether the budget does not apply, because the client keeps a lease alive over failing connections.
+func (c *cell) hurries() bool {
+	_, worksBriefly := lifetimes[c.fault]
+	return worksBriefly && c.behaviour.holds && c.store.holdersHurry && !c.extent.tolerated
+}
+
 func (c *cell) begin() {
 	c.network = c.store.newNetwork(c.t)
 	c.locker = c.store.open(c.t, c.network, c.mode)
@@ -205,7 +214,7 @@ func (c *cell) checkCost(window time.Duration) {
 	for _, p := range c.network {
 		perMinute := p.takeCost().per(minutes)
 		counted = counted || perMinute != cost{}
-		if perMinute.exceeds(budget) {
+		if perMinute.exceeds(budget) && !c.hurries() {
 			c.t.Errorf("%v: %s gets %v a minute, want at most %v", c, p.server.name, perMinute, budget)
 		} else if perMinute != (cost{}) {
 			c.t.Logf("%v: %s gets %v a minute", c, p.server.name, perMinute)

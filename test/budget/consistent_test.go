@@ -85,6 +85,8 @@ func startEtcd(t *testing.T) *store {
 	return &store{
 		servers:        members(cluster.Addrs()),
 		extents:        []extent{memberInUse, everyServer},
+		drops:          []fault{dropsAtOnce, dropsSoon},
+		holdersHurry:   true,
 		readMessage:    readEtcd,
 		dialsPerLookup: 1,
 		connect:        overTCP(etcd.Open, "etcd", ""),
@@ -107,6 +109,7 @@ func startZooKeeper(t *testing.T) *store {
 	return &store{
 		servers:        members(addresses),
 		extents:        []extent{memberInUse, everyServer},
+		drops:          []fault{dropsAfterLogin, dropsSoon},
 		readMessage:    readZooKeeper,
 		dialsPerLookup: 1,
 		connect:        overTCP(zookeeper.Open, "zk", "/locks"),

@@ -4,6 +4,7 @@ package budget
 
 import (
 	"bufio"
+	"bytes"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -17,6 +18,8 @@ type message struct {
 	// isRequest is false for the parts of a request before its last, and for flow control.
 	isRequest bool
 }
+
+func (m message) isLogin() bool { return bytes.Contains(m.bytes, []byte(user)) }
 
 // readRedis reads a command.
 func readRedis(r *bufio.Reader) (message, error) {

@@ -27,13 +27,20 @@ import (
 type fault string
 
 const (
-	none           fault = ""
-	refuses        fault = "refuses"
-	closes         fault = "accepts and closes"
-	silent         fault = "is silent"
-	refusesLogin   fault = "refuses the login"
-	reachesReplica fault = "also reaches a replica"
+	none            fault = ""
+	refuses         fault = "refuses"
+	closes          fault = "accepts and closes"
+	silent          fault = "is silent"
+	refusesLogin    fault = "refuses the login"
+	reachesReplica  fault = "also reaches a replica"
+	dropsAfterLogin fault = "drops connections after the login"
+	dropsAtOnce     fault = "drops connections at once"
+	dropsSoon       fault = "drops connections soon"
 )
+
+// lifetimes says how long a connection works under the faults that drop it by time. The shorter time is enough for
+// a few requests. With the longer one, a client that always reconnects immediately would still log in too often.
+var lifetimes = map[fault]time.Duration{dropsAtOnce: 20 * time.Millisecond, dropsSoon: 1500 * time.Millisecond}
 
 type cost struct{ connections, logins, requests float64 }
 
@@ -177,7 +184,7 @@ func (p *port) countMessage(m message) fault {
 	defer p.mu.Unlock()
 	switch {
 	case p.fault == closes || p.fault == silent:
-	case bytes.Contains(m.bytes, []byte(user)):
+	case m.isLogin():
 		p.cost.logins++
 	case m.isRequest:
 		p.cost.requests++
@@ -194,11 +201,15 @@ func (p *port) accept(client net.Conn) {
 	if p.fault == reachesReplica && p.accepted%3 != 0 { // as with two replicas
 		address = p.server.replica
 	}
-	p.serving.Go(func() { p.serve(client, address, cut) })
+	var drop <-chan time.Time
+	if lifetime, drops := lifetimes[p.fault]; drops {
+		drop = time.After(lifetime)
+	}
+	p.serving.Go(func() { p.serve(client, address, cut, drop) })
 }
 
-// serve forwards one connection to address, until either side closes it or cut is closed.
-func (p *port) serve(client net.Conn, address string, cut <-chan struct{}) {
+// serve forwards one connection to address, until either side closes it, cut is closed or drop fires.
+func (p *port) serve(client net.Conn, address string, cut <-chan struct{}, drop <-chan time.Time) {
 	server, err := net.Dial("tcp", address)
 	if err != nil {
 		p.t.Error(err)
@@ -210,6 +221,7 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}) {
 	p.serving.Go(func() {
 		select {
 		case <-cut:
+		case <-drop:
 		case <-ctx.Done():
 		}
 		client.Close()
@@ -224,6 +236,7 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}) {
 			_, _ = io.Copy(unlessSilent{p, client}, server)
 		})
 	}
+	var sawLogin, loggedIn bool
 	for requests := bufio.NewReader(client); ; {
 		m, err := p.store.readMessage(requests)
 		if err != nil {
@@ -232,6 +245,12 @@ func (p *port) serve(client net.Conn, address string, cut <-chan struct{}) {
 		switch p.countMessage(m) {
 		case closes:
 			return
+		case dropsAfterLogin:
+			if loggedIn {
+				return
+			}
+			sawLogin = sawLogin || m.isLogin()
+			loggedIn = sawLogin && requests.Buffered() == 0 // what is sent with the login is part of it
 		case silent:
 			continue
 		case refusesLogin:

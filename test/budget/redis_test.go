@@ -24,7 +24,7 @@ func urlOf(scheme string, hosts ...string) string {
 }
 
 func newRedisStore(urls ...string) *store {
-	return &store{readMessage: readRedis, connect: func(_ context.Context, n network, o *redlock.Options) (*redlock.Locker, error) {
+	return &store{readMessage: readRedis, holdersHurry: true, connect: func(_ context.Context, n network, o *redlock.Options) (*redlock.Locker, error) {
 		var nodes []*redisnode.Node
 		for _, url := range urls {
 			opened, err := redisnode.OpenAll(url, &redisnode.Options{Hooks: &redisnode.Hooks{Dial: n.dial}, BestEffort: o.BestEffort})
@@ -63,6 +63,7 @@ func startRedis(n int) func(*testing.T) *store {
 
 		s := newRedisStore(urls...)
 		s.servers, s.clock = servers, clock
+		s.drops = []fault{dropsAtOnce, dropsSoon}
 		s.extents = []extent{{name: "one server", ports: firstServer, tolerated: n > 1, hasReplicas: true}}
 		if n > 1 {
 			s.extents = append(s.extents, everyServer)
@@ -82,6 +83,7 @@ func startSentinel(t *testing.T) *store {
 	}
 	s := newRedisStore(urlOf("redis+sentinel", hosts...) + "/" + redisserver.MasterName + "?sentinel_password=" + user)
 	s.servers = servers
+	s.drops = []fault{dropsAtOnce}
 	s.extraRecovery = time.Second // best effort lets holders reclaim for two seconds here
 	s.extents = []extent{
 		{name: "the master", ports: firstServer, hasReplicas: true},
@@ -105,6 +107,7 @@ func startCluster(t *testing.T) *store {
 	}
 	s := newRedisStore(urlOf("redis+cluster", hosts...))
 	s.servers = servers
+	s.drops = []fault{dropsAfterLogin}
 	s.extents = []extent{{name: "one master", ports: firstServer, tolerated: true, hasReplicas: true}, everyServer}
 	return s
 }

@@ -32,6 +32,11 @@ type store struct {
 	extents []extent
 	// extraRecovery is added to the time in which a client must recover.
 	extraRecovery time.Duration
+	// drops are the faults that end working connections. Each store has those that reach its own way of reconnecting,
+	// because more cells would starve the others.
+	drops []fault
+	// holdersHurry is set if a holder whose lease depends on a server reconnects as fast as it can, as the promise allows.
+	holdersHurry bool
 	// readMessage reads from a client.
 	readMessage func(*bufio.Reader) (message, error)
 	// connect returns a Locker that reaches the servers through n.
