@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
@@ -80,9 +79,10 @@ type pool struct {
 	notBefore time.Time
 	// failedLogins counts the logins of grow that have failed.
 	failedLogins int
-	failures     failureSeries
-	aging        aging
-	timer        *time.Timer // runs rebalance
+	// failures has the logins that have not led to a usable link, and drops those whose link has worked only briefly.
+	failures, drops failureSeries
+	aging           aging
+	timer           *time.Timer // runs rebalance
 }
 
 // link is a connection in a pool: a session and the pool's bookkeeping for it.
@@ -93,6 +93,8 @@ type link struct {
 	idleSince  time.Time
 	// listens is set once LISTEN was sent on the link.
 	listens bool
+	// worked is set once the link has served a request.
+	worked bool
 	// retired is set once the link is closed, or is to be closed as soon as it is idle.
 	retired bool
 
@@ -165,7 +167,7 @@ func (p *pool) put(l *link, invalidate bool) {
 			p.ordinary--
 		}
 		if l.served {
-			p.failures.served(l)
+			p.recordAnswer(l)
 		}
 		if invalidate && l.generation == p.generation {
 			p.generation++
@@ -209,7 +211,7 @@ func (p *pool) update(do func()) {
 	p.settleSuspicions(now)
 	p.idle = slices.DeleteFunc(p.idle, func(l *link) bool {
 		if l.failure != nil || l.broken() {
-			p.failures.add(l.created, cmp.Or(l.failure, errHungUp))
+			p.recordLoss(l)
 		}
 		bad := l.broken() || l.retired || l.generation != p.generation
 		over := bad || p.lifeCtx.Err() != nil
@@ -333,7 +335,7 @@ func (p *pool) opened(s session, generation int, began time.Time, err error) {
 	p.opening = false
 	if err != nil {
 		p.failedLogins++
-		p.failures.add(began, err)
+		p.recordFailure(began, err, false)
 	}
 	p.settleSuspicions(time.Now())
 	if err == nil {

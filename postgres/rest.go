@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -15,6 +16,8 @@ import (
 const (
 	// maxRest is the longest result of restAfter.
 	maxRest = 3 * time.Second
+	// shortestIdleTimeout is the earliest time at which a healthy server or proxy closes an idle connection.
+	shortestIdleTimeout = time.Second
 	// maxFailureGap is the longest time between two failures of one series.
 	maxFailureGap = time.Minute
 )
@@ -25,8 +28,8 @@ var errHungUp = errors.New("the server has closed the connection")
 // probes does, it prolongs an outage by at most a tenth.
 func restAfter(d time.Duration) time.Duration { return min(d/10, maxRest) }
 
-// failureSeries is a series of logins that have not led to a usable link. A link that breaks or is read-only counts
-// too, because its replacement may fare no better. pool.mu guards it.
+// failureSeries is a series of failed logins. A link that breaks or is read-only counts too, because its replacement
+// may fare no better. pool.mu guards it.
 type failureSeries struct {
 	// since is when the first login failed.
 	since time.Time
@@ -65,6 +68,37 @@ func (f *failureSeries) served(l *link) {
 
 func (f *failureSeries) isReadOnly() bool { return errors.Is(f.err, errReadOnly) }
 
+// restEnd returns when the next login may begin, in an outage that began at the given time.
+func (f *failureSeries) restEnd(since time.Time) time.Time {
+	return f.began.Add(min(restAfter(max(f.began.Sub(since), 0)), f.limit))
+}
+
+// recordAnswer records that l has served a request. mu is held.
+func (p *pool) recordAnswer(l *link) {
+	l.worked = true
+	p.failures.served(l)
+	if time.Since(l.created) >= maxRest {
+		p.drops.served(l)
+	}
+}
+
+// recordLoss records that l has become unusable. An idle timeout counts as a drop only if it makes a waiter log in all
+// the time. mu is held.
+func (p *pool) recordLoss(l *link) {
+	age := time.Since(l.created)
+	brief := age < shortestIdleTimeout || age < maxRest && p.demand.waiters.Load() > 0
+	p.recordFailure(l.created, cmp.Or(l.failure, errHungUp), l.worked && l.broken() && brief)
+}
+
+// recordFailure records the failure of a login that began at the given time. Any failure continues a series of drops,
+// because a link that is dropped very soon works only now and then. mu is held.
+func (p *pool) recordFailure(began time.Time, err error, dropped bool) {
+	p.failures.add(began, err)
+	if dropped || began.Sub(p.drops.began) <= 2*maxRest {
+		p.drops.add(began, err)
+	}
+}
+
 // recordWrite tells the pool that the server is not read-only.
 func (p *pool) recordWrite() {
 	p.mu.Lock()
@@ -76,16 +110,22 @@ func (p *pool) recordWrite() {
 
 // restEnd returns when the next login may begin, unless a request is exempt from the rest. mu is held.
 func (p *pool) restEnd() time.Time {
-	f := &p.failures
 	replaces := len(p.suspicions) > 0
 	if replaces && p.demand.holders.Load() > 0 { // the next renewal must not meet a dead link
 		return time.Time{}
 	}
-	failingFor := f.began.Sub(f.since)
+	since := p.failures.since
 	if replaces || p.links == 0 { // logins may have failed for long, but the outage began after the last answer
-		failingFor = min(failingFor, f.began.Sub(f.servedAt))
+		since = later(since, p.failures.servedAt)
 	}
-	return f.began.Add(min(restAfter(max(failingFor, 0)), f.limit))
+	return later(p.failures.restEnd(since), p.drops.restEnd(p.drops.since))
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // rest returns how much longer the queue must do without a login. It fails the queue if that is too long to wait, and
@@ -100,7 +140,7 @@ func (p *pool) rest(now time.Time) time.Duration {
 	}
 	left := p.restEnd().Sub(now)
 	if left > maxRedial && !p.canServeQueue() {
-		p.failQueue(p.failures.err)
+		p.failQueue(cmp.Or(p.failures.err, p.drops.err))
 	}
 	return max(left, 0)
 }

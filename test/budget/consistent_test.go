@@ -58,6 +58,8 @@ func startPostgres(t *testing.T) *store {
 	return &store{
 		servers:        []server{{name: "the server", address: primary.Addr(), replica: standby.Addr()}},
 		extents:        []extent{{name: "the server", ports: firstServer, hasReplicas: true}},
+		drops:          []fault{dropsAtOnce, dropsSoon},
+		holdersHurry:   true,
 		readMessage:    readPostgres,
 		dialsPerLookup: 2.0 / 3, // a login looks the name up, and then again for each of its two attempts
 		connect:        overTCP(postgres.Open, "postgres", "/postgres"),
