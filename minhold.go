@@ -53,8 +53,9 @@ func (l *Lease) EndMinHold(ctx context.Context) error {
 
 // KeepUntil gives the lease a minimum hold that lasts until end, for example once its work has
 // succeeded. Unlike [AcquireOptions.MinHold], this hold may last for up to ten years, and on etcd
-// the clients' clocks decide when it is over. KeepUntil does nothing if end has passed or
-// [Lease.EndMinHold] has been called.
+// the clients' clocks decide when it is over. An end that was computed from [time.Now] stands for a
+// duration, and any other for a date, which a step of all clocks can bring closer. KeepUntil does
+// nothing if end has passed or [Lease.EndMinHold] has been called.
 //
 // KeepUntil fails if the lease has ended. It returns [ErrBadOption] if the lease already has a
 // minimum hold, and [ErrUnsupported] wherever MinHold is unsupported. After [ErrNoQuorum], the hold

@@ -21,6 +21,10 @@ type Keeper interface {
 	Unkeep(ctx context.Context) error
 }
 
+// IsDate reports whether end has no monotonic reading. Otherwise it was computed from [time.Now], and stands for a
+// duration, which a step of the wall clock must not shorten.
+func IsDate(end time.Time) bool { return end == end.Round(0) }
+
 // MaxKeepUntil is the longest minimum hold of [Keeper.KeepUntil], about ten years.
 const MaxKeepUntil = 10 * 365 * 24 * time.Hour
 

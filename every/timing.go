@@ -90,5 +90,5 @@ func (s scheduled) isCurrent(h holder) bool {
 func (p Period) skew() time.Duration { return p.Next.Sub(p.End) / 4 }
 
 // keepUntil returns the end of the period's minimum hold. It is shortly after End, so that a host whose
-// clock is behind does not repeat the job.
-func (p Period) keepUntil() time.Time { return p.End.Add(p.skew()) }
+// clock is behind does not repeat the job. It is a date, whatever the Schedule returns: see backend.IsDate.
+func (p Period) keepUntil() time.Time { return p.End.Add(p.skew()).Round(0) }

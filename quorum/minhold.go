@@ -31,8 +31,7 @@ func (l *lease) Keep(ctx context.Context, d time.Duration) error {
 
 // KeepUntil implements backend.Keeper.
 func (l *lease) KeepUntil(ctx context.Context, end time.Time) error {
-	const dated = true
-	return l.keep(ctx, dated, func() time.Duration { return max(time.Until(end), time.Millisecond) })
+	return l.keep(ctx, backend.IsDate(end), func() time.Duration { return max(time.Until(end), time.Millisecond) })
 }
 
 // keep stores the record of a minimum hold on a quorum of nodes. Before each try it calls left to get the hold's

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -249,21 +248,6 @@ func TestTracesOfCrashedHoldersExpire(t *testing.T) {
 		leave(c.openOff(0))
 		c.nodes[0].ShiftClock(tracedTTL + protocol.TraceSpare*time.Millisecond + time.Second)
 		c.wantNoKeys(0)
-	})
-}
-
-// A job that keeps a new name every time must not fill the server with the traces of a whole day.
-func TestAMachineDeletesTheTracesOfItsEndedHolds(t *testing.T) {
-	inBothModes(t, func(t *testing.T, nodes *memCluster, cfg Config) {
-		b := tracedCluster{nodes, cfg}.openOff(0)
-		for i := range 100 {
-			keepFor(t, b, fmt.Sprint(i), time.Second)
-			time.Sleep(time.Second)
-		}
-		traces := slices.DeleteFunc(nodes.nodes[0].Keys(), func(key string) bool { return !strings.HasSuffix(key, ":traces") })
-		if len(traces) > 2 {
-			t.Errorf("the node has %d traces, want those of the last two holds at most", len(traces))
-		}
 	})
 }
 

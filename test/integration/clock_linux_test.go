@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -254,5 +255,26 @@ func TestClocksSteadilyApart(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Only wall clocks may dispute a date, whereas a duration also has the protection of the holder's uptime.
+func TestOnlyAHoldUntilADateHasNoUptime(t *testing.T) {
+	t.Parallel()
+	rs := start(t, 1)
+	lk := rs.open(nil)
+	end := time.Now().Add(time.Hour)
+	for name, end := range map[string]time.Time{"duration": end, "date": end.Round(0)} {
+		err := lk.Do(t.Context(), name, nil, func(ctx context.Context, l *redlock.Lease) error { return l.KeepUntil(ctx, end) })
+		if err != nil {
+			t.Fatal(err)
+		}
+		traces, err := rs.Do(0, "ZRANGE", key(name)+":traces", "0", "-1").AsStrSlice()
+		if err != nil || len(traces) != 1 {
+			t.Fatalf("the traces are %q, %v; want one", traces, err)
+		}
+		if uptime := strings.Fields(traces[0])[5]; (uptime == "0") != (name == "date") {
+			t.Errorf("the trace of a %s has the uptime %s", name, uptime)
+		}
 	}
 }

@@ -19,7 +19,7 @@ func uptime() (boot string, millis int64) {
 }
 
 // bootID returns the first digits of the kernel's random boot id, or "" if a sandbox hides it. Eight digits are enough,
-// because a collision only makes a dead holder's lease last longer.
+// because a collision is unlikely, and could admit a second holder only after a jump of the server's clock.
 var bootID = sync.OnceValue(func() string {
 	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	return string(regexp.MustCompile(`^[0-9a-f]{8}`).Find(id))

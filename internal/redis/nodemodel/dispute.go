@@ -23,10 +23,13 @@ func (r *run) disputedReaders() []*trace {
 }
 
 // disputedTrace returns the trace of what is put back in place of t. It has the caller's clocks, so the caller puts it back
-// only once.
+// only once. But the uptime of another machine stays, because it protects the holder from the next step of that machine.
 func (r *run) disputedTrace(t *trace) protocol.Trace {
-	left := r.timeLeft(t)
-	return protocol.Trace{ID: t.ID, Expires: r.ms() + left, TTL: left, Clocks: r.clocks(), Disputed: true, Record: t.Record}
+	left, clocks := r.timeLeft(t), r.clocks()
+	if t.Clocks.Boot != clocks.Boot && t.Clocks.Uptime != 0 {
+		clocks.Boot, clocks.Uptime = t.Clocks.Boot, t.Clocks.Uptime+t.TTL-left
+	}
+	return protocol.Trace{ID: t.ID, Expires: r.ms() + left, TTL: left, Clocks: clocks, Disputed: true, Record: t.Record}
 }
 
 // disputeLeases puts back the leases that have time left, as broken ones, and reports whether there were any. They replace

@@ -41,7 +41,8 @@ func (r *run) clocks() monotime.Clocks {
 }
 
 // nextTrace returns the trace of a lease that the caller relies on for the operation's TTL. old is the lease's last trace, or
-// nil. A request may arrive late or have a shorter TTL, so the trace keeps the old deadline if that is later.
+// nil. A request may arrive late or have a shorter TTL, so the trace keeps the old clocks if its deadline is later. It gets the
+// longer TTL, because those clocks may only be ahead.
 func (r *run) nextTrace(old *trace, id, record string, expires int64) protocol.Trace {
 	t := protocol.Trace{ID: id, Expires: expires, TTL: r.op.TTL, Clocks: r.clocks(), Record: record}
 	if old == nil {
@@ -53,7 +54,7 @@ func (r *run) nextTrace(old *trace, id, record string, expires int64) protocol.T
 		passed = t.Clocks.Uptime - old.Clocks.Uptime
 	}
 	if old.TTL-passed > t.TTL {
-		t.TTL, t.Clocks = old.TTL, old.Clocks
+		t.TTL, t.Clocks = max(old.TTL, t.TTL), old.Clocks
 	}
 	return t
 }
@@ -174,13 +175,12 @@ func (r *run) traceRecord(old *trace, t protocol.Trace, dated bool) {
 	r.replaceTrace(old, t)
 
 	own := r.clocks()
-	ownTime := own.Uptime
-	if ownTime == 0 {
-		ownTime = own.Wall
+	if own.Uptime == 0 {
+		return
 	}
 	index := r.call.Keys.TracedIndex(own.Boot)
-	r.addToSet(index, r.op.Name, ownTime+t.TTL+protocol.ClockSlack, r.ms()+t.TTL+protocol.TraceSpare)
-	for _, name := range r.tidyIndex(index, ownTime) {
+	r.addToSet(index, r.op.Name, own.Uptime+t.TTL+protocol.ClockSlack, r.ms()+t.TTL+protocol.TraceSpare)
+	for _, name := range r.tidyIndex(index, own.Uptime) {
 		key := r.call.Keys.Traces(name)
 		if ended := r.recordTrace(key); ended != nil && ended.Clocks.Boot == own.Boot {
 			r.node.deleteMember(key, ended.text)

@@ -33,7 +33,7 @@ import (
 //	counters    zset: the highest number of each shard, which is never lowered or deleted
 //	kept        zset: the names with a record or a mark, by expiry in ms
 //	traced:<b>  zset: the names whose record was traced on the machine with the boot b, by the ms of its
-//	            uptime, or else its wall clock, after which that machine deletes the trace
+//	            uptime, after which that machine deletes the trace
 //	clients     zset: the waiting processes, by the ms until which they count as alive
 //	quarantine  hash: "nonce"; "credit" in ms; "kept" if the counters are intact; "need", the minimum
 //	            length after a reconfiguration; and "was", the previous conf of a fenced node

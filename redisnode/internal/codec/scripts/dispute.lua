@@ -32,8 +32,14 @@ local function judgeRecord()
 end
 
 -- Returns the trace of what is put back in place of t. It has the caller's clocks, so the caller puts it back only once.
+-- But the uptime of another machine stays, because it protects the holder from the next step of that machine.
 local function disputedTrace(t)
-  return {id = t.id, record = t.record, expires = now + t.left, ttl = t.left, clocks = ARGV[ARG_CLOCKS], disputed = true}
+  local _, boot, uptime = match(t.clocks, CLOCKS_PATTERN)
+  local clocks = ARGV[ARG_CLOCKS]
+  if boot ~= ownBoot and uptime ~= '0' then
+    clocks = ownWall .. ' ' .. boot .. ' ' .. digits(uptime + t.ttl - t.left)
+  end
+  return {id = t.id, record = t.record, expires = now + t.left, ttl = t.left, clocks = clocks, disputed = true}
 end
 
 -- Puts back the leases that have time left, as broken ones, and reports whether there were any. They replace the lease of

@@ -16,13 +16,14 @@ local function parseTrace(text)
 end
 
 -- Returns the trace of a lease that the caller relies on for ttl ms. old is the lease's last trace, or nil. A request may
--- arrive late or have a shorter TTL, so the trace keeps the old deadline if that is later.
+-- arrive late or have a shorter TTL, so the trace keeps the old clocks if its deadline is later. It gets the longer TTL, because
+-- those clocks may only be ahead.
 local function nextTrace(old, id, record, expires, ttl)
   local t = {id = id, record = record, expires = expires, ttl = ttl, clocks = ARGV[ARG_CLOCKS]}
   if old then
     t.expires = math.max(expires, old.expires)
     if old.ttl - timeSince(match(old.clocks, CLOCKS_PATTERN)) > ttl then
-      t.ttl, t.clocks = old.ttl, old.clocks
+      t.ttl, t.clocks = math.max(old.ttl, ttl), old.clocks
     end
   end
   return t
@@ -112,17 +113,19 @@ local function timeLeft(t)
 end
 
 -- Stores t as the trace of the record, in place of old. A record is never released, so the caller's machine deletes the
--- trace after its end. Other machines cannot know that their clocks have not jumped together with the server's.
+-- trace after its end, by its uptime. A wall clock may have jumped together with the server's.
 local function traceRecord(old, t, dated)
   if dated then
     t.clocks = match(t.clocks, '^%d+ [^ ]+') .. ' 0'
   end
   replaceTrace(old, t)
+  if ownUptime == '0' then
+    return
+  end
 
   local indexKey = namespace .. 'traced:' .. ownBoot
-  local ownTime = (ownUptime ~= '0' and ownUptime or ownWall) + 0
-  addToIndex(indexKey, ownTime + t.ttl + CLOCK_SLACK, t.ttl + TRACE_SPARE)
-  for _, name in ipairs(tidyIndex(indexKey, ownTime)) do
+  addToIndex(indexKey, ownUptime + t.ttl + CLOCK_SLACK, t.ttl + TRACE_SPARE)
+  for _, name in ipairs(tidyIndex(indexKey, ownUptime + 0)) do
     local key = namespace .. '{' .. name .. '}:traces'
     local ended = readTraces(key, RECORD_SCORE, RECORD_SCORE)[1]
     if ended and match(ended.clocks, ' ([^ ]+) ') == ownBoot then
