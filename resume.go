@@ -11,7 +11,7 @@ import (
 // Resume takes over a lease that [Lease.Handle] detached from this or another process. The lease
 // gets a new fencing token, and keeps its owner label unless o.Owner is set. While too few nodes
 // answer, Resume retries for up to [Options.ConnectWait], unless [Options.FailFast] is set. It
-// ignores o.Wait and o.MaxAttempts.
+// ignores o.Wait and o.MaxAttempts, and calls o.OnWait only in PostgreSQL's pause after a failover.
 //
 // Resume never shortens the lease. If the handle had more time left than o.TTL, and this process then
 // dies, the lock stays held for that longer time. docs/reference.md shows how a worker can avoid that.

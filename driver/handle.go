@@ -81,6 +81,5 @@ func (b *Backend) claimFromHandle(handle string, r backend.Request) (backend.Req
 	r.NoWait = true
 	r.Wait = 0
 	r.MaxAttempts = 0
-	r.OnWait = nil
 	return r, func(r backend.Request, wake func()) Claim { return mover.Adopt(h, r, wake) }, nil
 }

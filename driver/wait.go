@@ -118,7 +118,7 @@ func (a *attempt) reportWait() {
 		w = backend.Wait{Position: -1, Remaining: pause.Left, Quarantined: []string{a.backend.store.Name()}}
 	}
 	a.part.Waiting()
-	if r.OnWait != nil {
+	if r.OnWait != nil && (!a.isResume || pause != nil) {
 		w.Attempts = a.tries
 		w.Err = a.currentError(context.Background())
 		r.OnWait(w)

@@ -69,7 +69,7 @@ func (s setup) tryInOneBatch(claims ...*claim) []*answer {
 	var found []*answer
 	var err error
 	await.True(s, testTimeout, "the batch ends in time", func() bool {
-		found, err = st.sendChanges(s.Context(), changeSQL, driver.ReadClocks(), false, ops)
+		found, err = st.sendChanges(s.Context(), changeSQL, driver.ReadClocks, false, ops)
 		return sqlState(err) != queryCanceled
 	})
 	s.must(err)

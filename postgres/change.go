@@ -39,7 +39,7 @@ type changeBatchers struct {
 func (s *store) newChangeBatchers(statement string, clocks func() driver.Clocks) changeBatchers {
 	batcher := func(parallel int, waits bool) *driver.Batcher[operation, *answer] {
 		return driver.NewBatcher(batchSize, parallel, func(ctx context.Context, ops []operation) ([]*answer, error) {
-			return s.sendChanges(ctx, statement, clocks(), waits, ops)
+			return s.sendChanges(ctx, statement, clocks, waits, ops)
 		})
 	}
 	connections := s.route.pool.size - 1 // one connection is reserved for renewals
@@ -68,23 +68,27 @@ const oneChangeSQL = `SELECT json_build_object(%d, CASE WHEN pg_try_advisory_xac
 // before it locks any row that others wait for. Every transaction locks the rows of counters in ascending order. Only
 // renewals, heartbeats and sweeps lock rows of leases without the advisory lock, and they wait for
 // nothing afterwards.
-func (s *store) sendChanges(ctx context.Context, statement string, clocks driver.Clocks, waits bool, ops []operation) ([]*answer, error) {
+func (s *store) sendChanges(ctx context.Context, statement string, clocks func() driver.Clocks, waits bool, ops []operation) ([]*answer, error) {
 	ops = numbered(ops)
 	slices.SortStableFunc(ops, func(a, b operation) int { return cmp.Compare(a.Key&(counters-1), b.Key&(counters-1)) })
-	var transactions []string
-	for part := range slices.Chunk(ops, locksPerTransaction) {
-		opening := s.opening + shortTimeoutSQL + s.schema.openingOf(part, clocks)
-		if waits {
-			opening += awaitNames(part...)
+	sweeps := s.sweepIsDue(ops)
+	// The clocks are read after any login, because an old reading would dispute a lease that has expired since.
+	rows, err := s.route.use(ctx, kindChange, func(*link) (string, error) {
+		var transactions []string
+		for part := range slices.Chunk(ops, locksPerTransaction) {
+			opening := s.opening + shortTimeoutSQL + s.schema.openingOf(part, clocks())
+			if waits {
+				opening += awaitNames(part...)
+			}
+			transactions = append(transactions, opening+s.changeStatements(statement, part))
 		}
-		transactions = append(transactions, opening+s.changeStatements(statement, part))
-	}
-	sql := strings.Join(transactions, nextTransactionSQL)
-	if s.sweepIsDue(ops) {
-		sql += defaultTimeoutSQL + clocksSQL() + s.schema.expand(call("sweep"))
-	}
-	rows, err := s.route.request(ctx, kindChange, sql)
-	if len(transactions) == 1 && sqlState(err) == queryCanceled {
+		sql := strings.Join(transactions, nextTransactionSQL)
+		if sweeps {
+			sql += defaultTimeoutSQL + clocksSQL() + s.schema.expand(call("sweep"))
+		}
+		return sql, nil
+	})
+	if len(ops) <= locksPerTransaction && sqlState(err) == queryCanceled {
 		return nil, rolledBack{err}
 	}
 	if err != nil {

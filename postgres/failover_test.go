@@ -7,6 +7,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/backend"
@@ -14,11 +15,17 @@ import (
 	"example.com/redlock/testkit/pgserver"
 )
 
-// replicated returns an initialised server of the test's own, and a standby that streams from it.
-func replicated(t *testing.T) (primary, standby setup, kill func() error) {
+// ownServer returns an initialised server of the test's own.
+func ownServer(t *testing.T) (setup, *pgserver.Server) {
 	t.Parallel()
-	primary, own := blankSetup(t).impatient().onOwn(func(ctx context.Context) (*pgserver.Server, error) { return pgserver.Start(ctx) })
-	primary.initialize()
+	s, own := blankSetup(t).impatient().onOwn(func(ctx context.Context) (*pgserver.Server, error) { return pgserver.Start(ctx) })
+	s.initialize()
+	return s, own
+}
+
+// replicated returns ownServer, and a standby that streams from it.
+func replicated(t *testing.T) (primary, standby setup, kill func() error) {
+	primary, own := ownServer(t)
 	standby = primary.on(own.Standby)
 	primary.await("SELECT FROM pg_stat_replication WHERE state = 'streaming'")
 	return primary, standby, own.Kill
@@ -74,6 +81,70 @@ func TestLocksPauseAfterThePromotionOfAStandbyThatLags(t *testing.T) {
 	both.cycle(forgotten.Token())
 }
 
+func TestAHandleSurvivesAPause(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	handleOf := func(lease *redlock.Lease, err error) string {
+		t.Helper()
+		s.must(err)
+		handle, err := lease.Handle()
+		s.must(err)
+		return handle
+	}
+	lk := s.open()
+	handle := handleOf(lk.TryAcquire(t.Context(), "job", &redlock.AcquireOptions{TTL: 5 * time.Second}))
+	s.sql("DELETE FROM @.counters WHERE slot < 0; SELECT @.pause_start(); UPDATE @.leases SET since = since - interval '1 min'")
+	s.agePause(minPause - 6*time.Second)
+	var last redlock.Wait
+	handle = handleOf(lk.Resume(t.Context(), handle, &redlock.AcquireOptions{TTL: 5 * time.Second, OnWait: func(w redlock.Wait) { last = w }}))
+	s.wantPause(last.Err, 6*time.Second)
+
+	// No move of a lease from after the pause can have been lost.
+	handleOf(s.impatient().open().Resume(t.Context(), handle, &redlock.AcquireOptions{TTL: time.Hour}))
+}
+
+// A copy has the record that lets a synchronous standby do without a pause.
+func TestARecoveredBackupPausesDespiteASynchronousStandby(t *testing.T) {
+	s, own := ownServer(t)
+	s.on(own.Standby)
+	s.await("SELECT FROM pg_stat_replication WHERE state = 'streaming'")
+	s.setSynchronous("*")
+	s.cycle(0)
+	backup, files := s.onOwn(own.Copy)
+	backup.setSynchronous("")
+	backup.sql("ALTER SYSTEM SET restore_command = 'false'")
+	s.must(errors.Join(files.Kill(), files.WriteFile("recovery.signal", nil), files.Restart(t.Context())))
+	backup.await("SELECT WHERE NOT pg_is_in_recovery()")
+	backup.wantPause(backup.open().Ping(t.Context()), minPause)
+}
+
+func TestACopyOfADatabasePauses(t *testing.T) {
+	s, own := ownServer(t)
+	s.sql("CREATE DATABASE shop")
+	shop := s.at(own.URL("shop"))
+	shop.sql(schemaSQL + "; " + endPauseSQL)
+	s.sql("SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE datname = 'shop'")
+	s.sql("CREATE DATABASE snapshot TEMPLATE shop")
+	shop.cycle(0)
+	s.wantPause(s.at(own.URL("snapshot")).open().Ping(t.Context()), minPause)
+}
+
+func TestASynchronousStandbyMayBeAwayForAWhile(t *testing.T) {
+	s, own := ownServer(t)
+	standby, away := s.onOwn(own.Standby)
+	s.await("SELECT FROM pg_stat_replication WHERE state = 'streaming'")
+	s.setSynchronous("*")
+	s.cycle(0)
+	s.must(away.Kill())
+	s.await("SELECT WHERE NOT EXISTS (SELECT FROM pg_stat_replication)")
+	s.must(s.open().Ping(t.Context()))
+	s.must(away.Restart(t.Context()))
+	s.awaitStandbys()
+	s.must(own.Kill())
+	standby.sql("SELECT pg_promote()")
+	standby.cycle(0)
+}
+
 func TestThePromotionOfASynchronousStandbyCausesNoPause(t *testing.T) {
 	for _, names := range []string{"*", `FIRST 1 (other, "WalReceiver")`} {
 		t.Run(names, func(t *testing.T) {
@@ -90,9 +161,7 @@ func TestThePromotionOfASynchronousStandbyCausesNoPause(t *testing.T) {
 
 // A promoted standby cannot know whether it was the synchronous one.
 func TestAnAsynchronousStandbyBesideASynchronousOneCausesAPause(t *testing.T) {
-	t.Parallel()
-	s, own := blankSetup(t).impatient().onOwn(func(ctx context.Context) (*pgserver.Server, error) { return pgserver.Start(ctx) })
-	s.initialize()
+	s, own := ownServer(t)
 	synchronous := s.on(own.Standby)
 	synchronous.sql("ALTER SYSTEM SET primary_conninfo = 'postgres://" + own.Addr() + "/postgres?user=test&application_name=near'")
 	synchronous.sql("SELECT pg_reload_conf()")

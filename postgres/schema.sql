@@ -78,20 +78,23 @@ END $$;
 -- pause_start returns when these tables were first seen on a server that may lack some of their leases, in microseconds.
 -- That is true of new tables, of a copy, and of a standby that was promoted without being synchronous.
 --
--- Two rows of counters have that time. The slot of one is a hash of the server's history, which lasts through a restart.
--- That is slow to compute, so the other stands for the running server. A copy finds neither, and no slot is in its way.
+-- Rows of counters have that time, and their slots are hashes, so that a copy finds none, and none is in its way. One slot
+-- stands for the server's timeline, which lasts through a restart, and one for its synchronous standbys, if it has no others.
+-- Those are slow to compute, so a third stands for the running server.
 CREATE OR REPLACE FUNCTION @.pause_start() RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
   _now bigint := date_part('epoch', clock_timestamp()) * 1000000;
   _synchronous text := current_setting('synchronous_standby_names');
+  _table text := '@.leases'::regclass::oid || ' ' || split_part(reverse(pg_relation_filepath('@.leases')), '/', 2); -- with its database
   _started bigint;
   _standbys text;
   _running integer;
   _start bigint;
   _system text;
-  _on_any_timeline integer;
   _on_this_timeline integer;
-  _history integer;
+  _on_any_timeline integer;
+  _streamed boolean;
+  _all_synchronous boolean := false;
   _records boolean;
 BEGIN
   PERFORM @.check_independent();
@@ -100,7 +103,7 @@ BEGIN
     IF _synchronous <> '' AND has_function_privilege('pg_stat_get_wal_senders'::regproc, 'EXECUTE') THEN
       SELECT sum(pid) INTO _standbys FROM pg_stat_get_wal_senders(); -- a new standby may be asynchronous
     END IF;
-    _running := -1 - (hashtext(concat_ws(' ', _started, '@.leases'::regclass::oid, _synchronous, _standbys)) & 2147483647);
+    _running := -1 - (hashtext(concat_ws(' ', _started, _table, _synchronous, _standbys)) & 2147483647);
     SELECT token INTO _start FROM @.counters WHERE slot = _running;
     IF _start <= _now THEN
       RETURN _start;
@@ -109,28 +112,31 @@ BEGIN
 
   _records := pg_try_advisory_xact_lock(hashtext('@')); -- the others get the same result, and need not wait
   BEGIN
-    _system := concat((SELECT system_identifier FROM pg_control_system()), ' ', '@.leases'::regclass::oid);
+    _system := concat((SELECT system_identifier FROM pg_control_system()), ' ', _table);
     _on_this_timeline := -1 - (hashtext(_system || ' ' || left(pg_walfile_name(pg_current_wal_lsn()), 8)) & 2147483647);
     _on_any_timeline := -1 - (hashtext(_system) & 2147483647);
   EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR undefined_function THEN
     -- A restart cannot be told from a failover.
-    _on_this_timeline := -1 - (hashtext(concat_ws(' ', 'started', _started, '@.leases'::regclass::oid)) & 2147483647);
+    _on_this_timeline := -1 - (hashtext(concat_ws(' ', 'started', _started, _table)) & 2147483647);
   END;
-  _history := _on_this_timeline;
   BEGIN
-    IF _synchronous <> '' AND (
+    _streamed := pg_last_wal_receive_lsn() IS NOT NULL; -- unlike a backup that was recovered
+    IF _synchronous <> '' THEN -- the result is null without a standby, when no commit is confirmed
       SELECT bool_and(regexp_split_to_array(lower(_synchronous), '[\s,()"]+') && ARRAY['*', nullif(lower(application_name), '')])
-      FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
-        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid)) THEN
-      _history := coalesce(_on_any_timeline, _history); -- whichever standby is promoted, it was synchronous
+      INTO _all_synchronous FROM pg_stat_replication WHERE application_name <> 'pg_basebackup'
+        AND NOT EXISTS (SELECT FROM pg_replication_slots WHERE slot_type = 'logical' AND active_pid = pid);
     END IF;
-  EXCEPTION WHEN insufficient_privilege THEN
+  EXCEPTION WHEN insufficient_privilege OR feature_not_supported THEN
   END;
   -- A time in the future would make the pause last as long as the clock was set back.
-  SELECT least(max(token), _now) INTO _start FROM @.counters WHERE slot IN (_on_this_timeline, _on_any_timeline);
-  IF _records AND (_running IS NOT NULL OR NOT EXISTS (SELECT FROM @.counters WHERE slot = _history AND token = _start)) THEN
+  SELECT least(max(token), _now) INTO _start FROM @.counters WHERE slot = _on_this_timeline OR slot = _on_any_timeline AND _streamed;
+  IF _records AND (_running IS NOT NULL OR NOT EXISTS (SELECT FROM @.counters WHERE slot = _on_this_timeline AND token = _start)) THEN
+    IF NOT coalesce(_all_synchronous, EXISTS (SELECT FROM @.counters WHERE slot = _on_any_timeline)) THEN
+      _on_any_timeline := NULL;
+    END IF;
     DELETE FROM @.counters WHERE slot < 0;
-    INSERT INTO @.counters SELECT DISTINCT slot, _start FROM unnest(ARRAY[_history, _running]) AS slot WHERE slot IS NOT NULL;
+    INSERT INTO @.counters SELECT DISTINCT slot, _start
+    FROM unnest(ARRAY[_on_this_timeline, _on_any_timeline, _running]) AS slot WHERE slot IS NOT NULL;
   END IF;
   RETURN _start;
 END $$;
@@ -161,16 +167,18 @@ BEGIN
 END $$;
 
 -- traced returns _state with the trace of a caller that relies on it for _ttl. A request may arrive late or have a shorter
--- TTL, so an earlier trace stays if it ends later.
+-- TTL, so the clocks of an earlier trace stay if it ends later. They get the longer TTL, because they may only be ahead.
 CREATE OR REPLACE FUNCTION @.traced(_state text, _ttl interval) RETURNS text LANGUAGE plpgsql STABLE AS $$
 DECLARE
   _millis bigint := date_part('epoch', _ttl) * 1000;
+  _earlier bigint;
   _passed record;
 BEGIN
   IF _state LIKE '% %' THEN
+    _earlier := split_part(_state, ' ', 2);
     _passed := @.passed(_state);
-    IF split_part(_state, ' ', 2)::bigint - coalesce(_passed.by_uptime, _passed.by_wall) > _millis THEN
-      RETURN _state;
+    IF _earlier - coalesce(_passed.by_uptime, _passed.by_wall) > _millis THEN
+      RETURN regexp_replace(_state, ' [0-9]+', ' ' || greatest(_earlier, _millis));
     END IF;
   END IF;
   RETURN concat(split_part(_state, ' ', 1), ' ' || _millis || ' ' || nullif(current_setting('redlock.clocks', true), ''));
@@ -186,6 +194,22 @@ DECLARE
   _until timestamptz := _now + _ttl - greatest(least(_passed.by_wall, _passed.by_uptime), 0) * interval '1 ms';
 BEGIN
   RETURN CASE WHEN _passed.by_wall IS NOT NULL AND _until > greatest(_now, _expires + least(_ttl / 20, interval '250 ms')) THEN _until END;
+END $$;
+
+-- put_back returns the state of a disputed row that lasts for _left. It has the caller's clocks, so that the caller puts it back
+-- only once. But the uptime of another machine stays, because it protects the holder from the next step of that machine.
+CREATE OR REPLACE FUNCTION @.put_back(_state text, _left interval) RETURNS text LANGUAGE plpgsql STABLE AS $$
+DECLARE
+  _millis bigint := date_part('epoch', _left) * 1000;
+  _trace text[] := string_to_array(_state, ' ');
+  _own text[] := string_to_array(current_setting('redlock.clocks'), ' ');
+BEGIN
+  IF _trace[5] <> '0' AND _trace[4] <> _own[2] THEN
+    _own := ARRAY[_own[1], _trace[4], (_trace[5]::bigint + _trace[2]::bigint - _millis)::text];
+  ELSIF _trace[5] = '0' AND _trace[1] = 'kept' THEN -- it ends at a date
+    _own[3] := 0;
+  END IF;
+  RETURN concat_ws(' ', CASE WHEN _trace[1] = 'kept' THEN 'kept' ELSE 'broken' END, _millis, array_to_string(_own, ' '), 'disputed');
 END $$;
 
 -- Below, name || '' selects the index leases_by_place, which is built at the end.
@@ -212,9 +236,8 @@ BEGIN
     IF _until IS NULL THEN
       DELETE FROM @.leases WHERE ctid = (
         SELECT ctid FROM @.leases WHERE name = _name AND id = _row.id AND expires <= _now FOR UPDATE SKIP LOCKED);
-    ELSE -- with the caller's clocks, so that the caller puts it back only once
-      UPDATE @.leases SET expires = _until, renewed = renewed + (_until - expires),
-        state = @.traced(CASE WHEN starts_with(state, 'kept') THEN 'kept' ELSE 'broken' END, _until - _now) || ' disputed'
+    ELSE
+      UPDATE @.leases SET expires = _until, renewed = renewed + (_until - expires), state = @.put_back(state, _until - _now)
       WHERE name = _name AND id = _row.id;
     END IF;
   END LOOP;
@@ -371,17 +394,19 @@ BEGIN
   RETURN json_build_object('position', CASE WHEN _waits THEN _ahead ELSE -1 END, 'holder', _holder, 'pause', _pause);
 END $$;
 
--- adopt moves the lease of _from to _id. It fails while the lease is pinned. It waits for a pause, because the server
--- may have lost an earlier move of the same lease.
+-- adopt moves the lease of _from to _id. It fails while the lease is pinned. A lease from before a pause waits for its end,
+-- because the server may have lost an earlier move of it. The caller's tries keep it alive meanwhile.
 CREATE OR REPLACE FUNCTION @.adopt(_name bytea, _id bytea, _ttl interval, _owner bytea,
   _shared boolean, _from bytea) RETURNS json LANGUAGE plpgsql AS $$
 DECLARE
   _now timestamptz := @.enter(_name);
   _pause json := @.paused(_ttl);
+  _since timestamptz;
 BEGIN
-  PERFORM FROM @.leases
+  SELECT since INTO _since FROM @.leases
   WHERE name = _name AND id = _from AND shared = _shared AND starts_with(state, 'held') AND expires > _now FOR UPDATE NOWAIT;
-  IF FOUND AND _pause IS NOT NULL THEN
+  IF _pause IS NOT NULL AND _since < to_timestamp(current_setting('redlock.pause_start')::bigint / 1e6) + interval '30 s' THEN
+    PERFORM @.renew(_name, _from, greatest(_ttl, interval '2 s'));
     RETURN json_build_object('position', -1, 'pause', _pause);
   ELSIF FOUND THEN
     UPDATE @.leases SET id = _id, owner = _owner, since = _now, token = @.next_token(_name, _now)

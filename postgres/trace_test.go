@@ -182,3 +182,55 @@ func TestABystanderLeavesATraceToTheNextTaker(t *testing.T) {
 		}
 	}
 }
+
+func TestATraceWhoseClocksAreAheadTakesALongerTTL(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	s.sql(withClocks(4_600_000, "a", 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
+	s.sql(withClocks(1_000_000, "b", 1, "SELECT @.adopt('job', 'next', '25 s', '', false, 'id')"))
+	if s.sql("SELECT FROM @.leases WHERE state = 'held 25000 4600000 a 50000'") != 1 {
+		t.Error("the trace does not have the later clocks and the longer TTL")
+	}
+}
+
+// The holder runs on the server's machine, which steps twice. A client on another machine comes in between.
+func TestALeaseThatWasPutBackKeepsTheHoldersUptime(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	reap := jumpSQL("1 h") + "; SELECT @.reap('job', now())"
+	s.sql(withClocks(1_000_000, "a", 50_000, "SELECT @.acquire('job', 'id', '10 s', '', false, false, false)"))
+	s.sql(withClocks(1_004_000, "b", 1, reap))
+	s.sql(withClocks(8_207_000, "a", 57_000, reap))
+	if s.sql("SELECT FROM @.leases WHERE state = 'broken 3000 8207000 a 57000 disputed'") != 1 {
+		t.Error("the lease was not put back for the 3 s that it has left")
+	}
+}
+
+func TestOnlyAHoldUntilADateHasNoUptime(t *testing.T) {
+	t.Parallel()
+	s := newSetup(t)
+	end := time.Now().Add(time.Hour)
+	s.must(s.takeNamed("duration", redlock.Exclusive).KeepUntil(t.Context(), end))
+	s.must(s.takeNamed("date", redlock.Exclusive).KeepUntil(t.Context(), end.Round(0)))
+	if s.sql("SELECT FROM @.leases WHERE state LIKE 'kept %' AND (state LIKE '% 0') = (name = 'date')") != 2 {
+		t.Error("the traces do not tell a date from a duration")
+	}
+}
+
+func TestALeaseThatExpiresDuringTheTakersLoginIsNotDisputed(t *testing.T) {
+	t.Parallel()
+	s, _ := newSetup(t).onOwn(server.Copy)
+	s.options.TTL = 1500 * time.Millisecond
+	holder := s.open()
+	s.must(holder.Ping(t.Context()))
+	s.sql("ALTER SYSTEM SET pre_auth_delay = 2")
+	s.sql("SELECT pg_reload_conf()")
+	s.await("SELECT WHERE current_setting('pre_auth_delay') = '2s'")
+	lease, err := holder.TryAcquire(t.Context(), "job", nil)
+	s.must(err)
+	_, err = lease.Handle()
+	s.must(err)
+	s.options.TTL = testTimeout
+	_, err = s.at(s.url+"?sslmode=disable").open().TryAcquire(t.Context(), "job", nil)
+	s.must(err)
+}

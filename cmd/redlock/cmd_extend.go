@@ -42,7 +42,7 @@ func (a *app) extendCommand() *cobra.Command {
 			}
 			return a.withHandles(cmd, func(ctx context.Context, lk *redlock.Locker, c config.Config) error {
 				o := &redlock.AcquireOptions{TTL: cmp.Or(time.Duration(ttl), c.LeaseTTL()), Owner: owner, NoRenew: true, MaxHold: -1}
-				lease, err := lk.Resume(ctx, handle, o)
+				lease, err := a.acquirer(lk).Resume(ctx, handle, *o)
 				if err != nil {
 					return explainLostHandle(asExtend(err))
 				}

@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/internal/testutil/testaid"
@@ -36,6 +38,7 @@ func TestEveryStore(t *testing.T) {
 				stranger := strings.Replace(s.url, "test@", "nobody:secret@", 1)
 				s.want(t, 77, "not permitted", "run", "--nodes", stranger, "n", "true")
 				s.pausesUntilForced(t)
+				s.extendsAfterAPause(t)
 			}
 			// These mostly wait, so they take no turns from other tests.
 			var waiting sync.WaitGroup
@@ -97,6 +100,21 @@ func (s testStore) pausesUntilForced(t *testing.T) {
 	s.want(t, 69, "has never been used for locks", "doctor")
 	s.want(t, 69, "run: redlock init --force", "run", "-w", "1", "n", "true")
 	s.want(t, 0, s.addr(), "init", "--force")
+}
+
+// extendsAfterAPause makes PostgreSQL forget its server, as in a failover.
+func (s testStore) extendsAfterAPause(t *testing.T) {
+	acquired := decode[handleLine](t, s.want(t, 0, "", "acquire", "--json", lockName(t)))
+	conn, err := pgx.Connect(t.Context(), s.url)
+	must(t, err)
+	defer conn.Close(t.Context())
+	_, err = conn.Exec(t.Context(), "DELETE FROM locks_"+s.namespace+".counters WHERE slot < 0")
+	must(t, err)
+	extend := s.start(t, "extend", acquired.Handle)
+	extend.AwaitStderr("were on another server")
+	s.want(t, 0, s.addr(), "init", "--force")
+	s.want(t, 0, "", "release", extend.Line())
+	extend.WantExit(0)
 }
 
 func (s testStore) servesOperators(t *testing.T) {
