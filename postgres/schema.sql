@@ -66,58 +66,78 @@ CREATE OR REPLACE FUNCTION @.hash(_name bytea) RETURNS bigint LANGUAGE sql AS $$
 $$;
 
 -- check_independent fails on a logical replica of these tables, whose publisher may grant the same locks.
-CREATE OR REPLACE FUNCTION @.check_independent() RETURNS void LANGUAGE plpgsql AS $$
+CREATE OR REPLACE FUNCTION @.check_independent() RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
   IF has_table_privilege('pg_subscription_rel'::regclass, 'SELECT') THEN
     IF EXISTS (SELECT FROM pg_subscription_rel WHERE srrelid = '@.leases'::regclass) THEN
       RAISE read_only_sql_transaction USING MESSAGE = 'the server is a logical replica of these locks';
     END IF;
   END IF;
+  RETURN true;
+END $$;
+
+-- server_start and database_oid cannot change during a session. As they are immutable, the planner calls them only once.
+
+CREATE OR REPLACE FUNCTION @.server_start() RETURNS bigint LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+  RETURN date_part('epoch', pg_postmaster_start_time()) * 1000000;
+EXCEPTION WHEN insufficient_privilege THEN
+  RETURN NULL;
+END $$;
+
+CREATE OR REPLACE FUNCTION @.database_oid() RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$
+BEGIN
+  RETURN substring(pg_relation_filepath('@.leases') FROM '([0-9]+)/[0-9]+$'); -- pg_database is often hidden
 END $$;
 
 -- pause_start returns when these tables were first seen on a server that may lack some of their leases, in microseconds.
 -- That is true of new tables, of a copy, and of a standby that was promoted without being synchronous.
 --
 -- Rows of counters have that time, and their slots are hashes, so that a copy finds none, and none is in its way. One slot
--- stands for the server's timeline, which lasts through a restart, and one for its synchronous standbys, if it has no others.
--- Those are slow to compute, so a third stands for the running server.
+-- stands for the running server. The slots of find_pause_start last longer, but are slow to compute.
 CREATE OR REPLACE FUNCTION @.pause_start() RETURNS bigint LANGUAGE plpgsql AS $$
+DECLARE
+  _independent boolean := @.check_independent(); -- faster than PERFORM
+  _standbys text := current_setting('synchronous_standby_names');
+  _running integer;
+  _start bigint;
+BEGIN
+  IF _standbys <> '' THEN
+    IF has_function_privilege('pg_stat_get_wal_senders'::regproc, 'EXECUTE') THEN
+      SELECT concat(_standbys, ' ', sum(pid)) INTO _standbys FROM pg_stat_get_wal_senders(); -- a new standby may be asynchronous
+    END IF;
+  END IF;
+  _running := -1 - (hashtext(@.server_start()::text || ' ' || @.database_oid() || ' ' || '@.leases'::regclass::oid::text || ' ' || _standbys)
+    & 2147483647);
+  SELECT token INTO _start FROM @.counters WHERE slot = _running;
+  IF _start <= date_part('epoch', clock_timestamp()) * 1000000 THEN
+    RETURN _start;
+  END IF;
+  RETURN @.find_pause_start(_running);
+END $$;
+
+-- find_pause_start is pause_start for a server that is not in the slot _running, and records it there unless that is null. One
+-- more slot stands for the server's timeline, which lasts through a restart, and one for its standbys, if all are synchronous.
+CREATE OR REPLACE FUNCTION @.find_pause_start(_running integer) RETURNS bigint LANGUAGE plpgsql AS $$
 DECLARE
   _now bigint := date_part('epoch', clock_timestamp()) * 1000000;
   _synchronous text := current_setting('synchronous_standby_names');
-  _table text := '@.leases'::regclass::oid || ' ' || split_part(reverse(pg_relation_filepath('@.leases')), '/', 2); -- with its database
-  _started bigint;
-  _standbys text;
-  _running integer;
+  _table text := concat(@.database_oid(), ' ', '@.leases'::regclass::oid);
   _start bigint;
   _system text;
   _on_this_timeline integer;
   _on_any_timeline integer;
   _streamed boolean;
   _all_synchronous boolean := false;
-  _records boolean;
+  _records boolean := pg_try_advisory_xact_lock(hashtext('@')); -- the others get the same result, and need not wait
 BEGIN
-  PERFORM @.check_independent();
-  IF has_function_privilege('pg_postmaster_start_time'::regproc, 'EXECUTE') THEN
-    _started := date_part('epoch', pg_postmaster_start_time()) * 1000000;
-    IF _synchronous <> '' AND has_function_privilege('pg_stat_get_wal_senders'::regproc, 'EXECUTE') THEN
-      SELECT sum(pid) INTO _standbys FROM pg_stat_get_wal_senders(); -- a new standby may be asynchronous
-    END IF;
-    _running := -1 - (hashtext(concat_ws(' ', _started, _table, _synchronous, _standbys)) & 2147483647);
-    SELECT token INTO _start FROM @.counters WHERE slot = _running;
-    IF _start <= _now THEN
-      RETURN _start;
-    END IF;
-  END IF;
-
-  _records := pg_try_advisory_xact_lock(hashtext('@')); -- the others get the same result, and need not wait
   BEGIN
     _system := concat((SELECT system_identifier FROM pg_control_system()), ' ', _table);
     _on_this_timeline := -1 - (hashtext(_system || ' ' || left(pg_walfile_name(pg_current_wal_lsn()), 8)) & 2147483647);
     _on_any_timeline := -1 - (hashtext(_system) & 2147483647);
   EXCEPTION WHEN insufficient_privilege OR feature_not_supported OR object_not_in_prerequisite_state OR undefined_function THEN
     -- A restart cannot be told from a failover.
-    _on_this_timeline := -1 - (hashtext(concat_ws(' ', 'started', _started, _table)) & 2147483647);
+    _on_this_timeline := -1 - (hashtext(concat_ws(' ', 'started', @.server_start(), _table)) & 2147483647);
   END;
   BEGIN
     _streamed := pg_last_wal_receive_lsn() IS NOT NULL; -- unlike a backup that was recovered
