@@ -121,7 +121,7 @@ func TestResumedAtTheSecondTry(t *testing.T) {
 func (c *memCluster) deleteLease(nodes ...int) {
 	for _, i := range nodes {
 		c.nodes[i].Delete("redlock:{x}")
-		c.nodes[i].Delete("redlock:{x}:trace")
+		c.nodes[i].Delete(traceOfX)
 	}
 }
 

@@ -63,8 +63,10 @@ func TestASlowNewcomerNoticesAJump(t *testing.T) {
 			c.acquire(c.open(test.holder), backend.Request{Name: "x", TTL: 30 * time.Second, NoRenew: true})
 			time.Sleep(time.Second)
 			c.nodes[0].ShiftClock(test.jump)
-			c.nodes[0].Delete(keyOfX)
-			c.nodes[2].Delete(keyOfX)
+			for _, i := range []int{0, 2} {
+				c.nodes[i].Delete(keyOfX)
+				c.nodes[i].Delete(traceOfX) // a holder of version 0.10 leaves none
+			}
 			if _, err := c.open(test.newcomer).Acquire(t.Context(), backend.Request{Name: "x", TTL: 10 * time.Second, Wait: 9 * time.Second}); err == nil {
 				t.Errorf("%s: two holders", name)
 			}

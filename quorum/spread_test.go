@@ -9,7 +9,7 @@ import (
 	"example.com/redlock/memnode"
 )
 
-const keyOfX = "redlock:{x}"
+const keyOfX, traceOfX = "redlock:{x}", "redlock:{x}:trace"
 
 // acquireOnTwoNodes takes a lease that the third node has refused, as it does when a rival tries at the same time.
 func (c *memCluster) acquireOnTwoNodes(b *Backend, r backend.Request) backend.Lease {

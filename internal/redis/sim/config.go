@@ -57,7 +57,7 @@ type Config struct {
 	Floor uint64
 	// ClockJumps lets the clocks of any number of nodes jump ahead, and leaves out data losses.
 	ClockJumps bool
-	// OneMachine runs all clients on the same machine, so that they read the same uptime.
+	// OneMachine runs all clients on the same machine, so that they read the same uptime. Otherwise each has its own, which a crash reboots.
 	OneMachine bool
 	// NodeOffset and ClientOffset are the initial errors of the wall clocks.
 	NodeOffset, ClientOffset []time.Duration
@@ -197,14 +197,6 @@ func (c Config) conf() protocol.Conf {
 		Epoch: 1, Protocol: protocol.Version, N: c.Nodes, Q: c.Quorum,
 		MaxTTL: c.MaxTTL.Milliseconds(), Members: "sim",
 	}
-}
-
-// boot returns the name of the machine of client index.
-func (c Config) boot(index int) string {
-	if c.OneMachine {
-		index = 0
-	}
-	return fmt.Sprintf("m%d", index)
 }
 
 // minTimeout is the shortest timeout of a node if NodeTimeout is not set.

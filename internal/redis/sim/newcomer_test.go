@@ -12,6 +12,7 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/redis/client"
+	"example.com/redlock/internal/redis/protocol"
 	"example.com/redlock/memnode"
 	"example.com/redlock/quorum"
 )
@@ -156,7 +157,7 @@ func (n *newcomers) jumpClocks() {
 			n.nodes[i].ShiftClock(-by)
 		} else {
 			n.count("clock: ahead")
-			n.nodes[i].ShiftClock(by)
+			n.nodes[i].ShiftClock(by + protocol.TraceSpare*time.Millisecond) // so far that no trace protects the lease
 		}
 		time.Sleep(n.upTo(n.maxTTL))
 		hung.Thaw()

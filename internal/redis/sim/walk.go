@@ -24,11 +24,14 @@ type walk struct {
 	nodes []walkNode
 	// withDataLoss allows nodes to lose their data.
 	withDataLoss bool
-	walkers      []*walker // by client
-	messages     []*message
-	history      []*Hold
-	log          []logEntry
-	err          error // set by checkFloor
+	// keepsTraces is false if leases leave no traces, like those of version 0.10. A client that finds one raises its
+	// token, which hides mistakes in the first round.
+	keepsTraces bool
+	walkers     []*walker // by client
+	messages    []*message
+	history     []*Hold
+	log         []logEntry
+	err         error // set by checkFloor
 }
 
 // walkNode is a node in a walk.
@@ -80,7 +83,7 @@ func Walk(seed uint64) (granted int, steps []string, err error) {
 		n = pick(rnd, n, 3)
 	}
 	w := &walk{
-		rnd: rnd, now: 1, withDataLoss: withDataLoss,
+		rnd: rnd, now: 1, withDataLoss: withDataLoss, keepsTraces: seed%4 == 0,
 		cfg: Config{Nodes: n, Quorum: client.Majority(n), MaxTTL: time.Hour, Readers: pick(rnd, 0, 0, 0.3)},
 	}
 	for client := range 2 + rnd.IntN(2) {
@@ -175,6 +178,10 @@ func (w *walk) read(m *message) {
 	for !m.done && w.rnd.IntN(10) != 0 {
 		if op, a := m.step(w.nodes[m.node].Node, walkClock); op != nil {
 			w.notef("n%d: %s %d by %s: %v, counter %d", m.node, op.Kind.String(), op.Token, shortID(op.ID), a.Code, a.Counter)
+		}
+		if !w.keepsTraces {
+			w.nodes[m.node].Delete(keyspace.Trace(lockNames[0]))
+			w.nodes[m.node].Delete(keyspace.Traces(lockNames[0]))
 		}
 	}
 	if m.done {
