@@ -20,7 +20,7 @@ const (
 	nameOnePrimary = "name only one primary and its standbys, the same for all clients"
 	verifyListen   = "give the URL in listen the same sslmode, channel_binding and require_auth, or its own user and password"
 	// encryptPassword puts the safe remedy first.
-	encryptPassword = "turn TLS on at the server or pooler, or use scram-sha-256; if you trust the network, set require_auth=password or sslmode=disable"
+	encryptPassword = "turn TLS on at the server or pooler, or use scram-sha-256; if you trust the network, add require_auth=password or sslmode=disable to the URL"
 )
 
 // runInit must end its text, because package driver appends the user's settings to it.

@@ -12,7 +12,7 @@ const (
 	whyNewTables     = "the tables are new, and a lock from before them may still be held; " + forceIfUnused
 	forceIfUnused    = "if this database has never been used for locks and replaces no other, " + runInit + " --force"
 	whyAnotherServer = "the tables were on another server or were restored, and a lost lock may still be held; " + forceIfComplete
-	forceIfComplete  = "if the old server has stopped, and this one has all its commits, " + runInit + " --force"
+	forceIfComplete  = "if the old server was shut down cleanly, and this one has all its commits, " + runInit + " --force"
 )
 
 // pause is the result of the SQL function paused.

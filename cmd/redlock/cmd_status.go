@@ -95,7 +95,9 @@ func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string,
 		return err
 	}
 	a.explainDoubt(st, free)
-	return a.showAndCheckFree(ctx, lk, free, st.CheckFree(), func() error { return a.printLockOrSlots(ctx, lk, st) })
+	return a.showAndCheckFree(ctx, lk, free, st.CheckFree(), func(doubt error) error {
+		return a.printLockOrSlots(ctx, lk, st.InDoubt(doubt))
+	})
 }
 
 // explainDoubt says what to do if the only server cannot tell the state of a lock. It also warns
@@ -121,7 +123,10 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 	if i := slices.IndexFunc(sem.Slots, inspect.Lock.Unknown); i >= 0 && a.words.OneServer() {
 		a.explainDoubt(sem.Slots[i], free)
 	}
-	return a.showAndCheckFree(ctx, lk, free, sem.CheckFree(), func() error {
+	return a.showAndCheckFree(ctx, lk, free, sem.CheckFree(), func(doubt error) error {
+		for i, slot := range sem.Slots {
+			sem.Slots[i] = slot.InDoubt(doubt)
+		}
 		line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
 		summary := fmt.Sprintf("%d of %s taken", sem.Taken(), ui.SlotsText(n))
 		return a.print(withSlots(line, sem, everySlot), a.slotsText(summary, sem, everySlot))
@@ -129,7 +134,7 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 }
 
 // showAndCheckFree calls show, and returns notFree if --free is set. With -q as well it shows nothing.
-func (a *app) showAndCheckFree(ctx context.Context, lk *redlock.Locker, free bool, notFree error, show func() error) error {
+func (a *app) showAndCheckFree(ctx context.Context, lk *redlock.Locker, free bool, notFree error, show func(doubt error) error) error {
 	var doubt error
 	if notFree == nil {
 		doubt = a.inspector(lk).CheckNotPaused(ctx)
@@ -138,13 +143,13 @@ func (a *app) showAndCheckFree(ctx context.Context, lk *redlock.Locker, free boo
 		if doubt != nil {
 			a.log.Warn(doubt.Error())
 		}
-		return show()
+		return show(doubt)
 	}
 	notFree = cmp.Or(notFree, doubt)
 	if a.console.Quiet {
 		return notFree
 	}
-	return cmp.Or(show(), notFree)
+	return cmp.Or(show(doubt), notFree)
 }
 
 // printLockOrSlots prints st. If the lock is unused and a semaphore has the same name, it prints the slots in use

@@ -97,6 +97,8 @@ func (s testStore) pausesUntilForced(t *testing.T) {
 	s.want(t, 69, "locks are paused for", "status")
 	s.want(t, 69, "not known whether the lock is free", "status", "--free", "n")
 	s.want(t, 0, "not known whether the lock is free", "status", "n")
+	s.want(t, 0, "n: not known", "status", "n")
+	s.want(t, 0, "slot 1: not known", "status", "--slots", "2", "n")
 	s.want(t, 69, "has never been used for locks", "doctor")
 	s.want(t, 69, "run: redlock init --force", "run", "-w", "1", "n", "true")
 	s.want(t, 0, s.addr(), "init", "--force")

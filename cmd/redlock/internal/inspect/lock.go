@@ -55,7 +55,7 @@ func (in Inspector) CheckedNodes(ctx context.Context) ([]redlock.NodeState, erro
 	return nodes, cmp.Or(CheckMismatch(nodes), CheckSupported(nodes))
 }
 
-// CheckNotPaused returns an error if PostgreSQL's tables are so new that a lock which looks free may still be held.
+// CheckNotPaused returns an error if PostgreSQL has paused new locks, because a lock that looks free may then still be held.
 // On Redis, Judge allows for that.
 func (in Inspector) CheckNotPaused(ctx context.Context) error {
 	if in.Store != store.Postgres {
@@ -66,6 +66,14 @@ func (in Inspector) CheckNotPaused(ctx context.Context) error {
 		return fmt.Errorf("it is not known whether the lock is free: %w", err)
 	}
 	return nil
+}
+
+// InDoubt returns l as it must be shown after CheckNotPaused has returned doubt.
+func (l Lock) InDoubt(doubt error) Lock {
+	if doubt != nil {
+		l.Unsure = 1
+	}
+	return l
 }
 
 // Judge says how far st can be trusted. nodes are those of in.Locker, and only Redis needs them.
@@ -166,7 +174,7 @@ func (l Lock) UnsureText() string {
 }
 
 func (l Lock) unsureNodes() string {
-	if len(l.Votes) == 1 {
+	if len(l.Votes) <= 1 {
 		return "the server cannot tell"
 	}
 	return fmt.Sprintf("%d of %d nodes cannot tell", l.Unsure, len(l.Votes))
