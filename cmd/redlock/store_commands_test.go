@@ -96,6 +96,7 @@ func (s testStore) pausesUntilForced(t *testing.T) {
 	first.WantExit(143)
 	s.want(t, 69, "locks are paused for", "status")
 	s.want(t, 69, "not known whether the lock is free", "status", "--free", "n")
+	s.want(t, 69, "--nodes "+s.url, "status", "--free", "n")
 	s.want(t, 0, "not known whether the lock is free", "status", "n")
 	s.want(t, 0, "n: not known", "status", "n")
 	s.want(t, 0, "slot 1: not known", "status", "--slots", "2", "n")
