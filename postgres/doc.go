@@ -10,7 +10,7 @@
 // # Stored data
 //
 // Each namespace is a schema called locks_<namespace>, with two tables and the functions that use them. The
-// table counters has at most 1024 token counters, and two rows that identify the server. The table leases has a row
+// table counters has at most 1024 token counters, and a few rows that identify the server. The table leases has a row
 // for each holder, waiter and minimum hold. A client that gives up during an outage may leave a row in the state
 // "dropped", which blocks no other client and expires after a minute.
 //
@@ -18,7 +18,7 @@
 // with a trace of its holder's clocks. Such a row stays for a day after it has expired, unless a client takes that
 // lock or runs on the holder's machine.
 //
-// If the two rows do not identify the running server, the tables may lack leases whose holders are still working. No lease is
+// If those few rows do not identify the running server, the tables may lack leases whose holders are still working. No lease is
 // then granted for 30 s, or for the lease's TTL if that is longer. Callers wait for that, or get ErrQuarantined with
 // Options.FailFast. InitOptions.Force ends the pause.
 //
