@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"time"
 
 	"example.com/redlock/backend"
 	"example.com/redlock/internal/shared/private"
@@ -13,7 +14,7 @@ func init() {
 	private.Set(private.Methods[Locker, Lease, AcquireOptions, AcquireFunc]{
 		ComposeInTurn: (*Locker).composeInTurn, Peek: (*Locker).peek, UntilClose: (*Locker).untilClose,
 		LiveLeases: (*Locker).liveLeases, AfterEnd: (*Lease).afterEnd, DelayRelease: (*Lease).delayRelease,
-		OwnerLabel: (*Locker).ownerLabel, Log: (*Locker).log,
+		OwnerLabel: (*Locker).ownerLabel, Log: (*Locker).log, LastLoss: (*Lease).lastLoss,
 	})
 }
 
@@ -106,3 +107,6 @@ func (l *Lease) delayRelease(done <-chan struct{}) {
 		}
 	}
 }
+
+// lastLoss returns the latest time at which the store may have lost minimum holds, or zero if it knows of no loss.
+func (l *Lease) lastLoss() time.Time { return l.held.LastLoss() }

@@ -88,6 +88,8 @@ type Lease interface {
 	// TokenByClock reports that a node has lost its counters, so that only its clock
 	// ensures that the token is above the tokens from before the loss.
 	TokenByClock() bool
+	// LastLoss returns the latest time at which the store may have lost minimum holds, or zero if it knows of no loss.
+	LastLoss() time.Time
 	// Deadline returns the time at which the lease stops being valid. It has a monotonic clock
 	// reading, and moves forward with each renewal.
 	Deadline() time.Time

@@ -205,6 +205,9 @@ func (l *lease) Token() fence.Token { return l.token }
 // TokenByClock implements backend.Lease. Only a token of Redis nodes can depend on a clock in that way.
 func (l *lease) TokenByClock() bool { return false }
 
+// LastLoss implements backend.Lease. Only Redis nodes record their losses.
+func (l *lease) LastLoss() time.Time { return time.Time{} }
+
 // Deadline implements backend.Lease.
 func (l *lease) Deadline() time.Time {
 	l.mu.Lock()

@@ -88,6 +88,7 @@ func (n *Node) Restart(keep bool) {
 	n.reset()
 	n.frozen = false
 	n.model.Restart(n.nextRunID(), keep)
+	n.model.SetStart(n.now())
 }
 
 func (n *Node) reset() {
@@ -145,6 +146,7 @@ func (n *Node) Wipe() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.model.Flush()
+	n.model.CountFlush()
 }
 
 // ShiftClock moves the node's clock by d, on top of earlier shifts. Keys

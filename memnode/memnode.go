@@ -72,6 +72,7 @@ type request struct {
 func New(name string) *Node {
 	n := &Node{name: name, session: newSession(name), unanswered: map[*request]struct{}{}, listeners: map[*listener]struct{}{}}
 	n.model = nodemodel.New(n.nextRunID())
+	n.model.SetStart(n.now())
 	return n
 }
 

@@ -97,6 +97,20 @@ func (l *lease) Unkeep(ctx context.Context) error {
 	return err
 }
 
+// LastLoss implements backend.Lease. When a loss is not restored, N - q + 1 nodes record it before any can be
+// restored from the others, so one of them has voted for the lease, and has had a hello since.
+func (l *lease) LastLoss() (last time.Time) {
+	b := l.backend
+	b.lockAndReadClock()
+	defer b.flushAndUnlock()
+	for _, p := range b.peers {
+		if p.lostAt.After(last) {
+			last = p.lostAt
+		}
+	}
+	return last
+}
+
 // retryUntilQuorum sends an operation to all nodes until a quorum carries it out in one try, or timeout has
 // passed. After each failed try it calls repair, and gives up if that finds the lease lost or
 // released. opName names the call in errors.

@@ -110,7 +110,13 @@ func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
 //
 // This method is for package quorum, not for applications.
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
-	return guard.Watch(n.store(ctx, w.Keys), w)
+	s := n.store(ctx, w.Keys)
+	if w.Unrestored {
+		// A server that withholds its statistics must still leave its quarantine, so an error counts as no flush.
+		reply, _ := n.conn.doAt(ctx, s.keys.Guard(), "INFO", "commandstats")
+		s.flushed = showsFlush(reply)
+	}
+	return guard.Watch(s, w)
 }
 
 // Tokens returns the largest token number that the node has issued.

@@ -3,7 +3,10 @@ package redisnode
 import (
 	"cmp"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"example.com/redlock/internal/redis/guard"
 	"example.com/redlock/internal/redis/protocol"
@@ -77,4 +80,23 @@ func processOf(info map[string]string) guard.Process {
 		p.Master = info["master_host"] + ":" + info["master_port"]
 	}
 	return p
+}
+
+// startOf returns guard.Process.Started for a server whose clock shows now. Redis computes its uptime from whole
+// seconds, so the start lies within the second that the difference names.
+func startOf(info map[string]string, now int64) int64 {
+	uptime, err := strconv.ParseInt(info["uptime_in_seconds"], 10, 64)
+	if err != nil || uptime < 0 {
+		return 0
+	}
+	return time.Unix(time.UnixMicro(now).Unix()-uptime+1, 0).UnixMicro()
+}
+
+// showsFlush reports whether the reply to INFO commandstats counts a flush. A call that was refused does not count.
+func showsFlush(reply any) bool {
+	text, _ := reply.(string)
+	stats := infoFields(text)
+	return slices.ContainsFunc([]string{stats["cmdstat_flushall"], stats["cmdstat_flushdb"]}, func(counts string) bool {
+		return counts != "" && !strings.HasPrefix(counts, "calls=0,")
+	})
 }

@@ -30,6 +30,8 @@ type guardStore struct {
 	probedRole, writeRefusal string
 	// serverIDDenied is protocol.HelloReply.ServerIDDenied.
 	serverIDDenied bool
+	// flushed is guard.Process.Flushed.
+	flushed bool
 }
 
 // readTries bounds the reads of a server whose replication ID changes during every read.
@@ -73,6 +75,7 @@ func (s *guardStore) Read() (guard.Node, error) {
 		return guard.Node{}, s.explain(err, process)
 	}
 	s.check = new(commandCheck)
+	n.Process.Started, n.Process.Flushed = startOf(info, n.Time), s.flushed
 	return n, nil
 }
 

@@ -50,7 +50,7 @@ type State struct {
 	Guard string
 	// Durable marks a node that loses no data when it restarts.
 	Durable string
-	// ByClock marks a floor that was derived from a clock.
+	// ByClock marks a floor that was derived from a clock. It may also date the loss: see unrestored.go.
 	ByClock string
 	// Record is the clients' record of the node's clock.
 	Record string

@@ -27,13 +27,16 @@ type process struct {
 	evicted int64
 	// term identifies the period for which sentinels have named it master, if they have.
 	term string
+	// started and flushed are as in guard.Process.
+	started int64
+	flushed bool
 }
 
 // describe returns the fields that INFO would report.
 func (p process) describe() guard.Process {
 	return guard.Process{
 		RunID: p.runID, ReplID: p.replID, ReplID2: p.replID2, Received: strconv.FormatInt(max(p.received, 0), 10), LacksReplInfo: p.received < 0,
-		Logs: p.logs, Rewrote: p.switched,
+		Logs: p.logs, Rewrote: p.switched, Started: p.started, Flushed: p.flushed,
 		Version: "7.0.0", Role: "master", Mode: "standalone", Memory: p.memory(), Term: p.term,
 	}
 }
@@ -84,6 +87,12 @@ func (n *Node) Restart(runID string, keep bool) {
 		n.Flush()
 	}
 }
+
+// SetStart sets when the process has started, by its clock in microseconds since 1970.
+func (n *Node) SetStart(at int64) { n.process.started = at }
+
+// CountFlush makes the statistics of the process show a flush.
+func (n *Node) CountFlush() { n.process.flushed = true }
 
 // Promote makes the process a master again, after a time as a replica. replID2 identifies the
 // master that it replaces.

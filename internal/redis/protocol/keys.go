@@ -39,7 +39,8 @@ import (
 //	            length after a reconfiguration; and "was", the previous conf of a fenced node
 //	stamp       a quarantine's nonce and credit, the client's clock, and "<run_id>=<µs>" for each node
 //	lost        a quarantine's nonce, and the MaxTTL and "need" that a client saw before the node became blank
-//	byclock     exists if the floor depends on the node's clock
+//	byclock     exists if the floor depends on the node's clock: "1", or the latest time in µs at which the node
+//	            may have lost data that was not restored
 //	durable     exists if the node is durable
 //	clock       the lower and upper bound of the clock's offset from the reference in µs, and when it was read
 //	process     run_id, master_replid and the bytes received as a replica at the last hello; then "0",

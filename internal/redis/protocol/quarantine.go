@@ -21,6 +21,9 @@ type Watch struct {
 	Conf    string
 	Floor   uint64
 	ByClock bool
+	// Unrestored (with ByClock) is true if too few other nodes could restore the minimum holds that the node may have
+	// lost. The node then stores the time of the loss, for HelloReply.LostAgo.
+	Unrestored bool
 }
 
 // WatchReply is a node's reply to a Watch.

@@ -1,10 +1,11 @@
-// Package private gives packages elect, once, semaphore and locktest those methods of package redlock that are not
-// part of the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
+// Package private gives packages elect, every, once, semaphore and locktest those methods of package redlock that are
+// not part of the API. It cannot import that package, so its types are parameters, which the compiler checks at each use.
 package private
 
 import (
 	"context"
 	"log/slog"
+	"time"
 
 	"example.com/redlock/backend"
 )
@@ -20,6 +21,7 @@ type Methods[Locker, Lease, AcquireOptions, AcquireFunc any] struct {
 	Log          func(*Locker) *slog.Logger
 	AfterEnd     func(*Lease, func())
 	DelayRelease func(*Lease, <-chan struct{})
+	LastLoss     func(*Lease) time.Time
 }
 
 var methods any
