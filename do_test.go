@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -69,7 +70,7 @@ func TestAnUnconfirmedReleaseDoesNotChangeTheResult(t *testing.T) {
 			})
 			s.Nodes[0].Thaw()
 			synctest.Wait()
-			if err != want || !strings.Contains(log.String(), "release was not confirmed") {
+			if err != want || !regexp.MustCompile("release was not confirmed|success was not recorded").MatchString(log.String()) {
 				t.Errorf("got %v, want %v; the log has %q", err, want, log)
 			}
 		}

@@ -99,7 +99,7 @@ func TestFailFastEndsEveryCallInAnOutage(t *testing.T) {
 			func() error { return errorOf(c.lk.AcquireAll(ctx, []string{"a", "b"}, nil)) },
 			func() error { return errorOf(c.lk.Resume(ctx, handle, nil)) },
 			func() error { return errorOf(slots.Acquire(ctx, nil)) },
-			func() error { return errorOf(every.Acquire(ctx, c.lk, "x", time.Hour, nil)) },
+			func() error { return errorOf(every.StartSchedule(ctx, c.lk, "x", every.Interval(time.Hour), nil)) },
 		} {
 			c.want(redlock.ErrNoQuorum, instantly+reconnectPause, call)
 			time.Sleep(time.Second)

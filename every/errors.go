@@ -1,7 +1,6 @@
 package every
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -10,13 +9,21 @@ import (
 	"example.com/redlock/internal/shared/nodetext"
 )
 
-// ErrStillRunning means that Options.Wait ended while another caller was still running the job of
-// this period. The error also matches redlock.ErrHeld.
-var ErrStillRunning = errors.New("the job is still running, so its outcome is unknown")
+var (
+	// ErrUnfinished means that this period's run has failed, was killed or has lost its lock. Locker.Break frees
+	// the period, so that the job can run again. The error also matches redlock.ErrHeld.
+	ErrUnfinished = errors.New("this period's run did not finish")
+	// ErrStillRunning means that Options.Wait ended while another caller was still running the job of
+	// this period. The error also matches redlock.ErrHeld.
+	ErrStillRunning = errors.New("the job is still running, so its outcome is unknown")
+	// ErrDataLost means that Redis may have lost this period's reservation, so the job may have run already. Only
+	// the checked mode notices that. A new server looks the same in its first period, unless it was initialised with
+	// InitOptions.Force. With Options.RetryFailed, the job runs instead.
+	ErrDataLost = errors.New("it is not known whether the job has run, because Redis is new or may have lost its data in this period")
+)
 
 // OverdueError means that the job was not started, because a run from an earlier period still blocks
-// the lock. It matches redlock.ErrHeld. Use errors.As to get the details. Options.OnOverdue also
-// receives one, with KeptUntil set, for a job that is due more often than its period allows.
+// the lock. It matches redlock.ErrHeld. Use errors.As to get the details.
 type OverdueError struct {
 	Name string
 	// Owner is the label of the holder, if it has one.
@@ -33,8 +40,6 @@ type OverdueError struct {
 	// the clocks is wrong, so the run may belong to this period after all.
 	Disputed bool
 
-	// period is 0 unless the job is due more often than this period allows.
-	period  time.Duration
 	refusal error
 }
 
@@ -46,25 +51,8 @@ func newOverdueError(name string, h holder, refusal error) *OverdueError {
 	return e
 }
 
-func newTooOftenError(skip *SkipError, period time.Duration) *OverdueError {
-	e := newOverdueError(skip.Name, holder{owner: skip.Owner, since: skip.Since, keptUntil: skip.KeptUntil}, skip.refusal)
-	e.period = period
-	return e
-}
-
-// isReservation reports whether only a reservation is left, which is the minimum hold of a finished run.
-func (e *OverdueError) isReservation() bool { return !e.KeptUntil.IsZero() }
-
 func (e *OverdueError) Error() string {
-	const changed, remedy = "the schedule may have changed", "end the reservation with Locker.Break"
-	if e.period > 0 {
-		return fmt.Sprintf("redlock: %q is started more often than its period of %v allows, so some starts are skipped; %s: "+
-			"if so, set the period to the shortest time between two ticks, then %s", e.Name, e.period, changed, remedy)
-	}
-	holder := "another client"
-	if e.Owner != "" {
-		holder = fmt.Sprintf("%q", e.Owner)
-	}
+	holder := holderText(e.Owner)
 	if e.Disputed {
 		return fmt.Sprintf("redlock: %q may be overdue and was not started: the lock of %s has %s; check the clocks", e.Name, holder, nodetext.Disputed)
 	}
@@ -74,8 +62,8 @@ func (e *OverdueError) Error() string {
 		holder += fmt.Sprintf(" took the lock %v ago, in an earlier period,", e.Age.Round(time.Second))
 	}
 	state := "still holds it"
-	if e.isReservation() {
-		state = fmt.Sprintf("keeps it until %s; %s: if so, %s", e.KeptUntil.Format(time.RFC3339), changed, remedy)
+	if !e.KeptUntil.IsZero() {
+		state = fmt.Sprintf("keeps it until %s; the schedule may have changed: if so, end the reservation with Locker.Break", e.KeptUntil.Format(time.RFC3339))
 	}
 	return fmt.Sprintf("redlock: %q is overdue and was not started: %s and %s", e.Name, holder, state)
 }
@@ -83,8 +71,8 @@ func (e *OverdueError) Error() string {
 // Unwrap returns the store's refusal, which matches redlock.ErrHeld.
 func (e *OverdueError) Unwrap() error { return e.refusal }
 
-// SkipError means that the job was not started, because another caller is running or has run it in
-// this period. It matches redlock.ErrHeld. Use errors.As to get the details.
+// SkipError means that the job was not started, because another caller's run in this period has succeeded or is
+// in progress. It matches redlock.ErrHeld. Use errors.As to get the details.
 type SkipError struct {
 	Name string
 	// Owner is the label of that caller, if it has one.
@@ -102,26 +90,36 @@ func (e *SkipError) Error() string { return e.refusal.Error() }
 // Unwrap returns the store's refusal, which matches redlock.ErrHeld.
 func (e *SkipError) Unwrap() error { return e.refusal }
 
-// IsSkip reports whether an error from Start, StartSchedule or Acquire only means that another caller
-// is running or has run this period's job. It returns false for an OverdueError, which includes an
-// earlier period's minimum hold, and for ErrStillRunning.
-func IsSkip(err error) bool {
-	_, overdue := errors.AsType[*OverdueError](err)
-	interrupted := errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-	return errors.Is(err, redlock.ErrHeld) && !overdue && !interrupted && !errors.Is(err, ErrStillRunning)
+// detailedError has its own text, and matches all of its reasons.
+type detailedError struct {
+	text    string
+	reasons []error
 }
 
-// stillRunningError wraps ErrStillRunning with the details of the wait.
-type stillRunningError struct {
-	name, owner string
-	waited      time.Duration
+func (e detailedError) Error() string   { return e.text }
+func (e detailedError) Unwrap() []error { return e.reasons }
+
+func (j job) unfinished(owner string) error {
+	text := fmt.Sprintf("redlock: %q: %v: it was started by %s, and has failed or was killed", j.name, ErrUnfinished, holderText(owner))
+	return detailedError{text, []error{ErrUnfinished, redlock.ErrHeld}}
 }
 
-func (e stillRunningError) Error() string {
-	return fmt.Sprintf("redlock: waited %v for %q, which %q holds: %v", e.waited.Round(100*time.Millisecond), e.name, e.owner, ErrStillRunning)
+func stillRunningError(name, owner string, waited time.Duration) error {
+	text := fmt.Sprintf("redlock: waited %v for %q, which %s holds: %v", waited.Round(100*time.Millisecond), name, holderText(owner), ErrStillRunning)
+	return detailedError{text, []error{ErrStillRunning, redlock.ErrHeld}}
 }
 
-func (e stillRunningError) Unwrap() []error { return []error{ErrStillRunning, redlock.ErrHeld} }
+func dataLostError(name string) error {
+	return fmt.Errorf("redlock: %q was not started: %w; to run the job anyway, start it once with RetryFailed", name, ErrDataLost)
+}
+
+// holderText quotes the label of a lock's holder, which may have none.
+func holderText(owner string) string {
+	if owner == "" {
+		return "another client"
+	}
+	return fmt.Sprintf("%q", owner)
+}
 
 // unknownHolderError does not match ErrHeld, because the job may not be running anywhere.
 func unknownHolderError(name string) error {

@@ -16,15 +16,15 @@ func Example() {
 	lk := locktest.InMemory() // a service calls redlock.Open
 	defer lk.Close(ctx)
 
-	for _, host := range []string{"a", "b"} { // each has this in its schedule for 3:00
-		ran, err := every.Do(ctx, lk, "nightly", 24*time.Hour, nil, func(ctx context.Context, l *redlock.Lease) error {
-			fmt.Println("making the backup")
+	for _, host := range []string{"a", "b"} { // each calls this from its own time.Ticker
+		ran, err := every.Do(ctx, lk, "sweep", 12*time.Hour, nil, func(ctx context.Context, l *redlock.Lease) error {
+			fmt.Println("deleting old sessions")
 			return nil
 		})
 		fmt.Println(host, ran, err)
 	}
 	// Output:
-	// making the backup
+	// deleting old sessions
 	// a true <nil>
 	// b false <nil>
 }
@@ -37,7 +37,7 @@ func ExampleDo_retryFailed() {
 
 	options := &every.Options{RetryFailed: true}
 	for _, host := range []string{"a", "b", "c"} {
-		ran, err := every.Do(ctx, lk, "nightly", 24*time.Hour, options, func(ctx context.Context, l *redlock.Lease) error {
+		ran, err := every.Do(ctx, lk, "sweep", 12*time.Hour, options, func(ctx context.Context, l *redlock.Lease) error {
 			if host == "a" {
 				return errors.New("disk full")
 			}

@@ -11,8 +11,6 @@ import (
 
 // holder describes the client whose lease or minimum hold blocks the lock.
 type holder struct {
-	// id is the Vote.Holder. Only holderInRefusal sets it.
-	id    string
 	owner string
 	// since is zero if the store cannot tell.
 	since time.Time
@@ -24,15 +22,20 @@ type holder struct {
 
 func (h holder) isKept() bool { return !h.keptUntil.IsZero() }
 
-// stillHolds reports whether st shows the lease of h, and no other.
-func (h holder) stillHolds(st redlock.Status) bool {
-	other := func(v backend.Vote) bool { return v.Holder != "" && v.Holder != h.id }
-	return h.id != "" && st.Held && !st.Kept && !slices.ContainsFunc(st.Votes, other)
+// includes reports whether h is the run of this period.
+func (p Period) includes(h holder) bool {
+	beganInPeriod := !h.since.Before(p.Begin)
+	if !h.isKept() {
+		return beganInPeriod
+	}
+	// Recognizing this period's hold by its end does not depend on the store's clock. However, the hold of a
+	// host that has another schedule ends at a different time, so it is recognized by its start.
+	endsWithPeriod := !h.disputed && h.keptUntil.Sub(p.keepUntil()).Abs() <= 2*p.skew()
+	return endsWithPeriod || beganInPeriod && h.keptUntil.After(p.Tick)
 }
 
 // holderInRefusal returns the holder for which a quorum of the votes in refusal report an acquisition
-// time, if there is one. This saves a call of Inspect for each of the many jobs that may skip at one
-// tick.
+// time, if there is one. On Redis, only a refusal gives that time by our own clock.
 func holderInRefusal(refusal error) (h holder, found bool) {
 	e, ok := errors.AsType[*redlock.QuorumError](refusal)
 	if !ok {
@@ -48,9 +51,7 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 		if len(sameHolder) >= e.Need {
 			// Use the newest vote, because a node that missed a Break still has an earlier run's minimum hold.
 			v := slices.MaxFunc(sameHolder, func(a, b backend.Vote) int { return a.Since.Compare(b.Since) })
-			h = newHolder(v.Owner, v.Since, v.Kept, v.Disputed, v.Remaining)
-			h.id = v.Holder
-			return h, true
+			return newHolder(v.Owner, v.Since, v.Kept, v.Disputed, v.Remaining), true
 		}
 	}
 	return h, false
@@ -63,18 +64,10 @@ func holderInStatus(st redlock.Status) (h holder, found bool) {
 	if st.Held {
 		return newHolder(st.Owner, st.Since, st.Kept, st.Disputed, st.Remaining), true
 	}
-	if i := slices.IndexFunc(st.Votes, isKept); i >= 0 && st.Kept {
+	if i := slices.IndexFunc(st.Votes, func(v backend.Vote) bool { return v.Kept }); i >= 0 && st.Kept {
 		return newHolder(st.Owner, st.Since, true, st.Disputed, st.Votes[i].Remaining), true
 	}
 	return h, false
-}
-
-func isKept(v backend.Vote) bool { return v.Kept }
-
-// mayBeKept reports whether at least one node has a minimum hold on the lock that w waits for.
-func mayBeKept(w redlock.Wait) bool {
-	e, ok := errors.AsType[*redlock.QuorumError](w.Err)
-	return w.Kept || ok && errors.Is(e, redlock.ErrHeld) && slices.ContainsFunc(e.Votes, isKept)
 }
 
 func newHolder(owner string, since time.Time, kept, disputed bool, remaining time.Duration) holder {

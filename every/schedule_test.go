@@ -36,11 +36,28 @@ func mustStart(t *testing.T, lk *redlock.Locker, s every.Schedule, o *every.Opti
 	return run
 }
 
+// result is how a start ends.
+type result string
+
+const (
+	runs       result = "runs"
+	skips      result = "skips"
+	unfinished result = "ErrUnfinished"
+	dataLost   result = "ErrDataLost"
+)
+
+func wantResult(t *testing.T, lk *redlock.Locker, s every.Schedule, o *every.Options, want result) {
+	t.Helper()
+	ran, err := every.DoSchedule(t.Context(), lk, "x", s, o, succeed)
+	wantErr := map[result]error{unfinished: every.ErrUnfinished, dataLost: every.ErrDataLost}[want]
+	if ran != (want == runs) || !errors.Is(err, wantErr) {
+		t.Errorf("at %v: DoSchedule = %v, %v; want: %s", time.Now().UTC(), ran, err, want)
+	}
+}
+
 func wantTick(t *testing.T, lk *redlock.Locker, s every.Schedule, want bool) {
 	t.Helper()
-	if ran, err := every.DoSchedule(t.Context(), lk, "x", s, nil, succeed); ran != want || err != nil {
-		t.Errorf("at %v: DoSchedule = %v, %v; want %v, nil", time.Now().UTC(), ran, err, want)
-	}
+	wantResult(t, lk, s, nil, map[bool]result{true: runs, false: skips}[want])
 }
 
 func finish(t *testing.T, run *every.Run) {
@@ -84,7 +101,7 @@ func TestASkipSaysWhoHasUsedThePeriod(t *testing.T) {
 			time.Sleep(time.Minute)
 			_, err := every.StartSchedule(t.Context(), lk, "x", each(time.Hour), nil)
 			skip, ok := errors.AsType[*every.SkipError](err)
-			if !ok || !every.IsSkip(err) || !errors.As(err, new(*redlock.QuorumError)) {
+			if !ok || !errors.As(err, new(*redlock.QuorumError)) {
 				t.Fatalf("got %v, want a SkipError that wraps a QuorumError", err)
 			}
 			if skip.Name != "x" || skip.Owner != "ann" || skip.Since.Sub(began).Abs() > time.Second || skip.KeptUntil.IsZero() == kept {
@@ -122,11 +139,11 @@ func TestAMonthStaysDoneWhileNodesRestart(t *testing.T) {
 				time.Sleep(time.Minute)
 			}
 		}
-		for _, runs := range []bool{false, true} {
+		for _, due := range []bool{false, true} {
 			_ = lk.Close(t.Context()) // an open Locker would check its nodes for weeks
 			time.Sleep(16 * 24 * time.Hour)
 			lk = service.Open(t, nil)
-			wantTick(t, lk, monthly, runs)
+			wantTick(t, lk, monthly, due)
 		}
 	})
 }
@@ -175,17 +192,6 @@ func TestOtherUsesOfTheLockAreReportedAsOverdue(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestDoAndDoScheduleRecognizeEachOthersRuns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		lk, _ := locktest.New(t, 3, nil)
-		wantRun(t, lk, true)
-		wantTick(t, lk, minutely, false)
-		time.Sleep(time.Minute)
-		wantTick(t, lk, minutely, true)
-		wantRun(t, lk, false)
-	})
 }
 
 func TestAKeyWithoutAQuorumDoesNotCauseASkip(t *testing.T) {

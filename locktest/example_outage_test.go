@@ -12,8 +12,8 @@ import (
 	"example.com/redlock/locktest"
 )
 
-// A nightly job loses its lease in an outage. Its minimum hold survives, so no other host repeats the
-// job in that night. After Service.Lose, another host would.
+// An hourly job loses its lease in an outage. Its minimum hold survives, so no other host repeats the
+// job in that hour. After Service.Lose, another host would.
 func Example_lossInAnOutage() {
 	_ = testLossInAnOutage // stands for one of your tests
 }
@@ -21,7 +21,7 @@ func Example_lossInAnOutage() {
 func testLossInAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
-		_, err := every.Do(t.Context(), lk, "nightly", 24*time.Hour, nil, func(ctx context.Context, _ *redlock.Lease) error {
+		_, err := every.Do(t.Context(), lk, "report", time.Hour, nil, func(ctx context.Context, _ *redlock.Lease) error {
 			service.Nodes[0].Down(true)
 			defer service.Nodes[0].Down(false)
 			<-ctx.Done() // the lease expires, which takes no real time in a bubble
@@ -33,11 +33,11 @@ func testLossInAnOutage(t *testing.T) {
 
 		time.Sleep(time.Minute)
 		otherHost := service.Open(t, nil)
-		ran, err := every.Do(t.Context(), otherHost, "nightly", 24*time.Hour, nil, func(context.Context, *redlock.Lease) error {
+		ran, err := every.Do(t.Context(), otherHost, "report", time.Hour, nil, func(context.Context, *redlock.Lease) error {
 			return nil
 		})
-		if ran || err != nil {
-			t.Errorf("another host: ran = %v, err = %v; want a skip", ran, err)
+		if ran || !errors.Is(err, every.ErrUnfinished) {
+			t.Errorf("another host: ran = %v, err = %v; want ErrUnfinished", ran, err)
 		}
 	})
 }

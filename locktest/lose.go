@@ -28,7 +28,7 @@ var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, 
 // [redlock.EventLost], possibly just after Lose has returned.
 //
 // Like Break, Lose also ends a minimum hold, although the hold survives a lease that expires in an outage.
-// After Lose, another host therefore repeats a job of package every that it would skip in production. To
+// After Lose, another host therefore repeats a job of package every that it would not start in production. To
 // test that, make the nodes unreachable until the lease has expired, as the package's example LossInAnOutage does.
 //
 // Lose does not wait for the lock to be acquired. It calls t.Error if no Locker holds the lock, or if

@@ -30,6 +30,7 @@ servers, NODES counts those that have the lock, and -v names them.
 NOTE shows anything unusual:
 
   kept until ...     only a minimum hold or the period of a scheduled job remains
+  run did not finish this period's run of a scheduled job has failed or was killed
   partial            too few nodes have the lease, for example while it is being acquired
   broken             the lease cannot be renewed
   no TTL             the key never expires on some node; advice follows the table
@@ -76,7 +77,7 @@ func (a *app) listCommand() *cobra.Command {
 // list prints the locks that were found, even if there may be more: nodes with another configuration
 // may keep locks under other keys.
 func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) error {
-	found, err := lk.List(ctx, pattern)
+	found, err := a.inspector(lk).List(ctx, pattern)
 	interrupted := err != nil && ctx.Err() != nil
 	if interrupted || errors.Is(err, redlock.ErrBadOption) {
 		return err
@@ -103,7 +104,7 @@ func (a *app) list(ctx context.Context, lk *redlock.Locker, pattern string) erro
 // nodesColumn is the index of the column NODES, which would always read 1/1 with one server or another store.
 const nodesColumn = 5
 
-func (a *app) printList(found []redlock.Status, severalNodes bool) error {
+func (a *app) printList(found []inspect.Lock, severalNodes bool) error {
 	if a.console.JSON {
 		for _, st := range found {
 			if err := ui.WriteJSON(a.out, statusOf(st)); err != nil {
@@ -135,7 +136,7 @@ func (a *app) printList(found []redlock.Status, severalNodes bool) error {
 }
 
 // listRow returns one row of the table. A dash stands for a value that is missing or not known.
-func listRow(st redlock.Status, kind store.Kind) []string {
+func listRow(st inspect.Lock, kind store.Kind) []string {
 	var token, since string
 	owner := ui.HolderName("", st.Readers)
 	if st.Owner != "" {
@@ -148,7 +149,7 @@ func listRow(st redlock.Status, kind store.Kind) []string {
 		since = st.Since.Format(time.RFC3339)
 	}
 	columns := []string{
-		ui.Printable(st.Name), owner, token, since, inspect.RemainingText(st),
+		ui.Printable(st.Name), owner, token, since, inspect.RemainingText(st.Status),
 		fmt.Sprintf("%d/%d", inspect.LargestShare(st.Votes), len(st.Votes)),
 		inspect.Notes(st, kind, ui.KeptUntil(ui.FromNow(st.Remaining))),
 	}
@@ -159,7 +160,7 @@ func listRow(st redlock.Status, kind store.Kind) []string {
 }
 
 // keysWithoutTTLText says what to do about keys that never expire.
-func (a *app) keysWithoutTTLText(found []redlock.Status) string {
+func (a *app) keysWithoutTTLText(found []inspect.Lock) string {
 	var text strings.Builder
 	for _, st := range found {
 		if !st.NoTTL {
@@ -174,7 +175,7 @@ func (a *app) keysWithoutTTLText(found []redlock.Status) string {
 				at = append(at, v.Node)
 			}
 		}
-		fmt.Fprintf(&text, "  %s (on %s): %s\n", ui.Printable(st.Name), ui.Escape(strings.Join(at, ", ")), a.advisor().ForKeyWithoutTTL(st))
+		fmt.Fprintf(&text, "  %s (on %s): %s\n", ui.Printable(st.Name), ui.Escape(strings.Join(at, ", ")), a.advisor().ForKeyWithoutTTL(st.Status))
 	}
 	return text.String()
 }

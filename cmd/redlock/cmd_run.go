@@ -41,15 +41,12 @@ several commands under the lock:
 Also use -c for '| tee log' if the command asks for confirmation, because some tools skip
 their prompts when redlock is part of a pipeline.
 
-Use --schedule when cron starts the same job on several hosts. One host runs the job in each
-period of the schedule, and the others exit silently with 0. If a run from an earlier period
-still holds the lock, they report it as overdue and exit with 75. --every takes the length
-of the period instead. With --every, the hosts must start less than a third of the period
-apart.
-
-Begin the schedule with the time zone of your scheduler, as in CRON_TZ=Europe/Berlin.
-Otherwise redlock assumes the local zone, and warns when it skips far from a scheduled time.
-In a terminal, a skip also says who has used the period.
+Use --schedule when cron starts the same job on several hosts, and begin the schedule with
+your scheduler's time zone, as in CRON_TZ=Europe/Berlin or CRON_TZ=Local. Use --every if your
+scheduler has an interval below a day instead. One host runs the job in each period. The
+others exit silently with 0 once they have seen that run succeed or renew its lease. They exit
+with 75 if it has failed or was killed, or if a run from an earlier period still holds the
+lock. They exit with 69 if Redis may have lost its data in this period.
 
 --schedule and --every do not work with -s, --slots, --min-hold, --if-held fail,
 --plain-keys or ZooKeeper. Both limit the default TTL to half the period (less with -w), as
@@ -64,8 +61,9 @@ With --plain-keys, with --shared, or after the first week, the minimum hold depe
 process staying alive. redlock waits for the hold to end even if a signal stops the command,
 and a second signal ends that wait. After Ctrl-C it waits only if the hold depends on it.
 
-Flags go before NAME, which can be up to 512 bytes long (500 with --slots). A duration is a
-number of seconds, such as 30 or 0.5, or has units up to hours, such as 1m30s or 24h.
+Flags go before NAME, which can be up to 512 bytes long (500 with --slots, --schedule or
+--every). A duration is a number of seconds, such as 30 or 0.5, or has units up to hours,
+such as 1m30s or 24h.
 
 See docs/command.md for signals, and for the processes that redlock cannot stop.
 
@@ -88,11 +86,10 @@ func (a *app) runCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := a.withJob(cmd, &f, func(j *job.Job, ctx context.Context) error {
 				f.period.warnOfMissingUnit(a.log)
-				f.period.warnOfUnknownZone(a)
 				return j.Run(ctx)
 			})
-			if given := cmd.Flags().Changed; periodFlag(given) != "" && exit.IsHeld(err) {
-				return f.reportTakenPeriod(a, err)
+			if periodFlag(cmd.Flags().Changed) != "" {
+				return f.reportStart(a, err)
 			}
 			if f.ifHeld == "skip" && exit.IsHeld(err) {
 				a.log.Info("skipped", "name", args[0])

@@ -91,6 +91,9 @@ func (a *app) statusOfNodes(ctx context.Context, lk *redlock.Locker) error {
 
 func (a *app) statusOfLock(ctx context.Context, lk *redlock.Locker, name string, free bool) error {
 	st, err := a.inspector(lk).Lock(ctx, name)
+	if err == nil {
+		st, err = a.inspector(lk).WithOutcome(ctx, st)
+	}
 	if err != nil {
 		return err
 	}
@@ -127,7 +130,7 @@ func (a *app) statusOfSlots(ctx context.Context, lk *redlock.Locker, name string
 		for i, slot := range sem.Slots {
 			sem.Slots[i] = slot.InDoubt(doubt)
 		}
-		line := statusOf(redlock.Status{Name: name, Held: sem.Full()})
+		line := statusOf(inspect.Lock{Status: redlock.Status{Name: name, Held: sem.Full()}})
 		summary := fmt.Sprintf("%d of %s taken", sem.Taken(), ui.SlotsText(n))
 		return a.print(withSlots(line, sem, everySlot), a.slotsText(summary, sem, everySlot))
 	})
@@ -166,7 +169,7 @@ func (a *app) printLockOrSlots(ctx context.Context, lk *redlock.Locker, st inspe
 		return a.printStatus(st)
 	}
 	summary := ui.SlotsText(sem.Taken()) + " taken"
-	return a.print(withSlots(statusOf(st.Status), sem, slotInUse), a.slotsText(summary, sem, slotInUse))
+	return a.print(withSlots(statusOf(st), sem, slotInUse), a.slotsText(summary, sem, slotInUse))
 }
 
 // findSlots returns the semaphore with the name of st, and whether it could be read. A failure is only
@@ -203,12 +206,13 @@ func (a *app) printStatus(st inspect.Lock) error {
 		}
 		text += "  " + reader + "\n"
 	}
-	if st.Held && st.Kept { // the store does not say which of the two it is
-		text += "  the period is used up, or a minimum hold continues; " + ui.ResultUnknown + ", so check the job's log\n"
+	if st.Held && st.Kept {
+		_, outcome := st.Outcome()
+		text += "  " + outcome + "\n"
 	}
 	text += waitersText(st.Line, st.Waiting)
 	text += a.votesText("  ", st.Votes)
-	return a.print(withWaiters(statusOf(st.Status), st.Line, st.Waiting), text)
+	return a.print(withWaiters(statusOf(st), st.Line, st.Waiting), text)
 }
 
 // waitersText returns one line for each waiter.

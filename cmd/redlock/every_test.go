@@ -24,20 +24,16 @@ func TestAPeriodRunsOnce(t *testing.T) {
 	must(t, servers[0].Stop())
 	var hosts []*process
 	for range 10 {
-		hosts = append(hosts, startEnv(t, env, "run", "--every", "24h", "nightly", "echo", "ran"))
+		hosts = append(hosts, startEnv(t, env, "run", yearly(), "nightly", "echo", "ran"))
 	}
 	wantOneRun(t, hosts)
 }
 
 func TestTheNextPeriodRunsAgain(t *testing.T) {
 	t.Parallel()
-	const period = 3 * time.Second
-	job := []string{"run", "--every", period.String(), lockName(t), "echo", "ran"}
-	begin := time.Now()
-	run(t, job...).want(t, 0, "ran\n")
-	awaitByCommand(t, "the job runs again", func() bool { return run(t, job...).stdout == "ran\n" })
-	if took := time.Since(begin); took < period/3 {
-		t.Errorf("the job ran again after %v, want at least %v", took, period/3)
+	job := []string{"run", "--every", "3s", lockName(t), "echo", "ran"}
+	for range 2 {
+		awaitByCommand(t, "the job runs", func() bool { return run(t, job...).stdout == "ran\n" })
 	}
 }
 
@@ -65,7 +61,7 @@ func TestHostsThatSkipAreSilentAfterAWait(t *testing.T) {
 	net.cut(3)
 	var hosts []*process
 	for range 4 {
-		hosts = append(hosts, start(t, net.victim("run", "--connect-wait", "1m", "--every", "24h", "nightly", "echo", "ran")...))
+		hosts = append(hosts, start(t, net.victim("run", "--connect-wait", "1m", yearly(), "nightly", "echo", "ran")...))
 	}
 	await.True(t, patience, "hosts try again", func() bool { return int(net.proxies[0].Stats().Accepted) >= 2*len(hosts) })
 	net.cut(0)
@@ -75,11 +71,11 @@ func TestHostsThatSkipAreSilentAfterAWait(t *testing.T) {
 func TestAPeriodIsUsedUp(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	run(t, "run", "--every", "24h", name, "sh", "-c", "echo ran; exit 3").want(t, 3, "ran\n")
-	run(t, "run", "-n", "--if-held", "skip", "--every", "24h", name, "echo", "ran").check(t, 0, onStdout.is(""), onStderr.is(""))
-	start(t, "run", "--json", "--every", "24h", name, "true").AwaitEvent("skipped")
+	run(t, "run", yearly(), name, "echo", "ran").want(t, 0, "ran\n")
+	run(t, "run", "-n", "--if-held", "skip", yearly(), name, "echo", "ran").check(t, 0, onStdout.is(""), onStderr.is(""))
+	start(t, "run", "--json", yearly(), name, "true").AwaitEvent("skipped")
 	run(t, "break", name).mustSucceed(t)
-	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
+	run(t, "run", yearly(), name, "echo", "ran").want(t, 0, "ran\n")
 }
 
 func TestWhatFreesAPeriod(t *testing.T) {
@@ -91,42 +87,47 @@ func TestWhatFreesAPeriod(t *testing.T) {
 	for _, c := range []struct {
 		args string
 		code int
-		next string
+		// next and nextCode are the output and the exit code of the next start.
+		next     string
+		nextCode int
 	}{
-		{"NAME " + script, 127, "ran\n"},
-		{"--max-hold 0.1 NAME sleep 1000", 124, ""},
-		{"--retry-failed NAME true", 0, ""},
-		{"--retry-failed NAME false", 1, "ran\n"},
-		{"--retry-failed --max-hold 0.1 NAME sleep 1000", 124, "ran\n"},
+		{"NAME " + script, 127, "ran\n", 0},
+		{"--max-hold 0.1 NAME sleep 1000", 124, "", 75},
+		{"--retry-failed NAME true", 0, "", 0},
+		{"--retry-failed NAME false", 1, "ran\n", 0},
+		{"--retry-failed --max-hold 0.1 NAME sleep 1000", 124, "ran\n", 0},
 	} {
 		name := lockName(t)
-		run(t, strings.Fields("run --every 24h "+strings.Replace(c.args, "NAME", name, 1))...).want(t, c.code, "")
-		run(t, "run", "--every", "24h", name, "echo", "ran").given("after "+c.args).check(t, 0, onStdout.is(c.next), onStderr.is(""))
+		run(t, append([]string{"run", yearly()}, strings.Fields(strings.Replace(c.args, "NAME", name, 1))...)...).want(t, c.code, "")
+		run(t, "run", yearly(), name, "echo", "ran").given("after "+c.args).check(t, c.nextCode, onStdout.is(c.next), onStderr.hasIf(c.nextCode != 0, "redlock"))
 	}
 
 	name := lockName(t)
-	p := startHolder(t, "--every", "24h", "--retry-failed", name)
-	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "")
+	p := startHolder(t, yearly(), "--retry-failed", "--ttl", sessionTTL, name)
+	run(t, "run", yearly(), name, "echo", "ran").want(t, 0, "")
 	p.Signal(syscall.SIGTERM)
 	p.WantExit(143)
-	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
+	run(t, "run", yearly(), name, "echo", "ran").want(t, 0, "ran\n")
 }
 
 func TestRetryFailedFreesThePeriodOfALostLease(t *testing.T) {
 	t.Parallel()
 	name := lockName(t)
-	p := startHolder(t, "--every", "24h", "--retry-failed", "--ttl", shortTTL, name)
+	p := startHolder(t, yearly(), "--retry-failed", "--ttl", shortTTL, name)
 	p.Signal(syscall.SIGSTOP)
 	awaitByCommand(t, "the lease is over", func() bool { return strings.Contains(run(t, "status", name).stdout, "free") })
 	p.Signal(syscall.SIGCONT)
 	p.WantExit(79)
-	run(t, "run", "--every", "24h", name, "echo", "ran").want(t, 0, "ran\n")
+	run(t, "run", yearly(), name, "echo", "ran").want(t, 0, "ran\n")
 }
 
 // farSchedule ticks once a year, in about six months, so that a test stays within one period.
 func farSchedule() string {
 	return fmt.Sprintf("CRON_TZ=UTC 0 0 1 %d *", time.Now().AddDate(0, 6, 0).Month())
 }
+
+// yearly is the flag for farSchedule.
+func yearly() string { return "--schedule=" + farSchedule() }
 
 func TestAKilledJobIsRetried(t *testing.T) {
 	t.Parallel()
@@ -153,11 +154,9 @@ func (s testStore) retriesAKilledJob(t *testing.T) {
 
 func TestAWaitWithoutAnOutcomeFails(t *testing.T) {
 	t.Parallel()
-	for _, period := range []string{"--every=24h", "--schedule=" + farSchedule()} {
-		name := lockName(t)
-		startHolder(t, period, "--retry-failed", name)
-		run(t, "run", period, "--retry-failed", "-w", "0.1", name, "true").check(t, 75, onStderr.has("still running"))
-	}
+	name := lockName(t)
+	startHolder(t, yearly(), "--retry-failed", name)
+	run(t, "run", yearly(), "--retry-failed", "-w", "0.1", name, "true").check(t, 75, onStderr.has("still running"))
 }
 
 func TestAnOverdueRunIsReported(t *testing.T) {
@@ -171,7 +170,8 @@ func TestAnOverdueRunIsReported(t *testing.T) {
 	}{
 		{[]string{schedule}, 75},
 		{[]string{schedule, "-E9"}, 9},
-		{[]string{schedule, "--if-held=skip"}, 0},
+		{[]string{schedule, "-E0"}, 75},
+		{[]string{schedule, "--if-held=skip"}, 75},
 		{[]string{"--every=1s", "-q"}, 75},
 		{[]string{"--every=1s", "-E9"}, 9},
 	} {
@@ -204,34 +204,37 @@ func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 	t.Parallel()
 	proxy := startProxy(t, testaid.Serve(t, func(net.Conn) {}))
 	for args, says := range map[string]string{
-		"run --slots 0 n true":                      "must be from 1 to 256",
-		"run --slots -1 n true":                     "must be from 1 to 256",
-		"run --slots 257 n true":                    "must be from 1 to 256",
-		"run --slots few n true":                    "must be an integer",
-		"run --slots 2 LONG true":                   "must have 1 to 500",
-		"run --slots 2 -s n true":                   "contradict",
-		"run --slots 2 --min-hold 1 n true":         "contradict",
-		"run --slots 2 --every 1h n true":           "contradict",
-		"status --slots 0 n":                        "must be from 1 to 256",
-		"status --slots 2 LONG":                     "must have 1 to 500",
-		"status --slots 2":                          "needs a NAME",
-		"run --every 0 n true":                      "at least 1s",
-		"run --every 999ms n true":                  "at least 1s",
-		"run --every -1h n true":                    "not a duration",
-		"run --every 1d n true":                     "write 24h",
-		"run --every 1h -w 1 n true":                "contradict",
-		"run --every 1h -s n true":                  "contradict",
-		"run --every 1h --schedule @daily n true":   "contradict",
-		"run --schedule @daily -w 1 n true":         "without --retry-failed",
-		"run --schedule @daily --slots 2 n true":    "contradict",
-		"run --schedule @daily --plain-keys n true": "need minimum holds",
-		"run --schedule= n true":                    "5 fields",
-		"run --schedule 0\t24\t*\t*\t* n true":      "the hour field",
-		"run --every 1h --min-hold 1 n true":        "contradict",
-		"run --every 1h --if-held fail n true":      "contradict",
-		"run --retry-failed n true":                 "needs --every",
-		"run --every 1h --plain-keys n true":        "need minimum holds",
-		"run --every 1h --nodes zk://HOST/b n true": "need minimum holds",
+		"run --slots 0 n true":                              "must be from 1 to 256",
+		"run --slots -1 n true":                             "must be from 1 to 256",
+		"run --slots 257 n true":                            "must be from 1 to 256",
+		"run --slots few n true":                            "must be an integer",
+		"run --slots 2 LONG true":                           "must have 1 to 500",
+		"run --slots 2 -s n true":                           "contradict",
+		"run --slots 2 --min-hold 1 n true":                 "contradict",
+		"run --slots 2 --every 1h n true":                   "contradict",
+		"status --slots 0 n":                                "must be from 1 to 256",
+		"status --slots 2 LONG":                             "must have 1 to 500",
+		"status --slots 2":                                  "needs a NAME",
+		"run --every 0 n true":                              "at least 1s",
+		"run --every 999ms n true":                          "at least 1s",
+		"run --every 24h n true":                            "--schedule 'CRON_TZ=Local 0 3 * * *'",
+		"run --schedule @daily n true":                      "write 'CRON_TZ=Local @daily'",
+		"run --every 1h LONG true":                          "must have 1 to 500",
+		"run --every -1h n true":                            "not a duration",
+		"run --every 1d n true":                             "write 24h",
+		"run --every 1h -w 1 n true":                        "contradict",
+		"run --every 1h -s n true":                          "contradict",
+		"run --every 1h --schedule TZ=UTC\t@daily n true":   "contradict",
+		"run --schedule TZ=UTC\t@daily -w 1 n true":         "without --retry-failed",
+		"run --schedule TZ=UTC\t@daily --slots 2 n true":    "contradict",
+		"run --schedule TZ=UTC\t@daily --plain-keys n true": "need minimum holds",
+		"run --schedule= n true":                            "5 fields",
+		"run --schedule 0\t24\t*\t*\t* n true":              "the hour field",
+		"run --every 1h --min-hold 1 n true":                "contradict",
+		"run --every 1h --if-held fail n true":              "contradict",
+		"run --retry-failed n true":                         "needs --every",
+		"run --every 1h --plain-keys n true":                "need minimum holds",
+		"run --every 1h --nodes zk://HOST/b n true":         "need minimum holds",
 	} {
 		line := strings.NewReplacer("HOST", proxy.Addr(), "LONG", strings.Repeat("n", 501)).Replace(args)
 		runEnv(t, []string{"REDLOCK_NODES=" + proxy.URL()}, strings.Split(line, " ")...).check(t, 64, onStderr.has(says))

@@ -150,7 +150,7 @@ func (s *scene) command(args ...string) *exec.Cmd {
 // run runs a call of the client, whose words are separated by spaces.
 func (s *scene) run(line string) result {
 	s.t.Helper()
-	return resultOf(startCommand(s.t, s.command(strings.Fields(line)...)))
+	return resultOf(startCommand(s.t, s.command(strings.FieldsFunc(line, func(r rune) bool { return r == ' ' })...)))
 }
 
 // do is run for calls that must succeed.

@@ -4,8 +4,10 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -90,4 +92,43 @@ func TestUpUnderARunningClient(t *testing.T) {
 	must(t, err)
 	defer a.close(lk)
 	must(t, lk.Ping(t.Context()))
+}
+
+// A client that has seen max-ttl shortens the quarantine, which would otherwise take 45 s.
+func TestAScheduledJobIsNotRepeatedAfterALoss(t *testing.T) {
+	t.Parallel()
+	for _, loss := range []string{"restart", "flush"} {
+		t.Run(loss, func(t *testing.T) {
+			t.Parallel()
+			server := startRedis(t, 1)[0]
+			env := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=2s"}
+			lk, err := redlock.Open(t.Context(), []string{server.URL()}, &redlock.Options{MaxTTL: 2 * time.Second, Logger: slog.New(slog.DiscardHandler)})
+			must(t, err)
+			defer lk.Close(t.Context())
+			_, err = lk.Init(t.Context(), &redlock.InitOptions{Force: true})
+			must(t, err)
+			// The period begins a minute before its tick, so the server has started before it.
+			begin := time.Now().UTC().Add(2 * time.Second)
+			tick := begin.Add(time.Minute)
+			job := []string{"run", fmt.Sprintf("--schedule=CRON_TZ=UTC %d %d %d * * *", tick.Second(), tick.Minute(), tick.Hour())}
+			start := func(flags ...string) result {
+				return runEnv(t, env, slices.Concat(job, flags, []string{"nightly", "echo", "ran"})...)
+			}
+			time.Sleep(time.Until(begin))
+			start().want(t, 0, "ran\n")
+			if loss == "flush" {
+				redisDo(t, server.URL(), "FLUSHDB")
+			} else {
+				must(t, server.Kill())
+				must(t, server.Restart(t.Context()))
+			}
+			await.True(t, time.Minute, "the loss is recorded", func() bool {
+				_ = lk.Ping(t.Context())
+				return redisDo(t, server.URL(), "EXISTS", "redlock:node") == ":1"
+			})
+			start().check(t, 69, onStdout.is(""), onStderr.has("it is not known whether the job has run"), onStderr.has("repeat this command with --retry-failed"))
+			start("--retry-failed").want(t, 0, "ran\n")
+			start().want(t, 0, "")
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,14 +10,16 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/crontab"
-	"example.com/redlock/cmd/redlock/internal/environ"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/etcd"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/shared/periodic"
 )
 
 // periodFlags are the flags of run for a job that runs once for each period.
@@ -24,11 +27,6 @@ type periodFlags struct {
 	schedule    string
 	every       everyValue
 	retryFailed bool
-
-	// addTo sets these for --schedule. started is the time before any wait, and current is its period.
-	crontab *crontab.Schedule
-	started time.Time
-	current every.Period
 }
 
 // everyValue is the value of --every.
@@ -47,7 +45,7 @@ func (f *periodFlags) bind(flags *pflag.FlagSet) {
 	flags.StringVar(&f.schedule, "schedule", "",
 		"crontab `expression`, such as 'CRON_TZ=UTC 0 3 * * *' or 'CRON_TZ=UTC @daily': run once per period; "+
 			"with six fields, the first is seconds")
-	flags.Var(&f.every, "every", "run once per period of this length, such as 24h; at least 1s")
+	flags.Var(&f.every, "every", "run once per period of this length, such as 5m; at least 1s, and below 24h")
 	flags.BoolVar(&f.retryFailed, "retry-failed", false,
 		"count a period as done only if the command succeeds; with -w, wait for a run in progress and take over if it fails")
 }
@@ -75,6 +73,8 @@ func (f *runFlags) checkPeriod(given func(flag string) bool) error {
 		return exit.Usagef("--schedule and --every contradict each other")
 	case given("every") && length < every.MinPeriod:
 		return exit.Usagef("--every %v is too short: use at least %v", length, every.MinPeriod)
+	case length >= periodic.Day:
+		return exit.Usagef("--every %s", periodic.TooLong(length, "--schedule"))
 	case f.wait > 0 && !f.period.retryFailed:
 		return exit.Usagef("%s and -w contradict each other without --retry-failed: a host that waits could never take over", flag)
 	case f.shared:
@@ -89,30 +89,29 @@ func (f *runFlags) checkPeriod(given func(flag string) bool) error {
 
 // addTo returns p with the period, if there is one.
 func (f *periodFlags) addTo(p job.Plan, given func(flag string) bool, c config.Config) (job.Plan, error) {
-	p.Period.Length = time.Duration(f.every.Seconds)
 	p.Period.RetryFailed = f.retryFailed
-	if given("schedule") {
+	switch {
+	case given("every"):
+		p.Period.Schedule = every.Interval(f.every.Seconds)
+	case given("schedule"):
 		schedule, err := crontab.Parse(f.schedule)
 		if err != nil {
 			return p, exit.Usagef("--schedule: %v", err)
 		}
-		f.crontab, f.started = schedule, time.Now()
-		f.current, err = every.PeriodAt(schedule, f.started)
-		if err != nil {
-			return p, err
-		}
 		p.Period.Schedule = schedule
-		p.Period.Length = f.current.Next.Sub(f.current.Tick)
+	default:
+		return p, nil
 	}
-	if p.Period.Length > 0 && !given("ttl") && c.TTL == 0 {
-		shortenTTL(&p, given("grace"), c.Store())
+	current, err := every.PeriodAt(p.Period.Schedule, time.Now())
+	if err == nil && !given("ttl") && c.TTL == 0 {
+		shortenTTL(&p, current.Next.Sub(current.Tick), given("grace"), c.Store())
 	}
-	return p, nil
+	return p, err
 }
 
 // shortenTTL fits the default TTL to the period, as far as --grace and the store allow.
-func shortenTTL(p *job.Plan, graceGiven bool, kind store.Kind) {
-	ttl := every.TTLLimit(p.Period.Length, p.Acquire.Wait)
+func shortenTTL(p *job.Plan, period time.Duration, graceGiven bool, kind store.Kind) {
+	ttl := every.TTLLimit(period, p.Acquire.Wait)
 	if graceGiven {
 		ttl = max(ttl, 3*p.Grace)
 	}
@@ -133,43 +132,31 @@ func (f *periodFlags) warnOfMissingUnit(log *slog.Logger) {
 	}
 }
 
-// warnOfUnknownZone warns if the schedule is read in UTC against the user's wish. The job still runs, because
-// UTC may be right: Debian's cron, for example, ignores a TZ in the crontab.
-func (f *periodFlags) warnOfUnknownZone(a *app) {
-	if tz := environ.Get(a.env, "TZ"); f.crontab != nil && f.crontab.IgnoresTZ(tz) {
-		a.console.UnknownZone(a.args[0], f.schedule, tz)
+// reportStart says why a periodic job was not started, if that is what err means, and returns the error for the
+// exit code. Only a skip exits with 0, whatever -E and --if-held say.
+func (f *runFlags) reportStart(a *app, err error) error {
+	name := a.args[0]
+	if skip, ok := errors.AsType[*every.SkipError](err); ok {
+		a.console.Skipped(skip, a.commands.Break(name))
+		a.log.Info("skipped", "name", name)
+		return nil
 	}
-}
-
-// reportSkip explains a skipped run if the user may not expect it.
-func (f *periodFlags) reportSkip(a *app, skip *every.SkipError) {
-	a.console.Skipped(skip, a.commands.Break(skip.Name))
-	if f.crontab == nil {
-		return
+	if errors.Is(err, every.ErrDataLost) {
+		text := fmt.Sprintf("%q was not started: %v; to run the job anyway, repeat this command with --retry-failed", name, every.ErrDataLost)
+		return ui.Reword(text, redlock.ErrQuarantined)
 	}
-	if off, suspect := f.crontab.SuspectsZone(f.current.Tick, f.started, skip.Since); suspect {
-		a.console.OffSchedule(skip.Name, f.schedule, f.crontab.ZoneName(f.started), off)
+	if !exit.IsHeld(err) {
+		return err
 	}
-}
-
-// reportTakenPeriod says why the job was not started, and returns the exit code for err, which is an ErrHeld.
-func (f *runFlags) reportTakenPeriod(a *app, err error) error {
-	name, code := a.args[0], f.conflictCode
-	if f.ifHeld == "skip" || every.IsSkip(err) {
-		code = 0
-	}
+	code := cmp.Or(f.conflictCode, exit.CodeHeld)
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
 		a.console.Overdue(overdue, a.commands.Break(name))
-	} else if skip, ok := errors.AsType[*every.SkipError](err); ok {
-		f.period.reportSkip(a, skip)
+	} else if errors.Is(err, every.ErrUnfinished) {
+		a.console.Unfinished(name, err, a.commands.Break(name))
 	} else {
 		return exit.Error{Code: code, Err: err}
 	}
-	switch {
-	case code == 0:
-		a.log.Info("skipped", "name", name)
-		return nil
-	case a.console.JSON: // the last event of a failure is always "error"
+	if a.console.JSON { // the last event of a failure is always "error"
 		return exit.Error{Code: code, Err: err}
 	}
 	return exit.Error{Code: code}

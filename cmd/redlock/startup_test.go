@@ -66,7 +66,7 @@ func TestAProcessThatStartsDuringAFailoverWaits(t *testing.T) {
 			processes := map[*process]*faultproxy.Proxy{}
 			for _, line := range []string{
 				"init", "run plain true", "run -n try true", "run -s shared true", "run --slots 2 slots true",
-				"run -n --slots 2 try-slots true", "run --every 24h daily true", "acquire handle", "lead leader true",
+				"run -n --slots 2 try-slots true", "run --every 12h daily true", "acquire handle", "lead leader true",
 			} {
 				address := startProxy(t, standby)
 				processes[startEnv(t, append(s.via(address.Addr()).env(), patient), strings.Fields(line)...)] = address

@@ -21,6 +21,7 @@ type statusLine struct {
 	Disputed    bool       `json:"disputed"`
 	Kept        bool       `json:"kept"`
 	KeptUntil   string     `json:"kept_until"`
+	Unfinished  bool       `json:"unfinished"`
 	Owner       string     `json:"owner"`
 	Readers     int        `json:"readers"`
 	Token       uint64     `json:"token"`
@@ -63,7 +64,7 @@ type voteLine struct {
 }
 
 // statusOf returns st for --json.
-func statusOf(st redlock.Status) statusLine {
+func statusOf(st inspect.Lock) statusLine {
 	line := statusLine{
 		Name:        st.Name,
 		Held:        st.Held,
@@ -77,6 +78,7 @@ func statusOf(st redlock.Status) statusLine {
 		RemainingMS: milliseconds(st.Remaining),
 		NoTTL:       st.NoTTL,
 		Kept:        st.Kept,
+		Unfinished:  st.Unfinished,
 		Nodes:       []voteLine{},
 	}
 	if !utf8.ValidString(st.Name) {
@@ -112,7 +114,7 @@ func withSlots(line statusLine, sem inspect.Semaphore, shown func(inspect.Lock) 
 func slotLines(sem inspect.Semaphore, shown func(inspect.Lock) bool) (lines []slotLine) {
 	for i, slot := range sem.Slots {
 		if shown(slot) {
-			lines = append(lines, slotLine{Slot: i, statusLine: statusOf(slot.Status)})
+			lines = append(lines, slotLine{Slot: i, statusLine: statusOf(slot)})
 		}
 	}
 	return lines

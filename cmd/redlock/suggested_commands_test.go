@@ -37,7 +37,8 @@ const (
 	inGoFinding = "a finding in Go"
 )
 
-const daily = "run --every 24h job true"
+// yearlyJob is a job whose period lasts for months. The tabs keep its schedule in one word.
+var yearlyJob = "run " + strings.ReplaceAll(yearly(), " ", "\t") + " job"
 
 var (
 	locksWork = []string{"run -w 1 job true"}
@@ -148,7 +149,15 @@ var troubles = []trouble{
 		name: "a used period", suggests: "break", curedIf: locksWork, in: []string{inTerminal, "run --every 1s job true"},
 		cause: func(t *testing.T, from source) *scene {
 			s := initialised(t, from)
-			s.do(daily)
+			s.do(yearlyJob + " true")
+			return s
+		},
+	},
+	{
+		name: "a failed run", suggests: "break", curedIf: []string{yearlyJob + " true"}, in: []string{yearlyJob + " true"},
+		cause: func(t *testing.T, from source) *scene {
+			s := initialised(t, from)
+			s.run(yearlyJob+" false").want(t, 1, "")
 			return s
 		},
 	},
@@ -289,7 +298,7 @@ func (s *scene) reader(place string) func() string {
 	case inMonitor:
 		return s.monitorPage()
 	case inTerminal:
-		return newConsole(s.t, s.command(strings.Fields(daily)...)).seen.String
+		return newConsole(s.t, s.command(strings.Split(yearlyJob+" true", " ")...)).seen.String
 	case inGoError:
 		return func() (text string) {
 			s.inGo(func(lk *redlock.Locker) {

@@ -13,26 +13,22 @@ import (
 	"example.com/redlock/locktest"
 )
 
-func ExampleNewJob() {
+func ExampleAddJob() {
 	ctx := context.Background()
 	lk := locktest.InMemory() // a service calls redlock.Open
 	defer lk.Close(ctx)
 
-	job, err := cronlock.NewJob(ctx, lk, "backup", 24*time.Hour, nil, func(ctx context.Context, l *redlock.Lease) error {
+	c := cron.New(cron.WithLocation(time.UTC))
+	id, err := cronlock.AddJob(ctx, c, lk, "backup", "0 3 * * *", nil, func(ctx context.Context, l *redlock.Lease) error {
 		fmt.Println("making the backup") // ctx ends with the lease, and l.Token() fences writes
 		return nil
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
-	c := cron.New(cron.WithLocation(time.UTC))
-	if _, err := c.AddJob("0 3 * * *", job); err != nil {
-		log.Fatal(err)
-	}
 	c.Start()
 
-	job.Run() // as this instance does at 3:00
-	job.Run() // as another does a moment later
+	c.Entry(id).Job.Run() // so that the example need not wait until 3:00
 
 	<-c.Stop().Done()
 	// Output: making the backup

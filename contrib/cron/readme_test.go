@@ -2,7 +2,6 @@ package cronlock_test
 
 import (
 	"context"
-	"time"
 
 	"github.com/robfig/cron/v3"
 
@@ -14,12 +13,8 @@ import (
 // This example from README.md is here so that it is compiled.
 
 func _(ctx context.Context, lk *redlock.Locker, c *cron.Cron, backup func(context.Context, fence.Token) error) error {
-	job, err := cronlock.NewJob(ctx, lk, "backup", 24*time.Hour, nil, func(ctx context.Context, l *redlock.Lease) error {
+	_, err := cronlock.AddJob(ctx, c, lk, "backup", "CRON_TZ=UTC 0 3 * * *", nil, func(ctx context.Context, l *redlock.Lease) error {
 		return backup(ctx, l.Token())
 	})
-	if err != nil {
-		return err
-	}
-	_, err = c.AddJob("CRON_TZ=UTC 0 3 * * *", job)
 	return err
 }

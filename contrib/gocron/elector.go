@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 
 	"example.com/redlock"
 	"example.com/redlock/elect"
@@ -16,10 +17,12 @@ var ErrNotLeader = errors.New("redlock: this instance is not the leader")
 // Elector is a gocron.Elector. It can be the leader only while [Elector.Run] is running. It is safe for
 // concurrent use.
 //
-// Ticks that occur without a leader are lost. That can include the first run of a job with
-// gocron.WithStartImmediately, which may come before the first election.
+// Jobs that are due at the start wait for the first election. Later ticks that occur without a leader are lost.
 type Elector struct {
 	candidate *elect.Candidate
+	// decided is closed by decide, once a leader has been known or Run has returned.
+	decided chan struct{}
+	decide  func()
 }
 
 // NewElector returns an Elector that uses the named lock. It does not contact the store, and leaves it
@@ -31,7 +34,19 @@ func NewElector(lk *redlock.Locker, name string, o *elect.Options) *Elector {
 	if options.OnError == nil {
 		logFirstError(name, &options)
 	}
-	return &Elector{candidate: elect.New(lk, name, &options)}
+	e := &Elector{decided: make(chan struct{})}
+	e.decide = sync.OnceFunc(func() { close(e.decided) })
+	onWait := options.OnWait
+	options.OnWait = func(w redlock.Wait) {
+		if errors.Is(w.Err, redlock.ErrHeld) && w.Owner != "" {
+			e.decide()
+		}
+		if onWait != nil {
+			onWait(w)
+		}
+	}
+	e.candidate = elect.New(lk, name, &options)
+	return e
 }
 
 // logFirstError sets callbacks that log one line for each outage, although every retry fails.
@@ -60,15 +75,22 @@ func logFirstError(name string, o *elect.Options) {
 // tick would be lost while it remained the leader. If you cancel first, a waiting instance takes over
 // within a few round trips, and only a tick within that time is lost.
 func (e *Elector) Run(ctx context.Context) error {
+	defer e.decide()
 	return e.candidate.Run(ctx, func(term context.Context, _ *redlock.Lease) error {
+		e.decide()
 		<-term.Done()
 		return nil
 	})
 }
 
 // IsLeader implements gocron.Elector. It returns nil while this instance is the leader, and
-// [ErrNotLeader] otherwise. It does not contact the store.
-func (e *Elector) IsLeader(context.Context) error {
+// [ErrNotLeader] otherwise. It does not contact the store, but waits for the result of the first election or the
+// end of ctx, because gocron asks only once for each run.
+func (e *Elector) IsLeader(ctx context.Context) error {
+	select {
+	case <-e.decided:
+	case <-ctx.Done():
+	}
 	if !e.candidate.IsLeader() {
 		return ErrNotLeader
 	}

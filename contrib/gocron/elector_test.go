@@ -85,3 +85,26 @@ func TestRunReturnsWhatNoRetryCures(t *testing.T) {
 		}
 	})
 }
+
+func TestAJobThatIsDueAtTheStartRunsOnce(t *testing.T) {
+	for _, quarantined := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			_, service := locktest.New(t, 1, nil)
+			service.Nodes[0].Delay(10 * time.Millisecond)
+			if quarantined {
+				service.Nodes[0].Restart(false)
+			}
+			var runs atomic.Int32
+			for range 2 {
+				elector := NewElector(service.Open(t, nil), "scheduler", nil)
+				start(t, gocron.WithDistributedElector(elector), gocron.DurationJob(time.Hour), func(context.Context) { runs.Add(1) }, atOnce)
+				resign := campaign(t, elector)
+				defer resign()
+			}
+			time.Sleep(time.Minute)
+			if runs.Load() != 1 {
+				t.Errorf("in quarantine %v: the job ran %d times, want once", quarantined, runs.Load())
+			}
+		})
+	}
+}

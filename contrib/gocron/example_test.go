@@ -8,26 +8,26 @@ import (
 
 	"github.com/go-co-op/gocron/v2"
 
+	"example.com/redlock"
 	gocronlock "example.com/redlock/contrib/gocron"
 	"example.com/redlock/locktest"
 )
 
-func ExampleNewLocker() {
+func ExampleNewJob() {
 	lk := locktest.InMemory() // a service calls redlock.Open
 	defer lk.Close(context.Background())
 
-	locker, err := gocronlock.NewLocker(lk, 24*time.Hour, nil)
-	if err != nil {
-		log.Fatal(err)
-	}
-	s, err := gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithLocation(time.UTC))
+	s, err := gocron.NewScheduler(gocron.WithLocation(time.UTC))
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer s.Shutdown() // before lk.Close
 
 	done := make(chan string, 1)
-	job, err := s.NewJob(gocron.CronJob("0 3 * * *", false), gocron.NewTask(func() { done <- "made the backup" }), gocron.WithName("backup"))
+	job, err := gocronlock.NewJob(s, lk, "backup", "0 3 * * *", nil, func(ctx context.Context, l *redlock.Lease) error {
+		done <- "made the backup" // ctx ends with the lease, and l.Token() fences writes
+		return nil
+	})
 	if err != nil {
 		log.Fatal(err)
 	}

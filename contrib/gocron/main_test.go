@@ -25,13 +25,18 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// start runs one job named "report" in a scheduler of its own, for the time of the test.
-func start(t *testing.T, sharing gocron.SchedulerOption, when gocron.JobDefinition, task func(context.Context), o ...gocron.JobOption) gocron.Scheduler {
-	s := must(gocron.NewScheduler(sharing, gocron.WithLocation(time.UTC)))
-	must(s.NewJob(when, gocron.NewTask(task), append(o, gocron.WithName("report"))...))
-	s.Start()
+// newScheduler returns a scheduler in UTC, which is shut down with the test.
+func newScheduler(t *testing.T, o ...gocron.SchedulerOption) gocron.Scheduler {
+	s := must(gocron.NewScheduler(append([]gocron.SchedulerOption{gocron.WithLocation(time.UTC)}, o...)...))
 	t.Cleanup(func() { _ = s.Shutdown() })
 	return s
+}
+
+// start runs one job in a scheduler of its own.
+func start(t *testing.T, sharing gocron.SchedulerOption, when gocron.JobDefinition, task func(context.Context), o ...gocron.JobOption) {
+	s := newScheduler(t, sharing)
+	must(s.NewJob(when, gocron.NewTask(task), o...))
+	s.Start()
 }
 
 // aligned makes the ticks of a DurationJob fall lag after the multiples of period.

@@ -6,46 +6,40 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/go-co-op/gocron/v2"
+	"github.com/google/uuid"
 
+	"example.com/redlock"
 	"example.com/redlock/internal/testutil/need"
 	"example.com/redlock/testkit/await"
 	"example.com/redlock/testkit/ticktest"
 )
 
-// watchedLocker records each tick, from Lock to Unlock.
-type watchedLocker struct {
-	locker *Locker
-	ticks  *ticktest.Log
-	runs   atomic.Int32
-}
-
-func (w *watchedLocker) Lock(ctx context.Context, job string) (gocron.Lock, error) {
-	end, before := w.ticks.Begin(), w.runs.Load()
-	held, err := w.locker.Lock(ctx, job)
-	if err != nil {
-		end(false)
-		return nil, err
-	}
-	return unlockFunc(func(ctx context.Context) error {
-		defer end(w.runs.Load() > before)
-		return held.Unlock(ctx)
-	}), nil
-}
-
-type unlockFunc func(context.Context) error
-
-func (f unlockFunc) Unlock(ctx context.Context) error { return f(ctx) }
-
-func TestThreeLockersOnRedisRunEachTickOnce(t *testing.T) {
+func TestThreeInstancesOnRedisRunEachTickOnce(t *testing.T) {
 	need.Installed(t, need.Redis)
 	t.Parallel()
 	var ticks ticktest.Log
 	for _, instance := range ticktest.Start(t) {
-		w := &watchedLocker{locker: must(NewLocker(instance.Locker, ticktest.Period, nil)), ticks: &ticks}
-		task := func(context.Context) { w.runs.Add(1) }
-		start(t, gocron.WithDistributedLocker(w), gocron.DurationJob(ticktest.Period), task, aligned(ticktest.Period, instance.Lag))
+		var (
+			ran atomic.Bool
+			end func(ran bool)
+		)
+		after := func(uuid.UUID, string) { end(ran.Swap(false)) }
+		watched := gocron.WithEventListeners(
+			gocron.BeforeJobRuns(func(uuid.UUID, string) {
+				time.Sleep(instance.Lag)
+				end = ticks.Begin()
+			}),
+			gocron.AfterJobRuns(after),
+			gocron.AfterJobRunsWithError(func(id uuid.UUID, name string, _ error) { after(id, name) }))
+		s := newScheduler(t)
+		must(NewJob(s, instance.Locker, "report", "* * * * * *", nil, func(context.Context, *redlock.Lease) error {
+			ran.Store(true)
+			return nil
+		}, watched, gocron.WithSingletonMode(gocron.LimitModeReschedule)))
+		s.Start()
 	}
 	ticks.WantOnce(t, 3)
 }

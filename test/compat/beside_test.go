@@ -84,6 +84,7 @@ func shareLocks(t *testing.T, s servers, first, second cliproc.Client) {
 		t.Run("kept", v.keepNames)
 		t.Run("periods", v.sharePeriods)
 		t.Run("schedules", v.shareSchedules)
+		t.Run("failed schedules", v.repeatNoSchedule)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
+	"example.com/redlock/every"
 )
 
 // shareSlots has both versions count each other's slots, and wait for them in one queue.
@@ -60,23 +61,27 @@ func (v versions) resolveDeadlock(t *testing.T) {
 
 // sharePeriods has one version skip a period that the other has used, and run one that the other has freed.
 func (v versions) sharePeriods(t *testing.T) {
-	token := v.first.TakesAfter(t, 0, "--every", "24h", "nightly")
-	v.second.Want(t, 0, "run", "--every", "24h", "nightly", "false")
+	interval := "--every=12h"
+	if p, _ := every.PeriodAt(every.Interval(12*time.Hour), time.Now()); time.Until(p.End) < 10*time.Minute {
+		interval = "--every=11h30m" // the test must stay within one period
+	}
+	token := v.first.TakesAfter(t, 0, interval, "nightly")
+	v.second.Want(t, 0, "run", interval, "nightly", "false")
 	v.second.BreakHeld(t, "nightly")
-	v.first.Want(t, 1, "run", "--every", "24h", "--retry-failed", "nightly", "false")
-	token = v.second.TakesAfter(t, token, "--every", "24h", "nightly")
+	v.first.Want(t, 1, "run", interval, "--retry-failed", "nightly", "false")
+	token = v.second.TakesAfter(t, token, interval, "nightly")
 
 	v.second.BreakHeld(t, "nightly")
-	v.first.TakesAfter(t, token, "--every", "24h", "--retry-failed", "nightly")
-	v.second.Want(t, 0, "run", "--every", "24h", "nightly", "false")
+	v.first.TakesAfter(t, token, interval, "--retry-failed", "nightly")
+	v.second.Want(t, 0, "run", interval, "nightly", "false")
 }
 
 // shareSchedules has the second version take over from the first one's failed run, and the first skip
-// the period in which the second has succeeded. The hold lasts for months, unlike those of --every.
+// the period in which the second has succeeded. The hold lasts for months.
 func (v versions) shareSchedules(t *testing.T) {
 	inHalfAYear := (time.Now().Month()+5)%12 + 1
 	schedule := fmt.Sprintf("--schedule=CRON_TZ=UTC 0 0 1 %d *", inHalfAYear)
-	holder, token := v.first.Hold(t, schedule, "--retry-failed", "yearly")
+	holder, token := v.first.Hold(t, schedule, "--ttl", shortTTL, "--retry-failed", "yearly")
 	v.second.Want(t, 0, "run", schedule, "yearly", "false")
 	waiter := v.second.Start(t, "run", "--json", schedule, "--retry-failed", "-w", "1m", "yearly", "printenv", "REDLOCK_FENCE")
 	waiter.AwaitEvent("waiting")
@@ -90,6 +95,30 @@ func (v versions) shareSchedules(t *testing.T) {
 	}
 	v.first.BreakHeld(t, "yearly")
 	v.second.Want(t, 1, "run", schedule, "yearly", "false")
+}
+
+// repeatNoSchedule has the second version start in a period whose run by the first has failed or was killed. It
+// must not run the job, but must run it in the next period. Only today's version reports such a run, and only its own.
+func (v versions) repeatNoSchedule(t *testing.T) {
+	yearly := fmt.Sprintf("--schedule=CRON_TZ=UTC 0 0 1 %d *", (time.Now().Month()+5)%12+1)
+	v.first.Want(t, 1, "run", yearly, "failed", "false")
+	holder, _ := v.first.Hold(t, yearly, "--ttl", shortTTL, "killed")
+	holder.Signal(syscall.SIGKILL)
+	for _, name := range []string{"failed", "killed"} {
+		if out := v.second.Want(t, 0, "run", yearly, name, "echo", "ran"); out != "" {
+			t.Errorf("the job %q was repeated", name)
+		}
+		v.second.Want(t, 0, "break", name)
+		v.second.Want(t, 0, "run", yearly, name, "true")
+		v.first.Want(t, 0, "run", yearly, name, "false")
+	}
+
+	const seconds = 4
+	often := fmt.Sprintf("--schedule=*/%d * * * * *", seconds)
+	for _, c := range []cliproc.Client{v.first, v.second, v.first} {
+		time.Sleep(time.Until(time.Now().Add(time.Second).Truncate(seconds * time.Second).Add(seconds * time.Second)))
+		c.Want(t, 3, "run", often, "--ttl", shortTTL, "often", "sh", "-c", "exit 3")
+	}
 }
 
 // takeTurnsLeading moves the lead to the second version by a break, and back by a signal.

@@ -119,8 +119,10 @@ func findsSlotsAndPeriod(t *testing.T, c cliproc.Client, s servers) {
 	holder.Signal(syscall.SIGTERM) // or a later reconfiguration would wait for its lease
 	holder.WantExit(128 + int(syscall.SIGTERM))
 	if s.keepsNames() {
-		// Restoring has moved the hold's dates, so on Redis the run counts as overdue. It must not start in either case.
-		c.Want(t, 0, "run", "--if-held", "skip", "--every", "168h", "weekly", "false")
+		// The run may count as overdue, because restoring has moved the hold's dates. It must not start in either case.
+		if code := c.Start(t, "run", "--schedule", "CRON_TZ=UTC @weekly", "weekly", "false").Wait(); code != 0 && code != exitHeld {
+			t.Errorf("a start in the stored period exited with %d, want a skip or an overdue run", code)
+		}
 	}
 }
 

@@ -2,7 +2,6 @@ package acquire
 
 import (
 	"context"
-	"time"
 
 	"example.com/redlock"
 	"example.com/redlock/every"
@@ -10,16 +9,14 @@ import (
 
 // Period is what --schedule or --every asks for.
 type Period struct {
-	// Length is 0 if the job is not periodic.
-	Length time.Duration
-	// Schedule is nil for --every.
+	// Schedule is nil if the job is not periodic.
 	Schedule    every.Schedule
 	RetryFailed bool
 }
 
 // Period acquires the lock name for this period, and fails with ErrHeld if the period is taken. It uses only the
 // fields of o that every.Options also has.
-func (a Acquirer) Period(ctx context.Context, name string, p Period, o redlock.AcquireOptions) (run *every.Run, err error) {
+func (a Acquirer) Period(ctx context.Context, name string, p Period, o redlock.AcquireOptions) (*every.Run, error) {
 	if err := a.Inspector.CheckOuter(ctx, name, a.Outer); err != nil {
 		return nil, err
 	}
@@ -32,10 +29,6 @@ func (a Acquirer) Period(ctx context.Context, name string, p Period, o redlock.A
 		MaxHold:     o.MaxHold,
 		OnWait:      a.Console.OnSilentWait(name, a.InitAdvice),
 	}
-	if p.Schedule != nil {
-		run, err = every.StartSchedule(ctx, a.Inspector.Locker, name, p.Schedule, options)
-	} else {
-		run, err = every.Start(ctx, a.Inspector.Locker, name, p.Length, options)
-	}
+	run, err := every.StartSchedule(ctx, a.Inspector.Locker, name, p.Schedule, options)
 	return run, a.waitError(name, err)
 }

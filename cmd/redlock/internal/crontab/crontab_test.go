@@ -1,6 +1,7 @@
 package crontab
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ func TestTicks(t *testing.T) {
 		{"CRON_TZ=UTC */20 0 3 * * *", "2027-01-01 03:00:20, 2027-01-01 03:00:40, 2027-01-02 03:00:00"},
 		{"TZ=UTC\t@monthly", "2027-01-01 00:00:00, 2027-02-01 00:00:00"},
 		{"CRON_TZ=UTC 0 0 * * tue,6-7", "2027-01-01 00:00:00, 2027-01-02 00:00:00, 2027-01-03 00:00:00, 2027-01-05 00:00:00"},
+		{"CRON_TZ=UTC 0 0 * * FRI-7", "2027-01-01 00:00:00, 2027-01-02 00:00:00, 2027-01-03 00:00:00, 2027-01-08 00:00:00"},
 		{"CRON_TZ=UTC 0 0 2 * mon", "2027-01-01 00:00:00, 2027-01-02 00:00:00, 2027-01-04 00:00:00"},
 		{"CRON_TZ=Europe/Berlin 0 12 29 2 *", "2040-02-29 11:00:00, 2044-02-29 11:00:00"},
 		{"CRON_TZ=Europe/Berlin 30 2 * * *", "2027-03-27 01:30:00, 2027-03-28 01:00:00, 2027-03-29 00:30:00"},
@@ -68,6 +70,26 @@ func TestErrorsNameTheField(t *testing.T) {
 	}
 }
 
+func TestAZoneIsRequiredExactlyIfTheTicksDependOnIt(t *testing.T) {
+	ticks := func(s *Schedule) (ticks []int64) {
+		for tick := time.Date(2027, time.January, 29, 0, 0, 0, 0, time.UTC); len(ticks) < 5000; ticks = append(ticks, tick.Unix()) {
+			tick = s.Next(tick)
+		}
+		return ticks
+	}
+	for _, text := range []string{
+		"* * * * *", "*/30 * * * * *", "*/5 * * * *", "*/15 0-23 1-31 jan-dec 1-7", "2-59/3 * * * *", "7,22,37,52 * * * *",
+		"*/2 * * * *", "*/10 * * * *", "*/30 * * * *", "@hourly", "0 3 * * *", "* 9-17 * * *", "* * 1 * *", "* * * 2 *", "* * * * 1-5",
+	} {
+		inUTC := ticks(mustParse(t, "CRON_TZ=UTC "+text))
+		depends := !slices.Equal(inUTC, ticks(mustParse(t, "CRON_TZ=Asia/Kathmandu "+text)))
+		mustParse(t, "CRON_TZ=Local "+text)
+		if _, err := Parse(text); depends != (err != nil) || depends && !strings.Contains(err.Error(), "'CRON_TZ=Local "+text+"'") {
+			t.Errorf("Parse(%q) returned %v, want an error that shows the remedy: %v", text, err, depends)
+		}
+	}
+}
+
 func FuzzWhatParsesHasPeriods(f *testing.F) {
 	f.Add("CRON_TZ=Australia/Lord_Howe */7 15,45 1-3 * * 5-7", uint32(1_822_490_000))
 	f.Add("CRON_TZ=Pacific/Apia @daily", uint32(1_325_200_000))
@@ -79,9 +101,6 @@ func FuzzWhatParsesHasPeriods(f *testing.F) {
 		now := time.Unix(int64(seconds%3_000_000_000), 0)
 		if p, err := every.PeriodAt(s, now); err != nil || now.Before(p.Begin) || !now.Before(p.End) {
 			t.Errorf("PeriodAt(%v) = %+v, %v, want a period that contains that time", now, p, err)
-		}
-		if _, suspect := s.SuspectsZone(now, now, now); suspect {
-			t.Error("a punctual start is suspect")
 		}
 	})
 }

@@ -2,7 +2,6 @@
 //
 //	parse.go     the fields and the time zone
 //	schedule.go  the ticks, also when the clocks change
-//	zone.go      the signs that the scheduler uses another time zone
 package crontab
 
 import (
@@ -32,10 +31,12 @@ const (
 	weekdayField = 5
 )
 
+var weekdayNumbers = strings.NewReplacer("sun", "0", "mon", "1", "tue", "2", "wed", "3", "thu", "4", "fri", "5", "sat", "6")
+
 var parser = cron.NewParser(cron.Second | cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor)
 
-// Parse reads five fields, six with the seconds first, or a name such as @daily. CRON_TZ=ZONE may come
-// before them. The error names the field that is wrong.
+// Parse reads five fields, six with the seconds first, or a name such as @daily. CRON_TZ=ZONE must come
+// before them, unless the ticks are the same in all zones. The error names the field that is wrong.
 func Parse(text string) (*Schedule, error) {
 	if len(text) > maxBytes {
 		return nil, fmt.Errorf("it is longer than %d bytes", maxBytes)
@@ -44,7 +45,7 @@ func Parse(text string) (*Schedule, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Schedule{zone: cmp.Or(zone, time.Local), zoneNamed: zone != nil}
+	s := &Schedule{zone: cmp.Or(zone, time.UTC)}
 	switch {
 	case len(fields) > 0 && strings.HasPrefix(fields[0], "@"):
 		err = s.parseName(strings.Join(fields, " "))
@@ -62,7 +63,27 @@ func Parse(text string) (*Schedule, error) {
 	if err != nil {
 		return nil, err
 	}
+	if zone == nil && s.dependsOnZone() { // two starts could fall into one period, and the second would be skipped
+		return nil, fmt.Errorf("it must begin with your scheduler's time zone, such as CRON_TZ=UTC or CRON_TZ=Europe/Berlin; "+
+			"for this machine's zone, write 'CRON_TZ=Local %s'", strings.Join(fields, " "))
+	}
 	return s, nil
+}
+
+// dependsOnZone reports whether the ticks differ between time zones, which are multiples of a quarter of an hour apart.
+func (s *Schedule) dependsOnZone() bool {
+	const (
+		quarter    = 15
+		allMinutes = 1<<60 - 1
+		allHours   = 1<<24 - 1
+		allMonths  = 1<<13 - 2
+		allDays    = 1<<32 - 2
+		allWeek    = 1<<7 - 1
+	)
+	minutes := s.spec.Minute & allMinutes
+	sameInEachQuarter := minutes == (minutes<<quarter|minutes>>(60-quarter))&allMinutes
+	return !sameInEachQuarter || s.spec.Hour&allHours != allHours || s.spec.Month&allMonths != allMonths ||
+		s.spec.Dom&allDays != allDays || s.spec.Dow&allWeek != allWeek
 }
 
 // cutZone removes the time zone from the front of fields, and returns nil if there is none. The parser would
@@ -132,12 +153,17 @@ func parseItem(field int, item string) (uint64, error) {
 	return *valuesOf(parsed.(*cron.SpecSchedule))[field], nil
 }
 
+var errNoWeekday = errors.New("not a day of the week")
+
 // parseSundayAsSeven parses days of the week that end with 7, which cron accepts and the parser does not.
 func parseSundayAsSeven(item string) (uint64, error) {
 	const seven = 1 << 7
-	days, err := parseItem(minuteField, item)
+	if !strings.HasSuffix(strings.Split(item, "/")[0], "7") {
+		return 0, errNoWeekday
+	}
+	days, err := parseItem(minuteField, weekdayNumbers.Replace(strings.ToLower(item)))
 	if err != nil || days >= 2*seven {
-		return 0, errors.New("not a day of the week")
+		return 0, errNoWeekday
 	}
 	return days&^seven | days/seven, nil
 }

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -13,16 +16,19 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/every"
+	"example.com/redlock/internal/shared/private"
+	"example.com/redlock/internal/shared/wait"
 	"example.com/redlock/locktest"
 )
 
-const defaultSeeds = 60
+const defaultSeeds = 150
 
 var seeds = flag.Uint64("seeds", defaultSeeds, "how many histories TestNoPeriodIsRepeatedOrLostInSilence plays")
 
-// The promise of docs/promises.md, "Once for each period", in virtual time. Each history has a random
-// schedule, and a few periods around a change of the clocks. Hosts start early, on time, late or not at
-// all, and their clocks differ. Their jobs succeed, fail, hang into the next period, or are killed.
+// The promise of docs/promises.md, "Once for each period", in virtual time. Each history has an interval, or a random
+// schedule with a few periods around a change of the clocks. Hosts start early, on time, late, by hand or not at
+// all, and their clocks differ. Their jobs succeed, fail, hang into the next period, are killed, or are stopped by
+// a deploy. In half of the histories, Redis restarts.
 func TestNoPeriodIsRepeatedOrLostInSilence(t *testing.T) {
 	seen, played := make(map[outcome]int), 0
 	for seed := range *seeds {
@@ -39,24 +45,33 @@ func TestNoPeriodIsRepeatedOrLostInSilence(t *testing.T) {
 		})
 	}
 	t.Log(seen)
-	for _, o := range []outcome{succeeded, failed, killed, skipped, overdue, gaveUp} {
+	for _, o := range []outcome{succeeded, failed, killed, deployed, skipped, warned, overdue, gaveUp, unfinished, dataLost, unavailable} {
 		if seen[o] == 0 && played >= defaultSeeds {
 			t.Errorf("no start has ended as %q", o)
 		}
 	}
 }
 
-// outcome is how a start has ended. All but succeeded and skipped come with an error or an exit code.
+// outcome is how a start has ended.
 type outcome string
 
 const (
 	succeeded outcome = "succeeded"
-	failed    outcome = "failed"
 	killed    outcome = "killed"
 	skipped   outcome = "skipped"
-	overdue   outcome = "overdue"
-	gaveUp    outcome = "gave up"
+
+	// The rest are reports.
+	failed      outcome = "failed"
+	deployed    outcome = "stopped by a deploy"
+	warned      outcome = "skipped, and saw the run fail"
+	overdue     outcome = "overdue"
+	gaveUp      outcome = "gave up"
+	unfinished  outcome = "unfinished"
+	dataLost    outcome = "data lost"
+	unavailable outcome = "unavailable"
 )
+
+func (o outcome) isReport() bool { return o != succeeded && o != killed && o != skipped }
 
 // hostStart is one start of the job.
 type hostStart struct {
@@ -66,21 +81,31 @@ type hostStart struct {
 	// lag is how far the host's clock is behind.
 	lag  time.Duration
 	wait time.Duration
+	// stays is how long the host keeps watching after a skip. It is 0 for a command, which exits.
+	stays time.Duration
 	// If the job runs, it ends with fate after takes.
 	takes time.Duration
 	fate  outcome
 
 	outcome outcome
-	// freed is when the lease of its job was gone.
-	freed time.Time
+	// ended is when its job ended, or zero if that never began.
+	ended time.Time
+}
+
+// restart is a restart of the first few nodes.
+type restart struct {
+	at        time.Time
+	nodes     int
+	keepsData bool
 }
 
 type history struct {
-	schedule    *Schedule
+	schedule    every.Schedule
 	ticks       []time.Time
 	nodes       int
 	retryFailed bool
 	starts      []*hostStart
+	restarts    []restart
 }
 
 const (
@@ -94,21 +119,47 @@ func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values)
 func upTo(r *rand.Rand, d time.Duration) time.Duration { return time.Duration(r.Int64N(int64(d))) }
 
 func drawHistory(t *testing.T, r *rand.Rand) *history {
+	h := &history{nodes: pick(r, 1, 1, 3), retryFailed: pick(r, true, false, false)}
+	if r.IntN(4) == 0 {
+		h.drawInterval(t, r)
+	} else {
+		h.drawSchedule(t, r)
+	}
+	restarts := pick(r, true, false)
+	for period := 1; period < len(h.ticks)-1; period++ {
+		for range r.IntN(5) {
+			s := h.drawStart(r, period)
+			h.starts = append(h.starts, s)
+			if restarts && r.IntN(5) == 0 {
+				at := s.at.Add(upTo(r, pick(r, time.Second, time.Minute, 2*longestJob)) - pick(r, 0, 0, 30*time.Second))
+				h.restarts = append(h.restarts, restart{at: at, nodes: 1 + r.IntN(h.nodes), keepsData: r.IntN(4) == 0})
+			}
+		}
+	}
+	t.Logf("%d nodes, retry failed: %v, restarts: %+v", h.nodes, h.retryFailed, h.restarts)
+	return h
+}
+
+// drawInterval chooses among the intervals whose margin is a sixth, because a lagging schedule is no every.Interval.
+func (h *history) drawInterval(t *testing.T, r *rand.Rand) {
+	d := pick(r, time.Minute, 90*time.Second, 2*time.Minute)
+	h.schedule = every.Interval(d)
+	for i := range time.Duration(9) {
+		h.ticks = append(h.ticks, time.Date(2027, time.January, 1, 0, 0, 0, 0, time.UTC).Add(i*d))
+	}
+	t.Logf("every %v", d)
+}
+
+func (h *history) drawSchedule(t *testing.T, r *rand.Rand) {
 	text := fmt.Sprintf("CRON_TZ=%s %s %s * * %s",
 		pick(r, "Europe/Berlin", "America/New_York", "America/Santiago", "Australia/Lord_Howe"),
 		pick(r, "*", fmt.Sprint("*/", 2+r.IntN(30)), "0", fmt.Sprint(r.IntN(60)), fmt.Sprint(r.IntN(60), ",", r.IntN(60))),
 		pick(r, "*", "2", "1-3", "0,23", fmt.Sprint(r.IntN(24))),
 		pick(r, "*", "*", "*", "1-5", "6-7"))
-	h := &history{schedule: mustParse(t, text), nodes: pick(r, 1, 3), retryFailed: pick(r, true, false)}
-	_, change := time.Date(2027+r.IntN(3), pick(r, time.February, time.July), 1, 0, 0, 0, 0, h.schedule.zone).ZoneBounds()
-	h.ticks = daemonTicks(h.schedule, change)
-	t.Logf("%s around %v, retry failed: %v", text, change, h.retryFailed)
-	for period := 1; period < len(h.ticks)-1; period++ {
-		for range r.IntN(5) {
-			h.starts = append(h.starts, h.drawStart(r, period))
-		}
-	}
-	return h
+	s := mustParse(t, text)
+	_, change := time.Date(2027+r.IntN(3), pick(r, time.February, time.July), 1, 0, 0, 0, 0, s.zone).ZoneBounds()
+	h.schedule, h.ticks = s, daemonTicks(s, change)
+	t.Logf("%s around %v", text, change)
 }
 
 // begin returns when a period begins, as the manual defines it.
@@ -118,13 +169,14 @@ func (h *history) begin(period int) time.Time {
 
 func (h *history) drawStart(r *rand.Rand, period int) *hostStart {
 	const maxLag = time.Second // no start is so near the edge that the hosts disagree about its period
-	tick, first, last := h.ticks[period], h.begin(period).Add(2*maxLag), h.begin(period+1).Add(-2*maxLag)
+	tick, first, last := h.ticks[period], h.begin(period).Add(2*maxLag), h.begin(period+1).Add(-3*maxLag)
 	s := &hostStart{
 		period: period,
 		at:     pick(r, tick, tick, first, first.Add(upTo(r, tick.Sub(first))), tick.Add(upTo(r, last.Sub(tick))), last),
-		lag:    upTo(r, maxLag),
+		lag:    pick(r, 0, upTo(r, maxLag), -upTo(r, maxLag)),
+		stays:  pick(r, 0, 0, time.Minute, 2*longestJob),
 		takes:  upTo(r, pick(r, time.Second, 20*time.Second, longestJob)),
-		fate:   pick(r, succeeded, succeeded, failed, killed),
+		fate:   pick(r, succeeded, succeeded, succeeded, failed, killed, deployed),
 	}
 	if h.retryFailed {
 		s.wait = min(pick(r, 0, 10*time.Second, time.Minute), last.Sub(s.at))
@@ -159,7 +211,7 @@ func daemonTicks(s *Schedule, change time.Time) (ticks []time.Time) {
 
 // lagging is a schedule as a host sees it whose clock is behind.
 type lagging struct {
-	*Schedule
+	every.Schedule
 	lag time.Duration
 }
 
@@ -174,10 +226,18 @@ func (h *history) play(t *testing.T) {
 		node.DelayReplies(10 * time.Millisecond)
 	}
 	var wg sync.WaitGroup
+	for _, r := range h.restarts {
+		wg.Go(func() {
+			time.Sleep(time.Until(r.at))
+			for _, node := range service.Nodes[:r.nodes] {
+				node.Restart(r.keepsData)
+			}
+		})
+	}
 	for _, s := range h.starts {
 		wg.Go(func() {
 			time.Sleep(time.Until(s.at))
-			lk := service.Open(t, nil)
+			lk := service.Open(t, &redlock.Options{Logger: slog.New(slog.DiscardHandler)})
 			defer lk.Close(t.Context())
 			h.start(t, lk, s)
 		})
@@ -187,66 +247,121 @@ func (h *history) play(t *testing.T) {
 
 var errJob = errors.New("the job has failed")
 
+var hidden = private.Get[redlock.Locker, redlock.Lease, redlock.AcquireOptions, redlock.AcquireFunc]()
+
 func (h *history) start(t *testing.T, lk *redlock.Locker, s *hostStart) {
-	schedule, o := lagging{h.schedule, s.lag}, &every.Options{RetryFailed: h.retryFailed, Wait: s.wait, TTL: ttl}
-	job := func(_ context.Context, l *redlock.Lease) (err error) {
-		time.Sleep(s.takes)
-		s.outcome = s.fate
-		s.freed = time.Now()
-		switch s.fate {
-		case failed:
-			err = errJob
-		case killed:
-			s.freed = s.freed.Add(ttl)
-			_, err = l.Handle() // the lease is left to expire
+	schedule, o := h.schedule, &every.Options{RetryFailed: h.retryFailed, Wait: s.wait, TTL: ttl}
+	if s.lag != 0 {
+		schedule = lagging{schedule, s.lag}
+	}
+	warning := make(chan error, 1)
+	if s.stays > 0 {
+		o.OnUnfinished = func(err error) { warning <- err }
+	}
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	job := func(ctx context.Context, _ *redlock.Lease) error {
+		defer func() { s.ended = time.Now() }()
+		s.outcome = failed
+		if !wait.Sleep(ctx, s.takes) {
+			return ctx.Err()
 		}
-		return err
+		switch s.outcome = s.fate; s.fate {
+		case failed:
+			return errJob
+		case deployed:
+			stop()
+			return ctx.Err()
+		case killed:
+			leases := hidden.LiveLeases(lk)
+			slices.SortFunc(leases, func(a, b *redlock.Lease) int { return strings.Compare(b.Name(), a.Name()) }) // the mark first
+			for _, l := range leases {
+				_, _ = l.Handle() // the lease is left to expire
+			}
+		}
+		return nil
 	}
 	s.outcome = skipped
 	var err error
 	if s.fate == killed { // DoSchedule would clean up after the job
 		var run *every.Run
-		if run, err = every.StartSchedule(t.Context(), lk, "job", schedule, o); err == nil {
-			err = job(t.Context(), run.Lease)
+		if run, err = every.StartSchedule(ctx, lk, "job", schedule, o); err == nil {
+			err = job(run.Lease.Context(), run.Lease)
 		}
 	} else {
-		_, err = every.DoSchedule(t.Context(), lk, "job", schedule, o, job)
+		_, err = every.DoSchedule(ctx, lk, "job", schedule, o, job)
 	}
 	switch {
+	case !s.ended.IsZero():
+		if s.outcome == succeeded && err != nil && len(h.restarts) == 0 {
+			t.Errorf("the start %+v returned %v after a success", s, err)
+		}
+	case err == nil, errors.As(err, new(*every.SkipError)):
+		select {
+		case <-warning:
+			s.outcome = warned
+		case <-time.After(s.stays):
+		}
 	case errors.As(err, new(*every.OverdueError)):
 		s.outcome = overdue
 	case errors.Is(err, every.ErrStillRunning):
 		s.outcome = gaveUp
-	case err != nil && err != errJob && !every.IsSkip(err):
-		t.Errorf("the start %+v returned %v, want success, the job's error or a skip", s, err)
+	case errors.Is(err, every.ErrUnfinished):
+		s.outcome = unfinished
+	case errors.Is(err, every.ErrDataLost):
+		s.outcome = dataLost
+	default:
+		t.Logf("the start at %v returned %v", s.at, err)
+		s.outcome = unavailable
 	}
 }
 
+// restartsNear reports whether a restart has come during a period, or may have caused a quarantine in it.
+func (h *history) restartsNear(period int, before time.Duration) bool {
+	return slices.ContainsFunc(h.restarts, func(r restart) bool {
+		return r.at.After(h.begin(period).Add(-before)) && r.at.Before(h.begin(period+1).Add(ttl))
+	})
+}
+
 func (h *history) check(t *testing.T) {
+	const (
+		clocks  = 3 * time.Second // covers the hosts' clocks and requests
+		noticed = ttl + ttl/2     // how long after a death all hosts have noticed it
+		always  = 365 * 24 * time.Hour
+	)
 	for _, s := range h.starts {
 		t.Logf("%+v", *s)
 		var runs, successes int
-		var foundRunning, foundOverdue bool
+		var reported, foundAlive, foundOverdue, sawDeath bool
 		for _, other := range h.starts {
-			lasted := other.freed.Add(time.Second).After(s.at)
-			foundOverdue = foundOverdue || other.period < s.period && lasted
-			if other.period == s.period && !other.freed.IsZero() {
-				runs++
-				foundRunning = foundRunning || lasted
-				if other.outcome == succeeded {
-					successes++
-				}
+			foundOverdue = foundOverdue || other.period < s.period && other.ended.Add(ttl+clocks).After(s.at)
+			if other.period != s.period {
+				continue
 			}
+			reported = reported || other.outcome.isReport()
+			if !other.ended.IsZero() {
+				runs++
+			}
+			if other.outcome == succeeded {
+				successes++
+			}
+			foundAlive = foundAlive || !other.ended.IsZero() && !other.ended.Before(s.at)
+			seen := other.ended.Add(noticed)
+			sawDeath = sawDeath || other.outcome == killed && seen.Before(s.at.Add(s.stays)) && seen.Before(h.begin(s.period+1))
 		}
+		undisturbed := !h.restartsNear(s.period, always)
 		switch {
-		case successes > 1, runs > 1 && !h.retryFailed:
+		case runs > 1 && !h.retryFailed, successes > 1 && !h.restartsNear(s.period, 0):
 			t.Errorf("period %d was repeated", s.period)
-		case s.outcome == skipped && runs == 0:
-			t.Errorf("period %d was skipped in silence, and never ran", s.period)
-		case s.outcome == skipped && h.retryFailed && successes == 0 && (s.wait > 0 || !foundRunning):
-			t.Errorf("period %d has failed, and this host did not retry it", s.period)
-		case s.outcome == overdue && !foundOverdue:
-			t.Errorf("period %d had a false alarm", s.period)
+		case s.outcome == skipped && successes == 0 && (!foundAlive || s.wait > 0):
+			t.Errorf("period %d was skipped, although its job had not succeeded and was not running", s.period)
+		case s.outcome == skipped && successes == 0 && sawDeath && !reported && !h.retryFailed:
+			t.Errorf("the job of period %d died in silence, although a host was watching", s.period)
+		case s.outcome == dataLost && !h.restartsNear(s.period, clocks),
+			s.outcome == overdue && !foundOverdue && undisturbed,
+			(s.outcome == unfinished || s.outcome == warned) && successes > 0 && !h.retryFailed && !h.restartsNear(s.period, 0),
+			s.outcome == unavailable && undisturbed && s.at.Add(s.wait+noticed).Before(h.begin(s.period+1)):
+			t.Errorf("period %d had a false alarm: %s", s.period, s.outcome)
 		}
 	}
 }

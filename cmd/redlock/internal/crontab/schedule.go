@@ -16,8 +16,6 @@ type Schedule struct {
 	// spec has the location time.Local, which makes it use the location of its argument.
 	spec *cron.SpecSchedule
 	zone *time.Location
-	// zoneNamed is set if the expression begins with CRON_TZ or TZ.
-	zoneNamed bool
 	// fixedTime is set unless the minute or the hour begins with *.
 	fixedTime bool
 }

@@ -2,6 +2,7 @@
 //
 //	inspect.go  the Inspector
 //	lock.go     whether a lock is held, free or not known to be either
+//	runs.go     whether a scheduled job's run has succeeded
 //	slots.go    the same for the slots of a semaphore
 //	nodes.go    whether enough nodes vote, and whether they fit the configuration
 //	server.go   the state of the only server

@@ -22,6 +22,8 @@ type Lock struct {
 	Unsure int
 	// Pinned is true if only a transaction on PostgreSQL still holds the lock.
 	Pinned bool
+	// Unfinished is true if the lock is reserved by a scheduled run that has not succeeded.
+	Unfinished bool
 
 	// quorum is a copy of Inspector.Quorum.
 	quorum int

@@ -17,7 +17,7 @@ import (
 const PinnedText = "kept past its end by an open transaction"
 
 // Notes says what is unusual about a lock. keptText says how long its minimum hold lasts, if it has one.
-func Notes(st redlock.Status, kind store.Kind, keptText string) string {
+func Notes(st Lock, kind store.Kind, keptText string) string {
 	var notes []string
 	note := func(applies bool, text string) {
 		if applies {
@@ -29,10 +29,11 @@ func Notes(st redlock.Status, kind store.Kind, keptText string) string {
 	note(st.Partial && !allAnswered, "partial as far as known")
 	note(st.Kept, ui.CommandEnded)
 	note(st.Kept && st.Held, keptText)
-	note(st.Kept && st.Held, ui.ResultUnknown)
+	outcome, _ := st.Outcome()
+	note(st.Kept && st.Held, outcome)
 	note(st.Broken, "broken")
 	note(st.Disputed, nodetext.Disputed)
-	note(IsPinned(kind, st), PinnedText)
+	note(IsPinned(kind, st.Status), PinnedText)
 	note(st.Foreign, "no lease of ours")
 	note(st.NoTTL, "no TTL")
 	return strings.Join(notes, ", ")

@@ -46,7 +46,7 @@ func (j *Job) acquire(ctx context.Context) (acquired, error) {
 		g := j.grantOf(slot.Lease)
 		g.Slot = &slot.Index
 		return acquired{lease: slot.Lease, grant: g}, nil
-	case j.Period.Length > 0:
+	case j.Period.Schedule != nil:
 		run, err := j.Acquirer.Period(ctx, j.Name, j.Period, j.Acquire)
 		if err != nil {
 			return acquired{}, err
@@ -127,7 +127,7 @@ func (j *Job) holdOf(lease *redlock.Lease) *hold.Hold {
 		MinHold:   j.MinHold,
 		InStore:   j.Acquire.MinHold,
 		Until:     time.Now().Add(j.MinHold),
-		ForPeriod: j.Period.Length > 0,
+		ForPeriod: j.Period.Schedule != nil,
 		Signals:   j.Signals,
 		IsReload:  j.isReload,
 		Inspector: j.Acquirer.Inspector,

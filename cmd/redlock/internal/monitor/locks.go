@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/inspect"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
@@ -37,16 +36,17 @@ func (l listing) find(name string) (*lock, bool) {
 type kind string
 
 const (
-	kindHeld     kind = "held"
-	kindShared   kind = "shared"
-	kindKept     kind = "kept"
-	kindBroken   kind = "broken"
-	kindDisputed kind = "disputed"
-	kindPartial  kind = "partial"
-	kindNoTTL    kind = "no_ttl"
+	kindHeld       kind = "held"
+	kindShared     kind = "shared"
+	kindKept       kind = "kept"
+	kindUnfinished kind = "unfinished"
+	kindBroken     kind = "broken"
+	kindDisputed   kind = "disputed"
+	kindPartial    kind = "partial"
+	kindNoTTL      kind = "no_ttl"
 )
 
-var kinds = []kind{kindHeld, kindShared, kindKept, kindBroken, kindDisputed, kindPartial, kindNoTTL}
+var kinds = []kind{kindHeld, kindShared, kindKept, kindUnfinished, kindBroken, kindDisputed, kindPartial, kindNoTTL}
 
 // text is the kind for people.
 func (k kind) text() string {
@@ -85,7 +85,7 @@ func (l *lock) matches(filter string) bool { return strings.Contains(l.searchTex
 
 // needsAttention reports whether the lock needs attention.
 func (l *lock) needsAttention() bool {
-	return l.kind == kindNoTTL || l.kind == kindBroken || l.kind == kindDisputed
+	return l.kind == kindNoTTL || l.kind == kindBroken || l.kind == kindDisputed || l.kind == kindUnfinished
 }
 
 // listingDue reports whether to list the locks again. It normally waits for the cooldown, because a list may cost the
@@ -98,7 +98,7 @@ func (s state) listingDue() bool {
 
 func (m *Monitor) pollLocks(ctx context.Context, before state) {
 	began := time.Now()
-	found, err := m.inspector.Locker.List(ctx, "")
+	found, err := m.inspector.List(ctx, "")
 	l := before.listing
 	l.err = err
 	if err != nil {
@@ -109,7 +109,9 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 		l.pacedRun = l.read
 		listed := make([]*lock, len(found))
 		for i, st := range found {
-			listed[i] = m.describe(m.inspector.Judge(st, nodes))
+			judged := m.inspector.Judge(st.Status, nodes)
+			judged.Unfinished = st.Unfinished
+			listed[i] = m.describe(judged)
 			listed[i].estimateSince(before.listing)
 		}
 		l.locks, l.entries = group(listed)
@@ -147,7 +149,7 @@ const unfoldedReaders = 3
 func (m *Monitor) describe(st inspect.Lock) *lock {
 	l := &lock{
 		name:    st.Name,
-		kind:    kindOf(st.Status),
+		kind:    kindOf(st),
 		since:   st.Since,
 		subject: subjectOf(st.Status),
 		Name:    ui.Printable(st.Name),
@@ -169,7 +171,7 @@ func (m *Monitor) describe(st inspect.Lock) *lock {
 }
 
 // kindOf returns the kind that matters most, if several apply.
-func kindOf(st redlock.Status) kind {
+func kindOf(st inspect.Lock) kind {
 	switch {
 	case st.NoTTL:
 		return kindNoTTL
@@ -179,6 +181,8 @@ func kindOf(st redlock.Status) kind {
 		return kindDisputed
 	case st.Partial:
 		return kindPartial
+	case st.Unfinished:
+		return kindUnfinished
 	case st.Kept:
 		return kindKept
 	case st.Readers > 0:
@@ -191,7 +195,7 @@ func kindOf(st redlock.Status) kind {
 // lack the lock, and the remaining TTL.
 func (m *Monitor) notes(st inspect.Lock, state string) []string {
 	var notes []string
-	if text := inspect.Notes(st.Status, m.inspector.Store, "kept for another "+durationText(st.Remaining)); text != "" && text != state {
+	if text := inspect.Notes(st, m.inspector.Store, "kept for another "+durationText(st.Remaining)); text != "" && text != state {
 		notes = append(notes, text)
 	}
 	if share := inspect.LargestShare(st.Votes); m.inspector.Store == store.Redis && share < len(st.Votes) {

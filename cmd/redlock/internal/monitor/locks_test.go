@@ -1,13 +1,16 @@
 package monitor
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"example.com/redlock"
+	"example.com/redlock/every"
 )
 
 func TestManyReadersAreFolded(t *testing.T) {
@@ -59,7 +62,9 @@ func TestEachKindOfLock(t *testing.T) {
 		f.want("/?q=endless", "no TTL", "use another name", "-junk")
 		f.want("/?q=nothing", "No lock matches")
 		for _, k := range kinds {
-			f.want("/metrics", fmt.Sprintf("redlock_store_locks{state=%q} 1\n", k))
+			if k != kindUnfinished { // see TestThePageSaysWhetherAScheduledRunHasFinished
+				f.want("/metrics", fmt.Sprintf("redlock_store_locks{state=%q} 1\n", k))
+			}
 		}
 		f.want("/metrics", "redlock_store_waiters 1\n", "-deploy")
 		f.wantSeconds("oldest_lock_age_seconds", 302, 304)
@@ -174,5 +179,19 @@ func TestLocksTakeTurnsForTheirWaiters(t *testing.T) {
 		f.want("/?q=order/001", ">none<", "as of 15s ago")
 		time.Sleep(15 * time.Second)
 		f.want("/", "1,000 locks · 2 waiting ·", "<li>bob")
+	})
+}
+
+func TestThePageSaysWhetherAScheduledRunHasFinished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, 3, redlock.Options{})
+		for name, result := range map[string]error{"good": nil, "bad": io.EOF} {
+			_, _ = every.Do(t.Context(), f.client, name, time.Hour, nil, func(context.Context, *redlock.Lease) error { return result })
+		}
+		f.start()
+		time.Sleep(soon)
+		f.want("/?q=good", "1 of 2 locks", ">kept<", "run succeeded")
+		f.want("/?q=bad", "1 of 2 locks", ">unfinished<", "run did not finish")
+		f.want("/metrics", `redlock_store_locks{state="unfinished"} 1`, `redlock_store_locks{state="kept"} 1`)
 	})
 }

@@ -8,9 +8,6 @@ import (
 // CommandEnded explains why a lock under a minimum hold is unavailable although no command is running.
 const CommandEnded = "its command has ended"
 
-// ResultUnknown warns against taking the end of a command for its success.
-const ResultUnknown = "the result is not recorded"
-
 // KeptText describes the owner and the end of a minimum hold.
 func KeptText(owner string, until time.Time) string {
 	return fmt.Sprintf("%s for %q: %s", KeptUntil(until), owner, CommandEnded)

@@ -71,16 +71,25 @@ func atOnce(n int, call func(i int) error) error {
 	return nil
 }
 
+// dailyFrom is a schedule with a tick at this time on every day.
+type dailyFrom time.Time
+
+func (d dailyFrom) Next(t time.Time) time.Time {
+	const day = 24 * time.Hour
+	return t.Add(day - (t.Sub(time.Time(d).Round(0))%day+day)%day)
+}
+
 // Tick has every client start the same daily jobs, and returns how long they took together. It fails
 // unless each job runs exactly once, and with ErrUnsupported on a store that keeps no names.
 func (b Burst) Tick(ctx context.Context, jobs int) (took time.Duration, err error) {
 	prefix, runs := rand.Text(), make([]atomic.Int64, jobs)
+	daily := dailyFrom(time.Now())
 	err = b.withClients(ctx, func(ctx context.Context, clients []*redlock.Locker) error {
 		start := time.Now()
 		defer func() { took = time.Since(start) }()
 		return atOnce(jobs*len(clients), func(i int) error {
 			job, lk := i/len(clients), clients[i%len(clients)]
-			_, err := every.Do(ctx, lk, fmt.Sprint(prefix, "/", job), 24*time.Hour, nil, func(context.Context, *redlock.Lease) error {
+			_, err := every.DoSchedule(ctx, lk, fmt.Sprint(prefix, "/", job), daily, nil, func(context.Context, *redlock.Lease) error {
 				runs[job].Add(1)
 				return nil
 			})

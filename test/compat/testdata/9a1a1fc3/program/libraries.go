@@ -96,7 +96,7 @@ func (s store) observe(ctx context.Context) {
 	}
 }
 
-// useSchedulers runs a job under robfig/cron, and under gocron's Locker and Elector.
+// useSchedulers runs a job under robfig/cron, and under gocron with a lock and with an Elector.
 func useSchedulers(ctx context.Context, lk *redlock.Locker) {
 	runs := make(chan struct{}, 1)
 	backup := func() {
@@ -113,20 +113,19 @@ func useSchedulers(ctx context.Context, lk *redlock.Locker) {
 		}
 	}
 
-	job := get(cronlock.NewJob(ctx, lk, "backup", 24*time.Hour, nil, func(context.Context, *redlock.Lease) error {
+	work := func(context.Context, *redlock.Lease) error {
 		backup()
 		return nil
-	}))
+	}
 	c := cron.New()
-	c.Entry(get(c.AddJob("CRON_TZ=UTC 0 3 * * *", job))).Job.Run()
+	c.Entry(get(cronlock.AddJob(ctx, c, lk, "backup", "CRON_TZ=UTC 0 3 * * *", nil, work))).Job.Run()
 	awaitRun("robfig/cron")
 
-	locker := get(gocronlock.NewLocker(lk, 24*time.Hour, nil))
-	s := get(gocron.NewScheduler(gocron.WithDistributedLocker(locker), gocron.WithLocation(time.UTC)))
-	nightly := get(s.NewJob(gocron.CronJob("0 3 * * *", false), gocron.NewTask(backup), gocron.WithName("report")))
+	s := get(gocron.NewScheduler(gocron.WithLocation(time.UTC)))
+	nightly := get(gocronlock.NewJob(s, lk, "report", "0 3 * * *", nil, work))
 	s.Start()
 	must(nightly.RunNow())
-	awaitRun("gocron's Locker")
+	awaitRun("gocron")
 	must(s.Shutdown())
 
 	elector := gocronlock.NewElector(lk, "gocron", nil)

@@ -1,0 +1,105 @@
+package every_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"example.com/redlock"
+	"example.com/redlock/every"
+	"example.com/redlock/locktest"
+	"example.com/redlock/memnode"
+)
+
+func restartEmpty(n *memnode.Node) { n.Restart(false) }
+
+// Each start is a new process, as with cron, so only the servers can know what has happened.
+func TestAStartFailsOnlyIfItsPeriodMayHaveBeenForgotten(t *testing.T) {
+	for name, c := range map[string]struct {
+		nodes, losers int
+		lose          func(*memnode.Node)
+		want          result
+	}{
+		"restart":            {1, 1, restartEmpty, dataLost},
+		"restart with data":  {1, 1, func(n *memnode.Node) { n.Restart(true) }, skips},
+		"flush":              {1, 1, (*memnode.Node).Wipe, dataLost},
+		"all of three nodes": {3, 3, restartEmpty, dataLost},
+		"one of three nodes": {3, 1, restartEmpty, skips},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				first, service := locktest.New(t, c.nodes, nil)
+				_ = first.Close(t.Context())
+				start := func(o *every.Options, want result) {
+					t.Helper()
+					lk := service.Open(t, nil)
+					wantResult(t, lk, hourly, o, want)
+					_ = lk.Close(t.Context())
+					time.Sleep(5 * time.Minute)
+				}
+				start(nil, runs)
+				for _, node := range service.Nodes[:c.losers] {
+					c.lose(node)
+				}
+				start(nil, c.want)
+				start(nil, c.want)
+				if c.want == dataLost {
+					start(&every.Options{RetryFailed: true}, runs)
+				}
+				start(nil, skips)
+				time.Sleep(time.Until(hourly(time.Now())))
+				start(nil, runs)
+			})
+		})
+	}
+}
+
+func TestARestartBeforeThePeriodCostsNoRunEvenIfItIsNoticedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		_ = lk.Close(t.Context())
+		time.Sleep(58 * time.Minute)
+		service.Nodes[0].Restart(false)
+		time.Sleep(2 * time.Minute)
+		wantResult(t, service.Open(t, nil), hourly, nil, runs)
+	})
+}
+
+func TestAFlushThatWasNoticedBeforeThePeriodCostsNoRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		time.Sleep(58*time.Minute + 30*time.Second) // the quarantine ends in the next period
+		service.Nodes[0].Wipe()
+		if _, err := lk.TryAcquire(t.Context(), "other", nil); err != nil {
+			t.Fatal(err)
+		}
+		wantResult(t, lk, hourly, nil, runs)
+	})
+}
+
+func TestOnlyAForcedInitVouchesForAnEmptyServer(t *testing.T) {
+	for force, want := range map[bool]result{true: runs, false: dataLost} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, service := locktest.New(t, 1, nil)
+			service.Nodes[0].Restart(false)
+			_ = lk.Ping(t.Context()) // begins the quarantine
+			if _, err := service.Open(t, nil).Init(t.Context(), &redlock.InitOptions{Force: force}); err != nil {
+				t.Fatal(err)
+			}
+			wantResult(t, lk, hourly, nil, want)
+		})
+	}
+}
+
+func TestALossThatIsDatedInTheFutureDoesNotStopJobs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		service.Nodes[0].ShiftClock(365 * 24 * time.Hour)
+		service.Nodes[0].Restart(false)
+		wantResult(t, service.Open(t, nil), hourly, nil, dataLost)
+		_ = lk.Close(t.Context())
+		service.Nodes[0].ShiftClock(-365 * 24 * time.Hour)
+		time.Sleep(time.Hour)
+		wantResult(t, service.Open(t, nil), hourly, nil, runs)
+	})
+}
