@@ -101,7 +101,7 @@ func TestAScheduledJobIsNotRepeatedAfterALoss(t *testing.T) {
 		t.Run(loss, func(t *testing.T) {
 			t.Parallel()
 			server := startRedis(t, 1)[0]
-			env := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s", "REDLOCK_NODE_TIMEOUT=2s"}
+			env := []string{"REDLOCK_NODES=" + server.URL(), "REDLOCK_MAX_TTL=2s"}
 			lk, err := redlock.Open(t.Context(), []string{server.URL()}, &redlock.Options{MaxTTL: 2 * time.Second, Logger: slog.New(slog.DiscardHandler)})
 			must(t, err)
 			defer lk.Close(t.Context())
@@ -114,7 +114,7 @@ func TestAScheduledJobIsNotRepeatedAfterALoss(t *testing.T) {
 			start := func(flags ...string) result {
 				return runEnv(t, env, slices.Concat(job, flags, []string{"nightly", "echo", "ran"})...)
 			}
-			time.Sleep(time.Until(begin))
+			await.True(t, time.Minute, "the period has begun", func() bool { return time.Now().After(begin) })
 			start().want(t, 0, "ran\n")
 			if loss == "flush" {
 				redisDo(t, server.URL(), "FLUSHDB")

@@ -26,7 +26,7 @@ func TestTheManualShowsWhyALockIsNotFree(t *testing.T) {
 	for _, owner := range []string{"ann@web1:3", "bob@web2:4", "eve@web3:5"} {
 		occupy("import", owner, "--slots", "2")
 	}
-	runEnv(t, env, "run", "--schedule", farSchedule(), "nightly", "--", "true").want(t, 0, "")
+	runEnv(t, env, "run", "--schedule", farSchedule(), "nightly", "--", "false").want(t, 1, "")
 	for _, url := range urls {
 		redisDo(t, url, "SET", "redlock:{cache}", "x")
 		// A holder whose clock was far ahead has crashed.

@@ -115,7 +115,7 @@ func TestOperationsServers(t *testing.T) {
 	var urls []string
 	for range 3 {
 		var args []string
-		for line := range strings.Lines(block(t, "docs/redis.md", "conf", "save")) {
+		for line := range strings.Lines(block(t, "docs/redis.md", "conf", "noeviction")) {
 			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
 			args = append(args, "--"+name, strings.Trim(value, `"`))
 		}

@@ -94,7 +94,7 @@ type job struct {
 // IsValid implements gocron.Cron.
 func (j *job) IsValid(crontab string, location *time.Location, _ time.Time) (err error) {
 	if j.schedule, err = parse(crontab, location); err != nil {
-		return errors.Join(gocron.ErrCronJobParse, err)
+		return fmt.Errorf("%w: %w", gocron.ErrCronJobParse, err)
 	}
 	return every.Check(j.locker, j.name, j.schedule, &j.options)
 }

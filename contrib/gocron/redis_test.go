@@ -29,7 +29,8 @@ func TestThreeInstancesOnRedisRunEachTickOnce(t *testing.T) {
 		after := func(uuid.UUID, string) { end(ran.Swap(false)) }
 		watched := gocron.WithEventListeners(
 			gocron.BeforeJobRuns(func(uuid.UUID, string) {
-				time.Sleep(instance.Lag)
+				due := time.Now().Add(instance.Lag)
+				await.True(t, ticktest.Patience, "the instance's clock shows the tick", func() bool { return !time.Now().Before(due) })
 				end = ticks.Begin()
 			}),
 			gocron.AfterJobRuns(after),

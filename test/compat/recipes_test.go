@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
+	"example.com/redlock/every"
 	"example.com/redlock/internal/testutil/cliproc"
 	"example.com/redlock/test/internal/fixture"
 	"example.com/redlock/testkit/await"
-	"example.com/redlock/every"
 )
 
 // shareSlots has both versions count each other's slots, and wait for them in one queue.
@@ -113,10 +113,11 @@ func (v versions) repeatNoSchedule(t *testing.T) {
 		v.first.Want(t, 0, "run", yearly, name, "false")
 	}
 
-	const seconds = 4
+	const seconds = 6
 	often := fmt.Sprintf("--schedule=*/%d * * * * *", seconds)
 	for _, c := range []cliproc.Client{v.first, v.second, v.first} {
-		time.Sleep(time.Until(time.Now().Add(time.Second).Truncate(seconds * time.Second).Add(seconds * time.Second)))
+		tick := every.Interval(seconds * time.Second).Next(time.Now().Add(time.Second))
+		await.True(t, patience, "the job is due", func() bool { return time.Now().After(tick) })
 		c.Want(t, 3, "run", often, "--ttl", shortTTL, "often", "sh", "-c", "exit 3")
 	}
 }
