@@ -10,13 +10,11 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"example.com/redlock"
 	"example.com/redlock/cmd/redlock/internal/config"
 	"example.com/redlock/cmd/redlock/internal/crontab"
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
 	"example.com/redlock/cmd/redlock/internal/store"
-	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/etcd"
 	"example.com/redlock/every"
 	"example.com/redlock/internal/shared/periodic"
@@ -142,8 +140,8 @@ func (f *runFlags) reportStart(a *app, err error) error {
 		return nil
 	}
 	if errors.Is(err, every.ErrDataLost) {
-		text := fmt.Sprintf("%q was not started: %v; to run the job anyway, repeat this command with --retry-failed", name, every.ErrDataLost)
-		return ui.Reword(text, redlock.ErrQuarantined)
+		err = fmt.Errorf("%q was not started: %w; to run the job anyway, repeat this command with --retry-failed", name, every.ErrDataLost)
+		return exit.Error{Code: exit.CodeUnavailable, Err: err}
 	}
 	if !exit.IsHeld(err) {
 		return err

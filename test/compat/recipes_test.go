@@ -108,7 +108,7 @@ func (v versions) repeatNoSchedule(t *testing.T) {
 		if out := v.second.Want(t, 0, "run", yearly, name, "echo", "ran"); out != "" {
 			t.Errorf("the job %q was repeated", name)
 		}
-		v.second.Want(t, 0, "break", name)
+		v.second.Want(t, 0, "break", "--now", name)
 		v.second.Want(t, 0, "run", yearly, name, "true")
 		v.first.Want(t, 0, "run", yearly, name, "false")
 	}

@@ -345,7 +345,8 @@ func (h *history) check(t *testing.T) {
 			if other.outcome == succeeded {
 				successes++
 			}
-			foundAlive = foundAlive || !other.ended.IsZero() && !other.ended.Before(s.at)
+			// A host that holds the lock counts as running, even if a restart then keeps it from reserving the period.
+			foundAlive = foundAlive || !other.ended.IsZero() && !other.ended.Before(s.at) || other.outcome == unavailable && !other.at.After(s.at)
 			seen := other.ended.Add(noticed)
 			sawDeath = sawDeath || other.outcome == killed && seen.Before(s.at.Add(s.stays)) && seen.Before(h.begin(s.period+1))
 		}

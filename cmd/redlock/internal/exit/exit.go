@@ -27,9 +27,10 @@ var (
 
 // The codes that other packages name. The table has the rest.
 const (
-	CodeHeld       = 75
-	CodeInternal   = 125
-	CodeSignalBase = 128 // plus the number of the signal
+	CodeUnavailable = 69
+	CodeHeld        = 75
+	CodeInternal    = 125
+	CodeSignalBase  = 128 // plus the number of the signal
 )
 
 // row is one exit code, with the reasons that lead to it.
@@ -49,7 +50,7 @@ var table = []row{
 	{124, "--max-hold reached, command stopped", []error{redlock.ErrMaxHold}},
 	{79, "lease lost, command stopped", []error{redlock.ErrLost}},
 	{CodeHeld, "the lock is held by another client (-E changes this code)", []error{redlock.ErrHeld}},
-	{69, "the store is unavailable, or locks are paused", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
+	{CodeUnavailable, "the store is unavailable, or locks are paused", []error{redlock.ErrNoQuorum, redlock.ErrQuarantined, redlock.ErrOverloaded, context.DeadlineExceeded}},
 	{127, "command not found", []error{ErrNotFound}},
 	{126, "command cannot be run", []error{ErrCannotRun}},
 	{CodeInternal, "redlock itself failed", nil},
