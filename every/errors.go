@@ -7,19 +7,20 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/shared/nodetext"
+	"example.com/redlock/internal/shared/periodic"
 )
 
 var (
 	// ErrUnfinished means that this period's run has failed, was killed or has lost its lock. Locker.Break frees
 	// the period, so that the job can run again. The error also matches redlock.ErrHeld.
 	ErrUnfinished = errors.New("this period's run did not finish")
-	// ErrStillRunning means that Options.Wait ended while another caller was still running the job of
-	// this period. The error also matches redlock.ErrHeld.
+	// ErrStillRunning means that Options.Wait or the period ended while another caller was still running
+	// the job. The error also matches redlock.ErrHeld.
 	ErrStillRunning = errors.New("the job is still running, so its outcome is unknown")
 	// ErrDataLost means that Redis may have lost this period's reservation, so the job may have run already. Only
 	// the checked mode notices that. A new server looks the same in its first period, unless it was initialised with
 	// InitOptions.Force. With Options.RetryFailed, the job runs instead.
-	ErrDataLost = errors.New("it is not known whether the job has run, because Redis is new or may have lost its data in this period")
+	ErrDataLost = errors.New("it is not known whether the job has run, because Redis is new, or has restarted or lost its data in this period")
 )
 
 // OverdueError means that the job was not started, because a run from an earlier period still blocks
@@ -90,27 +91,16 @@ func (e *SkipError) Error() string { return e.refusal.Error() }
 // Unwrap returns the store's refusal, which matches redlock.ErrHeld.
 func (e *SkipError) Unwrap() error { return e.refusal }
 
-// detailedError has its own text, and matches all of its reasons.
-type detailedError struct {
-	text    string
-	reasons []error
-}
-
-func (e detailedError) Error() string   { return e.text }
-func (e detailedError) Unwrap() []error { return e.reasons }
+// These errors also match ErrHeld, whose text %.0w leaves out.
 
 func (j job) unfinished(owner string) error {
-	text := fmt.Sprintf("redlock: %q: %v: it was started by %s, and has failed or was killed", j.name, ErrUnfinished, holderText(owner))
-	return detailedError{text, []error{ErrUnfinished, redlock.ErrHeld}}
+	return fmt.Errorf("redlock: %q: %w: it was started by %s, and has failed, was killed or could not record its success%s%.0w",
+		j.name, ErrUnfinished, holderText(owner), periodic.BreakAdvice, redlock.ErrHeld)
 }
 
-func stillRunningError(name, owner string, waited time.Duration) error {
-	text := fmt.Sprintf("redlock: waited %v for %q, which %s holds: %v", waited.Round(100*time.Millisecond), name, holderText(owner), ErrStillRunning)
-	return detailedError{text, []error{ErrStillRunning, redlock.ErrHeld}}
-}
-
-func dataLostError(name string) error {
-	return fmt.Errorf("redlock: %q was not started: %w; to run the job anyway, start it once with RetryFailed", name, ErrDataLost)
+func (s *starter) stillRunning(owner string) error {
+	waited := time.Since(s.began).Round(100 * time.Millisecond)
+	return fmt.Errorf("redlock: waited %v for %q, which %s holds: %w%.0w", waited, s.name, holderText(owner), ErrStillRunning, redlock.ErrHeld)
 }
 
 // holderText quotes the label of a lock's holder, which may have none.
@@ -121,9 +111,9 @@ func holderText(owner string) string {
 	return fmt.Sprintf("%q", owner)
 }
 
-// unknownHolderError does not match ErrHeld, because the job may not be running anywhere.
-func unknownHolderError(name string) error {
-	return fmt.Errorf("redlock: %q was not started: the lock is not free, but its holder could not be determined, because the store is %w", name, redlock.ErrNoQuorum)
+// unknown does not match ErrHeld, because the job may not be running anywhere.
+func (j job) unknown(what string) error {
+	return fmt.Errorf("redlock: %q was not started: the lock is not free, but %s could not be determined, because the store is %w", j.name, what, redlock.ErrNoQuorum)
 }
 
 // lateError replaces err, the error of the last attempt, once the acquisition has timed out after limit.

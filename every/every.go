@@ -48,8 +48,8 @@ type Options struct {
 	MaxHold time.Duration
 	// OnWait is called while the caller waits for the store or for another caller's run. It must not block.
 	OnWait func(redlock.Wait)
-	// OnUnfinished, if not nil, makes a caller that skips a running job keep watching that run in the
-	// background, until the run, the period or the call's context ends, or the Locker is closed. It receives
+	// OnUnfinished, if not nil, makes a call that leaves a running job to another caller keep watching that run in
+	// the background, until the run or the call's context ends, or the Locker is closed. It receives
 	// ErrUnfinished if the run does not succeed, or the error of an outage that hides the outcome.
 	OnUnfinished func(error)
 }
@@ -94,7 +94,7 @@ func StartSchedule(ctx context.Context, lk *redlock.Locker, name string, s Sched
 	o = cmp.Or(o, &Options{})
 	began := time.Now()
 	period, err := PeriodAt(s, began)
-	if err := cmp.Or(err, checkJob(lk, name, o)); err != nil {
+	if err := cmp.Or(err, Check(lk, name, s, o)); err != nil {
 		return nil, err
 	}
 	st := starter{job: job{lk, name, period}, options: o, began: began, timeout: max(period.End.Sub(began), minTimeout)}
@@ -120,12 +120,10 @@ type job struct {
 // the job is first due. It returns ErrUnsupported if the store does not support minimum holds, and
 // ErrBadOption for an invalid name or options, or wherever [PeriodAt] does.
 func Check(lk *redlock.Locker, name string, s Schedule, o *Options) error {
-	_, err := PeriodAt(s, time.Now())
-	return cmp.Or(err, checkJob(lk, name, cmp.Or(o, &Options{})))
-}
-
-func checkJob(lk *redlock.Locker, name string, o *Options) error {
-	switch {
+	o = cmp.Or(o, &Options{})
+	switch _, err := PeriodAt(s, time.Now()); {
+	case err != nil:
+		return err
 	case lk.Limits().MaxKeep == 0:
 		return fmt.Errorf("redlock: %w: scheduled jobs need minimum holds, which are unavailable on ZooKeeper and with plain keys",
 			redlock.ErrUnsupported)

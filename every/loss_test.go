@@ -65,6 +65,17 @@ func TestARestartBeforeThePeriodCostsNoRunEvenIfItIsNoticedLater(t *testing.T) {
 	})
 }
 
+func TestOnlyALogVouchesForTheDataAfterARestart(t *testing.T) {
+	for logs, want := range map[bool]result{true: runs, false: dataLost} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, service := locktest.New(t, 1, nil)
+			service.Nodes[0].Durable(logs) // the node is not marked as durable
+			service.Nodes[0].Restart(true)
+			wantResult(t, lk, hourly, nil, want)
+		})
+	}
+}
+
 func TestAFlushThatWasNoticedBeforeThePeriodCostsNoRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, service := locktest.New(t, 1, nil)
@@ -101,5 +112,35 @@ func TestALossThatIsDatedInTheFutureDoesNotStopJobs(t *testing.T) {
 		service.Nodes[0].ShiftClock(-365 * 24 * time.Hour)
 		time.Sleep(time.Hour)
 		wantResult(t, service.Open(t, nil), hourly, nil, runs)
+	})
+}
+
+func TestALateForcedInitVouchesForANewServer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		service.Nodes[0].Restart(false)
+		wantResult(t, lk, hourly, nil, dataLost)
+		if _, err := service.Open(t, nil).Init(t.Context(), &redlock.InitOptions{Force: true}); err != nil {
+			t.Fatal(err)
+		}
+		wantResult(t, lk, hourly, nil, runs)
+	})
+}
+
+func TestALossIsRememberedThroughARollingRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 3, nil)
+		wantResult(t, lk, hourly, nil, runs)
+		time.Sleep(time.Minute)
+		for _, node := range service.Nodes {
+			node.Restart(false)
+		}
+		for i := range 2 * len(service.Nodes) {
+			for range 3 { // only a client that is in use ends a quarantine
+				wantResult(t, lk, hourly, nil, dataLost)
+				time.Sleep(time.Minute)
+			}
+			service.Nodes[i%3].Restart(i >= 3)
+		}
 	})
 }

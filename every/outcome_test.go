@@ -86,6 +86,11 @@ func TestANodeThatMissedTheSuccessCausesNoAlarm(t *testing.T) {
 		time.Sleep(time.Minute)
 		service.Nodes[0].Down(false)
 		wantResult(t, service.Open(t, nil), hourly, nil, skips)
+
+		service.Nodes[1].Down(true) // one of the others shows a failure
+		if _, err := every.DoSchedule(t.Context(), lk, "x", hourly, nil, succeed); !errors.Is(err, redlock.ErrNoQuorum) {
+			t.Errorf("got %v, want ErrNoQuorum while the outcome is not known", err)
+		}
 	})
 }
 
@@ -136,8 +141,16 @@ func TestOnUnfinishedReportsARunThatDiesAfterTheSkip(t *testing.T) {
 			finish(t, r)
 		}, nil},
 		"failure": {func(t *testing.T, r *every.Run, _ *locktest.Service) { _ = r.Lease.Release(t.Context()) }, every.ErrUnfinished},
-		"death":   {func(t *testing.T, r *every.Run, _ *locktest.Service) { kill(t, r) }, every.ErrUnfinished},
-		"outage":  {func(_ *testing.T, _ *every.Run, s *locktest.Service) { s.Nodes[0].Down(true) }, redlock.ErrNoQuorum},
+		"success after the period": {func(t *testing.T, r *every.Run, _ *locktest.Service) {
+			time.Sleep(9 * time.Minute)
+			finish(t, r)
+		}, nil},
+		"death after the period": {func(t *testing.T, r *every.Run, _ *locktest.Service) {
+			time.Sleep(9 * time.Minute)
+			kill(t, r)
+		}, every.ErrUnfinished},
+		"death":  {func(t *testing.T, r *every.Run, _ *locktest.Service) { kill(t, r) }, every.ErrUnfinished},
+		"outage": {func(_ *testing.T, _ *every.Run, s *locktest.Service) { s.Nodes[0].Down(true) }, redlock.ErrNoQuorum},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -152,6 +165,59 @@ func TestOnUnfinishedReportsARunThatDiesAfterTheSkip(t *testing.T) {
 				if got := <-reports; !errors.Is(got, c.want) {
 					t.Errorf("OnUnfinished got %v, want %v", got, c.want)
 				}
+			})
+		})
+	}
+}
+
+func TestAWaiterKeepsWatchingARunThatOutlastsThePeriod(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		reports := make(chan error, 1)
+		o := &every.Options{RetryFailed: true, Wait: time.Hour, OnUnfinished: func(err error) { reports <- err }}
+		run := mustStart(t, lk, minutely, o)
+		time.AfterFunc(48*time.Second, func() { kill(t, run) })
+		if _, err := every.DoSchedule(t.Context(), service.Open(t, nil), "x", minutely, o, succeed); !errors.Is(err, every.ErrStillRunning) {
+			t.Errorf("DoSchedule returned %v, want ErrStillRunning", err)
+		}
+		if err := <-reports; !errors.Is(err, every.ErrUnfinished) {
+			t.Errorf("OnUnfinished got %v, want ErrUnfinished", err)
+		}
+	})
+}
+
+func TestARetriedJobKeepsItsOwnBeforeRelease(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, _ := locktest.New(t, 1, nil)
+		called := false
+		_, err := every.DoSchedule(t.Context(), lk, "x", hourly, &every.Options{RetryFailed: true}, func(_ context.Context, l *redlock.Lease) error {
+			l.BeforeRelease(func() { called = true })
+			return nil
+		})
+		if !called || err != nil {
+			t.Errorf("the function was called: %v, and DoSchedule returned %v", called, err)
+		}
+	})
+}
+
+// Only a waiter takes over. Otherwise a failure would run on each host in turn, and a break would move the job.
+func TestAStartThatFindsTheJobRunningDoesNotRunIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		retryFailed bool
+		disturb     func(*testing.T, *every.Run, *locktest.Service)
+		want        result
+	}{
+		"flush":   {false, func(_ *testing.T, _ *every.Run, s *locktest.Service) { s.Nodes[0].Wipe() }, skips},
+		"break":   {false, func(t *testing.T, _ *every.Run, s *locktest.Service) { s.Lose(t, "x") }, unfinished},
+		"failure": {true, func(t *testing.T, r *every.Run, _ *locktest.Service) { _ = r.Lease.Release(t.Context()) }, unfinished},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				bestEffort, o := &redlock.Options{BestEffort: true}, &every.Options{RetryFailed: c.retryFailed}
+				lk, service := locktest.New(t, 1, bestEffort)
+				run := mustStart(t, lk, hourly, o)
+				time.AfterFunc(2*time.Second, func() { c.disturb(t, run, service) })
+				wantResult(t, service.Open(t, bestEffort), hourly, o, c.want)
 			})
 		})
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"example.com/redlock"
@@ -36,7 +37,7 @@ func (r *Run) begin(ctx context.Context, s Schedule) (err error) {
 	switch {
 	case err != nil, r.retryFailed:
 	case hidden.LastLoss(r.Lease).After(r.period.Begin):
-		err = dataLostError(r.name)
+		err = fmt.Errorf("redlock: %q was not started: %w; to run it before the next period, start it once with RetryFailed", r.name, ErrDataLost)
 	default:
 		err = r.reserve(ctx)
 	}
@@ -92,8 +93,8 @@ func (r *Run) Succeeded(ctx context.Context) error {
 
 // unmark removes the mark. It outlasts a brief outage, such as a restart of the server.
 func (r *Run) unmark(ctx context.Context) error {
-	const patience, pause = 10 * time.Second, 100 * time.Millisecond
-	limited, cancel := context.WithTimeout(r.mark.Context(), patience)
+	const pause = 100 * time.Millisecond
+	limited, cancel := context.WithTimeout(r.mark.Context(), r.ttl)
 	defer cancel()
 	err := r.mark.EndMinHold(ctx)
 	for errors.Is(err, redlock.ErrNoQuorum) && wait.Sleep(limited, pause) {
@@ -139,10 +140,15 @@ func (r *Run) do(ctx context.Context, work func(context.Context, *redlock.Lease)
 // releases the lease itself, the period is therefore reserved just before the release, and freed if work then fails.
 func (r *Run) doAndReserve(ctx context.Context, work func() error) (err error) {
 	var reserveErr error
-	r.Lease.BeforeRelease(func() { reserveErr = r.reserve(context.WithoutCancel(ctx)) })
+	var returned atomic.Bool
+	r.Lease.BeforeRelease(func() {
+		if !returned.Load() {
+			reserveErr = r.reserve(context.WithoutCancel(ctx))
+		}
+	})
 	succeeded := false
 	defer func() {
-		r.Lease.BeforeRelease(func() {})
+		returned.Store(true)
 		if !succeeded {
 			err = r.freePeriod(ctx, err)
 		}

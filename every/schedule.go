@@ -14,10 +14,8 @@ const MinPeriod = time.Second
 // robfig/cron returns a Schedule. Its time zone must be the scheduler's, or two starts can fall into one
 // period, and the second is skipped.
 //
-// The implementation decides the syntax and how to handle daylight saving time, so both can differ
-// from the command's --schedule. In particular, robfig/cron has no tick in an hour that daylight
-// saving time skips, and two in an hour that it repeats. A job that is due at 02:30 in Berlin therefore
-// misses a night in spring, and can run twice in a night in autumn. Use UTC or another hour to avoid that.
+// The implementation decides how to handle daylight saving time. Unlike the command's --schedule, robfig/cron has no
+// tick in an hour that the clocks skip, and two in an hour that they repeat, so use UTC or another hour.
 type Schedule interface {
 	// Next returns the first tick after t. All hosts must get the same ticks whenever they ask, so a
 	// schedule that counts from t, such as "@every 1h", needs an Interval instead.
@@ -106,7 +104,7 @@ func periodOfLastTick(s Schedule, t time.Time) (Period, error) {
 	case !next.After(t) || next.Sub(t) > backend.MaxKeepUntil:
 		return Period{}, backend.BadOption("the schedule has no next tick")
 	case !s.Next(next.Add(-time.Nanosecond)).Equal(next):
-		return Period{}, backend.BadOption("the schedule is an interval, so each host would have its own ticks: use fixed times or an every.Interval")
+		return Period{}, backend.BadOption("the schedule is an interval, so each host would have its own ticks: use fixed times, or an every.Interval below a day")
 	}
 	tick := lastTick(s, t)
 	if gap := next.Sub(tick); gap < MinPeriod {

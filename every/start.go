@@ -93,19 +93,15 @@ func (s *starter) classifyRefusal(ctx context.Context, refusal error) error {
 	if errors.Is(refusal, context.DeadlineExceeded) { // our own timeout must not look like the caller's deadline
 		refusal = &redlock.QuorumError{Op: "acquire", Name: s.name, Reasons: []error{redlock.ErrHeld}}
 	}
-	// On etcd, the first waiter appears as a holder without an acquisition time until it takes over the
-	// lock. A waiter that has crashed never takes over, and its key expires.
-	if mayBeWaiter := !h.isKept() && h.since.IsZero() && h.owner != ""; !found || mayBeWaiter {
+	if !found {
 		s.unknownSince = cmp.Or(s.unknownSince, time.Now())
 		if time.Since(s.unknownSince) < unknownHolderTimeout {
 			return nil
 		}
+		return s.unknown("its holder")
 	}
 	s.unknownSince = time.Time{}
-	current := s.period.includes(h)
-	switch {
-	case !found:
-		return unknownHolderError(s.name)
+	switch current := s.period.includes(h); {
 	case current && h.isKept():
 		return s.judgeReservation(ctx, h, refusal)
 	case current:
@@ -130,13 +126,16 @@ func (s *starter) judgeReservation(ctx context.Context, h holder, refusal error)
 		return s.skip(ctx, h, refusal)
 	}
 	reservation, err := s.locker.Inspect(ctx, s.name) // a refusal has no token
-	switch {
-	case err != nil || !reservation.Kept:
+	if err != nil || !reservation.Kept {
 		return err
-	case !periodic.Marks(mark, reservation):
+	}
+	switch periodic.OutcomeOf(reservation, mark) {
+	case periodic.NoFailure:
 		return s.skip(ctx, h, refusal)
-	case mark.Kept:
+	case periodic.Failed:
 		return s.unfinished(h.owner)
+	case periodic.Unknown:
+		return s.unknown("the outcome of this period's run")
 	}
 	h.keptUntil = time.Time{} // the job has released its lease, or its process is dead
 	return s.judgeLease(ctx, mark.Name, h, refusal)
@@ -150,8 +149,11 @@ func (s *starter) judgeLease(ctx context.Context, lock string, h holder, refusal
 		return err
 	case change == renewed:
 		return s.skip(ctx, h, refusal)
+	case change == abandoned:
+		return s.unfinished(h.owner)
 	case change == unchanged:
-		return stillRunningError(s.name, h.owner, time.Since(s.began))
+		s.keepWatching(ctx, h)
+		return s.stillRunning(h.owner)
 	case time.Now().Before(s.period.End):
 		return nil
 	}
@@ -162,22 +164,16 @@ func (s *starter) judgeLease(ctx context.Context, lock string, h holder, refusal
 		return err
 	case change == expired, mark.Kept:
 		return s.unfinished(h.owner)
-	case s.options.Wait > 0:
-		return stillRunningError(s.name, h.owner, time.Since(s.began))
+	case s.options.RetryFailed: // it has no mark
+		return s.stillRunning(h.owner)
 	}
 	return s.skip(ctx, h, refusal)
 }
 
-// skip returns the SkipError for the run of h, and keeps watching that run if the caller wants that.
+// skip returns the SkipError for the run of h.
 func (s *starter) skip(ctx context.Context, h holder, refusal error) error {
-	if report := s.options.OnUnfinished; report != nil && !h.isKept() {
-		ctx, done := hidden.UntilClose(s.locker, ctx)
-		go func() {
-			defer done()
-			if err := s.watch(ctx, h.owner); err != nil && ctx.Err() == nil {
-				report(err)
-			}
-		}()
+	if !h.isKept() {
+		s.keepWatching(ctx, h)
 	}
 	return &SkipError{Name: s.name, Owner: h.owner, Since: h.since, KeptUntil: h.keptUntil, refusal: refusal}
 }

@@ -1,7 +1,6 @@
 package every
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -21,10 +20,10 @@ func (j job) look(ctx context.Context, lock string) (sighting, error) {
 	asked := time.Now()
 	st, err := j.locker.Inspect(ctx, lock)
 	rounding := 10 * time.Millisecond
-	if st.Remaining%time.Second == 0 { // etcd counts in whole seconds
+	if st.Remaining%time.Second == 0 { // etcd counts in whole seconds, and shows one for a lease that it is about to revoke
 		rounding = time.Second
 	}
-	return sighting{st, asked.Add(st.Remaining), time.Now().Add(st.Remaining + rounding)}, err
+	return sighting{st, asked.Add(st.Remaining - rounding), time.Now().Add(st.Remaining + rounding)}, err
 }
 
 func (s sighting) isLease() bool { return s.Held && !s.Kept }
@@ -37,16 +36,21 @@ const (
 	renewed
 	released // it has ended before its expiry
 	expired
+	abandoned // a run has left the lock free before its expiry, and has not reclaimed it
 )
 
-// follow waits until the lease on a lock has ended. Without Options.Wait it also returns at a renewal, which shows
-// that the holder is alive. On Redis, a caller that is being refused appears as a holder too, but only for a round trip.
+// rivalAge is how long a caller that Redis is refusing may appear as the holder. That normally lasts for a round trip.
+const rivalAge = 250 * time.Millisecond
+
+// follow waits until the lease on a lock has ended. Without Options.Wait it also returns at a renewal, which shows that
+// the holder is alive, and does not leave a live run's lock to the caller, because only a waiter takes over.
 func (s *starter) follow(ctx context.Context, lock string, refusal error) (change, error) {
 	first, err := s.look(ctx, lock)
 	if err != nil || !first.isLease() {
 		return released, err
 	}
-	last := first
+	last, began, waits := first, time.Now(), s.options.Wait > 0
+	var isRun, vanished bool
 	for looks := 0; ; looks++ {
 		if s.options.OnWait != nil {
 			s.options.OnWait(redlock.Wait{Position: -1, Owner: last.Owner, Remaining: last.Remaining, Disputed: last.Disputed, Err: refusal})
@@ -54,46 +58,74 @@ func (s *starter) follow(ctx context.Context, lock string, refusal error) (chang
 		if !s.backOff(ctx, looks) {
 			return unchanged, ctx.Err()
 		}
-		over := s.waitLeft() <= 0 && (s.options.Wait > 0 || time.Now().After(first.latest))
+		over := waits && s.waitLeft() <= 0 || !waits && time.Now().After(first.latest)
 		now, err := s.look(ctx, lock)
-		switch gone := !now.isLease() || now.Token != first.Token || now.Owner != first.Owner; {
+		gone, early := !now.isLease() || now.Token != first.Token || now.Owner != first.Owner, time.Now().Before(last.earliest)
+		mustLeave := isRun && !waits && lock == s.name && time.Now().Before(s.period.End)
+		switch {
 		case errors.Is(err, redlock.ErrNoQuorum) && !over: // the run may outlast an outage
-			continue
 		case err != nil:
 			return unchanged, err
-		case gone && time.Now().Before(last.earliest):
+		case !now.Held && (vanished || early && mustLeave):
+			if vanished = true; over {
+				return abandoned, nil
+			}
+		case gone && (early || vanished):
 			return released, nil
 		case gone:
 			return expired, nil
-		case s.options.Wait <= 0 && now.earliest.After(first.latest) && !now.Broken && !now.Disputed:
+		case !waits && now.earliest.After(first.latest) && now.earliest.After(time.Now()) && !now.Broken && !now.Disputed:
 			return renewed, nil
 		case over:
 			return unchanged, nil
+		default:
+			last, isRun, vanished = now, time.Since(began) > rivalAge && !first.Broken, false
 		}
-		last = now
 	}
 }
 
-// watch returns the error for Options.OnUnfinished, or nil if the period's run succeeds or outlasts the period. It
-// never acquires the lock, because the caller has returned.
-func (s *starter) watch(ctx context.Context, owner string) (err error) {
-	// A run may reclaim a lease that Redis has lost until it expires, so a free lock proves nothing before then.
+// keepWatching calls Options.OnUnfinished, if the run of h turns out not to succeed.
+func (s *starter) keepWatching(ctx context.Context, h holder) {
+	if s.options.OnUnfinished == nil {
+		return
+	}
+	ctx, done := hidden.UntilClose(s.locker, ctx)
+	go func() {
+		defer done()
+		if err := s.watch(ctx, h.owner); err != nil && ctx.Err() == nil {
+			s.options.OnUnfinished(err)
+		}
+	}()
+}
+
+// watch returns when the period's run has ended. It never acquires the lock, because the caller has returned.
+func (s *starter) watch(ctx context.Context, owner string) error {
 	expiry := time.Now().Add(s.ttl())
-	for time.Now().Before(s.period.End) && wait.Sleep(ctx, min(wait.Jitter(s.ttl()/6), time.Until(s.period.End))) {
+	last := sighting{redlock.Status{Owner: owner}, expiry, expiry}
+	for {
 		var mark sighting
-		run, runErr := s.look(ctx, s.name)
-		if err = runErr; run.Kept {
+		run, err := s.look(ctx, s.name)
+		if err == nil && run.Kept {
 			mark, err = s.look(ctx, periodic.MarkName(s.name))
 		}
+		// Within the period, another host may take over. Afterwards, another holder belongs to the next period.
+		late := !time.Now().Before(s.period.End)
+		ours := !late || last.Token == 0 || run.Token == last.Token
+		outcome := periodic.OutcomeOf(run.Status, mark.Status)
 		switch {
-		case err != nil:
-		case run.isLease():
-			owner, expiry = run.Owner, run.latest
-		case run.Kept && !periodic.Marks(mark.Status, run.Status):
+		case err != nil, run.Kept && ours && (outcome == periodic.Pending || outcome == periodic.Unknown):
+			if late && time.Now().After(last.latest) {
+				return err
+			}
+		case run.isLease() && ours:
+			last = run
+		case run.Kept && ours && outcome == periodic.NoFailure, late && !(run.Kept && ours) && time.Now().Before(last.earliest):
+			return nil // after its period, a run that releases its lease leaves no record, but reports its own failure
+		case run.Kept && ours, time.Now().After(last.latest): // until then, the run may reclaim a lease that Redis has lost
+			return s.unfinished(last.Owner)
+		}
+		if !wait.Sleep(ctx, wait.Jitter(s.ttl()/6)) {
 			return nil
-		case run.Kept && mark.Kept, !run.Kept && time.Now().After(expiry):
-			return s.unfinished(cmp.Or(run.Owner, owner))
 		}
 	}
-	return err
 }

@@ -11,7 +11,7 @@ import (
 
 // outputs has a regular expression for the whole output of each program.
 var outputs = map[string]string{
-	"nightly":    `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  skipped: the backup has already run\n){2}`,
+	"nightly":    `it is 3:00 on host a\n  making the backup\n(it is 3:00 on host [bc]\n  skipped: the backup has already run, or is running\n){2}`,
 	"leader":     `([abc]:8080 leads\n[abc]:8080 stops\n){3}`,
 	"skip":       `skipped: another process is cleaning up\ncleaning up\n`,
 	"cache":      `rendering /prices\n(serving <h1>/prices</h1>\n){3}`,

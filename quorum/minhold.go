@@ -98,7 +98,7 @@ func (l *lease) Unkeep(ctx context.Context) error {
 }
 
 // LastLoss implements backend.Lease. When a loss is not restored, N - q + 1 nodes record it before any can be
-// restored from the others, so one of them has voted for the lease, and has had a hello since.
+// restored, and the others copy their records. One of them has voted for the lease, and has had a hello since.
 func (l *lease) LastLoss() (last time.Time) {
 	b := l.backend
 	b.lockAndReadClock()

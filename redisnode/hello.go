@@ -112,9 +112,9 @@ func (n *Node) store(ctx context.Context, keys protocol.Keyspace) *guardStore {
 func (n *Node) Watch(ctx context.Context, w protocol.Watch) (protocol.WatchReply, error) {
 	s := n.store(ctx, w.Keys)
 	if w.Unrestored {
-		// A server that withholds its statistics must still leave its quarantine, so an error counts as no flush.
+		// A server that withholds its statistics must still leave its quarantine.
 		reply, _ := n.conn.doAt(ctx, s.keys.Guard(), "INFO", "commandstats")
-		s.flushed = showsFlush(reply)
+		s.flushed = mayHaveFlushed(reply)
 	}
 	return guard.Watch(s, w)
 }

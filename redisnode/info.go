@@ -92,11 +92,13 @@ func startOf(info map[string]string, now int64) int64 {
 	return time.Unix(time.UnixMicro(now).Unix()-uptime+1, 0).UnixMicro()
 }
 
-// showsFlush reports whether the reply to INFO commandstats counts a flush. A call that was refused does not count.
-func showsFlush(reply any) bool {
+// mayHaveFlushed reports whether the reply to INFO commandstats counts a command that empties a database, or has no
+// counts at all. A call that was refused does not count.
+func mayHaveFlushed(reply any) bool {
 	text, _ := reply.(string)
 	stats := infoFields(text)
-	return slices.ContainsFunc([]string{stats["cmdstat_flushall"], stats["cmdstat_flushdb"]}, func(counts string) bool {
+	return !strings.Contains(text, "cmdstat_") || slices.ContainsFunc([]string{"flushall", "flushdb", "swapdb"}, func(command string) bool {
+		counts := stats["cmdstat_"+command]
 		return counts != "" && !strings.HasPrefix(counts, "calls=0,")
 	})
 }

@@ -207,7 +207,7 @@ func (a *app) printStatus(st inspect.Lock) error {
 		text += "  " + reader + "\n"
 	}
 	if st.Held && st.Kept {
-		_, outcome := st.Outcome()
+		_, outcome := st.OutcomeText()
 		text += "  " + outcome + "\n"
 	}
 	text += waitersText(st.Line, st.Waiting)

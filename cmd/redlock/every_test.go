@@ -221,7 +221,7 @@ func TestBadSlotsAndPeriodsAreRefusedBeforeAnyIO(t *testing.T) {
 		"run --schedule @daily n true":                      "write 'CRON_TZ=Local @daily'",
 		"run --every 1h LONG true":                          "must have 1 to 500",
 		"run --every -1h n true":                            "not a duration",
-		"run --every 1d n true":                             "write 24h",
+		"run --every 1d n true":                             "--schedule 'CRON_TZ=Local 0 3 * * *'",
 		"run --every 1h -w 1 n true":                        "contradict",
 		"run --every 1h -s n true":                          "contradict",
 		"run --every 1h --schedule TZ=UTC\t@daily n true":   "contradict",

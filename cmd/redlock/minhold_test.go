@@ -153,10 +153,10 @@ func TestAMinHoldIsExplained(t *testing.T) {
 	says(run(t, "run", "-n", name, "true").stderr, `^redlock: \S+ is `+text+`$`)
 	says(run(t, "acquire", "-ns", "--json", name).stderr, field)
 	status := run(t, "status", "-v", "--free", name)
-	says(status.stdout, `^\S+: `+text+`  if this is a scheduled job, `)
+	says(status.stdout, `^\S+: `+text+`  no failure is recorded: `)
 	says(status.stdout, ` has it, `+text)
 	status.want(t, exit.CodeHeld, status.stdout)
-	says(run(t, "list", name).stdout, ` me .* its command has ended, kept until TIME, run succeeded \(if scheduled\)\n`)
+	says(run(t, "list", name).stdout, ` me .* its command has ended, kept until TIME, no failure recorded\n`)
 	for _, command := range []string{"status", "list"} {
 		says(run(t, command, "--json", name).stdout, `"held":true,.*"kept":true,`+field+`,"unfinished":false,"owner":"me".*"held":true,"kept":true`)
 	}

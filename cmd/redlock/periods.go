@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -15,6 +16,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/job"
 	"example.com/redlock/cmd/redlock/internal/store"
+	"example.com/redlock/cmd/redlock/internal/ui"
 	"example.com/redlock/etcd"
 	"example.com/redlock/every"
 	"example.com/redlock/internal/shared/periodic"
@@ -36,6 +38,10 @@ type everyValue struct {
 // Set implements pflag.Value.
 func (v *everyValue) Set(text string) error {
 	v.text = text
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && days > 0 && strings.HasSuffix(text, "d") {
+		v.Seconds = config.Seconds(time.Duration(days) * periodic.Day) // checkPeriod has better advice than to write hours
+		return nil
+	}
 	return v.Seconds.Set(text)
 }
 
@@ -150,6 +156,7 @@ func (f *runFlags) reportStart(a *app, err error) error {
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
 		a.console.Overdue(overdue, a.commands.Break(name))
 	} else if errors.Is(err, every.ErrUnfinished) {
+		err = ui.Reword(strings.TrimSuffix(err.Error(), periodic.BreakAdvice), err)
 		a.console.Unfinished(name, err, a.commands.Break(name))
 	} else {
 		return exit.Error{Code: code, Err: err}

@@ -3,12 +3,18 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
+	"time"
+
+	"example.com/redlock/cmd/redlock/internal/crontab"
+	"example.com/redlock/every"
 )
 
 // explainsASkipInATerminal checks that the store names the holder, both during its run and afterwards.
@@ -111,4 +117,26 @@ func TestARunThatDidNotFinishIsReported(t *testing.T) {
 			newStore(t, kind).reportsARunThatDidNotFinish(t)
 		})
 	}
+}
+
+// etcd rounds the remaining time up, and shows an expired lease until it has revoked it. Neither is a renewal.
+func TestADeadRunOnEtcdIsNeverTakenForAlive(t *testing.T) {
+	t.Parallel()
+	lk, o := newStore(t, "etcd").open(t), &every.Options{TTL: 3 * time.Second}
+	schedule, err := crontab.Parse(farSchedule())
+	must(t, err)
+	var retries sync.WaitGroup
+	for i := range 60 {
+		name := fmt.Sprint("job", i)
+		run, err := every.StartSchedule(t.Context(), lk, name, schedule, o)
+		must(t, err)
+		_, err = run.Lease.Handle() // the lease is left to expire
+		must(t, err)
+		retries.Go(func() {
+			if _, err := every.StartSchedule(t.Context(), lk, name, schedule, o); !errors.Is(err, every.ErrUnfinished) {
+				t.Errorf("%s: got %v, want ErrUnfinished", name, err)
+			}
+		})
+	}
+	retries.Wait()
 }

@@ -78,7 +78,7 @@ func statusOf(st inspect.Lock) statusLine {
 		RemainingMS: milliseconds(st.Remaining),
 		NoTTL:       st.NoTTL,
 		Kept:        st.Kept,
-		Unfinished:  st.Unfinished,
+		Unfinished:  st.Unfinished(),
 		Nodes:       []voteLine{},
 	}
 	if !utf8.ValidString(st.Name) {

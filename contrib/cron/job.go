@@ -116,7 +116,7 @@ func (j *job) Run() {
 	ran, err := every.DoSchedule(j.ctx, j.locker, j.name, j.schedule, &j.options, j.work)
 	period, _ := every.PeriodAt(j.schedule, began)
 	stopped := errors.Is(err, context.Canceled) || errors.Is(err, redlock.ErrClosed)
-	outlastsPeriod := errors.Is(err, every.ErrStillRunning) && j.options.Wait == wholePeriod // the next tick reports it if it is overdue
+	outlastsPeriod := errors.Is(err, every.ErrStillRunning) && j.options.Wait == wholePeriod // OnUnfinished or the next tick reports any problem
 	switch {
 	case ran && err == nil:
 	case ran, err != nil && !stopped && !outlastsPeriod:

@@ -29,6 +29,9 @@ import (
 	"example.com/redlock/every"
 )
 
+// ErrSkipped means that a start between two ticks, by RunNow or WithStartImmediately, did not run the job.
+var ErrSkipped = errors.New("redlock: the job has already been run in this period")
+
 // Options configures a job. A nil or zero Options selects the defaults. The TTL and the owner label
 // come from the redlock.Locker, but the TTL is limited to half the period.
 type Options struct {
@@ -41,7 +44,7 @@ type Options struct {
 	// value means no limit.
 	MaxHold time.Duration
 	// OnError receives each error of [every.DoSchedule]. It is also called if a run of another instance does not
-	// finish, and if RunNow is skipped. It may be called concurrently. The default logs to slog.Default().
+	// finish, and with ErrSkipped. It may be called concurrently. The default logs to slog.Default().
 	OnError func(job string, err error)
 }
 
@@ -68,7 +71,7 @@ func NewJob(s gocron.Scheduler, lk *redlock.Locker, name, crontab string, o *Opt
 	o = cmp.Or(o, &Options{})
 	j := &job{locker: lk, name: name, work: work, onError: o.OnError}
 	if j.onError == nil {
-		j.onError = func(job string, err error) { slog.Error("redlock: a scheduled job failed", "job", job, "err", err) }
+		j.onError = logError
 	}
 	j.options = every.Options{RetryFailed: o.RetryFailed, Wait: o.Wait, MaxHold: o.MaxHold, OnUnfinished: func(err error) { j.onError(name, err) }}
 	if o.RetryFailed && o.Wait == 0 {
@@ -76,6 +79,14 @@ func NewJob(s gocron.Scheduler, lk *redlock.Locker, name, crontab string, o *Opt
 	}
 	ours := []gocron.JobOption{gocron.WithName(name), gocron.WithCronImplementation(j)}
 	return s.NewJob(gocron.CronJob(crontab, false), gocron.NewTask(j.run), slices.Concat(jobOptions, ours)...)
+}
+
+func logError(job string, err error) {
+	if errors.Is(err, ErrSkipped) {
+		slog.Warn("redlock: a job was skipped, because it has already been run in this period", "job", job)
+	} else {
+		slog.Error("redlock: a scheduled job failed", "job", job, "err", err)
+	}
 }
 
 const wholePeriod time.Duration = math.MaxInt64
@@ -116,11 +127,11 @@ func (j *job) run(ctx context.Context) error {
 	switch {
 	case !ran && errors.Is(err, context.Canceled): // the scheduler has stopped
 	case !ran && errors.Is(err, every.ErrStillRunning) && j.options.Wait == wholePeriod:
-		return nil // the next tick reports the run if it is overdue
+		return nil // OnUnfinished or the next tick reports any problem
 	case err != nil:
 		j.onError(j.name, err)
 	case !ran && !onTime:
-		j.onError(j.name, fmt.Errorf("redlock: %q was skipped, because it has already been run in this period: %w", j.name, redlock.ErrHeld))
+		j.onError(j.name, ErrSkipped)
 	}
 	return err
 }

@@ -187,7 +187,7 @@ func TestRunNowCostsNoTickAndItsSkipIsReported(t *testing.T) {
 		if runs.Load() != 2 {
 			t.Errorf("the job ran %d times, want once by hand and once at the tick", runs.Load())
 		}
-		wantReported(t, in.errs, redlock.ErrHeld)
+		wantReported(t, in.errs, ErrSkipped)
 	})
 }
 
@@ -199,6 +199,7 @@ func TestASurvivorTakesOverOrReportsAKilledRun(t *testing.T) {
 			startJob(t, service.Open(t, nil), "@hourly", o, func(ctx context.Context, l *redlock.Lease) error {
 				time.Sleep(5 * time.Minute)
 				must(l.Handle()) // the lease is left to expire
+				<-ctx.Done()
 				return ctx.Err()
 			}, atOnce)
 			time.Sleep(time.Second)

@@ -42,7 +42,7 @@ func atThree(ctx context.Context, lk *redlock.Locker) error {
 		return backup(ctx)
 	})
 	if !ran && err == nil {
-		fmt.Println("  skipped: the backup has already run")
+		fmt.Println("  skipped: the backup has already run, or is running")
 	}
 	return err
 }

@@ -26,6 +26,18 @@ type TokenReport struct {
 	Highest uint64
 	// ByClock is true if its counters started at its clock after a loss.
 	ByClock bool
+	// LostAgo is copied from its hello.
+	LostAgo time.Duration
+}
+
+// LostAgo returns protocol.Watch.LostAgo.
+func LostAgo(others []TokenReport) (least time.Duration) {
+	for _, r := range others {
+		if r.Voting && r.LostAgo > 0 && (least == 0 || r.LostAgo < least) {
+			least = r.LostAgo
+		}
+	}
+	return least
 }
 
 // Floor returns the number that tokens must exceed on one of n nodes after it has lost its counters.

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"cmp"
 	"strconv"
 	"time"
 
@@ -13,15 +14,30 @@ import (
 
 // byClockAfter returns the mark to store when w ends a quarantine in which the counters were not intact.
 func (n *Node) byClockAfter(v view, w protocol.Watch) string {
-	if !w.Unrestored {
+	if forced := w.Need <= 0; forced || !w.ByClock {
 		return formatFlag(w.ByClock)
 	}
-	lost := n.Time - n.credit(v.Nonce)*1000 // when a client noticed the loss, which may be long afterwards
-	// Without a flush or an eviction, only a restart loses data. A promoted replica has all but the last moment's.
-	if p := &n.Process; p.Started > 0 && !p.Flushed && !p.Memory.HasEvicted() {
-		lost = min(lost, p.Started)
+	lost := max(n.lostAt(), undated)
+	if w.LostAgo > 0 {
+		lost = max(lost, n.Time-w.LostAgo.Microseconds())
 	}
-	return strconv.FormatInt(max(lost, n.lostAt(), undated), 10)
+	if w.Unrestored {
+		lost = max(lost, n.latestLoss(v))
+	}
+	return strconv.FormatInt(lost, 10)
+}
+
+// latestLoss returns the latest time of the loss that has caused the quarantine, or 0 if the node has lost at most
+// its last moments. That is so after a failover, and after a restart from its log.
+func (n *Node) latestLoss(v view) int64 {
+	p, noticed := &n.Process, n.Time-n.credit(v.Nonce)*1000 // a client may notice a loss long afterwards
+	switch emptied := v.blank() || n.recordedLoss(v.Nonce).Known(); {
+	case p.Memory.HasEvicted(), emptied && p.Flushed:
+		return noticed
+	case !emptied && p.Logs:
+		return 0
+	}
+	return min(noticed, cmp.Or(p.Started, noticed)) // only a restart can have lost the data
 }
 
 // undated is the value of a mark that has no time.

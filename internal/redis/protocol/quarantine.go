@@ -1,5 +1,7 @@
 package protocol
 
+import "time"
+
 // Watch reports how long a client has watched a quarantine, and lifts the quarantine once that is long
 // enough.
 type Watch struct {
@@ -24,6 +26,8 @@ type Watch struct {
 	// Unrestored (with ByClock) is true if too few other nodes could restore the minimum holds that the node may have
 	// lost. The node then stores the time of the loss, for HelloReply.LostAgo.
 	Unrestored bool
+	// LostAgo, unless 0, is the smallest HelloReply.LostAgo of the other nodes. The node cannot restore what they have lost.
+	LostAgo time.Duration
 }
 
 // WatchReply is a node's reply to a Watch.

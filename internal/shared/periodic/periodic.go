@@ -43,22 +43,46 @@ func IsMark(st backend.Status) bool {
 	return isMark
 }
 
-// Marks reports whether mark shows that the run which has made a reservation has not succeeded. If the mark is
-// also Kept, the run is over.
-func Marks(mark, reservation backend.Status) bool {
-	run, isMark := runOf(mark)
-	if !isMark || !reservation.Kept || run < reservation.Token {
-		return false
+// Outcome is what has become of the run that has made a reservation.
+type Outcome int
+
+const (
+	// NoFailure is the outcome of a success, and of a minimum hold that is not a scheduled run's.
+	NoFailure Outcome = iota
+	// Pending means that the mark is still a lease. The job has released its own lease, or has just died.
+	Pending
+	Failed
+	// Unknown means that too few nodes can tell.
+	Unknown
+)
+
+// OutcomeOf returns the outcome of a reservation, given the status of its mark, which must not be older.
+func OutcomeOf(reservation, mark backend.Status) Outcome {
+	if run, isMark := runOf(mark); !isMark || !reservation.Kept || run < reservation.Token {
+		return NoFailure
 	}
 	// A success removes the mark from a majority of the nodes. A node that lacks the reservation too may have lost both.
-	unmarked := 0
-	for i, v := range reservation.Votes {
-		if m := mark.Votes[i]; v.Kept && m.Outcome == backend.OutcomeRefused && m.Holder == "" {
+	marked, unmarked, majority := 0, 0, len(mark.Votes)/2+1
+	for i, v := range mark.Votes {
+		if v.Holder != "" {
+			marked++
+		} else if v.Outcome == backend.OutcomeRefused && reservation.Votes[i].Kept {
 			unmarked++
 		}
 	}
-	return unmarked <= len(reservation.Votes)/2
+	switch {
+	case unmarked >= majority:
+		return NoFailure
+	case len(mark.Votes)-marked >= majority:
+		return Unknown
+	case mark.Kept:
+		return Failed
+	}
+	return Pending
 }
+
+// BreakAdvice ends the text of every.ErrUnfinished. The command replaces it with its own advice.
+const BreakAdvice = "; to run the job again in this period, free the period with Locker.Break"
 
 // Day is the shortest interval that is refused.
 const Day = 24 * time.Hour
@@ -73,5 +97,5 @@ func TooLong(interval time.Duration, flag string) string {
 		days = "* * 0"
 	}
 	return fmt.Sprintf("%v is too long, because daylight saving time could move a start into the previous period: "+
-		"state when your scheduler starts the job, as in %s 'CRON_TZ=Local 0 3 %s'", interval, flag, days)
+		"state when your scheduler starts the job, for example with %s 'CRON_TZ=Local 0 3 %s'", interval, flag, days)
 }

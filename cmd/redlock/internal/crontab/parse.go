@@ -107,7 +107,7 @@ func (s *Schedule) parseName(name string) error {
 	parsed, _ := parser.Parse(name)
 	spec, ok := parsed.(*cron.SpecSchedule)
 	if !ok {
-		return fmt.Errorf("%q is not @hourly, @daily, @weekly, @monthly or @yearly; for an interval use --every", name)
+		return fmt.Errorf("%q is not @hourly, @daily, @weekly, @monthly or @yearly; for an interval below a day, use --every", name)
 	}
 	s.spec = spec
 	s.fixedTime = name != "@hourly"

@@ -348,7 +348,7 @@ func (h *history) check(t *testing.T) {
 			// A host that holds the lock counts as running, even if a restart then keeps it from reserving the period.
 			foundAlive = foundAlive || !other.ended.IsZero() && !other.ended.Before(s.at) || other.outcome == unavailable && !other.at.After(s.at)
 			seen := other.ended.Add(noticed)
-			sawDeath = sawDeath || other.outcome == killed && seen.Before(s.at.Add(s.stays)) && seen.Before(h.begin(s.period+1))
+			sawDeath = sawDeath || other.outcome == killed && seen.Before(s.at.Add(s.stays))
 		}
 		undisturbed := !h.restartsNear(s.period, always)
 		switch {
@@ -356,7 +356,7 @@ func (h *history) check(t *testing.T) {
 			t.Errorf("period %d was repeated", s.period)
 		case s.outcome == skipped && successes == 0 && (!foundAlive || s.wait > 0):
 			t.Errorf("period %d was skipped, although its job had not succeeded and was not running", s.period)
-		case s.outcome == skipped && successes == 0 && sawDeath && !reported && !h.retryFailed:
+		case s.outcome == skipped && successes == 0 && sawDeath && !reported:
 			t.Errorf("the job of period %d died in silence, although a host was watching", s.period)
 		case s.outcome == dataLost && !h.restartsNear(s.period, clocks),
 			s.outcome == overdue && !foundOverdue && undisturbed,

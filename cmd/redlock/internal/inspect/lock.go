@@ -12,6 +12,7 @@ import (
 	"example.com/redlock/cmd/redlock/internal/exit"
 	"example.com/redlock/cmd/redlock/internal/store"
 	"example.com/redlock/cmd/redlock/internal/ui"
+	"example.com/redlock/internal/shared/periodic"
 )
 
 // Lock is the status of a lock, together with how reliable that status is.
@@ -22,8 +23,8 @@ type Lock struct {
 	Unsure int
 	// Pinned is true if only a transaction on PostgreSQL still holds the lock.
 	Pinned bool
-	// Unfinished is true if the lock is reserved by a scheduled run that has not succeeded.
-	Unfinished bool
+	// Outcome is the outcome of the scheduled run that has reserved the lock, if any.
+	Outcome periodic.Outcome
 
 	// quorum is a copy of Inspector.Quorum.
 	quorum int

@@ -29,7 +29,7 @@ func Notes(st Lock, kind store.Kind, keptText string) string {
 	note(st.Partial && !allAnswered, "partial as far as known")
 	note(st.Kept, ui.CommandEnded)
 	note(st.Kept && st.Held, keptText)
-	outcome, _ := st.Outcome()
+	outcome, _ := st.OutcomeText()
 	note(st.Kept && st.Held, outcome)
 	note(st.Broken, "broken")
 	note(st.Disputed, nodetext.Disputed)

@@ -110,7 +110,7 @@ func (m *Monitor) pollLocks(ctx context.Context, before state) {
 		listed := make([]*lock, len(found))
 		for i, st := range found {
 			judged := m.inspector.Judge(st.Status, nodes)
-			judged.Unfinished = st.Unfinished
+			judged.Outcome = st.Outcome
 			listed[i] = m.describe(judged)
 			listed[i].estimateSince(before.listing)
 		}
@@ -181,7 +181,7 @@ func kindOf(st inspect.Lock) kind {
 		return kindDisputed
 	case st.Partial:
 		return kindPartial
-	case st.Unfinished:
+	case st.Unfinished():
 		return kindUnfinished
 	case st.Kept:
 		return kindKept

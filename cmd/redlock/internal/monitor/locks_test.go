@@ -190,7 +190,7 @@ func TestThePageSaysWhetherAScheduledRunHasFinished(t *testing.T) {
 		}
 		f.start()
 		time.Sleep(soon)
-		f.want("/?q=good", "1 of 2 locks", ">kept<", "run succeeded")
+		f.want("/?q=good", "1 of 2 locks", ">kept<", "no failure recorded")
 		f.want("/?q=bad", "1 of 2 locks", ">unfinished<", "run did not finish")
 		f.want("/metrics", `redlock_store_locks{state="unfinished"} 1`, `redlock_store_locks{state="kept"} 1`)
 	})
