@@ -92,6 +92,12 @@ type hostStart struct {
 	ended time.Time
 }
 
+func (s *hostStart) String() string {
+	const format = "Jan 2 15:04:05.000"
+	return fmt.Sprintf("period %d at %s (lag %v, wait %v, stays %v): %s; its job ended at %s",
+		s.period, s.at.UTC().Format(format), s.lag, s.wait, s.stays, s.outcome, s.ended.UTC().Format(format))
+}
+
 // restart is a restart of the first few nodes.
 type restart struct {
 	at        time.Time
@@ -136,7 +142,7 @@ func drawHistory(t *testing.T, r *rand.Rand) *history {
 			}
 		}
 	}
-	t.Logf("%d nodes, retry failed: %v, restarts: %+v", h.nodes, h.retryFailed, h.restarts)
+	t.Logf("%d nodes, retry failed: %v", h.nodes, h.retryFailed)
 	return h
 }
 
@@ -229,6 +235,7 @@ func (h *history) play(t *testing.T) {
 	for _, r := range h.restarts {
 		wg.Go(func() {
 			time.Sleep(time.Until(r.at))
+			t.Logf("%d nodes restart at %v, with their data: %v", r.nodes, r.at.UTC(), r.keepsData)
 			for _, node := range service.Nodes[:r.nodes] {
 				node.Restart(r.keepsData)
 			}
@@ -294,7 +301,7 @@ func (h *history) start(t *testing.T, lk *redlock.Locker, s *hostStart) {
 	switch {
 	case !s.ended.IsZero():
 		if s.outcome == succeeded && err != nil && len(h.restarts) == 0 {
-			t.Errorf("the start %+v returned %v after a success", s, err)
+			t.Errorf("the start in %v returned %v after a success", s, err)
 		}
 	case err == nil, errors.As(err, new(*every.SkipError)):
 		select {
@@ -330,7 +337,7 @@ func (h *history) check(t *testing.T) {
 		always  = 365 * 24 * time.Hour
 	)
 	for _, s := range h.starts {
-		t.Logf("%+v", *s)
+		t.Log(s)
 		var runs, successes int
 		var reported, foundAlive, foundOverdue, sawDeath bool
 		for _, other := range h.starts {
@@ -348,7 +355,9 @@ func (h *history) check(t *testing.T) {
 			// A host that holds the lock counts as running, even if a restart then keeps it from reserving the period.
 			foundAlive = foundAlive || !other.ended.IsZero() && !other.ended.Before(s.at) || other.outcome == unavailable && !other.at.After(s.at)
 			seen := other.ended.Add(noticed)
-			sawDeath = sawDeath || other.outcome == killed && seen.Before(s.at.Add(s.stays))
+			// After its period, a run whose lease Redis loses looks as if it had ended. It is overdue by then.
+			obscured := len(h.restarts) > 0 && seen.After(h.begin(s.period+1))
+			sawDeath = sawDeath || other.outcome == killed && other.ended.After(s.at) && seen.Before(s.at.Add(s.stays)) && !obscured
 		}
 		undisturbed := !h.restartsNear(s.period, always)
 		switch {
