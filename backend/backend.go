@@ -185,7 +185,8 @@ type Waiter struct {
 type InitOptions struct {
 	// Force skips the pause, and ends any that is running. Use it only if no lease was held within MaxTTL,
 	// as on servers that were never used for locks, because two clients could otherwise hold the same
-	// lock. On Redis it also ignores best-effort clients that the configuration would shut out.
+	// lock. On Redis it also ignores best-effort clients that the configuration would shut out, and lets a
+	// scheduled job run again if its reservation was lost.
 	Force bool
 	// Durable marks the nodes as losing no data in a restart, so that they vote immediately
 	// afterwards. Forgetful removes the mark.

@@ -7,7 +7,6 @@ import (
 
 	"example.com/redlock"
 	"example.com/redlock/internal/shared/nodetext"
-	"example.com/redlock/internal/shared/periodic"
 )
 
 var (
@@ -37,8 +36,7 @@ type OverdueError struct {
 	// KeptUntil is the end of the earlier run's minimum hold, if that run has already finished. This
 	// happens after the schedule changes, or if two schedules share a lock. Locker.Break ends the hold.
 	KeptUntil time.Time
-	// Disputed reports that the lease or hold has expired by the server's clock, but not by a client's. One of
-	// the clocks is wrong, so the run may belong to this period after all.
+	// Disputed reports that a clock is wrong, as in redlock.Status, so the run may belong to this period after all.
 	Disputed bool
 
 	refusal error
@@ -91,11 +89,10 @@ func (e *SkipError) Error() string { return e.refusal.Error() }
 // Unwrap returns the store's refusal, which matches redlock.ErrHeld.
 func (e *SkipError) Unwrap() error { return e.refusal }
 
-// These errors also match ErrHeld, whose text %.0w leaves out.
-
-func (j job) unfinished(owner string) error {
+// unfinished and stillRunning also match ErrHeld, whose text %.0w leaves out.
+func (j job) unfinished(owner, advice string) error {
 	return fmt.Errorf("redlock: %q: %w: it was started by %s, and has failed, was killed or could not record its success%s%.0w",
-		j.name, ErrUnfinished, holderText(owner), periodic.BreakAdvice, redlock.ErrHeld)
+		j.name, ErrUnfinished, holderText(owner), advice, redlock.ErrHeld)
 }
 
 func (s *starter) stillRunning(owner string) error {

@@ -60,9 +60,8 @@ type Options struct {
 // A result of false and nil means that this period's job has succeeded or is running. A crashed run keeps
 // its lease for a while, so DoSchedule waits to see that lease renewed, which takes up to a third of its TTL.
 //
-// The errors are those of [StartSchedule] and redlock.Lease.Do. With Options.RetryFailed, they include the
-// error of [Run.Succeeded], which then does not match ErrNoQuorum, because the job has run. Without
-// RetryFailed that error is only logged.
+// The errors are those of [StartSchedule] and redlock.Lease.Do. An error of [Run.Succeeded] is only logged, unless
+// Options.RetryFailed is set. It then does not match ErrNoQuorum, because the job has run.
 func DoSchedule(ctx context.Context, lk *redlock.Locker, name string, s Schedule, o *Options,
 	job func(ctx context.Context, l *redlock.Lease) error) (ran bool, err error) {
 	if job == nil {

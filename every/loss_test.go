@@ -66,11 +66,12 @@ func TestARestartBeforeThePeriodCostsNoRunEvenIfItIsNoticedLater(t *testing.T) {
 }
 
 func TestOnlyALogVouchesForTheDataAfterARestart(t *testing.T) {
-	for logs, want := range map[bool]result{true: runs, false: dataLost} {
+	for loggedBefore, want := range map[bool]result{true: runs, false: dataLost} {
 		synctest.Test(t, func(t *testing.T) {
 			lk, service := locktest.New(t, 1, nil)
-			service.Nodes[0].Durable(logs) // the node is not marked as durable
+			service.Nodes[0].Durable(loggedBefore) // the node is not marked as durable
 			service.Nodes[0].Restart(true)
+			service.Nodes[0].Durable(true)
 			wantResult(t, lk, hourly, nil, want)
 		})
 	}

@@ -61,6 +61,37 @@ func TestARunThatEndsJustAfterItsPeriodIsJudgedByItsEnd(t *testing.T) {
 	}
 }
 
+func TestARetriedRunThatEndsJustAfterItsPeriodIsJudgedByItsReservation(t *testing.T) {
+	fail := func(t *testing.T, r *every.Run) { _ = r.Lease.Release(t.Context()) }
+	for want, end := range map[result]func(*testing.T, *every.Run){skips: finish, unfinished: fail} {
+		synctest.Test(t, func(t *testing.T) {
+			lk, service := locktest.New(t, 1, nil)
+			o := &every.Options{RetryFailed: true, TTL: 30 * time.Second}
+			time.Sleep(45 * time.Second)
+			run := mustStart(t, lk, minutely, o)
+			time.AfterFunc(5500*time.Millisecond, func() { end(t, run) })
+			wantResult(t, service.Open(t, nil), minutely, o, want)
+		})
+	}
+}
+
+func TestAJobThatReleasesItsLeaseAndOutlastsItsPeriodCausesNoAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		lk, service := locktest.New(t, 1, nil)
+		other, o := service.Open(t, nil), &every.Options{TTL: 30 * time.Second, OnUnfinished: func(err error) { t.Error(err) }}
+		for range 20 {
+			next := minutely(time.Now())
+			_, _ = every.DoSchedule(t.Context(), lk, "x", minutely, o, func(ctx context.Context, l *redlock.Lease) error {
+				wantResult(t, other, minutely, o, skips)
+				_ = l.Release(ctx)
+				time.Sleep(time.Until(next) - 2*time.Second)
+				return nil
+			})
+			time.Sleep(time.Until(next))
+		}
+	})
+}
+
 func TestABreakLetsAFailedJobRunAgain(t *testing.T) {
 	for _, o := range []*every.Options{nil, {RetryFailed: true}} {
 		synctest.Test(t, func(t *testing.T) {

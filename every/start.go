@@ -119,21 +119,18 @@ func (s *starter) classifyRefusal(ctx context.Context, refusal error) error {
 // judgeReservation is classifyRefusal for the reservation of this period's run.
 func (s *starter) judgeReservation(ctx context.Context, h holder, refusal error) error {
 	mark, err := s.locker.Inspect(ctx, periodic.MarkName(s.name))
-	if err != nil {
+	if err != nil || !periodic.IsMark(mark) {
+		return cmp.Or(err, s.skip(ctx, h, refusal))
+	}
+	run, outcome, err := s.lookAtRun(ctx) // a refusal has no token
+	if err != nil || !run.Kept {
 		return err
 	}
-	if !periodic.IsMark(mark) {
-		return s.skip(ctx, h, refusal)
-	}
-	reservation, err := s.locker.Inspect(ctx, s.name) // a refusal has no token
-	if err != nil || !reservation.Kept {
-		return err
-	}
-	switch periodic.OutcomeOf(reservation, mark) {
+	switch outcome {
 	case periodic.NoFailure:
 		return s.skip(ctx, h, refusal)
 	case periodic.Failed:
-		return s.unfinished(h.owner)
+		return s.unfinished(h.owner, periodic.BreakAdvice)
 	case periodic.Unknown:
 		return s.unknown("the outcome of this period's run")
 	}
@@ -150,7 +147,7 @@ func (s *starter) judgeLease(ctx context.Context, lock string, h holder, refusal
 	case change == renewed:
 		return s.skip(ctx, h, refusal)
 	case change == abandoned:
-		return s.unfinished(h.owner)
+		return s.unfinished(h.owner, "; the period is free, so the next start runs the job")
 	case change == unchanged:
 		s.keepWatching(ctx, h)
 		return s.stillRunning(h.owner)
@@ -158,13 +155,13 @@ func (s *starter) judgeLease(ctx context.Context, lock string, h holder, refusal
 		return nil
 	}
 	// It is too late for another attempt. A run that has released its lease was alive, and reports its own failure.
-	mark, err := s.locker.Inspect(ctx, periodic.MarkName(s.name))
+	run, outcome, err := s.lookAtRun(ctx)
 	switch {
 	case err != nil:
 		return err
-	case change == expired, mark.Kept:
-		return s.unfinished(h.owner)
-	case s.options.RetryFailed: // it has no mark
+	case change == expired, outcome == periodic.Failed, !run.Held && time.Now().Before(s.period.keepUntil()):
+		return s.unfinished(h.owner, "")
+	case s.options.Wait > 0 && !run.Kept:
 		return s.stillRunning(h.owner)
 	}
 	return s.skip(ctx, h, refusal)

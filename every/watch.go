@@ -26,6 +26,17 @@ func (j job) look(ctx context.Context, lock string) (sighting, error) {
 	return sighting{st, asked.Add(st.Remaining - rounding), time.Now().Add(st.Remaining + rounding)}, err
 }
 
+// lookAtRun looks at the job's lock. While the outcome is Pending, the expiry is that of the mark.
+func (j job) lookAtRun(ctx context.Context) (sighting, periodic.Outcome, error) {
+	run, err := j.look(ctx, j.name)
+	if err != nil || !run.Kept {
+		return run, periodic.NoFailure, err
+	}
+	mark, err := j.look(ctx, periodic.MarkName(j.name))
+	run.earliest, run.latest = mark.earliest, mark.latest
+	return run, periodic.OutcomeOf(run.Status, mark.Status), err
+}
+
 func (s sighting) isLease() bool { return s.Held && !s.Kept }
 
 // change is what has become of a lease.
@@ -103,26 +114,21 @@ func (s *starter) watch(ctx context.Context, owner string) error {
 	expiry := time.Now().Add(s.ttl())
 	last := sighting{redlock.Status{Owner: owner}, expiry, expiry}
 	for {
-		var mark sighting
-		run, err := s.look(ctx, s.name)
-		if err == nil && run.Kept {
-			mark, err = s.look(ctx, periodic.MarkName(s.name))
-		}
+		run, outcome, err := s.lookAtRun(ctx)
 		// Within the period, another host may take over. Afterwards, another holder belongs to the next period.
 		late := !time.Now().Before(s.period.End)
 		ours := !late || last.Token == 0 || run.Token == last.Token
-		outcome := periodic.OutcomeOf(run.Status, mark.Status)
 		switch {
-		case err != nil, run.Kept && ours && (outcome == periodic.Pending || outcome == periodic.Unknown):
+		case err != nil, ours && outcome == periodic.Unknown:
 			if late && time.Now().After(last.latest) {
 				return err
 			}
-		case run.isLease() && ours:
+		case ours && (run.isLease() || outcome == periodic.Pending):
 			last = run
 		case run.Kept && ours && outcome == periodic.NoFailure, late && !(run.Kept && ours) && time.Now().Before(last.earliest):
 			return nil // after its period, a run that releases its lease leaves no record, but reports its own failure
 		case run.Kept && ours, time.Now().After(last.latest): // until then, the run may reclaim a lease that Redis has lost
-			return s.unfinished(last.Owner)
+			return s.unfinished(last.Owner, "")
 		}
 		if !wait.Sleep(ctx, wait.Jitter(s.ttl()/6)) {
 			return nil

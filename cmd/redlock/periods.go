@@ -156,8 +156,9 @@ func (f *runFlags) reportStart(a *app, err error) error {
 	if overdue, ok := errors.AsType[*every.OverdueError](err); ok {
 		a.console.Overdue(overdue, a.commands.Break(name))
 	} else if errors.Is(err, every.ErrUnfinished) {
-		err = ui.Reword(strings.TrimSuffix(err.Error(), periodic.BreakAdvice), err)
-		a.console.Unfinished(name, err, a.commands.Break(name))
+		text, reserved := strings.CutSuffix(err.Error(), periodic.BreakAdvice)
+		err = ui.Reword(text, err)
+		a.console.Unfinished(name, err, reserved, a.commands.Break(name))
 	} else {
 		return exit.Error{Code: code, Err: err}
 	}

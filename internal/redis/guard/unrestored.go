@@ -34,7 +34,7 @@ func (n *Node) latestLoss(v view) int64 {
 	switch emptied := v.blank() || n.recordedLoss(v.Nonce).Known(); {
 	case p.Memory.HasEvicted(), emptied && p.Flushed:
 		return noticed
-	case !emptied && p.Logs:
+	case !emptied && p.Logs && !p.Rewrites && !p.Rewrote: // a rewrite may mean that the log was turned on after the start
 		return 0
 	}
 	return min(noticed, cmp.Or(p.Started, noticed)) // only a restart can have lost the data

@@ -90,6 +90,8 @@ type hostStart struct {
 	outcome outcome
 	// ended is when its job ended, or zero if that never began.
 	ended time.Time
+	// spills is set if a quarantine has delayed its job until the boundary, so that hosts may count it for the next period.
+	spills bool
 }
 
 func (s *hostStart) String() string {
@@ -269,6 +271,7 @@ func (h *history) start(t *testing.T, lk *redlock.Locker, s *hostStart) {
 	defer stop()
 	job := func(ctx context.Context, _ *redlock.Lease) error {
 		defer func() { s.ended = time.Now() }()
+		s.spills = time.Now().After(h.begin(s.period + 1).Add(-time.Second))
 		s.outcome = failed
 		if !wait.Sleep(ctx, s.takes) {
 			return ctx.Err()
@@ -342,6 +345,7 @@ func (h *history) check(t *testing.T) {
 		var reported, foundAlive, foundOverdue, sawDeath bool
 		for _, other := range h.starts {
 			foundOverdue = foundOverdue || other.period < s.period && other.ended.Add(ttl+clocks).After(s.at)
+			foundAlive = foundAlive || other.spills && other.period+1 == s.period
 			if other.period != s.period {
 				continue
 			}

@@ -30,9 +30,12 @@ func holderText(owner string) string {
 }
 
 // Unfinished says that this period's run has failed, which err describes. howToBreak ends with the command that
-// frees the period.
-func (c *Console) Unfinished(name string, err error, howToBreak string) {
-	remedy := "To free the period, so that the job can run again, " + howToBreak
+// frees the period, in case that is still reserved.
+func (c *Console) Unfinished(name string, err error, reserved bool, howToBreak string) {
+	var remedy string
+	if reserved {
+		remedy = "To free the period, so that the job can run again, " + howToBreak
+	}
 	if c.JSON {
 		c.log.Error("unfinished", "name", name, "remedy", remedy)
 		return
