@@ -243,10 +243,11 @@ func TestAFailureIsAnErrorAndASkipIsNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		lk, _ := locktest.New(t, 1, nil)
 		o, out := logged()
-		failure := errors.New("disk full")
-		job := start(t.Context(), t, lk, "@hourly", o, func(context.Context, *redlock.Lease) error { return failure })
+		results := make(chan error, 1)
+		results <- errors.New("disk full")
+		close(results) // later runs succeed
+		job := start(t.Context(), t, lk, "@hourly", o, func(context.Context, *redlock.Lease) error { return <-results })
 		job.Run()
-		failure = nil
 		time.Sleep(time.Hour + time.Second)
 		job.Run()
 		if want := "job failed, error=disk full, job=report, ran=true\nskip, job=report\n"; out.String() != want {
