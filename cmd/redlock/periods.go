@@ -128,11 +128,11 @@ func shortenTTL(p *job.Plan, period time.Duration, graceGiven bool, kind store.K
 	}
 }
 
-// warnOfMissingUnit warns of --every 24, which probably means hours. cron cannot start a job more
+// warnOfMissingUnit warns of --every 5, which probably means minutes or hours. cron cannot start a job more
 // often than once a minute.
 func (f *periodFlags) warnOfMissingUnit(log *slog.Logger) {
 	if n, err := strconv.ParseFloat(f.every.text, 64); err == nil && n < 60 {
-		log.Warn("ambiguous period", "because", fmt.Sprintf("--every %[1]v means seconds: write %[1]vs, %[1]vm or %[1]vh", n))
+		log.Warn("ambiguous period", "because", fmt.Sprintf("--every %[1]v means seconds: write %[1]vs or another unit, or use --schedule for a day or more", n))
 	}
 }
 
