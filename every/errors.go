@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	// ErrUnfinished means that this period's run has failed, was killed or has lost its lock. Locker.Break frees
-	// the period, so that the job can run again. The error also matches redlock.ErrHeld.
+	// ErrUnfinished means that this period's run has failed, was killed or could not record its success. If the period
+	// is still reserved, Locker.Break lets the job run again. The error also matches redlock.ErrHeld.
 	ErrUnfinished = errors.New("this period's run did not finish")
 	// ErrStillRunning means that Options.Wait or the period ended while another caller was still running
 	// the job. The error also matches redlock.ErrHeld.

@@ -61,8 +61,10 @@ func holderInRefusal(refusal error) (h holder, found bool) {
 // failed attempt may have left it behind. A minimum hold counts even without a quorum, because only a
 // caller that acquired the lock can have set it.
 func holderInStatus(st redlock.Status) (h holder, found bool) {
-	if st.Held { // on etcd, the first waiter has no time until it takes over the lock, which a crashed one never does
-		return newHolder(st.Owner, st.Since, st.Kept, st.Disputed, st.Remaining), st.Kept || !st.Since.IsZero() || st.Owner == ""
+	if st.Held {
+		// On etcd, the first waiter appears as a holder without an acquisition time. If it has crashed, it never runs the job.
+		mayBeWaiter := !st.Kept && st.Since.IsZero() && st.Owner != ""
+		return newHolder(st.Owner, st.Since, st.Kept, st.Disputed, st.Remaining), !mayBeWaiter
 	}
 	if i := slices.IndexFunc(st.Votes, func(v backend.Vote) bool { return v.Kept }); i >= 0 && st.Kept {
 		return newHolder(st.Owner, st.Since, true, st.Disputed, st.Votes[i].Remaining), true

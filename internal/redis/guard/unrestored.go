@@ -27,8 +27,8 @@ func (n *Node) byClockAfter(v view, w protocol.Watch) string {
 	return strconv.FormatInt(lost, 10)
 }
 
-// latestLoss returns the latest time of the loss that has caused the quarantine, or 0 if the node has lost at most
-// its last moments. That is so after a failover, and after a restart from its log.
+// latestLoss returns the latest time of the loss that has caused the quarantine, or 0 after a restart from the log,
+// which lacks only the last moments. A failover loses as little, so only the start of the promoted server counts.
 func (n *Node) latestLoss(v view) int64 {
 	p, noticed := &n.Process, n.Time-n.credit(v.Nonce)*1000 // a client may notice a loss long afterwards
 	switch emptied := v.blank() || n.recordedLoss(v.Nonce).Known(); {
